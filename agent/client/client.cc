@@ -8,6 +8,7 @@
 #include "agent/client/context/leftovers.h"
 #include "agent/client/context/node_volumes.h"
 #include "agent/client/context/tick.h"
+#include "agent/client/disk_transfer/disk_migration.h"
 #include "agent/client/homes/start_gate.h"
 #include "agent/client/hooks/log_keeper.h"
 #include "agent/client/services/service_host.h"
@@ -16,7 +17,6 @@
 #include "agent/model/edge.h"
 #include "agent/model/node_boot.h"
 #include "agent/model/node_class.h"
-#include "agent/model/node_logs.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
@@ -99,6 +99,7 @@ io::Task<Result<>> Client::open() {
                        .logs = config_.logs});
   if (config_.logs != nullptr) context_->before_removal = std::bind_front(&LogKeeper::before_removal, config_.logs);
   context_->servers = &servers_;
+  context_->fetch_disk = std::bind_front(fetch_disk, std::ref(*context_));
   context_->boot_id = config_.boot_id;
   context_->without_servers = [this] { return !heartbeat_ok_ || loop_.now() - last_heartbeat_ > ttl_; };
   context_->disk_patience = config_.disk_patience;
@@ -132,8 +133,7 @@ void Client::fill_meta(schema::Node& node) const {
   }
   declared_volumes_.describe(node);
   if (config_.volumes != nullptr) config_.volumes->describe(node);
-  node.mutable_attributes()->erase(std::string(model::kDiskTroubleAttribute));
-  if (!disk_trouble().empty()) (*node.mutable_attributes())[std::string(model::kDiskTroubleAttribute)] = disk_trouble();
+  model::describe_own_disk(disk_health_ ? disk_health_->failing() : nullptr, node);
   if (log_trouble_.empty()) node.mutable_attributes()->erase(model::kLogTroubleAttribute);
   else (*node.mutable_attributes())[model::kLogTroubleAttribute] = log_trouble_;
   for (const std::string_view key : {model::kDiskFullAttribute, model::kDiskUsersAttribute}) {
@@ -168,7 +168,8 @@ io::Task<void> Client::start_volumes() {
   if (!config_.host_volumes.empty()) refresh_node();
   if (config_.volumes == nullptr) co_return;
 
-  co_await config_.volumes->start({*context_, allocs_, declared_volumes_, [this] { refresh_node(); }, std::bind_front(&io::Scope::spawn, &scope_), scope_.token()});
+  co_await config_.volumes->start({*context_, allocs_, declared_volumes_, [this] { refresh_node(); }, std::bind_front(&io::Scope::spawn, &scope_), scope_.token(),
+                                   std::bind_front(&DownloadsAhead::ask, &updates_->ahead())});
 }
 
 void Client::disk_health_changed() {

@@ -6,10 +6,11 @@
 #include <map>
 #include <sstream>
 
-#include "agent/client/alloc/disk_migration.h"
-#include "agent/client/alloc/disk_pieces.h"
 #include "agent/client/api/disk_giver.h"
 #include "agent/client/client_test_world.h"
+#include "agent/client/disk_transfer/disk_migration.h"
+#include "agent/client/disk_transfer/disk_mirror.h"
+#include "agent/client/disk_transfer/disk_pieces.h"
 #include "agent/client/node_home.h"
 #include "agent/schema/nodes.pb.h"
 
@@ -131,6 +132,39 @@ TEST_F(Leaving, AnAllocFetchesItsDiskThoughTheOtherNodeIsAwayAtTimes) {
     EXPECT_EQ(tree(base_ + "/alloc/" + next.id() + "/web/local"), tree(base_ + "/from/web/local"));
     EXPECT_FALSE(files::exists(base_ + "/alloc/" + previous));
     EXPECT_TRUE(messages(next.id()).contains("Copied the ephemeral disk"));
+  };
+  live(body);
+}
+
+TEST_F(Leaving, ADiskComesByTheMirrorThoughAnAnswerIsLost) {
+  const schema::Allocation next = heir(2, make_alloc(1, "service", {"web"}).id());
+  const std::string from = base_ + "/from", local = base_ + "/alloc/" + next.id() + "/web/local";
+  put(from + "/web/local/program", "x");
+  files::permissions(from + "/web/local/program", files::perms(04755));
+  files::create_hard_link(from + "/web/local/program", from + "/web/local/second");
+  put(from + "/web/local/sparse", "");
+  files::resize_file(from + "/web/local/sparse", Bytes::gib(64).count);
+  put(base_ + "/outside/secret", "stays");
+  files::create_directories(from + "/alloc");
+  files::create_symlink(base_ + "/outside", from + "/alloc/data");
+
+  DiskSourcePass pass;
+  int described = 0;
+  server_->disk_tokens[next.id()] = "token";
+  server_->pieces = [&](const schema::DiskPieceRequest& request, schema::DiskPieceReply& reply) -> Result<> {
+    STEPPE_TRY(*reply.mutable_answer(), pass.take(*kernel::Beneath::at(from), from, request.step()));
+    if (request.step().verb() == schema::DiskMirrorStep::DESCRIBE && ++described == 2)
+      return Error(Code::kNotHere, "No path to node");
+    return {};
+  };
+  auto body = [&]() -> io::Task<void> {
+    server_->put(next);
+    co_await running(next.id());
+    EXPECT_TRUE(messages(next.id()).contains("Copied the ephemeral disk")) << messages(next.id());
+    EXPECT_TRUE(files::equivalent(local + "/program", local + "/second"));
+    EXPECT_EQ(files::status(local + "/program").permissions(), files::perms(0755));
+    EXPECT_EQ(files::file_size(local + "/sparse"), Bytes::gib(64).count);
+    EXPECT_TRUE(files::is_empty(base_ + "/alloc/" + next.id() + "/alloc/data"));
   };
   live(body);
 }

@@ -271,8 +271,9 @@ bool match_rest(std::string_view pattern, std::string_view path, Found& found) {
   size_t length = path.size();
   const bool ends_with_pool = literal == "/v1/node/pool/" && rest.empty();  // so that "a/b" is a pool that is not found
   if (name != "job_id" && name != "variable_path" && !ends_with_pool) length = std::min(path.find('/'), path.size());
-  if (!rest.empty() && name == "job_id") {
-    // Job ids hold slashes: as much as it can is the id, and the rest still matches.
+  const bool may_be_host_path = (name == "id" && rest == "/move") || (name == "name" && rest == "/archive");
+  if (!rest.empty() && (name == "job_id" || may_be_host_path)) {
+    // Job ids and host paths hold slashes: as much as it can is the id, and the rest still matches.
     if (rest.find(':') != std::string_view::npos) return match_greedy(name, rest, path, found);
     if (!path.ends_with(rest)) return false;
     length = path.size() - rest.size();

@@ -47,6 +47,11 @@ Result<> sync_staged(const kernel::Beneath& root) {
 StagedArtifacts::StagedArtifacts(std::string alloc_root, const std::string& alloc_id, uint64_t next_version)
     : alloc_root_(std::move(alloc_root)), name_(std::format("{}.{}", alloc_id, next_version)) {}
 
+std::string StagedArtifacts::instance_key(const std::string& space, const std::string& alloc_name,
+                                          uint64_t job_create_index) {
+  return sigv4::sha256_hex(std::format("{}/{}/{}", job_create_index, space, alloc_name));
+}
+
 std::string StagedArtifacts::path_of(const std::string& task, const ArtifactFetcher::Request& request) const {
   return std::format("{}/{}/{}", kStagedDirectory, name_,
                      sigv4::sha256_hex(task + '\0' + ArtifactOrder{request}.encode()));

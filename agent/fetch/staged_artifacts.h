@@ -12,6 +12,9 @@ namespace steppe::client {
 class StagedArtifacts {
  public:
   StagedArtifacts(std::string alloc_root, const std::string& alloc_id, uint64_t next_version);
+  // Returns what stands for `alloc_id` where the successor is known only by its name, because the instance comes from
+  // another node.
+  static std::string instance_key(const std::string& space, const std::string& alloc_name, uint64_t job_create_index);
 
   // Does nothing if it is there already. `task` tells equal requests of one group apart.
   io::Task<Result<>> fetch(io::Loop& loop, ArtifactFetcher& fetcher, std::string task, ArtifactFetcher::Request request,

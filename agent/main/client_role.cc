@@ -84,6 +84,20 @@ std::function<bool(schema::Node&)> network_refresher(const client::NodeConfig& a
   };
 }
 
+// Tells the client and its volumes where data may lie. `config` has its state and alloc directories.
+void place_data(const Settings& settings, const std::string& container_root, client::VolumeSettings& volumes,
+                client::ClientConfig& config) {
+  volumes.named_dir = container_root + "/volumes";
+  volumes.allow_host_paths = settings.docker_plugin.allow_host_paths || settings.podman_plugin.allow_host_paths;
+  volumes.own_dirs = {real_path(settings.server_dir), config.state_dir, real_path(config.alloc_dir),
+                      real_path(container_root), real_path(volumes.volumes_dir)};
+
+  config.named_volume_dir = volumes.named_dir;
+  config.host_path_root = volumes.host_path_root;
+  config.disk_health =
+      client::DiskHealth::Settings{{config.state_dir, config.alloc_dir, container_root, volumes.volumes_dir}};
+}
+
 std::vector<client::DiskPlaces> disk_places(const client::ContainerHost& containers, const client::VolumeSettings& volumes, const client::NodeConfig& about) {
   std::vector<client::DiskPlaces> places{{"container images", containers.data_root() + "/layers"},
                                          {"container volume ", containers.data_root() + "/volumes", 2},
@@ -234,7 +248,6 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
   config.rejoins_unasked = settings.join.discard_alone;
   config.state_reader = {settings.program, {std::string(client::kStateReadCommand)}};
   config.alloc_dir = places.alloc_dir;
-  config.disk_health = client::DiskHealth::Settings{{config.state_dir, config.alloc_dir}};
   config.region = settings.region;
   config.host_env = std::move(host_env);
   config.max_kill_timeout = settings.max_kill_timeout;
@@ -255,12 +268,7 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
   config.host_volumes = about.host_volumes;
   client::VolumeSettings volumes = volume_settings_of(settings, places.state_dir);
   config.disk_places = disk_places(*role->containers_, volumes, about);
-  volumes.named_dir = role->containers_->data_root() + "/volumes";
-  volumes.allow_host_paths = settings.docker_plugin.allow_host_paths || settings.podman_plugin.allow_host_paths;
-  volumes.own_dirs = {real_path(settings.server_dir), config.state_dir, real_path(places.alloc_dir),
-                      real_path(role->containers_->data_root()), real_path(volumes.volumes_dir)};
-  config.named_volume_dir = volumes.named_dir;
-  config.host_path_root = volumes.host_path_root;
+  place_data(settings, role->containers_->data_root(), volumes, config);
   volumes.catalog = role->services_->catalog_lookup();
   role->volumes_ = client::VolumeHost::make(*role->loop_, role->logger_, servers, std::move(volumes), settings.region);
   config.volumes = role->volumes_.get();

@@ -8,7 +8,6 @@
 #include "agent/client/api/disk_giver.h"
 #include "agent/client/client.h"
 #include "agent/client/api/client_api.h"
-#include "agent/client/alloc/disk_migration.h"
 #include "agent/client/node_meta.h"
 #include "agent/client/link/endpoint_link.h"
 #include "agent/client/services/service_host.h"

@@ -13,6 +13,8 @@ namespace steppe::model {
 inline constexpr std::string_view kDiskTroubleAttribute = "steppe.disk.unresponsive";
 // The same for a disk that is nearly full. The second is no part of the class, and names the largest users.
 inline constexpr std::string_view kDiskFullAttribute = "steppe.disk.full", kDiskUsersAttribute = "unique.storage.full";
+// Says why a log receiver keeps failing on the node. It is absent while none does.
+inline constexpr const char* kLogTroubleAttribute = "unique.logs.failing";
 
 // "v1:HASH": equal for nodes that a scheduler may treat alike. Hashes datacenter, class, pool, resources, attributes and
 // meta, without what is below `unique.`; not id, name, address, status, drain or indexes. The same on every machine and

@@ -178,7 +178,7 @@ class FeasibleFinder {
       trait.sample = &cluster_.alike(ordinal);
       trait.verdict = check_node(checker_, by_trait_, *trait.sample);
       // Not in check_node(): what runs there is still updated in place.
-      if (trait.sample->attributes().contains(std::string(model::kDiskTroubleAttribute))) trait.verdict = {"node's disk does not answer", false};
+      if (trait.sample->attributes().contains(std::string(model::kDiskTroubleAttribute))) trait.verdict = {"node's disk does not answer or has failed", false};
       if (trait.sample->attributes().contains(std::string(model::kDiskFullAttribute))) trait.verdict = {"node's disk is full", false};
       // Refused for a driver or a volume: the class stays unknown, so that a change of the node is looked at.
       if (trait.verdict.ok()) trait.of_class = Feasible::OfClass::kEligible;

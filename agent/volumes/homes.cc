@@ -10,6 +10,7 @@
 #include "agent/schema/node.pb.h"
 #include "agent/state/tables/item_index.h"
 #include "agent/state/tables/tables.h"
+#include "agent/volumes/node_data.h"
 #include "agent/volumes/rows.h"
 #include "init/base/text.h"
 
@@ -388,7 +389,8 @@ std::vector<schema::ItemWrite> rehome(const state::Snapshot& snapshot, std::span
     std::vector<schema::HomeData> left = data_in_use(snapshot, home);
     std::erase_if(left,
                   [&](const auto& data) { return data.moved_to() == to_node || data.kind() == model::kStickyDisk; });
-    if (std::ranges::none_of(left, is_movable)) {
+    const auto will_follow = [&](const auto& data) { return is_movable(data) || is_on_its_way(snapshot, home, data); };
+    if (std::ranges::none_of(left, will_follow)) {
       home.mutable_copies(0)->set_moved_to(to_node);
       home.mutable_copies(0)->set_released(left.empty());  // A host path that is left behind stays a condition.
       follow_move(snapshot, home, schema::HomeCopy(home.copies(0)));

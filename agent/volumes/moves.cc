@@ -23,7 +23,9 @@ CopyState copy_state_named(std::string_view name) {
 }
 
 std::string copy_attribute(const schema::VolumeMove& move) {
-  return std::format("{}{}{}", kCopyAttributes, move.named() ? move.space() + "/" : "", move.name());
+  // Only a named volume belongs to a namespace on its node.
+  const bool in_namespace = moved_kind(move) == model::kNamedVolume;
+  return std::format("{}{}{}", kCopyAttributes, in_namespace ? move.space() + "/" : "", move.name());
 }
 
 std::string named_volume_id(std::string_view node_id, std::string_view space, std::string_view name) {

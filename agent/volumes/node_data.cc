@@ -1,6 +1,7 @@
 #include "agent/volumes/node_data.h"
 
 #include <algorithm>
+#include <filesystem>
 #include <format>
 
 #include "agent/model/update_kind.h"
@@ -10,6 +11,7 @@
 #include "agent/volumes/homes.h"
 #include "agent/volumes/moves.h"
 #include "agent/volumes/rows.h"
+#include "init/sys/kernel/host_path.h"
 
 namespace steppe::volumes {
 namespace {
@@ -27,8 +29,58 @@ bool system_job_writes(const state::Snapshot& snapshot, const schema::VolumeMove
   });
 }
 
-// Adds the home to one group with all its volumes.
-void add_home_to_groups(const schema::Node& node, const schema::Home& home, NodeData& out) {
+std::string plain_host_path(const std::string& path) {
+  return (std::filesystem::path(path) / "").lexically_normal().parent_path();
+}
+
+bool is_configured_volume(const schema::Node& node, const schema::HomeData& data) {
+  const auto offered = node.host_volumes().find(data.name());
+  return data.kind() == model::kHostVolume && offered != node.host_volumes().end() && offered->second.id().empty();
+}
+
+bool is_path_of_the_host(const schema::Node& node, const schema::HomeData& data) {
+  return data.kind() == model::kHostPath || is_configured_volume(node, data);
+}
+
+// Files that the instance found and has never changed are the node's own, as a configuration is.
+bool can_leave_as_path(const schema::Node& node, const schema::HomeData& data) {
+  const bool is_the_nodes = data.held_files() && !data.digest().empty() && !data.changed();
+  return is_path_of_the_host(node, data) && !is_the_nodes && node.attributes().contains(kTransfersAllAttribute);
+}
+
+// A host path moves with the outermost one of the node's homes that holds it.
+std::string outermost_path(const schema::Node& node, const std::vector<schema::Home>& homes, const schema::Home& home,
+                           const std::string& written) {
+  std::string path = plain_host_path(written);
+  for (const schema::Home& other : homes) {
+    for (const schema::HomeData& data : other.copies(0).data()) {
+      if (other.namespace_() != home.namespace_() || data.kind() != model::kHostPath) continue;
+      const std::string above = plain_host_path(data.name());
+      if (can_leave_as_path(node, data) && kernel::path_lies_in(path, above)) path = above;
+    }
+  }
+  return path;
+}
+
+// A path that the job no longer binds may be in use for something else.
+schema::Home without_unused_paths(const state::Snapshot& snapshot, const schema::Node& node, schema::Home home) {
+  const auto view = snapshot.job(home.namespace_(), home.job_id());
+  const schema::Job job = view ? view->decode() : schema::Job();
+  const schema::TaskGroup* group = model::find_group(job, home.task_group());
+  if (group == nullptr) return home;
+
+  const std::vector<schema::HomeData> used = used_data(snapshot, home.copies(0), job, *group);
+  const auto is_unused = [&](const schema::HomeData& data) {
+    return is_path_of_the_host(node, data) && !std::ranges::contains(used, data.name(), &schema::HomeData::name);
+  };
+  auto& all = *home.mutable_copies(0)->mutable_data();
+  all.erase(std::remove_if(all.begin(), all.end(), is_unused), all.end());
+  return home;
+}
+
+// Adds the home to one group with all its volumes. `homes` are all that are at home on the node.
+void add_home_to_groups(const schema::Node& node, const std::vector<schema::Home>& homes, const schema::Home& home,
+                        NodeData& out) {
   VolumeGroup joined{.homes = {home}};
   for (const schema::HomeData& data : home.copies(0).data()) {
     const auto has_it = [&](const VolumeGroup& group) {
@@ -39,8 +91,11 @@ void add_home_to_groups(const schema::Node& node, const schema::Home& home, Node
       std::ranges::move(other->volumes, std::back_inserter(joined.volumes));
       std::ranges::move(other->homes, std::back_inserter(joined.homes));
       out.groups.erase(other);
-    } else if (data.kind() == model::kNamedVolume && data.moved_to().empty() && !has_it(joined)) {
-      schema::VolumeMove volume = move_from(node.id(), home.namespace_(), data.name(), "");
+    } else if ((data.kind() == model::kNamedVolume || can_leave_as_path(node, data)) && data.moved_to().empty() &&
+               !has_it(joined)) {
+      const std::string name =
+          data.kind() == model::kHostPath ? outermost_path(node, homes, home, data.name()) : data.name();
+      schema::VolumeMove volume = rowless_move_from(node.id(), home.namespace_(), data.kind(), name);
       if (!has_spare_copy(node, volume)) joined.volumes.push_back(std::move(volume));
     }
   }
@@ -49,10 +104,7 @@ void add_home_to_groups(const schema::Node& node, const schema::Home& home, Node
 
 void add_left_behind(const schema::Node& node, const schema::Home& home, NodeData& out) {
   for (const schema::HomeData& data : copy_on(home, node.id())->data()) {
-    const auto offered = node.host_volumes().find(data.name());
-    const bool configured =
-        data.kind() == model::kHostVolume && offered != node.host_volumes().end() && offered->second.id().empty();
-    if (configured || data.kind() == model::kHostPath)
+    if (is_path_of_the_host(node, data) && !can_leave_as_path(node, data))
       out.left_behind.emplace_back(home.namespace_(),
                                    std::format("{} {} of {}", data.kind(), data.name(), home.name()));
   }
@@ -76,6 +128,14 @@ schema::VolumeMove move_from(const std::string& node_id, const std::string& spac
   return move;
 }
 
+schema::VolumeMove rowless_move_from(const std::string& node_id, const std::string& space, const std::string& kind,
+                                     const std::string& name) {
+  schema::VolumeMove move = move_from(node_id, space, kind == model::kHostPath ? plain_host_path(name) : name, "");
+  if (kind != model::kNamedVolume) move.set_kind(kind);
+  move.set_source_id(rowless_id(node_id, move));
+  return move;
+}
+
 bool has_spare_copy(const schema::Node& node, const schema::VolumeMove& move) {
   const auto record = node.attributes().find(copy_attribute(move));
   if (!move.named() || record == node.attributes().end()) return false;
@@ -92,7 +152,16 @@ bool has_data_to_move(const state::Snapshot& snapshot, const schema::Node& node)
 }
 
 bool is_moved_data(const schema::VolumeMove& move, const schema::Home& home, const schema::HomeData& data) {
-  return home.namespace_() == move.space() && data.kind() == moved_kind(move) && data.name() == move.name();
+  if (home.namespace_() != move.space() || data.kind() != moved_kind(move)) return false;
+  if (data.kind() == model::kHostPath) return kernel::path_lies_in(plain_host_path(data.name()), move.name());
+  return data.name() == move.name();
+}
+
+bool is_on_its_way(const state::Snapshot& snapshot, const schema::Home& home, const schema::HomeData& data) {
+  return std::ranges::any_of(tables::kVolumeMoves.list(snapshot), [&](const schema::VolumeMove& move) {
+    return move.status() == kMoveRunning && move.source_node_id() == home.copies(0).node_id() &&
+           is_moved_data(move, home, data);
+  });
 }
 
 NodeData node_data(const state::Snapshot& snapshot, const schema::Node& node) {
@@ -102,11 +171,13 @@ NodeData node_data(const state::Snapshot& snapshot, const schema::Node& node) {
     out.groups.push_back({{move_from(node.id(), volume.namespace_(), volume.name(), volume.id())}});
   }
 
+  std::vector<schema::Home> homes;
   for (const schema::Home& home : homes_on(snapshot, node.id())) {
     add_left_behind(node, home, out);
     const schema::HomeCopy* copy = home_copy(snapshot, home);
-    if (copy != nullptr && copy->node_id() == node.id()) add_home_to_groups(node, home, out);
+    if (copy != nullptr && copy->node_id() == node.id()) homes.push_back(without_unused_paths(snapshot, node, home));
   }
+  for (const schema::Home& home : homes) add_home_to_groups(node, homes, home, out);
 
   std::erase_if(out.groups, [&](const VolumeGroup& group) {
     const schema::VolumeMove& volume = group.volumes[0];

@@ -27,15 +27,20 @@ struct NodeData {
   std::vector<std::pair<std::string, std::string>> left_behind;  // Each has a namespace and a description.
 };
 
-// Takes all dynamic volumes and the named volumes of homes, except those of system jobs.
+// Takes all dynamic volumes, and the other volumes and host paths of homes. It leaves those of system jobs.
 NodeData node_data(const state::Snapshot& snapshot, const schema::Node& node);
 
 // Returns a move with the fields about its source. A volume without an id is a named one.
 schema::VolumeMove move_from(const std::string& node_id, const std::string& space, const std::string& name,
                              const std::string& id);
-// Tells whether the node reports an outdated or unfinished copy of the move's named volume.
+// The same for data without a row, of any kind that a home names.
+schema::VolumeMove rowless_move_from(const std::string& node_id, const std::string& space, const std::string& kind,
+                                     const std::string& name);
+// Tells whether the node reports an outdated or unfinished copy of the move's data, which has no row.
 bool has_spare_copy(const schema::Node& node, const schema::VolumeMove& move);
-// Tells whether the home's data is the volume of this move.
+// Tells whether the home's data is the volume of this move, or a host path inside it.
 bool is_moved_data(const schema::VolumeMove& move, const schema::Home& home, const schema::HomeData& data);
+// Tells whether a running move is taking this data from the home's newest copy.
+bool is_on_its_way(const state::Snapshot& snapshot, const schema::Home& home, const schema::HomeData& data);
 
 }  // namespace steppe::volumes

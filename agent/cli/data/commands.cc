@@ -50,19 +50,25 @@ std::vector<Command> schedule_rows() {
 
 std::vector<Command> transfer_rows() {
   const Spec node{"node", kText, "the node that has the volume, by name or id"};
+  const Spec kind{"kind", kText,
+                  "host or named, where the name does not tell; import makes a new named volume only so"};
   const Spec replace{"replace", kSwitch, "delete the files that the volume has"};
   const std::vector<Spec> move{
       node,
+      kind,
       {"delete-source", kSwitch, "delete the old copy once the new one is verified"},
       {"detach", kSwitch, "return once the move has begun"},
       {"cancel", kSwitch, "end a move and use the old copy again"},
   };
 
   return {
-      {"volume export", "<volume> <file>", "save a host volume as a tar archive", {node}, volume_export},
-      {"volume import", "<volume> <file>", "fill a host volume from a tar archive", {node, replace}, volume_import},
-      {"volume move", "<volume> [node]", "move a dynamic or named volume to a node, or follow its move", move,
-       volume_move},
+      {"volume export", "<volume> <file>", "save a volume or host path as a tar archive", {node, kind}, volume_export},
+      {"volume import",
+       "<volume> <file>",
+       "fill a volume or host path from a tar archive",
+       {node, kind, replace},
+       volume_import},
+      {"volume move", "<volume> [node]", "move a volume or host path to a node, or follow its move", move, volume_move},
   };
 }
 

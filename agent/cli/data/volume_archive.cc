@@ -25,6 +25,13 @@ std::string archive_route(const VolumePlace& volume) {
   return std::format("/v1/node/{}/volume/{}/archive", volume.node_id, http::percent_encode(volume.name));
 }
 
+// Servers of earlier releases know only host volumes.
+http::Query archive_query(const VolumePlace& volume) {
+  http::Query query;
+  if (volume.kind != model::kHostVolume) query.add("kind", volume.kind);
+  return query;
+}
+
 Result<std::string> read_range(const kernel::Fd& file, uint64_t offset, uint64_t length) {
   std::string bytes(length, '\0');
   STEPPE_TRY(const size_t count, kernel::read_at(file, offset, std::as_writable_bytes(std::span(bytes))));
@@ -35,9 +42,10 @@ Result<std::string> read_range(const kernel::Fd& file, uint64_t offset, uint64_t
 // Makes a file equal to the volume's archive. What the file holds already is kept where its digest is the node's.
 class Export {
  public:
-  Export(Context& context, const VolumePlace& volume) : transfer_(context), route_(archive_route(volume)) {}
+  Export(Context& context, const VolumePlace& volume)
+      : transfer_(context), route_(archive_route(volume)), query_(archive_query(volume)) {}
 
-  io::Task<Result<>> begin() { return transfer_.ask("GET", route_, {}, archive_); }
+  io::Task<Result<>> begin() { return transfer_.ask("GET", route_, query_, archive_); }
 
   // Returns the file's SHA-256.
   io::Task<Result<std::string>> fill(const kernel::Fd& file) {
@@ -60,7 +68,7 @@ class Export {
 
  private:
   http::Query range(uint64_t offset, uint64_t length) const {
-    http::Query query;
+    http::Query query = query_;
     query.add("version", archive_.version());
     query.add("offset", std::to_string(offset));
     query.add("length", std::to_string(length));
@@ -98,6 +106,7 @@ class Export {
 
   Transfer transfer_;
   const std::string route_;
+  const http::Query query_;
   schema::VolumeExportReply archive_;
   uint64_t reused_ = 0;
 };
@@ -112,7 +121,7 @@ io::Task<Result<>> export_volume(Context& context, const Flags& flags) {
   STEPPE_CO_TRY(const kernel::Beneath directory,
                 kernel::Beneath::at(path.has_parent_path() ? path.parent_path() : "."));
 
-  STEPPE_CO_TRY(const VolumePlace volume, co_await find_volume_place(context, flags));
+  STEPPE_CO_TRY(const VolumePlace volume, co_await find_volume_place(context, flags, model::kHostVolume));
   Export archive(context, volume);
   STEPPE_CO_TRY_VOID(co_await archive.begin());
   STEPPE_CO_TRY(const kernel::Fd file, directory.open(part, O_RDWR | O_CREAT, 0600));
@@ -130,7 +139,7 @@ io::Task<Result<>> export_volume(Context& context, const Flags& flags) {
 
 io::Task<Result<>> import_volume(Context& context, const Flags& flags) {
   const std::string& path = flags.words()[1];
-  STEPPE_CO_TRY(const VolumePlace volume, co_await find_volume_place(context, flags));
+  STEPPE_CO_TRY(const VolumePlace volume, co_await find_volume_place(context, flags, model::kHostVolume));
   STEPPE_CO_TRY(const LocalFile local, open_local(path));
   if (const auto noted = io::read_path(path + ".sha256", Bytes::kib(8));
       noted.ok() && !noted->starts_with(local.digest))
@@ -139,7 +148,7 @@ io::Task<Result<>> import_volume(Context& context, const Flags& flags) {
   Transfer transfer(context);
   schema::VolumeImportReply reply;
   for (bool first = true; !reply.done(); first = false) {
-    http::Query query;
+    http::Query query = archive_query(volume);
     query.add("sha256", local.digest);
     query.add("size", std::to_string(local.size));
     query.add("offset", std::to_string(reply.received()));

@@ -9,6 +9,19 @@
 namespace steppe::cli {
 namespace {
 
+std::string id_in_requests(const VolumePlace& volume) {
+  if (!volume.id.empty()) return volume.id;
+  return std::format("{}:{}{}", volume.node_id, volume.kind == model::kHostVolume ? "host-volume/" : "", volume.name);
+}
+
+std::string command_that_deletes_source(const schema::VolumeMove& move) {
+  const std::string source = short_id(move.source_node_id(), false);
+  if (!move.named()) return "volume delete -type host " + move.source_id();
+  if (move.kind().empty()) return std::format("container volume remove -node-id {} {}", source, move.name());
+  return std::format("volume move -delete-source -node {} {} {}", source, move.name(),
+                     short_id(move.target_node_id(), false));
+}
+
 io::Task<Result<>> follow_move(Context& context, std::string route) {
   Transfer transfer(context);
   schema::VolumeMove move;
@@ -16,7 +29,11 @@ io::Task<Result<>> follow_move(Context& context, std::string route) {
     STEPPE_CO_TRY_VOID(co_await transfer.ask("GET", route, {}, move));
     if (move.status() == "failed")
       co_return Error(Code::kIo, move.error() + ". The volume stays on its node, unchanged");
-    if (move.status() == "complete" && move.leftover_id().empty() && !move.unsettled()) break;
+    if (!move.start_error().empty()) co_return Error(Code::kIo, "the volume has moved, but " + move.start_error());
+
+    const bool has_moved = move.status() == "complete" && move.leftover_id().empty() && !move.unsettled();
+    if (has_moved && move.starting().empty()) break;
+    if (has_moved) move.set_step("starting " + move.starting(0));
 
     const std::string now = move.waiting().empty() ? move.step() : "waiting: " + move.waiting();
     if (std::exchange(shown, now) != now && !now.empty()) context.ui().raw("==> " + printable(now) + "\n");
@@ -29,17 +46,16 @@ io::Task<Result<>> follow_move(Context& context, std::string route) {
                                 short_id(move.target_node_id(), false),
                                 move.named() ? "" : ". Its ID is now " + move.target_id()));
 
-  const std::string removal = move.named() ? std::format("container volume remove -node-id {} {}",
-                                                         short_id(move.source_node_id(), false), move.name())
-                                           : "volume delete -type host " + move.source_id();
   if (move.delete_source()) context.ui().line("The old copy is deleted");
-  else context.ui().line(std::format("The old copy is kept until: {} {}", context.program(), removal));
+  else
+    context.ui().line(
+        std::format("The old copy is kept until: {} {}", context.program(), command_that_deletes_source(move)));
   co_return Result<>();
 }
 
 io::Task<Result<>> move_volume(Context& context, const Flags& flags) {
-  STEPPE_CO_TRY(const VolumePlace volume, co_await find_volume_place(context, flags));
-  const std::string id = volume.id.empty() ? volume.node_id + ":" + volume.name : volume.id;
+  STEPPE_CO_TRY(const VolumePlace volume, co_await find_volume_place(context, flags, model::kNamedVolume));
+  const std::string id = id_in_requests(volume);
   const std::string route = std::format("/v1/volume/host/{}/move", http::percent_encode(id));
 
   if (flags.on("cancel")) {

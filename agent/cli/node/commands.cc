@@ -16,7 +16,7 @@ std::vector<Command> node_drain_rows() {
         {"no-deadline", kSwitch, "as long as it takes"},
         {"force", kSwitch, "stop everything at once"},
         {"ignore-system", kSwitch, "leave allocations of system jobs"},
-        {"move-data", kSwitch, "take named and dynamic volumes along; there is then no default deadline"},
+        {"move-data", kSwitch, "take volumes and host paths along; there is then no default deadline"},
         {"keep-ineligible", kSwitch, "with -disable: the node takes none yet"},
         {"self", kSwitch, "the agent's own node"},
         {"detach", kSwitch, "return at once, do not follow it"},

@@ -61,6 +61,7 @@ io::Task<Result<>> follow_data_moves(Context& context, std::string node_id) {
 
     bool busy = false;
     uint64_t given_up = 0;
+    std::string start_error;
     for (const schema::VolumeMove& move : data.moves()) {
       const std::string news = news_of_move(move);
       if (std::exchange(shown[move.source_id()], news) != news && !news.empty())
@@ -68,13 +69,16 @@ io::Task<Result<>> follow_data_moves(Context& context, std::string node_id) {
       if (move.status() == "running" && move.done_bytes() > 0)
         transfer.progress(move.name(), move.done_bytes(), move.total_bytes());
 
-      busy = busy || move.status() == "running" || (move.status() == "complete" && move.unsettled());
+      if (!move.start_error().empty()) start_error = move.start_error();
+      const bool is_starting = !move.starting().empty() && move.start_error().empty();
+      busy = busy || move.status() == "running" || (move.status() == "complete" && move.unsettled()) || is_starting;
       // If a job was stopped in vain, the leader is about to cancel the drain.
       if (move.status() == "failed" && move.given_up() && move.instances().empty()) ++given_up;
     }
 
     if (!busy && data.volumes_left() == 0) {
       co_await warn_of_named_volumes(context, node, data);
+      if (!start_error.empty()) co_return Error(Code::kIo, "the data has moved, but " + start_error);
       co_return Result<>();
     }
     if (!busy && !node.has_drain_strategy())

@@ -146,7 +146,7 @@ io::Task<void> warn_of_homes(Context& context, const Flags& flags, std::string n
   for (const std::string& warning : homes.downtime_warnings()) context.ui().warn(printable("Warning: " + warning));
   if (flags.on("move-data") || homes.data_warnings().empty()) co_return;
   for (const std::string& warning : homes.data_warnings()) context.ui().warn(printable("Warning: " + warning));
-  context.ui().warn("With -move-data, a drain takes named and dynamic volumes along");
+  context.ui().warn("With -move-data, a drain takes volumes and host paths along");
 }
 
 io::Task<int> follow_drain(Context& context, const Flags& flags, std::string node_id) {

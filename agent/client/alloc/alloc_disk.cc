@@ -3,7 +3,6 @@
 #include <format>
 
 #include "agent/client/alloc/alloc_job.h"
-#include "agent/client/alloc/disk_migration.h"
 #include "agent/client/context/task_group.h"
 #include "agent/client/hooks/task_hook.h"
 #include "agent/model/group_data.h"
@@ -98,7 +97,7 @@ io::Task<void> AllocDisk::copy_previous(const schema::Allocation& alloc, DiskSou
 
   copying_ = true;
   changed_();
-  const Result<Bytes> copied = co_await fetch_disk(context_, std::move(what), inheriting_.get_token());
+  const Result<Bytes> copied = co_await context_.fetch_disk(std::move(what), inheriting_.get_token());
   copying_ = false;
   arrived_ = copied.ok();
 

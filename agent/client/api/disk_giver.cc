@@ -1,7 +1,10 @@
 #include "agent/client/api/disk_giver.h"
 
-#include "agent/client/alloc/disk_pieces.h"
+#include <algorithm>
+
 #include "agent/client/client.h"
+#include "agent/client/disk_transfer/disk_mirror.h"
+#include "agent/client/disk_transfer/disk_pieces.h"
 #include "agent/schema/node.pb.h"
 #include "agent/schema/nodes.pb.h"
 
@@ -32,11 +35,30 @@ io::Task<endpoint::Outcome<>> DiskGiver::give(const schema::DiskPieceRequest& re
   }
   std::vector<std::string> tasks;
   for (const auto& task : alloc->tasks()) tasks.push_back(task->name());
-  auto read = [&, &allocs = client_.context().alloc_root]() -> Result<> {
-    STEPPE_TRY(const kernel::Beneath directory, allocs.sub(request.alloc_id()));
-    return read_disk_piece(directory, kept_directories(tasks), {request.path(), request.offset()}, kDiskPiece, reply);
+  std::erase_if(passes_, [this](const auto& entry) { return client_.find(entry.first) == nullptr; });
+  std::shared_ptr<DiskSourcePass> pass = std::exchange(passes_[request.alloc_id()], nullptr);
+  if (pass == nullptr) pass = std::make_shared<DiskSourcePass>();
+
+  auto read = [&, &context = client_.context()]() -> Result<> {
+    STEPPE_TRY(const kernel::Beneath directory, context.alloc_root.sub(request.alloc_id()));
+    if (!request.has_step())
+      return read_disk_piece(directory, kept_directories(tasks), {request.path(), request.offset()}, kDiskPiece, reply);
+    if (!std::ranges::contains(kept_directories(tasks), request.step().directory())) {
+      reply.mutable_answer()->set_missing(true);
+      return {};
+    }
+
+    // Without an answer, the new node asks for pieces.
+    auto answer = pass->take(directory, context.alloc_root_path + "/" + request.alloc_id(), request.step());
+    if (!answer.ok()) return answer.error().code() == Code::kUnsupported ? Result<>() : answer.error();
+    *reply.mutable_answer() = *std::move(answer);
+    return {};
   };
   const Result<> done = co_await io::run_blocking(client_.loop(), std::move(read));
+  passes_[request.alloc_id()] = std::move(pass);
+
+  if (!done.ok() && (done.error().code() == Code::kUnavailable || done.error().code() == Code::kExists))
+    co_return endpoint::Failure(503, Code::kUnavailable, done.error().message());
   // Asking again would not help.
   if (!done.ok()) co_return endpoint::Failure(500, Code::kInvalid, done.error().message());
   // What was removed meanwhile was read in part.

@@ -1,6 +1,8 @@
 #pragma once
 
 #include <functional>
+#include <map>
+#include <memory>
 #include <string>
 #include <string_view>
 
@@ -9,6 +11,7 @@
 namespace steppe::client {
 
 class Client;
+class DiskSourcePass;
 
 // The method Allocations.DiskPiece. Loop thread of the client, which outlives it.
 class DiskGiver {
@@ -21,6 +24,7 @@ class DiskGiver {
  private:
   Client& client_;
   Token token_;
+  std::map<std::string, std::shared_ptr<DiskSourcePass>> passes_;  // by alloc; one that is taking a step is not here
 };
 
 }  // namespace steppe::client

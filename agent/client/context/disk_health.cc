@@ -1,60 +1,66 @@
 #include "agent/client/context/disk_health.h"
 
-#include <fcntl.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
+#include <cerrno>
 #include <format>
 #include <set>
 
+#include "agent/client/context/disk_probe.h"
 #include "agent/client/context/tick.h"
-#include "init/sys/kernel/file_access.h"
-#include "init/sys/kernel/host_file.h"
 
 namespace steppe::client {
 namespace {
 
-// Only whether it returns matters. statfs(2) reaches a file server, and fsync(2) a local device.
-Result<> touch_disk(const std::string& path, std::set<dev_t>& touched) {
-  STEPPE_TRY(const kernel::Fd directory, kernel::open_host(path, O_RDONLY | O_DIRECTORY));
-  struct stat status{};
-  if (::fstat(directory.get(), &status) == 0 && !touched.insert(status.st_dev).second) return {};
+using MaybeFailing = std::optional<model::FailingDisk>;
 
-  STEPPE_TRY_VOID(kernel::file_system_usage(directory));
-  (void)::fsync(directory.get());
-  return {};
+// (blocks) Notes in `at` which directory it is looking at. A disk that cannot be read is worse than a read-only one.
+Result<MaybeFailing> probe_own_disks(const std::vector<std::string>& paths, std::atomic<size_t>& at) {
+  MaybeFailing worst;
+  std::set<dev_t> probed;
+  for (size_t i = 0; i < paths.size(); ++i) {
+    at = i;
+    struct stat status{};
+    const bool is_seen = ::stat(paths[i].c_str(), &status) == 0;
+    if (is_seen ? !probed.insert(status.st_dev).second : errno == ENOENT) continue;
+
+    MaybeFailing failing = probe_disk(paths[i], DiskProbe::kFlush);
+    if (failing && (!worst || failing->fault > worst->fault)) worst = std::move(failing);
+  }
+
+  at = 0;
+  return worst ? worst : find_missing_disk(paths.front(), paths);
 }
 
 }  // namespace
 
-io::Task<std::optional<model::FailingDisk>> DiskHealth::look(std::stop_token stop) {
-  if (state_.stalled_for() >= settings_.limit) {
-    co_return model::FailingDisk{model::DiskFault::kHung,
-                                 "the node's disk does not answer: its state cannot be written"};
-  }
+io::Task<MaybeFailing> DiskHealth::look(std::stop_token stop) {
+  constexpr model::DiskFault kHung = model::DiskFault::kHung;
+  if (state_.stalled_for() >= settings_.limit)
+    co_return model::FailingDisk{kHung, "the node's disk does not answer: its state cannot be written"};
+  if (settings_.directories.empty()) co_return std::nullopt;
 
-  auto touch_all = [paths = settings_.directories, at = touching_]() -> Result<> {
-    std::set<dev_t> touched;
-    for (size_t i = 0; i < paths.size(); ++i) {
-      *at = i;
-      (void)touch_disk(paths[i], touched);
-    }
-    return {};
-  };
-  const Result<> answer = co_await guard_.run(std::move(touch_all), io::Deadline::in(loop_, settings_.limit, stop));
-  if (answer.ok() || answer.error().code() != Code::kTimeout || settings_.directories.empty()) co_return std::nullopt;
-  co_return model::FailingDisk{model::DiskFault::kHung,
+  auto probe = [paths = settings_.directories, at = touching_] { return probe_own_disks(paths, *at); };
+  const Result<MaybeFailing> answer =
+      co_await guard_.run(std::move(probe), io::Deadline::in(loop_, settings_.limit, stop));
+  if (answer.ok()) co_return *answer;
+  if (answer.error().code() != Code::kTimeout) co_return failing_;
+  co_return model::FailingDisk{kHung,
                                std::format("the node's disk does not answer at {}", settings_.directories[*touching_])};
 }
 
 io::Task<void> DiskHealth::run(std::function<void()> changed, std::stop_token stop) {
-  const auto next_look = [this] { return next_tick(loop_.now(), settings_.period / (failing_ ? 10 : 1)); };
-  while ((co_await io::sleep_until(loop_, next_look(), stop)).ok()) {
-    std::optional<model::FailingDisk> now = co_await look(stop);
-    if (stop.stop_requested() || now == failing_) continue;
+  while (true) {
+    MaybeFailing now = co_await look(stop);
+    if (stop.stop_requested()) break;
+    if (now.has_value() != failing_.has_value() || (now && now->fault != failing_->fault)) {
+      failing_ = std::move(now);
+      changed();
+    }
 
-    failing_ = std::move(now);
-    changed();
+    const bool hangs = failing_ && failing_->fault == model::DiskFault::kHung;
+    if (!(co_await io::sleep_until(loop_, next_tick(loop_.now(), settings_.period / (hangs ? 10 : 1)), stop)).ok())
+      break;
   }
 }
 

@@ -48,13 +48,14 @@ class ArtifactHook final : public TaskHook {
 
   io::Task<bool> take_staged(const TaskInput& input, const ArtifactFetcher::Request& request,
                              const kernel::Beneath& directory) const {
-    if (input.alloc->previous_allocation().empty()) co_return false;
-
     const std::string own = input.directory->path();
-    const StagedArtifacts staged(own.substr(0, own.rfind('/')), input.alloc->previous_allocation(),
-                                 input.alloc->job().version());
-    co_return co_await io::run_blocking(context_.loop,
-                                        [&] { return staged.take(input.name(), request, directory).ok(); });
+    const auto take_from = [&](const std::string& key) {
+      const StagedArtifacts staged(own.substr(0, own.rfind('/')), key, input.alloc->job().version());
+      return !key.empty() && staged.take(input.name(), request, directory).ok();
+    };
+    co_return co_await io::run_blocking(context_.loop, [&] {
+      return take_from(input.alloc->previous_allocation()) || take_from(staging_key_of_instance(*input.alloc));
+    });
   }
 
   io::Task<Result<>> fetch(const TaskInput& input, const schema::TaskArtifact& artifact, const TaskFile& target,
@@ -108,6 +109,10 @@ ArtifactFetcher::Request artifact_request(const TaskInput& input, const schema::
   for (const auto& [key, value] : artifact.getter_options()) request.options[key] = env.replace(value);
   for (const auto& [key, value] : artifact.getter_headers()) request.headers[key] = env.replace(value);
   return request;
+}
+
+std::string staging_key_of_instance(const schema::Allocation& alloc) {
+  return StagedArtifacts::instance_key(alloc.namespace_(), alloc.name(), alloc.job().create_index());
 }
 
 std::unique_ptr<TaskHook> make_artifact_hook(const TaskHookContext& context, const TaskInput& input,

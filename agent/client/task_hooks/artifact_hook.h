@@ -18,4 +18,7 @@ inline constexpr Duration kArtifactTimeLimit = std::chrono::hours(24);  // The f
 ArtifactFetcher::Request artifact_request(const TaskInput& input, const schema::TaskArtifact& artifact,
                                           ArtifactLimit limit);
 
+// Artifacts that were fetched ahead for the allocation's instance are staged under this key.
+std::string staging_key_of_instance(const schema::Allocation& alloc);
+
 }  // namespace steppe::client

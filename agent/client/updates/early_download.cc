@@ -86,10 +86,10 @@ std::vector<TaskInput> future_tasks(const ClientContext& context, const AllocRun
   return tasks;
 }
 
-io::Task<Result<>> download_early(DownloadParts parts, TaskInput task, std::function<void(std::string)> progress,
-                                  std::stop_token stop) {
+io::Task<Result<>> download_early(DownloadParts parts, TaskInput task, std::string staging_key,
+                                  std::function<void(std::string)> progress, std::stop_token stop) {
   const ClientContext& context = parts.context;
-  const StagedArtifacts staged(context.alloc_root_path, task.alloc->id(), task.alloc->job().version());
+  const StagedArtifacts staged(context.alloc_root_path, staging_key, task.alloc->job().version());
   const ArtifactLimit limit = context.hold_to_disk ? ArtifactLimit::kEphemeralDisk : ArtifactLimit::kNode;
 
   for (const schema::TaskArtifact& artifact : task.task->artifacts()) {

@@ -17,8 +17,9 @@ struct DownloadParts {
 // Returns the tasks of the job's version `next`, as far as the allocation that it will replace can tell.
 std::vector<TaskInput> future_tasks(const ClientContext& context, const AllocRunner& running, schema::Job next);
 
-// Brings the task's image and artifacts to the node. It leaves out what only the new allocation can name.
-io::Task<Result<>> download_early(DownloadParts parts, TaskInput task, std::function<void(std::string)> progress,
-                                  std::stop_token stop);
+// Brings the task's image and artifacts to the node. It leaves out what only the new allocation can name. The
+// artifacts are staged under `staging_key`, by which that allocation looks for them.
+io::Task<Result<>> download_early(DownloadParts parts, TaskInput task, std::string staging_key,
+                                  std::function<void(std::string)> progress, std::stop_token stop);
 
 }  // namespace steppe::client

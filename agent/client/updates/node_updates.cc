@@ -142,8 +142,9 @@ io::Task<Result<>> NodeUpdates::download_once(Preparation& work, schema::Job nex
   };
   if (work.last_failure.empty()) progress("downloading, while this version keeps running");
 
+  const std::string id = work.runner.alloc().id();
   for (TaskInput& task : future_tasks(parts_.context, work.runner, std::move(next)))
-    STEPPE_CO_TRY_VOID(co_await download_early(parts_, std::move(task), progress, work.stop.get_token()));
+    STEPPE_CO_TRY_VOID(co_await download_early(parts_, std::move(task), id, progress, work.stop.get_token()));
   co_return Result<>();
 }
 
@@ -222,9 +223,11 @@ io::Task<Result<>> NodeUpdates::stop_under_lock(Preparation& work) const {
   co_return Result<>();
 }
 
-io::Task<void> NodeUpdates::sweep() const {
+io::Task<void> NodeUpdates::sweep() {
+  co_await ahead_.expire();
+
   const std::string& root = parts_.context.alloc_root_path;
-  std::set<std::string> wanted;
+  std::set<std::string> wanted = ahead_.staged();
   for (const auto& [id, runner] : allocs_) {
     if (runner->finished()) continue;
 

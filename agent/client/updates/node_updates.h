@@ -1,5 +1,6 @@
 #pragma once
 
+#include "agent/client/updates/downloads_ahead.h"
 #include "agent/client/updates/early_download.h"
 #include "agent/client/updates/fallback.h"
 #include "agent/model/next_version.h"
@@ -23,7 +24,8 @@ class NodeUpdates {
 
   void describe(schema::Allocation& status) const;
   // Removes the staged artifacts that no allocation will take.
-  io::Task<void> sweep() const;
+  io::Task<void> sweep();
+  DownloadsAhead& ahead() { return ahead_; }
 
  private:
   using Stage = model::UpdateReport::Stage;
@@ -52,6 +54,7 @@ class NodeUpdates {
   io::Scope& scope_;
   const std::function<void(const std::string&)> changed_;
   std::map<std::string, std::shared_ptr<Preparation>> preparations_;  // by allocation
+  DownloadsAhead ahead_{parts_, scope_};
 };
 
 }  // namespace steppe::client

@@ -1,5 +1,6 @@
 #include "agent/client/volumes/copy_records.h"
 
+#include <cerrno>
 #include <format>
 
 #include "agent/client/volumes/copy_rules.h"
@@ -12,6 +13,34 @@ namespace {
 // A namespace and a name together can be too long for a file's name.
 std::string copy_file_name(const std::string& key) { return hex(upgrade::sha256(as_bytes(key))); }
 
+// This file holds room for the record that retires a copy on a full disk.
+constexpr const char* kRecordReserve = ".reserve";
+constexpr Bytes kRecordReserveSize = Bytes::kib(64);
+
+// (blocks)
+Result<> keep_record_reserve(const std::string& directory) {
+  STEPPE_TRY(const kernel::Beneath tree, private_directory(directory));
+  if (tree.stat(kRecordReserve).ok()) return {};
+  return tree.write(kRecordReserve, as_bytes(std::string(kRecordReserveSize.count, 'x')), 0600);
+}
+
+// (blocks) Until a copy retires, its tasks run and would take the room that the reserve gives up.
+Result<> write_copy_record(const std::string& directory, const schema::CopyRecord& record) {
+  const std::string name = copy_file_name(volumes::copy_attribute(record.move()));
+  Result<> written = write_record(directory, name, record.SerializeAsString());
+  if (written.ok()) (void)keep_record_reserve(directory);  // The next record tries again.
+  if (written.ok() || written.error().sys_errno() != ENOSPC) return written;
+  if (volumes::copy_state_named(record.state()) != volumes::CopyState::kMoved) return written;
+
+  STEPPE_TRY_VOID(remove_record(directory, kRecordReserve));
+  return write_record(directory, name, record.SerializeAsString());
+}
+
+bool is_record_of_source(const schema::CopyRecord& record) {
+  const volumes::CopyState state = volumes::copy_state_named(record.state());
+  return state == volumes::CopyState::kFrozen || state == volumes::CopyState::kMoved;
+}
+
 VolumeHold hold_of(const schema::CopyRecord& record) {
   VolumeHold hold{record.move().name(), record.path(), "it is being moved"};
   if (volumes::copy_state_named(record.state()) == volumes::CopyState::kMoved)
@@ -23,7 +52,10 @@ VolumeHold hold_of(const schema::CopyRecord& record) {
 }  // namespace
 
 io::Task<void> CopyRecords::load() {
-  const auto stored = co_await io::run_blocking(node_.loop, [this] { return read_records(directory()); });
+  const auto stored = co_await io::run_blocking(node_.loop, [this] {
+    (void)keep_record_reserve(directory());  // The disk may be full already.
+    return read_records(directory());
+  });
   if (!stored.ok()) node_.logger.error("the records of moved volumes cannot be read", {{"error", stored.error()}});
 
   for (const std::string& bytes : stored.value_or(std::vector<std::string>())) {
@@ -41,29 +73,50 @@ void CopyRecords::describe(schema::Node& node) const {
     at = at->first.starts_with(volumes::kCopyAttributes) ? attributes.erase(at) : std::next(at);
 
   attributes[volumes::kRecordsMovesAttribute] = "true";
+  attributes[volumes::kTransfersAllAttribute] = "true";
   for (const auto& [key, record] : records_) attributes[key] = record.state() + " " + record.move().id();
 }
 
 io::Task<Result<>> CopyRecords::store(schema::CopyRecord record) {
   const std::string key = volumes::copy_attribute(record.move());
-  const auto write = [&] { return write_record(directory(), copy_file_name(key), record.SerializeAsString()); };
-  STEPPE_CO_TRY_VOID(co_await io::run_blocking(node_.loop, write));
+  const Result<> written =
+      co_await io::run_blocking(node_.loop, [&] { return write_copy_record(directory(), record); });
+  if (!written.ok() && !is_record_of_source(record)) co_return written;
+
+  if (written.ok()) unsaved_.erase(key);
+  else if (unsaved_.insert(key).second)
+    node_.logger.warn("the record of a move is only in memory",
+                      {{"volume", record.move().name()}, {"error", written.error()}});
 
   records_[key] = std::move(record);
   node_.client->refresh_node();
   co_return Result<>();
 }
 
-// A removal is not synced, so the record is made harmless first.
+io::Task<void> CopyRecords::save_again(std::string key) {
+  if (!unsaved_.contains(key)) co_return;
+  const schema::CopyRecord record = records_.at(key);
+  const Result<> written =
+      co_await io::run_blocking(node_.loop, [&] { return write_copy_record(directory(), record); });
+  if (written.ok()) unsaved_.erase(key);
+}
+
+// A removal is not synced, so the record is made harmless first. A source's record that stays on a failed disk only
+// keeps tasks off after a restart, until the leader has settled its move again.
 io::Task<Result<>> CopyRecords::forget(std::string key) {
   if (!records_.contains(key)) co_return Result<>();
+  const bool of_source = is_record_of_source(records_.at(key));
   schema::CopyRecord harmless = records_.at(key);
   harmless.set_state(volumes::name_of(volumes::CopyState::kLive));
-  STEPPE_CO_TRY_VOID(co_await store(std::move(harmless)));
+  const Result<> stored = co_await store(std::move(harmless));
+  if (!stored.ok() && !of_source) co_return stored;
 
   records_.erase(key);
+  unsaved_.erase(key);
   node_.client->refresh_node();
-  co_return co_await io::run_blocking(node_.loop, [&] { return remove_record(directory(), copy_file_name(key)); });
+  const Result<> removed =
+      co_await io::run_blocking(node_.loop, [&] { return remove_record(directory(), copy_file_name(key)); });
+  co_return of_source ? Result<>() : removed;
 }
 
 CopyRecords::Reservation CopyRecords::reserve(const schema::CopyRecord& record) {

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <map>
+#include <set>
 #include <string>
 
 #include "agent/client/volumes/path_uses.h"
@@ -20,8 +21,12 @@ class CopyRecords {
 
   // The key is volumes::copy_attribute(). Callers change one key at a time.
   const std::map<std::string, schema::CopyRecord>& all() const { return records_; }
+  // Data must be able to leave a full or read-only disk, so a source's record that cannot be written counts from memory.
+  // If it is lost, the leader freezes and verifies the copy again, or has recorded the move's end itself.
   io::Task<Result<>> store(schema::CopyRecord record);
   io::Task<Result<>> forget(std::string key);
+  // Writes the record if it is only in memory.
+  io::Task<void> save_again(std::string key);
 
   // Keeps tasks off a volume for as long as it lives, before there is a record.
   using Reservation = std::shared_ptr<const schema::CopyRecord>;
@@ -37,6 +42,7 @@ class CopyRecords {
   NodeLink& node_;
   const PathUses& uses_;
   std::map<std::string, schema::CopyRecord> records_;
+  std::set<std::string> unsaved_;
   std::vector<Reservation::weak_type> reserved_;
 };
 

@@ -14,6 +14,12 @@ CopyState state_for_move(const schema::CopyRecord& record, std::string_view move
   return state == CopyState::kMoved ? CopyState::kOutdated : CopyState::kBusy;
 }
 
+CopyState state_for_target(const schema::CopyRecord& record, const schema::VolumeMove& move) {
+  const CopyState state = state_for_move(record, move.id());
+  const bool is_base = !move.base_move_id().empty() && move.base_move_id() == record.move().id();
+  return state == CopyState::kOutdated && is_base ? CopyState::kBase : state;
+}
+
 Result<CopyState> state_after(CopyState state, const schema::MoveOrder& order) {
   using enum CopyState;
   namespace verbs = volumes::order;
@@ -23,7 +29,8 @@ Result<CopyState> state_after(CopyState state, const schema::MoveOrder& order) {
   };
 
   if (order.verb() == verbs::kInspect) return state;
-  if (is(verbs::kReceive, {kEmpty, kIncoming}) || (is(verbs::kReceive, {kMissing}) && move.named())) return kIncoming;
+  if (is(verbs::kReceive, {kEmpty, kIncoming, kBase}) || (is(verbs::kReceive, {kMissing}) && move.named()))
+    return kIncoming;
   if (is(verbs::kOpen, {kIncoming, kArrived})) return kArrived;
   if (is(verbs::kFreeze, {kLive, kEmpty, kFrozen})) return kFrozen;
   if (is(verbs::kRetire, {kFrozen, kMoved})) return kMoved;

@@ -34,6 +34,25 @@ TEST(CopyRules, OnlyTheOwnerDeletesOrRevivesAMovedCopy) {
   EXPECT_EQ(state_after(kMoved, order).value(), kLive);
 }
 
+TEST(CopyRules, AMoveStartsOnlyFromTheRetiredCopyThatItNames) {
+  schema::CopyRecord record;
+  record.mutable_move()->set_id("first");
+  schema::MoveOrder order;
+  order.set_verb(verbs::kReceive);
+  order.mutable_move()->set_id("back");
+  const auto receives = [&](volumes::CopyState recorded, const char* base) {
+    record.set_state(name_of(recorded));
+    order.mutable_move()->set_base_move_id(base);
+    return state_after(state_for_target(record, order.move()), order).ok();
+  };
+
+  EXPECT_TRUE(receives(kMoved, "first"));
+  EXPECT_FALSE(receives(kMoved, "another"));
+  EXPECT_FALSE(receives(kMoved, ""));
+  for (const auto state : {kLive, kArrived, kFrozen, kIncoming})
+    EXPECT_FALSE(receives(state, "first")) << name_of(state);
+}
+
 TEST(CopyRules, ACopyThatHasThawedIsNotHandedOver) {
   schema::MoveOrder order;
   order.mutable_move()->set_stopping(true);

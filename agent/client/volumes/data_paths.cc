@@ -5,6 +5,7 @@
 #include <filesystem>
 #include <format>
 
+#include "agent/client/volumes/mkdir_plugin.h"
 #include "agent/model/group_data.h"
 #include "init/sys/kernel/host_path.h"
 #include "init/sys/tree/tree_walk.h"
@@ -69,7 +70,7 @@ Result<std::string> data_path(const NodeLink& node, std::string_view space, cons
 
 Result<std::string> resolve_host_path(const VolumeSettings& settings, const std::string& path) {
   std::error_code failed;
-  const std::string real = normal_data_path(std::filesystem::weakly_canonical(path, failed));
+  std::string real = normal_data_path(std::filesystem::weakly_canonical(path, failed));
   if (failed) return Error::from_errno(failed.value(), "resolve " + path);
 
   if (!settings.host_path_root.empty()) {
@@ -81,6 +82,23 @@ Result<std::string> resolve_host_path(const VolumeSettings& settings, const std:
   STEPPE_TRY_VOID(check_holds_data(real));
   STEPPE_TRY_VOID(check_not_the_agents(settings, real));
   return real;
+}
+
+Result<> make_data_directory(const VolumeSettings& settings, std::string_view kind, const std::string& path) {
+  if (kind == model::kNamedVolume) {
+    STEPPE_TRY(const kernel::Beneath all, open_on_disk(settings.named_dir));
+    return all.make_directories(path.substr(settings.named_dir.size() + 1), 0755);
+  }
+  if (kind != model::kHostPath) return {};
+
+  std::error_code failed;
+  if (!settings.host_path_root.empty()) {
+    std::filesystem::create_directories(settings.host_path_root, failed);  // Opening it says what is wrong.
+    STEPPE_TRY_VOID(open_on_disk(settings.host_path_root));
+  }
+  std::filesystem::create_directories(path, failed);
+  if (failed) return Error::from_errno(failed.value(), "make " + path);
+  return {};
 }
 
 }  // namespace steppe::client

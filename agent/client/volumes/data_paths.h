@@ -18,4 +18,7 @@ Result<std::string> data_path(const NodeLink& node, std::string_view space, cons
 // Call it before the path is read or written, and use what it returns. The path need not exist.
 Result<std::string> resolve_host_path(const VolumeSettings& settings, const std::string& path);
 
+// (blocks) Makes the directory of a named volume or a host path, unless it exists. A machine must have a data partition.
+Result<> make_data_directory(const VolumeSettings& settings, std::string_view kind, const std::string& path);
+
 }  // namespace steppe::client

@@ -1,17 +1,22 @@
 #include "agent/client/volumes/move_orders.h"
 
 #include <fcntl.h>
+#include <linux/magic.h>
+#include <sys/vfs.h>
+#include <unistd.h>
 
+#include <filesystem>
 #include <format>
 
 #include "agent/client/volumes/copy_rules.h"
-#include "agent/client/volumes/mkdir_plugin.h"
+#include "agent/client/volumes/data_paths.h"
+#include "agent/model/group_data.h"
+#include "agent/schema/alloc.pb.h"
 #include "agent/volumes/archive/attributes.h"
 #include "agent/volumes/archive/replacement.h"
 #include "agent/volumes/rows.h"
 #include "init/sys/kernel/file_access.h"
 #include "init/sys/kernel/host_file.h"
-#include "init/sys/tree/tree_walk.h"
 
 namespace steppe::client {
 
@@ -21,11 +26,14 @@ namespace {
 
 constexpr Duration kCopySweepPeriod = std::chrono::seconds(5), kPassLifetime = std::chrono::minutes(5);
 
-std::string parent_of_copy(const std::string& path) { return path.substr(0, path.rfind('/')); }
+std::string parent_of_copy(const std::string& path) { return std::filesystem::path(path).parent_path(); }
 
 // (blocks) If the parent of a recorded copy is missing too, its disk may only be away.
 Result<CopyState> look_at_copy(const std::string& path, bool recorded) {
   if (recorded) STEPPE_TRY_VOID(kernel::Beneath::at(parent_of_copy(path)));
+  std::error_code ignored;  // Opening it says what is wrong.
+  if (std::filesystem::exists(path, ignored) && !std::filesystem::is_directory(path, ignored)) return CopyState::kLive;
+
   const Result<kernel::Beneath> volume = kernel::Beneath::at(path);
   if (!volume.ok() && volume.error().code() == Code::kNotFound) return CopyState::kMissing;
   if (!volume.ok()) return volume.error();
@@ -41,17 +49,33 @@ Result<uint64_t> disk_reserve(const std::string& path) {
   return std::min(disk.total / 20, Bytes::gib(1).count);
 }
 
-// (blocks)
-Result<> make_named_volume(const std::string& named_dir, const std::string& path) {
-  STEPPE_TRY(const kernel::Beneath all, open_on_disk(named_dir));
-  return all.make_directories(path.substr(named_dir.size() + 1), 0755);
+// (blocks) On a share, the two ends of a move could be one directory.
+Result<> check_not_shared(const std::string& path) {
+  struct statfs fs{};
+  if (::statfs(path.c_str(), &fs) != 0) return Error::from_errno(errno, "look at " + path);
+  for (const uint32_t shared : std::initializer_list<uint32_t>{NFS_SUPER_MAGIC, CIFS_SUPER_MAGIC, SMB2_SUPER_MAGIC,
+                                                               CEPH_SUPER_MAGIC, FUSE_SUPER_MAGIC, V9FS_MAGIC}) {
+    if (static_cast<uint32_t>(fs.f_type) == shared) return {Code::kUnsupported, path + " is on a network file system"};
+  }
+  return {};
 }
 
-// (blocks) It syncs, because a part of the files must not outlive their record.
-Result<> remove_named_volume(const std::string& path) {
+// (blocks) It syncs, because a part of the files must not outlive their record. A directory may be a mount point.
+Result<> remove_rowless_copy(const std::string& kind, const std::string& path) {
   STEPPE_TRY(const kernel::Beneath parent, kernel::Beneath::at(parent_of_copy(path)));
-  STEPPE_TRY_VOID(parent.remove_tree(path.substr(path.rfind('/') + 1)));
-  return volumes::sync_volume(parent);
+  if (kind == model::kNamedVolume) {
+    STEPPE_TRY_VOID(parent.remove_tree(path.substr(path.rfind('/') + 1)));
+    return volumes::sync_volume(parent);
+  }
+
+  STEPPE_TRY(const kernel::Beneath volume, kernel::Beneath::at(path));
+  STEPPE_TRY(const auto entries, volume.list("", volumes::kMostFiles));
+  for (const kernel::DirectoryEntry& entry : entries) {
+    if (volumes::is_volume_data(entry.name)) STEPPE_TRY_VOID(volume.remove_tree(entry.name));
+  }
+  STEPPE_TRY_VOID(volumes::sync_volume(volume));
+  if (kind == model::kHostPath) (void)::rmdir(path.c_str());
+  return {};
 }
 
 }  // namespace
@@ -66,7 +90,14 @@ Result<schema::MoveAnswer> MoveOrders::Pass::step(const schema::MoveOrder& order
   if (verb == verbs::kBeginPass && state == CopyState::kIncoming) {
     STEPPE_TRY(target, volumes::MirrorTarget::begin(path, writers, {order.disk_bytes()}, order.files()));
   } else if (verb == verbs::kBeginPass) {
-    STEPPE_TRY(source, volumes::MirrorSource::begin(path, writers));
+    std::error_code ignored;
+    if (std::filesystem::is_regular_file(path, ignored)) {
+      return Error(Code::kUnsupported,
+                   path + " is a file, and only a directory can move: bind its directory, or mount it read-only");
+    }
+
+    const auto holes = order.current_peer() ? volumes::Holes::kSkipped : volumes::Holes::kAsZeros;
+    STEPPE_TRY(source, volumes::MirrorSource::begin(path, writers, holes));
     answer.set_content_bytes(source->listing().content_bytes);
     answer.set_disk_bytes(source->listing().disk_bytes);
     answer.set_files(source->listing().files.size());
@@ -88,19 +119,43 @@ MoveOrders::Work& MoveOrders::work_on(const std::string& key) {
   return work_.try_emplace(key, Work{io::HangGuard(node_.loop)}).first->second;
 }
 
+io::Task<Result<std::string>> MoveOrders::rowless_path(const schema::VolumeMove& move, io::Deadline deadline) {
+  // A move that has begun ends where it began, whatever the node's configuration says by now.
+  const std::string key = volumes::copy_attribute(move);
+  const auto record = records_.all().find(key);
+  if (record != records_.all().end() && !move.kind().empty() && record->second.move().id() == move.id())
+    co_return record->second.path();
+
+  schema::HomeData data;
+  data.set_kind(volumes::moved_kind(move));
+  data.set_name(move.name());
+  STEPPE_CO_TRY(std::string path, data_path(node_, move.space(), data));
+  if (data.kind() == model::kHostVolume && !node_.client->context.node->host_volumes().at(move.name()).id().empty())
+    co_return Error(Code::kDenied, std::format("its volume {} is a dynamic one", move.name()));
+  if (data.kind() != model::kHostPath) co_return path;
+
+  auto resolve = [settings = node_.settings, path] { return resolve_host_path(settings, path); };
+  co_return co_await work_on(key).disk.run(std::move(resolve), std::move(deadline));
+}
+
 // The caller has the volume's turn. The record of a volume that is gone is dropped.
 io::Task<Result<MoveOrders::Copy>> MoveOrders::find(schema::VolumeMove move, io::Deadline deadline) {
   const auto own_id = [this](const schema::VolumeMove& one) {
     return one.source_node_id() == node_.client->context.node->id() ? one.source_id() : one.target_id();
   };
   Copy copy{volumes::copy_attribute(move)};
+  copy.kind = volumes::moved_kind(move);
   const auto& records = records_.all();
 
   if (move.named()) {
-    const std::string below = move.space() + "/" + move.name();
-    if (!kernel::is_plain_path(below) || std::ranges::count(below, '/') != 1)
-      co_return Error(Code::kInvalid, std::format("\"{}\" is not the name of a volume", move.name()));
-    copy.path = node_.settings.named_dir + "/" + below;
+    const Result<std::string> path = co_await rowless_path(move, deadline);
+    if (!path.ok()) {
+      const Code code = path.error().code();
+      if (code != Code::kDenied && code != Code::kNotFound) co_return path.error();
+      copy.allowed = Error(Code::kInvalid, path.error().message());
+      co_return copy;
+    }
+    copy.path = *path;
   } else {
     STEPPE_CO_TRY(copy.dynamic, host_volumes_.find(move.name()));
     const std::string id = copy.dynamic ? copy.dynamic->id() : "";
@@ -113,10 +168,12 @@ io::Task<Result<MoveOrders::Copy>> MoveOrders::find(schema::VolumeMove move, io:
   const bool recorded = records.contains(copy.key);
   STEPPE_CO_TRY(copy.state,
                 co_await work_on(copy.key).disk.run(std::bind_front(look_at_copy, copy.path, recorded), deadline));
-  if (copy.state == CopyState::kMissing && copy.dynamic)
+  if (copy.state == CopyState::kMissing && copy.kind == model::kHostVolume)
     co_return Error(Code::kUnavailable, std::format("volume {} is not available on the node", move.name()));
 
   if (copy.state == CopyState::kMissing) STEPPE_CO_TRY_VOID(co_await records_.forget(copy.key));
+  else if (recorded && move.target_node_id() == node_.client->context.node->id())
+    copy.state = state_for_target(records.at(copy.key), move);
   else if (recorded) copy.state = state_for_move(records.at(copy.key), move.id());
   co_return copy;
 }
@@ -146,11 +203,15 @@ io::Task<Result<>> MoveOrders::receive(const Copy& copy, schema::CopyRecord reco
   STEPPE_CO_TRY_VOID(uses_.check_unused(copy.path, PathUse::Reach::kInside));
 
   io::HangGuard& disk = work_on(copy.key).disk;
-  if (!copy.dynamic)
-    STEPPE_CO_TRY_VOID(
-        co_await disk.run(std::bind_front(make_named_volume, node_.settings.named_dir, copy.path), deadline));
-  STEPPE_CO_TRY(const CopyState state, co_await disk.run(std::bind_front(look_at_copy, copy.path, false), deadline));
-  if (state != CopyState::kEmpty) co_return Error(Code::kExists, "it has a volume of this name with files in it");
+  auto prepare = [settings = node_.settings, kind = copy.kind, path = copy.path,
+                  may_be_shared = !record.move().kind().empty()]() -> Result<CopyState> {
+    STEPPE_TRY_VOID(make_data_directory(settings, kind, path));
+    if (may_be_shared) STEPPE_TRY_VOID(check_not_shared(path));
+    return look_at_copy(path, false);
+  };
+  STEPPE_CO_TRY(const CopyState state, co_await disk.run(std::move(prepare), deadline));
+  if (state != CopyState::kEmpty && copy.state != CopyState::kBase)
+    co_return Error(Code::kExists, "it has a volume of this name with files in it");
   co_return co_await records_.store(std::move(record));
 }
 
@@ -160,7 +221,8 @@ io::Task<Result<>> MoveOrders::discard(const Copy& copy, io::Deadline deadline) 
 
   if (copy.dynamic) STEPPE_CO_TRY_VOID(co_await host_volumes_.remove(*copy.dynamic, deadline));
   else
-    STEPPE_CO_TRY_VOID(co_await work_on(copy.key).disk.run(std::bind_front(remove_named_volume, copy.path), deadline));
+    STEPPE_CO_TRY_VOID(
+        co_await work_on(copy.key).disk.run(std::bind_front(remove_rowless_copy, copy.kind, copy.path), deadline));
   co_return co_await records_.forget(copy.key);
 }
 
@@ -204,12 +266,33 @@ io::Task<Result<schema::MoveAnswer>> MoveOrders::mirror(const Copy& copy, const 
                                    std::move(deadline));
 }
 
+Result<> MoveOrders::download(const schema::MoveOrder& order, schema::MoveAnswer& answer) const {
+  constexpr int64_t kLongestKeepMs = 7LL * 24 * 3600 * 1000;
+  const Duration keep = std::chrono::milliseconds(std::clamp<int64_t>(order.keep_ms(), 0, kLongestKeepMs));
+
+  answer.set_downloaded(true);
+  for (const std::string& encoded : order.allocs()) {
+    schema::Allocation alloc;
+    if (!alloc.ParseFromString(encoded) || !Uuid::parse(alloc.id()).ok())
+      return {Code::kInvalid, "an allocation of the order is damaged"};
+
+    // The leader would wait for a registry that is down.
+    const Result<bool> done = node_.client->download_ahead(alloc, keep);
+    if (!done.ok()) return {Code::kInvalid, done.error().message()};
+    if (!*done) answer.set_downloaded(false);
+  }
+  return {};
+}
+
 io::Task<Result<>> MoveOrders::obey(const schema::MoveOrder& order, schema::MoveAnswer& answer, io::Deadline deadline) {
+  if (order.verb() == volumes::order::kDownload) co_return download(order, answer);
+
   STEPPE_CO_TRY(const auto turn, co_await turns_.take(volumes::copy_attribute(order.move()), deadline));
   ordered_.set();
   if (order.verb() == volumes::order::kList) co_return co_await list(order, answer, deadline);
 
   STEPPE_CO_TRY(const Copy copy, co_await find(order.move(), deadline));
+  if (order.verb() == volumes::order::kReceive) STEPPE_CO_TRY_VOID(Result<>(copy.allowed));
   STEPPE_CO_TRY(const CopyState after, state_after(copy.state, order));
   if (!order.pass_id().empty()) {
     STEPPE_CO_TRY(answer, co_await mirror(copy, order, deadline));
@@ -232,7 +315,10 @@ io::Task<void> MoveOrders::run(std::stop_token stop) {
     for (const auto& [key, record] : std::map(records_.all())) {
       const io::Deadline deadline = io::Deadline::in(node_.loop, kCopySweepPeriod, stop);
       const auto turn = co_await turns_.take(key, deadline);
-      if (turn.ok()) (void)co_await find(record.move(), deadline);  // The next round tries again.
+      if (!turn.ok() || !records_.all().contains(key)) continue;
+
+      (void)co_await find(records_.all().at(key).move(), deadline);  // The next round tries again.
+      co_await records_.save_again(key);
     }
 
     bool passes = false;

@@ -11,7 +11,7 @@
 
 namespace steppe::client {
 
-// Carries out the leader's orders for the moves of named and dynamic volumes, as far as copy_rules.h allows them. Loop
+// Carries out the leader's orders for the moves of volumes and host paths, as far as copy_rules.h allows them. Loop
 // thread of the client.
 class MoveOrders {
  public:
@@ -43,9 +43,13 @@ class MoveOrders {
     std::string key, path = {};
     std::optional<schema::HostVolume> dynamic = {};
     volumes::CopyState state = volumes::CopyState::kMissing;
+    std::string kind = {};
+    Result<> allowed = {};  // It says why the node cannot have a copy that has no path.
   };
 
   Work& work_on(const std::string& key);
+  io::Task<Result<std::string>> rowless_path(const schema::VolumeMove& move, io::Deadline deadline);
+  Result<> download(const schema::MoveOrder& order, schema::MoveAnswer& answer) const;
   io::Task<Result<Copy>> find(schema::VolumeMove move, io::Deadline deadline);
   io::Task<Result<>> list(const schema::MoveOrder& order, schema::MoveAnswer& answer, io::Deadline deadline);
   io::Task<Result<>> receive(const Copy& copy, schema::CopyRecord record, io::Deadline deadline);

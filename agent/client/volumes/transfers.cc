@@ -4,11 +4,16 @@
 #include <cerrno>
 #include <format>
 
+#include "agent/client/volumes/data_paths.h"
 #include "agent/client/volumes/host_tools.h"
+#include "agent/model/group_data.h"
 #include "agent/volumes/archive/attributes.h"
 #include "agent/volumes/archive/replacement.h"
 #include "init/base/or_default.h"
+#include "init/base/text.h"
 #include "init/io/backoff.h"
+#include "init/io/path_file.h"
+#include "init/upgrade/sha256.h"
 
 namespace steppe::client {
 namespace {
@@ -17,8 +22,34 @@ constexpr Duration kListingLifetime = std::chrono::minutes(1), kUploadLifetime =
 constexpr Duration kUnpackPatience = std::chrono::seconds(2);
 constexpr Bytes kLongestRead = Bytes::mib(1), kLongestDigest = Bytes::mib(64);
 
-// A volume of the agent's configuration may have any name.
-std::string transfer_file_name(const std::string& volume) { return url_base64(as_bytes(volume)); }
+// A host volume's key is its name. That of other data has three parts, with a zero byte between them.
+struct TransferKey {
+  std::string kind, space, name;
+
+  static TransferKey of(const std::string& text) {
+    const std::vector<std::string_view> parts = split(text, '\0');
+    if (parts.size() != 3) return {model::kHostVolume, "", text};
+    return {std::string(parts[0]), std::string(parts[1]), std::string(parts[2])};
+  }
+
+  std::string text() const {
+    if (kind.empty() || kind == model::kHostVolume) return name;
+    return kind + '\0' + (kind == model::kNamedVolume ? space : "") + '\0' + name;
+  }
+};
+
+std::string transfer_key(const schema::VolumeExportRequest& request) {
+  return TransferKey{request.kind(), request.query().namespace_(), request.name()}.text();
+}
+
+std::string transfer_key(const schema::VolumeImportRequest& request) {
+  return TransferKey{request.kind(), request.write().namespace_(), request.name()}.text();
+}
+
+// A volume of the agent's configuration may have any name, and a path is too long for a file's.
+std::string transfer_file_name(const std::string& key) {
+  return key.contains('\0') ? hex(upgrade::sha256(as_bytes(key))) : url_base64(as_bytes(key));
+}
 
 // (blocks)
 Result<kernel::Beneath> open_for_import(const std::string& path, const schema::VolumeImportRequest& request) {
@@ -36,9 +67,22 @@ Result<kernel::Beneath> open_for_import(const std::string& path, const schema::V
 }  // namespace
 
 Result<std::string> VolumeTransfers::path_of(const std::string& name) const {
+  if (const TransferKey key = TransferKey::of(name); key.kind != model::kHostVolume) {
+    schema::HomeData data;
+    data.set_kind(key.kind);
+    data.set_name(key.name);
+    return data_path(node_, key.space, data);
+  }
+
   const auto& offered = node_.client->context.node->host_volumes();
   if (const auto found = offered.find(name); found != offered.end()) return found->second.path();
   return Error(Code::kUnavailable, std::format("volume {} is not available on the node", name));
+}
+
+std::function<Result<std::string>()> VolumeTransfers::real_path_of(const std::string& name) const {
+  Result<std::string> path = path_of(name);
+  if (!path.ok() || TransferKey::of(name).kind != model::kHostPath) return [path] { return path; };
+  return [settings = node_.settings, path] { return resolve_host_path(settings, *path); };
 }
 
 Result<> VolumeTransfers::check_free(const std::string& name) const {
@@ -52,7 +96,8 @@ std::vector<VolumeHold> VolumeTransfers::holds() const {
   for (const auto& [name, unused] : imports_) {
     const Result<> free = check_free(name);
     const Result<std::string> path = path_of(name);
-    if (!free.ok() && path.ok()) holds.push_back({name, *path, free.error().message(), PathUse::Reach::kAlsoAbove});
+    if (!free.ok() && path.ok())
+      holds.push_back({TransferKey::of(name).name, *path, free.error().message(), PathUse::Reach::kAlsoAbove});
   }
   return holds;
 }
@@ -98,12 +143,17 @@ io::Task<void> VolumeTransfers::discard_upload(std::string name, std::stop_token
 }
 
 io::Task<Result<VolumeTransfers::Archive>> VolumeTransfers::archive_of(std::string name, std::string version,
-                                                                       std::stop_token stop) {
-  STEPPE_CO_TRY(const std::string path, path_of(name));
+                                                                       volumes::Holes holes, std::stop_token stop) {
+  STEPPE_CO_TRY_VOID(path_of(name));
   if (!listings_.contains(name) || listings_[name].archive->version() != version) {
     listings_.erase(name);
-    STEPPE_CO_TRY(auto scanned,
-                  co_await on_volume_disk(node_.loop, [path] { return volumes::TreeArchive::scan(path); }, stop));
+    auto scan = [real_path = real_path_of(name), key = TransferKey::of(name), holes]() -> Result<volumes::TreeArchive> {
+      STEPPE_TRY(const std::string path, real_path());
+      if (io::kind_of_path(path) == io::PathKind::kMissing)
+        return Error(Code::kNotFound, std::format("the node has no {} {}", key.kind, key.name));
+      return volumes::TreeArchive::scan(path, holes);
+    };
+    STEPPE_CO_TRY(auto scanned, co_await on_volume_disk(node_.loop, std::move(scan), stop));
     listings_[name].archive = std::make_shared<volumes::TreeArchive>(std::move(scanned));
   }
 
@@ -119,14 +169,17 @@ io::Task<Result<>> VolumeTransfers::read(const schema::VolumeExportRequest& requ
   if (Bytes{request.length()} > (request.digest() ? kLongestDigest : kLongestRead))
     co_return Error(Code::kInvalid, "length is at most 1 MiB, or 64 MiB for a digest");
 
-  STEPPE_CO_TRY(const auto turn, co_await turns_.take(request.name(), deadline));
-  STEPPE_CO_TRY_VOID(check_free(request.name()));
+  const std::string name = transfer_key(request);
+  STEPPE_CO_TRY(const auto turn, co_await turns_.take(name, deadline));
+  STEPPE_CO_TRY_VOID(check_free(name));
   if (request.unused()) {
-    STEPPE_CO_TRY(const std::string path, path_of(request.name()));
+    STEPPE_CO_TRY(const std::string path, path_of(name));
     STEPPE_CO_TRY_VOID(uses_.check_unused(path, PathUse::Reach::kInside));
   }
 
-  STEPPE_CO_TRY(const Archive archive, co_await archive_of(request.name(), request.version(), deadline.stop));
+  // A leader that compares the archives of two nodes names no kind.
+  const auto holes = request.kind().empty() ? volumes::Holes::kAsZeros : volumes::Holes::kSkipped;
+  STEPPE_CO_TRY(const Archive archive, co_await archive_of(name, request.version(), holes, deadline.stop));
   if (request.offset() > archive->size()) co_return Error(Code::kInvalid, "offset is beyond the archive's end");
   reply.set_version(archive->version());
   reply.set_size(archive->size());
@@ -147,7 +200,7 @@ io::Task<Result<>> VolumeTransfers::read(const schema::VolumeExportRequest& requ
 
 // Returns how much has arrived, and begins to unpack when that is all.
 io::Task<Result<uint64_t>> VolumeTransfers::receive(const schema::VolumeImportRequest& request, std::stop_token stop) {
-  const std::string& name = request.name();
+  const std::string name = transfer_key(request);
   STEPPE_CO_TRY_VOID(check_free(name));
   STEPPE_CO_TRY(const std::string path, path_of(name));
   if (request.offset() == 0) STEPPE_CO_TRY_VOID(check_replaceable(path));
@@ -155,9 +208,11 @@ io::Task<Result<uint64_t>> VolumeTransfers::receive(const schema::VolumeImportRe
   used_.set();
 
   const volumes::Upload upload{uploads_dir(), transfer_file_name(name), request.sha256(), request.size()};
-  auto append = [upload, request, path, volumes_dir = node_.settings.volumes_dir]() -> Result<uint64_t> {
-    STEPPE_TRY_VOID(open_for_import(path, request));
-    STEPPE_TRY_VOID(private_directory(volumes_dir));
+  auto append = [upload, request, real_path = real_path_of(name), settings = node_.settings]() -> Result<uint64_t> {
+    STEPPE_TRY(const std::string real, real_path());
+    if (request.offset() == 0) STEPPE_TRY_VOID(make_data_directory(settings, request.kind(), real));
+    STEPPE_TRY_VOID(open_for_import(real, request));
+    STEPPE_TRY_VOID(private_directory(settings.volumes_dir));
     STEPPE_TRY_VOID(private_directory(upload.directory));
     return upload.append(request.offset(), request.data());
   };
@@ -168,14 +223,14 @@ io::Task<Result<uint64_t>> VolumeTransfers::receive(const schema::VolumeImportRe
   if (stop.stop_requested()) co_return Error(Code::kCancelled, "the import was interrupted");
   STEPPE_CO_TRY_VOID(check_replaceable(path));
   imports_[name] = {request.sha256()};
-  node_.client->spawn(unpack(request, upload, path));
+  node_.client->spawn(unpack(request, upload));
   co_return received;
 }
 
 io::Task<Result<>> VolumeTransfers::write(const schema::VolumeImportRequest& request, schema::VolumeImportReply& reply,
                                           io::Deadline deadline) {
   if (or_default(unhex(request.sha256())).size() != 32) co_return Error(Code::kInvalid, "sha256 must be 64 hex digits");
-  const std::string& name = request.name();
+  const std::string name = transfer_key(request);
   STEPPE_CO_TRY(const auto turn, co_await turns_.take(name, deadline));
 
   // A result is only for a caller who was waiting for it: tasks may have changed the volume since.
@@ -195,11 +250,13 @@ io::Task<Result<>> VolumeTransfers::write(const schema::VolumeImportRequest& req
   co_return imports_.at(name).result.value_or(Result<>());
 }
 
-io::Task<void> VolumeTransfers::unpack(schema::VolumeImportRequest request, volumes::Upload upload, std::string path) {
-  auto stage = [request, upload, path, records = records_dir()]() -> Result<> {
+io::Task<void> VolumeTransfers::unpack(schema::VolumeImportRequest request, volumes::Upload upload) {
+  const std::string name = transfer_key(request);
+  auto stage = [request, upload, name, real_path = real_path_of(name), records = records_dir()]() -> Result<> {
     if (!request.moving()) STEPPE_TRY_VOID(upload.verify());
+    STEPPE_TRY(const std::string path, real_path());
     STEPPE_TRY(const kernel::Beneath volume, open_for_import(path, request));
-    STEPPE_TRY_VOID(write_record(records, upload.volume, request.name()));
+    STEPPE_TRY_VOID(write_record(records, upload.volume, name));
 
     Result<> done = upload.stage_in(volume);
     if (done.ok() || done.error().sys_errno() != ENOSPC) return done;
@@ -211,8 +268,8 @@ io::Task<void> VolumeTransfers::unpack(schema::VolumeImportRequest request, volu
   Result<> staged = co_await guard.run(std::move(stage), {.stop = stop});
   if (stop.stop_requested()) co_return;
 
-  co_await discard_upload(request.name(), stop);
-  co_await settle(request.name(), std::move(staged));
+  co_await discard_upload(name, stop);
+  co_await settle(name, std::move(staged));
 }
 
 // The volume stays held until this has worked, because a task must not see a part of its files.
@@ -222,9 +279,10 @@ io::Task<void> VolumeTransfers::settle(std::string name, Result<> result) {
   io::Backoff backoff(node_.loop, node_.client->context.rng, {std::chrono::milliseconds(200), kListingLifetime});
 
   while (!stop.stop_requested()) {
-    auto work = [path = path_of(name), records = records_dir(), record = transfer_file_name(name)]() -> Result<> {
-      if (!path.ok()) return path.error();
-      STEPPE_TRY(const kernel::Beneath volume, kernel::Beneath::at(*path));
+    auto work = [real_path = real_path_of(name), records = records_dir(),
+                 record = transfer_file_name(name)]() -> Result<> {
+      STEPPE_TRY(const std::string path, real_path());
+      STEPPE_TRY(const kernel::Beneath volume, kernel::Beneath::at(path));
       STEPPE_TRY_VOID(volumes::settle_replacement(volume));
       return remove_record(records, record);
     };
@@ -236,7 +294,8 @@ io::Task<void> VolumeTransfers::settle(std::string name, Result<> result) {
     }
 
     if (backoff.worth_logging())
-      node_.logger.error("an import into a volume cannot be finished", {{"volume", name}, {"error", settled.error()}});
+      node_.logger.error("an import into a volume cannot be finished",
+                         {{"volume", TransferKey::of(name).name}, {"error", settled.error()}});
     (void)co_await backoff.wait(stop);
   }
 }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -12,8 +13,8 @@
 
 namespace steppe::client {
 
-// A node's end of `volume export` and `import`, for host volumes of any kind. Each call does a bounded step and
-// may be repeated. kUnavailable: ask again. Loop thread of the client.
+// A node's end of `volume export` and `import`, for volumes of any kind and host paths. Each call does a bounded step
+// and may be repeated. kUnavailable: ask again. Loop thread of the client.
 class VolumeTransfers {
  public:
   VolumeTransfers(NodeLink& node, PathUses& uses, const CopyRecords& copies)
@@ -49,12 +50,16 @@ class VolumeTransfers {
 
   std::string uploads_dir() const { return node_.settings.volumes_dir + "/.uploads"; }
   std::string records_dir() const { return node_.settings.records_dir + "_imports"; }
+  // In this class, `name` is that of a host volume, or a key that has the kind, namespace and name of other data.
   Result<std::string> path_of(const std::string& name) const;
+  // Returns a call that blocks, and gives the path once it has passed the node's rules for links.
+  std::function<Result<std::string>()> real_path_of(const std::string& name) const;
   Result<> check_replaceable(const std::string& path) const;
 
-  io::Task<Result<Archive>> archive_of(std::string name, std::string version, std::stop_token stop);
+  io::Task<Result<Archive>> archive_of(std::string name, std::string version, volumes::Holes holes,
+                                       std::stop_token stop);
   io::Task<Result<uint64_t>> receive(const schema::VolumeImportRequest& request, std::stop_token stop);
-  io::Task<void> unpack(schema::VolumeImportRequest request, volumes::Upload upload, std::string path);
+  io::Task<void> unpack(schema::VolumeImportRequest request, volumes::Upload upload);
   io::Task<void> settle(std::string name, Result<> result);
 
   NodeLink& node_;

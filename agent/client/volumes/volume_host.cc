@@ -13,6 +13,7 @@
 #include "agent/client/volumes/move_orders.h"
 #include "agent/client/volumes/node_mounts.h"
 #include "agent/client/volumes/transfers.h"
+#include "agent/client/volumes/volume_disks.h"
 #include "agent/schema/standby.pb.h"
 #include "agent/volumes/access.h"
 #include "agent/volumes/rows.h"
@@ -55,6 +56,7 @@ class WholeVolumeHost final : public VolumeHost {
     if (extension_ != nullptr) co_await extension_->start();
     spawn(moves_.run(stop));
     spawn(full_.run(stop));
+    spawn(disks_.run(stop));
     spawn(transfers_.run(stop));
     spawn(mounts_.run(mounted_, stop));
     spawn(host_volumes_.run(restored_, stop));
@@ -73,6 +75,7 @@ class WholeVolumeHost final : public VolumeHost {
     plugins_.describe(node);
     copies_.describe(node);
     full_.describe(node);
+    disks_.describe(node);
     if (extension_ != nullptr) extension_->describe(node);
   }
 
@@ -277,6 +280,7 @@ class WholeVolumeHost final : public VolumeHost {
   VolumeTransfers transfers_{node_, uses_, copies_};
   MoveOrders moves_{node_, uses_, copies_, host_volumes_, transfers_};
   FullVolumes full_{node_};
+  VolumeDisks disks_{node_};
   CsiPlugins plugins_{node_};
   CsiMounts csi_mounts_{node_, plugins_};
   io::Event mounted_{node_.loop}, restored_{node_.loop};

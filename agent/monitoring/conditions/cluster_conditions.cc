@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <format>
 
-#include "agent/model/node_class.h"
+#include "agent/monitoring/conditions/disk_conditions.h"
 #include "agent/monitoring/conditions/edge_fleet.h"
 #include "agent/monitoring/conditions/receiver_conditions.h"
 #include "agent/monitoring/conditions/volume_conditions.h"
@@ -54,9 +54,7 @@ void examine_hardware(const schema::Node& node, Findings& out) {
                        ", or delete the files of the node's finished allocations with " +
                        steps::collect_allocs(node.id())});
 
-  if (const std::string trouble = node_attribute(node, model::kDiskTroubleAttribute); !trouble.empty())
-    out.add(kDiskFailing, "",
-            {"the node takes no new work: " + trouble, "drain the node, and check its disk and the kernel's log"});
+  examine_disks(node, out);
 
   for (const schema::NodeDeviceResource& model : node.node_resources().devices()) {
     for (const schema::NodeDevice& device : model.instances()) {
@@ -130,6 +128,20 @@ void examine_servers(const state::Snapshot& snapshot, const std::vector<server::
                        lost.size() == 1 ? "does" : "do", join(lost, ", "),
                        at_risk ? ", and the cluster stops if one more fails" : ""),
            advise_on_lost_server(snapshot, members)});
+}
+
+void examine_server_logs(const state::Snapshot& snapshot, WallTime now, Findings& out) {
+  for (const server::ServerInfo& one : server::stored_servers(snapshot)) {
+    const WallTime found{one.log_damaged_at};
+    if (one.log_damaged_at == 0 || !out.before(now, found + kCrashShown)) continue;
+
+    out.add(
+        kServerLogDamaged, one.id,
+        {std::format("server {} has dropped the garbled end of its Raft log at {}, which may have held its last write",
+                     one.name, whole_seconds(found)),
+         "if it is the only server, check that your last change is there. Its disk damages data when it loses "
+         "power, so consider replacing it"});
+  }
 }
 
 void examine_server_pair(const std::vector<server::MemberHealth>& members, Findings& out) {
@@ -209,6 +221,7 @@ Findings examine_cluster(const state::Snapshot& snapshot, const std::vector<serv
   Findings out{{}, "cluster"};
   examine_servers(snapshot, members, out);
   examine_server_pair(members, out);
+  examine_server_logs(snapshot, now, out);
   examine_refusals(snapshot, now, out);
   examine_certificates(certificates, now, out);
   examine_backups(snapshot, now, out);

@@ -57,6 +57,7 @@ inline constexpr Kind kDeviceUnhealthy{"device-unhealthy", kCritical};
 inline constexpr Kind kMachineCrashed{"machine-crashed", kWarning};
 inline constexpr Kind kServerDown{"server-down", kWarning, std::chrono::seconds(10)};
 inline constexpr Kind kQuorumAtRisk{"quorum-at-risk", kCritical, std::chrono::seconds(10)};
+inline constexpr Kind kServerLogDamaged{"server-log-damaged", kWarning};
 inline constexpr Kind kTwoServers{"two-servers", kInfo, std::chrono::seconds(5)};
 inline constexpr Kind kAgentRefused{"agent-refused", kWarning};
 inline constexpr Kind kProfileFailed{"profile-failed", kWarning};
@@ -67,14 +68,20 @@ inline constexpr Kind kLogsFailing{"logs-failing", kWarning, std::chrono::second
 inline constexpr Kind kNotificationFailing{"notification-failing", kWarning, std::chrono::minutes(1)};
 inline constexpr Kind kBackupStale{"backup-stale", kWarning};
 
-inline constexpr Kind kKinds[] = {
-    kServiceDown,      kCheckFailing,   kServiceStarting,     kPortUnpublished, kItemMissing,      kTaskFailing,
-    kTaskWaiting,      kAccessDenied,   kCallDenied,          kUnplaced,        kTaskHeldBack,     kWaitsForHome,
-    kDataSplit,        kDataLost,       kDataNotKept,         kHomesNotAwaited, kStandbyStale,     kStandbyOff,
-    kFailoverFailed,   kRunsSkipped,    kDeploymentFailed,    kRunFailed,       kRestartFailed,    kNodeDown,
-    kNodeDisconnected, kNodeFull,       kVolumeFull,          kVolumeMoving,    kVolumeMoveFailed, kDiskFailing,
-    kDeviceUnhealthy,  kMachineCrashed, kServerDown,          kQuorumAtRisk,    kTwoServers,       kAgentRefused,
-    kProfileFailed,    kRolloutPaused,  kCertificateExpiring, kChannelFailing,  kLogsFailing,      kNotificationFailing,
-    kBackupStale};
+inline constexpr Kind kKinds[] = {kServiceDown,      kCheckFailing,     kServiceStarting,
+                                  kPortUnpublished,  kItemMissing,      kTaskFailing,
+                                  kTaskWaiting,      kAccessDenied,     kCallDenied,
+                                  kUnplaced,         kTaskHeldBack,     kWaitsForHome,
+                                  kDataSplit,        kDataLost,         kDataNotKept,
+                                  kHomesNotAwaited,  kStandbyStale,     kStandbyOff,
+                                  kFailoverFailed,   kRunsSkipped,      kDeploymentFailed,
+                                  kRunFailed,        kRestartFailed,    kNodeDown,
+                                  kNodeDisconnected, kNodeFull,         kVolumeFull,
+                                  kVolumeMoving,     kVolumeMoveFailed, kDiskFailing,
+                                  kDeviceUnhealthy,  kMachineCrashed,   kServerDown,
+                                  kQuorumAtRisk,     kTwoServers,       kAgentRefused,
+                                  kProfileFailed,    kRolloutPaused,    kCertificateExpiring,
+                                  kChannelFailing,   kLogsFailing,      kNotificationFailing,
+                                  kBackupStale,      kServerLogDamaged};
 
 }  // namespace steppe::conditions

@@ -2,7 +2,7 @@
 
 #include <format>
 
-#include "agent/model/node_logs.h"
+#include "agent/model/node_class.h"
 #include "agent/monitoring/conditions/steps.h"
 #include "agent/state/tables/tables.h"
 

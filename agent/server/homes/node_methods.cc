@@ -85,10 +85,10 @@ void add_disk_source(const state::Snapshot& snapshot, const state::AllocView& al
   reply.set_disk_holder(holder->id().text());
   reply.set_disk_holder_index(holder->create_index());
 
-  // The owner has chosen the copy on this node.
+  // The owner has chosen the copy on this node, unless a move has brought the volumes from the holder's.
   const auto home = volumes::find_home(snapshot, alloc);
-  if (home && volumes::copy_on(*home, holder->node_id().text()) != nullptr && volumes::is_at_home(snapshot, alloc))
-    return;
+  const schema::HomeCopy* left = home ? volumes::copy_on(*home, holder->node_id().text()) : nullptr;
+  if (left != nullptr && left->moved_to() != alloc.node_id().text() && volumes::is_at_home(snapshot, alloc)) return;
 
   const auto source = snapshot.node(holder->node_id());
   const bool reachable = source && source->status() != state::NodeStatus::kDown && holder->terminal();

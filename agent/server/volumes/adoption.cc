@@ -34,7 +34,7 @@ const char* adopted_state(const state::Snapshot& snapshot, const std::string& id
 // A node speaks only for moves that it takes part in, and cannot give other volumes a new place.
 bool is_plausible_move(const state::Snapshot& snapshot, const schema::VolumeMove& move, const std::string& reporter) {
   const auto fits = [&](const std::string& id, const std::string& node_id) {
-    if (move.named()) return id == volumes::named_volume_id(node_id, move.space(), move.name());
+    if (move.named()) return id == volumes::rowless_id(node_id, move);
     const auto row = host_volume_row(snapshot, id);
     if (!row) return Uuid::parse(id).ok();
     return row->node_id() == node_id && row->name() == move.name() && row->namespace_() == move.space();
@@ -63,8 +63,10 @@ MoveWrites adopted_move_writes(const state::Snapshot& snapshot, const schema::Co
   const auto source = host_volume_row(snapshot, told.source_id());
   if (state == CopyState::kArrived && (!source || source->state() == volumes::kMoved)) return {};
 
-  schema::VolumeMove move =
-      volumes::move_from(told.source_node_id(), told.space(), told.name(), told.named() ? "" : told.source_id());
+  schema::VolumeMove move = volumes::move_from(told.source_node_id(), told.space(), told.name(), told.source_id());
+  move.set_named(told.named());
+  move.set_kind(told.kind());
+  move.set_base_move_id(told.base_move_id());
   move.set_id(told.id());
   move.set_target_id(told.target_id());
   move.set_target_node_id(told.target_node_id());

@@ -1,5 +1,7 @@
 #include "agent/server/volumes/move_rules.h"
 
+#include "agent/model/group_data.h"
+
 namespace steppe::server {
 
 using volumes::CopyState;
@@ -17,27 +19,28 @@ bool was_handed_over(const schema::VolumeMove& move, const MoveFacts& facts) {
   if (facts.source == kMoved) return true;
 
   const bool used_since = facts.target == kLive || facts.target == kBusy || facts.target == kOutdated;
-  return copy_is_gone(facts.source) && (facts.target == kArrived || (used_since && !move.named()));
+  return source_is_deleted(move, facts) && (facts.target == kArrived || (used_since && !move.named()));
 }
 
-std::string why_move_fails(const MoveFacts& facts) {
+std::string why_move_fails(const schema::VolumeMove& move, const MoveFacts& facts) {
   using enum CopyState;
   if (facts.restored) return "a snapshot was restored during the move";
   if (!facts.abandoned.empty()) return facts.abandoned;
   if (facts.source == kPurged) return "the old node was removed";
-  if (facts.source == kMissing)
-    return "the node has no dynamic or named volume of this name. Export and import one from its configuration";
+  if (facts.source == kMissing && move.kind() == model::kHostPath)
+    return "the node has no such directory, or does not allow it as a host path";
+  if (facts.source == kMissing) return "the node has no volume of this name";
   if (facts.source == kOutdated) return "the volume has been moved away already";
   if (facts.target == kPurged) return "the new node was removed";
   if (facts.target == kDown) return "the new node is down";
-  if (facts.target == kLive || facts.target == kArrived || facts.target == kOutdated)
-    return "the new node has a volume of this name: delete that one first";
-  return {};
+  if (facts.target != kLive && facts.target != kArrived && facts.target != kOutdated) return {};
+  if (move.kind().empty()) return "the new node has a volume of this name: delete that one first";
+  return "the new node has files there: delete them first, or mount it read-only if the job does not write to it";
 }
 
 MoveStep step_of_running(const schema::VolumeMove& move, const MoveFacts& facts) {
   using enum MoveStep::Kind;
-  if (std::string why = why_move_fails(facts); !why.empty()) return {kFail, std::move(why)};
+  if (std::string why = why_move_fails(move, facts); !why.empty()) return {kFail, std::move(why)};
   if (copy_is_away(facts.source)) return {kWait, kOldNodeAway};
   if (copy_is_away(facts.target)) return {kWait, kNewNodeAway};
   if (facts.source == CopyState::kBusy || facts.target == CopyState::kBusy)
@@ -58,7 +61,12 @@ MoveStep step_of_complete(const schema::VolumeMove& move, const MoveFacts& facts
   if (!move.delete_source()) return {kSettle};
 
   if (copy_is_away(facts.source)) return {kWait, kOldNodeAway};
-  return {facts.source == CopyState::kMoved && facts.target == CopyState::kArrived ? kDiscardSource : kSettle};
+
+  // The owner may ask long after the move, and has no other command to delete the old copy of a path.
+  const bool moved_on =
+      !move.kind().empty() && (facts.target == CopyState::kLive || facts.target == CopyState::kOutdated);
+  const bool has_successor = facts.target == CopyState::kArrived || moved_on;
+  return {facts.source == CopyState::kMoved && has_successor ? kDiscardSource : kSettle};
 }
 
 // The target stays until the source has answered, because the source may have retired.
@@ -84,6 +92,11 @@ MoveStep step_of_unrecorded_end(const schema::VolumeMove& move, const MoveFacts&
 }  // namespace
 
 bool copy_is_gone(CopyState state) { return state == CopyState::kMissing || state == CopyState::kPurged; }
+
+bool source_is_deleted(const schema::VolumeMove& move, const MoveFacts& facts) {
+  return copy_is_gone(facts.source) ||
+         (!move.kind().empty() && move.delete_source() && facts.source == CopyState::kEmpty);
+}
 
 MoveStep next_move_step(const schema::VolumeMove& move, const MoveFacts& facts) {
   const bool complete = move.status() == volumes::kMoveComplete;

@@ -10,7 +10,7 @@
 // asks before each step. So a new leader, a restarted agent and a restored snapshot all go on in the same way.
 //
 //   row        source   target     step
-//   running    live     incoming   The files are checked and copied while the job runs.
+//   running    live     incoming   The target gets the job's images, and the files are copied while the job runs.
 //   stopping   live     incoming   The source is frozen, and its users are stopped.
 //   stopping   frozen   incoming   What has changed is sent, all is verified and synced, and the source retires.
 //   any        moved    any        The move completes: one log entry moves rows, sticky claims and homes.
@@ -18,6 +18,8 @@
 //   failed     frozen   incoming   The source thaws. Then the target is deleted.
 //
 // The source's record "moved" is the point of no return. Only the owner goes back from it, once the target is deleted.
+//
+// A move back to a node starts from the copy that an earlier move has retired there, which then becomes incoming.
 //
 // A move without an id has a node that keeps no records. It stops the job for the whole copy, and after a restore it
 // fails and deletes nothing.
@@ -56,5 +58,7 @@ MoveStep next_move_step(const schema::VolumeMove& move, const MoveFacts& facts);
 
 // Tells whether the copy no longer exists in the cluster.
 bool copy_is_gone(volumes::CopyState state);
+// The directory of a configured volume or a host path may outlast its files.
+bool source_is_deleted(const schema::VolumeMove& move, const MoveFacts& facts);
 
 }  // namespace steppe::server

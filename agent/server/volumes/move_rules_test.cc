@@ -134,6 +134,15 @@ TEST(MoveRules, ALostTargetFailsTheMoveAndASilentOneDoesNot) {
     EXPECT_EQ(with(target), MoveStep::Kind::kFail) << name_of(target);
 }
 
+TEST(MoveRules, ARetiredCopyIsFilledButNeverHandedOverOrDiscardedAsItIs) {
+  schema::VolumeMove move = running_move();
+  EXPECT_EQ(next_move_step(move, {CopyState::kLive, CopyState::kBase}).kind, MoveStep::Kind::kCopy);
+  move.set_stopping(true);
+  EXPECT_EQ(next_move_step(move, {CopyState::kFrozen, CopyState::kBase}).kind, MoveStep::Kind::kFail);
+  move.set_status(volumes::kMoveFailed);
+  EXPECT_EQ(next_move_step(move, {CopyState::kLive, CopyState::kBase}).kind, MoveStep::Kind::kSettle);
+}
+
 TEST(MoveRules, TheLastCopyIsNeverDiscarded) {
   schema::VolumeMove move = running_move();
   move.set_delete_source(true);

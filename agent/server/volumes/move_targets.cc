@@ -5,9 +5,12 @@
 #include <map>
 #include <set>
 
+#include "agent/model/alloc_status.h"
+#include "agent/model/node_class.h"
 #include "agent/model/update_kind.h"
 #include "agent/scheduler/feasibility.h"
 #include "agent/schema/node.pb.h"
+#include "agent/server/volumes/move_writes.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/moves.h"
@@ -95,7 +98,7 @@ std::string clash_with_data(const state::Snapshot& snapshot, const schema::Node&
   }
 
   for (const schema::VolumeMove& volume : group.volumes) {
-    if (!volume.named()) continue;
+    if (!volume.named() || move_that_retired(snapshot, volume, node.id())) continue;
 
     // The owner may just have deleted an outdated copy. If not, the node refuses the move.
     const auto has_namesake = [&](const schema::Home& home) {
@@ -105,23 +108,16 @@ std::string clash_with_data(const state::Snapshot& snapshot, const schema::Node&
     };
     if (volumes::has_spare_copy(node, volume) ||
         std::ranges::any_of(volumes::homes_on(snapshot, node.id()), has_namesake))
-      return std::format("it has a named volume {} already", volume.name());
+      return std::format("it has a {} {} already", volumes::moved_kind(volume), volume.name());
   }
   return {};
 }
 
-}  // namespace
-
-bool node_is_up(const state::Snapshot& snapshot, std::string_view node_id) {
-  const auto node = volumes::find_node(snapshot, node_id);
-  return node && (node->status() == state::NodeStatus::kReady || node->status() == state::NodeStatus::kInitializing);
-}
-
-std::string target_refusal(const state::Snapshot& snapshot, const volumes::VolumeGroup& group,
-                           const std::string& node_id) {
+std::string clash_with_jobs(const state::Snapshot& snapshot, const volumes::VolumeGroup& group,
+                            const std::string& node_id) {
   const auto view = volumes::find_node(snapshot, node_id);
   schema::Node node = view->decode();
-  if (std::string why = clash_with_data(snapshot, node, group); !why.empty()) return why;
+  if (node.attributes().contains(std::string(model::kDiskTroubleAttribute))) return "its disk is failing";
   for (const schema::VolumeMove& volume : group.volumes) {
     if (!volume.named()) (*node.mutable_host_volumes())[volume.name()].set_name(volume.name());
   }
@@ -138,6 +134,42 @@ std::string target_refusal(const state::Snapshot& snapshot, const volumes::Volum
     if (!why.empty()) return std::format("job {} cannot run there: {}", instance.job.id(), why);
   }
   return {};
+}
+
+}  // namespace
+
+bool node_is_up(const state::Snapshot& snapshot, std::string_view node_id) {
+  const auto node = volumes::find_node(snapshot, node_id);
+  return node && (node->status() == state::NodeStatus::kReady || node->status() == state::NodeStatus::kInitializing);
+}
+
+std::string target_refusal(const state::Snapshot& snapshot, const volumes::VolumeGroup& group,
+                           const std::string& node_id) {
+  const std::string why = clash_with_data(snapshot, volumes::find_node(snapshot, node_id)->decode(), group);
+  return why.empty() ? clash_with_jobs(snapshot, group, node_id) : why;
+}
+
+std::string why_jobs_cannot_follow(const state::Snapshot& snapshot, volumes::VolumeGroup group,
+                                   const std::string& node_id) {
+  std::erase_if(group.homes, [&](const schema::Home& home) { return !is_to_run(snapshot, home); });
+  if (group.homes.empty() || !volumes::find_node(snapshot, node_id)) return {};
+
+  const std::vector<MoveTarget> targets = move_targets(snapshot, group);
+  const auto target = std::ranges::find(targets, node_id, &MoveTarget::node_id);
+  if (target == targets.end()) return "it is not ready and eligible";
+  return target->refusal.empty() ? clash_with_jobs(snapshot, group, node_id) : target->refusal;
+}
+
+bool is_to_run(const state::Snapshot& snapshot, const schema::Home& home) {
+  const auto view = snapshot.job(home.namespace_(), home.job_id());
+  if (!view || view->stop()) return false;
+
+  const schema::Job job = view->decode();
+  const schema::TaskGroup* group = model::find_group(job, home.task_group());
+  for (uint64_t index = 0; group != nullptr && std::cmp_less(index, group->count()); ++index) {
+    if (model::alloc_name(job.id(), group->name(), index) == home.name()) return true;
+  }
+  return false;
 }
 
 std::vector<MoveTarget> move_targets(const state::Snapshot& snapshot, const volumes::VolumeGroup& group) {

@@ -21,5 +21,10 @@ std::vector<MoveTarget> move_targets(const state::Snapshot& snapshot, const volu
 // Says why one of those is no home for the group: a constraint, a driver, a static port or its own data. Else empty.
 std::string target_refusal(const state::Snapshot& snapshot, const volumes::VolumeGroup& group,
                            const std::string& node_id);
+// The same for a node that the owner has chosen. Only the instances that are to run count.
+std::string why_jobs_cannot_follow(const state::Snapshot& snapshot, volumes::VolumeGroup group,
+                                   const std::string& node_id);
+// Tells whether a job that is not stopped has the home's instance.
+bool is_to_run(const state::Snapshot& snapshot, const schema::Home& home);
 
 }  // namespace steppe::server

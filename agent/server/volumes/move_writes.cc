@@ -24,9 +24,17 @@ constexpr const char* kUsableAgain = "unavailable";
 
 // A registered volume becomes one that the built-in plugin makes.
 Outcome<schema::HostVolume> move_target(const state::Snapshot& snapshot, const schema::HostVolume& source,
-                                        const std::string& node_id) {
+                                        const std::string& node_id, const std::string& base_id) {
   const auto node = volumes::find_node(snapshot, node_id);
   for (const auto& other : tables::kHostVolumesByNode.list(snapshot, node_id)) {
+    if (other.id() == base_id) {
+      schema::HostVolume base = other;
+      base.set_state(volumes::kIncoming);
+      *base.mutable_constraints() = source.constraints();
+      *base.mutable_requested_capabilities() = source.requested_capabilities();
+      return base;
+    }
+
     if (other.name() == source.name())
       return bad_request(std::format(
           "node {0} has a volume of this name: {1}, which is {2}. `steppe volume delete -type host {1}` deletes it",
@@ -46,6 +54,40 @@ Outcome<schema::HostVolume> move_target(const state::Snapshot& snapshot, const s
 
   STEPPE_TRY_VOID(check_node_takes(snapshot, target));
   return target;
+}
+
+std::string copy_state_on(const Snapshot& snapshot, const std::string& node_id, const schema::VolumeMove& move) {
+  const auto view = volumes::find_node(snapshot, node_id);
+  const schema::Node node = view ? view->decode() : schema::Node();
+  const auto found = node.attributes().find(volumes::copy_attribute(move));
+  return found == node.attributes().end() ? "" : found->second;
+}
+
+// Data without a row keeps its id when it is deleted and made anew, but it then loses the record of its arrival.
+bool has_arrived_by(const Snapshot& snapshot, const schema::VolumeMove& move, const schema::VolumeMove& last) {
+  const std::string record = copy_state_on(snapshot, move.source_node_id(), move);
+  return std::ranges::any_of(tables::kVolumeMoves.list(snapshot), [&](const schema::VolumeMove& arrival) {
+    return (arrival.id() == last.id() || !arrival.base_move_id().empty()) &&
+           record == std::format("{} {}", volumes::name_of(volumes::CopyState::kArrived), arrival.id());
+  });
+}
+
+bool has_same_capacity(const schema::HostVolume& a, const schema::HostVolume& b) {
+  return a.requested_capacity_min_bytes() == b.requested_capacity_min_bytes() &&
+         a.requested_capacity_max_bytes() == b.requested_capacity_max_bytes();
+}
+
+// A host path takes along those that lie inside it, under the names that their jobs give them.
+std::vector<volumes::MovedVolume> moved_volumes(const Snapshot& snapshot, const schema::VolumeMove& move) {
+  std::vector<volumes::MovedVolume> moved{{move.space(), volumes::moved_kind(move), move.name()}};
+  if (move.kind() != model::kHostPath) return moved;
+
+  for (const schema::Home& home : volumes::homes_on(snapshot, move.source_node_id())) {
+    for (const schema::HomeData& data : home.copies(0).data()) {
+      if (volumes::is_moved_data(move, home, data)) moved.push_back({move.space(), data.kind(), data.name()});
+    }
+  }
+  return moved;
 }
 
 // The new copy is deleted by now, so its home may not list the volume any more.
@@ -92,6 +134,11 @@ bool node_has_attribute(const Snapshot& snapshot, const std::string& node_id, co
   return node && node->decode().attributes().contains(name);
 }
 
+bool nodes_transfer_all(const Snapshot& snapshot, const schema::VolumeMove& move) {
+  return node_has_attribute(snapshot, move.source_node_id(), volumes::kTransfersAllAttribute) &&
+         node_has_attribute(snapshot, move.target_node_id(), volumes::kTransfersAllAttribute);
+}
+
 schema::ItemWrite put_move(const schema::VolumeMove& move) {
   return tables::kVolumeMoves.put(volumes::move_key(move), move, move.modify_index());
 }
@@ -109,6 +156,32 @@ MoveWrites put_latest_move(const Snapshot& snapshot, schema::VolumeMove move) {
   earlier.set_superseded(true);
   earlier.clear_modify_index();
   return {put_move(move), put_move(earlier)};
+}
+
+std::optional<schema::VolumeMove> move_that_retired(const Snapshot& snapshot, const schema::VolumeMove& move,
+                                                    const std::string& node_id) {
+  if (!node_has_attribute(snapshot, node_id, volumes::kTransfersAllAttribute)) return std::nullopt;
+
+  std::string copy_id = move.named() ? volumes::rowless_id(node_id, move) : "";
+  if (const auto source = host_volume_row(snapshot, move.source_id())) {
+    for (const auto& other : tables::kHostVolumesByNode.list(snapshot, node_id)) {
+      if (other.name() == move.name() && other.state() == volumes::kMoved && has_same_capacity(other, *source))
+        copy_id = other.id();
+    }
+  }
+
+  auto retired = move_row(snapshot, copy_id);
+  if (!retired || retired->id().empty() || retired->status() != volumes::kMoveComplete ||
+      volumes::has_work_left(*retired))
+    return std::nullopt;
+
+  const schema::VolumeMove last = chain_of_moves(snapshot, *retired).back();
+  if (last.target_id() != move.source_id()) return std::nullopt;
+  if (!move.named()) return retired;
+
+  const bool is_still_there = copy_state_on(snapshot, node_id, move) ==
+                              std::format("{} {}", volumes::name_of(volumes::CopyState::kMoved), retired->id());
+  return is_still_there && has_arrived_by(snapshot, move, last) ? retired : std::nullopt;
 }
 
 Outcome<MoveWrites> begin_writes(const Snapshot& snapshot, schema::VolumeMove& move, Rng& rng, WallTime now) {
@@ -130,21 +203,28 @@ Outcome<MoveWrites> begin_writes(const Snapshot& snapshot, schema::VolumeMove& m
   if (recorded) move.set_id(Uuid::random(rng).text());
   move.set_status(volumes::kMoveRunning);
 
+  const auto retired = recorded ? move_that_retired(snapshot, move, move.target_node_id()) : std::nullopt;
+  if (retired) move.set_base_move_id(retired->id());
+
   if (move.named()) {
-    if (!recorded) return bad_request("a named volume can move once the agents of both nodes are upgraded");
-    move.set_target_id(volumes::named_volume_id(move.target_node_id(), move.space(), move.name()));
+    if (!recorded || (!move.kind().empty() && !nodes_transfer_all(snapshot, move))) {
+      return bad_request(
+          std::format("a {} can move once the agents of both nodes are upgraded", volumes::moved_kind(move)));
+    }
+    move.set_target_id(volumes::rowless_id(move.target_node_id(), move));
     return put_latest_move(snapshot, move);
   }
 
   const auto source = host_volume_row(snapshot, move.source_id());
   if (!source) return endpoint::not_found("volume");
-  STEPPE_TRY(schema::HostVolume target, move_target(snapshot, *source, move.target_node_id()));
-  target.set_id(Uuid::random(rng).text());
+  STEPPE_TRY(schema::HostVolume target,
+             move_target(snapshot, *source, move.target_node_id(), retired ? retired->source_id() : ""));
+  if (!retired) target.set_id(Uuid::random(rng).text());
   target.set_modify_time(now.unix_ns);
   move.set_target_id(target.id());
 
   MoveWrites writes = put_latest_move(snapshot, move);
-  writes.push_back(tables::kHostVolumes.put(target.id(), target, 0));
+  writes.push_back(tables::kHostVolumes.put(target.id(), target, retired ? target.modify_index() : 0));
   return writes;
 }
 
@@ -169,8 +249,9 @@ MoveWrites stopping_writes(const Snapshot& snapshot, schema::VolumeMove move) {
 std::vector<schema::VolumeMove> chain_of_moves(const Snapshot& snapshot, const schema::VolumeMove& first) {
   std::vector chain{first};
   while (const auto next = move_row(snapshot, chain.back().target_id())) {
-    // A named volume keeps its id when it returns to a node.
-    if (next->status() != volumes::kMoveComplete ||
+    // A volume keeps its id when it returns to a node.
+    const bool is_undone = !next->id().empty() && next->id() == chain.back().base_move_id();
+    if (next->status() != volumes::kMoveComplete || is_undone ||
         std::ranges::contains(chain, next->target_id(), &schema::VolumeMove::source_id))
       break;
     chain.push_back(*next);
@@ -185,14 +266,19 @@ MoveWrites complete_writes(const Snapshot& snapshot, schema::VolumeMove move, Wa
   move.set_unsettled(!move.id().empty());
   move.set_leftover_id(move.id().empty() && move.delete_source() ? move.source_id() : "");
 
-  const volumes::MovedVolume moved[] = {
-      {move.space(), move.named() ? model::kNamedVolume : model::kHostVolume, move.name()}};
-  MoveWrites writes = volumes::rehome(snapshot, moved, move.source_node_id(), move.target_node_id());
+  MoveWrites writes =
+      volumes::rehome(snapshot, moved_volumes(snapshot, move), move.source_node_id(), move.target_node_id());
   writes.push_back(put_move(move));
+
+  // The copy that the earlier move has retired is the current one again.
+  const auto earlier = move_row(snapshot, move.target_id());
+  const bool is_back = earlier && !move.base_move_id().empty() && earlier->id() == move.base_move_id();
+  if (is_back) writes.push_back(tables::kVolumeMoves.erase(move.target_id(), earlier->modify_index()));
 
   const auto source = host_volume_row(snapshot, move.source_id()), target = host_volume_row(snapshot, move.target_id());
   if (source) writes.push_back(put_in_state(*source, volumes::kMoved));
-  if (target && target->state() == volumes::kIncoming) writes.push_back(put_in_state(*target, kUsableAgain));
+  if (target && (target->state() == volumes::kIncoming || is_back))
+    writes.push_back(put_in_state(*target, kUsableAgain));
 
   // After a restore, a later move may have been found first.
   for (auto& claim : tables::kStickyClaimsByVolume.list(snapshot, move.source_id())) {
@@ -222,7 +308,7 @@ MoveWrites fail_writes(const Snapshot& snapshot, schema::VolumeMove move, const 
 MoveWrites settle_writes(const Snapshot& snapshot, schema::VolumeMove move, const MoveFacts& facts) {
   move.clear_unsettled();
   move.clear_leftover_id();
-  if (!copy_is_gone(facts.source)) move.clear_delete_source();
+  if (!source_is_deleted(move, facts)) move.clear_delete_source();
   MoveWrites writes{put_move(move)};
 
   // A spare copy that is still there stays out of use, and its owner can export or delete it.

@@ -28,10 +28,15 @@ MoveWrites fail_writes(const state::Snapshot& snapshot, schema::VolumeMove move,
 MoveWrites settle_writes(const state::Snapshot& snapshot, schema::VolumeMove move, const MoveFacts& facts);
 MoveWrites erase_old_moves(const state::Snapshot& snapshot, WallTime now);
 
+// Returns the move that has retired a copy of the same data on `node_id`, if the data has come from there to where `move`
+// takes it from. Nothing has written to such a copy since, so it holds nothing newer.
+std::optional<schema::VolumeMove> move_that_retired(const state::Snapshot& snapshot, const schema::VolumeMove& move,
+                                                    const std::string& node_id);
 // Returns the move, and the complete ones that have taken its data further.
 std::vector<schema::VolumeMove> chain_of_moves(const state::Snapshot& snapshot, const schema::VolumeMove& first);
 bool is_in_running_move(const state::Snapshot& snapshot, const std::string& volume_id);
 bool was_restored(const state::Snapshot& snapshot, const schema::VolumeMove& move);
 bool node_has_attribute(const state::Snapshot& snapshot, const std::string& node_id, const std::string& name);
+bool nodes_transfer_all(const state::Snapshot& snapshot, const schema::VolumeMove& move);
 
 }  // namespace steppe::server

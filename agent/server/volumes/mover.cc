@@ -4,9 +4,11 @@
 #include <format>
 
 #include "agent/model/update_kind.h"
+#include "agent/schema/alloc.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/server/volumes/archive_copy.h"
 #include "agent/server/volumes/mirror_pass.h"
+#include "agent/server/volumes/move_starts.h"
 #include "agent/server/volumes/move_targets.h"
 #include "agent/server/volumes/move_writes.h"
 #include "agent/server/volumes/volume_endpoint.h"
@@ -26,6 +28,8 @@ constexpr int kMostMoveFaults = 3;
 constexpr Duration kMovePollPeriod = std::chrono::milliseconds(100), kMoveWatchPeriod = std::chrono::milliseconds(250);
 // Passes beside the running job are repeated until one sends this little, or no longer halves what is left.
 constexpr uint64_t kSmallPass = Bytes::mib(64).count;
+// The target is asked for the images again before the job stops, so this need not cover the copy.
+constexpr std::chrono::milliseconds kMoveDownloadsKept = std::chrono::hours(1);
 
 std::vector<schema::VolumeMove> group_of_move(const state::Snapshot& snapshot, const schema::VolumeMove& move) {
   if (move.group_id().empty()) return {};
@@ -93,6 +97,21 @@ std::set<std::string> users_of_source(const state::Snapshot& snapshot, const sch
   return ids;
 }
 
+// Returns the encoded allocations of the services that will start on the target.
+std::vector<std::string> allocs_to_follow(const state::Snapshot& snapshot, const schema::VolumeMove& move) {
+  const auto node = volumes::find_node(snapshot, move.source_node_id());
+  if (!node) return {};
+
+  const std::set<std::string> users = users_of_source(snapshot, move, {});
+  std::vector<std::string> allocs;
+  for (const state::AllocView& alloc : snapshot.allocs_by_node(node->id())) {
+    if (alloc.terminal() || alloc.job().type() != state::JobType::kService) continue;
+    if (users.contains(alloc.id().text()) || has_moved_data(snapshot, move, alloc))
+      allocs.push_back(alloc.decode(state::WithJob::kYes).SerializeAsString());
+  }
+  return allocs;
+}
+
 }  // namespace
 
 void Mover::resume(io::Scope& duties, const std::stop_token& stop) {
@@ -105,6 +124,7 @@ void Mover::resume(io::Scope& duties, const std::stop_token& stop) {
 void Mover::add_progress(schema::VolumeMove& move) const {
   const auto found = progress_.find(volumes::move_key(move));
   if (found != progress_.end() && found->second.move_id == move.id()) move.MergeFrom(found->second.shown);
+  add_starts(core_.store.snapshot(), core_.loop.wall(), move);
 
   // Commands of earlier releases wait for this field. It is not stored, because their leaders would act on it.
   if (move.status() == volumes::kMoveComplete && move.unsettled() && move.delete_source())
@@ -212,7 +232,28 @@ Mover::Done Mover::make_target(const MoveLink& link) {
   co_return Outcome<>();
 }
 
+// One order has one allocation, since a job may be as large as a request.
+Mover::Done Mover::await_downloads(const MoveLink& link) {
+  if (!node_has_attribute(core_.store.snapshot(), link.move.target_node_id(), volumes::kTransfersAllAttribute))
+    co_return Outcome<>();
+
+  for (const std::string& alloc : allocs_to_follow(core_.store.snapshot(), link.move)) {
+    schema::MoveOrder details;
+    details.add_allocs(alloc);
+    details.set_keep_ms(kMoveDownloadsKept.count());
+
+    for (schema::MoveAnswer answer;;) {
+      STEPPE_CO_TRY_VOID(co_await link.order(MoveLink::End::kTarget, volumes::order::kDownload, answer, details));
+      if (answer.downloaded()) break;
+      link.report("downloading the images and artifacts of its jobs", 0, 0);
+      STEPPE_CO_TRY_VOID(co_await io::sleep_for(core_.loop, kMoveWatchPeriod, link.stop));
+    }
+  }
+  co_return Outcome<>();
+}
+
 Mover::Done Mover::copy(const MoveLink& link) {
+  STEPPE_CO_TRY_VOID(co_await await_downloads(link));
   link.report("checking its files", 0, 0);
   STEPPE_CO_TRY_VOID(co_await make_target(link));
 
@@ -229,6 +270,8 @@ Mover::Done Mover::copy(const MoveLink& link) {
     }
   }
 
+  // The job may have been updated meanwhile.
+  STEPPE_CO_TRY_VOID(co_await await_downloads(link));
   STEPPE_CO_TRY_VOID(co_await wait_for_group(link, Stage::kCopied));
   STEPPE_CO_TRY_VOID(co_await context_.commit(stopping_writes(core_.store.snapshot(), link.move)));
   co_return Outcome<>();

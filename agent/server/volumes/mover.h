@@ -34,6 +34,7 @@ class Mover {
   io::Task<void> watch(const MoveLink& link, std::stop_source step, std::stop_token office);
   Done take_step(const MoveLink& link);
   Done make_target(const MoveLink& link);
+  Done await_downloads(const MoveLink& link);
   Done copy(const MoveLink& link);
   Done stop_users(const MoveLink& link, std::set<std::string> ids);
   Done hand_over(const MoveLink& link);

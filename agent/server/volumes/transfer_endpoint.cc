@@ -4,12 +4,13 @@
 #include <format>
 #include <ranges>
 
+#include "agent/model/group_data.h"
 #include "agent/schema/node.pb.h"
 #include "agent/server/core/led.h"
+#include "agent/server/volumes/move_targets.h"
 #include "agent/server/volumes/move_writes.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/node_data.h"
-#include "init/base/text.h"
 
 namespace steppe::server {
 
@@ -48,6 +49,45 @@ Outcome<> authorise_transfer(const state::Snapshot& snapshot, const endpoint::Ca
   return {};
 }
 
+bool may_manage_node_data(const endpoint::Call& call) {
+  return call.identity().allows(endpoint::Capability::kSubmitJob, call.space()) &&
+         call.identity().allows(endpoint::Capability::kNodeWrite, call.space());
+}
+
+Outcome<> check_rowless_name(std::string_view kind, std::string_view name) {
+  if (kind == model::kHostPath) {
+    if (name.starts_with('/') && !name.contains('\0') && name.size() < PATH_MAX) return {};
+    return bad_request(std::format("\"{}\" is not an absolute path", name));
+  }
+
+  if (name.empty() || name.starts_with('.') || name.contains('/') || name.contains('\0') || name.size() > NAME_MAX)
+    return bad_request(std::format("\"{}\" is not the name of a volume", name));
+  return {};
+}
+
+// A named volume belongs to its namespace, whose jobs can read it. Making one, or touching a host path, is the business
+// of those who run the node.
+template <class Request>
+Outcome<> authorise_archive(const state::Snapshot& snapshot, const endpoint::Call& call, VolumeAccess access,
+                            const Request& request) {
+  const std::string& kind = request.kind();
+  if (kind.empty() || kind == model::kHostVolume) {
+    if (request.name().contains('\0')) return bad_request("a volume's name has no zero byte");
+    return authorise_transfer(snapshot, call, access, request.node_id(), request.name());
+  }
+
+  if (kind != model::kNamedVolume && kind != model::kHostPath)
+    return bad_request("kind must be \"host volume\", \"named volume\" or \"host path\"");
+  if ((kind == model::kHostPath || access == VolumeAccess::kReadWrite) && !may_manage_node_data(call))
+    return endpoint::permission_denied();
+  STEPPE_TRY_VOID(check_rowless_name(kind, request.name()));
+
+  if (!volumes::find_node(snapshot, request.node_id())) return endpoint::not_found("node");
+  if (!node_has_attribute(snapshot, request.node_id(), volumes::kTransfersAllAttribute))
+    return bad_request(std::format("a {} can be exported and imported once the node's agent is upgraded", kind));
+  return {};
+}
+
 // Callers repeat what fails with 500.
 Outcome<> with_final_status(Outcome<> done) {
   if (done.ok() || is_passing(done.error())) return done;
@@ -55,17 +95,69 @@ Outcome<> with_final_status(Outcome<> done) {
                            done.error().message());
 }
 
-// A request calls a named volume NODE:NAME. Moving one needs the same rights as removing it.
+// A request calls a named volume NODE:NAME, a host path NODE:/PATH, and a configured volume NODE:host-volume/NAME.
+std::optional<schema::VolumeMove> rowless_of_request(std::string_view space, std::string_view id) {
+  const size_t colon = id.find(':');
+  if (colon == std::string_view::npos) return std::nullopt;
+
+  std::string_view name = id.substr(colon + 1);
+  const char* kind = name.starts_with('/') ? model::kHostPath : model::kNamedVolume;
+  if (name.starts_with(volumes::kConfiguredVolumePrefix)) {
+    kind = model::kHostVolume;
+    name.remove_prefix(volumes::kConfiguredVolumePrefix.size());
+  }
+  return volumes::rowless_move_from(std::string(id.substr(0, colon)), std::string(space), kind, std::string(name));
+}
+
+// Moving data without a row needs the same rights as removing a named volume.
+Outcome<> authorise_move(const endpoint::Call& call, const schema::VolumeMove& move) {
+  const std::string kind = volumes::moved_kind(move);
+  if (move.space() != call.space() || (move.named() && !may_manage_node_data(call)))
+    return endpoint::permission_denied();
+  if (kind != model::kHostVolume) return check_rowless_name(kind, move.name());
+  if (!call.identity().allows_host_volume(VolumeAccess::kReadWrite, move.name())) return endpoint::permission_denied();
+  return {};
+}
+
+// Returns the volumes that the instances of this one use, with their homes.
+volumes::VolumeGroup group_around(const state::Snapshot& snapshot, const schema::VolumeMove& move) {
+  const auto node = volumes::find_node(snapshot, move.source_node_id());
+  if (!node) return {{move}};
+
+  for (volumes::VolumeGroup& group : volumes::node_data(snapshot, node->decode()).groups) {
+    if (std::ranges::contains(group.volumes, move.source_id(), &schema::VolumeMove::source_id)) return std::move(group);
+  }
+  return {{move}};
+}
+
+// A home follows its first path, so a path takes all other data of its instances along.
+Outcome<MoveWrites> begin_with_group(const state::Snapshot& snapshot, const endpoint::Call& call,
+                                     schema::VolumeMove& move, Core& core) {
+  const volumes::VolumeGroup group = group_around(snapshot, move);
+  if (!move.kind().empty() && group.volumes.size() > 1) move.set_group_id(Uuid::random(core.rng).text());
+  STEPPE_TRY(MoveWrites all, begin_writes(snapshot, move, core.rng, core.loop.wall()));
+
+  if (const std::string why = why_jobs_cannot_follow(snapshot, group, move.target_node_id()); !why.empty()) {
+    return bad_request(std::format("node {} cannot run the volume's jobs: {}. Stop them to move the volume anyway",
+                                   node_for_people(snapshot, move.target_node_id()), why));
+  }
+
+  for (schema::VolumeMove other : group.volumes) {
+    if (move.group_id().empty() || other.source_id() == move.source_id()) continue;
+    STEPPE_TRY_VOID(authorise_move(call, other));
+    other.set_target_node_id(move.target_node_id());
+    other.set_group_id(move.group_id());
+    STEPPE_TRY(MoveWrites writes, begin_writes(snapshot, other, core.rng, core.loop.wall()));
+    std::ranges::move(writes, std::back_inserter(all));
+  }
+  return all;
+}
+
 Outcome<schema::VolumeMove> volume_to_move(const state::Snapshot& snapshot, const endpoint::Call& call,
                                            const std::string& id) {
-  if (const auto parts = split(id, ':'); parts.size() == 2) {
-    if (!call.identity().allows(endpoint::Capability::kSubmitJob, call.space()) ||
-        !call.identity().allows(endpoint::Capability::kNodeWrite, call.space()))
-      return endpoint::permission_denied();
-    if (parts[1].empty() || parts[1].starts_with('.') || parts[1].contains('/') || parts[1].contains('\0') ||
-        parts[1].size() > NAME_MAX)
-      return bad_request(std::format("\"{}\" is not the name of a volume", parts[1]));
-    return volumes::move_from(std::string(parts[0]), std::string(call.space()), std::string(parts[1]), "");
+  if (auto rowless = rowless_of_request(call.space(), id)) {
+    STEPPE_TRY_VOID(authorise_move(call, *rowless));
+    return *std::move(rowless);
   }
 
   const auto volume = host_volume_row(snapshot, id);
@@ -89,22 +181,23 @@ void TransferEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
 
 TransferEndpoint::Done TransferEndpoint::export_range(const schema::VolumeExportRequest& request, const Call& call,
                                                       schema::VolumeExportReply& reply) {
-  STEPPE_CO_TRY_VOID(
-      authorise_transfer(core_.store.snapshot(), call, VolumeAccess::kReadOnly, request.node_id(), request.name()));
+  STEPPE_CO_TRY_VOID(authorise_archive(core_.store.snapshot(), call, VolumeAccess::kReadOnly, request));
 
   schema::VolumeExportRequest order = request;
   order.clear_query();  // it may hold the caller's token
+  order.mutable_query()->set_namespace_(std::string(call.space()));
+  if (order.kind().empty()) order.set_kind(model::kHostVolume);
   co_return with_final_status(
       co_await context_.call_node(endpoint::Method::kClientHostVolumeExport, order, reply, call.deadline().stop));
 }
 
 TransferEndpoint::Done TransferEndpoint::import_range(const schema::VolumeImportRequest& request, const Call& call,
                                                       schema::VolumeImportReply& reply) {
-  STEPPE_CO_TRY_VOID(
-      authorise_transfer(core_.store.snapshot(), call, VolumeAccess::kReadWrite, request.node_id(), request.name()));
+  STEPPE_CO_TRY_VOID(authorise_archive(core_.store.snapshot(), call, VolumeAccess::kReadWrite, request));
 
   schema::VolumeImportRequest order = request;
   order.clear_write();
+  order.mutable_write()->set_namespace_(std::string(call.space()));
   order.clear_moving();
   order.clear_order();
   co_return with_final_status(
@@ -127,6 +220,17 @@ TransferEndpoint::Done TransferEndpoint::begin_move(const schema::VolumeMoveRequ
     co_return Outcome<>();
   }
 
+  // The old copy of a path has no other command that deletes it.
+  if (!move.kind().empty() && request.delete_source() && earlier.status() == volumes::kMoveComplete &&
+      earlier.target_node_id() == request.target_node_id() &&
+      node_has_attribute(snapshot, move.source_node_id(), volumes::copy_attribute(move))) {
+    move = earlier;
+    move.set_delete_source(true);
+    move.set_unsettled(true);
+    STEPPE_CO_TRY_VOID(co_await context_.commit(put_move(move)));
+    co_return Outcome<>();
+  }
+
   if (const auto source = host_volume_row(snapshot, move.source_id()); source && source->state() != "ready")
     co_return bad_request(std::format("the volume is {}, and only a ready one can be moved", source->state()));
   if (const auto node = volumes::find_node(snapshot, move.source_node_id());
@@ -135,7 +239,7 @@ TransferEndpoint::Done TransferEndpoint::begin_move(const schema::VolumeMoveRequ
 
   move.set_target_node_id(request.target_node_id());
   move.set_delete_source(request.delete_source());
-  STEPPE_CO_TRY(MoveWrites writes, begin_writes(snapshot, move, core_.rng, core_.loop.wall()));
+  STEPPE_CO_TRY(MoveWrites writes, begin_with_group(snapshot, call, move, core_));
   STEPPE_CO_TRY_VOID(co_await context_.commit(std::move(writes)));
   co_return Outcome<>();
 }
@@ -208,10 +312,8 @@ TransferEndpoint::Done TransferEndpoint::get_move(const schema::VolumeReadReques
                                                   schema::VolumeMoveReply& reply) {
   if (request.id().empty()) co_return show_node_data(request.node_id(), call, reply);
 
-  const auto parts = split(request.id(), ':');
-  const auto move =
-      move_row(core_.store.snapshot(),
-               parts.size() == 2 ? volumes::named_volume_id(parts[0], call.space(), parts[1]) : request.id());
+  const auto rowless = rowless_of_request(call.space(), request.id());
+  const auto move = move_row(core_.store.snapshot(), rowless ? rowless->source_id() : request.id());
   if (move && move->space() == call.space()) {
     *reply.mutable_move() = *move;
     mover_.add_progress(*reply.mutable_move());

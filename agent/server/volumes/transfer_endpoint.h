@@ -5,7 +5,7 @@
 
 namespace steppe::server {
 
-// Authorises exports and imports of host volumes and passes them to the node; begins, shows and cancels moves.
+// Authorises exports and imports of volumes and passes them to the node; begins, shows and cancels moves.
 class TransferEndpoint {
  public:
   TransferEndpoint(VolumeContext& context, Mover& mover) : context_(context), core_(context.core), mover_(mover) {}

@@ -29,6 +29,7 @@ wait
 SH
 cat >db.hcl <<HCL
 job "db" {
+  meta { steppe_cache = "/srv/extra" }
   group "g" {
     volume "v" {
       type   = "host"
@@ -106,7 +107,6 @@ await node_is s1 ready
 rm gate/closed
 expect "a drain takes both volumes along, though the leader died" drain c1
 cp out drained
-expect_text "it lists the host path" 'Left behind: host path /srv/extra' cat drained
 expect_text "and completes" 'Drain complete' cat drained
 await up_on c2
 expect_text "a change without a new size or time has arrived" '^c1 end c1 end c2$' rows
@@ -119,8 +119,7 @@ for snapshot in during before; do
   expect_text "and the job has all its writes" '^c1 end c1 end c2 after( end c2)+$' rows
 done
 expect_text "no task has started on the old copy" '^c1 end c1 end$' on c1 xargs -a $named/rows
-expect_text "which cannot be revived" 'data is now in volume files on node c2' steppe volume move -cancel -node c1 files
-expect_text "or overwritten" 'has a volume of this name' steppe volume move -node c2 files c1
+expect_text "and it cannot be revived" 'data is now in volume files on node c2' steppe volume move -cancel -node c1 files
 
 must steppe container volume remove -node-id "$(node_id c1)" files
 must steppe volume delete -type host "$(volume_field pg c1 ID)"

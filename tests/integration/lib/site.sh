@@ -58,7 +58,7 @@ boot_host() {
     mount -t tmpfs tmpfs /run
     mount --bind $home/boot_id /proc/sys/kernel/random/boot_id
     mount -o loop,noinit_itable $home/disk /var/lib
-    mkdir -p /var/lib/srv /var/lib/steppe
+    mkdir -p /var/lib/srv /var/lib/steppe ${host_directories:-}
     mount --bind /var/lib/srv /srv
     ln -sf $home/agent.log /var/lib/steppe/agent.log
     touch $home/up
@@ -74,6 +74,7 @@ boot_host() {
 }
 
 # add_host HOST: a blank host. $server_settings, $client_settings and $agent_settings go into its configuration.
+# It has the directories that $host_directories names.
 add_host() {
   local number=${1/c/1}
   address[$1]=10.96.0.${number#s}

@@ -31,7 +31,7 @@ example networking 'notes-db' ''
 expect "the volume's file is accepted" steppe volume create <(block volumes '# data.hcl' | sed s/10GiB/16MiB/)
 example reference-backups 'export data' '' pi-3 c1
 join_hosts c2
-example reference-homes 'volume move' '' pi-1 c1 pi-3 c2
+example reference-moves 'volume move' '' pi-1 c1 pi-3 c2
 example volumes 'volume move' ''
 example volumes '-move-data' '' NODE "$(node_id c1)"
 expect_text "a node is found by its name" '^Name += s1' steppe node status s1

@@ -53,7 +53,7 @@ export function DrainActions({ nodes }: { nodes: Node[] }) {
           ask={`Replace ${named(still)}?`}
           run={() => change(still, "drain", { DrainSpec: { Deadline: 0 }, Meta: { move_data: "true" } })}
           done="The volumes are moving. The drain follows."
-          text="Named and dynamic volumes are copied to other nodes while their jobs run. Each job then stops briefly and starts there, and the rest is drained. Host paths and configured volumes are left behind."
+          text="Volumes and host paths are copied to other nodes while their jobs run. Each job then stops briefly and starts there, and the rest is drained."
         />
       )}
       {still.length > 0 && (

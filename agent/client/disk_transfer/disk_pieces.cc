@@ -1,4 +1,4 @@
-#include "agent/client/alloc/disk_pieces.h"
+#include "agent/client/disk_transfer/disk_pieces.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>

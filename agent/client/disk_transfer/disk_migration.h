@@ -9,15 +9,9 @@
 #include "agent/client/context/client_context.h"
 
 // `ephemeral_disk { migrate = true }` between nodes. The servers tell the new alloc's node a token; with that it asks the old
-// one's node for piece after piece, through the servers, as nodes only dial. The old node answers once the tasks have ended.
+// one's node, through the servers, as nodes only dial. The old node answers once the tasks have ended. The disk comes by
+// disk_mirror.h. It comes by disk_pieces.h from an agent of an earlier release, or if it has what a mirror refuses to drop.
 namespace steppe::client {
-
-struct DiskFetch {
-  std::string previous;  // the alloc on the other node
-  std::string token;
-  std::vector<std::string> tasks;
-  Bytes size;  // of the ephemeral_disk; more is taken while that leaves half of the node's free space
-};
 
 // Makes a directory for `previous` on this node, as if it had run here, and gives how much that holds. After an error there
 // is none. The other node may be silent for ClientContext::disk_patience at a time.

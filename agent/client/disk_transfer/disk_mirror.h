@@ -1,0 +1,33 @@
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "agent/schema/nodes.pb.h"
+#include "agent/volumes/archive/mirror.h"
+
+// The two ends of an ephemeral disk's transfer by agent/volumes/archive/mirror.h. Each kept directory has a pass of its
+// own, which the new node drives. All calls block.
+namespace steppe::client {
+
+// The old node's end. The allocation's tasks have ended.
+class DiskSourcePass {
+ public:
+  // `alloc` is the allocation's directory, and `alloc_path` its name on the host. kUnavailable: the pass must begin again.
+  // kUnsupported: the directory has a file that a mirror cannot carry.
+  Result<schema::DiskMirrorAnswer> take(const kernel::Beneath& alloc, const std::string& alloc_path,
+                                        const schema::DiskMirrorStep& step);
+
+ private:
+  std::string id_;
+  std::optional<volumes::MirrorSource> source_;
+};
+
+// Another node must not plant privileged programs here, so set-id bits and file capabilities stay behind.
+void drop_privileges(schema::MirrorBatch& described);
+
+// Divides the answer of compare() into batches that are small enough for a request.
+std::vector<schema::MirrorBatch> split_into_requests(const schema::MirrorBatch& wanted);
+
+}  // namespace steppe::client
