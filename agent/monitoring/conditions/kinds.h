@@ -45,6 +45,7 @@ inline constexpr Kind kStandbyStale{"standby-stale", kWarning};
 inline constexpr Kind kStandbyOff{"standby-off", kInfo};
 inline constexpr Kind kFailoverFailed{"failover-failed", kCritical};
 inline constexpr Kind kRunsSkipped{"runs-skipped", kWarning, std::chrono::minutes(1)};
+inline constexpr Kind kDownloadFailing{"download-failing", kWarning, std::chrono::seconds(20)};
 inline constexpr Kind kDeploymentFailed{"deployment-failed", kCritical};
 inline constexpr Kind kRunFailed{"run-failed", kCritical};
 inline constexpr Kind kRestartFailed{"restart-failed", kWarning};
@@ -59,6 +60,7 @@ inline constexpr Kind kDeviceUnhealthy{"device-unhealthy", kCritical};
 inline constexpr Kind kMachineCrashed{"machine-crashed", kWarning};
 inline constexpr Kind kServerDown{"server-down", kWarning, std::chrono::seconds(10)};
 inline constexpr Kind kQuorumAtRisk{"quorum-at-risk", kCritical, std::chrono::seconds(10)};
+inline constexpr Kind kServerLogDamaged{"server-log-damaged", kWarning};
 inline constexpr Kind kTwoServers{"two-servers", kInfo, std::chrono::seconds(5)};
 inline constexpr Kind kAgentRefused{"agent-refused", kWarning};
 inline constexpr Kind kProfileFailed{"profile-failed", kWarning};
@@ -68,15 +70,20 @@ inline constexpr Kind kChannelFailing{"channel-failing", kWarning, std::chrono::
 inline constexpr Kind kLogsFailing{"logs-failing", kWarning, std::chrono::seconds(40)};
 inline constexpr Kind kNotificationFailing{"notification-failing", kWarning, std::chrono::minutes(1)};
 inline constexpr Kind kBackupStale{"backup-stale", kWarning};
+inline constexpr Kind kBackupFailing{"backup-failing", kWarning, std::chrono::minutes(6)};  // after one retry
+inline constexpr Kind kBackupsPaused{"backups-paused", kWarning};
+inline constexpr Kind kDataUnprotected{"data-unprotected", kWarning, std::chrono::minutes(15)};
 
 inline constexpr Kind kKinds[] = {
-    kServiceDown,      kCheckFailing,   kServiceStarting,     kPortUnpublished, kItemMissing,      kTaskFailing,
-    kTaskWaiting,      kAccessDenied,   kCallDenied,          kUnplaced,        kTaskHeldBack,     kWaitsForHome,
-    kDataSplit,        kDataLost,       kDataNotKept,         kHomesNotAwaited, kStandbyStale,     kStandbyOff,
-    kFailoverFailed,   kRunsSkipped,    kDeploymentFailed,    kRunFailed,       kRestartFailed,    kNodeDown,
-    kNodeDisconnected, kNodeFull,       kVolumeFull,          kVolumeMoving,    kVolumeMoveFailed, kDiskFailing,
-    kDeviceUnhealthy,  kMachineCrashed, kServerDown,          kQuorumAtRisk,    kTwoServers,       kAgentRefused,
-    kProfileFailed,    kRolloutPaused,  kCertificateExpiring, kChannelFailing,  kLogsFailing,      kNotificationFailing,
-    kBackupStale,      kDataMissing,    kDataNotShared};
+    kServiceDown,         kCheckFailing,     kServiceStarting,     kPortUnpublished,  kItemMissing,
+    kTaskFailing,         kTaskWaiting,      kAccessDenied,        kCallDenied,       kUnplaced,
+    kTaskHeldBack,        kWaitsForHome,     kDataSplit,           kDataLost,         kDataMissing,
+    kDataNotShared,       kDataNotKept,      kHomesNotAwaited,     kStandbyStale,     kStandbyOff,
+    kFailoverFailed,      kRunsSkipped,      kDownloadFailing,     kDeploymentFailed, kRunFailed,
+    kRestartFailed,       kNodeDown,         kNodeDisconnected,    kNodeFull,         kVolumeFull,
+    kVolumeMoving,        kVolumeMoveFailed, kDiskFailing,         kDeviceUnhealthy,  kMachineCrashed,
+    kServerDown,          kQuorumAtRisk,     kServerLogDamaged,    kTwoServers,       kAgentRefused,
+    kProfileFailed,       kRolloutPaused,    kCertificateExpiring, kChannelFailing,   kLogsFailing,
+    kNotificationFailing, kBackupStale,      kBackupFailing,       kBackupsPaused,    kDataUnprotected};
 
 }  // namespace steppe::conditions
