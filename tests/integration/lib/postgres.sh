@@ -2,11 +2,12 @@
 # shellcheck disable=SC2154 # lib/agent.sh sets work
 . /src/tests/integration/lib/keepers.sh
 
-# run_database VERSION [TASK-LINES [CONFIG-LINES]]
+# run_database VERSION [TASK-LINES [CONFIG-LINES]]: $group_lines go into its group.
 run_database() {
   must steppe job run -detach - <<HCL
 job "db" {
   group "g" {
+    ${group_lines:-}
     shutdown_delay = "2s"
     restart { delay = "1s" }
     ephemeral_disk { size = 1000 }

@@ -6,10 +6,14 @@
 #
 # Each host has its own namespaces and an ext4 disk, which holds /var/lib/steppe and /srv. A power cut loses what was
 # not synced. $work is visible on all hosts and never loses anything; $work/HOST/config is the agent's configuration.
+# With disk_type=xfs the disk has XFS. After use_cgroups, hosts have a cgroup v2 tree, by which tasks can be paused.
 # shellcheck disable=SC2154 # lib/agent.sh sets work and bin
 if [ $$ != 1 ]; then
   [ "$(id -u)" = 0 ] || { printf 'SKIPPED %s: hosts in namespaces need root\n' "${0##*/}"; exit 0; }
   losetup -f >/dev/null || { printf 'SKIPPED %s: the disks of hosts need loop devices\n' "${0##*/}"; exit 0; }
+  if [ "${disk_type:-ext4}" = xfs ]; then
+    PYTHONDONTWRITEBYTECODE=1 /src/tools/stand_ins/debian.py /tmp/xfsprogs xfsprogs || exit 1
+  fi
   # shellcheck disable=SC2086 # it is a list of words
   STAND_INS=$(PYTHONDONTWRITEBYTECODE=1 /src/tools/stand_ins/images.py ${images:-busybox}) || exit 1
   STAND_INS=$STAND_INS exec unshare --net --mount --pid --fork --kill-child --mount-proc "$0" "$@"
@@ -48,16 +52,43 @@ not() { ! "$@"; }
 on() { HOME=$work/$1 nsenter -t "${host_init[$1]}" -n -m -p -u -i "--wdns=$work" "${@:2}"; }
 steppe_on() { on "$1" "${program[$1]:-$bin/steppe}" "${@:2}"; }
 
+site_cgroup=
+use_cgroups() {
+  local root
+  root=$(findmnt -nft cgroup2 -o TARGET) || skip_test "pausing tasks needs cgroup v2"
+  site_cgroup=$(mktemp -d "$root/steppe-site-XXXXXX") || skip_test "cgroup v2 is read-only"
+}
+remove_cgroups() {
+  kill -KILL "${host_init[@]}" 2>/dev/null
+  for _ in $(seq 100); do
+    find "$site_cgroup" -depth -type d -delete 2>/dev/null && return
+    sleep 0.1
+  done
+}
+
+make_disk() {
+  if [ "${disk_type:-ext4}" = ext4 ]; then
+    must mkfs.ext4 -qF -E lazy_itable_init,lazy_journal_init "$1" "${disk_size:-8G}"
+    return
+  fi
+  truncate -s "${disk_size:-8G}" "$1"
+  LD_LIBRARY_PATH=$(echo /tmp/xfsprogs/usr/lib/*-linux-gnu) must /tmp/xfsprogs/usr/sbin/mkfs.xfs -q "$1"
+}
+
 boot_host() {
-  local home=$work/$1 parent
+  local home=$work/$1 parent options=loop,noinit_itable
+  [ "$(blkid -po value -s TYPE "$home/disk")" = ext4 ] || options=loop
+  [ -z "$site_cgroup" ] || mkdir -p "$site_cgroup/$1" "$home/cgroup"
   rm -f "$home/up"
   cat /proc/sys/kernel/random/uuid >"$home/boot_id"
   unshare --net --mount --pid --uts --ipc --fork --mount-proc bash -ec "
     hostname $1
+    ${site_cgroup:+mount --bind $site_cgroup/$1 $home/cgroup; umount -Rl /sys/fs/cgroup}
     mount -t sysfs sysfs /sys
+    ${site_cgroup:+mount --move $home/cgroup /sys/fs/cgroup}
     mount -t tmpfs tmpfs /run
     mount --bind $home/boot_id /proc/sys/kernel/random/boot_id
-    mount -o loop,noinit_itable $home/disk /var/lib
+    mount -o $options $home/disk /var/lib
     mkdir -p /var/lib/srv /var/lib/steppe
     mount --bind /var/lib/srv /srv
     ln -sf $home/agent.log /var/lib/steppe/agent.log
@@ -78,7 +109,7 @@ add_host() {
   local number=${1/c/1}
   address[$1]=10.96.0.${number#s}
   mkdir -p "$work/$1/config"
-  must mkfs.ext4 -qF -E lazy_itable_init,lazy_journal_init "$work/$1/disk" "${disk_size:-8G}"
+  make_disk "$work/$1/disk"
   cat >"$work/$1/config/site.hcl" <<HCL
 server {
   ${server_settings:-}
@@ -177,4 +208,5 @@ in_task() { steppe alloc exec -i=false -t=false "$(live "$1" ID)" sh -c "$2"; }
 at_end() {
   local host
   for host in "${!host_init[@]}"; do tail -n 15 "$work/$host/agent.log" | sed "s/^/$host: /"; done >>"$work/agent.log"
+  [ -z "$site_cgroup" ] || remove_cgroups
 }
