@@ -104,7 +104,7 @@ TEST(TableDeclarations, KeepTheReleasedRulesForRestores) {
   for (const ItemKind& table : tables::all()) names[table.restore].append(table.name).append(" ");
 
   EXPECT_EQ(names[OnRestore::kKept], "server ");
-  EXPECT_EQ(names[OnRestore::kDropped], "restore ");
+  EXPECT_EQ(names[OnRestore::kDropped], "restore backup_writer ");
   EXPECT_EQ(names[OnRestore::kKeptInOwnCluster], "member member_notice member_horizon join_token ");
 }
 

@@ -141,13 +141,11 @@ Result<schema::Enrollment> RestoredServer::take_over(const enrollment::Applicant
   STEPPE_TRY(schema::Enrollment own, enrollment::first_server(who, {.region = region_}, authority, rng_, now));
 
   ItemBatch batch;
-  if (purpose == Purpose::kDrill) {
-    for (const state::ItemKind& table : tables::all()) {
-      if (is_erased_in_drill(table)) erase_all(table.name, batch);
-    }
-  } else {
-    STEPPE_TRY_VOID(free_name(who.name, now, batch));
+  for (const state::ItemKind& table : tables::all()) {
+    if (table.restore == state::OnRestore::kDropped || (purpose == Purpose::kDrill && is_erased_in_drill(table)))
+      erase_all(table.name, batch);
   }
+  if (purpose != Purpose::kDrill) STEPPE_TRY_VOID(free_name(who.name, now, batch));
 
   const schema::ClusterMember member = member_of_restored(who.name, own);
   batch.put(tables::kMembers, member.id(), member);
