@@ -71,6 +71,9 @@ variable "bluetooth" {
 variable "video" {
   default = "false" # USB cameras and capture sticks
 }
+variable "restic" {
+  default = "false" # restic, with which the agent makes and restores backups
+}
 variable "guest_agent" {
   default = "false" # QEMU's guest agent
 }
@@ -540,6 +543,13 @@ extension "bluetooth" {
   }
   package "firmware-iwlwifi" {
     files = ["/usr/lib/firmware/intel/ibt-*"]
+  }
+}
+
+extension "restic" {
+  enabled = { "false" = false, "true" = true }[var.restic]
+  package "restic" {
+    files = ["/usr/bin/restic"]
   }
 }
 

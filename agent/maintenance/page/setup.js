@@ -17,6 +17,7 @@ const PURPOSES = new Map([
   ["nvidia", "NVIDIA's driver, for CUDA jobs."],
   ["qemu", "QEMU and KVM, for jobs that are virtual machines."],
   ["raid", "Software RAID on further disks."],
+  ["restic", "Makes and restores backups."],
   ["shares", "Volumes on NFS, SMB and iSCSI."],
   ["tools", "Bash, curl, git, jq, Python and more, for scripts."],
   ["video", "Drivers for USB cameras."],
