@@ -30,7 +30,7 @@ constexpr FirstCommand kFirstCommands[] = {
 constexpr std::pair<std::string_view, std::string_view> kHelpSubjects[] = {
     {"Jobs", "job, alloc, deployment, eval, scaling, container, fmt"},
     {"Network", "service, connect, intention"},
-    {"Data", "var, volume, plugin"},
+    {"Data", "var, volume, backup, plugin"},
     {"Monitoring", "health, status, log, notify, monitor, ui"},
     {"Cluster", "cluster, node, server, operator, system"},
     {"Access", "acl, login, context, namespace, quota, tls"},

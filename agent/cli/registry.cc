@@ -4,6 +4,7 @@
 
 #include "agent/cli/acl/commands.h"
 #include "agent/cli/alloc/commands.h"
+#include "agent/cli/backup/commands.h"
 #include "agent/cli/cluster/commands.h"
 #include "agent/cli/container/commands.h"
 #include "agent/cli/data/commands.h"
@@ -36,6 +37,7 @@ std::vector<Command> make_commands() {
   std::vector<Command> all;
   add_acl_commands(all);
   add_alloc_commands(all);
+  add_backup_commands(all);
   add_cluster_commands(all);
   add_container_commands(all);
   add_data_commands(all);

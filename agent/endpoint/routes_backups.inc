@@ -1,5 +1,5 @@
 // Rows of route.cc: backups of the cluster's state and of its homes.
-{kGet, "/v1/operator/backup", kBackupStatus, kNone, kReply, "", "", "list"},
+{kGet, "/v1/operator/backup", kBackupStatus, kNone, kReply, "", "", "list probe"},
 {kWrites, "/v1/operator/backup", kBackupSetup, kJson},
 {kDelete, "/v1/operator/backup", kBackupDisable, kNone, kEmpty},
 {kWrites, "/v1/operator/backup/pause", kBackupPause, kJson},

@@ -17,6 +17,7 @@ steppe_room(agent/main
         drivers/java drivers/launcher drivers/qemu agent/client/standby agent/client/volumes
         agent/client/container_tools agent/client/docker_socket agent/fetch/copy
         agent/client/node_logs agent/logs/forward agent/logs/settings agent/server/backups agent/server/logs
+        agent/client/backups agent/server/repositories
   SYSTEM systemd crypto
   TEST_ROOMS tests/sim)
 steppe_program(steppe SOURCES steppe_main.cc ROOMS agent/main)

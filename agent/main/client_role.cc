@@ -23,6 +23,7 @@
 #include "agent/client/devices/cluster_profiles.h"
 #include "agent/client/history_endpoint.h"
 #include "agent/client/node_home.h"
+#include "agent/client/backups/node_backups.h"
 #include "agent/client/standby/standby_orders.h"
 #include "agent/client/volumes/volume_host.h"
 #include "agent/main/volume_settings.h"
@@ -198,6 +199,7 @@ void ClientRole::open_endpoints(const Settings& settings) {
   region_ = settings.region;
   machine_debug_ = settings.acl.enabled || settings.machine_debug;
   meta_ = std::make_unique<client::NodeMeta>(*client_);
+  backups_ = std::make_unique<client::NodeBackups>(volumes_->link(), standby_->copies());
   disks_ = std::make_unique<client::DiskGiver>(*client_, server::disk_token);
 
   const client::UserRules users{settings.options.denied_users, settings.options.checked_drivers};
@@ -300,6 +302,7 @@ void ClientRole::add_methods(endpoint::Dispatcher& dispatcher) {
   disks_->serve(dispatcher);
   volumes_->serve(dispatcher);
   standby_->serve(dispatcher);
+  backups_->serve(dispatcher);
   logs_->serve(*client_, dispatcher);
   sampler_->serve(dispatcher);
 }

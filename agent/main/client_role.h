@@ -20,6 +20,7 @@
 
 namespace steppe::client {
 struct ContainerTools;
+class NodeBackups;
 class NodeLogs;
 class NodeSampler;
 class StandbyOrders;
@@ -119,6 +120,7 @@ class ClientRole {
   std::unique_ptr<TaskApi> task_api_;
   std::unique_ptr<client::VolumeHost> volumes_;
   std::unique_ptr<client::StandbyOrders> standby_;
+  std::unique_ptr<client::NodeBackups> backups_;
   std::unique_ptr<client::docker::NodeContainers> docker_sockets_;
   std::unique_ptr<client::NodeLogs> logs_;
   std::unique_ptr<client::Client> client_;

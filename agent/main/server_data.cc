@@ -22,16 +22,20 @@ server::SnapshotContent capture_snapshot(server::Replica& replica) {
 ServerData::ServerData(server::Replica& replica, endpoint::Dispatcher& dispatcher, endpoint::Caller& nodes,
                        io::Network& network, std::string server_dir)
     : failures_(replica.core()),
-      snapshots_(replica.core(), network, std::move(server_dir), [&replica] { return capture_snapshot(replica); }),
+      snapshots_(replica.core(), network, server_dir, [&replica] { return capture_snapshot(replica); }),
+      backup_context_(replica.core(), nodes, network, std::move(server_dir),
+                      [&replica] { return capture_snapshot(replica); }),
       duties_(replica.core().loop) {
   server::serve_log_search(replica.core(), nodes, dispatcher);
   failures_.add_methods(dispatcher);
   snapshots_.add_methods(dispatcher);
+  backups_.add_methods(dispatcher);
 }
 
 void ServerData::start() {
   duties_.spawn(failures_.run(duties_.token()));
   duties_.spawn(snapshots_.run(duties_.token()));
+  duties_.spawn(backup_duty_.run(duties_.token()));
 }
 
 }  // namespace steppe::agent

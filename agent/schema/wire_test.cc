@@ -10,6 +10,7 @@
 #include "agent/schema/acl.pb.h"
 #include "agent/schema/agent.pb.h"
 #include "agent/schema/alloc.pb.h"
+#include "agent/schema/backup_repositories.pb.h"
 #include "agent/schema/backups.pb.h"
 #include "agent/schema/cluster.pb.h"
 #include "agent/schema/conditions.pb.h"
@@ -65,6 +66,7 @@ std::vector<std::string> lines() {
                            ConnectAuthority::descriptor()->file(),
                            HostVolume::descriptor()->file(),
                            Home::descriptor()->file(),
+                           Backup::descriptor()->file(),
                            Variable::descriptor()->file(),
                            EvalDeleteRequest::descriptor()->file(),
                            LogNoop::descriptor()->file(), MachineRequest::descriptor()->file(),

@@ -11,6 +11,8 @@
 #include <cerrno>
 #include <csignal>
 
+#include "init/io/posix_child_in.h"
+
 namespace steppe::io {
 namespace {
 
@@ -72,7 +74,7 @@ std::vector<char*> pointers(std::vector<std::string>& texts) {
 
 class PosixProcesses final : public Processes {
  public:
-  explicit PosixProcesses(Loop& loop) : loop_(loop) {}
+  PosixProcesses(Loop& loop, std::string directory) : loop_(loop), directory_(std::move(directory)) {}
 
   Result<std::unique_ptr<Child>> spawn(const SpawnOptions& options) override {
     posix_spawn_file_actions_t actions;
@@ -93,6 +95,7 @@ class PosixProcesses final : public Processes {
     for (int number = 3; number < keep; ++number) {
       if (!std::ranges::contains(options.descriptors, number, &std::pair<int, int>::second)) posix_spawn_file_actions_addclose(&actions, number);
     }
+    if (!directory_.empty()) posix_spawn_file_actions_addchdir_np(&actions, directory_.c_str());
     sigset_t none, all;
     sigemptyset(&none);
     sigfillset(&all);
@@ -121,10 +124,15 @@ class PosixProcesses final : public Processes {
 
  private:
   Loop& loop_;
+  const std::string directory_;
 };
 
 }  // namespace
 
-std::unique_ptr<Processes> make_posix_processes(Loop& loop) { return std::make_unique<PosixProcesses>(loop); }
+std::unique_ptr<Processes> make_posix_processes_in(Loop& loop, std::string directory) {
+  return std::make_unique<PosixProcesses>(loop, std::move(directory));
+}
+
+std::unique_ptr<Processes> make_posix_processes(Loop& loop) { return make_posix_processes_in(loop, ""); }
 
 }  // namespace steppe::io

@@ -5,6 +5,7 @@
 #include <ranges>
 
 #include "agent/model/cron.h"
+#include "agent/monitoring/conditions/backup_conditions.h"
 #include "agent/monitoring/conditions/check_diagnosis.h"
 #include "agent/monitoring/conditions/home_conditions.h"
 #include "agent/monitoring/conditions/placement_diagnosis.h"
@@ -74,6 +75,7 @@ class JobExamination {
     if (job_.status() != state::JobStatus::kDead) examine_upstreams(snapshot_, spec_, history_.acls, out_);
     examine_copies(snapshot_, spec_, out_);
     examine_standbys(snapshot_, spec_, out_);
+    examine_job_backups(snapshot_, spec_, now_, out_);
     return std::move(suspects_);
   }
 

@@ -66,6 +66,9 @@ inline constexpr Kind kChannelFailing{"channel-failing", kWarning, std::chrono::
 inline constexpr Kind kLogsFailing{"logs-failing", kWarning, std::chrono::seconds(40)};
 inline constexpr Kind kNotificationFailing{"notification-failing", kWarning, std::chrono::minutes(1)};
 inline constexpr Kind kBackupStale{"backup-stale", kWarning};
+inline constexpr Kind kBackupFailing{"backup-failing", kWarning, std::chrono::minutes(6)};  // after one retry
+inline constexpr Kind kBackupsPaused{"backups-paused", kWarning};
+inline constexpr Kind kDataUnprotected{"data-unprotected", kWarning, std::chrono::minutes(15)};
 
 inline constexpr Kind kKinds[] = {
     kServiceDown,      kCheckFailing,   kServiceStarting,     kPortUnpublished, kItemMissing,      kTaskFailing,
@@ -75,6 +78,6 @@ inline constexpr Kind kKinds[] = {
     kNodeDisconnected, kNodeFull,       kVolumeFull,          kVolumeMoving,    kVolumeMoveFailed, kDiskFailing,
     kDeviceUnhealthy,  kMachineCrashed, kServerDown,          kQuorumAtRisk,    kTwoServers,       kAgentRefused,
     kProfileFailed,    kRolloutPaused,  kCertificateExpiring, kChannelFailing,  kLogsFailing,      kNotificationFailing,
-    kBackupStale};
+    kBackupStale,      kBackupFailing,  kBackupsPaused,       kDataUnprotected};
 
 }  // namespace steppe::conditions

@@ -2,12 +2,14 @@
 
 #include <algorithm>
 
+#include "agent/monitoring/conditions/backup_conditions.h"
 #include "agent/monitoring/conditions/cluster_conditions.h"
 #include "agent/monitoring/conditions/home_conditions.h"
 #include "agent/monitoring/conditions/standby_conditions.h"
 #include "agent/monitoring/conditions/stored_set.h"
 #include "agent/os/rollout/channel_state.h"
 #include "agent/os/rollout/rows.h"
+#include "agent/schema/backup_repositories.pb.h"
 #include "agent/schema/log.pb.h"
 #include "agent/server/access/acl_records.h"
 #include "agent/server/core/duty_list.h"
@@ -95,6 +97,9 @@ void Monitor::mark(const state::Snapshot& snapshot, const state::Change& change)
         if (const Result<AllocId> id = AllocId::parse(tail); id.ok()) mark_owner(snapshot.alloc(*id));
       } else if ((head == tables::kAbsentNodes || head == tables::kMachines) && !tail.empty()) {
         marked_.insert(Subject::node(std::string(tail)));
+      } else if (head == tables::kBackupRepositories) {
+        const auto row = tables::kBackupRepositories.find(snapshot, tail);
+        if (row && !row->job_id().empty()) mark_job(snapshot, row->namespace_(), row->job_id());
       } else if (head == tables::kHomes || head == tables::kStandbys) {
         const std::vector<std::string_view> parts = split(tail, '\0');
         if (parts.size() == 3 && !parts[1].empty()) mark_job(snapshot, parts[0], parts[1]);
@@ -210,6 +215,7 @@ void Monitor::update_cluster() {
   Findings findings = examine_cluster(snapshot, members_(), certificates_, wall);
   examine_home_settings(snapshot, findings);
   examine_standby_settings(snapshot, findings);
+  examine_cluster_backups(snapshot, findings);
   if (!channel_problem_.empty())
     findings.add(kChannelFailing, "",
                  {"machines get no updates: " + channel_problem_, "see " + steps::channel_status()});

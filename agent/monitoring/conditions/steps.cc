@@ -88,6 +88,14 @@ Advice server_health() { return CommandLine("operator autopilot health"); }
 
 Advice backup_status() { return CommandLine("operator snapshot schedule status"); }
 
+Advice show_backups() { return CommandLine("backup status"); }
+
+Advice set_up_backups() { return CommandLine("backup setup").placeholder("TARGET"); }
+
+Advice run_backups() { return CommandLine("backup run"); }
+
+Advice resume_backups() { return CommandLine("backup resume"); }
+
 Advice rollout_status() { return CommandLine("rollout status"); }
 
 Advice channel_status() { return CommandLine("channel status"); }

@@ -42,6 +42,7 @@ Advice list_volumes(std::string_view space);
 Advice follow_move(Named volume, std::string_view node_id);
 Advice server_health();
 Advice backup_status();
+Advice show_backups();
 Advice rollout_status();
 Advice channel_status();
 
@@ -55,6 +56,7 @@ Advice put_some_variable(std::string_view space);
 Advice attach_policy(Named job);
 Advice create_volume(std::string_view space);
 Advice change_volume(Named volume);
+Advice set_up_backups();
 Advice join_cluster();
 Advice promote_member();
 Advice demote_member();
@@ -88,6 +90,8 @@ Advice test_target(std::string_view target);
 // These have a button that first shows what the node holds.
 Advice remove_member(const Member& member, std::string_view node_id);
 Advice purge_node(std::string_view node_id);
+Advice run_backups();
+Advice resume_backups();
 
 // This has a button that first asks `question`, unless that is empty.
 Advice fail_over(const Copy& copy, const std::string& question);

@@ -47,6 +47,49 @@ Result<std::string> digest_on_disk(const Beneath& directory, const std::string& 
   return hex(digest);
 }
 
+// Syncs each directory on the way to the file, since put() may have made them.
+Result<> sync_parents(const Beneath& directory, const std::string& name) {
+  for (size_t slash = name.find('/'); slash != std::string::npos; slash = name.find('/', slash + 1))
+    STEPPE_TRY_VOID(sync_entry(directory, name.substr(0, slash)));
+  return sync_entry(directory, ".");
+}
+
+Result<std::optional<SnapshotStore::Range>> range_on_disk(const Beneath& directory, const std::string& name,
+                                                          uint64_t offset, uint64_t length) {
+  const Result<kernel::Fd> file = directory.open_file(name);
+  if (!file.ok() && file.error().code() == Code::kNotFound) return std::optional<SnapshotStore::Range>();
+  if (!file.ok()) return file.error();
+
+  STEPPE_TRY(const kernel::FileInfo about, kernel::stat_fd(*file, name));
+  SnapshotStore::Range range{.file_size = about.size.count};
+  range.bytes.resize(std::min(length, range.file_size - std::min(offset, range.file_size)));
+  for (ByteSpan rest = std::as_writable_bytes(std::span(range.bytes)); !rest.empty();) {
+    STEPPE_TRY(const size_t count, kernel::read_at(*file, offset, rest));
+    if (count == 0) return Error(Code::kIo, name + " has shrunk while it was read");
+    rest = rest.subspan(count);
+    offset += count;
+  }
+  return std::optional(std::move(range));
+}
+
+// What is deleted meanwhile is left out.
+Result<> add_files(const Beneath& directory, const std::string& path, int levels,
+                   std::vector<SnapshotStore::File>& files) {
+  const auto entries = directory.list(path);
+  if (!entries.ok()) return entries.error().code() == Code::kNotFound ? Result<>() : entries.error();
+
+  for (const kernel::DirectoryEntry& entry : *entries) {
+    const Result<kernel::FileInfo> about = directory.stat(path + "/" + entry.name);
+    if (!about.ok() && about.error().code() == Code::kNotFound) continue;
+    if (!about.ok()) return about.error();
+
+    if (about->type == kernel::FileType::kFile) files.push_back({entry.name, about->size.count});
+    if (about->type == kernel::FileType::kDirectory && levels > 0)
+      STEPPE_TRY_VOID(add_files(directory, path + "/" + entry.name, levels - 1, files));
+  }
+  return {};
+}
+
 class DirectoryStore final : public SnapshotStore {
  public:
   DirectoryStore(io::HangGuard& guard, std::string path, std::string server_dir, io::Deadline deadline)
@@ -63,7 +106,7 @@ class DirectoryStore final : public SnapshotStore {
     co_return co_await in_directory<void>([part, name = file.name](const Beneath& directory) -> Result<> {
       STEPPE_TRY_VOID(sync_entry(directory, part));
       STEPPE_TRY_VOID(directory.move(part, directory, name));
-      return sync_entry(directory, ".");
+      return sync_parents(directory, name);
     });
   }
 
@@ -87,6 +130,19 @@ class DirectoryStore final : public SnapshotStore {
     return in_directory<void>([name](const Beneath& directory) { return directory.remove_tree(name); });
   }
 
+  io::Task<Result<std::optional<Range>>> read(std::string name, uint64_t offset, uint64_t length) override {
+    return in_directory<std::optional<Range>>(
+        [name, offset, length](const Beneath& directory) { return range_on_disk(directory, name, offset, length); });
+  }
+
+  io::Task<Result<std::vector<File>>> files_below(std::string path) override {
+    return in_directory<std::vector<File>>([path](const Beneath& directory) -> Result<std::vector<File>> {
+      std::vector<File> files;
+      STEPPE_TRY_VOID(add_files(directory, path, 1, files));
+      return files;
+    });
+  }
+
  private:
   template <class T>
   io::Task<Result<T>> in_directory(std::function<Result<T>(const Beneath&)> work) {
@@ -104,6 +160,8 @@ class DirectoryStore final : public SnapshotStore {
       if (piece.empty()) co_return Result<>();
 
       auto append = [name, flags, piece = std::move(piece)](const Beneath& directory) -> Result<> {
+        if (flags != O_APPEND && name.contains('/'))
+          STEPPE_TRY_VOID(directory.make_directories(name.substr(0, name.rfind('/')), 0700));
         STEPPE_TRY(kernel::Fd file, directory.open(name, O_WRONLY | flags, flags == O_APPEND ? 0 : 0600));
         STEPPE_TRY_VOID(kernel::write_all(file, name, as_bytes(piece)));
         return file.close();

@@ -73,16 +73,54 @@ class S3Store final : public SnapshotStore {
     co_return hex(digest);
   }
 
-  // A page may have any number of names, even none.
   io::Task<Result<std::vector<std::string>>> list(std::string prefix) override {
+    STEPPE_CO_TRY(const std::vector<File> files, co_await files_with(prefix));
     std::vector<std::string> names;
+    for (const File& file : files) {
+      if (file.name.starts_with(prefix)) names.push_back(file.name);
+    }
+    co_return names;
+  }
+
+  io::Task<Result<std::vector<File>>> files_below(std::string directory) override {
+    return files_with(directory + "/");
+  }
+
+  io::Task<Result<std::optional<Range>>> read(std::string name, uint64_t offset, uint64_t length) override {
+    http::Request request = signed_request({}, path_of(name));
+    request.headers.emplace_back("Range", std::format("bytes={}-{}", offset, offset + length - 1));
+    STEPPE_CO_TRY(http::Response response, co_await peer_.call(std::move(request), deadline_));
+    if (response.status == 404 && response.body.contains("<Code>NoSuchKey")) co_return std::optional<Range>();
+    if (response.status == 416) co_return std::optional(Range());
+
+    const std::string* range = http::find_header(response.headers, "Content-Range");
+    const std::string total = range == nullptr ? "" : range->substr(range->rfind('/') + 1);
+    STEPPE_CO_TRY(std::string body, s3_body(std::move(response)));
+    // A server may answer with the whole file.
+    if (range == nullptr)
+      co_return std::optional(Range{body.substr(std::min(offset, body.size()), length), body.size()});
+
+    STEPPE_CO_TRY(const uint64_t size, parse_uint(total).wrap("the S3 server's Content-Range"));
+    co_return std::optional(Range{std::move(body), size});
+  }
+
+  io::Task<Result<>> remove(std::string name) override {
+    STEPPE_CO_TRY_VOID(s3_body(co_await peer_.call(signed_request({"DELETE"}, path_of(name)), deadline_)));
+    co_return Result<>();
+  }
+
+ private:
+  // A page may have any number of names, even none.
+  io::Task<Result<std::vector<File>>> files_with(std::string prefix) {
+    std::vector<File> files;
     for (std::string next;;) {
       const std::string target =
           std::format("{}?{}list-type=2&prefix={}", place_.bucket, next, http::percent_encode(place_.prefix + prefix));
       STEPPE_CO_TRY(const std::string xml, s3_body(co_await peer_.call(signed_request({}, target), deadline_)));
-      for (const std::string_view key : texts_behind(xml, "<Key>")) {
-        const std::string_view name = key.substr(key.rfind('/') + 1);
-        if (name.starts_with(prefix)) names.emplace_back(name);
+      const auto keys = texts_behind(xml, "<Key>"), sizes = texts_behind(xml, "<Size>");
+      for (size_t i = 0; i < keys.size(); ++i) {
+        const uint64_t size = i < sizes.size() ? parse_uint(sizes[i]).value_or(0) : 0;
+        files.push_back({std::string(keys[i].substr(keys[i].rfind('/') + 1)), size});
       }
 
       const auto token = texts_behind(xml, "<NextContinuationToken>");
@@ -92,15 +130,9 @@ class S3Store final : public SnapshotStore {
       if (std::exchange(next, parameter) == parameter)
         co_return Error(Code::kUnavailable, "the S3 server repeats a page of its list");
     }
-    co_return names;
+    co_return files;
   }
 
-  io::Task<Result<>> remove(std::string name) override {
-    STEPPE_CO_TRY_VOID(s3_body(co_await peer_.call(signed_request({"DELETE"}, path_of(name)), deadline_)));
-    co_return Result<>();
-  }
-
- private:
   std::string path_of(const std::string& name) const {
     return std::format("{}/{}", place_.bucket, providers::encode_path(place_.prefix + name));
   }

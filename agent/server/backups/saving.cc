@@ -32,24 +32,20 @@ class Md5Sum {
   bool works_ = context_ != nullptr && EVP_DigestInit_ex(context_.get(), EVP_md5(), nullptr) == 1;
 };
 
+}  // namespace
+
 http::BodySource pieces_on_pool(io::Loop& loop, const SnapshotContent& content) {
   return [&loop, next = content.from_start()] {
     return io::run_blocking(loop, [&next] { return Result<std::string>(next()); });
   };
 }
 
-}  // namespace
-
-// The file is made twice, because S3 wants its size and digest first, and a copy would take memory or disk.
-io::Task<Result<SnapshotStore::File>> save_verified(io::Loop& loop, SnapshotStore& store, SnapshotContent content) {
-  std::string stamp = format_rfc3339(loop.wall()).substr(0, 19);
-  std::erase_if(stamp, [](char c) { return c == '-' || c == ':'; });
-  SnapshotStore::File file{std::format("{}{}Z-{:010}.snap", snapshot_prefix(content.cluster_id), stamp, content.index)};
-
+io::Task<Result<SnapshotStore::File>> describe_file(std::string name, http::BodySource content) {
+  SnapshotStore::File file{std::move(name)};
   upgrade::Sha256 sum;
   Md5Sum md5;
-  for (const http::BodySource next = pieces_on_pool(loop, content);;) {
-    STEPPE_CO_TRY(const std::string piece, co_await next());
+  while (true) {
+    STEPPE_CO_TRY(const std::string piece, co_await content());
     if (piece.empty()) break;
     sum.add(as_bytes(piece));
     md5.add(piece);
@@ -58,6 +54,15 @@ io::Task<Result<SnapshotStore::File>> save_verified(io::Loop& loop, SnapshotStor
   STEPPE_CO_TRY(const upgrade::Digest digest, sum.finish());
   file.sha256 = hex(digest);
   file.md5 = md5.finish_as_base64();
+  co_return file;
+}
+
+// The file is made twice, because S3 wants its size and digest first, and a copy would take memory or disk.
+io::Task<Result<SnapshotStore::File>> save_verified(io::Loop& loop, SnapshotStore& store, SnapshotContent content) {
+  std::string stamp = format_rfc3339(loop.wall()).substr(0, 19);
+  std::erase_if(stamp, [](char c) { return c == '-' || c == ':'; });
+  const std::string name = std::format("{}{}Z-{:010}.snap", snapshot_prefix(content.cluster_id), stamp, content.index);
+  STEPPE_CO_TRY(const SnapshotStore::File file, co_await describe_file(name, pieces_on_pool(loop, content)));
 
   STEPPE_CO_TRY_VOID(co_await store.put(file, pieces_on_pool(loop, content)));
   const Result<std::string> stored = co_await store.read_back(file.name);

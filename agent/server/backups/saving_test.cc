@@ -34,6 +34,14 @@ class MemoryStore final : public SnapshotStore {
     co_return Result<>();
   }
 
+  io::Task<Result<std::optional<Range>>> read(std::string, uint64_t, uint64_t) override {
+    co_return Error(Code::kUnsupported, "saving reads no range");
+  }
+
+  io::Task<Result<std::vector<File>>> files_below(std::string) override {
+    co_return Error(Code::kUnsupported, "saving has no directories");
+  }
+
   std::map<std::string, std::string> files;
   std::string damage;
 };

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -9,7 +10,8 @@
 
 namespace steppe::server {
 
-// Where scheduled snapshots go. All calls end at the deadline that it was made with. Loop thread.
+// Where scheduled snapshots and the objects of backups go. A name may have directories. All calls end at the deadline
+// that it was made with. Loop thread.
 class SnapshotStore {
  public:
   struct File {
@@ -17,6 +19,11 @@ class SnapshotStore {
     uint64_t size = 0;
     std::string sha256 = {};  // in hex
     std::string md5 = {};  // in base64; empty where the host forbids MD5
+  };
+
+  struct Range {
+    std::string bytes;
+    uint64_t file_size = 0;
   };
 
   virtual ~SnapshotStore() = default;
@@ -27,6 +34,11 @@ class SnapshotStore {
   virtual io::Task<Result<std::string>> read_back(std::string name) = 0;
   virtual io::Task<Result<std::vector<std::string>>> list(std::string prefix) = 0;
   virtual io::Task<Result<>> remove(std::string name) = 0;
+
+  // Returns fewer bytes at the file's end, and nothing if the store is there but lacks the file. Requires length > 0.
+  virtual io::Task<Result<std::optional<Range>>> read(std::string name, uint64_t offset, uint64_t length) = 0;
+  // Returns the files in a directory and in its subdirectories, by their last names and with their sizes.
+  virtual io::Task<Result<std::vector<File>>> files_below(std::string directory) = 0;
 };
 
 }  // namespace steppe::server

@@ -1,6 +1,6 @@
 # Job writes and reads, periodic and dispatched jobs, deployments, garbage collection.
 steppe_room(agent/server/jobs
-  ROOMS agent/model/standby agent/state/edge
+  ROOMS agent/model/backup agent/model/standby agent/state/edge
         agent/server/rights
         agent/volumes
         agent/endpoint agent/jobspec agent/model agent/scheduler agent/schema agent/server/access agent/server/core

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "agent/schema/backup_repositories.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/server/core/duty_list.h"
 #include "agent/server/standby/failover.h"
@@ -30,6 +31,13 @@ std::set<std::string> watched_keys(const state::Snapshot& snapshot) {
     });
   }
   return keys;
+}
+
+// The restore of a backup reads the result of its failover from the row.
+bool is_read_by_restore(const state::Snapshot& snapshot, const schema::Failover& failover) {
+  return std::ranges::any_of(tables::kBackupRepositories.list(snapshot), [&](const schema::BackupRepository& row) {
+    return row.restore().ended_at() == 0 && !failover.id().empty() && row.restore().failover_id() == failover.id();
+  });
 }
 
 }  // namespace
@@ -159,7 +167,8 @@ void StandbyDuty::look(DutyPass& pass, const state::Snapshot& snapshot, const st
              (row && !plan.unfit.empty() && standby.error() != plan.unfit)) {
     const std::string why = plan.unfit.empty() ? "the instance is to have no copy" : plan.unfit;
     start(pass, key, Work::kRefresh, std::bind_front(&StandbyDuty::refuse_requests, this, standby.instance(), why));
-  } else if (plan.need == StandbyPlan::Need::kDelete && row && now >= watch.retry_at) {
+  } else if (plan.need == StandbyPlan::Need::kDelete && row && now >= watch.retry_at &&
+             !is_read_by_restore(snapshot, standby.failover())) {
     start(pass, key, Work::kDelete, std::bind_front(&StandbyDuty::remove, this, standby.instance()));
   }
 }

@@ -1,0 +1,124 @@
+#include "agent/cli/backup/commands.h"
+
+#include "agent/cli/core/shared_flags.h"
+#include "agent/schema/backup_repositories.pb.h"
+#include "agent/volumes/restic/repository.h"
+#include "init/io/path_file.h"
+
+namespace steppe::cli {
+namespace {
+
+constexpr Spec kBackupSecret{"secret", kText, "the file with the secret that setup printed; - is standard input"};
+constexpr Spec kBackupId{"backup", kText, "the backup's id (default: the latest)"};
+constexpr Spec kBackupDetach{"detach", kSwitch, "return at once"};
+
+std::vector<Spec> with_target_flags(std::vector<Spec> more) {
+  return with(std::move(more), {{"s3-endpoint", kText, "URL of the S3 server (default: Amazon's)"},
+                                {"s3-region", kText, "the bucket's region (default us-east-1)"},
+                                {"s3-ca-file", kText, "certificate authority of the S3 server"},
+                                kBackupSecret});
+}
+
+}  // namespace
+
+void add_backup_commands(std::vector<Command>& all) {
+  const std::vector<Spec> setup = with_target_flags({
+      {"interval", kText, "time between backups (default 6h)"},
+      {"prune-interval", kText, "time between checks and prunings of a repository (default 24h)"},
+      {"keep-last", kText, "keep this many of the latest backups (default 8)"},
+      {"keep-daily", kText, "and the last one of this many days (default 7)"},
+      {"keep-weekly", kText, "of this many weeks (default 4)"},
+      {"keep-monthly", kText, "and of this many months (default 6)"},
+      kBackupDetach,
+  });
+  const std::vector<Spec> restore{
+      {"all", kSwitch, "restore each instance whose data no node has, in all namespaces"},
+      kBackupId,
+      {"instance", kText, "only this group, or GROUP[INDEX]"},
+      {"node", kText, "restore onto this node (default: the home if it is up)"},
+      {"overwrite", kSwitch, "replace the data that the job has now"},
+      {"cancel", kSwitch, "end the job's running restore"},
+      kBackupDetach,
+  };
+  const std::vector<Spec> rebuild = with_target_flags({
+      kBackupId,
+      {"old-cluster-is-gone", kSwitch, "take the old cluster's place: its members come here"},
+      {"drill", kSwitch, "only try the backup: attract no member, and run no task"},
+      {"config-dir", kText, "the agent's configuration, /etc/steppe.d by default"},
+      {"data-dir", kText, "the agent's state; by default as configured, or /var/lib/steppe"},
+      {"advertise", kText, "the address by which the others reach this host"},
+      {"name", kText, "the agent's name, the host's by default"},
+  });
+
+  add_rows(
+      all,
+      {{"backup", "", "back up the cluster's state and all data with restic"},
+       {"backup disable", "", "stop making backups; the saved ones stay", {}, backup_disable},
+       {"backup list", "[job]", "list the backups of a job, or of the cluster's state", {kJson}, backup_list},
+       {"backup password", "<repository>", "print a repository's password, offline", {kBackupSecret}, backup_password},
+       {"backup pause", "", "neither write to the target nor prune it", {}, backup_pause},
+       {"backup rebuild", "<target>", "make this blank host the first server of a backup's cluster", rebuild,
+        backup_rebuild},
+       {"backup restore", "<job>", "bring a job's data back from a backup", restore, backup_restore},
+       {"backup resume", "", "write backups again, after a pause or a restore of the cluster", {}, backup_resume},
+       {"backup run", "[job]", "back up a job, or everything, now", {kBackupDetach}, backup_run},
+       {"backup setup", "<target>", "back up to a directory or s3://BUCKET/PREFIX", setup, backup_setup},
+       {"backup status", "[job]", "show the latest backups, and what has failed", {kJson}, backup_show_status}});
+}
+
+BackupScope BackupScope::of_job(const std::string& space, const std::string& job) {
+  return {"/v1/job/" + http::percent_encode(job) + "/backups", in_space(space)};
+}
+
+BackupScope BackupScope::of_words(const Flags& flags) {
+  return flags.words().empty() ? BackupScope() : of_job("", flags.words()[0]);
+}
+
+io::Task<Result<schema::BackupStatusReply>> await_backups(Context& context, BackupScope scope,
+                                                          std::function<bool(const schema::BackupStatusReply&)> done) {
+  constexpr Duration kPatience = std::chrono::minutes(2);
+  for (MonoTime answered = context.loop().now();;) {
+    schema::BackupStatusReply status;
+    const Result<> got = co_await context.get_into(scope.path, scope.query, &status);
+    if (got.ok() && done(status)) co_return status;
+    if (got.ok()) answered = context.loop().now();
+    else if (got.error().code() == Code::kDenied || context.loop().now() - answered > kPatience) co_return got.error();
+    STEPPE_CO_TRY_VOID(co_await io::sleep_for(context.loop(), std::chrono::milliseconds(500), {}));
+  }
+}
+
+Result<Secret> read_backup_secret(const Flags& flags) {
+  const Result<std::string> text = io::read_path(flags.text("secret"), Bytes::kib(4));
+  if (!text.ok()) return {Code::kInvalid, "-secret needs a readable file with the secret, or - for standard input"};
+  return restic::parse_secret(*text).wrap("-secret");
+}
+
+Result<schema::BackupSetupRequest> backup_target_of(Environment environment, const Flags& flags) {
+  if (flags.words().size() != 1)
+    return {Code::kInvalid, "This command takes one argument: a directory or s3://BUCKET/PREFIX"};
+
+  schema::BackupSetupRequest request;
+  schema::BackupSettings& settings = *request.mutable_settings();
+  settings.set_target(flags.words()[0]);
+  settings.set_endpoint(flags.text("s3-endpoint"));
+  settings.set_region(flags.text("s3-region"));
+  if (flags.given("s3-ca-file")) {
+    STEPPE_TRY(*settings.mutable_ca_certificate(), io::read_path(flags.text("s3-ca-file"), Bytes::kib(40)));
+  }
+
+  schema::BackupKeys& keys = *request.mutable_keys();
+  if (flags.given("secret")) {
+    STEPPE_TRY(const Secret secret, read_backup_secret(flags));
+    keys.set_secret(secret.reveal());
+  }
+  if (!settings.target().starts_with("s3://")) return request;
+
+  keys.set_access_key_id(environment["AWS_ACCESS_KEY_ID"]);
+  keys.set_secret_access_key(environment["AWS_SECRET_ACCESS_KEY"]);
+  keys.set_session_token(environment["AWS_SESSION_TOKEN"]);
+  if (keys.access_key_id().empty() || keys.secret_access_key().empty())
+    return {Code::kInvalid, "S3 needs an access key: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"};
+  return request;
+}
+
+}  // namespace steppe::cli

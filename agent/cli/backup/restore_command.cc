@@ -1,0 +1,114 @@
+#include <algorithm>
+#include <format>
+
+#include "agent/cli/backup/commands.h"
+#include "agent/cli/core/node_lookup.h"
+#include "agent/schema/backup_repositories.pb.h"
+
+namespace steppe::cli {
+namespace {
+
+// Returns null if another restore has taken its place.
+const schema::BackupRestore* restore_in(const schema::BackupStatusReply& status, const std::string& id) {
+  for (const schema::BackupRepository& row : status.repositories()) {
+    if (row.restore().id() == id) return &row.restore();
+  }
+  return nullptr;
+}
+
+io::Task<Result<>> follow_restore(Context& context, BackupScope scope, schema::BackupRepository begun) {
+  const auto has_ended = [&](const schema::BackupStatusReply& status) {
+    const schema::BackupRestore* restore = restore_in(status, begun.restore().id());
+    return restore == nullptr || restore->status() != "running";
+  };
+  STEPPE_CO_TRY(const schema::BackupStatusReply status, co_await await_backups(context, scope, has_ended));
+
+  const schema::BackupRestore* restore = restore_in(status, begun.restore().id());
+  if (restore == nullptr) co_return Error(Code::kUncertain, begun.instance() + ": the restore is no longer recorded");
+  if (restore->status() != "complete") co_return Error(Code::kIo, begun.instance() + ": " + restore->error());
+  context.ui().line(printable(std::format("{} is restored on node {}", begun.instance(), restore->node_name())));
+  co_return Result<>();
+}
+
+io::Task<int> restore_job(Context& context, const Flags& flags, BackupScope scope,
+                          schema::BackupRestoreRequest request) {
+  schema::BackupStatusReply begun;
+  const Result<> asked = co_await context.put_into(scope.path + "/restore", scope.query, request, &begun);
+  if (!asked.ok()) co_return fail(context, "restoring", asked.error());
+
+  for (const schema::BackupRepository& row : begun.repositories()) {
+    const schema::Backup& backup = row.restore().backup();
+    context.ui().raw(printable(std::format("Restoring {} on node {} from backup {} of {} ({})", row.instance(),
+                                           row.restore().node_name(), short_id(backup.id(), false), date(backup.time()),
+                                           age(backup.time(), context.now_ns(), false))) +
+                     "\n");
+  }
+  if (flags.on("detach")) co_return 0;
+
+  int code = 0;
+  for (const schema::BackupRepository& row : begun.repositories()) {
+    const Result<> restored = co_await follow_restore(context, scope, row);
+    if (!restored.ok()) code = fail(context, "restoring", restored.error());
+  }
+  co_return code;
+}
+
+// One instance after another, so that each choice of a node sees the load of those before.
+io::Task<int> restore_all(Context& context, const Flags& flags, schema::BackupRestoreRequest request) {
+  // After a rebuild, the lost nodes count as ready until they have missed their heartbeats.
+  bool told = false;
+  const auto is_known = [&](const schema::BackupStatusReply& status) {
+    if (std::ranges::none_of(status.repositories(), &schema::BackupRepository::home_is_silent)) return true;
+    if (!std::exchange(told, true)) context.ui().raw("Waiting for silent nodes to answer, or to count as down\n");
+    return false;
+  };
+  BackupScope all;
+  all.query.add("probe", "true");
+  const Result<schema::BackupStatusReply> status = co_await await_backups(context, all, is_known);
+  if (!status.ok()) co_return fail(context, "reading the status of backups", status.error());
+
+  int code = 0;
+  bool any = false;
+  for (const schema::BackupRepository& row : status->repositories()) {
+    if (!row.needs_restore()) continue;
+    any = true;
+    request.set_instance(row.instance());
+    const int one = co_await restore_job(context, flags, BackupScope::of_job(row.namespace_(), row.job_id()), request);
+    code = std::max(code, one);
+  }
+  if (!any) context.ui().line("No instance needs a restore");
+  co_return code;
+}
+
+}  // namespace
+
+io::Task<int> backup_restore(Context& context, const Flags& flags) {
+  if (flags.words().size() != (flags.on("all") ? 0 : 1))
+    co_return misused(context, "This command takes a job, or -all");
+  if (flags.on("all") && (flags.given("backup") || flags.given("instance") || flags.on("cancel")))
+    co_return misused(context, "-backup, -instance and -cancel need a job");
+
+  const BackupScope scope = BackupScope::of_words(flags);
+  if (flags.on("cancel")) {
+    if (flags.given("instance")) co_return misused(context, "-cancel ends the restores of all instances of the job");
+    const auto cancelled = co_await context.request("DELETE", scope.path + "/restore", scope.query);
+    if (!cancelled.ok()) co_return fail(context, "cancelling the restore", cancelled.error());
+    context.ui().line("The restore is cancelled");
+    co_return 0;
+  }
+
+  schema::BackupRestoreRequest request;
+  request.set_instance(flags.text("instance"));
+  request.set_backup_id(flags.text("backup"));
+  request.set_overwrite(flags.on("overwrite"));
+  if (flags.given("node")) {
+    const Result<std::string> node = co_await node_by_name_or_id(context, flags.text("node"));
+    if (!node.ok()) co_return fail(context, "finding the node", node.error());
+    request.set_node_id(*node);
+  }
+
+  if (flags.on("all")) co_return co_await restore_all(context, flags, request);
+  co_return co_await restore_job(context, flags, scope, request);
+}
+
+}  // namespace steppe::cli

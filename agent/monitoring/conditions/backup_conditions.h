@@ -1,0 +1,14 @@
+#pragma once
+
+#include "agent/monitoring/conditions/findings.h"
+#include "agent/state/snapshot.h"
+
+// What is wrong with backups, and which data would be lost with its node.
+namespace steppe::conditions {
+
+// Adds each instance whose backups fail, or whose data has neither a recent standby copy nor a recent backup.
+void examine_job_backups(const state::Snapshot& snapshot, const schema::Job& job, WallTime now, Findings& out);
+// Adds a pause, and a failure of the backups of the cluster's state.
+void examine_cluster_backups(const state::Snapshot& snapshot, Findings& out);
+
+}  // namespace steppe::conditions

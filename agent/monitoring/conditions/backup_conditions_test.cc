@@ -1,0 +1,90 @@
+#include "agent/monitoring/conditions/test_watched_cluster.h"
+#include "agent/schema/standby.pb.h"
+#include "agent/server/core/item_batch.h"
+#include "agent/server/keyring/keyring.h"
+#include "agent/server/repositories/backup_rules.h"
+#include "agent/state/tables/tables.h"
+#include "agent/volumes/homes.h"
+
+namespace steppe::conditions {
+namespace {
+
+using namespace std::chrono_literals;
+
+// The job "db" has a host volume on the one node.
+class BackupConditions : public WatchedCluster {
+ protected:
+  BackupConditions() {
+    schema::TaskGroup& group = *job.mutable_task_groups(0);
+    schema::VolumeRequest& block = (*group.mutable_volumes())["v"];
+    block.set_type("host");
+    block.set_source("pg");
+    group.mutable_tasks(0)->add_volume_mounts()->set_volume("v");
+    group.mutable_tasks(0)->mutable_volume_mounts(0)->set_destination("/pg");
+    group.set_count(0);
+    submit(job);
+
+    home.set_namespace_("default");
+    home.set_job_id("db");
+    home.set_task_group(group.name());
+    home.set_name("db." + group.name() + "[0]");
+    schema::HomeCopy& copy = *home.add_copies();
+    copy.set_node_id(node);
+    copy.set_node_name("pi");
+    copy.add_data()->set_kind(model::kHostVolume);
+    copy.mutable_data(0)->set_name("pg");
+    copy.mutable_data(0)->set_path("/srv/pg");
+    write(tables::kHomes.put(volumes::home_key(home), home));
+  }
+
+  static io::Task<void> commit(server::Core& core, schema::ItemWrite row) {
+    const auto done = co_await server::ItemBatch().add(std::move(row)).commit(core);
+    EXPECT_TRUE(done.ok());
+  }
+  void write(schema::ItemWrite row) { cluster.run(commit(cluster.server->core(), std::move(row))); }
+
+  bool is_reported(const Kind& kind) const { return account().contains(std::string(kind.name) + ": "); }
+
+  schema::Job job = server::test_job("db");
+  schema::Home home;
+};
+
+TEST_F(BackupConditions, DataIsUnprotectedWithoutARecentCopy) {
+  pass(10min);
+  EXPECT_FALSE(is_reported(kDataUnprotected));
+  pass(6min);
+  EXPECT_TRUE(account().contains("has its host volume pg only on node pi")) << account();
+
+  schema::Standby standby;
+  standby.set_node_id("other");
+  standby.set_copied_at((cluster.loop.wall() + -55min).unix_ns);
+  write(tables::kStandbys.put(volumes::home_key(home), standby));
+  pass(5s);
+  EXPECT_FALSE(is_reported(kDataUnprotected));
+}
+
+TEST_F(BackupConditions, ABackupProtectsDataForTwoIntervals) {
+  schema::BackupSettings settings;
+  settings.set_interval(Duration(10min).count());
+  write(*cluster.server->core().keyring->seal_item(tables::kBackupSettings, server::kBackupSettingsRow,
+                                                   settings.SerializeAsString(), ""));
+  schema::BackupRepository row = server::repository_of(home);
+  row.mutable_latest()->set_time(cluster.loop.wall().unix_ns);
+  row.set_error("no room");
+  write(tables::kBackupRepositories.put(row.path(), row));
+
+  pass(30min);
+  EXPECT_TRUE(is_reported(kBackupsPaused));
+  EXPECT_TRUE(is_reported(kBackupFailing));
+  EXPECT_FALSE(is_reported(kDataUnprotected));
+  pass(6min);
+  EXPECT_TRUE(is_reported(kDataUnprotected));
+
+  (*job.mutable_meta())[model::kBackupKey] = "off";
+  submit(job);
+  pass(5s);
+  EXPECT_FALSE(is_reported(kDataUnprotected));
+}
+
+}  // namespace
+}  // namespace steppe::conditions

@@ -1,0 +1,153 @@
+#include "agent/server/repositories/backup_rules.h"
+
+#include <algorithm>
+#include <format>
+
+#include "agent/model/update_kind.h"
+#include "agent/server/volumes/move_targets.h"
+#include "agent/state/tables/tables.h"
+#include "agent/volumes/homes.h"
+#include "agent/volumes/restic/repository.h"
+#include "agent/volumes/rows.h"
+#include "agent/volumes/standby.h"
+
+namespace steppe::server {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr Duration kBackupRetry = 5min, kCheckRetry = 1h;
+constexpr int64_t kMaxKeptBackups = 1000;
+
+// A time that is far in the future means that a clock was wrong.
+WallTime due_after(int64_t last_ns, Duration wait, WallTime now) {
+  return WallTime{last_ns} - now > wait ? now : WallTime{last_ns} + wait;
+}
+
+}  // namespace
+
+Result<> complete_backup_settings(schema::BackupSettings& settings) {
+  if (settings.interval() == 0) settings.set_interval(Duration(6h).count());
+  if (settings.prune_interval() == 0) settings.set_prune_interval(Duration(24h).count());
+  for (const int64_t interval : {settings.interval(), settings.prune_interval()}) {
+    if (Duration(interval) < 5s || Duration(interval) > std::chrono::days(366))
+      return {Code::kInvalid, "an interval must be from 5s to a year"};
+  }
+
+  const std::array kept{settings.keep_last(), settings.keep_daily(), settings.keep_weekly(), settings.keep_monthly()};
+  if (std::ranges::count(kept, 0) == std::ssize(kept)) {
+    settings.set_keep_last(8);
+    settings.set_keep_daily(7);
+    settings.set_keep_weekly(4);
+    settings.set_keep_monthly(6);
+  }
+  if (std::ranges::min(kept) < 0 || std::ranges::max(kept) > kMaxKeptBackups)
+    return {Code::kInvalid, std::format("each number of backups to keep must be from 0 to {}", kMaxKeptBackups)};
+
+  while (settings.target().size() > 1 && settings.target().ends_with('/') && !settings.target().ends_with("://"))
+    settings.mutable_target()->pop_back();
+  if (settings.target().starts_with("s3://")) return {};
+  if (!settings.target().starts_with('/'))
+    return {Code::kInvalid, "the target must be an absolute directory or s3://BUCKET/PREFIX"};
+  if (!(settings.endpoint() + settings.region() + settings.ca_certificate()).empty())
+    return {Code::kInvalid, "an endpoint, region or certificate needs an s3:// target"};
+  return {};
+}
+
+bool backups_are_paused(const state::Snapshot& snapshot) {
+  return !snapshot.item(tables::kBackupWriter, kBackupSettingsRow);
+}
+
+schema::BackupRepository repository_of(const schema::Home& home) {
+  schema::BackupRepository repository;
+  repository.set_path(restic::home_repository(home.namespace_(), home.job_id(), home.name()));
+  repository.set_namespace_(home.namespace_());
+  repository.set_job_id(home.job_id());
+  repository.set_task_group(home.task_group());
+  repository.set_instance(home.name());
+  return repository;
+}
+
+schema::Home home_of(const state::Snapshot& snapshot, const schema::BackupRepository& repository) {
+  schema::Home home;
+  home.set_namespace_(repository.namespace_());
+  home.set_job_id(repository.job_id());
+  home.set_task_group(repository.task_group());
+  home.set_name(repository.instance());
+  return tables::kHomes.find(snapshot, volumes::home_key(home)).value_or(home);
+}
+
+model::BackupPolicy backup_policy_of(const state::Snapshot& snapshot, const schema::Home& home) {
+  const auto view = snapshot.job(home.namespace_(), home.job_id());
+  const schema::Job job = view ? view->decode() : schema::Job();
+  const schema::TaskGroup* group = model::find_group(job, home.task_group());
+  return group == nullptr ? model::BackupPolicy() : model::backup_policy(job, *group);
+}
+
+bool wants_backups(const state::Snapshot& snapshot, const schema::Home& home) {
+  return !std::ranges::all_of(volumes::data_at_stake(snapshot, home), volumes::is_unchanged) &&
+         backup_policy_of(snapshot, home).wanted;
+}
+
+std::string alloc_at_home(const state::Snapshot& snapshot, const schema::Home& home) {
+  for (const auto& alloc : snapshot.allocs_by_job(home.namespace_(), home.job_id(), state::Incarnation::kCurrent)) {
+    const bool runs = !alloc.terminal() && alloc.client_status() == state::ClientStatus::kRunning;
+    if (runs && alloc.name() == home.name() && volumes::is_at_home(snapshot, alloc)) return alloc.id().text();
+  }
+  return {};
+}
+
+bool lacks_its_data(const state::Snapshot& snapshot, const schema::Home& home) {
+  if (home.copies().empty()) return true;
+  const schema::HomeCopy* copy = volumes::home_copy(snapshot, home);
+  return copy == nullptr || !node_is_up(snapshot, copy->node_id()) || volumes::has_lost_data(snapshot, home);
+}
+
+std::string why_no_backup(const state::Snapshot& snapshot, const schema::BackupRepository& repository) {
+  if (backups_are_paused(snapshot)) return "backups are paused";
+  if (repository.job_id().empty()) return {};
+  if (repository.restore().status() == kRestoreRunning) return "it is being restored";
+
+  const schema::Home home = home_of(snapshot, repository);
+  const model::BackupPolicy policy = backup_policy_of(snapshot, home);
+  if (!policy.wanted) return std::format("its job has {} = \"off\"", model::kBackupKey);
+  if (!wants_backups(snapshot, home)) return "no job has this instance and its data";
+  if (volumes::has_lost_data(snapshot, home)) return "it has lost its data";
+  if (lacks_its_data(snapshot, home)) return "its home is not up";
+  if (volumes::is_failing_over(snapshot, volumes::home_key(home))) return "it is failing over";
+  if (!policy.task.empty() && alloc_at_home(snapshot, home).empty()) return "its dump command needs a running task";
+  return {};
+}
+
+WallTime backup_due_at(const schema::BackupSettings& settings, const schema::BackupRepository& repository,
+                       WallTime now) {
+  if (repository.requested_at() != 0) return now;
+  const Duration interval(settings.interval());
+  return due_after(repository.attempted_at(), repository.error().empty() ? interval : std::min(interval, kBackupRetry),
+                   now);
+}
+
+bool check_is_due(const schema::BackupSettings& settings, const schema::BackupRepository& repository, WallTime now) {
+  Duration wait(settings.prune_interval());
+  if (!repository.check_error().empty()) wait = std::min(wait, kCheckRetry);
+  return repository.has_latest() && due_after(repository.checked_at(), wait, now) <= now;
+}
+
+WallTime backup_stale_at(const schema::BackupSettings& settings, const schema::BackupRepository& repository) {
+  const int64_t since = repository.has_latest() ? repository.latest().time() : repository.created_at();
+  return WallTime{since} + 2 * Duration(settings.interval());
+}
+
+std::vector<std::string> forget_arguments(const schema::BackupSettings& settings) {
+  // By default restic would keep that many for each node that has been the home.
+  return {"forget",
+          "--quiet",
+          "--prune",
+          "--group-by=",
+          std::format("--keep-last={}", std::max<int64_t>(1, settings.keep_last())),
+          std::format("--keep-daily={}", settings.keep_daily()),
+          std::format("--keep-weekly={}", settings.keep_weekly()),
+          std::format("--keep-monthly={}", settings.keep_monthly())};
+}
+
+}  // namespace steppe::server

@@ -1,0 +1,79 @@
+#include "agent/server/repositories/backup_rules.h"
+
+#include <gtest/gtest.h>
+#include "agent/schema/job.pb.h"
+
+namespace steppe::server {
+namespace {
+
+using namespace std::chrono_literals;
+
+schema::BackupSettings settings_for(const std::string& target) {
+  schema::BackupSettings settings;
+  settings.set_target(target);
+  return settings;
+}
+
+TEST(BackupRules, SettingsGetDefaultsAndAreChecked) {
+  schema::BackupSettings settings = settings_for("s3://bucket/home/");
+  ASSERT_TRUE(complete_backup_settings(settings).ok());
+  EXPECT_EQ(settings.target(), "s3://bucket/home");
+  EXPECT_EQ(Duration(settings.interval()), 6h);
+  EXPECT_EQ(settings.keep_last(), 8);
+
+  settings.set_keep_daily(-1);
+  EXPECT_TRUE(complete_backup_settings(settings).error().message().contains("from 0 to 1000"));
+  settings = settings_for("relative");
+  EXPECT_TRUE(complete_backup_settings(settings).error().message().contains("absolute directory"));
+  settings = settings_for("/mnt");
+  settings.set_region("west");
+  EXPECT_TRUE(complete_backup_settings(settings).error().message().contains("needs an s3:// target"));
+}
+
+TEST(BackupRules, ABackupIsDueByIntervalFailureRequestOrAWrongClock) {
+  schema::BackupSettings settings = settings_for("/mnt");
+  ASSERT_TRUE(complete_backup_settings(settings).ok());
+  const WallTime now = WallTime() + std::chrono::days(20'000);
+  schema::BackupRepository row;
+  EXPECT_LE(backup_due_at(settings, row, now), now);
+
+  row.set_attempted_at(now.unix_ns);
+  EXPECT_EQ(backup_due_at(settings, row, now), now + 6h);
+  EXPECT_EQ(backup_due_at(settings, row, now + -7h), now + -7h);
+  row.set_error("no room");
+  EXPECT_EQ(backup_due_at(settings, row, now), now + 5min);
+  row.set_requested_at(1);
+  EXPECT_EQ(backup_due_at(settings, row, now), now);
+}
+
+TEST(BackupRules, RetentionAlwaysKeepsTheLatest) {
+  schema::BackupSettings settings;
+  settings.set_keep_daily(3);
+  EXPECT_TRUE(std::ranges::contains(forget_arguments(settings), "--keep-last=1"));
+}
+
+TEST(BackupRules, AGroupOverridesItsJobAndMistakesAreNamed) {
+  schema::Job job;
+  job.set_type("service");
+  schema::TaskGroup& group = *job.add_task_groups();
+  schema::Task& task = *group.add_tasks();
+  task.set_name("db");
+  const auto refusal = [&] { return model::check_backup_policies(job).error().message(); };
+
+  (*job.mutable_meta())[model::kBackupKey] = "off";
+  EXPECT_FALSE(model::backup_policy(job, group).wanted);
+  (*group.mutable_meta())[model::kBackupKey] = "nightly";
+  EXPECT_TRUE(refusal().contains(R"(must be "on" or "off")"));
+  (*group.mutable_meta())[model::kBackupKey] = "on";
+  EXPECT_TRUE(model::backup_policy(job, group).wanted);
+
+  (*task.mutable_meta())[model::kBackupDumpKey] = "pg_dump";
+  EXPECT_TRUE(refusal().contains("needs a command in both"));
+  (*task.mutable_meta())[model::kBackupLoadKey] = "psql";
+  EXPECT_EQ(model::backup_policy(job, group).task, "db");
+  job.set_type("batch");
+  EXPECT_TRUE(refusal().contains("only a service"));
+}
+
+}  // namespace
+}  // namespace steppe::server

@@ -1,0 +1,199 @@
+// Backups, pruning and checks. restore_work.cc has the restores.
+#include "agent/server/repositories/repository_work.h"
+
+#include <fcntl.h>
+
+#include <algorithm>
+#include <format>
+
+#include "agent/server/keyring/keyring.h"
+#include "agent/server/repositories/backup_rules.h"
+#include "agent/volumes/homes.h"
+#include "agent/volumes/restic/repository.h"
+#include "agent/volumes/restic/scratch.h"
+#include "agent/volumes/standby.h"
+#include "init/base/text.h"
+#include "init/sys/kernel/beneath.h"
+
+namespace steppe::server {
+namespace {
+
+constexpr Duration kTargetStepLimit = std::chrono::minutes(1);
+
+// (blocks) Writes the two files that `cluster restore` takes.
+Result<> write_state_files(const std::string& path, const SnapshotContent& state, const Secret& recovery_keys) {
+  STEPPE_TRY(const kernel::Beneath directory, kernel::Beneath::at(path));
+  STEPPE_TRY_VOID(directory.write(restic::kRecoveryKeyFile, as_bytes(recovery_keys.reveal()), 0600));
+
+  STEPPE_TRY(kernel::Fd file, directory.open(restic::kStateFile, O_WRONLY | O_CREAT | O_EXCL, 0600));
+  const SnapshotContent::Pieces next = state.from_start();
+  for (std::string piece = next(); !piece.empty(); piece = next())
+    STEPPE_TRY_VOID(kernel::write_all(file, restic::kStateFile, as_bytes(piece)));
+  return file.close();
+}
+
+// The node refuses a volume that has been emptied since it last reported files there.
+schema::MomentRequest moment_for_backup(const state::Snapshot& snapshot, const schema::Home& home) {
+  schema::MomentRequest request = volumes::moment_request(snapshot, home);
+  for (schema::MomentVolume& volume : *request.mutable_volumes()) volume.set_has_files(volume.data().held_files());
+  return request;
+}
+
+Result<Secret> recovery_key_lines(const Keyring& keyring) {
+  if (keyring.recovery_key().empty() || !keyring.has(keyring.recovery_key()))
+    return {Code::kUnavailable, "this server does not have the cluster's recovery key yet"};
+
+  std::string lines;
+  for (const auto& [id, key] : keyring.recovery_keys()) lines += base64(as_bytes(key.reveal())) + "\n";
+  return Secret(std::move(lines));
+}
+
+}  // namespace
+
+io::Task<Result<std::string>> RepositoryWork::run_as_owner(std::vector<std::string> arguments, std::string directory) {
+  return context.run_here(target, repository.path(), BackupContext::Rights::kOwn,
+                          {.arguments = std::move(arguments), .directory = std::move(directory)}, stop);
+}
+
+RepositoryWork::Done RepositoryWork::prepare_to_write() {
+  // A share that is not mounted looks like an empty target.
+  STEPPE_CO_TRY(const bool is_there, co_await context.has_repository(target, restic::kClusterRepository, stop));
+  if (!is_there) {
+    co_return Error(Code::kNotFound,
+                    std::format("server {} finds no backups in {}: mount it there, or run `steppe backup setup` again",
+                                context.core.settings.name, target.settings.target()));
+  }
+
+  STEPPE_CO_TRY(const bool exists, co_await context.has_repository(target, repository.path(), stop));
+  if (!exists) {
+    STEPPE_CO_TRY_VOID(co_await run_as_owner({"init", "--quiet"}));
+    co_return Result<>();
+  }
+
+  // A leader removes the locks of its own runs. These are of one that has died, or of the owner's restic.
+  schema::BackupObjectRequest step;
+  step.set_verb(schema::BackupObjectRequest::LIST);
+  step.set_type("locks");
+  const auto access = context.open(target, repository.path(), BackupContext::Rights::kRead);
+  STEPPE_CO_TRY(const auto locks,
+                co_await access->handle(step, io::Deadline::in(context.core.loop, kTargetStepLimit, stop)));
+  if (!locks.objects().empty()) STEPPE_CO_TRY_VOID(co_await run_as_owner({"unlock", "--quiet"}));
+  co_return Result<>();
+}
+
+RepositoryWork::Done RepositoryWork::save_state(const schema::Backup& backup) {
+  Core& core = context.core;
+  STEPPE_CO_TRY(const Secret keys, recovery_key_lines(*core.keyring));
+  const SnapshotContent state = context.capture_state();
+  STEPPE_CO_TRY(const std::string directory, co_await restic::make_scratch(core.loop, core.rng, context.scratch()));
+
+  Result<> saved = co_await io::run_blocking(core.loop, [&] { return write_state_files(directory, state, keys); });
+  if (saved.ok()) {
+    const Result<std::string> ran = co_await run_as_owner(restic::backup_arguments(backup), directory);
+    if (!ran.ok()) saved = ran.error();
+  }
+  const Result<> removed = co_await restic::remove_scratch(core.loop, directory);
+  co_return saved.ok() ? removed : saved;
+}
+
+io::Task<Result<std::string>> RepositoryWork::save_home(schema::Backup backup) {
+  schema::BackupOrder order;
+  {
+    const state::Snapshot snapshot = context.core.store.snapshot();
+    if (std::string why = why_no_backup(snapshot, repository); !why.empty()) co_return Error(Code::kUnavailable, why);
+
+    const schema::Home home = home_of(snapshot, repository);
+    const model::BackupPolicy policy = backup_policy_of(snapshot, home);
+    backup.set_node_name(home.copies(0).node_name());
+    backup.set_dump(!policy.task.empty());
+    order.set_action(schema::BackupOrder::SAVE);
+    order.set_node_id(home.copies(0).node_id());
+    order.set_moment(moment_for_backup(snapshot, home).SerializeAsString());
+    *order.mutable_backup() = backup;
+    if (backup.dump()) set_task_command(order, alloc_at_home(snapshot, home), policy.task, policy.dump);
+  }
+
+  const auto access = context.open(target, repository.path(), BackupContext::Rights::kAppend);
+  const Result<> ran = co_await context.run_on_node(target, repository.path(), access, order, stop);
+  co_await context.close(access);
+  STEPPE_CO_TRY_VOID(ran);
+
+  const state::Snapshot snapshot = context.core.store.snapshot();
+  const schema::Home home = home_of(snapshot, repository);
+  if (home.copies().empty() || home.copies(0).node_id() != order.node_id() || volumes::has_lost_data(snapshot, home))
+    co_return Error(Code::kUnavailable, "the instance has left its home or lost its data during the backup");
+  STEPPE_CO_TRY(const std::string id,
+                co_await access->publish(io::Deadline::in(context.core.loop, kTargetStepLimit, stop)));
+  co_return id;
+}
+
+io::Task<Result<schema::Backup>> RepositoryWork::save_and_read_back(WallTime time) {
+  STEPPE_CO_TRY_VOID(co_await prepare_to_write());
+  schema::Backup wanted;
+  wanted.set_time(time.unix_ns);
+  wanted.set_node_name(context.core.settings.name);
+  std::string published;
+  if (repository.job_id().empty()) {
+    STEPPE_CO_TRY_VOID(co_await save_state(wanted));
+  } else {
+    STEPPE_CO_TRY(published, co_await save_home(wanted));
+  }
+
+  STEPPE_CO_TRY(const std::vector<schema::Backup> backups, co_await context.list(target, repository.path(), stop));
+  for (const schema::Backup& backup : backups) {
+    if (backup.time() == wanted.time() && (published.empty() || backup.id() == published)) co_return backup;
+  }
+
+  // With a time of its own choice, a node could make retention remove the good backups.
+  if (!published.empty()) STEPPE_CO_TRY_VOID(co_await run_as_owner({"forget", "--quiet", published}));
+  co_return Error(Code::kCorrupt, "the new backup is not in the repository with the time that it was given");
+}
+
+RepositoryWork::Done RepositoryWork::save() {
+  const WallTime began = context.core.loop.wall();
+  const Result<schema::Backup> saved = co_await save_and_read_back(began);
+  if (stop.stop_requested()) co_return Error(Code::kCancelled, "the backup was stopped");
+
+  if (saved.ok()) context.core.log.info("backup saved", {{"repository", repository.path()}, {"id", saved->id()}});
+  else context.core.log.warn("a backup failed", {{"repository", repository.path()}, {"error", saved.error()}});
+
+  const auto record = [&](const state::Snapshot&, schema::BackupRepository& row, BackupContext::Writes&) -> Result<> {
+    row.set_attempted_at(began.unix_ns);
+    row.set_error(saved.ok() ? "" : to_utf8(saved.error().message()));
+    if (saved.ok()) *row.mutable_latest() = *saved;
+    // A request that came during the backup gets another.
+    if (row.requested_at() == repository.requested_at()) row.clear_requested_at();
+    return {};
+  };
+  co_return co_await context.change(repository.path(), record);
+}
+
+RepositoryWork::Done RepositoryWork::prune_and_check() {
+  Result<> done = co_await prepare_to_write();
+  const std::vector<std::string> check{"check", "--quiet", "--read-data-subset=5%"};
+  // The check comes first, so that nothing is removed from a damaged repository.
+  for (const std::vector<std::string>& arguments : {check, forget_arguments(target.settings)}) {
+    if (!done.ok()) break;
+    const Result<std::string> ran = co_await run_as_owner(arguments);
+    if (!ran.ok()) done = ran.error();
+  }
+  if (stop.stop_requested()) co_return Error(Code::kCancelled, "the check was stopped");
+  if (!done.ok()) context.core.log.warn("a check failed", {{"repository", repository.path()}, {"error", done.error()}});
+
+  const auto record = [&](const state::Snapshot&, schema::BackupRepository& row, BackupContext::Writes&) -> Result<> {
+    row.set_checked_at(context.core.loop.wall().unix_ns);
+    row.set_check_error(done.ok() ? "" : to_utf8(done.error().message()));
+    return {};
+  };
+  co_return co_await context.change(repository.path(), record);
+}
+
+void set_task_command(schema::BackupOrder& order, std::string alloc_id, std::string task, std::string script) {
+  order.set_alloc_id(std::move(alloc_id));
+  order.set_task(std::move(task));
+  order.add_command("/bin/sh");
+  order.add_command("-c");
+  order.add_command(std::move(script));
+}
+
+}  // namespace steppe::server

@@ -1,0 +1,41 @@
+#pragma once
+
+#include "agent/server/repositories/backup_context.h"
+
+namespace steppe::server {
+
+// The leader's work on one repository, of which only one runs at a time. Loop thread.
+struct RepositoryWork {
+  using Done = io::Task<Result<>>;
+
+  BackupContext& context;
+  BackupTarget target;
+  schema::BackupRepository repository;  // as it was when the work began
+  std::stop_token stop;
+
+  // These record their result in the row, and fail only if they cannot, or are stopped.
+  // Makes a backup.
+  Done save();
+  // Removes what is no longer kept, and checks the structure and a sample of the data.
+  Done prune_and_check();
+  // Goes on with the row's running restore.
+  Done restore();
+
+ private:
+  io::Task<Result<std::string>> run_as_owner(std::vector<std::string> arguments, std::string directory = {});
+  Done prepare_to_write();
+  Done save_state(const schema::Backup& backup);
+  io::Task<Result<std::string>> save_home(schema::Backup backup);
+  io::Task<Result<schema::Backup>> save_and_read_back(WallTime time);
+
+  Done run_restore();
+  Done load_dump();
+  Done fetch_files();
+  Done await_failover();
+  Done change_restore(BackupContext::Edit edit);
+};
+
+// Makes the order run a dump or load command.
+void set_task_command(schema::BackupOrder& order, std::string alloc_id, std::string task, std::string script);
+
+}  // namespace steppe::server

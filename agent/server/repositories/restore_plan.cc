@@ -1,0 +1,129 @@
+#include "agent/server/repositories/restore_plan.h"
+
+#include <format>
+
+#include "agent/model/group_data.h"
+#include "agent/server/repositories/backup_rules.h"
+#include "agent/server/volumes/move_targets.h"
+#include "agent/volumes/homes.h"
+#include "agent/volumes/standby.h"
+#include "init/base/ids.h"
+#include "init/base/text.h"
+
+namespace steppe::server {
+namespace {
+
+constexpr size_t kMaxProbes = 8, kMaxRefusalsShown = 4;
+
+// A node need not have the dynamic volumes, since the failover creates them.
+volumes::VolumeGroup group_to_place(const state::Snapshot& snapshot, schema::Home home) {
+  volumes::VolumeGroup group;
+  if (home.copies().empty()) home.add_copies();
+  for (const schema::HomeData& data : volumes::data_at_stake(snapshot, home)) {
+    if (!data.volume_id().empty())
+      group.volumes.push_back(volumes::move_from("", home.namespace_(), data.name(), data.volume_id()));
+  }
+  home.mutable_copies(0)->clear_data();
+  group.homes.push_back(std::move(home));
+  return group;
+}
+
+// The home comes first while it is up, and then the node with most free memory.
+std::vector<MoveTarget> restore_targets(const state::Snapshot& snapshot, const schema::Home& home,
+                                        const std::string& named) {
+  const volumes::VolumeGroup group = group_to_place(snapshot, home);
+  const std::string own = home.copies().empty() ? "" : home.copies(0).node_id();
+  std::vector<MoveTarget> targets = move_targets(snapshot, group);
+  for (MoveTarget& target : targets) {
+    // The instance's own allocation holds its ports and memory at its home.
+    if (target.node_id == own) target.refusal.clear();
+    else if (target.refusal.empty()) target.refusal = target_refusal(snapshot, group, target.node_id);
+  }
+
+  std::ranges::stable_partition(targets, [&](const MoveTarget& target) { return target.node_id == own; });
+  if (!named.empty()) std::erase_if(targets, [&](const MoveTarget& target) { return target.node_id != named; });
+  return targets;
+}
+
+io::Task<Result<std::string>> choose_restore_node(BackupContext& context, schema::Home home, std::string named,
+                                                  std::stop_token stop) {
+  const std::vector<MoveTarget> targets = restore_targets(context.core.store.snapshot(), home, named);
+  std::vector<std::string> refusals;
+  size_t probes = 0;
+  for (const MoveTarget& target : targets) {
+    std::string why = target.refusal;
+    if (why.empty()) {
+      if (++probes > kMaxProbes) break;
+      // After a rebuild, lost nodes count as ready for a while.
+      const Result<> probed = co_await context.probe(target.node_id, stop);
+      if (probed.ok()) co_return target.node_id;
+      why = probed.error().message();
+    }
+    if (refusals.size() < kMaxRefusalsShown)
+      refusals.push_back(std::format("{}: {}", node_for_people(context.core.store.snapshot(), target.node_id), why));
+  }
+
+  if (!refusals.empty()) co_return Error(Code::kInvalid, "no node can take it: " + join(refusals, "; "));
+  co_return Error(Code::kInvalid,
+                  named.empty() ? "no node is ready and eligible" : "that node is not ready and eligible");
+}
+
+Result<std::string> node_for_dump(const state::Snapshot& snapshot, const schema::Home& home, const std::string& named) {
+  if (backup_policy_of(snapshot, home).task.empty())
+    return {Code::kInvalid, std::format("the backup is a dump, and no task has meta {}", model::kBackupLoadKey)};
+  if (alloc_at_home(snapshot, home).empty()) {
+    return {Code::kInvalid,
+            "the backup is a dump, which only a running task can load: start the instance empty, with "
+            "`steppe job home release` if its home is lost"};
+  }
+  if (!named.empty() && named != home.copies(0).node_id())
+    return {Code::kInvalid, "the backup is a dump, which is loaded on the node where the instance runs"};
+  return home.copies(0).node_id();
+}
+
+}  // namespace
+
+Result<> check_nothing_is_replaced(const state::Snapshot& snapshot, const schema::BackupRepository& repository) {
+  const schema::Home home = home_of(snapshot, repository);
+  const bool started_empty = !home.copies().empty() && volumes::loss_of(snapshot, home) == volumes::Loss::kStartedEmpty;
+  if (!lacks_its_data(snapshot, home) || started_empty || repository.restore().backup().dump()) {
+    return {Code::kExists, std::format("it has data on node {}: add -overwrite to replace that by the backup",
+                                       home.copies().empty() ? "" : home.copies(0).node_name())};
+  }
+
+  const auto standby = volumes::usable_standby(snapshot, volumes::home_key(home));
+  if (!standby || standby->copied_at() <= repository.restore().backup().time()) return {};
+  return {Code::kExists, std::format("its standby copy on node {} is newer than the backup: run `steppe job home "
+                                     "failover`, or add -overwrite to restore all the same",
+                                     standby->node_name())};
+}
+
+io::Task<Result<schema::BackupRestore>> plan_restore(BackupContext& context, const BackupTarget& target,
+                                                     schema::BackupRepository repository,
+                                                     const schema::BackupRestoreRequest& request,
+                                                     std::stop_token stop) {
+  STEPPE_CO_TRY(const std::vector<schema::Backup> backups, co_await context.list(target, repository.path(), stop));
+  schema::BackupRestore& restore = *repository.mutable_restore();
+  restore.Clear();
+  STEPPE_CO_TRY(*restore.mutable_backup(), restic::choose_backup(backups, request.backup_id()));
+
+  const state::Snapshot snapshot = context.core.store.snapshot();
+  const schema::Home home = home_of(snapshot, repository);
+  if (restore.backup().dump()) {
+    STEPPE_CO_TRY(*restore.mutable_node_id(), node_for_dump(snapshot, home, request.node_id()));
+  }
+  if (!request.overwrite()) STEPPE_CO_TRY_VOID(check_nothing_is_replaced(snapshot, repository));
+  if (!restore.backup().dump()) {
+    STEPPE_CO_TRY(*restore.mutable_node_id(), co_await choose_restore_node(context, home, request.node_id(), stop));
+  }
+
+  const auto node = volumes::find_node(snapshot, restore.node_id());
+  restore.set_node_name(node ? std::string(node->name()) : restore.node_id());
+  restore.set_id(Uuid::random(context.core.rng).text());
+  restore.set_status(kRestoreRunning);
+  restore.set_overwrite(request.overwrite());
+  restore.set_started_at(context.core.loop.wall().unix_ns);
+  co_return restore;
+}
+
+}  // namespace steppe::server

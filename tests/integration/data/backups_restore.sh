@@ -1,0 +1,64 @@
+#!/usr/bin/env bash
+# `backup setup` saves a job's volume, and `backup restore` brings it back after the loss of its node.
+. "$(dirname "$0")/../lib/restic.sh"
+restic_target=$work/target
+repository=homes/default/notes.g.0
+mkdir target
+server_settings=$short_heartbeats form_cluster s1 c1
+close_node s1
+keeper notes "$(named_volume notes)" $'meta {\nsteppe_standby = "off"\nsteppe_standby_pause = "30s"\n}'
+keeper copied "$(named_volume copied)" "$patient"
+for job in notes copied; do await runs_on $job c1; done
+must in_task notes 'echo precious >/data/note; chown 70:71 /data/note; head -c 12000000 /dev/urandom >/data/large; sync'
+large=$(in_task notes 'md5sum /data/large')
+open_node s1
+
+expect_text "nothing is set up at first" 'No backups are set up' steppe backup status
+expect_text "a missing directory is refused" 'backups are unchanged.*No such file' steppe backup setup "$work/nowhere"
+expect_text "so is too short an interval" 'interval must be from 5s' steppe backup setup -interval 1s "$restic_target"
+set_up_backups "$restic_target"
+expect_text "setup waits for the first backups" "^$repository +(ok|checking) +[0-9a-f]{8} " cat must.out
+first=$(backup_row notes .Latest.ID)
+expect_text "plain restic reads the repository" '/note$' plain_restic $repository ls --no-lock latest
+expect_text "the state's password does not open it" 'wrong password' \
+  env RESTIC_PASSWORD="$(steppe backup password -secret secret cluster)" restic --no-cache -r "target/$repository" snapshots
+expect "the client has not stored the secret" not on c1 grep -rqsFf "$work/secret" /var/lib/steppe
+
+must in_task notes 'echo later >/data/note; sync'
+expect "a job is backed up on request" steppe backup run notes
+expect_text "both backups are listed" '^2$' grep -c ' c1 .* files$' <(steppe backup list notes)
+expect_text "the second has stored only what changed" '^1[0-9]$' sh -c "du -sm target/$repository | cut -f1"
+expect_text "a restore overwrites nothing unasked" 'it has data on node c1: add -overwrite' steppe backup restore notes
+expect_text "an unknown id is refused" 'no backup has the id "x"' steppe backup restore -overwrite -backup x notes
+
+mkdir other
+must on c1 mount --bind other /usr/local/bin
+expect_text "a node without restic says so" 'c1.*install the package restic' steppe backup restore -overwrite -node c1 notes
+printf '#!/bin/sh\nexec /bin/sleep 777\n' | install /dev/stdin other/restic
+alloc=$(live notes ID)
+must steppe backup restore -overwrite -detach notes
+await on c1 pgrep -xf '/bin/sleep 777'
+expect_text "a second restore is refused" 'is being restored' steppe backup restore -overwrite notes
+expect "the first can be cancelled" steppe backup restore -cancel notes
+expect_text "which leaves the job alone" "^$alloc\$" live notes ID
+await not on c1 pgrep -xf '/bin/sleep 777'
+must on c1 umount /usr/local/bin
+
+must steppe job home copy copied
+
+power_off c1
+await node_is c1 down
+expect_text "no backup is made while the home is down" 'no backup is made: its home is not up' steppe backup run notes
+expect_text "a newer standby copy is not overwritten" 'standby copy on node s1 is newer' steppe backup restore copied
+expect_text "a job that waits for its home is restored on another node" 'notes.g\[0\] is restored on node s1' steppe backup restore notes
+await runs_on notes s1
+expect_text "with the latest backup's files and owners" '^later 70:71$' in_task notes 'echo $(cat /data/note; stat -c %u:%g /data/note)'
+expect_text "and a file of several packs" "^$large\$" in_task notes 'md5sum /data/large'
+
+alloc=$(live notes ID)
+must in_task notes 'touch /data/stray'
+expect "an earlier backup replaces the data when asked" steppe backup restore -overwrite -backup "${first:0:8}" notes
+await replaced notes "$alloc"
+expect_text "and leaves no other file" '^precious large note rows$' in_task notes 'echo $(cat /data/note; ls /data)'
+expect "backups go on at the new home" steppe backup run notes
+end_test

@@ -1,0 +1,75 @@
+#!/usr/bin/env bash
+# Backups are pruned and checked, stale locks are cleared, a job can name a dump command, and a restored cluster writes none.
+. "$(dirname "$0")/../lib/restic.sh"
+restic_target=$work/target
+repository=homes/default/dumped.g.0
+mkdir target
+form_cluster s1
+# dumped_job META
+dumped_job() {
+  steppe job run -detach - <<HCL
+job "dumped" {
+  task "g" {
+    driver = "docker"
+    meta {
+      $1
+    }
+    config {
+      image = "busybox:1"
+      init  = true
+      args  = ["sleep", "9999"]
+      $(named_volume dumped)
+    }
+  }
+}
+HCL
+}
+dump='steppe_backup_dump = "cat /data/table; test ! -e /data/broken || { echo no database >&2; exit 3; }"'
+expect_text "a dump command needs a load command" 'needs a command in both' dumped_job "$dump"
+must dumped_job "$dump"$'\nsteppe_backup_load = "cat >/data/table"'
+await runs_on dumped s1
+must in_task dumped 'seq 100000 >/data/table'
+snapshots() { find "target/$repository/snapshots" -type f | wc -l; }
+
+set_up_backups -prune-interval 5s -keep-last 1 -keep-daily 0 -keep-weekly 0 -keep-monthly 0 "$restic_target"
+expect "the backup holds the dump" cmp <(seq 100000) <(plain_restic $repository dump --no-lock latest dump)
+must in_task dumped 'touch /data/broken; echo half >/data/table'
+expect_text "a dump that fails says why" 'the dump command ended with code 3: no database' steppe backup run dumped
+expect_text "and leaves no backup" '^1$' snapshots
+expect "a restore feeds the load command" steppe backup restore -overwrite dumped
+expect_text "which has the whole dump" '^100000$' in_task dumped 'rm /data/broken; wc -l </data/table'
+
+# restic calls a lock stale at once if its process on this host is gone.
+await is_idle
+mkfifo never
+password=$(steppe backup password -secret secret $repository)
+on s1 bash -c "RESTIC_PASSWORD=$password restic --no-cache -r $restic_target/$repository backup --stdin <>never >/dev/null &
+  until ls $restic_target/$repository/locks | grep -qxE '[0-9a-f]{64}'; do sleep 0.1; done; kill -KILL \$!; wait" 2>/dev/null
+expect "a restic that was killed has left its lock" test -n "$(ls target/$repository/locks)"
+old_pack=$(find "target/$repository/data" -type f -size +20k)
+must in_task dumped 'echo new >/data/table'
+expect "the next backup succeeds" steppe backup run dumped
+until_text "the older one is forgotten" '^1$' snapshots
+await is_idle
+expect "its data is pruned, and no lock is left" test -n "$old_pack" -a ! -e "$old_pack" -a -z "$(ls target/$repository/locks)"
+
+rm "$(find "target/$repository/data" -type f | head -n 1)"
+must in_task dumped 'echo newer >/data/table'
+must steppe backup run dumped
+until_text "a check finds the damage" 'the last check failed: restic check' steppe backup status dumped
+expect_text "and nothing is pruned then" '^2$' snapshots
+until_text "health has it" 'backup-failing: The check of the backups' conditions_of dumped
+
+mv target/cluster target/away
+expect_text "a target that looks empty gets no backup" 'finds no backups in .*: mount it there' steppe backup run dumped
+mv target/away target/cluster
+must steppe backup pause
+must steppe backup resume
+must steppe operator snapshot save now.snap
+must steppe operator snapshot restore now.snap
+expect_text "a restored cluster is paused" 'backups are paused' steppe backup run
+until_text "which is a condition" 'No backups are made' steppe health
+must steppe backup disable
+expect_text "a used target needs its secret" 'give their secret with -secret' steppe backup setup "$restic_target"
+expect_text "with which it starts paused" 'Backups are paused' steppe backup setup -secret secret "$restic_target"
+end_test
