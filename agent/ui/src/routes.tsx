@@ -35,6 +35,7 @@ const OTHERS = new Map<string, Shown>([
   ["keys", lazy(() => import("./pages/keys"))],
   ["logs", lazy(() => import("./pages/log_search"))],
   ["storage", lazy(() => import("./pages/volumes"))],
+  ["backups", lazy(() => import("./pages/backups"))],
   ["servers", lazy(() => import("./pages/servers"))],
   ["namespaces", lazy(() => import("./pages/namespaces"))],
   ["administration", lazy(() => import("./pages/access"))],

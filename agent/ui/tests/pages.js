@@ -108,6 +108,7 @@ const PAGES = {
   gpus: ["clients/gpus", "83 °C"],
   node: [`clients/${rig}`, "83 °C"],
   attributes: [`clients/${rig}/attributes`, "kernel.name"],
+  backups: ["backups", "No backups are set up"],
   profiles: ["profiles", "No profiles"],
   rollouts: ["rollouts", "No machine is waiting"],
   "agent-log": [`clients/${rig}/log`, "node is registered"],

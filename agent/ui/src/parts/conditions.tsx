@@ -22,6 +22,7 @@ function subjectLink({ JobID, Namespace, NodeID, Kind }: Condition): string {
   if (JobID) return jobLink(JobID, Namespace);
   if (Namespace) return "storage";
   if (NodeID) return nodeLink(NodeID);
+  if (Kind === "backup-failing" || Kind === "backups-paused") return "backups";
   if (Kind === "profile-failed") return "profiles";
   return Kind === "rollout-paused" ? "rollouts" : "servers";
 }

@@ -9,7 +9,13 @@ import { acls } from "../site";
 const GROUPS = {
   Monitoring: { "": "Overview", health: "Health", logs: "Logs" },
   Applications: { jobs: "Jobs", services: "Services", storage: "Volumes", variables: "Variables", keys: "Keys" },
-  Cluster: { clients: "Nodes", servers: "Servers", namespaces: "Namespaces", administration: "Access" },
+  Cluster: {
+    clients: "Nodes",
+    servers: "Servers",
+    backups: "Backups",
+    namespaces: "Namespaces",
+    administration: "Access",
+  },
   Machines: { profiles: "Profiles", rollouts: "Rollouts" },
 };
 

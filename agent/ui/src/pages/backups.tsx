@@ -1,0 +1,222 @@
+// Backups of the cluster's state and of each instance's data.
+import { useState } from "preact/hooks";
+import { api, put, remove } from "../api/http";
+import { useLive } from "../api/live";
+import { useRights } from "../api/session";
+import { bytes, shortId } from "../format";
+import { Action, type Field, type Values } from "../parts/action";
+import { Ago, Card, Empty, Facts, Loaded, Notice, Page, Status, Text } from "../parts/basics";
+import { Table } from "../parts/table";
+import { useParameter } from "../router";
+
+interface Backup {
+  ID: string;
+  Time: string;
+  NodeName: string;
+  Bytes: number;
+}
+
+interface Repository {
+  Path: string;
+  Namespace: string;
+  JobID: string;
+  Instance: string;
+  Latest: Backup | null;
+  Error: string;
+  CheckedAt: string;
+  CheckError: string;
+  Restore: { Status: string; Error: string; NodeName: string } | null;
+  Activity: string;
+  Skipped: string;
+  NeedsRestore: boolean;
+  Backups?: Backup[];
+}
+
+interface Overview {
+  Settings: { Target: string; Interval: string } | null;
+  Paused: boolean;
+  Repositories: Repository[];
+}
+
+const ROUTE = "/v1/operator/backup";
+const jobPath = (of: Repository, verb = "") =>
+  api`/v1/job/${of.JobID}/backups` + verb + api`?namespace=${of.Namespace}`;
+const nameOf = (of: Repository) => of.Instance || "Cluster state";
+
+const isS3 = ({ target = "" }: Values) => target.startsWith("s3://");
+const SETUP_FIELDS: Field[] = [
+  {
+    name: "target",
+    label: "Target",
+    required: true,
+    hint: "s3://BUCKET/PREFIX, or a directory that all servers share",
+  },
+  { name: "endpoint", label: "S3 endpoint", hint: "Leave it empty for Amazon.", when: isS3 },
+  { name: "region", label: "Region", when: isS3 },
+  { name: "key", label: "Access key id", required: true, when: isS3 },
+  { name: "secret", label: "Secret access key", required: true, when: isS3 },
+  { name: "interval", label: "Interval", required: true, value: "6h" },
+];
+
+async function setUp({ target, endpoint, region, key, secret, interval }: Values) {
+  const Settings = { Target: target, Endpoint: endpoint, Region: region, Interval: interval };
+  return (await put<{ Secret: string }>(ROUTE, { Settings, Keys: { AccessKeyID: key, SecretAccessKey: secret } }))
+    .Secret;
+}
+
+function statusOf(row: Repository): string {
+  if (row.Activity) return "in progress";
+  if (row.NeedsRestore) return "unavailable";
+  if (row.Skipped) return "paused";
+  if (row.Error || row.CheckError) return "failing";
+  return row.Latest ? "current" : "pending";
+}
+
+function detailOf(row: Repository): string {
+  if (row.Restore?.Status === "running") return `Restoring on ${row.Restore.NodeName}`;
+  const restore = row.Restore?.Error ? `The last restore failed: ${row.Restore.Error}` : "";
+  return [row.Activity, row.Skipped, row.Error, row.CheckError, restore].filter(Boolean).join("; ");
+}
+
+function Restore({ of, backup }: { of: Repository; backup: Backup }) {
+  return (
+    <Action
+      label="Restore"
+      kind="danger"
+      allowed={useRights(of.Namespace).has("submit-job")}
+      ask={`Restore ${of.Instance}?`}
+      text={`It gets its data of ${new Date(backup.Time).toLocaleString()}.`}
+      fields={[{ name: "overwrite", label: "Replace the data that it has now", type: "checkbox" }]}
+      run={({ overwrite }) =>
+        put(jobPath(of, "/restore"), { Instance: of.Instance, BackupID: backup.ID, Overwrite: overwrite === "on" })
+      }
+      done="The restore has begun"
+    />
+  );
+}
+
+/** Each read makes the leader run restic, so the list is read again only rarely. */
+function BackupList({ of }: { of: Repository }) {
+  const live = useLive<Overview>(of.JobID ? `${jobPath(of)}&list=true` : `${ROUTE}?list=true`, { poll: 60_000 });
+  return (
+    <Card title={`Backups of ${nameOf(of)}`}>
+      <Loaded live={live} what="the backups">
+        {({ Repositories }) => (
+          <Table
+            label="List of backups"
+            rows={Repositories.find((row) => row.Path === of.Path)?.Backups ?? []}
+            rowKey={(b) => b.ID}
+            empty={<Empty title="No backups yet" />}
+            columns={[
+              { name: "Backup", cell: (b) => shortId(b.ID) },
+              { name: "Made", cell: (b) => <Ago time={b.Time} /> },
+              { name: "Node", cell: (b) => b.NodeName, wide: true },
+              { name: "Size", cell: (b) => bytes(b.Bytes), wide: true },
+              { name: "Actions", cell: (b) => of.JobID && <Restore of={of} backup={b} /> },
+            ]}
+          />
+        )}
+      </Loaded>
+    </Card>
+  );
+}
+
+function RepositoryTable({ rows }: { rows: Repository[] }) {
+  const name = (row: Repository) => (
+    <>
+      <a href={api`backups?repository=${row.Path}`}>{nameOf(row)}</a> <small>{row.Namespace}</small>
+    </>
+  );
+  const status = (row: Repository) => (
+    <>
+      <Status of={statusOf(row)} /> <small>{detailOf(row)}</small>
+    </>
+  );
+  return (
+    <Table
+      label="List of repositories"
+      rows={rows}
+      rowKey={(row) => row.Path}
+      empty={<Empty title="Nothing is backed up yet" />}
+      columns={[
+        { name: "Data", cell: name, sort: (row) => row.Path },
+        { name: "Status", cell: status },
+        { name: "Latest", cell: (row) => <Ago time={row.Latest?.Time} /> },
+        { name: "Size", cell: (row) => row.Latest && bytes(row.Latest.Bytes), wide: true },
+        { name: "Checked", cell: (row) => <Ago time={row.CheckedAt} />, wide: true },
+      ]}
+    />
+  );
+}
+
+function Schedule({ of: { Settings, Paused, Repositories } }: { of: Overview }) {
+  const rights = useRights();
+  const chosen = useParameter("repository")[0];
+  const shown = Repositories.find((row) => row.Path === chosen);
+  const actions = (
+    <>
+      <Action
+        label="Back up now"
+        allowed={rights.has("operator:write") && !Paused}
+        run={() => put(`${ROUTE}/run`)}
+        done="The backups have begun"
+      />
+      <Action
+        label={Paused ? "Resume" : "Pause"}
+        allowed={rights.has("management")}
+        ask={Paused ? "Write to the target and prune it?" : "Pause backups?"}
+        text={Paused && "No other cluster may write to the same target."}
+        run={() => put(`${ROUTE}/pause`, { Paused: !Paused })}
+      />
+      <Action
+        label="Disable"
+        kind="danger"
+        allowed={rights.has("management")}
+        ask="Stop making backups?"
+        text="The saved ones are kept. Only your copy of the secret opens them."
+        run={() => remove(ROUTE)}
+      />
+    </>
+  );
+  return (
+    <>
+      {Paused && <Notice tone="warn">Backups are paused: this cluster only reads the target.</Notice>}
+      <Card title="Schedule" actions={actions}>
+        <Facts of={{ Target: Settings?.Target, Interval: Settings?.Interval }} />
+      </Card>
+      <Card title="Repositories">
+        <RepositoryTable rows={Repositories} />
+      </Card>
+      {shown && <BackupList of={shown} />}
+    </>
+  );
+}
+
+export default function Backups() {
+  const [secret, setSecret] = useState("");
+  const setup = (
+    <Action
+      label="Set up"
+      kind="primary"
+      allowed={useRights().has("management")}
+      ask="Set up backups"
+      fields={SETUP_FIELDS}
+      run={(values) => setUp(values).then(setSecret)}
+    />
+  );
+  return (
+    <Page title="Backups">
+      {secret && (
+        <Card title="Keep this secret outside the cluster">
+          <p>It opens all backups, and without it none can be read.</p>
+          <Text label="Secret">{secret}</Text>
+        </Card>
+      )}
+      <Loaded live={useLive<Overview>(ROUTE, { poll: 2000 })} what="the backups">
+        {(overview) =>
+          overview.Settings ? <Schedule of={overview} /> : <Empty title="No backups are set up">{setup}</Empty>
+        }
+      </Loaded>
+    </Page>
+  );
+}

@@ -1,0 +1,32 @@
+// backups.js TARGET INSTANCE: sets up backups on their page, and restores the instance's backup over its data.
+import assert from "node:assert/strict";
+import { accessibilityFindings, agent, call, launch, openPage, person, rootToken, until } from "./browser.js";
+
+const [target, instance] = process.argv.slice(2);
+const browser = await launch();
+const { page } = await openPage(browser, { ignoreHTTPSErrors: true });
+const { button, confirm, follow, press, see } = person(page);
+const repository = async () =>
+  (await call("GET", "/v1/operator/backup")).Repositories.find((row) => row.Instance === instance);
+
+await page.goto(`${agent}/ui/backups`);
+await page.locator("input[type=password]").fill(rootToken);
+await press("Sign in");
+
+await confirm("Set up", { Target: target });
+await see(/^steppe-backup-[0-9a-f]{64}$/);
+await until("the instance has a backup", async () => (await repository())?.Latest, 120);
+
+await follow(instance);
+await press("Restore");
+const dialog = page.getByRole("dialog");
+await button("Restore", dialog).click();
+await see("it has data on node");
+await dialog.getByLabel("Replace the data").check();
+await button("Restore", dialog).click();
+await until("it is restored", async () => (await repository()).Restore?.Status === "complete", 120);
+
+await confirm("Pause");
+await see("this cluster only reads the target");
+assert.deepEqual(await accessibilityFindings(page), []);
+await browser.close();
