@@ -170,7 +170,8 @@ RepositoryWork::Done RepositoryWork::save() {
 
 RepositoryWork::Done RepositoryWork::prune_and_check() {
   Result<> done = co_await prepare_to_write();
-  const std::vector<std::string> check{"check", "--quiet", "--read-data-subset=5%"};
+  // The check takes no lock: that of a leader which dies would keep backups out until it is stale.
+  const std::vector<std::string> check{"check", "--quiet", "--no-lock", "--read-data-subset=5%"};
   // The check comes first, so that nothing is removed from a damaged repository.
   for (const std::vector<std::string>& arguments : {check, forget_arguments(target.settings)}) {
     if (!done.ok()) break;

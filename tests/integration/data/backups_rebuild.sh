@@ -64,6 +64,7 @@ expect_text "a missing bucket is refused" 'backups are unchanged.*NoSuchBucket' 
 set_up_backups "${target[@]}"
 expect "no client has the bucket's key" not on c1 grep -rqsF "$AWS_SECRET_ACCESS_KEY" /var/lib/steppe
 
+await is_idle # A leader that dies while it prunes leaves a lock, which keeps backups out until it is stale.
 sort acknowledged >wanted
 ledger_rows=$(ledger_log | tail -n 1)
 must steppe backup run -detach

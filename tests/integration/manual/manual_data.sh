@@ -50,7 +50,7 @@ host=c1 example backups '-drill' 'notes +service'
 
 power_off s1
 add_host s2
-host=s2 example backups '-old-cluster-is-gone' steppe1-server
+host=s2 example backups 'KEY -old-cluster-is-gone' steppe1-server
 talk_to s2
 await answers c2
 until_text "the restored cluster has the row" hello notes
