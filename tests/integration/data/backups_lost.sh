@@ -1,0 +1,65 @@
+#!/usr/bin/env bash
+# A volume that replaces lost data is never backed up, so a restore of the latest backup brings the data back.
+. "$(dirname "$0")/../lib/restic.sh"
+mkdir target
+server_settings=$short_heartbeats form_cluster s1 c1
+close_node s1
+for job in wiped released removed; do
+  keeper $job "$(named_volume $job)" $'meta {\nsteppe_standby = "off"\nsteppe_standby_pause = "30s"\n}'
+done
+for job in wiped released removed; do
+  await runs_on $job c1
+  must in_task $job 'echo precious >/data/note'
+done
+must steppe job run -detach - <<HCL
+job "dumped" {
+  meta { steppe_standby = "off" }
+  task "g" {
+    driver = "docker"
+    meta {
+      steppe_backup_dump = "cat /data/note"
+      steppe_backup_load = "cat >/data/note"
+    }
+    config {
+      image = "busybox:1"
+      init  = true
+      args  = ["sleep", "9999"]
+      $(named_volume dumped)
+    }
+  }
+}
+HCL
+await runs_on dumped c1
+must in_task dumped 'echo precious >/data/note'
+open_node s1
+set_up_backups "$work/target"
+
+# comes_back JOB [FLAG]
+comes_back() {
+  until_text "$1: it is not backed up" 'no backup is made: it has lost its data' steppe backup status "$1"
+  expect_text "$1: nor on request" 'no backup is made: it has lost its data' steppe backup run "$1"
+  expect "$1: the latest backup is restored" steppe backup restore "${@:2}" "$1"
+  until_text "$1: it has the data" '^precious$' in_task "$1" 'cat /data/note'
+  expect "$1: and is backed up again" steppe backup run "$1"
+}
+
+must steppe job stop -detach wiped
+until_text "a job stops" '^complete$' query job/wiped/allocations '.[0].ClientStatus'
+must on c1 find "$(query job/wiped/homes '.Homes[0].Copies[0].Data[0].Path')" -mindepth 1 -delete
+must steppe job start -detach wiped
+comes_back wiped
+
+power_off c1
+await node_is c1 down
+must steppe job home release released c1
+await runs_on released s1
+comes_back released -overwrite
+
+expect_text "a dump needs a running task" 'only a running task can load' steppe backup restore -overwrite dumped
+must steppe job home release dumped c1
+await runs_on dumped s1
+comes_back dumped -overwrite
+
+must steppe cluster member remove -yes c1
+comes_back removed
+end_test
