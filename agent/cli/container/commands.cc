@@ -11,13 +11,14 @@ namespace steppe::cli {
 namespace {
 
 constexpr Spec kNodeId{"node-id", kText, "the node (default: the agent's own)"};
+constexpr Spec kNode{"node", kText, "the same as -node-id"};
 constexpr size_t kShortDigest = 19;  // "sha256:" and twelve digits
 
 std::string path_of(std::string_view rest) { return std::format("/v1/client/containers/{}", rest); }
 
 io::Task<Result<http::Query>> node_query(Context& context, const Flags& flags) {
-  io::Task<Result<std::string>> lookup =
-      flags.given("node-id") ? find_node(context, flags.text("node-id")) : own_node(context);
+  const char* flag = flags.given("node") ? "node" : "node-id";
+  io::Task<Result<std::string>> lookup = flags.given(flag) ? find_node(context, flags.text(flag)) : own_node(context);
   STEPPE_CO_TRY(std::string id, co_await std::move(lookup));
 
   http::Query query;
@@ -103,7 +104,10 @@ io::Task<int> list_volumes(Context& context, const Flags& flags) {
     for (const std::string& id : volume.alloc_ids()) users.push_back(short_id(id, flags.on("verbose")));
     rows.push_back({volume.name(), volume.space(), join(users, ","), volume.path()});
   }
-  context.ui().line(reply.volumes().empty() ? "No named volumes" : table(rows));
+  const std::string named = flags.text(flags.given("node") ? "node" : "node-id");
+  const std::string node = named.empty() ? "the agent's own node; -node asks another" : "node " + printable(named);
+  context.ui().line(reply.volumes().empty() ? "No named volumes on " + node : table(rows));
+  if (named.empty() && !reply.volumes().empty()) context.ui().warn("These are the named volumes on " + node);
   co_return 0;
 }
 
@@ -146,7 +150,7 @@ io::Task<int> remove_volumes(Context& context, const Flags& flags) {
 }  // namespace
 
 void add_container_commands(std::vector<Command>& all) {
-  const std::vector<Spec> listing{kNodeId, kVerbose, kJson, kTemplate};
+  const std::vector<Spec> listing{kNodeId, kNode, kVerbose, kJson, kTemplate};
   const Spec unused_for{"unused-for", kText, "only those that no task has used for so long, such as 24h"};
 
   add_rows(
@@ -155,11 +159,15 @@ void add_container_commands(std::vector<Command>& all) {
           {"container", "", "a node's container images and named volumes"},
           {"container image", "", "the images of docker and podman tasks"},
           {"container image list", "", "list a node's container images", listing, list_images},
-          {"container image prune", "", "remove those that no task uses", {kNodeId, unused_for}, prune_images},
-          {"container image pull", "<image>...", "pull images before a job needs them", {kNodeId}, pull_images},
+          {"container image prune", "", "remove those that no task uses", {kNodeId, kNode, unused_for}, prune_images},
+          {"container image pull", "<image>...", "pull images before a job needs them", {kNodeId, kNode}, pull_images},
           {"container volume", "", "the named volumes of docker and podman tasks"},
           {"container volume list", "", "list a node's named volumes", listing, list_volumes},
-          {"container volume remove", "<name>...", "remove unused volumes and their data", {kNodeId}, remove_volumes},
+          {"container volume remove",
+           "<name>...",
+           "remove unused volumes and their data",
+           {kNodeId, kNode},
+           remove_volumes},
       });
 }
 

@@ -247,7 +247,8 @@ io::Task<int> monitor_eval(Context& context, std::string eval_id, bool verbose) 
     } while (true);
     tell_failures(context, eval, teller, verbose);
     const bool complete = eval.status() == "complete";
-    if (complete && !eval.deployment_id().empty() && room_may_come(eval)) co_return co_await monitor_deployment(context, eval.deployment_id(), verbose);
+    const bool deploys = !eval.deployment_id().empty() && eval.triggered_by() != "job-deregister";
+    if (complete && deploys && room_may_come(eval)) co_return co_await monitor_deployment(context, eval.deployment_id(), verbose);
     if (!eval.failed_tg_allocs().empty()) {
       const JobName job{eval.job_id(), eval.namespace_()};
       co_await teller.problems(job, Conditions::kAlsoPending);

@@ -54,7 +54,11 @@ io::Task<int> stop_one(Context& context, const Flags& flags, JobName name) {
   if (!response.ok()) co_return fail(context, std::format("deregistering job with id {} err", name.id), response.error());
   schema::JobDeregisterReply reply;
   if (Result<> read = read_answer(response->body, &reply); !read.ok()) co_return fail(context, "reading the answer", read.error());
-  co_return co_await follow(context, flags, reply.eval_id(), "");
+
+  const int status = co_await follow(context, flags, reply.eval_id(), "");
+  if (status == 0 && !flags.on("detach") && context.program() != "nomad")
+    context.ui().line(printable(std::format("Job \"{}\" is {}", name.id, flags.on("purge") ? "purged" : "stopped")));
+  co_return status;
 }
 
 }  // namespace
