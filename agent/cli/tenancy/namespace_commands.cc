@@ -240,8 +240,9 @@ io::Task<int> service_list(Context& context, const Flags& flags) {
       co_await get_data(context, "/v1/services", of_provider(flags), "[*ServiceRegistrationListStub");
   if (!answer.ok()) co_return fail(context, "listing service registrations", answer.error());
   const std::vector<ServiceName> names = services_in(*answer);
+  // Nomad's command prints this sentence also with -json.
+  if (flags.on("json") && (!names.empty() || context.program() != "nomad")) co_return print_value(context, *answer);
   if (names.empty()) context.ui().line("No service registrations found");
-  else if (flags.on("json")) co_return print_value(context, *answer);
   else context.ui().line(service_table(names, context.options().space == "*"));
   co_return 0;
 }

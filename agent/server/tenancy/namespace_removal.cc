@@ -1,5 +1,6 @@
 #include "agent/server/tenancy/namespace_removal.h"
 
+#include <algorithm>
 #include <format>
 #include <set>
 
@@ -12,6 +13,7 @@
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/rows.h"
+#include "init/base/text.h"
 
 namespace steppe::server {
 
@@ -22,6 +24,8 @@ namespace {
 constexpr Duration kVolumeSearchLimit = std::chrono::seconds(10);
 constexpr size_t kNodesAskedAtOnce = 32;
 constexpr size_t kMaxVolumesNamed = 10;
+constexpr size_t kMaxObstaclesNamed = 5;
+constexpr int kMaxIdsReaped = 5'000;  // of each kind, in one log entry
 
 struct VolumeSearch {
   Core& core;
@@ -108,32 +112,59 @@ io::Task<endpoint::Outcome<>> purge_stopped_jobs(Core& core, std::string space) 
   }
 }
 
+// Garbage collection would take hours, in which a new namespace of the same name would list them.
+io::Task<endpoint::Outcome<>> reap_finished_work(Core& core, std::string space) {
+  while (true) {
+    const Snapshot snapshot = core.store.snapshot();
+    schema::LogGcReap command;
+    snapshot.each_alloc({}, state::Order::kForward, [&](const state::AllocView& alloc) {
+      if (alloc.ns() == space && alloc.client_terminal()) command.add_alloc_ids(alloc.id().text());
+      return command.alloc_ids_size() < kMaxIdsReaped;
+    });
+    snapshot.each_eval({}, state::Order::kForward, [&](const state::EvalView& eval) {
+      if (eval.ns() == space && eval.terminal()) command.add_eval_ids(eval.id().text());
+      return command.eval_ids_size() < kMaxIdsReaped;
+    });
+    snapshot.each_deployment({}, state::Order::kForward, [&](const state::DeploymentView& deployment) {
+      if (deployment.ns() == space && !deployment.active()) command.add_deployment_ids(deployment.id().text());
+      return command.deployment_ids_size() < kMaxIdsReaped;
+    });
+
+    const int most = std::max({command.alloc_ids_size(), command.eval_ids_size(), command.deployment_ids_size()});
+    command.set_unix_ns(core.loop.wall().unix_ns);
+    if (most > 0) STEPPE_CO_TRY_VOID(co_await core.commands.propose(schema::LOG_GC_REAP, command));
+    if (most < kMaxIdsReaped) co_return endpoint::Outcome<>();
+  }
+}
+
 }  // namespace
 
 std::vector<std::string> what_keeps_namespace(const Snapshot& snapshot, const std::string& name,
                                               const std::string& region) {
-  bool jobs = false;
+  std::vector<std::string> jobs, allocs, variables;
+  const auto add = [](std::vector<std::string>& names, std::string_view one) {
+    names.emplace_back(names.size() < kMaxObstaclesNamed ? one : "and more");
+    return names.size() <= kMaxObstaclesNamed;
+  };
   snapshot.each_job(state::job_key(name, ""), state::Order::kForward, [&](const state::JobView& job) {
-    jobs = job.ns() == name && job.status() != state::JobStatus::kDead;
-    return job.ns() == name && !jobs;
+    return job.ns() == name && (job.status() == state::JobStatus::kDead || add(jobs, job.id()));
   });
-  bool allocs = false;
   snapshot.each_alloc({}, state::Order::kForward, [&](const state::AllocView& alloc) {
-    allocs = !alloc.client_terminal() && alloc.ns() == name;
-    return !allocs;
+    return alloc.client_terminal() || alloc.ns() != name || add(allocs, alloc.id().short_text());
   });
-  bool variables = false;
-  each_variable(snapshot, {.space = name}, [&](const VariableRow&) {
-    variables = true;
-    return false;
-  });
+  each_variable(snapshot, {.space = name}, [&](const VariableRow& row) { return add(variables, row.path()); });
+
+  // Programs match on Nomad's sentences, so the names follow them.
   std::vector<std::string> errors;
-  for (const auto& [has, what] : {std::pair{jobs, "non-terminal jobs"},
-                                  {allocs, "non-terminal allocations"},
-                                  {variables, "variables associated with it"},
-                                  {volumes::has_volumes(snapshot, name), "volumes associated with it"}}) {
-    if (has) errors.push_back(std::format("namespace \"{}\" has {} in regions: [{}]", name, what, region));
+  const auto sentence = [&](const char* what) {
+    return std::format("namespace \"{}\" has {} in regions: [{}]", name, what, region);
+  };
+  for (const auto& [names, what] : {std::pair{&jobs, "non-terminal jobs"},
+                                    {&allocs, "non-terminal allocations"},
+                                    {&variables, "variables associated with it"}}) {
+    if (!names->empty()) errors.push_back(std::format("{} ({})", sentence(what), join(*names, ", ")));
   }
+  if (volumes::has_volumes(snapshot, name)) errors.push_back(sentence("volumes associated with it"));
   return errors;
 }
 
@@ -160,6 +191,7 @@ io::Task<std::vector<std::string>> what_nodes_keep(Core& core, endpoint::Caller*
 io::Task<endpoint::Outcome<uint64_t>> erase_namespace(Core& core, std::string name) {
   STEPPE_ASSERT(name != "default");
   STEPPE_CO_TRY_VOID(co_await purge_stopped_jobs(core, name));
+  STEPPE_CO_TRY_VOID(co_await reap_finished_work(core, name));
   STEPPE_CO_TRY(const uint64_t index, co_await ItemBatch().erase(tables::kNamespaces, name).commit(core));
 
   const endpoint::Outcome<> swept = co_await sweep_now(core);

@@ -17,7 +17,8 @@ std::vector<std::string> what_keeps_namespace(const state::Snapshot& snapshot, c
 io::Task<std::vector<std::string>> what_nodes_keep(Core& core, endpoint::Caller* nodes, std::string name,
                                                    std::stop_token stop);
 
-// Purges its stopped jobs, and erases it with the rows that end with it. Returns the index of the erasure.
+// Purges its stopped jobs with their allocations, evaluations and deployments, and erases it with the rows that end with
+// it. Returns the index of the erasure.
 io::Task<endpoint::Outcome<uint64_t>> erase_namespace(Core& core, std::string name);
 
 }  // namespace steppe::server

@@ -60,7 +60,7 @@ must steppe job stop -detach -purge stopped
 await not has_home stopped
 
 # The namespace.
-expect_text "variables keep a namespace" 'has variables' steppe namespace delete team
+expect_text "variables keep a namespace" 'has variables .*\(app/db\)' steppe namespace delete team
 in_team must steppe var purge app/db
 expect_text "so does a batch job's volume on a node" 'named volume figures on node c1' steppe namespace delete team
 read -ra advised < <(grep -o '`[^`]*`' "$work/out" | tr -d '`')
@@ -68,7 +68,11 @@ expect "the advice removes it" "${advised[@]}"
 expect "then the namespace is deleted" steppe namespace delete team
 
 must steppe namespace apply team
-expect_text "a new one of that name has no jobs" '^0$' query 'jobs?namespace=team' length
+for kind in jobs allocations evaluations deployments; do
+  expect_text "a new one of that name has no $kind" '^0$' query "$kind?namespace=team" length
+done
+expect_text "its empty list of services is JSON" '^\[\]$' in_team steppe service list -json
+expect_text "a list of named volumes says which node was asked" 'on node s1' steppe container volume list -node s1
 in_team steppe log search salaries >found 2>&1
 expect "and no logs" not grep 'the salaries' found
 must steppe namespace delete team
@@ -82,7 +86,7 @@ must steppe cluster member remove -yes c1
 owned='ACL.*|QuotaSpec|NodePool|JoinToken|Key|Session|Intention|Notification.*|SnapshotSchedule.*|Netboot.*|Channel|MachineProfile.*'
 own='Cluster.*|RootKey|SchedulerConfig|KeyMetadata|MemberMetadata|Condition|Index|Checksum|Total'
 rest() { steppe system gc && tables | grep -Ev "^($owned|$own) " | xargs; }
-# These are the switches of Connect names and of homes, and the server's own node with its introduction,
+# These are the switches of Connect names, homes and standby copies, and the server's own node with its introduction,
 # holder and certificate.
-until_text "nothing of a job, a node or a namespace is left" '^ConnectName 1 HomeMetadata 1 Node 1 NodeMetadata 3$' rest
+until_text "nothing of a job, a node or a namespace is left" '^ConnectName 1 HomeMetadata 2 Node 1 NodeMetadata 3$' rest
 end_test
