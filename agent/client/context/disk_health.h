@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "agent/client/context/client_context.h"
-#include "agent/model/disk_fault.h"
+#include "agent/model/disks/disk_fault.h"
 #include "init/io/hang_guard.h"
 
 namespace steppe::client {

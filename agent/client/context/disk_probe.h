@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "agent/model/disk_fault.h"
+#include "agent/model/disks/disk_fault.h"
 #include "init/sys/kernel/mounts.h"
 
 // Finds out whether a disk has failed, and writes nothing to it. The calls block, and may hang.

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "agent/client/volumes/node_link.h"
-#include "agent/model/disk_fault.h"
+#include "agent/model/disks/disk_fault.h"
 
 namespace steppe::client {
 

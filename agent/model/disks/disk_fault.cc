@@ -1,4 +1,4 @@
-#include "agent/model/disk_fault.h"
+#include "agent/model/disks/disk_fault.h"
 
 #include <algorithm>
 #include <array>
