@@ -14,6 +14,7 @@ namespace {
 constexpr const char* kNextVersionField = "NextJobVersion";
 constexpr const char* kVersionDetail = "job_version";
 constexpr const char* kStageDetail = "stage";
+constexpr const char* kFailingDetail = "failing";
 constexpr std::array<std::string_view, 4> kUpdateStages{"downloading", "locked", "ready", "failed"};
 
 std::optional<UpdateReport> report_in(const schema::TaskEvent& event) {
@@ -27,7 +28,8 @@ std::optional<UpdateReport> report_in(const schema::TaskEvent& event) {
   return UpdateReport{*version,
                       static_cast<UpdateReport::Stage>(stage - kUpdateStages.begin()),
                       event.display_message(),
-                      {event.time()}};
+                      {event.time()},
+                      details.contains(kFailingDetail)};
 }
 
 // The same text may name another image by the time of the update.
@@ -70,6 +72,7 @@ void add_update_report(const UpdateReport& report, schema::Allocation& status) {
   event.set_display_message(report.message);
   (*event.mutable_details())[kVersionDetail] = std::to_string(report.version);
   (*event.mutable_details())[kStageDetail] = std::string(kUpdateStages.at(static_cast<size_t>(report.stage)));
+  if (report.failing) (*event.mutable_details())[kFailingDetail] = "true";
 
   for (int i = events.size() - 1; i > 0 && events[i - 1].time() > report.time.unix_ns; --i)
     events.SwapElements(i - 1, i);

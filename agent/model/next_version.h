@@ -32,6 +32,7 @@ struct UpdateReport {
   Stage stage = Stage::kDownloading;
   std::string message = {};
   WallTime time = {};
+  bool failing = false;  // a try has failed, and the node tries again
 };
 
 void add_update_report(const UpdateReport& report, schema::Allocation& status);

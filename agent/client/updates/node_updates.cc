@@ -74,7 +74,8 @@ void NodeUpdates::report(Preparation& work, Stage stage, std::string message) co
   message = to_utf8(message.substr(0, kLongestUpdateReport));
   if (stage == work.report.stage && message == work.report.message) return;
 
-  work.report = {work.report.version, stage, std::move(message), parts_.context.loop.wall()};
+  work.report = {work.report.version, stage, std::move(message), parts_.context.loop.wall(),
+                 stage == Stage::kDownloading && !work.last_failure.empty()};
   changed_(work.runner.alloc().id());
 }
 

@@ -54,8 +54,6 @@ void examine_hardware(const schema::Node& node, Findings& out) {
                        ", or delete the files of the node's finished allocations with " +
                        steps::collect_allocs(node.id())});
 
-  examine_disks(node, out);
-
   for (const schema::NodeDeviceResource& model : node.node_resources().devices()) {
     for (const schema::NodeDevice& device : model.instances()) {
       if (device.healthy()) continue;
@@ -210,6 +208,7 @@ Findings examine_node(const state::Snapshot& snapshot, const Subject& subject, c
 
   // What a silent node has last reported still counts: its fault has not ended.
   examine_hardware(node, out);
+  examine_disks(snapshot, node, out);
   examine_crash(snapshot, subject.id, now, out);
   examine_full_volumes(snapshot, node, now, out);
   examine_log_receivers(node, out);

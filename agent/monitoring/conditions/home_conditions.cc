@@ -6,7 +6,9 @@
 
 #include "agent/model/alloc_status.h"
 #include "agent/model/update_kind.h"
+#include "agent/monitoring/conditions/disk_conditions.h"
 #include "agent/monitoring/conditions/edge_fleet.h"
+#include "agent/monitoring/conditions/recovery_advice.h"
 #include "agent/monitoring/conditions/steps.h"
 #include "agent/scheduler/home_rule.h"
 #include "agent/schema/node.pb.h"
@@ -77,8 +79,11 @@ HomeWait wait_for_node(const state::Snapshot& snapshot, const schema::Job& job, 
   const bool left = has_left(node);
   if (left) step = "run " + steps::join_cluster() + " on that host, which has left the cluster";
   if (rule.writer.empty()) {
-    if (node.status() == state::NodeStatus::kReady && !left)
+    const auto home = tables::kHomes.find(snapshot, volumes::key_of({job.namespace_(), job.id(), name}));
+    const std::optional<Advice> recovery = home ? how_to_recover(snapshot, *home) : std::nullopt;
+    if (node.status() == state::NodeStatus::kReady && !left && can_move_data_off(node.decode()))
       step += ", take the data along with " + steps::drain_with_data(rule.node_id);
+    else if (recovery) step += ", " + *recovery;
     else step += ", restore its backup if the node is lost for good (see Lost volumes in the manual)";
     if (!state.empty()) {
       step += ", or start it elsewhere without that data: " +
@@ -135,8 +140,9 @@ void examine_faults(const state::Snapshot& snapshot, const schema::Job& job, con
   const std::string path = data.path().empty() || data.path() == data.name() ? "" : " at " + data.path();
   const std::string state = unmounted ? "is not on the file system that was mounted at " + data.mount_point()
                                       : "is empty, although it had files";
-  const Advice first = unmounted ? "mount that file system, and the task starts by itself"
-                                 : "stop the job, restore the files and start it again";
+  Advice first = unmounted ? "mount that file system, and the task starts by itself"
+                           : "stop the job, restore the files and start it again";
+  if (const std::optional<Advice> recovery = how_to_recover(snapshot, home)) first += ". You can also " + *recovery;
   out.add(kDataMissing, home.name(),
           {std::format("instance {} does not start: its {} {}{} on node {} {}", home.name(), data.kind(), data.name(),
                        path, copy->node_name(), state),
@@ -153,7 +159,7 @@ bool examine_split(const state::Snapshot& snapshot, const schema::Job& job, cons
     if (older.released() || !volumes::find_node(snapshot, older.node_id())) continue;
     std::vector<schema::HomeData> left = volumes::used_data(snapshot, older, job, group);
     std::erase_if(left, [&](const schema::HomeData& data) {
-      return data.moved_to() == newest.node_id() || volumes::is_unchanged(data);
+      return data.moved_to() == newest.node_id() || volumes::is_unchanged(data) || data.fault() == volumes::kPathEmpty;
     });
     if (left.empty()) continue;
 
@@ -187,8 +193,8 @@ void examine_loss(const state::Snapshot& snapshot, const schema::Job& job, const
 
   out.add(kDataLost, home.name(),
           {std::format("instance {} {}. Nothing is copied or backed up meanwhile", home.name(), cause),
-           "restore the data (see Lost volumes in the manual), or go on with what its volumes hold now: " +
-               accept_step(job, home.name())});
+           how_to_recover(snapshot, home).value_or("restore the data (see Lost volumes in the manual)") +
+               ", or go on with what its volumes hold now: " + accept_step(job, home.name())});
 }
 
 void examine_other_writers(const state::Snapshot& snapshot, const schema::Job& job, const schema::TaskGroup& group,

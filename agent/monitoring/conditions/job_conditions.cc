@@ -5,6 +5,7 @@
 #include <ranges>
 
 #include "agent/model/cron.h"
+#include "agent/model/next_version.h"
 #include "agent/monitoring/conditions/backup_conditions.h"
 #include "agent/monitoring/conditions/check_diagnosis.h"
 #include "agent/monitoring/conditions/home_conditions.h"
@@ -106,7 +107,21 @@ class JobExamination {
     const schema::Allocation alloc = state::alloc_with_carried_scores(view);
     const bool tasks_fail = examine_tasks(alloc);
     const bool checks_fail = serves && examine_checks(alloc);
-    if (tasks_fail || checks_fail) suspects_.insert(view.id());
+    const bool download_fails = examine_download(alloc);
+    if (tasks_fail || checks_fail || download_fails) suspects_.insert(view.id());
+  }
+
+  bool examine_download(const schema::Allocation& alloc) {
+    const std::optional<model::UpdateReport> report = model::update_report(alloc);
+    if (!report || !report->failing || report->version != job_.version()) return false;
+
+    out_.add(kDownloadFailing, alloc.task_group(),
+             {std::format("the update of group \"{}\" waits on node {}: {}", alloc.task_group(), alloc.node_name(),
+                          report->message),
+              "make the image or artifact available to the node, or go back with " +
+                  steps::revert_job({job_.ns(), job_.id()}) + ". The old version runs meanwhile",
+              alloc.id()});
+    return true;
   }
 
   // A node's clock may be ahead. The servers have heard of the start by the allocation's last change.

@@ -92,6 +92,10 @@ Advice show_backups() { return CommandLine("backup status"); }
 
 Advice set_up_backups() { return CommandLine("backup setup").placeholder("TARGET"); }
 
+Advice restore_backup(Named job, std::string_view instance) {
+  return CommandLine("backup restore").in(job.space).option("-instance", instance).operand(job.id);
+}
+
 Advice run_backups() { return CommandLine("backup run"); }
 
 Advice resume_backups() { return CommandLine("backup resume"); }

@@ -5,6 +5,7 @@
 #include <ranges>
 #include <set>
 
+#include "agent/model/group_data.h"
 #include "agent/monitoring/conditions/reported_causes.h"
 #include "agent/monitoring/conditions/steps.h"
 #include "agent/schema/alloc.pb.h"
@@ -150,6 +151,7 @@ std::optional<Diagnosis> why_task_waits(const schema::Allocation& alloc, const s
   // A deployment's verdict and the stop that follows it do not end the wait.
   for (const schema::TaskEvent& event : alloc.task_states().at(task).events() | std::views::reverse) {
     if (event.type() == "Alloc Unhealthy" || event.type() == "Killing" || event.type() == "Killed") continue;
+    if (event.details().contains(model::kHeldBackFor)) break;  // This is ordinary, and `task-held-back` if it lasts.
     return waiting_diagnosis(alloc, task, event);
   }
   return std::nullopt;

@@ -40,6 +40,7 @@ failed_often() { [ "$(grep -c 'GET /late.* 404' files.log)" -gt 3 ]; }
 must release late -detach
 until_text "the status says why a node keeps trying" 'c1, allocation .*keeps trying for up to 10m.*404' steppe job status app
 await failed_often
+until_text "and so does health" 'download-failing.*node c1.*404' query 'conditions?pending=true' '.Conditions[] | .Kind + .Cause'
 publish late
 until_text "a version whose artifact comes late starts by itself" ' two late$' starts
 await deployed

@@ -32,4 +32,5 @@ close_node() { must steppe node eligibility -disable "$(node_id "$1")"; }
 open_node() { must steppe node eligibility -enable "$(node_id "$1")"; }
 # replaced JOB ALLOC: another allocation runs.
 replaced() { local now; now=$(live "$1" ID); [ -n "$now" ] && [[ $now != *"$2"* ]]; }
-conditions_of() { query 'conditions?pending=true' "[.. | objects | select(.JobID == \"$1\") | \"\(.Kind): \(.Cause) \(.NextStep)\"] | join(\"\n\")"; }
+# Without data-unprotected, which is pending for all data until its first copy or backup.
+conditions_of() { query 'conditions?pending=true' "[.. | objects | select(.JobID == \"$1\" and .Kind != \"data-unprotected\") | \"\(.Kind): \(.Cause) \(.NextStep)\"] | join(\"\n\")"; }
