@@ -126,6 +126,38 @@ CopyRecords::Reservation CopyRecords::reserve(const schema::CopyRecord& record) 
   return reservation;
 }
 
+Result<> CopyRecords::check_not_reserved(const std::string& path) const {
+  for (const auto& one : reserved_) {
+    const Reservation record = one.lock();
+    if (record && uses_.overlap(path, record->path()))
+      return {Code::kUnavailable, std::format("volume {} is being filled", record->move().name())};
+  }
+  return {};
+}
+
+// A move that has failed deletes its unfinished copy later, and would delete the caller's files with it.
+Result<CopyRecords::Reservation> CopyRecords::reserve_to_replace(const std::string& name, const std::string& path) {
+  STEPPE_TRY_VOID(check_not_reserved(path));
+  for (const auto& [key, record] : records_) {
+    if (keeps_tasks_off(record) && uses_.overlap(path, record.path()) && key != retired_copy_at(path))
+      return Error(Code::kUnavailable, std::format("volume {}: {}", record.move().name(), hold_of(record).why));
+  }
+
+  schema::CopyRecord record;
+  record.set_state(volumes::name_of(volumes::CopyState::kIncoming));
+  record.set_path(path);
+  record.mutable_move()->set_name(name);
+  return reserve(record);
+}
+
+std::optional<std::string> CopyRecords::retired_copy_at(const std::string& path) const {
+  for (const auto& [key, record] : records_) {
+    const bool is_retired = volumes::copy_state_named(record.state()) == volumes::CopyState::kMoved;
+    if (is_retired && uses_.are_same(path, record.path())) return key;
+  }
+  return std::nullopt;
+}
+
 std::vector<VolumeHold> CopyRecords::holds() const {
   std::vector<VolumeHold> holds;
   for (const auto& [key, record] : records_) {

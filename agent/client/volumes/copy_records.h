@@ -1,6 +1,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 
@@ -31,6 +32,13 @@ class CopyRecords {
   // Keeps tasks off a volume for as long as it lives, before there is a record.
   using Reservation = std::shared_ptr<const schema::CopyRecord>;
   Reservation reserve(const schema::CopyRecord& record);
+
+  // kUnavailable while a reservation has a volume in or above the directory.
+  Result<> check_not_reserved(const std::string& path) const;
+  // Keeps tasks, moves and imports off a volume whose files the caller replaces. kUnavailable while a move has it.
+  Result<Reservation> reserve_to_replace(const std::string& name, const std::string& path);
+  // Returns the key of the record that says that a move has left this directory behind, if there is one.
+  std::optional<std::string> retired_copy_at(const std::string& path) const;
 
   std::vector<VolumeHold> holds() const;
   // kExists if a move holds a volume in or above the directory.

@@ -198,6 +198,8 @@ io::Task<Result<>> MoveOrders::list(const schema::MoveOrder& order, schema::Move
 }
 
 io::Task<Result<>> MoveOrders::receive(const Copy& copy, schema::CopyRecord record, io::Deadline deadline) {
+  STEPPE_CO_TRY_VOID(records_.check_not_reserved(copy.path));
+
   // Tasks are kept off before the last look, so that none can have written to what is recorded as incoming.
   const CopyRecords::Reservation reserved = records_.reserve(record);
   STEPPE_CO_TRY_VOID(uses_.check_unused(copy.path, PathUse::Reach::kInside));
@@ -212,7 +214,16 @@ io::Task<Result<>> MoveOrders::receive(const Copy& copy, schema::CopyRecord reco
   STEPPE_CO_TRY(const CopyState state, co_await disk.run(std::move(prepare), deadline));
   if (state != CopyState::kEmpty && copy.state != CopyState::kBase)
     co_return Error(Code::kExists, "it has a volume of this name with files in it");
-  co_return co_await records_.store(std::move(record));
+  STEPPE_CO_TRY_VOID(co_await records_.store(record));
+  if (state != CopyState::kEmpty || !seeder_) co_return Result<>();
+
+  schema::HomeData data;
+  data.set_kind(copy.kind);
+  data.set_name(record.move().name());
+  const Result<> seeded = co_await seeder_(record.move().space(), data, copy.path, deadline.stop);
+  if (!seeded.ok())
+    node_.logger.warn("a move cannot start from the standby copy", {{"path", copy.path}, {"error", seeded.error()}});
+  co_return Result<>();
 }
 
 io::Task<Result<>> MoveOrders::discard(const Copy& copy, io::Deadline deadline) {

@@ -7,6 +7,7 @@
 #include "agent/client/volumes/copy_records.h"
 #include "agent/client/volumes/host_volumes.h"
 #include "agent/client/volumes/transfers.h"
+#include "agent/schema/homes.pb.h"
 #include "agent/volumes/archive/mirror.h"
 
 namespace steppe::client {
@@ -28,6 +29,11 @@ class MoveOrders {
   MoveOrders(NodeLink& node, PathUses& uses, CopyRecords& records, HostVolumes& host_volumes,
              const VolumeTransfers& transfers)
       : node_(node), uses_(uses), records_(records), host_volumes_(host_volumes), transfers_(transfers) {}
+
+  // Puts an earlier state of a volume into the empty path that a move is about to fill, if the node has one.
+  using Seeder =
+      std::function<io::Task<Result<>>(std::string space, schema::HomeData, std::string path, std::stop_token)>;
+  void seed_with(Seeder seeder) { seeder_ = std::move(seeder); }
 
   io::Task<Result<>> obey(const schema::MoveOrder& order, schema::MoveAnswer& answer, io::Deadline deadline);
   // Drops the records of the volumes that their owner has deleted, and the passes that were abandoned.
@@ -63,6 +69,7 @@ class MoveOrders {
   CopyRecords& records_;
   HostVolumes& host_volumes_;
   const VolumeTransfers& transfers_;
+  Seeder seeder_;
   volumes::Turns turns_{node_.loop};
   std::map<std::string, Work> work_;
   io::Event ordered_{node_.loop};

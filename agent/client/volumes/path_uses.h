@@ -33,6 +33,7 @@ class PathUses {
   // so that nothing can start between their answer and the caller's next step.
   io::Task<void> resolve_links(std::vector<std::string> volumes, std::stop_token stop);
 
+  bool are_same(const std::string& a, const std::string& b) const { return real_path(a) == real_path(b); }
   bool overlap(const std::string& a, const std::string& b) const;
   bool uses(const std::string& alloc_id, const std::string& volume, PathUse::Reach reach) const;
   // kUnavailable until the agent knows all its tasks.

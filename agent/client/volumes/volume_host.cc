@@ -119,7 +119,12 @@ class WholeVolumeHost final : public VolumeHost {
   TaskPlugins& plugins() override { return plugins_; }
   NodeLink& link() override { return node_; }
   PathUses& uses() override { return uses_; }
-  void extend(Extension& extension) override { extension_ = &extension; }
+  CopyRecords& copy_records() override { return copies_; }
+  Result<> check_no_import(const std::string& path) const override { return transfers_.check_no_import(path); }
+  void extend(Extension& extension) override {
+    extension_ = &extension;
+    moves_.seed_with(std::bind_front(&Extension::seed, extension_));
+  }
 
   io::Task<Result<>> renew_lease(std::string alloc_id, io::Deadline deadline) override {
     schema::FailoverLeaseRequest request;

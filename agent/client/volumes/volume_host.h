@@ -13,6 +13,8 @@ namespace steppe::client {
 struct NodeLink;
 class PathUses;
 
+class CopyRecords;
+
 // The parts of this room as one.
 class VolumeHost : public NodeVolumes {
  public:
@@ -38,6 +40,9 @@ class VolumeHost : public NodeVolumes {
   virtual void extend(Extension& extension) = 0;
   virtual NodeLink& link() = 0;
   virtual PathUses& uses() = 0;
+  virtual CopyRecords& copy_records() = 0;
+  // kUnavailable while an import fills a volume in or above the directory.
+  virtual Result<> check_no_import(const std::string& path) const = 0;
 };
 
 }  // namespace steppe::client

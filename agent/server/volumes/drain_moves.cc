@@ -10,6 +10,8 @@
 #include "agent/server/volumes/move_targets.h"
 #include "agent/server/volumes/move_writes.h"
 #include "agent/state/tables/tables.h"
+#include "agent/volumes/homes.h"
+#include "agent/volumes/standby.h"
 #include "init/base/text.h"
 
 namespace steppe::server {
@@ -74,6 +76,13 @@ struct GroupPlan {
     return all;
   }
 
+  bool has_standby_on(const std::string& node_id) const {
+    return std::ranges::any_of(group.homes, [&](const schema::Home& home) {
+      const auto standby = volumes::usable_standby(snapshot, volumes::home_key(home));
+      return standby && standby->node_id() == node_id;
+    });
+  }
+
   MoveWrites writes() {
     for (const schema::VolumeMove& volume : group.volumes) {
       const auto failed = failed_move(volume);
@@ -83,8 +92,12 @@ struct GroupPlan {
       tried.insert(failed->target_node_id());
     }
 
+    // A node with a standby copy needs only what has changed since.
+    std::vector<MoveTarget> targets = move_targets(snapshot, group);
+    std::ranges::stable_partition(targets, [&](const MoveTarget& target) { return has_standby_on(target.node_id); });
+
     std::vector<std::string> refusals;
-    for (const MoveTarget& target : move_targets(snapshot, group)) {
+    for (const MoveTarget& target : targets) {
       if (tried.size() >= kMostTargetsTried || tried.contains(target.node_id)) continue;
       auto begun = begin_on(target);
       if (begun.ok()) return *std::move(begun);

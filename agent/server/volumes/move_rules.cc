@@ -1,5 +1,7 @@
 #include "agent/server/volumes/move_rules.h"
 
+#include <format>
+
 #include "agent/model/group_data.h"
 
 namespace steppe::server {
@@ -36,7 +38,11 @@ std::string why_move_fails(const schema::VolumeMove& move, const MoveFacts& fact
   if (facts.target == kPurged) return "the new node was removed";
   if (facts.target == kDown) return "the new node is down";
   if (facts.target != kLive && facts.target != kArrived && facts.target != kOutdated) return {};
-  if (move.kind().empty()) return "the new node has a volume of this name: delete that one first";
+  if (move.kind().empty()) {
+    const char* command = move.named() ? "container volume remove" : "volume delete";
+    return std::format("the new node, {:.8}, has a volume of this name: delete that one first, with `steppe {}`",
+                       move.target_node_id(), command);
+  }
   return "the new node has files there: delete them first, or mount it read-only if the job does not write to it";
 }
 

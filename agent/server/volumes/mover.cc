@@ -7,6 +7,7 @@
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/server/volumes/archive_copy.h"
+#include "agent/server/volumes/emptied_source.h"
 #include "agent/server/volumes/mirror_pass.h"
 #include "agent/server/volumes/move_starts.h"
 #include "agent/server/volumes/move_targets.h"
@@ -25,6 +26,7 @@ using endpoint::Outcome;
 namespace {
 
 constexpr int kMostMoveFaults = 3;
+constexpr Duration kLatePlanWait = std::chrono::seconds(2);
 constexpr Duration kMovePollPeriod = std::chrono::milliseconds(100), kMoveWatchPeriod = std::chrono::milliseconds(250);
 // Passes beside the running job are repeated until one sends this little, or no longer halves what is left.
 constexpr uint64_t kSmallPass = Bytes::mib(64).count;
@@ -204,7 +206,12 @@ Mover::Done Mover::take_step(const MoveLink& link) {
     case kStopUsers: co_return co_await stop_users(link, std::move(users));
     case kHandOver: co_return co_await hand_over(link);
     case kRetire: co_return co_await link.order(kSource, volumes::order::kRetire, source);
-    case kComplete: co_return co_await complete(move, facts.target);
+    case kComplete:
+      STEPPE_CO_TRY_VOID(co_await complete(move, facts.target));
+      // After a restore no row has held placements back, so a plan from before this commit may still reach the old node.
+      if (facts.target != volumes::CopyState::kIncoming)
+        STEPPE_CO_TRY_VOID(co_await io::sleep_for(core_.loop, kLatePlanWait, link.stop));
+      co_return Outcome<>();
     case kFail: co_return co_await fail(move, step.why);
     case kOpen: co_return co_await link.order(kTarget, volumes::order::kOpen, target);
     case kThaw: co_return co_await link.order(kSource, volumes::order::kThaw, source);
@@ -265,6 +272,9 @@ Mover::Done Mover::copy(const MoveLink& link) {
     for (uint64_t before = UINT64_MAX;;) {
       MirrorPass pass(link);
       STEPPE_CO_TRY_VOID(co_await pass.run(before == UINT64_MAX ? "copying while its jobs run" : "catching up"));
+      STEPPE_CO_TRY_VOID(check_source_is_not_emptied(core_.store.snapshot(), link.move, pass.listed_files()));
+      core_.log.info("a volume was copied while its jobs ran",
+                     {{"volume", link.move.name()}, {"sent_bytes", pass.sent_bytes()}});
       if (pass.sent_bytes() <= kSmallPass || pass.sent_bytes() > before / 2) break;
       before = pass.sent_bytes();
     }
@@ -337,6 +347,7 @@ Mover::Done Mover::hand_over(const MoveLink& link) {
 
   MirrorPass pass(link);
   STEPPE_CO_TRY_VOID(co_await pass.run("sending what has changed, and verifying"));
+  STEPPE_CO_TRY_VOID(check_source_is_not_emptied(core_.store.snapshot(), link.move, pass.listed_files()));
   core_.log.info("a volume's copy is verified", {{"volume", link.move.name()}, {"changed_bytes", pass.sent_bytes()}});
 
   STEPPE_CO_TRY_VOID(co_await wait_for_group(link, Stage::kVerified));

@@ -207,7 +207,7 @@ TransferEndpoint::Done TransferEndpoint::import_range(const schema::VolumeImport
 
   // An import restores the volume for the instances that have lost it.
   schema::HomeData volume;
-  volume.set_kind(model::kHostVolume);
+  volume.set_kind(request.kind().empty() ? model::kHostVolume : request.kind());
   volume.set_name(request.name());
   const state::Snapshot snapshot = core_.store.snapshot();
   std::vector<schema::ItemWrite> writes =

@@ -40,8 +40,8 @@ close_node s1
 create_volume c1
 old=$(query 'volumes?type=host' '.[0].ID')
 on_volume notes service false 'echo start >>/data/rows; sleep 9999'
-for job in wiki blog purged; do keeper $job "$(named_volume $job)"; done
-for job in notes wiki blog purged; do until_text "$job has written" '^start$' rows_of $job; done
+for job in wiki blog zine purged; do keeper $job "$(named_volume $job)"; done
+for job in notes wiki blog zine purged; do until_text "$job has written" '^start$' rows_of $job; done
 must steppe job stop -purge -detach purged
 expect "the UI's drain dialog names what will wait" \
   env STEPPE_ADDR="$NOMAD_ADDR" node /src/agent/ui/tests/drain_warnings.js "$(node_id c1)" 'wiki.g[0] stops, and waits for this node'
@@ -51,7 +51,7 @@ power_off c1
 await node_is c1 down
 on_volume backup batch true 'grep precious /data/rows'
 must steppe job stop -detach blog
-expect_text "a removal names the jobs that exist" 'c1 holds the data of blog.g.0., notes.g.0., wiki.g.0.\. ' \
+expect_text "a removal names the jobs that exist" 'c1 holds the data of blog.g.0., notes.g.0., wiki.g.0.' \
   steppe cluster member remove -yes c1
 until_text "each has a condition" 'data-lost: .* named volume wiki: node c1 was removed' conditions_of wiki
 until_text "also a stopped one" 'data-lost: ' conditions_of blog
@@ -70,6 +70,8 @@ must steppe volume import notes notes.tar
 until_text "an import is a restore" '^precious start$' rows_of notes
 until_text "after which the backup runs" '^complete$' states_of backup
 until_text "and the condition ends" '^$' conditions_of notes
+must steppe volume import -node s1 -kind named zine notes.tar
+until_text "also into a named volume" '^precious start$' rows_of zine
 
 ends_when pasted data-lost 'job wiki' 'job home accept'
 until_text "the job whose loss is accepted starts empty" '^start$' rows_of wiki
