@@ -93,9 +93,12 @@ io::Task<Result<bool>> show_and_confirm(Context& context, const Flags& flags, sc
 
   for (const schema::Standby& standby : planned.standbys()) {
     context.ui().line(
-        printable(std::format("The copy of {} on node {} is {} old ({}). What was written since then stays on node {}",
+        printable(std::format("The copy of {} on node {} is {} old ({}). It has the files of node {}, "
+                              "and nothing that was written later",
                               standby.instance().name(), standby.node_name(), age_of_copy(context, standby.copied_at()),
                               date(standby.copied_at()), standby.moment().node_name())));
+    if (standby.fault() != "source-unfit")
+      context.ui().warn("Its home still counts as up. If it is, `steppe node drain -enable -move-data` loses nothing");
   }
   if (flags.on("yes")) co_return true;
 

@@ -10,6 +10,7 @@
 
 #include "agent/client/volumes/host_tools.h"
 #include "agent/volumes/archive/attributes.h"
+#include "agent/volumes/archive/listing.h"
 #include "agent/volumes/archive/replacement.h"
 #include "agent/volumes/moment/manifest_file.h"
 #include "agent/volumes/moment/tree_clone.h"
@@ -20,7 +21,18 @@ namespace {
 
 using kernel::Beneath;
 
-constexpr const char* kInstallationFile = "installation";
+constexpr const char *kInstallationFile = "installation", *kTallyFile = "tally";
+
+// A line for each volume, with the number of its files and their bytes.
+Result<std::string> tally_of(const Beneath& copy, const schema::MomentManifest& manifest) {
+  std::string tally;
+  for (const schema::MomentVolume& volume : manifest.volumes()) {
+    STEPPE_TRY(const Beneath files, copy.sub(volume.directory()));
+    STEPPE_TRY(const volumes::Listing listing, volumes::list_volume(files, volumes::Writers::kStopped));
+    tally += std::format("{} {} {}\n", listing.files.size(), listing.content_bytes, volume.directory());
+  }
+  return tally;
+}
 
 volumes::CloneLimits stoppable_limits(uint64_t keep_free, std::stop_token stop) {
   return {keep_free, [stop = std::move(stop)]() -> Result<> {
@@ -99,6 +111,16 @@ Result<schema::MomentManifest> complete_manifest(const std::string& directory) {
   return volumes::read_manifest(complete);
 }
 
+Result<schema::MomentManifest> checked_manifest(const std::string& directory) {
+  STEPPE_TRY(const Beneath complete, Beneath::at(directory + "/" + kComplete));
+  STEPPE_TRY(schema::MomentManifest manifest, volumes::read_manifest(complete));
+
+  const Result<std::string> tally = tally_of(complete, manifest);
+  if (tally.ok() && *tally == complete.read(kTallyFile, Bytes::mib(1)).value_or("")) return manifest;
+  const std::string why = tally.ok() ? "files were removed, added or cut short" : tally.error().message();
+  return Error(Code::kCorrupt, std::format("its copy of {} is damaged: {}", manifest.instance().name(), why));
+}
+
 Result<> clone_directory(const Clock& clock, const std::string& from, const std::string& to,
                          const volumes::CloneLimits& limits) {
   STEPPE_TRY(const Beneath source, Beneath::at(from));
@@ -114,6 +136,9 @@ Result<schema::MomentManifest> promote_spare(const std::string& directory, const
   STEPPE_TRY(schema::MomentManifest manifest, volumes::read_manifest(spare));
   if (volumes::instance_key(manifest.instance()) != volumes::instance_key(instance))
     return Error(Code::kCorrupt, "the copy is of another instance, " + manifest.instance().name());
+
+  STEPPE_TRY(const std::string tally, tally_of(spare, manifest));
+  STEPPE_TRY_VOID(spare.write(kTallyFile, as_bytes(tally), 0600));
   STEPPE_TRY_VOID(volumes::sync_volume(tree));
 
   const unsigned how = tree.stat(kComplete).ok() ? RENAME_EXCHANGE : 0;

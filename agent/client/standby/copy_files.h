@@ -24,6 +24,8 @@ Result<> remove_path(const std::string& path);
 Result<> remove_instance(const std::string& directory);
 // kNotFound if there is no complete copy.
 Result<schema::MomentManifest> complete_manifest(const std::string& directory);
+// The same, but kCorrupt unless each volume has as many files and bytes as when the copy was completed.
+Result<schema::MomentManifest> checked_manifest(const std::string& directory);
 
 // Makes `to` equal to `from`, which nothing writes to.
 Result<> clone_directory(const Clock& clock, const std::string& from, const std::string& to,

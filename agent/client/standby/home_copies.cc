@@ -5,6 +5,7 @@
 
 #include "agent/client/standby/copy_files.h"
 #include "agent/client/standby/paused_tasks.h"
+#include "agent/client/volumes/copy_records.h"
 #include "agent/client/volumes/data_paths.h"
 #include "agent/model/group_data.h"
 #include "agent/volumes/standby.h"
@@ -144,7 +145,7 @@ io::Task<void> HomeCopies::run(std::stop_token stop) {
 io::Task<Result<schema::MomentManifest>> HomeCopies::inspect(schema::InstanceName instance, std::stop_token stop) {
   const std::string directory = directory_of(instance);
   Result<schema::MomentManifest> manifest =
-      co_await disk_of(directory).run(std::bind_front(copy_files::complete_manifest, directory), {.stop = stop});
+      co_await disk_of(directory).run(std::bind_front(copy_files::checked_manifest, directory), {.stop = stop});
   if (!manifest.ok() && manifest.error().code() == Code::kNotFound)
     co_return Error(Code::kNotFound, std::format("it has no copy of {}", instance.name()));
   co_return manifest;
@@ -205,10 +206,22 @@ io::Task<Result<std::vector<schema::HomeData>>> HomeCopies::install(schema::Inst
                     std::format("allocation {:.8} uses the volumes: stop its job first", users.begin()->alloc_id));
   }
 
-  auto work = [&clock = node_.loop, directory, installation, stop] {
+  CopyRecords& records = host_.copy_records();
+  std::vector<CopyRecords::Reservation> reserved;
+  std::vector<std::string> retired;
+  for (const schema::HomeData& data : installed) {
+    STEPPE_CO_TRY_VOID(host_.check_no_import(data.path()));
+    STEPPE_CO_TRY(reserved.emplace_back(), records.reserve_to_replace(data.name(), data.path()));
+    if (auto key = records.retired_copy_at(data.path())) retired.push_back(*std::move(key));
+  }
+
+  // What a move has left behind is known to be outdated.
+  installation.replace = installation.replace || retired.size() == installed.size();
+  auto work = [&clock = node_.loop, directory, installation, reserved, stop] {
     return copy_files::install(clock, directory, installation, stop);
   };
   STEPPE_CO_TRY_VOID(co_await disk_of(directory).run(std::move(work), {.stop = stop}));
+  for (std::string& key : retired) STEPPE_CO_TRY_VOID(co_await records.forget(std::move(key)));
   co_return installed;
 }
 

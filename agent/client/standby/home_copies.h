@@ -5,6 +5,7 @@
 #include <string>
 
 #include "agent/client/volumes/path_uses.h"
+#include "agent/client/volumes/volume_host.h"
 #include "agent/schema/standby.pb.h"
 #include "agent/volumes/turns.h"
 
@@ -37,7 +38,7 @@ class HomeCopies {
   enum class Base : uint8_t { kEmpty, kCompleteCopy };
   enum class Files : uint8_t { kKeep, kReplace };
 
-  HomeCopies(NodeLink& node, PathUses& uses) : node_(node), uses_(uses) {}
+  explicit HomeCopies(VolumeHost& host) : host_(host), node_(host.link()), uses_(host.uses()) {}
 
   // Finds the copies that an earlier agent left.
   io::Task<void> load();
@@ -53,7 +54,7 @@ class HomeCopies {
   //   kNotFound     a volume is missing, or has been emptied
   io::Task<Result<Moment>> take(schema::MomentRequest request, std::stop_token stop);
 
-  // Reads the manifest of the complete copy from the disk. kNotFound: there is none.
+  // Reads the manifest of the complete copy from the disk. kNotFound: there is none. kCorrupt: it is damaged.
   io::Task<Result<schema::MomentManifest>> inspect(schema::InstanceName instance, std::stop_token stop);
 
   // Gives a directory in which the caller puts a moment's files, with its manifest.
@@ -85,6 +86,7 @@ class HomeCopies {
   io::Task<void> remove_work_files(std::string directory, std::stop_token stop);
   void set_complete(const std::string& key, std::optional<schema::MomentManifest> manifest);
 
+  VolumeHost& host_;
   NodeLink& node_;
   PathUses& uses_;
   volumes::Turns moment_turns_{node_.loop}, copy_turns_{node_.loop};  // by the instance's directory

@@ -16,7 +16,7 @@ namespace steppe::client {
 class StandbyOrders final : public VolumeHost::Extension {
  public:
   // Extends `host`, which outlives it.
-  explicit StandbyOrders(VolumeHost& host) : node_(host.link()), copies_(node_, host.uses()) { host.extend(*this); }
+  explicit StandbyOrders(VolumeHost& host) : node_(host.link()), copies_(host) { host.extend(*this); }
 
   void serve(endpoint::Dispatcher& dispatcher);
   HomeCopies& copies() { return copies_; }

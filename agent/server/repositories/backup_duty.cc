@@ -79,7 +79,8 @@ std::optional<BackupDuty::Kind> BackupDuty::work_due(const schema::BackupSetting
   if (repository.restore().status() == kRestoreRunning) return Kind::kRestore;
 
   const WallTime now = core_.loop.wall();
-  const WallTime due = backup_due_at(settings, repository, now);
+  const bool is_outdated = repository.error().empty() && is_of_rejected_copy(core_.store.snapshot(), repository);
+  const WallTime due = is_outdated ? now : backup_due_at(settings, repository, now);
   if (due > now) pass.again_in(due - now);
   // A repository that gets no new backups is not pruned either.
   const bool checks = repository.requested_at() == 0 && check_is_due(settings, repository, now) &&

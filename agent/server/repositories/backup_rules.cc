@@ -119,6 +119,18 @@ std::string why_no_backup(const state::Snapshot& snapshot, const schema::BackupR
   return {};
 }
 
+// A copy that was released with its dead node is not rejected: its backup may be all that is left of the data.
+bool is_of_rejected_copy(const state::Snapshot& snapshot, const schema::BackupRepository& repository) {
+  const schema::Home home = home_of(snapshot, repository);
+  const std::string& node_name = repository.latest().node_name();
+  if (!repository.has_latest() || home.copies().empty() || home.copies(0).node_name() == node_name) return false;
+
+  return std::ranges::any_of(home.copies(), [&](const schema::HomeCopy& copy) {
+    const auto node = volumes::find_node(snapshot, copy.node_id());
+    return copy.node_name() == node_name && copy.released() && node && node->status() == state::NodeStatus::kReady;
+  });
+}
+
 WallTime backup_due_at(const schema::BackupSettings& settings, const schema::BackupRepository& repository,
                        WallTime now) {
   if (repository.requested_at() != 0) return now;

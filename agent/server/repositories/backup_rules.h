@@ -36,6 +36,9 @@ bool lacks_its_data(const state::Snapshot& snapshot, const schema::Home& home);
 // Says why no backup may be made now, or returns "".
 std::string why_no_backup(const state::Snapshot& snapshot, const schema::BackupRepository& repository);
 
+// Tells whether the latest backup is of a copy that the owner has rejected for another, by `job home keep`.
+bool is_of_rejected_copy(const state::Snapshot& snapshot, const schema::BackupRepository& repository);
+
 // Returns when the next backup is due, which may be in the past. A failed one is tried again after five minutes.
 WallTime backup_due_at(const schema::BackupSettings& settings, const schema::BackupRepository& repository,
                        WallTime now);

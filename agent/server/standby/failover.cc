@@ -179,7 +179,7 @@ StandbyLink::Done install_copy(const StandbyLink& link, const schema::Standby& s
   co_return co_await make_home(link, failover, installed, inspected.moments(0).taken_at());
 }
 
-StandbyLink::Done record_progress(const StandbyLink& link, const char* status, std::string error) {
+StandbyLink::Done record_progress(const StandbyLink& link, const char* status, const std::string& error) {
   return link.change_row([id = link.id, status, error = to_utf8(error)](schema::Standby& row) {
     if (row.failover().id() != id) return;
     row.mutable_failover()->set_status(status);

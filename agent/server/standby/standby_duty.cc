@@ -68,6 +68,7 @@ StandbyLink::Done StandbyDuty::refresh(StandbyPlan plan, std::stop_token stop) {
   const std::string fault = tables::kStandbys.find_or_new(core_.store.snapshot(), key).row.fault();
   Watch& watch = watches_.at(key);
   watch.refreshed_at = core_.loop.now();
+  watch.last_source = plan.home->copies(0).node_id();
   watch.retries_soon = fault == volumes::standby_fault::kInterrupted || fault == volumes::standby_fault::kNoNode;
   if (!done.ok())
     core_.log.debug("no standby copy was made", {{"instance", link.instance.name()}, {"error", done.error()}});
@@ -127,6 +128,10 @@ bool StandbyDuty::refresh_is_due(const StandbyPlan& plan, const schema::Standby&
     watch.retries_soon = !standby.has_moment();
     watch.refreshed_at = standby.has_moment() ? now + -age : now;
   }
+
+  // After `job home keep` or a move, the copy is of files that the instance no longer uses.
+  const std::string& source = plan.home->copies(0).node_id();
+  if (standby.has_moment() && standby.moment().node_id() != source && watch.last_source != source) return true;
 
   const Duration wait = watch.retries_soon ? std::min(plan.policy.interval, kFirstCopyDelay) : plan.policy.interval;
   if (standby.requests() > standby.served_requests() || now >= *watch.refreshed_at + wait) return true;

@@ -30,6 +30,7 @@ class StandbyDuty {
     MonoTime look_at = {};
     std::optional<MonoTime> refreshed_at = {};  // when the last refresh ended, or the first wait began
     bool retries_soon = true;
+    std::string last_source;  // the home at the last refresh
     MonoTime retry_at = {};  // for all other work that has failed
   };
 

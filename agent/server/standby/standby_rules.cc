@@ -4,7 +4,7 @@
 #include <format>
 
 #include "agent/model/alloc_status.h"
-#include "agent/model/disk_fault.h"
+#include "agent/model/disks/disk_fault.h"
 #include "agent/model/edge.h"
 #include "agent/model/update_kind.h"
 #include "agent/schema/node.pb.h"
@@ -75,24 +75,6 @@ volumes::VolumeGroup group_for_standby(const StandbyPlan& plan) {
     group.volumes.emplace_back().set_name(volume.data().name());
   }
   return group;
-}
-
-// A released copy is one that the owner has given up, unless another instance has come to use the same volume.
-bool holds_only_released_data(const state::Snapshot& snapshot, const schema::Home& home,
-                              const schema::Standby& standby) {
-  const schema::HomeCopy* copy = volumes::copy_on(home, standby.node_id());
-  if (copy == nullptr || !copy->released()) return false;
-
-  const auto is_copied = [&](const schema::HomeData& data) {
-    return std::ranges::any_of(standby.moment().volumes(), [&](const schema::MomentVolume& volume) {
-      return volume.data().kind() == data.kind() && volume.data().name() == data.name();
-    });
-  };
-  if (std::ranges::count_if(copy->data(), is_copied) != standby.moment().volumes_size()) return false;
-  return std::ranges::none_of(volumes::homes_on(snapshot, standby.node_id()), [&](const schema::Home& other) {
-    return volumes::home_key(other) != volumes::home_key(home) &&
-           std::ranges::any_of(volumes::copy_on(other, standby.node_id())->data(), is_copied);
-  });
 }
 
 }  // namespace
@@ -174,6 +156,24 @@ Leases open_leases(const state::Snapshot& snapshot, const schema::InstanceName& 
 }
 
 Duration lease_with_margin(Duration lease) { return lease + lease / 10 + std::chrono::seconds(5); }
+
+// A released copy is one that the owner has given up, unless another instance has come to use the same volume.
+bool holds_only_released_data(const state::Snapshot& snapshot, const schema::Home& home,
+                              const schema::Standby& standby) {
+  const schema::HomeCopy* copy = volumes::copy_on(home, standby.node_id());
+  if (copy == nullptr || !copy->released()) return false;
+
+  const auto is_copied = [&](const schema::HomeData& data) {
+    return std::ranges::any_of(standby.moment().volumes(), [&](const schema::MomentVolume& volume) {
+      return volume.data().kind() == data.kind() && volume.data().name() == data.name();
+    });
+  };
+  if (std::ranges::count_if(copy->data(), is_copied) != standby.moment().volumes_size()) return false;
+  return std::ranges::none_of(volumes::homes_on(snapshot, standby.node_id()), [&](const schema::Home& other) {
+    return volumes::home_key(other) != volumes::home_key(home) &&
+           std::ranges::any_of(volumes::copy_on(other, standby.node_id())->data(), is_copied);
+  });
+}
 
 std::optional<schema::Failover> automatic_failover(const state::Snapshot& snapshot, const StandbyPlan& plan,
                                                    std::string_view key) {

@@ -43,6 +43,10 @@ Leases open_leases(const state::Snapshot& snapshot, const schema::InstanceName& 
 // How long after the last renewal a lease has surely ended, with room for clocks that differ and for the kill.
 Duration lease_with_margin(Duration lease);
 
+// Tells whether the volumes that a failover would meet on the copy's node are ones that the owner has given up.
+bool holds_only_released_data(const state::Snapshot& snapshot, const schema::Home& home,
+                              const schema::Standby& standby);
+
 // The automatic failover that the instance is to get once its leases have run out, if any.
 std::optional<schema::Failover> automatic_failover(const state::Snapshot& snapshot, const StandbyPlan& plan,
                                                    std::string_view key);

@@ -134,10 +134,14 @@ Standbys::Done Standbys::fail_over(const schema::StandbyChangeRequest& request, 
     for (const schema::Standby& standby : chosen) {
       schema::Failover failover;
       failover.set_node_id(standby.node_id());
-      failover.set_replace(request.replace());
+      const auto home = tables::kHomes.find(snapshot, volumes::instance_key(standby.instance()));
+      failover.set_replace(request.replace() || (home && holds_only_released_data(snapshot, *home, standby)));
       STEPPE_CO_TRY(schema::ItemWrite write, begin_failover(snapshot, standby.instance(), failover, core_.rng));
 
-      *reply.add_standbys() = standby;
+      // The row's fault may be a few seconds old, and the command tells by it whether the home is sound.
+      schema::Standby& shown = *reply.add_standbys() = standby;
+      if (!plan_standby(snapshot, volumes::instance_key(standby.instance()), standby).unfit.empty())
+        shown.set_fault(volumes::standby_fault::kSourceUnfit);
       writes.push_back(std::move(write));
     }
     if (request.dry_run()) co_return Outcome<>();

@@ -134,8 +134,9 @@ Result<bool> copy_changed_blocks(const kernel::Fd& source, const kernel::Fd& tar
     if (data > offset) STEPPE_TRY_VOID(copier.clear_range(offset, data));
 
     // A writer may have made a hole there since.
-    offset = std::min(size, std::max(seek_within(source, data, SEEK_HOLE, size), data + 1));
-    STEPPE_TRY_VOID(copier.copy_range(data, offset));
+    const uint64_t end = std::min(size, std::max(seek_within(source, data, SEEK_HOLE, size), data + 1));
+    STEPPE_TRY_VOID(copier.copy_range(data, end));
+    offset = end;
   }
   return copier.changed;
 }

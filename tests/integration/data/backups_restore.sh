@@ -61,4 +61,9 @@ expect "an earlier backup replaces the data when asked" steppe backup restore -o
 await replaced notes "$alloc"
 expect_text "and leaves no other file" '^precious large note rows$' in_task notes 'echo $(cat /data/note; ls /data)'
 expect "backups go on at the new home" steppe backup run notes
+
+power_on c1
+await node_is c1 ready
+must steppe job home keep notes c1
+until_text "a backup follows at once when the owner goes back to the old node" '^c1$' backup_row notes .Latest.NodeName
 end_test
