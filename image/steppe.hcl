@@ -159,6 +159,19 @@ root {
   package "libuuid1" {
     files = ["/usr/lib/*-linux-gnu/libuuid.so.1*"]
   }
+  # What formats a large data partition, with its libraries. Only these images have the module.
+  package "xfsprogs" {
+    enabled = var.arch == "arm64" || var.drivers == "full"
+    files   = ["/usr/sbin/mkfs.xfs"]
+  }
+  package "libinih1" {
+    enabled = var.arch == "arm64" || var.drivers == "full"
+    files   = ["/usr/lib/*-linux-gnu/libinih.so.*"]
+  }
+  package "liburcu8t64" {
+    enabled = var.arch == "arm64" || var.drivers == "full"
+    files   = ["/usr/lib/*-linux-gnu/liburcu.so.8*", "/usr/lib/*-linux-gnu/liburcu-common.so.8*"]
+  }
   # What makes the EFI system partition when a machine is installed onto a disk.
   package "dosfstools" {
     files = ["/usr/sbin/mkfs.fat"]

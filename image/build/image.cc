@@ -61,24 +61,30 @@ Result<> check_scan(const fs::Tree& root) {
                std::format("the host's root holds what it may not hold; remove it from the spec:{}", list));
 }
 
-// Whether the image has what init/machine/encryption needs to open a disk.
-bool unlocks_disks(const fs::Tree& root, const Kernel& kernel) {
+// Whether the image has what init/machine needs to open an encrypted disk, and to make and mount XFS.
+struct DiskSupport {
+  bool unlocks = false, xfs = false;
+};
+
+DiskSupport disk_support(const fs::Tree& root, const Kernel& kernel) {
   const auto has = [&](const char* module, std::string_view option) {
     return kernel.modules.contains(module) || (kernel.config && kernel.config->contains(std::format("\n{}=y\n", option)));
   };
-  return root.find("usr/bin/steppe-node") != nullptr && root.find("usr/sbin/cryptsetup") != nullptr &&
-         has("dm_crypt", "CONFIG_DM_CRYPT") && has("xts", "CONFIG_CRYPTO_XTS") &&
-         (has("tpm_tis", "CONFIG_TCG_TIS") || has("tpm_crb", "CONFIG_TCG_CRB"));
+  if (root.find("usr/bin/steppe-node") == nullptr) return {};
+  return {.unlocks = root.find("usr/sbin/cryptsetup") != nullptr && has("dm_crypt", "CONFIG_DM_CRYPT") &&
+                     has("xts", "CONFIG_CRYPTO_XTS") && (has("tpm_tis", "CONFIG_TCG_TIS") || has("tpm_crb", "CONFIG_TCG_CRB")),
+          .xfs = root.find("usr/sbin/mkfs.xfs") != nullptr && has("xfs", "CONFIG_XFS_FS")};
 }
 
 // What the image says of itself. Its build id is the digest of all that runs: kernel, arguments, first archive, root.
 Result<std::string> make_manifest(const spec::Spec& spec, const Kernel& kernel, const std::vector<MadeExtension>& extensions,
-                                  std::string_view arguments, std::string_view head, std::string_view root, bool unlocks) {
+                                  std::string_view arguments, std::string_view head, std::string_view root, DiskSupport disks) {
   upgrade::Manifest manifest{.version = spec.image.version,
                              .arch = spec.image.architecture == spec::Architecture::kAmd64 ? "x86-64" : "arm64"};
   manifest.security_version = static_cast<uint64_t>(spec.image.security_version);
   manifest.kernel = kernel.release;
-  manifest.unlocks_disks = unlocks;
+  manifest.unlocks_disks = disks.unlocks;
+  manifest.mounts_xfs = disks.xfs;
   manifest.built_unix_s = static_cast<uint64_t>(spec.image.date_s);
   std::string digests = os_release(spec);
   for (const std::string_view part : {std::string_view(*kernel.program), arguments, head, root})
@@ -92,7 +98,7 @@ struct Initrd {
   std::string bytes, manifest;
 };
 Result<Initrd> make_initrd(const spec::Spec& spec, const Kernel& kernel, const std::vector<MadeExtension>& extensions, std::string root,
-                           const std::string& arguments, bool unlocks, const Shop& shop, PartsList& parts) {
+                           const std::string& arguments, DiskSupport disks, const Shop& shop, PartsList& parts) {
   STEPPE_TRY(std::string init, take_program(spec.boot.init, spec.boot.strip, shop).wrap("boot.init"));
   STEPPE_TRY_VOID(check_processor(init, spec.image.architecture).wrap("boot.init"));
   fs::Tree first, second;
@@ -109,7 +115,7 @@ Result<Initrd> make_initrd(const spec::Spec& spec, const Kernel& kernel, const s
   const uint32_t date = static_cast<uint32_t>(spec.image.date_s);
   STEPPE_TRY(const std::string head, fs::write_cpio(first, date));
   Initrd out;
-  STEPPE_TRY(out.manifest, make_manifest(spec, kernel, extensions, arguments, head, root, unlocks));
+  STEPPE_TRY(out.manifest, make_manifest(spec, kernel, extensions, arguments, head, root, disks));
   STEPPE_TRY_VOID(second.add_file("steppe.manifest", out.manifest));
   STEPPE_TRY_VOID(second.add_file("root.sqfs", std::move(root)));
   parts.add("./initrd/", first);
@@ -240,7 +246,7 @@ Result<Parts> make_parts(const spec::Spec& spec, Shelf shelf, const Shop& shop, 
   const size_t root_size = squashfs.size();
   report.step("initrd");
   STEPPE_TRY(parts.initrd, make_initrd(spec, parts.kernel, parts.extensions, std::move(squashfs), parts.arguments,
-                                       unlocks_disks(root, parts.kernel), shop, shelf.parts));
+                                       disk_support(root, parts.kernel), shop, shelf.parts));
   add_share(outcome.shares, "first process and its modules", parts.initrd.bytes.size() - root_size);
   add_share(outcome.shares, "kernel", parts.kernel.program->size());
   shelf.parts.add_file("./linux", parts.kernel.program, spec::Role::kKernel);

@@ -74,7 +74,8 @@ class DiskPlan {
     if (!*found) return create(wanted);
     const Partition& partition = gpt_.partitions[**found];
     const std::string& filesystem = filesystems_[**found];
-    if (!filesystem.empty() && filesystem != kFilesystem && filesystem != kEncryptedContent)
+    const bool is_xfs_data = filesystem == "xfs" && wanted.label == kLabelData;
+    if (!filesystem.empty() && filesystem != kFilesystem && filesystem != kEncryptedContent && !is_xfs_data)
       return (void)refuse("partition " + std::to_string(partition.number) + " (" + partition.label + ") holds " + filesystem +
                           ", expected " + std::string(kFilesystem));
     uint64_t room = after(**found);

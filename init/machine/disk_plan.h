@@ -57,7 +57,7 @@ enum class BootedFrom : uint8_t { kUnknown, kKnown };
 //     state or data missing, room after the last partition -> create and format
 //     missing, no room                                     -> refuse, with the numbers
 //     there, no filesystem                                 -> format
-//     there, our filesystem (ext4) or LUKS                 -> use; data, when it is last, grows first
+//     there, ext4, LUKS, or for data XFS                   -> use; data, when it is last, grows first
 //     there, another filesystem                            -> refuse
 //   two disks that fit the choice                          -> refuse, with their names
 //   none that fits data's choice, or two                   -> refuse data alone, which then goes nowhere; state as above

@@ -121,7 +121,8 @@ disks {
   }
   # Without: the system's disk. The same keys.
   data {
-    min_size = "1TB"
+    min_size   = "1TB"
+    filesystem = "xfs" # of a new data partition, or "ext4". Without: XFS on a disk of 16 GB or more. Alone, it names no disk
   }
 }
 

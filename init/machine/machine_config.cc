@@ -236,6 +236,15 @@ void read_disk(BodyReader& reader, std::optional<DiskChoice>& into) {
   into = std::move(choice);
 }
 
+// A block with only a file system names no disk, so the data stays on the system's.
+void read_data_disk(BodyReader& reader, Disks& disks) {
+  read_disk(reader, disks.data);
+  if (!reader.text("filesystem", disks.data_filesystem)) return;
+
+  if (disks.data_filesystem != "ext4" && disks.data_filesystem != "xfs") reader.error("filesystem", R"(must be "ext4" or "xfs")");
+  if (disks.data == DiskChoice()) disks.data.reset();
+}
+
 void read_identity(BodyReader& reader, Identity& identity) {
   reader.text("hostname", identity.hostname, check_hostname);
   reader.text("region", identity.region, check_word);
@@ -290,7 +299,7 @@ void read_rest(BodyReader& reader, MachineConfig& config, const std::function<vo
   given(Section::kTime, reader.block("time", [&](BodyReader& inner) { inner.texts("servers", config.time.servers, check_server); }));
   given(Section::kDisks, reader.block("disks", [&](BodyReader& inner) {
     inner.block("system", [&](BodyReader& disk) { read_disk(disk, config.disks.system); });
-    inner.block("data", [&](BodyReader& disk) { read_disk(disk, config.disks.data); });
+    inner.block("data", [&](BodyReader& disk) { read_data_disk(disk, config.disks); });
   }));
   given(Section::kKeys, reader.block("keys", [&](BodyReader& inner) {
     inner.texts("trusted", config.keys.trusted, check_pem);

@@ -55,6 +55,7 @@ struct DiskChoice {
 struct Disks {
   std::optional<DiskChoice> system;  // absent: the disk that the machine booted from
   std::optional<DiskChoice> data;    // absent: the system disk
+  std::string data_filesystem = {};  // of a new data partition: "ext4" or "xfs"; empty: by the size of its disk
   bool operator==(const Disks&) const = default;
 };
 struct Keys {

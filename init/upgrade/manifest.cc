@@ -10,7 +10,7 @@ namespace steppe::upgrade {
 namespace {
 
 constexpr uint16_t kVersion = 1;
-enum Tag : uint16_t { kTagVersion = 1, kTagArch, kTagSecurity, kTagKernel, kTagBuildId, kTagExtensions, kTagBuilt = 8, kTagUnlocks };
+enum Tag : uint16_t { kTagVersion = 1, kTagArch, kTagSecurity, kTagKernel, kTagBuildId, kTagExtensions, kTagBuilt = 8, kTagUnlocks, kTagMountsXfs };
 enum ExtensionTag : uint16_t { kTagName = 1, kTagDigest, kTagSize, kTagRecord };
 
 Result<> check(const Manifest& manifest) {
@@ -78,6 +78,7 @@ Result<std::string> encode_manifest(const Manifest& manifest) {
   builder.bytes(kTagBuildId, manifest.build_id);
   if (!extensions.empty()) builder.text(kTagExtensions, extensions);
   if (manifest.unlocks_disks) builder.integer(kTagUnlocks, 1);
+  if (manifest.mounts_xfs) builder.integer(kTagMountsXfs, 1);
   std::string bytes = builder.integer(kTagBuilt, static_cast<int64_t>(manifest.built_unix_s)).finish();
   if (bytes.size() > kMaxManifest) return {Code::kInvalid, "image manifest: longer than " + std::to_string(kMaxManifest) + " bytes"};
   return bytes;
@@ -100,6 +101,7 @@ Result<Manifest> decode_manifest(ByteView section) {
   manifest.security_version = static_cast<uint64_t>(security);
   manifest.built_unix_s = static_cast<uint64_t>(built);
   manifest.unlocks_disks = message.integer(kTagUnlocks, 0) == 1;
+  manifest.mounts_xfs = message.integer(kTagMountsXfs, 0) == 1;
   std::ranges::copy(build_id, manifest.build_id.begin());
   for (ByteView rest = message.bytes(kTagExtensions); !rest.empty();) {
     if (manifest.extensions.size() == kMaxExtensions) return {Code::kInvalid, "image manifest: too many extensions"};

@@ -37,6 +37,7 @@ struct Manifest {
   uint64_t built_unix_s = 0;     // the clock of a machine is never older
   std::vector<Extension> extensions;      // at most kMaxExtensions, names unique, in order of name
   bool unlocks_disks = false;    // it has what opens encrypted state and data partitions
+  bool mounts_xfs = false;       // it can make and mount a data partition with XFS
   friend bool operator==(const Manifest&, const Manifest&) = default;
 };
 
@@ -46,7 +47,7 @@ inline constexpr std::string_view kManifestSection = ".steppe";
 
 // One frame (init/frame/wire.h) of type kImageManifest, version 1. Fields: 1 version, 2 arch, 3 security version, 4 kernel,
 // 5 build id, 6 extensions (frames of type kImageExtension, one after the other: 1 name, 2 digest, 3 size, 4 record), 8 built
-// (seconds), 9 unlocks disks (1, or absent). 7 was kept for a task root, which no image ever named: it is not used again. encode fails on what decode would refuse.
+// (seconds), 9 unlocks disks and 10 mounts XFS (1, or absent). 7 was kept for a task root, which no image ever named: it is not used again. encode fails on what decode would refuse.
 Result<std::string> encode_manifest(const Manifest& manifest);
 // `section` may be longer than the frame when the rest is zeros (PE sections are padded). kCorrupt, kUnsupported or kInvalid
 // with what is wrong. Pure; bounded by kMaxManifest.

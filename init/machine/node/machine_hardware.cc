@@ -11,6 +11,7 @@
 #include "init/machine/kernel_arguments.h"
 #include "init/machine/network/program_output.h"
 #include "init/machine/node/parent_lines.h"
+#include "init/machine/storage/xfs.h"
 #include "init/sys/kernel/block_device.h"
 #include "init/sys/kernel/host_file.h"
 
@@ -132,7 +133,9 @@ Result<storage::ProgramEnd> MachineHardware::run(const std::string& program, con
 }
 
 Result<> MachineHardware::mount(const kernel::MountRequest& request) { return kernel::mount_device(request); }
-Result<> MachineHardware::grow(const std::string& target, Bytes size) { return kernel::grow_ext4(target, size); }
+Result<> MachineHardware::grow(const std::string& target, Bytes size) {
+  return storage::is_xfs(target) ? storage::grow_xfs(target, size) : kernel::grow_ext4(target, size);
+}
 MonoTime MachineHardware::now() { return io::system_clock().now(); }
 
 void MachineHardware::rest(Duration time) {

@@ -32,12 +32,19 @@
 #include "init/sys/kernel/beneath.h"
 #include "init/sys/kernel/file_system.h"
 #include "init/sys/kernel/host_file.h"
+#include "init/upgrade/manifest.h"
 
 namespace steppe::node {
 namespace {
 
 // Since the last line that was typed. Less than what PID 1 gives the step.
 constexpr Duration kRecoveryKeyLimit = std::chrono::minutes(5);
+
+storage::XfsSupport xfs_support(const kernel::Beneath& run) {
+  const std::string section = run.read("manifest", Bytes{upgrade::kMaxManifest}).value_or("");
+  const Result<upgrade::Manifest> manifest = upgrade::decode_manifest(as_bytes(section));
+  return manifest.ok() && manifest->mounts_xfs ? storage::XfsSupport::kPresent : storage::XfsSupport::kLacking;
+}
 
 // They name the partition that was booted from. Here, not with PID 1's own mounts: the driver is a module in most kernels, and to list the
 // variables asks the firmware for each, which may hang. Read-only: a careless write can brick firmware.
@@ -144,8 +151,9 @@ Result<> run(const std::string& run_directory, const std::string& root) {
                                        return &volumes.emplace(*hardware, std::move(key));
                                      }};
   const storage::Outcome outcome = diskless ? storage::leave_alone("steppe.diskless says so", speech)
-                                            : storage::set_up(*hardware, wanted, [&](const std::string& state) { finish_reset(*hardware, state, speech); }, speech, unlocking);
+                                            : storage::set_up(*hardware, wanted, [&](const std::string& state) { finish_reset(*hardware, state, speech); }, speech, unlocking, xfs_support(directory));
   if (outcome.encrypted) STEPPE_TRY_VOID(directory.write("encrypted", {}, 0644));
+  if (outcome.data_is_xfs) STEPPE_TRY_VOID(directory.write("xfs-data", {}, 0644));
   if (outcome.locked) {
     reboot_locked(speech);
     return directory.write("storage.missing", as_bytes(outcome.state.why), 0600);

@@ -4,6 +4,7 @@
 #include <format>
 
 #include "init/base/text.h"
+#include "init/machine/storage/xfs.h"
 #include "init/sys/signatures/probe.h"
 
 namespace steppe::storage {
@@ -66,10 +67,15 @@ Result<std::string> content_of(machine::BlockReader& disk) {
 Result<std::string> own_content_of(machine::BlockReader& partition) {
   STEPPE_TRY(const std::vector<std::string> types, types_on(partition));
   // LUKS comes last, because its second header may outlive a formatting.
-  for (const std::string_view own : {"ext4", "vfat", "crypto_LUKS"}) {
+  for (const std::string_view own : {"ext4", "xfs", "vfat", "crypto_LUKS"}) {
     if (std::ranges::contains(types, own)) return std::string(own);
   }
-  return content_of(partition);
+  STEPPE_TRY(std::string content, content_of(partition));
+  if (!content.empty()) return content;
+
+  // A partition whose beginning was erased must not be taken for a blank one, and formatted.
+  STEPPE_TRY(const bool xfs, has_spare_xfs_superblock(partition));
+  return std::string(xfs ? kXfs : "");
 }
 
 Result<> erase_signatures(machine::BlockWriter& disk) {

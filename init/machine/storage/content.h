@@ -12,7 +12,7 @@ namespace steppe::storage {
 // "" means blank: there is no signature, and the first 128 KiB are zeros. Otherwise it is "unknown data", as on some encrypted disks.
 Result<std::string> content_of(machine::BlockReader& disk);
 
-// The same for a partition of the machine's own. What the disk held in an earlier life does not hide its ext4, LUKS or vfat.
+// The same for a partition of the machine's own. What the disk held in an earlier life does not hide its ext4, XFS, LUKS or vfat.
 Result<std::string> own_content_of(machine::BlockReader& partition);
 
 // Returns only the signatures, without a partition table or unknown data.

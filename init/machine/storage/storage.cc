@@ -40,9 +40,24 @@ std::string last_line(std::string_view text) {
   return std::string(found.substr(0, 160));
 }
 
+// With `volumes` this is a new encrypted volume on the partition, which is left open.
+Result<std::string> device_to_format(const std::string& partition, EncryptedVolumes* volumes) {
+  if (volumes == nullptr) return partition;
+
+  STEPPE_TRY_VOID(volumes->format(partition));
+  STEPPE_TRY_VOID(volumes->open(partition));
+  return opened_path(partition);
+}
+
+Result<> check_formatted(const char* program, const ProgramEnd& end) {
+  if (end.code == 0 && end.signal == 0) return {};
+  return {Code::kIo, std::format("{} ended with {}: {}", program, end.signal != 0 ? end.signal + 128 : end.code, last_line(end.text))};
+}
+
 class SetUp {
  public:
-  SetUp(Hardware& hardware, const Speech& speech, const Unlocking& unlocking) : hardware_(hardware), speech_(speech), unlocking_(unlocking), booted_(hardware.booted_partition()) {}
+  SetUp(Hardware& hardware, const Speech& speech, const Unlocking& unlocking, XfsSupport xfs)
+      : hardware_(hardware), speech_(speech), unlocking_(unlocking), xfs_(xfs), booted_(hardware.booted_partition()) {}
 
   Outcome run(const std::function<machine::Disks()>& wanted, const std::function<void(const std::string&)>& take_state) {
     await_disks();
@@ -62,9 +77,11 @@ class SetUp {
     actions.resize(actions.size() - rest.size());
     perform(actions);
     if (!out_.state.device.empty()) take_state(out_.state.device);
-    if (const auto told = out_.state.device.empty() ? choice.data : wanted().data; told != choice.data) {
+    const machine::Disks told = out_.state.device.empty() ? choice : wanted();
+    data_filesystem_ = told.data_filesystem;
+    if (told.data != choice.data) {
       look();
-      rest = plan({choice.system, told});
+      rest = plan({choice.system, told.data});
       std::erase_if(rest, is_state);
     }
     perform(rest);
@@ -307,9 +324,22 @@ class SetUp {
     return {};
   }
 
+  Result<> make_xfs(const DiskAction& action, const Partition& partition) {
+    STEPPE_TRY(const std::string device, device_to_format(partition_path(action.device, action.number), volumes_));
+    const Bytes size{(partition.last - partition.first + 1) * block_of(action.device)};
+    const auto arguments = xfs_format_arguments(device, action.label, lower(guid_text(partition.unique)), size);
+    STEPPE_TRY(const ProgramEnd end, hardware_.run(kXfsFormatter, arguments, kFormatLimit));
+    return check_formatted("mkfs.xfs", end);
+  }
+
   Result<> format(const DiskAction& action) {
     STEPPE_TRY(const Partition partition, partition_now(action));
-    STEPPE_TRY_VOID(make_ext4(hardware_, action.device, block_of(action.device), partition, action.label, volumes_));
+    const auto disk = std::ranges::find(facts_, action.device, &DiskFacts::device);
+    const bool is_data = action.label == machine::kLabelData && disk != facts_.end();
+    STEPPE_TRY(const bool xfs, is_data ? chooses_xfs(data_filesystem_, disk->bytes, xfs_) : Result<bool>(false));
+
+    if (xfs) STEPPE_TRY_VOID(make_xfs(action, partition));
+    else STEPPE_TRY_VOID(make_ext4(hardware_, action.device, block_of(action.device), partition, action.label, volumes_));
     if ((partition.attributes & machine::kUnfinished) == 0) return {};
     return change(action, {.finish = {action.number}});
   }
@@ -322,14 +352,22 @@ class SetUp {
     std::string source = volumes_ != nullptr ? opened_path(device) : device;
     if (done.empty()) {
       STEPPE_TRY(source, open_existing(action).wrap(std::format("{} on {} is not used", action.label, device)));
+    }
+
+    // XFS replays its log when it is mounted, and has no check for each start.
+    const bool xfs = !state && size_on(action, source, xfs_size).ok();
+    if (done.empty() && xfs) done = "not checked";
+    if (done.empty()) {
       STEPPE_TRY(done, check(source, state ? kCheckStateLimit : kCheckDataLimit).wrap(std::format("{} on {} is damaged and is not used", action.label, device)));
     }
     const char* at = state ? kStateAt : kDataAt;
-    STEPPE_TRY_VOID(hardware_.mount({source, at, "ext4", state ? kStateFlags : kDataFlags, ""}));
+    STEPPE_TRY_VOID(hardware_.mount({source, at, xfs ? "xfs" : "ext4", state ? kStateFlags : kDataFlags, ""}));
+    if (xfs) done += ", XFS";
+    out_.data_is_xfs = out_.data_is_xfs || xfs;
     if (source != device) done += ", encrypted";
     place = {device, done, ""};
     speech_.say(std::format("{} is on {} ({})", at, device, done));
-    if (Result<> grown = reach_end(action, source, at); !grown.ok()) speech_.wrong(grown.error().message());
+    if (Result<> grown = reach_end(action, source, at, xfs ? xfs_size : ext4_size); !grown.ok()) speech_.wrong(grown.error().message());
     return {};
   }
 
@@ -346,15 +384,23 @@ class SetUp {
     return std::string("repaired");
   }
 
-  // A file system that is smaller than its partition: one that has just grown, or at a start that was cut off then.
-  Result<> reach_end(const DiskAction& action, const std::string& device, const char* at) {
+  using Measure = Result<Bytes> (*)(machine::BlockReader&);
+
+  // Measures the action's partition, or `device` if that is the encrypted volume on it.
+  Result<Bytes> size_on(const DiskAction& action, const std::string& device, Measure measure) {
     STEPPE_TRY(const Partition partition, partition_now(action));
     const bool opened = device.starts_with(kMapperDirectory);
     STEPPE_TRY(std::unique_ptr<BlockWriter> disk, hardware_.open(opened ? device : action.device, Access::kRead));
     PartitionReader plain(*disk, partition);
-    machine::BlockReader& part = opened ? static_cast<machine::BlockReader&>(*disk) : plain;
-    STEPPE_TRY(const Bytes has, ext4_size(part));
-    const uint64_t room = part.blocks() * part.block_bytes();
+    return measure(opened ? static_cast<machine::BlockReader&>(*disk) : plain);
+  }
+
+  // A file system that is smaller than its partition: one that has just grown, or at a start that was cut off then.
+  Result<> reach_end(const DiskAction& action, const std::string& device, const char* at, Measure file_system_size) {
+    const Measure whole = [](machine::BlockReader& part) -> Result<Bytes> { return Bytes{part.blocks() * part.block_bytes()}; };
+    STEPPE_TRY(const Bytes has, size_on(action, device, file_system_size));
+    STEPPE_TRY(const Bytes partition, size_on(action, device, whole));
+    const uint64_t room = partition.count;
     if (room < has.count + kWorthGrowing) return {};
     STEPPE_TRY_VOID(hardware_.grow(at, Bytes{room}));
     speech_.say(std::format("{} grew from {} to {} MiB", device, has.count >> 20, room >> 20));
@@ -381,6 +427,8 @@ class SetUp {
   Hardware& hardware_;
   const Speech& speech_;
   const Unlocking& unlocking_;
+  const XfsSupport xfs_;
+  std::string data_filesystem_;
   EncryptedVolumes* volumes_ = nullptr;  // of an encrypted machine, once it has its key
   std::string booted_;
   std::vector<DiskFacts> facts_;
@@ -399,8 +447,8 @@ std::string line_of(std::string_view name, const Place& place) {
 }  // namespace
 
 Outcome set_up(Hardware& hardware, const std::function<machine::Disks()>& wanted, const std::function<void(const std::string&)>& take_state, const Speech& speech,
-               const Unlocking& unlocking) {
-  return SetUp(hardware, speech, unlocking).run(wanted, take_state);
+               const Unlocking& unlocking, XfsSupport xfs) {
+  return SetUp(hardware, speech, unlocking, xfs).run(wanted, take_state);
 }
 
 Outcome leave_alone(std::string_view why, const Speech& speech) {
@@ -417,14 +465,9 @@ Result<> make_ext4(Hardware& hardware, const std::string& disk, uint64_t block_b
   // What spreads names in directories is nobody's to know.
   FormatRequest request{.device = partition_path(disk, partition.number), .label = std::move(label), .uuid = lower(guid_text(partition.unique)), .hash_seed = lower(guid_text(random_guid(hardware.rng()))),
                         .size = Bytes{(partition.last - partition.first + 1) * block_bytes}};
-  if (volumes != nullptr) {
-    STEPPE_TRY_VOID(volumes->format(request.device));
-    STEPPE_TRY_VOID(volumes->open(request.device));
-    request.device = opened_path(request.device);
-  }
+  STEPPE_TRY(request.device, device_to_format(request.device, volumes));
   STEPPE_TRY(const ProgramEnd end, hardware.run(kFormatter, format_arguments(request), kFormatLimit));
-  if (end.code == 0 && end.signal == 0) return {};
-  return {Code::kIo, std::format("mke2fs ended with {}: {}", end.signal != 0 ? end.signal + 128 : end.code, last_line(end.text))};
+  return check_formatted("mke2fs", end);
 }
 
 std::vector<std::string> format_arguments(const FormatRequest& request) {

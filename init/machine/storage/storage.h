@@ -9,6 +9,7 @@
 #include "init/machine/disk_plan.h"
 #include "init/machine/storage/encrypted_volumes.h"
 #include "init/machine/storage/hardware.h"
+#include "init/machine/storage/xfs.h"
 
 namespace steppe::storage {
 
@@ -31,7 +32,7 @@ inline constexpr Duration kCheckDataLimit = std::chrono::hours(4);
 // One of the places where a file system of the machine's own may be mounted.
 struct Place {
   std::string device;   // "/dev/vda2"; "": nothing of a disk is mounted there
-  std::string done;     // "created", "checked", "repaired", "not checked"; then ", encrypted" if it is
+  std::string done;     // "created", "checked", "repaired", "not checked"; then ", XFS" and ", encrypted" if it is
   std::string why;      // when nothing is mounted
 };
 struct Outcome {
@@ -39,6 +40,7 @@ struct Outcome {
   bool boot_disk_missing = false;  // it is known what was booted from, and that has not come: esp.why says so
   bool encrypted = false;          // the machine was installed so
   bool locked = false;             // and its key was not to be had: no disk was changed, state.why says why
+  bool data_is_xfs = false;
 };
 
 // Lines for whoever stands before the machine, and for the log.
@@ -58,7 +60,7 @@ struct Speech {
 // A machine is encrypted if its state partition is a LUKS volume or has machine::kEncrypted, or if its ESP holds a sealed key. Such a
 // machine changes no disk before it has its key, and encrypts every partition that it formats. It converts none.
 Outcome set_up(Hardware& hardware, const std::function<machine::Disks()>& wanted, const std::function<void(const std::string& device)>& take_state, const Speech& speech,
-               const Unlocking& unlocking = {});
+               const Unlocking& unlocking = {}, XfsSupport xfs = XfsSupport::kLacking);
 
 // Instead of it: no disk is mounted or written, so that each may be installed to.
 Outcome leave_alone(std::string_view why, const Speech& speech);

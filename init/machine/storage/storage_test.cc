@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <bit>
 #include <map>
 
 #include "init/base/text.h"
@@ -117,6 +118,14 @@ class FakeMachine final : public Hardware {
     if (arguments.front() == "user-data") return user_data;
     if (format_fails) return ProgramEnd{1, 0, "mke2fs: no\n"};
     auto [disk, at] = place(device);
+    if (program == kXfsFormatter) {
+      std::string super = "XFSB" + std::string(508, '\0');
+      store_le<uint32_t>(super.data() + 4, std::byteswap(uint32_t{4096}));
+      store_le<uint64_t>(super.data() + 8, std::byteswap(at.second / 4096));
+      for (const uint64_t group : {uint64_t{0}, std::bit_floor(at.second / 4)})
+        EXPECT_TRUE(disk->open().write((at.first + group) / 512, as_bytes(super)).ok());
+      return ProgramEnd{};
+    }
     std::string super(1024, '\0');
     super[56] = '\x53', super[57] = '\xef';
     store_le<uint32_t>(super.data() + 4, static_cast<uint32_t>(at.second / 4096));
@@ -128,6 +137,7 @@ class FakeMachine final : public Hardware {
   Result<> mount(const kernel::MountRequest& request) override {
     did.push_back("mount " + request.source + " " + request.target);
     flags[request.target] = request.flags;
+    types[request.target] = request.type;
     EXPECT_TRUE(place(request.source).first != nullptr) << request.source;
     return {};
   }
@@ -162,6 +172,8 @@ class FakeMachine final : public Hardware {
   ProgramEnd check;
   std::vector<std::string> did;
   std::map<std::string, unsigned long> flags;
+  std::map<std::string, std::string> types;
+  XfsSupport xfs = XfsSupport::kLacking;
   MonoTime time{};
   SeededRng chance{1};
 };
@@ -189,7 +201,7 @@ Outcome start(FakeMachine& machine, Told& told, const machine::Disks& wanted = {
   machine.did.clear();
   told = {};
   const Speech speech{[&](std::string_view text) { told.said.emplace_back(text); }, [&](std::string_view text) { told.wrong.emplace_back(text); }};
-  return set_up(machine, [&] { return wanted; }, [](const std::string&) {}, speech);
+  return set_up(machine, [&] { return wanted; }, [](const std::string&) {}, speech, {}, machine.xfs);
 }
 
 machine::Gpt table_of(FakeDisk& disk) {
@@ -201,6 +213,44 @@ machine::Gpt table_of(FakeDisk& disk) {
 
 const std::vector<std::string> kFirst = {"mount /dev/vda1 /efi", "mke2fs /dev/vda2", "mount /dev/vda2 /state", "mke2fs /dev/vda3", "mount /dev/vda3 /data"};
 const std::vector<std::string> kSecond = {"mount /dev/vda1 /efi", "e2fsck /dev/vda2", "mount /dev/vda2 /state", "e2fsck /dev/vda3", "mount /dev/vda3 /data"};
+
+TEST(Storage, ANewDataPartitionGetsXfsByItsDiskOrItsConfiguration) {
+  const struct {
+    uint64_t mib;
+    XfsSupport support;
+    const char *configured, *expected;
+  } rows[] = {{14'900, XfsSupport::kPresent, "", "xfs"},      {8'000, XfsSupport::kPresent, "", "ext4"},
+              {64'000, XfsSupport::kLacking, "", "ext4"},     {64'000, XfsSupport::kPresent, "ext4", "ext4"},
+              {8'000, XfsSupport::kPresent, "xfs", "xfs"},    {64'000, XfsSupport::kLacking, "xfs", ""}};
+  for (const auto& row : rows) {
+    FakeMachine machine;
+    Told told;
+    machine.all["/dev/vda"] = builder_disk(300, row.mib);
+    machine.booted = machine::guid_text(kEspId);
+    machine.xfs = row.support;
+    const Outcome outcome = start(machine, told, {.data_filesystem = row.configured});
+    EXPECT_EQ(machine.types["/state"], "ext4");
+    EXPECT_EQ(machine.types["/data"], row.expected) << row.mib << " " << row.configured;
+    EXPECT_EQ(outcome.data_is_xfs, machine.types["/data"] == "xfs");
+  }
+}
+
+TEST(Storage, AnExistingDataPartitionKeepsItsFileSystem) {
+  for (const std::string first : {"ext4", "xfs"}) {
+    FakeMachine machine;
+    Told told;
+    machine.all["/dev/vda"] = builder_disk(300, 64'000);
+    machine.booted = machine::guid_text(kEspId);
+    machine.xfs = XfsSupport::kPresent;
+    start(machine, told, {.data_filesystem = first});
+
+    // Its beginning is erased: it cannot be mounted, and must stay for a repair.
+    if (first == "xfs") machine.all["/dev/vda"].blocks.erase(machine.all["/dev/vda"].known.at(3).first / 512);
+    start(machine, told, {.data_filesystem = first == "xfs" ? "ext4" : "xfs"});
+    const auto formats = [](const std::string& step) { return step.starts_with("mk"); };
+    EXPECT_TRUE(std::ranges::none_of(machine.did, formats)) << first;
+  }
+}
 
 TEST(Storage, TheFirstStartMakesAndTheSecondFinds) {
   FakeMachine machine;

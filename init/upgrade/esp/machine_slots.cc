@@ -223,6 +223,8 @@ Result<> MachineSlots::check_told(const upgrade::Digest& digest, const upgrade::
   if (!firmware_.ok()) return firmware_unknown(firmware_.error());
   if (!manifest.unlocks_disks && ::access(places_.encrypted.c_str(), F_OK) == 0)
     return {Code::kDenied, "this machine is encrypted, and version " + manifest.version + " " + std::string(kCannotUnlock)};
+  if (!manifest.mounts_xfs && ::access(places_.xfs_data.c_str(), F_OK) == 0)
+    return {Code::kDenied, "this machine's data is on XFS, which version " + manifest.version + " cannot mount: it needs the module xfs and mkfs.xfs (build it with -var drivers=full)"};
   return check_rules(told_, digest, manifest);
 }
 

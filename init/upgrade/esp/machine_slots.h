@@ -39,6 +39,7 @@ struct Places {
   std::string sides = "/run/steppe/card";                   // a Raspberry Pi's are mounted below it (card_slots.h)
   std::string reboot_argument = control::kRebootArgument;
   std::string encrypted = "/run/steppe/encrypted";          // is there if state and data are
+  std::string xfs_data = "/run/steppe/xfs-data";            // is there if the data partition has XFS
   std::function<extension::Chosen()> chosen_extensions = [] { return extension::Chosen(); };  // reads the configuration
 };
 

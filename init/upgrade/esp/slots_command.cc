@@ -201,7 +201,7 @@ bool take_places(std::vector<std::string>& words, Places& places) {
     const std::string directory = words[1];
     if (words[0] == "-efi") places.efi = directory;
     else if (words[0] == "-efivars") places.efivars = directory;
-    else if (words[0] == "-run") places.manifest = directory + "/manifest", places.lock = directory + "/slots.lock", places.keys.back() = directory + "/keys", places.encrypted = directory + "/encrypted";
+    else if (words[0] == "-run") places.manifest = directory + "/manifest", places.lock = directory + "/slots.lock", places.keys.back() = directory + "/keys", places.encrypted = directory + "/encrypted", places.xfs_data = directory + "/xfs-data";
     else return false;
     words.erase(words.begin(), words.begin() + 2);
   }

@@ -462,6 +462,14 @@ TEST_F(SlotsTest, an_encrypted_machine_stages_only_what_can_unlock_it) {
   EXPECT_EQ(run({"stage", root_ + "/new"}).first, 0);
 }
 
+TEST_F(SlotsTest, a_machine_with_xfs_stages_nothing_that_cannot_mount_it) {
+  places_.xfs_data = root_ + "/xfs-data";
+  put(places_.xfs_data, "");
+  put(root_ + "/new", make_image("2.0", signer()));
+  EXPECT_NE(run({"stage", root_ + "/new"}).second.find("on XFS, which version 2.0 cannot mount"), std::string::npos);
+  EXPECT_EQ(names(), (Names{"steppe-1.0.efi"}));
+}
+
 TEST_F(SlotsTest, a_key_of_the_configuration_is_trusted_beside_the_images) {
   const Signer next;
   put(root_ + "/new", make_image("2.0", next));
