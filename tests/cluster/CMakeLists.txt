@@ -4,7 +4,7 @@ steppe_room(tests/cluster
         init/base init/io agent/schema agent/model agent/state agent/scheduler agent/raft agent/endpoint agent/tls
         agent/cluster/connections agent/acl agent/server agent/server/access agent/server/core agent/server/keyring
         agent/server/membership agent/os/profiles agent/os/rollout agent/client agent/client/link agent/telemetry drivers/api tests/sim
-        agent/cluster/enrollment agent/server/enrollment agent/client/volumes agent/monitoring/conditions agent/volumes)
+        agent/cluster/enrollment agent/server/enrollment agent/client/standby agent/client/volumes agent/monitoring/conditions agent/volumes)
 
 # Functions of the product in place of which planted bugs may be linked (mutants.cc), or which a simulated machine lacks
 # (whole_client.cc).

@@ -6,10 +6,13 @@
 #include "agent/client/client.h"
 #include "agent/monitoring/conditions/job_conditions.h"
 #include "agent/schema/codec.h"
+#include "agent/schema/standby.pb.h"
 #include "agent/state/tables/tables.h"
+#include "agent/volumes/homes.h"
 #include "agent/volumes/moves.h"
 #include "agent/volumes/node_data.h"
 #include "agent/volumes/rows.h"
+#include "agent/volumes/standby.h"
 #include "init/base/assert.h"
 
 namespace steppe::cluster {
@@ -39,7 +42,13 @@ constexpr std::array kKeepers{
               "Config": {"image": "db", "volume_driver": "local", "volumes": ["part${NOMAD_ALLOC_INDEX}:/data"]})",
            2, false}};
 
+// Its instance is not in the ledger's records (twin_volumes.h).
+constexpr Keeper kTwin{TwinVolumes::kJob, R"("Meta": {"steppe_standby": "5s", "steppe_failover": "10s"},)",
+                       R"("Driver": "docker",
+                          "Config": {"image": "db", "volume_driver": "local", "volumes": ["left:/a", "right:/b"]})"};
+
 const Keeper& keeper_of(std::string_view job_or_instance) {
+  if (job_or_instance.starts_with(kTwin.job)) return kTwin;
   return *std::ranges::find(kKeepers, job_or_instance.substr(0, job_or_instance.find('.')), &Keeper::job);
 }
 
@@ -78,6 +87,8 @@ bool DataOwner::ask(const typename endpoint::Messages<M>::Request& request) {
 }
 
 void DataOwner::submit(const std::string& job) {
+  if (job == kTwin.job && !site_.ledger.twins.is_enabled()) return;
+
   const int version = versions_[job];
   site_.tell(std::format("job {} is run, version {}", job, version));
   ask<Method::kJobRegister>(keeper_job(keeper_of(job), version, version % 3 * 3s));
@@ -143,6 +154,7 @@ void DataOwner::move_volume(const SimNode& target) {
 }
 
 void DataOwner::save_or_restore() {
+  if (site_.ledger.twins.has_lost_its_disk()) return;
   SimServer& leader = *site_.leader();
   const auto outlives_the_call = leader.program();
   if (snapshot_.empty() || site_.rng.chance(1, 2)) {
@@ -152,15 +164,44 @@ void DataOwner::save_or_restore() {
   }
 
   site_.tell("the snapshot is restored");
+  site_.ledger.twins.allow_two_writers();
+  was_restored_ = true;
   if (const auto done = leader.restore_snapshot(snapshot_); !done.ok())
     site_.tell("  refused: " + done.error().message());
+}
+
+// Whatever the copy's node has of the twin is older, or has been given up by an earlier failover.
+void DataOwner::fail_over() {
+  schema::StandbyChangeRequest request;
+  request.set_job_id(kTwin.job);
+  request.set_replace(true);
+  site_.tell("the twin is failed over");
+  ask<Method::kStandbyFailOver>(request);
+}
+
+// Only a disk whose files have a copy is lost. Earlier snapshots know nothing of that copy, so they are thrown away.
+void DataOwner::lose_disk() {
+  const state::Snapshot snapshot = site_.leader()->replica().snapshot();
+  const std::string key = volumes::key_of({"default", kTwin.job, std::format("{}.g[0]", kTwin.job)});
+  const auto standby = volumes::usable_standby(snapshot, key);
+  if (!standby || volumes::is_failing_over(snapshot, key) || was_restored_) return;
+
+  // A node notes a volume's first files only at its next look.
+  const auto home = tables::kHomes.find(snapshot, key);
+  if (!home || !std::ranges::all_of(home->copies(0).data(), &schema::HomeData::held_files)) return;
+
+  for (const SimNode* node : site_.nodes) {
+    if (node->node_id() != standby->moment().node_id() || !site_.ledger.twins.lose_disk(node->ip())) continue;
+    site_.tell(node->ip() + " loses the twin's files");
+    snapshot_.clear();
+  }
 }
 
 void DataOwner::act() {
   const std::string job = kKeepers.at(site_.rng.below(kKeepers.size())).job;
   SimNode& node = *site_.nodes[site_.rng.below(site_.nodes.size())];
 
-  switch (site_.rng.below(12)) {
+  switch (site_.rng.below(15)) {
     case 0: return stop_job(job);
     case 1: return stop_alloc(job);
     case 2: return drain(node);
@@ -173,6 +214,9 @@ void DataOwner::act() {
       site_.tell("garbage is collected");
       ask<Method::kSystemGarbageCollect>({});
       return;
+    case 9: return fail_over();
+    case 11: return lose_disk();
+    case 10: ++versions_[kTwin.job]; return submit(kTwin.job);
     default: ++versions_[job]; return submit(job);
   }
 }
@@ -185,6 +229,7 @@ void DataOwner::pass(Duration time) {
 }
 
 std::string DataOwner::fault_of_records() const {
+  if (std::string fault = site_.ledger.twins.fault(); !fault.empty()) return fault;
   if (!site_.ledger.second_writer().empty()) return site_.ledger.second_writer();
 
   for (const Ledger::StaleStart& start : site_.ledger.stale_starts()) {
@@ -211,6 +256,12 @@ std::string DataOwner::await_instances() {
         missing = instance;
         quiet = 0;
       }
+    }
+    const bool lacks_disk = site_.ledger.twins.has_lost_its_disk();
+    if (lacks_disk && second % 30 == 0 && site_.leader() != nullptr) fail_over();
+    if (site_.ledger.twins.is_enabled() && (site_.ledger.twins.writers() != 1 || lacks_disk)) {
+      missing = std::format("{}.g[0]", kTwin.job);
+      quiet = 0;
     }
     if (quiet == kQuietSeconds) return "";
   }
@@ -243,6 +294,7 @@ std::string DataOwner::begin() {
   if (!ask<Method::kHostVolumeCreate>(request)) return "a calm cluster creates no volume";
 
   for (const Keeper& keeper : kKeepers) submit(keeper.job);
+  submit(kTwin.job);
   return await_instances();
 }
 
@@ -263,6 +315,7 @@ std::string DataOwner::finish() {
 
   for (const SimNode* node : site_.nodes) reopen(*node);
   for (const Keeper& keeper : kKeepers) submit(keeper.job);
+  submit(kTwin.job);
   std::string fault = await_instances();
   if (std::string lost = site_.ledger.lost_record(); !lost.empty()) return lost;
   return fault.empty() ? unreported_start() : fault;

@@ -44,6 +44,8 @@ class DataOwner {
   void reopen(const SimNode& node);
   void move_volume(const SimNode& target);
   void save_or_restore();
+  void fail_over();
+  void lose_disk();
 
   void pass(Duration time);
   std::string fault_of_records() const;
@@ -53,6 +55,7 @@ class DataOwner {
   Site site_;
   std::map<std::string, int> versions_;  // by job
   std::string snapshot_;
+  bool was_restored_ = false;
 };
 
 }  // namespace steppe::cluster

@@ -63,13 +63,15 @@ io::Task<void> keep_nodes_away(World& world) {
 SeedReport run_data_seed(World::Options options) {
   options.founders = options.seed % 4 == 0 ? 3 : 1;
   Ledger ledger;
+  TwinVolumes& twins = ledger.twins;
+  twins.enable(options.seed);
   World world(options);
   Faults faults(world);
   io::Scope scope(world.loop);
 
   DataOwner::Site site{world.loop, world.rng, ledger};
   site.leader = std::bind_front(&World::leader, &world);
-  site.tell = ledger.tell = std::bind_front(&World::tell, &world);
+  site.tell = ledger.tell = twins.tell = std::bind_front(&World::tell, &world);
   for (const auto& node : world.nodes) {
     node->keep_records_in(ledger);
     site.nodes.push_back(node.get());
@@ -94,6 +96,8 @@ SeedReport run_data_seed(World::Options options) {
   if (fault.empty() && world.violation.empty()) fault = owner.finish();
   if (!fault.empty()) world.violate(fault);
 
+  world.tell(std::format("the twin had {} copies, and changed its node {} times", twins.copies_seen(),
+                         twins.changes_of_node()));
   SeedReport report{.violation = world.violation,
                     .story = world.story(),
                     .trace = world.trace,
@@ -101,7 +105,7 @@ SeedReport run_data_seed(World::Options options) {
                     .faults = world.faults,
                     .tasks = world.ground.begun()};
   faults.over = true;
-  ledger.tell = {};
+  ledger.tell = twins.tell = {};
   bool ended = false;
   io::start_root(world.loop, scope.join(), [&ended] { ended = true; });
   world.loop.run_until([&] { return ended; }, 10min);

@@ -26,6 +26,8 @@ TEST(DataCluster, EachRuleFindsItsPlantedFault) {
   EXPECT_EQ(first_broken_rule(Mutant::kEndedTaskStillWrites), "two writers");
   EXPECT_EQ(first_broken_rule(Mutant::kVolumeIsDeletedWithItsTask), "lost");
   EXPECT_EQ(first_broken_rule(Mutant::kHomesAreNotStored), "stale start");
+  EXPECT_EQ(first_broken_rule(Mutant::kLeaseIsNotEnforced), "two leases");
+  EXPECT_EQ(first_broken_rule(Mutant::kTaskWritesToItsMoment), "torn copy");
   EXPECT_EQ(first_broken_rule(Mutant::kEndOfPredecessorWakesNobody), "stuck");
 }
 

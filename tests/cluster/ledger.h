@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "init/sys/kernel/fd.h"
+#include "tests/cluster/twin_volumes.h"
 
 namespace steppe::cluster {
 
@@ -40,6 +41,7 @@ class Ledger {
   uint64_t records() const { return authors_.size(); }
 
   std::function<void(const std::string&)> tell;  // hears of starts and ends, if it is set
+  TwinVolumes twins;  // has the tasks of its job instead
 
  private:
   struct Writer {

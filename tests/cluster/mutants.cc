@@ -434,6 +434,8 @@ std::string_view mutant_name(Mutant mutant) {
     case Mutant::kEndedTaskStillWrites: return "a task counts as ended while it still writes";
     case Mutant::kVolumeIsDeletedWithItsTask: return "a named volume is deleted with its container";
     case Mutant::kHomesAreNotStored: return "the servers do not store the homes that nodes report";
+    case Mutant::kLeaseIsNotEnforced: return "a task outlives its lease";
+    case Mutant::kTaskWritesToItsMoment: return "a moment shares a file with its source";
     case Mutant::kEndOfPredecessorWakesNobody: return "the end of an allocation does not wake its successor";
     case Mutant::kClientForgetsAnAlloc: return "a restarted client forgets an alloc";
     case Mutant::kClientForgetsWhatIsOver: return "a restarted client forgets what is over";

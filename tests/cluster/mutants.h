@@ -53,6 +53,8 @@ enum class Mutant : uint8_t {
   kEndedTaskStillWrites,
   kVolumeIsDeletedWithItsTask,
   kHomesAreNotStored,
+  kLeaseIsNotEnforced,
+  kTaskWritesToItsMoment,
   kEndOfPredecessorWakesNobody,
   // Clients
   kClientForgetsAnAlloc,  // when it restarts

@@ -110,6 +110,8 @@ void SimNode::boot(const std::vector<std::string>& servers, bool trace) {
 }
 
 void SimNode::end(End how) {
+  // Tasks outlive a killed program, but no power cut.
+  if (program_ == nullptr && whole_ != nullptr && how == End::kPowerCut) whole_->end(how);
   if (program_ == nullptr) return;
   program_->over = true;
   if (whole_ != nullptr) whole_->end(how);

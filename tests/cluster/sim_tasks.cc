@@ -23,6 +23,8 @@ struct SimTasks::Process {
   int fd = -1;  // of the MachineLoop
   std::optional<drivers::ExitResult> exit;
   std::string data;  // the directory of its records
+  MonoTime paused_until = {};
+  std::optional<MonoTime> lease_end = {};
 };
 
 class SimTasks::Handle final : public drivers::Task {
@@ -48,6 +50,23 @@ class SimTasks::Handle final : public drivers::Task {
     return {};
   }
   Result<> signal(int) override { return {}; }
+  Result<> pause(MonoTime until) override {
+    if (life_ != tasks_.life_) return program_is_gone();
+    if (process_->exit) return {Code::kNotFound, "it has ended"};
+    process_->paused_until = until;
+    return {};
+  }
+  Result<> resume() override {
+    if (life_ != tasks_.life_) return program_is_gone();
+    if (std::exchange(process_->paused_until, {}) > tasks_.machine_.loop().now()) return {};
+    return {Code::kTimeout, "the pause had ended already"};
+  }
+  Result<> extend_lease(MonoTime end) override {
+    if (life_ != tasks_.life_) return program_is_gone();
+    if (!process_->lease_end) return Task::extend_lease(end);
+    process_->lease_end = std::max(*process_->lease_end, end);
+    return {};
+  }
   Result<drivers::TaskStats> stats() override { return drivers::TaskStats{}; }
   Result<std::unique_ptr<drivers::ExecSession>> exec(drivers::ExecRequest) override {
     return Error(Code::kUnsupported, "nothing runs inside a simulated task");
@@ -120,12 +139,42 @@ std::filesystem::path SimTasks::data_directory(const drivers::TaskConfig& config
 }
 
 void SimTasks::end_writing(const Process& process) {
+  storage.ledger->twins.end(process.handle.id);
   auto end = [ledger = storage.ledger, task = process.handle.id] { ledger->end(task); };
   if (machine_.mutant() != Mutant::kEndedTaskStillWrites) end();
   else machine_.loop().start_timer(machine_.loop().now() + std::chrono::seconds(1), std::move(end));
 
   if (machine_.mutant() == Mutant::kVolumeIsDeletedWithItsTask && process.data.starts_with(storage.named_volumes))
     std::filesystem::remove_all(process.data);
+}
+
+void SimTasks::write_twins(const std::shared_ptr<Process>& process) {
+  if (process->exit) return;
+  if (machine_.loop().now() >= process->paused_until) storage.ledger->twins.write(process->handle.id);
+
+  // This is what a hard link in place of a clone would do.
+  std::error_code ignored;
+  const std::filesystem::path named = storage.named_volumes;
+  if (machine_.mutant() == Mutant::kTaskWritesToItsMoment) {
+    for (const auto& instance : std::filesystem::directory_iterator(named.parent_path() / "dynamic/.copies", ignored))
+      std::filesystem::copy_file(named / "default/left/pages", instance.path() / "moment/named-volume-left/pages",
+                                 std::filesystem::copy_options::overwrite_existing, ignored);
+  }
+
+  // Bursts of writes fall between the steps of a copy.
+  const auto wait = std::chrono::microseconds(1 + rng_.below(rng_.chance(3, 4) ? 5'000 : 500'000));
+  machine_.loop().start_timer(machine_.loop().now() + wait, [this, weak = std::weak_ptr(process)] {
+    if (const std::shared_ptr<Process> still = weak.lock()) write_twins(still);
+  });
+}
+
+void SimTasks::keep_lease(const std::shared_ptr<Process>& process) {
+  if (process->exit || !process->lease_end || machine_.mutant() == Mutant::kLeaseIsNotEnforced) return;
+  if (machine_.loop().now() >= *process->lease_end) return exit_now(*process, by_signal(SIGKILL));
+
+  machine_.loop().start_timer(*process->lease_end, [this, weak = std::weak_ptr(process)] {
+    if (const std::shared_ptr<Process> still = weak.lock()) keep_lease(still);
+  });
 }
 
 std::shared_ptr<SimTasks::Process> SimTasks::begin(const std::string& driver, const drivers::TaskConfig& config) {
@@ -143,8 +192,16 @@ std::shared_ptr<SimTasks::Process> SimTasks::begin(const std::string& driver, co
                                         .alloc = key,
                                         .fd = machine_.loop().new_descriptor()});
   processes_[config.id] = process;
+  const bool is_twin = storage.ledger != nullptr && config.job_id == TwinVolumes::kJob;
+  if (is_twin) {
+    storage.ledger->twins.begin(config.id, machine_.ip(), storage.named_volumes + "/default");
+    write_twins(process);
+  }
+  process->lease_end = config.lease_end;
+  keep_lease(process);
+
   for (const std::string& entry : config.env) {
-    if (storage.ledger == nullptr || !entry.starts_with("NOMAD_ALLOC_NAME=")) continue;
+    if (storage.ledger == nullptr || is_twin || !entry.starts_with("NOMAD_ALLOC_NAME=")) continue;
     process->data = data_directory(config);
     storage.ledger->begin(config.id, entry.substr(entry.find('=') + 1), machine_.ip(), process->data);
   }
@@ -174,7 +231,10 @@ void SimTasks::exit_now(Process& process, drivers::ExitResult how) {
 void SimTasks::end(End how) {
   ++life_;
   if (how != End::kPowerCut) return;
-  for (const auto& [id, process] : std::exchange(processes_, {})) exit_now(*process, by_signal(SIGKILL));
+  for (const auto& [id, process] : std::exchange(processes_, {})) {
+    if (storage.ledger != nullptr) storage.ledger->twins.lose_power(id);
+    exit_now(*process, by_signal(SIGKILL));
+  }
 }
 
 }  // namespace steppe::cluster

@@ -35,6 +35,8 @@ class SimTasks {
   std::shared_ptr<Process> begin(const std::string& driver, const drivers::TaskConfig& config);
   std::filesystem::path data_directory(const drivers::TaskConfig& config) const;
   void end_writing(const Process& process);
+  void write_twins(const std::shared_ptr<Process>& process);
+  void keep_lease(const std::shared_ptr<Process>& process);
   void exit_after(const std::shared_ptr<Process>& process, Duration time, drivers::ExitResult how);
   void exit_now(Process& process, drivers::ExitResult how);
 

@@ -4,6 +4,7 @@
 #include <fstream>
 
 #include "agent/client/services/service_host.h"
+#include "agent/client/standby/standby_orders.h"
 #include "agent/client/volumes/volume_host.h"
 #include "agent/model/edge.h"
 #include "agent/schema/node.pb.h"
@@ -48,6 +49,7 @@ struct WholeClient::Program {
   std::unique_ptr<client::NodeNetworks> networks;
   std::unique_ptr<client::ServiceHost> services;
   std::unique_ptr<client::VolumeHost> volumes;
+  std::unique_ptr<client::StandbyOrders> standby;
   std::unique_ptr<client::Client> client;
 };
 
@@ -87,6 +89,7 @@ void WholeClient::keep_records_in(Ledger& ledger) {
   has_data_ = true;
   for (const char* name : {"alloc", "named", "host/declared"}) fs::create_directories(base_ / name);
   ledger.add_disk(base_);
+  ledger.twins.add_disk(base_ / "dynamic/.copies");
   tasks_.storage = {&ledger, base_ / "named", base_ / "host"};
 }
 
@@ -108,9 +111,12 @@ void WholeClient::add_volumes(Program& program, endpoint::Caller& caller, const 
                                         .records_dir = base_ / "records",
                                         .csi_dir = base_ / "csi",
                                         .named_dir = config.named_volume_dir,
-                                        .host_path_root = config.host_path_root};
+                                        .host_path_root = config.host_path_root,
+                                        .allow_host_paths = true};
   program.volumes = client::VolumeHost::make(machine_.loop(), logger, caller, settings, "global");
   program.volumes->serve(*machine_.program()->dispatcher);
+  program.standby = std::make_unique<client::StandbyOrders>(*program.volumes);
+  program.standby->serve(*machine_.program()->dispatcher);
   config.volumes = program.volumes.get();
 }
 

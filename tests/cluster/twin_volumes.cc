@@ -1,0 +1,100 @@
+#include "tests/cluster/twin_volumes.h"
+
+#include <format>
+#include <fstream>
+
+#include "init/sys/kernel/beneath.h"
+
+namespace steppe::cluster {
+namespace {
+
+// A file spans several blocks of the mirror, so a copy that is put together from two moments differs from both.
+constexpr size_t kTwinPage = 8192, kTwinPages = 5;
+
+std::string pages_in(const std::filesystem::path& volume) {
+  const Result<kernel::Beneath> tree = kernel::Beneath::at(volume);
+  return tree.ok() ? tree->read("pages", Bytes::mib(1)).value_or("") : "";
+}
+
+size_t hash_of(const std::pair<std::string, std::string>& state) {
+  return std::hash<std::string>()(state.first) * 31 + std::hash<std::string>()(state.second);
+}
+
+}  // namespace
+
+void TwinVolumes::store(const Writer& writer) {
+  if (!writer.has_disk) return;
+  std::ofstream(writer.volumes / "left/pages") << writer.state.first;
+  std::ofstream(writer.volumes / "right/pages") << writer.state.second;
+  states_.insert(hash_of(writer.state));
+}
+
+void TwinVolumes::begin(const std::string& task, const std::string& node, const std::filesystem::path& volumes) {
+  for (const char* side : {"left", "right"}) std::filesystem::create_directories(volumes / side);
+  State state{pages_in(volumes / "left"), pages_in(volumes / "right")};
+  if (tell) tell(std::format("the twin ({:.8}) starts on {}", task, node));
+
+  if (fault_.empty() && !writers_.empty() && !may_overlap_)
+    fault_ = std::format("two leases: {:.8} starts on {} beside {:.8}", task, node, writers_.begin()->first);
+  if (fault_.empty() && !states_.empty() && !states_.contains(hash_of(state)))
+    fault_ = std::format("torn start: {:.8} starts on {} with volumes that never were together", task, node);
+  if (!last_node_.empty() && last_node_ != node) ++changes_of_node_;
+  last_node_ = node;
+  disk_is_lost_ = false;
+
+  state.first.resize(kTwinPage * kTwinPages, '.');
+  state.second.resize(kTwinPage * kTwinPages, '.');
+  store(writers_[task] = {volumes, state, state});
+}
+
+void TwinVolumes::write(const std::string& task) {
+  Writer& writer = writers_.at(task);
+  std::string& pages = rng_->chance(1, 2) ? writer.state.first : writer.state.second;
+  const std::string number = std::format("{:012}", ++writes_);
+  pages.replace(rng_->below(kTwinPages) * kTwinPage, number.size(), number);
+
+  store(writer);
+  if (rng_->chance(1, 10)) writer.synced = writer.state;
+}
+
+void TwinVolumes::end(const std::string& task) {
+  if (writers_.erase(task) > 0 && tell) tell(std::format("the twin ({:.8}) ends", task));
+}
+
+void TwinVolumes::lose_power(const std::string& task) {
+  const auto found = writers_.find(task);
+  if (found == writers_.end()) return;
+
+  found->second.state = found->second.synced;
+  store(found->second);
+  end(task);
+}
+
+bool TwinVolumes::lose_disk(const std::string& node) {
+  if (writers_.size() != 1 || last_node_ != node || disk_is_lost_) return false;
+
+  Writer& writer = writers_.begin()->second;
+  for (const char* file : {"left/pages", "right/pages"}) std::filesystem::remove(writer.volumes / file);
+  writer.has_disk = false;
+  disk_is_lost_ = true;
+  return true;
+}
+
+std::string TwinVolumes::fault() {
+  for (const std::filesystem::path& disk : disks_) {
+    std::error_code absent;
+    for (const auto& instance : std::filesystem::directory_iterator(disk, absent)) {
+      const std::filesystem::path copy = instance.path() / "complete";
+      if (!std::filesystem::exists(copy / "manifest.json") || !std::filesystem::exists(copy / "named-volume-left"))
+        continue;
+
+      const size_t state = hash_of({pages_in(copy / "named-volume-left"), pages_in(copy / "named-volume-right")});
+      copied_.insert(state);
+      if (fault_.empty() && !states_.contains(state))
+        fault_ = "torn copy: a complete copy equals no moment of its source";
+    }
+  }
+  return fault_;
+}
+
+}  // namespace steppe::cluster
