@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Builds stand-ins for public container images from Debian's packages, and prints the registry storage that has them.
 
-    images.py NAME...    busybox, nginx, redis, postgres, haproxy, game, wireguard;
+    images.py NAME...    busybox, nginx, redis, postgres, sqlite, haproxy, game, wireguard;
                          traefik and prometheus, from the programs that $TRAEFIK and $PROMETHEUS name
 
 They behave as the public ones do where a runtime can tell: who they start as, where they log, their volumes and their
@@ -135,6 +135,10 @@ def web_server(name: str, port: int) -> None:
     STORAGE.image(name, on_base("nginx", fill), config)
 
 
+def sqlite() -> None:
+    STORAGE.image("library/sqlite:3", on_base("sqlite3", lambda _: None), {"Cmd": ["sqlite3"], "Env": [PATH]})
+
+
 def redis() -> None:
     def fill(tar: tarfile.TarFile) -> None:
         add(tar, "data/", uid=998, gid=998)
@@ -194,6 +198,7 @@ IMAGES: dict[str, tuple[str, Callable[[], None]]] = {
     "game": ("alexwhen/docker-2048:latest", lambda: web_server("alexwhen/docker-2048:latest", 8080)),
     "redis": ("library/redis:7", redis),
     "postgres": ("library/postgres:17", postgres),
+    "sqlite": ("library/sqlite:3", sqlite),
     "haproxy": ("library/haproxy:3.0", haproxy),
     "wireguard": ("linuxserver/wireguard:latest", wireguard),
     "traefik": ("library/traefik:v3", traefik),

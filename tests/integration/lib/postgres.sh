@@ -75,6 +75,7 @@ has_more_than() { [ "$(wc -l <acknowledged)" -gt "$1" ]; }
 has_all_rows() {
   await has_more_than $(($(wc -l <acknowledged) + 3))
   sort acknowledged >wanted
+  await in_task db true # Its node may be connecting again.
   in_task db 'psql -U postgres -Atc "select i from t"' | sort >stored
   expect "$1: it has all $(wc -l <wanted) acknowledged rows" diff /dev/null <(comm -23 wanted stored)
 }

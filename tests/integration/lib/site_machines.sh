@@ -63,7 +63,7 @@ add_machine() {
   mkdir "$work/$1"
   touch "$work/$1/console"
   mkfifo "$work/$1/keys"
-  truncate -s 6G "$work/$1/disk"
+  truncate -s "${machine_disk_size:-6G}" "$work/$1/disk"
   cp /usr/share/OVMF/OVMF_VARS_4M.fd "$work/$1/vars"
   must ip tuntap add "to-$1" mode tap
   ip link set "to-$1" master lan up
@@ -141,6 +141,25 @@ journal_of() { curl -fsS -m 10 "http://${address[$1]}:8080/boots" | uniq | tr '\
 journal_grows() {
   reaches "$2" "^${boots[$1]:-}([0-9a-f-]{36} )+$" journal_of "$1"
   boots[$1]=$(cat "$work/out")
+}
+
+# offer_image NAME TAG: serves a stand-in as an archive, since the set-up page configures no registry mirror.
+offer_image() (
+  local from=http://$gateway:5000/v2/library/$1 accept='Accept: application/vnd.oci.image' blob
+  mkdir "$1.image" && cd "$1.image" || exit 1
+  blob=$(curl -fsS -H "$accept.index.v1+json" "$from/manifests/$2" | jq -r '.manifests[0].digest') || exit 1
+  curl -fsS -H "$accept.manifest.v1+json" "$from/manifests/$blob" |
+    jq "[{Config: .config.digest[7:], RepoTags: [\"$1:$2\"], Layers: [.layers[].digest[7:]]}]" >manifest.json || exit 1
+  for blob in $(jq -r '.[] | .Config, .Layers[]' manifest.json); do curl -fsS -o "$blob" "$from/blobs/sha256:$blob" || exit 1; done
+  tar -cf "../www/$1.image" -- *
+)
+
+# add_guest MACHINE: installs the image `first` as a client, and starts it.
+add_guest() {
+  add_machine "$1"
+  start_from_stick "$1" first
+  install_machine "$1" client
+  start_machine "$1"
 }
 
 # roll_out IMAGE VERSION STATUS [FLAG...]: publishes the image, and waits until its rollout has stopped with that status.

@@ -10,24 +10,6 @@ site_image third -var version=0.1.2
 . /src/tests/integration/lib/postgres.sh
 export STEPPE_VM_DEADLINE=${STEPPE_VM_DEADLINE:-1800}
 
-# offer_image NAME TAG: serves a stand-in as an archive, since the set-up page configures no registry mirror.
-offer_image() (
-  local from=http://$gateway:5000/v2/library/$1 accept='Accept: application/vnd.oci.image' blob
-  mkdir "$1.image" && cd "$1.image" || exit 1
-  blob=$(curl -fsS -H "$accept.index.v1+json" "$from/manifests/$2" | jq -r '.manifests[0].digest') || exit 1
-  curl -fsS -H "$accept.manifest.v1+json" "$from/manifests/$blob" |
-    jq "[{Config: .config.digest[7:], RepoTags: [\"$1:$2\"], Layers: [.layers[].digest[7:]]}]" >manifest.json || exit 1
-  for blob in $(jq -r '.[] | .Config, .Layers[]' manifest.json); do curl -fsS -o "$blob" "$from/blobs/sha256:$blob" || exit 1; done
-  tar -cf "../www/$1.image" -- *
-)
-
-add_guest() {
-  add_machine "$1"
-  start_from_stick "$1" first
-  install_machine "$1" client
-  start_machine "$1"
-}
-
 all_is_back() {
   has_all_rows "$1"
   expect_text "$1: the database has kept its allocation" "^$database$" live db ID

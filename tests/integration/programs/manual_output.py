@@ -13,7 +13,8 @@ VARYING = [
     (r"\b[0-9a-f]{8,}(-[0-9a-f]{4,})*\b", "<id>"),
     (r"\b\d+(\.\d+){3}\b", "<address>"),
     (r":[23]\d{4}\b", ":<dynamic port>"),
-    (r"\b(\d+[hms])+(?= ago| from now)", "<duration>"),
+    (r"\b(\d+[hms])+(?= ago| from now| old)", "<duration>"),
+    (r"sent .* paused for \d+ ms", "<sizes and pause>"),
     (r"(?<=index )\d+", "<index>"),
     (r"\s+", " "),
 ]
