@@ -21,6 +21,7 @@
 namespace steppe::conditions {
 namespace {
 
+constexpr Duration kLongReboot = std::chrono::minutes(3);
 constexpr Duration kOtherWritersLook = std::chrono::seconds(30);  // another job's changes do not mark this one
 
 // Returns the node's name, or its id where the name could mean another node.
@@ -197,6 +198,25 @@ void examine_loss(const state::Snapshot& snapshot, const schema::Job& job, const
                ", or go on with what its volumes hold now: " + accept_step(job, home.name())});
 }
 
+// A rollout or a reboot keeps the allocation on its node, so the scheduler has nothing that it cannot place.
+void examine_kept_alloc(const state::Snapshot& snapshot, const schema::Job& job, const schema::Home& home,
+                        Findings& out) {
+  const schema::HomeCopy* copy = volumes::home_copy(snapshot, home);
+  const auto node = copy != nullptr ? volumes::find_node(snapshot, copy->node_id()) : std::nullopt;
+  if (!node || node->status() != state::NodeStatus::kDown || absence_excused_until(*node)) return;
+
+  const auto is_kept = [&](const state::AllocView& alloc) {
+    return !alloc.terminal() && alloc.name() == home.name() && alloc.node_id() == node->id();
+  };
+  const auto allocs = snapshot.allocs_by_job(job.namespace_(), job.id(), state::Incarnation::kCurrent);
+  const std::optional<Advice> recovery = how_to_recover(snapshot, home);
+  if (!recovery || std::ranges::none_of(allocs, is_kept)) return;
+
+  const std::string cause =
+      std::format("instance {} waits for node {}, which has not come back from a reboot", home.name(), node->name());
+  out.add(kWaitsForHome, home.name(), {cause, "bring that node back, " + *recovery}).hold = kLongReboot;
+}
+
 void examine_other_writers(const state::Snapshot& snapshot, const schema::Job& job, const schema::TaskGroup& group,
                            const schema::Home& home, WallTime now, Findings& out) {
   const schema::HomeCopy* copy = volumes::home_copy(snapshot, home);
@@ -236,6 +256,7 @@ void examine_copies(const state::Snapshot& snapshot, const schema::Job& job, Wal
     if (group == nullptr) continue;
 
     examine_faults(snapshot, job, home, out);
+    examine_kept_alloc(snapshot, job, home, out);
     examine_other_writers(snapshot, job, *group, home, now, out);
 
     // The data of an empty start is not lost while the owner can go back to it.
