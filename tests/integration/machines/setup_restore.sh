@@ -26,7 +26,8 @@ SH
 must on s2 install -D installer $root/usr/bin/steppe-node
 
 enter_maintenance() {
-  on s2 setsid -f "$bin/steppe" maintenance -root $root -run $root/run/steppe >console 2>&1
+  # The program ends with its parent, and setsid does not stay.
+  on s2 setsid -f sh -c '"$@"; exit' sh "$bin/steppe" maintenance -root $root -run $root/run/steppe >console 2>&1
   await grep '^code ' console
   code=$(sed -n 's/^code //p' console)
 }

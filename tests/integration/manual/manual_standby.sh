@@ -19,6 +19,7 @@ example standby 'job home failover' ''
 await runs_on journal c1
 expect "the journal has its first line" in_task journal 'test "$(wc -l </data/journal)" -ge 1'
 
-{ head -n 1 journal.nomad.hcl; block standby 'steppe_failover'; tail -n +2 journal.nomad.hcl; } >auto.nomad.hcl
+{ head -n 1 journal.nomad.hcl; block standby 'steppe_failover' | sed -n '/^meta {/,/^}/p'; tail -n +2 journal.nomad.hcl; } >auto.nomad.hcl
+must grep -q steppe_failover auto.nomad.hcl
 expect "the settings of automatic failover are accepted" steppe job validate auto.nomad.hcl
 end_test
