@@ -17,6 +17,7 @@ AGENT = re.compile(r"(client|plugin|server|logs|ui|telemetry|service_catalog|con
 CONFIG = 'config { image = "busybox:1" }\n'
 # Each row wraps what begins so into the next larger block.
 WRAPPERS = [
+    (r"meta {\s+steppe_", 'group "g" {\n%s# task …\n}\n'),
     ("connect ", 'network { mode = "bridge" }\nservice {\nname = "s"\n%s}\n'),
     ("service ", 'network {\nport "http" {}\n}\n%s'),
     ("device ", "resources {\n%s}\n"),
