@@ -11,6 +11,7 @@
 #include "agent/schema/conditions.pb.h"
 #include "agent/schema/connect.pb.h"
 #include "agent/schema/containers.pb.h"
+#include "agent/schema/content.pb.h"
 #include "agent/schema/gossip.pb.h"
 #include "agent/schema/homes.pb.h"
 #include "agent/schema/hosts.pb.h"

@@ -5,6 +5,7 @@
 #include "agent/endpoint/methods_cluster.h"
 #include "agent/endpoint/methods_conditions.h"
 #include "agent/endpoint/methods_containers.h"
+#include "agent/endpoint/methods_content.h"
 #include "agent/endpoint/methods_data.h"
 #include "agent/endpoint/methods_homes.h"
 #include "agent/endpoint/methods_netboot.h"
@@ -185,6 +186,7 @@
   STEPPE_BACKUP_METHODS(X) \
   STEPPE_CONDITION_METHODS(X) \
   STEPPE_CONTAINERS_METHODS(X) \
+  STEPPE_CONTENT_METHODS(X) \
   STEPPE_VOLUME_METHODS(X) \
   STEPPE_HOME_METHODS(X) \
   STEPPE_STANDBY_METHODS(X) \

@@ -183,6 +183,7 @@ constexpr HttpRoute kRoutes[] = {
 #include "agent/endpoint/routes_nodes.inc"
 #include "agent/endpoint/routes_conditions.inc"
 #include "agent/endpoint/routes_containers.inc"
+#include "agent/endpoint/routes_content.inc"
 #include "agent/endpoint/routes_data.inc"
 #include "agent/endpoint/routes_backups.inc"
 #include "agent/endpoint/routes_volumes.inc"

@@ -283,7 +283,9 @@ Result<ArtifactFetcher::Notes> work(int order_fd, int directory_fd, kernel::File
     return ArtifactFetcher::Notes();
   }
   kernel::Fd source;
-  if (plan.url.scheme == "file") {
+  if (!plan.content.empty()) {
+    source = kernel::Fd(kContentFd);
+  } else if (plan.url.scheme == "file") {
     STEPPE_TRY(source, open_local_source(plan.url.target, task_dir, order));
   }
   kernel::Confinement wanted;

@@ -13,6 +13,8 @@ namespace steppe::client {
 // seccomp, with no files in reach but the task's and those that names and TLS need (kernel::confine_self), and its crash is an
 // error message.
 
+inline constexpr int kContentFd = 7;  // ArtifactFetcher::Request::content
+
 struct ArtifactOrder {
   ArtifactFetcher::Request request;
   ArchiveLimits limits;

@@ -89,6 +89,7 @@ struct Place {
 io::Task<Result<ArtifactFetcher::Notes>> ChildArtifactFetcher::fetch(const kernel::Beneath& task_dir, Request request, io::Deadline deadline) {
   // What is plainly wrong is said without a process.
   STEPPE_CO_TRY(const ArtifactPlan plan, ArtifactPlan::make(request));
+  if (!plan.content.empty() && request.content == nullptr) co_return Error(Code::kInvalid, "only a job can use content that the cluster holds");
   STEPPE_CO_TRY(kernel::Fd directory, task_dir.open(".", O_RDONLY | O_DIRECTORY));
   while (running_ >= kMaxConcurrent) STEPPE_CO_TRY_VOID(co_await freed_.wait(deadline));
   ++running_;
@@ -108,6 +109,7 @@ io::Task<Result<ArtifactFetcher::Notes>> ChildArtifactFetcher::fetch(const kerne
   options.environment = {"PATH=/usr/bin:/bin"};
   options.environment.insert(options.environment.end(), settings_.environment.begin(), settings_.environment.end());
   options.descriptors = {{sealed.get(), 3}, {directory.get(), 4}, {answer.write.get(), 5}};
+  if (order.request.content != nullptr) options.descriptors.emplace_back(order.request.content->get(), kContentFd);
   resolver::CatalogLookup lookup;
   if (settings_.catalog) lookup = std::bind_front(look_up_for_job, &settings_, order.request.space);
   resolver::NameChannel names(loop_, std::move(lookup));

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/lib/content_names/content_names.h"
 #include "init/base/text.h"
 
 namespace steppe::client {
@@ -189,6 +190,11 @@ Result<ArtifactPlan> ArtifactPlan::make(const ArtifactFetcher::Request& request)
   out.git = written.git;
   out.s3 = written.s3;
   if (out.git && request.mode == "file") return invalid("a git repository is a directory: leave mode out");
+  if (content::is_artifact_source(source)) {
+    STEPPE_TRY(const content::ArtifactName name, content::ArtifactName::parse(source));
+    out.content = name.digest;
+    source = "file:///" + name.escaped_file_name();
+  }
   STEPPE_TRY(out.url, Url::parse(source));
   size_t scheme = source.find("://");
   if (source.find("//", scheme == source.npos ? 0 : scheme + 3) < source.find('?')) {

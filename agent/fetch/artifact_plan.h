@@ -44,6 +44,7 @@ struct ArtifactPlan {
   bool insecure = false;
   std::optional<GitSource> git;
   std::optional<S3Source> s3;
+  std::string content;  // the digest of a source that the cluster holds; `url` then has only the file's name
 
   static Result<ArtifactPlan> make(const ArtifactFetcher::Request& request);
 };

@@ -31,6 +31,7 @@ class ArtifactFetcher {
     Bytes max_bytes;  // of what it unpacks to, beside the fetcher's own limit; 0: no other
     std::string space = {};  // the job's namespace, in which a service's name is looked up first
     std::function<void(std::string)> on_progress = {};  // gets a sentence now and then while a long download runs
+    const kernel::Fd* content = nullptr;  // the file of a source that the cluster holds; outlives the fetch
   };
   // What of an archive was left out, and why: for a task event. Mostly empty.
   using Notes = std::vector<std::string>;

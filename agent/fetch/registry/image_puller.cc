@@ -8,6 +8,8 @@
 
 #include "agent/fetch/registry/endpoints.h"
 #include "agent/fetch/registry/pull_child.h"
+#include "agent/fetch/registry/pull_state.h"
+#include "agent/lib/content_names/content_names.h"
 #include "agent/lib/resolver/name_channel.h"
 #include "init/base/or_default.h"
 #include "init/base/text.h"
@@ -43,24 +45,6 @@ double mebibytes(uint64_t bytes) { return static_cast<double>(bytes) / (1 << 20)
 
 }  // namespace
 
-// One task's pull.
-struct ImagePuller::Pull {
-  const Request& request;
-  Reference name;
-  io::Deadline deadline;
-  std::optional<Stored> copy;  // what the node has under that name
-  Endpoint endpoint;           // where the layers are; without a URL: in `archive`
-  int archive = -1;
-  size_t layers = 0, layers_done = 0;
-  uint64_t bytes = 0, bytes_done = 0;
-  std::set<const kernel::Fd*> running;  // the children's answers
-};
-
-// The right to get an image or a layer, while others who want the same wait.
-struct ImagePuller::Turn {
-  std::shared_ptr<void> held;
-};
-
 ImagePuller::ImagePuller(io::Loop& loop, ImageStore& store, Settings settings)
     : loop_(loop),
       store_(store),
@@ -80,17 +64,19 @@ io::Task<Result<ImagePuller::Turn>> ImagePuller::take_turn(std::string key, io::
 }
 
 io::Task<Result<PullAnswer>> ImagePuller::run_child(Pull& pull, PullOrder order, const ImageStore::Staging& staging,
-                                                    io::Deadline deadline, const client::PartialDownload* partial) {
+                                                    io::Deadline deadline, const client::PartialDownload* partial,
+                                                    int archive) {
   order.image = pull.name.text();
   order.patience.idle = std::min(order.patience.idle, settings_.options.pull_idle_limit);
-  if (order.step == Step::kUnpack) order.patience = {8, settings_.options.pull_idle_limit};
+  if (order.step == Step::kUnpack || order.step == Step::kDownload) order.patience = {8, settings_.options.pull_idle_limit};
   STEPPE_CO_TRY(const kernel::Fd sealed,
                 kernel::sealed_memfd("pull-order", as_bytes(order.encode()), kernel::Executable::kNo));
   STEPPE_CO_TRY(const kernel::Fd answer, kernel::memory_file("pull-answer"));
   io::SpawnOptions options{.program = settings_.program, .arguments = {kPullCommand}};
   std::ranges::copy_if(settings_.environment, std::back_inserter(options.environment), passes_to_child);
   options.descriptors = {{sealed.get(), kOrderFd}, {staging.root.get(), kDirectoryFd}, {answer.get(), kAnswerFd}};
-  if (pull.archive >= 0) options.descriptors.emplace_back(pull.archive, kArchiveFd);
+  if (archive < 0) archive = pull.archive;
+  if (archive >= 0) options.descriptors.emplace_back(archive, kArchiveFd);
   resolver::NameChannel names(loop_, catalog_);
   STEPPE_CO_TRY_VOID(names.offer_to(options));
 
@@ -116,20 +102,31 @@ io::Task<void> ImagePuller::discard(ImageStore::Staging staging) {
   (void)co_await io::run_blocking(loop_, [&] { return store_.discard(staging); });
 }
 
+// A namespace proves by its own download that it may have a private layer, so the scope is part of the key.
+io::Task<Result<PullAnswer>> ImagePuller::run_resuming(Pull& pull, PullOrder order, std::string scope,
+                                                       const ImageStore::Staging& staging, io::Deadline deadline) {
+  const auto claim = [&] { return client::PartialDownload::claim(store_.path(), scope + "\n" + order.layer.digest); };
+  const Result<client::PartialDownload> partial = co_await io::run_blocking(loop_, claim);
+  Result<PullAnswer> answer =
+      co_await run_child(pull, std::move(order), staging, std::move(deadline), partial.ok() ? &*partial : nullptr);
+  if (partial.ok()) co_await partial->finish(loop_, answer.ok() ? Result<>() : answer.error());
+  co_return answer;
+}
+
 io::Task<Result<>> ImagePuller::unpack_one(Pull& pull, Layer layer, std::string scope, io::Deadline deadline) {
   STEPPE_CO_TRY(const Turn turn, co_await take_turn(layer.diff_id, deadline));
   const bool there = co_await io::run_blocking(loop_, [&] { return store_.has_layer(layer.diff_id, scope); });
   if (there) co_return Result<>();
   STEPPE_CO_TRY(const io::Permits::Held place, co_await downloads_.take(deadline));
   STEPPE_CO_TRY(ImageStore::Staging staging, co_await io::run_blocking(loop_, [&] { return store_.stage(); }));
-  PullOrder order{.step = Step::kUnpack, .endpoint = pull.endpoint, .layer = layer};
-  // A namespace proves by its own download that it may have a private layer, so the scope is part of the key.
-  const auto claim = [&] { return client::PartialDownload::claim(store_.path(), scope + "\n" + layer.digest); };
-  const Result<client::PartialDownload> partial = co_await io::run_blocking(loop_, claim);
-  const Result<PullAnswer> answer =
-      co_await run_child(pull, std::move(order), staging, deadline, partial.ok() ? &*partial : nullptr);
+  Result<PullAnswer> answer;
+  if (pull.through_cluster) {
+    answer = co_await unpack_from_cluster(pull, layer, staging, deadline);
+  } else {
+    PullOrder order{.step = Step::kUnpack, .endpoint = pull.endpoint, .layer = layer};
+    answer = co_await run_resuming(pull, std::move(order), scope, staging, deadline);
+  }
   Result<> done = answer.ok() ? Result<>() : answer.error();
-  if (partial.ok()) co_await partial->finish(loop_, done);
 
   if (answer.ok()) {
     for (const std::string& note : answer->unpacked.notes) {
@@ -166,6 +163,7 @@ io::Task<void> ImagePuller::report_progress(Pull& pull, std::stop_token stop) {
     if (!slept.ok()) co_return;
     uint64_t bytes = pull.bytes_done;
     for (const kernel::Fd* answer : pull.running) bytes += downloaded_by(*answer);
+    for (const auto& [digest, arrived] : pull.arriving) bytes += arrived;
     pull.request.tell(std::format("Image pull progress: {} of {} layers, {:.1f} of {:.1f} MiB", pull.layers_done,
                                   pull.layers, mebibytes(bytes), mebibytes(pull.bytes)));
   }
@@ -281,6 +279,9 @@ io::Task<Result<Image>> ImagePuller::from_endpoint(Pull& pull, Endpoint endpoint
 
   pull.endpoint = std::move(endpoint);
   pull.endpoint.authorization = answer->authorization;
+  pull.documents = std::move(answer->documents);
+  if (pull.resolves_only) co_return std::move(answer->image);
+
   // Anybody may claim any digest, so a layer is everybody's only when it was really sent to nobody in particular.
   Stored stored{.name = pull.name.text(),
                 .scope = answer->credentials_sent ? pull.request.space : "",
@@ -294,7 +295,7 @@ io::Task<Result<Image>> ImagePuller::from_endpoint(Pull& pull, Endpoint endpoint
 }
 
 io::Task<Result<Image>> ImagePuller::from_registry(Pull& pull) {
-  pull.request.tell("Downloading image");
+  if (!pull.resolves_only) pull.request.tell("Downloading image");
   STEPPE_CO_TRY(std::vector<Endpoint> places, co_await endpoints(pull));
   std::vector<std::string> failures;
   Code code = Code::kUnavailable;
@@ -333,7 +334,8 @@ io::Task<Result<Image>> ImagePuller::from_registry(Pull& pull) {
 io::Task<Result<Image>> ImagePuller::obtain(Pull& pull) {
   const Request& request = pull.request;
   const std::string name = pull.name.text(), key = request.space + "\n" + name;
-  const bool ask_again = request.config.force_pull || pull.name.tag == "latest";
+  const bool is_pushed = pull.name.host == content::kRegistryHost;
+  const bool ask_again = is_pushed ? pull.name.digest.empty() : request.config.force_pull || pull.name.tag == "latest";
   auto find = [&] { return store_.find(name, request.space); };
   pull.copy = co_await io::run_blocking(loop_, find);
   if (pull.copy && !ask_again && !request.archive && !pull.copy->from_docker)
@@ -345,6 +347,7 @@ io::Task<Result<Image>> ImagePuller::obtain(Pull& pull) {
     pull.archive = request.archive.get();
     co_return co_await from_archive(pull, {.step = Step::kReadArchive}, {.name = name, .scope = request.space});
   }
+  if (is_pushed) co_return co_await from_cluster(pull);
   // Another task has just done it.
   if (pull.copy && !request.registry_required && resolved_.contains(key) && resolved_[key] > asked)
     co_return co_await complete(pull, *pull.copy);
@@ -356,6 +359,10 @@ io::Task<Result<Image>> ImagePuller::obtain(Pull& pull) {
     if (image.ok() || image.error().code() != Code::kNotFound) co_return image;
   }
   if (pull.copy && !ask_again) co_return co_await complete(pull, *pull.copy);
+  if (content_ != nullptr && !pull.name.digest.empty() && !pull.copy && !ask_again) {
+    Result<Image> kept = co_await from_cluster(pull);
+    if (kept.ok() || kept.error().code() != client::ClusterContent::kNotThroughCluster) co_return kept;
+  }
   STEPPE_CO_TRY(Image image, co_await from_registry(pull));
   if (resolved_.size() > 1000) resolved_.clear();
   if (!request.keeps_tag) resolved_[key] = loop_.now();

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/fetch/cluster_content.h"
 #include "agent/fetch/partial_downloads.h"
 #include "agent/fetch/registry/credentials.h"
 #include "agent/fetch/registry/image_store.h"
@@ -38,6 +39,8 @@ class ImagePuller {
   ImagePuller(io::Loop& loop, ImageStore& store, Settings settings);
   ~ImagePuller();
   void resolve_by(resolver::CatalogLookup catalog) { catalog_ = std::move(catalog); }
+  // `content` outlives the pulls.
+  void use_cluster(client::ClusterContent& content) { content_ = &content; }
 
   // On success all layers are in the store, and stay until the allocation is released there.
   io::Task<Result<Image>> pull(const Request& request, std::stop_token stop);
@@ -56,8 +59,21 @@ class ImagePuller {
   io::Task<Result<>> unpack_one(Pull& pull, Layer layer, std::string scope, io::Deadline deadline);
   io::Task<void> report_progress(Pull& pull, std::stop_token stop);
   io::Task<Result<PullAnswer>> run_child(Pull& pull, PullOrder order, const ImageStore::Staging& staging,
-                                         io::Deadline deadline, const client::PartialDownload* partial = nullptr);
+                                         io::Deadline deadline, const client::PartialDownload* partial = nullptr,
+                                         int archive = -1);
+  io::Task<Result<PullAnswer>> run_resuming(Pull& pull, PullOrder order, std::string scope,
+                                            const ImageStore::Staging& staging, io::Deadline deadline);
   io::Task<void> discard(ImageStore::Staging staging);
+
+  // These are in cluster_pull.cc.
+  io::Task<Result<Image>> from_cluster(Pull& pull);
+  io::Task<Result<Image>> resolve_in_cluster(Pull& pull, std::string digest);
+  io::Task<Result<std::string>> cluster_document(Pull& pull, std::string digest, bool is_manifest);
+  io::Task<Result<PullAnswer>> unpack_from_cluster(Pull& pull, Layer layer, const ImageStore::Staging& staging,
+                                                   io::Deadline deadline);
+  io::Task<Result<>> reach_registry(Pull& pull, io::Deadline deadline);
+  io::Task<Result<kernel::Fd>> download_document(Pull& pull, std::string digest);
+  io::Task<Result<kernel::Fd>> download_layer(Pull& pull, Layer layer, io::Deadline deadline);
 
   io::Loop& loop_;
   ImageStore& store_;
@@ -68,6 +84,7 @@ class ImagePuller {
   io::Event freed_;
   std::map<std::string, MonoTime> resolved_;  // by namespace and name: when a registry last said what it is
   resolver::CatalogLookup catalog_;
+  client::ClusterContent* content_ = nullptr;
 };
 
 }  // namespace steppe::registry

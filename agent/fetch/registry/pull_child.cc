@@ -129,6 +129,21 @@ Result<> write_leaving_room(const Fd& file, ByteView bytes) {
   return kernel::write_all(file, "the image", bytes);
 }
 
+io::Task<Result<PullAnswer>> download_blob(const Clock& clock, RegistryClient& registry, const PullOrder& order,
+                                           const Fd& directory) {
+  STEPPE_CO_TRY(const Fd file, make_saved_image_file(directory));
+  uint64_t progress = 0;
+  auto take = [&](ByteView bytes) {
+    progress += bytes.size();
+    [[maybe_unused]] const ssize_t told = ::pwrite(kAnswerFd, &progress, sizeof progress, 0);
+    return write_leaving_room(file, bytes);
+  };
+
+  Result<client::PartialFile> kept = client::PartialFile::inherited(clock);
+  STEPPE_CO_TRY_VOID(co_await registry.read_blob(order.layer, take, kept.ok() ? &*kept : nullptr));
+  co_return PullAnswer();
+}
+
 // Layers are read at their places, so a compressed archive is written out first.
 Result<PullAnswer> read_archive(const Reference& wanted, const Fd& directory) {
   Fd archive(kArchiveFd);
@@ -195,6 +210,7 @@ io::Task<Result<PullAnswer>> carry_out(io::Loop& loop, PullOrder order, const Fd
   connector.identify(order.endpoint.certificate, order.endpoint.key);
   RegistryClient registry(loop, connector, order.endpoint, order.patience);
   if (order.step == Step::kUnpack) co_return co_await download_layer(loop, registry, order, directory);
+  if (order.step == Step::kDownload) co_return co_await download_blob(loop, registry, order, directory);
 
   const std::string& reference = wanted.digest.empty() ? wanted.tag : wanted.digest;
   if (!order.known_id.empty()) {
@@ -203,7 +219,10 @@ io::Task<Result<PullAnswer>> carry_out(io::Loop& loop, PullOrder order, const Fd
   }
 
   STEPPE_CO_TRY(Image image, co_await registry.resolve(reference));
-  co_return PullAnswer{std::move(image), order.endpoint.authorization, order.endpoint.credentials_sent};
+  co_return PullAnswer{.image = std::move(image),
+                       .authorization = order.endpoint.authorization,
+                       .credentials_sent = order.endpoint.credentials_sent,
+                       .documents = registry.documents()};
 }
 
 io::Task<void> keep_answer(io::Task<Result<PullAnswer>> work, Result<PullAnswer>& into) {

@@ -58,6 +58,10 @@ std::string encode_pull_answer(const Result<PullAnswer>& answer) {
     if (!answer->image.id.empty()) answer->image.write(out);
     write_text(out, "authorization", answer->authorization.reveal());
     write_number(out, "credentials_sent", answer->credentials_sent ? 1 : 0);
+    std::vector<std::string> documents;
+    documents.reserve(answer->documents.size());
+    for (const std::string& document : answer->documents) documents.push_back(base64(as_bytes(document)));
+    write_texts(out, "documents", documents);
     write_texts(out, "notes", answer->unpacked.notes);
     std::string opaque;  // file names need not be UTF-8
     for (const std::string& path : answer->unpacked.opaque) opaque += "/" + path + '\0';
@@ -91,6 +95,9 @@ Result<PullAnswer> decode_pull_answer(std::string_view text) {
                  .credentials_sent = number_at(in, "credentials_sent") != 0};
   if (!in.first("id").empty()) {
     STEPPE_TRY(out.image, Image::read(in));
+  }
+  for (const std::string& document : texts_at(in, "documents")) {
+    STEPPE_TRY(out.documents.emplace_back(), unbase64(document));
   }
   out.unpacked.notes = texts_at(in, "notes");
   STEPPE_TRY(const std::string opaque, unbase64(in.first("opaque")));

@@ -15,14 +15,14 @@ inline constexpr int kDirectoryFd = 4;  // the only place where it can write
 inline constexpr int kAnswerFd = 5;     // 8 bytes that count what it has downloaded, then the answer
 inline constexpr int kArchiveFd = 6;    // a saved image, for kReadArchive and for kUnpack from one
 inline constexpr const char* kSavedImageFile =
-    "image.tar";  // what kReadArchive and kAskDocker may leave in the directory
+    "image.tar";  // what kReadArchive, kAskDocker and kDownload may leave in the directory
 
 struct PullOrder {
-  enum class Step : uint8_t { kResolve, kUnpack, kReadArchive, kAskDocker };
+  enum class Step : uint8_t { kResolve, kUnpack, kReadArchive, kAskDocker, kDownload };
   Step step = Step::kResolve;
   std::string image;     // Reference::text()
   Endpoint endpoint;     // for kAskDocker its url is the socket's path; for kUnpack from an archive it is empty
-  Layer layer;           // kUnpack
+  Layer layer;           // kUnpack and kDownload
   std::string known_id;  // an image with this id (kAskDocker) or digest (kResolve) need not be sent
   bool local_builds_only = false;  // kAskDocker: what Docker got from a registry is kNotFound
   RegistryClient::Patience patience;
@@ -36,6 +36,7 @@ struct PullAnswer {
   Secret authorization;
   bool credentials_sent = false;
   Unpacked unpacked;
+  std::vector<std::string> documents = {};  // kResolve: the indexes, the manifest and the configuration as they came
 };
 std::string encode_pull_answer(const Result<PullAnswer>& answer);
 Result<PullAnswer> decode_pull_answer(std::string_view text);

@@ -229,7 +229,7 @@ io::Task<Result<std::string>> RegistryClient::get_document(std::string path, std
     return Result<>();
   };
   STEPPE_CO_TRY_VOID(co_await get(transfer));
-  if (digest.empty() || digest_of(text) == digest) co_return text;
+  if (digest.empty() || digest_of(text) == digest) co_return documents_.emplace_back(std::move(text));
   co_return Error(Code::kCorrupt, std::format("the registry sent {} in place of {}", digest_of(text), digest));
 }
 

@@ -47,6 +47,8 @@ class RegistryClient {
   // It begins with what `kept` has, if that is given, and adds to it.
   io::Task<Result<>> read_blob(Layer layer, std::function<Result<>(ByteView)> take,
                                client::PartialFile* kept = nullptr);
+  // Returns what resolve() has downloaded.
+  const std::vector<std::string>& documents() const { return documents_; }
 
  private:
   struct Transfer;
@@ -62,6 +64,7 @@ class RegistryClient {
   Endpoint& endpoint_;
   Patience patience_;
   client::IdleConnections connections_;
+  std::vector<std::string> documents_;
   client::Url moved_to_;  // a registry that this one redirects to, with an anonymous token for it
 };
 

@@ -7,6 +7,7 @@
 #include <format>
 
 #include "agent/os/images/store_files.h"
+#include "init/base/assert.h"
 #include "init/sys/kernel/host_file.h"
 
 namespace steppe::images {
@@ -28,10 +29,11 @@ Result<> remove_others(const Beneath& directory, std::string_view digest, std::s
 }
 
 // A file under its digest is never checked again: its bytes are on the disk before its name is.
-Result<> give_name(const Beneath& directory, const std::string& part, const std::string& digest) {
-  STEPPE_TRY(const kernel::Fd file, directory.open_file(part));
+Result<> give_name(const Beneath& from, const std::string& part, const Beneath& directory, const std::string& digest) {
+  STEPPE_TRY(const kernel::Fd file, from.open_file(part));
   if (fdatasync(file.get()) != 0) return Error::from_errno(errno, "fdatasync " + part);
-  return directory.move(part, directory, digest);
+  STEPPE_TRY_VOID(from.move(part, directory, digest));
+  return sync_directory(directory);
 }
 
 Outcome<> verify_and_name(const Beneath& directory, const std::string& part, const std::string& digest) {
@@ -40,7 +42,7 @@ Outcome<> verify_and_name(const Beneath& directory, const std::string& part, con
     STEPPE_TRY_VOID(directory.remove_tree(part));
     return bad_request(std::format("the bytes that arrived have the digest {}, not {}: begin again", found, digest));
   }
-  STEPPE_TRY_VOID(give_name(directory, part, digest));
+  STEPPE_TRY_VOID(give_name(directory, part, directory, digest));
   return {};
 }
 
@@ -55,11 +57,12 @@ Outcome<uint64_t> Store::write(const std::string& digest, uint64_t offset, uint6
                                const std::string& keep) {
   if (!is_digest(digest) || (!keep.empty() && !is_digest(keep)))
     return bad_request("an image is named by its SHA-256: 64 hexadecimal digits in lower case");
-  if (size == 0 || size > kMaxImage)
-    return bad_request(std::format("size {}: an image has 1 to {} bytes", size, kMaxImage));
+  if (size == 0 || size > max_file_)
+    return bad_request(std::format("size {}: an image has 1 to {} bytes", size, max_file_));
   if (offset > size || data.size() > size - offset)
     return bad_request(std::format("{} bytes from {} on reach past the image's {}", data.size(), offset, size));
-  const std::lock_guard lock(mutex_);
+  std::unique_lock lock(mutex_);
+  checked_.wait(lock, [&] { return !checking_.contains(digest); });
   STEPPE_TRY(const Beneath directory, open_directory(directory_));
   STEPPE_TRY(const uint64_t whole, size_of(directory, digest));
   if (whole == size) return size;
@@ -82,8 +85,23 @@ Outcome<uint64_t> Store::write(const std::string& digest, uint64_t offset, uint6
     have += data.size();
     if (have < size) return have;
   }
-  STEPPE_TRY_VOID(verify_and_name(directory, part, digest));
+
+  // A store of all files goes on serving the others. One that keeps the last could lose this file meanwhile.
+  checking_.insert(digest);
+  if (keeps_ != Keeps::kLast) lock.unlock();
+  const Outcome<> named = verify_and_name(directory, part, digest);
+  if (!lock.owns_lock()) lock.lock();
+  checking_.erase(digest);
+  checked_.notify_all();
+  STEPPE_TRY_VOID(named);
   return have;
+}
+
+Outcome<> Store::adopt(const Beneath& from, const std::string& name, const std::string& digest) {
+  STEPPE_ASSERT(is_digest(digest));
+  STEPPE_TRY(const Beneath directory, open_directory(directory_));
+  STEPPE_TRY_VOID(give_name(from, name, directory, digest));
+  return {};
 }
 
 Outcome<std::optional<Store::Place>> Store::begin(const std::string& digest) {
@@ -103,7 +121,7 @@ Outcome<std::optional<Store::Place>> Store::begin(const std::string& digest) {
 Outcome<uint64_t> Store::finish(const std::string& digest) {
   const std::lock_guard lock(mutex_);
   STEPPE_TRY(const Beneath directory, open_directory(directory_));
-  STEPPE_TRY_VOID(give_name(directory, digest + ".part", digest));
+  STEPPE_TRY_VOID(give_name(directory, digest + ".part", directory, digest));
   STEPPE_TRY(const uint64_t size, size_of(directory, digest));
   return size;
 }
@@ -158,8 +176,10 @@ Result<std::vector<Store::File>> Store::list() {
   for (const kernel::DirectoryEntry& entry : entries) {
     const std::string digest = entry.name.substr(0, entry.name.find('.'));
     if (!is_digest(digest)) continue;
-    STEPPE_TRY(const uint64_t size, size_of(*directory, entry.name));
-    files.push_back({digest, entry.name == digest, size});
+    const Result<kernel::FileInfo> info = directory->stat(entry.name);
+    if (!info.ok() && info.error().code() == Code::kNotFound) continue;  // It has got its name meanwhile.
+    if (!info.ok()) return info.error();
+    files.push_back({digest, entry.name == digest, info->size.count, WallTime{info->modified_ns}});
   }
   return files;
 }

@@ -1,14 +1,17 @@
 #pragma once
 
+#include <condition_variable>
 #include <cstdint>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "agent/endpoint/failure.h"
 #include "init/base/bytes.h"
+#include "init/base/clock.h"
 #include "init/sys/kernel/beneath.h"
 
 namespace steppe::images {
@@ -26,8 +29,11 @@ class Store {
   enum class Keeps : uint8_t {
     kLast,  // files on their way into a machine: one, or two of which each keeps the other; others take their place
     kAll,  // until they are removed, and over a power cut
+    kWhole,  // likewise, but a power cut may cost what has arrived of a file that is not whole
   };
-  explicit Store(std::string directory, Keeps keeps = Keeps::kLast) : directory_(std::move(directory)), keeps_(keeps) {}
+  explicit Store(std::string directory, Keeps keeps = Keeps::kLast, uint64_t max_file = kMaxImage)
+      : directory_(std::move(directory)), keeps_(keeps), max_file_(max_file) {}
+  const std::string& directory() const { return directory_; }
 
   // The bytes of `digest` from `offset` on. Gives how many of its `size` bytes are here now: a piece that does not
   // begin there is not written. 400 for words that cannot be meant and for a whole that has another digest (it is
@@ -47,6 +53,8 @@ class Store {
   // write() does.
   endpoint::Outcome<std::string> begin_draft(const std::string& digest, uint64_t size);
   endpoint::Outcome<> finish_draft(const std::string& digest);
+  // Takes over a file of the same file system whose digest the caller has checked.
+  endpoint::Outcome<> adopt(const kernel::Beneath& from, const std::string& name, const std::string& digest);
   // The path of an image that is here; 404 when it is not, or not all of it.
   endpoint::Outcome<std::string> find(const std::string& digest);
   // At most `most` bytes of a whole file, from `offset` on; 404 as find().
@@ -57,14 +65,18 @@ class Store {
     std::string digest;
     bool whole = false;
     uint64_t size = 0;
+    WallTime modified = {};
   };
   Result<std::vector<File>> list();
   void remove(const std::string& digest);  // whole or not
 
  private:
   std::mutex mutex_;
+  std::condition_variable checked_;
   const std::string directory_;
   const Keeps keeps_;
+  const uint64_t max_file_;
+  std::set<std::string> checking_;  // files that are being read for their digests, without the mutex
 };
 
 }  // namespace steppe::images

@@ -1,6 +1,7 @@
 #include "agent/os/images/store_files.h"
 
 #include <fcntl.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <format>
@@ -18,7 +19,12 @@ using kernel::Beneath;
 Result<Beneath> open_directory(const std::string& path) {
   const size_t slash = path.rfind('/', path.rfind('/') - 1);
   STEPPE_TRY(const Beneath parent, Beneath::at(path.substr(0, slash)));
+  if (Result<Beneath> there = Beneath::at(path); there.ok()) return there;
+
   STEPPE_TRY_VOID(parent.make_directories(path.substr(slash + 1), 0700));
+  STEPPE_TRY(const Beneath middle, Beneath::at(path.substr(0, path.rfind('/'))));
+  STEPPE_TRY_VOID(sync_directory(middle));
+  STEPPE_TRY_VOID(sync_directory(parent));
   return Beneath::at(path);
 }
 
@@ -43,10 +49,17 @@ Result<std::string> digest_of(const Beneath& directory, const std::string& name)
   return hex(digest);
 }
 
+Result<> sync_directory(const Beneath& directory) {
+  STEPPE_TRY(const kernel::Fd opened, directory.open(".", O_RDONLY | O_DIRECTORY));
+  if (fsync(opened.get()) != 0) return Error::from_errno(errno, "fsync " + directory.name());
+  return {};
+}
+
 Result<std::string> read_piece(const kernel::Fd& file, uint64_t offset, size_t most) {
   std::string piece(most, '\0');
+  constexpr uint64_t kPastAnyEnd = uint64_t{1} << 60;  // pread() refuses what is negative as an off_t
   STEPPE_TRY(const size_t got,
-             kernel::read_at(file, std::min(offset, Store::kMaxImage), std::as_writable_bytes(std::span(piece))));
+             kernel::read_at(file, std::min(offset, kPastAnyEnd), std::as_writable_bytes(std::span(piece))));
   piece.resize(got);
   return piece;
 }

@@ -14,6 +14,7 @@ Result<kernel::Beneath> open_directory(const std::string& path);
 // Gives 0 for a file that is absent.
 Result<uint64_t> size_of(const kernel::Beneath& directory, const std::string& name);
 Result<std::string> digest_of(const kernel::Beneath& directory, const std::string& name);
+Result<> sync_directory(const kernel::Beneath& directory);
 Result<std::string> read_piece(const kernel::Fd& file, uint64_t offset, size_t most);
 Result<kernel::FileSystemUsage> usage_of(const std::string& directory);
 // Fails with 507 unless Store::kLeftFree bytes would remain.

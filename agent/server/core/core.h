@@ -106,6 +106,7 @@ struct Settings {
   acl::Settings acl;
   GcThresholds gc;
   Introduction introduction;
+  std::string content_directory;    // has the files of agent/content by their digests; may be empty
   raft::NodeSettings raft;          // but who it is and with whom it was founded
 };
 

@@ -142,6 +142,13 @@ std::vector<LeaderDuty> data_duties() {
        .watches = {tables::kBackupSettings, tables::kBackupWriter, tables::kBackupRepositories},
        .period = 5s,
        .retry = kEachSecond},
+      {.id = Duty::kContent,
+       .name = "content",
+       .failure = "content is not collected yet",
+       .watches = {tables::kContentSettings, tables::kContentCollection},
+       .delay = 2s,
+       .period = 1min,
+       .gather = 250ms},
   };
 }
 

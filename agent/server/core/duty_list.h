@@ -41,6 +41,7 @@ enum class Duty : uint8_t {
   kStandby,
   kSnapshots,
   kBackups,
+  kContent,
 
   kConditions,
   kStoredConditions,

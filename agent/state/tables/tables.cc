@@ -11,6 +11,7 @@
 #include "agent/schema/cluster.pb.h"
 #include "agent/schema/conditions.pb.h"
 #include "agent/schema/connect.pb.h"
+#include "agent/schema/content.pb.h"
 #include "agent/schema/enrollment.pb.h"
 #include "agent/schema/homes.pb.h"
 #include "agent/schema/keyring.pb.h"
@@ -49,7 +50,8 @@ constexpr auto kAll = list_of(
     kSessionLocks, kLockDelays, kConnectAuthority, kConnectNames, kHostVolumes, kStickyClaims, kClaimMark, kVolumeMoves,
     kHomes, kHomeIndex, kHomeSettings, kStandbys, kCsiVolumes, kCsiSecrets, kCsiPlugins, kImages, kImageCertificates,
     kImageShares, kMachines, kChannel, kRollouts, kRolloutNodes, kLeases, kProfiles, kProfileTexts, kNetbootSettings,
-    kNetbootRules, kOfferedImages, kNetbootPins, kNetbootSecrets);
+    kNetbootRules, kOfferedImages, kNetbootPins, kNetbootSecrets, kContentBlobs, kContentTags, kContentSettings,
+    kContentCollection);
 
 // Returns whether each name is used once, and each parent is listed before its children.
 constexpr bool is_well_ordered() {

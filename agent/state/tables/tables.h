@@ -224,6 +224,18 @@ inline constexpr SealedTable<std::string> kCsiSecrets{
 inline constexpr ItemTable<schema::CSIPluginInstance> kCsiPlugins{
     "csi_plugin", "CSIPlugin", kBookkeeping, ends::by_duty("volumes"), kRestored};
 
+// ---- Content (agent/server/content/rows.h has the ids) ----
+
+// The duty "content" also erases what no tag and no job needs.
+inline constexpr ItemTable<schema::ContentBlob> kContentBlobs{
+    "content_blob", "ContentBlob", kUserData, ends::with_namespace(id_before_slash), kRestored};
+inline constexpr ItemTable<schema::ContentTag> kContentTags{
+    "content_tag", "ContentTag", kUserData, ends::with_namespace(id_before_slash), kRestored};
+inline constexpr ItemTable<schema::ContentSettings> kContentSettings{
+    "content_settings", "ContentMetadata", kBookkeeping, ends::kWithCluster, kRestored};
+inline constexpr ItemTable<schema::ContentCollection> kContentCollection{
+    "content_collection", "ContentMetadata", kBookkeeping, ends::kWithCluster, kDropped};
+
 // ---- Machines ----
 
 // By digest.

@@ -1,0 +1,144 @@
+// ImagePuller's way through the servers' store: for pushed images, and for outside images that are named by digest.
+#include <algorithm>
+#include <format>
+
+#include "agent/fetch/registry/pull_state.h"
+#include "agent/lib/content_names/content_names.h"
+#include "init/sys/kernel/process.h"
+
+namespace steppe::registry {
+namespace {
+
+using client::ClusterContent;
+
+constexpr int kMaxNestedIndexes = 3;
+// With a copy on the node, servers that do not answer at once are not waited for.
+constexpr Duration kTagLookupWithCopy = std::chrono::seconds(5);
+
+bool is_pushed_image(const Reference& name) { return name.host == content::kRegistryHost; }
+
+ClusterContent::Wanted file_of(const std::string& space, const Reference& name, std::string digest, uint64_t size = 0) {
+  return {.space = space, .repository = name.host + "/" + name.repository, .digest = std::move(digest), .size = size};
+}
+
+}  // namespace
+
+// Asks the registry once for each pull, and only when the servers lack a file.
+io::Task<Result<>> ImagePuller::reach_registry(Pull& pull, io::Deadline deadline) {
+  const std::string key = std::format("registry\n{}\n{}", pull.request.space, pull.name.text());
+  STEPPE_CO_TRY(const Turn turn, co_await take_turn(key, std::move(deadline)));
+  if (!pull.endpoint.url.empty()) co_return Result<>();
+
+  pull.resolves_only = true;
+  const Result<Image> resolved = co_await from_registry(pull);
+  pull.resolves_only = false;
+  co_return resolved.ok() ? Result<>() : resolved.error();
+}
+
+io::Task<Result<kernel::Fd>> ImagePuller::download_document(Pull& pull, std::string digest) {
+  STEPPE_CO_TRY_VOID(co_await reach_registry(pull, pull.deadline));
+  const auto is_it = [&](const std::string& text) { return digest_of(text) == digest; };
+  const auto found = std::ranges::find_if(pull.documents, is_it);
+  if (found == pull.documents.end()) co_return Error(Code::kNotFound, "the registry has not sent " + digest);
+  co_return kernel::sealed_memfd("document", as_bytes(*found), kernel::Executable::kNo);
+}
+
+io::Task<Result<kernel::Fd>> ImagePuller::download_layer(Pull& pull, Layer layer, io::Deadline deadline) {
+  STEPPE_CO_TRY_VOID(co_await reach_registry(pull, deadline));
+  STEPPE_CO_TRY(ImageStore::Staging staging, co_await io::run_blocking(loop_, [&] { return store_.stage(); }));
+  PullOrder order{.step = PullOrder::Step::kDownload, .endpoint = pull.endpoint, .layer = std::move(layer)};
+  const Result<PullAnswer> answer =
+      co_await run_resuming(pull, std::move(order), pull.request.space, staging, std::move(deadline));
+
+  Result<kernel::Fd> file = answer.ok() ? Result<kernel::Fd>() : answer.error();
+  if (answer.ok()) file = kernel::Beneath(std::move(staging.root), "the layer").open_file(kSavedImageFile);
+  co_await discard(std::move(staging));
+  co_return file;
+}
+
+io::Task<Result<std::string>> ImagePuller::cluster_document(Pull& pull, std::string digest, bool is_manifest) {
+  ClusterContent::Wanted wanted = file_of(pull.request.space, pull.name, digest);
+  wanted.is_manifest = is_manifest;
+  ClusterContent::Download download;
+  if (!is_pushed_image(pull.name)) download = [&] { return download_document(pull, digest); };
+
+  STEPPE_CO_TRY(const ClusterContent::File file,
+                co_await content_->fetch(std::move(wanted), std::move(download), pull.deadline));
+  co_return co_await io::run_blocking(loop_, [&] { return kernel::read_all(file.fd, digest, kMaxDocument); });
+}
+
+io::Task<Result<Image>> ImagePuller::resolve_in_cluster(Pull& pull, std::string digest) {
+  const Platform platform = Platform::of_this_machine();
+  std::string next = digest;
+  for (int depth = 0; depth <= kMaxNestedIndexes; ++depth) {
+    STEPPE_CO_TRY(const std::string text, co_await cluster_document(pull, next, true));
+    STEPPE_CO_TRY(Manifest manifest, parse_manifest(text, platform));
+    next = manifest.next;
+    if (!next.empty()) continue;
+
+    STEPPE_CO_TRY(const std::string configuration, co_await cluster_document(pull, manifest.config, false));
+    STEPPE_CO_TRY(Image image, parse_configuration(configuration, std::move(manifest.layers), platform));
+    image.digest = digest;
+    co_return image;
+  }
+  co_return Error(Code::kInvalid, "the image's indexes are nested more than 3 deep");
+}
+
+// The child checks the layer's diff id, so a decompressed form is verified as the original is.
+io::Task<Result<PullAnswer>> ImagePuller::unpack_from_cluster(Pull& pull, Layer layer,
+                                                              const ImageStore::Staging& staging,
+                                                              io::Deadline deadline) {
+  ClusterContent::Wanted wanted = file_of(pull.request.space, pull.name, layer.digest, layer.size);
+  wanted.takes_decompressed = true;
+  wanted.on_progress = [&](uint64_t arrived) { pull.arriving[layer.digest] = arrived; };
+  ClusterContent::Download download;
+  if (!is_pushed_image(pull.name)) download = [&] { return download_layer(pull, layer, deadline); };
+
+  const Result<ClusterContent::File> file = co_await content_->fetch(std::move(wanted), std::move(download), deadline);
+  pull.arriving.erase(layer.digest);
+  if (!file.ok()) co_return file.error();
+
+  layer.size = file->size;
+  PullOrder order{.step = PullOrder::Step::kUnpack, .layer = std::move(layer)};
+  co_return co_await run_child(pull, std::move(order), staging, std::move(deadline), nullptr, file->fd.get());
+}
+
+io::Task<Result<Image>> ImagePuller::from_cluster(Pull& pull) {
+  if (content_ == nullptr) co_return Error(Code::kUnavailable, "this node has no servers");
+  const std::string& space = pull.request.space;
+
+  std::string digest = pull.name.digest;
+  if (digest.empty()) {
+    io::Deadline deadline = pull.deadline;
+    if (pull.copy) deadline.at = std::min(deadline.at, loop_.now() + kTagLookupWithCopy);
+    const Result<std::string> found =
+        co_await content_->resolve_tag(file_of(space, pull.name, ""), pull.name.tag, std::move(deadline));
+    if (!found.ok() && (!pull.copy || pull.request.registry_required)) co_return found.error();
+    if (!found.ok()) pull.request.tell("The node's copy of the image is used: " + found.error().message());
+    if (pull.copy && (!found.ok() || *found == pull.copy->image.digest)) co_return co_await complete(pull, *pull.copy);
+    digest = *found;
+  }
+
+  STEPPE_CO_TRY(Image image, co_await resolve_in_cluster(pull, digest));
+  Stored stored{.name = pull.name.text(), .scope = space, .image = std::move(image)};
+  if (pull.request.keeps_tag) stored.name = std::format("{}/{}@{}", pull.name.host, pull.name.repository, digest);
+
+  pull.request.tell("Downloading image");
+  pull.through_cluster = true;
+  Result<Image> whole = co_await complete(pull, std::move(stored));
+  pull.through_cluster = false;
+  if (!whole.ok() || pull.endpoint.url.empty()) co_return whole;
+
+  // Other nodes will also need the layers that this one had already.
+  for (const Layer& layer : whole->layers) {
+    const auto download = [&] { return download_layer(pull, layer, pull.deadline); };
+    const Result<> kept =
+        co_await content_->offer(file_of(space, pull.name, layer.digest, layer.size), download, pull.deadline);
+    if (kept.ok()) continue;
+    pull.request.tell("The cluster keeps no whole copy of the image: " + kept.error().message());
+    break;
+  }
+  co_return whole;
+}
+
+}  // namespace steppe::registry

@@ -1,0 +1,33 @@
+#pragma once
+
+#include <map>
+#include <optional>
+
+#include "agent/fetch/registry/image_puller.h"
+
+// What the source files of ImagePuller share.
+namespace steppe::registry {
+
+// One task's pull.
+struct ImagePuller::Pull {
+  const Request& request;
+  Reference name;
+  io::Deadline deadline;
+  std::optional<Stored> copy;  // what the node has under that name
+  Endpoint endpoint;           // where the layers are; without a URL: in `archive`
+  int archive = -1;
+  size_t layers = 0, layers_done = 0;
+  uint64_t bytes = 0, bytes_done = 0;
+  std::set<const kernel::Fd*> running;  // the children's answers
+  bool resolves_only = false;  // from_registry() sets `endpoint` and `documents`, and fetches no layer
+  std::vector<std::string> documents;
+  bool through_cluster = false;  // layers come from the servers
+  std::map<std::string, uint64_t> arriving;  // the bytes of those so far, by digest
+};
+
+// The right to get an image or a layer, while others who want the same wait.
+struct ImagePuller::Turn {
+  std::shared_ptr<void> held;
+};
+
+}  // namespace steppe::registry

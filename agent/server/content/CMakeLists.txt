@@ -1,0 +1,4 @@
+# The rows of content, and the rules over them: what jobs need, what counts toward a quota, and what is collected.
+steppe_room(agent/server/content
+  ROOMS agent/endpoint agent/fetch/registry agent/lib/content_names agent/lib/document agent/model agent/schema agent/state
+        agent/volumes init/base)

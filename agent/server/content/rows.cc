@@ -1,0 +1,37 @@
+#include "agent/server/content/rows.h"
+
+#include <algorithm>
+#include <format>
+
+#include "agent/lib/content_names/content_names.h"
+#include "agent/state/tables/tables.h"
+
+namespace steppe::content {
+
+std::string blob_key(std::string_view space, std::string_view digest) { return std::format("{}/{}", space, digest); }
+
+std::string tag_key(std::string_view space, std::string_view repository, std::string_view tag) {
+  return std::format("{}/{}:{}", space, repository, tag);
+}
+
+std::optional<schema::ContentBlob> find_blob(const state::Snapshot& snapshot, std::string_view space,
+                                             std::string_view repository, std::string_view reference) {
+  std::string digest(reference);
+  if (!is_digest(reference)) {
+    const auto tag = tables::kContentTags.find(snapshot, tag_key(space, repository, reference));
+    if (!tag) return std::nullopt;
+    digest = tag->digest();
+  }
+
+  std::optional<schema::ContentBlob> blob = tables::kContentBlobs.find(snapshot, blob_key(space, digest));
+  if (!blob) return std::nullopt;
+  const bool is_there =
+      repository.empty() ? !blob->artifact().empty() : std::ranges::contains(blob->repositories(), repository);
+  return is_there ? blob : std::nullopt;
+}
+
+schema::ContentSettings stored_settings(const state::Snapshot& snapshot) {
+  return tables::kContentSettings.find(snapshot, kSettingsRow).value_or(schema::ContentSettings());
+}
+
+}  // namespace steppe::content

@@ -1,0 +1,25 @@
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "agent/schema/content.pb.h"
+#include "agent/state/snapshot.h"
+
+// The ids of content's rows. A repository is named with its host. Pure, and for any thread.
+namespace steppe::content {
+
+inline constexpr std::string_view kSettingsRow = "settings";
+inline constexpr std::string_view kCollectionRow = "collection";
+
+std::string blob_key(std::string_view space, std::string_view digest);
+// With an empty tag it is the prefix of the repository's tags.
+std::string tag_key(std::string_view space, std::string_view repository, std::string_view tag);
+
+// `reference` is a tag or a digest. An empty repository stands for the namespace's artifacts.
+std::optional<schema::ContentBlob> find_blob(const state::Snapshot& snapshot, std::string_view space,
+                                             std::string_view repository, std::string_view reference);
+schema::ContentSettings stored_settings(const state::Snapshot& snapshot);
+
+}  // namespace steppe::content
