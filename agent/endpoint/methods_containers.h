@@ -10,6 +10,9 @@
   X(ClientVolumeUsage, "ClientVolume.Usage", kRead, kNode, ContainerListRequest, VolumeUsageReply, kNone, kClient, kSmall, kNodeRead) \
   X(ContainersVolumes, "Containers.Volumes", kRead, kNode, ContainerListRequest, ContainerVolumesReply, kNone, kClient, kSmall, kNodeRead) \
   X(ClientContainersVolumes, "ClientContainers.Volumes", kRead, kNode, ContainerListRequest, ContainerVolumesReply, kNone, kServer, kSmall, kManagement) \
+  X(ClientContainersLookUpTag, "ClientContainers.LookUpTag", kRead, kNode, TagLookupRequest, TagLookupReply, kNone, kServer, kSmall, kManagement) \
+  X(ContainersGetSettings, "Containers.GetSettings", kRead, kFresh, EmptyRequest, ContainerSettingsReply, kNone, kClient, kSmall, kOperatorRead) \
+  X(ContainersSetSettings, "Containers.SetSettings", kWrite, kLeader, ContainerSettingsRequest, ContainerSettingsReply, kNone, kClient, kSmall, kOperatorWrite) \
   X(ContainersRemoveVolume, "Containers.RemoveVolume", kWrite, kNode, ContainerVolumeRemoveRequest, GenericReply, kNone, kClient, kSmall, kNodeWrite) \
   X(AllocationsImages, "Allocations.Images", kRead, kNode, AllocImagesRequest, AllocImagesReply, kObject, kClient, kSmall, kReadJob) \
   X(AllocationsPullTag, "Allocations.PullTag", kWrite, kNode, AllocPullTagRequest, ContainerImageReply, kObject, kClient, kSmall, kSubmitJob) \
