@@ -25,6 +25,7 @@
 
 namespace steppe::client {
 
+class HardwareWatch;
 class NodeUpdates;
 class NodeVolumes;
 
@@ -47,6 +48,7 @@ struct ClientConfig {
   NodeVolumes* volumes = nullptr;  // likewise
   docker::NodeContainers* docker_sockets = nullptr;  // likewise
   LogKeeper* logs = nullptr;  // likewise
+  HardwareWatch* hardware_watch = nullptr;  // likewise
   size_t gc_max_allocs = 50;
   std::vector<uint32_t> alloc_dir_users = {};
   bool hold_to_disk = false;  // see ClientContext
@@ -134,6 +136,7 @@ class Client {
 
   const std::string& alloc_dir() const { return config_.alloc_dir; }
   const drivers::DeviceHost* devices() const { return config_.devices; }  // may be null
+  const HardwareWatch* hardware_watch() const { return config_.hardware_watch; }  // may be null
   io::Loop& loop() { return loop_; }
   const ClientContext& context() const { return *context_; }
 

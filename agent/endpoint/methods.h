@@ -176,6 +176,7 @@
   X(MachineKexec, "Machine.Kexec", kWrite, kNode, MachineEndRequest, MachineEndReply, kNone, kClient, kScarce, kAgentWrite) \
   X(MachineInstall, "Machine.Install", kWrite, kNode, MachineInstallRequest, MachineSlotsChangeReply, kNone, kClient, kScarce, kManagement) \
   X(MachineWipe, "Machine.Wipe", kWrite, kNode, MachineWipeRequest, MachineSlotsChangeReply, kNone, kClient, kScarce, kManagement) \
+  X(MachineRepair, "Machine.Repair", kWrite, kNode, MachineEndRequest, MachineEndReply, kNone, kClient, kScarce, kManagement) \
   X(MachineConfigGet, "Machine.ConfigGet", kRead, kNode, MachineRequest, MachineConfigReply, kNone, kClient, kScarce, kManagement) \
   X(MachineConfigApply, "Machine.ConfigApply", kWrite, kNode, MachineConfigApplyRequest, MachineConfigApplyReply, kNone, kClient, kUpload, kManagement) \
   STEPPE_ACL_METHODS(X) \

@@ -13,5 +13,7 @@
   X(NetbootApprove, "Netboot.Approve", kWrite, kLeader, NetbootChangeRequest, NetbootRuleReply, kNone, kClient, kSmall, kManagement) \
   X(NetbootDeny, "Netboot.Deny", kWrite, kLeader, NetbootChangeRequest, NetbootRuleReply, kNone, kClient, kSmall, kManagement) \
   X(NetbootForget, "Netboot.Forget", kWrite, kLeader, NetbootChangeRequest, GenericReply, kNone, kClient, kSmall, kManagement) \
+  X(NetbootOffer, "Netboot.Offer", kWrite, kLeader, NetbootChangeRequest, GenericReply, kNone, kClient, kSmall, kManagement) \
+  X(NetbootWithdraw, "Netboot.Withdraw", kWrite, kLeader, NetbootChangeRequest, GenericReply, kNone, kClient, kSmall, kManagement) \
   X(NetbootAsk, "Server.AskAdmission", kWrite, kLeader, NetbootAskRequest, NetbootAnswer, kNone, kServer, kScarceJob, kNodeWrite)
 // clang-format on

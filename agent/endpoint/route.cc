@@ -173,6 +173,7 @@ constexpr HttpRoute kRoutes[] = {
     {kWrites, "/v1/machine/kexec", kMachineKexec, kOptional},
     {kWrites, "/v1/machine/install", kMachineInstall, kJson},
     {kWrites, "/v1/machine/wipe", kMachineWipe, kOptional},
+    {kWrites, "/v1/machine/repair", kMachineRepair, kOptional},
     {kGet, "/v1/machine/config", kMachineConfigGet, kNone, kReply, "", "", "origins"},
     {kWrites, "/v1/machine/config", kMachineConfigApply, kData, kReply, "", "", "deadline"},
     {kGet, "/v1/agent/servers", kStatusPeers, kNone, kField, "peers"},

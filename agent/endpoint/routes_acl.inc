@@ -56,5 +56,6 @@
     {kWrites, "/v1/node/:node_id/machine/kexec", kMachineKexec, kOptional},
     {kWrites, "/v1/node/:node_id/machine/install", kMachineInstall, kJson},
     {kWrites, "/v1/node/:node_id/machine/wipe", kMachineWipe, kOptional},
+    {kWrites, "/v1/node/:node_id/machine/repair", kMachineRepair, kOptional},
     {kGet, "/v1/node/:node_id/machine/config", kMachineConfigGet, kNone, kReply, "", "", "origins"},
     {kWrites, "/v1/node/:node_id/machine/config", kMachineConfigApply, kData, kReply, "", "", "deadline"},

@@ -8,4 +8,6 @@
     {kWrites, "/v1/netboot/machine/:machine/allow", kNetbootAllow, kOptional},
     {kWrites, "/v1/netboot/machine/:machine/approve", kNetbootApprove, kOptional},
     {kWrites, "/v1/netboot/machine/:machine/deny", kNetbootDeny},
+    {kWrites, "/v1/netboot/machine/:machine/offer", kNetbootOffer, kNone, kEmpty},
+    {kDelete, "/v1/netboot/machine/:machine/offer", kNetbootWithdraw, kNone, kEmpty},
     {kDelete, "/v1/netboot/machine/:machine", kNetbootForget, kNone, kEmpty},

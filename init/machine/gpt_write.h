@@ -27,6 +27,8 @@ inline constexpr uint64_t kKeepConfig = uint64_t{1} << 49, kKeepExtensions = uin
 inline constexpr uint64_t kMarks = kUnfinished | kKeepConfig | kKeepExtensions;
 // Of the state partition, from its installation on: the machine formats nothing in clear. Unlike the marks, it stays.
 inline constexpr uint64_t kEncrypted = uint64_t{1} << 51;
+// Of state and data: the next start makes a full repair of the file system.
+inline constexpr uint64_t kRepair = uint64_t{1} << 52;
 
 // What shall be different. The table's own bytes that are not named here stay as they are.
 struct GptChange {
@@ -38,7 +40,7 @@ struct GptChange {
   std::vector<Grow> grow;
   struct Mark {
     uint32_t number;
-    uint64_t bits;  // of kMarks
+    uint64_t bits;  // of kMarks, or kRepair
   };
   std::vector<Mark> mark;
   std::vector<uint32_t> finish;  // numbers whose kMarks are taken away
@@ -47,6 +49,7 @@ struct GptChange {
     Guid unique;
   };
   std::vector<Rename> rename;  // partitions that get another id
+  std::vector<uint32_t> repaired = {};  // numbers whose kRepair is taken away
 };
 
 Guid random_guid(Rng& rng);  // version 4, RFC 9562

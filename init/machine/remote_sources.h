@@ -16,7 +16,7 @@ struct MachineFacts {
   std::vector<std::string> macs;  // "02:00:5e:10:00:01", in the order of the devices' names
   std::string uuid;               // of SMBIOS, lower case; "" without one
   std::string vendor;             // sys_vendor of SMBIOS: "Amazon EC2", "Google", …
-  std::string card = {};          // the smallest of `macs` that belongs to hardware: links that tasks make come and go; "" without one
+  std::string card = {};          // the smallest address that identifies it (init/sys/device/network_cards.h); "" without one
 };
 
 // One document that is to be asked for over the network.

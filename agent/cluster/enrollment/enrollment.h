@@ -27,6 +27,7 @@ struct Applicant {
   std::string hardware;  // a digest of the machine's serial number
   bool unattended = false;  // the join token is in its configuration, so it joins again whenever its state is lost
   std::string member_secret;  // by which it joins; empty: a new one
+  std::vector<std::string> cards = {};  // the MAC addresses that identify the machine
 };
 // (blocks) With this host's addresses beside the `configured` names. What cannot be in a certificate is left out.
 Applicant this_host(std::string name, std::vector<std::string> configured);

@@ -1,5 +1,6 @@
 #include "agent/state/tables/item_index.h"
 
+#include "agent/schema/rollout.pb.h"
 #include "agent/schema/volumes.pb.h"
 #include "agent/state/root.h"
 
@@ -18,6 +19,12 @@ std::vector<std::string> claiming_allocs(const schema::CSIVolume& volume) {
   return ids;
 }
 
+std::vector<std::string> reported_cards(const schema::MachineReport& report) {
+  std::vector<std::string> macs(report.installed_macs().begin(), report.installed_macs().end());
+  macs.insert(macs.end(), report.boot_macs().begin(), report.boot_macs().end());
+  return macs;
+}
+
 }  // namespace
 
 constexpr state::ItemIndex<schema::HostVolume> kHostVolumesByNode{
@@ -30,6 +37,7 @@ constexpr state::ItemIndex<schema::CSIVolume> kCsiVolumesByClaimingNode{kCsiVolu
 constexpr state::ItemIndex<schema::CSIVolume> kCsiVolumesByClaimingAlloc{kCsiVolumes, "alloc", claiming_allocs};
 constexpr state::ItemIndex<schema::CSIPluginInstance> kCsiPluginsByAlloc{
     kCsiPlugins, "alloc", [](const schema::CSIPluginInstance& plugin) { return std::vector{plugin.alloc_id()}; }};
+constexpr state::ItemIndex<schema::MachineReport> kMachinesByCard{kMachines, "card", reported_cards};
 
 }  // namespace steppe::tables
 
@@ -65,6 +73,7 @@ std::vector<uint64_t> index_hashes(std::string_view kind, const ItemView& item) 
   if (kind == kStickyClaims) return hashes_in(item, {kStickyClaimsByVolume});
   if (kind == kCsiVolumes) return hashes_in(item, {kCsiVolumesByClaimingNode, kCsiVolumesByClaimingAlloc});
   if (kind == kCsiPlugins) return hashes_in(item, {kCsiPluginsByAlloc});
+  if (kind == kMachines) return hashes_in(item, {kMachinesByCard});
   return {};
 }
 

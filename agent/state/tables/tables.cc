@@ -49,7 +49,7 @@ constexpr auto kAll = list_of(
     kSessionLocks, kLockDelays, kConnectAuthority, kConnectNames, kHostVolumes, kStickyClaims, kClaimMark, kVolumeMoves,
     kHomes, kHomeIndex, kHomeSettings, kStandbys, kCsiVolumes, kCsiSecrets, kCsiPlugins, kImages, kImageCertificates,
     kImageShares, kMachines, kChannel, kRollouts, kRolloutNodes, kLeases, kProfiles, kProfileTexts, kNetbootSettings,
-    kNetbootRules, kOfferedImages, kNetbootPins, kNetbootSecrets);
+    kNetbootRules, kOfferedImages, kNetbootPins, kNetbootOffers, kNetbootSecrets);
 
 // Returns whether each name is used once, and each parent is listed before its children.
 constexpr bool is_well_ordered() {

@@ -263,6 +263,9 @@ inline constexpr ItemTable<std::string> kOfferedImages{
 // By a diskless machine's boot id: the digest of the image that a rollout has given it.
 inline constexpr ItemTable<std::string> kNetbootPins{
     "netboot-pin", "NetbootImage", kBookkeeping, ends::by_duty("rollout-leftovers"), kRestored};
+// By the node id of an installed machine: its boot id when it was offered the network. Its next start ends the offer.
+inline constexpr ItemTable<std::string> kNetbootOffers{
+    "netboot-offer", "NetbootOffer", kBookkeeping, ends::kWithNode, kRestored};
 inline constexpr SealedTable<std::string> kNetbootSecrets{
     "netboot-secret", "NetbootSecret", kUserData, ends::kByOwner, kRestored};
 

@@ -32,6 +32,8 @@ struct Bond {
   kernel::BondMode mode = kernel::BondMode::kActiveBackup;
   std::vector<Match> members;
   kernel::BondHash hash = {};
+  kernel::BondTiming timing = {};
+  std::optional<Match> primary = {};  // of `members`
   bool operator==(const Bond&) const = default;
 };
 

@@ -103,7 +103,7 @@ Result<> RouteSocket::add_vlan(const std::string& name, int parent, uint16_t id)
   return ask(std::move(message), std::format("make VLAN {} with id {}", name, id));
 }
 
-Result<> RouteSocket::add_bond(const std::string& name, BondMode mode, BondHash hash) {
+Result<> RouteSocket::add_bond(const std::string& name, BondMode mode, BondHash hash, BondTiming timing) {
   Message message = begin(RTM_NEWLINK, NLM_F_CREATE | NLM_F_EXCL, ifinfomsg{});
   text(message, IFLA_IFNAME, name);
   Nest info(message, IFLA_LINKINFO);
@@ -112,9 +112,22 @@ Result<> RouteSocket::add_bond(const std::string& name, BondMode mode, BondHash 
   number(message, IFLA_BOND_MODE, static_cast<uint8_t>(mode));
   number(message, IFLA_BOND_XMIT_HASH_POLICY, static_cast<uint8_t>(hash));
   number(message, IFLA_BOND_MIIMON, kBondLookMs);
+  if (timing.fast_lacp) number(message, IFLA_BOND_AD_LACP_RATE, uint8_t{1});
+  if (timing.up_delay_ms != 0) number(message, IFLA_BOND_UPDELAY, timing.up_delay_ms);
   data.end();
   info.end();
   return ask(std::move(message), std::format("make bond {}", name));
+}
+
+Result<> RouteSocket::set_bond_primary(int bond, int member) {
+  Message message = begin(RTM_NEWLINK, 0, ifinfomsg{.ifi_index = bond});
+  Nest info(message, IFLA_LINKINFO);
+  text(message, IFLA_INFO_KIND, "bond");
+  Nest data(message, IFLA_INFO_DATA);
+  number(message, IFLA_BOND_PRIMARY, member);
+  data.end();
+  info.end();
+  return ask(std::move(message), std::format("make link {} the primary of bond {}", member, bond));
 }
 
 Result<> RouteSocket::add_bridge(const std::string& name, const HardwareAddress& own) {
@@ -230,8 +243,8 @@ Result<std::vector<Route>> RouteSocket::routes() {
 
 namespace {
 
-Message route_message(uint16_t type, uint16_t flags, const Route& route) {
-  rtmsg info{};
+Message route_message(uint16_t type, uint16_t flags, const Route& route, unsigned next_hop_flags = 0) {
+  rtmsg info{.rtm_flags = next_hop_flags};
   info.rtm_family = family_of(route.destination.address);
   info.rtm_dst_len = route.destination.length;
   info.rtm_table = RT_TABLE_MAIN;
@@ -249,8 +262,13 @@ Message route_message(uint16_t type, uint16_t flags, const Route& route) {
 }  // namespace
 
 Result<> RouteSocket::add_route(const Route& route) {
-  return ask(route_message(RTM_NEWROUTE, NLM_F_CREATE | NLM_F_REPLACE, route),
-             std::format("add the route to {}{}", route.destination.text(), route.gateway.size != 0 ? " by " + route.gateway.text() : ""));
+  const std::string what = std::format("add the route to {}{}", route.destination.text(), route.gateway.size != 0 ? " by " + route.gateway.text() : "");
+  Result<> done = ask(route_message(RTM_NEWROUTE, NLM_F_CREATE | NLM_F_REPLACE, route), what);
+  if (done.ok() || route.gateway.size == 0 || route.link == 0) return done;
+
+  // IPv4 answers the first, and IPv6 the second, when no route of the link leads to the gateway.
+  if (const int why = done.error().sys_errno(); why != ENETUNREACH && why != EHOSTUNREACH) return done;
+  return ask(route_message(RTM_NEWROUTE, NLM_F_CREATE | NLM_F_REPLACE, route, RTNH_F_ONLINK), what);
 }
 
 Result<> RouteSocket::remove_route(const Route& route) {

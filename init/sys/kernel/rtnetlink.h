@@ -54,6 +54,11 @@ struct Veth {
 
 enum class BondMode : uint8_t { kRoundRobin = 0, kActiveBackup = 1, kXor = 2, kBroadcast = 3, kLacp = 4, kTlb = 5, kAlb = 6 };
 enum class BondHash : uint8_t { kLayer2 = 0, kLayer34 = 1, kLayer23 = 2 };  // xmit_hash_policy
+struct BondTiming {
+  bool fast_lacp = false;    // asks the switch for a packet each second, not every 30
+  uint32_t up_delay_ms = 0;  // a member is used once it has had a carrier for this long
+  bool operator==(const BondTiming&) const = default;
+};
 
 // The network configuration of the namespace in which it was opened, by rtnetlink(7). Changes need CAP_NET_ADMIN there.
 // Errors carry the kernel's own words where it has any (extended acknowledgements). What is already as asked is no error.
@@ -67,7 +72,8 @@ class RouteSocket {
   Result<> set_mtu(int link, uint32_t mtu);
   Result<> set_name(int link, const std::string& name);  // also while it is up, since Linux 6.2
   Result<> add_vlan(const std::string& name, int parent, uint16_t id);  // id 1..4094 (IEEE 802.1Q)
-  Result<> add_bond(const std::string& name, BondMode mode, BondHash hash = {});  // carrier looked at every 100 ms
+  Result<> add_bond(const std::string& name, BondMode mode, BondHash hash = {}, BondTiming timing = {});  // carrier looked at every 100 ms
+  Result<> set_bond_primary(int bond, int member);  // which carries the traffic whenever it has a carrier
   // Without an address of its own, a bridge's would change with its ports.
   Result<> add_bridge(const std::string& name, const HardwareAddress& own);
   Result<> add_veth(const Veth& veth);
@@ -81,7 +87,7 @@ class RouteSocket {
   Result<> remove_address(int link, const IpPrefix& prefix);
 
   Result<std::vector<Route>> routes();  // of the main table, unicast
-  Result<> add_route(const Route& route);
+  Result<> add_route(const Route& route);  // A gateway outside the networks of `route.link` is reached on that link.
   Result<> remove_route(const Route& route);
 
  private:
