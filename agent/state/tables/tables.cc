@@ -51,7 +51,7 @@ constexpr auto kAll = list_of(
     kHomes, kHomeIndex, kHomeSettings, kStandbys, kCsiVolumes, kCsiSecrets, kCsiPlugins, kImages, kImageCertificates,
     kImageShares, kMachines, kChannel, kRollouts, kRolloutNodes, kLeases, kProfiles, kProfileTexts, kNetbootSettings,
     kNetbootRules, kOfferedImages, kNetbootPins, kNetbootSecrets, kContentBlobs, kContentTags, kContentSettings,
-    kContentCollection);
+    kContentCollection, kNetbootOffers);
 
 // Returns whether each name is used once, and each parent is listed before its children.
 constexpr bool is_well_ordered() {
