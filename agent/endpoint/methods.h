@@ -9,6 +9,7 @@
 #include "agent/endpoint/methods_homes.h"
 #include "agent/endpoint/methods_netboot.h"
 #include "agent/endpoint/methods_nodes.h"
+#include "agent/endpoint/methods_power.h"
 #include "agent/endpoint/methods_rollout.h"
 #include "agent/endpoint/methods_services.h"
 #include "agent/endpoint/methods_standby.h"
@@ -190,6 +191,7 @@
   STEPPE_STANDBY_METHODS(X) \
   STEPPE_ROLLOUT_METHODS(X) \
   STEPPE_NETBOOT_METHODS(X) \
+  STEPPE_POWER_METHODS(X) \
   STEPPE_CLUSTER_METHODS(X) \
   STEPPE_SERVICE_METHODS(X)
 // clang-format on

@@ -321,7 +321,7 @@ void read_rest(BodyReader& reader, MachineConfig& config, const std::function<vo
 }  // namespace
 
 std::string_view section_name(Section section) {
-  static constexpr std::string_view kNames[] = {"identity", "network", "join", "time", "disks", "keys", "ca", "proxy", "security", "agent", "kernel", "file", "extensions", "console"};
+  static constexpr std::string_view kNames[] = {"identity", "network", "join", "time", "disks", "keys", "ca", "proxy", "security", "agent", "kernel", "file", "extensions", "console", "boot", "hardware"};
   return kNames[static_cast<size_t>(section)];
 }
 
@@ -349,6 +349,8 @@ std::set<Section> changed_sections(const MachineConfig& a, const MachineConfig& 
   compare(Section::kAgent, a.agent == b.agent);
   compare(Section::kKernel, a.kernel == b.kernel);
   compare(Section::kFiles, a.files == b.files);
+  compare(Section::kBoot, a.boot == b.boot);
+  compare(Section::kHardware, a.hardware == b.hardware);
   return out;
 }
 

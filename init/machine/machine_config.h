@@ -10,6 +10,7 @@
 
 #include "init/base/result.h"
 #include "init/hcl/diagnostic.h"
+#include "init/machine/hardware_config.h"
 #include "init/machine/host_config.h"
 #include "init/machine/network/settings.h"
 
@@ -20,10 +21,10 @@ inline constexpr size_t kMaxConfigBytes = 1u << 20;  // of one document
 inline constexpr size_t kMaxItems = 64;              // of any list
 
 // The parts of the document. Each comes whole from one source.
-enum class Section : uint8_t { kIdentity, kNetwork, kJoin, kTime, kDisks, kKeys, kCa, kProxy, kSecurity, kAgent, kKernel, kFiles, kExtensions, kConsole };
+enum class Section : uint8_t { kIdentity, kNetwork, kJoin, kTime, kDisks, kKeys, kCa, kProxy, kSecurity, kAgent, kKernel, kFiles, kExtensions, kConsole, kBoot, kHardware };
 inline constexpr Section kSections[] = {Section::kIdentity, Section::kNetwork, Section::kJoin,     Section::kTime, Section::kDisks, Section::kKeys,
                                         Section::kCa,       Section::kProxy,   Section::kSecurity, Section::kAgent, Section::kKernel, Section::kFiles, Section::kExtensions,
-                                        Section::kConsole};
+                                        Section::kConsole,  Section::kBoot,    Section::kHardware};
 std::string_view section_name(Section section);  // "identity", as the block is called
 
 struct Identity {
@@ -98,6 +99,8 @@ struct MachineConfig {
   KernelSettings kernel;
   Files files;
   Console console;
+  BootSettings boot;
+  HardwareSettings hardware;
   std::set<Section> given;     // the blocks that the document has
 };
 

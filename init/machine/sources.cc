@@ -122,6 +122,8 @@ void take_section(Section section, const MachineConfig& from, MachineConfig& int
     case Section::kSecurity: into.security = from.security; break;
     case Section::kKernel: into.kernel = from.kernel; break;
     case Section::kFiles: into.files = from.files; break;
+    case Section::kBoot: into.boot = from.boot; break;
+    case Section::kHardware: into.hardware = from.hardware; break;
     case Section::kAgent:
       into.agent = from.agent;
       into.agent_line = from.agent_line;
@@ -168,6 +170,8 @@ bool may_set(Trust trust, Section section) {
     case Section::kProxy:
     case Section::kAgent:
     case Section::kKernel:
+    case Section::kBoot:
+    case Section::kHardware:
     case Section::kFiles:
     case Section::kDisks: return trust != Trust::kRemote;
     case Section::kKeys:

@@ -30,7 +30,7 @@ std::string_view origin_name(Origin origin);
 enum class Trust : uint8_t { kSigned, kLocal, kRemote };
 // What an unsigned source of that kind has by nature.
 Trust trust_of(Origin origin);
-// Identity, network and join may come from anywhere; time, proxy, agent, kernel, files and a choice of disks without `wipe` also from
+// Identity, network and join may come from anywhere; time, proxy, agent, kernel, boot, hardware, files and a choice of disks without `wipe` also from
 // local sources; keys, ca, wipe, discard and the security version only from signed ones.
 bool may_set(Trust trust, Section section);
 

@@ -5,6 +5,7 @@
 #include "agent/schema/enrollment.pb.h"
 #include "agent/schema/logs.pb.h"
 #include "agent/schema/nodes.pb.h"
+#include "agent/schema/power.pb.h"
 #include "agent/state/tables/tables.h"
 
 namespace steppe::tables {
@@ -41,6 +42,10 @@ std::optional<WallTime> replacement_expiry(const ItemView& item) {
 
 std::optional<WallTime> one_time_token_expiry(const ItemView& item) {
   return WallTime{kOneTimeTokens.decode_or_blank(item).expires_at()};
+}
+
+std::optional<WallTime> wake_target_expiry(const ItemView& item) {
+  return WallTime{kWakeTargets.decode_or_blank(item).expires()};
 }
 
 }  // namespace steppe::tables

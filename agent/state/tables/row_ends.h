@@ -21,5 +21,6 @@ std::optional<WallTime> refusal_expiry(const state::ItemView& item);
 std::optional<WallTime> join_token_expiry(const state::ItemView& item);
 std::optional<WallTime> replacement_expiry(const state::ItemView& item);
 std::optional<WallTime> one_time_token_expiry(const state::ItemView& item);
+std::optional<WallTime> wake_target_expiry(const state::ItemView& item);
 
 }  // namespace steppe::tables

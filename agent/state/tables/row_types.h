@@ -47,6 +47,7 @@ class NodeHolderRecord;
 class NodeReplacementRecord;
 class NodeStay;
 class NotificationTarget;
+class PowerControl;
 class Profile;
 class QueuedMeta;
 class QuotaSpec;
@@ -63,5 +64,6 @@ class StickyClaim;
 class TaskFailure;
 class VariableRecord;
 class VolumeMove;
+class WakeTarget;
 
 }  // namespace steppe::schema

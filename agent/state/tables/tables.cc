@@ -17,6 +17,7 @@
 #include "agent/schema/logs.pb.h"
 #include "agent/schema/netboot.pb.h"
 #include "agent/schema/nodes.pb.h"
+#include "agent/schema/power.pb.h"
 #include "agent/schema/profile.pb.h"
 #include "agent/schema/rights.pb.h"
 #include "agent/schema/rollout.pb.h"
@@ -49,7 +50,7 @@ constexpr auto kAll = list_of(
     kSessionLocks, kLockDelays, kConnectAuthority, kConnectNames, kHostVolumes, kStickyClaims, kClaimMark, kVolumeMoves,
     kHomes, kHomeIndex, kHomeSettings, kStandbys, kCsiVolumes, kCsiSecrets, kCsiPlugins, kImages, kImageCertificates,
     kImageShares, kMachines, kChannel, kRollouts, kRolloutNodes, kLeases, kProfiles, kProfileTexts, kNetbootSettings,
-    kNetbootRules, kOfferedImages, kNetbootPins, kNetbootSecrets);
+    kNetbootRules, kOfferedImages, kNetbootPins, kNetbootSecrets, kPowerControls, kWakeTargets);
 
 // Returns whether each name is used once, and each parent is listed before its children.
 constexpr bool is_well_ordered() {

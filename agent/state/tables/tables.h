@@ -265,6 +265,12 @@ inline constexpr ItemTable<std::string> kNetbootPins{
     "netboot-pin", "NetbootImage", kBookkeeping, ends::by_duty("rollout-leftovers"), kRestored};
 inline constexpr SealedTable<std::string> kNetbootSecrets{
     "netboot-secret", "NetbootSecret", kUserData, ends::kByOwner, kRestored};
+// By the machine's name, which outlasts its node. The secret is a controller's password.
+inline constexpr SealedTable<schema::PowerControl> kPowerControls{
+    "power-control", "PowerControl", kUserData, ends::kByOwner, kNotInDrill};
+// By the name of a node that was collected while it was down.
+inline constexpr ItemTable<schema::WakeTarget> kWakeTargets{
+    "wake-target", "NodeMetadata", kBookkeeping, ends::at(wake_target_expiry), kNotInDrill};
 
 // clang-format on
 
