@@ -51,6 +51,7 @@ class NodeHolderRecord;
 class NodeReplacementRecord;
 class NodeStay;
 class NotificationTarget;
+class PowerControl;
 class Profile;
 class QueuedMeta;
 class QuotaSpec;
@@ -67,5 +68,6 @@ class StickyClaim;
 class TaskFailure;
 class VariableRecord;
 class VolumeMove;
+class WakeTarget;
 
 }  // namespace steppe::schema

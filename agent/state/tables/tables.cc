@@ -18,6 +18,7 @@
 #include "agent/schema/logs.pb.h"
 #include "agent/schema/netboot.pb.h"
 #include "agent/schema/nodes.pb.h"
+#include "agent/schema/power.pb.h"
 #include "agent/schema/profile.pb.h"
 #include "agent/schema/rights.pb.h"
 #include "agent/schema/rollout.pb.h"
@@ -51,7 +52,7 @@ constexpr auto kAll = list_of(
     kHomes, kHomeIndex, kHomeSettings, kStandbys, kCsiVolumes, kCsiSecrets, kCsiPlugins, kImages, kImageCertificates,
     kImageShares, kMachines, kChannel, kRollouts, kRolloutNodes, kLeases, kProfiles, kProfileTexts, kNetbootSettings,
     kNetbootRules, kOfferedImages, kNetbootPins, kNetbootSecrets, kContentBlobs, kContentTags, kContentSettings,
-    kContentCollection, kNetbootOffers);
+    kContentCollection, kNetbootOffers, kPowerControls, kWakeTargets);
 
 // Returns whether each name is used once, and each parent is listed before its children.
 constexpr bool is_well_ordered() {
