@@ -23,6 +23,7 @@
 #include "agent/schema/enrollment.pb.h"
 #include "agent/schema/nodes.pb.h"
 #include "agent/schema/operating.pb.h"
+#include "agent/schema/power.pb.h"
 #include "agent/schema/profile.pb.h"
 #include "agent/schema/rights.pb.h"
 #include "agent/schema/rollout.pb.h"
