@@ -14,6 +14,7 @@
 #include "agent/volumes/rows.h"
 #include "agent/volumes/standby.h"
 #include "init/base/assert.h"
+#include "tests/cluster/data_rows.h"
 
 namespace steppe::cluster {
 namespace {
@@ -268,6 +269,8 @@ std::string DataOwner::await_instances() {
 
   std::string fault = std::format("stuck: {} runs {} times", missing, site_.ledger.writers_of(missing));
   if (site_.leader() == nullptr) return fault;
+  for (const std::string& line : rows_about_data(site_.leader()->replica().snapshot(), keeper_of(missing).job))
+    site_.tell(line);
   const conditions::Findings findings = conditions_of(*site_.leader(), keeper_of(missing).job);
   for (const auto& [id, finding] : findings.found) fault += "; " + finding.condition.cause();
   return fault;

@@ -6,6 +6,8 @@
 #include "agent/server/core/duty_list.h"
 #include "agent/server/volumes/move_link.h"
 #include "agent/server/volumes/move_writes.h"
+#include "agent/server/volumes/restore_repairs.h"
+#include "agent/state/tables/item_index.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/access.h"
 #include "agent/volumes/node_data.h"
@@ -108,6 +110,13 @@ io::Task<Outcome<>> Adoption::adopt_noted(DutyPass& pass) {
 }
 
 Adoption::Done Adoption::look_at(NodeId id, std::stop_token stop) {
+  const bool was_restored = core_.store.snapshot().restored_index() != 0;
+  if (was_restored && core_.store.snapshot().item_index(tables::kVolumeMoves) != 0) {
+    const state::Snapshot snapshot = core_.store.snapshot();
+    if (const auto view = snapshot.node(id))
+      STEPPE_CO_TRY_VOID(co_await context_.replace_allocs(stranded_allocs(snapshot, *view)));
+  }
+
   const auto node = core_.store.snapshot().node(id).transform(&state::NodeView::decode);
   if (!node || node->status() != "ready" || !node->attributes().contains(volumes::kRecordsMovesAttribute))
     co_return Outcome<>();
@@ -118,9 +127,30 @@ Adoption::Done Adoption::look_at(NodeId id, std::stop_token stop) {
   }
   for (const std::string& name : unknown) STEPPE_CO_TRY_VOID(co_await adopt_volume(*node, name, stop));
 
-  for (const auto& [name, value] : node->attributes()) {
-    if (name.starts_with(volumes::kCopyAttributes)) co_return co_await adopt_moves(node->id(), stop);
-  }
+  const auto is_record = [](const auto& attribute) { return attribute.first.starts_with(volumes::kCopyAttributes); };
+  const bool has_records = std::any_of(node->attributes().begin(), node->attributes().end(), is_record);
+  if (has_records) STEPPE_CO_TRY_VOID(co_await adopt_moves(node->id(), stop));
+
+  const auto rows = tables::kHostVolumesByNode.list(core_.store.snapshot(), node->id());
+  const bool has_moved_rows = std::ranges::contains(rows, std::string(volumes::kMoved), &schema::HostVolume::state);
+  if (was_restored && (has_records || has_moved_rows)) co_return co_await repair_rows(node->id(), stop);
+  co_return Outcome<>();
+}
+
+// The writes fail if a row has changed since the node was asked.
+Adoption::Done Adoption::repair_rows(std::string node_id, std::stop_token stop) {
+  const state::Snapshot before = core_.store.snapshot();
+  MoveLink link{context_, {}, std::move(stop)};
+  link.move.set_target_node_id(node_id);
+  schema::MoveAnswer answer;
+  STEPPE_CO_TRY_VOID(co_await link.order(MoveLink::End::kTarget, volumes::order::kList, answer));
+
+  MoveWrites writes = revived_volume_writes(before, node_id, answer);
+  std::ranges::move(overdue_home_writes(before, node_id, answer), std::back_inserter(writes));
+  if (writes.empty()) co_return Outcome<>();
+
+  STEPPE_CO_TRY_VOID(co_await context_.commit(std::move(writes)));
+  core_.log.info("rows about moved volumes are corrected by their node's records", {{"node_id", node_id}});
   co_return Outcome<>();
 }
 

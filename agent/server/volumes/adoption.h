@@ -7,8 +7,9 @@
 
 namespace steppe::server {
 
-// Makes rows for the dynamic volumes and the moves that nodes have and the servers lack, as after a restore. A node's
-// row only tells where to look: the node itself is asked. Loop thread of the leader.
+// Makes rows for the dynamic volumes and the moves that nodes have and the servers lack, as after a restore, and
+// corrects those that a restore has left wrong. A node's row only tells where to look: the node itself is asked.
+// Loop thread of the leader.
 class Adoption {
  public:
   explicit Adoption(VolumeContext& context) : context_(context), core_(context.core) {}
@@ -22,6 +23,7 @@ class Adoption {
   Done look_at(NodeId id, std::stop_token stop);
   Done adopt_volume(const schema::Node& node, std::string name, std::stop_token stop);
   Done adopt_moves(std::string node_id, std::stop_token stop);
+  Done repair_rows(std::string node_id, std::stop_token stop);
 
   VolumeContext& context_;
   Core& core_;

@@ -259,6 +259,10 @@ std::vector<schema::VolumeMove> chain_of_moves(const Snapshot& snapshot, const s
   return chain;
 }
 
+MoveWrites rehome_writes(const Snapshot& snapshot, const schema::VolumeMove& move) {
+  return volumes::rehome(snapshot, moved_volumes(snapshot, move), move.source_node_id(), move.target_node_id());
+}
+
 MoveWrites complete_writes(const Snapshot& snapshot, schema::VolumeMove move, WallTime now) {
   move.set_status(volumes::kMoveComplete);
   move.clear_error();
@@ -266,8 +270,7 @@ MoveWrites complete_writes(const Snapshot& snapshot, schema::VolumeMove move, Wa
   move.set_unsettled(!move.id().empty());
   move.set_leftover_id(move.id().empty() && move.delete_source() ? move.source_id() : "");
 
-  MoveWrites writes =
-      volumes::rehome(snapshot, moved_volumes(snapshot, move), move.source_node_id(), move.target_node_id());
+  MoveWrites writes = rehome_writes(snapshot, move);
   writes.push_back(put_move(move));
 
   // The copy that the earlier move has retired is the current one again.

@@ -39,4 +39,7 @@ bool was_restored(const state::Snapshot& snapshot, const schema::VolumeMove& mov
 bool node_has_attribute(const state::Snapshot& snapshot, const std::string& node_id, const std::string& name);
 bool nodes_transfer_all(const state::Snapshot& snapshot, const schema::VolumeMove& move);
 
+// Takes the homes of the move's source to its target. complete_writes() includes this.
+MoveWrites rehome_writes(const state::Snapshot& snapshot, const schema::VolumeMove& move);
+
 }  // namespace steppe::server

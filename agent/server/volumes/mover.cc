@@ -26,7 +26,6 @@ using endpoint::Outcome;
 namespace {
 
 constexpr int kMostMoveFaults = 3;
-constexpr Duration kLatePlanWait = std::chrono::seconds(2);
 constexpr Duration kMovePollPeriod = std::chrono::milliseconds(100), kMoveWatchPeriod = std::chrono::milliseconds(250);
 // Passes beside the running job are repeated until one sends this little, or no longer halves what is left.
 constexpr uint64_t kSmallPass = Bytes::mib(64).count;
@@ -206,12 +205,7 @@ Mover::Done Mover::take_step(const MoveLink& link) {
     case kStopUsers: co_return co_await stop_users(link, std::move(users));
     case kHandOver: co_return co_await hand_over(link);
     case kRetire: co_return co_await link.order(kSource, volumes::order::kRetire, source);
-    case kComplete:
-      STEPPE_CO_TRY_VOID(co_await complete(move, facts.target));
-      // After a restore no row has held placements back, so a plan from before this commit may still reach the old node.
-      if (facts.target != volumes::CopyState::kIncoming)
-        STEPPE_CO_TRY_VOID(co_await io::sleep_for(core_.loop, kLatePlanWait, link.stop));
-      co_return Outcome<>();
+    case kComplete: co_return co_await complete(move, facts.target);
     case kFail: co_return co_await fail(move, step.why);
     case kOpen: co_return co_await link.order(kTarget, volumes::order::kOpen, target);
     case kThaw: co_return co_await link.order(kSource, volumes::order::kThaw, source);
@@ -308,12 +302,11 @@ Mover::Done Mover::wait_for_group(const MoveLink& link, Stage stage) {
   co_return Outcome<>();
 }
 
-// This works as `alloc stop` does. The row names the instances first, so that their replacements wait for the move.
+// The row names the instances first, so that their replacements wait for the move.
 Mover::Done Mover::stop_users(const MoveLink& link, std::set<std::string> ids) {
   link.report("stopping the allocations that use it", 0, 0);
   schema::VolumeMove move = link.move;
-  schema::LogAllocDesiredTransition command;
-  command.set_unix_ns(core_.loop.wall().unix_ns);
+  std::vector<state::AllocView> stopping;
 
   const state::Snapshot snapshot = core_.store.snapshot();
   for (const std::string& id : ids) {
@@ -324,14 +317,11 @@ Mover::Done Mover::stop_users(const MoveLink& link, std::set<std::string> ids) {
                       std::format("allocation {} of another namespace uses the volume's path", id.substr(0, 8)));
 
     if (!std::ranges::contains(move.instances(), alloc->name())) move.add_instances(alloc->name());
-    (*command.mutable_transitions())[id].set_migrate(true);
-    *command.add_evals() = new_eval(core_, alloc->ns(), alloc->job_id(), state::text(alloc->job().type()),
-                                    alloc->job().priority(), "alloc-stop");
+    stopping.push_back(*alloc);
   }
 
   if (move.instances_size() != link.move.instances_size()) STEPPE_CO_TRY_VOID(co_await context_.commit(put_move(move)));
-  if (!command.evals().empty())
-    STEPPE_CO_TRY_VOID(co_await core_.commands.request(schema::LOG_ALLOC_DESIRED_TRANSITION, command));
+  STEPPE_CO_TRY_VOID(co_await context_.replace_allocs(std::move(stopping)));
   STEPPE_CO_TRY_VOID(co_await io::sleep_for(core_.loop, kMovePollPeriod, link.stop));
   co_return Outcome<>();
 }

@@ -116,4 +116,18 @@ bool node_is_gone(const state::Snapshot& snapshot, std::string_view node_id) {
   return !node || node->status() == state::NodeStatus::kDown;
 }
 
+io::Task<endpoint::Outcome<>> VolumeContext::replace_allocs(std::vector<state::AllocView> allocs) {
+  if (allocs.empty()) co_return endpoint::Outcome<>();
+
+  schema::LogAllocDesiredTransition command;
+  command.set_unix_ns(core.loop.wall().unix_ns);
+  for (const state::AllocView& alloc : allocs) {
+    (*command.mutable_transitions())[alloc.id().text()].set_migrate(true);
+    *command.add_evals() = new_eval(core, alloc.ns(), alloc.job_id(), state::text(alloc.job().type()),
+                                    alloc.job().priority(), "alloc-stop");
+  }
+  STEPPE_CO_TRY_VOID(co_await core.commands.request(schema::LOG_ALLOC_DESIRED_TRANSITION, command));
+  co_return endpoint::Outcome<>();
+}
+
 }  // namespace steppe::server

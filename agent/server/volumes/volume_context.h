@@ -27,6 +27,8 @@ class VolumeContext {
   // All or nothing. Gives the index; kExists when a row has changed.
   io::Task<endpoint::Outcome<uint64_t>> commit(std::vector<schema::ItemWrite> writes);
   io::Task<endpoint::Outcome<uint64_t>> commit(schema::ItemWrite write);
+  // Works as `alloc stop` does. The caller holds their snapshot.
+  io::Task<endpoint::Outcome<>> replace_allocs(std::vector<state::AllocView> allocs);
 
   // Reads a CSI volume, lets `edit` change it and stores it, again and again until nobody has written in between. An edit
   // that changes nothing writes nothing. Gives the volume as stored.

@@ -1,5 +1,6 @@
 #include "agent/server/volumes/volumes.h"
 
+#include "agent/schema/homes.pb.h"
 #include "agent/server/core/duty_list.h"
 #include "agent/server/volumes/adoption.h"
 #include "agent/server/volumes/drain_moves.h"
@@ -17,6 +18,35 @@ constexpr size_t kMostUpkeepWrites = 512;  // in one log entry
 bool has_ever_had_volumes(const state::Snapshot& snapshot) {
   return snapshot.item_index(tables::kHostVolumes) != 0 || snapshot.item_index(tables::kVolumeMoves) != 0 ||
          snapshot.item_index(tables::kCsiPlugins) != 0;
+}
+
+// Returns the nodes whose records may contradict a changed row (restore_repairs.h).
+std::vector<NodeId> nodes_to_compare(const state::Snapshot& snapshot, const state::Change& change) {
+  if (snapshot.item_index(tables::kVolumeMoves) == 0) return {};
+  if (change.table == state::Table::kAllocs) {
+    const auto alloc = snapshot.alloc(AllocId(change.id));
+    if (alloc && alloc->create_index() == snapshot.index()) return {alloc->node_id()};
+  }
+  if (change.table != state::Table::kItems) return {};
+
+  const std::string_view kind = state::kind_of_item(change.key);
+  const std::string_view id = std::string_view(change.key).substr(kind.size() + 1);
+  std::vector<std::string> names;
+  if (const auto move = kind == tables::kVolumeMoves ? tables::kVolumeMoves.find(snapshot, id) : std::nullopt)
+    names = {move->source_node_id(), move->target_node_id()};
+  if (const auto home = kind == tables::kHomes ? tables::kHomes.find(snapshot, id) : std::nullopt)
+    names = {home->copies(0).node_id()};
+  if (const auto volume = kind == tables::kHostVolumes ? tables::kHostVolumes.find(snapshot, id) : std::nullopt) {
+    for (const auto& copy : tables::kHostVolumesByName.list(snapshot, volume->name())) {
+      if (copy.state() == volumes::kMoved) names.push_back(copy.node_id());
+    }
+  }
+
+  std::vector<NodeId> nodes;
+  for (const std::string& name : names) {
+    if (const auto parsed = NodeId::parse(name); parsed.ok()) nodes.push_back(*parsed);
+  }
+  return nodes;
 }
 
 }  // namespace
@@ -165,6 +195,9 @@ void Volumes::applied(const state::Snapshot& before, const state::Snapshot& afte
     parts_->claims.note_change();
   }
   for (const state::Change& change : outcome.changes) {
+    if (after.restored_index() != 0 && parts_->context.nodes != nullptr) {
+      for (const NodeId& id : nodes_to_compare(after, change)) parts_->adoption.note(id);
+    }
     if (change.table == state::Table::kItems) note_item(before, after, change.key);
     if (change.table == state::Table::kNodes) {
       parts_->touched.nodes.insert(change.id.text());
