@@ -28,7 +28,7 @@ constexpr FirstCommand kFirstCommands[] = {
 
 // A test fails for a command that is missing here.
 constexpr std::pair<std::string_view, std::string_view> kHelpSubjects[] = {
-    {"Jobs", "job, alloc, deployment, eval, scaling, container, fmt"},
+    {"Jobs", "job, alloc, deployment, eval, scaling, container, content, fmt"},
     {"Network", "service, connect, intention"},
     {"Data", "var, volume, backup, plugin"},
     {"Monitoring", "health, status, log, notify, monitor, ui"},

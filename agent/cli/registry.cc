@@ -7,6 +7,7 @@
 #include "agent/cli/backup/commands.h"
 #include "agent/cli/cluster/commands.h"
 #include "agent/cli/container/commands.h"
+#include "agent/cli/content/commands.h"
 #include "agent/cli/data/commands.h"
 #include "agent/cli/core/denial.h"
 #include "agent/cli/debug/commands.h"
@@ -38,6 +39,7 @@ std::vector<Command> make_commands() {
   add_acl_commands(all);
   add_alloc_commands(all);
   add_backup_commands(all);
+  add_content_commands(all);
   add_cluster_commands(all);
   add_container_commands(all);
   add_data_commands(all);

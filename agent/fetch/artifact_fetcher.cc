@@ -9,6 +9,7 @@
 #include <set>
 
 #include "agent/fetch/partial_downloads.h"
+#include "agent/lib/content_names/content_names.h"
 #include "agent/lib/resolver/name_channel.h"
 #include "init/base/text.h"
 #include "init/io/posix_child.h"
@@ -95,6 +96,8 @@ io::Task<Result<ArtifactFetcher::Notes>> ChildArtifactFetcher::fetch(const kerne
   ++running_;
   Place place{running_, freed_};
   ArchiveLimits limits = settings_.limits;
+  // The default suits downloads. A folder of a program with its dependencies has more files.
+  if (!plan.content.empty() && limits.files == ArchiveLimits().files) limits.files = content::kMaxFilesInFolder;
   Bytes max_download = settings_.max_download;
   if (request.max_bytes.count != 0) {
     limits.bytes = std::min(limits.bytes, request.max_bytes);

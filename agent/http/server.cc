@@ -125,15 +125,16 @@ class Server::Connection final : public ResponseWriter {
     STEPPE_ASSERT(!answered_);
     answered_ = true;
     if (request_.http_1_0) keep_alive_ = false;
+    chunked_ = !request_.http_1_0 && find_header(headers, "Content-Length") == nullptr;
     std::string head = start_line(status, headers);
-    head.append(request_.http_1_0 ? "\r\n" : "Transfer-Encoding: chunked\r\n\r\n");
+    head.append(chunked_ ? "Transfer-Encoding: chunked\r\n\r\n" : "\r\n");
     co_return co_await stream_->write(as_bytes(head), write_deadline());
   }
 
   io::Task<Result<>> write(std::string_view bytes) override {
     if (request_.method == "HEAD") co_return Error(Code::kCancelled, "only the head was asked for");
     if (bytes.empty()) co_return co_await ask_for_reader({.at = server_.loop_.now()});
-    if (request_.http_1_0) co_return co_await stream_->write(as_bytes(bytes), write_deadline());
+    if (!chunked_) co_return co_await stream_->write(as_bytes(bytes), write_deadline());
     std::string chunk = std::format("{:x}\r\n", bytes.size());
     chunk.append(bytes).append("\r\n");
     co_return co_await stream_->write(as_bytes(chunk), write_deadline());
@@ -149,7 +150,7 @@ class Server::Connection final : public ResponseWriter {
 
   io::Task<Result<>> finish() override {
     Result<> sent;
-    if (request_.method != "HEAD" && !request_.http_1_0) sent = co_await stream_->write(as_bytes("0\r\n\r\n"), write_deadline());
+    if (request_.method != "HEAD" && chunked_) sent = co_await stream_->write(as_bytes("0\r\n\r\n"), write_deadline());
     finished_ = sent.ok();
     co_return sent;
   }
@@ -340,6 +341,7 @@ class Server::Connection final : public ResponseWriter {
   Request request_;
   std::optional<RequestParser> body_;  // of a request whose body comes in pieces
   bool continue_due_ = false;
+  bool chunked_ = false;
   bool keep_alive_ = true;
   bool answered_ = false;
   bool finished_ = false;

@@ -18,6 +18,7 @@ steppe_room(agent/main
         agent/client/container_tools agent/client/docker_socket agent/fetch/copy
         agent/client/node_logs agent/logs/forward agent/logs/settings agent/server/backups agent/server/logs
         agent/client/backups agent/server/repositories
+        agent/content/node agent/content/registry agent/content/store agent/lib/content_names
   SYSTEM systemd crypto
   TEST_ROOMS tests/sim)
 steppe_program(steppe SOURCES steppe_main.cc ROOMS agent/main)

@@ -10,6 +10,8 @@
 #include <format>
 
 #include "agent/acl/resolver.h"
+#include "agent/content/registry/registry_api.h"
+#include "agent/lib/content_names/content_names.h"
 #include "agent/main/task_environment.h"
 #include "agent/server/files/server_files.h"
 #include "agent/cluster/connections/shared_port.h"
@@ -169,6 +171,7 @@ class Agent {
   std::unique_ptr<client::ArtifactFetcher> machine_files_;
   std::unique_ptr<machine_api::MachineApi> machine_;
   std::unique_ptr<http::Api> api_;
+  std::optional<content::RegistryApi> registry_;
   std::unique_ptr<http::Server> http_;
   std::optional<tls::ServerIdentity> identity_;  // of the API
   enrollment::CertificateLife certificate_;
@@ -287,19 +290,25 @@ Result<> Agent::prepare() {
 
 Result<> Agent::listen() {
   api_ = std::make_unique<http::Api>(router_, *loop_, logger_, settings_.region);
+  registry_.emplace(router_, *loop_, io::system_rng());
   http::ServerOptions options;
   options.extra_headers.assign(settings_.response_headers.begin(), settings_.response_headers.end());
   options.extra_headers.emplace_back("X-Content-Type-Options", "nosniff");  // a task's file is never run as a script
   options.host_names = settings_.host_names;
   if (!loopback(settings_.bind_address)) options.other_names = http::OtherNames::kPrivate;
   options.connections_per_address = settings_.connections_per_address;
-  options.in_pieces = &http::Api::body_in_pieces;
-  options.body_limit = &http::Api::body_limit;
+  options.in_pieces = [](std::string_view method, std::string_view path) {
+    return http::Api::body_in_pieces(method, path) || content::is_blob_upload(method, path);
+  };
+  options.body_limit = [](std::string_view method, std::string_view path) {
+    return content::is_registry_path(path) ? content::kMaxManifest : http::Api::body_limit(method, path);
+  };
   const config::UiLabel& label = settings_.ui_label;
   ui::SiteSettings site{settings_.ui_enabled, settings_.acl.enabled, label.text, label.background_color, label.text_color};
   const auto api = [this](http::Request& request, http::ResponseWriter& writer) {
     metrics_.count(telemetry::Metric::kHttpRequest);
     if (machine_->appliance()) machine_->witness().note_caller(request.remote);
+    if (content::is_registry_path(request.path)) return registry_->handle(request, writer);
     return api_->handle(request, writer);
   };
   http_ = std::make_unique<http::Server>(*loop_, io::system_rng(), logger_, std::move(options), front_door(*loop_, std::move(site), api));

@@ -9,6 +9,9 @@
 #include "agent/client/api/node_sampler.h"
 #include "agent/client/api/reboot_locks.h"
 #include "agent/client/context/tick.h"
+#include "agent/content/node/node_content.h"
+#include "agent/content/node/uploaded_artifacts.h"
+#include "agent/fetch/registry/image_puller.h"
 #include "agent/main/observed_caller.h"
 #include "agent/client/node_logs/node_logs.h"
 #include "agent/client/container_tools/container_tools.h"
@@ -206,6 +209,19 @@ void ClientRole::open_link(const Settings& settings, endpoint::Caller& servers) 
       settings.server && settings.join.introduction.enforcement == server::Introduction::Enforcement::kStrict;
 }
 
+void ClientRole::open_downloads(const Settings& settings, const Places& places, endpoint::Caller& servers) {
+  const auto identity = [this] { return content::NodeContent::Identity{client_->node().id(), Secret(client_->node().secret_id())}; };
+  content_ = std::make_unique<content::NodeContent>(
+      *loop_, io::system_rng(), logger_, servers,
+      content::NodeContent::Settings{containers_->data_root() + "/content", settings.region, settings.edge.enabled, identity});
+  containers_->image_puller().use_cluster(*content_);
+
+  client::ArtifactSettings artifact = settings.artifact;
+  artifact.alloc_dir = places.alloc_dir;
+  artifact.catalog = services_->catalog_lookup();
+  artifacts_ = content::with_uploaded_artifacts(client::make_artifact_fetcher(*loop_, settings.program, std::move(artifact)), *content_);
+}
+
 void ClientRole::open_endpoints(const Settings& settings) {
   api_ = std::make_unique<client::ClientApi>(*client_, *loop_);
   sampler_ = std::make_unique<client::NodeSampler>(*client_, sampler_options(settings.telemetry, settings.name));
@@ -276,10 +292,7 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
   config.volumes = role->volumes_.get();
   role->standby_ = std::make_unique<client::StandbyOrders>(*role->volumes_);
   config.refresh_network = network_refresher(about, *role->containers_, role->table_);
-  client::ArtifactSettings artifact = settings.artifact;
-  artifact.alloc_dir = places.alloc_dir;
-  artifact.catalog = role->services_->catalog_lookup();
-  role->artifacts_ = client::make_artifact_fetcher(*role->loop_, settings.program, std::move(artifact));
+  role->open_downloads(settings, places, servers);
   role->open_link(settings, servers);
   role->client_ = std::make_unique<client::Client>(*role->loop_, io::system_rng(), role->logger_, std::move(config), *role->link_, role->table_, *role->artifacts_, std::move(node));
   role->task_api_ = std::make_unique<TaskApi>(servers, *role->link_, *role->loop_, role->logger_, settings.region);

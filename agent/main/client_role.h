@@ -12,6 +12,7 @@
 #include "agent/client/link/endpoint_link.h"
 #include "agent/client/services/service_host.h"
 #include "agent/endpoint/dispatcher.h"
+#include "agent/fetch/cluster_content.h"
 #include "agent/main/settings.h"
 #include "drivers/executor/host.h"
 #include "init/base/log.h"
@@ -96,6 +97,7 @@ class ClientRole {
   client::docker::NodeContainers* open_docker_sockets(const Settings& settings, const Places& places);
   client::LogKeeper* open_logs(const Settings& settings, const Places& places, endpoint::Caller& servers);
   void open_link(const Settings& settings, endpoint::Caller& servers);
+  void open_downloads(const Settings& settings, const Places& places, endpoint::Caller& servers);
   void open_endpoints(const Settings& settings);
   ClientRole();
   io::Task<void> life(client::Client::Leave leave, std::function<void(const Error&)> failed);
@@ -108,6 +110,7 @@ class ClientRole {
   std::vector<std::unique_ptr<drivers::Driver>> drivers_;
   std::vector<std::unique_ptr<drivers::Driver>> refusing_;  // in the place of some of them
   client::DriverTable table_;
+  std::unique_ptr<client::ClusterContent> content_;
   std::unique_ptr<client::ArtifactFetcher> artifacts_;
   std::unique_ptr<client::ContainerHost> containers_;
   std::unique_ptr<drivers::DeviceHost> devices_;

@@ -11,6 +11,7 @@
 #include "agent/cluster/discover/srv.h"
 #include "agent/cluster/enrollment/renewer.h"
 #include "agent/cluster/enrollment/server_search.h"
+#include "agent/lib/content_names/content_names.h"
 #include "agent/main/server_settings.h"
 #include "agent/os/profiles/keeper.h"
 #include "agent/server/enrollment/enrollment_endpoint.h"
@@ -173,6 +174,7 @@ Result<> ClusterRole::open_server(std::function<void(const Error&)> failed) {
   apply_server_config(settings_.server_config, server);
   server.vault_identity = settings_.vault_identity;
   server.introduction = join.introduction;
+  server.content_directory = content::store_directory(settings_.data_dir);
   server::ServerInfo own{.name = server.name,
                          .region = server.region,
                          .datacenter = server.datacenter,
@@ -197,6 +199,16 @@ Result<> ClusterRole::open_server(std::function<void(const Error&)> failed) {
   server::serve_hosts(*server_, parts_.dispatcher);
   health_ = std::make_unique<HealthDuties>(*server_, parts_.router, parts_.network);
   health_->add_methods(parts_.dispatcher);
+  open_machine_services(find_service);
+  data_ =
+      std::make_unique<ServerData>(*server_, parts_.dispatcher, parts_.router, parts_.network, settings_.server_dir);
+  content_ = std::make_unique<content::Service>(server_->core(), parts_.ways, parts_.dispatcher);
+  return {};
+}
+
+void ClusterRole::open_machine_services(const resolver::CatalogLookup& find_service) {
+  io::Loop& loop = parts_.loop;
+  const JoinSettings& join = settings_.join;
   rollouts_ =
       std::make_unique<rollout::Service>(*server_, parts_.ways, settings_.data_dir + "/images", profiles::make_keeper);
   rollouts_->add_methods(parts_.dispatcher);
@@ -204,6 +216,7 @@ Result<> ClusterRole::open_server(std::function<void(const Error&)> failed) {
   downloads.catalog = find_service;
   rollouts_->download_with(client::make_artifact_fetcher(loop, settings_.program, downloads),
                            settings_.data_dir + "/channel");
+
   netboot::Service::Options netboot{.images = settings_.data_dir + "/images",
                                     .bind = join.rpc_bind,
                                     .host_names = settings_.host_names,
@@ -213,9 +226,6 @@ Result<> ClusterRole::open_server(std::function<void(const Error&)> failed) {
   netboot_ = std::make_unique<netboot::Service>(server_->core(), parts_.router, parts_.network,
                                                 io::make_posix_links(loop), std::move(netboot));
   netboot_->add_methods(parts_.dispatcher);
-  data_ =
-      std::make_unique<ServerData>(*server_, parts_.dispatcher, parts_.router, parts_.network, settings_.server_dir);
-  return {};
 }
 
 io::Task<Result<>> ClusterRole::start() {
@@ -231,6 +241,7 @@ io::Task<Result<>> ClusterRole::start() {
   rollouts_->start();
   netboot_->start();
   data_->start();
+  content_->start();
   // Where the cluster has servers enough, this agent works for them.
   if (server_->works_for_others()) conn_pool_->hold_one(settings_.join.servers);
   co_return listen();
@@ -442,12 +453,14 @@ io::Task<void> ClusterRole::stop() {
     rollouts_->request_stop();
     netboot_->request_stop();
     data_->request_stop();
+    content_->request_stop();
     co_await server_->stop();
     co_await members_->join();
     co_await health_->join();
     co_await rollouts_->join();
     co_await netboot_->join();
     co_await data_->join();
+    co_await content_->join();
   }
   co_await conn_pool_->stop();
 }

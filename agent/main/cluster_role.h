@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "agent/cluster/connections/pool.h"
+#include "agent/content/store/service.h"
 #include "agent/endpoint/dispatcher.h"
 #include "agent/endpoint/router.h"
 #include "agent/main/client_role.h"
@@ -84,6 +85,7 @@ class ClusterRole {
  private:
   ClusterRole(const Settings& settings, Parts parts) : settings_(settings), parts_(std::move(parts)) {}
   Result<> open_server(std::function<void(const Error&)> failed);
+  void open_machine_services(const resolver::CatalogLookup& find_service);
   Result<> listen();
   void gossip();
   std::string rpc_address() const;
@@ -100,6 +102,7 @@ class ClusterRole {
   std::unique_ptr<server::Replica> server_;
   std::unique_ptr<server::RaftEndpoint> operators_;
   std::unique_ptr<ServerData> data_;
+  std::unique_ptr<content::Service> content_;
   std::unique_ptr<HealthDuties> health_;
   std::unique_ptr<rollout::Service> rollouts_;
   std::unique_ptr<netboot::Service> netboot_;

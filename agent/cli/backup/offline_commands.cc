@@ -65,7 +65,8 @@ Step rebuild_from(Context& context, const Flags& flags, const schema::BackupSetu
   STEPPE_CO_TRY_VOID(co_await fetch_state(context, flags, target, scratch));
 
   std::vector<std::string> words{flags.on("drill") ? "-drill" : "-old-cluster-is-gone",
-                                 std::format("-recovery-key={}/state/{}", scratch, restic::kRecoveryKeyFile)};
+                                 std::format("-recovery-key={}/state/{}", scratch, restic::kRecoveryKeyFile),
+                                 std::format("-content={}/state", scratch)};
   for (const char* name : {"config-dir", "data-dir", "advertise", "name"}) {
     if (flags.given(name)) words.push_back(std::format("-{}={}", name, flags.text(name)));
   }

@@ -234,7 +234,7 @@ PreemptionConfig: BatchSchedulerEnabled=b ServiceSchedulerEnabled=b SysBatchSche
 QuotaLimit: Hash=y Region=s RegionLimit=*QuotaResources VariablesLimit=*i
 QuotaResources: CPU=*i Cores=*i MemoryMB=*i MemoryMaxMB=*i Storage=*QuotaStorageResources
 QuotaSpec: CreateIndex=i Description=s Limits=[*QuotaLimit ModifyIndex=i Name=s
-QuotaStorageResources: HostVolumesMB=i VariablesMB=i
+QuotaStorageResources: ContentMB?=i HostVolumesMB=i VariablesMB=i
 QuotaUsage: CreateIndex=i ModifyIndex=i Name=s Used={*QuotaLimit
 RequestedDevice: Affinities=[*Affinity Constraints=[*Constraint Count=*i Name=s
 RescheduleEvent: PrevAllocID=s PrevNodeID=s RescheduleTime=i

@@ -25,12 +25,13 @@ std::string squashed(std::string_view name) {
 }
 
 // Blocks whose names are shorter than the fields that they fill.
-constexpr std::array<std::array<std::string_view, 3>, 8> kShortNames{{
+constexpr std::array<std::array<std::string_view, 3>, 9> kShortNames{{
     {"QuotaSpec", "limit", "Limits"},
     {"QuotaResources", "memory", "MemoryMB"},
     {"QuotaResources", "memory_max", "MemoryMaxMB"},
     {"QuotaStorageResources", "variables", "VariablesMB"},
     {"QuotaStorageResources", "host_volumes", "HostVolumesMB"},
+    {"QuotaStorageResources", "content", "ContentMB"},
     {"Namespace", "node_pool_config", "NodePoolConfiguration"},
     {"Namespace", "vault", "VaultConfiguration"},
     {"Namespace", "consul", "ConsulConfiguration"},

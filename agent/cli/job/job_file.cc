@@ -3,6 +3,7 @@
 #include <format>
 #include <set>
 
+#include "agent/cli/content/local_artifacts.h"
 #include "agent/jobspec/parse.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/job.pb.h"
@@ -96,6 +97,7 @@ std::vector<Flags::Spec> job_file_flags() {
           {"hcl2-strict", kSwitch, "a value for an undeclared variable is an error (default true)"},
           {"var", kList, "name=value: sets an input variable; may be repeated"},
           {"var-file", kList, "file with values of input variables; may be repeated"},
+          kUploadOutside,
           {"vault-namespace", kText, "kept for compatibility"},
           {"consul-namespace", kText, "kept for compatibility"}};
 }

@@ -2,6 +2,7 @@
 #include <cctype>
 #include <format>
 
+#include "agent/cli/content/local_artifacts.h"
 #include "agent/cli/core/api_data.h"
 #include "agent/cli/core/command.h"
 #include "agent/cli/job/commands.h"
@@ -82,6 +83,8 @@ io::Task<int> job_run(Context& context, const Flags& flags) {
   Result<JobFile> file = read_job_file(context, flags, flags.words()[0], request.mutable_job());
   if (!file.ok()) co_return fail(context, "getting job struct", file.error());
   warn_of(context, "Job file warnings:", file->warnings);
+  const auto artifacts = read_local_artifacts(context.environment(), flags, flags.words()[0], *request.mutable_job());
+  if (!artifacts.ok()) co_return fail(context, "reading an artifact", artifacts.error());
   if (flags.on("output")) co_return print_job_file(context, request.job());
   if (request.job().stop()) {
     // As `job inspect` prints one that was stopped.
@@ -100,6 +103,8 @@ io::Task<int> job_run(Context& context, const Flags& flags) {
   request.set_eval_priority(*priority);
   request.set_preserve_counts(flags.on("preserve-counts"));
   request.set_preserve_resources(flags.on("preserve-resources"));
+  const Result<> uploaded = co_await upload_artifacts(context, request.job(), *artifacts);
+  if (!uploaded.ok()) co_return fail(context, "uploading an artifact", uploaded.error());
   if (flags.on("grant")) {
     const Result<> granted = co_await grant_for_run(context, request);
     if (!granted.ok()) co_return fail(context, "granting rights", granted.error());
@@ -137,6 +142,10 @@ io::Task<int> job_validate(Context& context, const Flags& flags) {
   Result<JobFile> file = read_job_file(context, flags, flags.words()[0], request.mutable_job());
   if (!file.ok()) co_return fail(context, "getting job struct", file.error());
   warn_of(context, "Job file warnings:", file->warnings);
+  // A job file may be checked before its program is built.
+  const auto artifacts = read_local_artifacts(context.environment(), flags, flags.words()[0], *request.mutable_job());
+  if (!artifacts.ok() && artifacts.error().code() != Code::kNotFound) co_return fail(context, "reading an artifact", artifacts.error());
+  if (!artifacts.ok()) warn_of(context, "Job file warnings:", artifacts.error().message());
   const Result<schema::JobValidateReply> judged = co_await judge_job(context, std::move(request));
   if (!judged.ok()) co_return fail(context, "validating job", judged.error());
   const schema::JobValidateReply& reply = *judged;
@@ -159,7 +168,7 @@ std::string variable_flags(const Flags& flags) {
   for (const std::string_view name : {"var", "var-file", "namespace", "region", "hcl2-strict"}) {
     for (const std::string& value : flags.list(name)) out += std::format(" -{}={}", name, shell_quoted(value));
   }
-  return out + (flags.on("json") ? " -json" : "") + (flags.on("grant") ? " -grant" : "");
+  return out + (flags.on("json") ? " -json" : "") + (flags.on("grant") ? " -grant" : "") + (flags.on("upload-outside") ? " -upload-outside" : "");
 }
 
 std::string dry_run(const schema::JobPlanReply& reply, bool system, int64_t now_ns, const Ui& ui) {
@@ -221,6 +230,10 @@ io::Task<int> job_plan(Context& context, const Flags& flags) {
     co_return kPlanError;
   }
   warn_of(context, "Job file warnings:", file->warnings);
+  if (const auto artifacts = read_local_artifacts(context.environment(), flags, flags.words()[0], *request.mutable_job()); !artifacts.ok()) {
+    fail(context, "reading an artifact", artifacts.error());
+    co_return kPlanError;
+  }
   request.set_diff(true);  // which says whether there are changes, shown or not
   const std::string path = std::format("/v1/job/{}/plan", http::percent_encode(request.job().id()));
   schema::WriteOptions whole;

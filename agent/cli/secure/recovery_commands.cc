@@ -2,6 +2,7 @@
 #include <format>
 
 #include "agent/cli/secure/host_steps.h"
+#include "agent/cli/secure/restored_content.h"
 #include "agent/cluster/enrollment/server_search.h"
 #include "agent/cluster/server_files/server_files.h"
 #include "agent/schema/codec.h"
@@ -98,6 +99,12 @@ Step cluster_restore(Context& context, const Flags& flags) {
   STEPPE_CO_TRY_VOID(agent.make_data_dir());
   STEPPE_CO_TRY_VOID(co_await restore.write(agent.server_dir()));
   restore.write = nullptr;  // This frees the state before the agent loads it.
+  if (flags.given("content")) {
+    const Result<size_t> files = restore_content(flags.text("content"), agent.config().data_dir);
+    if (!files.ok()) context.ui().warn("Pushed images and artifacts are not all restored: " + files.error().message());
+    else if (*files > 0)
+      context.ui().line(std::format("{} files of pushed images and artifacts are restored.", *files));
+  }
   STEPPE_CO_TRY(const auto seen, co_await install_and_start(context, agent, restore.own, ""));
 
   context.ui().line(std::format("The restored cluster runs at https://{}, with TLS and ACLs.", seen.servers().http(0)));

@@ -79,7 +79,7 @@ io::Task<gotemplate::Map> quota_usages(Context& context, gotemplate::Value quota
   co_return usages;
 }
 
-Row quota_limit_row(const gotemplate::Value& limit, const gotemplate::Value& usages) {
+Row quota_limit_row(const gotemplate::Value& limit, const gotemplate::Value& usages, bool shows_content) {
   const std::string region = text_in(limit, "Region");
   gotemplate::Value used;
   for (const auto& [hash, one] : map_in(field(usages, region), "Used")) {
@@ -94,6 +94,7 @@ Row quota_limit_row(const gotemplate::Value& limit, const gotemplate::Value& usa
   Row row{region};
   for (const char* name : {"CPU", "Cores", "MemoryMB", "MemoryMaxMB"}) row.push_back(cell(used, most, name));
   row.push_back(cell(field(used, "Storage"), field(most, "Storage"), "VariablesMB"));
+  if (shows_content) row.push_back(cell(field(used, "Storage"), field(most, "Storage"), "ContentMB"));
   return row;
 }
 
@@ -111,10 +112,15 @@ io::Task<int> quota_status(Context& context, const Flags& flags) {
                                 {"Description", text_in(*quota, "Description")},
                                 {"Limits", std::to_string(limits.size())}}));
   std::vector<Row> rows;
-  for (const gotemplate::Value& limit : limits) rows.push_back(quota_limit_row(limit, usages));
+  // Nomad has no such column.
+  const bool shows_content = std::ranges::any_of(limits, [](const gotemplate::Value& limit) {
+    return number_in(field(field(limit, "RegionLimit"), "Storage"), "ContentMB") != 0;
+  });
+  for (const gotemplate::Value& limit : limits) rows.push_back(quota_limit_row(limit, usages, shows_content));
   std::ranges::sort(rows);
   rows.insert(rows.begin(),
               {"Region", "CPU Usage", "Core Usage", "Memory Usage", "Memory Max Usage", "Variables Usage"});
+  if (shows_content) rows.front().emplace_back("Content Usage");
   context.ui().line("\n" + context.ui().bold("Quota Limits") + "\n" + table(rows));
   for (const auto& [region, why] : failures.entries)
     context.ui().error(std::format("  * Failed to retrieve quota usage for region \"{}\": {}", region, *why.text()));

@@ -47,12 +47,26 @@ class Contents final : public client::TarSink {
     STEPPE_TRY_VOID(kernel::read_at(archive_, place.offset, std::as_writable_bytes(std::span(text))));
     return text;
   }
+  std::map<std::string, Layer> all() const {
+    std::map<std::string, Layer> places = files_;
+    for (const auto& [name, target] : links_) {
+      if (files_.contains(target)) places[name] = files_.at(target);
+    }
+    return places;
+  }
 
  private:
   const kernel::Fd& archive_;
   std::map<std::string, Layer> files_;
   std::map<std::string, std::string> links_;
 };
+
+Result<Contents> contents_of(const kernel::Fd& archive) {
+  FileSource source(archive, 0, UINT64_MAX);
+  Contents contents(archive);
+  STEPPE_TRY_VOID(client::read_tar(source, contents, {Bytes::gib(1024), 20'000}));
+  return contents;
+}
 
 Result<Image> read_docker_archive(const Contents& contents, const std::string& manifest, const Reference& wanted) {
   schema::DockerSavedImages saved;
@@ -136,10 +150,13 @@ Result<size_t> FileSource::read(ByteSpan into) {
   }
 }
 
+Result<std::map<std::string, Layer>> find_archive_files(const kernel::Fd& archive) {
+  STEPPE_TRY(const Contents contents, contents_of(archive));
+  return contents.all();
+}
+
 Result<Image> read_saved_image(const kernel::Fd& archive, const Reference& wanted) {
-  FileSource source(archive, 0, UINT64_MAX);
-  Contents contents(archive);
-  STEPPE_TRY_VOID(client::read_tar(source, contents, {Bytes::gib(1024), 20'000}));
+  STEPPE_TRY(const Contents contents, contents_of(archive));
   const Result<std::string> manifest = contents.read("manifest.json");
   return manifest.ok() ? read_docker_archive(contents, *manifest, wanted) : read_oci_archive(contents, wanted);
 }

@@ -1,5 +1,7 @@
 #pragma once
 
+#include <map>
+
 #include "agent/fetch/byte_source.h"
 #include "agent/fetch/registry/manifest.h"
 #include "agent/fetch/registry/reference.h"
@@ -19,6 +21,9 @@ class FileSource final : public client::ByteSource {
   uint64_t offset_ = 0, left_ = UINT64_MAX;
   bool seekable_ = true;
 };
+
+// Returns where each file of an uncompressed tar lies, also under the names of its links. Blocks.
+Result<std::map<std::string, Layer>> find_archive_files(const kernel::Fd& archive);
 
 // The image `wanted`, or the only one, of an uncompressed tar that `docker save` or skopeo wrote (docker-archive or
 // oci-archive). Its layers are given by their places in the file. Blocks.

@@ -65,6 +65,12 @@ bool is_tag(std::string_view text) {
 
 std::string pushed_repository(std::string_view repository) { return std::format("{}/{}", kRegistryHost, repository); }
 
+std::string store_directory(const std::string& data_directory) {
+  return data_directory == "/state/agent" ? "/data/content" : data_directory + "/content";
+}
+
+std::string files_directory(const std::string& store_directory) { return store_directory + "/files"; }
+
 bool is_artifact_source(std::string_view source) { return source.starts_with(kArtifactScheme); }
 
 bool is_file_name(std::string_view text) {

@@ -3,7 +3,7 @@ steppe_room(agent/monitoring/conditions
   ROOMS agent/model/disks agent/model/standby agent/http agent/lib/shell agent/server/keyring
         agent/state/edge
         agent/server/access
-        agent/server/rights
+        agent/server/content agent/server/rights
         agent/server/nodes
         agent/scheduler
         agent/server/repositories agent/volumes/restic

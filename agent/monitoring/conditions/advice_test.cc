@@ -42,6 +42,7 @@ std::vector<Advice> every_step(const std::string& name) {
           steps::show_backups(),
           steps::set_up_backups(),
           steps::run_backups(),
+          steps::list_content("default"),
           steps::resume_backups(),
           steps::rollout_status(),
           steps::channel_status(),

@@ -72,6 +72,7 @@ inline constexpr Kind kNotificationFailing{"notification-failing", kWarning, std
 inline constexpr Kind kBackupStale{"backup-stale", kWarning};
 inline constexpr Kind kBackupFailing{"backup-failing", kWarning, std::chrono::minutes(6)};  // after one retry
 inline constexpr Kind kBackupsPaused{"backups-paused", kWarning};
+inline constexpr Kind kContentMissing{"content-missing", kCritical};
 inline constexpr Kind kDataUnprotected{"data-unprotected", kWarning, std::chrono::minutes(15)};
 
 inline constexpr Kind kKinds[] = {
@@ -84,6 +85,7 @@ inline constexpr Kind kKinds[] = {
     kVolumeMoving,        kVolumeMoveFailed, kDiskFailing,         kDeviceUnhealthy,  kMachineCrashed,
     kServerDown,          kQuorumAtRisk,     kServerLogDamaged,    kTwoServers,       kAgentRefused,
     kProfileFailed,       kRolloutPaused,    kCertificateExpiring, kChannelFailing,   kLogsFailing,
-    kNotificationFailing, kBackupStale,      kBackupFailing,       kBackupsPaused,    kDataUnprotected};
+    kNotificationFailing, kBackupStale,      kBackupFailing,       kBackupsPaused,    kDataUnprotected,
+    kContentMissing};
 
 }  // namespace steppe::conditions

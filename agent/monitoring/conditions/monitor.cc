@@ -4,6 +4,7 @@
 
 #include "agent/monitoring/conditions/backup_conditions.h"
 #include "agent/monitoring/conditions/cluster_conditions.h"
+#include "agent/monitoring/conditions/content_conditions.h"
 #include "agent/monitoring/conditions/home_conditions.h"
 #include "agent/monitoring/conditions/standby_conditions.h"
 #include "agent/monitoring/conditions/stored_set.h"
@@ -216,11 +217,15 @@ void Monitor::update_cluster() {
     channel_problem_ = rollout::describe_channel(snapshot, wall).problem();
     read_again_at_ = now + std::chrono::minutes(1);
   }
+  const uint64_t content_index =
+      std::max(snapshot.item_index(tables::kContentBlobs), snapshot.item_index(tables::kContentTags));
+  if (std::exchange(content_index_, content_index) != content_index) missing_content_ = missing_content(snapshot);
 
   Findings findings = examine_cluster(snapshot, members_(), certificates_, wall);
   examine_home_settings(snapshot, findings);
   examine_standby_settings(snapshot, findings);
   examine_cluster_backups(snapshot, findings);
+  add_missing_content(missing_content_, findings);
   if (!channel_problem_.empty())
     findings.add(kChannelFailing, "",
                  {"machines get no updates: " + channel_problem_, "see " + steps::channel_status()});

@@ -61,6 +61,8 @@ class Monitor {
   std::vector<server::ExpiringCertificate> certificates_;
   uint64_t certificates_index_ = 0;
   std::string channel_problem_;
+  uint64_t content_index_ = 0;
+  std::map<std::string, std::string> missing_content_;  // as of that index
   MonoTime read_again_at_;
 
   bool following_ = false;  // every entry since begin_epoch() was seen as the leader

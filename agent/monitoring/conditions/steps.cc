@@ -96,6 +96,8 @@ Advice restore_backup(Named job, std::string_view instance) {
   return CommandLine("backup restore").in(job.space).option("-instance", instance).operand(job.id);
 }
 
+Advice list_content(std::string_view space) { return CommandLine("content list").in(space); }
+
 Advice run_backups() { return CommandLine("backup run"); }
 
 Advice resume_backups() { return CommandLine("backup resume"); }

@@ -143,8 +143,8 @@ Outcome<> Store::finish_draft(const std::string& digest) {
 Outcome<std::string> Store::find(const std::string& digest) {
   if (!is_digest(digest)) return bad_request("an image is named by its SHA-256: 64 hexadecimal digits in lower case");
   const std::lock_guard lock(mutex_);
-  STEPPE_TRY(const Beneath directory, open_directory(directory_));
-  if (!directory.stat(digest).ok())
+  const Result<Beneath> directory = Beneath::at(directory_);
+  if (!directory.ok() || !directory->stat(digest).ok())
     return Failure(404, Code::kNotFound, std::format("no image {} was uploaded to this machine", digest));
   return directory_ + "/" + digest;
 }

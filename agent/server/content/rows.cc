@@ -34,4 +34,20 @@ schema::ContentSettings stored_settings(const state::Snapshot& snapshot) {
   return tables::kContentSettings.find(snapshot, kSettingsRow).value_or(schema::ContentSettings());
 }
 
+bool has_content_without(const state::Snapshot& snapshot, std::string_view server_id) {
+  const auto row = tables::kContentCollection.find(snapshot, kCollectionRow).value_or(schema::ContentCollection());
+  const auto stays = [&](const std::string& id) { return id != server_id && snapshot.item(tables::kServers, id); };
+  const auto is_stored = [](const schema::ContentBlob& blob) { return blob.pushed() && !blob.missing(); };
+  return std::ranges::any_of(row.complete_servers(), stays) ||
+         std::ranges::none_of(tables::kContentBlobs.list(snapshot), is_stored);
+}
+
+uint64_t pushed_bytes(const state::Snapshot& snapshot, std::string_view space) {
+  uint64_t bytes = 0;
+  tables::kContentBlobs.each(snapshot, blob_key(space, ""), [&](const state::ItemView&, const auto& blob) {
+    if (blob.pushed()) bytes += blob.size();
+  });
+  return bytes;
+}
+
 }  // namespace steppe::content

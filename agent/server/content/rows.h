@@ -21,5 +21,9 @@ std::string tag_key(std::string_view space, std::string_view repository, std::st
 std::optional<schema::ContentBlob> find_blob(const state::Snapshot& snapshot, std::string_view space,
                                              std::string_view repository, std::string_view reference);
 schema::ContentSettings stored_settings(const state::Snapshot& snapshot);
+// Whether a server other than this one had all pushed files when the leader last looked, or there are none.
+bool has_content_without(const state::Snapshot& snapshot, std::string_view server_id);
+// Returns what counts toward the namespace's quota, which kept pulls do not.
+uint64_t pushed_bytes(const state::Snapshot& snapshot, std::string_view space);
 
 }  // namespace steppe::content

@@ -130,6 +130,11 @@ std::vector<LeaderDuty> data_duties() {
        .name = "standby",
        .watches = {tables::kHomes, tables::kStandbys, tables::kHomeSettings},
        .rest = 50ms},
+  };
+}
+
+std::vector<LeaderDuty> storage_duties() {
+  return {
       {.id = Duty::kSnapshots,
        .name = "snapshots",
        .failure = "a scheduled snapshot failed",
@@ -145,7 +150,7 @@ std::vector<LeaderDuty> data_duties() {
       {.id = Duty::kContent,
        .name = "content",
        .failure = "content is not collected yet",
-       .watches = {tables::kContentSettings, tables::kContentCollection},
+       .watches = {tables::kContentSettings, tables::kContentCollection, tables::kServers},
        .delay = 2s,
        .period = 1min,
        .gather = 250ms},
@@ -188,8 +193,8 @@ std::vector<LeaderDuty> machine_duties() {
 
 std::vector<LeaderDuty> duty_list(const Settings& settings) {
   std::vector<LeaderDuty> all;
-  for (const auto& group :
-       {scheduling_duties(settings), member_duties(), data_duties(), monitoring_duties(), machine_duties()})
+  for (const auto& group : {scheduling_duties(settings), member_duties(), data_duties(), storage_duties(),
+                            monitoring_duties(), machine_duties()})
     all.insert(all.end(), group.begin(), group.end());
   return all;
 }

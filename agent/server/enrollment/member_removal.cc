@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/server/content/rows.h"
 #include "agent/server/enrollment/member_sweep.h"
 #include "init/base/text.h"
 
@@ -66,7 +67,15 @@ Outcome<> check_quorum_without(const std::vector<MemberHealth>& servers, const S
 
 Outcome<> check_departure(Replica& replica, const schema::ClusterMember& member) {
   const std::optional<ServerInfo> seat = seat_of_member(replica.core(), member);
-  return seat ? check_quorum_without(replica.member_health(), *seat) : Outcome<>();
+  if (!seat) return {};
+  const std::vector<MemberHealth> servers = replica.member_health();
+  STEPPE_TRY_VOID(check_quorum_without(servers, *seat));
+
+  // Nothing more can be fetched from a server that is down.
+  const auto is_down = [&](const MemberHealth& one) { return one.server.id == seat->id && one.unreachable_for; };
+  if (std::ranges::any_of(servers, is_down) || content::has_content_without(replica.snapshot(), seat->id)) return {};
+  return endpoint::bad_request(std::format(
+      "no server but {} has all pushed images and artifacts yet: try again when another has fetched them", seat->name));
 }
 
 io::Task<Outcome<>> release_seat(Replica& replica, schema::ClusterMember member) {

@@ -1,7 +1,7 @@
 # Job writes and reads, periodic and dispatched jobs, deployments, garbage collection.
 steppe_room(agent/server/jobs
   ROOMS agent/model/backup agent/model/standby agent/state/edge
-        agent/server/rights
+        agent/server/content agent/server/rights
         agent/volumes
         agent/endpoint agent/jobspec agent/model agent/scheduler agent/schema agent/server/access agent/server/core
         agent/server/nodes agent/server/tenancy agent/state init/base init/io

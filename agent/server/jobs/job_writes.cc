@@ -22,6 +22,7 @@
 #include "agent/server/jobs/deployment_waits.h"
 #include "agent/server/jobs/job_endpoint.h"
 #include "agent/server/jobs/job_items.h"
+#include "agent/server/content/job_check.h"
 #include "agent/server/core/namespace_rules.h"
 #include "agent/server/core/off_loop.h"
 #include "agent/server/rights/job_rights.h"
@@ -186,6 +187,7 @@ void preserve_counts(const std::optional<state::JobView>& existing, schema::Job*
 io::Task<Outcome<>> JobEndpoint::register_job(const schema::JobRegisterRequest& request, const Call& call, schema::JobRegisterReply& reply) {
   if (!request.has_job()) co_return rpc_error("missing job for registration");
   STEPPE_CO_TRY_VOID(authorise_volumes(call, request.job()));
+  STEPPE_CO_TRY_VOID(content::check_artifacts(core_.store.snapshot(), call.space(), request.job()));
   auto copy = [&request] { return request.job(); };
   schema::Job job = co_await run_by_size(core_, request.job().ByteSizeLong(), copy);
   job.set_namespace_(call.space());

@@ -8,6 +8,7 @@
 
 #include "agent/server/keyring/keyring.h"
 #include "agent/server/repositories/backup_rules.h"
+#include "agent/server/repositories/content_files.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/restic/repository.h"
 #include "agent/volumes/restic/scratch.h"
@@ -88,9 +89,23 @@ RepositoryWork::Done RepositoryWork::save_state(const schema::Backup& backup) {
   STEPPE_CO_TRY(const std::string directory, co_await restic::make_scratch(core.loop, core.rng, context.scratch()));
 
   Result<> saved = co_await io::run_blocking(core.loop, [&] { return write_state_files(directory, state, keys); });
+  const auto list_content = [&, snapshot = core.store.snapshot()] {
+    return content_to_save(snapshot, core.settings.content_directory, directory + "/left-out");
+  };
+  const Result<ContentToSave> content = co_await io::run_blocking(core.loop, list_content);
+  if (saved.ok() && !content.ok()) saved = content.error();
+
   if (saved.ok()) {
-    const Result<std::string> ran = co_await run_as_owner(restic::backup_arguments(backup), directory);
+    std::vector<std::string> arguments = restic::backup_arguments(backup);
+    arguments.insert(arguments.end(), content->arguments.begin(), content->arguments.end());
+    const Result<std::string> ran = co_await run_as_owner(std::move(arguments), directory);
     if (!ran.ok()) saved = ran.error();
+  }
+  if (saved.ok() && content->lacking > 0) {
+    saved =
+        Error(Code::kUnavailable, std::format("the state is saved without {} pushed files that server {} lacks: is its "
+                                              "disk full?",
+                                              content->lacking, core.settings.name));
   }
   const Result<> removed = co_await restic::remove_scratch(core.loop, directory);
   co_return saved.ok() ? removed : saved;

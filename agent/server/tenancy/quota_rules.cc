@@ -5,6 +5,7 @@
 #include <set>
 
 #include "agent/schema/tenancy.pb.h"
+#include "agent/server/content/rows.h"
 #include "agent/server/core/namespace_rules.h"
 #include "agent/server/tenancy/variable_rules.h"
 #include "agent/state/job_key.h"
@@ -69,6 +70,12 @@ std::vector<std::string> namespaces_under(const state::Snapshot& snapshot, std::
   return names;
 }
 
+int64_t content_bytes_under_quota(const state::Snapshot& snapshot, std::string_view quota) {
+  uint64_t bytes = 0;
+  for (const std::string& space : namespaces_under(snapshot, quota)) bytes += content::pushed_bytes(snapshot, space);
+  return static_cast<int64_t>(bytes);
+}
+
 std::vector<std::string> check_quota(const schema::QuotaSpec& quota) {
   std::vector<std::string> errors = check_name_and_description(quota.name(), quota.description());
   if (quota.limits().empty()) errors.emplace_back("must provide at least one quota limit");
@@ -107,7 +114,8 @@ schema::QuotaUsage usage_of_quota(const state::Snapshot& snapshot, const schema:
   usage.set_name(quota.name());
   usage.set_create_index(quota.create_index());
   usage.set_modify_index(std::max({quota.modify_index(), snapshot.table_index(state::Table::kAllocs),
-                                   snapshot.item_index(tables::kNamespaces), snapshot.item_index(tables::kVariables)}));
+                                   snapshot.item_index(tables::kNamespaces), snapshot.item_index(tables::kVariables),
+                                   snapshot.item_index(tables::kContentBlobs)}));
   const schema::QuotaLimit* limit = limit_in_region(quota, region);
   if (limit == nullptr) return usage;
   schema::QuotaLimit& shown = (*usage.mutable_used())[base64(as_bytes(limit->hash()))];
@@ -120,6 +128,7 @@ schema::QuotaUsage usage_of_quota(const state::Snapshot& snapshot, const schema:
   out.set_memory_mb(used.memory_mb);
   out.set_memory_max_mb(used.memory_max_mb);
   out.mutable_storage()->set_variables_mb(in_quota_mib(variable_bytes_under_quota(snapshot, quota.name())));
+  out.mutable_storage()->set_content_mb(in_quota_mib(content_bytes_under_quota(snapshot, quota.name())));
   shown.set_variables_limit(out.storage().variables_mb());
   return usage;
 }
@@ -134,6 +143,19 @@ Result<> check_room_for_variables(const state::Snapshot& snapshot, std::string_v
   if (needed <= most) return {};
   return Error(Code::kExhausted, std::format("quota \"{}\": variables exhausted ({} MiB needed > {} limit)",
                                              quota->name(), needed, most));
+}
+
+Result<> check_room_for_content(const state::Snapshot& snapshot, std::string_view space, std::string_view region,
+                                int64_t more_bytes) {
+  const auto quota = find_quota(snapshot, quota_name_of(snapshot, space));
+  const schema::QuotaLimit* limit = quota ? limit_in_region(*quota, region) : nullptr;
+  const int64_t most = limit == nullptr ? 0 : limit->region_limit().storage().content_mb();
+  if (most == 0 || more_bytes <= 0) return {};
+
+  const int64_t needed = in_quota_mib(content_bytes_under_quota(snapshot, quota->name()) + more_bytes);
+  if (needed <= most) return {};
+  return Error(Code::kExhausted,
+               std::format("quota \"{}\": content exhausted ({} MiB needed > {} limit)", quota->name(), needed, most));
 }
 
 }  // namespace steppe::server

@@ -34,4 +34,9 @@ schema::QuotaUsage usage_of_quota(const state::Snapshot& snapshot, const schema:
 Result<> check_room_for_variables(const state::Snapshot& snapshot, std::string_view space, std::string_view region,
                                   int64_t more_bytes);
 
+// The same for pushed images and uploaded artifacts.
+Result<> check_room_for_content(const state::Snapshot& snapshot, std::string_view space, std::string_view region,
+                                int64_t more_bytes);
+int64_t content_bytes_under_quota(const state::Snapshot& snapshot, std::string_view quota);
+
 }  // namespace steppe::server

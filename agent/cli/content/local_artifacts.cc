@@ -1,0 +1,153 @@
+#include "agent/cli/content/local_artifacts.h"
+
+#include <algorithm>
+#include <format>
+
+#include "agent/cli/content/program_kind.h"
+#include "agent/cli/core/command.h"
+#include "agent/lib/content_names/content_names.h"
+#include "agent/schema/job.pb.h"
+
+namespace steppe::cli {
+namespace {
+
+namespace fs = std::filesystem;
+
+// Returns a path of a task relative to the task's directory.
+fs::path in_task_directory(std::string path) {
+  constexpr std::string_view kLocal = "${NOMAD_TASK_DIR}";
+  if (path.starts_with(kLocal)) path.replace(0, kLocal.size(), "local");
+  return fs::path(path).relative_path().lexically_normal();
+}
+
+// Returns the file of this host that the task runs, if the artifact brings it.
+std::optional<fs::path> program_in(const schema::Task& task, const schema::TaskArtifact& artifact,
+                                   const LocalArtifact& local) {
+  const auto command = task.config().find("command");
+  if (command == task.config().end()) return std::nullopt;
+
+  fs::path place = in_task_directory(artifact.relative_dest().empty() ? "local" : artifact.relative_dest());
+  if (!local.is_folder && artifact.getter_mode() != "file") place /= local.file_name;
+
+  // A driver also looks for a bare name in local/.
+  const fs::path run = in_task_directory(command->second.text());
+  for (const fs::path& candidate : {run, "local" / run}) {
+    const fs::path inside = candidate.lexically_relative(place);
+    if (!local.is_folder && inside == ".") return local.real;
+    if (local.is_folder && !inside.empty() && *inside.begin() != "..") return local.real / inside;
+  }
+  return std::nullopt;
+}
+
+Result<> constrain_to_program(schema::Task& task, const fs::path& program) {
+  const Result<LocalBlob> file = LocalBlob::of_path(program);
+  if (!file.ok()) return {};
+  STEPPE_TRY(const std::string head, file->read(0, kProgramHeadBytes));
+  STEPPE_TRY(const std::string architecture, architecture_of(head));
+  if (architecture.empty()) return {};
+
+  schema::Constraint& constraint = *task.add_constraints();
+  constraint.set_l_target(std::string(content::kArchitectureAttribute));
+  constraint.set_operand("=");
+  constraint.set_r_target(architecture);
+  return {};
+}
+
+struct JobFolder {
+  fs::path path;
+  UploadBounds bounds;
+  const Environment& environment;
+  std::vector<LocalArtifact> artifacts = {};
+
+  Result<> take(schema::Task& task, schema::TaskArtifact& artifact) {
+    const std::string written = artifact.getter_source();
+    const size_t query = std::min(written.find('?'), written.size());
+    auto known = std::ranges::find(artifacts, written.substr(0, query), &LocalArtifact::written);
+    if (known == artifacts.end()) {
+      STEPPE_TRY(LocalArtifact read, LocalArtifact::read(path / written.substr(0, query), bounds, environment));
+      read.written = written.substr(0, query);
+      known = artifacts.insert(known, std::move(read));
+    }
+
+    if (artifact.getter_mode() == "file" && known->is_folder) return {Code::kInvalid, "it is a folder: leave mode out"};
+    if (artifact.getter_mode() == "file" && artifact.relative_dest().empty())
+      artifact.set_relative_dest("local/" + known->file_name);
+    artifact.set_getter_source(known->source() + written.substr(query));
+
+    const std::optional<fs::path> program = program_in(task, artifact, *known);
+    return program ? constrain_to_program(task, *program) : Result<>();
+  }
+};
+
+}  // namespace
+
+Result<LocalArtifact> LocalArtifact::read(const fs::path& path, const UploadBounds& bounds,
+                                          const Environment& environment) {
+  LocalArtifact out{.written = path};
+  STEPPE_TRY(out.real, bounds.resolve(path));
+  std::error_code failed;
+  out.is_folder = fs::is_directory(out.real, failed);
+
+  // A folder's name would tie the job to the place of a checkout.
+  const std::string own_name = path.lexically_normal().filename();
+  if (!out.is_folder) out.file_name = own_name;
+  else out.file_name = (content::is_file_name(own_name) && own_name.size() < 190 ? own_name : "folder") + ".tar";
+  if (!content::is_file_name(out.file_name))
+    return {Code::kInvalid, "its name must be UTF-8 of at most 200 bytes, without control characters"};
+
+  if (out.is_folder) {
+    STEPPE_TRY(kernel::Fd archive, temporary_file(environment));
+    STEPPE_TRY_VOID(write_folder_archive(out.real, bounds, archive));
+    STEPPE_TRY(out.blob, LocalBlob::of_file(std::move(archive), out.file_name));
+  } else {
+    STEPPE_TRY(out.blob, LocalBlob::of_path(out.real));
+  }
+  STEPPE_TRY_VOID(out.blob.compute_digest());
+  return out;
+}
+
+std::string LocalArtifact::source() const { return content::ArtifactName{blob.digest, file_name}.text(); }
+
+Result<std::vector<LocalArtifact>> read_local_artifacts(const Environment& environment, const Flags& flags,
+                                                        const std::string& job_file, schema::Job& job) {
+  JobFolder folder{.path = job_file == "-" ? "" : fs::path(job_file).parent_path(), .environment = environment};
+  std::error_code failed;
+  if (!flags.on(kUploadOutside.name)) folder.bounds.folder = fs::canonical(folder.path / ".", failed);
+
+  for (schema::TaskGroup& group : *job.mutable_task_groups()) {
+    for (schema::Task& task : *group.mutable_tasks()) {
+      for (schema::TaskArtifact& artifact : *task.mutable_artifacts()) {
+        const std::string source = artifact.getter_source();
+        if (!content::is_local_path(source)) continue;
+
+        const std::string where = std::format(R"(task "{}": artifact "{}")", task.name(), source);
+        if (source.contains("${"))
+          return {Code::kInvalid, where + ": a path is read on this machine, so it cannot have a node's variables"};
+        if (failed) return {Code::kIo, where + ": the job file's folder: " + failed.message()};
+        STEPPE_TRY_VOID(folder.take(task, artifact).wrap(where));
+      }
+    }
+  }
+  return std::move(folder.artifacts);
+}
+
+io::Task<Result<>> upload_artifacts(Context& context, const schema::Job& job,
+                                    const std::vector<LocalArtifact>& artifacts) {
+  http::Query place = in_space(job.namespace_());
+  if (context.options().region.empty() && !job.region().empty() && job.region() != "global")
+    place.add("region", job.region());
+
+  for (const LocalArtifact& artifact : artifacts) {
+    schema::ContentCommitRequest names;
+    names.set_artifact(artifact.file_name);
+    const Result<StoredBlob> stored = co_await store_blob(context, place, artifact.blob, names);
+    if (!stored.ok()) co_return stored.error().wrap(artifact.written);
+
+    const std::string what = std::format("{} ({}, {:.19})", printable(artifact.written), size_text(artifact.blob.size),
+                                         artifact.blob.digest);
+    context.ui().line(stored->was_sent ? "==> Uploaded " + what : "==> The cluster has " + what);
+  }
+  co_return Result<>();
+}
+
+}  // namespace steppe::cli

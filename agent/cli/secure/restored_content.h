@@ -1,0 +1,13 @@
+#pragma once
+
+#include <string>
+
+#include "init/base/result.h"
+
+namespace steppe::cli {
+
+// Puts the files of content that lie anywhere below `folder` into the store of the server with this data directory, and
+// returns their number. They are known by their names, and each is checked against its digest. Blocks.
+Result<size_t> restore_content(const std::string& folder, const std::string& data_directory);
+
+}  // namespace steppe::cli

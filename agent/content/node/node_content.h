@@ -1,0 +1,80 @@
+#pragma once
+
+#include <map>
+#include <memory>
+#include <set>
+
+#include "agent/content/node/node_files.h"
+#include "agent/endpoint/caller.h"
+#include "init/base/log.h"
+#include "init/base/rng.h"
+
+namespace steppe::content {
+
+// Gets content piece by piece over the node's connection to the servers. A transfer goes on where it broke off, also
+// after a restart. Loop thread of the client.
+//
+// A node keeps artifacts, so that it fetches none twice. An edge node also keeps layers, as the bases of deltas, and
+// gives the servers nothing, since its link may be metered.
+class NodeContent final : public client::ClusterContent {
+ public:
+  struct Identity {
+    std::string node_id;
+    Secret secret;
+  };
+  struct Settings {
+    std::string directory, region;
+    bool is_edge = false;
+    std::function<Identity()> identity;
+  };
+
+  // `loop`, `rng` and `servers` outlive it.
+  NodeContent(io::Loop& loop, Rng& rng, log::Logger logger, endpoint::Caller& servers, Settings settings)
+      : loop_(loop),
+        rng_(rng),
+        logger_(std::move(logger)),
+        servers_(servers),
+        settings_(std::move(settings)),
+        freed_(loop) {}
+
+  io::Task<Result<std::string>> resolve_tag(Wanted repository, std::string tag, io::Deadline deadline) override;
+  io::Task<Result<File>> fetch(Wanted wanted, Download download, io::Deadline deadline) override;
+  io::Task<Result<>> offer(Wanted wanted, Download download, io::Deadline deadline) override;
+
+ private:
+  using Piece = io::Task<Result<schema::ContentReadReply>>;
+  using Turn = schema::ContentKeepReply::Turn;
+
+  NodeFiles& files_of(const std::string& space);
+  endpoint::CallContext context(const Identity& who, const io::Deadline& deadline, Duration limit) const;
+
+  // These are in node_content.cc, and get a file that the servers have.
+  schema::ContentReadRequest read_request(const Wanted& wanted) const;
+  Piece read(schema::ContentReadRequest request, Duration patience, io::Deadline deadline);
+  io::Task<Result<>> transfer(const Wanted& wanted, schema::ContentReadRequest request, schema::ContentReadReply first,
+                              io::Deadline deadline);
+  io::Task<Result<>> fetch_by_delta(const Wanted& wanted, io::Deadline deadline);
+  io::Task<Result<File>> fetch_in_turn(const Wanted& wanted, Duration patience, io::Deadline deadline);
+  io::Task<Result<File>> fetch_from_servers(const Wanted& wanted, Duration patience, io::Deadline deadline);
+  io::Task<void> trim();
+
+  // These are in kept_pulls.cc, and give the servers a file of an outside registry.
+  io::Task<schema::ContentKeepReply> tell(const Wanted& wanted, schema::ContentKeepRequest request,
+                                          io::Deadline deadline);
+  io::Task<Result<Turn>> await_turn(const Wanted& wanted, io::Deadline deadline);
+  io::Task<void> prolong_turn(const Wanted& wanted, std::stop_token stop);
+  io::Task<bool> upload(const Wanted& wanted, const File& file, io::Deadline deadline);
+  io::Task<Result<File>> download_and_upload(const Wanted& wanted, const Download& download, io::Deadline deadline);
+  io::Task<Result<File>> fetch_or_download(const Wanted& wanted, const Download& download, io::Deadline deadline);
+
+  io::Loop& loop_;
+  Rng& rng_;
+  log::Logger logger_;
+  endpoint::Caller& servers_;
+  const Settings settings_;
+  std::map<std::string, std::unique_ptr<NodeFiles>> files_;  // by namespace
+  std::set<std::string> busy_;  // the digits of the files that somebody is getting
+  io::Event freed_;
+};
+
+}  // namespace steppe::content

@@ -1,0 +1,39 @@
+#include "agent/content/store/service.h"
+
+#include "agent/content/store/node_methods.h"
+#include "agent/content/store/upkeep.h"
+#include "agent/content/store/user_methods.h"
+#include "agent/server/core/duty_list.h"
+
+namespace steppe::content {
+
+struct Service::Members {
+  Members(server::Core& core, endpoint::Reach& reach) : parts(core, reach), scope(core.loop) {}
+
+  StoreParts parts;
+  UserMethods users{parts};
+  NodeMethods nodes{parts};
+  Upkeep upkeep{parts};
+  io::Scope scope;
+};
+
+Service::Service(server::Core& core, endpoint::Reach& reach, endpoint::Dispatcher& dispatcher)
+    : members_(std::make_unique<Members>(core, reach)) {
+  members_->parts.copies.add_methods(dispatcher);
+  members_->users.add_methods(dispatcher);
+  members_->nodes.add_methods(dispatcher);
+}
+
+Service::~Service() = default;
+
+void Service::start() {
+  io::Scope& scope = members_->scope;
+  scope.spawn(members_->parts.copies.run(scope.token()));
+  scope.spawn(members_->parts.core.duties.run(server::Duty::kContent, std::bind_front(&Upkeep::pass, &members_->upkeep),
+                                              scope.token()));
+}
+
+void Service::request_stop() { members_->scope.request_stop(); }
+io::Task<void> Service::join() { return members_->scope.join(); }
+
+}  // namespace steppe::content

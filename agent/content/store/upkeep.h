@@ -1,0 +1,25 @@
+#pragma once
+
+#include "agent/content/store/parts.h"
+
+namespace steppe::content {
+
+// The leader's duty: notes which servers have all files and which files none has, keeps pulls within their limit, and collects what nothing
+// needs. Loop thread only.
+class Upkeep {
+ public:
+  explicit Upkeep(StoreParts& parts) : parts_(parts), core_(parts.core) {}
+  io::Task<endpoint::Outcome<>> pass(server::DutyPass& pass);
+
+ private:
+  io::Task<endpoint::Outcome<>> check_files(server::DutyPass& pass);
+  Writes complete_servers_writes(const std::vector<schema::ContentBlob>& blobs, const Copies::Census& census,
+                                 server::DutyPass& pass) const;
+  io::Task<endpoint::Outcome<>> collect(bool all);
+
+  StoreParts& parts_;
+  server::Core& core_;
+  MonoTime collect_at_;
+};
+
+}  // namespace steppe::content

@@ -1,0 +1,75 @@
+#include "agent/server/content/job_check.h"
+
+#include <format>
+#include <set>
+
+#include "agent/lib/content_names/content_names.h"
+#include "agent/schema/job.pb.h"
+#include "agent/schema/node.pb.h"
+#include "init/base/text.h"
+
+namespace steppe::content {
+namespace {
+
+Result<> check_source(const state::Snapshot& snapshot, std::string_view space, const std::string& source) {
+  if (is_local_path(source)) {
+    return {Code::kInvalid,
+            std::format("artifact \"{}\" is a file on your machine: `steppe job run` uploads it with the job. Other "
+                        "tools need the source that `steppe content upload` or the page Content gives",
+                        source)};
+  }
+  if (!is_artifact_source(source) || source.contains("${")) return {};
+
+  STEPPE_TRY(const ArtifactName name, ArtifactName::parse(source));
+  const auto blob = find_blob(snapshot, space, "", name.digest);
+  if (blob && !blob->missing()) return {};
+  return {Code::kInvalid, std::format("namespace {} has no upload of artifact {} with the digest {}: upload it with "
+                                      "`steppe content upload`",
+                                      space, name.file_name, name.digest)};
+}
+
+Result<> check_architecture(const state::Snapshot& snapshot, const schema::Job& job, const std::string& wanted) {
+  const std::string pool = job.node_pool().empty() ? "default" : job.node_pool();
+  std::set<std::string> present;
+  snapshot.each_node({}, state::Order::kForward, [&](const state::NodeView& view) {
+    if (pool != "all" && view.pool() != pool) return true;
+    const schema::Node node = view.decode();
+    if (const auto found = node.attributes().find("cpu.arch"); found != node.attributes().end())
+      present.insert(found->second);
+    return !present.contains(wanted);
+  });
+
+  if (present.empty() || present.contains(wanted)) return {};
+  return {Code::kInvalid,
+          std::format("its program is built for {}, and the nodes of pool {} are {}: build it for those", wanted, pool,
+                      join({present.begin(), present.end()}, " and "))};
+}
+
+Result<> check_task(const state::Snapshot& snapshot, std::string_view space, const schema::Job& job,
+                    const schema::Task& task) {
+  bool has_upload = false;
+  for (const schema::TaskArtifact& artifact : task.artifacts()) {
+    STEPPE_TRY_VOID(check_source(snapshot, space, artifact.getter_source()));
+    has_upload = has_upload || is_artifact_source(artifact.getter_source());
+  }
+
+  for (const schema::Constraint& constraint : task.constraints()) {
+    if (has_upload && constraint.l_target() == kArchitectureAttribute && constraint.operand() == "=")
+      STEPPE_TRY_VOID(check_architecture(snapshot, job, constraint.r_target()));
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<> check_artifacts(const state::Snapshot& snapshot, std::string_view space, const schema::Job& job) {
+  for (const schema::TaskGroup& group : job.task_groups()) {
+    for (const schema::Task& task : group.tasks()) {
+      if (!task.artifacts().empty())
+        STEPPE_TRY_VOID(check_task(snapshot, space, job, task).wrap(std::format("task \"{}\"", task.name())));
+    }
+  }
+  return {};
+}
+
+}  // namespace steppe::content
