@@ -36,6 +36,7 @@ const OTHERS = new Map<string, Shown>([
   ["logs", lazy(() => import("./pages/log_search"))],
   ["storage", lazy(() => import("./pages/volumes"))],
   ["backups", lazy(() => import("./pages/backups"))],
+  ["content", lazy(() => import("./pages/content"))],
   ["servers", lazy(() => import("./pages/servers"))],
   ["namespaces", lazy(() => import("./pages/namespaces"))],
   ["administration", lazy(() => import("./pages/access"))],

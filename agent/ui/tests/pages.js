@@ -109,6 +109,7 @@ const PAGES = {
   node: [`clients/${rig}`, "83 °C"],
   attributes: [`clients/${rig}/attributes`, "kernel.name"],
   backups: ["backups", "No backups are set up"],
+  content: ["content", "Upload a program or an archive"],
   profiles: ["profiles", "No profiles"],
   rollouts: ["rollouts", "No machine is waiting"],
   "agent-log": [`clients/${rig}/log`, "node is registered"],

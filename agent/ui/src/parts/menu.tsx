@@ -8,7 +8,14 @@ import { acls } from "../site";
 /** By heading: the first segment of each page's path, and its name. */
 const GROUPS = {
   Monitoring: { "": "Overview", health: "Health", logs: "Logs" },
-  Applications: { jobs: "Jobs", services: "Services", storage: "Volumes", variables: "Variables", keys: "Keys" },
+  Applications: {
+    jobs: "Jobs",
+    services: "Services",
+    content: "Content",
+    storage: "Volumes",
+    variables: "Variables",
+    keys: "Keys",
+  },
   Cluster: {
     clients: "Nodes",
     servers: "Servers",
@@ -51,9 +58,17 @@ function useUnusedPages(): string[] {
   const images = useHasEntries("/v1/images", !machines && rights.has("node:read"));
   const profiles = useHasEntries("/v1/profiles", !machines && rights.has("operator:read"));
   const keys = useHasEntries("/v1/keys?recurse=true&keys_only=true", rights.anywhere("list-jobs", "read-job"));
+  const content = useHasEntries("/v1/content?namespace=*", rights.anywhere("read-job"));
   const namespaces = useNamespaces().data?.some((space) => space.Name !== "default");
 
-  const used = { keys, namespaces, administration: acls, profiles: machines || profiles, rollouts: machines || images };
+  const used = {
+    keys,
+    namespaces,
+    content,
+    administration: acls,
+    profiles: machines || profiles,
+    rollouts: machines || images,
+  };
   return Object.entries(used).flatMap(([link, isUsed]) => (isUsed ? [] : [link]));
 }
 
