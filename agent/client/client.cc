@@ -13,6 +13,7 @@
 #include "agent/client/hooks/log_keeper.h"
 #include "agent/client/services/service_host.h"
 #include "agent/client/updates/node_updates.h"
+#include "agent/client/updates/way_back.h"
 #include "agent/model/alloc_status.h"
 #include "agent/model/edge.h"
 #include "agent/model/node_boot.h"
@@ -683,7 +684,7 @@ io::Task<void> Client::collect_garbage() {
   while (!scope_.token().stop_requested()) {
     Result<> slept = co_await io::sleep_for(loop_, config_.gc_interval, scope_.token());
     if (!slept.ok()) co_return;
-    co_await updates_->sweep();
+    co_await updates_->sweep(config_.gc_disk_usage_threshold);
     Result<kernel::FileSystemUsage> usage = co_await look_at_disk();
     bool full = usage.ok() && (usage->used_percent > config_.gc_disk_usage_threshold ||
                                usage->inodes_used_percent > config_.gc_inode_usage_threshold);
@@ -734,6 +735,7 @@ io::Task<Result<>> Client::collect(std::string alloc_id) {
 }
 
 io::Task<void> Client::collect_all() {
+  if (ready() && config_.containers != nullptr) co_await config_.containers->keep_ways_back(allocs_to_go_back_to(allocs_));
   for (const std::string& id : finished_oldest_first()) {
     if (collecting_.insert(id).second) co_await destroy(id);
   }

@@ -12,9 +12,11 @@
 #include <map>
 #include <utility>
 
+#include "agent/fetch/artifact_note.h"
 #include "agent/fetch/git_checkout.h"
 #include "agent/fetch/http_get.h"
 #include "agent/fetch/local_source.h"
+#include "agent/fetch/partial_file.h"
 #include "agent/fetch/resolving_connector.h"
 #include "agent/fetch/resuming_get.h"
 #include "agent/fetch/s3_signature.h"
@@ -33,7 +35,7 @@ namespace {
 
 constexpr const char* kPartName = ".steppe-artifact-part";
 
-enum Tag : uint16_t { kSource = 1, kDestination, kMode, kOptions, kHeaders, kInsecure, kMaxBytes, kMaxFiles, kMaxDownload, kTimeLimit, kReadable, kAllocDir, kAllowedPaths };
+enum Tag : uint16_t { kSource = 1, kDestination, kMode, kOptions, kHeaders, kInsecure, kMaxBytes, kMaxFiles, kMaxDownload, kTimeLimit, kReadable, kAllocDir, kAllowedPaths, kKeptNote, kFaultNote, kKeeps };
 
 std::string encode_list(const std::vector<std::string>& list) {
   std::string out;
@@ -200,9 +202,8 @@ Result<> store_file(const ArtifactPlan& plan, const kernel::Fd& from, uint64_t s
   return done;
 }
 
-Result<> check_digest(const ArtifactPlan& plan, const kernel::Fd& file) {
-  if (plan.checksum.empty()) return {};
-  Digest digest(plan.checksum_type);
+Result<std::string> digest_of_file(const std::string& type, const kernel::Fd& file) {
+  Digest digest(type);
   std::array<std::byte, 64 << 10> buffer;
   for (uint64_t at = 0;;) {
     STEPPE_TRY(size_t n, kernel::read_at(file, at, buffer));
@@ -210,7 +211,12 @@ Result<> check_digest(const ArtifactPlan& plan, const kernel::Fd& file) {
     digest.add({buffer.data(), n});
     at += n;
   }
-  STEPPE_TRY(std::string found, digest.finish());
+  return digest.finish();
+}
+
+Result<> check_digest(const ArtifactPlan& plan, const kernel::Fd& file) {
+  if (plan.checksum.empty()) return {};
+  STEPPE_TRY(std::string found, digest_of_file(plan.checksum_type, file));
   if (found == plan.checksum) return {};
   return Error(Code::kInvalid, std::format("{}: checksum does not match: expected {}:{}, found {}", plan.url.shown(), plan.checksum_type, plan.checksum, found));
 }
@@ -250,18 +256,42 @@ HttpGetRequest artifact_request(const Clock& clock, const ArtifactPlan& plan, co
     if (!key->key_id.empty()) sign_s3_request(plan.url, *key, clock.wall(), request.headers);
   }
   request.idle = {&clock, std::chrono::seconds(order.time_limit_s)};
+  request.digest_is_checked = plan.has_strong_checksum();
   return request;
 }
 
-io::Task<void> download(io::Loop& loop, const ArtifactPlan& plan, const ArtifactOrder& order, PartialFile& into, Result<HttpAnswer>& result) {
+// A download that ends early if the source is still as `known` describes it.
+struct Download {
+  std::optional<ArtifactNote> known = {};
+  Result<HttpAnswer> answer = {};
+  ArtifactNote note = {};
+  bool is_unchanged = false, is_joined = false;
+};
+
+io::Task<void> download(io::Loop& loop, const ArtifactPlan& plan, const ArtifactOrder& order, PartialFile& into, Download& out) {
   auto network = io::make_posix_network(loop);
   ResolvingConnector connector(loop, *network, proxies_of_environment());
 
   // The default limit counts only a stall, so that a slow link gets there in the end.
-  io::Deadline deadline;
-  if (order.time_limit_s != ArtifactOrder().time_limit_s) deadline = io::Deadline::in(loop, std::chrono::seconds(order.time_limit_s));
-  const auto make_request = [&] { return artifact_request(loop, plan, order); };
-  result = co_await resuming_get(connector, make_request, into, deadline);
+  std::stop_source stop;
+  io::Deadline deadline{.stop = stop.get_token()};
+  if (order.time_limit_s != ArtifactOrder().time_limit_s) deadline.at = loop.now() + std::chrono::seconds(order.time_limit_s);
+
+  const auto read_head = [&](const Url&, int status, const HttpHeaders& headers) {
+    out.note = ArtifactNote::of_answer(headers);
+    out.is_joined = status == 206;
+    // Some servers ignore the condition.
+    out.is_unchanged = out.known && (status == 304 || (status == 200 && out.known->describes(headers)));
+    if (out.is_unchanged) stop.request_stop();
+  };
+  const auto make_request = [&] {
+    HttpGetRequest request = artifact_request(loop, plan, order);
+    request.on_head = read_head;
+    if (out.known && !out.known->etag.empty()) request.public_headers["If-None-Match"] = out.known->etag;
+    else if (out.known && !out.known->last_modified.empty()) request.public_headers["If-Modified-Since"] = out.known->last_modified;
+    return request;
+  };
+  out.answer = co_await resuming_get(connector, make_request, into, deadline);
 }
 
 Result<PartialFile> file_for_download(const Clock& clock, const kernel::Beneath& task_dir) {
@@ -269,6 +299,67 @@ Result<PartialFile> file_for_download(const Clock& clock, const kernel::Beneath&
 
   STEPPE_TRY(kernel::Fd unnamed, unnamed_file(task_dir));
   return PartialFile::open(clock, std::move(unnamed), {});
+}
+
+// Returns the node's copy, decoded, if it is whole.
+Result<kernel::Fd> open_kept(const ArtifactPlan& plan, const ArtifactOrder& order, const kernel::Beneath& task_dir, const ArtifactNote& note) {
+  kernel::Fd kept(kKeptArtifactFd);
+  STEPPE_TRY(const kernel::FileInfo info, kernel::stat_fd(kept, "the kept artifact"));
+  if (info.size.count > order.max_download.count) return Error(Code::kExhausted, "the kept artifact is too large");
+  if (plan.checksum.empty()) {
+    STEPPE_TRY(const std::string found, digest_of_file("sha256", kept));
+    if (found != note.sha256 || note.etag.empty()) return Error(Code::kCorrupt, "the kept artifact is damaged");
+  }
+
+  STEPPE_TRY(kernel::Fd decoded, decode_body(std::move(kept), note.encoding, plan, task_dir, order.max_download));
+  STEPPE_TRY_VOID(check_digest(plan, decoded));
+  return decoded;
+}
+
+// Checks and places a complete download, and tells the agent whether to keep it.
+Result<ArtifactFetcher::Notes> place_download(const ArtifactPlan& plan, const ArtifactOrder& order, const kernel::Beneath& task_dir,
+                                              const kernel::Beneath& into, const PartialFile& file, Download& done) {
+  ArtifactNote& note = done.note;
+  Result<ArtifactFetcher::Notes> placed = [&]() -> Result<ArtifactFetcher::Notes> {
+    STEPPE_TRY(kernel::Fd source, file.data().duplicate());
+    STEPPE_TRY(source, decode_body(std::move(source), note.encoding, plan, task_dir, order.max_download).wrap(plan.url.shown()));
+    STEPPE_TRY_VOID(check_digest(plan, source));
+
+    const bool by_etag = plan.checksum.empty() && !note.etag.empty() && order.keeps;
+    if (by_etag) note.sha256 = digest_of_file("sha256", file.data()).value_or("");
+    note.is_kept = by_etag || !plan.checksum.empty();
+    return place_artifact(plan, source, into, order.limits).wrap(plan.url.shown());
+  }();
+
+  // Parts that were joined without the server's word may be wrong although the source is right.
+  const bool is_useless = !placed.ok() && (placed.error().code() == Code::kInvalid || placed.error().code() == Code::kCorrupt);
+  if (is_useless && !note.is_kept && !(done.is_joined && file.version() == kCheckedByDigest)) note.fault = placed.error();
+
+  const std::string text = note.encode();
+  if (order.keeps) (void)kernel::write_all(kernel::Fd(kArtifactNoteFd), "the note", as_bytes(text));
+  return placed;
+}
+
+Result<ArtifactFetcher::Notes> fetch_by_http(const ArtifactPlan& plan, const ArtifactOrder& order, const kernel::Beneath& task_dir, const kernel::Beneath& into) {
+  const Result<ArtifactNote> kept_note = ArtifactNote::decode(order.kept_note), fault_note = ArtifactNote::decode(order.fault_note);
+  Result<kernel::Fd> kept = Error(Code::kNotFound, "the node has no copy");
+  if (kept_note.ok()) kept = open_kept(plan, order, task_dir, *kept_note);
+  const auto place_kept = [&] { return Result<ArtifactFetcher::Notes>(place_artifact(plan, *kept, into, order.limits).wrap(plan.url.shown())); };
+  if (kept.ok() && !plan.checksum.empty()) return place_kept();
+
+  Download done;
+  if (fault_note.ok() && fault_note->fault) done.known = *fault_note;
+  else if (kept.ok()) done.known = *kept_note;
+
+  STEPPE_TRY(auto loop, io::EpollLoop::create(1));
+  STEPPE_TRY(PartialFile file, file_for_download(*loop, task_dir));
+  io::start_root(*loop, download(*loop, plan, order, file, done), [&] { loop->stop(); });
+  loop->run();
+
+  if (done.is_unchanged && done.known->fault) return *done.known->fault;
+  if (done.is_unchanged) return place_kept();
+  if (!done.answer.ok()) return done.answer.error();
+  return place_download(plan, order, task_dir, into, file, done);
 }
 
 Result<ArtifactFetcher::Notes> work(int order_fd, int directory_fd, kernel::FileGuard strongest) {
@@ -298,16 +389,7 @@ Result<ArtifactFetcher::Notes> work(int order_fd, int directory_fd, kernel::File
   STEPPE_TRY_VOID(kernel::confine_self(wanted));
   if (!plan.directory.empty()) STEPPE_TRY_VOID(task_dir.make_directories(plan.directory, 0777));
   STEPPE_TRY(kernel::Beneath into, task_dir.sub(plan.directory.empty() ? "." : plan.directory));
-  if (plan.url.scheme != "file") {
-    STEPPE_TRY(auto loop, io::EpollLoop::create(1));
-    STEPPE_TRY(PartialFile file, file_for_download(*loop, task_dir));
-    STEPPE_TRY(source, file.data().duplicate());
-    Result<HttpAnswer> fetched;
-    io::start_root(*loop, download(*loop, plan, order, file, fetched), [&] { loop->stop(); });
-    loop->run();
-    STEPPE_TRY(const HttpAnswer answer, std::move(fetched));
-    STEPPE_TRY(source, decode_body(std::move(source), answer.encoding, plan, task_dir, order.max_download).wrap(plan.url.shown()));
-  }
+  if (plan.url.scheme != "file") return fetch_by_http(plan, order, task_dir, into);
   STEPPE_TRY_VOID(check_digest(plan, source));
   return place_artifact(plan, source, into, order.limits).wrap(plan.url.shown());
 }
@@ -331,8 +413,12 @@ Result<ArtifactFetcher::Notes> place_artifact(const ArtifactPlan& plan, const ke
 }
 
 std::string ArtifactOrder::encode() const {
-  return frame::Builder(frame::kArtifactRequest, 1)
-      .text(kSource, request.source)
+  frame::Builder order(frame::kArtifactRequest, 1);
+  // Names on the disk are digests of an order without these.
+  if (keeps) order.integer(kKeeps, 1);
+  if (!kept_note.empty()) order.text(kKeptNote, kept_note);
+  if (!fault_note.empty()) order.text(kFaultNote, fault_note);
+  return order.text(kSource, request.source)
       .text(kDestination, request.destination)
       .text(kMode, request.mode)
       .text(kOptions, encode_map(request.options))
@@ -364,6 +450,9 @@ Result<ArtifactOrder> ArtifactOrder::decode(ByteView bytes) {
   out.readable = decode_list(message.text(kReadable));
   out.alloc_dir = message.text(kAllocDir);
   out.allowed_paths = decode_list(message.text(kAllowedPaths));
+  out.keeps = message.integer(kKeeps) != 0;
+  out.kept_note = message.text(kKeptNote);
+  out.fault_note = message.text(kFaultNote);
   return out;
 }
 

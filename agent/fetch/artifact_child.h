@@ -23,6 +23,8 @@ struct ArtifactOrder {
   std::vector<std::string> readable;  // paths of the host that it may read besides what resolving and TLS always need
   std::string alloc_dir;              // of all allocs; of the files below it only the alloc's own can be fetched
   std::vector<std::string> allowed_paths = {"/"};  // as in ArtifactSettings
+  bool keeps = false;                              // the agent reads kArtifactNoteFd
+  std::string kept_note = {}, fault_note = {};     // as KeptArtifact::find() gives them
 
   std::string encode() const;
   static Result<ArtifactOrder> decode(ByteView bytes);

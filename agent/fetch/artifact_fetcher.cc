@@ -8,6 +8,7 @@
 #include <format>
 #include <set>
 
+#include "agent/fetch/kept_artifacts.h"
 #include "agent/fetch/partial_downloads.h"
 #include "agent/lib/resolver/name_channel.h"
 #include "init/base/text.h"
@@ -48,10 +49,21 @@ io::Task<std::string> look_up_for_job(const ArtifactSettings* settings, std::str
   co_return co_await settings->catalog(std::move(host), std::move(deadline));
 }
 
-// (blocks) What is meant for secrets/ is not left on the disk.
+// What is meant for secrets/ is not left on the disk.
+bool may_stay_on_disk(const ArtifactPlan& plan, const std::string& alloc_dir) {
+  return !plan.git && plan.url.scheme != "file" && !alloc_dir.empty() && !(plan.directory + "/").starts_with("secrets/");
+}
+
+// (blocks) Failing to keep a file only costs a later download.
+void keep_download(const KeptArtifact& kept, const kernel::Fd& note_file, const Result<PartialDownload>& partial) {
+  const Result<ArtifactNote> note = ArtifactNote::decode(kernel::read_all(note_file, "the note", Bytes::kib(8)).value_or(""));
+  if (note.ok() && partial.ok()) (void)kept.keep(*note, *partial);
+  kept.note_use();
+}
+
+// (blocks)
 Result<PartialDownload> claim_partial(const ArtifactPlan& plan, const ArtifactOrder& order) {
-  if (plan.git || plan.url.scheme == "file" || order.alloc_dir.empty() || (plan.directory + "/").starts_with("secrets/"))
-    return Error(Code::kUnsupported, "this artifact is not resumed");
+  if (!may_stay_on_disk(plan, order.alloc_dir)) return Error(Code::kUnsupported, "this artifact is not resumed");
   return PartialDownload::claim(order.alloc_dir, order.request.space + '\0' + ArtifactOrder{order.request}.encode());
 }
 
@@ -90,6 +102,26 @@ io::Task<Result<ArtifactFetcher::Notes>> ChildArtifactFetcher::fetch(const kerne
   // What is plainly wrong is said without a process.
   STEPPE_CO_TRY(const ArtifactPlan plan, ArtifactPlan::make(request));
   if (!plan.content.empty() && request.content == nullptr) co_return Error(Code::kInvalid, "only a job can use content that the cluster holds");
+  if (request.instance.empty() || !may_stay_on_disk(plan, settings_.alloc_dir))
+    co_return co_await run_child(task_dir, plan, std::move(request), nullptr, std::move(deadline));
+
+  // Tasks that want one file at once wait for the first. They then run side by side, as it may not have been kept.
+  const KeptArtifact kept(settings_.alloc_dir, plan, request);
+  const auto [entry, is_first] = first_fetches_.try_emplace(kept.key());
+  if (is_first) entry->second = std::make_shared<io::Event>(loop_);
+  const std::shared_ptr<io::Event> first_done = entry->second;
+  if (!is_first) STEPPE_CO_TRY_VOID(co_await first_done->wait(deadline));
+
+  Result<Notes> notes = co_await run_child(task_dir, plan, std::move(request), &kept, std::move(deadline));
+  if (is_first) {
+    first_fetches_.erase(kept.key());
+    first_done->set();
+  }
+  co_return notes;
+}
+
+io::Task<Result<ArtifactFetcher::Notes>> ChildArtifactFetcher::run_child(const kernel::Beneath& task_dir, const ArtifactPlan& plan, Request request,
+                                                                         const KeptArtifact* kept, io::Deadline deadline) {
   STEPPE_CO_TRY(kernel::Fd directory, task_dir.open(".", O_RDONLY | O_DIRECTORY));
   while (running_ >= kMaxConcurrent) STEPPE_CO_TRY_VOID(co_await freed_.wait(deadline));
   ++running_;
@@ -101,6 +133,12 @@ io::Task<Result<ArtifactFetcher::Notes>> ChildArtifactFetcher::fetch(const kerne
     max_download = std::min(max_download, request.max_bytes);
   }
   ArtifactOrder order{std::move(request), limits, max_download, settings_.time_limit_s, trusted_paths(settings_.environment), settings_.alloc_dir, settings_.allowed_paths};
+  KeptArtifact::Found found;
+  if (kept != nullptr) found = co_await io::run_blocking(loop_, [&, now = loop_.wall()] { return kept->find(now); });
+  order.keeps = kept != nullptr;
+  order.kept_note = found.note;
+  order.fault_note = found.fault_note;
+  STEPPE_CO_TRY(const kernel::Fd note, kernel::memory_file("artifact-note"));
   STEPPE_CO_TRY(kernel::Fd sealed, kernel::sealed_memfd("artifact-order", as_bytes(order.encode()), kernel::Executable::kNo));
   STEPPE_CO_TRY(kernel::Pipe answer, kernel::make_pipe());
   io::SpawnOptions options;
@@ -110,6 +148,8 @@ io::Task<Result<ArtifactFetcher::Notes>> ChildArtifactFetcher::fetch(const kerne
   options.environment.insert(options.environment.end(), settings_.environment.begin(), settings_.environment.end());
   options.descriptors = {{sealed.get(), 3}, {directory.get(), 4}, {answer.write.get(), 5}};
   if (order.request.content != nullptr) options.descriptors.emplace_back(order.request.content->get(), kContentFd);
+  if (found.file) options.descriptors.emplace_back(found.file.get(), kKeptArtifactFd);
+  if (order.keeps) options.descriptors.emplace_back(note.get(), kArtifactNoteFd);
   resolver::CatalogLookup lookup;
   if (settings_.catalog) lookup = std::bind_front(look_up_for_job, &settings_, order.request.space);
   resolver::NameChannel names(loop_, std::move(lookup));
@@ -130,6 +170,7 @@ io::Task<Result<ArtifactFetcher::Notes>> ChildArtifactFetcher::fetch(const kerne
   }
 
   Result<Notes> notes = read_child_answer(answer.read, exit);
+  if (kept != nullptr) co_await io::run_blocking(loop_, [&] { return keep_download(*kept, note, partial), true; });
   if (partial.ok()) co_await partial->finish(loop_, notes.ok() ? Result<>() : notes.error());
   co_return notes;
 }

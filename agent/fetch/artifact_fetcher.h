@@ -12,6 +12,8 @@
 
 namespace steppe::client {
 
+class KeptArtifact;
+
 // What the node's owner decides for all artifacts: `client { artifact { ... } }`.
 struct ArtifactSettings {
   ArchiveLimits limits;
@@ -40,6 +42,8 @@ class ChildArtifactFetcher final : public ArtifactFetcher {
   io::Task<Result<Notes>> fetch(const kernel::Beneath& task_dir, Request request, io::Deadline deadline) override;
 
  private:
+  io::Task<Result<Notes>> run_child(const kernel::Beneath& task_dir, const ArtifactPlan& plan, Request request, const KeptArtifact* kept, io::Deadline deadline);
+
   io::Loop& loop_;
   io::Processes& processes_;
   std::string program_;
@@ -47,6 +51,7 @@ class ChildArtifactFetcher final : public ArtifactFetcher {
   ArtifactSettings settings_;
   int running_ = 0;
   io::Event freed_;
+  std::map<std::string, std::shared_ptr<io::Event>> first_fetches_;  // by KeptArtifact::key(); set when it has ended
 };
 
 // The agent runs itself for each artifact: `program artifact-fetch`, whose main() calls run_artifact_command().

@@ -46,6 +46,7 @@ struct ArtifactPlan {
   std::optional<S3Source> s3;
   std::string content;  // the digest of a source that the cluster holds; `url` then has only the file's name
 
+  bool has_strong_checksum() const { return checksum_type == "sha256" || checksum_type == "sha512"; }
   static Result<ArtifactPlan> make(const ArtifactFetcher::Request& request);
 };
 

@@ -32,6 +32,9 @@ class ArtifactFetcher {
     std::string space = {};  // the job's namespace, in which a service's name is looked up first
     std::function<void(std::string)> on_progress = {};  // gets a sentence now and then while a long download runs
     const kernel::Fd* content = nullptr;  // the file of a source that the cluster holds; outlives the fetch
+    // Which instance of which job's version it is for. Without an instance the node keeps no copy.
+    std::string instance = {};
+    uint64_t job_version = 0;
   };
   // What of an archive was left out, and why: for a task event. Mostly empty.
   using Notes = std::vector<std::string>;

@@ -231,7 +231,8 @@ io::Task<Result<Exchange>> begin_exchange(Connector& connector, const HttpGetReq
     if (reused.ok() || reused.error().code() == Code::kTimeout) co_return reused;
   }
 
-  STEPPE_CO_TRY(auto stream, co_await connector.connect(request.url, request.insecure, until_idle(deadline, request.idle)));
+  const HttpGetRequest::Idle connecting{request.idle.clock, std::min(request.idle.limit, request.connect_limit)};
+  STEPPE_CO_TRY(auto stream, co_await connector.connect(request.url, request.insecure, until_idle(deadline, connecting)));
   co_return co_await exchange_on(std::move(stream), request, text, deadline);
 }
 
@@ -268,6 +269,11 @@ io::Task<std::string> read_side_body(Exchange& exchange, const HttpGetRequest& r
 
 }  // namespace
 
+std::string header_in(const HttpHeaders& headers, std::string_view name) {
+  const auto found = headers.find(name);
+  return found == headers.end() ? "" : found->second;
+}
+
 io::Task<Result<HttpAnswer>> http_get(Connector& connector, HttpGetRequest request, std::function<Result<>(ByteView)> take, io::Deadline deadline) {
   const Url first = request.url;
   for (int hop = 0; hop <= request.max_redirects; ++hop) {
@@ -280,7 +286,8 @@ io::Task<Result<HttpAnswer>> http_get(Connector& connector, HttpGetRequest reque
     if (head.status >= 300 && head.status < 400 && !head.location.empty() && request.body.empty()) {
       STEPPE_CO_TRY(Url next, request.url.resolve(head.location));
       if (next.scheme == "file") co_return Error(Code::kDenied, what + ": redirects to a file");
-      if (request.url.scheme == "https" && next.scheme == "http") co_return Error(Code::kDenied, what + ": redirects from https to http");
+      if (request.url.scheme == "https" && next.scheme == "http" && !request.digest_is_checked)
+        co_return Error(Code::kDenied, what + ": redirects from https to http, which needs a SHA-256 or SHA-512 checksum");
       (void)co_await read_side_body(*exchange, request);
       request.url = std::move(next);
       continue;

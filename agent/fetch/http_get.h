@@ -22,6 +22,8 @@ class Connector {
 };
 
 using HttpHeaders = std::map<std::string, std::string, std::less<>>;  // names in lower case
+// Returns "" if there is no such header.
+std::string header_in(const HttpHeaders& headers, std::string_view name);
 
 // Open connections between the requests of one client, at most one for each origin.
 struct IdleConnection {
@@ -50,6 +52,9 @@ struct HttpGetRequest {
   Url redirect_target = {};
   // Gets up to 64 KiB of a refusal's body, and returns the reason to add to the error.
   std::function<std::string(std::string_view body)> explain_refusal = {};
+  // The caller checks the body against a digest. So a redirect may lead from https to http, and parts may be joined.
+  bool digest_is_checked = false;
+  Duration connect_limit = Duration::max();  // counts where it is shorter than `idle`
 };
 
 struct HttpAnswer {

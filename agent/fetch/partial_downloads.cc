@@ -51,6 +51,12 @@ Bytes PartialDownload::arrived() const {
   return info.ok() ? info->size : Bytes();
 }
 
+Result<> PartialDownload::move_to(const kernel::Beneath& directory, const std::string& name) const {
+  const std::lock_guard lock(partial_names);
+  STEPPE_TRY_VOID(directory_.remove_tree(name_ + kMarkSuffix));
+  return directory_.move(name_, directory, name);
+}
+
 // What cannot be removed now goes with a later trim().
 void PartialDownload::remove(const std::string& name) const {
   if (directory_.remove_tree(name + kMarkSuffix).ok()) (void)directory_.remove_tree(name);

@@ -13,6 +13,8 @@ class PartialDownload {
 
   void offer_to(io::SpawnOptions& child) const;
   Bytes arrived() const;
+  // Blocks. Gives the complete file another name on the same file system. Only finish() may follow.
+  Result<> move_to(const kernel::Beneath& directory, const std::string& name) const;
 
   // Keeps the files only after an error that a later attempt may get past. Then it removes those of other downloads that
   // are a week old, and the oldest while all together take more than a tenth of the disk.

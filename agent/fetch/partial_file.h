@@ -3,6 +3,7 @@
 #include <functional>
 #include <string>
 
+#include "agent/fetch/download_target.h"
 #include "init/base/bytes.h"
 #include "init/base/clock.h"
 #include "init/sys/kernel/fd.h"
@@ -16,7 +17,7 @@ inline constexpr int kPartialDataFd = 20, kPartialMarkFd = 21;
 //
 // A second file, the mark, says how much of the data is synced, and of which version of the source it is. Whatever
 // follows that length is dropped, because a power cut may have left anything there.
-class PartialFile {
+class PartialFile final : public DownloadTarget {
  public:
   static constexpr Duration kSavePeriod = std::chrono::seconds(2);
 
@@ -25,17 +26,17 @@ class PartialFile {
   // Takes the descriptors above. kNotFound: the child has none.
   static Result<PartialFile> inherited(const Clock& clock);
 
-  uint64_t size() const { return size_; }
+  uint64_t size() const override { return size_; }
   // Is empty if the source has none. Such a download is not saved.
-  const std::string& version() const { return version_; }
+  const std::string& version() const override { return version_; }
   const kernel::Fd& data() const { return data_; }
   // Whether the last period was so fast that syncing would cost more than downloading again.
   bool is_fast() const { return fast_; }
 
-  Result<> start_over(std::string version);
+  Result<> start_over(std::string version) override;
   // Also saves, once a period, unless the download is fast.
-  Result<> append(ByteView bytes);
-  Result<> save();
+  Result<> append(ByteView bytes) override;
+  Result<> save() override;
   Result<> replay(const std::function<Result<>(ByteView)>& take) const;
 
  private:

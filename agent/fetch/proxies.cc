@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <format>
 
 #include "init/base/text.h"
 #include "init/sys/kernel/ip_prefix.h"
@@ -63,9 +64,14 @@ Result<std::optional<Url>> proxy_for(const Proxies& proxies, const Url& url) {
   if (proxy.empty() ||
       std::ranges::any_of(proxies.except, [&](const std::string& rule) { return excepted(url, rule); }))
     return std::optional<Url>();
-  STEPPE_TRY(Url out, Url::parse(proxy).wrap("proxy"));
-  if (out.scheme == "file") return Error(Code::kInvalid, "the proxy is no http:// or https:// URL");
-  return std::optional<Url>(std::move(out));
+
+  // The proxy's URL may hold a password, so no error quotes it.
+  const std::string scheme = lower(proxy.substr(0, proxy.find("://")));
+  Result<Url> out = Url::parse(proxy);
+  if (out.ok() && out->scheme != "file") return std::optional<Url>(*std::move(out));
+  return Error(Code::kUnsupported, std::format("the proxy in {}_PROXY is no http:// or https:// URL{}",
+                                               url.scheme == "https" ? "HTTPS" : "HTTP",
+                                               scheme.starts_with("socks") ? ": SOCKS proxies are not supported" : ""));
 }
 
 }  // namespace steppe::client

@@ -27,6 +27,7 @@ TEST(Proxies, CountForWhatIsNotExcepted) {
     EXPECT_EQ(proxy->has_value() ? (*proxy)->host : "", host) << url;
   }
   EXPECT_FALSE(proxy_for({"file:///x", "", {}}, *Url::parse("http://a/")).ok());
+  EXPECT_TRUE(proxy_for({"socks5://p:1", "", {}}, *Url::parse("http://a/")).error().message().contains("HTTP_PROXY is no http"));
   EXPECT_FALSE(proxy_for({"nonsense", "", {}}, *Url::parse("http://a/")).ok());
   EXPECT_FALSE(proxy_for({"http://p:1", "", {"*"}}, *Url::parse("http://a/"))->has_value());
 }

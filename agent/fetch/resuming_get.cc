@@ -10,10 +10,6 @@ namespace {
 
 constexpr int kPartialContent = 206, kRangeNotSatisfiable = 416;
 
-std::string header_in(const HttpHeaders& headers, const char* name) {
-  return headers.contains(name) ? headers.at(name) : "";
-}
-
 // A weak tag does not promise equal bytes, nor does a server that compresses as it sends.
 std::string source_version(const HttpHeaders& headers) {
   const std::string tag = header_in(headers, "etag");
@@ -22,36 +18,46 @@ std::string source_version(const HttpHeaders& headers) {
 }
 
 // Some servers heed Range and ignore If-Range.
-bool continues(const PartialFile& file, const HttpHeaders& headers) {
+bool continues(const DownloadTarget& target, const HttpHeaders& headers) {
+  const bool fits = header_in(headers, "content-range").starts_with(std::format("bytes {}-", target.size()));
+  if (target.version() == kCheckedByDigest) return fits || !headers.contains("content-range");
+
   const bool has_version = headers.contains("etag") || headers.contains("last-modified");
-  return header_in(headers, "content-range").starts_with(std::format("bytes {}-", file.size())) &&
-         (!has_version || source_version(headers) == file.version());
+  return fits && (!has_version || source_version(headers) == target.version());
 }
 
-// Is one request, and what its answer has meant for the file.
+// Is one request, and what its answer has meant for the target.
 struct RangeExchange {
-  PartialFile& file;
+  DownloadTarget& target;
   const Bytes limit;
-  const bool resumes = file.size() > 0 && !file.version().empty();
-  bool range_refused = false;
+  const bool digest_is_checked;
+  const bool resumes = target.size() > 0 && !target.version().empty();
+  bool has_content = false, range_refused = false;
   uint64_t whole_size = 0;  // as a range names it
   Result<> stored = {};
 
+  std::string version_of_whole(const HttpHeaders& headers) const {
+    std::string version = source_version(headers);
+    if (version.empty() && digest_is_checked && !headers.contains("content-encoding")) return kCheckedByDigest;
+    return version;
+  }
+
   void read_head(int status, const HttpHeaders& headers) {
+    has_content = status < 300;
     if (resumes && (status == kPartialContent || status == kRangeNotSatisfiable)) {
       const std::string range = header_in(headers, "content-range");
       whole_size = parse_uint(range.substr(range.rfind('/') + 1)).value_or(0);
-      range_refused = status == kRangeNotSatisfiable || !continues(file, headers);
-    } else if (status < 300) {
-      stored = file.start_over(status == 200 ? source_version(headers) : "");  // The job may have its own Range.
+      range_refused = status == kRangeNotSatisfiable || !continues(target, headers);
+    } else if (has_content) {
+      stored = target.start_over(status == 200 ? version_of_whole(headers) : "");  // The job may have its own Range.
     }
   }
 
   Result<> take(ByteView bytes) {
     if (range_refused) return {Code::kIo, "the server sends another range"};
-    if (file.size() + bytes.size() > limit.count)
+    if (target.size() + bytes.size() > limit.count)
       stored = Error(Code::kExhausted, std::format("larger than {} bytes", limit.count));
-    if (stored.ok()) stored = file.append(bytes);
+    if (stored.ok()) stored = target.append(bytes);
     return stored;
   }
 };
@@ -59,15 +65,16 @@ struct RangeExchange {
 }  // namespace
 
 io::Task<Result<HttpAnswer>> resuming_get(Connector& connector, std::function<HttpGetRequest()> make_request,
-                                          PartialFile& file, io::Deadline deadline) {
+                                          DownloadTarget& target, io::Deadline deadline) {
   for (uint64_t furthest = 0;;) {
     HttpGetRequest request = make_request();
-    RangeExchange exchange{file, request.max_body};
+    RangeExchange exchange{target, request.max_body, request.digest_is_checked};
     if (exchange.resumes) {
-      request.public_headers["Range"] = std::format("bytes={}-", file.size());
-      request.public_headers["If-Range"] = file.version();
+      request.public_headers["Range"] = std::format("bytes={}-", target.size());
+      if (target.version() != kCheckedByDigest) request.public_headers["If-Range"] = target.version();
     }
-    request.on_head = [&exchange](const Url&, int status, const HttpHeaders& headers) {
+    request.on_head = [&exchange, listener = request.on_head](const Url& from, int status, const HttpHeaders& headers) {
+      if (listener) listener(from, status, headers);
       exchange.read_head(status, headers);
     };
 
@@ -75,16 +82,16 @@ io::Task<Result<HttpAnswer>> resuming_get(Connector& connector, std::function<Ht
     Result<HttpAnswer> answer = co_await http_get(connector, std::move(request), take, deadline);
     if (!exchange.stored.ok()) co_return answer.ok() ? exchange.stored.error() : answer.error();
     if (exchange.range_refused) {
-      STEPPE_CO_TRY_VOID(file.start_over(""));
+      STEPPE_CO_TRY_VOID(target.start_over(""));
       continue;
     }
 
-    if (answer.ok() && file.size() >= exchange.whole_size) co_return answer;
+    if (answer.ok() && target.size() >= exchange.whole_size) co_return answer;
     if (answer.ok()) answer = Error(Code::kIo, "the server sends less than the range that was asked for");
 
-    STEPPE_CO_TRY_VOID(file.save());
-    if (file.version().empty() || file.size() <= furthest) co_return answer;
-    furthest = file.size();
+    STEPPE_CO_TRY_VOID(target.save());
+    if (!exchange.has_content || target.version().empty() || target.size() <= furthest) co_return answer;
+    furthest = target.size();
   }
 }
 

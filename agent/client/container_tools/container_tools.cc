@@ -28,6 +28,7 @@ Outcome<std::string> namespace_of(const std::string& named, const endpoint::Call
 
 void ContainerTools::serve(endpoint::Dispatcher& dispatcher) {
   serve_images(dispatcher, *this);
+  serve_tag_lookups(dispatcher, *this);
   serve_volumes(dispatcher, *this);
   serve_sessions(dispatcher, *this);
 }

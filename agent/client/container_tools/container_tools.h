@@ -45,6 +45,7 @@ bool is_recovering(const Client& client);
 endpoint::Outcome<std::string> namespace_of(const std::string& named, const endpoint::Call& call);
 
 void serve_images(endpoint::Dispatcher& dispatcher, ContainerTools& tools);    // image_endpoint.cc
+void serve_tag_lookups(endpoint::Dispatcher& dispatcher, ContainerTools& tools);  // tag_endpoint.cc
 void serve_volumes(endpoint::Dispatcher& dispatcher, ContainerTools& tools);   // volume_endpoint.cc
 void serve_sessions(endpoint::Dispatcher& dispatcher, ContainerTools& tools);  // session_endpoint.cc
 

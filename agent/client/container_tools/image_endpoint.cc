@@ -2,6 +2,7 @@
 #include <format>
 
 #include "agent/client/container_tools/container_tools.h"
+#include "agent/client/updates/way_back.h"
 #include "agent/fetch/registry/image_puller.h"
 #include "agent/model/pinned_image.h"
 #include "agent/schema/alloc.pb.h"
@@ -16,7 +17,7 @@ using endpoint::Method;
 using endpoint::Outcome;
 
 void describe(const registry::Stored& stored, schema::ContainerImage& out) {
-  out.set_name(stored.name);
+  out.set_name(stored.shown_name());
   out.set_digest(stored.image.digest);
   out.set_id(stored.image.id);
   out.set_space(stored.scope);
@@ -95,6 +96,8 @@ io::Task<Outcome<>> pull_tag(ContainerTools& tools, const schema::AllocPullTagRe
 io::Task<Outcome<>> prune_images(ContainerTools& tools, const schema::ContainerPruneRequest& request, const Call&,
                                  schema::ContainerPruneReply& reply) {
   if (request.unused_for() < 0) co_return endpoint::bad_request("UnusedFor must not be negative");
+
+  if (tools.require_settled().ok()) co_await tools.host.keep_ways_back(allocs_to_go_back_to(tools.client.allocs()));
 
   constexpr double kAnyUsage = -1;
   const WallTime before{tools.client.loop().wall().unix_ns - request.unused_for()};

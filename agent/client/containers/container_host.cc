@@ -286,6 +286,7 @@ void ContainerHost::resolve_by(resolver::CatalogLookup catalog) { puller_->resol
 io::Task<Result<NodeImages::Image>> ContainerHost::pull(const NodeImages::Request& request, std::stop_token stop) {
   registry::ImagePuller::Request wanted{request.config,    request.namespace_name, request.alloc_id, request.task, {},
                                         request.emit_event};
+  wanted.pinned_digest = request.pinned_digest;
   if (!request.config.load.empty()) {
     STEPPE_CO_TRY(const kernel::Beneath task_dir,
                   kernel::Beneath::at(request.task_dir, kernel::Beneath::Links::kFollow));
@@ -355,6 +356,12 @@ io::Task<void> ContainerHost::release_networks(std::string alloc_id) { co_await 
 
 io::Task<void> ContainerHost::release_images(std::string alloc_id) {
   co_await release_images_of([&](std::string_view id) { return id == alloc_id; });
+}
+
+io::Task<void> ContainerHost::keep_ways_back(std::map<std::string, std::string> allocs) {
+  const Result<> kept =
+      co_await io::run_blocking(loop_, [&, now = loop_.wall()] { return store_->keep_ways_back(allocs, now); });
+  if (!kept.ok()) logger_.warn("the images of earlier versions may be collected", {{"error", kept.error()}});
 }
 
 io::Task<void> ContainerHost::release_all_but(std::set<std::string, std::less<>> known) {

@@ -69,6 +69,7 @@ class ContainerHost final : public NodeImages, public NodeNetworks {
 
   io::Task<Result<Image>> pull(const NodeImages::Request& request, std::stop_token stop) override;
   io::Task<void> release_images(std::string alloc_id) override;
+  io::Task<void> keep_ways_back(std::map<std::string, std::string> allocs) override;
   registry::ImageStore& image_store() { return *store_; }
   registry::ImagePuller& image_puller() { return *puller_; }
   const std::string& data_root() const { return settings_.options.data_root; }

@@ -24,6 +24,7 @@ class FakeImages final : public NodeImages {
     users.erase(alloc_id);
     co_return;
   }
+  io::Task<void> keep_ways_back(std::map<std::string, std::string>) override { co_return; }
 
   Result<> answer;
   std::set<std::string> users;

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <stop_token>
 #include <string>
 #include <vector>
@@ -19,6 +20,7 @@ class NodeImages {
     std::string namespace_name, alloc_id, task;
     std::string task_dir;  // on the host: `load` names a file of its local/
     std::function<void(std::string)> emit_event;
+    std::string pinned_digest = {};  // takes the place of the image's tag
   };
   struct Image {
     std::vector<std::string> layers;  // unpacked, as directories of the host, the lowest first
@@ -30,6 +32,8 @@ class NodeImages {
   // The image is not collected until release_images() of its allocation. `request` outlives the call.
   virtual io::Task<Result<Image>> pull(const Request& request, std::stop_token stop) = 0;
   virtual io::Task<void> release_images(std::string alloc_id) = 0;
+  // See registry::ImageStore::keep_ways_back().
+  virtual io::Task<void> keep_ways_back(std::map<std::string, std::string> allocs) = 0;
 };
 
 }  // namespace steppe::client

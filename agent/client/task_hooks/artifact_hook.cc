@@ -103,7 +103,9 @@ ArtifactFetcher::Request artifact_request(const TaskInput& input, const schema::
                                    .destination = input.locate(artifact.relative_dest()).path,
                                    .mode = artifact.getter_mode().empty() ? "any" : artifact.getter_mode(),
                                    .insecure = artifact.getter_insecure(),
-                                   .space = input.alloc->namespace_()};
+                                   .space = input.alloc->namespace_(),
+                                   .instance = staging_key_of_instance(*input.alloc),
+                                   .job_version = input.alloc->job().version()};
   if (limit == ArtifactLimit::kEphemeralDisk) request.max_bytes = Bytes::mib(disk_limit_mb(*input.alloc));
 
   for (const auto& [key, value] : artifact.getter_options()) request.options[key] = env.replace(value);

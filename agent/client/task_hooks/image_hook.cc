@@ -1,7 +1,9 @@
 #include "agent/client/task_hooks/image_hook.h"
 
 #include "agent/client/hooks/retry.h"
+#include "agent/model/image_pins.h"
 #include "agent/schema/alloc.pb.h"
+#include "drivers/api/container_config.h"
 
 namespace steppe::client {
 namespace {
@@ -17,7 +19,8 @@ class ImageHook final : public TaskHook {
         .alloc_id = input.alloc->id(),
         .task = input.name(),
         .task_dir = input.directory->task_path(input.name()),
-        .emit_event = [this](std::string text) { context_.task.emit_event(driver_message(std::move(text))); }};
+        .emit_event = [this](std::string text) { context_.task.emit_event(driver_message(std::move(text))); },
+        .pinned_digest = model::pinned_digest(*input.task, input.container->config->image)};
     Result<NodeImages::Image> image = co_await images_.pull(request, std::move(stop));
     if (!image.ok()) co_return from_outside(image.error());
 

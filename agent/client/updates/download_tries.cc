@@ -26,9 +26,11 @@ std::optional<Duration> DownloadTries::count_failure(const Error& error, MonoTim
   if (std::ranges::contains(kFaultsOfContent, error.code()) || is_disk_full(error)) ++wasted_downloads_;
 
   const Duration left = patience_ - (now - *first_failure_);
-  if (left <= Duration::zero() || wasted_downloads_ >= kMaxWastedDownloads) return std::nullopt;
+  if (left <= Duration::zero() || is_futile()) return std::nullopt;
   return left;
 }
+
+bool DownloadTries::is_futile() const { return wasted_downloads_ >= kMaxWastedDownloads; }
 
 void DownloadTries::reset() {
   first_failure_.reset();

@@ -23,6 +23,8 @@ class DownloadTries {
   std::optional<Duration> count_failure(const Error& error, MonoTime now);
   void reset();
 
+  // Whether another try would only bring the same useless content.
+  bool is_futile() const;
   Duration patience() const { return patience_; }
 
  private:

@@ -33,6 +33,7 @@ TEST(DownloadTries, UselessContentIsFetchedThreeTimes) {
     EXPECT_TRUE(tries.count_failure(error, {}));
     EXPECT_TRUE(tries.count_failure(error, {}));
     EXPECT_FALSE(tries.count_failure(error, {}));
+    EXPECT_TRUE(tries.is_futile());
   }
 }
 

@@ -8,6 +8,7 @@
 #include "agent/fetch/artifact_plan.h"
 #include "agent/fetch/staged_artifacts.h"
 #include "agent/model/group_data.h"
+#include "agent/model/image_pins.h"
 #include "agent/schema/alloc.pb.h"
 #include "drivers/api/container_config.h"
 
@@ -58,7 +59,8 @@ io::Task<Result<>> pull_early(const DownloadParts& parts, const TaskInput& task,
                                     .namespace_name = task.alloc->namespace_(),
                                     .alloc_id = task.alloc->id(),
                                     .task = ".next-" + task.name(),
-                                    .emit_event = std::move(progress)};
+                                    .emit_event = std::move(progress),
+                                    .pinned_digest = model::pinned_digest(*task.task, config.image)};
   STEPPE_CO_TRY_VOID(co_await parts.images->pull(request, std::move(stop)));
   co_return Result<>();
 }

@@ -5,6 +5,8 @@
 #include "agent/client/link/server_link.h"
 #include "agent/client/updates/download_tries.h"
 #include "agent/client/updates/update_lock.h"
+#include "agent/client/updates/way_back.h"
+#include "agent/fetch/kept_artifacts.h"
 #include "agent/fetch/staged_artifacts.h"
 #include "agent/model/edge.h"
 #include "agent/model/update_kind.h"
@@ -100,7 +102,7 @@ io::Task<void> NodeUpdates::prepare(std::shared_ptr<Preparation> work) {
   while (!work->stop.stop_requested() && work->runner.recovering()) (void)co_await pause(*work, kLockLook);
   if (work->stop.stop_requested()) co_return;
 
-  // Each of these fails only when the update is off.
+  // Each of these fails only when the update is off, or has failed for good.
   if (work->deferred_stop != nullptr) {
     (void)co_await stop_under_lock(*work);
   } else if (const Result<> downloaded = co_await download(*work); downloaded.ok()) {
@@ -178,7 +180,12 @@ io::Task<Result<>> NodeUpdates::download(Preparation& work) const {
     } else {
       report_trouble(work, Stage::kFailed, download_failure_text(work.report.version, done.error()));
     }
+    // The report stays, and the owner's next `job run` makes a new version.
+    if (tries.is_futile()) co_return done;
+
     STEPPE_CO_TRY_VOID(co_await pause(work, left ? std::min(*left, soon.next()) : seldom.next()));
+    // The deployment may have failed meanwhile.
+    STEPPE_CO_TRY(next, co_await fetch_next_job(work));
   }
   co_return Result<>();
 }
@@ -224,7 +231,7 @@ io::Task<Result<>> NodeUpdates::stop_under_lock(Preparation& work) const {
   co_return Result<>();
 }
 
-io::Task<void> NodeUpdates::sweep() {
+io::Task<void> NodeUpdates::sweep(double threshold) {
   co_await ahead_.expire();
 
   const std::string& root = parts_.context.alloc_root_path;
@@ -238,9 +245,16 @@ io::Task<void> NodeUpdates::sweep() {
     wanted.insert(StagedArtifacts(root, alloc.previous_allocation(), version).name());
   }
 
+  KeptArtifact::Instances instances;
+  for (const auto& [instance, way] : ways_back(allocs_)) instances[instance] = way.version;
+  if (parts_.images != nullptr) co_await parts_.images->keep_ways_back(allocs_to_go_back_to(allocs_));
+
   const Result<> swept =
-      co_await io::run_blocking(parts_.context.loop, [&] { return StagedArtifacts::sweep(root, wanted); });
-  if (!swept.ok()) parts_.context.logger.warn("staged artifacts were not removed", {{"error", swept.error()}});
+      co_await io::run_blocking(parts_.context.loop, [&, now = parts_.context.loop.wall()]() -> Result<> {
+        STEPPE_TRY_VOID(StagedArtifacts::sweep(root, wanted));
+        return KeptArtifact::collect(root, instances, threshold, now);
+      });
+  if (!swept.ok()) parts_.context.logger.warn("unused artifacts were not removed", {{"error", swept.error()}});
 }
 
 }  // namespace steppe::client

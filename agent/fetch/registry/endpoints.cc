@@ -13,14 +13,17 @@ bool is_loopback(std::string_view host) {
          (name.starts_with("127.") && name.find_first_not_of("0123456789.") == std::string_view::npos);
 }
 
-std::vector<Endpoint> list_endpoints(const drivers::RegistryOptions& options, const Reference& name) {
+std::vector<Endpoint> list_endpoints(const drivers::RegistryOptions& options, const Reference& name,
+                                     Verification verification) {
   std::vector<Endpoint> out;
   for (const std::string& mirror : options.mirrors) {
     const std::string url = mirror + "/";
     const size_t path = url.find('/', url.find("://") + 3), api = url.find("/v2/", path);
     const auto add = [&](size_t base_end, size_t prefix) {
-      out.push_back(
-          {.url = url.substr(0, base_end), .repository = url.substr(prefix) + name.repository, .mirror = true});
+      out.push_back({.url = url.substr(0, base_end),
+                     .repository = url.substr(prefix) + name.repository,
+                     .mirror = true,
+                     .mirrored_host = name.host});
     };
 
     if (api != std::string::npos) {
@@ -35,8 +38,9 @@ std::vector<Endpoint> list_endpoints(const drivers::RegistryOptions& options, co
   const std::string& host = name.host;
   if (!options.plain_http)
     out.push_back({"https://" + (host == "docker.io" ? "registry-1.docker.io" : host), name.repository});
-  // Docker takes every registry on loopback for an insecure one.
-  if (options.plain_http || is_loopback(host)) out.push_back({"http://" + host, name.repository});
+  // Docker takes every registry on loopback for an insecure one, and so does podman any with tls_verify = false.
+  if (options.plain_http || is_loopback(host) || verification == Verification::kOffByJob)
+    out.push_back({.url = "http://" + host, .repository = name.repository, .is_fallback = !options.plain_http});
   return out;
 }
 

@@ -6,17 +6,14 @@
 #include <csignal>
 #include <format>
 
-#include "agent/fetch/registry/endpoints.h"
 #include "agent/fetch/registry/pull_child.h"
 #include "agent/fetch/registry/pull_state.h"
 #include "agent/lib/content_names/content_names.h"
 #include "agent/lib/resolver/name_channel.h"
-#include "init/base/or_default.h"
 #include "init/base/text.h"
 #include "init/io/posix_child.h"
 #include "init/io/scope.h"
 #include "init/sys/kernel/file_access.h"
-#include "init/sys/kernel/host_file.h"
 #include "init/sys/kernel/process.h"
 
 namespace steppe::registry {
@@ -26,8 +23,8 @@ using Step = PullOrder::Step;
 
 constexpr size_t kParallelLayers = 4;
 constexpr Duration kProgressPeriod = std::chrono::seconds(10);
-// With a copy on the node, a registry that does not answer at once is not waited for.
-constexpr Duration kPatienceWithCopy = std::chrono::seconds(10);
+constexpr Duration kNoticeLook = std::chrono::seconds(1);
+constexpr size_t kLongestNotice = 1000;
 
 bool passes_to_child(std::string_view entry) {
   const std::string name = lower(entry.substr(0, entry.find('=')));
@@ -63,18 +60,36 @@ io::Task<Result<ImagePuller::Turn>> ImagePuller::take_turn(std::string key, io::
   })};
 }
 
+// Once for each pull, since a task keeps only its last few events.
+io::Task<void> ImagePuller::report_wait(Pull& pull, const kernel::Fd& notice, std::stop_token stop) {
+  for (;;) {
+    const Result<> slept = co_await io::sleep_for(loop_, kNoticeLook, stop);
+    if (!slept.ok() || pull.has_told_of_wait) co_return;
+
+    std::string text(kLongestNotice, '\0');
+    text.resize(kernel::read_at(notice, 0, std::as_writable_bytes(std::span(text))).value_or(0));
+    if (text.empty()) continue;
+    pull.has_told_of_wait = true;
+    pull.request.tell(to_utf8(text.substr(0, text.find('\n'))));
+  }
+}
+
 io::Task<Result<PullAnswer>> ImagePuller::run_child(Pull& pull, PullOrder order, const ImageStore::Staging& staging,
                                                     io::Deadline deadline, const client::PartialDownload* partial,
                                                     int archive) {
   order.image = pull.name.text();
   order.patience.idle = std::min(order.patience.idle, settings_.options.pull_idle_limit);
-  if (order.step == Step::kUnpack || order.step == Step::kDownload) order.patience = {8, settings_.options.pull_idle_limit};
+  if (order.step == Step::kUnpack || order.step == Step::kDownload)
+    order.patience = {pull.has_other_place ? 2 : 8, settings_.options.pull_idle_limit};
+  if (pull.has_other_place) order.patience.longest_wait = std::chrono::seconds(2);
   STEPPE_CO_TRY(const kernel::Fd sealed,
                 kernel::sealed_memfd("pull-order", as_bytes(order.encode()), kernel::Executable::kNo));
   STEPPE_CO_TRY(const kernel::Fd answer, kernel::memory_file("pull-answer"));
+  STEPPE_CO_TRY(const kernel::Fd notice, kernel::memory_file("pull-notice"));
   io::SpawnOptions options{.program = settings_.program, .arguments = {kPullCommand}};
   std::ranges::copy_if(settings_.environment, std::back_inserter(options.environment), passes_to_child);
   options.descriptors = {{sealed.get(), kOrderFd}, {staging.root.get(), kDirectoryFd}, {answer.get(), kAnswerFd}};
+  options.descriptors.emplace_back(notice.get(), kNoticeFd);
   if (archive < 0) archive = pull.archive;
   if (archive >= 0) options.descriptors.emplace_back(archive, kArchiveFd);
   resolver::NameChannel names(loop_, catalog_);
@@ -83,7 +98,11 @@ io::Task<Result<PullAnswer>> ImagePuller::run_child(Pull& pull, PullOrder order,
   if (partial != nullptr) partial->offer_to(options);
   STEPPE_CO_TRY(const auto child, processes_->spawn(options));
   pull.running.insert(&answer);
+  io::Scope watcher(loop_);
+  watcher.spawn(report_wait(pull, notice, watcher.token()));
   const Result<io::ExitStatus> exit = co_await names.serve_and_wait(*child, std::move(deadline));
+  watcher.request_stop();
+  co_await watcher.join();
   pull.running.erase(&answer);
   if (!exit.ok()) {
     // It may be in a long write: waiting for that in the child's destructor would stall the loop.
@@ -170,6 +189,7 @@ io::Task<void> ImagePuller::report_progress(Pull& pull, std::stop_token stop) {
 }
 
 io::Task<Result<Image>> ImagePuller::complete(Pull& pull, Stored stored) {
+  if (!pull.pinned_tag.empty()) stored.tag = pull.pinned_tag;
   auto use = [&] { return store_.use(stored, pull.request.alloc_id, pull.request.task); };
   STEPPE_CO_TRY(const std::vector<Layer> missing, co_await io::run_blocking(loop_, use));
   pull.layers = missing.size();
@@ -216,133 +236,37 @@ io::Task<Result<Image>> ImagePuller::from_archive(Pull& pull, PullOrder order, S
   co_return image;
 }
 
-io::Task<Result<std::vector<Endpoint>>> ImagePuller::endpoints(Pull& pull) {
-  const drivers::ContainerConfig& config = pull.request.config;
-  const std::string& host = pull.name.host;
-  const auto found = std::ranges::find(settings_.options.registries, host, &drivers::RegistryOptions::host);
-  const drivers::RegistryOptions options =
-      found == settings_.options.registries.end() ? drivers::RegistryOptions() : *found;
-
-  std::vector<Endpoint> out = list_endpoints(options, pull.name);
-  bool addressed = config.server_address.empty() || names_registry(config.server_address, host);
-  for (Endpoint& place : out) {
-    const std::string asked = place.mirror ? registry_host(place.url) : host;
-    Credentials credentials;
-    // A job's password is for its registry, and for the node's mirror of it only if the job names that.
-    const bool meant = place.mirror ? registry_host(config.server_address) == asked
-                                    : config.server_address.empty() || names_registry(config.server_address, host);
-    if (meant) credentials = {config.username, config.password};
-    addressed = addressed || meant;
-    if (credentials.empty()) {
-      const auto of_node =
-          co_await node_credentials(loop_, *processes_, settings_.options, settings_.environment, asked, pull.deadline);
-      if (!of_node.ok() && !config.auth_soft_fail)
-        co_return Error(Code::kInvalid, "credentials: " + of_node.error().message());
-      credentials = or_default(of_node);
+// A copy under another name may lose that one, so a digest gets a record of its own.
+io::Task<void> ImagePuller::find_copy(Pull& pull) {
+  const Request& request = pull.request;
+  const std::string name = pull.name.text();
+  co_await io::run_blocking(loop_, [&] {
+    pull.copy = store_.find(name, request.space);
+    if (pull.copy && !pull.name.digest.empty() && pull.copy->name != name) {
+      pull.copy->name = name;
+      pull.copy->tag = pull.pinned_tag;
+      (void)store_.keep(*pull.copy);
     }
-    place.username = std::move(credentials.username);
-    place.password = std::move(credentials.password);
 
-    const Result<> read = co_await io::run_blocking(loop_, [&]() -> Result<> {
-      if (!options.ca_file.empty()) {
-        STEPPE_TRY(place.authority, kernel::read_host_file(options.ca_file, Bytes::mib(1)).wrap("ca_file"));
-      }
-      STEPPE_TRY_VOID(read_certificates("/etc/docker/certs.d/" + asked, place));
-      return read_certificates("/etc/containers/certs.d/" + asked, place);
-    });
-    if (!read.ok()) co_return Error(Code::kInvalid, read.error().message());
-    const bool insecure = config.skip_tls_verify || (is_loopback(host) && place.authority.empty());
-    place.skip_verify = options.skip_verify || (!place.mirror && insecure);
-  }
-
-  if (!addressed)
-    pull.request.tell(std::format("The job's credentials are not sent: auth.server_address does not name {}", host));
-  co_return out;
-}
-
-io::Task<Result<Image>> ImagePuller::from_endpoint(Pull& pull, Endpoint endpoint) {
-  PullOrder order{.step = Step::kResolve, .endpoint = endpoint};
-  if (pull.copy) order.known_id = pull.copy->image.digest;
-  io::Deadline deadline = pull.deadline;
-  if (pull.copy) deadline.at = std::min(deadline.at, loop_.now() + kPatienceWithCopy);
-  // On loopback, https is only tried before http.
-  if (pull.copy || (endpoint.url.starts_with("https") && is_loopback(registry_host(endpoint.url))))
-    order.patience.tries = 1;
-  STEPPE_CO_TRY(ImageStore::Staging staging, co_await io::run_blocking(loop_, [&] { return store_.stage(); }));
-  Result<PullAnswer> answer = co_await run_child(pull, std::move(order), staging, std::move(deadline));
-  co_await discard(std::move(staging));
-  if (!answer.ok() && answer.error().code() == Code::kTimeout && pull.copy) {
-    co_return Error(Code::kUnavailable, endpoint.url + " does not answer");
-  }
-  if (!answer.ok()) co_return answer.error();
-  if (answer->image.id.empty() && pull.copy) answer->image = pull.copy->image;
-
-  pull.endpoint = std::move(endpoint);
-  pull.endpoint.authorization = answer->authorization;
-  pull.documents = std::move(answer->documents);
-  if (pull.resolves_only) co_return std::move(answer->image);
-
-  // Anybody may claim any digest, so a layer is everybody's only when it was really sent to nobody in particular.
-  Stored stored{.name = pull.name.text(),
-                .scope = answer->credentials_sent ? pull.request.space : "",
-                .image = std::move(answer->image)};
-  if (pull.request.keeps_tag) {
-    STEPPE_CO_TRY(const Reference pinned, Reference::parse(stored.name + "@" + stored.image.digest));
-    stored.name = pinned.text();
-  }
-  if (stored.scope.empty()) pull.endpoint.username = {}, pull.endpoint.password = {};
-  co_return co_await complete(pull, std::move(stored));
-}
-
-io::Task<Result<Image>> ImagePuller::from_registry(Pull& pull) {
-  if (!pull.resolves_only) pull.request.tell("Downloading image");
-  STEPPE_CO_TRY(std::vector<Endpoint> places, co_await endpoints(pull));
-  std::vector<std::string> failures;
-  Code code = Code::kUnavailable;
-  bool anonymous = true;
-  for (Endpoint& place : places) {
-    const bool with_credentials = !place.username.empty() || !place.password.empty();
-    const bool mirror = place.mirror;
-    Result<Image> image = co_await from_endpoint(pull, std::move(place));
-    if (image.ok()) co_return image;
-    const Code last = image.error().code();
-    if (last == Code::kCancelled || last == Code::kTimeout || last == Code::kExhausted) co_return image;
-
-    // Answers are named before failures to connect, such as that of https to a plain registry on loopback.
-    failures.insert(last == Code::kUnavailable ? failures.end() : failures.begin(), image.error().message());
-    // Only the registry itself can withdraw an image.
-    if (mirror && pull.copy && (last == Code::kDenied || last == Code::kNotFound)) continue;
-
-    // Of its answers a refusal outweighs all else, and any answer outweighs silence.
-    if (code != Code::kDenied && last != Code::kUnavailable) code = last;
-    if (last == Code::kDenied) anonymous = !with_credentials;
-  }
-  const std::string why = join(failures, "; ");
-  if (code == Code::kUnavailable && pull.copy && !pull.request.registry_required) {
-    pull.request.tell("The registry cannot be reached, so the node's copy of the image is used: " + why);
-    co_return co_await complete(pull, *pull.copy);
-  }
-  // After a refusal the copy is not used again either, when the registry is next unreachable.
-  if (code == Code::kDenied && pull.copy && (anonymous || !pull.copy->scope.empty())) {
-    co_await io::run_blocking(loop_, [&] { return store_.forget(pull.copy->name, pull.copy->scope), true; });
-  }
-  const char* advice =
-      anonymous ? " (the image does not exist, or needs credentials)" : " (are the credentials right?)";
-  co_return Error(code, why + (code == Code::kDenied ? advice : ""));
+    const Result<Stored> ran = store_.image_of(request.alloc_id, request.task);
+    const auto is_there = [&](const Layer& layer) { return store_.has_layer(layer.diff_id, ran->scope); };
+    if (ran.ok() && ran->shown_name() == name && std::ranges::all_of(ran->image.layers, is_there)) pull.last_run = *ran;
+    return true;
+  });
 }
 
 io::Task<Result<Image>> ImagePuller::obtain(Pull& pull) {
   const Request& request = pull.request;
   const std::string name = pull.name.text(), key = request.space + "\n" + name;
   const bool is_pushed = pull.name.host == content::kRegistryHost;
-  const bool ask_again = is_pushed ? pull.name.digest.empty() : request.config.force_pull || pull.name.tag == "latest";
-  auto find = [&] { return store_.find(name, request.space); };
-  pull.copy = co_await io::run_blocking(loop_, find);
+  const bool force_pull = request.config.force_pull && request.pinned_digest.empty();
+  const bool ask_again = is_pushed ? pull.name.digest.empty() : force_pull || pull.name.tag == "latest";
+  co_await find_copy(pull);
   if (pull.copy && !ask_again && !request.archive && !pull.copy->from_docker)
     co_return co_await complete(pull, *pull.copy);
   const MonoTime asked = loop_.now();
   STEPPE_CO_TRY(const Turn turn, co_await take_turn(key, pull.deadline));
-  pull.copy = co_await io::run_blocking(loop_, find);
+  co_await find_copy(pull);
   if (request.archive) {
     pull.archive = request.archive.get();
     co_return co_await from_archive(pull, {.step = Step::kReadArchive}, {.name = name, .scope = request.space});
@@ -352,7 +276,7 @@ io::Task<Result<Image>> ImagePuller::obtain(Pull& pull) {
   if (pull.copy && !request.registry_required && resolved_.contains(key) && resolved_[key] > asked)
     co_return co_await complete(pull, *pull.copy);
   const std::string& socket = settings_.options.docker_socket;
-  if (!socket.empty() && ::access(socket.c_str(), F_OK) == 0 && !request.config.force_pull) {
+  if (!socket.empty() && ::access(socket.c_str(), F_OK) == 0 && !force_pull) {
     PullOrder order{.step = Step::kAskDocker, .endpoint = {.url = socket}, .local_builds_only = ask_again};
     if (pull.copy && pull.copy->from_docker) order.known_id = pull.copy->image.id;
     Result<Image> image = co_await from_archive(pull, std::move(order), {.name = name, .from_docker = true});
@@ -374,6 +298,11 @@ io::Task<Result<Image>> ImagePuller::pull(const Request& request, std::stop_toke
       request.config.pull_timeout.count() > 0 ? request.config.pull_timeout : settings_.options.pull_timeout;
   Pull pull{.request = request, .deadline = io::Deadline::in(loop_, limit, std::move(stop))};
   STEPPE_CO_TRY(pull.name, Reference::parse(request.config.image));
+  if (!request.pinned_digest.empty()) {
+    pull.pinned_tag = pull.name.text();
+    STEPPE_CO_TRY(pull.name, Reference::parse(pull.pinned_tag + "@" + request.pinned_digest));
+  }
+
   Result<Image> image = co_await obtain(pull);
   if (!image.ok() && image.error().code() == Code::kTimeout) {
     image = Error(Code::kTimeout,

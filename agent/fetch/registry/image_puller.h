@@ -33,6 +33,11 @@ class ImagePuller {
     std::function<void(std::string)> tell;  // a task event
     bool registry_required = false;         // the node's copy does not stand in for a registry that is down
     bool keeps_tag = false;  // the image is stored by its digest, and the node's copy of the tag stays
+    std::string pinned_digest = {};  // takes the place of the image's tag
+  };
+  struct Tag {
+    std::string digest = {};
+    bool is_local_build = false;  // the node's Docker daemon has built it, and it has no digest
   };
 
   // `store` outlives it.
@@ -44,6 +49,8 @@ class ImagePuller {
 
   // On success all layers are in the store, and stay until the allocation is released there.
   io::Task<Result<Image>> pull(const Request& request, std::stop_token stop);
+  // Asks where a pull would what the image's tag stands for. Stores nothing. `config` outlives the call.
+  io::Task<Result<Tag>> look_up(const drivers::ContainerConfig& config, io::Deadline deadline);
 
  private:
   struct Pull;
@@ -51,19 +58,28 @@ class ImagePuller {
   io::Task<Result<Turn>> take_turn(std::string key, io::Deadline deadline);
   io::Task<Result<Image>> obtain(Pull& pull);
   io::Task<Result<Image>> from_archive(Pull& pull, PullOrder order, Stored stored);
-  io::Task<Result<Image>> from_registry(Pull& pull);
-  io::Task<Result<Image>> from_endpoint(Pull& pull, Endpoint endpoint);
-  io::Task<Result<std::vector<Endpoint>>> endpoints(Pull& pull);
+  io::Task<void> find_copy(Pull& pull);
   io::Task<Result<Image>> complete(Pull& pull, Stored stored);
   io::Task<void> fetch_layer(Pull& pull, Layer layer, std::string scope, std::stop_source stop, Result<>& outcome);
   io::Task<Result<>> unpack_one(Pull& pull, Layer layer, std::string scope, io::Deadline deadline);
   io::Task<void> report_progress(Pull& pull, std::stop_token stop);
+  io::Task<void> report_wait(Pull& pull, const kernel::Fd& notice, std::stop_token stop);
   io::Task<Result<PullAnswer>> run_child(Pull& pull, PullOrder order, const ImageStore::Staging& staging,
                                          io::Deadline deadline, const client::PartialDownload* partial = nullptr,
                                          int archive = -1);
   io::Task<Result<PullAnswer>> run_resuming(Pull& pull, PullOrder order, std::string scope,
                                             const ImageStore::Staging& staging, io::Deadline deadline);
   io::Task<void> discard(ImageStore::Staging staging);
+
+  // These are in registry_pull.cc.
+  io::Task<Result<Image>> from_registry(Pull& pull);
+  io::Task<Result<Image>> fall_back(Pull& pull, Error failure);
+  io::Task<Result<Image>> from_any_endpoint(Pull& pull);
+  io::Task<Result<Image>> from_endpoint(Pull& pull, Endpoint endpoint);
+  io::Task<Result<PullAnswer>> ask_for_manifest(Pull& pull, Endpoint endpoint);
+  io::Task<Result<std::vector<Endpoint>>> endpoints(Pull& pull);
+  io::Task<bool> is_local_build(Pull& pull);
+  bool has_failed_lately(const Endpoint& place) const;
 
   // These are in cluster_pull.cc.
   io::Task<Result<Image>> from_cluster(Pull& pull);
@@ -83,6 +99,7 @@ class ImagePuller {
   std::set<std::string> busy_;  // images and layers that somebody is getting
   io::Event freed_;
   std::map<std::string, MonoTime> resolved_;  // by namespace and name: when a registry last said what it is
+  std::map<std::string, MonoTime> failed_mirrors_;  // by host: when it last could not be reached or could not serve
   resolver::CatalogLookup catalog_;
   client::ClusterContent* content_ = nullptr;
 };

@@ -21,6 +21,9 @@ namespace {
 
 using kernel::Beneath;
 
+constexpr const char* kLeftSuffix = ".left";
+constexpr Duration kWayBackWithoutInstance = std::chrono::days(1);
+
 std::string record_path(const std::string& name, const std::string& scope) {
   return "images/" + digest_of(scope + "\n" + name).substr(7);
 }
@@ -63,6 +66,65 @@ Result<std::vector<std::pair<std::string, Stored>>> read_all_stored(const Beneat
   return out;
 }
 
+// Those of running tasks, and those that a node may go back to.
+Result<std::vector<std::pair<std::string, Stored>>> read_held(const Beneath& root) {
+  STEPPE_TRY(auto held, read_all_stored(root, "uses"));
+  if (!root.stat("way-back").ok()) return held;
+
+  STEPPE_TRY(const auto ways_back, read_all_stored(root, "way-back"));
+  held.insert(held.end(), ways_back.begin(), ways_back.end());
+  return held;
+}
+
+// Returns the texts of the allocations' records, by the names that they have in way-back/.
+std::map<std::string, std::string> records_of_instances(const Beneath& root, const std::string& directory,
+                                                        const std::map<std::string, std::string>& allocs) {
+  std::map<std::string, std::string> instances, records;
+  for (const auto& [instance, alloc_id] : allocs) instances[alloc_id] = instance;
+
+  for (const kernel::DirectoryEntry& entry : or_default(root.list(directory))) {
+    const size_t dot = entry.name.find('.');
+    const auto found = instances.find(entry.name.substr(0, dot));
+    if (dot == 0 || dot == std::string::npos || found == instances.end()) continue;
+
+    Result<std::string> text = root.read(directory + entry.name, Bytes::mib(16));
+    if (text.ok()) records[found->second + entry.name.substr(dot)] = *std::move(text);
+  }
+  return records;
+}
+
+std::set<std::string> instances_in(const std::map<std::string, std::string>& records) {
+  std::set<std::string> instances;
+  for (const auto& [name, text] : records) instances.insert(name.substr(0, name.find('.')));
+  return instances;
+}
+
+bool is_whole(const Beneath& root, const Stored& stored) {
+  const auto present = [&](const Layer& layer) { return granted(root, layer.diff_id, stored.scope); };
+  return std::ranges::all_of(stored.image.layers, present);
+}
+
+bool also_goes_by(const Stored& stored, const std::string& name) {
+  const size_t at = name.find('@');
+  if (at == std::string::npos) return stored.tag == name;
+  return stored.image.digest == name.substr(at + 1) &&
+         stored.name.substr(0, stored.name.rfind(':')) == name.substr(0, at);
+}
+
+std::optional<Stored> find_by_other_name(const Beneath& root, const std::string& name, const std::string& space) {
+  std::optional<Stored> found;
+  int64_t last_use = 0;
+  for (const auto& [path, stored] : or_default(read_all_stored(root, "images"))) {
+    if ((!stored.scope.empty() && stored.scope != space) || !also_goes_by(stored, name)) continue;
+
+    const int64_t used = or_default(root.stat(path)).modified_ns;
+    if ((found && used <= last_use) || !is_whole(root, stored)) continue;
+    found = stored;
+    last_use = used;
+  }
+  return found;
+}
+
 }  // namespace
 
 std::string Stored::encode() const {
@@ -73,6 +135,7 @@ std::string Stored::encode() const {
   write_text(out, "name", name);
   write_text(out, "scope", scope);
   write_number(out, "from_docker", from_docker ? 1 : 0);
+  if (!tag.empty()) write_text(out, "tag", tag);
   image.write(out);
   out.end_object();
   return text;
@@ -86,7 +149,8 @@ Result<Stored> Stored::decode(std::string_view text) {
   if (number_at(in, "version") > 1) return {Code::kUnsupported, "a newer release wrote this image's record"};
   auto image = Image::read(in);
   if (!image.ok()) return {Code::kCorrupt, "the image's record is damaged"};
-  return Stored{in.first("name"), in.first("scope"), number_at(in, "from_docker") != 0, *std::move(image)};
+  return Stored{in.first("name"), in.first("scope"), number_at(in, "from_docker") != 0, *std::move(image),
+                in.first("tag")};
 }
 
 ImageStore::ImageStore(std::string path) : path_(std::move(path)) {
@@ -110,10 +174,9 @@ std::optional<Stored> ImageStore::find(const std::string& name, const std::strin
   if (!root.ok()) return std::nullopt;
   for (const std::string& scope : {space, std::string()}) {
     auto stored = read_stored(*root, record_path(name, scope));
-    const auto present = [&](const Layer& layer) { return granted(*root, layer.diff_id, scope); };
-    if (stored.ok() && std::ranges::all_of(stored->image.layers, present)) return *std::move(stored);
+    if (stored.ok() && is_whole(*root, *stored)) return *std::move(stored);
   }
-  return std::nullopt;
+  return find_by_other_name(*root, name, space);
 }
 
 Result<> ImageStore::keep(const Stored& stored) {
@@ -124,7 +187,15 @@ Result<> ImageStore::keep(const Stored& stored) {
 }
 
 void ImageStore::forget(const std::string& name, const std::string& scope) {
-  if (const auto root = Beneath::at(path_); root.ok()) (void)root->remove_tree(record_path(name, scope));
+  const auto root = Beneath::at(path_);
+  if (!root.ok()) return;
+
+  (void)root->remove_tree(record_path(name, scope));
+  for (auto& [path, stored] : or_default(read_all_stored(*root, "images"))) {
+    if (stored.tag != name || stored.scope != scope) continue;
+    stored.tag.clear();
+    (void)keep(stored);
+  }
 }
 
 Result<std::vector<Layer>> ImageStore::use(const Stored& stored, std::string_view alloc_id, std::string_view task) {
@@ -173,6 +244,41 @@ Result<> ImageStore::forget_ended(const std::function<bool(std::string_view allo
   return {};
 }
 
+Result<> ImageStore::keep_ways_back(const std::map<std::string, std::string>& allocs, WallTime now) {
+  const auto root = Beneath::at(path_);
+  if (!root.ok() || !root->stat("uses").ok()) return {};
+  const std::lock_guard lock(mutex_);
+  STEPPE_TRY_VOID(root->make_directories("way-back", 0700));
+  STEPPE_TRY(const Beneath kept, root->sub("way-back"));
+
+  std::map<std::string, std::string> wanted = records_of_instances(*root, "uses/", allocs);
+  const std::set<std::string> running = instances_in(wanted);
+  wanted.merge(records_of_instances(*root, "ended/", allocs));
+  const std::set<std::string> renewed = instances_in(wanted);
+
+  STEPPE_TRY(const auto entries, kept.list(""));
+  std::vector<std::string> unwanted;
+  for (const kernel::DirectoryEntry& entry : entries) {
+    const std::string instance = entry.name.substr(0, entry.name.find('.')), mark = instance + kLeftSuffix;
+    const Result<kernel::FileInfo> left = kept.stat(mark);
+    if (allocs.contains(instance) && !running.contains(instance)) wanted[mark] = "";
+
+    const bool lingers = left.ok() && now - WallTime{left->modified_ns} < kWayBackWithoutInstance;
+    const bool stays = renewed.contains(instance) ? wanted.contains(entry.name) : allocs.contains(instance) || lingers;
+    if (!stays) unwanted.push_back(entry.name);
+  }
+  for (const std::string& instance : renewed) {
+    if (!running.contains(instance)) wanted[instance + kLeftSuffix] = "";
+  }
+
+  for (const auto& [name, text] : wanted) {
+    const Result<std::string> there = kept.read(name, Bytes::mib(16));
+    if (!there.ok() || *there != text) STEPPE_TRY_VOID(kept.write(name, as_bytes(text), 0600));
+  }
+  for (const std::string& name : unwanted) STEPPE_TRY_VOID(kept.remove_tree(name));
+  return {};
+}
+
 Result<std::vector<ImageStore::Listed>> ImageStore::list() const {
   std::vector<Listed> out;
   const auto root = Beneath::at(path_);
@@ -182,7 +288,8 @@ Result<std::vector<ImageStore::Listed>> ImageStore::list() const {
   for (const std::string directory : {"images", "uses"}) {
     STEPPE_TRY(const auto records, read_all_stored(*root, directory));
     for (const auto& [path, stored] : records) {
-      Listed& image = found.try_emplace({stored.name, stored.scope, stored.image.id}, Listed{stored, {}}).first->second;
+      Listed& image =
+          found.try_emplace({stored.shown_name(), stored.scope, stored.image.id}, Listed{stored, {}}).first->second;
       image.last_used = std::max(image.last_used, WallTime{or_default(root->stat(path)).modified_ns});
       if (directory == "uses") ++image.tasks;
     }
@@ -235,9 +342,10 @@ Result<> ImageStore::remove_unreferenced_layers(const Beneath& root) {
   {
     const std::lock_guard lock(mutex_);
     std::set<std::string> needed;
-    for (const char* directory : {"uses", "images"}) {
-      STEPPE_TRY(const auto records, read_all_stored(root, directory));
-      for (const auto& [path, stored] : records) {
+    STEPPE_TRY(const auto held, read_held(root));
+    STEPPE_TRY(const auto named, read_all_stored(root, "images"));
+    for (const auto* records : {&held, &named}) {
+      for (const auto& [path, stored] : *records) {
         for (const Layer& layer : stored.image.layers) needed.insert(layer.diff_id.substr(7));
       }
     }
@@ -265,7 +373,7 @@ Result<std::vector<std::string>> ImageStore::collect(double threshold, WallTime 
   };
   if (!short_of_room()) return removed;
   STEPPE_TRY_VOID(remove_unreferenced_layers(root));
-  STEPPE_TRY(const auto uses, read_all_stored(root, "uses"));
+  STEPPE_TRY(const auto uses, read_held(root));
   STEPPE_TRY(const auto images, read_all_stored(root, "images"));
   std::set<std::string> in_use;
   for (const auto& [path, stored] : uses) in_use.insert(stored.image.id);

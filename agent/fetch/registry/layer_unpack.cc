@@ -11,6 +11,7 @@
 #include <cerrno>
 #include <format>
 
+#include "agent/fetch/posix_acl.h"
 #include "init/base/text.h"
 #include "init/sys/kernel/file_access.h"
 #include "init/upgrade/sha256.h"
@@ -140,6 +141,8 @@ class LayerSink final : public client::TarSink {
       if (const Fd fd = open_in_root(root_, path)) (void)::futimens(fd.get(), times);
     }
     if (devices_ > 0) out_.notes.push_back(std::format("{} device nodes outside /dev were left out", devices_));
+    if (acls_left_out_ > 0)
+      out_.notes.push_back(std::format("{} ACLs without numeric ids were left out", acls_left_out_));
   }
 
  private:
@@ -170,11 +173,25 @@ class LayerSink final : public client::TarSink {
     return {};
   }
 
-  static Result<> set_attributes(const Fd& fd, const TarEntry& entry) {
+  // `tar --acls` writes an ACL as text, where an account may have only a name. Such an ACL is left out.
+  std::map<std::string, std::string> attributes_of(const TarEntry& entry) {
+    std::map<std::string, std::string> all = entry.attributes;
+    for (const auto& [type, text] : entry.acls) {
+      const std::string name = "system.posix_acl_" + type;
+      if (trim(text).empty() || all.contains(name)) continue;
+
+      Result<std::string> value = client::posix_acl_from_text(text);
+      if (value.ok() && (type == "access" || type == "default")) all[name] = *std::move(value);
+      else ++acls_left_out_;
+    }
+    return all;
+  }
+
+  Result<> set_attributes(const Fd& fd, const TarEntry& entry) {
     // In this order: a change of owner clears set-id bits and capabilities.
     if (::fchown(fd.get(), entry.uid, entry.gid) != 0) return Error::from_errno(errno, "set its owner");
     if (::fchmod(fd.get(), entry.mode) != 0) return Error::from_errno(errno, "set its mode");
-    for (const auto& [name, value] : entry.attributes) {
+    for (const auto& [name, value] : attributes_of(entry)) {
       const bool kept = name == "security.capability" || name.starts_with("system.posix_acl_") ||
                         (name.starts_with("user.") && !name.starts_with("user.overlay."));
       if (kept && ::fsetxattr(fd.get(), name.c_str(), value.data(), value.size(), 0) != 0 && errno != EOPNOTSUPP) {
@@ -291,7 +308,7 @@ class LayerSink final : public client::TarSink {
   std::optional<std::string> parent_path_;
   Fd parent_, file_;
   std::vector<std::pair<std::string, int64_t>> directories_;
-  uint64_t unchecked_ = kBetweenDiskChecks, devices_ = 0, remembered_ = 0;
+  uint64_t unchecked_ = kBetweenDiskChecks, devices_ = 0, acls_left_out_ = 0, remembered_ = 0;
 };
 
 }  // namespace

@@ -182,7 +182,7 @@ io::Task<Result<PullAnswer>> ask_docker(io::Loop& loop, io::Network& network, co
   if (!is_digest(id) || (order.local_builds_only && !about.repo_digests().empty())) {
     co_return Error(Code::kNotFound, "Docker has no such image");
   }
-  if (id == order.known_id) co_return PullAnswer();
+  if (id == order.known_id || order.inspects_only) co_return PullAnswer();
   STEPPE_CO_TRY(const Fd copy, make_saved_image_file(directory));
   request.url.target = std::format("/images/{}/get", id);
   request.max_body = Bytes::gib(1024);
@@ -192,6 +192,20 @@ io::Task<Result<PullAnswer>> ask_docker(io::Loop& loop, io::Network& network, co
   STEPPE_CO_TRY(Image image, read_saved_image(copy, {}));
   image.id = id;
   co_return PullAnswer{std::move(image)};
+}
+
+// A registry may keep a manifest only under its tag. The tag then serves as long as it has not moved.
+io::Task<Result<Image>> resolve_reference(RegistryClient& registry, std::string reference, std::string pinned_tag) {
+  Result<Image> image = co_await registry.resolve(reference);
+  if (image.ok() || pinned_tag.empty() || !registry.was_not_found()) co_return image;
+
+  Result<Image> tagged = co_await registry.resolve(std::move(pinned_tag));
+  co_return tagged.ok() && tagged->digest == reference ? tagged : image;
+}
+
+void tell_of_wait(const std::string& sentence) {
+  const std::string line = sentence + "\n";
+  [[maybe_unused]] const ssize_t told = ::pwrite(kNoticeFd, line.data(), line.size(), 0);
 }
 
 io::Task<Result<PullAnswer>> carry_out(io::Loop& loop, PullOrder order, const Fd& directory) {
@@ -209,16 +223,22 @@ io::Task<Result<PullAnswer>> carry_out(io::Loop& loop, PullOrder order, const Fd
   connector.trust(order.endpoint.authority);
   connector.identify(order.endpoint.certificate, order.endpoint.key);
   RegistryClient registry(loop, connector, order.endpoint, order.patience);
+  registry.on_long_wait(tell_of_wait);
   if (order.step == Step::kUnpack) co_return co_await download_layer(loop, registry, order, directory);
   if (order.step == Step::kDownload) co_return co_await download_blob(loop, registry, order, directory);
 
   const std::string& reference = wanted.digest.empty() ? wanted.tag : wanted.digest;
+  if (order.step == Step::kLookUp) {
+    STEPPE_CO_TRY(std::string digest, co_await registry.look_up(reference));
+    co_return PullAnswer{.digest = std::move(digest)};
+  }
   if (!order.known_id.empty()) {
-    STEPPE_CO_TRY(const bool unchanged, co_await registry.is_unchanged(reference, order.known_id));
-    if (unchanged) co_return PullAnswer{{}, order.endpoint.authorization, order.endpoint.credentials_sent};
+    STEPPE_CO_TRY(const std::string digest, co_await registry.announced_digest(reference));
+    if (digest == order.known_id)
+      co_return PullAnswer{{}, order.endpoint.authorization, order.endpoint.credentials_sent};
   }
 
-  STEPPE_CO_TRY(Image image, co_await registry.resolve(reference));
+  STEPPE_CO_TRY(Image image, co_await resolve_reference(registry, reference, order.pinned_tag));
   co_return PullAnswer{.image = std::move(image),
                        .authorization = order.endpoint.authorization,
                        .credentials_sent = order.endpoint.credentials_sent,

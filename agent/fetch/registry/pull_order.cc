@@ -19,6 +19,7 @@ std::string PullOrder::encode() const {
   write_text(out, "certificate", endpoint.certificate);
   write_text(out, "key", endpoint.key.reveal());
   write_number(out, "skip_verify", endpoint.skip_verify ? 1 : 0);
+  write_text(out, "mirrored_host", endpoint.mirror ? endpoint.mirrored_host : "");
   write_text(out, "diff_id", layer.diff_id);
   write_text(out, "digest", layer.digest);
   write_number(out, "size", layer.size);
@@ -27,6 +28,9 @@ std::string PullOrder::encode() const {
   write_number(out, "local_builds_only", local_builds_only ? 1 : 0);
   write_number(out, "tries", static_cast<uint64_t>(patience.tries));
   write_number(out, "idle_ns", static_cast<uint64_t>(patience.idle.count()));
+  write_number(out, "longest_wait_ns", static_cast<uint64_t>(patience.longest_wait.count()));
+  write_text(out, "pinned_tag", pinned_tag);
+  write_number(out, "inspects_only", inspects_only ? 1 : 0);
   out.end_object();
   return text;
 }
@@ -43,11 +47,16 @@ Result<PullOrder> PullOrder::decode(std::string_view text) {
                                 .authority = in.first("authority"),
                                 .skip_verify = number_at(in, "skip_verify") != 0,
                                 .certificate = in.first("certificate"),
-                                .key = Secret(in.first("key"))},
+                                .key = Secret(in.first("key")),
+                                .mirror = !in.first("mirrored_host").empty(),
+                                .mirrored_host = in.first("mirrored_host")},
                    .layer = {in.first("diff_id"), in.first("digest"), number_at(in, "size"), number_at(in, "offset")},
                    .known_id = in.first("known_id"),
                    .local_builds_only = number_at(in, "local_builds_only") != 0,
-                   .patience = {static_cast<int>(number_at(in, "tries")), Duration(number_at(in, "idle_ns"))}};
+                   .patience = {static_cast<int>(number_at(in, "tries")), Duration(number_at(in, "idle_ns")),
+                                Duration(number_at(in, "longest_wait_ns"))},
+                   .pinned_tag = in.first("pinned_tag"),
+                   .inspects_only = number_at(in, "inspects_only") != 0};
 }
 
 std::string encode_pull_answer(const Result<PullAnswer>& answer) {
@@ -62,6 +71,7 @@ std::string encode_pull_answer(const Result<PullAnswer>& answer) {
     documents.reserve(answer->documents.size());
     for (const std::string& document : answer->documents) documents.push_back(base64(as_bytes(document)));
     write_texts(out, "documents", documents);
+    write_text(out, "tag_digest", answer->digest);
     write_texts(out, "notes", answer->unpacked.notes);
     std::string opaque;  // file names need not be UTF-8
     for (const std::string& path : answer->unpacked.opaque) opaque += "/" + path + '\0';
@@ -99,6 +109,7 @@ Result<PullAnswer> decode_pull_answer(std::string_view text) {
   for (const std::string& document : texts_at(in, "documents")) {
     STEPPE_TRY(out.documents.emplace_back(), unbase64(document));
   }
+  out.digest = in.first("tag_digest");
   out.unpacked.notes = texts_at(in, "notes");
   STEPPE_TRY(const std::string opaque, unbase64(in.first("opaque")));
   for (const std::string_view path : split(opaque, '\0')) {

@@ -23,6 +23,14 @@ struct ImagePuller::Pull {
   std::vector<std::string> documents;
   bool through_cluster = false;  // layers come from the servers
   std::map<std::string, uint64_t> arriving;  // the bytes of those so far, by digest
+
+  std::string pinned_tag = {};  // the name with its tag, if the job's version has pinned the digest in `name`
+  std::optional<Stored> last_run = {};  // what this task ran under that name, if its layers are still there
+  bool looks_up = false;                // only the tag's digest is wanted
+  bool has_other_place = false;         // the endpoint is a mirror, and not the only place to ask
+  std::optional<Code> refusal = {};     // by the registry itself
+  bool was_anonymous = true;            // the request that was last denied had no credentials
+  bool has_told_of_wait = false;
 };
 
 // The right to get an image or a layer, while others who want the same wait.

@@ -257,6 +257,49 @@ TEST_F(OnDisk, OnlyUnusedImagesAreCollectedAndOnlyWhenTheDiskIsShort) {
   EXPECT_FALSE(store.has_layer(digest_of("two"), ""));
 }
 
+TEST_F(OnDisk, TheImageThatLastWorkedStaysUntilAnotherHas) {
+  ImageStore store(path_);
+  const WallTime later{INT64_MAX};
+  add_image(store, image_of("good", "", {"one"}), "1");
+  add_image(store, image_of("next", "", {"two"}), "2");
+  ASSERT_TRUE(store.release([](std::string_view alloc) { return alloc == "1"; }).ok());
+  ASSERT_TRUE(store.keep_ways_back({{"web", "1"}}, {}).ok());
+
+  ASSERT_TRUE(store.forget_ended([](std::string_view) { return false; }).ok());
+  ASSERT_TRUE(store.keep_ways_back({{"web", ""}}, {}).ok());
+  ASSERT_TRUE(store.keep_ways_back({}, {}).ok());
+  EXPECT_TRUE(store.collect(-1, later)->empty());
+  ASSERT_TRUE(store.keep_ways_back({{"web", "2"}}, {}).ok());
+  EXPECT_EQ(store.collect(-1, later).value(), std::vector<std::string>{"good"});
+
+  ASSERT_TRUE(store.release([](std::string_view) { return true; }).ok());
+  ASSERT_TRUE(store.keep_ways_back({}, {}).ok());
+  EXPECT_EQ(store.collect(-1, later).value(), std::vector<std::string>{"next"});
+}
+
+TEST_F(OnDisk, APinnedImageIsFoundByItsTagAndATagByItsDigest) {
+  ImageStore store(path_);
+  Stored pinned = image_of("h:1/a@" + kSomeDigest, "shop", {"one"}), tagged = image_of("h:1/b:1", "", {"two"});
+  pinned.tag = "h:1/a:1";
+  pinned.image.digest = tagged.image.digest = kSomeDigest;
+  add_image(store, pinned, "1");
+  add_image(store, tagged, "2");
+  EXPECT_TRUE(store.find("h:1/b@" + kSomeDigest, "other"));
+  EXPECT_FALSE(store.find("h:1/c@" + kSomeDigest, "other"));
+  EXPECT_TRUE(store.find("h:1/a:1", "shop"));
+  EXPECT_FALSE(store.find("h:1/a:1", "other"));
+
+  store.forget("h:1/a:1", "shop");
+  EXPECT_FALSE(store.find("h:1/a:1", "shop"));
+  EXPECT_TRUE(store.find(pinned.name, "shop"));
+}
+
+TEST(Stored, APinnedImageKeepsItsTag) {
+  const std::string text = kernel::read_host_file("tests/data/containers-1/image-pinned.json").value();
+  EXPECT_EQ(Stored::decode(text)->shown_name(), "docker.io/odd/user:1");
+  EXPECT_EQ(Stored::decode(text)->encode(), text);
+}
+
 TEST(Stored, TheDigestAndAForeignLabelAreKept) {
   const std::string text = kernel::read_host_file("tests/data/containers-1/image-with-digest.json").value();
   const Stored stored = Stored::decode(text).value();

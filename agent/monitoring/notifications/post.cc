@@ -1,23 +1,17 @@
 #include "agent/monitoring/notifications/post.h"
 
 #include <algorithm>
-#include <ctime>
 #include <format>
 
 #include "agent/fetch/dialler.h"
+#include "agent/fetch/retry_after.h"
 #include "agent/services/providers/http_peer.h"
 #include "init/base/text.h"
 
 namespace steppe::notifications {
 
 Duration parse_retry_after(std::string_view value, WallTime now) {
-  const std::string text(trim(value));
-  int64_t seconds = 0;
-  if (std::tm date{}; ::strptime(text.c_str(), "%a, %d %b %Y %H:%M:%S GMT", &date) != nullptr)
-    seconds = ::timegm(&date) - now.unix_ns / 1'000'000'000;
-  else seconds = parse_int(text.substr(0, text.find('.'))).value_or(0);
-
-  return std::chrono::seconds(std::clamp<int64_t>(seconds, 0, kLongestRetryAfter / std::chrono::seconds(1)));
+  return client::parse_retry_after(value, now, kLongestRetryAfter);
 }
 
 io::Task<Result<>> send_post(io::Loop& loop, io::Network& network, Rng& rng, resolver::CatalogLookup catalog, Post post,

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "agent/fetch/copy/tar_writer.h"
+#include "agent/fetch/posix_acl.h"
 #include "agent/volumes/archive/acls.h"
 #include "agent/volumes/archive/replacement.h"
 #include "agent/volumes/archive/tree_archive.h"
@@ -92,12 +93,13 @@ TEST(Acls, TheTextsOfGnuTarAndBsdtarGiveTheKernelsForm) {
                                  "02000000"
                                  "01000600ffffffff02000400e803000004000400ffffffff10000500ffffffff20000000ffffffff")
                                  .value();
-  EXPECT_EQ(posix_acl_from_text("user::rw-\nuser:1000:r--\ngroup::r--\nmask::r-x\nother::---\n").value(), wanted);
-  EXPECT_EQ(posix_acl_from_text("user::rw-,group::r--,other::---,user:ann:r--:1000,mask::r-x").value(), wanted);
+  EXPECT_EQ(client::posix_acl_from_text("user::rw-\nuser:1000:r--\ngroup::r--\nmask::r-x\nother::---\n").value(),
+            wanted);
+  EXPECT_EQ(client::posix_acl_from_text("user::rw-,group::r--,other::---,user:ann:r--:1000,mask::r-x").value(), wanted);
 
-  EXPECT_EQ(posix_acl_from_text("user:ann:r--").error().code(), Code::kUnsupported);
+  EXPECT_EQ(client::posix_acl_from_text("user:ann:r--").error().code(), Code::kUnsupported);
   for (const char* damaged : {"user", "user::rwz", "nobody::r--", "mask:1:r--", "user:1:r--:1:1"})
-    EXPECT_EQ(posix_acl_from_text(damaged).error().code(), Code::kCorrupt) << damaged;
+    EXPECT_EQ(client::posix_acl_from_text(damaged).error().code(), Code::kCorrupt) << damaged;
 }
 
 TEST(Acls, AnNfs4AclCountsOnlyIfItAddsToTheMode) {

@@ -9,7 +9,7 @@
 #include <ranges>
 
 #include "agent/fetch/archive.h"
-#include "agent/volumes/archive/acls.h"
+#include "agent/fetch/posix_acl.h"
 #include "agent/volumes/archive/attributes.h"
 #include "init/base/text.h"
 #include "init/sys/kernel/tree_edit.h"
@@ -53,7 +53,7 @@ Result<Attributes> attributes_of(const TarEntry& entry) {
     if (trim(text).empty() || attributes.extended.contains(name)) continue;
     if (type != "access" && type != "default")
       return Error(Code::kUnsupported, "archive entry " + entry.name + " has an ACL that is not a POSIX one");
-    STEPPE_TRY(attributes.extended[name], posix_acl_from_text(text).wrap("archive entry " + entry.name));
+    STEPPE_TRY(attributes.extended[name], client::posix_acl_from_text(text).wrap("archive entry " + entry.name));
   }
   return attributes;
 }

@@ -47,7 +47,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
             scoped = parse_qs(urlsplit(self.path).query)["scope"] == [SCOPE]
             return self.answer(200, b'{"token": "guest"}') if scoped else self.answer(400)
 
-        route = re.fullmatch(r"/v2/hub/(\w+)/\w+/(.*)", self.path)
+        route = re.fullmatch(r"/v2/hub/(\w+)/\w+/(.*)", urlsplit(self.path).path)
         if not route:
             return self.answer(404)
         name, what = route.groups()

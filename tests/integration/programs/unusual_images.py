@@ -42,6 +42,8 @@ ACL = struct.pack("<I" + "HHI" * 5, 2, 1, 6, 0, 2, 4, 7, 4, 0, 0, 16, 4, 0, 32, 
 tars = [tar_of("unpadded", b"unpadded\n")[:512 + 9],
         tar_of("t/../t/detour", b"detour\n"),
         tar_of("acl", b"acl\n", mode=0o640, pax_headers={"SCHILY.xattr.system.posix_acl_access": ACL}),
+        tar_of("text-acl", b"text\n", mode=0o640,
+               pax_headers={"SCHILY.acl.access": "user::rw-,user:7:r--,group::---,mask::r--,other::---"}),
         tar_of("jail/zero", type=tarfile.CHRTYPE, devmajor=1, devminor=5, mode=0o666),
         *map(sparse_tar, ("0.0", "0.1", "1.0"))]
 empty = Layer(digest_of(b""), storage.blob(b"", f"{OCI}layer.v1.tar"))
