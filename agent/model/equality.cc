@@ -7,9 +7,8 @@
 #include <string>
 
 namespace steppe::model {
-namespace {
 
-std::string encode(const google::protobuf::Message& message) {
+std::string encoded(const google::protobuf::Message& message) {
   std::string bytes;
   google::protobuf::io::StringOutputStream stream(&bytes);
   google::protobuf::io::CodedOutputStream coded(&stream);
@@ -19,10 +18,8 @@ std::string encode(const google::protobuf::Message& message) {
   return bytes;
 }
 
-}  // namespace
-
 bool same(const google::protobuf::Message& a, const google::protobuf::Message& b) {
-  return a.ByteSizeLong() == b.ByteSizeLong() && encode(a) == encode(b);
+  return a.ByteSizeLong() == b.ByteSizeLong() && encoded(a) == encoded(b);
 }
 
 }  // namespace steppe::model

@@ -93,8 +93,11 @@ bool needs_downloads(const schema::TaskGroup& before, const schema::TaskGroup& a
 
     const std::string image = image_of(task);
     if (image.empty()) return false;
-    return may_have_moved(image) || task.config().contains("force_pull") ||
-           !std::ranges::contains(before.tasks(), image, image_of);
+    const auto has_digest = [&](const schema::Task& old) {
+      return old.image_pin().digest() == task.image_pin().digest();
+    };
+    return may_have_moved(image) || std::ranges::none_of(before.tasks(), has_digest) ||
+           task.config().contains("force_pull") || !std::ranges::contains(before.tasks(), image, image_of);
   });
 }
 

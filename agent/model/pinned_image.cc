@@ -31,6 +31,21 @@ std::string tagged_name(const schema::Task& task) {
   return has_tag(name + "@") ? name : name + ":latest";
 }
 
+// `task` is of a version from before the first pin of `now`.
+void pin_unpinned(const schema::Task& now, schema::Task& task) {
+  const std::string image = image_of(task);
+  if (image.empty() || image.contains('@') || tagged_name(task) != tagged_name(now)) return;
+
+  if (now.meta().contains(kUnpinnedDigestKey)) {
+    const std::string& former = now.meta().at(kUnpinnedDigestKey);
+    pin_image(task, former, former);
+  } else if (!now.image_pin().unpinned_digest().empty()) {
+    *task.mutable_image_pin() = now.image_pin();
+    task.mutable_image_pin()->set_digest(now.image_pin().unpinned_digest());
+    task.mutable_image_pin()->set_follows_tag(false);
+  }
+}
+
 }  // namespace
 
 void pin_image(schema::Task& task, const std::string& digest, const std::string& running) {
@@ -43,17 +58,12 @@ void pin_image(schema::Task& task, const std::string& digest, const std::string&
 void pin_former_images(const schema::Job& current, schema::Job& earlier) {
   for (schema::TaskGroup& group : *earlier.mutable_task_groups()) {
     const schema::TaskGroup* group_now = find_group(current, group.name());
-    if (group_now == nullptr) continue;
-
     for (schema::Task& task : *group.mutable_tasks()) {
+      if (task.has_image_pin()) task.mutable_image_pin()->set_follows_tag(false);
+      if (task.has_image_pin() || group_now == nullptr) continue;
+
       const auto now = std::ranges::find(group_now->tasks(), task.name(), &schema::Task::name);
-      if (now == group_now->tasks().end() || !now->meta().contains(kUnpinnedDigestKey)) continue;
-
-      const std::string image = image_of(task);
-      if (image.empty() || image.contains('@') || tagged_name(task) != tagged_name(*now)) continue;
-
-      const std::string& former = now->meta().at(kUnpinnedDigestKey);
-      pin_image(task, former, former);
+      if (now != group_now->tasks().end()) pin_unpinned(*now, task);
     }
   }
 }

@@ -8,7 +8,8 @@ class Job;
 class Task;
 }  // namespace steppe::schema
 
-// `job redeploy` pins an image as NAME:TAG@DIGEST. The version before its first use names only the tag, which has moved.
+// For a task without an ImagePin (image_pins.h), `job redeploy` pins the image in its name, as NAME:TAG@DIGEST.
+// The version before its first use names only the tag, which has moved.
 // So the pinned task's meta records the digest that the tag stood for, and a revert pins that one.
 namespace steppe::model {
 
@@ -22,7 +23,7 @@ bool has_tag(std::string_view image);
 
 // `running` is the digest that the task runs now; empty when that is not known.
 void pin_image(schema::Task& task, const std::string& digest, const std::string& running);
-// For `earlier`, which is about to replace `current`.
+// Makes `earlier`, which is about to replace `current`, run the images that it ran. That also overrides force_pull.
 void pin_former_images(const schema::Job& current, schema::Job& earlier);
 
 }  // namespace steppe::model

@@ -54,6 +54,7 @@ schema::Task fixed_part(const schema::Job& job, const schema::TaskGroup& group, 
   fixed.set_driver(task.driver());
   fixed.set_user(task.user());
   *fixed.mutable_config() = task.config();
+  if (task.has_image_pin()) fixed.mutable_image_pin()->set_digest(task.image_pin().digest());
   *fixed.mutable_env() = task.env();
   *fixed.mutable_artifacts() = task.artifacts();
   if (task.has_vault()) *fixed.mutable_vault() = task.vault();

@@ -111,6 +111,7 @@ void Server::add_methods(endpoint::Dispatcher& dispatcher) {
 }
 
 void Server::reach_nodes_by(endpoint::Caller& nodes) {
+  parts_->jobs.reach_nodes_by(nodes);
   parts_->volumes.reach_nodes_by(nodes);
   parts_->standbys.reach_nodes_by(nodes);
   parts_->tenancy.reach_nodes_by(nodes);

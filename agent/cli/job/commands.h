@@ -18,6 +18,7 @@ io::Task<int> job_stop(Context& context, const Flags& flags);
 io::Task<int> job_history(Context& context, const Flags& flags);
 io::Task<int> job_inspect(Context& context, const Flags& flags);
 io::Task<int> job_revert(Context& context, const Flags& flags);
+void tell_moved_images(Context& context, const schema::JobRegisterReply& reply);  // job_redeploy.cc
 io::Task<int> job_redeploy(Context& context, const Flags& flags);
 io::Task<int> job_init(Context& context, const Flags& flags);
 io::Task<int> job_allocs(Context& context, const Flags& flags);

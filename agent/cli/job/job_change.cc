@@ -95,6 +95,7 @@ io::Task<int> job_start(Context& context, const Flags& flags) {
   if ((co_await context.get_into(job_path(*name, "/submission"), std::move(query), &submission)).ok()) *request.mutable_submission() = std::move(submission);
   request.set_enforce_index(true);
   request.set_job_modify_index(job.job_modify_index());
+  request.set_keep_images(true);
   job.set_stop(false);
   // What was hidden from us may not replace what the server has.
   job.clear_consul_token();

@@ -1,4 +1,5 @@
-// `job redeploy`: pins each image to the digest that its tag has now, in a new version of the job.
+// `job redeploy`: pins each image to the digest that its tag has now, in a new version of the job. The servers do that
+// for a task that they have pinned. For any other the digest is written into the image's name.
 #include <algorithm>
 #include <format>
 #include <set>
@@ -48,36 +49,44 @@ class Redeployment {
         path_("/v1/job/" + http::percent_encode(name.id)),
         query_(in_space(name.space)) {}
 
-  // Whether any image has changed.
+  // Whether any image may have changed.
   io::Task<Result<bool>> pin_images() {
     STEPPE_CO_TRY_VOID(co_await context_.get_into(path_, query_, &job_));
     if (job_.stop()) co_return Error(Code::kInvalid, "the job is stopped");
     STEPPE_CO_TRY_VOID(co_await context_.get_into(path_ + "/allocations", query_, &allocs_, "Allocations"));
 
-    bool found = false, changed = false;
+    bool found = false;
     for (schema::TaskGroup& group : *job_.mutable_task_groups()) {
       for (schema::Task& task : *group.mutable_tasks()) {
-        if (group.count() == 0 || !chosen("group", group.name()) || !chosen("task", task.name())) continue;
-        if (!model::has_tag(model::image_of(task))) continue;
+        if (!chosen("group", group.name()) || !chosen("task", task.name())) continue;
+        if (task.has_image_pin()) {
+          schema::TaskOfGroup& named = *request_.add_redeploy();
+          named.set_group(group.name());
+          named.set_task(task.name());
+          found = true;
+          continue;
+        }
+        if (group.count() == 0 || !model::has_tag(model::image_of(task))) continue;
 
         Result<bool> pinned = co_await pin_task(group.name(), task);
         if (!pinned.ok()) co_return std::move(pinned).wrap(std::format("task \"{}\"", task.name()));
         found = true;
-        changed = changed || *pinned;
+        has_new_text_ = has_new_text_ || *pinned;
       }
     }
 
     if (!found) co_return Error(Code::kNotFound, "no such task names a container image by a tag");
-    co_return changed;
+    co_return has_new_text_ || !request_.redeploy().empty();
   }
 
-  // Returns the evaluation's id. Fails if the job was changed meanwhile.
-  io::Task<Result<std::string>> submit() {
-    schema::JobRegisterRequest request;
-    request.set_enforce_index(true);
-    request.set_job_modify_index(job_.job_modify_index());
+  // Fails if the job was changed meanwhile.
+  io::Task<Result<schema::JobRegisterReply>> submit() {
+    request_.set_enforce_index(true);
+    request_.set_job_modify_index(job_.job_modify_index());
+    request_.set_keep_images(true);
+    if (!has_new_text_) co_await add_source();
 
-    schema::Job& job = *request.mutable_job() = job_;
+    schema::Job& job = *request_.mutable_job() = job_;
     job.clear_version_tag();
     job.set_stable(false);
     // What was hidden from us may not replace what the server has.
@@ -86,11 +95,20 @@ class Redeployment {
     job.clear_nomad_token_id();
 
     schema::JobRegisterReply reply;
-    STEPPE_CO_TRY_VOID(co_await context_.put_into("/v1/jobs", query_, request, &reply));
-    co_return reply.eval_id();
+    STEPPE_CO_TRY_VOID(co_await context_.put_into("/v1/jobs", query_, request_, &reply));
+    co_return reply;
   }
 
  private:
+  // The servers may not have kept it.
+  io::Task<void> add_source() {
+    http::Query query = query_;
+    query.add("version", std::to_string(job_.version()));
+    schema::JobSubmission source;
+    const Result<> got = co_await context_.get_into(path_ + "/submission", std::move(query), &source);
+    if (got.ok()) *request_.mutable_submission() = std::move(source);
+  }
+
   bool chosen(std::string_view flag, const std::string& name) const { return flags_.text(flag, name) == name; }
 
   io::Task<Running> ask_nodes(const std::string& group, const std::string& task) {
@@ -146,9 +164,19 @@ class Redeployment {
   const http::Query query_;
   schema::Job job_;
   schema::AllocListReply allocs_;
+  schema::JobRegisterRequest request_;
+  bool has_new_text_ = false;
 };
 
 }  // namespace
+
+void tell_moved_images(Context& context, const schema::JobRegisterReply& reply) {
+  for (const schema::MovedImage& moved : reply.moved_images()) {
+    if (moved.held()) continue;
+    context.ui().line(
+        printable(std::format("Task \"{}\": {} has moved to {}", moved.task(), moved.image(), moved.digest())));
+  }
+}
 
 io::Task<int> job_redeploy(Context& context, const Flags& flags) {
   if (flags.words().size() != 1) co_return misused(context, "This command takes one argument: <job>");
@@ -160,11 +188,18 @@ io::Task<int> job_redeploy(Context& context, const Flags& flags) {
   if (!changed.ok()) co_return fail(context, "looking up the job's images", changed.error());
   if (!*changed) co_return 0;
 
-  const Result<std::string> eval_id = co_await redeployment.submit();
-  if (!eval_id.ok()) co_return fail(context, "submitting job", eval_id.error());
-  if (!flags.on("detach") && !eval_id->empty()) co_return co_await monitor_eval(context, *eval_id, flags.on("verbose"));
+  const Result<schema::JobRegisterReply> reply = co_await redeployment.submit();
+  if (!reply.ok()) co_return fail(context, "submitting job", reply.error());
+  if (reply->unchanged()) {
+    context.ui().line("No tag has moved, so the job has no new version");
+    co_return 0;
+  }
 
-  context.ui().line("Job registration successful\nEvaluation ID: " + *eval_id);
+  tell_moved_images(context, *reply);
+  const std::string& eval_id = reply->eval_id();
+  if (!flags.on("detach") && !eval_id.empty()) co_return co_await monitor_eval(context, eval_id, flags.on("verbose"));
+
+  context.ui().line("Job registration successful" + (eval_id.empty() ? "" : "\nEvaluation ID: " + eval_id));
   co_return 0;
 }
 

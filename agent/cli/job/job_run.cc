@@ -116,6 +116,8 @@ io::Task<int> job_run(Context& context, const Flags& flags) {
   }
   if (!put.ok()) co_return fail(context, "submitting job", put.error());
   tell_warnings(context.ui(), reply.warnings());
+  tell_moved_images(context, reply);
+  if (reply.unchanged()) context.ui().line("Nothing has changed, so the job has no new version");
   if (reply.eval_id().empty()) {
     context.ui().line("Job registration successful");
     schema::Job job;  // as the servers completed it

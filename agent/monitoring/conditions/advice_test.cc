@@ -69,6 +69,7 @@ std::vector<Advice> every_step(const std::string& name) {
           steps::refresh_standby(copy),
           steps::fail_over(copy, "Sure?"),
           steps::wait_for_homes(),
+          steps::pin_images(),
           steps::end_drain(id),
           steps::drain_with_data(id),
           steps::cancel_move(named, id),

@@ -41,6 +41,7 @@ inline constexpr Kind kDataMissing{"data-missing", kCritical};
 inline constexpr Kind kDataNotShared{"data-not-shared", kInfo};
 inline constexpr Kind kDataNotKept{"data-not-kept", kWarning};
 inline constexpr Kind kHomesNotAwaited{"homes-not-awaited", kInfo};
+inline constexpr Kind kImagesNotPinned{"images-not-pinned", kInfo};
 inline constexpr Kind kStandbyStale{"standby-stale", kWarning};
 inline constexpr Kind kStandbyOff{"standby-off", kInfo};
 inline constexpr Kind kFailoverFailed{"failover-failed", kCritical};
@@ -84,6 +85,7 @@ inline constexpr Kind kKinds[] = {
     kVolumeMoving,        kVolumeMoveFailed, kDiskFailing,         kDeviceUnhealthy,  kMachineCrashed,
     kServerDown,          kQuorumAtRisk,     kServerLogDamaged,    kTwoServers,       kAgentRefused,
     kProfileFailed,       kRolloutPaused,    kCertificateExpiring, kChannelFailing,   kLogsFailing,
-    kNotificationFailing, kBackupStale,      kBackupFailing,       kBackupsPaused,    kDataUnprotected};
+    kNotificationFailing, kBackupStale,      kBackupFailing,       kBackupsPaused,    kDataUnprotected,
+    kImagesNotPinned};
 
 }  // namespace steppe::conditions

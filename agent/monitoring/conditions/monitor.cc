@@ -5,6 +5,7 @@
 #include "agent/monitoring/conditions/backup_conditions.h"
 #include "agent/monitoring/conditions/cluster_conditions.h"
 #include "agent/monitoring/conditions/home_conditions.h"
+#include "agent/monitoring/conditions/image_conditions.h"
 #include "agent/monitoring/conditions/standby_conditions.h"
 #include "agent/monitoring/conditions/stored_set.h"
 #include "agent/os/rollout/channel_state.h"
@@ -207,18 +208,20 @@ void Monitor::update_cluster() {
   const MonoTime now = core_.loop.now();
   const WallTime wall = core_.loop.wall();
 
-  // These two read a row for each agent, which is too much for every pass.
+  // These read a row for each agent or job, which is too much for every pass.
   const bool due = now >= read_again_at_;
   const uint64_t index = snapshot.item_index(tables::kCertificateExpiries);
   if (std::exchange(certificates_index_, index) != index || due)
     certificates_ = server::expiring_certificates(snapshot, wall);
   if (due) {
     channel_problem_ = rollout::describe_channel(snapshot, wall).problem();
+    has_unpinned_tags_ = has_unpinned_tags(snapshot);
     read_again_at_ = now + std::chrono::minutes(1);
   }
 
   Findings findings = examine_cluster(snapshot, members_(), certificates_, wall);
   examine_home_settings(snapshot, findings);
+  if (has_unpinned_tags_) examine_image_settings(snapshot, findings);
   examine_standby_settings(snapshot, findings);
   examine_cluster_backups(snapshot, findings);
   if (!channel_problem_.empty())

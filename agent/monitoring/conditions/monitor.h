@@ -61,6 +61,7 @@ class Monitor {
   std::vector<server::ExpiringCertificate> certificates_;
   uint64_t certificates_index_ = 0;
   std::string channel_problem_;
+  bool has_unpinned_tags_ = false;
   MonoTime read_again_at_;
 
   bool following_ = false;  // every entry since begin_epoch() was seen as the leader

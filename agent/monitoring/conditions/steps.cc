@@ -173,6 +173,8 @@ Advice accept_loss(Named job, std::string_view instance) {
 
 Advice wait_for_homes() { return CommandLine("operator scheduler set-config -wait-for-homes"); }
 
+Advice pin_images() { return CommandLine("container settings -pin-images"); }
+
 Advice make_standby_copies() { return CommandLine("operator scheduler set-config -standby-copies"); }
 
 Advice refresh_standby(const Copy& copy) {

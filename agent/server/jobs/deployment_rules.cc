@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/model/reschedule.h"
+#include "agent/model/pinned_image.h"
 #include "agent/model/update_kind.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
@@ -124,7 +125,9 @@ DeploymentVerdict judge_deployment(const DeploymentLook& look) {
 Rollback choose_rollback(std::string_view why, const schema::Job& current, const std::vector<schema::Job>& versions) {
   const auto stable = std::ranges::find_if(versions, [](const schema::Job& job) { return job.stable(); });
   if (stable == versions.end()) return {nullptr, std::format("{} - no stable job version to auto revert to", why)};
-  if (!model::spec_changed(current, *stable)) {
+  schema::Job reverted = *stable;
+  model::pin_former_images(current, reverted);
+  if (!model::spec_changed(current, *stable) || !model::spec_changed(current, reverted)) {
     return {nullptr, std::format("{} - not rolling back to stable job version {} as current job has same specification", why, stable->version())};
   }
   return {&*stable, std::format("{} - rolling back to job version {}", why, stable->version())};

@@ -7,14 +7,21 @@
 #include "agent/endpoint/dispatcher.h"
 #include "agent/model/validate.h"
 #include "agent/server/core/core.h"
+#include "agent/server/jobs/container_settings.h"
 
 namespace steppe::server {
+
+struct Registration;
+// kAsGiven: the job is an earlier version, whose digests stay.
+enum class Pins : uint8_t { kLookedUp, kAsGiven };
 
 // The Job.* methods. Lives as long as the dispatcher that it registered with.
 class JobEndpoint {
  public:
   explicit JobEndpoint(Core& core) : core_(core) {}
   void add_methods(endpoint::Dispatcher& dispatcher);
+  // `nodes` outlives it. Without it no tag is looked up.
+  void reach_nodes_by(endpoint::Caller& nodes) { nodes_ = &nodes; }
 
  private:
   template <endpoint::Method M>
@@ -24,7 +31,8 @@ class JobEndpoint {
 
   // job_writes.cc
   Done register_job(const schema::JobRegisterRequest& request, const Call& call, schema::JobRegisterReply& reply);
-  Done register_prepared(schema::Job job, const schema::JobRegisterRequest& request, const Call& call, schema::JobRegisterReply& reply);
+  Done register_prepared(schema::Job job, const schema::JobRegisterRequest& request, Pins pins, const Call& call, schema::JobRegisterReply& reply);
+  io::Task<endpoint::Outcome<Registration>> prepare_version(schema::Job& job, const schema::JobRegisterRequest& request, Pins pins, const Call& call);
   Done deregister(const schema::JobDeregisterRequest& request, const Call& call, schema::JobDeregisterReply& reply);
   Done evaluate(const schema::JobEvaluateRequest& request, const Call& call, schema::JobRegisterReply& reply);
   Done revert(const schema::JobRevertRequest& request, const Call& call, schema::JobRegisterReply& reply);
@@ -58,10 +66,12 @@ class JobEndpoint {
   Done get_policy(const schema::ScalingPolicySpecificRequest& request, const Call& call, schema::SingleScalingPolicyReply& reply);
 
   Core& core_;
+  endpoint::Caller* nodes_ = nullptr;
+  ContainerSettings container_settings_{core_};
 };
 
 struct Admission {
-  std::string warnings;  // one block, empty when there are none
+  model::Verdict verdict;  // has no errors
 };
 
 // What every job passes before it is planned or registered: canonical form, region, validation, the rules against the

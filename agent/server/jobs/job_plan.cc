@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <format>
 
 #include "agent/model/canonicalize.h"
@@ -12,6 +13,7 @@
 #include "agent/scheduler/scheduler.h"
 #include "agent/server/jobs/deployment_waits.h"
 #include "agent/server/jobs/job_endpoint.h"
+#include "agent/server/jobs/tag_lookups.h"
 #include "agent/server/core/namespace_rules.h"
 #include "agent/server/core/off_loop.h"
 #include "agent/server/rights/job_rights.h"
@@ -30,6 +32,8 @@ struct DryRun {
   schema::Job job;
   state::Snapshot snapshot;
   scheduler::Options options;
+  model::Verdict verdict = {};
+  ImagePinning pinning = {};
 };
 
 // `run` outlives the await.
@@ -41,15 +45,27 @@ io::Task<scheduler::Outcome> run_dry(io::Loop& loop, const DryRun& run) {
   co_return co_await io::run_blocking(loop, std::move(work));
 }
 
-// Fills run.job as it would be registered, and `old` with the registered job. Any thread.
-Outcome<> prepare_plan(const Core& core, const schema::JobPlanRequest& request, const std::string& space, DryRun& run, schema::Job& old, schema::JobPlanReply& reply) {
+// Fills run.job as it would be admitted. Any thread.
+Outcome<> prepare_plan(const Core& core, const schema::JobPlanRequest& request, const std::string& space, DryRun& run) {
   schema::Job& job = run.job;
   job = request.job();
   job.set_namespace_(space);
   const auto existing = run.snapshot.job(job.namespace_(), job.id());
   if (request.preserve_counts()) preserve_counts(existing, &job);
-  STEPPE_TRY(const Admission admission, admit_job(core, run.snapshot, &job));
-  reply.set_warnings(admission.warnings);
+  STEPPE_TRY(Admission admission, admit_job(core, run.snapshot, &job));
+  run.verdict = std::move(admission.verdict);
+  STEPPE_TRY(run.pinning, ImagePinning::begin(run.snapshot, schema::JobRegisterRequest::default_instance(), job));
+  return {};
+}
+
+// Completes run.job as it would be registered, and fills `old` with the registered job. Any thread.
+Outcome<> finish_plan(DryRun& run, schema::Job& old, schema::JobPlanReply& reply) {
+  schema::Job& job = run.job;
+  STEPPE_TRY(ImagePinning::Report images, run.pinning.finish(job));
+  std::ranges::move(images.warnings, std::back_inserter(run.verdict.warnings));
+  reply.set_warnings(run.verdict.warning_text());
+
+  const auto existing = run.snapshot.job(job.namespace_(), job.id());
   if (existing) {
     old = existing->decode();
     model::canonicalize_as_stored(&old);
@@ -92,8 +108,11 @@ io::Task<Outcome<>> JobEndpoint::plan(const schema::JobPlanRequest& request, con
   const auto existing = run.snapshot.job(call.space(), request.job().id());
   const uint64_t index = run.snapshot.index();
   const size_t bytes = request.job().ByteSizeLong() + state::job_bytes(run.snapshot, call.space(), request.job().id());
-  auto prepare = [&] { return prepare_plan(core_, request, call.space(), run, old, reply); };
+  auto prepare = [&] { return prepare_plan(core_, request, call.space(), run); };
   STEPPE_CO_TRY_VOID(co_await run_by_size(core_, bytes, prepare));
+  if (!run.pinning.questions().empty()) co_await ask_about_tags(core_, nodes_, run.pinning.questions(), call.deadline().stop);
+  auto finish = [&] { return finish_plan(run, old, reply); };
+  STEPPE_CO_TRY_VOID(co_await run_by_size(core_, bytes, finish));
   if (has_own_work(job)) {
     run.eval = new_eval(core_, job.namespace_(), job.id(), job.type(), job.priority(), "job-register");
     run.eval.set_annotate_plan(true);

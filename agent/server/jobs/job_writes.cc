@@ -22,6 +22,7 @@
 #include "agent/server/jobs/deployment_waits.h"
 #include "agent/server/jobs/job_endpoint.h"
 #include "agent/server/jobs/job_items.h"
+#include "agent/server/jobs/tag_lookups.h"
 #include "agent/server/core/namespace_rules.h"
 #include "agent/server/core/off_loop.h"
 #include "agent/server/rights/job_rights.h"
@@ -171,7 +172,7 @@ Outcome<Admission> admit_job(const Core& core, const state::Snapshot& snapshot, 
   const rights::Acls acls = core.settings.acl.enabled ? rights::Acls::kOn : rights::Acls::kOff;
   for (std::string& warning : rights::warnings_of(rights::missing_rights(snapshot, *job, acls))) verdict.warnings.push_back(std::move(warning));
   model::canonicalize_as_stored(job);
-  return Admission{verdict.warning_text()};
+  return Admission{std::move(verdict)};
 }
 
 void preserve_counts(const std::optional<state::JobView>& existing, schema::Job* job) {
@@ -189,19 +190,42 @@ io::Task<Outcome<>> JobEndpoint::register_job(const schema::JobRegisterRequest& 
   auto copy = [&request] { return request.job(); };
   schema::Job job = co_await run_by_size(core_, request.job().ByteSizeLong(), copy);
   job.set_namespace_(call.space());
-  co_return co_await register_prepared(std::move(job), request, call, reply);
+  co_return co_await register_prepared(std::move(job), request, Pins::kLookedUp, call, reply);
 }
 
-namespace {
-
 struct Registration {
-  std::string warnings;
+  model::Verdict verdict;
+  ImagePinning pinning = {};
+  std::vector<schema::MovedImage> moved_images = {};
   bool changed = true;
   uint64_t unchanged_index = 0;
 };
 
-// Completes `job` and judges it against the registered one. Any thread.
-Outcome<Registration> prepare_registration(const Core& core, const state::Snapshot& snapshot, const schema::JobRegisterRequest& request, schema::Job& job) {
+namespace {
+
+// Sets the job's pins, and judges it against the registered one. Any thread.
+Outcome<> finish_registration(const state::Snapshot& snapshot, schema::Job& job, Registration& out) {
+  STEPPE_TRY(ImagePinning::Report images, out.pinning.finish(job));
+  std::ranges::move(images.warnings, std::back_inserter(out.verdict.warnings));
+  out.moved_images = std::move(images.moved);
+
+  const auto existing = snapshot.job(job.namespace_(), job.id());
+  if (!existing) return {};
+
+  const schema::Job old = existing->decode();
+  out.changed = old.stop() != job.stop() || model::spec_changed(old, job);
+  if (!out.changed && is_stuck_at_download(snapshot, *existing)) {
+    // Servers of every release apply a job as a new version only if its bytes differ. NomadTokenID is the one stored
+    // field that nothing reads, and that spec_changed() and diffs leave out.
+    job.set_nomad_token_id(std::format("retry of version {}", old.version()));
+    out.changed = true;
+  }
+  out.unchanged_index = existing->job_modify_index();
+  return {};
+}
+
+// Completes `job`. It is finished too, unless nodes have to look tags up. Any thread.
+Outcome<Registration> prepare_registration(const Core& core, const state::Snapshot& snapshot, const schema::JobRegisterRequest& request, Pins pins, schema::Job& job) {
   STEPPE_TRY_VOID(check_registration_allowed(snapshot));
   const auto existing = snapshot.job(job.namespace_(), job.id());
   const auto chosen = EvalId::parse(request.eval_id());
@@ -211,42 +235,52 @@ Outcome<Registration> prepare_registration(const Core& core, const state::Snapsh
   if (request.preserve_counts()) preserve_counts(existing, &job);
   if (request.preserve_resources()) preserve_resources(existing, &job);
   STEPPE_TRY(Admission admission, admit_job(core, snapshot, &job));
-  Registration out{.warnings = std::move(admission.warnings)};
+  Registration out{.verdict = std::move(admission.verdict)};
   if (request.enforce_index()) {
     // Others may register before this is applied: checked once more there.
     Result<> expected = model::check_modify_index(existing ? std::optional(existing->job_modify_index()) : std::nullopt, request.job_modify_index());
     if (!expected.ok()) return rpc_error(expected.error().message());
   }
-  if (existing) {
-    const schema::Job old = existing->decode();
-    out.changed = old.stop() != job.stop() || model::spec_changed(old, job);
-    if (!out.changed && is_stuck_at_download(snapshot, *existing)) {
-      // Servers of every release apply a job as a new version only if its bytes differ. NomadTokenID is the one stored
-      // field that nothing reads, and that spec_changed() and diffs leave out.
-      job.set_nomad_token_id(std::format("retry of version {}", old.version()));
-      out.changed = true;
-    }
-    out.unchanged_index = existing->job_modify_index();
+  if (pins == Pins::kLookedUp) {
+    STEPPE_TRY(out.pinning, ImagePinning::begin(snapshot, request, job));
   }
+  if (out.pinning.questions().empty()) STEPPE_TRY_VOID(finish_registration(snapshot, job, out));
   return out;
 }
 
 }  // namespace
 
-io::Task<Outcome<>> JobEndpoint::register_prepared(schema::Job job, const schema::JobRegisterRequest& request, const Call&, schema::JobRegisterReply& reply) {
+io::Task<Outcome<Registration>> JobEndpoint::prepare_version(schema::Job& job, const schema::JobRegisterRequest& request, Pins pins, const Call& call) {
   const size_t bytes = job.ByteSizeLong() + state::job_bytes(core_.store.snapshot(), job.namespace_(), job.id());
-  auto prepare = [this, &request, &job, snapshot = core_.store.snapshot()] {
-    Outcome<Registration> prepared = prepare_registration(core_, snapshot, request, job);
+  auto prepare = [this, &request, pins, &job, snapshot = core_.store.snapshot()] {
+    Outcome<Registration> prepared = prepare_registration(core_, snapshot, request, pins, job);
     if (!prepared.ok()) job = schema::Job();  // freed on this thread
     return prepared;
   };
-  STEPPE_CO_TRY(const Registration registration, co_await run_by_size(core_, bytes, std::move(prepare)));
-  if (bytes > kMostOnLoop) {  // its namespace or its pool may have gone meanwhile
+  STEPPE_CO_TRY(Registration registration, co_await run_by_size(core_, bytes, std::move(prepare)));
+
+  const bool asks_nodes = !registration.pinning.questions().empty();
+  if (asks_nodes) {
+    co_await ask_about_tags(core_, nodes_, registration.pinning.questions(), call.deadline().stop);
+    if (call.deadline().stop.stop_requested()) co_return Error(Code::kCancelled, "the job was not registered: the request has ended");
+    auto finish = [&, snapshot = core_.store.snapshot()] { return finish_registration(snapshot, job, registration); };
+    STEPPE_CO_TRY_VOID(co_await run_by_size(core_, bytes, std::move(finish)));
+  }
+  if (asks_nodes || bytes > kMostOnLoop) {  // its namespace or its pool may have gone meanwhile
     const std::vector<std::string> errors = check_places(core_.store.snapshot(), job);
     if (!errors.empty()) co_return rpc_error(model::join_errors(errors));
   }
-  const auto& [warnings, changed, unchanged_index] = registration;
-  reply.set_warnings(warnings);
+  co_return registration;
+}
+
+io::Task<Outcome<>> JobEndpoint::register_prepared(schema::Job job, const schema::JobRegisterRequest& request, Pins pins, const Call& call, schema::JobRegisterReply& reply) {
+  const size_t bytes = job.ByteSizeLong() + state::job_bytes(core_.store.snapshot(), job.namespace_(), job.id());
+  STEPPE_CO_TRY(const Registration registration, co_await prepare_version(job, request, pins, call));
+  const bool changed = registration.changed;
+  const uint64_t unchanged_index = registration.unchanged_index;
+  reply.set_warnings(registration.verdict.warning_text());
+  reply.set_unchanged(!changed);
+  reply.mutable_moved_images()->Add(registration.moved_images.begin(), registration.moved_images.end());
   schema::LogJobRegister command;
   if (request.enforce_index()) command.set_expected_index(request.job_modify_index());
   const int64_t now = core_.loop.wall().unix_ns;
@@ -380,7 +414,7 @@ io::Task<Outcome<>> JobEndpoint::revert(const schema::JobRevertRequest& request,
     if (auto source = job_source(snapshot, call.space(), request.job_id(), request.job_version())) *registration.mutable_submission() = *std::move(source);
   }
   STEPPE_CO_TRY_VOID(authorise_volumes(call, job));
-  co_return co_await register_prepared(std::move(job), registration, call, reply);
+  co_return co_await register_prepared(std::move(job), registration, Pins::kAsGiven, call, reply);
 }
 
 io::Task<Outcome<>> JobEndpoint::stable(const schema::JobStabilityRequest& request, const Call& call, schema::JobStabilityReply& reply) {

@@ -2,6 +2,7 @@
 steppe_room(agent/server/membership
   ROOMS agent/server/services
         agent/volumes
+        agent/server/content
         agent/lib/cipher agent/cluster/connections agent/endpoint agent/cluster/gossip agent/raft agent/schema agent/server
         agent/server/access agent/server/core agent/server/keyring agent/server/nodes agent/state agent/telemetry
         init/base init/frame init/io init/upgrade

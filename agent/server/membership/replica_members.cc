@@ -4,6 +4,7 @@
 
 #include "agent/schema/cluster.pb.h"
 #include "agent/schema/log.pb.h"
+#include "agent/server/content/rows.h"
 #include "agent/server/core/core.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
@@ -25,6 +26,7 @@ namespace {
 constexpr Duration kLookSoon = std::chrono::milliseconds(20);
 constexpr Duration kHurry = std::chrono::seconds(1);  // after a change of the servers: the next step often follows
 constexpr Duration kWaitsForPlace = std::chrono::minutes(3);  // a machine that does asks each minute
+constexpr uint64_t kKeptPullsOfNewClusterMb = 5120;
 constexpr Duration kAnnounce = std::chrono::seconds(2);
 
 void put_server(ItemBatch& batch, const ServerInfo& server) {
@@ -80,6 +82,10 @@ io::Task<Outcome<>> Replica::write_founders() {
     schema::StandbySettings standby;
     standby.set_standby_copies(true);
     batch.put(tables::kStandbySettings, volumes::kStandbySettingsId, standby);
+    schema::ContentSettings images;
+    images.set_pin_images(true);
+    images.set_kept_pulls_mb(kKeptPullsOfNewClusterMb);
+    batch.put(tables::kContentSettings, content::kSettingsRow, images);
   }
   STEPPE_CO_TRY_VOID(co_await batch.commit(core));
   co_return Outcome<>();

@@ -24,6 +24,7 @@ configure "auth { config = \"$work/config.json\" }
   $(for host in 127.0.0.1:5002 127.0.0.1:5003 localhost:5002; do echo "registry \"$host\" { plain_http = true }"; done)"
 start_node
 until_text "the registry is up" '^ready' cat "$work/requests"
+steppe container settings -pin-images=false >/dev/null  # a lookup would add requests of its own
 
 # pull JOB IMAGE [CONFIG [TASK]]: prints the image's name for itself.
 pull() { : >"$work/requests"; job "$1" "$(image=$2 script 'cat /name')
@@ -62,8 +63,8 @@ pull locked 127.0.0.1:5009/app
 prints "its 401 does not cost the node its copy" locked '^two$'
 
 sparse=$({ head -c $((1 << 20)) /dev/zero; printf middle; head -c $(((2 << 20) - 6)) /dev/zero; } | md5sum | cut -c1-32)
-job layers "$(image=unusual/narrow:1 script 'echo $(id -u; cat /unpadded /t/detour /acl; md5sum /sparse-* | cut -c1-32)')"
-prints "a 32-bit index, lower-case keys, and unpadded, empty, sparse and ACL layers" layers "^7 unpadded detour acl( $sparse){3}\$"
+job layers "$(image=unusual/narrow:1 script 'echo $(id -u; cat /unpadded /t/detour /acl /text-acl; md5sum /sparse-* | cut -c1-32)')"
+prints "a 32-bit index, lower-case keys, and unpadded, empty, sparse and ACL layers" layers "^7 unpadded detour acl text( $sparse){3}\$"
 
 start_files; cp "$storage/oci.tar" "$work/www/saved"
 artifact="artifact { source = \"http://127.0.0.1:$((port + 1))/saved\" }"

@@ -68,7 +68,8 @@ until_text "and is removed too" '^2$' containers
 collect() { curl -s -X PUT "$STEPPE_ADDR/v1/client/gc"; find "$data/containers/failed" -maxdepth 0 -empty; }
 until_text "the failed task's files go with its allocation" '/failed$' collect
 
-# ---- A tag that moves ----
+# ---- A tag that moves, in a cluster that does not pin ----
+steppe container settings -pin-images=false >/dev/null
 steppe job run - >/dev/null <<HCL
 job "app" {
   update {

@@ -15,6 +15,7 @@ export async function startJob(name: JobName) {
   await put(jobPath(name), {
     Job: { ...job, Stop: false, ConsulToken: "", VaultToken: "", NomadTokenID: "" },
     Submission: await sourceOf(job, job.Version),
+    KeepImages: true,
     EnforceIndex: true,
     JobModifyIndex: job.JobModifyIndex,
   });
