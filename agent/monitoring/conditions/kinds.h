@@ -41,6 +41,7 @@ inline constexpr Kind kDataMissing{"data-missing", kCritical};
 inline constexpr Kind kDataNotShared{"data-not-shared", kInfo};
 inline constexpr Kind kDataNotKept{"data-not-kept", kWarning};
 inline constexpr Kind kHomesNotAwaited{"homes-not-awaited", kInfo};
+inline constexpr Kind kImagesNotPinned{"images-not-pinned", kInfo};
 inline constexpr Kind kStandbyStale{"standby-stale", kWarning};
 inline constexpr Kind kStandbyOff{"standby-off", kInfo};
 inline constexpr Kind kFailoverFailed{"failover-failed", kCritical};
@@ -75,17 +76,6 @@ inline constexpr Kind kBackupsPaused{"backups-paused", kWarning};
 inline constexpr Kind kContentMissing{"content-missing", kCritical};
 inline constexpr Kind kDataUnprotected{"data-unprotected", kWarning, std::chrono::minutes(15)};
 
-inline constexpr Kind kKinds[] = {
-    kServiceDown,         kCheckFailing,     kServiceStarting,     kPortUnpublished,  kItemMissing,
-    kTaskFailing,         kTaskWaiting,      kAccessDenied,        kCallDenied,       kUnplaced,
-    kTaskHeldBack,        kWaitsForHome,     kDataSplit,           kDataLost,         kDataMissing,
-    kDataNotShared,       kDataNotKept,      kHomesNotAwaited,     kStandbyStale,     kStandbyOff,
-    kFailoverFailed,      kRunsSkipped,      kDownloadFailing,     kDeploymentFailed, kRunFailed,
-    kRestartFailed,       kNodeDown,         kNodeDisconnected,    kNodeFull,         kVolumeFull,
-    kVolumeMoving,        kVolumeMoveFailed, kDiskFailing,         kDeviceUnhealthy,  kMachineCrashed,
-    kServerDown,          kQuorumAtRisk,     kServerLogDamaged,    kTwoServers,       kAgentRefused,
-    kProfileFailed,       kRolloutPaused,    kCertificateExpiring, kChannelFailing,   kLogsFailing,
-    kNotificationFailing, kBackupStale,      kBackupFailing,       kBackupsPaused,    kDataUnprotected,
-    kContentMissing};
+inline constexpr Kind kKinds[] = {kServiceDown, kCheckFailing, kServiceStarting, kPortUnpublished, kItemMissing, kTaskFailing, kTaskWaiting, kAccessDenied, kCallDenied, kUnplaced, kTaskHeldBack, kWaitsForHome, kDataSplit, kDataLost, kDataMissing, kDataNotShared, kDataNotKept, kHomesNotAwaited, kImagesNotPinned, kStandbyStale, kStandbyOff, kFailoverFailed, kRunsSkipped, kDownloadFailing, kDeploymentFailed, kRunFailed, kRestartFailed, kNodeDown, kNodeDisconnected, kNodeFull, kVolumeFull, kVolumeMoving, kVolumeMoveFailed, kDiskFailing, kDeviceUnhealthy, kMachineCrashed, kServerDown, kQuorumAtRisk, kServerLogDamaged, kTwoServers, kAgentRefused, kProfileFailed, kRolloutPaused, kCertificateExpiring, kChannelFailing, kLogsFailing, kNotificationFailing, kBackupStale, kBackupFailing, kBackupsPaused, kContentMissing, kDataUnprotected};
 
 }  // namespace steppe::conditions

@@ -63,6 +63,7 @@ class Monitor {
   std::string channel_problem_;
   uint64_t content_index_ = 0;
   std::map<std::string, std::string> missing_content_;  // as of that index
+  bool has_unpinned_tags_ = false;
   MonoTime read_again_at_;
 
   bool following_ = false;  // every entry since begin_epoch() was seen as the leader
