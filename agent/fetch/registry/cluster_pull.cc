@@ -119,11 +119,11 @@ io::Task<Result<Image>> ImagePuller::from_cluster(Pull& pull) {
     digest = *found;
   }
 
+  pull.tell_of_download();
   STEPPE_CO_TRY(Image image, co_await resolve_in_cluster(pull, digest));
   Stored stored{.name = pull.name.text(), .scope = space, .image = std::move(image)};
   if (pull.request.keeps_tag) stored.name = std::format("{}/{}@{}", pull.name.host, pull.name.repository, digest);
 
-  pull.request.tell("Downloading image");
   pull.through_cluster = true;
   Result<Image> whole = co_await complete(pull, std::move(stored));
   pull.through_cluster = false;

@@ -285,7 +285,10 @@ io::Task<Result<Image>> ImagePuller::obtain(Pull& pull) {
   if (pull.copy && !ask_again) co_return co_await complete(pull, *pull.copy);
   if (content_ != nullptr && !pull.name.digest.empty() && !pull.copy && !ask_again) {
     Result<Image> kept = co_await from_cluster(pull);
-    if (kept.ok() || kept.error().code() != client::ClusterContent::kNotThroughCluster) co_return kept;
+    if (kept.ok() || pull.deadline.stop.stop_requested()) co_return kept;
+
+    // A mirror may have the manifest and lack a layer.
+    if (kept.error().code() != client::ClusterContent::kNotThroughCluster && !pull.endpoint.mirror) co_return kept;
   }
   STEPPE_CO_TRY(Image image, co_await from_registry(pull));
   if (resolved_.size() > 1000) resolved_.clear();

@@ -2,6 +2,7 @@
 
 #include <map>
 #include <optional>
+#include <utility>
 
 #include "agent/fetch/registry/image_puller.h"
 
@@ -31,6 +32,11 @@ struct ImagePuller::Pull {
   std::optional<Code> refusal = {};     // by the registry itself
   bool was_anonymous = true;            // the request that was last denied had no credentials
   bool has_told_of_wait = false;
+  bool has_told_of_download = false;
+
+  void tell_of_download() {
+    if (!std::exchange(has_told_of_download, true)) request.tell("Downloading image");
+  }
 };
 
 // The right to get an image or a layer, while others who want the same wait.

@@ -174,7 +174,7 @@ io::Task<Result<Image>> ImagePuller::fall_back(Pull& pull, Error failure) {
 }
 
 io::Task<Result<Image>> ImagePuller::from_registry(Pull& pull) {
-  if (!pull.resolves_only) pull.request.tell("Downloading image");
+  pull.tell_of_download();
   pull.refusal.reset();
   Result<Image> image = co_await from_any_endpoint(pull);
   if (image.ok() || !pull.copy || image.error().code() == Code::kCancelled) co_return image;

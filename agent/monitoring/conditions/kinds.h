@@ -76,6 +76,18 @@ inline constexpr Kind kBackupsPaused{"backups-paused", kWarning};
 inline constexpr Kind kContentMissing{"content-missing", kCritical};
 inline constexpr Kind kDataUnprotected{"data-unprotected", kWarning, std::chrono::minutes(15)};
 
-inline constexpr Kind kKinds[] = {kServiceDown, kCheckFailing, kServiceStarting, kPortUnpublished, kItemMissing, kTaskFailing, kTaskWaiting, kAccessDenied, kCallDenied, kUnplaced, kTaskHeldBack, kWaitsForHome, kDataSplit, kDataLost, kDataMissing, kDataNotShared, kDataNotKept, kHomesNotAwaited, kImagesNotPinned, kStandbyStale, kStandbyOff, kFailoverFailed, kRunsSkipped, kDownloadFailing, kDeploymentFailed, kRunFailed, kRestartFailed, kNodeDown, kNodeDisconnected, kNodeFull, kVolumeFull, kVolumeMoving, kVolumeMoveFailed, kDiskFailing, kDeviceUnhealthy, kMachineCrashed, kServerDown, kQuorumAtRisk, kServerLogDamaged, kTwoServers, kAgentRefused, kProfileFailed, kRolloutPaused, kCertificateExpiring, kChannelFailing, kLogsFailing, kNotificationFailing, kBackupStale, kBackupFailing, kBackupsPaused, kContentMissing, kDataUnprotected};
+inline constexpr Kind kKinds[] = {kServiceDown,      kCheckFailing,    kServiceStarting,     kPortUnpublished,
+                                  kItemMissing,      kTaskFailing,     kTaskWaiting,         kAccessDenied,
+                                  kCallDenied,       kUnplaced,        kTaskHeldBack,        kWaitsForHome,
+                                  kDataSplit,        kDataLost,        kDataMissing,         kDataNotShared,
+                                  kDataNotKept,      kHomesNotAwaited, kImagesNotPinned,     kStandbyStale,
+                                  kStandbyOff,       kFailoverFailed,  kRunsSkipped,         kDownloadFailing,
+                                  kDeploymentFailed, kRunFailed,       kRestartFailed,       kNodeDown,
+                                  kNodeDisconnected, kNodeFull,        kVolumeFull,          kVolumeMoving,
+                                  kVolumeMoveFailed, kDiskFailing,     kDeviceUnhealthy,     kMachineCrashed,
+                                  kServerDown,       kQuorumAtRisk,    kServerLogDamaged,    kTwoServers,
+                                  kAgentRefused,     kProfileFailed,   kRolloutPaused,       kCertificateExpiring,
+                                  kChannelFailing,   kLogsFailing,     kNotificationFailing, kBackupStale,
+                                  kBackupFailing,    kBackupsPaused,   kContentMissing,      kDataUnprotected};
 
 }  // namespace steppe::conditions
