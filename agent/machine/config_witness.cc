@@ -69,9 +69,11 @@ Result<machine::ConfigTrial> trial_for(machine::ConfigTrial standard, const Conf
   if (standard.limit < machine::kShortestTrial || standard.limit > machine::kLongestTrial)
     return {Code::kInvalid, "deadline: expected a duration from 15s to 9m, or 0 for no trial"};
 
-  standard.running = std::ranges::contains(change.live, "network") || std::ranges::contains(change.live, "kernel");
+  const auto changes = [&](const char* section) { return std::ranges::contains(change.live, section); };
+  standard.running = changes("network") || changes("kernel") || changes("hardware");
   standard.needs_reboot = !change.need_reboot.empty();
-  standard.needs_network = standard.needs_network && standard.running;
+  standard.needs_network =
+      standard.needs_network && (standard.running || std::ranges::contains(change.need_reboot, "boot"));
   return standard;
 }
 

@@ -6,6 +6,7 @@
 #include "agent/config/load.h"
 #include "init/base/text.h"
 #include "init/machine/document_edits.h"
+#include "init/machine/hardware/boot_arguments.h"
 #include "init/machine/kept_profile.h"
 #include "init/machine/profile_merge.h"
 #include "init/machine/secret_settings.h"
@@ -69,6 +70,7 @@ Result<ProfileStore::Needs> ProfileStore::check(const std::string& settings) con
   const std::string own = own_settings();
   STEPPE_TRY(const machine::MachineConfig after, merged_config(own, settings));
   const Result<machine::MachineConfig> before = merged_config(own, machine::profile_in_force(root_).text);
+  if (!before.ok() || before->boot != after.boot) STEPPE_TRY_VOID(hardware::BootArguments(root_).check(after.boot));
 
   Needs needs{.extensions = after.extensions};
   needs.reboot =
@@ -100,7 +102,9 @@ Result<> ProfileStore::put(const schema::ProfileOrder& order, const std::string&
   // A lone server that nobody calls has nothing to show for its network, so that is asked only if it changes.
   const Result<machine::MachineConfig> before = merged_config(own_settings(), current.text);
   STEPPE_TRY(const machine::MachineConfig after, merged_config(own_settings(), settings));
-  if (before.ok() && before->network == after.network && before->kernel == after.kernel) standard.needs_network = false;
+  if (before.ok() && before->network == after.network && before->kernel == after.kernel && before->boot == after.boot &&
+      before->hardware == after.hardware)
+    standard.needs_network = false;
 
   const machine::KeptProfile wanted{order.attempt(), order.stamp(), settings};
   STEPPE_TRY_VOID(
@@ -139,6 +143,16 @@ Result<> ProfileStore::forget_previous() const {
   return machine::remove_beside_applied(root_, machine::kPreviousProfileName);
 }
 
+Result<> ProfileStore::arrange_arguments() const {
+  const std::string own = own_settings();
+  if (own.empty()) return {};
+
+  STEPPE_TRY(const machine::MachineConfig next, merged_config(own, machine::read_kept_profile(root_).text));
+  // The machine's state may be missing, and its `boot` block with it.
+  if (next.boot.words.empty() && machine::state_is_in_memory(root_)) return {};
+  return hardware::BootArguments(root_).before_reboot(next.boot);
+}
+
 Result<std::string> ProfileStore::show_origins() const {
   STEPPE_TRY(const machine::SettingsTree tree,
              machine::settings_with_profile(own_settings(), machine::profile_in_force(root_).text));
@@ -148,7 +162,14 @@ Result<std::string> ProfileStore::show_origins() const {
 
 Result<> ProfileStore::check_own_document(const std::string& text) const {
   const machine::KeptProfile profile = machine::profile_in_force(root_);
-  if (!profile.stamp.empty()) STEPPE_TRY_VOID(merged_config(text, profile.text).wrap("config"));
+  hcl::Diagnostics ignored;  // plan_config_change() reports them.
+  machine::MachineConfig config = machine::read_machine_config("config", text, ignored);
+  const bool has_boot = config.given.contains(machine::Section::kBoot);
+  if (!profile.stamp.empty()) {
+    STEPPE_TRY(config, merged_config(text, profile.text).wrap("config"));
+  }
+
+  if (has_boot) STEPPE_TRY_VOID(hardware::BootArguments(root_).check(config.boot).wrap("config"));
   return {};
 }
 

@@ -31,10 +31,12 @@ class ProfileStore {
   // Drops settings that wait for the next start.
   Result<> unstage() const;
   Result<> forget_previous() const;
+  // Gives the next start the kernel arguments of the settings that it will have. Call it right before a reboot.
+  Result<> arrange_arguments() const;
 
   // Returns all settings of the machine with their origins, and with secrets hidden.
   Result<std::string> show_origins() const;
-  // Refuses a document for `config apply` that does not fit the profiles in force.
+  // Refuses a document for `config apply` that does not fit the profiles in force, or Secure Boot.
   Result<> check_own_document(const std::string& text) const;
 
  private:

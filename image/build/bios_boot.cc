@@ -20,7 +20,7 @@ constexpr size_t kBiosBlockEnds[] = {128 << 10, 256 << 10, 512 << 10, 1024 << 10
 
 // It is part of the core, which no upgrade replaces. It takes the newest image that is good or has tries left, and
 // without one whatever starts. Only one name is counted, or two would reset each other's count. GRUB has no
-// arithmetic.
+// arithmetic. init/upgrade/arguments/loader_files.h describes KEPT.ENV and ONCE.ENV.
 constexpr std::string_view kGrubScript = R"grub(
 if serial --unit=0 --speed=115200; then terminal_output --append serial; fi
 
@@ -33,7 +33,7 @@ function start {
   done
   if [ -z "$kernel" ]; then echo "steppe: $1 cannot be started by a BIOS"; return; fi
   echo "steppe: starting $1"
-  if linux "(image)$kernel" $arguments $partition $2; then
+  if linux "(image)$kernel" $arguments $steppe_extra $partition $2; then
     if initrd $microcode "(image)$initrd"; then boot; fi
   fi
 }
@@ -58,7 +58,14 @@ if [ -f "($drive)/esp.img" ]; then
 else
   set esp="($drive,gpt1)"
   probe --set=uuid --part-uuid "$esp"
-  set partition="steppe.boot_partition=$uuid"
+  set partition="steppe.boot_partition=$uuid loader.takes_arguments"
+  set extras="$esp/EFI/steppe/arguments"
+  if [ -f "$extras/KEPT.ENV" ]; then load_env -f "$extras/KEPT.ENV" steppe_extra; fi
+  if [ -f "$extras/ONCE.ENV" ]; then load_env -f "$extras/ONCE.ENV" armed; fi
+  if [ -n "$armed" ]; then
+    set armed=
+    if save_env -f "$extras/ONCE.ENV" armed; then load_env -f "$extras/ONCE.ENV" steppe_extra; fi
+  fi
   load_env -f "$esp/EFI/steppe/bios/order.env" order
   load_env -f "$esp/EFI/steppe/bios/tries.env" counted used
   for version in $order; do

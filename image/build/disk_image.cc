@@ -1,11 +1,13 @@
 #include "image/build/disk_image.h"
 
+#include <algorithm>
 #include <format>
 #include <functional>
 #include <map>
 #include <optional>
 
 #include "image/build/extension.h"
+#include "image/build/first_arguments.h"
 #include "image/disk/layout.h"
 #include "image/sign/authenticode.h"
 #include "image/sign/key_variables.h"
@@ -54,6 +56,20 @@ Result<> add_bios_loader(const spec::Spec& spec, std::string_view loader, const 
   return {};
 }
 
+// Requires EFI/Linux and EFI/steppe.
+Result<> add_own_arguments(const arguments::LoaderFiles& files, const std::string& fat, const std::string& scratch,
+                           const std::function<Result<std::string>(std::string, std::vector<std::string>)>& run) {
+  STEPPE_TRY(const kernel::Beneath work, open_directory(scratch));
+  for (const std::string& directory : directories_of(files)) {
+    if (std::ranges::count(directory, '/') > 2) STEPPE_TRY_VOID(run("mmd", {"-i", fat, directory}));
+  }
+  for (const auto& [path, bytes] : files) {
+    STEPPE_TRY_VOID(work.write("arguments.part", as_bytes(bytes), 0644));
+    STEPPE_TRY_VOID(run("mcopy", {"-i", fat, scratch + "/arguments.part", "::/" + path}));
+  }
+  return {};
+}
+
 }  // namespace
 
 Result<std::string> finish_loader(const spec::Spec& spec, std::string_view loader) {
@@ -99,7 +115,10 @@ Result<> make_disk_image(const spec::Spec& spec, const DiskContent& content, Byt
   STEPPE_TRY_VOID(
       run("mcopy", {"-i", fat, content.image_path,
                     "::/EFI/Linux/" + upgrade::slot_file_name({.version = spec.image.version, .counter = {}})}));
-  if (!content.extensions.empty() || !content.bios_loader.empty()) STEPPE_TRY_VOID(run("mmd", {"-i", fat, "::/EFI/steppe"}));
+  STEPPE_TRY(const arguments::LoaderFiles own_arguments, first_arguments(spec, content.config));
+  if (!content.extensions.empty() || !content.bios_loader.empty() || !own_arguments.empty())
+    STEPPE_TRY_VOID(run("mmd", {"-i", fat, "::/EFI/steppe"}));
+  STEPPE_TRY_VOID(add_own_arguments(own_arguments, fat, scratch, run));
   if (!content.bios_loader.empty()) STEPPE_TRY_VOID(add_bios_loader(spec, content.bios_loader, raw, fat, scratch, run));
   if (!content.extensions.empty()) STEPPE_TRY_VOID(run("mmd", {"-i", fat, "::/EFI/steppe/extensions"}));
   for (const auto& [digest, file] : content.extensions)

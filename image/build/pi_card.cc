@@ -6,6 +6,7 @@
 #include <format>
 #include <utility>
 
+#include "image/build/first_arguments.h"
 #include "image/disk/layout.h"
 #include "image/sign/key.h"
 #include "init/base/text.h"
@@ -25,6 +26,7 @@ constexpr uint64_t kSectorsPerMib = (1 << 20) / disk::kSector, kFirstMib = 64, k
 
 // `env import` takes the first boot_partition of autoboot.txt: the usual side. The other starts if it asks for a trial
 // and the request could be removed, or if the usual one cannot be loaded. The device tree is the firmware's.
+// init/upgrade/arguments/loader_files.h describes KEPT.ENV and ONCE.ENV.
 // ttyS1 is the serial port on the pins; ttyAMA0 leads to Bluetooth.
 constexpr std::string_view kCardScript = R"(setenv scratch 0x09000000
 setenv kernel_at 0x02800000
@@ -34,12 +36,21 @@ setenv load_side 'load ${devtype} ${devnum}:${side} ${scratch} config.txt &&
   load ${devtype} ${devnum}:${side} ${kernel_at} kernel.img &&
   load ${devtype} ${devnum}:${side} ${initrd_at} initrd.img'
 setenv start_side 'echo "steppe: partition ${side} ${trial}"; run load_side &&
-  setenv bootargs "${steppe_arguments} console=ttyS1,115200"
+  setenv bootargs "${steppe_arguments} console=ttyS1,115200 ${steppe_extra} loader.takes_arguments"
   "steppe.boot_partition=${card} steppe.boot_side=${side} ${trial}" &&
   booti ${kernel_at} ${initrd_at}:${filesize} ${fdt_addr}'
 part uuid ${devtype} ${devnum}:1 card
 load ${devtype} ${devnum}:1 ${scratch} autoboot.txt && env import -t -r ${scratch} ${filesize} boot_partition
 if test "${boot_partition}" = 3; then setenv idle 2; setenv usual 3; else setenv idle 3; setenv usual 2; fi
+setenv kept_file EFI/steppe/arguments/KEPT.ENV
+setenv once_file EFI/steppe/arguments/ONCE.ENV
+if test -e ${devtype} ${devnum}:1 ${kept_file}; then
+load ${devtype} ${devnum}:1 ${scratch} ${kept_file} && env import -t ${scratch} ${filesize} steppe_extra
+fi
+if test -e ${devtype} ${devnum}:1 ${once_file}; then
+load ${devtype} ${devnum}:1 ${scratch} ${once_file} && fatrm ${devtype} ${devnum}:1 ${once_file} &&
+  env import -t ${scratch} ${filesize} steppe_extra
+fi
 setenv side ${idle}
 setenv trial steppe.boot_counted=once
 if test -e ${devtype} ${devnum}:${idle} TRY; then
@@ -196,9 +207,7 @@ Result<> write_card(const spec::Spec& spec, CardPartitions partitions, std::stri
     STEPPE_TRY_VOID(run("mformat", {"-i", fat, "-F", "-v", std::string(one.label), "-N",
                                     hex(as_bytes(id_of(one.label))).substr(0, 8), "-T", std::to_string(one.sectors()),
                                     "-h", "64", "-s", "32", "-H", std::to_string(one.first_sector), "::"}));
-    if (std::ranges::any_of(one.files, [](const auto& file) { return file.first.contains('/'); }))
-      STEPPE_TRY_VOID(
-          run("mmd", {"-i", fat, "::/EFI", "::/EFI/steppe", std::format("::/{}", machine::kExtensionDirectory)}));
+    for (const std::string& directory : directories_of(one.files)) STEPPE_TRY_VOID(run("mmd", {"-i", fat, directory}));
     for (const auto& [name, bytes] : one.files) {
       STEPPE_TRY_VOID(work.write("card.part", as_bytes(bytes), 0600));
       STEPPE_TRY_VOID(run("mcopy", {"-i", fat, shop.scratch + "/card.part", "::/" + name}));
@@ -238,6 +247,9 @@ Result<> make_pi_card(const spec::Spec& spec, const CardContent& content, Packag
                package_file(packages, package, std::format("usr/share/doc/{}/copyright", package)));
   }
   if (!content.config.empty()) first[std::string(machine::kConfigFile)] = content.config;
+  STEPPE_TRY(const auto own_arguments, first_arguments(spec, content.config));
+  if (const auto kept = own_arguments.find(std::string(::steppe::arguments::kKeptFile)); kept != own_arguments.end())
+    first[kept->first] = kept->second;
   std::map<std::string, std::string> extensions;
   for (const auto& [digest, file] : content.extensions) {
     STEPPE_TRY(extensions[digest], io::read_path(file, Bytes::gib(1)));

@@ -52,6 +52,10 @@ constexpr Command kCommands[] = {
      "-key FILE   the key\n"
      "-cert FILE  its certificate\n"
      "-o FILE     where it is written; in place unless said\n"},
+    {"sign-arguments", "PROFILE.hcl|MACHINE.hcl -sign KEYS [-arch amd64|arm64]",
+     "sign the kernel arguments of a `boot` block for Secure Boot, and print the line that goes into the block", sign_arguments_command,
+     "-sign KEYS  sign with KEYS.key and KEYS.crt, whose certificate the machines' firmware has\n"
+     "-arch ARCH  the machines' processor: amd64 unless said\n"},
     {"write", "DISK-IMAGE DEVICE [-yes SERIAL|BYTES]",
      "put a disk image (.raw, .iso) on a device and read it back; says what -yes has to name", write_command,
      "-yes SERIAL|BYTES  that all on the device may be lost: its serial number, or its size where it has none\n"},

@@ -20,12 +20,14 @@
 #include <optional>
 
 #include "init/boot/kernel_log.h"
+#include "init/boot/module_arguments.h"
 #include "init/boot/module_file.h"
 #include "init/boot/module_roots.h"
 #include "init/boot/parent_notice.h"
 #include "init/boot/power_button.h"
 #include "init/boot/probe_patience.h"
 #include "init/sys/kernel/fd.h"
+#include "init/sys/kernel/host_file.h"
 
 namespace steppe::boot {
 namespace {
@@ -102,9 +104,27 @@ void Coldplug::walk_below(int directory, int depth, size_t& budget) {
 
 namespace {
 
+// A driver that refuses its parameters loads without them: it may be that of the disk, and a trial has to hear of it.
+Result<> load_by_command_line(int directory, std::string_view path) {
+  const std::string module = module_of_file(path);
+  const ModuleArguments arguments = module_arguments(kernel::read_host_file("/proc/cmdline").value_or(""), module);
+  if (arguments.blacklisted) return {};
+
+  Result<> loaded = load_module_file(directory, path, arguments.parameters);
+  const int number = loaded.ok() ? 0 : loaded.error().sys_errno();
+  if (arguments.parameters.empty() || (number != EINVAL && number != ERANGE && number != ENOSPC)) return loaded;
+  STEPPE_TRY_VOID(load_module_file(directory, path));
+
+  const std::string notes(kRefusedArguments);
+  (void)::mkdir(notes.c_str(), 0700);
+  STEPPE_TRY(const kernel::Fd note, kernel::open_host(notes + "/" + module, O_WRONLY | O_CREAT | O_TRUNC, 0600));
+  (void)!::write(note.get(), arguments.parameters.data(), arguments.parameters.size());
+  return loaded;
+}
+
 Coldplug::Load loader(const ModuleRoot& root, KernelLog& log) {
   return [&root, &log](std::string_view path) {
-    Result<> loaded = load_module_file(root.directory.get(), path);
+    Result<> loaded = load_by_command_line(root.directory.get(), path);
     if (loaded.ok()) return;
     // The image was built for this driver, so its owner is told of any failure.
     if (path.starts_with(kCompiledModules)) return log.status(loaded.error().message());

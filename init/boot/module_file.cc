@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "init/boot/module_arguments.h"
 #include "init/sys/kernel/fd.h"
 
 namespace steppe::boot {
@@ -32,11 +33,9 @@ std::string why_rejected(int directory, const std::string& module) {
          ": enroll it, or build with -var nvidia=waived";
 }
 
-std::string parameters_of(std::string_view path) {
-  std::string name(path.substr(path.rfind('/') + 1));
-  name.resize(std::min(name.rfind(".ko"), name.size()));
-  std::ranges::replace(name, '-', '_');
-
+// Of a parameter that is given twice, the last one counts.
+std::string parameters_of(std::string_view path, std::string_view from_command_line) {
+  const std::string name = module_of_file(path);
   const kernel::Fd file(::open((std::string(kModuleParameters) + "/" + name).c_str(), O_RDONLY | O_CLOEXEC));
   char text[4096];
   const ssize_t size = file.valid() ? ::read(file.get(), text, sizeof text) : 0;
@@ -45,9 +44,9 @@ std::string parameters_of(std::string_view path) {
   const char* defaults = name == "bonding" ? "max_bonds=0 " : "";
   // A panic leaves its cause for the next boot, and a plain reset does not.
   if (name == "softdog") defaults = "soft_panic=1 ";
-  // The generic driver also takes keyboards whose own driver the image lacks. Kernel arguments do not reach a module.
+  // The generic driver also takes keyboards whose own driver the image lacks.
   if (name == "hid") defaults = "ignore_special_drivers=1 ";
-  return defaults + std::string(text, static_cast<size_t>(std::max<ssize_t>(size, 0)));
+  return defaults + std::string(from_command_line) + std::string(text, static_cast<size_t>(std::max<ssize_t>(size, 0)));
 }
 
 }  // namespace
@@ -60,11 +59,12 @@ bool plain_file_name(std::string_view name) {
   return true;
 }
 
-Result<> load_module_file(int directory, std::string_view path) {
+Result<> load_module_file(int directory, std::string_view path, std::string_view parameters) {
   std::string name(path);
   const kernel::Fd file = open_below(directory, name);
   if (!file.valid()) return Error::from_errno(errno, "open module " + name);
-  if (::syscall(SYS_finit_module, file.get(), parameters_of(path).c_str(), 0) == 0 || errno == EEXIST) return {};
+  if (::syscall(SYS_finit_module, file.get(), parameters_of(path, parameters).c_str(), 0) == 0 || errno == EEXIST)
+    return {};
   if (errno == EKEYREJECTED || errno == ENOKEY || errno == EBADMSG) {
     return {Code::kDenied, "load module " + name + ": " + why_rejected(directory, name)};
   }

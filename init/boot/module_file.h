@@ -14,8 +14,8 @@ inline constexpr std::string_view kCompiledModules = "extra/", kSignerSuffix = "
 // Loads one uncompressed kernel module, named below the open directory (finit_module(2)); the path may have neither a
 // leading slash nor a ".." part, and no symlink leads out. A module that is loaded already is fine. kDenied: its signature
 // is not one this kernel accepts; kNotFound: no such file. The kernel runs the module's start code within the call.
-// Needs CAP_SYS_MODULE.
-Result<> load_module_file(int directory, std::string_view path);
+// Needs CAP_SYS_MODULE. `parameters`, each followed by a space, come before those of kModuleParameters.
+Result<> load_module_file(int directory, std::string_view path, std::string_view parameters = {});
 
 // A name of a list of files: not empty, at most 255 bytes, no '/', not "." or "..", printable ASCII.
 bool plain_file_name(std::string_view name);

@@ -76,8 +76,8 @@ Result<> remove_beside_applied(const std::string& root, std::string_view name) {
 }
 
 bool counts_at_once(Section section) {
-  constexpr Section kLive[] = {Section::kNetwork,  Section::kTime,   Section::kKeys,
-                               Section::kSecurity, Section::kKernel, Section::kConsole};
+  constexpr Section kLive[] = {Section::kNetwork, Section::kTime,    Section::kKeys,    Section::kSecurity,
+                               Section::kKernel,  Section::kConsole, Section::kHardware};
   return std::ranges::contains(kLive, section);
 }
 

@@ -104,6 +104,35 @@ kernel {
   }
 }
 
+# The kernel's command line. A change needs a reboot, and is on trial for that one start.
+boot {
+  arguments  = { pcie_aspm = "off", "usb_storage.quirks" = "152d:0578:u" } # none. true: the name alone
+  blacklist  = ["nouveau"]                                                 # modules that must not load
+  signatures = []                                                          # for Secure Boot, from steppe-image sign-arguments
+}
+
+# Counts at once. What the machine has no device for is noted, and a value that the kernel refuses fails the trial.
+hardware {
+  cpu_governor          = "performance"                              # the kernel's own
+  cpu_energy_preference = "performance"                              # the kernel's own
+  transparent_hugepages = "madvise"                                  # or "always" or "never"
+  sysfs                 = { "block/sd*/queue/scheduler" = "none" }   # files below /sys
+  # The network cards that match all of name, driver and mac. Without those: all cards.
+  card "onboard" {
+    name        = "eth*"
+    driver      = "e1000e"
+    mac         = "02:00:5e:*"
+    offloads    = { tso = false, gso = false } # also rx, tx, sg, gro, lro, rxvlan, txvlan and rxhash
+    eee         = false                        # Energy-Efficient Ethernet
+    wake_on_lan = true                         # true
+  }
+  # Swap in compressed memory. It needs the extension zram.
+  zram {
+    size      = "50%"  # of the memory, or a size such as "2GiB"
+    algorithm = "zstd" # the kernel's own
+  }
+}
+
 # A file for the agent, such as a certificate or a registry's credentials. The label is its path, below /etc/steppe.
 file "/etc/steppe/registry.json" {
   content = "{}" # required

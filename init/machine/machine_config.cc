@@ -478,6 +478,9 @@ MachineConfig read_machine_config(std::string name, std::string text, hcl::Diagn
   given(Section::kNetwork, reader.block("network", [&](BodyReader& inner) { read_network(inner, config.network); }));
   read_rest(reader, config, given);
   given(Section::kKernel, reader.block("kernel", [&](BodyReader& inner) { read_kernel_settings(inner, config.kernel); }));
+  given(Section::kBoot, reader.block("boot", [&](BodyReader& inner) { read_boot_settings(inner, config.boot); }));
+  given(Section::kHardware,
+        reader.block("hardware", [&](BodyReader& inner) { read_hardware_settings(inner, config.hardware); }));
   read_files(reader, config.files);
   if (!config.files.empty()) config.given.insert(Section::kFiles);
   if (const hcl::Block* agent = reader.raw_block("agent")) {

@@ -234,7 +234,8 @@ Result<SettingsTree> read_settings(const hcl::Source& source, std::string_view o
 void merge_settings(SettingsTree& stronger, const SettingsTree& weaker) { merge_below(stronger, weaker, ""); }
 
 bool adds_up(std::string_view key) {
-  return key == "extensions.use" || key == "ca.certificates" || key == "keys.trusted" || key == "keys.refused";
+  return key == "extensions.use" || key == "ca.certificates" || key == "keys.trusted" || key == "keys.refused" ||
+         key == "boot.blacklist" || key == "boot.signatures";
 }
 
 std::string write_settings(const SettingsTree& tree, Origins origins) {

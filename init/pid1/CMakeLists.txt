@@ -7,6 +7,7 @@ list(FILTER steppe_init_sources EXCLUDE REGEX "_(test|fuzz)\\.cc$")
 add_executable(steppe-init pid1_main.cc ${steppe_init_sources}
                ${CMAKE_SOURCE_DIR}/init/base/assert.cc ${CMAKE_SOURCE_DIR}/init/base/error.cc ${CMAKE_SOURCE_DIR}/init/base/text.cc
                ${CMAKE_SOURCE_DIR}/init/base/bytes.cc ${CMAKE_SOURCE_DIR}/init/control/message.cc
+               ${CMAKE_SOURCE_DIR}/init/control/cold_start.cc
                ${CMAKE_SOURCE_DIR}/init/sys/kernel/fd.cc ${CMAKE_SOURCE_DIR}/init/sys/kernel/mounts.cc
                ${CMAKE_SOURCE_DIR}/init/sys/kernel/mount_syntax/built_in.cc
                ${CMAKE_SOURCE_DIR}/init/sys/kernel/host_file.cc ${CMAKE_SOURCE_DIR}/init/sys/kernel/beneath.cc)

@@ -11,6 +11,7 @@
 #include <atomic>
 #include <cerrno>
 
+#include "init/control/cold_start.h"
 #include "init/control/reboot_argument.h"
 #include "init/sys/kernel/fd.h"
 
@@ -64,7 +65,7 @@ void restart() {
 void end_machine(Ending ending) {
   switch (ending) {
     case Ending::kReboot: restart(); return;
-    case Ending::kPowerOff: (void)::reboot(RB_POWER_OFF); return;
+    case Ending::kPowerOff: (void)::reboot(control::may_power_off("/") ? RB_POWER_OFF : RB_AUTOBOOT); return;
     case Ending::kHalt: (void)::reboot(RB_HALT_SYSTEM); return;
   }
 }

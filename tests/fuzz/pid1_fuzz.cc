@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "init/boot/coldplug.h"
+#include "init/boot/module_arguments.h"
 #include "init/boot/module_index.h"
 #include "init/supervise/notice.h"
 
@@ -43,6 +44,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     case 2: {
       std::string_view modalias = boot::uevent_modalias(as_bytes(text));
       if (modalias.size() > 1'024) std::abort();
+      if (boot::module_arguments(text, "a").parameters.size() > text.size()) std::abort();
       break;
     }
     default: {

@@ -12,6 +12,8 @@
 #include "init/boot/coldplug.h"
 #include "init/boot/module_roots.h"
 #include "init/io/path_file.h"
+#include "init/machine/hardware/boot_arguments.h"
+#include "init/machine/hardware/zram_swap.h"
 #include "init/machine/host/device_nodes.h"
 #include "init/machine/host/system_files.h"
 #include "init/machine/host/trim.h"
@@ -79,6 +81,13 @@ void HostService::configure(machine::KernelSettings settings) {
   devices_changed_.set();
 }
 
+void HostService::configure(machine::HardwareSettings hardware, machine::BootSettings boot) {
+  hardware_ = std::move(hardware);
+  boot_ = std::move(boot);
+  findings_.reset();
+  devices_changed_.set();
+}
+
 io::Task<bool> HostService::wait_for(io::Event& event) {
   (void)co_await event.wait({.stop = scope_.token()});
   (void)co_await io::sleep_for(loop_, kEventsSettle, scope_.token());
@@ -100,6 +109,8 @@ io::Task<void> HostService::read_uevents() {
 
     if (!size.ok() || node != fields.end() || !problems_.empty() || std::ranges::contains(fields, "SUBSYSTEM=i2c"))
       devices_changed_.set();
+    // A network card or a processor has no node. Tasks' links are virtual.
+    if (std::ranges::contains(fields, "ACTION=add") && !fields[0].contains("/virtual/")) devices_changed_.set();
     if (!size.ok() || block) disks_changed_.set();
     if (!block) continue;
 
@@ -150,6 +161,24 @@ io::Task<bool> HostService::load_module(std::string name) {
   co_return requested_modules_[name];
 }
 
+io::Task<std::vector<std::string>> HostService::tune_hardware() {
+  const machine::HardwareSettings wanted = hardware_;
+  if (wanted.zram) (void)co_await load_module("zram");
+
+  hardware::Findings findings;
+  auto work = [this, &wanted, &findings, boot = boot_] {
+    findings = sysfs_.apply(wanted.sysfs);
+    std::ranges::move(cards_.apply(wanted.cards), std::back_inserter(findings));
+    std::ranges::move(hardware::apply_zram("/", wanted.zram), std::back_inserter(findings));
+    return boot.words.empty() ? std::vector<std::string>() : hardware::BootArguments("/").problems(boot);
+  };
+  std::vector<std::string> problems = co_await io::run_blocking(loop_, work);
+
+  for (const hardware::Finding& finding : findings) problems.push_back(finding.text);
+  if (wanted == hardware_) findings_ = std::move(findings);
+  co_return problems;
+}
+
 io::Task<void> HostService::tune_kernel() {
   std::vector<std::string> problems;
   const auto modules = settings_.modules;
@@ -161,6 +190,8 @@ io::Task<void> HostService::tune_kernel() {
     else std::ranges::move(set_module_parameters("/", name, parameters), std::back_inserter(problems));
   }
   std::ranges::move(sysctls_.apply(settings_.sysctl), std::back_inserter(problems));
+  std::vector<std::string> of_hardware = co_await tune_hardware();
+  std::ranges::move(of_hardware, std::back_inserter(problems));
 
   for (const std::string& problem : problems) {
     if (!std::ranges::contains(problems_, problem)) logger_.error("configuration", {{"fault", problem}});

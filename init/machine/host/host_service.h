@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -8,12 +9,14 @@
 #include "init/io/child.h"
 #include "init/io/loop.h"
 #include "init/io/scope.h"
+#include "init/machine/hardware/cards.h"
+#include "init/machine/hardware/sysfs_values.h"
 #include "init/machine/host/device_links.h"
 #include "init/machine/host/kernel_tuning.h"
 
 namespace steppe::host {
 
-// Keeps a running machine as a distribution would: /dev follows the hardware, the `kernel` block is carried out, RAID
+// Keeps a running machine as a distribution would: /dev follows the hardware, the blocks `kernel` and `hardware` are carried out, RAID
 // arrays are assembled, disks are trimmed, and the hypervisor's guest agent runs. It acts on the real /dev and /proc/sys,
 // so it is for machines alone. What cannot be done is in /run/steppe/kernel-problems, a line each. Loop thread only.
 class HostService {
@@ -23,6 +26,10 @@ class HostService {
 
   // Settings that exist are in force when this returns; modules follow.
   void configure(machine::KernelSettings settings);
+  // Takes effect in the background. `boot` is only looked at for its problems.
+  void configure(machine::HardwareSettings hardware, machine::BootSettings boot);
+  // Returns nothing while the last `hardware` block has not been carried out.
+  const std::optional<hardware::Findings>& findings() const { return findings_; }
   io::Task<void> run(std::stop_token stop);
 
  private:
@@ -37,6 +44,7 @@ class HostService {
   void take_new_modules();
   io::Task<bool> load_module(std::string name);
   io::Task<void> tune_kernel();
+  io::Task<std::vector<std::string>> tune_hardware();
   io::Task<bool> wait_for(io::Event& event);
   io::Task<void> run_program(std::vector<std::string> words);
 
@@ -57,6 +65,12 @@ class HostService {
   machine::KernelSettings settings_;
   Sysctls sysctls_{"/"};
   std::vector<std::string> problems_;
+
+  machine::HardwareSettings hardware_;
+  machine::BootSettings boot_;
+  hardware::SysfsValues sysfs_{"/"};
+  hardware::CardSwitches cards_{"/", {}};
+  std::optional<hardware::Findings> findings_;
 };
 
 }  // namespace steppe::host

@@ -241,6 +241,11 @@ class Installation {
 
   Result<> write_settings() {
     if (for_bios()) STEPPE_TRY_VOID(write_bios_files());
+    for (const auto& [path, bytes] : request_.loader_files) {
+      const std::string directory = below(path.substr(0, path.rfind('/')));
+      STEPPE_TRY_VOID(files_.make_directory(directory));
+      STEPPE_TRY_VOID(copy_text(directory, path.substr(path.rfind('/') + 1), bytes));
+    }
     STEPPE_TRY_VOID(copy_text(below("loader"), "loader.conf", request_.loader_settings));
     if (encrypted()) return copy_text(kMountedAt, std::string(machine::kSealedKeyFile), request_.sealed_key);
     if (!request_.configuration) return {};

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -53,6 +54,7 @@ struct Request {
   storage::EncryptedVolumes* volumes = nullptr;
   std::string sealed_key = {};              // machine::kSealedKeyFile
   std::vector<std::pair<std::string, File>> beside_applied = {};  // names further files for /state/config
+  std::map<std::string, std::string> loader_files = {};  // hold the machine's kernel arguments, by their paths on the ESP
 };
 
 // All disks of the machine; the one that is meant, with who uses it. kNotFound names the disks that there are.

@@ -233,6 +233,13 @@ class NotedVolumes final : public storage::EncryptedVolumes {
   }
 };
 
+TEST(Install, TakesTheKernelArgumentsAlong) {
+  Scene scene;
+  scene.request.loader_files = {{"EFI/steppe/arguments/KEPT.ENV", "words"}, {"EFI/Linux/steppe-1.2.efi.extra.d/a.addon.efi", "add-on"}};
+  ASSERT_TRUE(scene.run().ok());
+  for (const auto& [path, bytes] : scene.request.loader_files) EXPECT_EQ(scene.machine.text(path), bytes);
+}
+
 TEST(Install, AnEncryptedOneKeepsTheConfigurationOffTheEsp) {
   Scene scene;
   NotedVolumes volumes;

@@ -4,6 +4,7 @@
 #include <format>
 
 #include "init/base/text.h"
+#include "init/machine/hardware/boot_arguments.h"
 #include "init/machine/host/kernel_tuning.h"
 #include "init/machine/kept_profile.h"
 #include "init/machine/node/given_up.h"
@@ -36,7 +37,25 @@ std::string newly_refused_sysctl(const std::string& root) {
   return "";
 }
 
+machine::HardwareSettings hardware_of(const std::string& text) {
+  hcl::Diagnostics ignored;
+  return machine::read_machine_config("document", text, ignored).hardware;
+}
+
 }  // namespace
+
+// Returns what the kernel refuses of the settings that are new in this trial, or "".
+std::string ConfigJudge::refusal(const machine::ConfigTrial& trial, const hardware::Findings& findings) const {
+  const std::string& root = machine_.root;
+  if (std::string why = trial.of_profile ? newly_refused_sysctl(root) : ""; !why.empty()) return why;
+  if (std::string why = hardware::BootArguments(root).refusal(machine_.boot()); !why.empty()) return why;
+
+  const std::string before =
+      trial.of_profile ? machine::read_kept_profile(root, machine::kPreviousProfileName).text : trial.previous;
+  const std::string after = trial.of_profile ? machine::read_kept_profile(root).text
+                                             : machine::read_beside_applied(root, machine::kAppliedName);
+  return hardware::new_refusal(findings, hardware_of(before), hardware_of(after));
+}
 
 void ConfigJudge::count_start() {
   if (const Result<> resumed = machine::resume_trial(machine_.root); !resumed.ok())
@@ -65,8 +84,11 @@ io::Task<std::optional<std::string>> ConfigJudge::observe(machine::ConfigTrial t
 
     const std::string_view lacks = machine::what_trial_lacks(trial, evidence);
     if (!lacks.empty()) lacked = loop_.now();
-    if (fresh && loop_.now() - lacked >= trial.steady_time())
-      co_return trial.of_profile ? newly_refused_sysctl(machine_.root) : std::string();
+    if (fresh && loop_.now() - lacked >= trial.steady_time()) {
+      if (const std::optional<hardware::Findings> findings = machine_.findings()) co_return refusal(trial, *findings);
+      if (loop_.now() >= deadline)
+        co_return std::format("the hardware did not take its settings within {}", format_duration(trial.limit));
+    }
     if (lacks.empty() || loop_.now() < deadline) continue;
 
     const std::string said = evidence.agent ? "" : last_error_of_boot(machine_.root, trial.boot);
@@ -80,6 +102,10 @@ Result<> ConfigJudge::conclude(const machine::ConfigTrial& trial, const std::str
   if (machine::read_trial(machine_.root) != trial) return {};
 
   if (fault.empty()) {
+    // After a power cut between the two, the trial goes on. In the other order, good arguments would count as failed.
+    const hardware::BootArguments arguments(machine_.root);
+    if (arguments.is_on_trial(machine_.boot())) STEPPE_TRY_VOID(arguments.keep(machine_.boot()));
+
     logger_.info("the configuration has passed its trial");
     return machine::pass_trial(machine_.root, trial);
   }

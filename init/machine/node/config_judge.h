@@ -8,6 +8,7 @@
 #include "init/io/task.h"
 #include "init/io/wait.h"
 #include "init/machine/config_trial.h"
+#include "init/machine/hardware/finding.h"
 
 namespace steppe::node {
 
@@ -19,6 +20,8 @@ class ConfigJudge {
     std::function<io::Task<bool>(std::stop_token)> hears_network;
     std::function<void(const std::string& line)> show;
     std::function<void()> read_again, reboot;
+    std::function<std::optional<hardware::Findings>()> findings = [] { return hardware::Findings(); };
+    std::function<machine::BootSettings()> boot = [] { return machine::BootSettings(); };  // as the sources have it
   };
 
   ConfigJudge(io::Loop& loop, log::Logger logger, Machine machine)
@@ -32,6 +35,7 @@ class ConfigJudge {
  private:
   // Why the document has failed; empty: it has passed. Nullopt: another one has come, or `stop`.
   io::Task<std::optional<std::string>> observe(machine::ConfigTrial trial, std::stop_token stop);
+  std::string refusal(const machine::ConfigTrial& trial, const hardware::Findings& findings) const;
   Result<> conclude(const machine::ConfigTrial& trial, const std::string& fault);
 
   io::Loop& loop_;

@@ -50,9 +50,28 @@ class Trial : public testing::Test {
   SeededRng rng_{1};
   sim::SimLoop loop_{rng_};
   int boots_ = 0, reboots_ = 0;
-  ConfigJudge judge_{loop_, {}, {tree_.at(), silent, [](const std::string&) {}, [] {}, [this] { ++reboots_; }}};
+  std::optional<hardware::Findings> findings_ = hardware::Findings();
+  ConfigJudge judge_{
+      loop_,
+      {},
+      {tree_.at(), silent, [](const std::string&) {}, [] {}, [this] { ++reboots_; }, [this] { return findings_; }}};
   io::Scope scope_{loop_};
 };
+
+TEST_F(Trial, a_hardware_value_fails_it_if_the_kernel_refuses_that) {
+  const std::string tuned = kGood + "hardware {\n  zram {}\n}\n";
+  for (const auto cause : {hardware::Finding::Cause::kRefused, hardware::Finding::Cause::kNoDevice}) {
+    findings_.reset();
+    apply(tuned, {.running = true});
+    agent_reports(1min);
+    EXPECT_TRUE(state().starts_with("on trial"));
+
+    findings_ = hardware::Findings{{cause, hardware::zram_id({}), "zram: no"}};
+    agent_reports(5s);
+    EXPECT_EQ(state(), cause == hardware::Finding::Cause::kRefused ? "reverted: zram: no" : "");
+  }
+  EXPECT_EQ(applied(), tuned);
+}
 
 TEST_F(Trial, a_document_that_works_stays) {
   apply(kNetwork, {.running = true, .needs_servers = true});

@@ -16,6 +16,7 @@
 #include "init/machine/desktop_text.h"
 #include "init/machine/encryption/disk_key.h"
 #include "init/machine/encryption/luks.h"
+#include "init/machine/hardware/boot_arguments.h"
 #include "init/machine/install/blank_disk.h"
 #include "init/machine/install/boot_entry.h"
 #include "init/machine/install/install.h"
@@ -259,6 +260,7 @@ Result<std::string> run_install(const Asked& asked, const Secret& key) {
   if (Result<std::string> settings = kernel::read_host_file(places.efi + "/loader/loader.conf", Bytes::kib(16)); settings.ok()) request.loader_settings = *std::move(settings);
   request.bios_loader = kernel::read_host_file(std::format("{}/{}/{}", places.efi, upgrade::grub::kDirectory, upgrade::grub::kBootCodeFile), Bytes::mib(1)).value_or("");
   STEPPE_TRY(request.configuration, configuration(asked, places));
+  request.loader_files = hardware::BootArguments("/").files_for_installation(request.version);
   request.applied = asked.admitted;
   if (!asked.no_config && asked.config.empty()) {
     STEPPE_TRY(std::optional<machine::AppliedDocument> applied, machine::read_applied("/"));

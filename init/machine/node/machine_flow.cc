@@ -18,6 +18,7 @@
 #include "init/machine/network/wifi.h"
 #include "init/machine/node/admission.h"
 #include "init/machine/node/agent_restart.h"
+#include "init/machine/node/boot_flow.h"
 #include "init/machine/node/image_rules.h"
 #include "init/machine/profile_merge.h"
 #include "init/sys/kernel/descriptor_io.h"
@@ -64,7 +65,9 @@ MachineFlow::MachineFlow(const MachinePaths& paths, io::EpollLoop& loop, io::Pro
                                                      .hears_network = std::bind_front(&MachineFlow::hears_network, this),
                                                      .show = [this](const std::string& line) { parent_.show(line); },
                                                      .read_again = [this] { look_again(); },
-                                                     .reboot = [this] { reboot("the configuration was reverted"); }});
+                                                     .reboot = [this] { reboot("the configuration was reverted"); },
+                                                     .findings = [this] { return host_ ? host_->findings() : hardware::Findings(); },
+                                                     .boot = [this] { return boot_; }});
   console_.emplace(loop, logger_,
                    MachineConsole::Flow{.root = paths.root,
                                         .run = paths.run,
@@ -247,7 +250,9 @@ void MachineFlow::use(const Configuration& found) {
   if (found.config.network != told_network_) typed_.reset();
   told_network_ = found.config.network;
   name_machine();
+  boot_ = found.config.boot;
   if (host_) host_->configure(found.config.kernel);
+  if (host_) host_->configure(found.config.hardware, boot_);
   want_network(found.config.network);
 }
 
@@ -312,6 +317,23 @@ io::Task<bool> MachineFlow::look() {
   }
   if (!written.ok()) logger_.error("the agent's configuration is not written", {{"error", written.error()}});
   co_return written.ok();
+}
+
+// Returns whether the machine is complete afterwards, as look() does. If it reboots, that ends the wait.
+io::Task<bool> MachineFlow::take_arguments(bool complete, std::stop_token stop) {
+  while (true) {
+    auto work = [this, whole = complete && faults_.empty(), wanted = boot_] { return settle_arguments(paths_.root, wanted, whole, logger_); };
+    const AfterArguments next = co_await io::run_blocking(loop_, work);
+    if (next == AfterArguments::kGoOn) co_return complete;
+    if (next == AfterArguments::kReboot) break;
+
+    parent_.show("configuration: " + machine::describe_trial(paths_.root));
+    complete = co_await look();
+  }
+
+  reboot("for its kernel arguments");
+  (void)co_await io::sleep_for(loop_, kLookLimit, std::move(stop));
+  co_return complete;
 }
 
 io::Task<void> MachineFlow::ask_link(size_t number, io::Deadline deadline) {
@@ -566,9 +588,14 @@ io::Task<Result<>> MachineFlow::run(std::stop_token asked) {
     co_await ask_links(until, stop);
   }
   if (!stop.stop_requested()) complete = co_await look();
+  if (!stop.stop_requested()) complete = co_await take_arguments(complete, stop);
   scope_.spawn(judge_->run(scope_.token()));
   if (complete) heed_last_end();
-  if ((!complete || failed_) && !stop.stop_requested()) co_await wait_for_configuration(stop);
+  if ((!complete || failed_) && !stop.stop_requested()) {
+    co_await wait_for_configuration(stop);
+    // A reboot would lose a document that is only in memory.
+    if (!stop.stop_requested() && !machine::state_is_in_memory(paths_.root)) (void)co_await take_arguments(true, stop);
+  }
   configured_ = true;
   if (!stop.stop_requested()) {
     if (Result<> kept = keep_told(paths_.root, told_); !kept.ok()) logger_.error("what the agent is told is not kept for the next start", {{"error", kept.error()}});

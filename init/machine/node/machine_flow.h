@@ -65,6 +65,7 @@ class MachineFlow {
   io::Task<void> keep_asking(std::stop_token stop);
   io::Task<void> seek_admission(std::stop_token stop);
   io::Task<bool> look();
+  io::Task<bool> take_arguments(bool complete, std::stop_token stop);
   io::Task<void> ask_links(MonoTime until, std::stop_token stop);
   io::Task<void> ask_link(size_t number, io::Deadline deadline);
   io::Task<bool> agent_takes_it();
@@ -105,6 +106,7 @@ class MachineFlow {
   Result<> network_result_;
   std::vector<network::Lease> leases_;
   machine::Time time_;
+  machine::BootSettings boot_;
   std::optional<ConsoleLine> typed_;
   std::optional<RemoteDocuments> remote_;
   std::vector<machine::Setting> settings_;  // of kernel arguments and SMBIOS

@@ -4,6 +4,7 @@
 
 #include "init/machine/extensions/extensions_command.h"
 #include "init/machine/node/agent_command.h"
+#include "init/machine/node/boot_flow.h"
 #include "init/machine/node/extension_choice.h"
 #include "init/machine/node/hardening_command.h"
 #include "init/machine/node/install_command.h"
@@ -32,7 +33,8 @@ int main(int argc, char** argv) {
   if (command == "install") return steppe::node::install_command(words);
   if (command == "reset") return steppe::node::reset_command(words);
   if (command == "slots") return steppe::esp::slots_command(words, {.chosen_extensions = [] { return steppe::node::chosen_extensions("/"); }});
+  if (command == "cold-start") return steppe::node::cold_start_command();
   if (command == "hardening") return steppe::node::hardening_command(words);
-  std::fprintf(stderr, "steppe-node: \"%s\" is no command of it; there are: storage, extensions, machine, time, agent (PID 1 runs them), ask-time, user-data, network-config, run, slots, hardening, install, reset.\n", command.c_str());
+  std::fprintf(stderr, "steppe-node: \"%s\" is no command of it; there are: storage, extensions, machine, time, agent (PID 1 runs them), ask-time, user-data, network-config, run, slots, hardening, cold-start, install, reset.\n", command.c_str());
   return 2;
 }

@@ -19,7 +19,7 @@ network=(-netdev "user,id=net,restrict=${restricted:-on},hostfwd=tcp:127.0.0.1:$
 # QEMU runs no firmware: the model loads what it would.
 firmware_loads() { end_guest; python3 "$here/../programs/pi_firmware.py" "$card" bcm2837-rpi-3-b "$work/loaded" || { bad "the firmware starts the card"; exit 1; }; }
 # Under QEMU, U-Boot takes minutes to load a kernel. So it starts the probe in its place, which shows the arguments.
-# loader_chooses NAME PARTITION [ARGUMENT]
+# loader_chooses NAME PARTITION [ARGUMENT]: $extra has the machine's own arguments.
 loader_chooses() {
   side=$card@@$((65 + 256 * ($2 - 2)))M
   firmware_loads >"$work/partition"
@@ -29,7 +29,7 @@ loader_chooses() {
   end_guest
   for file in kernel initrd; do mdel -i "$side" "::/$file.img"; mren -i "$side" "::/$file.old" "::/$file.img"; done
   arguments=$(grep -ao 'console=tty0[[:print:]]*' "$work/pl011")
-  [[ $arguments == "$(mtype -i "$side" ::/args.txt | cut -d= -f2-) console=ttyS1,115200 steppe.boot_partition="*" steppe.boot_side=$2 ${3:-}" ]] &&
+  [[ $arguments == "$(mtype -i "$side" ::/args.txt | cut -d= -f2-) console=ttyS1,115200 ${extra:-} loader.takes_arguments steppe.boot_partition="*" steppe.boot_side=$2 ${3:-}" ]] &&
     ok "$1" || { bad "$1: $arguments"; tail -n 20 "$console" "$work/qemu.out"; exit 1; }
 }
 # QEMU resets the board as soon as its watchdog is armed. Without that driver a reboot halts.

@@ -1,0 +1,24 @@
+#include "image/build/first_arguments.h"
+
+#include "image/build/extension.h"
+#include "image/sign/authenticode.h"
+#include "init/machine/machine_config.h"
+
+namespace steppe::build {
+
+Result<arguments::LoaderFiles> first_arguments(const spec::Spec& spec, std::string_view config) {
+  hcl::Diagnostics ignored;  // The command has checked the document.
+  const machine::BootSettings boot = machine::read_machine_config("steppe.hcl", std::string(config), ignored).boot;
+  if (boot.words.empty()) return arguments::LoaderFiles();
+
+  const char* arch = spec.image.architecture == spec::Architecture::kArm64 ? "arm64" : "x86-64";
+  STEPPE_TRY(auto add_ons, arguments::choose_add_ons(boot.words, arch, boot.signatures, std::nullopt));
+  STEPPE_TRY(const std::optional<Signer> signer, read_signer(spec.signing));
+  if (signer) {
+    add_ons.assign(1, arguments::make_add_on(boot.words, arch));
+    STEPPE_TRY(add_ons[0], sign::sign_program(as_bytes(add_ons[0]), signer->key, signer->certificate));
+  }
+  return arguments::files_for_new_disk(boot.words, add_ons, spec.image.version);
+}
+
+}  // namespace steppe::build
