@@ -22,6 +22,7 @@
 #include "agent/cli/tenancy/commands.h"
 #include "agent/cli/volume/commands.h"
 #include "agent/cli/core/shared_flags.h"
+#include "agent/cli/power/power_commands.h"
 #include "agent/cli/rollout/netboot_commands.h"
 #include "agent/cli/rollout/rollout_commands.h"
 #include "agent/cli/word_order.h"
@@ -60,6 +61,7 @@ std::vector<Command> make_commands() {
   }
   std::ranges::move(channel_commands(), std::back_inserter(all));
   std::ranges::move(netboot_commands(), std::back_inserter(all));
+  std::ranges::move(power_commands(), std::back_inserter(all));
   std::ranges::move(profile_commands(), std::back_inserter(all));
   std::ranges::move(rollout_commands(), std::back_inserter(all));
   std::ranges::sort(all, {}, &Command::name);
@@ -190,7 +192,7 @@ io::Task<int> run_command(Context& context, std::string program, std::vector<std
     flags->turn_on(json);
   }
   if (Result<> configured = context.configure(*flags); !configured.ok()) co_return fail(context, "initializing client", configured.error());
-  if (command.name.starts_with("machine ") && flags->given("node")) {
+  if (command.name.starts_with("machine ") && flags->given("node") && !is_power_command(command)) {
     const Result<> aimed = co_await aim_at_machine(context, flags->text("node"));
     if (!aimed.ok()) co_return fail(context, "finding the node", aimed.error());
   }

@@ -11,6 +11,7 @@
 #include "init/base/text.h"
 #include "init/io/path_file.h"
 #include "init/machine/boot_server.h"
+#include "init/machine/hardware/cards.h"
 #include "init/machine/kept_profile.h"
 #include "init/sys/device/pci.h"
 #include "init/sys/kernel/host_file.h"
@@ -139,6 +140,9 @@ io::Task<endpoint::Outcome<>> Appliance::look(schema::MachineReportRequest& into
     describe_hardware(root, *into.mutable_report()->mutable_hardware());
     describe_trust(root, into);
     describe_start(root, *into.mutable_report());
+    for (const hardware::Card& card : hardware::list_cards(root + "/")) {
+      if (card.wired) into.mutable_report()->add_wake_macs(card.mac);
+    }
     return true;
   };
   (void)co_await io::run_blocking(api_.loop_, work);
@@ -233,6 +237,7 @@ io::Task<void> Appliance::settings_changed() {
 }
 
 io::Task<endpoint::Outcome<>> Appliance::reboot(std::string why) {
+  co_await api_.arrange_next_start();
   const Result<control::Reply> done =
       co_await api_.ask({.verb = control::Verb::kEnd, .ending = control::Ending::kReboot, .reason = why});
   if (!done.ok()) co_return endpoint::rpc_error(done.error().message());

@@ -14,6 +14,7 @@
 #include "agent/machine/untried_image.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/machine.pb.h"
+#include "agent/schema/power.pb.h"
 #include "init/base/text.h"
 #include "init/control/ask.h"
 #include "init/machine/applied_document.h"
@@ -118,6 +119,8 @@ void MachineApi::serve(endpoint::Dispatcher& dispatcher) {
   dispatcher.add<Method::kMachineSlots>(loop_, [this](const MachineRequest&, const Call& call, auto& reply) { return slots(call.deadline().stop, reply); });
   dispatcher.add<Method::kMachineReboot>(loop_, [this](const auto& request, const Call& call, auto& reply) { return end(control::Ending::kReboot, request, call, reply); });
   dispatcher.add<Method::kMachinePoweroff>(loop_, [this](const auto& request, const Call& call, auto& reply) { return end(control::Ending::kPowerOff, request, call, reply); });
+  dispatcher.add<Method::kMachineColdStart>(loop_, std::bind_front(&MachineApi::cold_start, this));
+  dispatcher.add<Method::kClientWake>(loop_, std::bind_front(&MachineApi::follow_power_order, this));
   dispatcher.add<Method::kMachineUpload>(loop_, [this](const auto& request, const Call& call, auto& reply) { return upload(request, call.deadline().stop, reply); });
   dispatcher.add<Method::kMachineStage>(loop_, [this](const auto& request, const Call& call, auto& reply) { return stage(request, call.deadline().stop, reply); });
   dispatcher.add<Method::kMachineTry>(loop_, [this](const auto& request, const Call& call, auto& reply) {
@@ -189,6 +192,7 @@ io::Task<endpoint::Outcome<>> MachineApi::end(control::Ending ending, const sche
     const Outcome<std::string> returned = co_await node_.run({"slots", "return-try"}, call.deadline().stop);
     if (!returned.ok()) logger_.warn("this restart costs the image on trial one try", {{"error", returned.error().message()}});
   }
+  co_await arrange_next_start();
   const std::string why = request.reason().empty() ? std::string("over the API") : request.reason();
   control::Request wanted{.verb = control::Verb::kEnd, .ending = ending, .reason = std::format("{} ({})", why, call.identity().name())};
   const Result<control::Reply> done = co_await ask(wanted);

@@ -29,6 +29,8 @@ class MachineSlotsReply;
 class MachineUploadReply;
 class MachineUploadRequest;
 class MachineWipeRequest;
+class WakeAnswer;
+class WakeOrder;
 }  // namespace steppe::schema
 
 namespace steppe::machine_api {
@@ -48,6 +50,7 @@ class MachineApi {
       Bytes most;
     };
     std::function<io::Task<Result<>>(const kernel::Beneath& into, Fetch what, io::Deadline deadline)> fetch;
+    bool obeys_servers = false;  // The servers may order a cold start: the agent has ACLs, or machine_api = "open".
   };
 
   // Everything handed in outlives this.
@@ -100,6 +103,10 @@ class MachineApi {
   io::Task<Result<>> tell_machine_service();
   io::Task<bool> note_untried(std::stop_token stop);
   io::Task<bool> bless(std::stop_token stop);
+  // machine_power.cc
+  io::Task<void> arrange_next_start();
+  io::Task<Outcome<>> cold_start(const schema::MachineEndRequest& request, const Call& call, schema::MachineEndReply& reply);
+  io::Task<Outcome<>> follow_power_order(const schema::WakeOrder& order, const Call& call, schema::WakeAnswer& answer);
 
   io::Loop& loop_;
   log::Logger logger_;

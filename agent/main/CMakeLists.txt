@@ -9,7 +9,7 @@ steppe_room(agent/main
         agent/rpc agent/cluster/discover agent/cluster/connections agent/http agent/machine agent/raft agent/acl agent/cluster/gossip
         agent/lib/filter agent/state agent/server agent/server/access agent/server/core agent/server/keyring
         agent/monitoring/conditions agent/monitoring/notifications agent/server/restarts
-        agent/server/membership agent/server/nodes agent/os/profiles agent/os/rollout agent/os/netboot agent/client agent/client/alloc
+        agent/server/membership agent/server/nodes agent/os/power agent/os/profiles agent/os/rollout agent/os/netboot agent/client agent/client/alloc
         agent/client/api agent/client/context agent/client/fingerprint agent/client/link agent/client/store agent/fetch agent/maintenance
         agent/cli agent/cli/core agent/config agent/jobspec agent/telemetry drivers/api drivers/executor
         agent/ui agent/monitoring/metrics agent/client/containers agent/fetch/registry drivers/oci

@@ -280,6 +280,7 @@ Result<> Agent::prepare() {
     request.max_bytes = what.most;
     return machine_files_->fetch_file(into, std::move(request), deadline);
   };
+  machine.obeys_servers = settings_.acl.enabled || settings_.machine_open;
   machine_ = std::make_unique<machine_api::MachineApi>(*loop_, *processes_, logger_, std::move(machine));
   machine_->serve(dispatcher_);
   return listen();

@@ -136,6 +136,10 @@ Result<std::unique_ptr<ClusterRole>> ClusterRole::create(const Settings& setting
   role->conn_pool_ = std::make_unique<connections::Pool>(with.loop, with.network, io::system_rng(), with.logger,
                                                          with.router, std::move(connections));
   if (settings.server) STEPPE_TRY_VOID(role->open_server(std::move(failed)));
+  if (settings.server) {
+    role->power_ = power::serve_power(role->server_->core(), with.dispatcher, with.router, with.network,
+                                      role->rollouts_->conductor());
+  }
   with.ways.attach(*role->conn_pool_, role->server_.get());
   return role;
 }
@@ -441,6 +445,7 @@ io::Task<void> ClusterRole::stop() {
     health_->request_stop();
     rollouts_->request_stop();
     netboot_->request_stop();
+    power_->request_stop();
     data_->request_stop();
     co_await server_->stop();
     co_await members_->join();

@@ -13,6 +13,7 @@
 #include "agent/main/server_data.h"
 #include "agent/main/settings.h"
 #include "agent/os/netboot/service.h"
+#include "agent/os/power/power_endpoint.h"
 #include "agent/os/rollout/service.h"
 #include "agent/server/enrollment/member_duties.h"
 #include "agent/server/membership/raft_endpoint.h"
@@ -103,6 +104,7 @@ class ClusterRole {
   std::unique_ptr<HealthDuties> health_;
   std::unique_ptr<rollout::Service> rollouts_;
   std::unique_ptr<netboot::Service> netboot_;
+  std::unique_ptr<power::PowerEndpoint> power_;
   std::unique_ptr<server::MemberDuties> members_;
   bool restart_planned_ = false;
   std::vector<std::string> heard_servers_, found_servers_;  // by the last heartbeat, and by the last search

@@ -104,6 +104,7 @@ void ModelFleet::carry_out(Act act) {
     case Act::Kind::kHandOver:
       if (rng_.chance(4, 5)) elect();
       break;
+    case Act::Kind::kPowerCycle:
     case Act::Kind::kCheck:
     case Act::Kind::kEndCheck: break;
   }

@@ -139,6 +139,10 @@ def sqlite() -> None:
     STORAGE.image("library/sqlite:3", on_base("sqlite3", lambda _: None), {"Cmd": ["sqlite3"], "Env": [PATH]})
 
 
+def ipmitool() -> None:
+    STORAGE.image("library/debian:13-slim", on_base("ipmitool", lambda _: None), {"Cmd": ["sh"], "Env": [PATH]})
+
+
 def redis() -> None:
     def fill(tar: tarfile.TarFile) -> None:
         add(tar, "data/", uid=998, gid=998)
@@ -199,6 +203,7 @@ IMAGES: dict[str, tuple[str, Callable[[], None]]] = {
     "redis": ("library/redis:7", redis),
     "postgres": ("library/postgres:17", postgres),
     "sqlite": ("library/sqlite:3", sqlite),
+    "ipmitool": ("library/debian:13-slim", ipmitool),
     "haproxy": ("library/haproxy:3.0", haproxy),
     "wireguard": ("linuxserver/wireguard:latest", wireguard),
     "traefik": ("library/traefik:v3", traefik),

@@ -7,6 +7,8 @@ namespace steppe::cli {
 const Spec kOrigins{"origins", kSwitch, "print the settings of all sources and profiles, each with its origin"};
 namespace {
 
+const Spec kColdStart{"cold", kSwitch, "power it off instead, and have its clock's alarm switch it on a minute later"};
+
 std::vector<Command> machine_rows() {
   return {
       {"machine", "", "the machine itself, where the whole operating system is Steppe"},
@@ -52,7 +54,7 @@ std::vector<Command> machine_rows() {
       {"machine mounts", "", "list mounted file systems", {kJson}, machine_mounts},
       {"machine poweroff", "", "power the machine off, in order", {kReason}, machine_poweroff},
       {"machine processes", "", "list processes", {kJson}, machine_processes},
-      {"machine reboot", "", "reboot the machine, in order", {kReason}, machine_reboot},
+      {"machine reboot", "", "reboot the machine, in order", {kReason, kColdStart}, machine_reboot},
       {"machine report",
        "[path]",
        "write a file about the hardware, without secrets, for a bug report",

@@ -190,6 +190,7 @@ constexpr auto kWithDowngrade = [](SlotsChange& request, const Flags& flags) { r
 constexpr auto kWithReason = [](End& request, const Flags& flags) { request.set_reason(flags.text("reason")); };
 
 constexpr Change<End> kRebootVerb{"reboot", "taking the machine down", nullptr, nullptr, kWithReason}, kPoweroffVerb{"poweroff", "taking the machine down", nullptr, nullptr, kWithReason},
+    kColdStartVerb{"cold-start", "taking the machine down", nullptr, nullptr, kWithReason},
     kKexecVerb{"kexec", "taking the machine down", nullptr, nullptr, kWithReason};
 constexpr Change<SlotsChange> kBlessVerb{"bless", "blessing the image"}, kRevertVerb{"revert", "going back"},
     kTryVerb{"try", "trying the version", "version", [](SlotsChange& request, const std::string& word) { request.set_version(word); }, kWithDowngrade},
@@ -295,7 +296,7 @@ io::Task<int> machine_processes(Context& context, const Flags& flags) { return s
 io::Task<int> machine_time(Context& context, const Flags& flags) { return flags.given("set") ? set_time(context, flags) : show<schema::MachineTimeReply>(context, flags, "time"); }
 io::Task<int> machine_slots(Context& context, const Flags& flags) { return show<schema::MachineSlotsReply>(context, flags, "slots"); }
 
-io::Task<int> machine_reboot(Context& context, const Flags& flags) { return change(context, flags, kRebootVerb); }
+io::Task<int> machine_reboot(Context& context, const Flags& flags) { return change(context, flags, flags.on("cold") ? kColdStartVerb : kRebootVerb); }
 io::Task<int> machine_poweroff(Context& context, const Flags& flags) { return change(context, flags, kPoweroffVerb); }
 io::Task<int> machine_kexec(Context& context, const Flags& flags) { return change(context, flags, kKexecVerb); }
 io::Task<int> machine_bless(Context& context, const Flags& flags) { return change(context, flags, kBlessVerb); }

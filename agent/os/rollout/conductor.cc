@@ -200,6 +200,13 @@ io::Task<Outcome<>> Conductor::hand_over() {
   co_return Outcome<>();
 }
 
+io::Task<Outcome<>> Conductor::cycle_power(size_t member) {
+  Outcome<> cycled = endpoint::rpc_error("this server switches no machines");
+  if (power_cycle) cycled = co_await power_cycle(rules_->members()[member].row.node_id());
+  if (cycled.ok()) co_return cycled;
+  co_return co_await carry_out(rules_->power_cycle_failed(member, cycled.error().message(), now()));
+}
+
 io::Task<Outcome<>> Conductor::drain(NodeId node, size_t member) {
   Rehearsal rehearsal(core_.loop, core_.store,
                       {.now = core_.loop.wall(), .config = server::scheduler_config(core_.store.snapshot())});
@@ -219,6 +226,7 @@ io::Task<Outcome<>> Conductor::act(Act act) {
     case Act::Kind::kFault: return server::fault_node(core_, node);
     case Act::Kind::kCheck: return start_check(act.member);
     case Act::Kind::kEndCheck: return end_check(act.member);
+    case Act::Kind::kPowerCycle: return cycle_power(act.member);
     case Act::Kind::kHandOver: break;
   }
   return hand_over();
@@ -259,9 +267,12 @@ io::Task<Outcome<>> Conductor::carry_out(Step step) {
   Outcome<> done;
   // After a hand-over this server stores nothing any more.
   const auto last = std::ranges::stable_partition(step.acts, [](Act one) { return one.kind != Act::Kind::kHandOver; });
-  for (auto one = step.acts.begin(); done.ok() && one != last.begin(); ++one) done = co_await act(*one);
+  const auto cycles = std::ranges::stable_partition(step.acts.begin(), last.begin(),
+                                                    [](Act one) { return one.kind != Act::Kind::kPowerCycle; });
+  for (auto one = step.acts.begin(); done.ok() && one != cycles.begin(); ++one) done = co_await act(*one);
   if (done.ok() && (step.rollout || !step.members.empty())) done = co_await store(step);
   if (done.ok() && step.rollout) tell_schedulers();
+  for (auto one = cycles.begin(); done.ok() && one != cycles.end(); ++one) done = co_await act(*one);
   if (done.ok() && !last.empty()) done = co_await act(last.front());
   if (!done.ok()) rules_.reset();
   co_return done;

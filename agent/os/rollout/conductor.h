@@ -27,6 +27,8 @@ class Conductor {
   io::Task<endpoint::Outcome<>> tell(std::string id, Words words, io::Deadline deadline);
 
   std::vector<Seat> seats() const;
+  // Cycles the power of a node's machine. May be empty.
+  std::function<io::Task<endpoint::Outcome<>>(std::string node_id)> power_cycle;
 
  private:
   using Done = io::Task<endpoint::Outcome<>>;
@@ -42,6 +44,7 @@ class Conductor {
   Done start_check(size_t member);
   Done end_check(size_t member);
   Done hand_over();
+  Done cycle_power(size_t member);
   void tell_schedulers();
   Done conduct(server::DutyPass& pass);
   Done tidy_up(server::DutyPass& pass);

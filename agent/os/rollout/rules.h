@@ -23,6 +23,9 @@
 //   trial                             the machine has found the image good               lost
 //   soaking                           its gates have held for `soak` -> done             it goes back
 //
+// With `power_cycle`, a machine that is silent at the deadline of rebooting or trial has its power cycled instead, and
+// the deadline begins anew. That happens once a rollout, so this act is done after its row is stored.
+//
 // A node that goes back takes the same way with the order "revert", from leased to reverted. A lost node stays ineligible
 // and counts as unavailable until it is heard again, or an operator resumes without it.
 //
@@ -111,7 +114,7 @@ class Fleet {
 };
 
 struct Act {
-  enum class Kind : uint8_t { kDrain, kRelease, kFault, kCheck, kEndCheck, kHandOver } kind;
+  enum class Kind : uint8_t { kDrain, kRelease, kFault, kCheck, kEndCheck, kHandOver, kPowerCycle } kind;
   size_t member;
 };
 
@@ -141,6 +144,8 @@ class Rules {
   Step abort(Afterwards afterwards, Now now);
   // Aborts one whose profiles have changed, unless it is ending already.
   Step supersede(Now now);
+  // Loses the member at once, since its Act::kPowerCycle could not be done.
+  Step power_cycle_failed(size_t at, const std::string& why, Now now);
   // Ends a rollout that only awaits edge nodes, for a newer one that has all of them. Otherwise it does nothing.
   // One of profiles gives way to any other, because its machines catch up later.
   Step give_way(const std::vector<schema::RolloutNode>& newer, Now now);

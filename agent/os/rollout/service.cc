@@ -39,6 +39,8 @@ void Service::download_with(std::unique_ptr<client::ArtifactFetcher> fetcher, st
   parts_->channel.download_with(std::move(fetcher), std::move(scratch));
 }
 
+Conductor& Service::conductor() { return parts_->conductor; }
+
 void Service::start() {
   parts_->scope.spawn(parts_->driver->run(parts_->scope.token()));
   parts_->scope.spawn(parts_->channel.run(parts_->scope.token()));

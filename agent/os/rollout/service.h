@@ -36,6 +36,7 @@ class Service {
   void add_methods(endpoint::Dispatcher& dispatcher);
   // Without it, a channel can only be imported. `scratch`: a directory, made when it is needed.
   void download_with(std::unique_ptr<client::ArtifactFetcher> fetcher, std::string scratch);
+  Conductor& conductor();
   void start();
   void request_stop();
   // What it has proposed ends with the replica at the latest.

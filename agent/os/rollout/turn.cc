@@ -12,6 +12,10 @@ constexpr const char* kNodeIsGone = "the node is gone";
 
 std::string span_of(int64_t nanoseconds) { return format_duration(Duration(nanoseconds)); }
 
+std::string not_back(const schema::Rollout& rollout) {
+  return "it was not back on a good image after " + span_of(rollout.spec().lease_deadline());
+}
+
 bool is_untouched(const Member& member) { return member.phase <= Phase::kDraining && member.row.order() != "stage"; }
 
 // Returns why a profile's machine gives up its turn, or "".
@@ -272,7 +276,22 @@ void Rules::restarting(Fleet& fleet, size_t at, const Sight& sight) {
     return let_go(at, Phase::kReverted, tried ? why : "it started its old image again");
   }
   if (lost || !overdue(at, rollout_.spec().lease_deadline())) return;
-  lose(at, "it was not back on a good image after " + span_of(rollout_.spec().lease_deadline()));
+
+  // One whose heartbeats come is alive, and a task may be holding back its reboot.
+  if (rollout_.spec().power_cycle() && !sight.ready && !member.row.power_cycled()) {
+    member.row.set_power_cycled(true);
+    member.since = now_.mono;
+    step_.members.insert(at);
+    step_.acts.push_back({Act::Kind::kPowerCycle, at});
+    return note(at, "its power is cycled, because it has not come back");
+  }
+  lose(at, not_back(rollout_) + (member.row.power_cycled() ? ", even with a power cycle" : ""));
+}
+
+Step Rules::power_cycle_failed(size_t at, const std::string& why, Now now) {
+  now_ = now;
+  lose(at, std::format("{}, and its power could not be cycled: {}", not_back(rollout_), why));
+  return finish();
 }
 
 void Rules::soaking(Fleet& fleet, size_t at, const Sight& sight) {

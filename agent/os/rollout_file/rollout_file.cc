@@ -31,6 +31,8 @@ constexpr RolloutSetting kRolloutSettings[] = {
     {"drain-deadline", Takes::kSpan, "after which a drain is given up, and the rollout pauses (default 1h)"},
     {"drain-force", Takes::kYesNo, "end what still runs at that deadline instead"},
     {"lease-deadline", Takes::kSpan, "for each of fetching, staging, restarting and the trial (default 30m)"},
+    {"power-cycle", Takes::kYesNo,
+     "cycle the power of a machine that is not back by then, once, and wait as long again"},
     {"ignore-system-jobs", Takes::kYesNo, "do not wait for system jobs to run on the node again"},
     {"ignore-job-health", Takes::kYesNo, "do not look at the health of jobs"},
     {"check-job", Takes::kWord, "a parameterized batch job that has to succeed on each node"},

@@ -11,6 +11,7 @@
 #include "agent/schema/log.pb.h"
 #include "agent/schema/plan.pb.h"
 #include "agent/server/nodes/absent_nodes.h"
+#include "agent/server/nodes/wake_targets.h"
 #include "agent/server/nodes/lost_allocs.h"
 #include "agent/server/nodes/member_nodes.h"
 #include "agent/server/nodes/node_identities.h"
@@ -273,6 +274,7 @@ io::Task<endpoint::Outcome<uint64_t>> collect_garbage(Core& core, GcScope scope)
     for (const std::string& id : command.node_ids()) remember_absent_node(core.store.snapshot(), id, absent);
     const bool has_items = core.commands.allowed(absent.command()).ok();
     if (has_items && scope != GcScope::kForced && !absent.empty()) STEPPE_CO_TRY_VOID(co_await absent.commit(core));
+    STEPPE_CO_TRY_VOID(co_await remember_wake_targets(core, {command.node_ids().begin(), command.node_ids().end()}));
 
     for (const std::string& id : command.node_ids()) STEPPE_CO_TRY_VOID(co_await remember_in_member(core, *NodeId::parse(id)));
     STEPPE_CO_TRY(const state::Outcome done, co_await core.commands.propose(schema::LOG_GC_REAP, command));

@@ -104,12 +104,18 @@ Outcome<> check_registration_allowed(const state::Snapshot& snapshot) {
 
 io::Task<Outcome<>> JobEndpoint::dispatch(const schema::JobDispatchRequest& request, const Call& call,
                                           schema::JobDispatchReply& reply) {
+  return dispatch_avoiding(call.space(), "", request, reply);
+}
+
+io::Task<Outcome<>> JobEndpoint::dispatch_avoiding(std::string space, std::string avoided,
+                                                   const schema::JobDispatchRequest& request,
+                                                   schema::JobDispatchReply& reply) {
   if (request.job_id().empty()) co_return rpc_error("missing parameterized job ID");
   schema::LogJobRegister command;
   {
     const state::Snapshot snapshot = core_.store.snapshot();
     STEPPE_CO_TRY_VOID(check_registration_allowed(snapshot));
-    const auto view = snapshot.job(call.space(), request.job_id());
+    const auto view = snapshot.job(space, request.job_id());
     if (!view) co_return rpc_error("parameterized job not found");
     const schema::Job parent = view->decode();
     if (!model::is_parameterized(parent)) {
@@ -125,6 +131,12 @@ io::Task<Outcome<>> JobEndpoint::dispatch(const schema::JobDispatchRequest& requ
     if (answer_again(snapshot, parent, request, reply)) co_return Outcome<>();
     schema::Job& child = *command.mutable_job();
     child = make_child(core_, parent, request, priority);
+    if (!avoided.empty()) {
+      schema::Constraint& elsewhere = *child.add_constraints();
+      elsewhere.set_l_target("${node.unique.name}");
+      elsewhere.set_operand("!=");
+      elsewhere.set_r_target(avoided);
+    }
     // One that is periodic, too, is launched when its time comes.
     if (!model::is_periodic(child)) {
       *command.mutable_eval() =

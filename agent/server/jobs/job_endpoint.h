@@ -15,6 +15,10 @@ class JobEndpoint {
  public:
   explicit JobEndpoint(Core& core) : core_(core) {}
   void add_methods(endpoint::Dispatcher& dispatcher);
+  // Dispatches a job whose child does not run on a node of the name `avoided`. The leader switches machines by it.
+  io::Task<endpoint::Outcome<>> dispatch_avoiding(std::string space, std::string avoided,
+                                                  const schema::JobDispatchRequest& request,
+                                                  schema::JobDispatchReply& reply);
 
  private:
   template <endpoint::Method M>

@@ -60,7 +60,7 @@ function pageFor([section = "", id, tab]: string[]): Shown {
     case "allocations":
       return id ? Allocation : Jobs;
     case "clients":
-      return !id || id === "gpus" ? Nodes : id === "add" ? AddMachine : Node;
+      return !id || id === "gpus" || id === "power" ? Nodes : id === "add" ? AddMachine : Node;
     case "profiles":
       return id ? Profile : Profiles;
     case "edit-profile":

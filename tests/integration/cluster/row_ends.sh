@@ -77,13 +77,16 @@ in_team steppe log search salaries >found 2>&1
 expect "and no logs" not grep 'the salaries' found
 must steppe namespace delete team
 
-# The node and its member.
+# The node and its member. A controller or job belongs to the machine's name. machines/power.sh has a wake target's end.
+must steppe job run -detach /src/docs/examples/socket.nomad.hcl
+must steppe machine power set c1 -job socket -meta host=socket
+must steppe job stop -detach -purge socket
 must steppe volume delete -type host "$(query 'volumes?type=host' '.[0].ID')"
 power_off c1
 must steppe cluster member remove -yes c1
 
 # An administrator has made the first of these, and the cluster itself the second.
-owned='ACL.*|QuotaSpec|NodePool|JoinToken|Key|Session|Intention|Notification.*|SnapshotSchedule.*|Netboot.*|Channel|MachineProfile.*'
+owned='ACL.*|QuotaSpec|NodePool|JoinToken|Key|Session|Intention|Notification.*|SnapshotSchedule.*|Netboot.*|Channel|MachineProfile.*|PowerControl'
 own='Cluster.*|RootKey|SchedulerConfig|KeyMetadata|MemberMetadata|Condition|Index|Checksum|Total'
 rest() { steppe system gc && tables | grep -Ev "^($owned|$own) " | xargs; }
 # These are the switches of Connect names, homes and standby copies, and the server's own node with its introduction,

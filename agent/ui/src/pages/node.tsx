@@ -10,6 +10,7 @@ import { Ago, Bar, Card, Empty, Facts, Loaded, Notice, Page, Pairs, Status, Tabs
 import { Conditions } from "../parts/conditions";
 import { ContainerImages } from "../parts/container_images";
 import { DrainActions } from "../parts/drain";
+import { PowerSwitches } from "../parts/power";
 import { EdgeCard } from "../parts/edge";
 import { NodeMoves } from "../parts/volume_transfer";
 import { gpusOf, NodeGpus } from "../parts/gpus";
@@ -158,7 +159,14 @@ export default function NodePage({ path: [id = "", tab = ""] }: PageProps) {
       title={live.data?.Name ?? shortId(id)}
       above={[["Nodes", "clients"]]}
       status={live.data && nodeStatus(live.data)}
-      actions={live.data && <DrainActions nodes={[live.data]} />}
+      actions={
+        live.data && (
+          <>
+            <DrainActions nodes={[live.data]} />
+            {(isMachine || live.data.Status !== "ready") && <PowerSwitches name={live.data.Name} />}
+          </>
+        )
+      }
     >
       <Tabs
         at={nodeLink(id)}

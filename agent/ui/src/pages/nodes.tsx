@@ -8,6 +8,7 @@ import { DrainActions } from "../parts/drain";
 import { behindOf, OfflineSince, useFleet, versionsOf } from "../parts/edge";
 import { HeatMap } from "../parts/gpus";
 import { NodeLoad, RESOURCES, useHostStats } from "../parts/node_load";
+import { PowerList } from "../parts/power";
 import { Table, useSelection } from "../parts/table";
 import { nodeLink, useParameter } from "../router";
 import type { PageProps } from "../routes";
@@ -127,9 +128,9 @@ export default function Nodes({ path: [tab = ""] }: PageProps) {
         </a>
       }
     >
-      <Tabs at="clients" names={["All nodes", "GPUs"]} current={tab} />
+      <Tabs at="clients" names={["All nodes", "GPUs", "Power"]} current={tab} />
       <Loaded live={useNodes("?resources=true")} what="nodes">
-        {(nodes) => (tab ? <HeatMap nodes={nodes} /> : <NodeList nodes={nodes} />)}
+        {(nodes) => (tab === "power" ? <PowerList /> : tab ? <HeatMap nodes={nodes} /> : <NodeList nodes={nodes} />)}
       </Loaded>
     </Page>
   );

@@ -74,7 +74,7 @@ export function MachinePower({ node, wipePending }: { node: Node; wipePending: b
         kind="danger"
         allowed={allowed}
         ask={`Power off ${node.Name}?`}
-        text="It cannot be turned on again from here. Drain it first to move its tasks."
+        text="Power on needs wake-on-LAN, a controller or a job that works for it. Drain it first to move its tasks."
         fields={fields}
         run={({ reason }) => put(`${path}/poweroff`, { Reason: reason })}
         done="The machine powers off."
