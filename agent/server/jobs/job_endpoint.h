@@ -22,6 +22,10 @@ class JobEndpoint {
   void add_methods(endpoint::Dispatcher& dispatcher);
   // `nodes` outlives it. Without it no tag is looked up.
   void reach_nodes_by(endpoint::Caller& nodes) { nodes_ = &nodes; }
+  // Dispatches a job whose child does not run on a node of the name `avoided`. The leader switches machines by it.
+  io::Task<endpoint::Outcome<>> dispatch_avoiding(std::string space, std::string avoided,
+                                                  const schema::JobDispatchRequest& request,
+                                                  schema::JobDispatchReply& reply);
 
  private:
   template <endpoint::Method M>
