@@ -15,6 +15,9 @@ variable "bin" {
 variable "drivers" {
   default = "full" # or "minimal": for virtual machines and mini PCs, without the drivers of servers and old PCs, firmware and microcode
 }
+variable "intel_microcode" {
+  default = "none" # "all", which adds 22 MiB, or a pattern for FAMILY-MODEL-STEPPING, such as "06-be-*" for the N100
+}
 variable "encryption" {
   default = "auto" # "on" or "off": whether the image can encrypt and unlock disks; "auto" is "on" unless the drivers are "minimal"
 }
@@ -35,6 +38,9 @@ variable "board" {
 }
 variable "overlays" {
   default = "none" # "i2c", "spi" or "i2c,spi": the buses on a Raspberry Pi's pins
+}
+variable "poe_fan" {
+  default = "false" # "true": the fan of the PoE HAT of a Raspberry Pi 3 B+ or 4
 }
 
 # More extensions, each with "true".
@@ -71,6 +77,9 @@ variable "bluetooth" {
 variable "video" {
   default = "false" # USB cameras and capture sticks
 }
+variable "pi_power" {
+  default = "false" # the driver by which a Raspberry Pi's firmware reports undervoltage
+}
 variable "restic" {
   default = "false" # restic, with which the agent makes and restores backups
 }
@@ -96,7 +105,7 @@ kernel {
     minimal = ["virtio", "storage", "net-common", "usb", "fs", "watchdog", "container", "machine", "crypto"]
     full = [
       "virtio", "storage", "net-common", "usb", "fs", "watchdog", "container", "machine", "crypto", "storage-server", "storage-old", "net-more",
-      "xfs", "btrfs",
+      "xfs", "btrfs", "health-server",
     ]
   }[var.drivers]
   modules = var.arch == "amd64" && var.drivers == "full" ? ["bnx2x", "bnxt_en", "i40e", "ice", "mlx4_en", "mlx5_core"] : []
@@ -113,10 +122,20 @@ boot {
   bios    = var.arch == "amd64"
 
   raspberry_pi = var.arch == "arm64"
-  overlays     = { none = [], i2c = ["i2c"], spi = ["spi"], "i2c,spi" = ["i2c", "spi"], "spi,i2c" = ["i2c", "spi"] }[var.overlays]
+  overlays = [
+    for name in ["i2c", "spi", "poe"] : name if {
+      i2c = { none = false, i2c = true, spi = false, "i2c,spi" = true, "spi,i2c" = true }[var.overlays]
+      spi = { none = false, i2c = false, spi = true, "i2c,spi" = true, "spi,i2c" = true }[var.overlays]
+      poe = { "false" = false, "true" = true }[var.poe_fan]
+    }[name]
+  ]
   microcode "amd64-microcode" {
     enabled = var.arch == "amd64" && var.drivers == "full"
     files   = ["/usr/lib/firmware/amd-ucode/*.bin"]
+  }
+  microcode "intel-microcode" {
+    enabled = var.arch == "amd64" && var.intel_microcode != "none"
+    files   = ["/usr/lib/firmware/intel-ucode/${var.intel_microcode == "all" ? "*" : var.intel_microcode}"]
   }
 }
 
@@ -159,10 +178,10 @@ root {
   package "libuuid1" {
     files = ["/usr/lib/*-linux-gnu/libuuid.so.1*"]
   }
-  # What formats a large data partition, with its libraries. Only these images have the module.
+  # What formats and repairs a large data partition, with its libraries. Only these images have the module.
   package "xfsprogs" {
     enabled = var.arch == "arm64" || var.drivers == "full"
-    files   = ["/usr/sbin/mkfs.xfs"]
+    files   = ["/usr/sbin/mkfs.xfs", "/usr/sbin/xfs_repair"]
   }
   package "libinih1" {
     enabled = var.arch == "arm64" || var.drivers == "full"
@@ -523,6 +542,12 @@ extension "raid" {
   }
 }
 
+# Debian's kernel lacks the sensor rpi_volt. This driver is one of the kernel's staging tree, so it is not in the image.
+extension "pi-power" {
+  enabled = var.arch == "arm64" && { "false" = false, "true" = true }[var.pi_power]
+  modules = ["vchiq"]
+}
+
 extension "zram" {
   enabled = { "false" = false, "true" = true }[var.zram]
   modules = ["zram"]
@@ -671,6 +696,6 @@ hardening {
 }
 
 limits {
-  image     = var.board == "pi5" ? "96MiB" : var.arch == "arm64" ? "64MiB" : var.drivers == "minimal" ? "38MiB" : "48MiB" # Debian does not compress the kernel of arm64
+  image     = var.board == "pi5" ? "96MiB" : var.arch == "arm64" ? "64MiB" : var.intel_microcode != "none" ? "72MiB" : var.drivers == "minimal" ? "38MiB" : "48MiB" # Debian does not compress the kernel of arm64
   task_root = "8MiB"
 }

@@ -90,11 +90,44 @@ fdt set ${bus}/spidev@1 spi-max-frequency <125000000>
 else echo "steppe: the device tree has no SPI controller for the pins"
 fi
 )";
+// The firmware drives the fan's PWM. The kernel sets it by the processor's temperature: slow from 50 degrees, fast from 65.
+constexpr std::string_view kPoeOverlay = R"(fdt get value firmware /__symbols__ firmware
+fdt get value zone /__symbols__ cpu_thermal
+fdt resize 1000
+fdt mknode ${firmware} pwm
+fdt set ${firmware}/pwm compatible raspberrypi,firmware-poe-pwm
+fdt set ${firmware}/pwm "#pwm-cells" <2>
+fdt set ${firmware}/pwm phandle <0x7010>
+fdt mknode / pwm-fan
+fdt set /pwm-fan compatible pwm-fan
+fdt set /pwm-fan pwms <0x7010 0 80000>
+fdt set /pwm-fan cooling-levels <0 100 255>
+fdt set /pwm-fan "#cooling-cells" <2>
+fdt set /pwm-fan phandle <0x7011>
+fdt mknode ${zone}/trips warm
+fdt set ${zone}/trips/warm type active
+fdt set ${zone}/trips/warm temperature <50000>
+fdt set ${zone}/trips/warm hysteresis <5000>
+fdt set ${zone}/trips/warm phandle <0x7012>
+fdt mknode ${zone}/trips hot
+fdt set ${zone}/trips/hot type active
+fdt set ${zone}/trips/hot temperature <65000>
+fdt set ${zone}/trips/hot hysteresis <5000>
+fdt set ${zone}/trips/hot phandle <0x7013>
+fdt mknode ${zone} cooling-maps
+fdt mknode ${zone}/cooling-maps warm
+fdt set ${zone}/cooling-maps/warm trip <0x7012>
+fdt set ${zone}/cooling-maps/warm cooling-device <0x7011 0 1>
+fdt mknode ${zone}/cooling-maps hot
+fdt set ${zone}/cooling-maps/hot trip <0x7013>
+fdt set ${zone}/cooling-maps/hot cooling-device <0x7011 1 2>
+)";
 
 std::string card_script(const spec::TextList& overlays) {
   std::string script(overlays.empty() ? "" : kOpenDeviceTree);
   if (std::ranges::contains(overlays, "i2c")) script += kI2cOverlay;
   if (std::ranges::contains(overlays, "spi")) script += kSpiOverlay;
+  if (std::ranges::contains(overlays, "poe")) script += kPoeOverlay;
   return script.append(kCardScript);
 }
 

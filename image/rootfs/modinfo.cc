@@ -43,12 +43,12 @@ Result<std::string_view> find_modinfo(std::string_view file) {
 }
 
 void add_softdep(std::string_view value, ModuleInfo& info) {
-  bool first = false;
+  std::vector<std::string>* wishes = nullptr;
   for (const std::string_view word : split(value, ' ')) {
     if (word == "pre:" || word == "post:")
-      first = word == "pre:";
-    else if (first && !word.empty())
-      info.wishes_first.emplace_back(word);
+      wishes = word == "pre:" ? &info.wishes_first : &info.wishes_after;
+    else if (wishes != nullptr && !word.empty())
+      wishes->emplace_back(word);
   }
 }
 

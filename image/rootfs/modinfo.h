@@ -14,6 +14,7 @@ struct ModuleInfo {
   std::string name;                       // with '_'
   std::vector<std::string> depends;       // names, as the module's build found them
   std::vector<std::string> wishes_first;  // "softdep=pre:": names or aliases
+  std::vector<std::string> wishes_after;  // "softdep=post:"
   std::vector<std::string> aliases;
   std::vector<std::string> firmware;
   std::string vermagic;

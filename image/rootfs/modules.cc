@@ -135,7 +135,28 @@ Result<std::map<std::string, Module>> ModuleSet::select(const std::vector<std::s
     out.emplace(name, std::move(module));
     queue.insert(queue.end(), order.begin(), order.end());
   }
+
+  add_aliases_of_followers(out);
   return out;
+}
+
+// No device asks for a module such as ipmi_devintf. It takes the aliases of the drivers that it is to follow.
+void ModuleSet::add_aliases_of_followers(std::map<std::string, Module>& selected) const {
+  for (const auto& [name, module] : selected) {
+    const ModuleInfo& info = loaded_.at(name).info;
+    std::vector<std::string> wishes = info.wishes_after;
+    for (const std::string& need : module.needs) {
+      const std::vector<std::string>& further = loaded_.at(need).info.wishes_after;
+      wishes.insert(wishes.end(), further.begin(), further.end());
+    }
+
+    for (const std::string& wish : wishes) {
+      const auto follower = selected.find(plain_name(wish));
+      if (follower == selected.end() || follower->first == name) continue;
+      std::vector<std::string>& aliases = follower->second.aliases;
+      aliases.insert(aliases.end(), info.aliases.begin(), info.aliases.end());
+    }
+  }
 }
 
 std::string write_module_index(const std::map<std::string, Module>& modules) {

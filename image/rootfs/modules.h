@@ -52,6 +52,7 @@ class ModuleSet {
   Result<const Loaded*> load(const std::string& name);
   Result<> visit(const std::string& name, std::vector<std::string>& order, std::set<std::string>& open);
   std::vector<std::string> direct_needs(const ModuleInfo& info) const;
+  void add_aliases_of_followers(std::map<std::string, Module>& selected) const;
 
   const fs::Tree* tree_;
   std::string directory_;

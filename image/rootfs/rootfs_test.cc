@@ -110,6 +110,17 @@ TEST(Modules, OneFromOutsideTheTreeBringsWhatItNeeds) {
   EXPECT_FALSE(set->add("extra/text.ko", fs::make_content("text")).ok());
 }
 
+TEST(Modules, OneThatIsWishedAfterAnotherLoadsForTheSameDevices) {
+  using namespace std::string_literals;
+  const fs::Tree tree = kernel_tree();
+  auto set = ModuleSet::open(tree, "lib/modules/6.12");
+  ASSERT_TRUE(set->add("extra/after.ko", fs::make_content(module(info("after", "")))).ok());
+  ASSERT_TRUE(set->add("extra/card.ko", fs::make_content(module(info("card", "top", "alias=usb:v1*\0"s)))).ok());
+
+  EXPECT_FALSE(set->select({"card"})->contains("after"));
+  EXPECT_EQ(set->select({"card", "after"})->at("after").aliases, (std::vector<std::string>{"usb:v1*", "fs-top"}));
+}
+
 TEST(Modules, TheIndexIsWhatProcess1Reads) {
   const fs::Tree tree = kernel_tree();
   auto set = ModuleSet::open(tree, "lib/modules/6.12");

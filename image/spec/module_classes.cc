@@ -19,7 +19,7 @@ constexpr Patterns kStorage = {"nvme",      "nvme_core",  "vmd",        "ahci", 
                                "mmc_block", "hv_storvsc", "vmw_pvscsi", "xen_blkfront", "virtio_blk", "virtio_scsi",
                                "dm_mod",    "dm_verity",  "dm_crypt"};
 constexpr Patterns kStorageServer = {"megaraid_sas", "mpt3sas", "hpsa",    "smartpqi",
-                                     "aacraid",      "arcmsr",  "qla2xxx", "lpfc"};
+                                     "aacraid",      "arcmsr",  "qla2xxx", "lpfc",     "mpi3mr"};
 constexpr Patterns kStorageOld = {"mptspi",   "mptsas",   "sym53c8xx", "isci",        "mvsas",        "sata_nv",     "sata_via",
                                   "sata_sil", "sata_sil24", "pata_amd", "pata_atiixp", "pata_jmicron", "pata_marvell"};
 constexpr Patterns kNetMore = {"alx",        "atl1c",  "atl1e",   "sky2", "forcedeth", "atlantic",   "bnx2", "be2net", "asix",
@@ -69,6 +69,10 @@ constexpr Patterns kMachine = {"efi_pstore", "dmi_sysfs",         "tpm_tis",    
                                "hwmon",      "rtc_cmos",          "evdev",        "vmgenid",  "i2c_i801",
                                "i2c_piix4",  "jitterentropy_rng", "drbg",         "hv_utils",
                                "hyperv_keyboard", "i2c_dev",      "drivetemp"};
+// The memory controllers of the last fifteen years, and the management controller's interface.
+constexpr Patterns kHealthServer = {"amd64_edac", "edac_mce_amd", "i7core_edac",  "sb_edac",   "skx_edac",
+                                    "i10nm_edac", "ie31200_edac", "igen6_edac",   "pnd2_edac", "ipmi_si",
+                                    "ipmi_ssif",  "ipmi_devintf", "acpi_ipmi"};
 constexpr Patterns kXfs = {"xfs"};
 constexpr Patterns kBtrfs = {"btrfs"};
 constexpr Patterns kDisplay = {"virtio_gpu",     "simpledrm",        "bochs", "drm",
@@ -79,14 +83,15 @@ constexpr Patterns kCrypto = {"aesni_intel",      "sha256_ssse3", "sha512_ssse3"
 
 // Of arm64. What is built into that kernel (TPM, buttons, most clocks, the PCI bridge of a Raspberry Pi) is not named.
 constexpr Patterns kWatchdogArm = {"sbsa_gwdt", "arm_smc_wdt", "sp805_wdt", "dw_wdt", "bcm2835_wdt", "wdat_wdt", "i6300esb", "softdog"};
-constexpr Patterns kMachineArm = {"efi_pstore", "arm_smccc_trng", "cppc_cpufreq", "cpufreq_*", "evdev", "gpio_keys", "hv_utils", "i2c_dev", "drivetemp"};
+constexpr Patterns kMachineArm = {"efi_pstore", "arm_smccc_trng", "cppc_cpufreq", "cpufreq_*", "evdev", "gpio_keys", "hv_utils", "i2c_dev", "drivetemp",
+                                  "ipmi_si",    "ipmi_ssif",      "ipmi_devintf", "acpi_ipmi"};
 constexpr Patterns kCryptoArm = {"aes_ce_cipher", "aes_ce_blk",  "aes_ce_ccm",   "aes_neon_blk", "sha1_ce",      "sha2_ce",    "sha256_arm64",
                                  "sha512_ce",     "ghash_ce",    "crct10dif_ce", "polyval_ce",   "xts",          "gf128mul"};
 constexpr Patterns kBoards = {"sdhci_iproc",     "bcm2835",          "genet",           "mdio_bcm_unimac", "bcm7xxx",      "broadcom",
                               "smsc95xx",        "lan78xx",          "dwc2",            "xhci_plat_hcd",   "phy_generic",  "reset_raspberrypi",
                               "bcm2711_thermal", "bcm2835_thermal",  "bcm2835_rng",     "iproc_rng200",    "i2c_bcm2835",  "raspberrypi_cpufreq",
                               "nvmem_rmem",      "fixed",            "gpio_regulator",  "microchip",       "smsc",         "spi_bcm2835",
-                              "pwm_bcm2835",     "spidev"};
+                              "pwm_bcm2835",     "spidev",           "pwm_fan",         "pwm_raspberrypi_poe"};
 constexpr Patterns kPi5 = {"sdhci_brcmstb", "gpio_brcmstb", "pinctrl_brcmstb_bcm2712", "irq_bcm2712_mip", "rp1_pci",
                            "clk_rp1",       "pinctrl_rp1",  "macb",                    "dwc3",            "i2c_designware_platform"};
 
@@ -105,12 +110,13 @@ constexpr ModuleClass kClasses[] = {
     {"watchdog", "hardware watchdogs, and softdog for machines without one", kWatchdog},
     {"container", "bridges, tunnels, packet filter, traffic control", kContainer},
     {"machine", "firmware, sensors, TPM, clock, requests of Hyper-V", kMachine},
+    {"health-server", "counters of ECC errors, and IPMI", kHealthServer},
     {"display", "a console on a screen", kDisplay},
     {"crypto", "the processor's instructions for ciphers and digests", kCrypto},
     {"watchdog-arm", "hardware watchdogs of arm64, and softdog", kWatchdogArm},
     {"machine-arm", "firmware, chance, clock speed and buttons of arm64, requests of Hyper-V", kMachineArm},
     {"crypto-arm", "instructions of arm64 for ciphers and digests", kCryptoArm},
-    {"boards", "Raspberry Pi: cards, network, USB, sensors", kBoards},
+    {"boards", "Raspberry Pi: cards, network, USB, sensors, the PoE HAT's fan", kBoards},
     {"pi5", "Raspberry Pi 5: its SD controller and the RP1 with network and USB", kPi5},
 };
 

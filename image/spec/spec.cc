@@ -122,7 +122,7 @@ void read_boot(Body& body, const Place& place, Spec& spec) {
   if (spec.boot.raspberry_pi && x86) body.bad("raspberry_pi", "a Raspberry Pi needs an arm64 image");
   body.texts("overlays", spec.boot.overlays);
   for (const std::string& name : spec.boot.overlays) {
-    if (name != "i2c" && name != "spi") body.bad("overlays", std::format("no overlay is named \"{}\"; there are i2c and spi", name));
+    if (name != "i2c" && name != "spi" && name != "poe") body.bad("overlays", std::format("no overlay is named \"{}\"; there are i2c, spi and poe", name));
   }
   if (!spec.boot.overlays.empty() && !spec.boot.raspberry_pi) body.bad("overlays", "they are for a Raspberry Pi");
   body.labelled("microcode", [&](Body& inner, const std::string& name) {

@@ -21,6 +21,7 @@ constexpr ExtensionHint kExtensionHints[] = {
     {"sdio:*v02D0*", "wifi"},  // Broadcom, as on a Raspberry Pi
     {"usb:*icE0isc01ip01*", "bluetooth"},
     {"usb:*ic0Eisc*", "video"},
+    {"of:*Cbrcm,bcm283*-vchiq*", "pi-power"},
 };
 
 }  // namespace
@@ -36,7 +37,7 @@ std::optional<std::vector<std::string>> chosen_extensions(const std::string& roo
 
 std::set<std::string> suggested_extensions(const std::string& root) {
   std::set<std::string> suggested;
-  for (const std::string_view bus : {"pci", "usb", "sdio"}) {
+  for (const std::string_view bus : {"pci", "usb", "sdio", "platform"}) {
     const std::string devices = std::format("{}sys/bus/{}/devices", root, bus);
     for (const std::string& device : io::list_path(devices).value_or(std::vector<std::string>())) {
       const std::string alias =

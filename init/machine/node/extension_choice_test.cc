@@ -38,6 +38,9 @@ TEST_F(ExtensionChoice, SuggestsByVendorAndClass) {
   put("sys/bus/pci/devices/wireless/modalias", "pci:v00008086d00002723sv00008086sd00000084bc02sc80i00\n");
   put("sys/bus/pci/devices/radeon/modalias", "pci:v00001002d000073BFsv00001002sd00000E3Abc03sc00i00\n");
   EXPECT_EQ(suggested_extensions(root_ + "/"), (std::set<std::string>{"amdgpu", "wifi"}));
+
+  put("sys/bus/platform/devices/fe00b840.mailbox/modalias", "of:NmailboxT(null)Cbrcm,bcm2835-vchiq\n");
+  EXPECT_TRUE(suggested_extensions(root_ + "/").contains("pi-power"));
 }
 
 }  // namespace

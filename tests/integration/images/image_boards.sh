@@ -32,7 +32,7 @@ boards() {
 extensions() {
   local variable words=()
   for variable in arch=arm64 "board=$1" gpu=all wifi=all \
-    {shares,tools,java,qemu,kvm,raid,zram,binfmt,ceph,filesystems,bluetooth,video,restic,guest_agent}=true; do
+    {shares,tools,java,qemu,kvm,raid,zram,binfmt,ceph,filesystems,bluetooth,video,restic,guest_agent,pi_power}=true; do
     words+=(-var "$variable")
   done
   cp /src/image/steppe.arm64*.lock "$work/"

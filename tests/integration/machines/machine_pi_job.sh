@@ -57,9 +57,9 @@ agent {
   }
 }
 HCL
-new_card product -var overlays=i2c,spi
+new_card product -var overlays=i2c,spi -var poe_fan=true
 loader_chooses "U-Boot starts the first side" 2
-python3 - "$work/pl011" <<'PY' && ok "with I2C and SPI in its device tree" || bad "with I2C and SPI in its device tree"
+python3 - "$work/pl011" <<'PY' && ok "with I2C, SPI and the PoE fan in its device tree" || bad "with I2C, SPI and the PoE fan in its device tree"
 import sys
 from image_drivers import read_tree
 shown = open(sys.argv[1], "rb").read()
@@ -68,6 +68,8 @@ spi = "/soc/spi@7e204000"
 assert nodes["/soc/i2c@7e804000"]["status"] == nodes[spi]["status"] == b"okay\0"
 assert nodes[spi + "/spidev@1"]["reg"] == b"\0\0\0\1"
 assert nodes[spi]["pinctrl-0"] == nodes[nodes["/__symbols__"]["spi0_gpio7"][:-1].decode()]["phandle"]
+assert nodes["/pwm-fan"]["pwms"][:4] == nodes["/soc/firmware/pwm"]["phandle"]
+assert nodes["/thermal-zones/cpu-thermal/cooling-maps/hot"]["cooling-device"][:4] == nodes["/pwm-fan"]["phandle"]
 PY
 
 start_kernel

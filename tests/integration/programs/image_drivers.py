@@ -16,6 +16,7 @@ from pathlib import Path
 PCI = {
     "8086:2918": "lpc_ich", "8086:8c5c": "lpc_ich", "8086:1c02:010601": "ahci", "144d:a808:010802": "nvme",
     "8086:9a0b": "vmd", "1000:005d": "megaraid_sas", "1000:0079": "megaraid_sas", "1000:0072": "mpt3sas",
+    "1000:00a5": "mpi3mr",
     "1000:0097": "mpt3sas", "103c:323a:010400": "hpsa", "9005:028f": "smartpqi", "1000:0030": "mptspi",
     "1000:0054": "mptsas", "1000:0012:010000": "sym53c8xx", "8086:1d6b": "isci", "10de:03f6": "sata_nv",
     "1912:0014:0c0330": "xhci_pci_renesas", "10ec:8168": "r8169", "10ec:8125": "r8169", "8086:15b8": "e1000e",
@@ -62,6 +63,9 @@ def check_pc(lib: Path) -> list[str]:
             if not any(name == module and (alias.startswith(start) or fnmatch.fnmatchcase(whole, alias))
                        for alias, name in aliases):  # fmt: skip
                 faults.append(f"{bus} {ids} does not resolve to {module}")
+    for module in ("ipmi_si", "ipmi_devintf"):
+        if not any(name == module and fnmatch.fnmatchcase("acpi:IPI0001:", alias) for alias, name in aliases):
+            faults.append(f"a management controller does not load {module}")
     for path in lib.glob("modules/**/*.ko"):
         for found in re.findall(rb"\0firmware=([^\0]+)", path.read_bytes()):
             name = found.decode()
