@@ -9,10 +9,13 @@
 #include "agent/schema/codec.h"
 #include "agent/tls/mutual.h"
 #include "agent/tls/service_mesh.h"
+#include "init/base/text.h"
 #include "init/io/path_file.h"
 #include "init/machine/join_token.h"
 #include "init/sys/device/interfaces.h"
+#include "init/sys/device/network_cards.h"
 #include "init/sys/kernel/beneath.h"
+#include "init/sys/kernel/host_file.h"
 
 namespace steppe::enrollment {
 namespace {
@@ -72,11 +75,28 @@ Result<> write_enrollment(const std::string& data_dir, const schema::Enrollment&
   return directory.write(kFileName, as_bytes(schema::write_json(enrollment)), 0600, kernel::Beneath::Sync::kYes);
 }
 
+// In a network namespace, /sys may show the cards of the host, which all its namespaces have in common.
+static std::vector<std::string> lasting_cards(const std::vector<device::Interface>& links) {
+  constexpr size_t kMostCardsSent = 8;
+  std::vector<device::NetworkCard> cards = device::network_cards();
+  std::erase_if(cards, [&](const device::NetworkCard& card) {
+    const auto link = std::ranges::find(links, card.name, &device::Interface::name);
+    const std::string shown = kernel::read_host_file("/sys/class/net/" + card.name + "/address").value_or("");
+    return card.origin == device::NetworkCard::Origin::kMadeUp || link == links.end() || link->hardware != trim(shown);
+  });
+
+  std::vector<std::string> addresses = device::identifying_addresses(cards);
+  addresses.resize(std::min(addresses.size(), kMostCardsSent));
+  return addresses;
+}
+
 Applicant this_host(std::string name, std::vector<std::string> configured) {
   Applicant who{.name = std::move(name), .required = std::move(configured)};
   who.required.insert(who.required.begin(), {"localhost", "127.0.0.1", "::1", who.name});
 
-  for (const device::Interface& card : device::enumerate_with_routes().value_or(std::vector<device::Interface>())) {
+  const auto links = device::enumerate_with_routes().value_or(std::vector<device::Interface>());
+  who.cards = lasting_cards(links);
+  for (const device::Interface& card : links) {
     for (const device::InterfaceAddress& address : card.addresses) {
       const bool main = card.default_route && &address == card.addresses.data();
       if (!address.link_local) (main ? who.required : who.optional).push_back(address.text);
@@ -112,6 +132,7 @@ Result<Application> renewal(const Applicant& who, schema::Enrollment current) {
   request.set_name(who.name);
   request.set_node_pool(who.node_pool);
   request.set_hardware(who.hardware);
+  request.mutable_cards()->Assign(who.cards.begin(), who.cards.end());
   request.set_unattended(who.unattended);
   request.set_follows_grants(true);
   request.set_generation(current.grant().authority().generation());

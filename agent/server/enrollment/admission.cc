@@ -29,10 +29,21 @@ bool joins_unattended(const schema::EnrollRequest& request, const schema::JoinTo
   return request.follows_grants() ? request.unattended() : token.expires() == 0;
 }
 
+// Some firmware gives all boards one serial number, or none, so the network cards have the last word. An edge node is
+// often switched off, and so is replaced only by a machine that has one of its cards.
+bool cards_allow_return(const schema::ClusterMember& former, const schema::EnrollRequest& request) {
+  if (former.cards().empty()) return !former.edge();
+
+  // An older agent names no cards, so only a serial number speaks for it.
+  if (request.cards().empty()) return !former.edge() && !former.hardware().empty();
+  return std::ranges::find_first_of(former.cards(), request.cards()) != former.cards().end();
+}
+
 bool is_same_machine(const schema::ClusterMember& former, const schema::EnrollRequest& request,
                      const schema::JoinTokenRecord& token) {
   const bool same_token = former.token_id() == token.id();
   if (!joins_unattended(request, token) || (!same_token && former.role() != request.role())) return false;
+  if (!cards_allow_return(former, request)) return false;
 
   // Older servers did not record the token, and older agents do not name their hardware.
   const bool may_be_its_token = same_token || (former.token_id().empty() && token.expires() == 0);

@@ -18,6 +18,8 @@ using endpoint::Outcome;
 
 constexpr size_t kMemberSecretSize = 64;
 constexpr size_t kLongestHardware = 128;
+constexpr int kMostMemberCards = 16;
+constexpr size_t kCardTextSize = 17;
 constexpr size_t kLongestAppliedName = 300;  // has room for the suffix that makes a name unique
 constexpr Duration kTimeToLeave = std::chrono::seconds(10);  // a host that leaves stops its agent after the removal
 
@@ -78,6 +80,7 @@ void complete_record(Core& core, const schema::EnrollRequest& request, schema::C
 
   row.set_follows_grants(request.follows_grants());
   row.set_hardware(request.hardware());
+  if (!request.cards().empty()) *row.mutable_cards() = request.cards();
   row.set_unattended(request.unattended());
 }
 
@@ -179,6 +182,9 @@ Outcome<> check_application(const schema::EnrollRequest& request) {
   if (request.name().size() > kLongestAppliedName) return check_member_name(request.name());
   if (request.hardware().size() > kLongestHardware)
     return endpoint::bad_request("Hardware: expected at most 128 bytes");
+  const auto is_card = [](const std::string& card) { return card.size() == kCardTextSize; };
+  if (request.cards_size() > kMostMemberCards || !std::ranges::all_of(request.cards(), is_card))
+    return endpoint::bad_request("Cards: expected at most 16 MAC addresses");
   if (request.names_size() > enrollment::kMostNames || !std::ranges::all_of(request.names(), enrollment::may_request))
     return endpoint::bad_request("Names: expected at most 64 IP addresses and DNS names, none of them below .nomad");
   return check_agent_role(request.role());

@@ -207,6 +207,19 @@ TEST_F(Grants, ADisklessMachineStaysOneMember) {
   EXPECT_NE(join({.name = "a", .hardware = "another", .unattended = true}).grant.name(), "a");
 }
 
+TEST_F(Grants, ANewcomerWithOtherCardsLeavesAnAbsentMemberAlone) {
+  const std::string first = "02:00:5e:10:00:01", second = "02:00:5e:10:00:02", third = "02:00:5e:10:00:03";
+  const auto name_with = [&](std::vector<std::string> cards) {
+    let_nodes_go_down();
+    return join({.name = "a", .hardware = "one for all", .unattended = true, .cards = std::move(cards)}).grant.name();
+  };
+
+  EXPECT_EQ(name_with({first}), "a");
+  const std::string other = name_with({second});
+  EXPECT_TRUE(other.starts_with("a-")) << other;
+  EXPECT_EQ(name_with({first, third}), "a") << "one card in common is enough";
+}
+
 TEST_F(Grants, AnOperatorAdmitsAReplacement) {
   const Agent by_token = join({.name = "a", .node_pool = "edge"});
   const Agent before = join({.name = "b"});
