@@ -8,6 +8,7 @@
 #include <format>
 
 #include "agent/cli/core/command.h"
+#include "agent/cli/core/node_lookup.h"
 #include "agent/lib/shell/shell_words.h"
 #include "agent/schema/netboot.pb.h"
 #include "init/base/text.h"
@@ -131,6 +132,23 @@ io::Task<int> netboot_forget(Context& context, const Flags& flags) {
                                     "forgetting the machine", "The machine is unknown at its next start");
 }
 
+io::Task<int> netboot_offer(Context& context, const Flags& flags) {
+  if (flags.words().size() != 1) co_return misused(context, kOneMachine);
+  Result<std::string> machine = flags.words()[0];
+  if (!machine->contains(':') && !machine->starts_with("mac-"))
+    machine = co_await node_by_name_or_id(context, *machine);
+  if (!machine.ok()) co_return fail(context, "finding the node", machine.error());
+
+  const std::string path = std::format("/v1/netboot/machine/{}/offer", http::percent_encode(*machine));
+  if (flags.on("cancel"))
+    co_return co_await netboot_delete(context, path, "withdrawing the offer", "The machine is left to its disk again");
+
+  const Result<> done = co_await context.put_into(path, {}, schema::NetbootChangeRequest(), nullptr);
+  if (!done.ok()) co_return fail(context, "offering the network", done.error());
+  context.ui().line("The servers answer the machine's firmware until it has joined again; then it is left to its disk");
+  co_return 0;
+}
+
 io::Task<int> decide_on_machine(Context& context, const Flags& flags, std::string machine) {
   const std::string verb = context.command().substr(context.command().rfind(' ') + 1);
   schema::NetbootChangeRequest request;
@@ -202,6 +220,13 @@ io::Task<int> netboot_machines(Context& context, const Flags& flags) {
   }
   context.ui().line(waiting.size() == 1 ? "No machine waits" : table(waiting));
   if (known.size() > 1) context.ui().line("\n" + table(known));
+
+  std::vector<Row> installed{{"Installed Node", "Machine", "Next Start"}};
+  for (const schema::NetbootInstalled& one : reply.installed()) {
+    installed.push_back({one.name(), verbose || one.ids().empty() ? netboot_list(one.ids()) : one.ids(0),
+                         one.offered() ? "network" : "its disk"});
+  }
+  if (installed.size() > 1) context.ui().line("\n" + table(installed));
   co_return 0;
 }
 
@@ -286,6 +311,11 @@ std::vector<Command> netboot_commands() {
       {"netboot key remove", "", "admit nobody by a key", {}, netboot_key_remove},
       {"netboot machines", "", "list those that wait, and those that are decided on",
        std::vector<Spec>{json, {"verbose", kSwitch, "all addresses, and the UUID"}}, netboot_machines},
+      {"netboot offer",
+       "<node or address>",
+       "let an installed machine start over the network once more",
+       {{"cancel", kSwitch, "leave it to its disk again"}},
+       netboot_offer},
       {"netboot proxy", "<network>", "run dnsmasq on this host, as proxy DHCP for a network without a server", of_proxy,
        netboot_proxy},
       {"netboot status", "", "show what is offered, and where", {json}, netboot_status},

@@ -85,6 +85,24 @@ Outcome<std::vector<std::string>> ids_of(const schema::NetbootAsk& ask) {
   return ids;
 }
 
+// Returns the ids of the cards that tell the machine from others. An older image does not say which they are.
+std::vector<std::string> naming_ids(const schema::NetbootAsk& ask, const std::vector<std::string>& ids) {
+  const bool says = ask.naming_macs() > 0 && ask.naming_macs() <= ask.macs_size();
+  return {ids.begin(), ids.begin() + (says ? ask.naming_macs() : ask.macs_size())};
+}
+
+// `name` is a node's id or a MAC address.
+Outcome<InstalledMachine> installed_machine_named(const state::Snapshot& snapshot, const std::string& name) {
+  std::optional<InstalledMachine> found = installed_node(snapshot, name);
+  if (!found) found = installed_by_cards(snapshot, {machine_id(name).value_or("")});
+  if (found) return *std::move(found);
+
+  return endpoint::Failure(404, Code::kNotFound,
+                           std::format("\"{}\" is no installed machine, so the servers do not leave it to its disk: "
+                                       "`steppe netboot machines` lists those that they do",
+                                       name.substr(0, 64)));
+}
+
 // As a machine calls itself that nobody has named.
 std::string name_by_cards(const std::vector<std::string>& ids) {
   std::string digits = std::ranges::min(ids).substr(4);
@@ -195,6 +213,7 @@ io::Task<Outcome<>> NetbootEndpoint::list(const schema::EmptyRequest&, const Cal
     if (!rule_for(snapshot, ids, machine.public_key)) *reply.add_waiting() = std::move(machine.shown);
   }
   for (schema::NetbootRule& rule : stored_rules(snapshot)) *reply.add_rules() = std::move(rule);
+  for (InstalledMachine& machine : installed_machines(snapshot)) *reply.add_installed() = std::move(machine.shown);
   co_return Outcome<>();
 }
 
@@ -272,6 +291,26 @@ io::Task<Outcome<>> NetbootEndpoint::forget(const Change& request, const Call&, 
   STEPPE_CO_TRY(const std::string id, machine_id(request.machine()));
   if (!core_.store.snapshot().item(tables::kNetbootRules, id)) co_return endpoint::not_found("machine");
   co_return co_await server::ItemBatch().erase(tables::kNetbootRules, id).commit(core_, *reply.mutable_meta());
+}
+
+io::Task<Outcome<>> NetbootEndpoint::offer(const Change& request, const Call& call, schema::GenericReply& reply) {
+  const state::Snapshot snapshot = core_.store.snapshot();
+  if (!stored_settings(snapshot)) co_return bad_request("network boot is off: `steppe netboot enable` turns it on");
+  STEPPE_CO_TRY(const InstalledMachine machine, installed_machine_named(snapshot, request.machine()));
+
+  server::ItemBatch batch;
+  batch.put(tables::kNetbootOffers, machine.shown.node_id(), machine.boot_id);
+  STEPPE_CO_TRY_VOID(co_await batch.commit(core_, *reply.mutable_meta()));
+  core_.log.info("a machine is offered the network", {{"node", machine.shown.name()}, {"by", call.identity().name()}});
+  co_return Outcome<>();
+}
+
+io::Task<Outcome<>> NetbootEndpoint::withdraw(const Change& request, const Call&, schema::GenericReply& reply) {
+  STEPPE_CO_TRY(const InstalledMachine machine, installed_machine_named(core_.store.snapshot(), request.machine()));
+
+  server::ItemBatch batch;
+  batch.erase(tables::kNetbootOffers, machine.shown.node_id());
+  co_return co_await batch.commit(core_, *reply.mutable_meta());
 }
 
 Outcome<schema::NetbootAnswer> NetbootEndpoint::let_wait(const schema::NetbootAskRequest& request,
@@ -360,14 +399,19 @@ io::Task<Outcome<>> NetbootEndpoint::ask(const schema::NetbootAskRequest& reques
     }
   }
   const std::optional<schema::NetbootRule> rule = rule_for(snapshot, ids, ask.public_key());
+  const std::vector<std::string> naming = naming_ids(ask, ids);
+  const std::optional<InstalledMachine> installed = installed_by_cards(snapshot, naming);
+  if (installed && disk_waits_.holds_back(installed->shown.node_id(), ask.public_key(), core_.loop.now()))
+    co_return refuse("this machine is installed, so its disk gets 3 minutes to appear");
+
   if (rule ? rule->verdict() == kDenied : key.empty()) {
-    if (std::string why = refusal_to_start(snapshot, *settings, ids); !why.empty()) co_return refuse(std::move(why));
+    if (std::string why = refusal_to_admit(snapshot, *settings, ids); !why.empty()) co_return refuse(std::move(why));
     STEPPE_CO_TRY(reply, let_wait(request, ids));
     co_return Outcome<>();
   }
   const bool approved = rule && rule->approved_key() == ask.public_key(), as_server = approved && rule->server();
   schema::NetbootIdentity identity = settings->identity();
-  identity.set_name(name_by_cards(ids));
+  identity.set_name(name_by_cards(naming));
   if (rule) identity.MergeFrom(rule->identity());
   schema::NetbootDocuments documents;
   STEPPE_CO_TRY(*documents.mutable_machine(), co_await document_for(identity, as_server, "15m"));
@@ -396,6 +440,8 @@ void NetbootEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
   methods.add<Method::kNetbootApprove>(&NetbootEndpoint::approve);
   methods.add<Method::kNetbootDeny>(&NetbootEndpoint::deny);
   methods.add<Method::kNetbootForget>(&NetbootEndpoint::forget);
+  methods.add<Method::kNetbootOffer>(&NetbootEndpoint::offer);
+  methods.add<Method::kNetbootWithdraw>(&NetbootEndpoint::withdraw);
   methods.add<Method::kNetbootAsk>(&NetbootEndpoint::ask);
 }
 

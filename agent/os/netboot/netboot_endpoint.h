@@ -5,6 +5,7 @@
 
 #include "agent/endpoint/dispatcher.h"
 #include "agent/os/netboot/image_files.h"
+#include "agent/os/netboot/installed_machines.h"
 #include "agent/os/netboot/waiting_room.h"
 #include "agent/schema/log.pb.h"
 #include "agent/schema/netboot.pb.h"
@@ -16,6 +17,7 @@ namespace steppe::netboot {
 //
 //   the machine                                  is          and gets
 //   has a wrong enrolment key, or is denied      refused
+//   is installed, and has only begun to ask      refused     time for its disk to come
 //   has the public key that was approved         admitted    a token; with `server`, the key that servers share
 //   says an id that is allowed                   admitted    a token: ids prove nothing
 //   has the enrolment key                        admitted    a token
@@ -47,6 +49,8 @@ class NetbootEndpoint {
   Done approve(const Change& request, const Call& call, schema::NetbootRuleReply& reply);
   Done deny(const Change& request, const Call& call, schema::NetbootRuleReply& reply);
   Done forget(const Change& request, const Call& call, schema::GenericReply& reply);
+  Done offer(const Change& request, const Call& call, schema::GenericReply& reply);
+  Done withdraw(const Change& request, const Call& call, schema::GenericReply& reply);
   Done ask(const schema::NetbootAskRequest& request, const Call& call, schema::NetbootAnswer& reply);
 
   io::Task<endpoint::Outcome<schema::NetbootImage>> image_to_offer(std::string name);
@@ -64,6 +68,7 @@ class NetbootEndpoint {
   const size_t server_target_;
   const Describe describe_;
   WaitingRoom waiting_;
+  DiskWaits disk_waits_;
 };
 
 }  // namespace steppe::netboot

@@ -140,6 +140,14 @@ class Netboot : public testing::Test {
     command.put(tables::kImages, digest, image);
     ASSERT_TRUE(finish(command.commit(core)).ok());
   }
+  void report_start(const std::string& node, const std::string& boot_id, bool installed = true) {
+    schema::MachineReport report;
+    report.set_boot_id(boot_id);
+    *(installed ? report.add_installed_macs() : report.add_boot_macs()) = kMac;
+    server::ItemBatch command;
+    command.put(tables::kMachines, node, report);
+    ASSERT_TRUE(finish(command.commit(core)).ok());
+  }
   static schema::NetbootEnableRequest settings() {
     schema::NetbootEnableRequest request;
     request.add_images("1");
@@ -202,6 +210,7 @@ class Netboot : public testing::Test {
     Started& one = started.emplace_back();
     Applicant::Options options{.url = url, .enrolment_key = Secret(key)};
     options.ask.add_macs(kMac);
+    options.ask.MergeFrom(more_asked);
     options.ask.set_uuid(kUuid);
     options.say = [&one](const std::string& line) { one.console += line + "\n"; };
     one.applicant = std::make_unique<Applicant>(cluster.loop, *at_machine, wire, cluster.rng, std::move(options));
@@ -218,6 +227,7 @@ class Netboot : public testing::Test {
   std::unique_ptr<io::Network> at_machine = cluster_network.host(kMachineIp);
   Wire wire{*at_machine, kMachineIp, kServerIp};
   std::string directory, file;
+  schema::NetbootAsk more_asked;
   std::optional<Service> service;
   std::deque<Started> started;
   io::Scope machines{cluster.loop};
@@ -311,6 +321,55 @@ TEST_F(Netboot, WrongSettingsAreRefusedInWords) {
   EXPECT_TRUE(refusal([](Request& r) { r.set_unknown("allow"); }).contains("refuse"));
   EXPECT_TRUE(refusal([](Request& r) { r.set_config("version = 1\njoin {}\n"); }).contains("cluster writes"));
   EXPECT_TRUE(refusal([](Request& r) { r.set_config("version = 1\nagent {}\n"); }).contains("signed"));
+}
+
+TEST_F(Netboot, AnInstalledMachineIsLeftToItsDiskUnlessItIsOffered) {
+  const auto hears = [&] { return told(firmware_asks(1, "PXEClient", 7)) != "nothing"; };
+  const std::string node = cluster.add_node();
+  enable();
+  EXPECT_TRUE(cluster.failure<kNetbootOffer>(naming(node)).message().contains("no installed machine"));
+
+  report_start(node, "first");
+  EXPECT_FALSE(hears());
+  EXPECT_TRUE(get("/ipxe/" + kMac).body.contains("steppe netboot offer mac-02-00-5e-10-00-01\nexit 1"));
+
+  cluster.call<kNetbootOffer>(naming(node));
+  EXPECT_TRUE(hears());
+  EXPECT_TRUE(cluster.call<kNetbootList>({}).installed(0).offered());
+  cluster.call<kNetbootWithdraw>(naming(kMac));
+  EXPECT_FALSE(hears());
+
+  cluster.call<kNetbootOffer>(naming(kMac));
+  report_start(node, "second");
+  EXPECT_FALSE(hears()) << "an offer is for one start";
+
+  report_start(cluster.add_node(), "third", false);
+  EXPECT_TRUE(hears()) << "it has come back without its disk";
+  EXPECT_EQ(cluster.call<kNetbootList>({}).installed_size(), 0);
+}
+
+TEST_F(Netboot, AnInstalledMachineWaitsForItsDiskBeforeItIsAdmitted) {
+  enable();
+  cluster.call<kNetbootAllow>(naming(kMac));
+  report_start(cluster.add_node(), "first");
+
+  const Started& machine = start();
+  cluster.run_for(2min);
+  EXPECT_FALSE(machine.result);
+  EXPECT_TRUE(machine.console.contains("its disk gets 3 minutes")) << machine.console;
+  cluster.run_for(3min);
+  EXPECT_TRUE(machine.console.contains("admitted")) << machine.console;
+}
+
+TEST_F(Netboot, AControllersCardNeitherNamesNorAdmitsAMachine) {
+  more_asked.add_macs("00:00:00:00:00:01");
+  more_asked.set_naming_macs(1);
+  enable();
+
+  const Started& machine = start();
+  EXPECT_EQ(cluster.call<kNetbootApprove>(naming(machine.code())).rule().id(), "mac-02-00-5e-10-00-01");
+  cluster.run_for(10s);
+  EXPECT_EQ(machine.config().identity.hostname, "steppe-02005e100001");
 }
 
 TEST_F(Netboot, EachFirmwareIsToldItsFile) {

@@ -1,5 +1,6 @@
 #include "agent/os/netboot/rows.h"
 
+#include "agent/os/netboot/installed_machines.h"
 #include "agent/os/rollout/profile_rows.h"
 #include "agent/os/rollout/rows.h"
 #include "agent/state/items.h"
@@ -28,11 +29,22 @@ std::optional<schema::NetbootRule> rule_for(const state::Snapshot& snapshot, con
   return best;
 }
 
-std::string refusal_to_start(const state::Snapshot& snapshot, const schema::NetbootSettings& settings,
+std::string refusal_to_admit(const state::Snapshot& snapshot, const schema::NetbootSettings& settings,
                              const std::vector<std::string>& ids) {
   const std::optional<schema::NetbootRule> rule = rule_for(snapshot, ids);
   if (rule) return rule->verdict() == kDenied ? "this machine is denied" : "";
   return settings.unknown() == kUnknownRefused ? "this machine is not on the list of those that are allowed" : "";
+}
+
+std::string refusal_to_start(const state::Snapshot& snapshot, const schema::NetbootSettings& settings,
+                             const std::vector<std::string>& ids) {
+  const std::optional<InstalledMachine> installed = installed_by_cards(snapshot, ids);
+  if (!installed) return refusal_to_admit(snapshot, settings, ids);
+  if (!installed->shown.offered())
+    return "this machine starts from its disk, until: steppe netboot offer " + ids.front();
+
+  // The offer stands in for a place on the list.
+  return rule_for(snapshot, ids) ? refusal_to_admit(snapshot, settings, ids) : "";
 }
 
 const schema::NetbootImage* offered_image(const schema::NetbootSettings& settings, std::string_view name) {

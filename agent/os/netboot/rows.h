@@ -26,7 +26,10 @@ std::vector<schema::NetbootRule> stored_rules(const state::Snapshot& snapshot);
 std::optional<schema::NetbootRule> rule_for(const state::Snapshot& snapshot, const std::vector<std::string>& ids,
                                             std::string_view public_key = {});
 
-// Why such a machine is not told what to start; empty: it is.
+// Why such a machine may not even wait for approval; empty: it may.
+std::string refusal_to_admit(const state::Snapshot& snapshot, const schema::NetbootSettings& settings,
+                             const std::vector<std::string>& ids);
+// Why it is not told what to start; empty: it is.
 std::string refusal_to_start(const state::Snapshot& snapshot, const schema::NetbootSettings& settings,
                              const std::vector<std::string>& ids);
 
