@@ -9,9 +9,9 @@
 #include "agent/os/images/fit.h"
 #include "agent/schema/machine.pb.h"
 #include "init/base/text.h"
-#include "init/io/path_file.h"
 #include "init/machine/boot_server.h"
 #include "init/machine/kept_profile.h"
+#include "init/sys/device/network_cards.h"
 #include "init/sys/device/pci.h"
 #include "init/sys/kernel/host_file.h"
 #include "init/upgrade/esp/machine_slots.h"
@@ -19,7 +19,7 @@
 namespace steppe::machine_api {
 namespace {
 
-constexpr size_t kMostDevicesTold = 256;
+constexpr size_t kMostDevicesTold = 256, kMostCardsTold = 32;
 
 // What a board without DMI calls itself stands in its device tree, with a zero at the end.
 void describe_hardware(const std::string& root, schema::MachineHardware& hardware) {
@@ -41,21 +41,21 @@ void describe_hardware(const std::string& root, schema::MachineHardware& hardwar
 
 void describe_start(const std::string& root, schema::MachineReport& report) {
   report.set_diskless(machine::state_is_in_memory(root + "/"));
+  std::set<std::string> macs;
+  for (const device::NetworkCard& card : device::network_cards(root + "/")) {
+    if (card.origin != device::NetworkCard::Origin::kMadeUp && macs.size() < kMostCardsTold) macs.insert(card.address);
+  }
+
+  if (report.has_slots() && !report.diskless()) {
+    report.mutable_installed_macs()->Assign(macs.begin(), macs.end());
+    const std::string by = kernel::read_host_file(root + "/run/steppe/bypassed-disk", Bytes(64)).value_or("");
+    report.set_bypassed_disk_by(by.empty() && report.digest().empty() ? "medium" : by);  // A BIOS does not say.
+  }
+
   const std::string admitted =
       std::format("{}/run/steppe/{}/{}", root, machine::kAdmittedDirectory, machine::kAdmittedMachine);
-  if (!report.diskless() || report.has_slots() || !kernel::read_host_file(admitted, Bytes::kib(64)).ok()) return;
-
-  const std::string links = root + "/sys/class/net/";
-  std::set<std::string> macs;
-  for (const std::string& name : io::list_path(links).value_or(std::vector<std::string>())) {
-    if (!kernel::read_host_file(links + name + "/device/uevent", Bytes::kib(64)).ok()) continue;
-
-    // A card in a bond has the bond's address, and the firmware uses its own.
-    Result<std::string> mac = kernel::read_host_file(links + name + "/bonding_slave/perm_hwaddr");
-    if (!mac.ok()) mac = kernel::read_host_file(links + name + "/address");
-    if (mac.ok()) macs.emplace(trim(*mac));
-  }
-  report.mutable_boot_macs()->Assign(macs.begin(), macs.end());
+  if (report.diskless() && !report.has_slots() && kernel::read_host_file(admitted, Bytes::kib(64)).ok())
+    report.mutable_boot_macs()->Assign(macs.begin(), macs.end());
 }
 
 // Whose images it takes, and which its configuration refuses all the same.

@@ -19,6 +19,7 @@
 #include "init/machine/applied_document.h"
 #include "init/machine/document_edits.h"
 #include "init/machine/machine_config.h"
+#include "init/machine/repair/records.h"
 #include "init/machine/secret_settings.h"
 #include "init/sys/kernel/beneath.h"
 #include "init/sys/kernel/host_file.h"
@@ -33,6 +34,7 @@ using endpoint::Method;
 namespace {
 
 constexpr Duration kAskLimit = std::chrono::seconds(5);
+constexpr Duration kDisksLimit = std::chrono::seconds(50);    // a failing disk may not answer
 constexpr Duration kFetchLimit = std::chrono::minutes(5);     // `steppe` waits six for an answer
 constexpr Duration kLookAgain = std::chrono::seconds(3);      // at a trial
 constexpr Duration kAskAgain = std::chrono::seconds(30);      // for a blessing that was refused
@@ -80,6 +82,18 @@ void describe_configuration(const std::string& root, schema::MachineInfoReply& r
   }
 }
 
+void describe_repairs(const std::string& root, schema::MachineInfoReply& reply) {
+  const repair::Report report = repair::read_report(document_at(std::format("{}state/{}", root, repair::kReportFile)).value_or(""));
+  for (const repair::PartitionRepair& made : report.repairs) {
+    schema::MachineRepair& shown = *reply.add_repairs();
+    shown.set_partition(made.name);
+    shown.set_device(made.device);
+    shown.set_result(std::string(repair::verdict_name(made.verdict)));
+    shown.set_boot_id(report.boot_id);
+    shown.mutable_lines()->Assign(made.lines.begin(), made.lines.end());
+  }
+}
+
 }  // namespace
 
 MachineApi::MachineApi(io::Loop& loop, io::Processes& processes, log::Logger logger, Options options)
@@ -101,9 +115,7 @@ void MachineApi::serve(endpoint::Dispatcher& dispatcher) {
     return look<schema::MachineLogsReply>([this, lines = request.lines()](auto& into) { return view_.logs(lines, into); }, reply);
   });
   dispatcher.add<Method::kMachineServices>(loop_, [this](const MachineRequest&, const Call&, auto& reply) { return services(reply); });
-  dispatcher.add<Method::kMachineDisks>(loop_, [this](const MachineRequest&, const Call&, schema::MachineDisksReply& reply) {
-    return look<schema::MachineDisksReply>([this](auto& into) { return view_.disks(into); }, reply);
-  });
+  dispatcher.add<Method::kMachineDisks>(loop_, [this](const MachineRequest&, const Call& call, auto& reply) { return disks(call, reply); });
   dispatcher.add<Method::kMachineMounts>(loop_, [this](const MachineRequest&, const Call&, schema::MachineMountsReply& reply) {
     return look<schema::MachineMountsReply>([this](auto& into) { return view_.mounts(into); }, reply);
   });
@@ -131,6 +143,7 @@ void MachineApi::serve(endpoint::Dispatcher& dispatcher) {
   dispatcher.add<Method::kMachineKexec>(loop_, [this](const auto&, const Call&, auto&) { return refuse_kexec(); });
   dispatcher.add<Method::kMachineInstall>(loop_, [this](const auto& request, const Call& call, auto& reply) { return install(request, call.deadline().stop, reply); });
   dispatcher.add<Method::kMachineWipe>(loop_, [this](const auto& request, const Call& call, auto& reply) { return wipe(request, call.deadline().stop, reply); });
+  dispatcher.add<Method::kMachineRepair>(loop_, [this](const auto& request, const Call& call, auto& reply) { return repair(request, call, reply); });
   dispatcher.add<Method::kMachineConfigGet>(loop_, [this](const auto& request, const Call&, auto& reply) { return request.origins() ? config_origins(reply) : config_get(reply); });
   dispatcher.add<Method::kMachineConfigApply>(loop_, [this](const auto& request, const Call& call, auto& reply) { return config_apply(request, call, reply); });
 }
@@ -158,6 +171,7 @@ io::Task<endpoint::Outcome<>> MachineApi::info(schema::MachineInfoReply& reply) 
   STEPPE_CO_TRY_VOID(guard());
   STEPPE_CO_TRY_VOID(co_await look<schema::MachineInfoReply>([this](auto& into) {
     describe_configuration(options_.root + "/", into);
+    describe_repairs(options_.root + "/", into);
     return view_.info(into);
   }, reply));
   const Result<control::Reply> state = co_await ask({.verb = control::Verb::kState});
@@ -279,6 +293,7 @@ io::Task<endpoint::Outcome<>> MachineApi::install(const schema::MachineInstallRe
   std::vector<std::string> words{"install", disk};
   if (request.wipe()) words.push_back("-wipe");
   if (request.encrypt()) words.push_back("-encrypt");
+  if (request.network_first()) words.push_back("-network-first");
   const std::vector<std::string> options{"-image", "-loader"}, digests{request.image(), request.loader()};
   for (size_t i = 0; i < digests.size(); ++i) {
     if (digests[i].empty()) continue;
@@ -301,6 +316,30 @@ io::Task<endpoint::Outcome<>> MachineApi::wipe(const schema::MachineWipeRequest&
   if (request.keep_config()) words.push_back("-keep-config");
   if (request.cancel()) words.push_back("-cancel");
   co_return co_await run_node(std::move(words), std::move(stop), reply);
+}
+
+io::Task<endpoint::Outcome<>> MachineApi::repair(const schema::MachineEndRequest& request, const Call& call, schema::MachineEndReply& reply) {
+  STEPPE_CO_TRY_VOID(guard());
+  std::vector<std::string> words{"repair"};
+  schema::MachineSlotsChangeReply marked;
+  STEPPE_CO_TRY_VOID(co_await run_node(std::move(words), call.deadline().stop, marked));
+
+  schema::MachineEndRequest reboot = request;
+  if (reboot.reason().empty()) reboot.set_reason("for a repair");
+  STEPPE_CO_TRY_VOID(co_await end(control::Ending::kReboot, reboot, call, reply));
+  reply.set_summary(marked.summary());
+  co_return Outcome<>();
+}
+
+// On ordinary hosts too, since their disks wear out as well.
+io::Task<endpoint::Outcome<>> MachineApi::disks(const Call& call, schema::MachineDisksReply& reply) {
+  auto work = [root = options_.root]() -> Result<schema::MachineDisksReply> {
+    schema::MachineDisksReply found;
+    STEPPE_TRY_VOID(MachineView(root).disks(found));
+    return found;
+  };
+  STEPPE_CO_TRY(reply, co_await disk_guard_.run(std::move(work), io::Deadline::in(loop_, kDisksLimit, call.deadline().stop)));
+  co_return Outcome<>();
 }
 
 io::Task<endpoint::Outcome<>> MachineApi::set_time(const schema::MachineSetTimeRequest& request, const Call& call, schema::MachineTimeReply& reply) {

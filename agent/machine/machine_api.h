@@ -12,12 +12,14 @@
 #include "init/base/log.h"
 #include "init/control/message.h"
 #include "init/io/child.h"
+#include "init/io/hang_guard.h"
 #include "init/io/loop.h"
 
 namespace steppe::schema {
 class MachineConfigApplyRequest;
 class MachineConfigApplyReply;
 class MachineConfigReply;
+class MachineDisksReply;
 class MachineEndReply;
 class MachineEndRequest;
 class MachineInstallRequest;
@@ -33,7 +35,7 @@ class MachineWipeRequest;
 
 namespace steppe::machine_api {
 
-// The methods Machine.*: on a machine whose PID 1 is ours they read it and act on it; on any other, every one of them answers 501 "not an
+// The methods Machine.*: on a machine whose PID 1 is ours they read it and act on it; on any other, all but Disks answer 501 "not an
 // appliance node". Loop thread; what blocks runs on the loop's pool.
 class MachineApi {
  public:
@@ -91,6 +93,8 @@ class MachineApi {
   io::Task<Outcome<>> run_node(std::vector<std::string> words, std::stop_token stop, schema::MachineSlotsChangeReply& reply);
   io::Task<Outcome<>> install(const schema::MachineInstallRequest& request, std::stop_token stop, schema::MachineSlotsChangeReply& reply);
   io::Task<Outcome<>> wipe(const schema::MachineWipeRequest& request, std::stop_token stop, schema::MachineSlotsChangeReply& reply);
+  io::Task<Outcome<>> repair(const schema::MachineEndRequest& request, const Call& call, schema::MachineEndReply& reply);
+  io::Task<Outcome<>> disks(const Call& call, schema::MachineDisksReply& reply);
   io::Task<Outcome<>> set_time(const schema::MachineSetTimeRequest& request, const Call& call, schema::MachineTimeReply& reply);
   io::Task<Outcome<>> tell_time(schema::ClusterTimeReply& reply);
   io::Task<Outcome<>> refuse_kexec();
@@ -108,6 +112,7 @@ class MachineApi {
   MachineView view_;
   images::Store uploads_;
   NodeChild node_;
+  io::HangGuard disk_guard_{loop_};
   ConfigWitness witness_{loop_, options_.root + "/"};
 };
 

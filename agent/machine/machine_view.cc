@@ -15,6 +15,7 @@
 #include "init/machine/storage/content.h"
 #include "init/machine/storage/device_reader.h"
 #include "init/sys/device/disks.h"
+#include "init/sys/health/drives.h"
 #include "init/sys/kernel/beneath.h"
 #include "init/sys/kernel/block_device.h"
 #include "init/sys/kernel/file_access.h"
@@ -244,7 +245,13 @@ Result<> MachineView::disks(schema::MachineDisksReply& reply) const {
     disk.set_name(entry.name);
     disk.set_model(line_of(directory + "/device/model"));
     disk.set_serial(line_of(directory + "/device/serial").empty() ? line_of(directory + "/serial") : line_of(directory + "/device/serial"));
-    if (const auto known = std::ranges::find(found, entry.name, &device::Disk::name); known != found.end()) disk.set_serial(to_utf8(known->serial));
+    if (const auto known = std::ranges::find(found, entry.name, &device::Disk::name); known != found.end()) {
+      disk.set_serial(to_utf8(known->serial));
+      const health::DriveHealth drive = health::read_drive(path("/"), entry.name);
+      if (drive.wear_percent) disk.set_wear_percent(*drive.wear_percent);
+      if (drive.celsius) disk.set_temperature_c(*drive.celsius);
+      disk.set_health(std::string(health::state_name(drive.state)));
+    }
     disk.set_size(sectors * kSector);
     disk.set_rotational(line_of(directory + "/queue/rotational") == "1");
     disk.set_removable(line_of(directory + "/removable") == "1");

@@ -159,7 +159,7 @@ Result<> run(const Words& words, server_files::MakeServerFiles make_files) {
   Installer installer(*loop, *processes, words.root + "usr/bin/steppe-node");
   const std::string memory_path = words.root + "run/steppe/applied";
   const std::unique_ptr<server_files::ServerFiles> server_files = make_files(*loop);
-  Setup setup({*loop, *network, io::system_rng(), installer, kept, memory_path, *server_files});
+  Setup setup({*loop, *network, io::system_rng(), installer, kept, memory_path, *server_files, status ? &*status : nullptr});
   kernel::Confinement confinement;
   for (const machine::AppliedPlace& place : kept) confinement.writable.push_back(place.directory.fd());
   confinement.readable.push_back(memory_path);

@@ -44,8 +44,10 @@ std::vector<IpAddress> servers_to_join(const schema::SetupRequest& request) {
 }
 
 void doubt_gateway(const IpPrefix& own, const IpAddress& gateway, Doubts& doubts) {
+  // Providers give a rented server one address alone, and a gateway outside it.
+  const bool is_alone = own.length == own.address.size * 8;
   if (gateway == own.address) doubts.emplace_back("The gateway is the machine's own address.");
-  else if (!own.contains(gateway) && !is_within("fe80::/10", gateway))
+  else if (!own.contains(gateway) && !is_alone && !is_within("fe80::/10", gateway))
     doubts.push_back(std::format("The gateway {} is outside the network of {}.", gateway.text(), own.text()));
   else if (!is_host_address({gateway, own.length}))
     doubts.push_back(std::format("The gateway {} is not the address of a host.", gateway.text()));
@@ -97,7 +99,8 @@ Doubts network_doubts(const schema::SetupRequest& request, const std::vector<dev
     doubt_gateway(*own, *gateway, doubts);
   doubt_servers(request, *own, doubts);
 
-  // A Wi-Fi card has no link before the restart.
+  // A Wi-Fi card has no link before the restart, and a card's own network says nothing about a VLAN or a bond.
+  if (!request.vlan().empty() || !request.bond().empty()) return doubts;
   const auto card = std::ranges::find(cards, request.link(), &device::Interface::hardware);
   if (card != cards.end() && request.wifi_name().empty()) doubt_card(*card, *own, doubts);
   return doubts;

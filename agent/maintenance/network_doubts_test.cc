@@ -26,6 +26,8 @@ TEST(NetworkDoubts, HasNoneAboutWhatWorks) {
            R"("Link": "a", "Address": "10.97.0.20/24")",
            R"("Link": "a", "Address": "10.97.0.255/16")",
            R"("Link": "a", "Address": "fd00::7/64", "Gateway": "fe80::1")",
+           R"("Address": "203.0.113.7/32", "Gateway": "198.51.100.1")",
+           R"("Link": "a", "VLAN": "10", "Address": "192.0.2.5/24")",
            R"("Link": "b", "Address": "10.0.0.0/31", "Gateway": "10.0.0.1", "WifiName": "home")",
        })
     EXPECT_EQ(doubts_about(fields), "") << fields;

@@ -46,6 +46,7 @@ io::Task<http::Response> Setup::answer(const http::Request& request, http::Respo
   if (begun()) co_return http::Response::text(409, "this machine is being set up from its page\n");
 
   if (route == "GET /v1/setup/hardware") co_return co_await pass_on("hardware");
+  if (route == "GET /v1/setup/network") co_return http::Response::json(typed_network());
   if (route == "PUT /v1/setup") co_return begin(request);
   if (request.method == "PUT" && request.path == kSnapshotRoute && snapshot_) co_return co_await take_snapshot(body);
   co_return http::Response::text(404, "this machine has not been set up yet: PUT /v1/setup\n");
@@ -64,11 +65,26 @@ io::Task<http::Response> Setup::take_snapshot(http::ResponseWriter& body) {
                                  received.error().message() + "\n");
 }
 
+std::string Setup::typed_network() const {
+  return parts_.status == nullptr ? "{}" : parts_.status->read("network", Bytes::kib(4)).value_or("{}");
+}
+
+// A machine that was reached over a typed VLAN or bond would be out of reach without it.
+void Setup::keep_typed_uplink() {
+  schema::SetupRequest typed;
+  if (!schema::read_json(typed_network(), &typed).ok() || (typed.vlan().empty() && typed.bond().empty())) return;
+  if (!request_.address().empty() || !request_.vlan().empty() || !request_.bond().empty()) return;
+
+  typed.MergeFrom(request_);
+  request_ = std::move(typed);
+}
+
 http::Response Setup::begin(const http::Request& request) {
   browser_ = request.body.contains("\"NetworkConfirmed\"") ? counted_address(request.remote) : "";
   request_.Clear();
   if (const Result<> read = schema::read_json(request.body, &request_); !read.ok())
     return http::Response::text(400, read.error().message() + "\n");
+  if (browser_.empty()) keep_typed_uplink();  // The page has shown it, and its owner has decided.
 
   result_.Clear();
   result_.set_state(kInstalling);
@@ -85,7 +101,8 @@ io::Task<Result<std::string>> Setup::region_to_join() {
   if (region.ok() || region.error().code() == Code::kDenied) co_return region;
 
   // The servers may be in reach only with the new network settings, and this confined process cannot look up names.
-  const bool moves = !request_.address().empty() || !request_.wifi_name().empty();
+  const bool moves = !request_.address().empty() || !request_.wifi_name().empty() || !request_.vlan().empty() ||
+                     !request_.bond().empty();
   if (!moves && std::ranges::all_of(token.addresses, is_numeric_address)) co_return region;
 
   result_.set_message("The token could not be tried yet. If it fails, the console says why. ");

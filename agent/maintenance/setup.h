@@ -16,6 +16,7 @@ namespace steppe::maintenance {
 // The API behind the set-up page. The caller has checked the console's code. Loop thread.
 //
 //   GET  /v1/setup/hardware   what `steppe-node setup` finds
+//   GET  /v1/setup/network    the fields of a SetupRequest for the address that was typed on the console
 //   PUT  /v1/setup/snapshot   the file that a SetupRequest with a SnapshotKey restores
 //   PUT  /v1/setup            a SetupRequest; the state goes from "waiting" or "failed" to "installing"
 //   GET  /v1/setup            a SetupResult
@@ -34,6 +35,7 @@ class Setup {
     const std::vector<machine::AppliedPlace>& places;
     std::string memory_path;  // is that of the last place
     server_files::ServerFiles& server_files;
+    const kernel::Beneath* status = nullptr;  // is what the machine service writes; may be null
   };
 
   explicit Setup(Parts parts);
@@ -48,6 +50,8 @@ class Setup {
   http::Response begin(const http::Request& request);
   io::Task<http::Response> take_snapshot(http::ResponseWriter& body);
   Result<> question_network();
+  std::string typed_network() const;
+  void keep_typed_uplink();
   io::Task<http::Response> pass_on(std::string request);
   io::Task<Result<std::string>> region_to_join();
   io::Task<Result<std::string>> check_cluster(Secret first_token);

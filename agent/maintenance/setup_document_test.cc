@@ -29,6 +29,24 @@ TEST(SetupDocument, HoldsWhatWasEnteredAsText) {
   EXPECT_TRUE(config.console.rescue);
 }
 
+TEST(SetupDocument, HasAVlanOnACardOrABond) {
+  const auto network_of = [](std::string_view json) {
+    return machine::validate_machine_config("", document_from(json).value(), nullptr).value().network;
+  };
+
+  const network::Settings tagged = network_of(R"({"Name": "a", "Link": "02:00:5e:10:00:01", "VLAN": "10",
+    "Address": "10.0.0.7/24", "Gateway": "10.0.0.1", "SecondAddress": "fd00::7/64", "SecondGateway": "fe80::1"})");
+  EXPECT_EQ(tagged.names.at("uplink"), "02:00:5e:10:00:01");
+  EXPECT_FALSE(tagged.links.at(0).dhcp);
+  EXPECT_EQ(tagged.links.at(1).vlan, (network::Vlan{"uplink", 10}));
+  EXPECT_EQ(tagged.links.at(1).addresses.size(), 2U);
+  EXPECT_EQ(tagged.links.at(1).routes.size(), 2U);
+
+  const network::Settings bonded = network_of(R"({"Name": "a", "Bond": ["eth0", "eth1"], "BondMode": "lacp"})");
+  EXPECT_EQ(bonded.links.at(0).bond.value_or(network::Bond()).mode, kernel::BondMode::kLacp);
+  EXPECT_TRUE(bonded.links.at(0).dhcp);
+}
+
 TEST(SetupDocument, NamesTheWrongField) {
   const std::pair<std::string_view, std::string_view> cases[] = {
       {R"({"Name": "my rig"})", "the name"},
@@ -36,6 +54,9 @@ TEST(SetupDocument, NamesTheWrongField) {
       {R"({"Name": "a", "Encrypt": true})", "encryption needs a disk"},
       {R"({"Name": "a", "Address": "10.0.0.7"})", "prefix length"},
       {R"({"Name": "a", "Gateway": "10.0.0.1"})", "needs a fixed address"},
+      {R"({"Name": "a", "Address": "10.0.0.7/8", "SecondAddress": "10.0.0.8/8"})", "one for IPv6"},
+      {R"({"Name": "a", "Link": "eth0", "VLAN": "0"})", "1 to 4094"},
+      {R"({"Name": "a", "VLAN": "10"})", "needs a network card"},
       {R"({"Name": "a", "JoinToken": "steppe1-server-AAAA"})", "incomplete"},
       {R"({"Name": "a", "JoinToken": "x", "SnapshotKey": "y"})", "either joins"},
   };

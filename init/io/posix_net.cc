@@ -82,7 +82,9 @@ Result<SocketAddress> to_kernel(const Address& address) {
     return out;
   }
   auto& v6 = reinterpret_cast<sockaddr_in6&>(out.storage);
-  if (inet_pton(AF_INET6, address.ip.c_str(), &v6.sin6_addr) != 1) {
+  const size_t percent = address.ip.find('%');  // The index of a link follows it: "fe80::1%2".
+  if (percent != std::string::npos) v6.sin6_scope_id = static_cast<uint32_t>(parse_uint(address.ip.substr(percent + 1)).value_or(0));
+  if (inet_pton(AF_INET6, address.ip.substr(0, percent).c_str(), &v6.sin6_addr) != 1) {
     return Error(Code::kInvalid, concat({"not an IP address: \"", address.ip, "\""}));
   }
   v6.sin6_family = AF_INET6;

@@ -50,6 +50,9 @@ network {
     mode    = "lacp"                        # "active-backup"; round-robin, xor, broadcast, lacp, tlb, alb
 
     hash_policy = "layer3+4" # "layer2"; layer2+3
+    lacp_rate   = "fast"     # "slow"; with lacp
+    updelay     = "200ms"    # "0s"; how long a card must have had its link before it is used
+    # primary   = "eth2"     # none; with active-backup, tlb or alb: the member that is preferred
   }
 
   # A switch inside the machine. The label becomes its name. `dhcp` and all below it as in `link`.

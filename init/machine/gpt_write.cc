@@ -103,12 +103,16 @@ Result<> apply(const GptChange& change, GptBytes& what) {
   }
   for (const GptChange::Mark& mark : change.mark) {
     if (!taken(mark.number)) return misfit(std::format("there is no partition {} to mark", mark.number));
-    if ((mark.bits & ~kMarks) != 0) return misfit(std::format("partition {} would get attributes that are not ours", mark.number));
+    if ((mark.bits & ~(kMarks | kRepair)) != 0) return misfit(std::format("partition {} would get attributes that are not ours", mark.number));
     store_le<uint64_t>(entry(mark.number) + 48, load_le<uint64_t>(entry(mark.number) + 48) | mark.bits);
   }
   for (uint32_t number : change.finish) {
     if (!taken(number)) return misfit(std::format("there is no partition {} to finish", number));
     store_le<uint64_t>(entry(number) + 48, load_le<uint64_t>(entry(number) + 48) & ~kMarks);
+  }
+  for (uint32_t number : change.repaired) {
+    if (!taken(number)) return misfit(std::format("there is no partition {} that was repaired", number));
+    store_le<uint64_t>(entry(number) + 48, load_le<uint64_t>(entry(number) + 48) & ~kRepair);
   }
   for (const GptChange::Rename& rename : change.rename) {
     if (!taken(rename.number)) return misfit(std::format("there is no partition {} to rename", rename.number));

@@ -159,6 +159,25 @@ void read_names(BodyReader& reader, network::Settings& settings) {
   }
 }
 
+void read_bond_tuning(BodyReader& reader, network::Bond& bond) {
+  using enum kernel::BondMode;
+  std::string rate, delay, primary;
+  reader.text("lacp_rate", rate, [](std::string_view text) { return text == "slow" || text == "fast" ? Result<>() : Result<>(unfit(text, "slow or fast")); });
+  if (!rate.empty() && bond.mode != kLacp) reader.error("lacp_rate", "needs the mode lacp");
+  bond.timing.fast_lacp = rate == "fast";
+
+  if (reader.text("updelay", delay)) {
+    const int64_t ms = parse_duration(delay).value_or(std::chrono::seconds(-1)) / std::chrono::milliseconds(1);
+    if (ms < 0 || ms > 600'000 || ms % 100 != 0) reader.error("updelay", "expected a duration of up to 10m, in steps of 100ms");
+    else bond.timing.up_delay_ms = static_cast<uint32_t>(ms);
+  }
+
+  if (!reader.text("primary", primary)) return;
+  bond.primary = check_mac(primary).ok() ? network::Match{.address = lower(primary)} : network::Match{.name = primary};
+  if (!std::ranges::contains(bond.members, *bond.primary)) reader.error("primary", "expected one of members, as it is written there");
+  if (bond.mode != kActiveBackup && bond.mode != kTlb && bond.mode != kAlb) reader.error("primary", "needs the mode active-backup, tlb or alb");
+}
+
 void read_bond(BodyReader& reader, network::Bond& bond) {
   static constexpr std::string_view kModes[] = {"round-robin", "active-backup", "xor", "broadcast", "lacp", "tlb", "alb"};
   std::string mode = "active-backup";
@@ -176,6 +195,7 @@ void read_bond(BodyReader& reader, network::Bond& bond) {
   bond.hash = static_cast<kernel::BondHash>(std::ranges::find(kHashes, hash) - std::begin(kHashes));
   bond.members = read_members(reader);
   if (bond.members.empty()) reader.error("members", "a bond needs at least one");
+  read_bond_tuning(reader, bond);
 }
 
 void read_network(BodyReader& reader, network::Settings& settings) {

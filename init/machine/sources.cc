@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "init/base/text.h"
+#include "init/machine/network/uplink.h"
 
 namespace steppe::machine {
 
@@ -12,14 +13,15 @@ using kernel::IpAddress;
 using kernel::IpPrefix;
 
 // "eth0:dhcp", "eth0:10.0.0.7/24:10.0.0.1", "eth0:[fd00::7/64]:[fd00::1]".
-Result<network::LinkSettings> parse_link(std::string_view text) {
+Result<std::vector<network::LinkSettings>> parse_links(std::string_view text) {
   Error wrong(Code::kInvalid, "is \"" + std::string(text.substr(0, 80)) + "\", expected DEVICE:dhcp or DEVICE:ADDRESS/LEN[:GATEWAY]");
   network::LinkSettings link;
   size_t colon = text.find(':');
-  if (colon == 0 || colon > 15) return wrong;
-  link.match.name = text.substr(0, colon);
+  if (colon == text.npos) return wrong;
+  const Result<network::Uplink> uplink = network::parse_uplink(text.substr(0, colon), link.match.name);
+  if (!uplink.ok()) return Error(Code::kInvalid, wrong.message() + "; " + uplink.error().message());
   text.remove_prefix(colon + 1);
-  if (text == "dhcp") return link;
+  if (text == "dhcp") return network::links_of(*uplink, link);
   link.dhcp = false;
   std::vector<std::string_view> parts;
   while (!text.empty()) {
@@ -42,7 +44,7 @@ Result<network::LinkSettings> parse_link(std::string_view text) {
     if (!gateway.ok() || gateway->size != address->address.size) return wrong;
     link.routes.push_back({.destination = {.address = {.size = gateway->size}, .length = 0}, .gateway = *gateway});
   }
-  return link;
+  return network::links_of(*uplink, link);
 }
 
 Result<> add_list(std::string_view value, std::vector<std::string>& into, Result<> (*check)(std::string_view)) {
@@ -86,10 +88,15 @@ std::optional<Result<>> take(const Setting& setting, MachineConfig& config) {
     return in(Section::kNetwork, std::move(result));
   }
   if (name == "ip") {
-    Result<network::LinkSettings> link = parse_link(setting.value);
-    if (!link.ok()) return in(Section::kNetwork, std::move(link).error());
-    if (config.network.links.size() == network::kMaxLinks) return in(Section::kNetwork, Error(Code::kExhausted, "stands too often"));
-    config.network.links.push_back(*std::move(link));
+    Result<std::vector<network::LinkSettings>> links = parse_links(setting.value);
+    if (!links.ok()) return in(Section::kNetwork, std::move(links).error());
+    if (config.network.links.size() + links->size() > network::kMaxLinks) return in(Section::kNetwork, Error(Code::kExhausted, "stands too often"));
+    for (network::LinkSettings& link : *links) {
+      // Two VLANs may be on one bond.
+      const bool is_made = link.made() && std::ranges::contains(config.network.links, link.name, &network::LinkSettings::name);
+      if (is_made && !std::ranges::contains(config.network.links, link)) return in(Section::kNetwork, Error(Code::kInvalid, "describes " + link.name + " in two ways"));
+      if (!is_made) config.network.links.push_back(std::move(link));
+    }
     return in(Section::kNetwork, {});
   }
   if (name == "agent") {

@@ -47,7 +47,8 @@ Fragment fragment_of(Origin origin, std::string name, Trust trust, std::string t
 
 // From settings: hostname, region, datacenter, node_class, node_pool, retry_join (repeatable, or parted by commas), ntp
 // (the same), dns, ip ("DEVICE:ADDRESS/LEN[:GATEWAY]" or "DEVICE:dhcp", repeatable; a gateway after an IPv6 address stands in
-// brackets as that does), agent (HCL). `config` (a URL, https or with a digest) and others that
+// brackets as that does; DEVICE may be CARD.VLAN, or a bond: CARD+CARD[@MODE][.VLAN]), agent (HCL).
+// `config` (a URL, https or with a digest) and others that
 // are no configuration are passed over here. Unknown ones are an error that lists what there is.
 Fragment fragment_of(Origin origin, const std::vector<Setting>& settings, hcl::Diagnostics& diagnostics);
 

@@ -21,7 +21,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   switch (data[0] % 6) {
     case 0: {
       Result<node::ConsoleLine> line = node::read_console_line(rest);
-      if (line.ok() && line->kind == node::ConsoleLine::Kind::kAddress && line->link.addresses.size() != 1) std::abort();
+      if (line.ok() && line->kind == node::ConsoleLine::Kind::kAddress && line->link.addresses.size() != (line->link.dhcp ? 0 : 1)) std::abort();
+      if (line.ok()) (void)node::with_typed({}, *line);
       return 0;
     }
     case 1: {
@@ -74,7 +75,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
       }
       // Nothing but names and addresses reaches the C library, whatever was told.
       const std::string lines = network::resolv_conf({}, *leases);
-      if (lines.find_first_not_of("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.:- \n") != lines.npos) std::abort();
+      if (lines.find_first_not_of("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.:-%_ \n") != lines.npos) std::abort();
       return 0;
     }
   }

@@ -23,6 +23,7 @@ io::Task<int> machine_poweroff(Context& context, const Flags& flags);
 io::Task<int> machine_stage(Context& context, const Flags& flags);
 io::Task<int> machine_try(Context& context, const Flags& flags);
 io::Task<int> machine_bless(Context& context, const Flags& flags);
+io::Task<int> machine_repair(Context& context, const Flags& flags);
 io::Task<int> machine_report(Context& context, const Flags& flags);
 io::Task<int> machine_revert(Context& context, const Flags& flags);
 io::Task<int> machine_forgive(Context& context, const Flags& flags);

@@ -54,6 +54,10 @@ void print(Ui& ui, const schema::MachineInfoReply& reply) {
   if (!reply.configuration().empty()) rows.push_back({"Configuration", printable(reply.configuration())});
   for (const std::string& problem : reply.problems()) rows.push_back({"Problem", printable(problem)});
   if (!reply.last_end().empty()) rows.push_back({"Last End", reply.last_end()});
+  for (const schema::MachineRepair& repair : reply.repairs()) {
+    rows.push_back({"Last Repair", printable(std::format("/{} on {}: {}", repair.partition(), repair.device(), repair.result()))});
+    for (const std::string& line : repair.lines()) rows.push_back({"Last Repair", printable("  " + line)});
+  }
   if (!reply.reset().empty()) rows.push_back({"Next Start", std::format("a reset makes {} (machine wipe -cancel takes it back)", reply.reset())});
   ui.line(key_values(rows));
 }
@@ -75,10 +79,11 @@ void print(Ui& ui, const schema::MachineServicesReply& reply) {
 }
 
 void print(Ui& ui, const schema::MachineDisksReply& reply) {
-  std::vector<Row> rows{{"Name", "Size", "Label", "Mounted On", "Model", "Serial", "Removable"}};
+  std::vector<Row> rows{{"Name", "Size", "Label", "Mounted On", "Model", "Serial", "Removable", "Health", "Wear", "Temperature"}};
   for (const schema::MachineDisk& disk : reply.disks()) {
-    rows.push_back({disk.name(), size_text(disk.size()), "", "", disk.model(), disk.serial(), yes_no(disk.removable())});
-    for (const schema::MachinePartition& part : disk.partitions()) rows.push_back({"  " + part.name(), size_text(part.size()), part.label(), part.mounted_on(), "", "", ""});
+    rows.push_back({disk.name(), size_text(disk.size()), "", "", disk.model(), disk.serial(), yes_no(disk.removable()), disk.health(),
+                    disk.has_wear_percent() ? std::format("{}%", disk.wear_percent()) : "", disk.has_temperature_c() ? std::format("{} C", disk.temperature_c()) : ""});
+    for (const schema::MachinePartition& part : disk.partitions()) rows.push_back({"  " + part.name(), size_text(part.size()), part.label(), part.mounted_on(), "", "", "", "", "", ""});
   }
   ui.line(rows.size() == 1 ? "No disks" : table(rows));
 }
@@ -198,6 +203,7 @@ constexpr Change<schema::MachineInstallRequest> kInstallVerb{"install", "install
                                                          [](schema::MachineInstallRequest& request, const Flags& flags) {
                                                            request.set_wipe(flags.on("wipe"));
                                                            request.set_encrypt(flags.on("encrypt"));
+                                                           request.set_network_first(flags.on("network-first"));
                                                          }};
 constexpr Change<schema::MachineWipeRequest> kWipeVerb{"wipe", "resetting the machine", nullptr, nullptr,
                                                    [](schema::MachineWipeRequest& request, const Flags& flags) {

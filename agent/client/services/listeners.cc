@@ -1,6 +1,7 @@
 #include "agent/client/services/listeners.h"
 
 #include <ifaddrs.h>
+#include <net/if.h>
 #include <netdb.h>
 #include <unistd.h>
 
@@ -12,11 +13,24 @@
 #include "agent/http/server.h"
 #include "agent/services/catalog/dns/message.h"
 #include "init/base/or_default.h"
+#include "init/base/text.h"
 #include "init/io/posix_sockets.h"
 #include "init/sys/kernel/host_file.h"
 
 namespace steppe::client {
 namespace {
+
+// Returns a server of resolv.conf as a socket takes it, with its link by index. It is empty for what is no address.
+std::string upstream_address(const std::string& server) {
+  const size_t percent = server.find('%');
+  const std::string ip = server.substr(0, percent);
+  if (!kernel::IpAddress::parse(ip).ok()) return "";
+  if (percent == std::string::npos) return server;
+
+  const std::string zone = server.substr(percent + 1);
+  const uint64_t index = parse_uint(zone).value_or(::if_nametoindex(zone.c_str()));
+  return index == 0 ? "" : ip + "%" + std::to_string(index);
+}
 
 using dns::kDnsPort;
 
@@ -245,7 +259,8 @@ io::Task<void> Listeners::look_at_host() {
   for (const std::string& server : parse_resolv_conf(text.value_or("")).servers) {
     const bool own = server == dns::kHostNetworkAddress || parts_.dns.ports().contains({server, kDnsPort}) ||
                      (std::ranges::contains(gateways, server) && !std::ranges::contains(found.bridge_servers, server));
-    if (!own && kernel::IpAddress::parse(server).ok()) found.upstreams.push_back(server);
+    if (std::string upstream = upstream_address(server); !own && !upstream.empty())
+      found.upstreams.push_back(std::move(upstream));
   }
   dns_settings_ = std::move(found);
 

@@ -68,7 +68,8 @@ io::Task<Result<PullAnswer>> ImagePuller::run_child(Pull& pull, PullOrder order,
                                                     int archive) {
   order.image = pull.name.text();
   order.patience.idle = std::min(order.patience.idle, settings_.options.pull_idle_limit);
-  if (order.step == Step::kUnpack || order.step == Step::kDownload) order.patience = {8, settings_.options.pull_idle_limit};
+  if (order.step == Step::kUnpack || order.step == Step::kDownload)
+    order.patience = {8, settings_.options.pull_idle_limit};
   STEPPE_CO_TRY(const kernel::Fd sealed,
                 kernel::sealed_memfd("pull-order", as_bytes(order.encode()), kernel::Executable::kNo));
   STEPPE_CO_TRY(const kernel::Fd answer, kernel::memory_file("pull-answer"));

@@ -15,6 +15,7 @@ const PURPOSES = new Map([
   ["java", "OpenJDK, for jobs with the java driver."],
   ["kvm", "Hardware virtualisation for tasks that bring their own hypervisor."],
   ["nvidia", "NVIDIA's driver, for CUDA jobs."],
+  ["pi-power", "Lets a Raspberry Pi report a weak power supply."],
   ["qemu", "QEMU and KVM, for jobs that are virtual machines."],
   ["raid", "Software RAID on further disks."],
   ["restic", "Makes and restores backups."],
@@ -102,7 +103,25 @@ function extensionChoice({ Name, Suggested, Available, Size }) {
   return choice({ ...input, disabled: !Available }, title, Suggested ? `${purpose} ${hint}` : purpose);
 }
 
-function fillChoices() {
+// What was typed on the console is the network that works here.
+function fillNetwork({ Bond = [], ...fields }) {
+  const choices = $("choices").elements;
+  for (const [name, value] of Object.entries(fields)) {
+    const field = choices[name];
+    if (field.options && ![...field.options].some((one) => one.value === value)) field.add(new Option(value, value));
+    field.value = value;
+    $("network").open = true;
+  }
+
+  const member = ({ Name, MAC }) => {
+    const checked = Bond.includes(MAC) || Bond.includes(Name);
+    return choice({ type: "checkbox", name: "Bond", value: MAC, checked }, Name, MAC);
+  };
+  $("bond-cards").replaceChildren(...hardware.Cards.map(member));
+  $("bonding").hidden = hardware.Cards.length < 2 && !Bond.length;
+}
+
+function fillChoices(typed) {
   // A disk that holds something is never chosen for the owner.
   const targets = hardware.Disks.filter((disk) => !disk.Booted && !disk.Unusable);
   const obvious = (disk) => (targets.length ? targets.length === 1 && disk.Blank : disk.Booted);
@@ -113,6 +132,7 @@ function fillChoices() {
   $("extensions").replaceChildren(...hardware.Extensions.map(extensionChoice));
   $("extension-list").hidden = !hardware.Extensions.length;
   $("wifi").hidden = !hardware.Extensions.some((one) => one.Name === "wifi" && one.Available);
+  fillNetwork(typed);
   reflectChoices();
 }
 
@@ -122,6 +142,7 @@ function entered() {
   return {
     ...Object.fromEntries(form),
     Extensions: form.getAll("extension"),
+    Bond: form.get("BondMode") ? form.getAll("Bond") : [],
     JoinToken: $("join").checked ? $("join-token").value.trim().split(/\s+/).pop() : "", // a whole command will do
     Erase: !!disk && !disk.Blank,
     Encrypt: $("encrypt").checked,
@@ -137,6 +158,7 @@ function reflectChoices() {
   $("install").classList.toggle("erases", Erase);
   $("join-token").required = $("join").checked;
   $("backup").hidden = !$("restore").checked;
+  $("bond-cards").hidden = !$("bond-mode").value;
   for (const id of ["snapshot", "snapshot-key"]) $(id).required = $("restore").checked;
   $("extension-names").textContent = Extensions.join(", ") || "None.";
 
@@ -168,7 +190,7 @@ async function follow(result) {
 
   if (!hardware) {
     hardware = await ask("GET", "/hardware");
-    fillChoices();
+    fillChoices(await ask("GET", "/network"));
     $("found-disk").textContent = hardware.InstalledOn;
     if (hardware.InstalledOn && result.State === "waiting") return showStep("found");
   }
@@ -242,6 +264,7 @@ async function restart() {
 async function install() {
   const request = entered();
   if ($("join").checked && !request.JoinToken) throw new Error("Paste the join token.");
+  if (request.BondMode && !request.Bond.length) throw new Error("Choose the bond's cards.");
 
   if (request.SnapshotKey) {
     showStep("installing");

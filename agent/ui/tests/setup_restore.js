@@ -34,7 +34,7 @@ async function restore() {
 
   await page.locator("#network summary").click();
   await page.locator("#address").fill("10.69.0.2/24");
-  await page.getByLabel("Gateway").fill("10.96.0.254");
+  await page.getByLabel(/^Gateway/).fill("10.96.0.254");
   await press("Install");
   await see("The gateway 10.96.0.254 is outside the network of 10.69.0.2/24.");
   await passed("question", "it questions a network that cannot work");

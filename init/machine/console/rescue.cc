@@ -15,6 +15,8 @@ constexpr const char* kRescueIsOff =
 constexpr const char* kResetConsequences =
     "A reset erases this machine's applied configuration, its membership and all volumes on its data partition. "
     "On a cluster's only server, it erases the cluster.";
+constexpr const char* kRepairConsequences =
+    "The machine reboots and makes a full repair of its state and data partitions. Files that are damaged may be lost.";
 
 }  // namespace
 
@@ -22,7 +24,7 @@ io::Task<Result<std::string>> Rescue::ask_person(std::string question, Input inp
   const io::Deadline deadline = io::Deadline::in(clock_, kTimeToAnswer, stop_);
   Result<std::string> line = co_await terminal_.read_line(std::move(question), input, deadline);
   if (!line.ok()) co_return Error(Code::kTimeout, "there was no answer, so nothing was changed");
-  if (!machine_.allows_rescue()) co_return Error(Code::kDenied, kRescueIsOff);
+  if (needs_setting_ && !machine_.allows_rescue()) co_return Error(Code::kDenied, kRescueIsOff);
   co_return line;
 }
 
@@ -58,6 +60,14 @@ io::Task<Result<std::string>> Rescue::recover() {
   STEPPE_CO_TRY(std::string plan, co_await machine_.ask("recovery-plan"));
   STEPPE_CO_TRY_VOID(co_await confirm(std::move(plan)));
   co_return co_await machine_.ask("recover");
+}
+
+io::Task<Result<std::string>> Rescue::repair() {
+  needs_setting_ = !machine_.has_damaged_partition();
+  if (needs_setting_) STEPPE_CO_TRY_VOID(co_await authorise());
+  STEPPE_CO_TRY_VOID(co_await confirm(kRepairConsequences));
+  STEPPE_CO_TRY_VOID(co_await machine_.repair());
+  co_return "The machine reboots, repairs its partitions, and shows here what was lost.";
 }
 
 io::Task<Result<std::string>> Rescue::reset() {

@@ -18,6 +18,9 @@ class RescuedMachine {
   virtual io::Task<Result<std::string>> ask(std::string request) = 0;
   // Marks state and data to be erased, and reboots.
   virtual io::Task<Result<>> reset() = 0;
+  virtual bool has_damaged_partition() = 0;
+  // Marks state and data for a full repair, and reboots.
+  virtual io::Task<Result<>> repair() = 0;
 };
 
 // Leads through the commands that give away or destroy something. Each needs the machine's setting and, on an encrypted
@@ -30,6 +33,8 @@ class Rescue {
   io::Task<Result<std::string>> token();
   io::Task<Result<std::string>> recover();
   io::Task<Result<std::string>> reset();
+  // A damaged partition is of no use as it is, so its repair needs neither the setting nor the key.
+  io::Task<Result<std::string>> repair();
 
  private:
   io::Task<Result<std::string>> ask_person(std::string question, Input input);
@@ -40,6 +45,7 @@ class Rescue {
   RescuedMachine& machine_;
   Terminal& terminal_;
   std::stop_token stop_;
+  bool needs_setting_ = true;
 };
 
 }  // namespace steppe::console

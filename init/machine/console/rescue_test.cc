@@ -11,7 +11,7 @@ namespace steppe::console {
 namespace {
 
 using Command = io::Task<Result<std::string>> (Rescue::*)();
-constexpr Command kCommands[] = {&Rescue::token, &Rescue::recover, &Rescue::reset};
+constexpr Command kCommands[] = {&Rescue::token, &Rescue::recover, &Rescue::reset, &Rescue::repair};
 
 class Rescuing : public testing::Test, public RescuedMachine, public Terminal {
  protected:
@@ -26,7 +26,7 @@ class Rescuing : public testing::Test, public RescuedMachine, public Terminal {
     return std::exchange(effects_, "");
   }
 
-  bool allowed_ = true, encrypted_ = false;
+  bool allowed_ = true, encrypted_ = false, damaged_ = false;
   std::string error_;
 
  private:
@@ -50,6 +50,12 @@ class Rescuing : public testing::Test, public RescuedMachine, public Terminal {
 
   io::Task<Result<>> reset() override {
     effects_ += "reset;";
+    co_return Result<>();
+  }
+
+  bool has_damaged_partition() override { return damaged_; }
+  io::Task<Result<>> repair() override {
+    effects_ += "repair;";
     co_return Result<>();
   }
 
@@ -93,6 +99,14 @@ TEST_F(Rescuing, DestroysNothingWithoutTheMachinesName) {
 
   EXPECT_EQ(effects_of(&Rescue::reset, {"rig "}), "reset;");
   EXPECT_EQ(effects_of(&Rescue::recover, {"rig"}), "recovery-plan;recover;");
+}
+
+TEST_F(Rescuing, ADamagedPartitionIsRepairedWithoutTheSettingOrTheKey) {
+  allowed_ = false;
+  encrypted_ = damaged_ = true;
+  EXPECT_EQ(effects_of(&Rescue::repair, {"yes"}), "");
+  EXPECT_EQ(effects_of(&Rescue::repair, {"rig"}), "repair;");
+  EXPECT_EQ(effects_of(&Rescue::reset, {"key", "rig"}), "");
 }
 
 }  // namespace

@@ -1,4 +1,5 @@
 #include "init/machine/install/boot_entry.h"
+#include "init/machine/boot_server.h"
 
 #include <fcntl.h>
 
@@ -50,6 +51,11 @@ Result<> write_boot_variable(const kernel::Beneath& variables, std::string_view 
 
 std::string entry_name(uint16_t number) { return std::format("Boot{:04X}", number); }
 
+bool is_network_entry(const kernel::Beneath& variables, uint16_t number) {
+  const std::string option = read_boot_variable(variables, entry_name(number)).value_or("");
+  return machine::started_by(std::string(kVariableAttributes, '\0') + option) == machine::Started::kOverNetwork;
+}
+
 Result<uint16_t> entry_number(const kernel::Beneath& variables) {
   std::optional<uint16_t> unused;
   for (uint16_t number = 0; number < kMostBootEntries; ++number) {
@@ -82,17 +88,23 @@ std::string load_option(const machine::Partition& esp, std::string_view loader) 
   return option + ucs2("Steppe") + path;
 }
 
-Result<std::string> add_boot_entry(const kernel::Beneath& variables, const std::string& option) {
+Result<std::string> add_boot_entry(const kernel::Beneath& variables, const std::string& option, BootPlace place) {
   STEPPE_TRY(const uint16_t number, entry_number(variables));
   STEPPE_TRY(const std::string former, read_boot_variable(variables, "BootOrder"));
   STEPPE_TRY_VOID(write_boot_variable(variables, entry_name(number), option));
 
-  std::string order;
-  put_number(order, number);
+  std::string ahead, own, behind;
+  put_number(own, number);
   for (size_t at = 0; at + 2 <= former.size(); at += 2) {
-    if (load_le<uint16_t>(&former[at]) != number) order.append(former, at, 2);
+    const auto other = load_le<uint16_t>(&former[at]);
+    if (other == number) continue;
+
+    const bool stays_ahead = place == BootPlace::kBehindNetwork && is_network_entry(variables, other);
+    (stays_ahead ? ahead : behind).append(former, at, 2);
   }
-  STEPPE_TRY_VOID(write_boot_variable(variables, "BootOrder", order));
+
+  STEPPE_TRY_VOID(write_boot_variable(variables, "BootOrder", ahead + own + behind));
+  if (place == BootPlace::kFirstAndNext) STEPPE_TRY_VOID(write_boot_variable(variables, "BootNext", own));
   return entry_name(number);
 }
 

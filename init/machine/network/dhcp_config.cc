@@ -37,7 +37,7 @@ std::string dhcp_config(const std::vector<std::string>& links, std::string_view 
   return out + (probing == Probing::kYes ? "noipv4ll\n" : "noarp\n");  // an address of nobody's network helps nobody
 }
 
-std::string client_duid(const Settings& settings, const Observed& observed) {
+std::string client_duid(const Settings& settings, const Observed& observed, const std::string& own_card) {
   constexpr size_t kEthernetAddress = 17;
   std::string card;
   for (const kernel::NetworkLink& link : observed.links) {
@@ -45,6 +45,7 @@ std::string client_duid(const Settings& settings, const Observed& observed) {
     const bool device = !link.loopback && (link.kind.empty() || link.kind == settings.device_kind);
     if (device && address.size() == kEthernetAddress && (card.empty() || address < card)) card = address;
   }
+  if (!own_card.empty()) card = own_card;
   return card.empty() ? card : "00:03:00:01:" + card;
 }
 

@@ -23,7 +23,8 @@ inline constexpr const char* kDhcpState = "/var/lib/dhcpcd";
 
 // What the machine is to servers of DHCPv6 (a DUID-LL, RFC 8415 section 11.4), as "00:03:00:01:02:00:5e:10:00:01": of the
 // card with the lowest address, so that it is the same at each start. "" without one. Pure.
-std::string client_duid(const Settings& settings, const Observed& observed);
+// `own_card` takes the place of the lowest address, unless it is empty.
+std::string client_duid(const Settings& settings, const Observed& observed, const std::string& own_card = "");
 
 // Puts it where dhcpcd looks for it, which else makes one up of the time: another client at each start. One that is there
 // stays, whatever cards come later.

@@ -15,9 +15,24 @@ void take_addresses(std::string_view list, std::vector<kernel::IpAddress>& out) 
   for (std::string_view word : split(list, ' ')) {
     if (out.size() >= kMaxServers) return;
     word = word.substr(0, word.find('/'));  // of a router's prefix dhcpcd prints the length, too
-    // A link-local server of a router comes with its zone: the C library needs it, IpAddress does not have it; left out.
     if (auto ip = kernel::IpAddress::parse(word); ip.ok()) out.push_back(*ip);
   }
+}
+
+// A link-local server comes with its zone, which is the lease's link.
+void take_name_servers(std::string_view list, std::vector<kernel::IpAddress>& out) {
+  for (std::string_view word : split(list, ' ')) take_addresses(word.substr(0, word.find('%')), out);
+}
+
+// As resolv.conf has them. A link-local one is of no use without its link.
+std::vector<std::string> server_texts(const std::vector<kernel::IpAddress>& servers, std::string_view link) {
+  const auto is_of_name = [](unsigned char c) { return std::isalnum(c) != 0 || c == '.' || c == '-' || c == '_'; };
+  std::vector<std::string> texts;
+  for (const kernel::IpAddress& server : servers) {
+    if (!kernel::IpPrefix::parse("fe80::/10")->contains(server)) texts.push_back(server.text());
+    else if (!link.empty() && std::ranges::all_of(link, is_of_name)) texts.push_back(std::format("{}%{}", server.text(), link));
+  }
+  return texts;
 }
 
 void take_domains(std::string_view list, std::vector<std::string>& out) {
@@ -37,7 +52,7 @@ bool names_address(std::string_view key) {
 void take(Lease& lease, std::string_view key, std::string_view value) {
   if (key == "interface") lease.link = value;
   if (key == "protocol") lease.protocol = value;
-  if (key == "domain_name_servers" || key == "dhcp6_name_servers" || key == "nd1_rdnss1_servers") take_addresses(value, lease.dns);
+  if (key == "domain_name_servers" || key == "dhcp6_name_servers" || key == "nd1_rdnss1_servers") take_name_servers(value, lease.dns);
   if (key == "domain_search" || key == "domain_name" || key == "dhcp6_domain_search" || key == "nd1_dnssl1_search") take_domains(value, lease.search);
   if (key == "host_name" && is_host_name(value) && value.size() <= 64 && value != "localhost") lease.host_name = value;
   if (names_address(key)) take_addresses(value, lease.addresses);
@@ -86,17 +101,16 @@ Result<std::vector<Lease>> read_leases(std::string_view text) {
   return out;
 }
 
-std::string resolv_conf(const Settings& settings, const std::vector<Lease>& leases) {
-  std::vector<kernel::IpAddress> servers;
-  std::vector<std::string> domains;
-  add_once(servers, settings.dns, 3);
+std::string resolv_conf(const Settings& settings, const std::vector<Lease>& leases, std::string_view default_link) {
+  std::vector<std::string> servers, domains;
+  add_once(servers, server_texts(settings.dns, default_link), 3);
   add_once(domains, settings.search, 6);
   for (const Lease& lease : leases) {
-    add_once(servers, lease.dns, 3);
+    add_once(servers, server_texts(lease.dns, lease.link), 3);
     add_once(domains, lease.search, 6);
   }
   std::string out;
-  for (const kernel::IpAddress& server : servers) out += std::format("nameserver {}\n", server.text());
+  for (const std::string& server : servers) out += std::format("nameserver {}\n", server);
   if (!domains.empty()) out += std::format("search {}\n", join(domains, " "));
   return out;
 }

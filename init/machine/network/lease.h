@@ -28,8 +28,8 @@ struct Lease {
 Result<std::vector<Lease>> read_leases(std::string_view text);
 
 // /etc/resolv.conf (resolv.conf(5)) of the machine: its own servers and domains first, then the leases' in their order, each
-// once, at most 3 servers and 6 domains, which is what the C library reads.
-std::string resolv_conf(const Settings& settings, const std::vector<Lease>& leases);
+// once, at most 3 servers and 6 domains, which is what the C library reads. A link-local server of its own is on `default_link`.
+std::string resolv_conf(const Settings& settings, const std::vector<Lease>& leases, std::string_view default_link = "");
 
 // RFC 1123: letters, digits, '-' and '.', labels of 1 to 63, at most 253 in all.
 bool is_host_name(std::string_view text);

@@ -152,7 +152,8 @@ class Planner {
   bool makes(const LinkSettings& one) const {
     return std::ranges::any_of(settings_.links, [&](const LinkSettings& wanted) {
       return wanted.name == one.name && wanted.vlan == one.vlan && wanted.bond.has_value() == one.bond.has_value() &&
-             (!one.bond || (wanted.bond->mode == one.bond->mode && wanted.bond->hash == one.bond->hash));
+             (!one.bond || (wanted.bond->mode == one.bond->mode && wanted.bond->hash == one.bond->hash &&
+                            wanted.bond->timing == one.bond->timing && wanted.bond->primary == one.bond->primary));
     });
   }
 
@@ -189,7 +190,7 @@ class Planner {
 
   void make() {
     for (const LinkSettings& wanted : settings_.links) {
-      if (wanted.bond && named(wanted.name) == nullptr) out_.push_back(MakeBond{wanted.name, wanted.bond->mode, wanted.bond->hash});
+      if (wanted.bond && named(wanted.name) == nullptr) out_.push_back(MakeBond{wanted.name, wanted.bond->mode, wanted.bond->hash, wanted.bond->timing});
       if (wanted.bridge && named(wanted.name) == nullptr) make_bridge(wanted);
       if (!wanted.vlan || named(wanted.name) != nullptr) continue;
       if (const NetworkLink* parent = named(wanted.vlan->parent)) out_.push_back(MakeVlan{wanted.name, parent->index, wanted.vlan->id});
@@ -215,6 +216,9 @@ class Planner {
     if (const LinkSettings* wanted = of(*master); bridge && wanted != nullptr && wanted->mtu > link.mtu) out_.push_back(SetMtu{link.index, wanted->mtu});
     if (link.master == master->index) return;
     if (link.up && !bridge) out_.push_back(SetUp{link.index, false});
+    if (const LinkSettings* wanted = of(*master); wanted != nullptr && wanted->bond && wanted->bond->primary) {
+      if (matches(settings_, *wanted->bond->primary, link)) out_.push_back(SetPrimary{master->index, link.index});
+    }
     out_.push_back(SetMaster{link.index, master->index});
   }
 

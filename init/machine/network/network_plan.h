@@ -19,7 +19,12 @@ struct MakeBond {
   std::string name;
   kernel::BondMode mode;
   kernel::BondHash hash = {};
+  kernel::BondTiming timing = {};
   bool operator==(const MakeBond&) const = default;
+};
+struct SetPrimary {
+  int bond, member;
+  bool operator==(const SetPrimary&) const = default;
 };
 struct MakeBridge {
   std::string name;
@@ -73,7 +78,7 @@ struct RemoveLink {
   int link;
   bool operator==(const RemoveLink&) const = default;
 };
-using Action = std::variant<MakeBond, MakeVlan, SetUp, SetMaster, SetMtu, AddAddress, AddRoute, RemoveAddress, RemoveRoute, RemoveLink, MakeBridge, Rename>;
+using Action = std::variant<MakeBond, MakeVlan, SetUp, SetMaster, SetMtu, AddAddress, AddRoute, RemoveAddress, RemoveRoute, RemoveLink, MakeBridge, Rename, SetPrimary>;
 
 // What is to be done next, in order, to bring `observed` nearer to `settings`. Nothing when all that can be done is: a device
 // that is not there yet is waited for, and none of the actions is repeated once it shows in `observed`. Addresses and routes

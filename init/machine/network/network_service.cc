@@ -37,7 +37,8 @@ struct Cases : Each... {
 };
 
 Result<> carry_out(kernel::RouteSocket& kernel, const Action& action) {
-  return std::visit(Cases{[&](const MakeBond& a) { return kernel.add_bond(a.name, a.mode, a.hash); },
+  return std::visit(Cases{[&](const MakeBond& a) { return kernel.add_bond(a.name, a.mode, a.hash, a.timing); },
+                          [&](const SetPrimary& a) { return kernel.set_bond_primary(a.bond, a.member); },
                           [&](const MakeBridge& a) { return kernel.add_bridge(a.name, a.address); },
                           [&](const Rename& a) { return kernel.set_name(a.link, a.name); },
                           [&](const MakeVlan& a) { return kernel.add_vlan(a.name, a.parent, a.id); },
@@ -50,6 +51,19 @@ Result<> carry_out(kernel::RouteSocket& kernel, const Action& action) {
                           [&](const RemoveRoute& a) { return kernel.remove_route(a.route); },
                           [&](const RemoveLink& a) { return kernel.remove_link(a.link); }},
                     action);
+}
+
+// Returns the link of the default route, that of IPv6 first. Without one, it is the first link that has a carrier.
+std::string default_link(const Observed& observed) {
+  for (const int size : {16, 4}) {
+    for (const kernel::Route& route : observed.routes) {
+      const auto link = std::ranges::find(observed.links, route.link, &kernel::NetworkLink::index);
+      if (route.destination.length == 0 && route.destination.address.size == size && link != observed.links.end()) return link->name;
+    }
+  }
+
+  const auto link = std::ranges::find_if(observed.links, [](const auto& one) { return one.carrier && !one.loopback && one.master == 0; });
+  return link == observed.links.end() ? "" : link->name;
 }
 
 // The bridges, pairs and tunnels of tasks are not the machine's network.
@@ -181,7 +195,7 @@ io::Task<void> NetworkService::refresh_leases(const Observed& observed, const st
   }
   options_.leases = leases_in_force(std::move(now), options_.leases, links, observed);
   if (options_.leased) options_.leased(options_.leases);
-  std::string text = resolv_conf(settings_, options_.leases);
+  std::string text = resolv_conf(settings_, options_.leases, default_link(observed));
   if (text == resolv_) co_return;
   Result<> written = run_.make_directories(kResolvDirectory, 0755);
   if (written.ok()) written = run_.write(std::format("{}/resolv.conf", kResolvDirectory), as_bytes(text), 0644);
@@ -258,14 +272,17 @@ io::Task<Result<>> NetworkService::run(Settings settings, std::stop_token stop) 
       result = std::move(observed).error();
       break;
     }
+    const std::vector<std::string> refused = complaints_;
     const std::vector<std::string> links = dhcp_links(settings_, *observed);
-    if (Result<> kept = links.empty() || dhcp_ ? Result<>() : keep_client_duid(kDhcpState, client_duid(settings_, *observed)); !kept.ok()) {
+    if (Result<> kept = links.empty() || dhcp_ ? Result<>() : keep_client_duid(kDhcpState, client_duid(settings_, *observed, options_.own_card ? options_.own_card() : "")); !kept.ok()) {
       logger_.warn("DHCPv6 will not know this machine again", {{"error", kept.error()}});
     }
     if (Result<> served = co_await serve_dhcp(links); !served.ok()) logger_.error("DHCP is not asked", {{"error", served.error()}});
     co_await refresh_leases(*observed, links, stop);
     check_addresses(*observed);
-    if (Status now = status_of(without_task_links(settings_, *observed)); now != status_) {
+    Status now = status_of(without_task_links(settings_, *observed));
+    now.refused = refused;
+    if (now != status_) {
       status_ = std::move(now);
       if (options_.changed) options_.changed(status_);
     }

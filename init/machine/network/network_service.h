@@ -31,6 +31,7 @@ struct Status {
   };
   std::vector<Link> links;         // without loopback
   std::vector<std::string> gateways;
+  std::vector<std::string> refused = {};  // what the kernel does not do, such as a route, each with its reason
   bool online() const;             // some link has an address
   bool operator==(const Status&) const = default;
 };
@@ -58,6 +59,7 @@ class NetworkService {
     std::vector<Lease> leases;  // in force until now
     std::function<void(const Status&)> changed;  // called when the status differs from the one before
     std::function<void(const std::vector<Lease>&)> leased;  // those in force, after each look; may be the same as before
+    std::function<std::string()> own_card;  // the address that identifies the machine; "" if none is known
   };
   // `run` is a directory for resolv.conf, in kResolvDirectory, and dhcpcd.conf; `run_path` is its path for the child.
   NetworkService(io::Loop& loop, io::Processes& processes, const kernel::Beneath& run, std::string run_path, Options options, log::Logger logger);

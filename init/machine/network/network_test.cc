@@ -53,6 +53,7 @@ class ModelKernel {
 
  private:
   bool act(const MakeBond& a) { return link(a.name) == nullptr && plug(a.name, "02:00:00:00:00:ff", "bond") != 0; }
+  bool act(const SetPrimary& a) { return link(a.bond) != nullptr && link(a.member) != nullptr; }
   bool act(const MakeBridge& a) { return link(a.name) == nullptr && plug(a.name, hex(std::as_bytes(std::span(a.address))), "bridge") != 0; }
   bool act(const Rename& a) {
     if (link(a.name) != nullptr) return false;

@@ -7,7 +7,7 @@
 
 namespace steppe::network {
 io::Task<Result<ProgramOutput>> output_of(io::Loop& loop, io::Processes& processes, std::string program, std::vector<std::string> arguments,
-                                          io::Deadline deadline, std::vector<std::string> environment, size_t most) {
+                                          io::Deadline deadline, std::vector<std::string> environment, size_t most, Overflow overflow) {
   STEPPE_CO_TRY(kernel::Pipe pipe, kernel::make_pipe());
   io::SpawnOptions options;
   options.program = std::move(program);
@@ -22,6 +22,7 @@ io::Task<Result<ProgramOutput>> output_of(io::Loop& loop, io::Processes& process
     STEPPE_CO_TRY_VOID(co_await io::wait_ready(loop, pipe.read.get(), io::Readiness::kReadable, deadline));
     STEPPE_CO_TRY(size_t n, kernel::read_now(pipe.read.get(), ByteSpan(buffer)));
     if (n == 0) break;
+    if (out.text.size() + n > most && overflow == Overflow::kDropMiddle) out.text.replace(most / 2, most / 4, "\n...\n");
     if (out.text.size() + n > most) co_return Error(Code::kExhausted, std::format("{}: more than {} bytes of output", options.program, most));
     out.text.append(reinterpret_cast<const char*>(buffer), n);
   }

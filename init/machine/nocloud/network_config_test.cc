@@ -35,8 +35,42 @@ network:
                           .network);
 }
 
+TEST(NetworkConfig, both_versions_give_the_same_bond_and_vlans) {
+  const network::Settings settings = translated(R"(
+version: 2
+ethernets:
+  a: {match: {macaddress: "52:54:00:00:00:01"}}
+  b: {match: {macaddress: "52:54:00:00:00:02"}}
+bonds:
+  bond0: {interfaces: [a], parameters: {mode: 802.3ad, lacp-rate: fast, up-delay: 200}}
+vlans:
+  one: {id: 10, link: bond0, addresses: [203.0.113.7/32], routes: [{to: default, via: 198.51.100.1, on-link: true}]}
+  two: {id: 20, link: b})")
+                                         .network;
+  ASSERT_EQ(settings.links.size(), 5U);
+  EXPECT_EQ(settings.links[2].vlan, (network::Vlan{"bond0", 10}));
+  EXPECT_EQ(settings.links[4].bond, (network::Bond{.mode = kernel::BondMode::kLacp,
+                                                   .members = {{.address = "52:54:00:00:00:01"}},
+                                                   .timing = {.fast_lacp = true, .up_delay_ms = 200}}));
+  EXPECT_EQ(settings.names.at("b"), "52:54:00:00:00:02");
+
+  EXPECT_EQ(settings, translated(R"(
+version: 1
+config:
+  - {type: physical, name: a, mac_address: "52:54:00:00:00:01"}
+  - {type: physical, name: b, mac_address: "52:54:00:00:00:02"}
+  - {type: bond, name: bond0, bond_interfaces: [a], params: {bond-mode: 802.3ad, bond-lacp-rate: 1, bond_updelay: 200}}
+  - type: vlan
+    name: one
+    vlan_id: 10
+    vlan_link: bond0
+    subnets: [{type: static, address: 203.0.113.7/32, gateway: 198.51.100.1}]
+  - {type: vlan, name: two, vlan_id: 20, vlan_link: b})")
+                          .network);
+}
+
 TEST(NetworkConfig, says_what_it_does_not_take) {
-  EXPECT_EQ(translate_network_config("version: 2\nbonds: {}").error().code(), Code::kUnsupported);
+  EXPECT_EQ(translate_network_config("version: 2\nbridges: {}").error().code(), Code::kUnsupported);
   EXPECT_EQ(translate_network_config("config: disabled").error().code(), Code::kNotFound);
   EXPECT_EQ(translate_network_config("a: [").error().code(), Code::kInvalid);
 }

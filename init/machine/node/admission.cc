@@ -1,5 +1,6 @@
 #include "init/machine/node/admission.h"
 
+#include <algorithm>
 #include <chrono>
 #include <format>
 
@@ -7,6 +8,7 @@
 #include "init/io/wait.h"
 #include "init/machine/network/program_output.h"
 #include "init/machine/node/configure.h"
+#include "init/sys/device/network_cards.h"
 #include "init/sys/kernel/beneath.h"
 #include "init/sys/kernel/descriptor_io.h"
 #include "init/sys/kernel/host_file.h"
@@ -18,20 +20,38 @@ constexpr std::string_view kGlobalVariables = "8be4df61-93ca-11d2-aa0d-00e098032
 constexpr Duration kAskAnew = std::chrono::seconds(30);  // after the child has failed
 constexpr Duration kInstallLimit = std::chrono::minutes(10);
 constexpr size_t kLongestLine = 4096;
+constexpr size_t kMostAddressesAsked = 8;  // The servers take no more.
 
 std::string text_or_nothing(const std::string& path) {
   Result<std::string> text = kernel::read_host_file(path, Bytes::kib(16));
   return text.ok() ? *std::move(text) : std::string();
 }
 
+std::string firmware_variable(const std::string& root, std::string_view name) {
+  return text_or_nothing(std::format("{}sys/firmware/efi/efivars/{}-{}", root, name, kGlobalVariables));
+}
+
 io::SpawnOptions child_of(const Admission& admission) {
   const machine::MachineFacts facts = read_facts(admission.root);
   const std::string model = text_or_nothing(admission.root + "sys/class/dmi/id/product_name");
+
+  // The addresses that identify the machine come first. The others may still be on the list of allowed machines.
+  std::vector<std::string> macs = device::identifying_addresses(device::network_cards(admission.root));
+  const size_t naming = std::min(macs.size(), kMostAddressesAsked);
+  for (const std::string& mac : facts.macs) {
+    if (!std::ranges::contains(macs, mac)) macs.push_back(mac);
+  }
+  macs.resize(std::min(macs.size(), kMostAddressesAsked));
+
   io::SpawnOptions options;
   options.program = admission.program;
-  options.arguments = {"ask-admission",      std::format("{}/{}", admission.run, machine::kAdmittedDirectory),
-                       admission.server.url, join(facts.macs, ","),
-                       facts.uuid,           std::format("{} {}", facts.vendor, trim(model))};
+  options.arguments = {"ask-admission",
+                       std::format("{}/{}", admission.run, machine::kAdmittedDirectory),
+                       admission.server.url,
+                       join(macs, ","),
+                       facts.uuid,
+                       std::format("{} {}", facts.vendor, trim(model)),
+                       std::to_string(naming)};
   if (!admission.server.key.empty()) options.environment = {"STEPPE_NETBOOT_KEY=" + admission.server.key};
   return options;
 }
@@ -86,11 +106,12 @@ io::Task<bool> install_if_told(io::Loop& loop, io::Processes& processes, const A
 
 }  // namespace
 
+std::string boot_option(const std::string& root) {
+  return firmware_variable(root, machine::boot_option_name(firmware_variable(root, "BootCurrent")));
+}
+
 machine::Started how_started(const std::string& root) {
-  const auto variable = [&](std::string_view name) {
-    return text_or_nothing(std::format("{}sys/firmware/efi/efivars/{}-{}", root, name, kGlobalVariables));
-  };
-  return machine::started_by(variable(machine::boot_option_name(variable("BootCurrent"))), variable("SecureBoot"));
+  return machine::started_by(boot_option(root), firmware_variable(root, "SecureBoot"));
 }
 
 io::Task<bool> ask_for_admission(io::Loop& loop, io::Processes& processes, Admission admission, std::stop_token stop) {

@@ -13,6 +13,7 @@
 #include "init/machine/profile_merge.h"
 #include "init/machine/signed_document.h"
 #include "init/machine/smbios.h"
+#include "init/sys/device/network_cards.h"
 #include "init/sys/kernel/beneath.h"
 #include "init/sys/kernel/host_file.h"
 #include "init/upgrade/esp/confined_judge.h"
@@ -172,10 +173,9 @@ machine::MachineFacts read_facts(const std::string& root) {
     const std::string below = root + "sys/class/net/" + entry.name;
     const std::string mac = lower(line(below + "/address"));
     const bool ethernet = line(below + "/type") == "1" && mac.size() == 17 && mac.find_first_not_of("0123456789abcdef:") == mac.npos;
-    const bool card = ethernet && kernel::read_host_file(below + "/device/uevent", Bytes::kib(64)).ok();
-    if (card && (out.card.empty() || mac < out.card)) out.card = mac;
     if (ethernet && std::ranges::find(out.macs, mac) == out.macs.end() && out.macs.size() < kMaxMacs) out.macs.push_back(mac);
   }
+  if (const auto own = device::identifying_addresses(device::network_cards(root)); !own.empty()) out.card = own.front();
   return out;
 }
 

@@ -38,14 +38,27 @@ bool device_name(std::string_view name) {
   });
 }
 
+Result<> take_uplink_pair(std::string_view key, std::string_view value, network::Uplink& out) {
+  if (key == "vlan") {
+    STEPPE_TRY(out.vlan, network::parse_vlan_id(value));
+  } else if (key == "mode") {
+    STEPPE_TRY(out.mode, network::parse_bond_mode(value));
+  } else {
+    const std::vector<std::string_view> cards = split(value, ',');
+    if (!std::ranges::all_of(cards, device_name)) return Error(Code::kInvalid, "expected a bond's cards, such as bond eth0,eth1");
+    out.bond.assign(cards.begin(), cards.end());
+  }
+  return {};
+}
+
 Result<> take_pair(std::string_view key, std::string_view value, ConsoleLine& out) {
-  const IpAddress& own = out.link.addresses[0].address;
+  if (key == "vlan" || key == "bond" || key == "mode") return take_uplink_pair(key, value, out.uplink);
   if (key == "device") {
     if (!device_name(value)) return Error(Code::kInvalid, std::format("\"{}\" is no device's name", shown(value)));
     out.link.match.name = value;
     return {};
   }
-  if (key != "gateway" && key != "dns") return Error(Code::kInvalid, std::format("\"{}\" is not known: expected gateway, dns or device", shown(key)));
+  if (key != "gateway" && key != "dns") return Error(Code::kInvalid, std::format("\"{}\" is not known: expected gateway, dns, device, vlan, bond or mode", shown(key)));
   Result<IpAddress> address = IpAddress::parse(value);
   if (!address.ok()) return Error(Code::kInvalid, std::format("{}: \"{}\" is no address", key, shown(value)));
   if (key == "dns") {
@@ -53,7 +66,8 @@ Result<> take_pair(std::string_view key, std::string_view value, ConsoleLine& ou
     out.dns.push_back(*address);
     return {};
   }
-  if (address->size != own.size) return Error(Code::kInvalid, "the gateway is of the other kind of address");
+  if (out.link.dhcp) return Error(Code::kInvalid, "DHCP gives the gateway");
+  if (address->size != out.link.addresses[0].address.size) return Error(Code::kInvalid, "the gateway is of the other kind of address");
   if (!out.link.routes.empty()) return Error(Code::kInvalid, "one gateway is enough");
   out.link.routes.push_back({.destination = {.address = {.size = address->size}, .length = 0}, .gateway = *address});
   return {};
@@ -61,14 +75,18 @@ Result<> take_pair(std::string_view key, std::string_view value, ConsoleLine& ou
 
 Result<ConsoleLine> read_address(const std::vector<std::string_view>& words) {
   ConsoleLine out{.kind = ConsoleLine::Kind::kAddress};
-  out.link.dhcp = false;
-  Result<IpPrefix> address = words.size() > 1 && words[1].find('/') != words[1].npos ? IpPrefix::parse(words[1]) : Result<IpPrefix>(Code::kInvalid, "");
-  if (!address.ok() || address->length == 0) return Error(Code::kInvalid, "expected: address ADDRESS/LENGTH, such as address 192.0.2.5/24 gateway 192.0.2.1");
-  out.link.addresses.push_back(*address);
+  out.link.dhcp = words.size() > 1 && words[1] == "dhcp";
+  if (!out.link.dhcp) {
+    Result<IpPrefix> address = words.size() > 1 && words[1].find('/') != words[1].npos ? IpPrefix::parse(words[1]) : Result<IpPrefix>(Code::kInvalid, "");
+    if (!address.ok() || address->length == 0) return Error(Code::kInvalid, "expected: address ADDRESS/LENGTH, such as address 192.0.2.5/24 gateway 192.0.2.1");
+    out.link.addresses.push_back(*address);
+  }
   for (size_t i = 2; i < words.size(); i += 2) {
     if (i + 1 == words.size()) return Error(Code::kInvalid, std::format("\"{}\" wants a value", shown(words[i])));
     STEPPE_TRY_VOID(take_pair(words[i], words[i + 1], out));
   }
+  if (!out.uplink.bond.empty() && !out.link.match.name.empty()) return Error(Code::kInvalid, "name either a device or a bond's cards");
+  if (out.uplink.bond.empty() && std::ranges::contains(words, std::string_view("mode"))) return Error(Code::kInvalid, "a mode needs a bond, such as bond eth0,eth1");
   return out;
 }
 
@@ -90,6 +108,7 @@ Result<ConsoleLine> read_console_line(std::string_view line) {
   if (words[0] == "server") return read_server(words);
   if (words.size() == 1 && words[0] == "token") return ConsoleLine{.kind = ConsoleLine::Kind::kToken};
   if (words.size() == 1 && words[0] == "recover") return ConsoleLine{.kind = ConsoleLine::Kind::kRecover};
+  if (words.size() == 1 && words[0] == "repair") return ConsoleLine{.kind = ConsoleLine::Kind::kRepair};
   if (words.size() == 1 && words[0] == "reset") return ConsoleLine{.kind = ConsoleLine::Kind::kReset};
   if (words.size() == 1 && words[0] == "help") return ConsoleLine{.kind = ConsoleLine::Kind::kHelp};
   if (words.size() == 1 && words[0] == "show") return ConsoleLine{.kind = ConsoleLine::Kind::kShow};
@@ -104,7 +123,40 @@ std::string device_for(const network::Status& status, const std::string& named) 
   return found->bond.empty() ? found->name : found->bond;
 }
 
+Result<ConsoleLine> with_devices(ConsoleLine line, const network::Status& status, const std::optional<ConsoleLine>& before) {
+  if (status.links.empty()) return Error(Code::kNotFound, "there is no network device");
+
+  const auto exists = [&](const std::string& name) { return std::ranges::contains(status.links, name, &network::Status::Link::name); };
+  std::string& device = line.link.match.name;
+  if (!std::ranges::all_of(line.uplink.bond, exists) || (!device.empty() && !exists(device))) {
+    std::string refusal = "there is no such device, so nothing was changed. There are:";
+    for (const network::Status::Link& link : status.links) refusal += " " + link.name;
+    return Error(Code::kNotFound, refusal);
+  }
+
+  const network::Uplink earlier = before ? before->uplink : network::Uplink();
+  if (!line.uplink.bond.empty() || std::ranges::contains(earlier.bond, device)) return line;
+
+  device = device_for(status, device);
+  const bool is_earlier_vlan = earlier.vlan != 0 && device == earlier.vlan_name();
+  if (before && (is_earlier_vlan || (!earlier.bond.empty() && device == network::kUplinkBond))) {
+    line.uplink = {earlier.bond, earlier.mode, is_earlier_vlan && line.uplink.vlan == 0 ? earlier.vlan : line.uplink.vlan};
+    device = before->link.match.name;
+  }
+  return line;
+}
+
 network::Settings with_typed(network::Settings settings, const ConsoleLine& typed) {
+  settings.dns.insert(settings.dns.begin(), typed.dns.begin(), typed.dns.end());
+  if (!typed.uplink.is_plain()) {
+    for (network::LinkSettings& link : network::links_of(typed.uplink, typed.link)) {
+      std::erase_if(settings.links, [&](const network::LinkSettings& one) { return link.made() && (one.name == link.name || (link.vlan && one.vlan == link.vlan)); });
+      // The card below a VLAN keeps the settings that it has.
+      settings.links.insert(link.made() ? settings.links.begin() : settings.links.end(), link);
+    }
+    return settings;
+  }
+
   network::LinkSettings link = typed.link;
   const auto made = std::ranges::find_if(settings.links, [&](const network::LinkSettings& one) { return (one.vlan || one.bond) && one.name == link.match.name; });
   if (made != settings.links.end()) {
@@ -115,7 +167,6 @@ network::Settings with_typed(network::Settings settings, const ConsoleLine& type
     settings.links.erase(made);
   }
   settings.links.insert(settings.links.begin(), std::move(link));
-  settings.dns.insert(settings.dns.begin(), typed.dns.begin(), typed.dns.end());
   return settings;
 }
 

@@ -1,6 +1,7 @@
 #include "init/machine/node/install_command.h"
 
 #include <sys/mount.h>
+#include <sys/sysinfo.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -23,6 +24,7 @@
 #include "init/machine/layout.h"
 #include "init/machine/node/extension_choice.h"
 #include "init/machine/node/machine_hardware.h"
+#include "init/machine/node/repair_duties.h"
 #include "init/machine/restore_order.h"
 #include "init/machine/storage/storage.h"
 #include "init/sys/fat/mounted_directory.h"
@@ -94,6 +96,7 @@ struct Asked {
   bool wipe = false, no_config = false, encrypt = false;
   std::string image, loader, config;
   std::optional<std::string> admitted = {};  // is the document from network boot; the cluster has the extensions
+  install::BootPlace boot_place = install::BootPlace::kFirst;
 };
 
 std::optional<Asked> read_words(const std::vector<std::string>& words) {
@@ -108,6 +111,8 @@ std::optional<Asked> read_words(const std::vector<std::string>& words) {
       asked.wipe = true;
     } else if (word == "-encrypt") {
       asked.encrypt = true;
+    } else if (word == "-network-first") {
+      asked.boot_place = install::BootPlace::kBehindNetwork;
     } else if (word == "-no-config") {
       asked.no_config = true;
     } else if (word.starts_with("/dev/") && asked.disk.empty()) {
@@ -193,7 +198,7 @@ Result<std::string> prepare_encryption(const upgrade::Manifest& running, const u
   return encryption::seal_key(encryption::open_machine_tpm, key);
 }
 
-Result<std::string> write_boot_entry(storage::Hardware& hardware, const std::string& disk, const std::string& efivars, std::string_view loader) {
+Result<std::string> write_boot_entry(storage::Hardware& hardware, const std::string& disk, const std::string& efivars, std::string_view loader, install::BootPlace place) {
   STEPPE_TRY(const auto blocks, hardware.open(disk, storage::Hardware::Access::kRead));
   STEPPE_TRY(const machine::Gpt table, machine::read_gpt(*blocks));
   const auto esp = std::ranges::find(table.partitions, *machine::parse_guid(machine::kTypeEsp), &machine::Partition::type);
@@ -202,18 +207,18 @@ Result<std::string> write_boot_entry(storage::Hardware& hardware, const std::str
 
   constexpr unsigned long kFlags = MS_REMOUNT | MS_NOSUID | MS_NODEV | MS_NOEXEC;
   if (::mount(nullptr, efivars.c_str(), nullptr, kFlags, nullptr) != 0) return Error::from_errno(errno, "make the firmware's variables writable");
-  Result<std::string> entry = install::add_boot_entry(variables, install::load_option(*esp, loader));
+  Result<std::string> entry = install::add_boot_entry(variables, install::load_option(*esp, loader), place);
   (void)::mount(nullptr, efivars.c_str(), nullptr, kFlags | MS_RDONLY, nullptr);
   return entry;
 }
 
 // The end of the summary. A stick is for some other machine, and firmware starts one without an entry.
-std::string tell_firmware(storage::Hardware& hardware, const std::string& disk, const std::string& efivars, std::string_view loader) {
+std::string tell_firmware(storage::Hardware& hardware, const std::string& disk, const std::string& efivars, std::string_view loader, install::BootPlace place) {
   const auto is_stick = [&](const device::Disk& one) { return one.removable && (one.path == disk || std::ranges::contains(one.links, disk)); };
   if (::access(efivars.c_str(), F_OK) != 0 || std::ranges::any_of(hardware.disks().value_or(std::vector<device::Disk>()), is_stick)) return "";
 
-  const Result<std::string> entry = write_boot_entry(hardware, disk, efivars, loader);
-  if (entry.ok()) return std::format("; the firmware tries it first ({})", *entry);
+  const Result<std::string> entry = write_boot_entry(hardware, disk, efivars, loader, place);
+  if (entry.ok()) return std::format("; the firmware tries it {} ({})", place == install::BootPlace::kBehindNetwork ? "after the network" : "first", *entry);
   return std::format("; choose it in the firmware's boot menu, as no entry was written: {}", entry.error().message());
 }
 
@@ -280,7 +285,20 @@ Result<std::string> run_install(const Asked& asked, const Secret& key) {
   return std::format("{} is installed on {}{}{}: it can be started from there{}", upgrade::slot_file_name({.version = image.manifest.version, .counter = {}}), asked.disk,
                      request.configuration || request.applied ? " with its configuration" : "", asked.encrypt ? ", encrypted" : "",
                      request.bios_loader.empty() && ::access("/sys/firmware/efi", F_OK) != 0 ? ", but under UEFI only: this medium has no boot loader for a BIOS" : "") +
-         tell_firmware(*hardware, asked.disk, places.efivars, standard);
+         tell_firmware(*hardware, asked.disk, places.efivars, standard, asked.boot_place);
+}
+
+// A slow disk gets as long after the machine's start as one that was booted from.
+Result<std::string> await_blank_disk(std::string_view pattern, Bytes least) {
+  MachineFiles files;
+  STEPPE_TRY(const std::unique_ptr<MachineHardware> hardware, MachineHardware::create());
+  while (true) {
+    Result<std::string> disk = install::find_blank_disk(*hardware, files, pattern, least);
+    struct sysinfo system{};
+    const bool is_early = ::sysinfo(&system) == 0 && std::chrono::seconds(system.uptime) < storage::kBootDiskLimit;
+    if (disk.ok() || !is_early || !hardware->disks_may_come()) return disk;
+    hardware->rest(std::chrono::seconds(2));
+  }
 }
 
 Result<std::string> install_as_admitted(const std::string& directory) {
@@ -289,13 +307,8 @@ Result<std::string> install_as_admitted(const std::string& directory) {
   const std::vector<std::string_view> lines = split(choice, '\n');
   STEPPE_TRY(const uint64_t least, parse_uint(lines.front()));
 
-  Asked asked;
-  {
-    MachineFiles files;
-    STEPPE_TRY(const std::unique_ptr<MachineHardware> hardware, MachineHardware::create());
-    STEPPE_TRY(asked.disk, install::find_blank_disk(*hardware, files, lines.back(), Bytes(least)));
-  }
-
+  Asked asked{.boot_place = install::BootPlace::kFirstAndNext};
+  STEPPE_TRY(asked.disk, await_blank_disk(lines.back(), Bytes(least)));
   asked.image = path_of(machine::kAdmittedImage);
   asked.loader = "/usr/share/steppe/loader.efi";
   asked.no_config = ::access(path_of(machine::kAdmittedShared).c_str(), F_OK) != 0;
@@ -315,11 +328,16 @@ int install_command(const std::vector<std::string>& words) {
 
   const std::optional<Asked> asked = read_words(words);
   if (!asked) {
-    std::fprintf(stderr, "steppe-node: install: the words are /dev/DISK [-wipe] [-encrypt] [-image FILE] [-loader FILE] [-config FILE | -no-config]; files by absolute paths\n");
+    std::fprintf(stderr, "steppe-node: install: the words are /dev/DISK [-wipe] [-encrypt] [-network-first] [-image FILE] [-loader FILE] [-config FILE | -no-config]; files by absolute paths\n");
     return 2;
   }
   const Secret key = asked->encrypt ? encryption::new_key(io::system_rng()) : Secret();
   return answer(run_install(*asked, key), Reboot::kFirmware, key);
+}
+
+int repair_command() {
+  const Result<std::string> marked = order_repair("/", "/run/steppe");
+  return answer(marked.ok() ? Result<std::string>("the machine reboots, and repairs " + *marked) : marked, Reboot::kNone);
 }
 
 int reset_command(const std::vector<std::string>& words) {

@@ -23,4 +23,7 @@ int reset_command(const std::vector<std::string>& words);
 // ...}} with exit code 1; 2 for words that they do not know. Lines for the log go to standard error. Only for the machine's API and its
 // console, and for network boot: no configuration leads here.
 
+// steppe-node repair: the next start makes a full repair of state and data. It answers as the others do.
+int repair_command();
+
 }  // namespace steppe::node

@@ -17,6 +17,7 @@
 #include "init/machine/install/reset.h"
 #include "init/machine/node/console.h"
 #include "init/machine/node/machine_hardware.h"
+#include "init/machine/node/repair_duties.h"
 #include "init/sys/kernel/host_file.h"
 
 namespace steppe::node {
@@ -30,11 +31,10 @@ Result<> check_key_of_state(const std::string& root, const std::string& run, con
   STEPPE_TRY(const std::string places, kernel::read_host_file(run + "/storage"));
   STEPPE_TRY(const std::unique_ptr<MachineHardware> hardware, MachineHardware::create(root));
 
-  for (const std::string_view line : split(places, '\n')) {
-    const std::vector<std::string_view> words = split(line, ' ');
-    if (words.size() < 2 || words[0] != "state" || words[1] == "-") continue;
+  for (const repair::OwnPartition& partition : repair::own_partitions(places)) {
+    if (partition.name != "state") continue;
 
-    STEPPE_TRY_VOID(encryption::typed_key(*hardware, typed, std::string(words[1])));
+    STEPPE_TRY_VOID(encryption::typed_key(*hardware, typed, partition.device));
     return {};
   }
   return {Code::kUnavailable, "the key cannot be checked, because the state partition is not in use"};
@@ -72,6 +72,17 @@ std::string MachineConsole::name() {
   return own.empty() ? "steppe" : own;
 }
 
+// A machine that waits with a damaged state partition cannot read its setting, and offers no installation. A reset is
+// its last way out.
+bool MachineConsole::allows_rescue() {
+  const FlowStatus flow = flow_.status();
+  return flow.rescue || (flow.waiting && !damaged_partition(flow_.run, "state").empty());
+}
+
+bool MachineConsole::has_damaged_partition() {
+  return !damaged_partition(flow_.run, "state").empty() || !damaged_partition(flow_.run, "data").empty();
+}
+
 bool MachineConsole::is_encrypted() { return ::access((flow_.run + "/encrypted").c_str(), F_OK) == 0; }
 
 io::Task<Result<>> MachineConsole::check_recovery_key(Secret typed) {
@@ -91,6 +102,14 @@ io::Task<Result<>> MachineConsole::reset() {
   STEPPE_CO_TRY_VOID(co_await io::run_blocking(loop_, work));
 
   flow_.reboot("it was reset on the console");
+  co_return Result<>();
+}
+
+io::Task<Result<>> MachineConsole::repair() {
+  auto work = [this] { return order_repair(flow_.root, flow_.run); };
+  STEPPE_CO_TRY_VOID(co_await io::run_blocking(loop_, work));
+
+  flow_.reboot("a repair was asked for on the console");
   co_return Result<>();
 }
 
@@ -132,6 +151,7 @@ io::Task<Result<std::string>> MachineConsole::carry_out(ConsoleLine line, consol
     case ConsoleLine::Kind::kServer: co_return co_await name_server(line.server);
     case ConsoleLine::Kind::kToken: co_return co_await rescue.token();
     case ConsoleLine::Kind::kRecover: co_return co_await rescue.recover();
+    case ConsoleLine::Kind::kRepair: co_return co_await rescue.repair();
     case ConsoleLine::Kind::kReset: co_return co_await rescue.reset();
     case ConsoleLine::Kind::kNothing: break;
   }

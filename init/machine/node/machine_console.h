@@ -38,11 +38,13 @@ class MachineConsole final : private console::RescuedMachine {
   io::Task<console::StatusPage> gather_page();
 
   std::string name() override;
-  bool allows_rescue() override { return flow_.status().rescue; }
+  bool allows_rescue() override;
   bool is_encrypted() override;
   io::Task<Result<>> check_recovery_key(Secret typed) override;
   io::Task<Result<std::string>> ask(std::string request) override;
   io::Task<Result<>> reset() override;
+  bool has_damaged_partition() override;
+  io::Task<Result<>> repair() override;
 
   io::Loop& loop_;
   log::Logger logger_;

@@ -19,6 +19,9 @@
 #include "init/machine/node/admission.h"
 #include "init/machine/node/agent_restart.h"
 #include "init/machine/node/image_rules.h"
+#include "init/machine/node/late_disk.h"
+#include "init/machine/node/repair_duties.h"
+#include "init/machine/node/typed_network.h"
 #include "init/machine/profile_merge.h"
 #include "init/sys/kernel/descriptor_io.h"
 #include "init/sys/kernel/host_file.h"
@@ -128,6 +131,9 @@ void MachineFlow::say_once(const std::string& fault) {
 
 void MachineFlow::network_changed(const network::Status& status) {
   if (status == status_) return;
+  for (const std::string& refused : status.refused) {
+    if (!std::ranges::contains(status_.refused, refused)) parent_.show("the kernel refuses to " + refused);
+  }
   status_ = status;
   for (const network::Status::Link& link : status.links) logger_.info("link", {{"name", link.name}, {"carrier", link.carrier}, {"addresses", join(link.addresses, " ")}});
   parent_.show(text_of(status));
@@ -159,6 +165,7 @@ io::Task<Result<>> MachineFlow::keep_network(std::stop_token stop) {
     options.host_name = host_name_;
     options.before = std::exchange(before, wanted_network_);
     options.leases = leases_;
+    options.own_card = [this] { return read_facts(paths_.root).card; };
     options.changed = [this](const network::Status& status) { network_changed(status); };
     options.leased = [this](const std::vector<network::Lease>& leases) {
       leases_ = leases;
@@ -364,18 +371,18 @@ void MachineFlow::show_maintenance() {
 }
 
 std::string MachineFlow::take_typed_address(ConsoleLine line) {
-  std::string& device = line.link.match.name;
-  device = device_for(status_, device);
-  if (status_.links.empty()) return "Error: there is no network device";
-  if (device.empty()) {
-    std::string refusal = "Error: there is no such device, so nothing was changed. There are:";
-    for (const network::Status::Link& link : status_.links) refusal += " " + link.name;
-    return refusal;
-  }
+  const Result<ConsoleLine> typed = with_devices(std::move(line), status_, typed_);
+  if (!typed.ok()) return "Error: " + typed.error().message();
 
-  std::string said = std::format("{} on {}, until the machine restarts or its configuration says anything else of the network", line.link.addresses[0].text(), device);
-  logger_.info("an address was typed on the console", {{"address", line.link.addresses[0].text()}, {"device", device}});
-  typed_ = std::move(line);
+  const network::LinkSettings top = network::links_of(typed->uplink, typed->link).front();
+  const std::string address = top.dhcp ? "DHCP" : top.addresses[0].text(), device = top.made() ? top.name : top.match.name;
+  std::string said = std::format("{} on {}, until the machine restarts or its configuration says anything else of the network", address, device);
+  logger_.info("an address was typed on the console", {{"address", address}, {"device", device}});
+  typed_ = *typed;
+
+  Result<> written = run_.make_directories("maintenance", 0700);
+  if (written.ok()) written = run_.write("maintenance/network", as_bytes(as_setup_fields(*typed, device::network_cards(paths_.root))), 0600);
+  if (!written.ok()) logger_.error("the set-up page does not learn of the typed address", {{"error", written.error()}});
   want_network(told_network_);
   return said;
 }
@@ -468,6 +475,10 @@ io::Task<void> MachineFlow::seek_admission(std::stop_token stop) {
   if (co_await ask_for_admission(loop_, processes_, std::move(admission), stop)) news_.set();
 }
 
+io::Task<void> MachineFlow::watch_for_disk(std::stop_token stop) {
+  if (co_await take_up_late_disk(loop_, processes_, paths_.root, std::move(stop))) news_.set();
+}
+
 // An agent that cannot start with what it is told would have the machine reboot for ever.
 void MachineFlow::heed_last_end() {
   const GivenUp given_up = read_given_up(paths_.root, told_);
@@ -485,7 +496,10 @@ io::Task<void> MachineFlow::wait_for_configuration(std::stop_token stop) {
   // Another start may bring the disk that says what this machine is. One from a stick that was pulled out is not repeated: firmware does not find it.
   const bool disk_missing = ::access((paths_.root + std::string(kMissingDisk)).c_str(), F_OK) == 0;
   MonoTime reboot_at = disk_missing ? loop_.now() + pause_after(1) : io::Deadline().at;
-  const std::string why = failed_           ? "the agent did not get ready before the last reboot"
+  // Its configuration may lie on that partition. An installation would erase what a repair can bring back.
+  const std::string damaged = damaged_partition(paths_.run, "state");
+  const std::string why = !damaged.empty()  ? std::format("its state partition {} is damaged; type here: repair", damaged)
+                          : failed_         ? "the agent did not get ready before the last reboot"
                           : disk_missing    ? std::format("its disk has not come; it reboots in {} minutes", pause_after(1) / 1min)
                           : faults_.empty() ? "no configuration names this machine"
                                             : "the configuration has faults";
@@ -498,10 +512,11 @@ io::Task<void> MachineFlow::wait_for_configuration(std::stop_token stop) {
   say_ready();
   show_maintenance();
   io::Scope beside(loop_);
-  beside.spawn(serve_maintenance(beside.token()));
+  if (damaged.empty()) beside.spawn(serve_maintenance(beside.token()));
+  if (host_) beside.spawn(watch_for_disk(beside.token()));
   if (remote_) beside.spawn(keep_asking(beside.token()));
   // One that has a configuration, and a fault, belongs to somebody already.
-  if (!failed_ && !disk_missing && !applied_) beside.spawn(seek_admission(beside.token()));
+  if (!failed_ && !disk_missing && !applied_ && damaged.empty()) beside.spawn(seek_admission(beside.token()));
   while (!stop.stop_requested()) {
     (void)co_await news_.wait({failed_ ? failed_->again : reboot_at, stop});
     news_.reset();
@@ -551,6 +566,7 @@ io::Task<Result<>> MachineFlow::run(std::stop_token asked) {
   Configuration first = read_all(true);
   use(first);
   if (host_) scope_.spawn(host_->run(scope_.token()));
+  if (host_) scope_.spawn(keep_noting_names(loop_, paths_.root, paths_.run, scope_.token()));
   settings_ = first.settings;
   scope_.spawn(network_root(stop));
   scope_.spawn(console_->run(scope_.token()));

@@ -37,6 +37,7 @@ struct MachinePaths {
 //   looking      they do not, or the agent refuses its block and nothing else says enough                  -> waiting
 //   looking      they do, but the agent never got ready with the very same before the last reboot          -> waiting
 //   waiting      a document came over the API, from a link or from a boot server, and that is enough       -> configured
+//   waiting      its own disk has come late (late_disk.h), and that has enough                             -> configured
 //   waiting      the agent is tried again with what it had (given_up.h)                                    -> configured
 //   waiting      for a quarter of an hour, and the disk that was booted from has not come (kMissingDisk)     -> a reboot
 //   configured   the agent's files are there, and PID 1 may start it                                       -> (until SIGTERM)
@@ -64,6 +65,7 @@ class MachineFlow {
   io::Task<void> read_maintenance(int fd, std::stop_token stop);
   io::Task<void> keep_asking(std::stop_token stop);
   io::Task<void> seek_admission(std::stop_token stop);
+  io::Task<void> watch_for_disk(std::stop_token stop);
   io::Task<bool> look();
   io::Task<void> ask_links(MonoTime until, std::stop_token stop);
   io::Task<void> ask_link(size_t number, io::Deadline deadline);

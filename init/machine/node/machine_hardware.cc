@@ -1,16 +1,21 @@
 #include "init/machine/node/machine_hardware.h"
 
+#include <sys/mount.h>
 #include <unistd.h>
 
+#include <algorithm>
+#include <cerrno>
 #include <format>
 
 #include "init/base/text.h"
+#include "init/io/path_file.h"
 #include "init/io/posix_child.h"
 #include "init/io/scope.h"
 #include "init/io/wait.h"
 #include "init/machine/kernel_arguments.h"
 #include "init/machine/network/program_output.h"
 #include "init/machine/node/parent_lines.h"
+#include "init/machine/storage/storage.h"
 #include "init/machine/storage/xfs.h"
 #include "init/sys/kernel/block_device.h"
 #include "init/sys/kernel/host_file.h"
@@ -64,7 +69,10 @@ io::Task<void> end_of(io::Loop& loop, io::Processes& processes, std::string prog
                       Result<network::ProgramOutput>& out) {
   io::Scope beside(loop);
   beside.spawn(ask_for_time(loop, program + " " + join(arguments, " "), beside.token()));
-  out = co_await network::output_of(loop, processes, std::move(program), std::move(arguments), io::Deadline::in(loop, limit));
+  // A badly damaged file system has these print megabytes.
+  const bool repairs = program == storage::kChecker || program == storage::kXfsRepairer;
+  out = co_await network::output_of(loop, processes, std::move(program), std::move(arguments), io::Deadline::in(loop, limit), {}, 256 << 10,
+                                    repairs ? network::Overflow::kDropMiddle : network::Overflow::kKill);
   beside.request_stop();
   co_await beside.join();
 }
@@ -102,6 +110,15 @@ std::string MachineHardware::booted_partition() {
 
 bool MachineHardware::disks_may_come() { return device::has_disk_controller(root_); }
 
+// PCI's classes 0104 and 0107.
+bool MachineHardware::has_slow_controller() {
+  const std::string devices = root_ + "sys/bus/pci/devices/";
+  return std::ranges::any_of(io::list_path(devices).value_or(std::vector<std::string>()), [&](const std::string& name) {
+    const std::string code = kernel::read_host_file(devices + name + "/class").value_or("");
+    return code.starts_with("0x0104") || code.starts_with("0x0107");
+  });
+}
+
 Result<std::unique_ptr<machine::BlockWriter>> MachineHardware::open(const std::string& path, Access access) {
   STEPPE_TRY(kernel::BlockDevice device, kernel::BlockDevice::open(path, access == Access::kWrite ? kernel::BlockDevice::Access::kWrite : kernel::BlockDevice::Access::kRead));
   return std::make_unique<Blocks>(std::move(device));
@@ -133,6 +150,10 @@ Result<storage::ProgramEnd> MachineHardware::run(const std::string& program, con
 }
 
 Result<> MachineHardware::mount(const kernel::MountRequest& request) { return kernel::mount_device(request); }
+Result<> MachineHardware::unmount(const std::string& target) {
+  if (::umount2(target.c_str(), UMOUNT_NOFOLLOW) != 0) return Error::from_errno(errno, "unmount " + target);
+  return {};
+}
 Result<> MachineHardware::grow(const std::string& target, Bytes size) {
   return storage::is_xfs(target) ? storage::grow_xfs(target, size) : kernel::grow_ext4(target, size);
 }

@@ -19,12 +19,14 @@ class MachineHardware final : public storage::Hardware {
   Result<std::vector<std::string>> discs() override;
   std::string booted_partition() override;
   bool disks_may_come() override;
+  bool has_slow_controller() override;
   Result<std::unique_ptr<machine::BlockWriter>> open(const std::string& path, Access access) override;
   Result<> add_partition(const std::string& disk, uint32_t number, Bytes offset, Bytes length) override;
   Result<> grow_partition(const std::string& disk, uint32_t number, Bytes offset, Bytes length) override;
   Result<> forget_partition(const std::string& disk, uint32_t number) override;
   Result<storage::ProgramEnd> run(const std::string& program, const std::vector<std::string>& arguments, Duration limit) override;
   Result<> mount(const kernel::MountRequest& request) override;
+  Result<> unmount(const std::string& target) override;
   Result<> grow(const std::string& target, Bytes size) override;
   MonoTime now() override;
   void rest(Duration time) override;

@@ -6,6 +6,7 @@
 #include "init/base/text.h"
 #include "init/base/version.h"
 #include "init/machine/config_trial.h"
+#include "init/machine/repair/records.h"
 #include "init/sys/kernel/host_file.h"
 
 namespace steppe::node {
@@ -56,6 +57,7 @@ console::StatusPage page_of_flow(const FlowStatus& flow) {
   }
 
   if (!flow.network.online()) page.problems.push_back(why_offline(flow.network));
+  for (const std::string& refused : flow.network.refused) page.problems.push_back("the kernel refuses to " + refused);
   if (!flow.faults.empty()) page.problems.push_back(join(flow.faults, "\n"));
   return page;
 }
@@ -75,6 +77,11 @@ void add_boot_status(const std::string& root, const std::string& run, console::S
 
   // Memory is the right place on a machine that has no boot disk, or that has not been set up.
   const std::string storage = kernel::read_host_file(run + "/storage").value_or("");
+  for (const repair::OwnPartition& partition : repair::own_partitions(storage)) {
+    if (!partition.is_damaged) continue;
+    page.problems.insert(page.problems.begin(), std::format("{} is damaged; type: repair", partition.device));
+    if (partition.name == "state") page.setup_url.clear();
+  }
   if (storage.contains("\nesp - ") || !page.code.empty()) return;
   for (const std::string_view place : {"state", "data"}) {
     for (const std::string& why : lines_after(std::format("{} - ", place), storage))

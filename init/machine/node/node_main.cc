@@ -30,9 +30,10 @@ int main(int argc, char** argv) {
   if (command == "extensions") return steppe::extensions::extensions_command(words, steppe::node::chosen_extensions("/"));
   if (command == "setup") return steppe::node::setup_command();
   if (command == "install") return steppe::node::install_command(words);
+  if (command == "repair") return steppe::node::repair_command();
   if (command == "reset") return steppe::node::reset_command(words);
   if (command == "slots") return steppe::esp::slots_command(words, {.chosen_extensions = [] { return steppe::node::chosen_extensions("/"); }});
   if (command == "hardening") return steppe::node::hardening_command(words);
-  std::fprintf(stderr, "steppe-node: \"%s\" is no command of it; there are: storage, extensions, machine, time, agent (PID 1 runs them), ask-time, user-data, network-config, run, slots, hardening, install, reset.\n", command.c_str());
+  std::fprintf(stderr, "steppe-node: \"%s\" is no command of it; there are: storage, extensions, machine, time, agent (PID 1 runs them), ask-time, user-data, network-config, run, slots, hardening, install, repair, reset.\n", command.c_str());
   return 2;
 }

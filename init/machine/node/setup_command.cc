@@ -18,7 +18,7 @@
 #include "init/machine/node/machine_hardware.h"
 #include "init/machine/node/machine_status.h"
 #include "init/machine/storage/disk_facts.h"
-#include "init/sys/device/interfaces.h"
+#include "init/sys/device/network_cards.h"
 #include "init/sys/kernel/host_file.h"
 #include "init/upgrade/esp/machine_slots.h"
 
@@ -81,11 +81,10 @@ void describe_disk(json::Writer& out, storage::Hardware& hardware, const device:
 
 void describe_cards(json::Writer& out) {
   out.begin_array();
-  for (const device::Interface& card : device::enumerate_interfaces().value_or(std::vector<device::Interface>())) {
-    if (card.loopback || card.hardware.empty()) continue;
+  for (const device::NetworkCard& card : device::network_cards()) {
     out.begin_object();
     put_text(out, "Name", card.name);
-    put_text(out, "MAC", card.hardware);
+    put_text(out, "MAC", card.address);
     out.end_object();
   }
   out.end_array();

@@ -16,13 +16,16 @@
 #include "init/machine/encryption/unlock.h"
 #include "init/machine/host/kernel_tuning.h"
 #include "init/machine/install/disk_contents.h"
+#include "init/machine/install/install.h"
 #include "init/machine/install/reset.h"
+#include "init/machine/node/admission.h"
 #include "init/machine/node/configure.h"
 #include "init/machine/node/console.h"
 #include "init/machine/node/image_rules.h"
 #include "init/machine/node/machine_hardware.h"
 #include "init/machine/node/machine_status.h"
 #include "init/machine/node/parent_lines.h"
+#include "init/machine/node/repair_duties.h"
 #include "init/machine/node/secret_prompt.h"
 #include "init/machine/node/stderr_sink.h"
 #include "init/machine/storage/kept.h"
@@ -30,6 +33,7 @@
 #include "init/machine/storage/storage.h"
 #include "init/sys/device/unbound_controllers.h"
 #include "init/sys/kernel/beneath.h"
+#include "init/sys/kernel/file_access.h"
 #include "init/sys/kernel/file_system.h"
 #include "init/sys/kernel/host_file.h"
 #include "init/upgrade/manifest.h"
@@ -64,12 +68,13 @@ void finish_reset(storage::Hardware& hardware, const std::string& state, const s
   else if (*reset) speech.say(std::format("{} is as new but for what a reset keeps", storage::kStateAt));
 }
 
-void take_up_state(const std::string& root, const kernel::Beneath& run, const storage::Speech& speech) {
+void take_up_state(const std::string& root, const kernel::Beneath& run, const storage::Place& place, const storage::Speech& speech) {
   Result<kernel::Beneath> state = kernel::Beneath::at(storage::kStateAt), crashes = kernel::Beneath::at(root + "sys/fs/pstore");
-  if (!state.ok()) return speech.wrong(state.error().message());
+  if (!state.ok() && !place.device.empty()) speech.wrong(state.error().message());
+  if (!state.ok()) return;
   Result<std::string> boot = kernel::read_host_file(root + "proc/sys/kernel/random/boot_id");
-  storage::take_up({.state = *state, .run = run, .crashes = crashes.ok() ? &*crashes : nullptr, .machine = boot::machine_mark(), .boot = boot.ok() ? std::string(trim(*boot)) : ""},
-                   io::system_clock(), boot::kernel_pool(), speech);
+  const storage::KeptPlaces places{.state = *state, .run = run, .crashes = crashes.ok() ? &*crashes : nullptr, .machine = boot::machine_mark(), .boot = boot.ok() ? std::string(trim(*boot)) : ""};
+  (place.device.empty() ? storage::take_up_crashes : storage::take_up)(places, io::system_clock(), boot::kernel_pool(), speech);
 }
 
 std::vector<machine::Setting> settings_of(const std::string& root) {
@@ -114,7 +119,36 @@ void note_installed_disk(storage::Hardware& hardware, const kernel::Beneath& run
   if (!disk.empty()) (void)run.write(kInstalledDiskFile, as_bytes(disk), 0644);
 }
 
-Result<> run(const std::string& run_directory, const std::string& root) {
+// For the agent's report: the firmware has started something else than the image on the machine's own disk.
+void note_bypassed_disk(storage::Hardware& hardware, const kernel::Beneath& run, const std::string& root, const storage::Outcome& outcome) {
+  if (outcome.esp.device.empty() || !hardware.booted_partition().empty()) return;
+
+  const std::string option = boot_option(root);
+  const std::string_view by = machine::started_by(option) == machine::Started::kOverNetwork ? "network" : "medium";
+  if (!option.empty()) (void)run.write("bypassed-disk", as_bytes(by), 0644);
+}
+
+// Whether a disk with an installation has come since the first run, which found none.
+bool has_late_disk(storage::Hardware& hardware, const std::string& run_directory) {
+  const std::string before = kernel::read_host_file(run_directory + "/storage").value_or("");
+  const bool found_none = before.contains("\nesp - ") && repair::own_partitions(before).empty();
+  return found_none && hardware.booted_partition().empty() && !install::find_other_installation(hardware, "").empty();
+}
+
+Result<> prepare_first_run(const kernel::Beneath& run, const std::string& root, const log::Logger& logger, boot::KernelLog& console, const storage::Speech& speech) {
+  STEPPE_TRY_VOID(run.write("storage.begun", {}, 0600));
+  STEPPE_TRY_VOID(run.make_directories("config", 0700));
+  mount_firmware_variables(root, speech);
+  for (const std::string& controller : device::unbound_controllers(root)) {
+    logger.warn("no driver", {{"for", controller}});
+    console.status("devices: the image has no driver for the " + controller);
+  }
+  return {};
+}
+
+enum class StorageRun : uint8_t { kFirst, kLate };
+
+Result<> run(const std::string& run_directory, const std::string& root, StorageRun when) {
   STEPPE_TRY(kernel::Beneath top, kernel::Beneath::at("/", kernel::Beneath::Links::kFollow));
   STEPPE_TRY_VOID(top.make_directories(run_directory.substr(1), 0711));
   STEPPE_TRY(kernel::Beneath directory, kernel::Beneath::at(run_directory));
@@ -125,18 +159,18 @@ Result<> run(const std::string& run_directory, const std::string& root) {
       .say = [&](std::string_view text) { logger.info(text, {}), console.status(std::format("storage: {}", text)); },
       .wrong = [&](std::string_view text) { logger.warn(text, {}), console.status(std::format("storage: {}", text)); },
   };
-  if (directory.stat("storage.begun").ok()) {
+  STEPPE_TRY(std::unique_ptr<MachineHardware> hardware, MachineHardware::create(root));
+  kernel::Fd no_installation;
+  if (when == StorageRun::kLate) {
+    if (!has_late_disk(*hardware, run_directory) || std::ranges::contains(settings_of(root), "diskless", &machine::Setting::name)) return {};
+    STEPPE_TRY(no_installation, kernel::lock_file(install::kLock));
+    speech.say("this machine's disk has come late");
+  } else if (directory.stat("storage.begun").ok()) {
     speech.wrong("it did not end well the first time and is not tried again before the next boot");
     return {};
+  } else {
+    STEPPE_TRY_VOID(prepare_first_run(directory, root, logger, console, speech));
   }
-  STEPPE_TRY_VOID(directory.write("storage.begun", {}, 0600));
-  STEPPE_TRY_VOID(directory.make_directories("config", 0700));
-  mount_firmware_variables(root, speech);
-  for (const std::string& controller : device::unbound_controllers(root)) {
-    logger.warn("no driver", {{"for", controller}});
-    console.status("devices: the image has no driver for the " + controller);
-  }
-  STEPPE_TRY(std::unique_ptr<MachineHardware> hardware, MachineHardware::create(root));
   // Who is chosen stands in what is there before the network; mistakes in it are said by `steppe-node machine`, which reads it all.
   auto wanted = [&] {
     std::vector<std::string> unread;
@@ -150,8 +184,11 @@ Result<> run(const std::string& run_directory, const std::string& root) {
                                        STEPPE_TRY(Secret key, disk_key(*hardware, root, state, speech));
                                        return &volumes.emplace(*hardware, std::move(key));
                                      }};
+  const auto take_state = [&](const std::string& state) { finish_reset(*hardware, state, speech); };
   const storage::Outcome outcome = diskless ? storage::leave_alone("steppe.diskless says so", speech)
-                                            : storage::set_up(*hardware, wanted, [&](const std::string& state) { finish_reset(*hardware, state, speech); }, speech, unlocking, xfs_support(directory));
+                                            : storage::set_up(*hardware, wanted, take_state, speech, unlocking, xfs_support(directory), std::bind_front(recover_names, root));
+  report_repairs(root, outcome.repairs, speech);
+  note_bypassed_disk(*hardware, directory, root, outcome);
   if (outcome.encrypted) STEPPE_TRY_VOID(directory.write("encrypted", {}, 0644));
   if (outcome.data_is_xfs) STEPPE_TRY_VOID(directory.write("xfs-data", {}, 0644));
   if (outcome.locked) {
@@ -160,7 +197,7 @@ Result<> run(const std::string& run_directory, const std::string& root) {
   }
   if (outcome.boot_disk_missing) STEPPE_TRY_VOID(directory.write("storage.missing", as_bytes(outcome.esp.why), 0600));
   STEPPE_TRY_VOID(keep_user_data(*hardware, directory, root, speech));
-  if (!outcome.state.device.empty()) take_up_state(root, directory, speech);
+  take_up_state(root, directory, outcome.state, speech);
   // The slots are looked at next: by the keys that the document on /state names, too.
   std::vector<std::string> unread;
   const machine::MachineConfig config = configure(read_sources(root, unread)).config;
@@ -175,7 +212,8 @@ Result<> run(const std::string& run_directory, const std::string& root) {
 
 int storage_command(const std::vector<std::string>& words) {
   std::string run_directory = "/run/steppe", root = "/";
-  for (size_t i = 0; i < words.size(); i += 2) {
+  const bool late = !words.empty() && words.front() == "-late";
+  for (size_t i = late ? 1 : 0; i < words.size(); i += 2) {
     const bool known = words[i] == "-run" || words[i] == "-root";
     if (!known || i + 1 == words.size() || !words[i + 1].starts_with('/')) {
       std::fprintf(stderr, "steppe-node: storage: \"%s\": there are -run DIR and -root DIR, absolute paths\n", words[i].c_str());
@@ -184,7 +222,7 @@ int storage_command(const std::vector<std::string>& words) {
     (words[i] == "-run" ? run_directory : root) = words[i + 1];
   }
   if (!root.ends_with('/')) root += '/';
-  if (Result<> done = run(run_directory, root); !done.ok()) {
+  if (Result<> done = run(run_directory, root, late ? StorageRun::kLate : StorageRun::kFirst); !done.ok()) {
     std::fprintf(stderr, "steppe-node: storage: %s\n", done.error().message().c_str());
     return 1;
   }

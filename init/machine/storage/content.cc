@@ -26,6 +26,8 @@ Result<std::string> read_up_to(machine::BlockReader& disk, uint64_t offset, size
 
 bool has(std::string_view bytes, size_t at, std::string_view sign) { return bytes.size() >= at + sign.size() && bytes.substr(at, sign.size()) == sign; }
 
+constexpr const char* kUnknownData = "unknown data";
+
 using Signatures = std::vector<signatures::Signature>;
 
 signatures::Area area_of(machine::BlockReader& disk) {
@@ -61,7 +63,7 @@ Result<std::string> content_of(machine::BlockReader& disk) {
   if (has(spare, kMagicAt, kExtMagic)) return std::string("ext4");
 
   STEPPE_TRY(const std::string head, read_up_to(disk, 0, kHead));
-  return std::string(std::ranges::all_of(head, [](char c) { return c == 0; }) ? "" : "unknown data");
+  return std::string(std::ranges::all_of(head, [](char c) { return c == 0; }) ? "" : kUnknownData);
 }
 
 Result<std::string> own_content_of(machine::BlockReader& partition) {
@@ -71,11 +73,11 @@ Result<std::string> own_content_of(machine::BlockReader& partition) {
     if (std::ranges::contains(types, own)) return std::string(own);
   }
   STEPPE_TRY(std::string content, content_of(partition));
-  if (!content.empty()) return content;
+  if (!content.empty() && content != kUnknownData) return content;
 
-  // A partition whose beginning was erased must not be taken for a blank one, and formatted.
+  // XFS without its first block must be neither formatted as a blank partition, nor kept from its repair.
   STEPPE_TRY(const bool xfs, has_spare_xfs_superblock(partition));
-  return std::string(xfs ? kXfs : "");
+  return xfs ? std::string(kXfs) : content;
 }
 
 Result<> erase_signatures(machine::BlockWriter& disk) {

@@ -29,6 +29,8 @@ class Hardware {
   virtual std::string booted_partition() = 0;
   // Disks that are not there yet may still come.
   virtual bool disks_may_come() = 0;
+  // It has a RAID or SAS controller, which may take minutes to show its disks.
+  virtual bool has_slow_controller() { return false; }
 
   enum class Access : uint8_t { kRead, kWrite };
   virtual Result<std::unique_ptr<machine::BlockWriter>> open(const std::string& path, Access access) = 0;
@@ -40,6 +42,7 @@ class Hardware {
   // Runs a program to its end; killed at `limit` (kTimeout). kNotFound: there is no such program.
   virtual Result<ProgramEnd> run(const std::string& program, const std::vector<std::string>& arguments, Duration limit) = 0;
   virtual Result<> mount(const kernel::MountRequest& request) = 0;
+  virtual Result<> unmount(const std::string& target) { return {Code::kUnsupported, "unmount " + target}; }
   virtual Result<> grow(const std::string& target, Bytes size) = 0;
 
   virtual MonoTime now() = 0;

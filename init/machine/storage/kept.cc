@@ -44,6 +44,16 @@ class TakeUp {
     tell(places_.run.write("state", {}, 0644));
   }
 
+  void run_in_memory() {
+    if (places_.crashes == nullptr) return;
+    for (const char* name : {"log", "log/pstore"}) tell(state().make_directories(name, 0750));
+    harvest();
+    if (panic_.empty()) return;
+
+    speech_.wrong("the last end was not orderly: " + panic_);
+    tell(places_.run.write("last-end", as_bytes(std::format("orderly no\ncause {}\n", panic_)), 0644));
+  }
+
  private:
   const kernel::Beneath& state() const { return places_.state; }
 
@@ -170,5 +180,7 @@ class TakeUp {
 }  // namespace
 
 void take_up(const KeptPlaces& places, const Clock& clock, boot::EntropyPool& pool, const Speech& speech) { TakeUp(places, clock, pool, speech).run(); }
+
+void take_up_crashes(const KeptPlaces& places, const Clock& clock, boot::EntropyPool& pool, const Speech& speech) { TakeUp(places, clock, pool, speech).run_in_memory(); }
 
 }  // namespace steppe::storage

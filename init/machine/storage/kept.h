@@ -40,4 +40,7 @@ struct KeptPlaces {
 // next is done: none of it keeps a machine from starting.
 void take_up(const KeptPlaces& places, const Clock& clock, boot::EntropyPool& pool, const Speech& speech);
 
+// The same for the crashes alone, on a machine whose /state is in memory. Without this they would fill the firmware's store.
+void take_up_crashes(const KeptPlaces& places, const Clock& clock, boot::EntropyPool& pool, const Speech& speech);
+
 }  // namespace steppe::storage

@@ -79,6 +79,17 @@ TEST(Kept, APanicIsTheCauseOfOneEnd) {
   EXPECT_EQ(content(machine.path + "/run/last-end"), "orderly no\n");
 }
 
+TEST(Kept, ADisklessMachineEmptiesTheFirmwaresStoreToo) {
+  Machine machine;
+  std::ofstream(machine.path + "/pstore/dmesg-efi-1") << "<0>[ 9.1] Kernel panic - not syncing: sysrq\n";
+  const kernel::Beneath state = *kernel::Beneath::at(machine.path + "/state"), run = *kernel::Beneath::at(machine.path + "/run"), crashes = *kernel::Beneath::at(machine.path + "/pstore");
+  take_up_crashes({.state = state, .run = run, .crashes = &crashes}, machine.clock, machine.pool, {[](std::string_view) {}, [](std::string_view) {}});
+
+  EXPECT_TRUE(fs::is_empty(machine.path + "/pstore"));
+  EXPECT_EQ(content(machine.path + "/run/last-end"), "orderly no\ncause kernel panic: sysrq\n");
+  EXPECT_FALSE(fs::exists(machine.path + "/state/ballast")) << "it would take memory";
+}
+
 TEST(Kept, TheFirstStartHasNoEndToTell) {
   Machine machine;
   machine.start();

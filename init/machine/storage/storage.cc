@@ -56,8 +56,8 @@ Result<> check_formatted(const char* program, const ProgramEnd& end) {
 
 class SetUp {
  public:
-  SetUp(Hardware& hardware, const Speech& speech, const Unlocking& unlocking, XfsSupport xfs)
-      : hardware_(hardware), speech_(speech), unlocking_(unlocking), xfs_(xfs), booted_(hardware.booted_partition()) {}
+  SetUp(Hardware& hardware, const Speech& speech, const Unlocking& unlocking, XfsSupport xfs, const AfterRepair& after_repair)
+      : hardware_(hardware), speech_(speech), unlocking_(unlocking), after_repair_(after_repair), xfs_(xfs), began_(hardware.now()), booted_(hardware.booted_partition()) {}
 
   Outcome run(const std::function<machine::Disks()>& wanted, const std::function<void(const std::string&)>& take_state) {
     await_disks();
@@ -76,6 +76,7 @@ class SetUp {
     std::vector<DiskAction> rest(after.empty() ? actions.begin() : after.begin() + 1, actions.end());
     actions.resize(actions.size() - rest.size());
     perform(actions);
+    if (out_.state.device.empty()) note_unusable_state(actions.empty() ? rest : actions);
     if (!out_.state.device.empty()) take_state(out_.state.device);
     const machine::Disks told = out_.state.device.empty() ? choice : wanted();
     data_filesystem_ = told.data_filesystem;
@@ -96,10 +97,10 @@ class SetUp {
   // What is to be done, by a disk that is named and may still come; the kernel knows the partitions of those that are used.
   std::vector<DiskAction> plan(const machine::Disks& choice) {
     std::vector<DiskAction> actions = plan_disks(facts_, choice, booted_from(booted_));
-    const MonoTime end = hardware_.now() + kChosenDiskLimit;
+    const MonoTime end = std::max(hardware_.now() + kChosenDiskLimit, began_ + kBootDiskLimit);
     const auto lacks_disk = [](const DiskAction& action) { return action.step == DiskStep::kRefuse && action.device.empty(); };
     while (std::ranges::any_of(actions, lacks_disk) && hardware_.now() < end && hardware_.disks_may_come()) {
-      hardware_.rest(kPause);
+      hardware_.rest(hardware_.now() - began_ < kChosenDiskLimit ? kPause : kLatePause);
       look();
       actions = plan_disks(facts_, choice, booted_from(booted_));
     }
@@ -184,10 +185,29 @@ class SetUp {
     });
   }
 
+  // Nothing says that a machine from the network has a disk. But a RAID controller without any has probably not finished.
+  void await_slow_controller() {
+    const auto has_no_disk = [&] { return std::ranges::all_of(facts_, &DiskFacts::removable); };
+    if (!has_no_disk() || !hardware_.has_slow_controller()) return;
+
+    speech_.say(std::format("waiting up to {} min for the disks of its RAID controller; steppe.diskless skips this", kBootDiskLimit / std::chrono::minutes(1)));
+    for (; has_no_disk() && hardware_.now() - began_ < kBootDiskLimit; look()) hardware_.rest(kLatePause);
+  }
+
+  // The plan refuses a state partition that holds what it does not know. Its machine is not a blank one either.
+  void note_unusable_state(const std::vector<DiskAction>& actions) {
+    const auto disk = actions.empty() ? facts_.end() : std::ranges::find(facts_, actions.front().device, &DiskFacts::device);
+    for (size_t i = 0; disk != facts_.end() && disk->gpt && i < disk->gpt->partitions.size(); ++i) {
+      const Partition& partition = disk->gpt->partitions[i];
+      if (partition.type == *machine::parse_guid(machine::kTypeState) && !disk->filesystems[i].empty()) out_.state.damaged = partition_path(disk->device, partition.number);
+    }
+  }
+
   void await_disks() {
     const MonoTime begin = hardware_.now();
     for (look(); !found() && hardware_.now() - begin < kAnyDiskLimit && (!booted_.empty() || hardware_.disks_may_come()); look()) hardware_.rest(kPause);
-    if (booted_.empty() || found()) return;
+    if (booted_.empty()) return await_slow_controller();
+    if (found()) return;
     speech_.say(std::format("waiting up to {} min for the disk that was booted from, with the partition {}", kBootDiskLimit / std::chrono::minutes(1), booted_));
     for (; !found() && hardware_.now() - begin < kBootDiskLimit; look()) hardware_.rest(kLatePause);
     if (found()) return;
@@ -354,14 +374,16 @@ class SetUp {
       STEPPE_TRY(source, open_existing(action).wrap(std::format("{} on {} is not used", action.label, device)));
     }
 
-    // XFS replays its log when it is mounted, and has no check for each start.
-    const bool xfs = !state && size_on(action, source, xfs_size).ok();
-    if (done.empty() && xfs) done = "not checked";
-    if (done.empty()) {
-      STEPPE_TRY(done, check(source, state ? kCheckStateLimit : kCheckDataLimit).wrap(std::format("{} on {} is damaged and is not used", action.label, device)));
-    }
     const char* at = state ? kStateAt : kDataAt;
-    STEPPE_TRY_VOID(hardware_.mount({source, at, xfs ? "xfs" : "ext4", state ? kStateFlags : kDataFlags, ""}));
+    const std::string content = content_on(action, source).value_or("");
+    const bool xfs = !state && content == kXfs;
+    const kernel::MountRequest request{source, at, xfs ? "xfs" : "ext4", state ? kStateFlags : kDataFlags, ""};
+    if (done.empty()) {
+      place.damaged = device;  // until it is mounted
+      STEPPE_TRY(done, check_or_repair(action, request, content).wrap(std::format("{} on {} is damaged and is not used", action.label, device)));
+    }
+    STEPPE_TRY_VOID(hardware_.mount(request));
+    if (after_repair_ && !out_.repairs.empty() && out_.repairs.back().shown.device == device) after_repair_(out_.repairs.back().shown);
     if (xfs) done += ", XFS";
     out_.data_is_xfs = out_.data_is_xfs || xfs;
     if (source != device) done += ", encrypted";
@@ -369,6 +391,38 @@ class SetUp {
     speech_.say(std::format("{} is on {} ({})", at, device, done));
     if (Result<> grown = reach_end(action, source, at, xfs ? xfs_size : ext4_size); !grown.ok()) speech_.wrong(grown.error().message());
     return {};
+  }
+
+  Result<std::string> check_or_repair(const DiskAction& action, kernel::MountRequest request, const std::string& content) {
+    const bool state = action.label == machine::kLabelState;
+    STEPPE_TRY(const Partition partition, partition_now(action));
+    if ((partition.attributes & machine::kRepair) == 0) {
+      // XFS replays its log when it is mounted, and has no check for each start.
+      return request.type == kXfs ? std::string("not checked") : check(request.source, state ? kCheckStateLimit : kCheckDataLimit);
+    }
+
+    const std::string device = partition_path(action.device, action.number);
+    speech_.say(std::format("{}: making the full repair that was asked for", device));
+    request.type = content;  // The wrong tool would destroy it.
+    FullRepair& made = out_.repairs.emplace_back(repair_file_system(hardware_, request, kCheckDataLimit));
+    made.shown.name = state ? "state" : "data";
+    made.shown.device = device;
+    if (Result<> unmarked = change(action, {.repaired = {action.number}}); !unmarked.ok()) speech_.wrong(unmarked.error().message());
+
+    if (made.shown.verdict == repair::Verdict::kFailed) return Error(Code::kCorrupt, made.shown.lines.back());
+    return std::string(made.shown.verdict == repair::Verdict::kClean ? "checked" : "repaired");
+  }
+
+  // What the action's partition holds, or `device` if that is the encrypted volume on it.
+  Result<std::string> content_on(const DiskAction& action, const std::string& device) {
+    if (size_on(action, device, xfs_size).ok()) return std::string(kXfs);
+    if (size_on(action, device, ext4_size).ok()) return std::string("ext4");
+
+    STEPPE_TRY(const Partition partition, partition_now(action));
+    const bool opened = device.starts_with(kMapperDirectory);
+    STEPPE_TRY(std::unique_ptr<BlockWriter> disk, hardware_.open(opened ? device : action.device, Access::kRead));
+    PartitionReader plain(*disk, partition);
+    return own_content_of(opened ? static_cast<machine::BlockReader&>(*disk) : plain);
   }
 
   // "checked" or "repaired".
@@ -427,7 +481,9 @@ class SetUp {
   Hardware& hardware_;
   const Speech& speech_;
   const Unlocking& unlocking_;
+  const AfterRepair& after_repair_;
   const XfsSupport xfs_;
+  const MonoTime began_;
   std::string data_filesystem_;
   EncryptedVolumes* volumes_ = nullptr;  // of an encrypted machine, once it has its key
   std::string booted_;
@@ -447,8 +503,8 @@ std::string line_of(std::string_view name, const Place& place) {
 }  // namespace
 
 Outcome set_up(Hardware& hardware, const std::function<machine::Disks()>& wanted, const std::function<void(const std::string&)>& take_state, const Speech& speech,
-               const Unlocking& unlocking, XfsSupport xfs) {
-  return SetUp(hardware, speech, unlocking, xfs).run(wanted, take_state);
+               const Unlocking& unlocking, XfsSupport xfs, const AfterRepair& after_repair) {
+  return SetUp(hardware, speech, unlocking, xfs, after_repair).run(wanted, take_state);
 }
 
 Outcome leave_alone(std::string_view why, const Speech& speech) {
@@ -458,7 +514,10 @@ Outcome leave_alone(std::string_view why, const Speech& speech) {
 }
 
 std::string describe(const Outcome& outcome) {
-  return "steppe-storage 1\n" + line_of("esp", outcome.esp) + line_of("config", outcome.config) + line_of("state", outcome.state) + line_of("data", outcome.data);
+  std::string text = "steppe-storage 1\n" + line_of("esp", outcome.esp) + line_of("config", outcome.config) + line_of("state", outcome.state) + line_of("data", outcome.data);
+  if (!outcome.state.damaged.empty()) text += std::format("damaged state {}\n", outcome.state.damaged);
+  if (!outcome.data.damaged.empty()) text += std::format("damaged data {}\n", outcome.data.damaged);
+  return text;
 }
 
 Result<> make_ext4(Hardware& hardware, const std::string& disk, uint64_t block_bytes, const Partition& partition, std::string label, EncryptedVolumes* volumes) {

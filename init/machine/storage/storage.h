@@ -8,6 +8,7 @@
 
 #include "init/machine/disk_plan.h"
 #include "init/machine/storage/encrypted_volumes.h"
+#include "init/machine/storage/full_repair.h"
 #include "init/machine/storage/hardware.h"
 #include "init/machine/storage/xfs.h"
 
@@ -23,7 +24,7 @@ inline constexpr const char* kChecker = "/usr/sbin/e2fsck";
 // How long each part may take at most. Without the check of data the sum is less than what PID 1 gives the step, which Hardware::run has it
 // extend. One that was cut off would begin anew at each start, with /data in memory meanwhile.
 inline constexpr Duration kBootDiskLimit = std::chrono::minutes(3);    // until the disk that was booted from is there; a trial has five, one of them for its agent to last
-inline constexpr Duration kChosenDiskLimit = std::chrono::seconds(20); // until one that is chosen is
+inline constexpr Duration kChosenDiskLimit = std::chrono::seconds(20); // at least, until one that is chosen is; it has what is left of kBootDiskLimit, too
 inline constexpr Duration kAnyDiskLimit = std::chrono::seconds(4);     // until any disk is, while a controller may bring one
 inline constexpr Duration kFormatLimit = std::chrono::seconds(60);
 inline constexpr Duration kCheckStateLimit = std::chrono::seconds(60);
@@ -34,6 +35,7 @@ struct Place {
   std::string device;   // "/dev/vda2"; "": nothing of a disk is mounted there
   std::string done;     // "created", "checked", "repaired", "not checked"; then ", XFS" and ", encrypted" if it is
   std::string why;      // when nothing is mounted
+  std::string damaged = {};  // the partition that is there, and cannot be mounted
 };
 struct Outcome {
   Place esp, config, state, data;
@@ -41,6 +43,7 @@ struct Outcome {
   bool encrypted = false;          // the machine was installed so
   bool locked = false;             // and its key was not to be had: no disk was changed, state.why says why
   bool data_is_xfs = false;
+  std::vector<FullRepair> repairs = {};  // of the partitions that were marked for one
 };
 
 // Lines for whoever stands before the machine, and for the log.
@@ -48,6 +51,9 @@ struct Speech {
   std::function<void(std::string_view text)> say;    // what was decided
   std::function<void(std::string_view text)> wrong;  // what failed, and what follows
 };
+
+// Is called for a partition that has had a full repair, as soon as it is mounted. It may add to the repair's lines.
+using AfterRepair = std::function<void(repair::PartitionRepair& made)>;
 
 // Mounts the ESP, and the one configuration partition of any disk, read-only; asks `wanted` which disks are chosen (a file on either may
 // say); lays state and data out, checks and mounts them. Once state is there `take_state` gets its device, before anything on it is read, and
@@ -60,12 +66,13 @@ struct Speech {
 // A machine is encrypted if its state partition is a LUKS volume or has machine::kEncrypted, or if its ESP holds a sealed key. Such a
 // machine changes no disk before it has its key, and encrypts every partition that it formats. It converts none.
 Outcome set_up(Hardware& hardware, const std::function<machine::Disks()>& wanted, const std::function<void(const std::string& device)>& take_state, const Speech& speech,
-               const Unlocking& unlocking = {}, XfsSupport xfs = XfsSupport::kLacking);
+               const Unlocking& unlocking = {}, XfsSupport xfs = XfsSupport::kLacking, const AfterRepair& after_repair = {});
 
 // Instead of it: no disk is mounted or written, so that each may be installed to.
 Outcome leave_alone(std::string_view why, const Speech& speech);
 
 // As /run/steppe/storage has it: one line "steppe-storage 1", then "esp", "config", "state", "data", each with "DEVICE DONE" or "- WHY".
+// A line "damaged state DEVICE" or "damaged data DEVICE" may follow.
 std::string describe(const Outcome& outcome);
 
 // What mke2fs is asked for: everything that follows from a configuration file otherwise. `uuid` and `hash_seed` are GUIDs as text.

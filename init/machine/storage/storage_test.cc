@@ -91,6 +91,11 @@ class FakeMachine final : public Hardware {
   }
   std::string booted_partition() override { return booted; }
   bool disks_may_come() override { return hidden > 0; }
+  bool has_slow_controller() override { return has_raid; }
+  Result<> unmount(const std::string& target) override {
+    did.push_back("unmount " + target);
+    return {};
+  }
   Result<std::unique_ptr<BlockWriter>> open(const std::string& path, Access) override {
     for (std::map<std::string, FakeDisk>* each : {&all, &optical, &opened})
       if (each->contains(path)) return std::make_unique<SparseDisk>((*each)[path].open());
@@ -114,6 +119,12 @@ class FakeMachine final : public Hardware {
   Result<ProgramEnd> run(const std::string& program, const std::vector<std::string>& arguments, Duration) override {
     const std::string& device = arguments.back();
     did.push_back(program.substr(program.rfind('/') + 1) + " " + device);
+    if (!repair_ends.empty() && (arguments.front() == "-f" || program == kXfsRepairer)) {
+      did.back() += " " + arguments[arguments.size() - 2];
+      const ProgramEnd end = repair_ends.front();
+      repair_ends.erase(repair_ends.begin());
+      return end;
+    }
     if (program == kChecker) return check;
     if (arguments.front() == "user-data") return user_data;
     if (format_fails) return ProgramEnd{1, 0, "mke2fs: no\n"};
@@ -170,6 +181,8 @@ class FakeMachine final : public Hardware {
   std::string late;  // only this one does; "": all
   bool busy = false, format_fails = false;
   ProgramEnd check;
+  std::vector<ProgramEnd> repair_ends;
+  bool has_raid = false;
   std::vector<std::string> did;
   std::map<std::string, unsigned long> flags;
   std::map<std::string, std::string> types;
@@ -418,6 +431,65 @@ TEST(Storage, AStartThatWasCutOffWhileFormattingIsDoneAgain) {
   EXPECT_EQ(machine.did, kFirst);
 }
 
+TEST(Storage, AFullRepairIsMadeOnceWhenItIsAskedFor) {
+  FakeMachine machine;
+  Told told;
+  machine.all["/dev/vda"] = builder_disk(300, 4000);
+  machine.booted = machine::guid_text(kEspId);
+  start(machine, told);
+  machine.check = {4, 0, "UNEXPECTED INCONSISTENCY\n"};
+  EXPECT_TRUE(describe(start(machine, told)).ends_with("damaged state /dev/vda2\ndamaged data /dev/vda3\n"));
+  EXPECT_EQ(mark_for_repair(machine, {"/dev/vdz1"}).error().code(), Code::kNotFound);
+
+  ASSERT_TRUE(mark_for_repair(machine, {"/dev/vda2", "/dev/vda3"}).ok());
+  machine.repair_ends = {{8, 0, "a bad block\n"}, {1, 0, "Pass 2\nUnattached inode 14\nFix? yes\n"}, {}};
+  const Outcome outcome = start(machine, told);
+  ASSERT_EQ(outcome.repairs.size(), 2U);
+  EXPECT_EQ(outcome.repairs[0].shown, (repair::PartitionRepair{"state", "/dev/vda2", repair::Verdict::kFailed, {"e2fsck ended with 8: a bad block"}}));
+  EXPECT_EQ(outcome.repairs[1].shown, (repair::PartitionRepair{"data", "/dev/vda3", repair::Verdict::kRepaired, {"found: Unattached inode 14"}}));
+  EXPECT_TRUE(describe(outcome).ends_with("data /dev/vda3 repaired\ndamaged state /dev/vda2\n"));
+  EXPECT_TRUE(start(machine, told).repairs.empty());
+}
+
+TEST(Storage, XfsLosesItsLogOnlyIfAMountCannotReplayIt) {
+  FakeMachine machine;
+  Told told;
+  machine.all["/dev/vda"] = builder_disk(300, 64'000);
+  machine.booted = machine::guid_text(kEspId);
+  machine.xfs = XfsSupport::kPresent;
+  start(machine, told);
+  const auto repaired_after = [&](std::vector<ProgramEnd> ends) {
+    EXPECT_TRUE(mark_for_repair(machine, {"/dev/vda3"}).ok());
+    machine.repair_ends = std::move(ends);
+    const Outcome outcome = start(machine, told);
+    EXPECT_EQ(outcome.repairs.size(), 1U) << describe(outcome) << testing::PrintToString(told.wrong);
+    return outcome.repairs.at(0).shown;
+  };
+
+  EXPECT_EQ(repaired_after({{2}, {0}}).verdict, repair::Verdict::kClean);
+  EXPECT_TRUE(std::ranges::contains(machine.did, "unmount /data"));
+  EXPECT_TRUE(repaired_after({{2}, {2}, {4}}).lines.at(0).contains("journal could not be replayed"));
+  EXPECT_TRUE(std::ranges::contains(machine.did, "xfs_repair /dev/vda3 -L"));
+
+  auto [disk, at] = machine.place("/dev/vda3");
+  disk->blocks.erase(at.first / 512);
+  EXPECT_EQ(repaired_after({{4}}).verdict, repair::Verdict::kRepaired);
+  EXPECT_FALSE(std::ranges::contains(machine.did, "e2fsck /dev/vda3 -y")) << "it is XFS without its first block, too";
+}
+
+TEST(Storage, ASlowRaidControllerIsWaitedForAfterANetworkBoot) {
+  FakeMachine machine;
+  Told told;
+  machine.all["/dev/vda"] = builder_disk(300, 4000);
+  start(machine, told);
+
+  machine.hidden = 150;
+  EXPECT_EQ(start(machine, told).state.device, "");
+  machine.has_raid = true;
+  machine.hidden = 150;
+  EXPECT_EQ(start(machine, told).state.device, "/dev/vda2");
+}
+
 TEST(Storage, WhatCannotBeRepairedIsLeftAlone) {
   FakeMachine machine;
   Told told;
@@ -546,7 +618,7 @@ TEST(Storage, StateIsUsedWithoutDatasDisk) {
   EXPECT_EQ(told.wrong, std::vector<std::string>{"no partition STEPPE-DATA is laid out: no disk fits the choice"});
   EXPECT_EQ(told.said.back(), "/data is in memory: no disk fits the choice");
 
-  machine.hidden = 30;  // it is only slow
+  machine.hidden = 300;  // it is only slow, by two minutes
   outcome = start(machine, told, wanted);
   EXPECT_EQ(outcome.state.device, "/dev/vda2");
   EXPECT_EQ(outcome.data.device, "/dev/vdb1");

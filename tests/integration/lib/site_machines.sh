@@ -82,6 +82,19 @@ start_machine() {
   disown
 }
 
+# ask_qemu MACHINE COMMAND: needs the QEMU words -monitor "unix:$work/MACHINE/monitor,server,nowait".
+ask_qemu() {
+  python3 - "$work/$1/monitor" "$2" <<'PY'
+import socket, sys
+qemu = socket.socket(socket.AF_UNIX)
+qemu.connect(sys.argv[1])
+qemu.sendall(sys.argv[2].encode() + b"\n")
+text = b""
+while text.count(b"(qemu) ") < 2:
+    text += qemu.recv(65536)
+PY
+}
+
 # The guest loses what it has not sent to its disk. machines/power_cuts.sh also loses what the disk has not flushed.
 cut_power() { kill -KILL "${qemu_pid[$1]}"; await is_off "$1"; }
 

@@ -10,11 +10,12 @@ says() {
   if [ "$got" = "$want" ] && grep -Fq -- "$text" "$work/body"; then ok "$name"; else bad "$name: $got $(cat "$work/body"), not $want with \"$text\""; fi
 }
 
-for what in info dmesg logs services disks mounts processes time slots; do
+for what in info dmesg logs services mounts processes time slots; do
   says "GET $what" 501 "not an appliance node" "$STEPPE_ADDR/v1/machine/$what"
   expect_text "steppe machine $what" '^Error querying the machine: Unexpected response code: 501 \(not an appliance node: .*\)' steppe machine "$what"
 done
-for what in reboot poweroff bless revert kexec 'wipe -yes'; do
+says "a host lists its disks" 200 '"Disks"' "$STEPPE_ADDR/v1/machine/disks"
+for what in reboot poweroff bless revert kexec 'repair -yes' 'wipe -yes'; do
   says "PUT ${what% *}" 501 "not an appliance node" -X PUT "$STEPPE_ADDR/v1/machine/${what% *}"
   expect_text "steppe machine $what" 'Unexpected response code: 501 \(not an appliance node' steppe machine $what
 done

@@ -24,6 +24,7 @@ SH
 machine() {
   local root=$work/$1/root
   install -D "$work/installer" "$root/usr/bin/steppe-node"
+  [ "$1" = 1 ] || install -D <(echo '{"VLAN": "10", "BondMode": "lacp", "Bond": ["eth0"]}') "$root/run/steppe/maintenance/network"
   on "$1" steppe maintenance -root "$root" -run "$root/run/steppe" >"$work/console-$1"
   [ -e "$root/installed" ] || return
   sed -n 's/^ *hostname/name/p; /^  cluster/,/^  }/p; s/^  token\(.*\)/cluster {\nenabled = true\njoin_token\1\n}/p
@@ -43,5 +44,7 @@ until_text "guesses are limited" 'too many wrong codes' guess AAAAA-AAAAA
 
 node /src/agent/ui/tests/setup.js 10.98.0.1 "$(code 1)" 10.98.0.2 "$(code 2)" || bad "the set-up in a browser"
 expect_text "the suggested extension is configured" 'use = \["intel-gpu"\]' cat "$work/1/root/installed"
+expect_text "a bond and a VLAN that were typed on the console are kept" 'mode = "lacp" .* vlan "vlan10" . parent = "bond0"' \
+  bash -c "tr -s ' \\n' ' ' <$work/2/root/installed"
 expect "the sticks stay blank" test -z "$(find "$work"/?/root -name steppe.hcl)"
 end_test

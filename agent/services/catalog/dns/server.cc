@@ -90,6 +90,7 @@ io::Task<Result<std::string>> Server::ask(io::Address upstream, const std::strin
   }
   STEPPE_CO_TRY(const auto socket, network_.bind_datagram({.ip = upstream.ip.contains(':') ? "::" : "0.0.0.0"}));
   STEPPE_CO_TRY_VOID(co_await socket->send(as_bytes(sent), upstream, deadline));
+  upstream.ip.resize(std::min(upstream.ip.size(), upstream.ip.find('%')));  // A sender's address has no zone.
   for (std::string reply(kLargestDatagram, '\0');;) {
     STEPPE_CO_TRY(const auto got, co_await socket->receive(std::as_writable_bytes(std::span(reply)), deadline));
     if (got.from == upstream && fits({reply.data(), got.size}))
