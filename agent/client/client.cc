@@ -9,6 +9,7 @@
 #include "agent/client/context/node_volumes.h"
 #include "agent/client/context/tick.h"
 #include "agent/client/disk_transfer/disk_migration.h"
+#include "agent/client/hardware/hardware_watch.h"
 #include "agent/client/homes/start_gate.h"
 #include "agent/client/hooks/log_keeper.h"
 #include "agent/client/services/service_host.h"
@@ -134,6 +135,7 @@ void Client::fill_meta(schema::Node& node) const {
   declared_volumes_.describe(node);
   if (config_.volumes != nullptr) config_.volumes->describe(node);
   model::describe_own_disk(disk_health_ ? disk_health_->failing() : nullptr, node);
+  if (config_.hardware_watch != nullptr) config_.hardware_watch->describe(node);
   if (log_trouble_.empty()) node.mutable_attributes()->erase(model::kLogTroubleAttribute);
   else (*node.mutable_attributes())[model::kLogTroubleAttribute] = log_trouble_;
   for (const std::string_view key : {model::kDiskFullAttribute, model::kDiskUsersAttribute}) {
@@ -229,6 +231,7 @@ io::Task<Result<>> Client::run(std::stop_token stop, Leave how, Duration stop_li
   scope_.spawn(collect_garbage());
   scope_.spawn(keep_room());
   scope_.spawn(keep_prepared());
+  if (config_.hardware_watch != nullptr) scope_.spawn(config_.hardware_watch->run([this] { refresh_node(); }, scope_.token()));
   if (config_.disk_health) scope_.spawn(disk_health_.emplace(loop_, *writer_, *config_.disk_health).run([this] { disk_health_changed(); }, scope_.token()));
   io::Event never(loop_);
   (void)co_await never.wait({.stop = std::move(stop)});

@@ -1,7 +1,7 @@
 steppe_room(agent/main
   ROOMS agent/server/rights
         drivers/isolate init/sys/access
-        agent/client/lifecycle agent/machine/rescue
+        agent/client/hardware agent/client/lifecycle agent/machine/rescue
         agent/server/joining agent/telemetry/logging agent/routes agent/server/files agent/services/proxy agent/services/proxy/launch drivers/sidecar
         agent/cluster/enrollment agent/server/enrollment agent/server/hosts agent/client/network init/machine
         agent/client/dns agent/client/services agent/services/providers agent/lib/resolver

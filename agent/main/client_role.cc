@@ -9,6 +9,7 @@
 #include "agent/client/api/node_sampler.h"
 #include "agent/client/api/reboot_locks.h"
 #include "agent/client/context/tick.h"
+#include "agent/client/hardware/hardware_watch.h"
 #include "agent/main/observed_caller.h"
 #include "agent/client/node_logs/node_logs.h"
 #include "agent/client/container_tools/container_tools.h"
@@ -247,6 +248,7 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
   config.state_dir = real_path(places.state_dir);
   config.run = Uuid::random(io::system_rng()).text();
   config.hardware = client::hardware_digest("");
+  config.hardware_watch = (role->hardware_watch_ = std::make_unique<client::HardwareWatch>(*role->loop_, "/")).get();
   config.rejoins_unasked = settings.join.discard_alone;
   config.state_reader = {settings.program, {std::string(client::kStateReadCommand)}};
   config.alloc_dir = places.alloc_dir;

@@ -19,6 +19,7 @@
 
 namespace steppe::client {
 struct ContainerTools;
+class HardwareWatch;
 class NodeBackups;
 class NodeLogs;
 class NodeSampler;
@@ -122,6 +123,7 @@ class ClientRole {
   std::unique_ptr<client::NodeBackups> backups_;
   std::unique_ptr<client::docker::NodeContainers> docker_sockets_;
   std::unique_ptr<client::NodeLogs> logs_;
+  std::unique_ptr<client::HardwareWatch> hardware_watch_;
   std::unique_ptr<client::Client> client_;
   std::unique_ptr<client::ClientApi> api_;
   std::unique_ptr<client::ContainerTools> container_tools_;

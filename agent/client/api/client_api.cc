@@ -6,6 +6,7 @@
 #include <span>
 
 #include "agent/client/api/port_forward.h"
+#include "agent/client/hardware/hardware_watch.h"
 #include "agent/client/metrics/gpu_sensors.h"
 #include "agent/client/task/task_policy.h"
 #include "agent/schema/alloc.pb.h"
@@ -284,6 +285,7 @@ io::Task<Outcome<>> ClientApi::node_stats(const schema::ClientStatsRequest& requ
   host_stats(looked.sample, host_before_, static_cast<double>(client_.node().node_resources().cpu().cpu_shares()), out);
   host_before_ = std::move(looked.sample);
   if (const drivers::DeviceHost* devices = client_.devices()) add_device_stats(devices->devices(), out);
+  if (const HardwareWatch* hardware = client_.hardware_watch()) hardware->describe(out);
   if (looked.disk) {
     schema::HostDiskStats& disk = *out.mutable_alloc_dir_stats();
     disk.set_mountpoint(alloc_dir);

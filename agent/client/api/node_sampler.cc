@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "agent/client/context/tick.h"
+#include "agent/client/hardware/hardware_watch.h"
 #include "agent/schema/agent.pb.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/node.pb.h"
@@ -32,6 +33,12 @@ void report_gpu(const drivers::Device& device, const Labels& labels, Report& out
   if (gpu.watts) out.gauge("steppe.client.gpu.power_watts", labels, *gpu.watts);
   if (gpu.fan_rpm) out.gauge("steppe.client.gpu.fan_rpm", labels, *gpu.fan_rpm);
   if (gpu.busy_percent) out.gauge("steppe.client.gpu.utilization_percent", labels, *gpu.busy_percent);
+}
+
+void report_drive(const health::DriveHealth& drive, const Labels& labels, Report& out) {
+  out.gauge("steppe.client.drive.healthy", labels, drive.state == health::DriveState::kOk ? 1 : 0);
+  if (drive.wear_percent) out.gauge("steppe.client.drive.wear_percent", labels, *drive.wear_percent);
+  if (drive.celsius) out.gauge("steppe.client.drive.temperature_celsius", labels, *drive.celsius);
 }
 
 void report_usage(const drivers::TaskStats& stats, const schema::CpuStats& cpu, const Labels& labels, Report& out) {
@@ -153,6 +160,10 @@ io::Task<void> NodeSampler::sample_host(Report& out) {
        client_.devices() == nullptr ? std::vector<drivers::Device>() : client_.devices()->devices()) {
     if (gpu.type != "gpu") continue;
     report_gpu(gpu, node_labels({{"gpu", gpu.address}, {"vendor", gpu.vendor}, {"model", gpu.name}}), out);
+  }
+  if (const HardwareWatch* hardware = client_.hardware_watch()) {
+    for (const health::InspectedDrive& drive : hardware->last().drives)
+      report_drive(drive.health, node_labels({{"drive", drive.name}, {"model", drive.model}}), out);
   }
   if (!reading.disk) co_return;
   const Labels disk = node_labels({{"disk", client_.alloc_dir()}});

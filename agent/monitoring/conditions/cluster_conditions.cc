@@ -5,6 +5,7 @@
 
 #include "agent/monitoring/conditions/disk_conditions.h"
 #include "agent/monitoring/conditions/edge_fleet.h"
+#include "agent/monitoring/conditions/hardware_conditions.h"
 #include "agent/monitoring/conditions/receiver_conditions.h"
 #include "agent/monitoring/conditions/volume_conditions.h"
 #include "agent/os/rollout/profile_rows.h"
@@ -209,6 +210,7 @@ Findings examine_node(const state::Snapshot& snapshot, const Subject& subject, c
   // What a silent node has last reported still counts: its fault has not ended.
   examine_hardware(node, out);
   examine_disks(snapshot, node, out);
+  examine_parts(snapshot, node, out);
   examine_crash(snapshot, subject.id, now, out);
   examine_full_volumes(snapshot, node, now, out);
   examine_log_receivers(node, out);

@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/model/disks/disk_fault.h"
+#include "agent/model/hardware/hardware_faults.h"
 #include "agent/monitoring/conditions/recovery_advice.h"
 #include "agent/monitoring/conditions/steps.h"
 #include "agent/schema/node.pb.h"
@@ -51,6 +52,8 @@ bool can_move_data_off(const schema::Node& node) {
 void examine_disks(const state::Snapshot& snapshot, const schema::Node& node, Findings& out) {
   const std::vector<model::FailingDisk> disks = model::failing_disks(node);
   for (const model::FailingDisk& disk : disks) {
+    // A damaged partition is not mounted, and has a condition of its own.
+    if (disk.fault == model::DiskFault::kMissing && disk.volume.empty() && model::has_damaged_partition(node)) continue;
     if (disk.volume.empty()) {
       out.add(kDiskFailing, "",
               {"the node takes no new work: " + disk.cause, advise_on_disk(snapshot, node, disk.fault)});

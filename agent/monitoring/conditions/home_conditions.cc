@@ -8,6 +8,7 @@
 #include "agent/model/update_kind.h"
 #include "agent/monitoring/conditions/disk_conditions.h"
 #include "agent/monitoring/conditions/edge_fleet.h"
+#include "agent/monitoring/conditions/hardware_conditions.h"
 #include "agent/monitoring/conditions/recovery_advice.h"
 #include "agent/monitoring/conditions/steps.h"
 #include "agent/scheduler/home_rule.h"
@@ -143,7 +144,9 @@ void examine_faults(const state::Snapshot& snapshot, const schema::Job& job, con
                                       : "is empty, although it had files";
   Advice first = unmounted ? "mount that file system, and the task starts by itself"
                            : "stop the job, restore the files and start it again";
-  if (const std::optional<Advice> recovery = how_to_recover(snapshot, home)) first += ". You can also " + *recovery;
+  const std::optional<Advice> recovery = how_to_recover(snapshot, home);
+  if (recovery) first += ". You can also " + *recovery;
+  first = how_to_repair(snapshot, copy->node_id(), recovery).value_or(first);
   out.add(kDataMissing, home.name(),
           {std::format("instance {} does not start: its {} {}{} on node {} {}", home.name(), data.kind(), data.name(),
                        path, copy->node_name(), state),

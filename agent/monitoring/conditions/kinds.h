@@ -56,6 +56,17 @@ inline constexpr Kind kVolumeFull{"volume-full", kCritical};
 inline constexpr Kind kVolumeMoving{"volume-moving", kWarning, std::chrono::seconds(5)};
 inline constexpr Kind kVolumeMoveFailed{"volume-move-failed", kWarning, std::chrono::seconds(10)};
 inline constexpr Kind kDiskFailing{"disk-failing", kCritical};
+inline constexpr Kind kDriveWorn{"drive-worn", kWarning};
+inline constexpr Kind kDriveFailing{"drive-failing", kCritical};
+inline constexpr Kind kArrayDegraded{"array-degraded", kCritical};
+inline constexpr Kind kBondDegraded{"bond-degraded", kWarning, std::chrono::seconds(45)};  // A link takes time.
+inline constexpr Kind kMemoryErrors{"memory-errors", kWarning};
+inline constexpr Kind kMemoryFailing{"memory-failing", kCritical};
+inline constexpr Kind kOverheating{"overheating", kWarning};
+inline constexpr Kind kUndervoltage{"undervoltage", kWarning};
+inline constexpr Kind kConnectionsFull{"connections-full", kWarning};
+inline constexpr Kind kPartitionDamaged{"partition-damaged", kCritical};
+inline constexpr Kind kDiskBypassed{"disk-bypassed", kWarning};
 inline constexpr Kind kDeviceUnhealthy{"device-unhealthy", kCritical};
 inline constexpr Kind kMachineCrashed{"machine-crashed", kWarning};
 inline constexpr Kind kServerDown{"server-down", kWarning, std::chrono::seconds(10)};
@@ -84,6 +95,9 @@ inline constexpr Kind kKinds[] = {
     kVolumeMoving,        kVolumeMoveFailed, kDiskFailing,         kDeviceUnhealthy,  kMachineCrashed,
     kServerDown,          kQuorumAtRisk,     kServerLogDamaged,    kTwoServers,       kAgentRefused,
     kProfileFailed,       kRolloutPaused,    kCertificateExpiring, kChannelFailing,   kLogsFailing,
-    kNotificationFailing, kBackupStale,      kBackupFailing,       kBackupsPaused,    kDataUnprotected};
+    kNotificationFailing, kBackupStale,      kBackupFailing,       kBackupsPaused,    kDataUnprotected,
+    kDriveWorn,           kDriveFailing,     kArrayDegraded,       kBondDegraded,     kMemoryErrors,
+    kMemoryFailing,       kOverheating,      kUndervoltage,        kConnectionsFull,  kPartitionDamaged,
+    kDiskBypassed};
 
 }  // namespace steppe::conditions

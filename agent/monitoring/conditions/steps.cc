@@ -78,6 +78,18 @@ Advice machine_logs(std::string_view node_id) {
   return CommandLine("machine logs").option("-node", short_form(node_id));
 }
 
+Advice machine_disks(std::string_view node_id) {
+  return CommandLine("machine disks").option("-node", short_form(node_id));
+}
+
+Advice reboot_machine(std::string_view node_id) {
+  return CommandLine("machine reboot").option("-node", short_form(node_id));
+}
+
+Advice repair_machine(std::string_view node_id) {
+  return CommandLine("machine repair").option("-node", short_form(node_id));
+}
+
 Advice list_volumes(std::string_view space) { return CommandLine("volume status").in(space); }
 
 Advice follow_move(Named volume, std::string_view node_id) {

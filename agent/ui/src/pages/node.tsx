@@ -10,6 +10,7 @@ import { Ago, Bar, Card, Empty, Facts, Loaded, Notice, Page, Pairs, Status, Tabs
 import { Conditions } from "../parts/conditions";
 import { ContainerImages } from "../parts/container_images";
 import { DrainActions } from "../parts/drain";
+import { NodeDrives } from "../parts/drives";
 import { EdgeCard } from "../parts/edge";
 import { NodeMoves } from "../parts/volume_transfer";
 import { gpusOf, NodeGpus } from "../parts/gpus";
@@ -103,6 +104,7 @@ function Summary({ node }: { node: Node }) {
         <Reservations node={node} allocs={allocs} />
       </Card>
       {gpusOf(node).length > 0 && <NodeGpus node={node} />}
+      {up && <NodeDrives node={node} />}
       <Allocations allocs={allocs} of="node" />
       <Card title="Events">
         <Table
