@@ -12,6 +12,7 @@
 #include "agent/content/node/node_content.h"
 #include "agent/content/node/uploaded_artifacts.h"
 #include "agent/fetch/registry/image_puller.h"
+#include "agent/client/hardware/hardware_watch.h"
 #include "agent/main/observed_caller.h"
 #include "agent/client/node_logs/node_logs.h"
 #include "agent/client/container_tools/container_tools.h"
@@ -263,6 +264,7 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
   config.state_dir = real_path(places.state_dir);
   config.run = Uuid::random(io::system_rng()).text();
   config.hardware = client::hardware_digest("");
+  config.hardware_watch = (role->hardware_watch_ = std::make_unique<client::HardwareWatch>(*role->loop_, "/")).get();
   config.rejoins_unasked = settings.join.discard_alone;
   config.state_reader = {settings.program, {std::string(client::kStateReadCommand)}};
   config.alloc_dir = places.alloc_dir;

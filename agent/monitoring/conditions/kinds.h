@@ -57,6 +57,17 @@ inline constexpr Kind kVolumeFull{"volume-full", kCritical};
 inline constexpr Kind kVolumeMoving{"volume-moving", kWarning, std::chrono::seconds(5)};
 inline constexpr Kind kVolumeMoveFailed{"volume-move-failed", kWarning, std::chrono::seconds(10)};
 inline constexpr Kind kDiskFailing{"disk-failing", kCritical};
+inline constexpr Kind kDriveWorn{"drive-worn", kWarning};
+inline constexpr Kind kDriveFailing{"drive-failing", kCritical};
+inline constexpr Kind kArrayDegraded{"array-degraded", kCritical};
+inline constexpr Kind kBondDegraded{"bond-degraded", kWarning, std::chrono::seconds(45)};  // A link takes time.
+inline constexpr Kind kMemoryErrors{"memory-errors", kWarning};
+inline constexpr Kind kMemoryFailing{"memory-failing", kCritical};
+inline constexpr Kind kOverheating{"overheating", kWarning};
+inline constexpr Kind kUndervoltage{"undervoltage", kWarning};
+inline constexpr Kind kConnectionsFull{"connections-full", kWarning};
+inline constexpr Kind kPartitionDamaged{"partition-damaged", kCritical};
+inline constexpr Kind kDiskBypassed{"disk-bypassed", kWarning};
 inline constexpr Kind kDeviceUnhealthy{"device-unhealthy", kCritical};
 inline constexpr Kind kMachineCrashed{"machine-crashed", kWarning};
 inline constexpr Kind kServerDown{"server-down", kWarning, std::chrono::seconds(10)};
@@ -76,18 +87,19 @@ inline constexpr Kind kBackupsPaused{"backups-paused", kWarning};
 inline constexpr Kind kContentMissing{"content-missing", kCritical};
 inline constexpr Kind kDataUnprotected{"data-unprotected", kWarning, std::chrono::minutes(15)};
 
-inline constexpr Kind kKinds[] = {kServiceDown,      kCheckFailing,    kServiceStarting,     kPortUnpublished,
-                                  kItemMissing,      kTaskFailing,     kTaskWaiting,         kAccessDenied,
-                                  kCallDenied,       kUnplaced,        kTaskHeldBack,        kWaitsForHome,
-                                  kDataSplit,        kDataLost,        kDataMissing,         kDataNotShared,
-                                  kDataNotKept,      kHomesNotAwaited, kImagesNotPinned,     kStandbyStale,
-                                  kStandbyOff,       kFailoverFailed,  kRunsSkipped,         kDownloadFailing,
-                                  kDeploymentFailed, kRunFailed,       kRestartFailed,       kNodeDown,
-                                  kNodeDisconnected, kNodeFull,        kVolumeFull,          kVolumeMoving,
-                                  kVolumeMoveFailed, kDiskFailing,     kDeviceUnhealthy,     kMachineCrashed,
-                                  kServerDown,       kQuorumAtRisk,    kServerLogDamaged,    kTwoServers,
-                                  kAgentRefused,     kProfileFailed,   kRolloutPaused,       kCertificateExpiring,
-                                  kChannelFailing,   kLogsFailing,     kNotificationFailing, kBackupStale,
-                                  kBackupFailing,    kBackupsPaused,   kContentMissing,      kDataUnprotected};
+inline constexpr Kind kKinds[] = {
+    kServiceDown,         kCheckFailing,     kServiceStarting,     kPortUnpublished,  kItemMissing,
+    kTaskFailing,         kTaskWaiting,      kAccessDenied,        kCallDenied,       kUnplaced,
+    kTaskHeldBack,        kWaitsForHome,     kDataSplit,           kDataLost,         kDataMissing,
+    kDataNotShared,       kDataNotKept,      kHomesNotAwaited,     kStandbyStale,     kStandbyOff,
+    kFailoverFailed,      kRunsSkipped,      kDownloadFailing,     kDeploymentFailed, kRunFailed,
+    kRestartFailed,       kNodeDown,         kNodeDisconnected,    kNodeFull,         kVolumeFull,
+    kVolumeMoving,        kVolumeMoveFailed, kDiskFailing,         kDeviceUnhealthy,  kMachineCrashed,
+    kServerDown,          kQuorumAtRisk,     kServerLogDamaged,    kTwoServers,       kAgentRefused,
+    kProfileFailed,       kRolloutPaused,    kCertificateExpiring, kChannelFailing,   kLogsFailing,
+    kNotificationFailing, kBackupStale,      kBackupFailing,       kBackupsPaused,    kDataUnprotected,
+    kDriveWorn,           kDriveFailing,     kArrayDegraded,       kBondDegraded,     kMemoryErrors,
+    kMemoryFailing,       kOverheating,      kUndervoltage,        kConnectionsFull,  kPartitionDamaged,
+    kDiskBypassed,        kImagesNotPinned,  kContentMissing};
 
 }  // namespace steppe::conditions

@@ -11,6 +11,7 @@ import { Conditions } from "../parts/conditions";
 import { ContainerImages } from "../parts/container_images";
 import { DrainActions } from "../parts/drain";
 import { PowerSwitches } from "../parts/power";
+import { NodeDrives } from "../parts/drives";
 import { EdgeCard } from "../parts/edge";
 import { NodeMoves } from "../parts/volume_transfer";
 import { gpusOf, NodeGpus } from "../parts/gpus";
@@ -104,6 +105,7 @@ function Summary({ node }: { node: Node }) {
         <Reservations node={node} allocs={allocs} />
       </Card>
       {gpusOf(node).length > 0 && <NodeGpus node={node} />}
+      {up && <NodeDrives node={node} />}
       <Allocations allocs={allocs} of="node" />
       <Card title="Events">
         <Table
