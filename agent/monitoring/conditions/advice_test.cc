@@ -17,10 +17,22 @@ schema::Condition advised(const Advice& advice) {
   return condition;
 }
 
-std::vector<Advice> every_step(const std::string& name) {
+std::vector<Advice> data_steps(const std::string& name) {
+  const steps::Named named{"red", name};
+  const steps::Copy copy{named, name, name};
+
+  return {steps::keep_copy(copy),          steps::release_copy(copy),
+          steps::accept_loss(named, name), steps::restore_backup(named, name),
+          steps::make_standby_copies(),    steps::refresh_standby(copy),
+          steps::fail_over(copy, "Sure?"), steps::wait_for_homes(),
+          steps::backup_status(),          steps::show_backups(),
+          steps::set_up_backups(),         steps::run_backups(),
+          steps::resume_backups(),         steps::list_content("default")};
+}
+
+std::vector<Advice> other_steps(const std::string& name) {
   const std::string id = "11111111-2222-4333-8444-555555555555";
   const steps::Named named{"red", name}, alloc{"red", id};
-  const steps::Copy copy{named, name, name};
   const steps::Member member{id, name};
   schema::ACLPolicy policy;
   policy.set_name("policy");
@@ -41,12 +53,6 @@ std::vector<Advice> every_step(const std::string& name) {
           steps::list_volumes("red"),
           steps::follow_move(named, id),
           steps::server_health(),
-          steps::backup_status(),
-          steps::show_backups(),
-          steps::set_up_backups(),
-          steps::run_backups(),
-          steps::list_content("default"),
-          steps::resume_backups(),
           steps::rollout_status(),
           steps::channel_status(),
           steps::some_alloc_status(),
@@ -65,14 +71,6 @@ std::vector<Advice> every_step(const std::string& name) {
           steps::grant_job(named),
           steps::apply_policy(policy),
           steps::allow_call(name, name),
-          steps::keep_copy(copy),
-          steps::release_copy(copy),
-          steps::accept_loss(named, name),
-          steps::restore_backup(named, name),
-          steps::make_standby_copies(),
-          steps::refresh_standby(copy),
-          steps::fail_over(copy, "Sure?"),
-          steps::wait_for_homes(),
           steps::pin_images(),
           steps::end_drain(id),
           steps::drain_with_data(id),
@@ -89,6 +87,12 @@ std::vector<Advice> every_step(const std::string& name) {
           steps::test_target(name),
           steps::remove_member(member, id),
           steps::purge_node(id)};
+}
+
+std::vector<Advice> every_step(const std::string& name) {
+  std::vector<Advice> all = data_steps(name);
+  std::ranges::move(other_steps(name), std::back_inserter(all));
+  return all;
 }
 
 // The usage has "<job>" for an operand that is required, and "[node]" or "[<node>]" for one that is not.
