@@ -89,7 +89,7 @@ Result<LocalArtifact> LocalArtifact::read(const fs::path& path, const UploadBoun
   out.is_folder = fs::is_directory(out.real, failed);
 
   // A folder's name would tie the job to the place of a checkout.
-  const std::string own_name = path.lexically_normal().filename();
+  const std::string own_name = (path.has_filename() ? path : path.parent_path()).lexically_normal().filename();
   if (!out.is_folder) out.file_name = own_name;
   else out.file_name = (content::is_file_name(own_name) && own_name.size() < 190 ? own_name : "folder") + ".tar";
   if (!content::is_file_name(out.file_name))

@@ -53,6 +53,7 @@ TEST_F(LocalArtifacts, AFolderAlwaysGivesTheSameBytes) {
   fs::permissions(top_ / "job/dist/b", fs::perms::owner_read);
   fs::last_write_time(top_ / "job/dist/lib/a", fs::file_time_type());
   EXPECT_EQ(source_of("dist"), first);
+  EXPECT_EQ(source_of("./dist/"), first);
   fs::permissions(top_ / "job/dist/b", fs::perms::owner_all);
   EXPECT_NE(source_of("dist"), first);
 }

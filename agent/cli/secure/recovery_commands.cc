@@ -78,6 +78,9 @@ Step cluster_restore(Context& context, const Flags& flags) {
                     "leaves them alone");
   if (context.server_files() == nullptr) co_return Error(Code::kUnsupported, "this program reads no servers' files");
 
+  if (flags.given("content") && io::kind_of_path(flags.text("content")) != io::PathKind::kDirectory)
+    co_return Error(Code::kNotFound, std::format("-content: there is no folder {}", flags.text("content")));
+
   STEPPE_CO_TRY(LocalAgent agent, LocalAgent::find(flags));
   if (drill) agent.run_no_tasks();
   STEPPE_CO_TRY_VOID(agent.check_blank(context.network()));
@@ -105,6 +108,8 @@ Step cluster_restore(Context& context, const Flags& flags) {
     else if (*files > 0)
       context.ui().line(std::format("{} files of pushed images and artifacts are restored.", *files));
   }
+  const std::string lacking = warning_of_lacking(restore.pushed_files, agent.config().data_dir);
+  if (!lacking.empty()) context.ui().warn(lacking);
   STEPPE_CO_TRY(const auto seen, co_await install_and_start(context, agent, restore.own, ""));
 
   context.ui().line(std::format("The restored cluster runs at https://{}, with TLS and ACLs.", seen.servers().http(0)));

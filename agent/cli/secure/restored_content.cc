@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <filesystem>
 #include <format>
 
@@ -51,6 +52,21 @@ Result<size_t> restore_content(const std::string& folder, const std::string& dat
     if (::syncfs(directory.get()) != 0) return Error::from_errno(errno, "sync " + store.string());
   }
   return count;
+}
+
+std::string warning_of_lacking(const std::vector<std::string>& digests, const std::string& data_directory) {
+  const fs::path store = content::files_directory(content::store_directory(data_directory));
+  const auto is_lacking = [&](const std::string& digest) {
+    std::error_code failed;
+    return !fs::exists(store / content::digits_of(digest), failed);
+  };
+
+  const auto lacking = std::ranges::count_if(digests, is_lacking);
+  if (lacking == 0) return "";
+  return std::format(
+      "{} of {} files of pushed images and artifacts are missing. Push them again, or copy them into {} from an old "
+      "server or an earlier backup.",
+      lacking, digests.size(), store.string());
 }
 
 }  // namespace steppe::cli

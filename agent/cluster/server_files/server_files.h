@@ -71,6 +71,7 @@ class ServerFiles {
   struct PreparedRestore {
     schema::Enrollment own;
     schema::Enrollment old_cluster;  // has only its region, its servers and the public part of its authority
+    std::vector<std::string> pushed_files;  // the digests of the content that the snapshot names
     std::function<io::Task<Result<>>(std::string server_dir)> write;
   };
   // Makes a new cluster of one server from a snapshot, in memory. Nothing changes before `write` is called.

@@ -3,6 +3,7 @@
 #include <fstream>
 
 #include "agent/lib/content_names/content_names.h"
+#include "agent/server/content/job_check.h"
 #include "agent/server/content/listing.h"
 #include "agent/server/content/manifests.h"
 #include "agent/server/core/item_batch.h"
@@ -159,6 +160,25 @@ TEST_F(ContentRows, ANameWithANodesVariableStandsForAllItsTags) {
   EXPECT_EQ(digests_named(cluster_.snapshot(), "default", name), Digests{digest('a')});
   EXPECT_TRUE(names_repository({name}, kApp));
   EXPECT_FALSE(names_repository({name}, std::string(kApp) + "2"));
+}
+
+TEST_F(ContentRows, AVersionThatLacksFilesIsWarnedOf) {
+  const auto warnings = [&](const std::string& image) {
+    schema::Job job = server::test_job("web");
+    job.set_namespace_("default");
+    schema::Task& task = *job.mutable_task_groups(0)->mutable_tasks(0);
+    task.set_driver("docker");
+    (*task.mutable_config())["image"].set_text(image);
+    return warnings_of_missing(cluster_.snapshot(), job).size();
+  };
+  schema::ContentBlob lost = file('1');
+  lost.set_missing(true);
+  store({file('0'), lost, file('a', "0"), file('b', "01")});
+
+  EXPECT_EQ(warnings(std::string(kApp) + "@" + digest('a')), 0U);
+  EXPECT_EQ(warnings(std::string(kApp) + "@" + digest('b')), 1U) << "a layer is lost";
+  EXPECT_EQ(warnings(std::string(kApp) + "@" + digest('c')), 1U) << "it is removed";
+  EXPECT_EQ(warnings("example.org/app@" + digest('c')), 0U);
 }
 
 TEST_F(ContentRows, VersionOneOfTheRowsOpens) {

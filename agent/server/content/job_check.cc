@@ -1,11 +1,14 @@
 #include "agent/server/content/job_check.h"
 
+#include <algorithm>
 #include <format>
 #include <set>
 
 #include "agent/lib/content_names/content_names.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
+#include "agent/server/content/needs.h"
+#include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 
 namespace steppe::content {
@@ -70,6 +73,25 @@ Result<> check_artifacts(const state::Snapshot& snapshot, std::string_view space
     }
   }
   return {};
+}
+
+std::vector<std::string> warnings_of_missing(const state::Snapshot& snapshot, const schema::Job& job) {
+  const std::string& space = job.namespace_();
+  const auto is_missing = [&](const std::string& digest) {
+    const auto blob = tables::kContentBlobs.find(snapshot, blob_key(space, digest));
+    return !blob || blob->missing();
+  };
+
+  std::vector<std::string> warnings;
+  const std::vector<std::string> names = names_in(job);
+  for (const std::string& name : std::set(names.begin(), names.end())) {
+    if (!is_artifact_source(name) && !name.starts_with(pushed_repository(""))) continue;
+    if (std::ranges::none_of(with_references(snapshot, space, digests_named(snapshot, space, name)), is_missing))
+      continue;
+    warnings.push_back(
+        std::format("no server has all of {}, so only a node that kept it can start it: push it again", name));
+  }
+  return warnings;
 }
 
 }  // namespace steppe::content

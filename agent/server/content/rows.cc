@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <format>
+#include <set>
 
 #include "agent/lib/content_names/content_names.h"
 #include "agent/state/tables/tables.h"
@@ -40,6 +41,14 @@ bool has_content_without(const state::Snapshot& snapshot, std::string_view serve
   const auto is_stored = [](const schema::ContentBlob& blob) { return blob.pushed() && !blob.missing(); };
   return std::ranges::any_of(row.complete_servers(), stays) ||
          std::ranges::none_of(tables::kContentBlobs.list(snapshot), is_stored);
+}
+
+std::vector<std::string> pushed_digests(const state::Snapshot& snapshot) {
+  std::set<std::string> digests;
+  tables::kContentBlobs.each(snapshot, "", [&](const state::ItemView&, const schema::ContentBlob& blob) {
+    if (blob.pushed() && is_digest(blob.digest())) digests.insert(blob.digest());
+  });
+  return {digests.begin(), digests.end()};
 }
 
 uint64_t pushed_bytes(const state::Snapshot& snapshot, std::string_view space) {

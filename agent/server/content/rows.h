@@ -3,6 +3,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "agent/schema/content.pb.h"
 #include "agent/state/snapshot.h"
@@ -23,6 +24,8 @@ std::optional<schema::ContentBlob> find_blob(const state::Snapshot& snapshot, st
 schema::ContentSettings stored_settings(const state::Snapshot& snapshot);
 // Whether a server other than this one had all pushed files when the leader last looked, or there are none.
 bool has_content_without(const state::Snapshot& snapshot, std::string_view server_id);
+// Returns the digest of each pushed file once.
+std::vector<std::string> pushed_digests(const state::Snapshot& snapshot);
 // Returns what counts toward the namespace's quota, which kept pulls do not.
 uint64_t pushed_bytes(const state::Snapshot& snapshot, std::string_view space);
 

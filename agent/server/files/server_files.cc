@@ -12,6 +12,7 @@
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/schema/plan.pb.h"
+#include "agent/server/content/rows.h"
 #include "agent/server/hosts/restored_server.h"
 #include "agent/server/keyring/key_keeper.h"
 #include "agent/server/membership/recovery.h"
@@ -270,6 +271,7 @@ io::Task<Result<server_files::ServerFiles::PreparedRestore>> LocalServerFiles::p
 
   PreparedRestore prepared;
   prepared.old_cluster = restored->old_cluster();
+  prepared.pushed_files = content::pushed_digests(restored->snapshot());
   const Purpose purpose = order.drill ? Purpose::kDrill : Purpose::kReplacement;
   STEPPE_CO_TRY(prepared.own, restored->take_over(*order.server, purpose, loop_.wall()));
   if (!order.admin_token.empty())

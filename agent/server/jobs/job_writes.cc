@@ -210,6 +210,7 @@ Outcome<> finish_registration(const state::Snapshot& snapshot, schema::Job& job,
   STEPPE_TRY(ImagePinning::Report images, out.pinning.finish(job));
   std::ranges::move(images.warnings, std::back_inserter(out.verdict.warnings));
   out.moved_images = std::move(images.moved);
+  std::ranges::move(content::warnings_of_missing(snapshot, job), std::back_inserter(out.verdict.warnings));
 
   const auto existing = snapshot.job(job.namespace_(), job.id());
   if (!existing) return {};

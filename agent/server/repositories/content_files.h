@@ -12,6 +12,7 @@ namespace steppe::server {
 struct ContentToSave {
   std::vector<std::string> arguments;  // for `restic backup`; empty without content
   size_t lacking = 0;  // files that other servers have, and this one does not
+  size_t lost = 0;  // files that no server has
 };
 
 // Writes the list of what to leave out to `list_path`. Blocks.

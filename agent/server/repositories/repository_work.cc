@@ -107,6 +107,11 @@ RepositoryWork::Done RepositoryWork::save_state(const schema::Backup& backup) {
                                               "disk full?",
                                               content->lacking, core.settings.name));
   }
+  if (saved.ok() && content->lost > 0) {
+    saved = Error(Code::kNotFound, std::format("the state is saved without {} pushed files that no server has: push or "
+                                               "remove what `steppe content list -namespace='*'` shows as missing",
+                                               content->lost));
+  }
   const Result<> removed = co_await restic::remove_scratch(core.loop, directory);
   co_return saved.ok() ? removed : saved;
 }

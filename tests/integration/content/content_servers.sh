@@ -66,15 +66,26 @@ mkdir target
 set_up_backups "$work/target"
 must steppe backup run
 back_up s4
+must on s4 cp -r /var/lib/steppe/content/files old-files
 power_off s4 s5 s6 c1
 unset "${!NOMAD_@}"
 
 add_host s7
-expect "a snapshot alone is restored" cluster_on s7 restore -data-dir /var/lib/steppe -name s7 -recovery-key recovery.key -drill backup.snap
+restore_on_s7() { cluster_on s7 restore -data-dir /var/lib/steppe -name s7 -recovery-key recovery.key -drill "$@" backup.snap; }
+expect_text "a mistyped folder of content changes nothing" 'there is no folder contnet' restore_on_s7 -content contnet
+expect_text "a snapshot alone is restored, with a warning" 'files of pushed images and artifacts are missing' restore_on_s7
 until_text "and health names what is missing" 'content-missing|no server has the files of steppe' as_root s7 health
 expect_text "as does the list" 'steppe.internal/web:live .* missing' as_root s7 content list
 must as_root s7 container image push image-4 web:live
 expect_text "a new push repairs it" 'steppe.internal/web:live .* stored' as_root s7 content list
+expect_text "a revert to what is missing says so" 'no server has all of steppe.internal/web' as_root s7 job revert -detach web 0
+mkdir second-target
+must as_root s7 backup setup "$work/second-target"
+expect_text "a backup that lacks files fails" 'without [0-9]+ pushed files that no server has' as_root s7 backup run
+must on s7 cp old-files/* /var/lib/steppe/content/files/
+has_all() { as_root s7 content list >listed && ! grep missing listed; }
+await has_all
+ok "an old server's files complete the store"
 power_off s7
 
 add_host s8
