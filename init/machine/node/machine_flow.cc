@@ -12,6 +12,7 @@
 #include "init/control/ask.h"
 #include "init/machine/applied_document.h"
 #include "init/machine/host/system_files.h"
+#include "init/machine/install/late_disk.h"
 #include "init/machine/kept_profile.h"
 #include "init/machine/network/address_check.h"
 #include "init/machine/network/program_output.h"
@@ -20,7 +21,6 @@
 #include "init/machine/node/agent_restart.h"
 #include "init/machine/node/boot_flow.h"
 #include "init/machine/node/image_rules.h"
-#include "init/machine/node/late_disk.h"
 #include "init/machine/node/repair_duties.h"
 #include "init/machine/node/typed_network.h"
 #include "init/machine/profile_merge.h"
@@ -498,7 +498,7 @@ io::Task<void> MachineFlow::seek_admission(std::stop_token stop) {
 }
 
 io::Task<void> MachineFlow::watch_for_disk(std::stop_token stop) {
-  if (co_await take_up_late_disk(loop_, processes_, paths_.root, std::move(stop))) news_.set();
+  if (co_await install::take_up_late_disk(loop_, processes_, paths_.root, std::move(stop))) news_.set();
 }
 
 // An agent that cannot start with what it is told would have the machine reboot for ever.

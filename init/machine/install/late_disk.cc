@@ -1,4 +1,4 @@
-#include "init/machine/node/late_disk.h"
+#include "init/machine/install/late_disk.h"
 
 #include "init/io/wait.h"
 #include "init/machine/kept_profile.h"
@@ -6,7 +6,7 @@
 #include "init/machine/storage/storage.h"
 #include "init/sys/device/disks.h"
 
-namespace steppe::node {
+namespace steppe::install {
 namespace {
 
 constexpr Duration kLookForDisks = std::chrono::seconds(2);
@@ -46,4 +46,4 @@ io::Task<bool> take_up_late_disk(io::Loop& loop, io::Processes& processes, std::
   co_return false;
 }
 
-}  // namespace steppe::node
+}  // namespace steppe::install
