@@ -80,8 +80,8 @@ must as_root s7 container image push image-4 web:live
 expect_text "a new push repairs it" 'steppe.internal/web:live .* stored' as_root s7 content list
 expect_text "a revert to what is missing says so" 'no server has all of steppe.internal/web' as_root s7 job revert -detach web 0
 mkdir second-target
-must as_root s7 backup setup "$work/second-target"
-expect_text "a backup that lacks files fails" 'without [0-9]+ pushed files that no server has' as_root s7 backup run
+expect_text "a backup that lacks files fails" 'without [0-9]+ pushed files that no server has' \
+  as_root s7 backup setup "$work/second-target"
 must on s7 cp old-files/* /var/lib/steppe/content/files/
 has_all() { as_root s7 content list >listed && ! grep missing listed; }
 await has_all
