@@ -175,7 +175,8 @@ TEST_P(RawExec, kill_takes_the_whole_family) {
     int n = 0;
     for (const auto& entry : fs::directory_iterator("/proc")) {
       std::ifstream in(entry.path() / "cmdline");
-      std::string text{std::istreambuf_iterator<char>(in), {}};
+      std::string text;
+      std::getline(in, text);  // It does not throw if the process ends meanwhile.
       n += text.starts_with("sleep") && text.find("77" + mark) != std::string::npos;
     }
     return n;

@@ -97,7 +97,7 @@ class FolderArchive {
 
 Result<fs::path> UploadBounds::resolve(const fs::path& path) const {
   std::error_code failed;
-  const fs::path real = fs::canonical(path, failed);
+  fs::path real = fs::canonical(path, failed);
   if (failed) return {Code::kNotFound, std::format("{}: {}", path.string(), failed.message())};
   if (!folder || lies_in(real, *folder)) return real;
 

@@ -73,7 +73,7 @@ std::vector<std::string> NodeFiles::bases(Forms forms) {
 Result<std::string> NodeFiles::base_path(const schema::ContentDelta& delta, const kernel::Beneath& scratch) {
   const std::string digits = digits_of(delta.base());
   if (const auto ready = decompressed_.find(digits); ready.ok() && delta.decompress_base()) return *ready;
-  STEPPE_TRY(const std::string original, files_.find(digits));
+  STEPPE_TRY(std::string original, files_.find(digits));
   if (!delta.decompress_base()) return original;
 
   STEPPE_TRY(const kernel::Fd from, kernel::open_host(original, O_RDONLY));

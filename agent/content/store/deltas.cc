@@ -65,7 +65,7 @@ endpoint::Outcome<Form> Deltas::stage(const schema::ContentBlob& blob, bool deco
   // The delta needs as much room again.
   STEPPE_TRY(const uint64_t room, files_.room());
   STEPPE_TRY(const kernel::Fd into, directory.open("next", O_WRONLY | O_CREAT | O_TRUNC, 0600));
-  STEPPE_TRY(const Form form, write_decompressed(file, into, std::min(kMaxForm, Bytes{room / 2})));
+  STEPPE_TRY(Form form, write_decompressed(file, into, std::min(kMaxForm, Bytes{room / 2})));
   STEPPE_TRY_VOID(directory.move("next", directory, digits_of(form.digest)));
   return form;
 }

@@ -10,9 +10,9 @@ io::Task<endpoint::Outcome<uint64_t>> StoreParts::commit(Writes writes) {
   constexpr int kWritesInAnEntry = 512;
   uint64_t index = core.store.snapshot().index();
   server::ItemBatch batch;
-  for (schema::ItemWrite& write : writes) {
-    batch.add(std::move(write));
-    if (batch.size() < kWritesInAnEntry && &write != &writes.back()) continue;
+  for (size_t at = 0; at < writes.size(); ++at) {
+    batch.add(std::move(writes[at]));
+    if (batch.size() < kWritesInAnEntry && at + 1 < writes.size()) continue;
     STEPPE_CO_TRY(index, co_await batch.commit(core));
   }
   co_return index;
@@ -20,7 +20,7 @@ io::Task<endpoint::Outcome<uint64_t>> StoreParts::commit(Writes writes) {
 
 Writes StoreParts::collection_row_writes() const {
   const state::Snapshot snapshot = core.store.snapshot();
-  if (snapshot.item(tables::kContentCollection, kCollectionRow)) return {};
+  if (current_collection(snapshot)) return {};
 
   schema::ContentCollection row;
   if (snapshot.restored_index() != 0 || snapshot.item_index(tables::kContentBlobs) != 0)

@@ -102,7 +102,7 @@ Outcome<Form> ServerFiles::finish(const Upload& upload, const std::string& diges
     STEPPE_TRY_VOID(hash_rest(*file, state->hash, state->size));
     STEPPE_TRY(const upgrade::Digest found, state->hash.finish());
 
-    const Form form{"sha256:" + hex(found), state->size};
+    Form form{"sha256:" + hex(found), state->size};
     if (!digest.empty() && form.digest != digest)
       return endpoint::bad_request(
           std::format("the bytes that arrived have the digest {}, not {}", form.digest, digest));
@@ -134,7 +134,7 @@ Outcome<std::string> ServerFiles::take(const Upload& upload, Bytes limit) {
 }
 
 Outcome<Form> ServerFiles::put(ByteView bytes) {
-  const Form form{"sha256:" + hex(upgrade::sha256(bytes)), bytes.size()};
+  Form form{"sha256:" + hex(upgrade::sha256(bytes)), bytes.size()};
   if (!bytes.empty()) {
     STEPPE_TRY_VOID(store_.write(digits_of(form.digest), 0, bytes.size(), bytes));
     if (store_.find(digits_of(form.digest)).ok()) return form;

@@ -15,6 +15,7 @@ constexpr Duration kLookWhileMissing = std::chrono::seconds(15), kLookWhileCopyi
 
 Writes Upkeep::complete_servers_writes(const std::vector<schema::ContentBlob>& blobs, const Copies::Census& census,
                                        server::DutyPass& pass) const {
+  if (!current_collection(core_.store.snapshot())) return {};
   const auto stored = tables::kContentCollection.find_or_new(core_.store.snapshot(), kCollectionRow);
   schema::ContentCollection row = stored.row;
   row.clear_complete_servers();

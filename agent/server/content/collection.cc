@@ -95,7 +95,7 @@ Digests left_over(const state::Snapshot& snapshot, std::string_view space, const
 }  // namespace
 
 bool may_collect(const state::Snapshot& snapshot, WallTime now) {
-  const auto row = tables::kContentCollection.find(snapshot, kCollectionRow);
+  const auto row = current_collection(snapshot);
   return row && row->paused_until() <= now.unix_ns;
 }
 

@@ -1,6 +1,7 @@
 #include "agent/server/content/listing.h"
 
 #include <algorithm>
+#include <format>
 
 #include "agent/lib/content_names/content_names.h"
 #include "agent/state/tables/tables.h"
@@ -47,7 +48,7 @@ std::vector<schema::ContentItem> items_of(const state::Snapshot& snapshot, std::
   }
   for (const schema::ContentBlob& blob : blobs) {
     for (const std::string& repository : blob.repositories()) {
-      for (const std::string& digest : blob.references()) shown.insert(repository + "@" + digest);
+      for (const std::string& digest : blob.references()) shown.insert(std::format("{}@{}", repository, digest));
     }
   }
 

@@ -35,8 +35,13 @@ schema::ContentSettings stored_settings(const state::Snapshot& snapshot) {
   return tables::kContentSettings.find(snapshot, kSettingsRow).value_or(schema::ContentSettings());
 }
 
+std::optional<schema::ContentCollection> current_collection(const state::Snapshot& snapshot) {
+  if (tables::kContentCollection.row_index(snapshot, kCollectionRow) <= snapshot.restored_index()) return std::nullopt;
+  return tables::kContentCollection.find(snapshot, kCollectionRow);
+}
+
 bool has_content_without(const state::Snapshot& snapshot, std::string_view server_id) {
-  const auto row = tables::kContentCollection.find(snapshot, kCollectionRow).value_or(schema::ContentCollection());
+  const auto row = current_collection(snapshot).value_or(schema::ContentCollection());
   const auto stays = [&](const std::string& id) { return id != server_id && snapshot.item(tables::kServers, id); };
   const auto is_stored = [](const schema::ContentBlob& blob) { return blob.pushed() && !blob.missing(); };
   return std::ranges::any_of(row.complete_servers(), stays) ||

@@ -22,6 +22,8 @@ std::string tag_key(std::string_view space, std::string_view repository, std::st
 std::optional<schema::ContentBlob> find_blob(const state::Snapshot& snapshot, std::string_view space,
                                              std::string_view repository, std::string_view reference);
 schema::ContentSettings stored_settings(const state::Snapshot& snapshot);
+// Returns nothing for a row from before the last restore.
+std::optional<schema::ContentCollection> current_collection(const state::Snapshot& snapshot);
 // Whether a server other than this one had all pushed files when the leader last looked, or there are none.
 bool has_content_without(const state::Snapshot& snapshot, std::string_view server_id);
 // Returns the digest of each pushed file once.

@@ -8,6 +8,7 @@
 #include "agent/schema/keyring.pb.h"
 #include "agent/schema/logs.pb.h"
 #include "agent/schema/nodes.pb.h"
+#include "agent/schema/power.pb.h"
 #include "agent/schema/tenancy.pb.h"
 #include "agent/schema/volumes.pb.h"
 #include "agent/server/core/item_batch.h"
@@ -79,6 +80,8 @@ class Sweeping : public testing::Test {
     put(tables::kNamespaces, space);
     put(tables::kNamespaceStarts, space, "1");
     put(tables::kConnectNames, "db", space);
+    put(tables::kContentBlobs, space + "/digest");
+    put(tables::kContentTags, space + "/tag");
 
     schema::TaskFailure failure;
     failure.set_space(space);
@@ -106,6 +109,10 @@ class Sweeping : public testing::Test {
     schema::ACLOneTimeToken once;
     once.set_expires_at(at.unix_ns);
     write(tables::kOneTimeTokens.put("parent", once));
+
+    schema::WakeTarget target;
+    target.set_expires(at.unix_ns);
+    write(tables::kWakeTargets.put("name", target));
   }
 
   TestCluster cluster_;

@@ -234,7 +234,7 @@ inline constexpr ItemTable<schema::ContentTag> kContentTags{
 inline constexpr ItemTable<schema::ContentSettings> kContentSettings{
     "content_settings", "ContentMetadata", kBookkeeping, ends::kWithCluster, kRestored};
 inline constexpr ItemTable<schema::ContentCollection> kContentCollection{
-    "content_collection", "ContentMetadata", kBookkeeping, ends::kWithCluster, kDropped};
+    "content_collection", "ContentMetadata", kBookkeeping, ends::kWithCluster, kRestored};
 
 // ---- Machines ----
 

@@ -33,8 +33,8 @@ skopeo() { client command skopeo --tmpdir "$work" "$@"; }
 podman() { client command podman "$@"; }
 trusting=(--cert-dir certificates)
 # v2 TOKEN PATH [CURL-ARGUMENT...] prints the status and the body.
-v2() { curl -sS -m 60 --cacert "$NOMAD_CACERT" -u "user:$1" -o body -D head -w '%{http_code} ' "https://$host/v2/$2" "${@:3}"; head -c 400 body; }
-header() { tr -d '\r' <head | sed -n "s/^$1: //Ip"; }
+v2() { curl -sS -m 60 --cacert "$NOMAD_CACERT" -u "user:$1" -o body -D headers -w '%{http_code} ' "https://$host/v2/$2" "${@:3}"; head -c 400 body; }
+header() { tr -d '\r' <headers | sed -n "s/^$1: //Ip"; }
 
 make_image one 1 2 amd64 arm64
 expect_text "a wrong token does not log in" 'invalid username/password' \
