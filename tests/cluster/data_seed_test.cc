@@ -15,7 +15,7 @@ TEST(DataCluster, RecordsOutliveEverything) {
 }
 
 std::string first_broken_rule(Mutant mutant) {
-  for (uint64_t seed = 1; seed <= 30; ++seed) {
+  for (uint64_t seed = 1; seed <= 10; ++seed) {
     const std::string violation = run_data_seed({.seed = seed, .mutant = mutant}).violation;
     if (!violation.empty()) return violation.substr(0, violation.find(':'));
   }

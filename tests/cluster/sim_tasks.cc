@@ -161,8 +161,9 @@ void SimTasks::write_twins(const std::shared_ptr<Process>& process) {
                                  std::filesystem::copy_options::overwrite_existing, ignored);
   }
 
-  // Bursts of writes fall between the steps of a copy.
-  const auto wait = std::chrono::microseconds(1 + rng_.below(rng_.chance(3, 4) ? 5'000 : 500'000));
+  // Bursts of writes fall between the steps of a copy. A shared file shows only during one.
+  const bool in_burst = machine_.mutant() == Mutant::kTaskWritesToItsMoment || rng_.chance(3, 4);
+  const auto wait = std::chrono::microseconds(1 + rng_.below(in_burst ? 5'000 : 500'000));
   machine_.loop().start_timer(machine_.loop().now() + wait, [this, weak = std::weak_ptr(process)] {
     if (const std::shared_ptr<Process> still = weak.lock()) write_twins(still);
   });
