@@ -79,6 +79,7 @@ std::vector<Advice> other_steps(const std::string& name) {
           steps::remove_server(member),
           steps::remove_peer(id),
           steps::revert_profile(name),
+          steps::delete_profile(name),
           steps::evaluate_job(named),
           steps::reschedule_job(named),
           steps::dismiss_restart(named),

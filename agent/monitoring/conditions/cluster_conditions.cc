@@ -232,10 +232,14 @@ Findings examine_cluster(const state::Snapshot& snapshot, const std::vector<serv
   for (const schema::Profile& profile : rollout::stored_profiles(snapshot)) {
     const schema::ProfileVersion& newest = *profile.versions().rbegin();
     if (profile.deleted() || newest.status() != rollout::kFailedVersion) continue;
+
+    const auto has_failed = [](const schema::ProfileVersion& one) { return one.status() == rollout::kFailedVersion; };
+    const auto undo =
+        std::ranges::all_of(profile.versions(), has_failed) ? steps::delete_profile : steps::revert_profile;
     out.add(
         kProfileFailed, profile.name(),
         {std::format("version {} of the profile {} has failed: {}", newest.version(), profile.name(), newest.failure()),
-         "apply a corrected one, or run " + steps::revert_profile(profile.name())});
+         "apply a corrected one, or run " + undo(profile.name())});
   }
 
   if (const auto open = rollout::open_rollout(snapshot); open && open->status() == "paused") {

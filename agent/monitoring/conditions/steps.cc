@@ -230,6 +230,7 @@ Advice remove_peer(std::string_view server_id) {
 }
 
 Advice revert_profile(std::string_view profile) { return CommandLine("machine profile revert").operand(profile); }
+Advice delete_profile(std::string_view profile) { return CommandLine("machine profile delete").operand(profile); }
 
 Advice evaluate_job(Named job) {
   return CommandLine("job eval").in(job.space).operand(job.id).call(evaluation(job, "{}"));

@@ -84,6 +84,7 @@ Advice collect_allocs(std::string_view node_id);
 Advice remove_server(const Member& member);
 Advice remove_peer(std::string_view server_id);
 Advice revert_profile(std::string_view profile);
+Advice delete_profile(std::string_view profile);
 
 // These have a button, since they stop no task and delete no data.
 Advice evaluate_job(Named job);

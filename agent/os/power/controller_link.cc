@@ -52,10 +52,11 @@ io::Task<Result<http::Response>> ControllerLink::exchange(http::Request request)
   Result<http::Response> response = co_await connection.call(std::move(request), deadline);
   if (response.ok() || response.error().code() == Code::kCancelled) co_return response;
   if (other_pin_.empty()) co_return Error(Code::kUnavailable, "it cannot be reached: " + response.error().message());
-  co_return Error(Code::kDenied,
-                  std::format("its certificate has changed, so it was not sent the password. Its key was "
-                              "{}. If you expect that, run `steppe machine power set` with -pin {}",
-                              control_.pin(), other_pin_));
+  co_return Error(
+      Code::kDenied,
+      std::format("its certificate has changed or the pin is wrong, so it was not sent the password. The pin is "
+                  "{}. If you expect that, run `steppe machine power set` with -pin {}",
+                  control_.pin(), other_pin_));
 }
 
 }  // namespace steppe::power

@@ -168,6 +168,12 @@ PowerEndpoint::Done PowerEndpoint::set(const schema::PowerSetRequest& request, c
     STEPPE_CO_TRY_VOID(co_await complete_redfish(name, *control.mutable_redfish(), password));
     reply.set_summary(std::format("{} is switched by {}{}, whose key is pinned as {}", name, control.redfish().url(),
                                   control.redfish().system(), control.redfish().pin()));
+    tables::kPowerControls.each(core_.store.snapshot(), "", [&](const state::ItemView& item, const auto& other) {
+      const bool is_same =
+          other.redfish().url() == control.redfish().url() && other.redfish().system() == control.redfish().system();
+      if (is_same && item.id() != name)
+        reply.mutable_summary()->append(std::format(". Warning: {} is switched by the same system", item.id()));
+    });
   } else {
     if (!password.empty()) co_return bad_request("a job takes no password: let it read one from a variable");
     if (control.job().namespace_().empty()) control.mutable_job()->set_namespace_("default");

@@ -38,12 +38,17 @@ void describe_machine(const Survey& survey, const Standing& standing, const std:
   }
 }
 
-// A report without a failed attempt has the problems of the `kernel` block as its failure.
+// A report without a failed attempt has the problems of the blocks `kernel`, `hardware` and `boot` as its failure.
 std::string kernel_problems_of(const schema::MachineProfileReport& report) {
   if (!report.failed_attempt().empty()) return "";
 
   const std::vector<std::string_view> lines = split(report.failure(), '\n');
   return join(std::vector<std::string>(lines.begin(), lines.end()), "; ");
+}
+
+bool sets_kernel(const Content& content) {
+  const auto has = [&](const char* block) { return content.settings.find(block) != nullptr; };
+  return has("kernel") || has("hardware") || has("boot");
 }
 
 }  // namespace
@@ -80,7 +85,7 @@ schema::ProfileStatus status_of(const Survey& survey, const schema::Profile& pro
     schema::ProfileMachine& line = *status.add_machines();
     line = line_for(standing, content);
     describe_machine(survey, standing, profile.name(), open, line);
-    if (line.state() == "current" && content != nullptr && content->settings.find("kernel") != nullptr)
+    if (line.state() == "current" && content != nullptr && sets_kernel(*content))
       line.set_reason(kernel_problems_of(standing.has));
     ++(*status.mutable_counts())[line.state()];
     has_work = has_work || (behind && standing.state <= Standing::State::kSettling);

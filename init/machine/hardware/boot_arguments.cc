@@ -17,7 +17,8 @@ namespace steppe::hardware {
 
 std::string failed_arguments(const machine::BootSettings& wanted) {
   if (wanted.words.empty()) return "the machine did not come up without its former kernel arguments";
-  return std::format("the machine did not come up with the kernel arguments \"{}\"", join(wanted.words, " "));
+  return std::format("the machine did not come up with the kernel arguments \"{}\", or lost power meanwhile",
+                     join(wanted.words, " "));
 }
 
 arguments::Words BootArguments::words_in(const char* path) const {

@@ -73,6 +73,7 @@ expect_text "uas is not loaded" '^0$' inside m1 'grep -c "^uas " /proc/modules'
 expect_text "an early module has its parameter" '^3$' inside m1 'cat /sys/module/usb_storage/parameters/delay_use'
 expect_text "a setting for a device that it lacks is noted" 'scaling_governor: this machine has no such file' \
   steppe machine info -node m1
+until_text "also beside the machine in the profile's status" 'm1 +current .*no such file' steppe machine profile status cures
 cp cures.hcl good.hcl
 
 sed 's/read_ahead_kb" = 512/scheduler" = "fastest"/' good.hcl >cures.hcl

@@ -78,6 +78,9 @@ expect "it has not been sent a request" not grep -q Systems bmc/controller.log
 expect "the new pin differs" test "$new_pin" != "$first_pin"
 must machine power set c2 -pin "$new_pin"
 expect_text "with it, the stored password works" 'on already' machine poweron c2
+expect_text "a second machine on the same system is warned of" 'Warning: c2 is switched by the same system' \
+  machine power set twin -redfish "$controller" -user admin -password-file password
+must machine power remove twin
 
 # The quorum, and rights.
 must machine power set s1 -redfish "$controller" -user admin -password-file password
