@@ -31,7 +31,10 @@ export function ArtifactUpload() {
     const report = (text: string) => setState({ text, busy: true });
     try {
       const source = await upload(form.get("file") as File, (form.get("namespace") as string) || "default", report);
-      setState({ source, text: "Put this block into a task. The file is kept for a day, and then while a job names it." });
+      setState({
+        source,
+        text: "Put this block into a task. The file is kept for a day, and then while a job names it.",
+      });
     } catch (error) {
       setState({ text: messageOf(error), failed: true });
     }
