@@ -85,11 +85,14 @@ must steppe volume delete -type host "$(query 'volumes?type=host' '.[0].ID')"
 power_off c1
 must steppe cluster member remove -yes c1
 
+# Kept pulls would outlast their jobs by a day.
+must steppe container settings -kept-pulls=0
+
 # An administrator has made the first of these, and the cluster itself the second.
 owned='ACL.*|QuotaSpec|NodePool|JoinToken|Key|Session|Intention|Notification.*|SnapshotSchedule.*|Netboot.*|Channel|MachineProfile.*|PowerControl'
 own='Cluster.*|RootKey|SchedulerConfig|KeyMetadata|MemberMetadata|Condition|Index|Checksum|Total'
 rest() { steppe system gc && tables | grep -Ev "^($owned|$own) " | xargs; }
-# These are the switches of Connect names, homes and standby copies, and the server's own node with its introduction,
-# holder and certificate.
-until_text "nothing of a job, a node or a namespace is left" '^ConnectName 1 HomeMetadata 2 Node 1 NodeMetadata 3$' rest
+# These are the settings of Connect names, content, homes and standby copies, and the server's own node with its
+# introduction, holder and certificate.
+until_text "nothing of a job, a node or a namespace is left" '^ConnectName 1 ContentMetadata 2 HomeMetadata 2 Node 1 NodeMetadata 3$' rest
 end_test

@@ -50,7 +50,8 @@ store_jobs() {
     node_id = \"$(node_id c1)\""
 
   local path
-  for path in "job/$1/"{versions,scale,'submission?version=0'} scaling/policies; do note_stored "$path"; done
+  for path in "job/$1/"{versions,'submission?version=0'} scaling/policies; do note_stored "$path"; done
+  note_stored "job/$1/scale" 'del(.TaskGroups[].Healthy)'
   note_stored "job/$1/homes" 'del(.Index)'
   note_stored "service/$1"
   note_stored "evaluation/$(live "$1" EvalID)"
