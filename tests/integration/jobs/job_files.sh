@@ -91,7 +91,9 @@ expect_text "an inspected job is valid" 'Job validation successful' cat "$work/k
 exactly kept-inventory
 exactly kept-node-agent
 # Every key of the language at once is no job that could run: each wrong value is named, and nothing is kept.
-expect_text "everything is refused" 'Invalid job type: "type-15"' steppe job run "$data/everything.nomad.hcl"
+# Its artifacts become addresses, since `job run` would look for files of those names.
+sed '/artifact {/,/}/s|"source-|"https://example.org/source-|' "$data/everything.nomad.hcl" >"$work/everything.nomad.hcl"
+expect_text "everything is refused" 'Invalid job type: "type-15"' steppe job run "$work/everything.nomad.hcl"
 expect_text "what was refused is not there" 'No job\(s\) with prefix or ID "id-13" found' steppe job status id-13
 # hello needs values: it names each.
 for name in source checksum word; do expect_text "hello asks for $name" "Unset variable \"$name\"" steppe job run "$data/hello.nomad.hcl"; done

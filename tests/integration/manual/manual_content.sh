@@ -5,6 +5,7 @@
 . /src/tests/integration/lib/content.sh
 form_cluster s1
 make_program hello 1
+rm hello.nomad.hcl # It is a link to another example.
 block content 'job "hello"' >hello.nomad.hcl
 example content 'steppe job run hello' ''
 until_text "the program runs" '^version 1$' versions_of hello
