@@ -16,7 +16,8 @@ HCL
 config=(-server -client -data-dir "$work/data" -bind 127.0.0.1 -config "$work/agent.hcl")
 start_files
 head -c 9000000 /dev/urandom >"$work/www/large"
-(cd "$work" && mkdir tree && for i in $(seq 40); do head -c 100000 /dev/urandom >"tree/$i"; done && tar -czf www/tree.tar.gz tree && rm -r tree)
+# The archive is small, since the node keeps it.
+(cd "$work" && mkdir tree && for i in $(seq 40); do printf "%200000s" "$i" >"tree/$i"; done && tar -czf www/tree.tar.gz tree && rm -r tree)
 start_agent "${config[@]}"
 api=$STEPPE_ADDR
 
@@ -129,8 +130,9 @@ expect_text "and is the same" "^$writer_pid\$" pgrep -f "^/bin/sh -c i=0; while 
 alive "the agent is alive"
 expect_text "of the archive nothing half unpacked is there" '^none$' sh -c "find '$allocs_dir' -path '*/local/*' -not -name '*rendered*' | grep . || echo none"
 
-# Not even names left: an allocation cannot be set up.
+# No names left: an allocation cannot be set up. Bytes are freed, since a node that is short of them takes no work.
 i=0; mkdir "$allocs_dir/names"; while : 2>/dev/null >"$allocs_dir/names/$i"; do i=$((i + 1)); done 2>/dev/null
+truncate -s -$((12 << 20)) "$allocs_dir/filler"
 job setup batch 'driver = "raw_exec"
       config {
         command = "/bin/echo"
