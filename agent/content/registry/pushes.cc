@@ -57,6 +57,7 @@ io::Task<Result<std::string>> next_piece(http::ResponseWriter& writer) {
   while (piece.size() < kPieceBytes) {
     STEPPE_CO_TRY(const std::string more, co_await writer.read_body());
     if (more.empty()) break;
+    if (piece.empty()) piece.reserve(kPieceBytes + more.size());
     piece += more;
   }
   co_return piece;

@@ -4,7 +4,7 @@ make_image() { must /src/tests/integration/programs/content_image.py "$@"; }
 
 # make_program FILE VERSION [MEGABYTES]: a script that prints its version, with so many random bytes behind its end.
 make_program() {
-  printf '#!/bin/sh\necho version %s\nexec sleep 9999\n' "$2" >"$1"
+  printf '#!/bin/sh\necho version %s\ntrap exit INT TERM\nsleep 9999 &\nwait\nexit\n' "$2" >"$1"
   head -c "${3:-0}000000" /dev/urandom >>"$1"
   chmod +x "$1"
 }
