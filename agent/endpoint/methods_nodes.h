@@ -14,6 +14,9 @@
   X(NodeAllocChanges, "Node.AllocChanges", kRead, kFresh, AllocChangesRequest, AllocChangesReply, kNone, kClient, kSmall, kNodeSelf) \
   X(AllocNextJob, "Alloc.NextJob", kRead, kFresh, NextJobRequest, NextJobReply, kNone, kClient, kSmall, kNodeSelf) \
   X(NodeFleet, "Node.Fleet", kRead, kFresh, EmptyRequest, FleetReply, kNone, kClient, kSmall, kNodeRead) \
+  X(JobDevices, "Job.Devices", kRead, kFresh, JobDevicesRequest, JobDevicesReply, kRequest, kClient, kSmall, kReadJob) \
+  X(JobRelease, "Job.Release", kWrite, kLeader, JobReleaseRequest, JobReleaseReply, kRequest, kClient, kSmall, kSubmitJob) \
+  X(NodeMetaApplyMany, "NodeMeta.ApplyMany", kWrite, kLeader, NodesMetaRequest, NodesMetaReply, kNone, kClient, kSmall, kNodeWrite) \
   X(NodeMetaQueue, "NodeMeta.Queue", kWrite, kLeader, NodeMetaApplyRequest, NodeMetaReply, kNone, kClient, kSmall, kNodeWrite) \
   X(NodeMetaQueued, "NodeMeta.Queued", kRead, kFresh, NodeMetaRequest, NodeMetaReply, kNone, kClient, kSmall, kNodeRead) \
   X(ClientMetaApply, "ClientMeta.Apply", kWrite, kNode, NodeMetaApplyRequest, NodeMetaReply, kNone, kServer, kSmall, kManagement) \

@@ -4,5 +4,8 @@
 {kGet, "/v1/client/history", kClientHistoryRead, kNone, kReply, "", "", "node_id"},
 {kWrites, "/v1/client/history", kClientHistoryResolve, kJson, kReply, "", "", "node_id"},
 {kGet, "/v1/nodes/edge", kNodeFleet, kNone, kField, "nodes"},
+{kWrites, "/v1/nodes/metadata", kNodeMetaApplyMany, kJson},
+{kGet, "/v1/job/:job_id/devices", kJobDevices, kNone, kField, "devices"},
+{kWrites, "/v1/job/:job_id/release", kJobRelease, kJson},
 {kGet, "/v1/client/allocation/:alloc_id/port-forward", kAllocationsPortForward, kNone, kWebSocket, "", "", "port check"},
 {kGet, "/v1/client/link", kClientLinkRead, kNone, kReply, "", "", "node_id"},

@@ -26,6 +26,12 @@ std::vector<LeaderDuty> scheduling_duties(const Settings& settings) {
        .retry = {5s, 5s}},
       {.id = Duty::kBlockedEvals, .name = "blocked-evaluations", .period = 1min},
       {.id = Duty::kDeployments, .name = "deployments", .gather = 250ms},
+      {.id = Duty::kFleets,
+       .name = "fleets",
+       .failure = "the verdicts of devices are not stored yet",
+       .period = 10min,
+       .gather = 250ms,
+       .retry = kEachSecond},
       {.id = Duty::kDrains, .name = "drains", .failure = "drain step failed, tried again", .retry = kEachSecond},
 // The wall clock may jump.
       {.id = Duty::kPeriodicJobs, .name = "periodic-jobs", .period = 1min},

@@ -14,6 +14,7 @@ enum class Duty : uint8_t {
   kCanceledEvals,
   kBlockedEvals,
   kDeployments,
+  kFleets,
   kDrains,
   kPeriodicJobs,
   kPurgedJobs,

@@ -102,6 +102,14 @@ inline constexpr ItemTable<schema::RollingRestart> kJobRestarts{
     "job_restart", "JobMetadata", kBookkeeping, ends::kWithJob, kRestored};
 inline constexpr ItemTable<schema::JobDenials> kJobDenials{
     "job_denials", "JobMetadata", kBookkeeping, ends::kWithJob, kRestored};
+inline constexpr ItemTable<schema::JobReleases> kJobReleases{
+    "job_releases", "JobRelease", kUserData, ends::kWithJob, kRestored};
+// By fleets::device_key().
+inline constexpr ItemTable<schema::DeviceRecord> kJobDevices{
+    "job_device", "JobMetadata", kBookkeeping, ends::by_duty("fleets"), kRestored};
+// By fleets::version_key(): a version that a device runs, may go back to, or waits for.
+inline constexpr ItemTable<schema::Job> kDeviceVersions{
+    "job_device_version", "JobMetadata", kBookkeeping, ends::by_duty("fleets"), kRestored};
 // By "ALLOC/TASK". The rows outlast their jobs, and the duty "task-failures" limits their age and number.
 inline constexpr SealedTable<schema::TaskFailure> kTaskFailures{
     "task_failure", "TaskFailure", kBookkeeping, ends::with_namespace(namespace_of_failure), kRestored};
