@@ -23,6 +23,7 @@
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
 #include "drivers/api/device_host.h"
+#include "init/base/text.h"
 #include "init/io/backoff.h"
 #include "init/io/posix_child.h"
 #include "init/sys/kernel/file_access.h"
@@ -139,6 +140,8 @@ void Client::fill_meta(schema::Node& node) const {
   if (config_.hardware_watch != nullptr) config_.hardware_watch->describe(node);
   if (log_trouble_.empty()) node.mutable_attributes()->erase(model::kLogTroubleAttribute);
   else (*node.mutable_attributes())[model::kLogTroubleAttribute] = log_trouble_;
+  if (idle_pings_ == Duration::zero()) node.mutable_attributes()->erase(model::kIdlePingAttribute);
+  else (*node.mutable_attributes())[model::kIdlePingAttribute] = format_duration(idle_pings_);
   for (const std::string_view key : {model::kDiskFullAttribute, model::kDiskUsersAttribute}) {
     if (disk_users_.empty()) node.mutable_attributes()->erase(std::string(key));
     else (*node.mutable_attributes())[std::string(key)] = key == model::kDiskFullAttribute ? "true" : disk_users_;
@@ -185,6 +188,10 @@ void Client::set_log_trouble(std::string cause) {
   if (cause == log_trouble_) return;
   log_trouble_ = std::move(cause);
   if (context_) refresh_node();
+}
+
+void Client::set_idle_pings(Duration interval) {
+  if (std::exchange(idle_pings_, interval) != interval && context_) refresh_node();
 }
 
 void Client::refresh_node() {

@@ -133,6 +133,8 @@ class Client {
   io::Task<Result<>> change_meta(MetaChanges changes);
   // Has the servers raise a condition with this cause. Empty: it is over.
   void set_log_trouble(std::string cause);
+  // Tells the servers how often the node pings because of an idle timeout. Zero: it does not.
+  void set_idle_pings(Duration interval);
 
   const std::string& alloc_dir() const { return config_.alloc_dir; }
   const drivers::DeviceHost* devices() const { return config_.devices; }  // may be null
@@ -224,6 +226,7 @@ class Client {
   std::optional<DiskHealth> disk_health_;
   std::string disk_users_;  // while the disk is nearly full
   std::string log_trouble_;
+  Duration idle_pings_{};
   std::unique_ptr<StartGate> gate_;
   std::unique_ptr<NodeUpdates> updates_;
   HookFactories hooks_;

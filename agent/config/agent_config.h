@@ -98,10 +98,12 @@ struct LogForward {
   TextList sources = {"tasks", "agent"};
   TextMap labels;
   std::string facility, tenant, ca_file;
+  std::string batch_interval;  // a duration; empty: by the kind of node and receiver
 };
 struct Logs {
   std::string retention_size = "256MiB";
   Duration retention_age = hours(72);
+  std::string write_interval;  // a duration; empty: by the kind of node
   TextList allowed_receivers;
   std::map<std::string, LogForward, std::less<>> forward;
 };

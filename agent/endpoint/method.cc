@@ -26,6 +26,7 @@
 #include "agent/schema/operating.pb.h"
 #include "agent/schema/power.pb.h"
 #include "agent/schema/profile.pb.h"
+#include "agent/schema/readings.pb.h"
 #include "agent/schema/rights.pb.h"
 #include "agent/schema/rollout.pb.h"
 #include "agent/schema/rpc.pb.h"

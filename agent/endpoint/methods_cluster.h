@@ -8,6 +8,7 @@
   X(ClusterAdopt, "Cluster.Adopt", kWrite, kLeader, EnrollRequest, EnrollGrant, kNone, kClient, kSmall, kManagement) \
   X(ClusterRotate, "Cluster.Rotate", kWrite, kLeader, ClusterChangeRequest, GenericReply, kNone, kClient, kScarce, kManagement) \
   X(ClusterRetire, "Cluster.Retire", kWrite, kLeader, ClusterChangeRequest, GenericReply, kNone, kClient, kScarce, kManagement) \
+  X(ClusterSetAddresses, "Cluster.SetAddresses", kWrite, kLeader, ClusterAddressRequest, GenericReply, kNone, kClient, kScarce, kManagement) \
   X(ClusterCreateToken, "Cluster.CreateToken", kWrite, kLeader, JoinTokenRequest, JoinTokenReply, kNone, kClient, kSmall, kManagement) \
   X(ClusterListTokens, "Cluster.ListTokens", kRead, kFresh, EmptyRequest, JoinTokenListReply, kNone, kClient, kSmall, kManagement) \
   X(ClusterRevokeToken, "Cluster.RevokeToken", kWrite, kLeader, ClusterChangeRequest, GenericReply, kNone, kClient, kSmall, kManagement) \

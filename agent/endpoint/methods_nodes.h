@@ -22,6 +22,11 @@
   X(ClientMetaApply, "ClientMeta.Apply", kWrite, kNode, NodeMetaApplyRequest, NodeMetaReply, kNone, kServer, kSmall, kManagement) \
   X(AllocationsPortForward, "Allocations.PortForward", kStream, kNode, PortForwardRequest, StreamReply, kObject, kClient, kSmall, kAllocExec) \
   X(ClientLinkRead, "ClientLink.Read", kRead, kNode, ClientLinkRequest, ClientLinkReply, kNone, kClient, kSmall, kNodeRead) \
+  X(ClientStatsReadings, "ClientStats.Readings", kRead, kNode, ClientStatsRequest, NodeReadings, kNone, kServer, kSmall, kManagement) \
+  X(ClientStatsWeek, "ClientStats.Week", kRead, kNode, NodeWeekRequest, AgentReply, kNone, kClient, kSmall, kNodeRead) \
+  X(AllocationsWeek, "Allocations.Week", kRead, kNode, AllocWeekRequest, AgentReply, kObject, kClient, kSmall, kReadJob) \
+  X(NodeFleetReadings, "Node.FleetReadings", kRead, kLeader, FleetReadingsRequest, FleetReadingsReply, kNone, kClient, kSmall, kNodeRead) \
+  X(NodeFleetMetrics, "Node.FleetMetrics", kRead, kLeader, FleetReadingsRequest, AgentReply, kNone, kClient, kSmall, kNodeRead) \
   X(ClientHistoryRead, "ClientHistory.Read", kRead, kNode, ClientHistoryRequest, ClientHistoryReply, kNone, kClient, kSmall, kNodeRead) \
   X(ClientHistoryResolve, "ClientHistory.Resolve", kWrite, kNode, ClientHistoryResolveRequest, ClientHistoryReply, kNone, kClient, kSmall, kNodeWrite)
 // clang-format on

@@ -2,6 +2,7 @@
     {kGet, "/v1/cluster/ca", kClusterAuthority},
     {kWrites, "/v1/cluster/ca/rotate", kClusterRotate, kOptional, kEmpty},
     {kWrites, "/v1/cluster/ca/retire", kClusterRetire, kOptional, kEmpty},
+    {kWrites, "/v1/cluster/addresses", kClusterSetAddresses, kJson, kEmpty},
     {kWrites, "/v1/cluster/enroll", kClusterEnroll, kJson},
     {kWrites, "/v1/cluster/adopt", kClusterAdopt, kJson},
     {kWrites, "/v1/cluster/leave", kClusterLeave, kJson},

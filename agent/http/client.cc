@@ -12,6 +12,17 @@ namespace steppe::http {
 namespace {
 constexpr size_t kReadSize = 32 << 10;
 constexpr size_t kFirstReadSize = 1000;  // enough for a health check, of which many wait at once
+
+std::string request_bytes(const Request& request, const std::string& host, uint64_t body_size) {
+  const std::string query = request.query.text();
+  std::string head = std::format("{} {}{}{} HTTP/1.1\r\nHost: {}\r\n", request.method, request.path, query.empty() ? "" : "?", query, host);
+  for (const auto& [key, value] : request.headers) head.append(key).append(": ").append(value).append("\r\n");
+  if (body_size != 0 || request.method == "PUT" || request.method == "POST") {
+    head.append(std::format("Content-Length: {}\r\n", body_size));
+  }
+  head.append("\r\n").append(request.body);
+  return head;
+}
 }
 
 io::Task<Result<std::unique_ptr<io::Stream>>> Client::send(const Request& request, uint64_t body_size, io::Deadline deadline) {
@@ -21,19 +32,19 @@ io::Task<Result<std::unique_ptr<io::Stream>>> Client::send(const Request& reques
   if (target_.secure) {
     STEPPE_CO_TRY(stream, co_await target_.secure(std::move(stream), deadline));
   }
-  const std::string query = request.query.text();
-  std::string head = std::format("{} {}{}{} HTTP/1.1\r\nHost: {}\r\n", request.method, request.path, query.empty() ? "" : "?", query, target_.host);
-  for (const auto& [key, value] : request.headers) head.append(key).append(": ").append(value).append("\r\n");
-  if (body_size != 0 || request.method == "PUT" || request.method == "POST") {
-    head.append(std::format("Content-Length: {}\r\n", body_size));
-  }
-  head.append("\r\n").append(request.body);
+  const std::string head = request_bytes(request, target_.host, body_size);
   STEPPE_CO_TRY_VOID(co_await stream->write(as_bytes(head), deadline));
   co_return stream;
 }
 
 io::Task<Result<Response>> Client::call(Request request, io::Deadline deadline) {
   return stream(std::move(request), {}, std::move(deadline));
+}
+
+io::Task<Result<Response>> Client::call_on(io::Stream& connection, Request request, io::Deadline deadline) {
+  const std::string bytes = request_bytes(request, target_.host, request.body.size());
+  STEPPE_CO_TRY_VOID(co_await connection.write(as_bytes(bytes), deadline));
+  co_return co_await receive(connection, request.method == "HEAD", {}, deadline);
 }
 
 io::Task<Result<Response>> Client::stream(Request request, BodySink sink, io::Deadline deadline) {

@@ -28,7 +28,7 @@ using BodySink = std::function<io::Task<Result<>>(std::string_view piece)>;
 // The next piece of a body that is sent; empty at its end.
 using BodySource = std::function<io::Task<Result<std::string>>()>;
 
-// One HTTP/1.1 request on a connection of its own. Not for servers' hot paths.
+// One HTTP/1.1 request at a time, by default on a connection of its own. Not for servers' hot paths.
 class Client {
  public:
   Client(const Clock& clock, io::Network& network, Rng& rng, Target target, MessageLimits limits = {})
@@ -36,6 +36,8 @@ class Client {
 
   // `request.path` and `request.query` as on the wire. Any status is a success.
   io::Task<Result<Response>> call(Request request, io::Deadline deadline);
+  // As call(), on a connection that the caller keeps. After an error it is useless.
+  io::Task<Result<Response>> call_on(io::Stream& connection, Request request, io::Deadline deadline);
   // As call(), but a body of status 200 goes to `sink`; other bodies are returned.
   io::Task<Result<Response>> stream(Request request, BodySink sink, io::Deadline deadline);
   // As call(), with a body of `size` bytes from `source`.

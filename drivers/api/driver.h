@@ -202,6 +202,9 @@ class Task {
   // Moves TaskConfig::lease_end. kUnsupported: the task was started without a lease.
   virtual Result<> extend_lease(MonoTime /*end*/) { return {Code::kUnsupported, "its driver keeps no lease"}; }  // (blocks)
 
+  // Writes the output that waits in memory to the log files, and holds none back before `until`.
+  virtual Result<> write_logs(MonoTime /*until*/) { return {}; }  // (blocks)
+
   virtual Result<TaskStats> stats() = 0;                                     // (blocks)
   virtual Result<std::unique_ptr<ExecSession>> exec(ExecRequest request) = 0;  // (blocks)
   // Container::held_socket, also after recover(). kNotFound: the task has none, or has ended.

@@ -28,6 +28,7 @@ struct HostOptions {
   bool sync_records = true;             // fsync each exit record
   Duration answer_limit = Connection::kAnswerLimit;  // of a recovered task's executor
   Duration start_limit = std::chrono::seconds(30);   // until an executor has said that its task runs
+  Duration log_write_interval{};  // a task's sparse output waits in its executor's memory for up to this long
 };
 
 // What the drivers of one agent share: the run directory, the executor program in sealed memory (a task that could

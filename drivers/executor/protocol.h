@@ -20,6 +20,7 @@ enum class Verb : int64_t {
   kPause = 8,   // freeze the task's cgroup until kUntilNs; EOPNOTSUPP without a cgroup
   kResume = 9,  // ETIMEDOUT if the pause has ended by itself
   kLease = 10,  // move the end of the task's lease to kUntilNs; EOPNOTSUPP if it was started without one
+  kWriteLogs = 11,  // write the output that waits in memory, and hold none back before kUntilNs
 };
 
 enum RequestTag : uint16_t { kVerb = 1, kSignalNumber = 2, kGraceMs = 3, kUntilNs = 4 };  // CLOCK_BOOTTIME

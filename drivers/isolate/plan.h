@@ -107,6 +107,7 @@ struct PlanHead {
   int32_t held_fd = -1;  // kept open for the agents, which ask for it; -1: none
   int32_t times_dir_fd = -1;  // gets the times of the captured lines; -1: none are recorded
   int64_t lease_end_ns = 0;   // CLOCK_BOOTTIME at which the task is killed; 0: never
+  int64_t log_write_interval_ns = 0;  // sparse output waits in memory for up to this long
 };
 
 }  // namespace steppe::isolate

@@ -3,10 +3,12 @@
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <ifaddrs.h>
+#include <linux/sockios.h>
 #include <net/if.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -440,6 +442,14 @@ void stop_keepalive(Stream& stream) {
   const int off = 0;
   if (const auto* socket = dynamic_cast<const FdStream*>(&stream))
     setsockopt(socket->fd(), SOL_SOCKET, SO_KEEPALIVE, &off, sizeof off);
+}
+
+// SIOCOUTQ counts from the first unacknowledged byte, also after a reset (tcp_ioctl in net/ipv4/tcp.c).
+Result<size_t> unacknowledged_bytes(const Stream& stream) {
+  const auto* socket = dynamic_cast<const FdStream*>(&stream);
+  int count = 0;
+  if (socket != nullptr && ioctl(socket->fd(), SIOCOUTQ, &count) != 0) return Error::from_errno(errno, "SIOCOUTQ");
+  return static_cast<size_t>(count);
 }
 
 }  // namespace steppe::io

@@ -31,4 +31,7 @@ Result<Address> original_destination(const Stream& stream);
 // Turns TCP's keepalive probes off, for a protocol that has pings of its own. It ignores a stream that is no socket.
 void stop_keepalive(Stream& stream);
 
+// The written bytes that the peer's TCP has not acknowledged yet. 0 for a stream that is no socket.
+Result<size_t> unacknowledged_bytes(const Stream& stream);
+
 }  // namespace steppe::io

@@ -102,6 +102,10 @@ io::Task<Result<drivers::TaskStats>> TaskProcess::stats() {
   return ask(readings_, [](drivers::Task& task) { return task.stats(); });
 }
 
+io::Task<Result<>> TaskProcess::write_logs(MonoTime until) {
+  return ask(readings_, [until](drivers::Task& task) { return task.write_logs(until); });
+}
+
 io::Task<Result<kernel::Fd>> TaskProcess::held_socket() {
   return ask(signals_, [](drivers::Task& task) { return task.held_socket(); });
 }

@@ -42,6 +42,7 @@ class TaskProcess {
   io::Task<Result<>> resume();
   io::Task<Result<>> extend_lease(MonoTime end);
   io::Task<Result<drivers::TaskStats>> stats();
+  io::Task<Result<>> write_logs(MonoTime until);
   io::Task<Result<kernel::Fd>> held_socket();
   io::Task<Result<std::unique_ptr<drivers::ExecSession>>> exec(drivers::ExecRequest request);
 

@@ -77,6 +77,7 @@ class TaskRunner final : private TaskActions {
   io::Task<Result<>> pause(MonoTime until) { return process_.pause(until); }
   io::Task<Result<>> resume() { return process_.resume(); }
   io::Task<Result<>> extend_lease(MonoTime end) override { return process_.extend_lease(end); }
+  io::Task<Result<>> write_logs(MonoTime until) { return process_.write_logs(until); }  // as drivers::Task has it
   io::Task<Result<std::unique_ptr<drivers::ExecSession>>> exec(drivers::ExecRequest request) override;
 
   // Lets go of the driver's task without ending it: the agent leaves.

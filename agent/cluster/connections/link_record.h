@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 
+#include "agent/cluster/connections/idle_timeout.h"
 #include "init/base/clock.h"
 #include "init/io/stream.h"
 
@@ -20,13 +21,15 @@ struct LinkRecord {
   std::string way;  // of the last one
   std::string last_error;
   std::optional<int64_t> server_epoch_ns;  // is the last server's wall clock minus this host's monotonic one
+  Pauses pauses;  // of the newest connection
+  IdleTimeout idle_timeout;  // of an edge node
 
   // Is positive if this host's clock is ahead of the last server's, and zero if no server has told its time.
   Duration clock_offset(const Clock& clock) const;
   bool clock_is_wrong(const Clock& clock) const;
 };
 
-// Counts the stream's bytes in `record`, which outlives all reads and writes.
-std::unique_ptr<io::Stream> metered(std::unique_ptr<io::Stream> below, LinkRecord& record);
+// Counts the stream's bytes and pauses in `record`. That and `clock` outlive all reads and writes.
+std::unique_ptr<io::Stream> metered(std::unique_ptr<io::Stream> below, const Clock& clock, LinkRecord& record);
 
 }  // namespace steppe::connections

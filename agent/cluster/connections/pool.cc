@@ -315,7 +315,7 @@ io::Task<Result<ConnectionPtr>> Pool::connect_by_api(Purpose purpose, std::stop_
 
 io::Task<Result<ConnectionPtr>> Pool::shake_hands(std::unique_ptr<io::Stream> stream, std::string dialled,
                                                   Purpose purpose, io::Deadline deadline) {
-  if (holds_one_) stream = metered(std::move(stream), link_);
+  if (holds_one_) stream = metered(std::move(stream), loop_, link_);
   auto secured = co_await settings_.credentials.connect(std::move(stream), deadline);
   const bool wrong_dates =
       !secured.ok() && secured.error().code() == Code::kUnavailable && secured.error().sys_errno() == 0;

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -34,6 +35,7 @@ struct Receiver {
   std::string tenant = {};  // Loki's X-Scope-OrgID
   Labels labels = {};
   bool tasks = true, agent = true, kernel = false;
+  std::optional<Duration> batch_interval = {};  // the least time between two sends; absent: by the kind of node
 };
 
 struct Settings {
@@ -41,6 +43,7 @@ struct Settings {
   Duration retention_age{};
   std::vector<Receiver> receivers;
   std::vector<std::string> allowed_receivers;  // origins, with * and ? as wildcards
+  std::optional<Duration> write_interval = {};  // the least time between two writes of a quiet task's output
 
   // Whether a task's `logging` block may send there.
   bool allows(const Address& address) const;

@@ -20,6 +20,7 @@ class ChannelRecord;
 class ClusterAuthority;
 class ClusterMember;
 class ClusterRecord;
+class ClusterServers;
 class Condition;
 class ConnectAuthority;
 class ContentBlob;

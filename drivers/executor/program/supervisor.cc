@@ -347,6 +347,7 @@ long serve(const Request& request) {
       if (g.plan.lease_end_ns == 0) return -EOPNOTSUPP;
       if (request.until_ns > g.plan.lease_end_ns) g.plan.lease_end_ns = request.until_ns;
       return 0;
+    case Verb::kWriteLogs: return 0;
     case Verb::kHeld: return -ENOENT;  // Control answers where there is one
     case Verb::kLaunch:
     case Verb::kFork: return -EEXIST;
