@@ -11,11 +11,19 @@ namespace steppe::drivers {
 
 struct ContainerConfig;
 
+// A command that says whether a task is healthy, as an image's HEALTHCHECK gives it. Zero stands for the default.
+struct HealthCommand {
+  std::vector<std::string> argv = {};  // empty: there is none
+  int64_t interval_ns = 0, timeout_ns = 0, retries = 0;
+  friend bool operator==(const HealthCommand&, const HealthCommand&) = default;
+};
+
 // What an image says about the process to run (OCI image specification, config.md).
 struct ImageProcess {
   std::vector<std::string> entrypoint, command, env, volumes;
   std::string user, work_dir, stop_signal;
   std::string foreign_architecture = {};  // the image's label, if this node's processor does not run that
+  HealthCommand health = {};
   friend bool operator==(const ImageProcess&, const ImageProcess&) = default;
 };
 

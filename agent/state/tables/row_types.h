@@ -15,6 +15,7 @@ class BackupRepository;
 class BackupSettings;
 class CSIPluginInstance;
 class CSIVolume;
+class CatalogSettings;
 class CertificateExpiry;
 class ChannelRecord;
 class ClusterAuthority;

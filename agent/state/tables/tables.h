@@ -179,6 +179,8 @@ inline constexpr ItemTable<schema::ServiceSet> kServices{
 // By the id of a set of services: the ids of the withdrawn ones, each followed by a NUL.
 inline constexpr ItemTable<std::string> kWithdrawnServices{
     "withdrawn_services", "ServiceRegistration", kBookkeeping, ends::by_duty("dead-hosts"), kRestored};
+inline constexpr ItemTable<schema::CatalogSettings> kCatalogSettings{
+    "catalog_settings", "CatalogMetadata", kBookkeeping, ends::kWithCluster, kRestored};
 // By "DESTINATION/SOURCE".
 inline constexpr ItemTable<schema::Intention> kIntentions{
     "intention", "Intention", kUserData, ends::kByOwner, kRestored};

@@ -147,10 +147,11 @@ Rule& Rule::interface(Side side, Is is, std::string_view name) {
   return compare(is, terminated.c_str(), terminated.size() + 1);
 }
 
-Rule& Rule::tcp() {
-  const uint8_t protocol = IPPROTO_TCP;
+Rule& Rule::tcp() { return protocol(IPPROTO_TCP); }
+
+Rule& Rule::protocol(uint8_t number) {
   load_meta(NFT_META_L4PROTO, kFirst);
-  return compare(Is::kEqual, &protocol, sizeof protocol);
+  return compare(Is::kEqual, &number, sizeof number);
 }
 
 Rule& Rule::to_port(uint16_t port) {

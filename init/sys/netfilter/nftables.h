@@ -52,7 +52,8 @@ class Rule {
  public:
   Rule& interface(Side side, Is is, std::string_view name);
   Rule& tcp();
-  Rule& to_port(uint16_t port);  // after tcp()
+  Rule& protocol(uint8_t number);  // IPPROTO_*
+  Rule& to_port(uint16_t port);  // after tcp() or protocol()
   Rule& sent_by(uint32_t user);
   Rule& address(Side side, const kernel::IpPrefix& prefix);
   Rule& to_this_host();
