@@ -171,6 +171,12 @@ std::vector<LeaderDuty> monitoring_duties() {
        .failure = "conditions were not stored",
        .warns = kLasting,
        .retry = {1s, 1min}},
+      {.id = Duty::kIngress,
+       .name = "ingress",
+       .failure = "the ingress's routes are not stored yet",
+       .warns = kLasting,
+       .period = 500ms,
+       .retry = {500ms, 5s}},
       {.id = Duty::kNotifications, .name = "notifications"},
       {.id = Duty::kTaskFailures, .name = "task-failures", .delay = 1h, .period = 1h, .gather = 1s},
   };

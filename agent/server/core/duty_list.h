@@ -46,6 +46,7 @@ enum class Duty : uint8_t {
 
   kConditions,
   kStoredConditions,
+  kIngress,
   kNotifications,
   kTaskFailures,
 

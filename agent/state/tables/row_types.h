@@ -34,6 +34,7 @@ class HomeSettings;
 class HostVolume;
 class Image;
 class ImageShare;
+class IngressRoutes;
 class Intention;
 class IntroducedNodeRecord;
 class Job;

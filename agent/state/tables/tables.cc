@@ -15,6 +15,7 @@
 #include "agent/schema/enrollment.pb.h"
 #include "agent/schema/fleets.pb.h"
 #include "agent/schema/homes.pb.h"
+#include "agent/schema/ingress.pb.h"
 #include "agent/schema/keyring.pb.h"
 #include "agent/schema/logs.pb.h"
 #include "agent/schema/netboot.pb.h"
@@ -53,7 +54,8 @@ constexpr auto kAll = list_of(
     kHomes, kHomeIndex, kHomeSettings, kStandbys, kCsiVolumes, kCsiSecrets, kCsiPlugins, kImages, kImageCertificates,
     kImageShares, kMachines, kChannel, kRollouts, kRolloutNodes, kLeases, kProfiles, kProfileTexts, kNetbootSettings,
     kNetbootRules, kOfferedImages, kNetbootPins, kNetbootSecrets, kContentBlobs, kContentTags, kContentSettings,
-    kContentCollection, kNetbootOffers, kPowerControls, kWakeTargets, kJobReleases, kJobDevices, kDeviceVersions);
+    kContentCollection, kNetbootOffers, kPowerControls, kWakeTargets, kJobReleases, kJobDevices, kDeviceVersions,
+    kPublicAddresses, kCatalogSettings, kIngressRoutes);
 
 // Returns whether each name is used once, and each parent is listed before its children.
 constexpr bool is_well_ordered() {

@@ -201,6 +201,9 @@ inline constexpr SealedTable<schema::ConnectAuthority> kConnectAuthority{
 // The namespace that owns a service name. The row kBindingSwitch turns that rule on.
 inline constexpr ItemTable<std::string> kConnectNames{
     "connect_name", "ConnectName", kUserData, ends::with_namespace(namespace_of_connect_name), kRestored};
+// By "NAMESPACE/JOB". The duty "ingress" also erases the row of a job that asks for no name any more.
+inline constexpr ItemTable<schema::IngressRoutes> kIngressRoutes{
+    "ingress_routes", "JobMetadata", kBookkeeping, ends::kWithJob, kRestored};
 
 // ---- Volumes and homes. Ids of several parts are made by volumes::key_of() ----
 

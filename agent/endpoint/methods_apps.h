@@ -1,0 +1,8 @@
+#pragma once
+
+// Rows of methods.h: Compose files and the ingress. The handler of Ingress.Status judges each job by its namespace.
+// clang-format off
+#define STEPPE_APP_METHODS(X) \
+  X(ComposeConvert, "Compose.Convert", kWrite, kHere, ComposeConvertRequest, ComposeConvertReply, kRequest, kClient, kScarceJob, kParseJob, kSubmitJob) \
+  X(IngressStatus, "Ingress.Status", kRead, kFresh, IngressStatusRequest, IngressStatusReply, kRequest, kClient, kSmall, kReadJob)
+// clang-format on
