@@ -19,6 +19,7 @@
 #include "agent/model/edge.h"
 #include "agent/model/node_boot.h"
 #include "agent/model/node_class.h"
+#include "agent/model/updates/protocol.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
@@ -74,7 +75,7 @@ io::Task<Result<>> Client::open() {
   draft_->set_id(identity_.id);
   draft_->set_secret_id(identity_.secret);
   (*draft_->mutable_attributes())["unique.host_id"] = identity_.id;
-  (*draft_->mutable_attributes())[model::kPreparesUpdatesAttribute] = "true";
+  (*draft_->mutable_attributes())[model::kPreparesUpdatesAttribute] = model::kUpdateProtocolSpoken;
   if (!config_.boot_id.empty()) (*draft_->mutable_attributes())[model::kBootIdAttribute] = config_.boot_id;
   for (const auto& [key, value] : draft_->meta()) configured_meta_[key] = value;
   Result<MetaChanges> changes = co_await read_meta_changes(loop_, state_dir);
@@ -85,7 +86,8 @@ io::Task<Result<>> Client::open() {
   context_ = std::unique_ptr<ClientContext>(new ClientContext{loop_, rng_, logger_, *writer_, drivers_, *alloc_root_, config_.alloc_dir, config_.region,
                           std::make_shared<const EnvMap>(config_.host_env), config_.max_kill_timeout, std::shared_ptr<const schema::Node>(std::move(draft_))});
   make_gate();
-  updates_ = std::make_unique<NodeUpdates>(DownloadParts{*context_, artifacts_, config_.containers}, allocs_, scope_, std::bind_front(&Client::mark, this));
+  updates_ = std::make_unique<NodeUpdates>(DownloadParts{*context_, artifacts_, config_.containers}, allocs_, scope_,
+                                           NodeUpdates::Owner{std::bind_front(&Client::mark, this), std::bind_front(&Client::add, this)});
   hooks_ = node_hooks({.context = *context_,
                        .users = config_.users,
                        .templates = config_.templates,
@@ -443,6 +445,7 @@ void Client::add(std::unique_ptr<schema::Allocation> alloc) {
   if (AllocRunner* known = find(id)) {
     // Servers that were restored from a snapshot have forgotten what we told them since.
     const bool forgotten = !known->recovering() && known->status()->client_status() != alloc->client_status();
+    if (config_.containers != nullptr && model::is_edge(node())) scope_.spawn(config_.containers->follow_ports(alloc->id(), alloc->allocated_resources()));
     updates_->deliver(*known, std::move(alloc));
     if (forgotten) mark(id);
     allocs_changed_.pulse();
@@ -453,6 +456,8 @@ void Client::add(std::unique_ptr<schema::Allocation> alloc) {
     logger_.error("alloc with an id that is no UUID", {{"alloc_id", id.substr(0, 64)}});
     return;
   }
+  alloc = updates_->hold_if_successor(std::move(alloc));
+  if (alloc == nullptr) return;
   if (model::client_terminal(*alloc)) return;  // collected here already, or given up by the servers
   context_->state.post(StateWrite::alloc(*alloc));
   auto runner = std::make_unique<AllocRunner>(*context_, hooks_, std::move(alloc), [this, id] { mark(id); });
@@ -463,7 +468,7 @@ void Client::add(std::unique_ptr<schema::Allocation> alloc) {
   started.start();
   // Stopped before we saw it, or our record of it is lost: the servers wait to hear that it is over.
   if (!started.desired_to_run()) started.request_stop(TaskMachine::KillMode::kOrderly);
-  else if (model::asked_version(started.alloc())) updates_->deliver(started, std::make_unique<schema::Allocation>(started.alloc()));
+  else if (model::ordered_version(started.alloc(), started.alloc().job().version())) updates_->deliver(started, std::make_unique<schema::Allocation>(started.alloc()));
 }
 
 AllocRunner* Client::find(std::string_view alloc_id) {
@@ -502,6 +507,7 @@ io::Task<void> Client::watch_allocs() {
     if (fetched.ok()) {
       std::set<std::string> listed;
       for (const auto& [id, modified] : changed->allocs) listed.insert(id);
+      updates_->follow_servers(listed);
       const bool holds_some = !seen_.empty() && !listed.empty();
       // A restore may take a node's volumes from the servers and leave its allocations as they are.
       const bool doubtful = *fetched ? !changed->same_history : config_.volumes != nullptr;
@@ -529,10 +535,14 @@ io::Task<Result<bool>> Client::fetch_changed(std::map<std::string, uint64_t> lis
     auto seen = seen_.find(id);
     if (seen == seen_.end() || seen->second < modified) wanted.push_back(id);
   }
+  // A stop decides whether a new allocation has to wait.
+  const auto has_runner = [this](const std::string& id) { return find(id) != nullptr; };
+  std::ranges::stable_partition(wanted, has_runner);
   for (size_t at = 0; at < wanted.size(); at += kAllocsPerFetch) {
     std::vector<std::string> part(wanted.begin() + static_cast<ptrdiff_t>(at),
                                   wanted.begin() + static_cast<ptrdiff_t>(std::min(at + kAllocsPerFetch, wanted.size())));
     STEPPE_CO_TRY(auto fetched, co_await servers_.get_allocs(identity_.secret, std::move(part), io::Deadline::in(loop_, kCallLimit, scope_.token())));
+    std::ranges::stable_partition(fetched, [&](const auto& alloc) { return has_runner(alloc->id()); });
     for (auto& alloc : fetched) {
       if (should_reclaim(*alloc)) {
         reclaim_due_ = true;

@@ -17,9 +17,4 @@ void describe_edge(const EdgeSettings& settings, schema::Node& node) {
 
 bool is_edge(const schema::Node& node) { return node.attributes().contains(kEdgeAttribute); }
 
-bool honours_update_locks(const schema::Node& node) {
-  const auto ignored = node.meta().find(kIgnoreLocksMeta);
-  return is_edge(node) && (ignored == node.meta().end() || ignored->second != "true");
-}
-
 }  // namespace steppe::model

@@ -13,6 +13,8 @@ inline constexpr const char* kEdgeAttribute = "steppe.edge";
 inline constexpr const char* kEdgePingAttribute = "steppe.edge.ping_interval";
 inline constexpr const char* kEdgeAlertAttribute = "steppe.edge.alert_after";
 inline constexpr const char* kEdgeBatchAttribute = "steppe.edge.batch_deadline";
+// Any node has this if its firmware gives a serial number. It tells the devices of a fleet apart before they are named.
+inline constexpr const char* kSerialNumberAttribute = "unique.platform.serial-number";
 
 // While a node's meta has this as "true", its update locks hold nothing back.
 inline constexpr const char* kIgnoreLocksMeta = "steppe.ignore_update_locks";
@@ -26,6 +28,5 @@ struct EdgeSettings {
 
 void describe_edge(const EdgeSettings& settings, schema::Node& node);
 bool is_edge(const schema::Node& node);
-bool honours_update_locks(const schema::Node& node);
 
 }  // namespace steppe::model

@@ -135,7 +135,13 @@ model::Reschedule decide(const ReconcileInput& input, const schema::Deployment* 
   if (alloc.client_status() != "failed") return {};
   const auto& transition = alloc.desired_transition();
   if (transition.force_reschedule()) return model::reschedule_decision(alloc, policy, failed_at(alloc, input.now), input.now);
-  if (deployment != nullptr && waits_for_watcher(*deployment, alloc)) return {};
+  if (input.standing) {
+    const Standing standing = input.standing(item);
+    const bool goes_back = standing == Standing::kLeftBehind && item.job->version() == input.job->version();
+    if (standing == Standing::kUnjudged || goes_back) return {};
+  } else if (deployment != nullptr && waits_for_watcher(*deployment, alloc)) {
+    return {};
+  }
   model::Reschedule out = model::reschedule_decision(alloc, policy, failed_at(alloc, input.now), input.now);
   if (out.verdict != model::RescheduleVerdict::kLater) return out;
   // This evaluation is the one that was to come when the delay is over: it counts as due even if clocks differ a little.

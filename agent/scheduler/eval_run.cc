@@ -48,7 +48,8 @@ EvalRun::EvalRun(const schema::Evaluation& of_eval, const schema::Job* of_job, c
       cluster(at, traits),
       proposed(cluster),
       plan(out.plan, given.now),
-      rules(rules_of(of_job)) {
+      rules(rules_of(of_job)),
+      fleet(of_job == nullptr ? std::nullopt : fleets::Fleet::of(at, *of_job)) {
   out.plan.set_eval_id(eval.id());
   out.plan.set_priority(eval.priority());
   out.plan.set_snapshot_index(snapshot.index());
@@ -128,12 +129,12 @@ void EvalRun::mark_stopped_lost(const AllocSet& allocs, const std::map<std::stri
     const auto fate = tainted.find(item.alloc->node_id());
     if (fate == tainted.end() || fate->second != NodeFate::kDown) continue;
     if (!model::server_terminal(*item.alloc) || model::client_terminal(*item.alloc)) continue;
-    plan.stop(*item.alloc, kAllocLost, "lost", {});
+    plan.stop(*item.alloc, model::kAllocLost, "lost", {});
   }
 }
 
 void EvalRun::stop(const StopAsk& ask) {
-  plan.stop(*ask.alloc.alloc, ask.description, ask.client_status, ask.followup_eval_id);
+  plan.stop(*ask.alloc.alloc, ask.reason, ask.client_status, ask.followup_eval_id);
   const state::AllocView& view = view_of(*ask.alloc.alloc);
   if (quota_ && !view.terminal() && !proposed.stopped(view.id())) quota_->used.add(QuotaAmount::of(view.usage()), -1);
   proposed.stop(view);
@@ -225,6 +226,8 @@ schema::Allocation& EvalRun::place(schema::Allocation base, const schema::TaskGr
   *base.mutable_metrics() = std::move(chosen.metrics);
   if (!options.carry_scores) state::expand_carried_scores(*base.mutable_metrics());
   base.set_desired_status("run");
+  const bool gets_verdict = fleet && group.update().max_parallel() > 0 && group.update().health_check() != "manual";
+  if (gets_verdict && protocol_of(*node) == model::UpdateProtocol::kTyped) base.mutable_update_order()->set_judged_alone(true);
   base.set_client_status("pending");
   base.set_create_time(options.now.unix_ns);
   base.set_modify_time(options.now.unix_ns);
@@ -238,6 +241,11 @@ schema::Allocation& EvalRun::place(schema::Allocation base, const schema::TaskGr
   by_group_[group.name()].placed_on.push_back(chosen.ordinal);
   touch(chosen.ordinal, group.name(), 1);
   return placed;
+}
+
+model::UpdateProtocol EvalRun::protocol_of(const state::NodeView& node) const {
+  const model::UpdateProtocol spoken = model::protocol_of_node(state::node_attribute(node, model::kPreparesUpdatesAttribute));
+  return snapshot.cluster_version() >= state::kUpdateProtocolVersion ? spoken : std::min(spoken, model::UpdateProtocol::kFormer);
 }
 
 std::optional<int64_t> EvalRun::preempt_below() const {

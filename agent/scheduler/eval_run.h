@@ -11,7 +11,9 @@
 #include <unordered_map>
 #include <vector>
 
+#include "agent/fleets/fleet.h"
 #include "agent/model/group_index.h"
+#include "agent/model/updates/protocol.h"
 #include "agent/scheduler/group_table.h"
 #include "agent/scheduler/plan_builder.h"
 #include "agent/scheduler/reconcile.h"
@@ -37,6 +39,8 @@ class EvalRun {
   Outcome out;
   PlanBuilder plan;
   PlacementRules rules;
+  // Absent for a job that is judged as a whole.
+  const std::optional<fleets::Fleet> fleet;
 
   // The job's allocs of the snapshot, decoded without their jobs; each job version decoded once.
   AllocSet load_allocs();
@@ -63,6 +67,8 @@ class EvalRun {
 
   // The alloc in the plan, and its room taken. `base` has what the caller knows: name, previous, deployment.
   schema::Allocation& place(schema::Allocation base, const schema::TaskGroup& group, Chosen chosen);
+
+  model::UpdateProtocol protocol_of(const state::NodeView& node) const;
 
   // May this evaluation evict, and up to which priority.
   std::optional<int64_t> preempt_below() const;

@@ -5,6 +5,7 @@
 #include "agent/model/group_data.h"
 #include "agent/model/reschedule.h"
 #include "agent/model/update_kind.h"
+#include "agent/scheduler/device_turns.h"
 #include "agent/scheduler/home_rule.h"
 #include "agent/scheduler/leaving.h"
 #include "agent/scheduler/update_turn.h"
@@ -24,6 +25,8 @@ class GenericRun {
     const AllocSet allocs = run_.load_allocs();
     const auto tainted = run_.tainted_nodes();
     run_.mark_stopped_lost(allocs, tainted);
+    hurry_waiting_stops(run_, allocs);
+    turns_.emplace(run_, allocs);
     std::optional<schema::Deployment> deployment;
     if (const auto latest = run_.snapshot.latest_deployment(run_.eval.namespace_(), run_.eval.job_id())) {
       deployment = latest->decode();
@@ -38,6 +41,10 @@ class GenericRun {
     input.batch = run_.eval.type() == "batch";
     input.now = run_.options.now;
     input.update_kind = [this](const JobAlloc& item, const schema::TaskGroup& group) { return judge(item, group); };
+    if (run_.fleet) {
+      input.standing = [this](const JobAlloc& item) { return standing_of(item); };
+      input.held_up = run_.fleet->is_held_up(run_.job->version());
+    }
     ReconcileResult result = reconcile(input, run_.rng);
     if (result.new_deployment) {
       deployment_id_ = told_deployment_ = result.deployment.id();
@@ -48,10 +55,45 @@ class GenericRun {
     }
     // Whoever follows the evaluation goes on with the job's latest deployment, also one that has ended.
     if (told_deployment_.empty() && deployment && run_.job != nullptr && !input.batch) told_deployment_ = deployment->id();
+    hold_unprepared(result);
+    if (run_.fleet) take_devices_back(allocs, result);
     apply(result);
   }
 
  private:
+  Standing standing_of(const JobAlloc& item) const {
+    if (turns_->is_unjudged(item)) return Standing::kUnjudged;
+    if (&turns_->target_of(item) != run_.job) return Standing::kLeftBehind;
+    return turns_->is_on_broken_device(item) ? Standing::kBroken : Standing::kOrdinary;
+  }
+
+  // Brings the allocations whose devices have failed on the newest version back to their targets, on the same nodes.
+  void take_devices_back(const AllocSet& allocs, ReconcileResult& result) {
+    std::set<std::string> changed;
+    for (const StopAsk& ask : result.stop) changed.insert(ask.alloc.alloc->id());
+    for (const schema::Allocation& one : result.reconnect_updates) changed.insert(one.id());
+    for (const PlacementAsk& ask : result.place) {
+      if (ask.previous.alloc != nullptr) changed.insert(ask.previous.alloc->id());
+    }
+
+    for (const JobAlloc& item : allocs) {
+      const schema::Allocation& alloc = *item.alloc;
+      const schema::Job& target = turns_->target_of(item);
+      const bool is_over = model::server_terminal(alloc) || !alloc.next_allocation().empty();
+      if (&target == run_.job || is_over || changed.contains(alloc.id())) continue;
+      if (!run_.snapshot.node(run_.view_of(alloc).node_id())->placeable()) continue;
+
+      if (!turns_->goes_back(item) || run_.group_of(target, alloc.task_group()) == nullptr) {
+        if (!model::terminal(alloc)) withdraw_order(run_, item);
+        continue;
+      }
+      const bool has_failed = fleets::has_failed(run_.view_of(alloc));
+      result.destructive.push_back({{item, has_failed ? model::kAllocGoesBack : model::kAllocUpdating, {}, {}},
+                                    {.group = alloc.task_group(), .name = alloc.name(), .previous = item, .old_job = &target}});
+      prepared_.insert(alloc.id());
+    }
+  }
+
   AllocSet handing_over(const AllocSet& allocs) {
     AllocSet found;
     if (run_.job == nullptr || run_.job->type() != "service") return found;
@@ -66,6 +108,7 @@ class GenericRun {
   // What the alloc needs to come under the new job, its node included.
   model::UpdateKind judge(const JobAlloc& item, const schema::TaskGroup& group) {
     const schema::Job& job = *run_.job;
+    if (&turns_->target_of(item) != &job) return model::UpdateKind::kNone;
     if (item.job->job_modify_index() == job.job_modify_index() && item.job->create_index() == job.create_index() &&
         item.job->version() == job.version()) {
       return model::UpdateKind::kNone;
@@ -91,10 +134,10 @@ class GenericRun {
     std::set<std::string> written;
     std::erase_if(result.destructive, [&](const DestructiveAsk& ask) {
       const JobAlloc& item = ask.stop.alloc;
-      const UpdateTurn turn = update_turn(run_, item, *run_.group_of(*run_.job, ask.place.group));
+      const UpdateTurn turn = update_turn(run_, item, *run_.job, *run_.group_of(*run_.job, ask.place.group));
       if (turn == UpdateTurn::kPrepared) prepared_.insert(item.alloc->id());
-      if (turn == UpdateTurn::kToAsk) ask_to_prepare(run_, item);
-      if (turn == UpdateTurn::kToAsk || replaces_now(turn)) written.insert(item.alloc->id());
+      if (needs_order(turn)) ask_to_prepare(run_, item, run_.job->version());
+      if (needs_order(turn) || replaces_now(turn)) written.insert(item.alloc->id());
       return !replaces_now(turn);
     });
     if (result.reconnect_updates.empty()) return;
@@ -105,7 +148,6 @@ class GenericRun {
   }
 
   void apply(ReconcileResult& result) {
-    hold_unprepared(result);
     for (const StopAsk& ask : result.stop) run_.stop(ask);
     for (const JobAlloc& item : result.in_place) update_in_place(item);
     for (schema::Allocation& update : result.disconnect_updates) keep_job(std::move(update));
@@ -141,6 +183,7 @@ class GenericRun {
   void update_in_place(const JobAlloc& item) {
     schema::Allocation update = *item.alloc;
     update.set_eval_id(run_.eval.id());
+    model::withdraw_order(update);
     update.set_modify_time(run_.options.now.unix_ns);
     if (update.deployment_id() != deployment_id_) {
       update.set_deployment_id(deployment_id_);
@@ -227,7 +270,7 @@ class GenericRun {
         *alloc.mutable_reschedule_tracker() =
             model::next_tracker(previous, group.reschedule_policy(), run_.options.now, ask.reschedule_delay);
       }
-      if (ask.stop_previous) run_.plan.stop(previous, kAllocRescheduled, {}, {});
+      if (ask.stop_previous) run_.plan.stop(previous, model::kAllocRescheduled, {}, {});
     }
     run_.place(std::move(alloc), group, std::move(*chosen));
     --queued_[ask.group];
@@ -252,6 +295,7 @@ class GenericRun {
   }
 
   EvalRun& run_;
+  std::optional<DeviceTurns> turns_;
   std::string deployment_id_;    // of what is placed
   std::string told_deployment_;  // of the evaluation
   std::map<std::string, int64_t> queued_;

@@ -18,11 +18,12 @@ schema::Allocation reference_to(const schema::Allocation& alloc) {
 
 }  // namespace
 
-void PlanBuilder::stop(const schema::Allocation& alloc, std::string_view description, std::string_view client_status,
+void PlanBuilder::stop(const schema::Allocation& alloc, model::StopReason reason, std::string_view client_status,
                        std::string_view followup) {
   schema::Allocation update = reference_to(alloc);
   update.set_desired_status("stop");
-  update.set_desired_description(std::string(description));
+  update.set_desired_description(std::string(reason.text));
+  update.set_stop_cause(reason.cause);
   if (!client_status.empty()) update.set_client_status(std::string(client_status));
   if (!followup.empty()) update.set_followup_eval_id(std::string(followup));
   update.set_modify_time(now_.unix_ns);

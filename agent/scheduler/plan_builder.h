@@ -3,6 +3,7 @@
 #include <string>
 #include <string_view>
 
+#include "agent/model/updates/stop_reason.h"
 #include "agent/schema/plan.pb.h"
 #include "agent/scheduler/alloc_set.h"
 #include "init/base/clock.h"
@@ -16,7 +17,7 @@ class PlanBuilder {
   PlanBuilder(schema::Plan& plan, WallTime now) : plan_(plan), now_(now) {}
 
   // node_update: id, node, job and what changes.
-  void stop(const schema::Allocation& alloc, std::string_view description, std::string_view client_status,
+  void stop(const schema::Allocation& alloc, model::StopReason reason, std::string_view client_status,
             std::string_view followup);
   // Takes the last stop on that node back if it is of this alloc.
   void undo_stop(const schema::Allocation& alloc);

@@ -73,11 +73,11 @@ void Reconciler::stop_whole_job() {
   for (const JobAlloc& item : in_.allocs) by_group[item.alloc->task_group()].push_back(item);
   for (auto& [name, allocs] : by_group) {
     sort_allocs(allocs);
-    stop_group(name, allocs);
+    stop_group(name, allocs, model::kAllocOfStoppedJob);
   }
 }
 
-void Reconciler::stop_group(const std::string& name, const AllocSet& allocs) {
+void Reconciler::stop_group(const std::string& name, const AllocSet& allocs, model::StopReason reason) {
   auto& desired = out_.desired[name];
   for (const JobAlloc& item : allocs) {
     if (model::server_terminal(*item.alloc)) continue;
@@ -86,11 +86,13 @@ void Reconciler::stop_group(const std::string& name, const AllocSet& allocs) {
     if (model::client_terminal(*item.alloc)) {
       // It has ended by itself; told to stop so that nothing reschedules it.
       if (item.alloc->client_status() != "failed") continue;
-      stop(item, kAllocNotNeeded);
+      stop(item, reason);
     } else if (down) {
-      stop(item, kAllocLost, "lost");
+      stop(item, model::kAllocLost, "lost");
     } else {
-      stop(item, kAllocNotNeeded);
+      // An edge node must get the stop together with a renamed group's allocation, which only an online node can take.
+      if (reason.cause == schema::STOP_GROUP_REMOVED && item.away && !replace_on_disconnect(item)) continue;
+      stop(item, reason);
     }
     desired.set_stop(desired.stop() + 1);
   }
@@ -102,7 +104,7 @@ bool Reconciler::compute_group(const std::string& name, const schema::TaskGroup*
   g.group = group;
   g.desired = &out_.desired[name];
   if (g.group == nullptr) {
-    stop_group(name, all);
+    stop_group(name, all, model::kAllocOfRemovedGroup);
     return true;
   }
   begin_deployment_state(g);
@@ -213,7 +215,7 @@ void Reconciler::compute_placements(GroupState& g, NameIndex& names) {
     if (!ask.canary && existing >= g.count()) {
       // Its slot is gone or taken: it ends here.
       if (due.alloc.alloc->client_status() == "failed") {
-        stop(due.alloc, kAllocNotNeeded);
+        stop(due.alloc, model::kAllocNotNeeded);
         g.desired->set_stop(g.desired->stop() + 1);
       }
       continue;
@@ -268,7 +270,7 @@ void Reconciler::commit_destructive(GroupState& g, uint64_t limit) {
   const uint64_t now = std::min<uint64_t>(limit, g.destructive.size());
   for (uint64_t i = 0; i < now; ++i) {
     DestructiveAsk ask;
-    ask.stop = {due[i], kAllocUpdating, {}, {}};
+    ask.stop = {due[i], model::kAllocUpdating, {}, {}};
     ask.place.group = g.name;
     ask.place.name = due[i].alloc->name();
     ask.place.previous = due[i];
@@ -280,7 +282,7 @@ void Reconciler::commit_destructive(GroupState& g, uint64_t limit) {
 
 void Reconciler::commit_migrations(GroupState& g) {
   for (const JobAlloc& item : g.migrate) {
-    stop(item, kAllocMigrating);
+    stop(item, model::kAllocMigrating);
     if (item.alloc->desired_transition().migrate_disable_placement()) {
       g.desired->set_stop(g.desired->stop() + 1);
       continue;

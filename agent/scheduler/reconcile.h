@@ -7,8 +7,8 @@
 #include <string_view>
 #include <vector>
 
-#include "agent/model/next_version.h"
 #include "agent/model/update_kind.h"
+#include "agent/model/updates/stop_reason.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/plan.pb.h"
 #include "agent/scheduler/alloc_set.h"
@@ -29,20 +29,21 @@
 // version is untainted for ever, whatever its node does; `expired` is looked at before `disconnected`.
 namespace steppe::scheduler {
 
-// Texts that programs match on.
-inline constexpr std::string_view kAllocNotNeeded = "alloc not needed due to job update";
-inline constexpr std::string_view kAllocUpdating = model::kStoppedForUpdate;
-inline constexpr std::string_view kAllocMigrating = "alloc is being migrated";
-inline constexpr std::string_view kAllocRescheduled = "alloc was rescheduled because it failed";
-inline constexpr std::string_view kAllocLost = "alloc is lost since its node is down";
+// Programs match on this text.
 inline constexpr std::string_view kAllocUnknown = "alloc is unknown since its node is disconnected";
-inline constexpr std::string_view kAllocReconnected = "alloc not needed due to disconnected client reconnect";
-inline constexpr std::string_view kAllocNodeTainted = "alloc not needed as node is tainted";
 
 // Follow-up evaluations that are due within one window share one evaluation; what is due within the lead is due now.
 inline constexpr Duration kFollowupWindow = std::chrono::seconds(5);
 
 enum class NodeFate : uint8_t { kFine, kDisconnected, kDown };
+
+// What the device of a service's allocation means for it, where each device has its own verdict.
+enum class Standing : uint8_t {
+  kOrdinary,
+  kUnjudged,  // It has failed, and stays until its device's record says so.
+  kLeftBehind,  // Its device's target is another version, to which the caller brings it.
+  kBroken,  // No version works on its device.
+};
 
 struct ReconcileInput {
   const schema::Evaluation* eval = nullptr;
@@ -55,6 +56,8 @@ struct ReconcileInput {
   WallTime now;
   // What an untainted alloc needs to come under `job`; in-place is already known to fit its node.
   std::function<model::UpdateKind(const JobAlloc&, const schema::TaskGroup&)> update_kind;
+  std::function<Standing(const JobAlloc&)> standing;  // empty: the job is judged as a whole
+  bool held_up = false;  // as fleets::Fleet::is_held_up() says of the job's version
 };
 
 // One alloc to place.
@@ -73,7 +76,7 @@ struct PlacementAsk {
 
 struct StopAsk {
   JobAlloc alloc;
-  std::string_view description;
+  model::StopReason reason;
   std::string_view client_status;  // empty: as it is
   std::string followup_eval_id;
 };

@@ -50,12 +50,13 @@ void Reconciler::place_canaries(GroupState& g, NameIndex& names) {
 
 uint64_t Reconciler::update_limit(const GroupState& g) const {
   if (!g.has_update() || g.destructive.size() + g.migrate.size() == 0) return g.count();
-  if (paused_ || failed_ || g.canarying) return 0;
+  if (paused_ || failed_ || g.canarying || in_.held_up) return 0;
   auto limit = static_cast<uint64_t>(g.group->update().max_parallel());
   if (current_ == nullptr) return limit;
   // What was replaced or stopped says nothing any more: it would hold the deployment back for ever.
   for (const JobAlloc& item : g.untainted) {
     if (item.alloc->deployment_id() != current_->id()) continue;
+    if (in_.standing && in_.standing(item) >= Standing::kLeftBehind) continue;
     const auto& status = item.alloc->deployment_status();
     if (status.has_healthy() && !status.healthy()) return 0;
     const bool unknown = !item.alloc->has_deployment_status() || !status.has_healthy();
@@ -98,9 +99,19 @@ bool Reconciler::group_complete(const GroupState& g) const {
                       g.reschedule_later.size() + g.place.size();
   if (todo != 0 || g.require_canary) return false;
   if (current_ == nullptr || !g.existing_deployment) return true;
+  if (in_.standing) return devices_complete(g);
   const auto& state = g.deployment;
   if (state.healthy_allocs() < std::max(state.desired_total(), state.desired_canaries())) return false;
   return state.desired_canaries() == 0 || state.promoted();
+}
+
+// The devices that have gone back, or are broken, are not waited for.
+bool Reconciler::devices_complete(const GroupState& g) const {
+  const auto is_settled = [&](const JobAlloc& item) {
+    return item.alloc->deployment_id() != current_->id() || item.alloc->deployment_status().healthy() ||
+           in_.standing(item) >= Standing::kLeftBehind;
+  };
+  return !in_.held_up && g.deployment.healthy_allocs() > 0 && std::ranges::all_of(g.untainted, is_settled);
 }
 
 }  // namespace steppe::scheduler

@@ -53,13 +53,13 @@ std::set<std::string> unpromoted_canaries(const schema::Deployment& deployment, 
 
 }  // namespace
 
-void Reconciler::stop(const JobAlloc& item, std::string_view description, std::string_view client_status,
+void Reconciler::stop(const JobAlloc& item, model::StopReason reason, std::string_view client_status,
                       std::string followup) {
-  out_.stop.push_back({item, description, client_status, std::move(followup)});
+  out_.stop.push_back({item, reason, client_status, std::move(followup)});
 }
 
-void Reconciler::stop_all(const AllocSet& allocs, std::string_view description, std::string_view client_status) {
-  for (const JobAlloc& item : allocs) stop(item, description, client_status);
+void Reconciler::stop_all(const AllocSet& allocs, model::StopReason reason, std::string_view client_status) {
+  for (const JobAlloc& item : allocs) stop(item, reason, client_status);
 }
 
 void Reconciler::stop_canaries(GroupState& g) {
@@ -70,7 +70,7 @@ void Reconciler::stop_canaries(GroupState& g) {
   for (const JobAlloc& item : by_ids(g.all, unwanted)) {
     if (!model::terminal(*item.alloc)) stopping.push_back(item);
   }
-  stop_all(stopping, kAllocNotNeeded);
+  stop_all(stopping, model::kAllocNotNeeded);
   g.desired->set_stop(g.desired->stop() + stopping.size());
   g.all = without(g.all, stopping);
   if (current_ == nullptr) return;
@@ -83,8 +83,8 @@ void Reconciler::stop_canaries(GroupState& g) {
     if (!model::server_terminal(*item.alloc) && item.alloc->client_status() != "lost") candidates.push_back(item);
   }
   const TaintSets taint = sort_by_taint(in_, candidates);
-  stop_all(taint.migrate, kAllocMigrating);
-  stop_all(taint.lost, kAllocLost, "lost");
+  stop_all(taint.migrate, model::kAllocMigrating);
+  stop_all(taint.lost, model::kAllocLost, "lost");
   g.desired->set_stop(g.desired->stop() + taint.migrate.size() + taint.lost.size());
   g.all = without(without(g.all, taint.migrate), taint.lost);
   g.canaries = merged(taint.untainted, taint.ignored);
@@ -99,7 +99,7 @@ uint64_t Reconciler::stop_named(GroupState& g, AllocSet& from, const std::vector
     if (model::terminal(*it->alloc) || (!wanted.empty() && !wanted.contains(it->alloc->name()))) continue;
     stopped.push_back(*it);
     index.release(it->alloc->name());
-    stop(*it, kAllocNotNeeded);
+    stop(*it, model::kAllocNotNeeded);
   }
   from = without(from, stopped);
   g.desired->set_stop(g.desired->stop() + stopped.size());
@@ -121,7 +121,7 @@ uint64_t Reconciler::stop_duplicates(GroupState& g, uint64_t most, NameIndex& in
   }
   for (const JobAlloc& item : stopped) {
     index.release(item.alloc->name());
-    stop(item, kAllocNotNeeded);
+    stop(item, model::kAllocNotNeeded);
   }
   g.untainted = without(g.untainted, stopped);
   g.desired->set_stop(g.desired->stop() + stopped.size());
@@ -141,7 +141,7 @@ void Reconciler::stop_excess(GroupState& g, NameIndex& names) {
       followup = it->second;
       out_.followup_of.erase(it);
     }
-    stop(item, kAllocLost, "lost", std::move(followup));
+    stop(item, model::kAllocLost, "lost", std::move(followup));
   }
   g.desired->set_stop(g.desired->stop() + g.lost.size());
 
@@ -229,18 +229,18 @@ void Reconciler::handle_reconnecting(GroupState& g, const AllocSet& reconnecting
     const bool newer_successor = replaced && successor->job != nullptr && item.job != nullptr &&
                                  successor->job->version() > item.job->version();
     if (alloc.client_status() == "failed" || old || newer_successor) {
-      stop(item, alloc.client_status() == "failed" ? kAllocRescheduled : kAllocNotNeeded);
+      stop(item, alloc.client_status() == "failed" ? model::kAllocRescheduled : model::kAllocDuplicate);
       g.desired->set_stop(g.desired->stop() + 1);
       continue;
     }
     if (replaced && !keeps_original(item, *successor)) {
-      stop(item, kAllocReconnected);
+      stop(item, model::kAllocReconnected);
       g.desired->set_stop(g.desired->stop() + 1);
       continue;
     }
     if (replaced) {
       const JobAlloc loser = *successor;
-      stop(loser, kAllocReconnected);
+      stop(loser, model::kAllocReconnected);
       g.desired->set_stop(g.desired->stop() + 1);
       g.untainted = without(g.untainted, {loser});
     }

@@ -140,7 +140,7 @@ std::string World::summary() {
   line("in place", items);
   items.clear();
   for (const auto& ask : r.stop) {
-    std::string why(ask.description);
+    std::string why(ask.reason.text);
     items.push_back(ask.alloc.alloc->id() + " (" + why + ")" + std::string(ask.client_status.empty() ? "" : " ") +
                     std::string(ask.client_status) + (ask.followup_eval_id.empty() ? "" : " later"));
   }

@@ -37,7 +37,7 @@ class Reconciler {
   // reconcile.cc
   void cancel_unneeded_deployments();
   void stop_whole_job();
-  void stop_group(const std::string& name, const AllocSet& allocs);
+  void stop_group(const std::string& name, const AllocSet& allocs, model::StopReason reason);
   // True: its deployment part is complete. `group` is null when the job no longer has it.
   bool compute_group(const std::string& name, const schema::TaskGroup* group, const AllocSet& all);
   void sort_group(GroupState& g, const AllocSet& all);
@@ -60,9 +60,9 @@ class Reconciler {
   void handle_reconnecting(GroupState& g, const AllocSet& reconnecting);
   bool keeps_original(const JobAlloc& original, const JobAlloc& replacement) const;
   void make_followups(const std::vector<DueLater>& later, std::string_view trigger, std::string_view description);
-  void stop(const JobAlloc& item, std::string_view description, std::string_view client_status = {},
+  void stop(const JobAlloc& item, model::StopReason reason, std::string_view client_status = {},
             std::string followup = {});
-  void stop_all(const AllocSet& allocs, std::string_view description, std::string_view client_status = {});
+  void stop_all(const AllocSet& allocs, model::StopReason reason, std::string_view client_status = {});
 
   // reconcile_deployment.cc
   void begin_deployment_state(GroupState& g);
@@ -70,6 +70,7 @@ class Reconciler {
   uint64_t update_limit(const GroupState& g) const;
   void create_deployment(const GroupState& g);
   bool group_complete(const GroupState& g) const;
+  bool devices_complete(const GroupState& g) const;
 
   const ReconcileInput& in_;
   Rng& rng_;

@@ -2,12 +2,18 @@
 //
 // A system job's canary replaces the old alloc on its node. `canary` is a percentage of the allocs to replace, rounded
 // up, and at most `max_parallel`; the others wait for the promotion.
+//
+// The nodes of a fleet have different targets (device_turns.h). Each version is then reconciled with its own nodes. Only
+// the newest has deployments.
 #include <algorithm>
+#include <format>
 #include <set>
 #include <utility>
 
+#include "agent/fleets/judgement.h"
 #include "agent/model/alloc_status.h"
 #include "agent/model/update_kind.h"
+#include "agent/scheduler/device_turns.h"
 #include "agent/scheduler/system_retry.h"
 #include "agent/scheduler/update_turn.h"
 #include "agent/schema/alloc.pb.h"
@@ -17,6 +23,8 @@
 namespace steppe::scheduler {
 namespace {
 
+constexpr std::string_view kDeployed = "Deployment completed successfully";
+
 class SystemRun {
  public:
   explicit SystemRun(EvalRun& run) : run_(run), sysbatch_(run.eval.type() == "sysbatch") {}
@@ -25,20 +33,12 @@ class SystemRun {
     allocs_ = run_.load_allocs();
     tainted_ = run_.tainted_nodes();
     run_.mark_stopped_lost(allocs_, tainted_);
+    hurry_waiting_stops(run_, allocs_);
+    turns_.emplace(run_, allocs_);
     load_deployment();
-    const bool stopped = model::job_stopped(run_.job);
-    if (!stopped) {
-      for (const auto& group : run_.job->task_groups()) {
-        (*run_.out.eval.mutable_queued_allocations())[group.name()] = 0;
-        if (group.count() > 0) reconcile_group(group);
-      }
-    }
-    for (const JobAlloc& item : allocs_) {
-      const schema::TaskGroup* group = stopped ? nullptr : model::find_group(*run_.job, item.alloc->task_group());
-      const bool wanted = group != nullptr && group->count() > 0;
-      if (!wanted && !model::terminal(*item.alloc)) {
-        stop(item, is_down(item) ? kAllocLost : kAllocNotNeeded, is_down(item) ? "lost" : "");
-      }
+    stop_unwanted();
+    if (!model::job_stopped(run_.job)) {
+      for (const schema::Job* version : turns_->versions()) reconcile_version(*version);
     }
     finish_deployment();
     retries_.finish();
@@ -59,7 +59,7 @@ class SystemRun {
 
   struct GroupWork {
     std::set<Seat> occupied;           // those that need no new alloc of the group
-    std::vector<JobAlloc> destructive;
+    std::vector<JobAlloc> destructive, going_back;
     std::map<Seat, const JobAlloc*> failed;  // the last of each seat, so that its data and its history are found
     bool had_current = false;          // some alloc already runs this version
     int64_t unhealthy = 0, unknown = 0;
@@ -72,6 +72,9 @@ class SystemRun {
 
   static uint64_t index_of(const JobAlloc& item) { return model::alloc_index(item.alloc->name()).value_or(0); }
 
+  bool is_newest() const { return job_ == run_.job; }
+  bool takes_version(uint32_t ordinal) const { return &turns_->target_of(ordinal) == job_ && !turns_->keeps_its_groups(ordinal); }
+
   bool rolls(const schema::TaskGroup& group) const { return !sysbatch_ && group.update().max_parallel() > 0; }
 
   // Null: the group is in no deployment yet.
@@ -82,6 +85,7 @@ class SystemRun {
   }
 
   int64_t desired_canaries(const schema::TaskGroup& group, const GroupWork& work) const {
+    if (!is_newest()) return 0;
     if (const auto* state = state_of(group)) return state->promoted() ? 0 : state->desired_canaries();
     if (!rolls(group) || deployment_ || was_deployed_ || work.had_current) return 0;
     const int64_t percent = std::clamp<int64_t>(group.update().canary(), 0, 100);
@@ -101,6 +105,7 @@ class SystemRun {
   bool deployed(const schema::TaskGroup& group, const GroupTable& table, const GroupWork& work) const {
     const auto* state = state_of(group);
     if (state == nullptr) return true;
+    if (run_.fleet) return work.desired_canaries == 0 && turns_->trying(*job_, group.name()) == 0;
     if (work.desired_canaries != 0 || work.unknown + work.unhealthy != 0) return false;
     if (proven()) return state->healthy_allocs() > 0 || work.away == 0;
 
@@ -142,7 +147,8 @@ class SystemRun {
       update_deployment("cancelled",
                         stopped ? "Cancelled because job is stopped" : "Cancelled due to newer version of job");
     }
-    const bool over = deployment_->status() == "cancelled" || deployment_->status() == "successful";
+    // A fleet's version is stopped by its own record.
+    const bool over = deployment_->status() == "cancelled" || deployment_->status() == "successful" || (run_.fleet && deployment_->status() == "failed");
     was_deployed_ = current && over;
     if (!current || over) deployment_.reset();
   }
@@ -160,28 +166,58 @@ class SystemRun {
     return it != tainted_.end() && it->second == NodeFate::kDown;
   }
 
-  void stop(const JobAlloc& item, std::string_view description, std::string_view client_status) {
-    run_.stop({item, description, client_status, {}});
+  void stop(const JobAlloc& item, model::StopReason reason, std::string_view client_status) {
+    run_.stop({item, reason, client_status, {}});
     auto& desired = desired_[item.alloc->task_group()];
     desired.set_stop(desired.stop() + 1);
   }
 
   bool of_current_version(const JobAlloc& item) const {
-    return item.job != nullptr && item.job->version() == run_.job->version() &&
-           item.job->create_index() == run_.job->create_index();
+    return item.job != nullptr && item.job->version() == job_->version() && item.job->create_index() == job_->create_index();
+  }
+
+  // Comes first, so that a renamed group finds the room of the old one.
+  void stop_unwanted() {
+    const bool stopped = model::job_stopped(run_.job);
+    for (const JobAlloc& item : allocs_) {
+      if (model::terminal(*item.alloc)) continue;
+      const schema::TaskGroup* group = stopped ? nullptr : run_.group_of(turns_->target_of(item), item.alloc->task_group());
+      const bool waits = !stopped && turns_->keeps_its_groups(item);
+      if (group != nullptr && group->count() > 0 && !waits) continue;
+
+      // An edge node must get the stop together with a renamed group's allocation, which only an online node can take.
+      const auto fate = tainted_.find(item.alloc->node_id());
+      if (is_down(item)) stop(item, model::kAllocLost, "lost");
+      else if (stopped) stop(item, model::kAllocOfStoppedJob, "");
+      else if (fate != tainted_.end() && (waits || item.away)) keep_or_lose(item, fate->second);
+      else if (item.alloc->desired_transition().migrate()) stop(item, model::kAllocNodeTainted, "");
+      else if (turns_->goes_back(item) && fleets::has_failed(run_.view_of(*item.alloc))) stop(item, model::kAllocGoesBack, "");
+      else if (!waits && !item.away) stop(item, group == nullptr ? model::kAllocOfRemovedGroup : model::kAllocNotNeeded, "");
+    }
+  }
+
+  void reconcile_version(const schema::Job& version) {
+    job_ = &version;
+    for (const auto& group : version.task_groups()) {
+      if (!run_.out.eval.queued_allocations().contains(group.name())) (*run_.out.eval.mutable_queued_allocations())[group.name()] = 0;
+      if (group.count() > 0) reconcile_group(group);
+    }
+    unfinished_ = unfinished_ || (is_newest() && turns_->any_waits_for_groups(version));
   }
 
   void reconcile_group(const schema::TaskGroup& group) {
     GroupWork work;
     for (const JobAlloc& item : allocs_) {
-      if (item.alloc->task_group() == group.name()) sort_alloc(item, group, work);
+      if (item.alloc->task_group() != group.name() || &turns_->target_of(item) != job_ || turns_->keeps_its_groups(item)) continue;
+      sort_alloc(item, group, work);
     }
-    GroupTable& table = run_.table(*run_.job, group);
+    GroupTable& table = run_.table(*job_, group);
     work.desired_canaries = desired_canaries(group, work);
     place_missing(group, table, work);
-    replace(group, table, work);
+    const bool all_replaced = replace(group, table, work);
+    if (!is_newest()) return;
     record_deployment(group, table, work);
-    unfinished_ = unfinished_ || !deployed(group, table, work);
+    unfinished_ = unfinished_ || !all_replaced || !deployed(group, table, work);
   }
 
   // Decides what becomes of an alloc that exists.
@@ -209,7 +245,7 @@ class SystemRun {
       return;
     }
     if (alloc.desired_transition().migrate()) {
-      stop(item, kAllocNodeTainted, "");
+      stop(item, model::kAllocNodeTainted, "");
       return;
     }
     if (!ordinal) return;
@@ -224,12 +260,12 @@ class SystemRun {
       desired.set_ignore(desired.ignore() + 1);
       return;
     }
-    if (!run_.table(*run_.job, group).knows(*ordinal)) {
-      stop(item, kAllocNotNeeded, "");
+    if (!run_.table(*job_, group).knows(*ordinal)) {
+      stop(item, model::kAllocNotNeeded, "");
       return;
     }
     if (std::cmp_greater_equal(seat.index, group.count()) || !work.occupied.insert(seat).second) {
-      stop(item, kAllocNotNeeded, "");
+      stop(item, model::kAllocNotNeeded, "");
       return;
     }
     judge_update(item, group, work);
@@ -252,14 +288,16 @@ class SystemRun {
       return;
     }
     if (fate == NodeFate::kDisconnected && may_wait && unknown) return;
-    stop(item, kAllocLost, "lost");
+    stop(item, model::kAllocLost, "lost");
   }
 
   void judge_update(const JobAlloc& item, const schema::TaskGroup& group, GroupWork& work) {
     auto& desired = desired_[group.name()];
     if (of_current_version(item)) {
       const auto& status = item.alloc->deployment_status();
-      if (in_deployment(item)) {
+      if (run_.fleet) {
+        withdraw_order(run_, item);
+      } else if (in_deployment(item)) {
         work.unhealthy += status.has_healthy() && !status.healthy();
         work.unknown += !status.has_healthy();
       } else if (rolls(group) && is_unproven(item) && (!deployment_ || deployment_active(*deployment_))) {
@@ -273,67 +311,83 @@ class SystemRun {
       return;
     }
     const model::UpdateKind kind = item.job == nullptr ? model::UpdateKind::kDestructive
-                                                       : model::update_kind(*item.job, *run_.job, group.name());
-    if (kind == model::UpdateKind::kDestructive) {
-      work.destructive.push_back(item);
+                                                       : model::update_kind(*item.job, *job_, group.name());
+    // An allocation that is updated in place outside a deployment would keep its verdict.
+    const bool goes_back = turns_->goes_back(item);
+    if (kind == model::UpdateKind::kDestructive || (goes_back && fleets::has_failed(run_.view_of(*item.alloc)))) {
+      (goes_back ? work.going_back : work.destructive).push_back(item);
       return;
     }
-    in_place_.push_back(item);
+    if (is_newest()) in_place_.push_back(item);
+    else update_in_place(item, item.alloc->deployment_id());
     ++work.late;
     desired.set_in_place_update(desired.in_place_update() + 1);
   }
 
   int64_t limit_of(const schema::TaskGroup& group, const GroupWork& work) const {
     if (!rolls(group)) return static_cast<int64_t>(work.destructive.size());
-    if (deployment_ && (deployment_->status() == "failed" || deployment_->status() == "paused")) return 0;
-    if (work.unhealthy > 0) return 0;
+    if (is_newest() && deployment_ && (deployment_->status() == "failed" || deployment_->status() == "paused")) return 0;
+    if (run_.fleet ? run_.fleet->is_held_up(job_->version()) : work.unhealthy > 0) return 0;
     if (work.desired_canaries > 0) return std::max<int64_t>(work.desired_canaries - work.canaries, 0);
-    return std::max<int64_t>(group.update().max_parallel() - work.unknown, 0);
+    return std::max<int64_t>(group.update().max_parallel() - (run_.fleet ? turns_->trying(*job_, group.name()) : work.unknown), 0);
   }
 
-  void replace(const schema::TaskGroup& group, GroupTable& table, GroupWork& work) {
+  // False: some allocation has yet to be replaced.
+  bool replace(const schema::TaskGroup& group, GroupTable& table, GroupWork& work) {
+    for (const JobAlloc& item : work.going_back) {
+      const bool has_failed = fleets::has_failed(run_.view_of(*item.alloc));
+      replace_one(group, table, item, has_failed ? model::kAllocGoesBack : model::kAllocUpdating);
+    }
+
     auto& desired = desired_[group.name()];
     int64_t left = limit_of(group, work);
-    unfinished_ = unfinished_ || left < static_cast<int64_t>(work.destructive.size());
-    if (left > 0) order_for_update(work.destructive, run_.job->version());
+    bool all_replaced = true;
+    if (left > 0) order_for_update(work.destructive, job_->version());
     for (const JobAlloc& item : work.destructive) {
-      const UpdateTurn turn = left > 0 ? update_turn(run_, item, group) : UpdateTurn::kParked;
+      const UpdateTurn turn = left > 0 ? update_turn(run_, item, *job_, group) : UpdateTurn::kParked;
       if (!replaces_now(turn)) {
-        if (turn == UpdateTurn::kToAsk) ask_to_prepare(run_, item);
+        if (needs_order(turn)) ask_to_prepare(run_, item, job_->version());
         left -= turn != UpdateTurn::kParked;
         ++work.late;
-        unfinished_ = true;
+        all_replaced = false;
         desired.set_ignore(desired.ignore() + 1);
-        continue;
-      }
-      const state::AllocView& view = run_.view_of(*item.alloc);
-      const uint32_t ordinal = *run_.cluster.columns().ordinal(view.node_id());
-      run_.stop({item, kAllocUpdating, {}, {}});
-      run_.touch(ordinal, group.name(), -1);
-      if (place_on(group, table, {ordinal, index_of(item)}, &item)) {
+      } else if (replace_one(group, table, item, model::kAllocUpdating)) {
         --left;
         ++work.late;
-        count_canary(group, work);
-        desired.set_destructive_update(desired.destructive_update() + 1);
-        continue;
+        if (!turns_->is_on_broken_device(item)) count_canary(group, work);
       }
-      run_.undo_stop(*item.alloc);
-      run_.touch(ordinal, group.name(), 1);
     }
+    return all_replaced;
+  }
+
+  bool replace_one(const schema::TaskGroup& group, GroupTable& table, const JobAlloc& item, model::StopReason reason) {
+    const uint32_t ordinal = *run_.cluster.columns().ordinal(run_.view_of(*item.alloc).node_id());
+    run_.stop({item, reason, {}, {}});
+    run_.touch(ordinal, group.name(), -1);
+    if (place_on(group, table, {ordinal, index_of(item)}, &item)) {
+      auto& desired = desired_[group.name()];
+      desired.set_destructive_update(desired.destructive_update() + 1);
+      return true;
+    }
+    run_.undo_stop(*item.alloc);
+    run_.touch(ordinal, group.name(), 1);
+    return false;
   }
 
   void place_missing(const schema::TaskGroup& group, GroupTable& table, GroupWork& work) {
     // A datacenter without nodes may get some; nodes that are all filtered out are most often a mistake.
-    if (table.feasible().nodes.empty() && work.occupied.empty() && table.failure().nodes_filtered() > 0) {
+    if (is_newest() && table.feasible().nodes.empty() && work.occupied.empty() && table.failure().nodes_filtered() > 0) {
       nowhere_.emplace(group.name(), table.failure());
     }
     auto& desired = desired_[group.name()];
     for (const uint32_t ordinal : table.feasible().nodes) {
-      if (came_late(ordinal)) continue;
+      if (came_late(ordinal) || !takes_version(ordinal)) continue;
       for (Seat seat{ordinal, 0}; std::cmp_less(seat.index, group.count()); ++seat.index) {
         if (work.occupied.contains(seat)) continue;
 
         const JobAlloc* failed = work.failed.contains(seat) ? work.failed.at(seat) : nullptr;
+        // Its device's record decides which version comes next.
+        if (failed != nullptr && turns_->is_unjudged(*failed)) continue;
         const bool retries = failed != nullptr && !sysbatch_ && of_current_version(*failed) && failed->alloc->next_allocation().empty();
         // A version that fails reaches no further node meanwhile.
         work.unhealthy += retries && deployment_ && failed->alloc->deployment_id() == deployment_->id();
@@ -342,12 +396,14 @@ class SystemRun {
         desired.set_place(desired.place() + 1);
         // A canary that was stopped comes back on its node, and costs no further node its old alloc.
         const bool placed = place_on(group, table, seat, failed);
-        const bool late = placed && work.ended.contains(seat) && missed_version(*work.ended.at(seat));
+        const bool late = placed && work.ended.contains(seat) && missed_version(*work.ended.at(seat)) && !(run_.fleet && retries);
         work.late += late;
         // A node that was broken anyway must not fail the deployment of the late ones.
         if (placed && !late && proven() && (failed == nullptr || !in_deployment(*failed))) unjudged_.insert(placed_.back());
         if (placed && retries) retries_.track(*failed->alloc, *placed_.back());
-        if (placed && deployment_ && deployment_active(*deployment_)) count_canary(group, work);
+        const bool is_broken = failed != nullptr && turns_->is_on_broken_device(*failed);
+        if (placed && is_broken && retries) unjudged_.insert(placed_.back());
+        if (placed && !is_broken && deployment_ && deployment_active(*deployment_)) count_canary(group, work);
       }
     }
   }
@@ -374,13 +430,17 @@ class SystemRun {
     schema::Allocation alloc;
     alloc.set_name(name);
     if (previous != nullptr) alloc.set_previous_allocation(previous->alloc->id());
+    if (!is_newest()) *alloc.mutable_job() = *job_;
     placed_.push_back(&run_.place(std::move(alloc), group, std::move(*chosen)));
+    if (!is_newest()) unjudged_.insert(placed_.back());
     return true;
   }
 
   // One deployment per new version that has something to do, and another whenever nodes return that have missed it.
   void record_deployment(const schema::TaskGroup& group, const GroupTable& table, const GroupWork& work) {
-    if (!rolls(group) || deployment_ || table.feasible().nodes.empty()) return;
+    const int64_t nodes = std::ranges::count_if(table.feasible().nodes, [&](uint32_t at) { return &turns_->target_of(at) == job_; });
+    if (!rolls(group) || deployment_ || nodes == 0) return;
+    if (run_.fleet && run_.fleet->stopped(job_->version()) != nullptr) return;
     const bool again = was_deployed_ || work.had_current || proven();
     if (again && work.late == 0) return;
     auto& d = *run_.out.plan.mutable_deployment();
@@ -402,9 +462,44 @@ class SystemRun {
     state.set_auto_revert(group.update().auto_revert());
     state.set_auto_promote(group.update().auto_promote());
     state.set_progress_deadline(group.update().progress_deadline());
-    state.set_desired_total(again ? work.late : std::ssize(table.feasible().nodes));
+    state.set_desired_total(again ? work.late : nodes);
     state.set_desired_canaries(work.desired_canaries);
     describe_promotion(d);
+  }
+
+  void update_in_place(const JobAlloc& item, const std::string& deployment_id) {
+    schema::Allocation update = *item.alloc;
+    update.set_eval_id(run_.eval.id());
+    update.set_modify_time(run_.options.now.unix_ns);
+    model::withdraw_order(update);
+    if (!is_newest()) *update.mutable_job() = *job_;
+    if (update.deployment_id() != deployment_id) {
+      update.set_deployment_id(deployment_id);
+      update.clear_deployment_status();
+    }
+    run_.plan.add(std::move(update));
+  }
+
+  // The duty "fleets" fails the deployment of a version that it stops.
+  void finish_for_fleet() {
+    const uint64_t version = job_->version();
+    const fleets::Tally& tally = run_.fleet->tally(version);
+    if (run_.fleet->stopped(version) != nullptr || tally.undecided > 0 || run_.fleet->is_held_up(version)) return;
+
+    const uint64_t failed = tally.blamed + tally.excused + tally.unable;
+    const auto is_open = [&](const JobAlloc& item) { return of_current_version(item) && (fleets::awaits_verdict(run_.view_of(*item.alloc)) || turns_->is_unjudged(item)) && item.alloc->deployment_id() == deployment_->id(); };
+    if (tally.healthy > 0) {
+      update_deployment("successful", failed == 0 ? std::string(kDeployed) : std::format("{}, except on {} of {} devices", kDeployed, failed, tally.devices));
+      return;
+    }
+
+    if (tally.trying + tally.untried > 0 || std::ranges::any_of(allocs_, is_open)) return;
+    if (!fleets::why_stop(run_.snapshot, *run_.fleet, version).empty()) return;
+    if (failed > 0) {
+      update_deployment("failed", "Failed due to unhealthy allocations, or a lack of room, on every device");
+    } else if (tally.devices == 0) {
+      update_deployment("cancelled", "Cancelled because no device is to run this version");
+    }
   }
 
   void finish_deployment() {
@@ -414,19 +509,11 @@ class SystemRun {
     for (schema::Allocation* alloc : placed_) {
       if (!unjudged_.contains(alloc)) alloc->set_deployment_id(id);
     }
-    for (const JobAlloc& item : in_place_) {
-      schema::Allocation update = *item.alloc;
-      update.set_eval_id(run_.eval.id());
-      update.set_modify_time(run_.options.now.unix_ns);
-      if (update.deployment_id() != id) {
-        update.set_deployment_id(id);
-        update.clear_deployment_status();
-      }
-      run_.plan.add(std::move(update));
-    }
+    for (const JobAlloc& item : in_place_) update_in_place(item, id);
     if (!id.empty()) run_.out.eval.set_deployment_id(id);
     if (!deployment_ || !active || unfinished_ || placed_.size() > unjudged_.size() || !in_place_.empty()) return;
-    update_deployment("successful", "Deployment completed successfully");
+    if (run_.fleet) finish_for_fleet();
+    else update_deployment("successful", kDeployed);
   }
 
   // A system job waits node by node: each blocked evaluation names the node that had no room.
@@ -445,6 +532,8 @@ class SystemRun {
   bool sysbatch_;
   SystemRetries retries_{run_};
   AllocSet allocs_;
+  std::optional<DeviceTurns> turns_;
+  const schema::Job* job_ = run_.job;  // the version that is being reconciled
   std::map<std::string, NodeFate> tainted_;
   std::optional<schema::Deployment> deployment_;
   bool was_deployed_ = false;  // this version's is over

@@ -1,6 +1,7 @@
 # Wires the subjects below it into one server, and starts their leader duties.
 steppe_room(agent/server
-  ROOMS agent/state/edge
+  ROOMS agent/server/fleets
+        agent/state/edge
         agent/server/homes agent/server/standby agent/server/sweeper
         agent/server/services
         agent/endpoint agent/schema agent/server/access agent/server/core agent/server/events agent/server/jobs

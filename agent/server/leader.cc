@@ -194,7 +194,7 @@ void Leader::alloc_changed(const Snapshot& before, const Snapshot& after, const 
   const auto now = after.alloc(id);
   if (now) deployments_.note(now->deployment_id());
   // It may be preparing the update of a newer deployment.
-  const auto newest = now && state::has_alloc_states(*now) ? after.latest_deployment(now->ns(), now->job_id()) : std::nullopt;
+  const auto newest = now && state::may_prepare_update(*now) ? after.latest_deployment(now->ns(), now->job_id()) : std::nullopt;
   if (newest) deployments_.note(newest->id());
   drainer_.note_alloc();
   if (now && !now->client_terminal()) return;

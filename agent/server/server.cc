@@ -2,6 +2,8 @@
 
 #include "agent/server/access/acl_endpoint.h"
 #include "agent/server/cluster_endpoint.h"
+#include "agent/server/fleets/fleet_watcher.h"
+#include "agent/server/fleets/release_endpoint.h"
 #include "agent/server/homes/homes.h"
 #include "agent/server/jobs/deployment_endpoint.h"
 #include "agent/server/events/event_endpoint.h"
@@ -54,6 +56,7 @@ struct Server::Parts {
       services.applied(before, after, outcome);
       volumes.applied(before, after, outcome);
       homes.applied(before, after, outcome);
+      fleets.applied(before, after, outcome);
       sweeper.applied(outcome);
       core.duties.applied(before, after);
       events.log().applied(before, after, outcome);
@@ -83,6 +86,8 @@ struct Server::Parts {
   KeyringEndpoint keys;
   MetaQueue meta{core};
   Standbys standbys{core};
+  FleetWatcher fleets{core};
+  ReleaseEndpoint releases{core};
   Sweeper sweeper{core};
 };
 
@@ -105,6 +110,7 @@ void Server::add_methods(endpoint::Dispatcher& dispatcher) {
   parts_->volumes.add_methods(dispatcher);
   parts_->homes.add_methods(dispatcher);
   parts_->standbys.add_methods(dispatcher);
+  parts_->releases.add_methods(dispatcher);
   parts_->workers.add_methods(dispatcher);
   parts_->keys.add_methods(dispatcher);
   parts_->meta.add_methods(dispatcher);
@@ -130,6 +136,7 @@ void Server::establish() {
   parts_->volumes.lead();
   parts_->homes.lead();
   parts_->standbys.lead();
+  parts_->fleets.lead();
   parts_->tenancy.lead();
   parts_->services.lead();
   parts_->meta.lead();

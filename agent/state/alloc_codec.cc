@@ -125,6 +125,9 @@ struct AllocParts {
       case Alloc::kNetworkStatusFieldNumber:
       case Alloc::kFollowupEvalIdFieldNumber:
       case Alloc::kPreemptedByAllocationFieldNumber: changing.raw(field.whole); break;
+      case Alloc::kUpdateOrderFieldNumber:
+      case Alloc::kUpdateReportFieldNumber:
+      case Alloc::kStopCauseFieldNumber: changing.raw(field.whole); return true;
       default: break;
     }
     if (field.number >= std::ssize(single)) return false;
@@ -334,6 +337,9 @@ void take_changing_fields(const schema::Allocation& from, schema::Allocation& to
   if (from.has_network_status()) *to.mutable_network_status() = from.network_status();
   to.set_followup_eval_id(from.followup_eval_id());
   to.set_preempted_by_allocation(from.preempted_by_allocation());
+  if (from.has_update_order()) *to.mutable_update_order() = from.update_order();
+  if (from.has_update_report()) *to.mutable_update_report() = from.update_report();
+  to.set_stop_cause(from.stop_cause());
 }
 
 StoredParts stored_parts(const Placement& placement) {

@@ -18,6 +18,11 @@ std::optional<bool> health(const AllocRow& row) {
   return (row.flags & AllocRow::kHealthy) != 0;
 }
 
+void take_update_report(const schema::Allocation& from, schema::Allocation& to) {
+  if (from.has_update_report()) *to.mutable_update_report() = from.update_report();
+  else to.clear_update_report();
+}
+
 int64_t* summary_bucket(GroupSummary& group, ClientStatus status) {
   switch (status) {
     case ClientStatus::kPending: return &group.starting;
@@ -102,6 +107,7 @@ void Entry::stop_alloc(const schema::Allocation& stop) {
   Result<DesiredStatus> desired = parse_desired_status(stop.desired_status());
   draft.desired = desired.ok() ? *desired : DesiredStatus::kStop;
   draft.fields.set_desired_description(stop.desired_description());
+  if (root().cluster_version >= kUpdateProtocolVersion) draft.fields.set_stop_cause(stop.stop_cause());
   if (!stop.client_status().empty()) {
     ClientStatus client = *parse_client_status(stop.client_status());
     // Only what the client cannot report itself is the scheduler's to say.
@@ -147,6 +153,11 @@ void Entry::place_alloc(schema::Allocation& alloc, const schema::Job* plan_job) 
   draft.placement = make_placement(alloc, *spec, old != nullptr ? old->placement->create_index : index_,
                                    create_time != 0 ? create_time : now_, ports);
   Reclaimer::retain(draft.placement);
+  if (root().cluster_version < kUpdateProtocolVersion) {
+    alloc.clear_update_order();
+    alloc.clear_update_report();
+    alloc.clear_stop_cause();
+  }
   take_changing_fields(alloc, draft.fields);
   Result<DesiredStatus> desired = parse_desired_status(alloc.desired_status());
   draft.desired = desired.ok() ? *desired : DesiredStatus::kRun;
@@ -160,6 +171,7 @@ void Entry::place_alloc(schema::Allocation& alloc, const schema::Job* plan_job) 
     // The client is the authority on how its tasks are; what it reported is kept.
     auto former = decode<schema::Allocation>(old->tail());
     *draft.fields.mutable_task_states() = former.task_states();
+    take_update_report(former, draft.fields);
     if (!alloc.has_network_status() && former.has_network_status()) {
       *draft.fields.mutable_network_status() = former.network_status();
     }
@@ -208,6 +220,7 @@ void Entry::update_from_client(const schema::Allocation& update) {
   draft.fields.set_client_description(update.client_description());
   if (update.has_network_status()) *draft.fields.mutable_network_status() = update.network_status();
   if (update.alloc_states_size() > 0) *draft.fields.mutable_alloc_states() = update.alloc_states();
+  if (root().cluster_version >= kUpdateProtocolVersion) take_update_report(update, draft.fields);
   if (update.has_deployment_status()) {
     if (!draft.fields.has_deployment_status()) {
       *draft.fields.mutable_deployment_status() = update.deployment_status();
@@ -237,6 +250,15 @@ Result<> Entry::run(const schema::LogAllocDesiredTransition& command) {
   std::map<std::string, const schema::DesiredTransition*> sorted;  // a protobuf map has no order
   for (const auto& [id, transition] : command.transitions()) sorted.emplace(id, &transition);
   for (const auto& [id, transition] : sorted) merge_transition(id, *transition);
+  std::map<std::string, const schema::AllocatedResources*> moved;
+  for (const auto& [id, resources] : command.moved_ports()) moved.emplace(id, &resources);
+  for (const auto& [id, resources] : moved) {
+    const AllocRow* row = root().cluster_version >= kUpdateProtocolVersion ? find_alloc(id) : nullptr;
+    if (row == nullptr || row->terminal()) continue;
+    schema::Allocation alloc = decode_alloc(*row);
+    *alloc.mutable_allocated_resources() = *resources;
+    place_alloc(alloc, nullptr);
+  }
   for (const schema::Evaluation& eval : command.evals()) upsert_eval(eval);
   return {};
 }

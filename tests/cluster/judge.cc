@@ -4,7 +4,7 @@
 #include <format>
 #include <set>
 
-#include "agent/scheduler/reconcile.h"
+#include "agent/model/updates/stop_reason.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/plan.pb.h"
@@ -26,7 +26,7 @@ std::string text(const state::AllocView& alloc) {
 // Given up by the servers, whatever its client has told since.
 bool was_lost(const state::AllocView& alloc) {
   return alloc.client_status() == state::ClientStatus::kLost ||
-         alloc.decode(state::WithJob::kNo).desired_description() == scheduler::kAllocLost;
+         alloc.decode(state::WithJob::kNo).desired_description() == model::kAllocLost.text;
 }
 
 // The same with what it came from.

@@ -1,10 +1,9 @@
 #include "agent/cli/core/stragglers.h"
+#include "agent/model/updates/protocol.h"
 
 #include <algorithm>
 #include <format>
 #include <set>
-
-#include "agent/model/next_version.h"
 
 namespace steppe::cli {
 namespace {
@@ -18,19 +17,22 @@ std::vector<Straggler> stragglers(const schema::JobAllocationsReply& allocs, uin
   for (const schema::AllocListStub& stub : allocs.allocations()) {
     const bool offline = stub.client_status() == "unknown";
     const bool live = offline || stub.client_status() == "running" || stub.client_status() == "pending";
-    if (!live || stub.desired_status() != "run" || stub.job_version() >= job_version) continue;
+    if (!live || stub.job_version() >= job_version) continue;
 
     schema::Allocation states;
     *states.mutable_task_states() = stub.task_states();
     const auto report = model::update_report(states);
+    const bool stop_waits = stub.desired_status() != "run";
+    if (stop_waits && !report) continue;
 
     Straggler& one = found.emplace_back(Straggler{stub.id(), stub.node_name(), stub.job_version()});
     if (offline) {
       one.reason = kOfflineReason;
       one.holds_up = true;
-    } else if (report && report->version == job_version) {
-      one.reason = report->message;
-      one.holds_up = report->stage != model::UpdateReport::Stage::kReady;
+    } else if (report && (report->version() == job_version || stop_waits)) {
+      one.reason = report->message();
+      one.holds_up =
+          report->stage() != schema::UpdateReport::READY && report->stage() != schema::UpdateReport::DOWNLOADED;
     }
   }
   return found;

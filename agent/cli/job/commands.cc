@@ -1,5 +1,6 @@
 #include "agent/cli/job/commands.h"
 
+#include "agent/cli/job/job_devices.h"
 #include "agent/cli/job/job_standby.h"
 
 #include "agent/cli/core/shared_flags.h"
@@ -296,6 +297,7 @@ void add_job_commands(std::vector<Command>& all) {
   add_rows(all, job_restart_rows());
   add_rows(all, job_scale_rows());
   add_rows(all, job_tag_rows());
+  add_rows(all, job_device_rows());
   add_rows(all, job_home_rows());
 }
 

@@ -1,4 +1,5 @@
 #include <format>
+#include <set>
 #include <map>
 #include <utility>
 
@@ -6,6 +7,7 @@
 #include "agent/cli/core/name_columns.h"
 #include "agent/cli/core/stragglers.h"
 #include "agent/cli/job/commands.h"
+#include "agent/cli/job/job_devices.h"
 #include "agent/cli/job/job_ties.h"
 #include "agent/cli/core/show.h"
 #include "agent/schema/codec.h"
@@ -179,6 +181,24 @@ io::Task<int> show_children(Context& context, const schema::Job& job, const sche
   co_return 0;
 }
 
+// Nomad and older servers know no targets, so there each node's is the newest version.
+io::Task<void> show_progress(Context& context, const schema::Job& job, const JobStatus& status) {
+  schema::JobDevices devices;
+  if (job.type() == "system" || job.type() == "service") {
+    Result<schema::JobDevices> fetched = co_await fetch_devices(context, {job.id(), job.namespace_()});
+    if (fetched.ok()) devices = *std::move(fetched);
+  }
+  if (devices.judged_alone()) show_fleet(context, devices);
+
+  std::set<std::string> elsewhere;
+  for (const schema::JobDevice& device : devices.devices()) {
+    if (device.target() != job.version()) elsewhere.insert(device.node_name());
+  }
+  std::vector<Straggler> behind = stragglers(status.allocs, job.version());
+  std::erase_if(behind, [&](const Straggler& one) { return elsewhere.contains(one.node); });
+  if (!behind.empty()) context.ui().line("\n" + context.ui().bold("Nodes Behind") + "\n" + show_stragglers(behind, job.version()));
+}
+
 io::Task<int> show_job(Context& context, const Flags& flags, JobName name) {
   schema::Job job;
   Result<> got = co_await context.get_into("/v1/job/" + http::percent_encode(name.id), in_space(name.space), &job);
@@ -204,8 +224,7 @@ io::Task<int> show_job(Context& context, const Flags& flags, JobName name) {
   show_failures(context, status->evals);
   show_next_attempts(context, *status, verbose);
   if (status->deployment) context.ui().line("\n" + context.ui().bold("Latest Deployment") + "\n" + show_deployment(*status->deployment, verbose));
-  if (const auto behind = stragglers(status->allocs, job.version()); !behind.empty() && !job.stop())
-    context.ui().line("\n" + context.ui().bold("Nodes Behind") + "\n" + show_stragglers(behind, job.version()));
+  if (!job.stop()) co_await show_progress(context, job, *status);
   show_actions(context, job);
   co_await show_homes(context, job);
   context.ui().line("\n" + context.ui().bold("Allocations") + "\n" +

@@ -1,5 +1,6 @@
 #include "agent/cli/node/commands.h"
 
+#include "agent/cli/core/node_selector.h"
 #include "agent/cli/core/shared_flags.h"
 
 namespace steppe::cli {
@@ -73,10 +74,11 @@ std::vector<Command> node_rows() {
 
 std::vector<Command> node_meta_rows() {
   return {
-      {"node meta apply",
-       "[key=value...]",
-       "set metadata; it is kept over restarts",
-       {{"node-id", kText, "the node (default: the agent's own)"}, {"unset", kText, "keys to take away, with commas"}},
+      {"node meta apply", "[key=value...]",
+       "set metadata on one node, or on all that the selectors match; it is kept over restarts",
+       with_selector_flags({{"node-id", kText, "the node (default: the agent's own)"},
+                            {"unset", kText, "keys to take away, with commas"},
+                            {"dry-run", kSwitch, "with selectors: only list the nodes"}}),
        node_meta_apply},
       {"node meta read",
        "",

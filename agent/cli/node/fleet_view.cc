@@ -16,8 +16,12 @@ Row fleet_cells(const schema::FleetNode& node) {
   if (!node.os_latest().empty()) behind.push_back("OS " + node.os_latest());
 
   for (const schema::FleetJob& job : node.jobs()) {
-    versions.push_back(std::format("{} v{}", job.id(), job.version()));
-    if (job.version() < job.latest()) behind.push_back(std::format("{} v{}", job.id(), job.latest()));
+    // Older servers give no state, and list only what runs.
+    const bool is_troubled = job.state() == "failing" || job.state() == "not-running" || job.state() == "left-behind";
+    const uint64_t wanted = job.state().empty() || job.state() == "left-behind" ? job.latest() : job.target();
+    if (job.runs() || job.state().empty()) versions.push_back(std::format("{} v{}", job.id(), job.version()));
+    if (is_troubled) behind.push_back(std::format("{} v{} ({})", job.id(), wanted, job.state()));
+    else if (job.version() != wanted) behind.push_back(std::format("{} v{}", job.id(), wanted));
   }
   return {node.offline_since() == 0 ? "online" : "offline since " + date(node.offline_since()), join(versions, ", "),
           join(behind, ", ")};

@@ -1,9 +1,12 @@
+#include <algorithm>
 #include <format>
 
+#include "agent/cli/core/node_selector.h"
 #include "agent/cli/core/show.h"
 #include "agent/cli/node/commands.h"
 #include "agent/schema/api.pb.h"
 #include "agent/schema/codec.h"
+#include "agent/schema/fleets.pb.h"
 #include "init/base/text.h"
 
 namespace steppe::cli {
@@ -30,15 +33,34 @@ std::string meta_change_rows(const google::protobuf::Map<std::string, schema::Va
   return key_values(rows);
 }
 
+io::Task<int> apply_to_many(Context& context, const Flags& flags, schema::NodesMetaRequest request) {
+  if (flags.given("node-id")) co_return misused(context, "-node-id cannot be combined with selectors: use -node");
+  request.set_dry_run(flags.on("dry-run"));
+  schema::NodesMetaReply reply;
+  const Result<> done = co_await context.put_into("/v1/nodes/metadata", {}, request, &reply);
+  if (!done.ok()) co_return fail(context, "applying dynamic node metadata", done.error());
+
+  std::vector<Row> rows;
+  for (const schema::SelectedNode& node : reply.nodes()) {
+    const char* when = node.online() ? "now" : "when it returns";
+    rows.push_back(
+        {node.name(), short_id(node.id(), false), request.dry_run() ? std::format("would be {}", when) : when});
+  }
+  std::ranges::sort(rows);
+  rows.insert(rows.begin(), {"Name", "ID", "Changed"});
+  context.ui().line(table(rows));
+  co_return 0;
+}
+
 }  // namespace
 
 io::Task<int> node_meta_apply(Context& context, const Flags& flags) {
   if (flags.words().empty() && flags.text("unset").empty())
     co_return usage(context, "Must specify -unset or at least 1 key=value pair");
-  const Result<std::string> node = co_await node_of(context, flags);
-  if (!node.ok()) co_return fail(context, "looking up node", node.error());
+  Result<schema::NodeSelector> selector = read_selector(flags);
+  if (!selector.ok()) co_return usage(context, selector.error().message());
+
   schema::NodeMetaApplyRequest request;
-  request.set_node_id(*node);
   for (const std::string& pair : flags.words()) {
     const size_t equals = pair.find('=');
     (*request.mutable_meta())[pair.substr(0, equals)].set_text(equals == std::string::npos ? ""
@@ -48,6 +70,18 @@ io::Task<int> node_meta_apply(Context& context, const Flags& flags) {
   for (const std::string_view key : split(unset, ',')) {
     if (!key.empty()) (*request.mutable_meta())[std::string(key)].set_null(true);
   }
+
+  if (selector->ByteSizeLong() > 0) {
+    schema::NodesMetaRequest many;
+    *many.mutable_selector() = *std::move(selector);
+    *many.mutable_meta() = request.meta();
+    co_return co_await apply_to_many(context, flags, std::move(many));
+  }
+  if (flags.on("dry-run")) co_return misused(context, "-dry-run needs a selector, such as -node-pool");
+
+  const Result<std::string> node = co_await node_of(context, flags);
+  if (!node.ok()) co_return fail(context, "looking up node", node.error());
+  request.set_node_id(*node);
   const Result<http::Response> done = co_await context.request("POST", kMetaPath, {}, schema::write_json(request));
   if (!done.ok()) co_return fail(context, "applying dynamic node metadata", done.error());
 

@@ -66,7 +66,7 @@ Duration run_limit(const schema::Allocation& alloc) {
 
 std::optional<HealthPolicy> health_policy(const schema::Allocation& alloc) {
   const schema::TaskGroup& group = group_or_empty(alloc);
-  const bool deployed = !alloc.deployment_id().empty();
+  const bool deployed = !alloc.deployment_id().empty() || alloc.update_order().judged_alone();
   if (deployed && group.has_update()) return policy_of_strategy(group.update());
   if (!deployed && group.has_migrate()) return policy_of_strategy(group.migrate());
   return std::nullopt;

@@ -30,6 +30,10 @@ class ImagePuller;
 class ImageStore;
 }  // namespace steppe::registry
 
+namespace steppe::schema {
+class AllocatedResources;
+}
+
 namespace steppe::client {
 
 // The keys of the agent's client block that are about networks.
@@ -83,6 +87,8 @@ class ContainerHost final : public NodeImages, public NodeNetworks {
   io::Task<Result<Joined>> join_process(const NodeNetworks::Request& request, drivers::Capabilities driver) override;
   Result<kernel::Fd> network_namespace(const std::string& id) const override;
   io::Task<void> release_networks(std::string alloc_id) override;
+  // Maps the allocation's ports on the addresses that they have now. A failure is logged.
+  io::Task<void> follow_ports(const std::string& alloc_id, const schema::AllocatedResources& resources);
 
   // ---- For services ----
 
@@ -109,6 +115,7 @@ class ContainerHost final : public NodeImages, public NodeNetworks {
                                Joined& prepared);
   io::Task<NodeNameServer> own_name_server(std::string network_id);
   io::Task<void> release_images_of(std::function<bool(std::string_view)> over);
+  io::Task<void> move_ports(std::vector<std::string> ids, std::map<uint16_t, kernel::IpAddress> addresses);
   io::Task<void> collect_images(double threshold);
 
   io::Loop& loop_;

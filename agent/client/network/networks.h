@@ -39,6 +39,8 @@ class Networks {
   io::Task<Result<>> attach(Spec spec);
   // Removes the port maps of a namespace, if there is one, until the next attach() of its id.
   io::Task<Result<>> suspend_ports(std::string id);
+  // Moves the maps that are on one address of the host to the address that `addresses` has for their port.
+  io::Task<Result<>> move_ports(std::string id, std::map<uint16_t, kernel::IpAddress> addresses);
   // Null when there is none. Valid until the caller next waits.
   const Attachment* find(std::string_view id) const;
   io::Task<void> release(std::string owner);

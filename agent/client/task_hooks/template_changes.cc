@@ -89,16 +89,19 @@ bool lists_own_service(const TaskInput& input, const std::set<Dependency>& depen
   });
 }
 
-io::Task<void> carry_out_changes(TaskHookContext context, TemplateChanges changes, std::stop_token stop) {
+io::Task<void> carry_out_changes(TaskHookContext context, TemplateChanges changes, DeferredRestart& restarts,
+                                 std::stop_token stop) {
   if (changes.splay > Duration::zero()) {
     const auto pause = Duration(static_cast<int64_t>(context.rng.below(static_cast<uint64_t>(changes.splay.count()))));
     (void)co_await io::sleep_for(context.loop, pause, stop);
   }
   if (stop.stop_requested()) co_return;
 
-  const std::string why = "Template with change_mode restart re-rendered";
-  if (changes.restart)
-    co_return changes.lists_own_service ? context.task.restart_listed(why) : context.task.restart(why);
+  const auto restart = [&task = context.task, stays_listed = changes.lists_own_service] {
+    const std::string why = "Template with change_mode restart re-rendered";
+    return stays_listed ? task.restart_listed(why) : task.restart(why);
+  };
+  if (changes.restart) co_return changes.renews_credentials ? restart() : restarts.ask(context, restart, stop);
 
   for (const std::string& name : changes.signals) co_await context.task.signal(name, "Template re-rendered");
   for (const schema::ChangeScript& script : changes.scripts) {

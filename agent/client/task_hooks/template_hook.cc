@@ -113,7 +113,8 @@ class TemplateHook final : public TaskHook {
       if (entry_at(input, i).once()) reads_[i] = {};
     }
     if (recovered_) co_await catch_up(input, stop);
-    else if (input.restarts == 0) co_await carry_out_changes(context_, scripts_of_first_render(*input.task), stop);
+    else if (input.restarts == 0)
+      co_await carry_out_changes(context_, scripts_of_first_render(*input.task), restarts_, stop);
 
     const Duration quiet = quiet_time(*input.task, rules_);
     io::Backoff backoff(context_.loop, context_.rng, kServerBackoff);
@@ -264,6 +265,9 @@ class TemplateHook final : public TaskHook {
       context_.task.emit_event(event::with_message(event::kTemplate, text));
     } else if (*changed) {
       changes.add(entry);
+      const auto is_from_vault = [](const auto& read) { return std::holds_alternative<VaultRequest>(read.first); };
+      if (entry.change_mode() == "restart" && std::ranges::any_of(reads_[position].versions, is_from_vault))
+        changes.renews_credentials = true;
     } else if (out->reads.item_cause.kind != TaskCause::Kind::kNone) {
       context_.task.emit_event(missing_item_event(out->reads));
     }
@@ -279,7 +283,7 @@ class TemplateHook final : public TaskHook {
       if (may_change(entry_at(input, i))) co_await render_again(i, entry_at(input, i), changes, stop);
     }
     changes.lists_own_service = lists_own_service(input, sources_->wanted(TaskSources::Reader::kTemplates));
-    co_await carry_out_changes(context_, std::move(changes), stop);
+    co_await carry_out_changes(context_, std::move(changes), restarts_, stop);
   }
 
   io::Task<void> render_outdated(const TaskInput& input, std::stop_token stop) {
@@ -288,7 +292,7 @@ class TemplateHook final : public TaskHook {
       if (is_outdated(reads_[i])) co_await render_again(i, entry_at(input, i), changes, stop);
     }
     changes.lists_own_service = lists_own_service(input, sources_->wanted(TaskSources::Reader::kTemplates));
-    co_await carry_out_changes(context_, std::move(changes), stop);
+    co_await carry_out_changes(context_, std::move(changes), restarts_, stop);
   }
 
   // Stops `waiting` once a file or node meta that a template has read is different.
@@ -336,6 +340,7 @@ class TemplateHook final : public TaskHook {
   EnvMap env_;
   EnvMap secret_env_;  // the part of it that may have been made from secrets
   bool recovered_ = false;
+  DeferredRestart restarts_;
 };
 
 }  // namespace

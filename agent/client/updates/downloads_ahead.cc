@@ -11,30 +11,6 @@ namespace {
 
 constexpr size_t kMostDownloadsAhead = 1000;
 
-// The scheduler's rules judge a task whose driver the node lacks.
-std::vector<TaskInput> tasks_of_other_node(const ClientContext& context,
-                                           const std::shared_ptr<const schema::Allocation>& alloc) {
-  const schema::TaskGroup* group = group_of(*alloc);
-  if (group == nullptr) return {};
-
-  const auto directory =
-      std::make_shared<const AllocDir>(AllocDir::unbuilt(context.alloc_root, context.alloc_root_path, alloc->id()));
-  std::vector<TaskInput> tasks;
-  for (const schema::Task& task : group->tasks()) {
-    const auto driver = context.drivers.find(task.driver());
-    if (driver == context.drivers.end()) continue;
-
-    tasks.push_back({.alloc = alloc,
-                     .task = {alloc, &task},
-                     .node = context.node,
-                     .directory = directory,
-                     .host_env = context.host_env,
-                     .region = context.region,
-                     .driver = driver->second->capabilities()});
-  }
-  return tasks;
-}
-
 // The node's rules may forbid what a container asks for. Other faults may come from values that are not known yet.
 Result<> check_node_allows(const ClientContext& context, const TaskInput& task) {
   if (!task.is_container()) return {};
@@ -71,7 +47,7 @@ io::Task<void> DownloadsAhead::run(std::shared_ptr<Download> download) {
 
   const std::string key = staging_key_of_instance(*download->alloc);
   Result<> done;
-  for (const TaskInput& task : tasks_of_other_node(parts_.context, download->alloc)) {
+  for (const TaskInput& task : tasks_before_start(parts_.context, download->alloc)) {
     done = check_node_allows(parts_.context, task);
     if (done.ok()) done = co_await download_early(parts_, task, key, ignore_progress, download->stop.get_token());
     if (done.ok()) continue;

@@ -88,6 +88,30 @@ std::vector<TaskInput> future_tasks(const ClientContext& context, const AllocRun
   return tasks;
 }
 
+// The scheduler's rules judge a task whose driver the node lacks.
+std::vector<TaskInput> tasks_before_start(const ClientContext& context,
+                                          const std::shared_ptr<const schema::Allocation>& alloc) {
+  const schema::TaskGroup* group = group_of(*alloc);
+  if (group == nullptr) return {};
+
+  const auto directory =
+      std::make_shared<const AllocDir>(AllocDir::unbuilt(context.alloc_root, context.alloc_root_path, alloc->id()));
+  std::vector<TaskInput> tasks;
+  for (const schema::Task& task : group->tasks()) {
+    const auto driver = context.drivers.find(task.driver());
+    if (driver == context.drivers.end()) continue;
+
+    tasks.push_back({.alloc = alloc,
+                     .task = {alloc, &task},
+                     .node = context.node,
+                     .directory = directory,
+                     .host_env = context.host_env,
+                     .region = context.region,
+                     .driver = driver->second->capabilities()});
+  }
+  return tasks;
+}
+
 io::Task<Result<>> download_early(DownloadParts parts, TaskInput task, std::string staging_key,
                                   std::function<void(std::string)> progress, std::stop_token stop) {
   const ClientContext& context = parts.context;

@@ -17,6 +17,10 @@ struct DownloadParts {
 // Returns the tasks of the job's version `next`, as far as the allocation that it will replace can tell.
 std::vector<TaskInput> future_tasks(const ClientContext& context, const AllocRunner& running, schema::Job next);
 
+// Returns the tasks of an allocation that has no runner on this node.
+std::vector<TaskInput> tasks_before_start(const ClientContext& context,
+                                          const std::shared_ptr<const schema::Allocation>& alloc);
+
 // Brings the task's image and artifacts to the node. It leaves out what only the new allocation can name. The
 // artifacts are staged under `staging_key`, by which that allocation looks for them.
 io::Task<Result<>> download_early(DownloadParts parts, TaskInput task, std::string staging_key,

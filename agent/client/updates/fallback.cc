@@ -2,6 +2,7 @@
 
 #include <format>
 
+#include "agent/model/updates/protocol.h"
 #include "agent/schema/alloc.pb.h"
 
 namespace steppe::client {
@@ -22,9 +23,7 @@ AllocRunner* reserve_of(const AllocRunner& doubted, const AllocRunners& allocs) 
     if (!same_instance(other, own)) continue;
     if (other.create_index() > own.create_index()) return nullptr;
 
-    // One outside a deployment gets no verdict.
-    const bool worked = runner->healthy().value_or(other.deployment_id().empty());
-    if (!worked || other.job().version() >= own.job().version()) continue;
+    if (!has_worked(*runner) || other.job().version() >= own.job().version()) continue;
     if (reserve == nullptr || other.create_index() > reserve->alloc().create_index()) reserve = runner.get();
   }
   return reserve;
@@ -32,9 +31,14 @@ AllocRunner* reserve_of(const AllocRunner& doubted, const AllocRunners& allocs) 
 
 }  // namespace
 
+bool has_worked(const AllocRunner& runner) {
+  return runner.healthy().value_or(!model::expects_verdict(runner.alloc()));
+}
+
 bool allows_fallback(const schema::Allocation& alloc) {
   const schema::TaskGroup* group = group_of(alloc);
-  if (group == nullptr || !group->update().auto_revert() || alloc.deployment_id().empty()) return false;
+  if (group == nullptr || !model::expects_verdict(alloc)) return false;
+  if (!group->update().auto_revert() && !alloc.update_order().judged_alone()) return false;
   // A sticky disk has gone to the new allocation, so the old one would start without its data.
   if (group->ephemeral_disk().sticky() || group->ephemeral_disk().migrate()) return false;
   if (!group->has_disconnect()) return true;

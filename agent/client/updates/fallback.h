@@ -4,13 +4,16 @@
 
 #include "agent/client/alloc/alloc_runner.h"
 
-// Under auto_revert, an edge node without servers goes back from a version that has not become healthy. The allocation
-// of the version before runs again, until the servers are heard and decide.
+// An edge node without servers goes back from a version that has not become healthy, under auto_revert or if it has its
+// own verdict. The allocation of the version before runs again, until the servers are heard and decide.
 namespace steppe::client {
 
 using AllocRunners = std::map<std::string, std::unique_ptr<AllocRunner>, std::less<>>;
 
-// Whether the job lets a node do that: it reverts, and nothing replaces the allocation elsewhere.
+// One that gets no verdict is taken to have worked.
+bool has_worked(const AllocRunner& runner);
+
+// Whether the job lets a node do that, and nothing replaces the allocation elsewhere.
 bool allows_fallback(const schema::Allocation& alloc);
 
 // Returns the ids of the allocations that must not be collected, since the node may go back to them.

@@ -1,234 +1,114 @@
 #include "agent/client/updates/node_updates.h"
 
-#include <format>
+#include <algorithm>
 
-#include "agent/client/link/server_link.h"
-#include "agent/client/updates/download_tries.h"
-#include "agent/client/updates/update_lock.h"
+#include "agent/client/task_hooks/artifact_hook.h"
 #include "agent/client/updates/way_back.h"
 #include "agent/fetch/kept_artifacts.h"
 #include "agent/fetch/staged_artifacts.h"
-#include "agent/model/edge.h"
-#include "agent/model/update_kind.h"
-#include "agent/schema/node.pb.h"
-#include "init/base/text.h"
-#include "init/io/backoff.h"
+#include "agent/model/alloc_status.h"
+#include "agent/model/updates/protocol.h"
+#include "agent/model/updates/verdict_policy.h"
 
 namespace steppe::client {
-namespace {
-
-constexpr io::Backoff::Steps kDownloadRetry{std::chrono::seconds(2), std::chrono::seconds(30)};
-// A job without deployments still wants its version after the download has failed for good.
-constexpr io::Backoff::Steps kFailedDownloadRetry{std::chrono::seconds(30), std::chrono::minutes(30)};
-constexpr Duration kNextJobLimit = std::chrono::seconds(30), kNextJobPause = std::chrono::seconds(3);
-constexpr Duration kLockLook = std::chrono::milliseconds(200);
-// The node keeps the lock this long for the servers' order to stop. Then the task may have it again.
-constexpr Duration kLockHold = std::chrono::seconds(10);
-constexpr size_t kLongestUpdateReport = 1000;
-
-Error update_is_off() { return {Code::kCancelled, "the update is off"}; }
-
-std::string download_failure_text(uint64_t version, const Error& error) {
-  return std::format("Version {} was not downloaded{}: {}", version,
-                     is_disk_full(error) ? ", as the disk has no room for both versions" : "", error.message());
-}
-
-}  // namespace
 
 void NodeUpdates::deliver(AllocRunner& runner, std::unique_ptr<schema::Allocation> alloc) {
   const std::string id = alloc->id();
-  const std::optional<uint64_t> asked = model::asked_version(*alloc);
-  const auto found = preparations_.find(id);
-  const std::shared_ptr<Preparation> before = found == preparations_.end() ? nullptr : found->second;
-
-  const bool replaced = alloc->desired_status() != "run" && alloc->desired_description() == model::kStoppedForUpdate;
-  const bool defers = replaced && runner.desired_to_run() && model::honours_update_locks(*parts_.context.node);
+  const bool defers = model::stop_waits(*alloc) && runner.desired_to_run() && !runner.finished() &&
+                      model::updates_carefully(*parts_.context.node, runner.alloc().job());
+  const bool is_stopping = !runner.desired_to_run();
   if (!defers) runner.update(std::exchange(alloc, nullptr));
 
-  const bool prepares = runner.desired_to_run() && asked > runner.alloc().job().version();
-  if (!defers && prepares && before != nullptr && before->report.version == asked) return changed_(id);
+  const schema::Allocation& own = runner.alloc();
+  if (!defers && (!runner.desired_to_run() || !model::ordered_version(own, own.job().version()))) {
+    // One that stops keeps the lock until its tasks have ended.
+    if (!is_stopping) end_preparation(id);
+    return;
+  }
 
-  forget(id);
-  if (before != nullptr) changed_(id);
-  if (!defers && !prepares) return;
+  std::shared_ptr<Preparation>& preparation = preparations_[id];
+  // A node that goes back without servers revives an allocation that it has stopped.
+  if (preparation != nullptr && preparation->has_stopped_runner()) std::exchange(preparation, nullptr)->end();
+  if (preparation == nullptr) {
+    Preparation::Owner owner{[this, id] { owner_.changed(id); }, [this] { admit_successors(); }};
+    preparation = std::make_shared<Preparation>(parts_, runner, std::move(owner));
+    scope_.spawn(run(preparation));
+  }
+  preparation->defer(std::move(alloc));
+  owner_.changed(id);  // Servers that were restored have forgotten the report.
+}
 
-  const auto work = std::make_shared<Preparation>(
-      Preparation{.runner = runner, .report = {asked.value_or(0)}, .deferred_stop = std::move(alloc)});
-  if (before != nullptr && defers) work->lock = std::move(before->lock);
-  preparations_[id] = work;
-  scope_.spawn(prepare(work));
+io::Task<void> NodeUpdates::run(std::shared_ptr<Preparation> preparation) const {
+  const std::stop_callback with_client(scope_.token(), [&preparation] { preparation->end(); });
+  co_await preparation->run();
+}
+
+// The allocations of a renamed group name no predecessor, or one that has never started.
+bool NodeUpdates::waits_for(const schema::Allocation& successor, const Preparation& preparation) const {
+  const schema::Allocation* old = preparation.deferred_stop();
+  if (old == nullptr || old->namespace_() != successor.namespace_() || old->job_id() != successor.job_id())
+    return false;
+  if (old->name() == successor.name()) return true;
+
+  const auto has_started = [](const auto& task) { return task->snapshot().attempt > 0; };
+  const auto previous = allocs_.find(successor.previous_allocation());
+  return old->stop_cause() == schema::STOP_GROUP_REMOVED &&
+         (previous == allocs_.end() || std::ranges::none_of(previous->second->tasks(), has_started));
+}
+
+bool NodeUpdates::is_held_back(const schema::Allocation& successor) const {
+  return !model::terminal(successor) &&
+         std::ranges::any_of(preparations_, [&](const auto& entry) { return waits_for(successor, *entry.second); });
+}
+
+std::unique_ptr<schema::Allocation> NodeUpdates::hold_if_successor(std::unique_ptr<schema::Allocation> alloc) {
+  if (const auto known = successors_.extract(alloc->id()); known && !alloc->has_job())
+    *alloc->mutable_job() = known.mapped()->job();
+  if (!is_held_back(*alloc)) return alloc;
+
+  const std::string id = alloc->id();
+  successors_[id] = std::move(alloc);
+  return nullptr;
+}
+
+void NodeUpdates::follow_servers(const std::set<std::string>& listed) {
+  std::erase_if(successors_, [&](const auto& entry) { return !listed.contains(entry.first); });
+  admit_successors();
+
+  for (const auto& [id, preparation] : preparations_) {
+    Successors own;
+    for (const auto& [successor_id, successor] : successors_) {
+      if (waits_for(*successor, *preparation)) own.push_back(successor);
+    }
+    preparation->follow_servers(std::move(own));
+  }
+}
+
+void NodeUpdates::admit_successors() {
+  for (const auto& [id, successor] : std::map(successors_)) {
+    if (is_held_back(*successor)) continue;
+    successors_.erase(id);
+    owner_.admit(std::make_unique<schema::Allocation>(*successor));
+  }
+}
+
+void NodeUpdates::end_preparation(const std::string& alloc_id) {
+  const auto ended = preparations_.extract(alloc_id);
+  if (!ended) return;
+
+  ended.mapped()->end();
+  owner_.changed(alloc_id);
 }
 
 void NodeUpdates::forget(const std::string& alloc_id) {
-  if (auto ended = preparations_.extract(alloc_id)) ended.mapped()->stop.request_stop();
+  end_preparation(alloc_id);
+  admit_successors();
 }
 
 void NodeUpdates::describe(schema::Allocation& status) const {
   const auto found = preparations_.find(status.id());
-  if (found != preparations_.end() && !found->second->report.message.empty())
-    model::add_update_report(found->second->report, status);
-}
-
-void NodeUpdates::report(Preparation& work, Stage stage, std::string message) const {
-  if (work.stop.stop_requested()) return;
-
-  for (const auto& task : work.runner.tasks()) message = task->secrets().removed_from(message);
-  message = to_utf8(message.substr(0, kLongestUpdateReport));
-  if (stage == work.report.stage && message == work.report.message) return;
-
-  work.report = {work.report.version, stage, std::move(message), parts_.context.loop.wall(),
-                 stage == Stage::kDownloading && !work.last_failure.empty()};
-  changed_(work.runner.alloc().id());
-}
-
-void NodeUpdates::report_trouble(Preparation& work, Stage stage, std::string message) const {
-  if (work.stop.stop_requested()) return;
-
-  // The report's text has no secrets.
-  report(work, stage, std::move(message));
-  parts_.context.logger.warn("an update is held up",
-                             {{"alloc_id", work.runner.alloc().id()}, {"why", work.report.message}});
-}
-
-// Succeeds only if the runner is still there afterwards.
-io::Task<Result<>> NodeUpdates::pause(const Preparation& work, Duration time) const {
-  (void)co_await io::sleep_for(parts_.context.loop, time, work.stop.get_token());
-  if (work.stop.stop_requested()) co_return update_is_off();
-  co_return Result<>();
-}
-
-io::Task<void> NodeUpdates::prepare(std::shared_ptr<Preparation> work) {
-  const std::stop_callback with_client(scope_.token(), [&work] { work->stop.request_stop(); });
-  while (!work->stop.stop_requested() && work->runner.recovering()) (void)co_await pause(*work, kLockLook);
-  if (work->stop.stop_requested()) co_return;
-
-  // Each of these fails only when the update is off, or has failed for good.
-  if (work->deferred_stop != nullptr) {
-    (void)co_await stop_under_lock(*work);
-  } else if (const Result<> downloaded = co_await download(*work); downloaded.ok()) {
-    (void)co_await announce_ready(*work);
-  }
-  work->lock = {};
-}
-
-// Gives nothing if the servers are too old to say.
-io::Task<Result<std::optional<schema::Job>>> NodeUpdates::fetch_next_job(Preparation& work) const {
-  const ClientContext& context = parts_.context;
-  for (int failures = 0; !work.stop.stop_requested(); ++failures) {
-    const io::Deadline deadline = io::Deadline::in(context.loop, kNextJobLimit, work.stop.get_token());
-    const Result<std::string> encoded = co_await context.servers->next_job(
-        context.node->id(), context.node->secret_id(), work.runner.alloc().id(), deadline);
-    if (work.stop.stop_requested()) break;
-    if (!encoded.ok() && encoded.error().code() == Code::kUnsupported) co_return std::optional<schema::Job>();
-
-    if (encoded.ok()) {
-      schema::Job job;
-      if (!job.ParseFromString(*encoded) || job.version() != work.report.version) break;
-      co_return std::optional(std::move(job));
-    }
-
-    if (failures == 0 && work.report.stage != Stage::kFailed) {
-      const std::string text =
-          std::format("Version {}: waiting for the servers: {}", work.report.version, encoded.error().message());
-      report_trouble(work, Stage::kDownloading, text);
-    }
-    (void)co_await pause(work, kNextJobPause);
-  }
-  co_return update_is_off();
-}
-
-io::Task<Result<>> NodeUpdates::download_once(Preparation& work, schema::Job next) const {
-  const auto progress = [&](const std::string& text) {
-    if (work.report.stage == Stage::kFailed) return;
-    const std::string earlier = work.last_failure.empty() ? "" : ". The last try failed: " + work.last_failure;
-    report(work, Stage::kDownloading, std::format("Version {}: {}{}", work.report.version, text, earlier));
-  };
-  if (work.last_failure.empty()) progress("downloading, while this version keeps running");
-
-  const std::string id = work.runner.alloc().id();
-  for (TaskInput& task : future_tasks(parts_.context, work.runner, std::move(next)))
-    STEPPE_CO_TRY_VOID(co_await download_early(parts_, std::move(task), id, progress, work.stop.get_token()));
-  co_return Result<>();
-}
-
-// If the servers do not answer right after a failure, the node's own link is to blame, and the count starts again.
-io::Task<Result<>> NodeUpdates::download(Preparation& work) const {
-  io::Loop& loop = parts_.context.loop;
-  STEPPE_CO_TRY(std::optional<schema::Job> next, co_await fetch_next_job(work));
-  const schema::TaskGroup* group = next ? model::find_group(*next, work.runner.alloc().task_group()) : nullptr;
-  if (group == nullptr) co_return Result<>();
-
-  DownloadTries tries(group->update());
-  io::Backoff soon(loop, parts_.context.rng, kDownloadRetry), seldom(loop, parts_.context.rng, kFailedDownloadRetry);
-  while (next) {
-    const Result<> done = co_await download_once(work, *next);
-    if (done.ok()) break;
-
-    const MonoTime failed_at = loop.now();
-    work.last_failure = done.error().message();
-    STEPPE_CO_TRY(next, co_await fetch_next_job(work));
-    if (loop.now() - failed_at >= kNextJobPause) {
-      tries.reset();
-      soon.reset();
-    }
-
-    const std::optional<Duration> left = tries.count_failure(done.error(), loop.now());
-    if (left) {
-      report_trouble(work, Stage::kDownloading,
-                     std::format("Version {} is not downloaded yet, and the node keeps trying for up to {}: {}",
-                                 work.report.version, format_duration(tries.patience()), work.last_failure));
-    } else {
-      report_trouble(work, Stage::kFailed, download_failure_text(work.report.version, done.error()));
-    }
-    // The report stays, and the owner's next `job run` makes a new version.
-    if (tries.is_futile()) co_return done;
-
-    STEPPE_CO_TRY_VOID(co_await pause(work, left ? std::min(*left, soon.next()) : seldom.next()));
-    // The deployment may have failed meanwhile.
-    STEPPE_CO_TRY(next, co_await fetch_next_job(work));
-  }
-  co_return Result<>();
-}
-
-io::Task<Result<>> NodeUpdates::await_lock(Preparation& work) const {
-  if (work.stop.stop_requested()) co_return update_is_off();
-
-  while (!work.lock && work.runner.has_directory() && model::honours_update_locks(*parts_.context.node)) {
-    // Only the servers order the stop, so the task keeps its lock while they are out of reach.
-    if (work.deferred_stop == nullptr && parts_.context.without_servers()) {
-      STEPPE_CO_TRY_VOID(co_await pause(work, kLockLook));
-      continue;
-    }
-
-    Result<kernel::Fd> lock = take_update_lock(work.runner.directory().root());
-    if (lock.ok()) {
-      work.lock = *std::move(lock);
-      break;
-    }
-
-    if (work.report.stage != Stage::kLocked) {
-      report(work, Stage::kLocked,
-             std::format("The update waits: {}. To override it: steppe node meta apply -node-id {:.8} {}=true",
-                         lock.error().message(), parts_.context.node->id(), model::kIgnoreLocksMeta));
-    }
-    STEPPE_CO_TRY_VOID(co_await pause(work, kLockLook));
-  }
-  co_return Result<>();
-}
-
-io::Task<Result<>> NodeUpdates::announce_ready(Preparation& work) const {
-  STEPPE_CO_TRY_VOID(co_await await_lock(work));
-  report(work, Stage::kReady, std::format("Version {} is ready to start", work.report.version));
-  co_return co_await pause(work, kLockHold);
-}
-
-io::Task<Result<>> NodeUpdates::stop_under_lock(Preparation& work) const {
-  STEPPE_CO_TRY_VOID(co_await await_lock(work));
-  report(work, Stage::kReady, "");
-  work.runner.update(std::move(work.deferred_stop));
-
-  while (!work.runner.finished()) STEPPE_CO_TRY_VOID(co_await pause(work, kLockLook));
-  co_return Result<>();
+  if (found == preparations_.end()) return;
+  if (const auto& report = found->second->report()) model::add_update_report(*report, status);
 }
 
 io::Task<void> NodeUpdates::sweep(double threshold) {
@@ -236,13 +116,18 @@ io::Task<void> NodeUpdates::sweep(double threshold) {
 
   const std::string& root = parts_.context.alloc_root_path;
   std::set<std::string> wanted = ahead_.staged();
+  const auto keep_for = [&](const schema::Allocation& alloc) {
+    for (const std::string& key : {alloc.previous_allocation(), staging_key_of_instance(alloc)})
+      wanted.insert(StagedArtifacts(root, key, alloc.job().version()).name());
+  };
+  for (const auto& [id, successor] : successors_) keep_for(*successor);
   for (const auto& [id, runner] : allocs_) {
     if (runner->finished()) continue;
 
     const schema::Allocation& alloc = runner->alloc();
-    const uint64_t version = alloc.job().version(), asked = model::asked_version(alloc).value_or(0);
-    if (asked > version) wanted.insert(StagedArtifacts(root, id, asked).name());
-    wanted.insert(StagedArtifacts(root, alloc.previous_allocation(), version).name());
+    keep_for(alloc);
+    if (const auto ordered = model::ordered_version(alloc, alloc.job().version()))
+      wanted.insert(StagedArtifacts(root, id, *ordered).name());
   }
 
   KeptArtifact::Instances instances;

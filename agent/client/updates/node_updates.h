@@ -1,24 +1,34 @@
 #pragma once
 
+#include <set>
+
 #include "agent/client/updates/downloads_ahead.h"
-#include "agent/client/updates/early_download.h"
 #include "agent/client/updates/fallback.h"
-#include "agent/model/next_version.h"
-#include "agent/schema/alloc.pb.h"
+#include "agent/client/updates/preparation.h"
 
 namespace steppe::client {
 
-// Prepares the versions that the scheduler asks this node's allocations for: it downloads what they need, waits for the
-// update lock, and reports each stage. Loop thread only.
+// The node's side of updates (agent/model/updates/protocol.h). It stands between the servers' list and the runners. A
+// stop that waits is kept from its runner, and the successors from becoming runners, so none of their deadlines runs
+// meanwhile. Neither is stored: the next agent fetches them again. Loop thread only.
 class NodeUpdates {
  public:
-  // `scope` is joined before this is destroyed. `changed` is called when describe() has news of an allocation.
-  NodeUpdates(DownloadParts parts, const AllocRunners& allocs, io::Scope& scope,
-              std::function<void(const std::string&)> changed)
-      : parts_(parts), allocs_(allocs), scope_(scope), changed_(std::move(changed)) {}
+  struct Owner {
+    std::function<void(const std::string&)> changed;  // describe() has news of this allocation
+    std::function<void(std::unique_ptr<schema::Allocation>)> admit;  // a successor may start
+  };
 
-  // Hands the servers' newer picture to its runner. A stop for an update waits for the update lock.
+  // `scope` is joined before this is destroyed.
+  NodeUpdates(DownloadParts parts, const AllocRunners& allocs, io::Scope& scope, Owner owner)
+      : parts_(parts), allocs_(allocs), scope_(scope), owner_(std::move(owner)) {}
+
+  // Hands the servers' newer picture to its runner, unless it is a stop that waits.
   void deliver(AllocRunner& runner, std::unique_ptr<schema::Allocation> alloc);
+  // Takes an allocation that has no runner if it must wait for a stop, and returns it otherwise. The pictures of those
+  // that have runners must be delivered first.
+  std::unique_ptr<schema::Allocation> hold_if_successor(std::unique_ptr<schema::Allocation> alloc);
+  // Acts on all that was delivered, once the node has the servers' whole list.
+  void follow_servers(const std::set<std::string>& listed);
   // Comes before the runner is destroyed.
   void forget(const std::string& alloc_id);
 
@@ -29,32 +39,18 @@ class NodeUpdates {
   DownloadsAhead& ahead() { return ahead_; }
 
  private:
-  using Stage = model::UpdateReport::Stage;
-  struct Preparation {
-    AllocRunner& runner;  // may be gone once `stop` is requested
-    model::UpdateReport report;
-    std::stop_source stop = {};
-    kernel::Fd lock = {};
-    std::unique_ptr<schema::Allocation> deferred_stop = {};
-    std::string last_failure = {};  // of a download
-  };
-
-  io::Task<void> prepare(std::shared_ptr<Preparation> work);
-  io::Task<Result<std::optional<schema::Job>>> fetch_next_job(Preparation& work) const;
-  io::Task<Result<>> download_once(Preparation& work, schema::Job next) const;
-  io::Task<Result<>> download(Preparation& work) const;
-  io::Task<Result<>> await_lock(Preparation& work) const;
-  io::Task<Result<>> announce_ready(Preparation& work) const;
-  io::Task<Result<>> stop_under_lock(Preparation& work) const;
-  io::Task<Result<>> pause(const Preparation& work, Duration time) const;
-  void report(Preparation& work, Stage stage, std::string message) const;
-  void report_trouble(Preparation& work, Stage stage, std::string message) const;
+  bool waits_for(const schema::Allocation& successor, const Preparation& preparation) const;
+  bool is_held_back(const schema::Allocation& successor) const;
+  void admit_successors();
+  void end_preparation(const std::string& alloc_id);
+  io::Task<void> run(std::shared_ptr<Preparation> preparation) const;
 
   const DownloadParts parts_;
   const AllocRunners& allocs_;
   io::Scope& scope_;
-  const std::function<void(const std::string&)> changed_;
+  const Owner owner_;
   std::map<std::string, std::shared_ptr<Preparation>> preparations_;  // by allocation
+  std::map<std::string, std::shared_ptr<const schema::Allocation>> successors_;  // by id
   DownloadsAhead ahead_{parts_, scope_};
 };
 

@@ -4,12 +4,6 @@
 #include "agent/schema/alloc.pb.h"
 
 namespace steppe::client {
-namespace {
-
-// One outside a deployment gets no verdict.
-bool has_worked(const AllocRunner& runner) { return runner.healthy().value_or(runner.alloc().deployment_id().empty()); }
-
-}  // namespace
 
 std::map<std::string, WayBack> ways_back(const AllocRunners& allocs) {
   std::map<std::string, WayBack> ways;

@@ -1,6 +1,7 @@
 # What is wrong in the cluster, derived from the state.
 steppe_room(agent/monitoring/conditions
-  ROOMS agent/model/hardware init/sys/health
+  ROOMS agent/fleets agent/model/updates agent/server/fleets
+        agent/model/hardware init/sys/health
         agent/model/disks agent/model/standby agent/http agent/lib/shell agent/server/keyring
         agent/state/edge
         agent/server/access

@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 
 #include "agent/os/rollout/rows.h"
 #include "agent/schema/nodes.pb.h"
+#include "agent/server/fleets/device_status.h"
 #include "agent/state/edge/edge_nodes.h"
 #include "agent/state/tables/tables.h"
 
@@ -13,24 +15,55 @@ namespace {
 
 constexpr Duration kLongestExcuse = std::chrono::years(50);
 
-void add_fleet_jobs(const state::Snapshot& snapshot, const endpoint::Identity& who, const state::NodeView& node,
-                    schema::FleetNode& out) {
-  std::map<std::pair<std::string_view, std::string_view>, uint64_t> oldest;
+using JobsOfNode = std::map<std::pair<std::string_view, std::string_view>, schema::FleetJob>;
+
+schema::FleetJob& entry_for(JobsOfNode& jobs, std::string_view space, std::string_view id) {
+  schema::FleetJob& shown = jobs[{space, id}];
+  shown.set_space(std::string(space));
+  shown.set_id(std::string(id));
+  return shown;
+}
+
+void add_running_jobs(const state::Snapshot& snapshot, const endpoint::Identity& who, const state::NodeView& node,
+                      JobsOfNode& jobs) {
   for (const state::AllocView& alloc : snapshot.allocs_by_node(node.id())) {
     if (alloc.client_terminal() || !who.allows(endpoint::Capability::kReadJob, alloc.ns())) continue;
 
-    uint64_t& version = oldest.try_emplace({alloc.ns(), alloc.job_id()}, UINT64_MAX).first->second;
-    version = std::min<uint64_t>(version, alloc.job().version());
+    schema::FleetJob& shown = entry_for(jobs, alloc.ns(), alloc.job_id());
+    const auto job = snapshot.job(alloc.ns(), alloc.job_id());
+    if (!shown.runs() || alloc.job().version() < shown.version()) shown.set_version(alloc.job().version());
+    shown.set_runs(true);
+    shown.set_latest(job ? job->version() : shown.version());
+    shown.set_target(shown.latest());
+  }
+}
+
+// A system job concerns a node also if it does not run there.
+void add_device_states(const state::Snapshot& snapshot, const endpoint::Identity& who,
+                       std::map<std::string, JobsOfNode>& by_node) {
+  std::set<JobsOfNode::key_type> running;
+  for (const auto& [node, jobs] : by_node) {
+    for (const auto& [name, job] : jobs) running.insert(name);
   }
 
-  for (const auto& [name, version] : oldest) {
-    const auto job = snapshot.job(name.first, name.second);
-    schema::FleetJob& shown = *out.add_jobs();
-    shown.set_space(std::string(name.first));
-    shown.set_id(std::string(name.second));
-    shown.set_version(version);
-    shown.set_latest(job ? job->version() : version);
-  }
+  snapshot.each_job({}, state::Order::kForward, [&](const state::JobView& job) {
+    const bool concerns_them = job.type() == state::JobType::kSystem ||
+                               (job.type() == state::JobType::kService && running.contains({job.ns(), job.id()}));
+    if (!concerns_them || job.stop() || !who.allows(endpoint::Capability::kReadJob, job.ns())) return true;
+
+    const schema::JobDevices all = server::describe_devices(snapshot, job);
+    for (const schema::JobDevice& device : all.devices()) {
+      const auto node = by_node.find(device.node_id());
+      if (node == by_node.end()) continue;
+
+      schema::FleetJob& shown = entry_for(node->second, job.ns(), job.id());
+      shown.set_latest(job.version());
+      shown.set_target(device.target());
+      shown.set_state(device.state());
+      shown.set_reason(device.reason());
+    }
+    return true;
+  });
 }
 
 void add_fleet_image(const state::Snapshot& snapshot, const std::vector<schema::Rollout>& newest_first,
@@ -69,6 +102,7 @@ std::optional<WallTime> absence_excused_until(const state::NodeView& node) {
 void describe_fleet(const state::Snapshot& snapshot, const endpoint::Identity& who, schema::FleetReply& reply) {
   const std::vector<schema::Rollout> rollouts = rollout::stored_rollouts(snapshot);
   reply.clear_nodes();
+  std::map<std::string, JobsOfNode> jobs;  // by node id
   snapshot.each_node({}, state::Order::kForward, [&](const state::NodeView& node) {
     if (!state::is_edge(node)) return true;
 
@@ -77,9 +111,15 @@ void describe_fleet(const state::Snapshot& snapshot, const endpoint::Identity& w
     out.set_offline_since(offline_since(node).value_or(WallTime()).unix_ns);
     out.set_agent_version(std::string(state::node_attribute(node, "steppe.version")));
     add_fleet_image(snapshot, rollouts, out);
-    add_fleet_jobs(snapshot, who, node, out);
+    add_running_jobs(snapshot, who, node, jobs[out.id()]);
     return true;
   });
+  if (jobs.empty()) return;
+
+  add_device_states(snapshot, who, jobs);
+  for (schema::FleetNode& node : *reply.mutable_nodes()) {
+    for (auto& [name, job] : jobs[node.id()]) *node.add_jobs() = std::move(job);
+  }
 }
 
 }  // namespace steppe::conditions

@@ -5,9 +5,10 @@
 #include <ranges>
 
 #include "agent/model/cron.h"
-#include "agent/model/next_version.h"
+#include "agent/model/updates/protocol.h"
 #include "agent/monitoring/conditions/backup_conditions.h"
 #include "agent/monitoring/conditions/check_diagnosis.h"
+#include "agent/monitoring/conditions/device_conditions.h"
 #include "agent/monitoring/conditions/home_conditions.h"
 #include "agent/monitoring/conditions/placement_diagnosis.h"
 #include "agent/monitoring/conditions/right_conditions.h"
@@ -18,6 +19,7 @@
 #include "agent/schema/plan.pb.h"
 #include "agent/server/restarts/restart_rules.h"
 #include "agent/server/services/service_rows.h"
+#include "agent/state/edge/edge_nodes.h"
 #include "agent/state/row_facts.h"
 #include "agent/state/tables/tables.h"
 
@@ -33,6 +35,7 @@ constexpr Duration kRollbackShownFor = std::chrono::hours(1);
 // Some reasons name a node or a volume, whose changes do not mark the job.
 constexpr Duration kUnplacedLook = std::chrono::seconds(15);
 constexpr int kSkipsThatCount = 3;
+constexpr size_t kLongestNames = 400;
 constexpr size_t kMostRunsExamined = 20, kMostEvalsExamined = 20;
 
 WallTime later_by(int64_t unix_ns, Duration duration) { return {unix_ns + duration.count()}; }
@@ -66,8 +69,11 @@ class JobExamination {
   std::set<AllocId> run() {
     for (const AllocView& alloc : allocs_) {
       if (!alloc.terminal()) examine_live(alloc);
+      else if (!alloc.client_terminal() && state::may_prepare_update(alloc))
+        examine_download(alloc.decode(state::WithJob::kNo));
     }
     examine_failed();
+    name_devices(examine_devices(snapshot_, job_, spec_, out_));
     add_services();
     examine_placement();
     examine_deployment();
@@ -84,7 +90,23 @@ class JobExamination {
   const std::optional<Diagnosis>& first_cause() const { return first_cause_; }
 
  private:
+  // A condition quotes one allocation, and stands for all of its kind.
+  void name_devices(bool is_fleet) {
+    for (const auto& [id, names] : devices_) {
+      schema::Condition& condition = out_.found.at(id).condition;
+      const bool names_its_node = condition.kind() == kDownloadFailing.name || condition.kind() == kUpdateLocked.name;
+      if (names_its_node ? names.size() == 1 : !is_fleet) continue;
+      *condition.mutable_cause() += std::format(" {}: {}.", names.size() == 1 ? "Device" : "Devices",
+                                                one_line(name_some({names.begin(), names.end()}), kLongestNames));
+    }
+  }
+
   Finding& add(const Kind& kind, std::string_view part, const Diagnosis& diagnosis) {
+    const Result<AllocId> id = AllocId::parse(diagnosis.alloc_id);
+    const auto alloc =
+        id.ok() && (&kind == &kTaskFailing || &kind == &kTaskWaiting) ? snapshot_.alloc(*id) : std::nullopt;
+    if (const auto node = alloc ? snapshot_.node(alloc->node_id()) : std::nullopt)
+      devices_[out_.id_of(kind, part)].emplace(node->name());
     if (!first_cause_) first_cause_ = diagnosis;
     return out_.add(kind, part, diagnosis);
   }
@@ -112,12 +134,24 @@ class JobExamination {
   }
 
   bool examine_download(const schema::Allocation& alloc) {
-    const std::optional<model::UpdateReport> report = model::update_report(alloc);
-    if (!report || !report->failing || report->version != job_.version()) return false;
+    const std::optional<schema::UpdateReport> report = model::update_report(alloc);
+    if (report && report->stage() == schema::UpdateReport::LOCKED) {
+      devices_[out_.id_of(kUpdateLocked, "")].insert(alloc.node_name());
+      out_.add(kUpdateLocked, "",
+               {std::format("an update waits on node {}: {}", alloc.node_name(), report->message()),
+                "make the task give its lock up. " + steps::job_devices({job_.ns(), job_.id()}) + " shows the nodes",
+                alloc.id()});
+      return true;
+    }
 
+    const bool is_asked = alloc.desired_status() != "run" || alloc.update_order().has_version() ||
+                          (report && report->version() == job_.version());
+    if (!report || report->trouble() == schema::UpdateReport::NONE || !is_asked) return false;
+
+    devices_[out_.id_of(kDownloadFailing, alloc.task_group())].insert(alloc.node_name());
     out_.add(kDownloadFailing, alloc.task_group(),
              {std::format("the update of group \"{}\" waits on node {}: {}", alloc.task_group(), alloc.node_name(),
-                          report->message),
+                          report->message()),
               "make the image or artifact available to the node, or go back with " +
                   steps::revert_job({job_.ns(), job_.id()}) + ". The old version runs meanwhile",
               alloc.id()});
@@ -409,6 +443,7 @@ class JobExamination {
 
   std::set<AllocId> suspects_;
   std::set<std::string> failing_allocs_;
+  std::map<std::string, std::set<std::string>> devices_;  // the names of nodes, by the id of a condition
   std::map<std::string, int64_t> serving_;  // running allocations with services, by group
   std::map<std::string, FailingService> failing_;  // by name
   std::optional<Diagnosis> first_cause_;

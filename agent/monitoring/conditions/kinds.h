@@ -47,6 +47,11 @@ inline constexpr Kind kStandbyOff{"standby-off", kInfo};
 inline constexpr Kind kFailoverFailed{"failover-failed", kCritical};
 inline constexpr Kind kRunsSkipped{"runs-skipped", kWarning, std::chrono::minutes(1)};
 inline constexpr Kind kDownloadFailing{"download-failing", kWarning, std::chrono::seconds(20)};
+inline constexpr Kind kDevicesLeftBehind{"devices-left-behind", kWarning};
+inline constexpr Kind kDevicesIdle{"devices-idle", kWarning, std::chrono::seconds(30)};
+inline constexpr Kind kVersionStopped{"version-stopped", kCritical, std::chrono::seconds(3)};
+inline constexpr Kind kUpdateWaits{"update-waits", kWarning, std::chrono::minutes(10)};
+inline constexpr Kind kUpdateLocked{"update-locked", kWarning, std::chrono::hours(24)};
 inline constexpr Kind kDeploymentFailed{"deployment-failed", kCritical};
 inline constexpr Kind kRunFailed{"run-failed", kCritical};
 inline constexpr Kind kRestartFailed{"restart-failed", kWarning};
@@ -88,18 +93,19 @@ inline constexpr Kind kContentMissing{"content-missing", kCritical};
 inline constexpr Kind kDataUnprotected{"data-unprotected", kWarning, std::chrono::minutes(15)};
 
 inline constexpr Kind kKinds[] = {
-    kServiceDown,         kCheckFailing,     kServiceStarting,     kPortUnpublished,  kItemMissing,
-    kTaskFailing,         kTaskWaiting,      kAccessDenied,        kCallDenied,       kUnplaced,
-    kTaskHeldBack,        kWaitsForHome,     kDataSplit,           kDataLost,         kDataMissing,
-    kDataNotShared,       kDataNotKept,      kHomesNotAwaited,     kStandbyStale,     kStandbyOff,
-    kFailoverFailed,      kRunsSkipped,      kDownloadFailing,     kDeploymentFailed, kRunFailed,
-    kRestartFailed,       kNodeDown,         kNodeDisconnected,    kNodeFull,         kVolumeFull,
-    kVolumeMoving,        kVolumeMoveFailed, kDiskFailing,         kDeviceUnhealthy,  kMachineCrashed,
-    kServerDown,          kQuorumAtRisk,     kServerLogDamaged,    kTwoServers,       kAgentRefused,
-    kProfileFailed,       kRolloutPaused,    kCertificateExpiring, kChannelFailing,   kLogsFailing,
-    kNotificationFailing, kBackupStale,      kBackupFailing,       kBackupsPaused,    kDataUnprotected,
-    kDriveWorn,           kDriveFailing,     kArrayDegraded,       kBondDegraded,     kMemoryErrors,
-    kMemoryFailing,       kOverheating,      kUndervoltage,        kConnectionsFull,  kPartitionDamaged,
-    kDiskBypassed,        kImagesNotPinned,  kContentMissing};
+    kServiceDown,         kCheckFailing,     kServiceStarting,     kPortUnpublished,   kItemMissing,
+    kTaskFailing,         kTaskWaiting,      kAccessDenied,        kCallDenied,        kUnplaced,
+    kTaskHeldBack,        kWaitsForHome,     kDataSplit,           kDataLost,          kDataMissing,
+    kDataNotShared,       kDataNotKept,      kHomesNotAwaited,     kStandbyStale,      kStandbyOff,
+    kFailoverFailed,      kRunsSkipped,      kDownloadFailing,     kDeploymentFailed,  kRunFailed,
+    kRestartFailed,       kNodeDown,         kNodeDisconnected,    kNodeFull,          kVolumeFull,
+    kVolumeMoving,        kVolumeMoveFailed, kDiskFailing,         kDeviceUnhealthy,   kMachineCrashed,
+    kServerDown,          kQuorumAtRisk,     kServerLogDamaged,    kTwoServers,        kAgentRefused,
+    kProfileFailed,       kRolloutPaused,    kCertificateExpiring, kChannelFailing,    kLogsFailing,
+    kNotificationFailing, kBackupStale,      kBackupFailing,       kBackupsPaused,     kDataUnprotected,
+    kDriveWorn,           kDriveFailing,     kArrayDegraded,       kBondDegraded,      kMemoryErrors,
+    kMemoryFailing,       kOverheating,      kUndervoltage,        kConnectionsFull,   kPartitionDamaged,
+    kDiskBypassed,        kImagesNotPinned,  kContentMissing,      kDevicesLeftBehind, kDevicesIdle,
+    kVersionStopped,      kUpdateWaits,      kUpdateLocked};
 
 }  // namespace steppe::conditions

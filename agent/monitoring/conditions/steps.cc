@@ -68,6 +68,8 @@ Advice task_errors(Named alloc, std::string_view task) {
 
 Advice job_status(Named job) { return CommandLine("job status").in(job.space).operand(job.id); }
 
+Advice job_devices(Named job) { return CommandLine("job devices").in(job.space).operand(job.id); }
+
 Advice list_nodes() { return CommandLine("node status"); }
 
 Advice node_details(std::string_view node_id) {
@@ -249,6 +251,14 @@ Advice dismiss_restart(Named job) {
       .in(job.space)
       .operand(job.id)
       .call(button("Dismiss", {"DELETE", job_path(job, "rolling-restart")}, "alloc-lifecycle"));
+}
+
+Advice make_ineligible(std::string_view node_id) {
+  return CommandLine("node eligibility -disable").operand(short_form(node_id));
+}
+
+Advice release_to_device(Named job, std::string_view node_id) {
+  return CommandLine("job release").in(job.space).option("-node", short_form(node_id)).operand(job.id);
 }
 
 Advice make_eligible(std::string_view node_id) {

@@ -1,5 +1,6 @@
 #include "agent/os/netboot/rows.h"
 
+#include "agent/fleets/selector.h"
 #include "agent/os/netboot/installed_machines.h"
 #include "agent/os/rollout/profile_rows.h"
 #include "agent/os/rollout/rows.h"
@@ -91,9 +92,9 @@ std::optional<Installation> installation_for(const state::Snapshot& snapshot, co
   for (const rollout::Layer& layer : rollout::target_layers(profiles)) {
     const schema::RolloutSpec& spec = layer.version->spec();
     const bool selected = spec.meta().empty() && spec.hardware().empty() &&
-                          rollout::one_matches(spec.node_pools(), pool) &&
-                          rollout::one_matches(spec.datacenters(), datacenter) &&
-                          rollout::one_matches(spec.node_classes(), identity.node_class());
+                          fleets::one_matches(spec.node_pools(), pool) &&
+                          fleets::one_matches(spec.datacenters(), datacenter) &&
+                          fleets::one_matches(spec.node_classes(), identity.node_class());
     if (!selected) continue;
 
     if (disk == nullptr && layer.version->has_install()) disk = &layer.version->install();

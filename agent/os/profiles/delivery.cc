@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "agent/fleets/selector.h"
 #include "agent/os/rollout/rows.h"
 #include "agent/state/tables/tables.h"
 
@@ -16,7 +17,7 @@ endpoint::Outcome<schema::ProfileFetchReply> leased_settings(const state::Snapsh
   const std::vector<schema::Profile> profiles = rollout::stored_profiles(snapshot);
   STEPPE_TRY(const Layers layers, layers_of(profiles, lease.profile().stamp()));
   for (const Layer& layer : layers) {
-    if (layer.version->has_secrets() && !rollout::one_matches(layer.version->spec().node_pools(), node.pool()))
+    if (layer.version->has_secrets() && !fleets::one_matches(layer.version->spec().node_pools(), node.pool()))
       return endpoint::Failure(409, Code::kUnavailable,
                                "this node is in no pool of the profile " + layer.profile->name());
   }

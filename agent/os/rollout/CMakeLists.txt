@@ -1,6 +1,7 @@
 # Images in the cluster, and their way over its machines (docs/rollouts.md).
 steppe_room(agent/os/rollout
-  ROOMS agent/state/edge
+  ROOMS agent/fleets
+        agent/state/edge
         agent/server/keyring agent/server/services agent/volumes
         init/base init/io init/upgrade init/upgrade/verify agent/schema agent/model agent/state agent/scheduler
         agent/endpoint agent/raft agent/os/images agent/server agent/server/core agent/server/membership agent/server/nodes

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
+#include "agent/fleets/selector.h"
 #include "agent/os/rollout/replaced_nodes.h"
 #include "agent/os/rollout/rows.h"
-#include "agent/os/rollout/selection.h"
 #include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 
@@ -46,24 +46,8 @@ void each_machine(const state::Snapshot& snapshot, const std::function<void(cons
   });
 }
 
-bool one_matches(const google::protobuf::RepeatedPtrField<std::string>& patterns, std::string_view text) {
-  return patterns.empty() ||
-         std::ranges::any_of(patterns, [&](const std::string& one) { return glob_match(one, text); });
-}
-
 bool selects(const schema::RolloutSpec& spec, const KnownMachine& machine) {
-  for (const auto& [key, pattern] : spec.meta()) {
-    const auto value = machine.meta.find(key);
-    if (value == machine.meta.end() || !glob_match(pattern, value->second)) return false;
-  }
-
-  const state::NodeView& node = machine.node;
-  const schema::MachineHardware& hardware = machine.report.hardware();
-  const auto of_hardware = [&](const std::string& text) { return one_matches(spec.hardware(), text); };
-  return one_matches(spec.node_pools(), node.pool()) && one_matches(spec.node_classes(), node.node_class()) &&
-         one_matches(spec.datacenters(), node.datacenter()) &&
-         (spec.hardware().empty() || of_hardware(hardware_class(hardware)) ||
-          std::ranges::any_of(hardware.pci(), of_hardware));
+  return fleets::matches(spec, machine.node, machine.meta, machine.report.hardware());
 }
 
 std::vector<KnownMachine> unreported_machines(const state::Snapshot& snapshot, const schema::RolloutSpec& spec) {

@@ -26,8 +26,6 @@ void each_machine(const state::Snapshot& snapshot, const std::function<void(cons
 // Returns the node that has registered last under each name.
 std::map<std::string_view, state::NodeView> newest_nodes(const state::Snapshot& snapshot);
 
-// An empty list matches everything.
-bool one_matches(const google::protobuf::RepeatedPtrField<std::string>& patterns, std::string_view text);
 bool selects(const schema::RolloutSpec& spec, const KnownMachine& machine);
 // Returns the selected machines that have joined, but have not yet said what they run. Their reports are empty.
 std::vector<KnownMachine> unreported_machines(const state::Snapshot& snapshot, const schema::RolloutSpec& spec);

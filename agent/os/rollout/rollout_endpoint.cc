@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/fleets/selector.h"
 #include "agent/os/rollout/forecast.h"
 #include "agent/os/rollout/machines.h"
 #include "agent/os/rollout/rows.h"
@@ -116,7 +117,7 @@ io::Task<Outcome<>> RolloutEndpoint::machines(const schema::EmptyRequest& reques
       machine.set_node_id(std::string(row.id()));
       machine.set_name(std::string(node->name()));
       machine.set_status(std::string(state::text(node->status())));
-      machine.set_hardware(hardware_class(report.hardware()));
+      machine.set_hardware(fleets::hardware_class(report.hardware()));
       *machine.mutable_report() = std::move(report);
     });
     return std::max(snapshot.item_index(tables::kMachines), snapshot.table_index(state::Table::kNodes));

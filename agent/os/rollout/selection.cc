@@ -5,6 +5,7 @@
 #include <map>
 #include <set>
 
+#include "agent/fleets/selector.h"
 #include "agent/model/update_kind.h"
 #include "agent/os/images/fit.h"
 #include "agent/os/rollout/profile_rows.h"
@@ -91,14 +92,6 @@ endpoint::Failure nobody_takes_it(const std::vector<schema::RolloutNode>& refusi
 
 }  // namespace
 
-std::string hardware_class(const schema::MachineHardware& hardware) {
-  uint32_t mark = 0;
-  for (const std::string& device : hardware.pci()) mark = crc32c(as_bytes(device), mark);
-  const std::string& model = hardware.product().empty() ? hardware.board() : hardware.product();
-  const std::string name(trim(hardware.vendor() + " " + model));
-  return (name.empty() ? "unknown" : name) + (hardware.pci().empty() ? "" : std::format(" #{:04x}", mark & 0xffff));
-}
-
 endpoint::Outcome<> check_the_check_job(const state::Snapshot& snapshot, const schema::RolloutSpec& spec) {
   if (spec.check_job().empty()) return {};
   const auto job = snapshot.job(spec.check_namespace(), spec.check_job());
@@ -117,7 +110,7 @@ schema::RolloutNode TurnMaker::turn_of(const KnownMachine& machine) {
   schema::RolloutNode row;
   row.set_node_id(machine.id);
   row.set_name(std::string(machine.node.name()));
-  row.set_hardware(hardware_class(machine.report.hardware()));
+  row.set_hardware(fleets::hardware_class(machine.report.hardware()));
   if (const auto rack = machine.meta.find("rack"); rack != machine.meta.end()) row.set_rack(std::string(rack->second));
   row.set_from_version(machine.report.version());
   row.set_diskless(machine.report.diskless());

@@ -13,9 +13,6 @@
 
 namespace steppe::rollout {
 
-// Machines that are likely to fare alike with an image: maker, model, and a mark of their PCI devices.
-std::string hardware_class(const schema::MachineHardware& hardware);
-
 // A rollout as it would begin, without id and times.
 struct Selection {
   schema::Rollout rollout;

@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/fetch/registry/reference.h"
+#include "agent/fleets/fleet.h"
 #include "agent/lib/content_names/content_names.h"
 #include "agent/model/image_pins.h"
 #include "agent/schema/backups.pb.h"
@@ -31,6 +32,9 @@ std::set<std::string> names_in_all_versions(const state::Snapshot& snapshot, std
     versions.insert(version.version());
     std::ranges::move(names_in(version.decode()), std::inserter(names, names.end()));
   }
+
+  for (const schema::Job& kept : tables::kDeviceVersions.list(snapshot, fleets::job_prefix(space, job_id)))
+    std::ranges::move(names_in(kept), std::inserter(names, names.end()));
 
   // A device that was away may run a version that is no longer kept.
   for (const state::AllocView& alloc : snapshot.allocs_by_job(space, job_id, state::Incarnation::kCurrent)) {

@@ -42,7 +42,7 @@ void judge_alloc(const DeploymentLook& look, const schema::Allocation& alloc, De
     const bool waits = alloc.deployment_status().canary() && !unhealthy(alloc) && !group->second.promoted();
     if (verdict.act == Act::kNone && !waits) verdict.act = Act::kEvaluate;
   }
-  if (!unhealthy(alloc)) return;
+  if (!unhealthy(alloc) || look.devices_decide) return;
   const schema::DeploymentState& state = group->second;
   if (state.progress_deadline() == 0) {
     fail(verdict, kDeploymentFailedAllocs, state.auto_revert());

@@ -52,6 +52,7 @@ struct DeploymentLook {
   const ProgressClock* progress = nullptr;
   MonoTime now;
   WallTime wall;
+  bool devices_decide = false;                    // an unhealthy alloc neither fails it nor is replaced by it
 };
 
 struct DeploymentVerdict {

@@ -12,9 +12,12 @@ struct DeploymentWaits {
   bool excused = false;
   std::string failure;  // describes a download that has failed for good
   bool rollback = false;
+  bool devices_decide = false;  // The duty "fleets" judges the failures.
 };
 
-DeploymentWaits deployment_waits(const state::Snapshot& snapshot, const schema::Deployment& deployment);
+// `job` is the version that is being deployed.
+DeploymentWaits deployment_waits(const state::Snapshot& snapshot, const schema::Deployment& deployment,
+                                 const schema::Job& job);
 
 // Whether the job's version was given up before its nodes had downloaded it. Nodes and deployments try a version once,
 // so submitting the same job then makes a new version.

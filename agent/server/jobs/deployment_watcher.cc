@@ -2,13 +2,17 @@
 
 #include <utility>
 
+#include "agent/fleets/fleet.h"
 #include "agent/model/pinned_image.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/log.pb.h"
 #include "agent/schema/plan.pb.h"
 #include "agent/server/core/duty_list.h"
+#include "agent/server/core/item_batch.h"
 #include "agent/server/jobs/deployment_waits.h"
+#include "agent/state/job_key.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::server {
 
@@ -18,25 +22,87 @@ using Act = DeploymentVerdict::Act;
 
 namespace {
 
-// Changes within this share one look: a rolling update reports its allocs one by one.
-
 // A version of a system job that fails on its late nodes is none to go back to.
-io::Task<Outcome<>> revoke_stability(Core& core, DeploymentId id) {
-  schema::LogJobStability command;
+io::Task<Outcome<>> revoke_stability_of(Core& core, DeploymentId id) {
+  const Snapshot snapshot = core.store.snapshot();
+  const auto view = snapshot.deployment(id);
+  const auto job = view && view->active() ? snapshot.job(view->ns(), view->job_id()) : std::nullopt;
+  if (!job || job->type() != state::JobType::kSystem || job->version() != view->job_version() || !job->stable()) co_return Outcome<>();
+  co_return co_await revoke_stability(core, std::string(job->ns()), std::string(job->id()), job->version());
+}
+
+// A fleet goes by its own record of stopped versions, and not by its deployments.
+io::Task<Outcome<>> stop_for_fleet(Core& core, DeploymentId id, std::string_view why, bool rollback) {
+  ItemBatch batch;
   {
     const Snapshot snapshot = core.store.snapshot();
     const auto view = snapshot.deployment(id);
     const auto job = view && view->active() ? snapshot.job(view->ns(), view->job_id()) : std::nullopt;
-    if (!job || job->type() != state::JobType::kSystem || job->version() != view->job_version() || !job->decode().stable()) co_return Outcome<>();
-    command.set_namespace_(std::string(job->ns()));
-    command.set_job_id(std::string(job->id()));
-    command.set_job_version(job->version());
+    const schema::Job spec = job ? job->decode() : schema::Job();
+    const std::optional<fleets::Fleet> fleet = fleets::Fleet::of(snapshot, spec);
+    if (!fleet || fleet->stopped(view->job_version()) != nullptr) co_return Outcome<>();
+
+    schema::JobReleases releases = fleet->releases();
+    schema::StoppedVersion& stopped = *releases.add_stopped();
+    stopped.set_version(view->job_version());
+    stopped.set_reason(std::string(why));
+    stopped.set_revert(rollback);
+    const std::string key = state::job_key(job->ns(), job->id());
+    batch.put(tables::kJobReleases, key, releases).if_index(tables::kJobReleases.row_index(snapshot, key));
   }
+  STEPPE_CO_TRY_VOID(co_await batch.commit(core));
+  co_return Outcome<>();
+}
+
+struct Reversion {
+  std::string description;
+  std::optional<schema::Job> job;  // to register
+  uint64_t version = 0;
+};
+
+Reversion reversion_of(Core& core, const Snapshot& snapshot, const state::JobView& job, std::string_view why) {
+  std::vector<schema::Job> versions;
+  for (const state::JobVersionView& version : snapshot.job_versions(job.ns(), job.id())) versions.push_back(version.decode());
+  const Rollback chosen = choose_rollback(why, job.decode(), versions);
+  if (chosen.job == nullptr) return {chosen.description};
+
+  schema::Job reverted = *chosen.job;
+  model::pin_former_images(job.decode(), reverted);
+  reverted.set_stable(false);
+  reverted.clear_version_tag();
+  reverted.set_submit_time(core.loop.wall().unix_ns);
+  return {chosen.description, std::move(reverted), chosen.job->version()};
+}
+
+}  // namespace
+
+io::Task<Outcome<>> revoke_stability(Core& core, std::string space, std::string job_id, uint64_t version) {
+  schema::LogJobStability command;
+  command.set_namespace_(std::move(space));
+  command.set_job_id(std::move(job_id));
+  command.set_job_version(version);
   STEPPE_CO_TRY_VOID(co_await core.commands.propose(schema::LOG_JOB_STABILITY, command));
   co_return Outcome<>();
 }
 
-}  // namespace
+io::Task<Outcome<>> revert_to_stable(Core& core, std::string space, std::string job_id, uint64_t version) {
+  schema::LogJobRegister command;
+  {
+    const Snapshot snapshot = core.store.snapshot();
+    const auto job = snapshot.job(space, job_id);
+    if (!job || job->version() != version) co_return Outcome<>();
+    Reversion reversion = reversion_of(core, snapshot, *job, "a version has failed on its devices");
+    if (!reversion.job) co_return Outcome<>();
+
+    core.log.info(reversion.description, {{"job", job_id}});
+    *command.mutable_job() = *std::move(reversion.job);
+    *command.mutable_eval() = new_eval(core, space, job_id, state::text(job->type()), job->priority(), "deployment-watcher");
+    command.set_expected_index(job->job_modify_index());
+  }
+  command.set_unix_ns(core.loop.wall().unix_ns);
+  STEPPE_CO_TRY_VOID(co_await core.commands.propose(schema::LOG_JOB_REGISTER, command));
+  co_return Outcome<>();
+}
 
 schema::Evaluation deployment_eval(Core& core, const schema::Deployment& deployment, const state::JobView& job) {
   const int64_t priority = deployment.eval_priority() > 0 ? deployment.eval_priority() : job.priority();
@@ -47,7 +113,8 @@ schema::Evaluation deployment_eval(Core& core, const schema::Deployment& deploym
 }
 
 io::Task<Outcome<FailedDeployment>> fail_deployment(Core& core, DeploymentId id, std::string_view why, bool rollback) {
-  if (rollback) STEPPE_CO_TRY_VOID(co_await revoke_stability(core, id));
+  if (rollback) STEPPE_CO_TRY_VOID(co_await revoke_stability_of(core, id));
+  STEPPE_CO_TRY_VOID(co_await stop_for_fleet(core, id, why, rollback));
   schema::LogDeploymentStatus command;
   FailedDeployment failed;
   {
@@ -58,17 +125,11 @@ io::Task<Outcome<FailedDeployment>> fail_deployment(Core& core, DeploymentId id,
     const auto job = snapshot.job(view->ns(), view->job_id());
     std::string description(why);
     if (rollback && job) {
-      std::vector<schema::Job> versions;
-      for (const state::JobVersionView& version : snapshot.job_versions(view->ns(), view->job_id())) versions.push_back(version.decode());
-      const Rollback chosen = choose_rollback(why, job->decode(), versions);
-      description = chosen.description;
-      if (chosen.job != nullptr) {
-        failed.reverted_to = chosen.job->version();
-        *command.mutable_job() = *chosen.job;
-        model::pin_former_images(job->decode(), *command.mutable_job());
-        command.mutable_job()->set_stable(false);
-        command.mutable_job()->clear_version_tag();
-        command.mutable_job()->set_submit_time(core.loop.wall().unix_ns);
+      Reversion reversion = reversion_of(core, snapshot, *job, why);
+      description = reversion.description;
+      if (reversion.job) {
+        failed.reverted_to = reversion.version;
+        *command.mutable_job() = *std::move(reversion.job);
       }
     }
     if (job) *command.mutable_eval() = deployment_eval(core, deployment, *job);
@@ -163,7 +224,7 @@ io::Task<void> DeploymentWatcher::look_at(DeploymentId id) {
     co_return;
   }
   Watched& watched = watched_[id];
-  const DeploymentWaits waits = deployment_waits(core_.store.snapshot(), picture->deployment);
+  const DeploymentWaits waits = deployment_waits(core_.store.snapshot(), picture->deployment, picture->job);
   if (std::exchange(watched.excused, waits.excused) || waits.excused) {
     watched.progress = {};
     watched.progress.look(picture->deployment, core_.loop.now());
@@ -173,7 +234,8 @@ io::Task<void> DeploymentWatcher::look_at(DeploymentId id) {
                       .seen_index = watched.seen_index,
                       .progress = &watched.progress,
                       .now = core_.loop.now(),
-                      .wall = core_.loop.wall()};
+                      .wall = core_.loop.wall(),
+                      .devices_decide = waits.devices_decide};
   for (const schema::Allocation& alloc : picture->allocs) look.allocs.push_back(&alloc);
   DeploymentVerdict verdict = judge_deployment(look);
   if (!waits.failure.empty()) verdict = {.act = Act::kFail, .description = waits.failure, .rollback = waits.rollback};

@@ -48,6 +48,10 @@ struct FailedDeployment {
 };
 io::Task<endpoint::Outcome<FailedDeployment>> fail_deployment(Core& core, DeploymentId id, std::string_view why, bool rollback);
 
+// Registers the newest stable version again, if `version` is still the job's newest and there is one that differs.
+io::Task<endpoint::Outcome<>> revert_to_stable(Core& core, std::string space, std::string job_id, uint64_t version);
+io::Task<endpoint::Outcome<>> revoke_stability(Core& core, std::string space, std::string job_id, uint64_t version);
+
 // The evaluation that a change of the deployment asks for.
 schema::Evaluation deployment_eval(Core& core, const schema::Deployment& deployment, const state::JobView& job);
 

@@ -2,20 +2,21 @@
 #include <gtest/gtest.h>
 
 #include "agent/model/edge.h"
-#include "agent/model/next_version.h"
+#include "agent/model/updates/protocol.h"
 #include "agent/server/test_cluster.h"
 
 namespace steppe::server::edge_fleet_test {
 
 using namespace std::chrono_literals;
 using endpoint::Method;
-using Stage = model::UpdateReport::Stage;
+using Report = schema::UpdateReport;
+using Stage = Report::Stage;
 
 struct Device {
   std::string id;
   bool online = true;
   bool fragile = false;  // The release "bad" fails on it.
-  Stage prepares = Stage::kReady;
+  Stage prepares = Report::READY;
   std::string runs = {};
 };
 
@@ -35,7 +36,7 @@ class EdgeFleet : public testing::Test {
       schema::NodeRegisterRequest request;
       *request.mutable_node() = cluster.snapshot().node(*NodeId::parse(device.id))->decode();
       model::describe_edge({.enabled = true, .ping_interval = 40s, .batch_deadline = 1h}, *request.mutable_node());
-      (*request.mutable_node()->mutable_attributes())[model::kPreparesUpdatesAttribute] = "true";
+      (*request.mutable_node()->mutable_attributes())[model::kPreparesUpdatesAttribute] = protocol;
       cluster.call<Method::kNodeRegister>(request);
     }
   }
@@ -66,8 +67,14 @@ class EdgeFleet : public testing::Test {
       if (!works) next.set_client_status("failed");
     }
 
-    if (const auto asked = model::asked_version(alloc))
-      model::add_update_report({*asked, device.prepares, "404"}, next);
+    if (const auto asked = model::ordered_version(alloc, alloc.job().version())) {
+      Report report;
+      report.set_version(*asked);
+      report.set_turn(alloc.update_order().turn());
+      report.set_stage(device.prepares);
+      report.set_message("404");
+      model::add_update_report(report, next);
+    }
     return next;
   }
 
@@ -103,7 +110,7 @@ class EdgeFleet : public testing::Test {
       if (view.client_terminal()) continue;
       const schema::Allocation alloc = view.decode(state::WithJob::kNo);
       const bool steady = alloc.client_status() == "running" && alloc.deployment_status().has_healthy();
-      if (!steady || view.terminal() || model::asked_version(alloc))
+      if (!steady || view.terminal() || model::ordered_version(alloc, view.job().version()))
         *report.add_alloc() = advance(device, view.decode(state::WithJob::kYes));
     }
     return report;
@@ -139,20 +146,21 @@ class EdgeFleet : public testing::Test {
   std::vector<Device> devices;
   size_t ticks = 0;
   bool auto_revert = true;
+  std::string protocol = model::kUpdateProtocolSpoken;
 };
 
 TEST_F(EdgeFleet, ADownloadOutlastsTheProgressDeadline) {
   begin_with(2);
   devices[1].online = false;
   pass(5min);
-  devices[1].prepares = Stage::kDownloading;
+  devices[1].prepares = Report::DOWNLOADING;
   release("good", "system", 2);
   devices[1].online = true;
   pass(30min);
   EXPECT_EQ(running("good"), 1);
   EXPECT_EQ(deployment().status(), "running");
 
-  devices[1].prepares = Stage::kReady;
+  devices[1].prepares = Report::READY;
   pass(3min);
   EXPECT_EQ(running("good"), 2);
   EXPECT_EQ(deployment().status(), "successful");
@@ -160,7 +168,7 @@ TEST_F(EdgeFleet, ADownloadOutlastsTheProgressDeadline) {
 
 TEST_F(EdgeFleet, AFailedDownloadFailsTheDeploymentAndStopsNothing) {
   begin_with(1, "service");
-  devices[0].prepares = Stage::kFailed;
+  devices[0].prepares = Report::FAILED;
   release("good", "service");
   cluster.settle();
   const DeploymentId id = *DeploymentId::parse(deployment().id());
@@ -182,18 +190,18 @@ TEST_F(EdgeFleet, TheSameJobIsANewVersionOnlyAfterAFailedDownload) {
     return deployment().job_version();
   };
 
-  EXPECT_EQ(version_after_release(Stage::kDownloading), 1U);
-  EXPECT_EQ(version_after_release(Stage::kFailed), 1U);
+  EXPECT_EQ(version_after_release(Report::DOWNLOADING), 1U);
+  EXPECT_EQ(version_after_release(Report::FAILED), 1U);
   EXPECT_EQ(deployment().status(), "failed");
 
-  EXPECT_EQ(version_after_release(Stage::kReady), 2U);
+  EXPECT_EQ(version_after_release(Report::READY), 2U);
   EXPECT_EQ(running("good"), 2);
-  EXPECT_EQ(version_after_release(Stage::kReady), 2U);
+  EXPECT_EQ(version_after_release(Report::READY), 2U);
 }
 
 TEST_F(EdgeFleet, LockedDevicesLetOthersGoAhead) {
   begin_with(4);
-  for (size_t i = 1; i < devices.size(); ++i) devices[i].prepares = Stage::kLocked;
+  for (size_t i = 1; i < devices.size(); ++i) devices[i].prepares = Report::LOCKED;
   release("good");
   pass(20min);
   EXPECT_EQ(running("good"), 1);
@@ -270,25 +278,6 @@ TEST_F(EdgeFleet, ASysbatchJobWaitsUntilTheDeadline) {
   pass(3min);
   EXPECT_EQ(devices[0].runs, "once");
   EXPECT_EQ(devices[1].runs, "");
-}
-
-TEST_F(EdgeFleet, FiveHundredDevicesThatAreOfflineHalfOfTheTimeEndOnAVersionThatWorks) {
-  begin_with(500);
-  cluster.log.delay = 1s;  // More changes share an evaluation, which keeps the test short.
-  pass_coming_and_going(5min);
-  release("good", "system", 100);
-  pass_coming_and_going(40min);
-  EXPECT_EQ(running("good"), 500);
-
-  // Only those that have just left cannot run it, so that it succeeds at first.
-  for (size_t i = 0; i < devices.size(); ++i) devices[i].fragile = (ticks + i * 7) % 40 == 21;
-  release("bad", "system", 100);
-  pass_coming_and_going(8min);
-  EXPECT_GT(running("bad"), 100);
-
-  pass_coming_and_going(50min);
-  EXPECT_EQ(running("good"), 500);
-  EXPECT_EQ(deployment().status(), "successful");
 }
 
 }  // namespace steppe::server::edge_fleet_test

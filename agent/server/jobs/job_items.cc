@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/fleets/fleet.h"
 #include "agent/model/update_kind.h"
 #include "agent/schema/api.pb.h"
 #include "agent/schema/job.pb.h"
@@ -95,7 +96,10 @@ std::optional<schema::Job> kept_version(const Snapshot& snapshot, const state::J
   if (const auto view = snapshot.job_version(job.ns(), job.id(), version)) return view->decode();
   const schema::JobTags tags = read_job_item(snapshot, tables::kJobTags, job);
   const schema::Job* tagged = find_version(tags, version);
-  return tagged == nullptr ? std::nullopt : std::optional(*tagged);
+  if (tagged != nullptr) return *tagged;
+
+  const auto of_device = tables::kDeviceVersions.find(snapshot, fleets::version_key(job.ns(), job.id(), version));
+  return of_device && of_device->create_index() == job.create_index() ? of_device : std::nullopt;
 }
 
 std::optional<schema::JobSubmission> job_source(const Snapshot& snapshot, std::string_view ns, std::string_view job_id,

@@ -35,7 +35,7 @@ void show_policies(schema::Job* job);
 
 // A job with a tagged version is no garbage.
 bool has_tags(const state::Snapshot& snapshot, const state::JobView& job);
-// One of the job's last versions, or an older one that a tag keeps.
+// One of the job's last versions, or an older one that a tag or a device keeps.
 std::optional<schema::Job> kept_version(const state::Snapshot& snapshot, const state::JobView& job, uint64_t version);
 // The file that a version came from. One that came without (a stop, a start, an automatic revert) has that of the
 // newest version before it with the same specification.

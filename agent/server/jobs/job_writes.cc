@@ -12,6 +12,7 @@
 #include "agent/model/implied_constraints.h"
 #include "agent/model/pinned_image.h"
 #include "agent/model/update_kind.h"
+#include "agent/model/updates/verdict_policy.h"
 #include "agent/model/validate.h"
 #include "agent/scheduler/home_rule.h"
 #include "agent/schema/job.pb.h"
@@ -135,6 +136,7 @@ model::JobLimits job_limits(const Core& core, const state::Snapshot& snapshot, c
 std::vector<std::string> check_places(const state::Snapshot& snapshot, const schema::Job& job) {
   std::vector<std::string> errors = check_in_namespace(snapshot, job);
   if (const Result<> standby = model::check_standby_policies(job); !standby.ok()) errors.push_back(standby.error().message());
+  if (const auto policy = model::parse_verdict_policy(job); !policy.ok()) errors.push_back(policy.error().message());
   if (const Result<> backup = model::check_backup_policies(job); !backup.ok())
     errors.push_back(backup.error().message());
   if (!known_pool(snapshot, job.node_pool())) errors.push_back(std::format("job \"{}\" is in nonexistent node pool \"{}\"", job.id(), job.node_pool()));

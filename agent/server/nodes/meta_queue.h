@@ -22,6 +22,8 @@ class MetaQueue {
   using Done = io::Task<endpoint::Outcome<>>;
 
   Done add(const schema::NodeMetaApplyRequest& request, const endpoint::Call& call, schema::NodeMetaReply& reply);
+  Done apply_many(const schema::NodesMetaRequest& request, const endpoint::Call& call, schema::NodesMetaReply& reply);
+  Done add_many(const schema::NodesMetaRequest& request, const endpoint::Call& call, schema::NodesMetaReply& reply);
   Done read(const schema::NodeMetaRequest& request, const endpoint::Call& call, schema::NodeMetaReply& reply);
   Done deliver_once(std::string node_id, std::stop_token stop);
   io::Task<void> deliver(std::string node_id, std::stop_token stop);

@@ -3,8 +3,13 @@
 #include <algorithm>
 #include <set>
 
+#include "agent/model/edge.h"
+#include "agent/model/interpolate.h"
 #include "agent/model/node_addresses.h"
+#include "agent/model/update_kind.h"
+#include "agent/model/updates/protocol.h"
 #include "agent/schema/alloc.pb.h"
+#include "agent/schema/job.pb.h"
 #include "agent/schema/log.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/schema/plan.pb.h"
@@ -33,6 +38,41 @@ bool address_was_replaced(std::string_view ip, const schema::Node& node) {
   return has_another;
 }
 
+// A port must not move to another host network, which others may reach.
+std::string successor_of(const std::string& ip, const std::string& host_network, const schema::Node& node) {
+  if (!address_was_replaced(ip, node)) return ip;
+
+  for (const schema::NodeNetworkResource& network : node.node_resources().node_networks()) {
+    for (const schema::NodeNetworkAddress& offered : network.addresses()) {
+      const std::string& other = offered.address();
+      const bool is_alike = offered.alias() == (host_network.empty() ? "default" : host_network);
+      if (is_alike && !is_loopback_ip(other) && other.contains(':') == ip.contains(':')) return other;
+    }
+  }
+  return ip;
+}
+
+std::map<std::string, std::string> host_networks_of(const state::AllocView& alloc, const schema::Node& node) {
+  std::map<std::string, std::string> networks;
+  const schema::Job job = alloc.job().decode();
+  const schema::TaskGroup* group = model::find_group(job, alloc.task_group());
+  if (group == nullptr) return networks;
+
+  for (const schema::NetworkResource& network : group->networks()) {
+    for (const auto* ports : {&network.reserved_ports(), &network.dynamic_ports()}) {
+      for (const schema::Port& port : *ports)
+        networks[port.label()] = model::resolve_target(node, port.host_network()).value_or("?");
+    }
+  }
+  return networks;
+}
+
+bool moves_ports(const state::Snapshot& snapshot, const schema::Node& node) {
+  const auto spoken = node.attributes().find(model::kPreparesUpdatesAttribute);
+  return snapshot.cluster_version() >= state::kUpdateProtocolVersion && model::is_edge(node) &&
+         spoken != node.attributes().end() && model::protocol_of_node(spoken->second) == model::UpdateProtocol::kTyped;
+}
+
 schema::LogAllocDesiredTransition replacement_of_moved(Core& core, const NodeId& id, const schema::Node& node) {
   schema::LogAllocDesiredTransition command;
   std::set<std::pair<std::string_view, std::string_view>> jobs;
@@ -42,7 +82,15 @@ schema::LogAllocDesiredTransition replacement_of_moved(Core& core, const NodeId&
     if (alloc.terminal() || alloc.migrate()) continue;
     const state::JobSpecView job = alloc.job();
     const bool lasts = job.type() == state::JobType::kService || job.type() == state::JobType::kSystem;
-    if (!lasts || !ports_have_moved(alloc.decode_resources(), node)) continue;
+    const schema::AllocatedResources resources = alloc.decode_resources();
+    if (!ports_have_moved(resources, node)) continue;
+
+    if (moves_ports(snapshot, node)) {
+      schema::AllocatedResources moved = with_moved_ports(resources, node, host_networks_of(alloc, node));
+      if (!ports_have_moved(moved, node)) (*command.mutable_moved_ports())[alloc.id().text()] = std::move(moved);
+      continue;
+    }
+    if (!lasts) continue;
 
     (*command.mutable_transitions())[alloc.id().text()].set_migrate(true);
     if (!jobs.emplace(alloc.ns(), alloc.job_id()).second) continue;
@@ -66,12 +114,33 @@ bool ports_have_moved(const schema::AllocatedResources& resources, const schema:
          std::any_of(resources.tasks().begin(), resources.tasks().end(), task_moved);
 }
 
+schema::AllocatedResources with_moved_ports(schema::AllocatedResources resources, const schema::Node& node,
+                                            const std::map<std::string, std::string>& networks) {
+  std::map<std::string, std::string> successors;
+  for (schema::AllocatedPortMapping& port : *resources.mutable_shared()->mutable_ports()) {
+    const auto network = networks.find(port.label());
+    const std::string ip = successor_of(port.host_ip(), network == networks.end() ? "" : network->second, node);
+    successors.emplace(port.host_ip(), ip);
+    port.set_host_ip(ip);
+  }
+
+  const auto move = [&](schema::NetworkResource& network) {
+    const auto known = successors.find(network.ip());
+    network.set_ip(known != successors.end() ? known->second : successor_of(network.ip(), "", node));
+  };
+  std::ranges::for_each(*resources.mutable_shared()->mutable_networks(), move);
+  for (auto& [name, task] : *resources.mutable_tasks()) std::ranges::for_each(*task.mutable_networks(), move);
+  return resources;
+}
+
 io::Task<endpoint::Outcome<>> replace_moved_allocs(Core& core, NodeId id, const schema::Node& node) {
   schema::LogAllocDesiredTransition command = replacement_of_moved(core, id, node);
-  if (command.transitions().empty()) co_return endpoint::Outcome<>();
+  if (command.transitions().empty() && command.moved_ports().empty()) co_return endpoint::Outcome<>();
 
   command.set_unix_ns(core.loop.wall().unix_ns);
   STEPPE_CO_TRY_VOID(co_await core.commands.request(schema::LOG_ALLOC_DESIRED_TRANSITION, command));
+
+  if (command.transitions().empty()) co_return endpoint::Outcome<>();
 
   schema::LogNodeEvents events;
   schema::NodeEvent& event = *(*events.mutable_events())[id.text()].add_items();

@@ -2,7 +2,8 @@
 
 #include <algorithm>
 
-#include "agent/model/next_version.h"
+#include "agent/fleets/fleet.h"
+#include "agent/model/updates/protocol.h"
 #include "agent/schema/nodes.pb.h"
 #include "agent/server/core/query.h"
 #include "agent/server/nodes/node_endpoint.h"
@@ -13,12 +14,18 @@ namespace {
 std::string encode_next_job(const state::Snapshot& snapshot, const state::AllocView& alloc) {
   const auto job = snapshot.job(alloc.ns(), alloc.job_id());
   if (!job || job->stop() || job->create_index() != alloc.job().create_index()) return {};
-  if (model::asked_version(alloc.decode(state::WithJob::kNo)) != job->version()) return {};
+  const auto ordered = model::ordered_version(alloc.decode(state::WithJob::kNo), alloc.job().version());
+  if (!ordered) return {};
 
+  // The scheduler withdraws the orders of a fleet. Those of other jobs end with their deployment.
+  const schema::Job newest = job->decode();
+  const std::optional<fleets::Fleet> fleet = fleets::Fleet::of(snapshot, newest);
   const auto deployment = snapshot.latest_deployment(alloc.ns(), alloc.job_id());
-  if (deployment && deployment->job_version() == job->version() && deployment->decode().status() == "failed") return {};
+  const bool has_failed =
+      deployment && deployment->job_version() == *ordered && deployment->status() == state::DeploymentStatus::kFailed;
+  if (fleet ? fleet->version(*ordered) == nullptr : *ordered != job->version() || has_failed) return {};
 
-  schema::Job spec = job->decode();
+  schema::Job spec = fleet ? *fleet->version(*ordered) : newest;
   auto& groups = *spec.mutable_task_groups();
   const auto is_other = [&](const schema::TaskGroup& group) { return group.name() != alloc.task_group(); };
   groups.erase(std::remove_if(groups.begin(), groups.end(), is_other), groups.end());

@@ -8,9 +8,9 @@
 #include <utility>
 
 #include "agent/model/alloc_status.h"
-#include "agent/model/next_version.h"
 #include "agent/model/reschedule.h"
 #include "agent/model/update_kind.h"
+#include "agent/model/updates/protocol.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/log.pb.h"
@@ -41,6 +41,7 @@ void copy_reported(const schema::Allocation& from, int64_t now, schema::Allocati
   *alloc.mutable_task_states() = from.task_states();
   if (from.has_deployment_status()) *alloc.mutable_deployment_status() = from.deployment_status();
   if (from.has_network_status()) *alloc.mutable_network_status() = from.network_status();
+  if (from.has_update_report()) *alloc.mutable_update_report() = from.update_report();
   alloc.set_modify_time(now);
 }
 
@@ -69,12 +70,11 @@ bool was_stopped_before(const state::AllocView& view) {
 
 // Whether the node says for the first time that an update can go on, or that others may go ahead of it.
 bool advances_update(const state::AllocView& known, const schema::Allocation& update) {
-  using Stage = model::UpdateReport::Stage;
   const auto now = model::update_report(update);
-  if (!now || known.terminal() || (now->stage != Stage::kReady && now->stage != Stage::kLocked)) return false;
+  if (!now || known.terminal() || (now->stage() != schema::UpdateReport::READY && now->stage() != schema::UpdateReport::LOCKED)) return false;
 
   const auto before = model::update_report(known.decode(state::WithJob::kNo));
-  return !before || before->version != now->version || before->stage != now->stage;
+  return !before || before->version() != now->version() || before->stage() != now->stage() || before->turn() < now->turn();
 }
 
 // Whether the policy lets the failed alloc be replaced, now or later.
@@ -175,7 +175,7 @@ void UpdateBatcher::add_evals(schema::LogAllocClientUpdate* command) {
     // A restore has brought back one that was stopped after the snapshot, or a lost one was kept too late.
     const bool outlived = *after == ClientStatus::kComplete && !view->terminal() && (view->create_index() < snapshot.restored_index() || was_stopped_before(*view));
     // No report will come from one that ends while its node prepares an update.
-    const bool gave_up = !view->terminal() && model::client_terminal(update) && state::has_alloc_states(*view);
+    const bool gave_up = !view->terminal() && model::client_terminal(update) && state::may_prepare_update(*view);
     const bool advances = gave_up || advances_update(*view, update);
     if (!back && !failed && !outlived && !advances) continue;
     const auto current = snapshot.job(view->ns(), view->job_id());

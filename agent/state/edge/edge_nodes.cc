@@ -40,8 +40,23 @@ model::EdgeSettings edge_settings(const NodeView& node) {
           .batch_deadline = duration(model::kEdgeBatchAttribute)};
 }
 
-bool has_alloc_states(const AllocView& alloc) {
-  return wire_content(alloc.row().tail(), schema::Allocation::kAllocStatesFieldNumber).data() != nullptr;
+bool may_prepare_update(const AllocView& alloc) {
+  using Alloc = schema::Allocation;
+  WireFields fields(alloc.row().tail());
+  for (WireField field; fields.next(field);) {
+    if (field.number == Alloc::kAllocStatesFieldNumber || field.number == Alloc::kUpdateOrderFieldNumber ||
+        field.number == Alloc::kUpdateReportFieldNumber)
+      return true;
+  }
+  return false;
+}
+
+bool is_judged_alone(const AllocView& alloc) {
+  WireFields order(wire_content(alloc.row().tail(), schema::Allocation::kUpdateOrderFieldNumber));
+  for (WireField field; order.next(field);) {
+    if (field.number == schema::UpdateOrder::kJudgedAloneFieldNumber) return field.value != 0;
+  }
+  return false;
 }
 
 }  // namespace steppe::state

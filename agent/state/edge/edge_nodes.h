@@ -15,7 +15,9 @@ bool is_edge(const NodeView& node);
 bool is_on_edge(const Snapshot& snapshot, const AllocView& alloc);
 model::EdgeSettings edge_settings(const NodeView& node);
 
-// Only such an allocation can have been disconnected, or asked to prepare an update.
-bool has_alloc_states(const AllocView& alloc);
+// Only such an allocation can have been disconnected or asked to prepare an update, or have a stop that waits.
+bool may_prepare_update(const AllocView& alloc);
+// Says what its UpdateOrder does.
+bool is_judged_alone(const AllocView& alloc);
 
 }  // namespace steppe::state

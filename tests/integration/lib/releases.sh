@@ -27,6 +27,7 @@ job "app" {
       driver = "docker"
       artifact { source = "http://$gateway:8000/$1" }
       resources { memory = 64 }
+      env { DEVICE = "\${node.unique.name}" }
       config {
         image   = "${image:-busybox:1}"
         args    = ["sh", "/local/$1"]

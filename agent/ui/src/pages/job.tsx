@@ -17,6 +17,7 @@ import { Conditions } from "../parts/conditions";
 import { MissingRights } from "../parts/missing_rights";
 import { Changes } from "../parts/diff";
 import { Instances } from "../parts/instances";
+import { JobDevices } from "../parts/job_devices";
 import { LastRun, NextRun, RestartProgress, UpdateProgress } from "../parts/job_progress";
 import { JobImages, TaskActions } from "../parts/job_tasks";
 import { Logs } from "../parts/logs";
@@ -270,6 +271,7 @@ function Summary({ job, allocs }: { job: Job; allocs: Allocation[] }) {
       <RestartProgress job={job} />
       <DeploymentProgress job={job} />
       <UpdateProgress allocs={allocs} />
+      <JobDevices job={job} />
       {launches(job) ? <JobList parent={job} /> : <Allocations allocs={allocs} of="job" />}
       <Card>
         <Facts

@@ -12,7 +12,7 @@ export interface EdgeNode {
   AgentVersion: string;
   OSVersion: string;
   OSLatest: string;
-  Jobs: { ID: string; Version: number; Latest: number }[];
+  Jobs: { ID: string; Version: number; Latest: number; Target: number; State: string; Runs: boolean }[];
 }
 
 interface Link {
@@ -38,13 +38,18 @@ export function versionsOf(node?: EdgeNode): string {
   if (!node) return "";
 
   const system = node.OSVersion ? `OS ${node.OSVersion}` : `agent ${node.AgentVersion}`;
-  return [system, ...node.Jobs.map((job) => `${job.ID} v${job.Version}`)].join(", ");
+  return [system, ...node.Jobs.filter((job) => job.Runs).map((job) => `${job.ID} v${job.Version}`)].join(", ");
 }
 
 export function behindOf(node?: EdgeNode): string {
   if (!node) return "";
 
-  const jobs = node.Jobs.filter((job) => job.Version < job.Latest).map((job) => `${job.ID} v${job.Latest}`);
+  const jobs = node.Jobs.flatMap((job) => {
+    const wanted = `${job.ID} v${job.State === "left-behind" ? job.Latest : job.Target}`;
+    if (["failing", "not-running", "left-behind"].includes(job.State))
+      return `${wanted} (${job.State.replace("-", " ")})`;
+    return job.Version === job.Target ? [] : wanted;
+  });
   return (node.OSLatest ? [`OS ${node.OSLatest}`, ...jobs] : jobs).join(", ");
 }
 

@@ -1,4 +1,4 @@
-#include "agent/client/updates/update_lock.h"
+#include "agent/client/hooks/update_lock.h"
 
 #include <sys/file.h>
 

@@ -1,4 +1,4 @@
-#include "agent/client/updates/update_lock.h"
+#include "agent/client/hooks/update_lock.h"
 
 #include <gtest/gtest.h>
 #include <sys/stat.h>

@@ -1,0 +1,2 @@
+# Which version of a job each device is to run, and what its failures say. Pure.
+steppe_room(agent/fleets ROOMS agent/model agent/model/updates agent/schema agent/state agent/state/edge init/base)

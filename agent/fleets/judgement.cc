@@ -1,0 +1,209 @@
+#include "agent/fleets/judgement.h"
+
+#include <algorithm>
+#include <format>
+#include <ranges>
+
+#include "agent/model/node_class.h"
+#include "agent/model/updates/protocol.h"
+#include "agent/schema/task_cause.h"
+#include "agent/state/edge/edge_nodes.h"
+#include "init/base/text.h"
+
+namespace steppe::fleets {
+namespace {
+
+using state::AllocView;
+
+constexpr size_t kLongestSetback = 300, kDevicesInReason = 3;
+constexpr std::string_view kTellingEvents[] = {
+    "Terminated",        "Driver Failure",   "Setup Failure",   "Failed Artifact Download",
+    "Failed Validation", "Task hook failed", "Alloc Unhealthy", "Disk Resources Exceeded"};
+
+std::string shortened(std::string_view text) { return to_utf8(text.substr(0, kLongestSetback)); }
+
+bool lacks_own_variable(const schema::TaskEvent& event) {
+  const schema::TaskCause cause = schema::TaskCause::read_from(event.details());
+  return cause.kind == schema::TaskCause::Kind::kVariableMissing && cause.subject.starts_with("nomad/nodes/");
+}
+
+// A wait for a variable says more than the end of the task that follows it.
+const schema::TaskEvent* telling_event(const schema::TaskState& task) {
+  const auto newest_first = task.events() | std::views::reverse;
+  const auto has_cause = [](const schema::TaskEvent& event) { return event.details().contains("cause"); };
+  if (const auto wait = std::ranges::find_if(newest_first, has_cause);
+      task.started_at() == 0 && wait != newest_first.end())
+    return &*wait;
+
+  const auto found = std::ranges::find_if(
+      newest_first, [](const schema::TaskEvent& event) { return std::ranges::contains(kTellingEvents, event.type()); });
+  return found == newest_first.end() ? nullptr : &*found;
+}
+
+std::optional<Setback> failed_download(const AllocView& alloc, uint64_t wanted) {
+  if (alloc.client_terminal() || !state::may_prepare_update(alloc)) return std::nullopt;
+
+  const schema::Allocation whole = alloc.decode(state::WithJob::kNo);
+  const auto report = model::update_report(whole);
+  if (!report || report->stage() != schema::UpdateReport::FAILED || report->version() != wanted) return std::nullopt;
+  const bool answers_order = model::ordered_version(whole, alloc.job().version()) == wanted &&
+                             (report->turn() == whole.update_order().turn() || !whole.update_order().has_version());
+  if (!answers_order && !alloc.terminal()) return std::nullopt;
+
+  const bool lacks_room = report->trouble() == schema::UpdateReport::NO_ROOM;
+  return Setback{wanted, lacks_room ? schema::DeviceFailure::NO_ROOM : schema::DeviceFailure::DOWNLOAD,
+                 shortened(report->message()), whole.id()};
+}
+
+std::optional<uint64_t> working_version(const std::vector<AllocView>& allocs) {
+  std::map<std::string, AllocView> newest;  // by instance
+  for (const AllocView& alloc : allocs) newest.insert_or_assign(alloc.name(), alloc);
+
+  std::optional<uint64_t> version;
+  for (const auto& [name, alloc] : newest) {
+    if (alloc.desired_status() != state::DesiredStatus::kRun || (alloc.terminal() && !has_failed(alloc))) continue;
+
+    const bool runs = alloc.client_status() == state::ClientStatus::kRunning;
+    if (has_failed(alloc) || !alloc.healthy().value_or(runs && !awaits_verdict(alloc))) return std::nullopt;
+    if (version.value_or(alloc.job().version()) != alloc.job().version()) return std::nullopt;
+    version = alloc.job().version();
+  }
+  return version;
+}
+
+DeviceSight sight_of(const Fleet& fleet, const state::NodeView& node, const std::vector<AllocView>& allocs) {
+  DeviceSight sight{.wanted = fleet.wanted(node), .target = fleet.target(node)};
+  sight.wanted_is_stopped = fleet.stopped(sight.wanted) != nullptr;
+
+  const schema::Job& target = *fleet.version(sight.target);
+  std::vector<AllocView> of_present_groups;
+  for (const AllocView& alloc : allocs) {
+    if (fleet.is_unjudged(alloc)) sight.setbacks.push_back(setback_of(alloc, node));
+    if (auto download = failed_download(alloc, sight.wanted)) sight.setbacks.push_back(*std::move(download));
+    if (!alloc.terminal() || std::ranges::contains(target.task_groups(), alloc.task_group(), &schema::TaskGroup::name))
+      of_present_groups.push_back(alloc);
+  }
+  sight.working = working_version(of_present_groups);
+
+  // A service's instance may have been placed on another node.
+  const bool has_left = node.status() == state::NodeStatus::kReady && target.type() == "service" &&
+                        std::ranges::all_of(allocs, [](const AllocView& alloc) {
+                          return alloc.desired_status() != state::DesiredStatus::kRun ||
+                                 (alloc.terminal() && !alloc.decode(state::WithJob::kNo).next_allocation().empty());
+                        });
+  const bool has_no_way = fleet.record(node.id()).failure().version() == sight.target && sight.setbacks.empty();
+  const bool is_in_pool = target.node_pool() == "all" || target.node_pool() == node.pool();
+  sight.can_go_back = node.eligible() && !node.draining() && is_in_pool && !has_left && !has_no_way;
+  return sight;
+}
+
+// Names the first few devices whose failure on `version` passes `counts`, and quotes the first.
+std::string name_failures(const state::Snapshot& snapshot, const Fleet& fleet, uint64_t version,
+                          bool (*counts)(const schema::DeviceFailure&)) {
+  std::map<std::string, std::string> messages;  // by the device's name
+  for (const auto& [id, record] : fleet.records()) {
+    const auto node = snapshot.node(id);
+    if (node && record.has_failure() && record.failure().version() == version && counts(record.failure()))
+      messages.emplace(node->name(), record.failure().message());
+  }
+  if (messages.empty()) return {};
+
+  std::vector<std::string> names;
+  for (const std::string& name : messages | std::views::keys | std::views::take(kDevicesInReason))
+    names.push_back(name);
+  const size_t more = messages.size() - names.size();
+  return std::format("{}{}: {}", join(names, ", "), more == 0 ? "" : std::format(" and {} more", more),
+                     messages.begin()->second);
+}
+
+}  // namespace
+
+std::string why_stop(const state::Snapshot& snapshot, const Fleet& fleet, uint64_t version) {
+  using Failure = schema::DeviceFailure;
+  const Tally& count = fleet.tally(version);
+  if (count.blamed > fleet.allowed_failures(version)) {
+    const auto is_blamed = [](const Failure& failure) { return failure.blame() == Failure::VERSION; };
+    return "Failed due to unhealthy allocations on " + name_failures(snapshot, fleet, version, is_blamed);
+  }
+
+  const bool has_no_chance = count.healthy + count.trying + count.undecided == 0;
+  if (!has_no_chance || count.unable == 0) return {};
+
+  const auto is_download = [](const Failure& failure) { return failure.kind() == Failure::DOWNLOAD; };
+  const std::string downloads = name_failures(snapshot, fleet, version, is_download);
+  if (!downloads.empty() && (count.unable >= kUnableDevices || count.untried == 0))
+    return "Failed due to a download on " + downloads;
+
+  const auto is_variable = [](const Failure& failure) { return failure.kind() == Failure::OWN_VARIABLE; };
+  if (count.unable < kUnableDevices) return {};
+  return "Failed due to a missing variable on " + name_failures(snapshot, fleet, version, is_variable);
+}
+
+Setback setback_of(const AllocView& alloc, const state::NodeView& node) {
+  const schema::Allocation whole = alloc.decode(state::WithJob::kNo);
+  Setback setback{.version = alloc.job().version(),
+                  .message = alloc.client_terminal() ? whole.client_description() : "it did not become healthy in time",
+                  .alloc_id = whole.id(),
+                  .alloc_index = alloc.create_index(),
+                  .was_healthy = alloc.healthy().value_or(false)};
+
+  // A task that has failed says more than the others, which were ended with it.
+  std::map<std::pair<bool, std::string>, const schema::TaskEvent*> events;
+  for (const auto& [name, task] : whole.task_states()) {
+    if (const schema::TaskEvent* event = telling_event(task)) events[{!task.failed(), name}] = event;
+  }
+  for (const auto& [task, event] : events | std::views::reverse) {
+    if (setback.kind == schema::DeviceFailure::OWN_VARIABLE) break;
+    setback.message = std::format("task \"{}\": {}", task.second, event->display_message());
+    if (lacks_own_variable(*event)) setback.kind = schema::DeviceFailure::OWN_VARIABLE;
+  }
+
+  // The error of a child process arrives without its errno.
+  if (!state::node_attribute(node, model::kDiskFullAttribute).empty() || setback.message.contains("No space left"))
+    setback.kind = schema::DeviceFailure::NO_ROOM;
+  setback.message = setback.message.empty() ? "it has failed" : shortened(setback.message);
+  return setback;
+}
+
+bool reverts(const schema::Job& job) {
+  return std::ranges::any_of(job.task_groups(), [](const auto& group) { return group.update().auto_revert(); });
+}
+
+Judgement judge_fleet(const state::Snapshot& snapshot, const Fleet& fleet, WallTime now) {
+  Judgement out;
+  std::set<uint64_t> wanted;
+  for (const schema::VersionRule& rule : fleet.releases().rules()) {
+    if (rule.has_version()) out.needed_versions.insert(rule.version());
+  }
+
+  for (const auto& [id, allocs] : fleet.allocs()) {
+    const auto node = snapshot.node(id);
+    if (!node) continue;
+
+    const DeviceSight sight = sight_of(fleet, *node, allocs);
+    schema::DeviceRecord record = judge_device(fleet.record(id), sight, now);
+    wanted.insert(sight.wanted);
+    out.needed_versions.insert(sight.target);
+    if (record.has_good_version()) out.needed_versions.insert(record.good_version());
+    if (record.has_earlier_version()) out.needed_versions.insert(record.earlier_version());
+
+    if (const WallTime retry{record.failure().retry_at()}; retry > now)
+      out.next_retry = std::min(retry, out.next_retry.value_or(retry));
+    if (record.SerializeAsString() == fleet.record(id).SerializeAsString()) continue;
+    record.set_job_create_index(fleet.releases().job_create_index());
+    out.changed_records[id] = std::move(record);
+  }
+
+  for (const uint64_t version : out.changed_records.empty() ? wanted : std::set<uint64_t>()) {
+    std::string reason = fleet.stopped(version) == nullptr ? why_stop(snapshot, fleet, version) : "";
+    if (reason.empty()) continue;
+
+    schema::StoppedVersion& stop = out.newly_stopped.emplace_back();
+    stop.set_version(version);
+    stop.set_reason(std::move(reason));
+    stop.set_revert(reverts(*fleet.version(version)));
+  }
+  return out;
+}
+
+}  // namespace steppe::fleets

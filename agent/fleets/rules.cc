@@ -1,0 +1,42 @@
+#include "agent/fleets/rules.h"
+
+#include <algorithm>
+#include <vector>
+
+#include "agent/fleets/selector.h"
+
+namespace steppe::fleets {
+namespace {
+
+int rank_of(const schema::VersionRule& rule) {
+  if (selects_all(rule.selector())) return 2;
+  return rule.hold() ? 0 : 1;
+}
+
+}  // namespace
+
+void set_rule(schema::JobReleases& releases, const schema::VersionRule& rule) {
+  const bool releases_to_all = !rule.hold() && selects_all(rule.selector());
+  std::vector<schema::VersionRule> rules;
+  if (!releases_to_all || rule.has_version()) rules.push_back(rule);
+
+  for (const schema::VersionRule& other : releases.rules()) {
+    const bool is_overtaken = releases_to_all && !other.hold() && other.has_version();
+    if (!is_overtaken && !same_selector(other.selector(), rule.selector())) rules.push_back(other);
+  }
+
+  std::ranges::stable_sort(rules, {}, rank_of);
+  releases.mutable_rules()->Assign(rules.begin(), rules.end());
+}
+
+bool remove_rule(schema::JobReleases& releases, const schema::NodeSelector& selector) {
+  auto& rules = *releases.mutable_rules();
+  const auto found = std::ranges::find_if(
+      rules, [&](const schema::VersionRule& rule) { return same_selector(rule.selector(), selector); });
+  if (found == rules.end()) return false;
+
+  rules.erase(found);
+  return true;
+}
+
+}  // namespace steppe::fleets

@@ -1,0 +1,21 @@
+#pragma once
+
+#include "agent/schema/fleets.pb.h"
+
+// Changes the rules of a job. They stand in the order in which they decide:
+//
+//   1. holds of selected devices, the newest first
+//   2. releases to selected devices, the newest first
+//   3. the rule for all devices. Without one, they follow the job
+namespace steppe::fleets {
+
+inline constexpr int kMaxVersionRules = 1000;
+
+// Replaces the rule that has the same selector. A release to all devices ends the releases to some, except those that
+// follow the job. It leaves no rule of its own if it follows the job too.
+void set_rule(schema::JobReleases& releases, const schema::VersionRule& rule);
+
+// False: no rule has this selector.
+bool remove_rule(schema::JobReleases& releases, const schema::NodeSelector& selector);
+
+}  // namespace steppe::fleets

@@ -1,0 +1,154 @@
+#include "agent/server/fleets/device_status.h"
+
+#include <algorithm>
+
+#include "agent/fleets/judgement.h"
+#include "agent/model/constraint.h"
+#include "agent/model/updates/protocol.h"
+#include "agent/scheduler/feasibility.h"
+#include "agent/scheduler/group_ask.h"
+#include "agent/schema/node.pb.h"
+#include "agent/state/edge/edge_nodes.h"
+
+namespace steppe::server {
+namespace {
+
+using state::AllocView;
+
+void set_state(schema::JobDevice& device, std::string_view state, std::string reason = {}, std::string alloc_id = {}) {
+  device.set_state(std::string(state));
+  device.set_reason(std::move(reason));
+  device.set_alloc_id(std::move(alloc_id));
+}
+
+class DeviceListing {
+ public:
+  DeviceListing(const state::Snapshot& snapshot, const state::JobView& job)
+      : snapshot_(snapshot), job_(job.decode()), fleet_(fleets::Fleet::of(snapshot, job_)) {
+    for (const AllocView& alloc : snapshot.allocs_by_job(job.ns(), job.id(), state::Incarnation::kCurrent))
+      allocs_[alloc.node_id()].push_back(alloc);
+    for (auto& [node, own] : allocs_) std::ranges::stable_sort(own, {}, &AllocView::create_index);
+  }
+
+  schema::JobDevices list() {
+    out_.set_version(job_.version());
+    if (fleet_) {
+      out_.set_judged_alone(true);
+      *out_.mutable_rules() = fleet_->releases().rules();
+      *out_.mutable_stopped() = fleet_->releases().stopped();
+    }
+
+    if (job_.type() == "system" && !job_.stop()) {
+      snapshot_.each_node({}, state::Order::kForward, [&](const state::NodeView& node) {
+        add(node, allocs_[node.id()]);
+        return true;
+      });
+    } else if (job_.type() == "service") {
+      for (const auto& [id, allocs] : allocs_) {
+        if (const auto node = snapshot_.node(id)) add(*node, allocs);
+      }
+    }
+    std::ranges::stable_sort(*out_.mutable_devices(), {}, &schema::JobDevice::node_name);
+    return std::move(out_);
+  }
+
+ private:
+  // Gives nothing for a node that the job is not meant for, or that its owner has closed.
+  std::optional<std::string> why_not_running(const state::NodeView& view, const schema::Job& job) {
+    if (job.type() != "system" || view.status() == state::NodeStatus::kDown || !view.eligible()) return std::nullopt;
+    if (!scheduler::job_admits(job, view.datacenter(), view.pool())) return std::nullopt;
+
+    const schema::Node node = view.decode();
+    for (const schema::TaskGroup& group : job.task_groups()) {
+      const scheduler::GroupAsk ask(job, group);
+      const auto is_met = [&](const schema::Constraint* constraint) { return checker_.check(*constraint, node); };
+      if (group.count() == 0 || !std::ranges::all_of(ask.constraints, is_met)) continue;
+
+      if (view.status() != state::NodeStatus::kReady) return "the node is offline";
+      const scheduler::Refusal refusal = scheduler::check_node(checker_, ask, node);
+      return refusal.ok() ? "it is not placed yet, or the node has no room for it" : refusal.reason;
+    }
+    return std::nullopt;
+  }
+
+  // The newest allocation of each instance counts.
+  static const AllocView* failed_one(const std::vector<AllocView>& allocs) {
+    std::map<std::string, const AllocView*> newest;
+    for (const AllocView& alloc : allocs) newest[alloc.name()] = &alloc;
+    for (const auto& [name, alloc] : newest) {
+      if (fleets::has_failed(*alloc) && alloc->desired_status() == state::DesiredStatus::kRun) return alloc;
+    }
+    return nullptr;
+  }
+
+  static void describe_progress(const std::vector<AllocView>& live, schema::JobDevice& device) {
+    set_state(device, device_state::kCurrent);
+    for (const AllocView& alloc : live) {
+      const bool is_behind = alloc.job().version() != device.target() || alloc.terminal();
+      if (!is_behind && !fleets::awaits_verdict(alloc)) continue;
+
+      const std::string id = alloc.id().text();
+      if (!device.online()) return set_state(device, device_state::kWaiting, "The node is offline", id);
+      const auto report = is_behind && state::may_prepare_update(alloc)
+                              ? model::update_report(alloc.decode(state::WithJob::kNo))
+                              : std::nullopt;
+      if (report) {
+        const bool is_locked = report->stage() == schema::UpdateReport::LOCKED;
+        return set_state(device, is_locked ? device_state::kLocked : device_state::kUpdating, report->message(), id);
+      }
+      if (!is_behind) set_state(device, device_state::kUpdating, "It has yet to become healthy", id);
+      else if (!alloc.terminal()) set_state(device, device_state::kWaiting, "", id);
+    }
+  }
+
+  void add(const state::NodeView& node, const std::vector<AllocView>& allocs) {
+    schema::JobDevice device;
+    device.set_target(fleet_ ? fleet_->target(node) : job_.version());
+    std::vector<AllocView> live;
+    for (const AllocView& alloc : allocs) {
+      if (alloc.client_terminal()) continue;
+      live.push_back(alloc);
+      if (!device.has_version()) device.set_version(alloc.job().version());
+    }
+
+    const auto absence =
+        live.empty() ? why_not_running(node, fleet_ ? *fleet_->version(device.target()) : job_) : std::nullopt;
+    if (live.empty() && !absence) return;
+
+    device.set_node_id(node.id().text());
+    device.set_node_name(std::string(node.name()));
+    device.set_online(node.status() == state::NodeStatus::kReady);
+    if (const schema::VersionRule* rule = fleet_ ? fleet_->rule_for(node) : nullptr)
+      device.set_rule(rule->hold() ? "held" : "released");
+
+    const schema::DeviceRecord& record = fleet_ ? fleet_->record(node.id()) : schema::DeviceRecord::default_instance();
+    const schema::DeviceFailure& failure = record.failure();
+    if (const AllocView* failed = failed_one(allocs)) {
+      set_state(device, device_state::kFailing, fleets::setback_of(*failed, node).message, failed->id().text());
+    } else if (!record.broken().empty()) {
+      set_state(device, device_state::kFailing, record.broken());
+    } else if (absence) {
+      set_state(device, device_state::kNotRunning, *absence);
+    } else if (fleet_ && record.has_failure() && failure.version() == fleet_->wanted(node)) {
+      set_state(device, device_state::kLeftBehind, failure.message(), failure.alloc_id());
+    } else {
+      describe_progress(live, device);
+    }
+    *out_.add_devices() = std::move(device);
+  }
+
+  const state::Snapshot& snapshot_;
+  const schema::Job job_;
+  const std::optional<fleets::Fleet> fleet_;
+  std::map<NodeId, std::vector<AllocView>> allocs_;  // the oldest first
+  model::ConstraintChecker checker_;
+  schema::JobDevices out_;
+};
+
+}  // namespace
+
+schema::JobDevices describe_devices(const state::Snapshot& snapshot, const state::JobView& job) {
+  return DeviceListing(snapshot, job).list();
+}
+
+}  // namespace steppe::server
