@@ -57,6 +57,16 @@ std::string hardware_digest(const std::string& root) {
   return "";
 }
 
+std::string serial_number(const std::string& root) {
+  for (const char* path : {"/sys/class/dmi/id/product_serial", "/sys/class/dmi/id/board_serial",
+                           "/sys/firmware/devicetree/base/serial-number"}) {
+    std::string text = kernel::read_host_file(root + path).value_or("");
+    std::erase(text, '\0');
+    if (tells_machines_apart(lower(trim(text)))) return to_utf8(trim(text));
+  }
+  return "";
+}
+
 io::Task<bool> away_from_home(io::Loop& loop, Home here) {
   const auto files = io::open_posix_directory(loop, here.directory, io::DiskCalls::kOnPool);
   if (!files.ok()) co_return false;

@@ -12,6 +12,8 @@ namespace steppe::client {
 // (blocks) A digest of the first serial number that tells this machine from others: the firmware's UUID, the product's, the
 // board's, the device tree's. Empty: it has none, or only root may read it. `root` is "" but in tests.
 std::string hardware_digest(const std::string& root);
+// (blocks) The first of those that a label on the machine may show, which the UUID is not. Empty: as above.
+std::string serial_number(const std::string& root);
 
 struct Home {
   std::string hardware;  // empty: not known, which differs from none

@@ -259,6 +259,8 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
   describe_ports(settings, *node);
   role->open_devices(settings, places, *node, servers);
   model::describe_edge(settings.edge, *node);
+  if (const std::string serial = client::serial_number(""); !serial.empty())
+    (*node->mutable_attributes())[model::kSerialNumberAttribute] = serial;
   client::ClientConfig config;
   config.devices = role->devices_.get();
   config.state_dir = real_path(places.state_dir);

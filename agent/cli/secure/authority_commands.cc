@@ -2,6 +2,7 @@
 
 #include "agent/cli/core/saved_contexts.h"
 #include "agent/cli/secure/commands.h"
+#include "init/base/text.h"
 #include "init/machine/join_token.h"
 
 namespace steppe::cli {
@@ -82,10 +83,12 @@ Step cluster_member_list(Context& context, const Flags& flags) {
   for (const schema::ClusterMember& member : reply.members()) {
     const bool current = member.generation() >= authority.generation();
     rows.push_back({member.name(), member.role(), date(member.expires()), current ? "current" : "former",
-                    member.node_pool(), member.ineligible() ? "ineligible" : "eligible", member.id()});
+                    member.node_pool(), member.ineligible() ? "ineligible" : "eligible", member.id(),
+                    member.serial_number(), join({member.macs().begin(), member.macs().end()}, ",")});
   }
   std::ranges::sort(rows);
-  rows.insert(rows.begin(), {"Name", "Role", "Certificate Expires", "Authority", "Node Pool", "Eligibility", "ID"});
+  rows.insert(rows.begin(), {"Name", "Role", "Certificate Expires", "Authority", "Node Pool", "Eligibility", "ID",
+                             "Serial Number", "MAC Addresses"});
 
   if (flags.on("json")) print_json(context, reply, "members");
   else context.ui().line(table(rows));

@@ -25,6 +25,7 @@ Step cluster_token_revoke(Context& context, const Flags& flags);
 Step cluster_member_list(Context& context, const Flags& flags);
 Step cluster_member_remove(Context& context, const Flags& flags);
 Step cluster_member_update(Context& context, const Flags& flags);
+Step cluster_member_rename(Context& context, const Flags& flags);
 Step cluster_member_promote(Context& context, const Flags& flags);
 Step cluster_member_demote(Context& context, const Flags& flags);
 Step cluster_ca_show(Context& context, const Flags& flags);

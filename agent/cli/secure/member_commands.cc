@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/cli/secure/commands.h"
+#include "agent/cli/secure/renamings.h"
 #include "agent/schema/cluster.pb.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/enrollment.pb.h"
@@ -12,6 +13,7 @@
 #include "init/base/text.h"
 #include "init/io/wait.h"
 #include "init/machine/join_token.h"
+#include "init/sys/kernel/host_file.h"
 
 namespace steppe::cli {
 namespace {
@@ -176,6 +178,34 @@ Step cluster_member_update(Context& context, const Flags& flags) {
   STEPPE_CO_TRY_VOID(co_await confirm_pool_change(context, flags, found.member));
   STEPPE_CO_TRY_VOID(co_await send_member_change(context, found.member.id(), schema::write_json(request)));
   context.ui().line(std::format("{} is updated.", found.member.name()));
+  co_return Result<>();
+}
+
+Step cluster_member_rename(Context& context, const Flags& flags) {
+  const std::string& path = flags.words()[0];
+  STEPPE_CO_TRY(const std::string text, kernel::read_host_file(path, Bytes::mib(16)));
+  STEPPE_CO_TRY(const std::vector<NamedDevice> devices, read_name_list(text).wrap(path));
+  schema::ClusterMemberListReply reply;
+  STEPPE_CO_TRY_VOID(co_await context.get_into("/v1/cluster/members", {}, &reply, "Members"));
+  STEPPE_CO_TRY(const Renamings plan, plan_renamings(devices, reply).wrap(path));
+
+  for (const NamedDevice* device : plan.unknown) {
+    context.ui().warn(printable(std::format("Line {}: no member is {}, so none is named {}", device->line,
+                                            join(device->keys, " or "), device->name)));
+  }
+  for (const auto& [member, name] : plan.changes) {
+    schema::MemberUpdateRequest request;
+    request.set_name(name);
+    const Result<> done = flags.on("dry-run")
+                              ? Result<>()
+                              : co_await send_member_change(context, member->id(), schema::write_json(request));
+    if (!done.ok()) co_return done.error().wrap(std::format("naming {} {}", member->name(), name));
+    context.ui().line(
+        printable(std::format("{} {} {}", member->name(), flags.on("dry-run") ? "would be" : "is now", name)));
+  }
+
+  if (plan.unknown.size() == devices.size()) co_return Error(Code::kNotFound, "no row of the file matches a member");
+  if (plan.changes.empty()) context.ui().line("The members have these names already.");
   co_return Result<>();
 }
 

@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/schema/log.pb.h"
+#include "agent/schema/node.pb.h"
 #include "agent/server/core/certificate_expiry.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
@@ -12,6 +13,7 @@
 #include "agent/server/enrollment/join_tokens.h"
 #include "agent/server/enrollment/stored_authority.h"
 #include "agent/server/keyring/members.h"
+#include "agent/state/edge/edge_nodes.h"
 #include "agent/state/items.h"
 #include "agent/state/tables/tables.h"
 
@@ -22,6 +24,22 @@ using endpoint::Call;
 using endpoint::Method;
 using endpoint::Outcome;
 using Done = io::Task<Outcome<>>;
+
+// The cards of a member's request are those that stay with the machine. Its node knows only the one that it uses.
+schema::ClusterMember with_hardware(const state::Snapshot& snapshot, schema::ClusterMember member) {
+  *member.mutable_macs() = member.cards();
+  const Result<NodeId> id = NodeId::parse(member.node_ids().empty() ? "" : *member.node_ids().rbegin());
+  const auto node = id.ok() ? snapshot.node(*id) : std::nullopt;
+  if (!node) return member;
+
+  member.set_serial_number(std::string(state::node_attribute(*node, model::kSerialNumberAttribute)));
+  if (!member.macs().empty()) return member;
+  const schema::Node whole = node->decode();
+  for (const schema::NodeNetworkResource& network : whole.node_resources().node_networks()) {
+    if (network.mac_address().find_first_not_of("0:") != std::string::npos) member.add_macs(network.mac_address());
+  }
+  return member;
+}
 
 class EnrollmentEndpoint {
  public:
@@ -124,7 +142,8 @@ class EnrollmentEndpoint {
     auto look = [&](const state::Snapshot& snapshot, std::vector<state::WatchKey>& keys) -> Outcome<uint64_t> {
       keys = {state::WatchKey::item(tables::kMembers, "")};
       reply.clear_members();
-      for (StoredMember& member : present_members(snapshot)) *reply.add_members() = std::move(member.row);
+      for (StoredMember& member : present_members(snapshot))
+        *reply.add_members() = with_hardware(snapshot, std::move(member.row));
       return std::max<uint64_t>(snapshot.item_index(tables::kMembers), 1);
     };
     co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);

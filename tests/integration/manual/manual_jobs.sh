@@ -77,6 +77,7 @@ await node_is c1 ready
 example edge 'sensor.nomad.hcl' '' 5d1c "$(node_id c1)"
 await runs_on sensor c1
 example edge 'node status' '' pump-4 c1
+example edge 'job hold' '' pump-4 c1
 must steppe node pool apply - <<<'node_pool "rigs" {}'
 example edge 'rig.nomad.hcl' Evaluation YOUR-MINER busybox
 example edge 'port-forward' 200 '7f3a 8080:http' "$web 8081:http & curl -I 127.0.0.1:8081"

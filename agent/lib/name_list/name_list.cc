@@ -1,0 +1,167 @@
+#include "agent/lib/name_list/name_list.h"
+
+#include <algorithm>
+#include <format>
+#include <map>
+#include <optional>
+
+#include "init/base/text.h"
+
+namespace steppe {
+namespace {
+
+struct Record {
+  std::vector<std::string> cells;
+  size_t line = 0;
+};
+
+// Names, serial numbers and addresses are ASCII. Other characters, as in a column of notes, become U+FFFD.
+std::string as_utf8(std::string_view bytes) {
+  const bool is_little = bytes.starts_with("\xFF\xFE");
+  if (!is_little && !bytes.starts_with("\xFE\xFF"))
+    return to_utf8(bytes.substr(bytes.starts_with("\xEF\xBB\xBF") ? 3 : 0));
+
+  std::string text;
+  for (size_t at = 2; at + 1 < bytes.size(); at += 2) {
+    const char low = bytes[is_little ? at : at + 1], high = bytes[is_little ? at + 1 : at];
+    if (high == 0 && static_cast<unsigned char>(low) < 0x80) text += low;
+    else text += "\xEF\xBF\xBD";
+  }
+  return text;
+}
+
+class CsvReader {
+ public:
+  explicit CsvReader(std::string_view text) : rest_(text) {}
+
+  Result<std::vector<Record>> read() {
+    std::vector<Record> records;
+    while (!rest_.empty()) {
+      const std::string_view line = trim(rest_.substr(0, rest_.find_first_of("\r\n")));
+      const bool is_hint = records.empty() && line.size() == 5 && line.starts_with("sep=");  // as Excel writes it
+      if (is_hint) separator_ = line.back();
+      if (line.empty() || line.starts_with('#') || is_hint) {
+        rest_.remove_prefix(std::min(rest_.find_first_of("\r\n"), rest_.size()));
+        end_line();
+        continue;
+      }
+
+      if (!separator_) separator_ = separator_in(line);
+      STEPPE_TRY(Record record, read_record());
+      if (!std::ranges::all_of(record.cells, &std::string::empty)) records.push_back(std::move(record));
+    }
+    return records;
+  }
+
+ private:
+  static char separator_in(std::string_view line) {
+    bool is_quoted = false;
+    for (const char c : line) {
+      if (c == '"') is_quoted = !is_quoted;
+      if (!is_quoted && (c == ',' || c == ';' || c == '\t')) return c;
+    }
+    return ' ';
+  }
+
+  bool at_end_of_line() const { return rest_.empty() || rest_.front() == '\r' || rest_.front() == '\n'; }
+  void end_line() {
+    rest_.remove_prefix(rest_.starts_with("\r\n") ? 2 : std::min<size_t>(rest_.size(), 1));
+    ++line_;
+  }
+
+  Result<std::string> read_quoted() {
+    const size_t first_line = line_;
+    std::string cell;
+    for (size_t at = 1; at < rest_.size(); ++at) {
+      if (rest_[at] == '\n') ++line_;
+      if (rest_[at] == '"' && !rest_.substr(++at).starts_with('"')) {
+        rest_.remove_prefix(at);
+        return cell;
+      }
+      cell += rest_[at];
+    }
+    return Error(Code::kInvalid, std::format("line {}: a quotation mark is not closed", first_line));
+  }
+
+  Result<Record> read_record() {
+    Record record{.line = line_};
+    while (true) {
+      while (rest_.starts_with(' ')) rest_.remove_prefix(1);
+      std::string cell;
+      if (rest_.starts_with('"')) {
+        STEPPE_TRY(cell, read_quoted());
+      }
+      for (; !at_end_of_line() && rest_.front() != separator_; rest_.remove_prefix(1)) cell += rest_.front();
+      record.cells.emplace_back(trim(cell));
+
+      if (at_end_of_line()) break;
+      rest_.remove_prefix(1);
+    }
+    end_line();
+    return record;
+  }
+
+  std::string_view rest_;
+  std::optional<char> separator_;
+  size_t line_ = 1;
+};
+
+std::optional<size_t> name_column(const Record& header) {
+  const auto is_name = [](const std::string& cell) {
+    const std::string title = lower(cell);
+    return title == "name" || title == "new name" || title == "hostname";
+  };
+  const auto found = std::ranges::find_if(header.cells, is_name);
+  return found == header.cells.end() ? std::nullopt : std::optional<size_t>(found - header.cells.begin());
+}
+
+Result<NamedDevice> device_of(Record record, std::optional<size_t> column) {
+  while (!column && record.cells.size() > 2 && record.cells.back().empty()) record.cells.pop_back();
+  if (!column && record.cells.size() != 2) {
+    return Error(Code::kInvalid, std::format("line {}: expected a serial number, MAC address or name, and then the new "
+                                             "name. More columns need a header, in which one is \"name\"",
+                                             record.line));
+  }
+
+  NamedDevice device{.line = record.line};
+  for (size_t at = 0; at < record.cells.size(); ++at) {
+    if (at == column.value_or(1)) device.name = record.cells[at];
+    else if (!record.cells[at].empty()) device.keys.push_back(record.cells[at]);
+  }
+  if (device.name.empty()) return Error(Code::kInvalid, std::format("line {}: the name is missing", record.line));
+  if (device.keys.empty())
+    return Error(Code::kInvalid, std::format("line {}: nothing says which device is {}", record.line, device.name));
+  return device;
+}
+
+}  // namespace
+
+Result<std::vector<NamedDevice>> read_name_list(std::string_view bytes) {
+  const std::string text = as_utf8(bytes);
+  if (text.contains('\0')) return Error(Code::kInvalid, "it is no text: save the list as CSV in UTF-8");
+  STEPPE_TRY(std::vector<Record> records, CsvReader(text).read());
+
+  const std::optional<size_t> column = records.empty() ? std::nullopt : name_column(records.front());
+  if (column) records.erase(records.begin());
+  if (records.empty()) return Error(Code::kInvalid, "it names no device");
+
+  std::vector<NamedDevice> devices;
+  std::map<std::string, size_t> lines;  // by name
+  for (Record& record : records) {
+    STEPPE_TRY(NamedDevice device, device_of(std::move(record), column));
+    if (const auto [other, is_new] = lines.emplace(lower(device.name), device.line); !is_new)
+      return Error(Code::kInvalid,
+                   std::format("lines {} and {} both give the name {}", other->second, device.line, device.name));
+    devices.push_back(std::move(device));
+  }
+  return devices;
+}
+
+std::string comparable_key(std::string_view key) {
+  std::string text = lower(trim(key)), digits = text;
+  std::erase_if(digits, [](char c) { return c == ':' || c == '-' || c == '.'; });
+  const bool is_mac = digits.size() == 12 && digits.find_first_not_of("0123456789abcdef") == std::string::npos;
+  return is_mac ? digits : text;
+}
+
+}  // namespace steppe
