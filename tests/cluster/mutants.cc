@@ -437,6 +437,10 @@ std::string_view mutant_name(Mutant mutant) {
     case Mutant::kLeaseIsNotEnforced: return "a task outlives its lease";
     case Mutant::kTaskWritesToItsMoment: return "a moment shares a file with its source";
     case Mutant::kEndOfPredecessorWakesNobody: return "the end of an allocation does not wake its successor";
+    case Mutant::kNodeIgnoresLocks: return "a node takes every update lock for free";
+    case Mutant::kNodeDownloadsNothingAhead: return "a node stages no artifact for a successor";
+    case Mutant::kFailuresHoldNothingUp: return "an update goes on while failures wait for their verdicts";
+    case Mutant::kBrokenDeviceCounts: return "every failure of a device is blamed on the version";
     case Mutant::kClientForgetsAnAlloc: return "a restarted client forgets an alloc";
     case Mutant::kClientForgetsWhatIsOver: return "a restarted client forgets what is over";
     case Mutant::kClientForgetsWhoItIs: return "a restarted client forgets who it is";

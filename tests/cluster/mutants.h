@@ -56,6 +56,11 @@ enum class Mutant : uint8_t {
   kLeaseIsNotEnforced,
   kTaskWritesToItsMoment,
   kEndOfPredecessorWakesNobody,
+  // Fleets (fleet_seed.h)
+  kNodeIgnoresLocks,
+  kNodeDownloadsNothingAhead,
+  kFailuresHoldNothingUp,
+  kBrokenDeviceCounts,  // against the version
   // Clients
   kClientForgetsAnAlloc,  // when it restarts
   kClientForgetsWhatIsOver,

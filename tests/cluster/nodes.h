@@ -54,6 +54,7 @@ class Ground {
 };
 
 class Ledger;
+class SimDevice;
 class WholeClient;
 
 // A machine with the product's client on it (whole_client.h). For bugs that are planted inside a client, a model of one
@@ -81,6 +82,7 @@ class SimNode {
   bool tasks_fail = true;
   bool edge = false;  // counts from the next boot
   bool has_services = false;  // and Connect
+  SimDevice* device = nullptr;  // outlives the machine
 
  private:
   using Held = std::shared_ptr<Program>;

@@ -6,6 +6,8 @@
 #include "init/base/text.h"
 #include "tests/cluster/data_mutants.h"
 #include "tests/cluster/data_seed.h"
+#include "tests/cluster/fleet_mutants.h"
+#include "tests/cluster/fleet_seed.h"
 #include "tests/cluster/seed_run.h"
 #include "tests/cluster/service_mutants.h"
 #include "tests/cluster/steady.h"
@@ -21,6 +23,7 @@ uint64_t number(const char* text) { return parse_uint(text).value_or(0); }
 // A seed is two clusters: one whose users change jobs, and one whose services must stay as they are.
 SeedReport run_both(const World::Options& options) {
   if (is_data_mutant(options.mutant)) return run_data_seed(options);
+  if (is_fleet_mutant(options.mutant)) return run_fleet_seed(options);
   if (is_service_mutant(options.mutant)) return run_steady_seed(options);
 
   SeedReport changing = run_seed(options);
@@ -73,6 +76,9 @@ int main_of(int count, char** words) {
   if (what.starts_with("data-")) {
     what.remove_prefix(5);
     run = run_data_seed;
+  } else if (what.starts_with("fleet-")) {
+    what.remove_prefix(6);
+    run = [](const World::Options& options) { return run_fleet_seed(options); };
   }
 
   if (what == "seeds" && count == 5) return run_seeds(run, number(words[2]), number(words[3]), number(words[4]));
@@ -88,8 +94,10 @@ int main_of(int count, char** words) {
     std::printf("trace %016lx\n%s%s", report.trace, report.violation.c_str(), report.violation.empty() ? "" : "\n");
     return report.violation.empty() ? 0 : 1;
   }
-  std::fputs("steppe-sim [data-]seeds FROM TO STEP | [data-]trace SEED [MUTANT] | mutants | mutant NUMBER [SEEDS]\n",
-             stderr);
+  std::fputs(
+      "steppe-sim [KIND-]seeds FROM TO STEP | [KIND-]trace SEED [MUTANT] | mutants | mutant NUMBER [SEEDS]\n"
+      "KIND is data or fleet\n",
+      stderr);
   return 2;
 }
 

@@ -8,6 +8,7 @@
 #include "init/base/assert.h"
 #include "init/base/text.h"
 #include "tests/cluster/ledger.h"
+#include "tests/cluster/sim_device.h"
 
 namespace steppe::cluster {
 namespace {
@@ -41,11 +42,13 @@ class SimTasks::Handle final : public drivers::Task {
   }
   Result<> stop(int signal, Duration) override {
     if (life_ != tasks_.life_) return program_is_gone();
+    if (SimDevice* device = tasks_.machine_.device) device->task_is_stopped(process_->handle.id);
     tasks_.exit_after(process_, std::chrono::milliseconds(5 + tasks_.rng_.below(500)), by_signal(signal));
     return {};
   }
   Result<> kill() override {
     if (life_ != tasks_.life_) return program_is_gone();
+    if (SimDevice* device = tasks_.machine_.device) device->task_is_stopped(process_->handle.id);
     tasks_.exit_now(*process_, by_signal(SIGKILL));
     return {};
   }
@@ -207,7 +210,8 @@ std::shared_ptr<SimTasks::Process> SimTasks::begin(const std::string& driver, co
     storage.ledger->begin(config.id, entry.substr(entry.find('=') + 1), machine_.ip(), process->data);
   }
 
-  const bool fails = machine_.tasks_fail && rng_.chance(1, 6);
+  const bool fails =
+      machine_.device != nullptr ? !machine_.device->task_begins(config) : machine_.tasks_fail && rng_.chance(1, 6);
   if (fails || config.job_id == "batch")
     exit_after(process, std::chrono::milliseconds(100 + rng_.below(8000)), {.code = fails ? 1 : 0});
   return process;
@@ -225,6 +229,7 @@ void SimTasks::exit_now(Process& process, drivers::ExitResult how) {
   how.at = machine_.loop().wall();
   process.exit = std::move(how);
   ground_.ends(process.alloc);
+  if (machine_.device != nullptr) machine_.device->task_ends(process.handle.id);
   if (storage.ledger != nullptr) end_writing(process);
   machine_.loop().make_ready(process.fd);
 }

@@ -7,11 +7,13 @@
 #include "agent/client/standby/standby_orders.h"
 #include "agent/client/volumes/volume_host.h"
 #include "agent/model/edge.h"
+#include "agent/model/node_addresses.h"
 #include "agent/schema/node.pb.h"
 #include "init/base/assert.h"
 #include "init/io/child.h"
 #include "init/sys/kernel/host_file.h"
 #include "tests/cluster/ledger.h"
+#include "tests/cluster/sim_device.h"
 #include "tests/cluster/sim_networks.h"
 
 namespace steppe::cluster {
@@ -25,6 +27,12 @@ class NoArtifacts final : public client::ArtifactFetcher {
     co_return Error(Code::kUnsupported, "no artifacts in simulation");
   }
 };
+
+bool take_address(const SimDevice& device, schema::Node& node) {
+  schema::NodeNetworkAddress& address = *node.mutable_node_resources()->mutable_node_networks(0)->mutable_addresses(0);
+  (*node.mutable_attributes())[std::string(model::kAddressesAttribute)] = device.address;
+  return std::exchange(*address.mutable_address(), device.address) != device.address;
+}
 
 class NoProcesses final : public io::Processes {
  public:
@@ -142,12 +150,17 @@ io::Task<void> WholeClient::run(client::ServerLink& servers, endpoint::Caller& c
     add_volumes(*program, caller, logger, config, *described);
     machine_.program()->client_parts = program;
   }
+  client::ArtifactFetcher* artifacts = &program->artifacts;
+  if (SimDevice* device = machine_.device) {
+    artifacts = device;
+    take_address(*device, *described);
+    config.refresh_network = [device](schema::Node& own) { return take_address(*device, own); };
+  }
   config.networks = program->networks.get();
   config.services = services_ = program->services.get();
 
-  program->client =
-      std::make_unique<client::Client>(machine_.loop(), rng_, std::move(logger), std::move(config), servers,
-                                       program->drivers, program->artifacts, std::move(described));
+  program->client = std::make_unique<client::Client>(machine_.loop(), rng_, std::move(logger), std::move(config),
+                                                     servers, program->drivers, *artifacts, std::move(described));
   client_ = program->client.get();
   return live(std::move(program), std::move(stop));
 }

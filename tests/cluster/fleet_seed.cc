@@ -1,0 +1,256 @@
+#include "tests/cluster/fleet_seed.h"
+
+#include <algorithm>
+#include <format>
+
+#include "agent/client/client.h"
+#include "agent/model/updates/verdict_policy.h"
+#include "agent/server/fleets/device_status.h"
+#include "init/base/assert.h"
+#include "tests/cluster/faults.h"
+#include "tests/cluster/fleet_mutants.h"
+#include "tests/cluster/sim_device.h"
+
+namespace steppe::cluster {
+namespace {
+
+using namespace std::chrono_literals;
+
+struct FleetRelease {
+  std::string name;
+  std::string group = "app";
+  int64_t max_parallel = 1;
+  std::optional<uint64_t> max_failures = {};
+};
+
+schema::JobRegisterRequest fleet_job(const FleetRelease& release) {
+  schema::JobRegisterRequest request;
+  schema::Job& job = *request.mutable_job();
+  job.set_id("fleet");
+  job.set_type("system");
+  if (release.max_failures) (*job.mutable_meta())[model::kMaxFailuresKey] = std::to_string(*release.max_failures);
+
+  schema::TaskGroup& group = *job.add_task_groups();
+  group.set_name(release.group);
+  group.mutable_update()->set_max_parallel(release.max_parallel);
+  group.mutable_update()->set_auto_revert(true);
+  group.mutable_restart_policy()->set_attempts(1);
+  group.mutable_restart_policy()->set_mode("fail");
+  schema::Port& port = *group.add_networks()->add_reserved_ports();
+  port.set_label("http");
+  port.set_value(8080);
+
+  schema::Task& task = *group.add_tasks();
+  task.set_name("app");
+  task.set_driver("mock");
+  (*task.mutable_env())["RELEASE"] = release.name;
+  task.add_artifacts()->set_getter_source("https://builds.example.org/" + release.name);
+  return request;
+}
+
+class FleetRun {
+ public:
+  FleetRun(const World::Options& options, size_t count) : world_(options) {
+    world_.nodes.clear();
+    for (size_t i = 1; i <= count; ++i) add_device(std::format("10.0.1.{}", i));
+  }
+  // The machines end before their devices.
+  ~FleetRun() { world_.nodes.clear(); }
+  FleetRun(const FleetRun&) = delete;
+
+  SeedReport run() {
+    faults_.heal();
+    scope_.spawn(faults_.supervise());
+    const auto is_ready = [](const auto& node) { return node->client() != nullptr && node->client()->ready(); };
+    wait_until("all devices have joined", [&] { return std::ranges::all_of(world_.nodes, is_ready); });
+    const auto many = static_cast<int64_t>(devices_.size() / 5);
+    roll_out({.name = "first", .max_parallel = many});
+    world_.loop.run_for(1min);
+
+    for (size_t i = 0; i < devices_.size(); ++i) {
+      devices_[i]->broken = i % 10 == 9;
+      scope_.spawn(live(*world_.nodes[i], *devices_[i]));
+    }
+    scope_.spawn(restart_leaders());
+    roll_out({.name = "second", .max_parallel = many});
+    try_bad_release();
+
+    hold_first_device();
+    roll_out({.name = "third", .group = world_.options_.seed % 2 == 1 ? "renamed" : "app", .max_parallel = many});
+    check_ports();
+    return finish();
+  }
+
+ private:
+  void add_device(const std::string& ip) {
+    const auto violate = [this, ip](const std::string& what) { world_.violate(std::format("{} on {}", what, ip)); };
+    SimDevice& device = *devices_.emplace_back(std::make_unique<SimDevice>(world_.loop, world_.rng, violate));
+    device.address = ip;
+
+    SimNode& node = *world_.nodes.emplace_back(
+        std::make_unique<SimNode>(world_.loop, world_.rng, world_.network, world_.ground, ip, world_.options_.mutant));
+    node.tasks_fail = false;
+    node.edge = true;
+    node.device = &device;
+  }
+
+  void set_link(const SimNode& node, SimDevice& device, bool online) {
+    device.online = online;
+    for (const auto& server : world_.servers) {
+      if (!online) world_.network.cut_both(node.ip(), server->ip());
+      else world_.network.mend(node.ip(), server->ip());
+      if (online) world_.network.mend(server->ip(), node.ip());
+    }
+  }
+
+  io::Task<void> live(SimNode& node, SimDevice& device) {
+    Rng& rng = world_.rng;
+    while ((co_await io::sleep_for(world_.loop, std::chrono::seconds(20 + rng.below(500)), scope_.token())).ok()) {
+      ++world_.faults;
+      set_link(node, device, !device.online);
+      if (device.online && rng.chance(1, 2))
+        device.address = std::format("100.64.{}.{}", rng.below(250), rng.below(250));
+      device.card_is_full = rng.chance(1, 10);
+      if (!rng.chance(1, 8)) continue;
+
+      (void)co_await io::sleep_for(world_.loop, std::chrono::milliseconds(rng.below(20'000)), scope_.token());
+      node.end(End::kPowerCut);
+    }
+    set_link(node, device, true);
+  }
+
+  io::Task<void> restart_leaders() {
+    while (
+        (co_await io::sleep_for(world_.loop, std::chrono::minutes(10 + world_.rng.below(40)), scope_.token())).ok()) {
+      world_.tell("the leader loses its power");
+      if (SimServer* leader = world_.leader()) leader->end(End::kPowerCut);
+    }
+  }
+
+  // What the servers say of the devices that are not done tells why something has not come about.
+  void wait_until(const std::string& what, const std::function<bool()>& done) {
+    for (const MonoTime limit = world_.loop.now() + 8h; world_.violation.empty() && !done(); world_.loop.run_for(5s)) {
+      if (world_.loop.now() < limit || world_.leader() == nullptr) continue;
+
+      const state::Snapshot snapshot = world_.leader()->replica().snapshot();
+      if (const auto job = snapshot.job("default", "fleet")) {
+        const schema::JobDevices all = server::describe_devices(snapshot, *job);
+        for (const schema::JobDevice& one : all.devices()) {
+          if (one.state() != server::device_state::kCurrent) world_.tell(one.ShortDebugString());
+        }
+      }
+      world_.violate("stuck: not in time: " + what);
+    }
+  }
+
+  template <endpoint::Method M>
+  void ask(const typename endpoint::Messages<M>::Request& request) {
+    wait_until("the servers answer", [&] {
+      if (world_.leader() == nullptr) return false;
+      const auto reply = world_.leader()->call<M>(request);
+      if (!reply.ok()) world_.tell(std::string(reply.error().message()));
+      return reply.ok();
+    });
+  }
+
+  // Whether the job was reverted from this release.
+  bool is_given_up(const std::string& release) {
+    if (world_.leader() == nullptr) return false;
+    const state::Snapshot snapshot = world_.leader()->replica().snapshot();
+    const auto job = snapshot.job("default", "fleet");
+    return job && job->decode().task_groups(0).tasks(0).env().at("RELEASE") != release;
+  }
+
+  void wait_for_all(const std::string& release) {
+    wait_until("each sound device runs " + release, [&] {
+      if (is_given_up(release)) world_.violate("given up: the job was reverted from " + release);
+      if (held_ != nullptr && held_->has_started(release)) world_.violate("not held: the held device runs " + release);
+      return std::ranges::all_of(devices_, [&](const auto& device) {
+        return device->broken || device.get() == held_ || device->release() == release;
+      });
+    });
+  }
+
+  void roll_out(const FleetRelease& release) {
+    world_.tell("the owner runs " + release.name);
+    ask<endpoint::Method::kJobRegister>(fleet_job(release));
+    wait_for_all(release.name);
+  }
+
+  void try_bad_release() {
+    FleetRelease bad{.name = "bad", .max_parallel = static_cast<int64_t>(1 + world_.rng.below(3))};
+    if (world_.rng.chance(1, 2)) bad.max_failures = world_.rng.below(3);
+    world_.tell("the owner runs a bad version");
+    ask<endpoint::Method::kJobRegister>(fleet_job(bad));
+    wait_until("the bad version is reverted", [&] { return is_given_up(bad.name); });
+    world_.loop.run_for(10min);
+    wait_for_all("second");
+
+    const int64_t reached = std::ranges::count_if(
+        devices_, [](const auto& device) { return !device->broken && device->has_started("bad"); });
+    const int64_t limit = bad.max_parallel + static_cast<int64_t>(bad.max_failures.value_or(0));
+    world_.tell(std::format("the bad version has reached {} sound devices, and the limit is {}", reached, limit));
+    if (reached > limit) world_.violate(std::format("past the limit: {} devices, not {}", reached, limit));
+  }
+
+  void hold_first_device() {
+    schema::JobReleaseRequest request;
+    request.set_job_id("fleet");
+    request.set_hold(true);
+    request.mutable_selector()->add_nodes(world_.nodes.front()->node_id());
+    ask<endpoint::Method::kJobRelease>(request);
+    held_ = devices_.front().get();
+  }
+
+  void check_ports() {
+    scope_.request_stop();
+    world_.loop.run_for(5min);
+    wait_until("the held device runs its version",
+               [&] { return world_.leader() != nullptr && held_->release() == "second"; });
+    if (!world_.violation.empty()) return;
+
+    const state::Snapshot snapshot = world_.leader()->replica().snapshot();
+    for (size_t i = 0; i < devices_.size(); ++i) {
+      for (const state::AllocView& alloc : snapshot.allocs_by_node(*NodeId::parse(world_.nodes[i]->node_id()))) {
+        if (alloc.migrate()) world_.violate("replaced for its address: " + world_.nodes[i]->ip());
+        if (!alloc.terminal() && alloc.decode_resources().shared().ports(0).host_ip() != devices_[i]->address)
+          world_.violate("on a former address: " + world_.nodes[i]->ip());
+      }
+    }
+  }
+
+  SeedReport finish() {
+    if (!world_.ground.violation().empty()) world_.violate(world_.ground.violation());
+    SeedReport report{.violation = world_.violation,
+                      .story = world_.story(),
+                      .trace = world_.trace,
+                      .faults = world_.faults,
+                      .tasks = world_.ground.begun(),
+                      .seconds = static_cast<uint64_t>(world_.loop.now().ns / 1'000'000'000)};
+    faults_.over = true;
+    scope_.request_stop();
+    bool ended = false;
+    io::start_root(world_.loop, scope_.join(), [&ended] { ended = true; });
+    world_.loop.run_until([&] { return ended; }, 10min);
+    STEPPE_ASSERT(ended);
+    return report;
+  }
+
+  World world_;
+  Faults faults_{world_};
+  io::Scope scope_{world_.loop};
+  std::vector<std::unique_ptr<SimDevice>> devices_;  // in the order of the world's nodes
+  const SimDevice* held_ = nullptr;
+};
+
+}  // namespace
+
+SeedReport run_fleet_seed(World::Options options, size_t devices) {
+  options.founders = options.seed % 4 == 0 ? 3 : 1;
+  link_fleet_mutant(options.mutant);
+  SeedReport report = FleetRun(options, devices).run();
+  link_fleet_mutant(Mutant::kNone);
+  return report;
+}
+
+}  // namespace steppe::cluster
