@@ -1,6 +1,6 @@
 # Wires the folders below it into a node: registration, heartbeats, the watch on its allocations, garbage collection.
 steppe_room(agent/client
-  ROOMS agent/client/updates
+  ROOMS agent/client/updates agent/client/groups
         agent/client/disk_transfer agent/client/hardware agent/client/homes
         agent/client/alloc_hooks agent/client/containers agent/client/hooks agent/client/services agent/client/task_hooks
         agent/client/alloc agent/client/context agent/client/link agent/client/store agent/endpoint agent/fetch

@@ -6,6 +6,9 @@
 #include "agent/client/containers/container_host.h"
 #include "agent/client/docker_socket/listing_hook.h"
 #include "agent/client/docker_socket/socket_hook.h"
+#include "agent/client/groups/address_hook.h"
+#include "agent/client/groups/image_check_hook.h"
+#include "agent/client/groups/order_hook.h"
 #include "agent/client/homes/gate_hooks.h"
 #include "agent/client/hooks/log_keeper.h"
 #include "agent/client/services/service_host.h"
@@ -39,18 +42,21 @@ void add_hook(Hooks& hooks, const char* name, typename Hooks::value_type hook) {
   hooks.push_back(std::move(hook));
 }
 
-AllocHooks alloc_hooks(const NodeFeatures& node, const AllocHookContext& context, const AllocInput& input) {
+AllocHooks alloc_hooks(const NodeFeatures& node, const std::shared_ptr<ImageChecks>& checks,
+                       const AllocHookContext& context, const AllocInput& input) {
   AllocHooks hooks;
   add_hook(hooks, "image_use", make_image_use_hook(input, node.containers));
   add_hook(hooks, "group_ports", make_group_ports_hook(context, input, node.gate));
+  add_hook(hooks, "address", make_address_hook(context, input, node.gate, node.networks));
   add_hook(hooks, "group_network", make_group_network_hook(input, node.networks));
-  add_hook(hooks, "services", make_services_hook(context, input, node.services, node.networks));
+  add_hook(hooks, "services", make_services_hook(context, input, node.services, node.networks, checks));
   return hooks;
 }
 
 // A hook sees the variables of those before it. So secrets come first, templates after all that they may show, and a
 // container's configuration after the templates.
-TaskHooks task_hooks(const NodeFeatures& node, const TaskHookContext& context, const TaskInput& input) {
+TaskHooks task_hooks(const NodeFeatures& node, const std::shared_ptr<ImageChecks>& checks,
+                     const TaskHookContext& context, const TaskInput& input) {
   const auto named = node.context.drivers.find(input.task->driver());
   const drivers::Driver* driver = named == node.context.drivers.end() ? nullptr : named->second;
   CatalogReader* catalog = node.services == nullptr ? nullptr : &node.services->catalog();
@@ -75,6 +81,8 @@ TaskHooks task_hooks(const NodeFeatures& node, const TaskHookContext& context, c
   add_hook(hooks, "docker_listing", docker::make_listing_hook(context, input, node.docker_sockets, node.containers));
   add_hook(hooks, "docker_socket", docker::make_socket_hook(context, input, node.docker_sockets));
   add_hook(hooks, "image", make_image_hook(context, input, node.containers));
+  add_hook(hooks, "image_check", make_image_check_hook(context, input, checks));
+  add_hook(hooks, "order", make_order_hook(context, input, node.gate));
   add_hook(hooks, "volume", make_volume_hook(context, input, node.volumes));
   add_hook(hooks, "sidecar", make_sidecar_hook(context, input, node.services));
   add_hook(hooks, "gate", make_gate_hook(context, input, node.gate, driver));
@@ -87,7 +95,8 @@ TaskHooks task_hooks(const NodeFeatures& node, const TaskHookContext& context, c
 }  // namespace
 
 HookFactories node_hooks(const NodeFeatures& node) {
-  return {std::bind_front(alloc_hooks, node), std::bind_front(task_hooks, node)};
+  const auto checks = std::make_shared<ImageChecks>();
+  return {std::bind_front(alloc_hooks, node, checks), std::bind_front(task_hooks, node, checks)};
 }
 
 }  // namespace steppe::client

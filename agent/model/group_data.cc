@@ -5,6 +5,7 @@
 #include <format>
 #include <set>
 
+#include "agent/model/groups/together.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "drivers/api/container_config.h"
@@ -168,7 +169,8 @@ bool is_lasting(const schema::Job& job, const schema::TaskGroup& group, const Gr
 }
 
 bool tolerates_overlap(const schema::Job& job, const schema::TaskGroup& group) {
-  if (job.type() != "service" || group.count() != 1 || group.update().canary() <= 0) return false;
+  if (job.type() != "service" || group.count() != 1 || group.update().canary() <= 0 || stays_together(job))
+    return false;
 
   const auto is_written = [](const GroupData& data) {
     return data.writable && (data.kind != kHostPath || !is_transient_path(data.name));

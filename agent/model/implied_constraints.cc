@@ -5,6 +5,7 @@
 #include <set>
 #include <string>
 
+#include "agent/model/groups/together.h"
 #include "agent/schema/job.pb.h"
 #include "init/base/text.h"
 
@@ -71,6 +72,8 @@ void add_implied_constraints(schema::Job* job) {
       add(constraints, "os.signals", "set_contains",
           join(std::vector<std::string>(signals.begin(), signals.end()), ","));
     }
+    if (const std::string features = needed_features(*job, group); !features.empty())
+      add(constraints, kJobFeaturesAttribute, "set_contains", features);
     add_consul(group.services(), constraints);
     for (schema::Task& task : *group.mutable_tasks()) add_consul(task.services(), task.mutable_constraints());
   }

@@ -5,6 +5,7 @@
 
 #include "agent/model/canonicalize.h"
 #include "agent/model/equality.h"
+#include "agent/model/groups/start_order.h"
 #include "agent/schema/job.pb.h"
 
 namespace steppe::model {
@@ -104,7 +105,8 @@ UpdateKind update_kind(const schema::Job& old_job, const schema::Job& new_job, s
       return UpdateKind::kDestructive;
     }
   }
-  return spec_changed(old_job, new_job) ? UpdateKind::kInPlace : UpdateKind::kNone;
+  if (!spec_changed(old_job, new_job)) return UpdateKind::kNone;
+  return runs_once(new_job, *new_group) ? UpdateKind::kDestructive : UpdateKind::kInPlace;
 }
 
 }  // namespace steppe::model

@@ -6,6 +6,7 @@
 
 #include "agent/model/alloc_status.h"
 #include "agent/model/constraint.h"
+#include "agent/model/groups/together.h"
 #include "agent/model/interpolate.h"
 #include "agent/model/cron.h"
 #include "agent/model/quoted.h"
@@ -283,7 +284,7 @@ Findings warnings_of(const schema::Job& job, const JobLimits& limits) {
   for (const auto& group : job.task_groups()) warn_of_vault_policies(group, &out);
   for (const auto& group : job.task_groups()) warn_of_service_ports(group, &out);
   if (!job.periodic().spec().empty()) out.add("periodic.cron is deprecated: use crons, a list");
-  if (!limits.memory_oversubscription) warn_of_memory(job, &out);
+  if (!limits.memory_oversubscription && !stays_together(job)) warn_of_memory(job, &out);
   return out;
 }
 

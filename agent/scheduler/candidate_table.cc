@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <array>
 
-#include "agent/scheduler/multiversion.h"
-#include "agent/scheduler/pow10.h"
+#include "agent/scheduler/arithmetic/multiversion.h"
+#include "agent/scheduler/arithmetic/pow10.h"
 #include "init/base/assert.h"
 
 namespace steppe::scheduler {

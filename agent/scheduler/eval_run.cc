@@ -5,6 +5,7 @@
 
 #include "agent/model/alloc_status.h"
 #include "agent/model/fit.h"
+#include "agent/model/groups/together.h"
 #include "agent/scheduler/leaving.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/scheduler/preemption.h"
@@ -74,6 +75,7 @@ PlacementRules EvalRun::rules_of(const schema::Job* of) const {
       }
     }
   }
+  if (of != nullptr && model::stays_together(*of)) out_rules.memory_oversubscription = true;
   out_rules.algorithm = algorithm == "spread" ? Algorithm::kSpread : Algorithm::kBinpack;
   return out_rules;
 }

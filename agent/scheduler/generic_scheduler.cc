@@ -3,10 +3,13 @@
 
 #include "agent/model/alloc_status.h"
 #include "agent/model/group_data.h"
+#include "agent/model/groups/together.h"
 #include "agent/model/reschedule.h"
 #include "agent/model/update_kind.h"
 #include "agent/scheduler/home_rule.h"
 #include "agent/scheduler/leaving.h"
+#include "agent/scheduler/together.h"
+#include "agent/scheduler/update_order.h"
 #include "agent/scheduler/update_turn.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/scheduler/eval_run.h"
@@ -39,6 +42,8 @@ class GenericRun {
     input.now = run_.options.now;
     input.update_kind = [this](const JobAlloc& item, const schema::TaskGroup& group) { return judge(item, group); };
     ReconcileResult result = reconcile(input, run_.rng);
+    hold_ordered_updates(input, result);
+    together_.arrange(allocs, result);
     if (result.new_deployment) {
       deployment_id_ = told_deployment_ = result.deployment.id();
     } else if (deployment && run_.job != nullptr && deployment_active(*deployment) &&
@@ -117,7 +122,7 @@ class GenericRun {
       for (const auto& group : run_.job->task_groups()) queued_.try_emplace(group.name(), 0);
     }
     for (const DestructiveAsk& ask : result.destructive) place_destructive(ask);
-    put_homes_first(result.place);
+    if (run_.job == nullptr || model::instance_count(*run_.job) == 1) put_homes_first(result.place);
     for (const PlacementAsk& ask : result.place) place(ask);
     for (const auto& [group, count] : queued_) (*run_.out.eval.mutable_queued_allocations())[group] = count;
     if (result.new_deployment) *run_.out.plan.mutable_deployment() = std::move(result.deployment);
@@ -188,6 +193,11 @@ class GenericRun {
     return request;
   }
 
+  void note_failure(const std::string& group, const schema::AllocMetric& why) {
+    if (run_.failed(group)) run_.coalesce(group);
+    else run_.fail_group(group, why);
+  }
+
   bool place(const PlacementAsk& ask) {
     if (full_.contains(ask.group)) {
       run_.coalesce(ask.group);
@@ -195,11 +205,16 @@ class GenericRun {
     }
     const schema::Job& job = ask.old_job != nullptr ? *ask.old_job : *run_.job;
     const schema::TaskGroup& group = *run_.group_of(job, ask.group);
+    HomeRule home = home_rule(run_.snapshot, run_.checker, job, group, ask.name);
+    if (const auto no_room = together_.bind(ask.name, home)) {
+      note_failure(ask.group, *no_room);
+      return false;
+    }
+
     run_.keep_tables_of(ask.group);
     GroupTable& table = run_.table(job, group);
-    const HomeRule home = home_rule(run_.snapshot, run_.checker, job, group, ask.name);
     GroupTable::Request request = request_of(ask, group);
-    if (!home.node_id.empty()) request.preferred = volumes::find_node(run_.snapshot, home.node_id)->ordinal();
+    if (const auto node = volumes::find_node(run_.snapshot, home.node_id)) request.preferred = node->ordinal();
     if (home.binding || !home.outdated.empty()) request.home = &home;
 
     auto chosen = table.select(request, run_.rng);
@@ -229,6 +244,7 @@ class GenericRun {
       }
       if (ask.stop_previous) run_.plan.stop(previous, kAllocRescheduled, {}, {});
     }
+    together_.hand_on_completion(group, alloc);
     run_.place(std::move(alloc), group, std::move(*chosen));
     --queued_[ask.group];
     return true;
@@ -252,6 +268,7 @@ class GenericRun {
   }
 
   EvalRun& run_;
+  Together together_{run_};
   std::string deployment_id_;    // of what is placed
   std::string told_deployment_;  // of the evaluation
   std::map<std::string, int64_t> queued_;

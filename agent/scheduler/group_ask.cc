@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "agent/model/constraint.h"
+#include "agent/model/groups/together.h"
 
 namespace steppe::scheduler {
 namespace {
@@ -42,6 +43,24 @@ void gather_constraint(const schema::Constraint& constraint, bool job_wide, Grou
     ask.distinct_properties.push_back({constraint.l_target(), limit.ok() ? *limit : 1, job_wide});
   } else {
     ask.constraints.push_back(&constraint);
+  }
+}
+
+// A node must suit all groups that stay together.
+void gather_other_groups(GroupAsk& ask) {
+  const auto gather = [&](const auto& constraints) {
+    for (const schema::Constraint& one : constraints) {
+      if (one.operand() != model::kDistinctHosts && one.operand() != model::kDistinctProperty) ask.constraints.push_back(&one);
+    }
+  };
+
+  for (const schema::TaskGroup& other : ask.job->task_groups()) {
+    if (&other == ask.group || other.count() == 0) continue;
+    gather(other.constraints());
+    for (const schema::Task& task : other.tasks()) {
+      gather(task.constraints());
+      ask.drivers.push_back(task.driver());
+    }
   }
 }
 
@@ -87,6 +106,7 @@ GroupAsk::GroupAsk(const schema::Job& of_job, const schema::TaskGroup& of_group)
   cpu_mhz = total.cpu;
   cores = total.cores;
   memory_mb = total.memory;
+  if (model::stays_together(*job)) gather_other_groups(*this);
   std::ranges::sort(drivers);
   drivers.erase(std::ranges::unique(drivers).begin(), drivers.end());
 }

@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/model/alloc_status.h"
+#include "agent/model/groups/together.h"
 #include "agent/model/standby/standby_policy.h"
 #include "agent/model/update_kind.h"
 #include "agent/schema/node.pb.h"
@@ -32,7 +33,8 @@ bool is_absent(const state::Snapshot& snapshot, std::string_view node_id) {
 // A `disconnect` block says what happens while a node is absent. It says nothing of drains and updates.
 bool waits_by_default(const HomeSeeker& seeker, std::string_view node_id) {
   if (model::standby_policy(seeker.job, seeker.group).lease) return true;
-  if (seeker.group.count() != 1 || !volumes::waits_for_homes(seeker.snapshot).value_or(false)) return false;
+  if (seeker.group.count() != 1 && !model::stays_together(seeker.job)) return false;
+  if (!volumes::waits_for_homes(seeker.snapshot).value_or(false)) return false;
   return !seeker.group.has_disconnect() || !is_absent(seeker.snapshot, node_id);
 }
 

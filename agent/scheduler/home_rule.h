@@ -20,6 +20,7 @@ namespace steppe::scheduler {
 // The keys under which a failed placement counts the nodes that a rule has excluded.
 inline constexpr std::string_view kNotAtHome = "the group's data is on another node";
 inline constexpr std::string_view kOutdatedCopy = "the node's copy of the group's data is outdated";
+inline constexpr std::string_view kNotTogether = "the groups that it stays together with are on another node";
 
 // Where the data of one instance wants it to run (agent/volumes/homes.h).
 struct HomeRule {
@@ -31,6 +32,7 @@ struct HomeRule {
   bool shares = false;  // it is a service that writes to that data too
   bool lost = false;  // the data is lost, so no node will do until the owner has restored it or accepted that
   bool same_content = false;  // it would wait, but any node with the content of its host paths will do
+  bool for_others = false;  // it binds the instance to the groups that it stays together with, and not to its own data
 
   bool allows(std::string_view node) const;
 };

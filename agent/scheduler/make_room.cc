@@ -3,6 +3,7 @@
 #include <deque>
 
 #include "agent/model/group_data.h"
+#include "agent/model/groups/together.h"
 #include "agent/model/update_kind.h"
 #include "agent/scheduler/eval_run.h"
 #include "agent/scheduler/home_rule.h"
@@ -29,7 +30,7 @@ class TrialMoves {
     if (!view || view->stop()) return false;
     const schema::Job job = view->decode();
     const schema::TaskGroup* group = model::find_group(job, alloc.task_group());
-    if (group == nullptr || !has_no_local_data(job, *group)) return false;
+    if (group == nullptr || model::stays_together(job) || !has_no_local_data(job, *group)) return false;
 
     const std::string name = alloc.name();
     HomeRule rule = home_rule(run_.snapshot, run_.checker, job, *group, name);

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cmath>
 
-#include "agent/scheduler/pow10.h"
+#include "agent/scheduler/arithmetic/pow10.h"
 #include "init/base/assert.h"
 
 namespace steppe::scheduler {

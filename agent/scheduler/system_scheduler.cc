@@ -9,6 +9,7 @@
 #include "agent/model/alloc_status.h"
 #include "agent/model/update_kind.h"
 #include "agent/scheduler/system_retry.h"
+#include "agent/scheduler/together.h"
 #include "agent/scheduler/update_turn.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/scheduler/alloc_sort.h"
@@ -357,7 +358,8 @@ class SystemRun {
     const std::string name = model::alloc_name(run_.job->id(), group.name(), seat.index);
     request.alloc_name = name;
     request.preempt_below = run_.preempt_below();
-    auto chosen = table.select_on(seat.ordinal, request, run_.rng);
+    const auto too_small = together_.refusal_on(seat.ordinal);
+    auto chosen = too_small ? std::nullopt : table.select_on(seat.ordinal, request, run_.rng);
     ++run_.out.scored;
     const auto over_quota = chosen ? run_.over_quota(*chosen) : std::nullopt;
     if (!chosen || over_quota) {
@@ -366,7 +368,7 @@ class SystemRun {
       if (run_.failed(group.name())) {
         run_.coalesce(group.name());
       } else {
-        run_.fail_group(group.name(), over_quota ? *over_quota : table.failure());
+        run_.fail_group(group.name(), over_quota ? *over_quota : too_small ? *too_small : table.failure());
       }
       full_nodes_.insert(seat.ordinal);
       return false;
@@ -444,6 +446,7 @@ class SystemRun {
   EvalRun& run_;
   bool sysbatch_;
   SystemRetries retries_{run_};
+  Together together_{run_};
   AllocSet allocs_;
   std::map<std::string, NodeFate> tainted_;
   std::optional<schema::Deployment> deployment_;

@@ -12,6 +12,7 @@
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/node_data.h"
 #include "agent/volumes/rows.h"
+#include "agent/volumes/together_homes.h"
 #include "init/base/text.h"
 
 namespace steppe::volumes {
@@ -171,10 +172,12 @@ const schema::HomeCopy* home_copy(const state::Snapshot& snapshot, const schema:
 }
 
 bool is_at_home(const state::Snapshot& snapshot, const state::AllocView& alloc) {
-  const std::optional<schema::Home> home = find_home(snapshot, alloc);
-  if (!home) return false;
-  const schema::HomeCopy* copy = home_copy(snapshot, *home);
-  return copy != nullptr && copy->node_id() == alloc.node_id().text() && !data_in_use(snapshot, *home).empty();
+  const auto is_here = [&](const schema::Home& home) {
+    const schema::HomeCopy* copy = home_copy(snapshot, home);
+    return copy != nullptr && copy->node_id() == alloc.node_id().text() && !data_in_use(snapshot, home).empty();
+  };
+  if (const std::optional<schema::Home> home = find_home(snapshot, alloc)) return is_here(*home);
+  return std::ranges::any_of(homes_kept_together(snapshot, alloc.ns(), alloc.job_id()), is_here);
 }
 
 std::vector<schema::HomeData> used_data(const state::Snapshot& snapshot, const schema::HomeCopy& copy,

@@ -39,7 +39,7 @@ std::vector<schema::Home> homes_with(const state::Snapshot& snapshot, std::strin
 const schema::HomeCopy* copy_on(const schema::Home& home, std::string_view node_id);
 schema::HomeCopy* copy_on(schema::Home& home, std::string_view node_id);
 const schema::HomeCopy* home_copy(const state::Snapshot& snapshot, const schema::Home& home);
-// Whether the allocation runs at its instance's home.
+// Whether the allocation runs at its instance's home, or without one at that of a group that it stays together with.
 bool is_at_home(const state::Snapshot& snapshot, const state::AllocView& alloc);
 
 // The part of a copy that this version of the group still uses, and that the owner has not deleted.

@@ -11,6 +11,7 @@
 #include "agent/volumes/homes.h"
 #include "agent/volumes/moves.h"
 #include "agent/volumes/rows.h"
+#include "agent/volumes/together_homes.h"
 #include "init/sys/kernel/host_path.h"
 
 namespace steppe::volumes {
@@ -102,6 +103,25 @@ void add_home_to_groups(const schema::Node& node, const std::vector<schema::Home
   if (!joined.volumes.empty()) out.groups.push_back(std::move(joined));
 }
 
+void join_groups_kept_together(const state::Snapshot& snapshot, const schema::Home& home, NodeData& out) {
+  const auto is_of_the_job = [&](const VolumeGroup& group) {
+    return std::ranges::any_of(group.homes, [&](const schema::Home& other) {
+      return other.namespace_() == home.namespace_() && other.job_id() == home.job_id();
+    });
+  };
+  if (std::ranges::count_if(out.groups, is_of_the_job) < 2) return;
+  if (!keeps_groups_together(snapshot, home.namespace_(), home.job_id())) return;
+
+  VolumeGroup joined;
+  for (const VolumeGroup& group : out.groups) {
+    if (!is_of_the_job(group)) continue;
+    std::ranges::copy(group.volumes, std::back_inserter(joined.volumes));
+    std::ranges::copy(group.homes, std::back_inserter(joined.homes));
+  }
+  std::erase_if(out.groups, is_of_the_job);
+  out.groups.push_back(std::move(joined));
+}
+
 void add_left_behind(const schema::Node& node, const schema::Home& home, NodeData& out) {
   for (const schema::HomeData& data : copy_on(home, node.id())->data()) {
     if (is_path_of_the_host(node, data) && !can_leave_as_path(node, data))
@@ -178,6 +198,7 @@ NodeData node_data(const state::Snapshot& snapshot, const schema::Node& node) {
     if (copy != nullptr && copy->node_id() == node.id()) homes.push_back(without_unused_paths(snapshot, node, home));
   }
   for (const schema::Home& home : homes) add_home_to_groups(node, homes, home, out);
+  for (const schema::Home& home : homes) join_groups_kept_together(snapshot, home, out);
 
   std::erase_if(out.groups, [&](const VolumeGroup& group) {
     const schema::VolumeMove& volume = group.volumes[0];

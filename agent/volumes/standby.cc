@@ -1,11 +1,15 @@
 #include "agent/volumes/standby.h"
 
+#include <algorithm>
+
 #include "agent/model/standby/standby_policy.h"
 #include "agent/model/update_kind.h"
 #include "agent/state/tables/item_index.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/rows.h"
+#include "agent/volumes/together_homes.h"
+#include "init/base/text.h"
 
 namespace steppe::volumes {
 
@@ -28,7 +32,7 @@ std::optional<bool> makes_standby_copies(const state::Snapshot& snapshot) {
 }
 
 std::optional<schema::Standby> usable_standby(const state::Snapshot& snapshot, std::string_view key) {
-  std::optional<schema::Standby> standby = tables::kStandbys.find(snapshot, key);
+  std::optional<schema::Standby> standby = tables::kStandbys.find(snapshot, standby_key(snapshot, key));
   const auto node = standby && standby->has_moment() ? find_node(snapshot, standby->node_id()) : std::nullopt;
   if (!node || node->status() == state::NodeStatus::kDown || node->status() == state::NodeStatus::kDisconnected)
     return std::nullopt;
@@ -36,8 +40,12 @@ std::optional<schema::Standby> usable_standby(const state::Snapshot& snapshot, s
 }
 
 bool is_failing_over(const state::Snapshot& snapshot, std::string_view key) {
-  const auto standby = tables::kStandbys.find(snapshot, key);
-  return standby && standby->failover().status() == kFailoverRunning;
+  const auto is_running = [](const schema::Standby& row) { return row.failover().status() == kFailoverRunning; };
+  if (const auto own = tables::kStandbys.find(snapshot, key); own && is_running(*own)) return true;
+
+  const std::vector<std::string_view> parts = split(key, '\0');
+  return parts.size() == 3 && keeps_groups_together(snapshot, parts[0], parts[1]) &&
+         std::ranges::any_of(tables::kStandbys.list(snapshot, key_of({parts[0], parts[1], ""})), is_running);
 }
 
 schema::MomentRequest moment_request(const state::Snapshot& snapshot, const schema::Home& home) {

@@ -3,6 +3,7 @@
 
 #include "agent/cli/job/commands.h"
 #include "agent/cli/core/show.h"
+#include "agent/cli/job/job_end.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/plan.pb.h"
@@ -135,7 +136,13 @@ io::Task<int> job_periodic_force(Context& context, const Flags& flags) {
   if (!response.ok()) co_return fail(context, std::format("forcing periodic job \"{}\"", name->id), response.error());
   schema::JobRegisterReply reply;
   if (Result<> read = read_answer(response->body, &reply); !read.ok()) co_return fail(context, "reading the answer", read.error());
-  co_return co_await follow(context, flags, reply.eval_id(), "Force periodic successful\nEvaluation ID: ");
+  const int placed = co_await follow(context, flags, reply.eval_id(), "Force periodic successful\nEvaluation ID: ");
+  if (placed != 0 || !flags.on("wait")) co_return placed;
+
+  schema::Evaluation launch;
+  const Result<> got = co_await context.get_into("/v1/evaluation/" + reply.eval_id(), in_space(name->space), &launch);
+  if (!got.ok()) co_return fail(context, "querying evaluation", got.error());
+  co_return co_await await_end(context, {launch.job_id(), name->space});
 }
 
 namespace {

@@ -4,6 +4,7 @@
 #include "agent/cli/alloc/exec_session.h"
 #include "agent/cli/core/show.h"
 #include "agent/cli/job/commands.h"
+#include "agent/cli/job/job_end.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/api.pb.h"
 #include "agent/schema/job.pb.h"
@@ -15,7 +16,6 @@ namespace steppe::cli {
 namespace {
 
 constexpr Bytes kLongestPayload = Bytes::mib(1);  // the server takes less, and says how much
-constexpr Duration kJobLook = std::chrono::milliseconds(500);
 
 // key=value, one a flag.
 Result<> read_meta(const Flags& flags, schema::JobDispatchRequest& request) {
@@ -25,23 +25,6 @@ Result<> read_meta(const Flags& flags, schema::JobDispatchRequest& request) {
     (*request.mutable_meta())[item.substr(0, equals)] = item.substr(equals + 1);
   }
   return {};
-}
-
-// Until the job is dead: 0, or 2 when an allocation of it failed.
-io::Task<int> await_end(Context& context, JobName name) {
-  const std::string path = "/v1/job/" + http::percent_encode(name.id);
-  while (true) {
-    schema::Job job;
-    const Result<> got = co_await context.get_into(path, in_space(name.space), &job);
-    if (!got.ok()) co_return fail(context, "querying job", got.error());
-    if (job.status() == "dead") break;
-    static_cast<void>(co_await io::sleep_for(context.loop(), kJobLook, {}));
-  }
-  schema::JobSummary summary;
-  const Result<> got = co_await context.get_into(path + "/summary", in_space(name.space), &summary);
-  if (!got.ok()) co_return fail(context, "querying job summary", got.error());
-  context.ui().line("\n" + context.ui().bold("Summary") + "\n" + show_summary(summary));
-  co_return std::ranges::any_of(summary.summary(), [](const auto& group) { return group.second.failed() > 0; }) ? 2 : 0;
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 #include "agent/cli/core/api_data.h"
 #include "agent/cli/core/command.h"
 #include "agent/cli/job/commands.h"
+#include "agent/cli/job/job_end.h"
 #include "agent/cli/job/job_file.h"
 #include "agent/cli/core/show.h"
 #include "agent/cli/job/job_grant.h"
@@ -75,6 +76,17 @@ io::Task<Result<schema::JobValidateReply>> judge_job(Context& context, schema::J
   co_return reply;
 }
 
+io::Task<int> follow_run(Context& context, const Flags& flags, const schema::Job& job, std::string eval_id) {
+  int status = 0;
+  if (flags.on("detach")) context.ui().line("Job registration successful\nEvaluation ID: " + eval_id);
+  else status = co_await monitor_eval(context, eval_id, flags.on("verbose"));
+  co_await note_homes(context, job);
+
+  if (flags.on("wait") && status == 0) status = co_await await_end(context, {job.id(), job.namespace_()});
+  co_await note_unused_checks(context, job);
+  co_return status;
+}
+
 }  // namespace
 
 io::Task<int> job_run(Context& context, const Flags& flags) {
@@ -86,6 +98,8 @@ io::Task<int> job_run(Context& context, const Flags& flags) {
   const auto artifacts = read_local_artifacts(context.environment(), flags, flags.words()[0], *request.mutable_job());
   if (!artifacts.ok()) co_return fail(context, "reading an artifact", artifacts.error());
   if (flags.on("output")) co_return print_job_file(context, request.job());
+  if (flags.on("wait") && flags.on("detach")) co_return misused(context, "-wait and -detach exclude each other");
+  if (const Result<> ends = check_job_ends(request.job()); flags.on("wait") && !ends.ok()) co_return usage(context, ends.error().message());
   if (request.job().stop()) {
     // As `job inspect` prints one that was stopped.
     context.ui().warn("The file says \"Stop\": true: left out, because `job run` is to run it");
@@ -131,11 +145,7 @@ io::Task<int> job_run(Context& context, const Flags& flags) {
     if (const std::string next = known ? show_next_launch(job, context.now_ns()) : ""; !next.empty()) context.ui().line("Approximate next launch time: " + next);
     co_return 0;
   }
-  int status = 0;
-  if (flags.on("detach")) context.ui().line("Job registration successful\nEvaluation ID: " + reply.eval_id());
-  else status = co_await monitor_eval(context, reply.eval_id(), flags.on("verbose"));
-  co_await note_homes(context, request.job());
-  co_return status;
+  co_return co_await follow_run(context, flags, request.job(), reply.eval_id());
 }
 
 io::Task<int> job_validate(Context& context, const Flags& flags) {

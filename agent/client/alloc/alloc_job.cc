@@ -41,7 +41,17 @@ bool desired_to_run(const schema::Allocation& alloc) {
 }
 
 bool seen_running(const schema::Allocation& alloc) {
+  // The scheduler hands on the states of tasks that have completed on another node.
+  if (has_completed(alloc)) return true;
   return !alloc.client_status().empty() && alloc.client_status() != "pending";
+}
+
+std::string awaited_group(const TaskSnapshot& task) {
+  if (task.phase != TaskPhase::kPreparing || task.events.empty()) return "";
+
+  const auto& details = task.events.back().details;
+  const auto found = details.find(kWaitsForGroup);
+  return found == details.end() ? "" : found->second;
 }
 
 std::vector<TaskRole> task_roles(const schema::Allocation& alloc) {
@@ -67,9 +77,15 @@ Duration run_limit(const schema::Allocation& alloc) {
 std::optional<HealthPolicy> health_policy(const schema::Allocation& alloc) {
   const schema::TaskGroup& group = group_or_empty(alloc);
   const bool deployed = !alloc.deployment_id().empty();
-  if (deployed && group.has_update()) return policy_of_strategy(group.update());
-  if (!deployed && group.has_migrate()) return policy_of_strategy(group.migrate());
-  return std::nullopt;
+  if (deployed ? !group.has_update() : !group.has_migrate()) return std::nullopt;
+
+  HealthPolicy policy = deployed ? policy_of_strategy(group.update()) : policy_of_strategy(group.migrate());
+  if (stays_when_completed(alloc))
+    policy = {.manual = policy.manual,
+              .min_healthy_time = {},
+              .healthy_deadline = policy.healthy_deadline,
+              .by_completion = true};
+  return policy;
 }
 
 StoredTask guess_from_server(const schema::Allocation& alloc, const std::string& task) {

@@ -14,6 +14,8 @@ namespace steppe::client {
 bool desired_to_run(const schema::Allocation& alloc);
 // Whether this node has reported more of it than "pending".
 bool seen_running(const schema::Allocation& alloc);
+// What the task waits for of another group, or "".
+std::string awaited_group(const TaskSnapshot& task);
 
 // Of the tasks of its group, in their order.
 std::vector<TaskRole> task_roles(const schema::Allocation& alloc);

@@ -333,9 +333,22 @@ void AllocRunner::fail_tasks(const TaskEvent& why) {
     task->kill(why, TaskMachine::KillMode::kNoDelay, TaskMachine::KillMeaning::kFail);
 }
 
+std::string AllocRunner::awaited() const {
+  for (const std::unique_ptr<TaskRunner>& task : tasks_) {
+    if (std::string group = awaited_group(task->snapshot()); !group.empty()) return group;
+  }
+  return "";
+}
+
 void AllocRunner::step_health() {
   if (!health_ || healthy_ || context_.machine_ends) return;
   if (stop_asked_ && alloc_->deployment_id().empty()) return;  // no drain asks any more
+
+  // The deadline begins anew after a wait for another group.
+  const bool had_waited = std::exchange(has_waited_, !awaited().empty());
+  if (has_waited_) return;
+  if (const auto policy = had_waited ? health_policy(*alloc_) : std::nullopt)
+    health_.emplace(*policy, machine_->roles(), context_.loop.now());
 
   std::vector<uint64_t> restarts;
   restarts.reserve(tasks_.size());
@@ -608,6 +621,7 @@ io::Task<Result<>> AllocRunner::destroy(std::stop_token stop) {
   disk_.stop_inheriting();
   STEPPE_CO_TRY_VOID(co_await set_up_.wait({.stop = stop}));
 
+  destroy_asked_ = true;
   if (!finished()) {
     machine_->destroy();
     schedule_step();
@@ -646,7 +660,12 @@ TaskRunner* AllocRunner::task(std::string_view name) const {
   return found == tasks_.end() ? nullptr : found->get();
 }
 
-bool AllocRunner::finished() const { return setup_error_ || (ready_ && machine_->finished(views())); }
+bool AllocRunner::finished() const { return setup_error_ || (ready_ && machine_->finished(views()) && !rests()); }
+
+bool AllocRunner::rests() const {
+  return ready_ && !stop_asked_ && !destroy_asked_ && client_status(views()) == ClientStatus::kComplete &&
+         desired_to_run() && stays_when_completed(*alloc_);
+}
 
 bool AllocRunner::desired_to_run() const { return client::desired_to_run(*alloc_); }
 
@@ -676,6 +695,7 @@ std::string AllocRunner::description(ClientStatus status) const {
   if (disk_.copying()) return "Copying the ephemeral disk of the allocation before";
   if (machine_ && machine_->was_cut_off()) return "no server was heard for longer than stop_on_client_after";
   if (machine_ && machine_->timed_out()) return "allocation exceeded max_run_duration";
+  if (const std::string group = awaited(); !group.empty()) return "Waiting for " + group;
   return std::string(client_status_description(status));
 }
 
@@ -703,7 +723,7 @@ std::unique_ptr<schema::Allocation> AllocRunner::status() const {
   }
 
   const ClientStatus status = tasks_.empty() ? ClientStatus::kPending : client_status(views());
-  out->set_client_status(std::string(client_status_name(status)));
+  out->set_client_status(std::string(client_status_name(rests() ? ClientStatus::kRunning : status)));
   out->set_client_description(description(status));
   // This asks the servers to keep it if they have given it up as lost.
   if (!stopping() && !finished()) out->set_desired_status("run");

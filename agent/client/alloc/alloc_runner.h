@@ -84,7 +84,11 @@ class AllocRunner final : private TaskOwner, private AllocActions {
   bool recovering() const { return recovering_; }
   bool desired_to_run() const;
   // It has been told to end, or ends by itself. Its tasks may still run.
-  bool stopping() const { return stop_asked_ || (machine_ && machine_->stopping()); }
+  bool stopping() const { return stop_asked_ || (machine_ && machine_->stopping() && !rests()); }
+  // Its tasks have ended well, and it stays so that they are not started again. It has not finished.
+  bool rests() const;
+  // Whether its hooks find nothing wrong with the tasks as they are now.
+  bool checks_pass() const { return ready_ && !step_scheduled_ && !hook_report().unhealthy; }
   bool ending_for_disk() const { return ended_for_disk_ && !finished(); }
   bool destroyed() const { return destroyed_; }
   std::optional<bool> healthy() const { return healthy_; }
@@ -124,6 +128,7 @@ class AllocRunner final : private TaskOwner, private AllocActions {
   io::Task<void> step();
   io::Task<void> release_or_revive();
   void step_health();
+  std::string awaited() const;
   io::Task<void> wake_health(uint64_t serial, MonoTime at);
   void limit_run_time();
   io::Task<void> end_run_time(uint64_t serial, Duration left);
@@ -156,6 +161,7 @@ class AllocRunner final : private TaskOwner, private AllocActions {
   std::optional<HealthMachine> health_;
   std::optional<bool> healthy_;
   bool verdict_sent_ = true;
+  bool has_waited_ = false;  // for another group, at the last step
   WallTime healthy_at_;
   uint64_t health_serial_ = 0;
   std::map<std::string, uint64_t> restarted_attempts_;  // by task: what the last restart() is to end
@@ -172,7 +178,7 @@ class AllocRunner final : private TaskOwner, private AllocActions {
   bool watching_disk_ = false;
   bool ended_for_disk_ = false;
   bool detached_ = false;
-  bool destroyed_ = false;
+  bool destroy_asked_ = false, destroyed_ = false;
 };
 
 }  // namespace steppe::client

@@ -7,6 +7,8 @@
 #include "agent/client/context/task_group.h"
 #include "agent/client/services/check_schedule.h"
 #include "agent/client/services/sidecar_routes.h"
+#include "agent/model/groups/start_order.h"
+#include "agent/model/groups/task_check.h"
 #include "agent/schema/alloc.pb.h"
 
 namespace steppe::client {
@@ -33,13 +35,15 @@ CheckPolicy policy_of(const schema::ServiceCheck& check) {
 
 struct RunningCheck {
   std::shared_ptr<const CheckSpec> spec;
-  std::string service, task;  // "": the group's
+  std::string service;  // "": the task's own check
+  std::string task;  // "": the group's
   CheckMachine machine;
   CheckSchedule schedule;
   CheckMachine::Begin begin = CheckMachine::Begin::kFresh;
   ProbeResult last = {};
   ProbeResult reported = {};
   int64_t at_s = 0;
+  bool announced_failure = false;  // of a task's own check
   std::stop_source stop = {};
   io::Loop::TimerId timer = 0;  // of its next run. A sleeping coroutine would take a kilobyte
 
@@ -89,11 +93,45 @@ TaskProgress progress_of(const AllocInput& input, const std::string& task) {
   return found == input.tasks.end() ? TaskProgress() : *found;
 }
 
+// Null if the command is empty.
+std::shared_ptr<const CheckSpec> own_check_spec(const std::string& alloc_id, const std::string& task,
+                                                const drivers::HealthCommand& command) {
+  if (command.argv.empty()) return nullptr;
+
+  CheckSpec spec{.id = std::format("_steppe-check-{}-{}", alloc_id, task)};
+  spec.check.set_name("healthcheck");
+  spec.check.set_type("script");
+  spec.check.set_task_name(task);
+  spec.check.set_command(command.argv.front());
+  spec.check.mutable_args()->Add(command.argv.begin() + 1, command.argv.end());
+  spec.check.set_interval(command.interval_ns);
+  spec.check.set_timeout(command.timeout_ns);
+  spec.check.set_failures_before_critical(command.retries);
+  return std::make_shared<const CheckSpec>(std::move(spec));
+}
+
+// A task's own check runs only while the task does, and a group that waits for another may do so for long.
+bool lists_only_running_tasks(const schema::TaskGroup& group) {
+  return std::ranges::any_of(group.tasks(), model::asks_for_check) || !model::dependencies_of(group).empty();
+}
+
+bool main_tasks_are_listed(const AllocInput& input, const schema::TaskGroup& group) {
+  return std::ranges::all_of(group.tasks(), [&](const schema::Task& task) {
+    const TaskProgress progress = progress_of(input, task.name());
+    return task.has_lifecycle() || progress.phase == TaskPhase::kRunning || progress.stays_listed;
+  });
+}
+
 class ServicesHook final : public AllocHook, private AllocChecks {
  public:
   ServicesHook(const AllocHookContext& context, const AllocInput& input, ServiceRegistry& registry,
-               const NodeNetworks& networks)
-      : context_(context), registry_(registry), networks_(networks), id_(input.alloc->id()), alloc_(input.alloc) {
+               const NodeNetworks& networks, std::shared_ptr<const ImageChecks> image_checks)
+      : context_(context),
+        registry_(registry),
+        networks_(networks),
+        image_checks_(std::move(image_checks)),
+        id_(input.alloc->id()),
+        alloc_(input.alloc) {
     registry_.enroll(id_, this);
   }
   ServicesHook(const ServicesHook&) = delete;
@@ -141,6 +179,7 @@ class ServicesHook final : public AllocHook, private AllocChecks {
   struct Offer {
     std::pair<uint64_t, uint64_t> made_for;  // the allocation's version, the task's attempt
     std::vector<ServiceSpec> services = {};
+    std::shared_ptr<const CheckSpec> own_check = {};  // of a task; it counts for its services and the group's
     std::string problem = {};
   };
 
@@ -180,18 +219,27 @@ class ServicesHook final : public AllocHook, private AllocChecks {
     return {};
   }
 
-  // Returns whether anything has changed.
-  bool update_offer(const TaskProgress& task, const JobServices& services, bool wanted) {
-    if (!wanted || services.empty()) return offers_.erase(task.name) != 0;
+  std::shared_ptr<const CheckSpec> own_check_of(const schema::Task& task) const {
+    drivers::HealthCommand of_image;
+    if (image_checks_ && image_checks_->contains({id_, task.name()})) of_image = image_checks_->at({id_, task.name()});
+    return own_check_spec(id_, task.name(), model::command_to_run(model::task_check_of(task), of_image));
+  }
+
+  // Returns whether anything has changed. `checked` is the task if it asks for a check of its own.
+  bool update_offer(const TaskProgress& task, const JobServices& services, bool wanted,
+                    const schema::Task* checked = nullptr) {
+    if (!wanted || (services.empty() && checked == nullptr)) return offers_.erase(task.name) != 0;
 
     const std::pair<uint64_t, uint64_t> now{version_, task.attempt};
     Offer& offer = offers_[task.name];
     if (offer.made_for == now) return false;
     offer = {.made_for = now};
+    if (checked != nullptr) offer.own_check = own_check_of(*checked);
 
     const TaskEnv env = context_.alloc.env_of(task.name);
     const NodeNetworks::Addresses addresses = networks_.addresses(id_, task.name);
-    const ServicePlace place{*alloc_, env, task.name, addresses.ipv4, addresses.ipv6, registry_.node_address()};
+    const ServicePlace place{
+        *alloc_, env, task.name, addresses.ipv4, addresses.ipv6, registry_.node_address(), addresses.node_local};
     for (const schema::Service& service : services) {
       const Result<> added = add_service(offer, service, place);
       if (added.ok()) continue;
@@ -211,14 +259,16 @@ class ServicesHook final : public AllocHook, private AllocChecks {
 
     const bool lives = input.phase == AllocInput::Phase::kRunning;
     waits_for_network_ = lives && !group->services().empty() && !networks_.has_group_network(*alloc_);
-    bool changed = update_offer({}, group->services(), lives && !waits_for_network_);
+    const bool due = !lists_only_running_tasks(*group) || main_tasks_are_listed(input, *group);
+    bool changed = update_offer({}, group->services(), lives && !waits_for_network_ && due);
     bool all_run = true;
     for (const schema::Task& task : group->tasks()) {
       TaskProgress progress = progress_of(input, task.name());
       progress.name = task.name();
       const bool runs = progress.phase == TaskPhase::kRunning;
+      const schema::Task* checked = model::asks_for_check(task) ? &task : nullptr;
       if (lives && progress.stays_listed) hold_checks_of(task.name());
-      else changed = update_offer(progress, task.services(), lives && runs) || changed;
+      else changed = update_offer(progress, task.services(), lives && runs, checked) || changed;
       all_run = all_run && (runs || task.has_lifecycle());
     }
 
@@ -237,21 +287,25 @@ class ServicesHook final : public AllocHook, private AllocChecks {
     std::map<std::string, std::shared_ptr<RunningCheck>> before = std::exchange(checks_, {});
     const MonoTime now = context_.loop.now();
     size_t begun = 0;
-    for (auto& [task, offer] : offers_) {
-      for (ServiceSpec& service : offer.services) {
-        for (std::shared_ptr<const CheckSpec>& spec : service.checks) {
-          if (auto known = before.extract(spec->id)) checks_.insert(std::move(known));
-          std::shared_ptr<RunningCheck>& check = checks_[spec->id];
-          if (check) {
-            spec = check->spec;  // equal, as the id is its digest
-            continue;
-          }
+    const auto keep_running = [&](std::shared_ptr<const CheckSpec>& spec, const std::string& service,
+                                  const std::string& task) {
+      if (auto known = before.extract(spec->id)) checks_.insert(std::move(known));
+      std::shared_ptr<RunningCheck>& check = checks_[spec->id];
+      if (check) {
+        spec = check->spec;  // equal, as the id is its digest
+        return;
+      }
 
-          const CheckMachine machine(policy_of(spec->check), begin, now);
-          const CheckSchedule schedule(Duration(spec->check.interval()), id_, begun++, begin, now);
-          check = std::make_shared<RunningCheck>(spec, service.instance.name(), task, machine, schedule, begin);
-          schedule_run(check);
-        }
+      const CheckMachine machine(policy_of(spec->check), begin, now);
+      const CheckSchedule schedule(Duration(spec->check.interval()), id_, begun++, begin, now);
+      check = std::make_shared<RunningCheck>(spec, service, task, machine, schedule, begin);
+      schedule_run(check);
+    };
+
+    for (auto& [task, offer] : offers_) {
+      if (offer.own_check) keep_running(offer.own_check, "", task);
+      for (ServiceSpec& service : offer.services) {
+        for (std::shared_ptr<const CheckSpec>& spec : service.checks) keep_running(spec, service.instance.name(), task);
       }
     }
 
@@ -278,13 +332,19 @@ class ServicesHook final : public AllocHook, private AllocChecks {
     cancel_publication();
   }
 
-  io::Task<ProbeResult> probe(const CheckSpec& spec, std::stop_token stop) {
+  io::Task<ProbeResult> probe(const RunningCheck& check, std::stop_token stop) {
+    const CheckSpec& spec = *check.spec;
     const Duration limit = spec.check.timeout() > 0 ? Duration(spec.check.timeout()) : kUsualTimeout;
     const io::Deadline deadline = io::Deadline::in(context_.loop, limit, std::move(stop));
     if (spec.check.type() != "script") co_return co_await registry_.probe(spec, deadline);
 
     drivers::ExecRequest request{.argv = {spec.check.command()}};
     request.argv.insert(request.argv.end(), spec.check.args().begin(), spec.check.args().end());
+    if (check.service.empty()) {
+      const auto replace = [&](std::string_view text) { return context_.alloc.env_of(check.task).replace(text); };
+      for (std::string& word : request.argv) word = model::with_secrets(std::move(word), replace);
+    }
+
     const auto session = co_await context_.alloc.exec(spec.check.task_name(), std::move(request));
     if (!session.ok()) co_return ProbeResult{.output = session.error().message()};
     co_return co_await probe_script(context_.loop, **session, deadline);
@@ -298,6 +358,17 @@ class ServicesHook final : public AllocHook, private AllocChecks {
     return result;
   }
 
+  // No catalogue shows the own check of a task without services.
+  void announce_own_check(RunningCheck& check) {
+    const bool fails = check.machine.has_failed();
+    if (std::exchange(check.announced_failure, fails) == fails) return;
+
+    TaskEvent event = event::with_message(event::kTaskSetup,
+                                          fails ? "The task's health check fails" : "The task's health check passes");
+    event.details[model::kTaskCheckStatus] = check_status_name(check.machine.status());
+    context_.alloc.emit_event(check.task, event);
+  }
+
   void take_result(RunningCheck& check, ProbeResult result) {
     const CheckStatus before = check.machine.status();
     const bool first = !check.machine.has_run();
@@ -308,7 +379,8 @@ class ServicesHook final : public AllocHook, private AllocChecks {
     check.last = without_secrets(std::move(result));
     check.at_s = context_.loop.wall().unix_ns / 1'000'000'000;
 
-    if (check.spec->check.type() == "script")
+    if (check.service.empty()) announce_own_check(check);
+    else if (check.spec->check.type() == "script")
       registry_.script_has_run(check.spec->id, check_status_name(check.machine.status()), check.last.output);
     if (first || fails_otherwise || check.machine.status() != before) {
       check.reported = check.last;
@@ -330,9 +402,11 @@ class ServicesHook final : public AllocHook, private AllocChecks {
     const std::stop_token stop = check->stop.get_token();
     if (stop.stop_requested()) co_return;
 
-    ProbeResult result = co_await probe(*check->spec, stop);
+    ProbeResult result = co_await probe(*check, stop);
     if (stop.stop_requested()) co_return;
 
+    // Exit code 1 is a warning to Consul, and a failure to Docker.
+    if (check->service.empty() && result.status == CheckStatus::kWarning) result.status = CheckStatus::kCritical;
     if (check->schedule.ran(result.status, context_.loop.now())) take_result(*check, std::move(result));
     schedule_run(check);
   }
@@ -354,14 +428,22 @@ class ServicesHook final : public AllocHook, private AllocChecks {
       publish_timer_ = context_.loop.start_timer(publish_results_at_, [this] { publish_results(); });
   }
 
+  void add_own_checks(const std::string& owner, ServiceSpec& service) const {
+    for (const auto& [task, offer] : offers_) {
+      if (offer.own_check && !service.is_sidecar && (owner.empty() || owner == task))
+        checks_.at(offer.own_check->id)->add_state_to(service.instance);
+    }
+  }
+
   void publish() {
     const auto unknown = [](const auto& entry) { return entry.second->resumed() && !entry.second->machine.has_run(); };
     if (std::ranges::any_of(checks_, unknown) || (offers_.empty() && !published_)) return;
     published_ = !offers_.empty();
 
     std::vector<ServiceSpec> services;
-    for (const auto& [task, offer] : offers_)
-      services.insert(services.end(), offer.services.begin(), offer.services.end());
+    for (const auto& [task, offer] : offers_) {
+      for (const ServiceSpec& service : offer.services) add_own_checks(task, services.emplace_back(service));
+    }
     for (size_t i = 0; i < services.size(); ++i) {
       if (services[i].is_sidecar && i > 0) add_alias_check(services[i].instance, services[i - 1].instance);
       for (const auto& spec : services[i].checks) checks_.at(spec->id)->add_state_to(services[i].instance);
@@ -376,6 +458,7 @@ class ServicesHook final : public AllocHook, private AllocChecks {
   const AllocHookContext context_;
   ServiceRegistry& registry_;
   const NodeNetworks& networks_;
+  const std::shared_ptr<const ImageChecks> image_checks_;  // may be null
   const std::string id_;
   std::shared_ptr<const schema::Allocation> alloc_;
   uint64_t version_ = 1;
@@ -391,9 +474,10 @@ class ServicesHook final : public AllocHook, private AllocChecks {
 }  // namespace
 
 std::unique_ptr<AllocHook> make_services_hook(const AllocHookContext& context, const AllocInput& input,
-                                              ServiceRegistry* registry, const NodeNetworks* networks) {
+                                              ServiceRegistry* registry, const NodeNetworks* networks,
+                                              std::shared_ptr<const ImageChecks> image_checks) {
   if (registry == nullptr || networks == nullptr) return nullptr;
-  return std::make_unique<ServicesHook>(context, input, *registry, *networks);
+  return std::make_unique<ServicesHook>(context, input, *registry, *networks, std::move(image_checks));
 }
 
 }  // namespace steppe::client

@@ -1,5 +1,6 @@
 #pragma once
 
+#include "agent/client/containers/image_checks.h"
 #include "agent/client/containers/node_networks.h"
 #include "agent/client/hooks/alloc_hook.h"
 #include "agent/client/services/service_registry.h"
@@ -14,6 +15,7 @@ namespace steppe::client {
 //
 // After an agent's restart nothing is reported until each check has run, so that a healthy service is not withdrawn.
 std::unique_ptr<AllocHook> make_services_hook(const AllocHookContext& context, const AllocInput& input,
-                                              ServiceRegistry* registry, const NodeNetworks* networks);
+                                              ServiceRegistry* registry, const NodeNetworks* networks,
+                                              std::shared_ptr<const ImageChecks> image_checks = nullptr);
 
 }  // namespace steppe::client

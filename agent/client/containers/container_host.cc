@@ -68,6 +68,12 @@ DnsSettings host_dns(bool own_namespace, bool ipv6, const NodeNameServer& node =
 
   // musl asks all servers at once and believes the first answer, and the host's deny the names of services.
   if (!node.address.empty() && (node.obstacle.empty() || out.servers.empty())) out.servers = {node.address};
+
+  // As in Docker, a peer's name must be asked for before the host's search domains are added to it.
+  if (node.knows_peers) {
+    std::erase_if(out.options, [](const std::string& option) { return option.starts_with("ndots:"); });
+    out.options.emplace_back("ndots:0");
+  }
   return out;
 }
 
@@ -132,6 +138,9 @@ Result<std::unique_ptr<ContainerHost>> ContainerHost::open(io::Loop& loop, log::
   }
   const kernel::IpPrefix& subnet = networks.container_bridge.ipv4;
   if (subnet.address.size != 0) host->gateway_ = network::address_in(subnet, 1).text();
+  for (const kernel::IpPrefix& own : {networks.group_bridge.ipv4, subnet}) {
+    if (own.address.size != 0) host->subnets_.push_back(own);
+  }
   host->networks_ = std::make_unique<network::Networks>(loop, std::move(logger), std::move(networks));
   return host;
 }
@@ -153,6 +162,8 @@ std::vector<ContainerHost::BridgeInfo> ContainerHost::bridges() const {
   return out;
 }
 
+std::vector<const network::Attachment*> ContainerHost::attachments() const { return networks_->attachments(); }
+
 io::Task<Result<>> ContainerHost::redirect(std::string address, uint16_t port, uint16_t to) {
   STEPPE_CO_TRY(const kernel::IpAddress host, kernel::IpAddress::parse(address));
   co_return co_await networks_->redirect({host, port, to});
@@ -162,8 +173,14 @@ NodeNetworks::Addresses ContainerHost::addresses(const std::string& alloc_id, co
   const network::Attachment* found = task.empty() ? nullptr : networks_->find(container_network_id(alloc_id, task));
   if (found == nullptr) found = networks_->find(alloc_id);
   if (found == nullptr) return {};
+
+  // An owner who routes to the groups' bridge gives each node a subnet of its own.
+  const network::Spec& spec = found->spec;
+  const bool is_routed =
+      spec.mode == network::Mode::kCni || (spec.mode == network::Mode::kGroupBridge && !spec.member.closed() &&
+                                           settings_.network.subnet != NetworkSettings().subnet);
   return {std::string(network::kInterface), found->ipv4.size == 0 ? "" : found->ipv4.text(),
-          found->ipv6.size == 0 ? "" : found->ipv6.text()};
+          found->ipv6.size == 0 ? "" : found->ipv6.text(), found->ipv4.size != 0 && !is_routed};
 }
 
 bool ContainerHost::has_group_network(const schema::Allocation& alloc) const {
@@ -188,6 +205,7 @@ io::Task<NodeNameServer> ContainerHost::own_name_server(std::string network_id) 
   }
 
   const network::Mode mode = attachment->spec.mode;
+  out.knows_peers = attachment->spec.member.closed();
   for (const BridgeInfo& bridge : bridges()) {
     if (!bridge.subnet.contains(attachment->ipv4)) continue;
     out.address = co_await name_server(bridge.gateway);
@@ -352,7 +370,11 @@ io::Task<void> ContainerHost::release_images_of(std::function<bool(std::string_v
   if (!released.ok()) logger_.warn("an image is still noted as in use", {{"error", released.error()}});
 }
 
-io::Task<void> ContainerHost::release_networks(std::string alloc_id) { co_await networks_->release(alloc_id); }
+io::Task<void> ContainerHost::release_networks(std::string alloc_id) {
+  const bool had_any = networks_->owners().contains(alloc_id);
+  co_await networks_->release(alloc_id);
+  if (had_any && on_release) on_release();
+}
 
 io::Task<void> ContainerHost::release_images(std::string alloc_id) {
   co_await release_images_of([&](std::string_view id) { return id == alloc_id; });
@@ -366,7 +388,7 @@ io::Task<void> ContainerHost::keep_ways_back(std::map<std::string, std::string> 
 
 io::Task<void> ContainerHost::release_all_but(std::set<std::string, std::less<>> known) {
   for (const std::string& owner : networks_->owners()) {
-    if (!known.contains(owner)) co_await networks_->release(owner);
+    if (!known.contains(owner)) co_await release_networks(owner);
   }
   co_await release_images_of([&](std::string_view id) { return !known.contains(id); });
 }

@@ -24,7 +24,8 @@ class Node;
 }
 namespace steppe::network {
 class Networks;
-}
+struct Attachment;
+}  // namespace steppe::network
 namespace steppe::registry {
 class ImagePuller;
 class ImageStore;
@@ -91,6 +92,11 @@ class ContainerHost final : public NodeImages, public NodeNetworks {
     kernel::IpPrefix subnet;
   };
   std::vector<BridgeInfo> bridges() const;
+  // The IPv4 subnets of both bridges, also before those exist.
+  const std::vector<kernel::IpPrefix>& subnets() const { return subnets_; }
+  // Valid until the caller next waits.
+  std::vector<const network::Attachment*> attachments() const;
+  std::function<void()> on_release;  // is called after network namespaces were removed; may be empty
   io::Task<Result<>> redirect(std::string address, uint16_t port, uint16_t to);
   // Asked before each start, with the task's gateway or "" on the host's network: the task's name server, or "".
   std::function<io::Task<std::string>(std::string gateway)> name_server;
@@ -118,6 +124,7 @@ class ContainerHost final : public NodeImages, public NodeNetworks {
   std::unique_ptr<registry::ImagePuller> puller_;
   std::unique_ptr<network::Networks> networks_;
   std::vector<std::string> modes_;
+  std::vector<kernel::IpPrefix> subnets_;
   std::string gateway_;
 };
 

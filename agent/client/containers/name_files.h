@@ -16,6 +16,7 @@ struct DnsSettings {
 struct NodeNameServer {
   std::string address;   // empty: there is none
   std::string obstacle;  // why the task cannot reach it; empty: it can
+  bool knows_peers = false;  // it answers the names of the groups that the task's stays together with
 };
 
 // resolv.conf(5). Of several search or domain lines the last counts.

@@ -6,9 +6,11 @@
 
 #include "agent/client/context/task_group.h"
 #include "agent/fetch/registry/reference.h"
+#include "agent/model/groups/together.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "init/base/or_default.h"
+#include "init/base/text.h"
 
 namespace steppe::client {
 namespace {
@@ -50,6 +52,37 @@ std::string cni_arguments(const schema::Allocation& alloc, const schema::Network
   return out;
 }
 
+// The node runs a service's checks, and reaches a port that is given by its number at the group's own address.
+void add_checked_ports(const google::protobuf::RepeatedPtrField<schema::Service>& services,
+                       std::vector<uint16_t>& ports) {
+  for (const schema::Service& service : services) {
+    for (const schema::ServiceCheck& check : service.checks()) {
+      const uint64_t port =
+          parse_uint(check.port_label().empty() ? service.port_label() : check.port_label()).value_or(0);
+      if (lower(check.type()) != "script" && port > 0 && port <= UINT16_MAX)
+        ports.push_back(static_cast<uint16_t>(port));
+    }
+  }
+}
+
+// A network's id is a digest, so that it is one word whatever the job is called.
+network::Membership membership_of(const schema::Allocation& alloc, const schema::TaskGroup& group) {
+  const uint64_t instance = model::instance_of_alloc(alloc.job(), alloc.name());
+  const auto id_of = [&](const std::string& network) {
+    return registry::digest_of(std::format("{}/{}/{}/{}", alloc.namespace_(), instance, network, alloc.job_id()))
+        .substr(7, 32);
+  };
+
+  network::Membership member{.role = std::format("{}/{}", alloc.namespace_(), alloc.name())};
+  for (const std::string& network : model::networks_of(group)) member.networks.push_back(id_of(network));
+  for (const model::GroupName& name : model::names_of(group))
+    member.names.push_back(id_of(name.network) + "/" + name.name);
+
+  add_checked_ports(group.services(), member.checked_ports);
+  for (const schema::Task& task : group.tasks()) add_checked_ports(task.services(), member.checked_ports);
+  return member;
+}
+
 }  // namespace
 
 const schema::NetworkResource* group_network_block(const schema::Allocation& alloc) {
@@ -60,12 +93,14 @@ const schema::NetworkResource* group_network_block(const schema::Allocation& all
 std::optional<network::Spec> group_network_spec(const schema::Allocation& alloc, bool any_address) {
   const schema::NetworkResource* block = group_network_block(alloc);
   if (block == nullptr || block->mode().empty() || block->mode() == "host") return std::nullopt;
-  network::Spec out{.id = alloc.id()};
+  network::Spec out{.id = alloc.id(), .tenant = alloc.namespace_()};
   if (block->mode() == "none") return out;
   out.mode = block->mode() == "bridge" ? network::Mode::kGroupBridge : network::Mode::kCni;
   if (out.mode == network::Mode::kCni) {
     out.cni_name = block->mode().substr(block->mode().find('/') + 1);
     out.cni_arguments = cni_arguments(alloc, *block);
+  } else if (model::stays_together(alloc.job())) {
+    out.member = membership_of(alloc, *group_of(alloc));
   }
   for (auto [label, port] : group_ports(alloc)) {
     if (any_address) port.host = {};
@@ -80,7 +115,7 @@ std::string container_network_id(const std::string& alloc_id, std::string_view t
 
 Result<network::Spec> container_network_spec(const schema::Allocation& alloc, const std::string& task,
                                              const drivers::ContainerConfig& config) {
-  network::Spec out{.id = container_network_id(alloc.id(), task)};
+  network::Spec out{.id = container_network_id(alloc.id(), task), .tenant = alloc.namespace_()};
   if (config.network == drivers::ContainerConfig::Network::kNone) return out;
   out.mode = network::Mode::kContainerBridge;
   std::map<std::string, PortMap> ports;

@@ -17,6 +17,7 @@ class NodeNetworks {
   // Empty on the host's network.
   struct Addresses {
     std::string interface, ipv4, ipv6;
+    bool node_local = false;  // other nodes cannot reach `ipv4`
     const std::string& first() const { return ipv4.empty() ? ipv6 : ipv4; }
   };
   // One attempt of one task. It outlives each call.

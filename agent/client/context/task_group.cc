@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "agent/model/alloc_status.h"
+#include "agent/model/groups/start_order.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 
@@ -18,6 +20,15 @@ uint64_t disk_limit_mb(const schema::Allocation& alloc) {
   const schema::TaskGroup* group = group_of(alloc);
   if (group == nullptr || !group->has_ephemeral_disk() || !group->ephemeral_disk().has_size_mb()) return 300;
   return static_cast<uint64_t>(std::max<int64_t>(10, group->ephemeral_disk().size_mb()));
+}
+
+bool stays_when_completed(const schema::Allocation& alloc) {
+  const schema::TaskGroup* group = group_of(alloc);
+  return group != nullptr && model::runs_once(alloc.job(), *group);
+}
+
+bool has_completed(const schema::Allocation& alloc) {
+  return stays_when_completed(alloc) && !alloc.task_states().empty() && model::ran_successfully(alloc);
 }
 
 }  // namespace steppe::client

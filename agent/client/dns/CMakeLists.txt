@@ -14,6 +14,6 @@ target_link_libraries(agent_client_dns_program INTERFACE
                       $<IF:$<BOOL:$<TARGET_PROPERTY:STEPPE_PORTABLE>>,agent_client_dns_static,agent_client_dns_shared>)
 
 # The agent's side of the DNS process: its start, its sockets, and what it is told.
-steppe_room(agent/client/dns ROOMS agent/lib/resolver
+steppe_room(agent/client/dns ROOMS agent/client/network agent/lib/resolver
         agent/services/catalog agent/services/catalog/dns agent/schema init/base init/io init/sys/kernel
             SYSTEM agent_client_dns_program)

@@ -133,11 +133,20 @@ void DnsProcess::configure(dns::Settings settings) {
   note_change();
 }
 
+void DnsProcess::set_own_tasks(std::vector<dns::Record> records) {
+  if (records == own_tasks_) return;
+
+  own_tasks_ = std::move(records);
+  if (link_) link_->has_own_tasks = false;
+  note_change();
+}
+
 void DnsProcess::catalog_changed(const catalog::NodeCopy::Change& change) {
   if (!link_) return;
 
   if (change.whole) link_->has_table = false;
   link_->changed_sets.insert(change.sets.begin(), change.sets.end());
+  if (change.name_rules) link_->changed_sets.insert(kNameRulesSet);
   if (copy_.get() != nullptr) link_->changed_sets.insert(kServerListSet);
   note_change();
 }
@@ -145,19 +154,23 @@ void DnsProcess::catalog_changed(const catalog::NodeCopy::Change& change) {
 std::string DnsProcess::take_table_changes() {
   const catalog::Catalog* catalog = copy_.last_known();
   const std::set<std::string> changed = std::exchange(link_->changed_sets, {});
-  if (catalog == nullptr) return "";
+  const bool whole = catalog != nullptr && !std::exchange(link_->has_table, true);
+  const bool has_own_tasks = std::exchange(link_->has_own_tasks, true) && !whole;
+  std::string frames = has_own_tasks ? "" : dns::encode_set(kOwnTasksSet, own_tasks_);
+  if (catalog == nullptr) return frames;
 
   const std::string servers = dns::encode_set(kServerListSet, dns_records_of_servers(*catalog));
-  std::string frames;
-  if (!std::exchange(link_->has_table, true)) {
-    for (const auto& [id, set] : catalog->sets()) frames += dns::encode_set(id, dns_records(set));
-    return dns::encode(dns::Verb::kBegin) + servers + frames + dns::encode(dns::Verb::kEnd);
+  const auto rules = [&] { return dns::encode_set(kNameRulesSet, dns_records_of_rules(catalog->name_rules)); };
+  if (whole) {
+    for (const auto& [id, set] : catalog->sets()) frames += dns::encode_set(id, dns_records(set, catalog->here));
+    return dns::encode(dns::Verb::kBegin) + servers + rules() + frames + dns::encode(dns::Verb::kEnd);
   }
 
   for (const std::string& id : changed) {
     const schema::ServiceSet* set = catalog->find(id);
     if (id == kServerListSet) frames += servers;
-    else frames += dns::encode_set(id, set == nullptr ? std::vector<dns::Record>() : dns_records(*set));
+    else if (id == kNameRulesSet) frames += rules();
+    else frames += dns::encode_set(id, set == nullptr ? std::vector<dns::Record>() : dns_records(*set, catalog->here));
   }
   return frames;
 }

@@ -41,6 +41,7 @@ class DnsProcess {
   void close(const dns::Place& place);
   void configure(dns::Settings settings);
   void catalog_changed(const catalog::NodeCopy::Change& change);
+  void set_own_tasks(std::vector<dns::Record> records);  // see kOwnTasksSet
   const std::map<dns::Place, dns::Port>& ports() const { return ports_; }
 
   // Returns when run() has tried to pass on all changes so far.
@@ -58,6 +59,7 @@ class DnsProcess {
     std::set<dns::Place> ports = {};
     std::optional<dns::Settings> settings = {};
     bool has_table = false;
+    bool has_own_tasks = false;
     std::set<std::string> changed_sets = {};
   };
 
@@ -77,6 +79,7 @@ class DnsProcess {
   std::map<dns::Place, dns::Port> ports_;
   std::vector<dns::Port> closed_;  // the loop may still watch them
   dns::Settings settings_;
+  std::vector<dns::Record> own_tasks_;
   std::unique_ptr<Link> link_;
   bool queried_ = false, failing_ = false, upgrade_tried_ = false;
   uint64_t changes_ = 0, passed_on_ = 0;

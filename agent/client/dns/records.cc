@@ -50,7 +50,8 @@ Record record_of(const catalog::Endpoint& endpoint) {
                 .address = lower(endpoint.address()),
                 .other_address = address_of_other_family(endpoint),
                 .space = lower(endpoint.set->namespace_()),
-                .datacenter = lower(endpoint.set->datacenter())};
+                .datacenter = lower(endpoint.set->datacenter()),
+                .node_local = service.node_local()};
   for (const std::string& tag : service.tags()) {
     if (!dns::wire_name(tag).empty() && !tag.contains('\n')) record.tags += lower(tag) + '\n';
   }
@@ -66,7 +67,7 @@ Record record_of(const catalog::Endpoint& endpoint) {
 
 }  // namespace
 
-std::vector<Record> dns_records(const schema::ServiceSet& set) {
+std::vector<Record> dns_records(const schema::ServiceSet& set, const catalog::Standpoint& here) {
   if (set.services().empty()) {
     return {{.kind = Record::Kind::kNode,
              .name = lower(set.node_name()),
@@ -76,7 +77,9 @@ std::vector<Record> dns_records(const schema::ServiceSet& set) {
 
   std::vector<Record> records;
   for (const schema::ServiceInstance& service : set.services()) {
+    // An instance out of reach still says that its namespace has the name.
     records.push_back(record_of({&set, &service}));
+    if (!here.reaches({&set, &service})) records.back().healthy = false;
     if (service.connect_service().empty()) continue;
 
     records.push_back({.kind = Record::Kind::kVirtual,
@@ -84,6 +87,30 @@ std::vector<Record> dns_records(const schema::ServiceSet& set) {
                        .address = catalog::virtual_address(service.connect_service())});
   }
   return records;
+}
+
+std::vector<Record> dns_records_of_rules(const schema::NameRules& rules) {
+  if (!rules.own_names_first()) return {};
+
+  std::vector<Record> records{{.kind = Record::Kind::kDeclared}};
+  for (const schema::SharedName& shared : rules.shared()) {
+    for (const std::string& space : shared.namespaces())
+      records.push_back({.kind = Record::Kind::kDeclared, .name = shared.name(), .space = lower(space)});
+  }
+  return records;
+}
+
+void add_dns_records(const network::Attachment& attachment, const std::string& space, std::vector<Record>& records) {
+  if (attachment.ipv4.size == 0 || attachment.spec.mode == network::Mode::kCni) return;
+  const std::string address = attachment.ipv4.text();
+
+  Record task{.kind = Record::Kind::kTask, .name = address, .space = lower(space)};
+  for (const std::string& network : attachment.spec.member.networks) task.tags += network + '\n';
+  records.push_back(std::move(task));
+
+  const std::string ipv6 = attachment.ipv6.size == 0 ? "" : attachment.ipv6.text();
+  for (const std::string& name : attachment.spec.member.names)
+    records.push_back({.kind = Record::Kind::kPeer, .name = name, .address = address, .other_address = ipv6});
 }
 
 // Servers know each other by their RPC addresses alone. By default the three ports follow each other.
@@ -110,7 +137,7 @@ std::string catalog_address(const catalog::Catalog& catalog, std::string_view na
   table.put(kServerListSet, dns_records_of_servers(catalog));
   for (const std::string_view label : split(name, '.')) {
     for (const catalog::Endpoint& endpoint : catalog.named(label.starts_with('_') ? label.substr(1) : label))
-      table.put(endpoint.set->id(), dns_records(*endpoint.set));
+      table.put(endpoint.set->id(), dns_records(*endpoint.set, catalog.here));
   }
   if (const schema::ServiceSet* node = catalog.node_named(name.substr(0, lower(name).rfind(".node."))))
     table.put(node->id(), dns_records(*node));
@@ -135,7 +162,8 @@ std::string trusted_address(const catalog::Catalog& catalog, std::string_view na
   dns::Table table;
   table.put(kServerListSet, dns_records_of_servers(catalog));
   for (const auto& [id, set] : catalog.sets()) {
-    if (!is_of_other_namespace(set) && std::ranges::any_of(set.services(), is_named)) table.put(id, dns_records(set));
+    if (!is_of_other_namespace(set) && std::ranges::any_of(set.services(), is_named))
+      table.put(id, dns_records(set, catalog.here));
   }
 
   if (std::string address = dns::address_of(table, name, rng); !address.empty()) return address;

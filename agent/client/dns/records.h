@@ -3,6 +3,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/client/network/attachment.h"
 #include "agent/services/catalog/catalog.h"
 #include "agent/services/catalog/dns/table.h"
 #include "init/base/rng.h"
@@ -10,7 +11,16 @@
 // The catalogue as DNS records. Pure.
 namespace steppe::client {
 
-std::vector<dns::Record> dns_records(const schema::ServiceSet& set);
+// An instance that cannot be reached from `here` counts as unhealthy.
+std::vector<dns::Record> dns_records(const schema::ServiceSet& set, const catalog::Standpoint& here = {});
+
+inline constexpr const char* kNameRulesSet = "name-rules";
+std::vector<dns::Record> dns_records_of_rules(const schema::NameRules& rules);
+
+// Says whose address a network namespace of this node has, and by which names its peers know it.
+inline constexpr const char* kOwnTasksSet = "own-tasks";
+void add_dns_records(const network::Attachment& attachment, const std::string& space,
+                     std::vector<dns::Record>& records);
 
 // The service `nomad`, for clusters whose servers are too old to list it themselves.
 inline constexpr const char* kServerListSet = "server-list";

@@ -15,11 +15,11 @@ std::optional<bool> HealthMachine::step(const std::vector<TaskView>& tasks, cons
     const TaskRole& role = roles_[i];
     if (role.hook == Hook::kPoststop) continue;
     if (tasks[i].dead() && tasks[i].failed) return decide(false);
-    bool may_end = role.hook != Hook::kMain && !role.sidecar;
+    bool may_end = policy_.by_completion || (role.hook != Hook::kMain && !role.sidecar);
     if (tasks[i].dead() && !may_end) return decide(false);
     bool good = tasks[i].dead() || (tasks[i].running() && role.hook != Hook::kPrestart) ||
                 (tasks[i].running() && role.sidecar);
-    all_good = all_good && good;
+    all_good = all_good && (policy_.by_completion ? tasks[i].dead() : good);
   }
   if (!all_good || restarts != restarts_) good_since_.reset();
   restarts_ = restarts;

@@ -14,6 +14,7 @@ namespace steppe::client {
 //   healthy    every task that must run has run for min_healthy_time without a restart; prestart and poststart
 //              ephemerals may have ended well; poststop tasks do not count. With health_check = "checks", all checks
 //              have passed for that time too
+//              With `by_completion`, all tasks have ended well instead
 //   unhealthy  a task failed, a task that must run ended, or healthy_deadline passed first
 //   never      health_check = "manual": a person decides through the API
 struct HealthPolicy {
@@ -21,6 +22,7 @@ struct HealthPolicy {
   Duration min_healthy_time = std::chrono::seconds(10);
   Duration healthy_deadline = std::chrono::minutes(5);
   bool by_checks = false;
+  bool by_completion = false;
 };
 
 class HealthMachine {

@@ -42,6 +42,7 @@ class EndpointLink final : public ServerLink, public WorkloadLink, public HomeLi
   Done ask(const schema::HomeReportRequest& request, schema::HomeReportReply& reply, io::Deadline deadline) override;
   Done ask(const schema::HomeWatchRequest& request, schema::HomeWatchReply& reply, io::Deadline deadline) override;
   Done ask(const schema::PredecessorRequest& request, schema::PredecessorReply& reply, io::Deadline deadline) override;
+  Done ask(const schema::StartOrderRequest& request, schema::StartOrderReply& reply, io::Deadline deadline) override;
 
   WorkloadLink* workloads() override { return this; }
   io::Task<Result<std::vector<Secret>>> sign_identities(Signing what, io::Deadline deadline) override;

@@ -30,6 +30,12 @@ HomeLink::Done EndpointLink::ask(const schema::HomeWatchRequest& request, schema
                                                  context(std::move(deadline), request.secret_id()));
 }
 
+HomeLink::Done EndpointLink::ask(const schema::StartOrderRequest& request, schema::StartOrderReply& reply,
+                                 io::Deadline deadline) {
+  return call_into<endpoint::Method::kAllocStartOrder>(caller_, request, reply,
+                                                       context(std::move(deadline), request.secret_id()));
+}
+
 HomeLink::Done EndpointLink::ask(const schema::PredecessorRequest& request, schema::PredecessorReply& reply,
                                  io::Deadline deadline) {
   return call_into<endpoint::Method::kAllocPredecessors>(caller_, request, reply,

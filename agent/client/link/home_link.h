@@ -11,6 +11,8 @@ class HomeWatchReply;
 class HomeWatchRequest;
 class PredecessorReply;
 class PredecessorRequest;
+class StartOrderReply;
+class StartOrderRequest;
 }  // namespace steppe::schema
 
 namespace steppe::client {
@@ -26,6 +28,7 @@ class HomeLink {
   virtual Done ask(const schema::HomeWatchRequest& request, schema::HomeWatchReply& reply, io::Deadline deadline) = 0;
   virtual Done ask(const schema::PredecessorRequest& request, schema::PredecessorReply& reply,
                    io::Deadline deadline) = 0;
+  virtual Done ask(const schema::StartOrderRequest& request, schema::StartOrderReply& reply, io::Deadline deadline) = 0;
 };
 
 }  // namespace steppe::client

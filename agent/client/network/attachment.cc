@@ -6,6 +6,24 @@
 #include "init/json/writer.h"
 
 namespace steppe::network {
+namespace {
+
+std::vector<std::string> lines_in(const document::Document& record, const char* key) {
+  const std::string text = record.first(key);
+  if (text.empty()) return {};
+
+  const std::vector<std::string_view> lines = split(text, '\n');
+  return {lines.begin(), lines.end()};
+}
+
+Membership membership_in(const document::Document& record) {
+  Membership member{record.first("role"), lines_in(record, "networks"), lines_in(record, "names"), {}};
+  for (const std::string& port : lines_in(record, "checked_ports"))
+    member.checked_ports.push_back(static_cast<uint16_t>(parse_uint(port).value_or(0)));
+  return member;
+}
+
+}  // namespace
 
 std::string Attachment::encode() const {
   std::string text;
@@ -34,6 +52,15 @@ std::string Attachment::encode() const {
   out.end_array();
   field("cni_name", spec.cni_name);
   field("cni_arguments", spec.cni_arguments);
+  if (!spec.tenant.empty()) field("tenant", spec.tenant);
+  if (spec.member.closed()) {
+    std::vector<std::string> ports;
+    for (const uint16_t port : spec.member.checked_ports) ports.push_back(std::to_string(port));
+    field("role", spec.member.role);
+    field("networks", join(spec.member.networks, "\n"));
+    field("names", join(spec.member.names, "\n"));
+    field("checked_ports", join(ports, "\n"));
+  }
   field("boot_id", boot_id);
   field("inode", inode);
   field("cookie", cookie);
@@ -59,7 +86,9 @@ Result<Attachment> Attachment::decode(std::string_view text) {
   Attachment out{.spec = {.id = in.first("id"),
                           .mode = static_cast<Mode>(number(in, "mode")),
                           .cni_name = in.first("cni_name"),
-                          .cni_arguments = in.first("cni_arguments")},
+                          .cni_arguments = in.first("cni_arguments"),
+                          .tenant = in.first("tenant"),
+                          .member = membership_in(in)},
                  .boot_id = in.first("boot_id"),
                  .inode = number(in, "inode"),
                  .cookie = number(in, "cookie"),

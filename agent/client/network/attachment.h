@@ -20,12 +20,24 @@ struct PortMap {
   uint16_t port = 0, to = 0;
 };
 
+// A closed namespace takes connections only from those that share one of its networks, and at its mapped ports.
+struct Membership {
+  std::string role;  // A namespace gets the address that the last one of this role had, if that is free.
+  std::vector<std::string> networks;  // The namespace is open if there is none.
+  std::vector<std::string> names;  // each as "NETWORK/NAME"
+  std::vector<uint16_t> checked_ports;  // The host reaches these too.
+
+  bool closed() const { return !networks.empty(); }
+};
+
 struct Spec {
   std::string id;  // [A-Za-z0-9._-]; what stands before the first dot is its owner
   Mode mode = Mode::kNone;
   std::vector<PortMap> ports;
   std::string cni_name;
   std::string cni_arguments;  // "KEY=value;KEY=value"
+  std::string tenant = {};  // the namespace of its job; empty in the record of an earlier release
+  Membership member = {};
 };
 
 // One network namespace. Its record on disk is how the next agent finds it again.

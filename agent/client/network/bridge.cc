@@ -124,6 +124,14 @@ Result<> Bridge::take_address(Attachment& attachment) {
   return {Code::kExhausted, std::format("all addresses of {} are in use", settings_.ipv4.text())};
 }
 
+bool Bridge::take_address_of(const Attachment& last, Attachment& attachment) {
+  if (!used_.insert(last.ipv4.bytes).second) return false;
+
+  attachment.ipv4 = last.ipv4;
+  attachment.ipv6 = last.ipv6;
+  return true;
+}
+
 Result<> Bridge::borrow_address(Attachment& attachment) {
   for (uint32_t number = usable_addresses(settings_.ipv4); number > 1; --number) {
     const IpAddress address = address_in(settings_.ipv4, number);
@@ -133,6 +141,19 @@ Result<> Bridge::borrow_address(Attachment& attachment) {
     return {};
   }
   return {Code::kExhausted, std::format("all addresses of {} are in use", settings_.ipv4.text())};
+}
+
+std::vector<IpAddress> Bridge::gateways() const {
+  std::vector<IpAddress> addresses;
+  for (const IpPrefix& subnet : {settings_.ipv4, settings_.ipv6}) {
+    if (subnet.address.size != 0) addresses.push_back(address_in(subnet, 1));
+  }
+  return addresses;
+}
+
+Result<> Bridge::disconnect(kernel::RouteSocket& host, const Attachment& attachment) {
+  const int link = link_index(veth_name(attachment));
+  return link == 0 ? Result<>() : host.remove_link(link);
 }
 
 Result<> Bridge::connect(kernel::RouteSocket& host, const Attachment& attachment) {

@@ -37,6 +37,8 @@ class Bridge {
 
   // Addresses are given in turn, so that none is used again while the kernel still takes its last link down.
   Result<> take_address(Attachment& attachment);
+  // Gives it the addresses of `last` if they are free, out of turn. Requires that disconnect() has removed its link.
+  bool take_address_of(const Attachment& last, Attachment& attachment);
   // The highest free IPv4 address, out of turn.
   Result<> borrow_address(Attachment& attachment);
   void note_address(const Attachment& attachment) { used_.insert(attachment.ipv4.bytes); }
@@ -44,6 +46,10 @@ class Bridge {
 
   // A veth pair whose one end is born in the namespace: moving it there would take 15 ms.
   Result<> connect(kernel::RouteSocket& host, const Attachment& attachment);
+  // Removes that pair now. It would otherwise go some time after its namespace.
+  static Result<> disconnect(kernel::RouteSocket& host, const Attachment& attachment);
+  // Its own addresses.
+  std::vector<kernel::IpAddress> gateways() const;
 
  private:
   BridgeSettings settings_;

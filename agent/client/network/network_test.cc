@@ -56,6 +56,15 @@ TEST(Attachment, Version1Opens) {
   EXPECT_EQ(attachment.encode(), text);
 }
 
+TEST(Attachment, AClosedOneOpens) {
+  const std::string text = kernel::read_host_file("tests/data/containers-1/network-closed.json").value();
+  const Attachment attachment = Attachment::decode(text).value();
+  EXPECT_EQ(attachment.spec.tenant, "staging");
+  EXPECT_THAT(attachment.spec.member.names, testing::ElementsAre("5d41/db", "7e02/db"));
+  EXPECT_THAT(attachment.spec.member.checked_ports, testing::ElementsAre(5432));
+  EXPECT_EQ(attachment.encode(), text);
+}
+
 TEST(HostRules, TheCatchAllIsFoundThroughJumps) {
   using enum netfilter::ListedRule::Action;
   const std::vector<netfilter::ListedRule> rules = {

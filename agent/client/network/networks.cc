@@ -112,6 +112,7 @@ Result<> Networks::adopt() {
         bridge->note_address(*attachment);
         adopted_ports_.push_back(ports_of(*attachment));
       }
+      if (attachment->spec.member.closed()) STEPPE_TRY_VOID(closed_.note(*attachment));
       attached_[entry.name] = std::move(attachment);
     } else if (attachment->spec.mode == Mode::kCni) {
       busy_.insert(entry.name);
@@ -121,6 +122,7 @@ Result<> Networks::adopt() {
     }
   }
   if (in_use_) STEPPE_TRY_VOID(open_host());
+  STEPPE_TRY_VOID(closed_.rewrite_all());
   for (const std::string& name : obsolete) STEPPE_TRY_VOID(records->remove_tree(name));
   return {};
 }
@@ -178,7 +180,9 @@ Result<> Networks::build(Attachment& attachment) {
   Bridge* bridge = bridge_of(attachment.spec.mode);
   if (bridge != nullptr) {
     STEPPE_TRY_VOID(raise(*bridge));
-    STEPPE_TRY_VOID(bridge->take_address(attachment));
+    const Attachment* last = attachment.spec.member.closed() ? closed_.last_of(attachment.spec.member.role) : nullptr;
+    if (last == nullptr || !bridge->take_address_of(*last, attachment))
+      STEPPE_TRY_VOID(bridge->take_address(attachment));
     for (const PortMap& port : attachment.spec.ports) {
       if (port.host.size != 16 || attachment.ipv6.size != 0) continue;
       return {Code::kInvalid, std::format("port {} is on the IPv6 address {}, and the bridge {} has no IPv6 subnet",
@@ -190,14 +194,19 @@ Result<> Networks::build(Attachment& attachment) {
   attachment.inode = info.inode;
   STEPPE_TRY_VOID(write_record(attachment));
   if (bridge == nullptr) return {};
+  if (attachment.spec.member.closed()) STEPPE_TRY_VOID(closed_.add(attachment));
   STEPPE_TRY_VOID(bridge->connect(*host_, attachment));
   return firewall_->map_ports(attachment);
 }
 
 Result<> Networks::tear_down(const Attachment& attachment) {
   if (Bridge* bridge = bridge_of(attachment.spec.mode)) {
-    bridge->free_address(attachment);
+    // The address stays taken unless the peers are closed to it.
+    Result<> closed = closed_.remove(attachment);
+    if (closed.ok() && attachment.spec.member.closed() && host_) closed = Bridge::disconnect(*host_, attachment);
+    if (closed.ok()) bridge->free_address(attachment);
     if (firewall_) STEPPE_TRY_VOID(firewall_->unmap_ports(attachment));
+    STEPPE_TRY_VOID(closed);
   }
   const auto records = kernel::Beneath::at(settings_.directory);
   return records.ok() ? records->remove_tree(attachment.spec.id) : Result<>();
@@ -283,6 +292,13 @@ std::set<std::string> Networks::owners() const {
   std::set<std::string> out;
   for (const auto& [id, attachment] : attached_) out.insert(owner_of(id));
   return out;
+}
+
+std::vector<const Attachment*> Networks::attachments() const {
+  std::vector<const Attachment*> all;
+  all.reserve(attached_.size());
+  for (const auto& [id, attachment] : attached_) all.push_back(attachment.get());
+  return all;
 }
 
 io::Task<Result<>> Networks::raise_container_bridge() {

@@ -8,6 +8,7 @@
 #include <set>
 #include <string>
 
+#include "agent/client/network/closed_namespaces.h"
 #include "agent/client/network/firewall.h"
 #include "init/base/log.h"
 #include "init/io/child.h"
@@ -43,6 +44,8 @@ class Networks {
   const Attachment* find(std::string_view id) const;
   io::Task<void> release(std::string owner);
   std::set<std::string> owners() const;
+  // Valid until the caller next waits.
+  std::vector<const Attachment*> attachments() const;
 
   // For containers on the host's network, which may bind to the bridge's address.
   io::Task<Result<>> raise_container_bridge();
@@ -99,6 +102,7 @@ class Networks {
 
   // Used by alone() only.
   Bridge group_bridge_, container_bridge_;
+  ClosedNamespaces closed_{group_bridge_.gateways()};
   std::set<const Bridge*> raised_;
   std::vector<Attachment> adopted_ports_;  // until the firewall has them
   std::vector<kernel::Fd> claims_;

@@ -47,7 +47,7 @@ std::string nomad_services_json(const catalog::Catalog& catalog, const NomadServ
       std::ranges::any_of(found, [](const catalog::Endpoint& one) { return catalog::is_of_provider(one, "consul"); });
   std::erase_if(found, [&](const catalog::Endpoint& one) {
     return one.service->name() != query.name || one.set->namespace_() != wanted ||
-           !catalog::is_of_provider(one, "nomad");
+           !catalog::is_of_provider(one, "nomad") || !catalog.here.reaches(one);
   });
   if (found.empty() && in_consul) return R"({"Services": [], "OtherProvider": true})";
 
@@ -152,8 +152,13 @@ class BuiltInReader final : public CopyReader {
 
     const schema::ConsulNode self = parts_.self();
     const http::Query selection = selection_of(query);
-    const consul::View view{*parts_.copy.last_known(), self, [](std::string_view) { return true; }, selection,
-                            query.name};
+    const consul::View view{*parts_.copy.last_known(),
+                            self,
+                            [](std::string_view) { return true; },
+                            selection,
+                            query.name,
+                            true,
+                            query.asker};
     Result<std::string> json = show_subject(query.subject, view);
     if (!json.ok() && json.error().code() != Code::kNotFound) co_return json.error();
     co_return CatalogAnswer{json.ok() ? *std::move(json) : "null", index, recalled()};

@@ -41,6 +41,8 @@ class CheckMachine {
 
   CheckStatus status() const { return status_; }
   bool has_run() const { return has_run_; }
+  // Whether it is critical by its results, and not only because it has yet to pass.
+  bool has_failed() const { return failures_ > 0 && failures_ >= policy_.failures_before_critical; }
 
  private:
   CheckPolicy policy_;

@@ -8,6 +8,7 @@
 #include "agent/client/services/outside_probe.h"
 #include "agent/client/services/reporter.h"
 #include "agent/client/services/sidecar_routes.h"
+#include "agent/model/groups/together.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/node.pb.h"
@@ -18,6 +19,7 @@
 #include "agent/services/catalog/node_checks.h"
 #include "agent/services/providers/consul_agent.h"
 #include "agent/tls/service_mesh.h"
+#include "init/base/or_default.h"
 #include "init/base/text.h"
 #include "init/io/posix_net.h"
 #include "init/sys/kernel/beneath.h"
@@ -108,7 +110,8 @@ struct ServiceHost::Parts {
                 api.catalog_read_whole();
               },
               [&host] { return host.vouch_for_servers(); },
-              std::bind_front(&Parts::copy_changed, this, std::cref(host)), host.settings_.edge}),
+              std::bind_front(&Parts::copy_changed, this, std::cref(host)), host.settings_.edge,
+              host.containers_ == nullptr ? std::vector<kernel::IpPrefix>() : host.containers_->subnets()}),
         copy_file(host.loop_, host.logger_, host.settings_.state_dir),
         api(host.loop_, caller, copy, api_settings(host)),
         dns(host.loop_, host.rng_, host.logger_, copy, host.settings_.state_dir),
@@ -150,7 +153,8 @@ struct ServiceHost::Parts {
             self,
             publish,
             [this](io::Deadline deadline) { return reporter.flush(std::move(deadline)); },
-            std::bind_front(probe_outside, std::ref(host))};
+            std::bind_front(probe_outside, std::ref(host)),
+            std::bind_front(&ServiceHost::asker_at, &host)};
   }
 
   Reporter reporter;
@@ -176,6 +180,7 @@ ServiceHost::ServiceHost(io::Loop& loop, Rng& rng, log::Logger logger, endpoint:
   if (containers_ != nullptr) {
     containers_->name_server = [this](std::string gateway) { return name_server(std::move(gateway)); };
     containers_->resolve_by(catalog_lookup());
+    containers_->on_release = [this] { announce_own_tasks(); };
   }
   if (!settings_.vault) return;
 
@@ -213,6 +218,11 @@ io::Task<void> ServiceHost::choose_catalog(std::stop_token stop) {
   const char* name = built_in_ ? "built-in" : "consul";
   if (before.empty() && settings_.catalog == ServiceSettings::Catalog::kFound) remember(kCatalogFile, name);
   attributes_ = {{"steppe.service_catalog", name}};
+
+  // Groups that stay together find each other by the built-in name server.
+  std::vector<std::string> features{model::kCheckFeature, model::kOrderFeature};
+  if (built_in_ && settings_.resolves_for_tasks) features.emplace_back(model::kTogetherFeature);
+  attributes_[model::kJobFeaturesAttribute] = join(features, ",");
   if (!built_in_) co_return;
   attributes_.insert({{"consul.version", std::string(consul::kVersion)},
                       {"consul.datacenter", node_().datacenter()},
@@ -274,6 +284,7 @@ io::Task<void> ServiceHost::start(std::function<const schema::Node&()> node, io:
 
   std::optional<catalog::Catalog> kept = co_await parts_->copy_file.load();
   if (kept) parts_->copy.recall(*std::move(kept));
+  announce_own_tasks();
   if (!built_in_) co_await parts_->dns.dismiss();
   else if (parts_->listeners) co_await parts_->listeners->start();
 
@@ -295,6 +306,8 @@ void ServiceHost::enroll(const std::string& alloc_id, const AllocChecks* checks)
     return;
   }
   allocs_[alloc_id] = checks;
+  const auto lacks_space = [](const network::Attachment* attachment) { return attachment->spec.tenant.empty(); };
+  if (containers_ != nullptr && std::ranges::any_of(containers_->attachments(), lacks_space)) announce_own_tasks();
 
   // A node with work has the catalogue before it is first asked, which may be after it has lost the servers.
   if (built_in_) (void)parts_->copy.get();
@@ -375,8 +388,37 @@ std::string ServiceHost::node_address() const {
   return found == node_().attributes().end() ? "127.0.0.1" : found->second;
 }
 
+// The record of an earlier release has no namespace.
+std::string ServiceHost::space_of(const network::Attachment& attachment) const {
+  if (!attachment.spec.tenant.empty()) return attachment.spec.tenant;
+
+  const auto owner = allocs_.find(attachment.spec.id.substr(0, attachment.spec.id.find('.')));
+  return owner == allocs_.end() ? "" : owner->second->alloc().namespace_();
+}
+
+std::string ServiceHost::asker_at(const std::string& remote) const {
+  const std::string ip = or_default(io::Address::parse(remote)).ip;
+  const Result<kernel::IpAddress> address = kernel::IpAddress::parse(ip.empty() ? remote : ip);
+  if (containers_ == nullptr || !address.ok()) return "";
+
+  for (const network::Attachment* attachment : containers_->attachments()) {
+    if (attachment->ipv4 == *address || attachment->ipv6 == *address) return space_of(*attachment);
+  }
+  return "";
+}
+
+void ServiceHost::announce_own_tasks() {
+  if (containers_ == nullptr || !built_in_) return;
+
+  std::vector<dns::Record> records;
+  for (const network::Attachment* attachment : containers_->attachments())
+    add_dns_records(*attachment, space_of(*attachment), records);
+  parts_->dns.set_own_tasks(std::move(records));
+}
+
 io::Task<std::string> ServiceHost::name_server(std::string gateway) {
   if (!built_in_) co_return "";
+  if (!gateway.empty()) announce_own_tasks();
   co_await parts_->listeners->settle();
   co_return parts_->listeners->name_server(gateway);
 }

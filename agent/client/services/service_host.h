@@ -20,6 +20,9 @@ namespace steppe::endpoint {
 class Caller;
 class Dispatcher;
 }  // namespace steppe::endpoint
+namespace steppe::network {
+struct Attachment;
+}
 namespace steppe::schema {
 class ConsulNode;
 class Node;
@@ -83,6 +86,9 @@ class ServiceHost final : public ServiceRegistry, public ServiceMesh {
   io::Task<std::string> address_of(std::string host, io::Deadline deadline);
   schema::ConsulNode consul_node() const;
   void offer_to_copy(schema::ServiceSet set);
+  std::string space_of(const network::Attachment& attachment) const;
+  std::string asker_at(const std::string& remote) const;
+  void announce_own_tasks();
   void remember(const char* file, std::string_view text);
 
   io::Loop& loop_;

@@ -170,6 +170,7 @@ Result<ServiceSpec> service_spec(const schema::Service& service, const ServicePl
   STEPPE_TRY(const Reached at, reach(place, service.address_mode(), env.replace(service.address()), label).wrap(what));
   instance.set_address(to_utf8(at.address));
   instance.set_port(at.port);
+  instance.set_node_local(place.node_local && at.address == place.ipv4);
   const bool canary = place.alloc.deployment_status().canary();
   for (const std::string& tag : canary && !service.canary_tags().empty() ? service.canary_tags() : service.tags()) {
     instance.add_tags(to_utf8(env.replace(tag)));

@@ -35,6 +35,7 @@ struct ServicePlace {
   std::string task;              // empty: the group
   std::string ipv4, ipv6;        // of its network namespace; empty on the host's network
   std::string node_address;
+  bool node_local = false;       // other nodes cannot reach `ipv4`
 };
 
 // kInvalid names the service and the port or address that it lacks.

@@ -5,6 +5,7 @@
 #include <format>
 #include <utility>
 
+#include "agent/client/context/task_group.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "init/base/text.h"
@@ -37,10 +38,11 @@ TaskPolicy task_policy(const schema::Allocation& alloc, const schema::Task& task
   const RestartPolicy usual = restart;
   if (const schema::RestartPolicy* group = group_restart(alloc)) merge(restart, *group);
   if (task.has_restart_policy()) merge(restart, task.restart_policy());
-  restart.persists_alone = !batch && restart.attempts == usual.attempts && restart.interval == usual.interval &&
+  const bool ends = batch || stays_when_completed(alloc);
+  restart.persists_alone = !ends && restart.attempts == usual.attempts && restart.interval == usual.interval &&
                            restart.delay == usual.delay && task.lifecycle().hook() != "poststop";
   bool hook = task.has_lifecycle() && !task.lifecycle().hook().empty();
-  restart.on_success = hook ? task.lifecycle().sidecar() : !batch;
+  restart.on_success = hook ? task.lifecycle().sidecar() : !ends;
 
   TaskPolicy out;
   out.restart = restart;

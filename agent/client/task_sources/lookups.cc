@@ -5,6 +5,7 @@
 
 #include "agent/client/task_sources/kept_values.h"
 #include "agent/client/templates/template_lookups.h"
+#include "agent/schema/alloc.pb.h"
 
 namespace steppe::client {
 namespace {
@@ -64,8 +65,11 @@ Result<> Lookups::take_answer(Followed& followed, std::string_view json, std::st
 io::Task<Result<CatalogAnswer>> Lookups::read_catalog(const Dependency& dependency, const Followed& followed) {
   const std::stop_token stop = followed.stop.get_token();
   if (catalog_ == nullptr) co_return Error(Code::kInvalid, "this client has no service catalogue");
-  if (const auto* query = std::get_if<CatalogQuery>(&dependency))
-    co_return co_await catalog_->read_catalog(*query, followed.index, stop);
+  if (const auto* query = std::get_if<CatalogQuery>(&dependency)) {
+    CatalogQuery own = *query;
+    own.asker = context_.task.input().alloc->namespace_();
+    co_return co_await catalog_->read_catalog(std::move(own), followed.index, stop);
+  }
   if (const auto* query = std::get_if<NomadServiceQuery>(&dependency))
     co_return co_await catalog_->read_services(*query, followed.index, stop);
 

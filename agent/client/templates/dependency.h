@@ -31,6 +31,7 @@ struct CatalogQuery {
   Subject subject = Subject::kService;
   std::string name = {};  // of the service or node
   std::string tag = {}, datacenter = {};
+  std::string asker = {};  // the task's namespace; it is set only on the way to the catalogue
   friend auto operator<=>(const CatalogQuery&, const CatalogQuery&) = default;
 };
 

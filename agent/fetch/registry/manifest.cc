@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/fetch/registry/reference.h"
+#include "agent/model/groups/task_check.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/registry.pb.h"
 #include "init/base/text.h"
@@ -93,6 +94,7 @@ drivers::ImageProcess process_of(const schema::OciProcess& config) {
                             .stop_signal = config.stop_signal()};
   for (const auto& [path, nothing] : config.volumes()) out.volumes.push_back(path);
   std::ranges::sort(out.volumes);
+  out.health = model::health_command_of(config.health_check(), {config.shell().begin(), config.shell().end()});
   return out;
 }
 
@@ -106,6 +108,10 @@ drivers::ImageProcess read_process(const Document& from) {
                             .stop_signal = from.first("config/StopSignal"),
                             .foreign_architecture = from.first("foreign_architecture")};
   for (const Document* volume : from.all("config/Volumes/*")) out.volumes.push_back(volume->name);
+  out.health = {.argv = texts_at(from, "config/Healthcheck/Command"),
+                .interval_ns = parse_int(from.first("config/Healthcheck/Interval")).value_or(0),
+                .timeout_ns = parse_int(from.first("config/Healthcheck/Timeout")).value_or(0),
+                .retries = parse_int(from.first("config/Healthcheck/Retries")).value_or(0)};
   return out;
 }
 
@@ -230,6 +236,15 @@ void Image::write(json::Writer& out) const {
   write_text(out, "User", process.user);
   write_text(out, "WorkingDir", process.work_dir);
   write_text(out, "StopSignal", process.stop_signal);
+  if (!process.health.argv.empty()) {
+    out.key("Healthcheck");
+    out.begin_object();
+    write_texts(out, "Command", process.health.argv);
+    write_text(out, "Interval", std::to_string(process.health.interval_ns));
+    write_text(out, "Timeout", std::to_string(process.health.timeout_ns));
+    write_text(out, "Retries", std::to_string(process.health.retries));
+    out.end_object();
+  }
   out.key("Volumes");
   out.begin_object();
   for (const std::string& path : process.volumes) write_text(out, path, "");

@@ -1,12 +1,12 @@
 # What is wrong in the cluster, derived from the state.
 steppe_room(agent/monitoring/conditions
   ROOMS agent/model/hardware init/sys/health
-        agent/model/disks agent/model/standby agent/http agent/lib/shell agent/server/keyring
+        agent/model/groups agent/server/names agent/services/catalog agent/model/disks agent/model/standby agent/http agent/lib/shell agent/server/keyring
         agent/state/edge
         agent/server/access
         agent/server/content agent/server/rights
         agent/server/nodes
-        agent/scheduler
+        agent/scheduler agent/scheduler/causes
         agent/server/repositories agent/volumes/restic
         agent/endpoint agent/model agent/os/rollout agent/schema agent/server/backups agent/server/core agent/server/logs
         agent/server/membership agent/server/restarts agent/server/services agent/state agent/telemetry agent/volumes init/base init/io

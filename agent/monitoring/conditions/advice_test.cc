@@ -21,13 +21,21 @@ std::vector<Advice> data_steps(const std::string& name) {
   const steps::Named named{"red", name};
   const steps::Copy copy{named, name, name};
 
-  return {steps::keep_copy(copy),          steps::release_copy(copy),
-          steps::accept_loss(named, name), steps::restore_backup(named, name),
-          steps::make_standby_copies(),    steps::refresh_standby(copy),
-          steps::fail_over(copy, "Sure?"), steps::wait_for_homes(),
-          steps::backup_status(),          steps::show_backups(),
-          steps::set_up_backups(),         steps::run_backups(),
-          steps::resume_backups(),         steps::list_content("default")};
+  return {steps::keep_copy(copy),
+          steps::release_copy(copy),
+          steps::accept_loss(named, name),
+          steps::restore_backup(named, name),
+          steps::put_own_names_first(),
+          steps::make_standby_copies(),
+          steps::refresh_standby(copy),
+          steps::fail_over(copy, "Sure?"),
+          steps::wait_for_homes(),
+          steps::backup_status(),
+          steps::show_backups(),
+          steps::set_up_backups(),
+          steps::run_backups(),
+          steps::resume_backups(),
+          steps::list_content("default")};
 }
 
 std::vector<Advice> other_steps(const std::string& name) {

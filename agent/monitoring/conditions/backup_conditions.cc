@@ -11,6 +11,7 @@
 #include "agent/volumes/homes.h"
 #include "agent/volumes/restic/repository.h"
 #include "agent/volumes/standby.h"
+#include "agent/volumes/together_homes.h"
 
 namespace steppe::conditions {
 namespace {
@@ -28,7 +29,7 @@ void examine_repository(const schema::BackupRepository& row, const std::string& 
 
 // Returns when the standby copy is no longer recent. That is in the past without one.
 WallTime copy_stale_at(const state::Snapshot& snapshot, const schema::Job& job, const schema::Home& home) {
-  const auto standby = tables::kStandbys.find(snapshot, volumes::home_key(home));
+  const auto standby = tables::kStandbys.find(snapshot, volumes::standby_key(snapshot, volumes::home_key(home)));
   const schema::TaskGroup* group = model::find_group(job, home.task_group());
   if (!standby || standby->node_id().empty() || group == nullptr) return {};
   return WallTime{standby->copied_at()} + std::max(kRecentCopy, 2 * model::standby_policy(job, *group).interval);

@@ -9,6 +9,7 @@
 #include "agent/monitoring/conditions/backup_conditions.h"
 #include "agent/monitoring/conditions/check_diagnosis.h"
 #include "agent/monitoring/conditions/home_conditions.h"
+#include "agent/monitoring/conditions/name_conditions.h"
 #include "agent/monitoring/conditions/placement_diagnosis.h"
 #include "agent/monitoring/conditions/right_conditions.h"
 #include "agent/monitoring/conditions/standby_conditions.h"
@@ -147,6 +148,11 @@ class JobExamination {
     return true;
   }
 
+  static bool has_services(const schema::TaskGroup& group, const std::string& task) {
+    const auto offers = [&](const schema::Task& one) { return one.name() == task && !one.services().empty(); };
+    return !group.services().empty() || std::ranges::any_of(group.tasks(), offers);
+  }
+
   bool examine_tasks(const schema::Allocation& alloc) {
     bool any = false;
     for (const auto& [task, state] : alloc.task_states()) {
@@ -157,6 +163,7 @@ class JobExamination {
       }
 
       if (examine_task_data(alloc, task, out_)) any = true;
+      if (!has_services(group_named(alloc.task_group()), task) && examine_own_check(alloc, task, out_)) any = true;
       if (examine_refused_calls(snapshot_, state, history_.acls, now_, out_)) any = true;
       if (examine_prestart(alloc, task, state)) any = true;
       if (const auto wait = state.state() == "pending" ? why_task_waits(alloc, task) : std::nullopt) {

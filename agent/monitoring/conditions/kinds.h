@@ -28,6 +28,8 @@ inline constexpr Kind kCheckFailing{"check-failing", kWarning, std::chrono::seco
 inline constexpr Kind kServiceStarting{"service-starting", kInfo, std::chrono::seconds(5)};
 inline constexpr Kind kPortUnpublished{"port-unpublished", kInfo};
 inline constexpr Kind kItemMissing{"item-missing", kInfo};
+inline constexpr Kind kNameShared{"name-shared", kWarning};
+inline constexpr Kind kAskerUnknown{"asker-unknown", kInfo};
 inline constexpr Kind kTaskFailing{"task-failing", kCritical};
 inline constexpr Kind kTaskWaiting{"task-waiting", kWarning, std::chrono::seconds(3)};
 inline constexpr Kind kAccessDenied{"access-denied", kWarning};
@@ -88,18 +90,16 @@ inline constexpr Kind kContentMissing{"content-missing", kCritical};
 inline constexpr Kind kDataUnprotected{"data-unprotected", kWarning, std::chrono::minutes(15)};
 
 inline constexpr Kind kKinds[] = {
-    kServiceDown,         kCheckFailing,     kServiceStarting,     kPortUnpublished,  kItemMissing,
-    kTaskFailing,         kTaskWaiting,      kAccessDenied,        kCallDenied,       kUnplaced,
-    kTaskHeldBack,        kWaitsForHome,     kDataSplit,           kDataLost,         kDataMissing,
-    kDataNotShared,       kDataNotKept,      kHomesNotAwaited,     kStandbyStale,     kStandbyOff,
-    kFailoverFailed,      kRunsSkipped,      kDownloadFailing,     kDeploymentFailed, kRunFailed,
-    kRestartFailed,       kNodeDown,         kNodeDisconnected,    kNodeFull,         kVolumeFull,
-    kVolumeMoving,        kVolumeMoveFailed, kDiskFailing,         kDeviceUnhealthy,  kMachineCrashed,
-    kServerDown,          kQuorumAtRisk,     kServerLogDamaged,    kTwoServers,       kAgentRefused,
-    kProfileFailed,       kRolloutPaused,    kCertificateExpiring, kChannelFailing,   kLogsFailing,
-    kNotificationFailing, kBackupStale,      kBackupFailing,       kBackupsPaused,    kDataUnprotected,
-    kDriveWorn,           kDriveFailing,     kArrayDegraded,       kBondDegraded,     kMemoryErrors,
-    kMemoryFailing,       kOverheating,      kUndervoltage,        kConnectionsFull,  kPartitionDamaged,
-    kDiskBypassed,        kImagesNotPinned,  kContentMissing};
+    kServiceDown,     kCheckFailing,     kServiceStarting,     kPortUnpublished,  kItemMissing,    kNameShared,
+    kAskerUnknown,    kTaskFailing,      kTaskWaiting,         kAccessDenied,     kCallDenied,     kUnplaced,
+    kTaskHeldBack,    kWaitsForHome,     kDataSplit,           kDataLost,         kDataMissing,    kDataNotShared,
+    kDataNotKept,     kHomesNotAwaited,  kStandbyStale,        kStandbyOff,       kFailoverFailed, kRunsSkipped,
+    kDownloadFailing, kDeploymentFailed, kRunFailed,           kRestartFailed,    kNodeDown,       kNodeDisconnected,
+    kNodeFull,        kVolumeFull,       kVolumeMoving,        kVolumeMoveFailed, kDiskFailing,    kDeviceUnhealthy,
+    kMachineCrashed,  kServerDown,       kQuorumAtRisk,        kServerLogDamaged, kTwoServers,     kAgentRefused,
+    kProfileFailed,   kRolloutPaused,    kCertificateExpiring, kChannelFailing,   kLogsFailing,    kNotificationFailing,
+    kBackupStale,     kBackupFailing,    kBackupsPaused,       kDataUnprotected,  kDriveWorn,      kDriveFailing,
+    kArrayDegraded,   kBondDegraded,     kMemoryErrors,        kMemoryFailing,    kOverheating,    kUndervoltage,
+    kConnectionsFull, kPartitionDamaged, kDiskBypassed,        kImagesNotPinned,  kContentMissing};
 
 }  // namespace steppe::conditions

@@ -7,6 +7,7 @@
 #include "agent/monitoring/conditions/content_conditions.h"
 #include "agent/monitoring/conditions/home_conditions.h"
 #include "agent/monitoring/conditions/image_conditions.h"
+#include "agent/monitoring/conditions/name_conditions.h"
 #include "agent/monitoring/conditions/standby_conditions.h"
 #include "agent/monitoring/conditions/stored_set.h"
 #include "agent/os/rollout/channel_state.h"
@@ -222,11 +223,17 @@ void Monitor::update_cluster() {
   const uint64_t content_index =
       std::max(snapshot.item_index(tables::kContentBlobs), snapshot.item_index(tables::kContentTags));
   if (std::exchange(content_index_, content_index) != content_index) missing_content_ = missing_content(snapshot);
+  const uint64_t names_index =
+      std::max({snapshot.item_index(tables::kServices), snapshot.item_index(tables::kCatalogSettings),
+                snapshot.table_index(state::Table::kJobs)});
+  if (snapshot.item_index(tables::kServices) != 0 && (std::exchange(names_index_, names_index) != names_index || due))
+    name_clashes_ = server::name_clashes(snapshot, core_.services());
 
   Findings findings = examine_cluster(snapshot, members_(), certificates_, wall);
   examine_home_settings(snapshot, findings);
   if (has_unpinned_tags_) examine_image_settings(snapshot, findings);
   examine_standby_settings(snapshot, findings);
+  add_name_clashes(name_clashes_, findings);
   examine_cluster_backups(snapshot, findings);
   add_missing_content(missing_content_, findings);
   if (!channel_problem_.empty())

@@ -10,6 +10,7 @@
 #include "agent/server/core/certificate_expiry.h"
 #include "agent/server/core/core.h"
 #include "agent/server/membership/autopilot.h"
+#include "agent/server/names/name_clashes.h"
 #include "agent/telemetry/report.h"
 
 namespace steppe::conditions {
@@ -63,6 +64,8 @@ class Monitor {
   std::string channel_problem_;
   uint64_t content_index_ = 0;
   std::map<std::string, std::string> missing_content_;  // as of that index
+  std::vector<server::NameClash> name_clashes_;
+  uint64_t names_index_ = 0;
   bool has_unpinned_tags_ = false;
   MonoTime read_again_at_;
 

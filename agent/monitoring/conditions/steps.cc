@@ -191,6 +191,8 @@ Advice pin_images() { return CommandLine("container settings -pin-images"); }
 
 Advice make_standby_copies() { return CommandLine("operator scheduler set-config -standby-copies"); }
 
+Advice put_own_names_first() { return CommandLine("service settings -own-names-first"); }
+
 Advice refresh_standby(const Copy& copy) {
   return CommandLine("job home copy").in(copy.job.space).option("-instance", copy.instance).operand(copy.job.id);
 }

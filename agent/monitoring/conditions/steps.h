@@ -74,6 +74,7 @@ Advice accept_loss(Named job, std::string_view instance);  // without an instanc
 Advice wait_for_homes();
 Advice pin_images();
 Advice make_standby_copies();
+Advice put_own_names_first();
 Advice refresh_standby(const Copy& copy);
 Advice end_drain(std::string_view node_id);
 Advice drain_with_data(std::string_view node_id);

@@ -38,6 +38,7 @@ void Homes::add_methods(endpoint::Dispatcher& dispatcher) {
   methods.add<kHomeReport>(&Homes::report);
   methods.add<kHomeWatch>(&Homes::watch);
   methods.add<kAllocPredecessors>(&Homes::predecessors);
+  methods.add<kAllocStartOrder>(&Homes::start_order);
   methods.add<kHomeListOfJob>(&Homes::list_of_job);
   methods.add<kHomeListOfNode>(&Homes::list_of_node);
   methods.add<kHomeChange>(&Homes::change);

@@ -33,6 +33,9 @@ class Homes {
   Done watch(const schema::HomeWatchRequest& request, const Call& call, schema::HomeWatchReply& reply);
   Done predecessors(const schema::PredecessorRequest& request, const Call& call, schema::PredecessorReply& reply);
 
+  // start_order.cc
+  Done start_order(const schema::StartOrderRequest& request, const Call& call, schema::StartOrderReply& reply);
+
   // operator_methods.cc
   Done list_of_job(const schema::HomeListRequest& request, const Call& call, schema::HomeListReply& reply);
   Done list_of_node(const schema::HomeListRequest& request, const Call& call, schema::HomeListReply& reply);

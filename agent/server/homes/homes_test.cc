@@ -1,8 +1,8 @@
 // The rules of homes on a real store, with the real scheduler.
 #include <gmock/gmock.h>
 
+#include "agent/scheduler/causes/placement_causes.h"
 #include "agent/scheduler/home_rule.h"
-#include "agent/scheduler/placement_causes.h"
 #include "agent/scheduler/test_cluster.h"
 #include "agent/server/homes/drain_warnings.h"
 #include "agent/server/homes/home_changes.h"

@@ -1,6 +1,6 @@
 # Job writes and reads, periodic and dispatched jobs, deployments, garbage collection.
 steppe_room(agent/server/jobs
-  ROOMS agent/model/backup agent/model/standby agent/state/edge
+  ROOMS agent/model/backup agent/model/standby agent/model/groups agent/model/group_checks agent/server/names agent/state/edge
         agent/server/content agent/server/rights
         agent/volumes
         agent/fetch/registry agent/lib/content_names agent/server/content

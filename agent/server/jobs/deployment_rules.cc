@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/model/groups/start_order.h"
 #include "agent/model/reschedule.h"
 #include "agent/model/pinned_image.h"
 #include "agent/model/update_kind.h"
@@ -60,9 +61,28 @@ void judge_alloc(const DeploymentLook& look, const schema::Allocation& alloc, De
   verdict.reschedule.push_back(alloc.id());
 }
 
+// A group's time begins when those that it waits for are healthy. Until then their deadlines count.
+std::optional<MonoTime> due_after_dependencies(const DeploymentLook& look, const std::string& name) {
+  std::optional<MonoTime> due = look.progress->due(name);
+  const schema::TaskGroup* group = due ? model::find_group(*look.job, name) : nullptr;
+  if (group == nullptr) return due;
+
+  const auto& states = look.deployment->task_groups();
+  for (const model::GroupDependency& dependency : model::dependencies_of(*group)) {
+    const auto other = states.find(dependency.group);
+    const std::optional<MonoTime> others_due = look.progress->due(dependency.group);
+    if (other == states.end() || !others_due) continue;
+    if (!enough_healthy(other->second)) return std::nullopt;
+
+    const Duration longer(states.at(name).progress_deadline() - other->second.progress_deadline());
+    due = std::max(*due, *others_due + longer);
+  }
+  return due;
+}
+
 void judge_progress(const DeploymentLook& look, DeploymentVerdict& verdict) {
   for (const auto& [name, group] : look.deployment->task_groups()) {
-    const std::optional<MonoTime> due = look.progress->due(name);
+    const std::optional<MonoTime> due = due_after_dependencies(look, name);
     if (!due || enough_healthy(group)) continue;
     if (*due <= look.now) {
       fail(verdict, kDeploymentProgressDeadline, group.auto_revert());

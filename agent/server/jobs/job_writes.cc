@@ -5,6 +5,7 @@
 #include "agent/model/alloc_status.h"
 #include "agent/model/canonicalize.h"
 #include "agent/model/connect.h"
+#include "agent/model/group_checks/group_checks.h"
 #include "agent/model/group_data.h"
 #include "agent/model/backup/backup_policy.h"
 #include "agent/model/standby/standby_policy.h"
@@ -26,6 +27,7 @@
 #include "agent/server/jobs/tag_lookups.h"
 #include "agent/server/core/namespace_rules.h"
 #include "agent/server/core/off_loop.h"
+#include "agent/server/names/name_clashes.h"
 #include "agent/server/rights/job_rights.h"
 #include "agent/state/row_facts.h"
 
@@ -137,6 +139,7 @@ std::vector<std::string> check_places(const state::Snapshot& snapshot, const sch
   if (const Result<> standby = model::check_standby_policies(job); !standby.ok()) errors.push_back(standby.error().message());
   if (const Result<> backup = model::check_backup_policies(job); !backup.ok())
     errors.push_back(backup.error().message());
+  std::ranges::move(model::check_group_keys(job), std::back_inserter(errors));
   if (!known_pool(snapshot, job.node_pool())) errors.push_back(std::format("job \"{}\" is in nonexistent node pool \"{}\"", job.id(), job.node_pool()));
   return errors;
 }
@@ -170,6 +173,7 @@ Outcome<Admission> admit_job(const Core& core, const state::Snapshot& snapshot, 
   }
   warn_of_waiting(*job, &verdict);
   for (std::string& warning : scheduler::stranding_warnings(snapshot, *job)) verdict.warnings.push_back(std::move(warning));
+  for (std::string& warning : name_warnings(snapshot, core.services, *job)) verdict.warnings.push_back(std::move(warning));
   const rights::Acls acls = core.settings.acl.enabled ? rights::Acls::kOn : rights::Acls::kOff;
   for (std::string& warning : rights::warnings_of(rights::missing_rights(snapshot, *job, acls))) verdict.warnings.push_back(std::move(warning));
   model::canonicalize_as_stored(job);

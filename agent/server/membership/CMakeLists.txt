@@ -1,6 +1,6 @@
 # A server as a member of its cluster: founding, joining, autopilot, regions, snapshots, recovery. It drives a Server.
 steppe_room(agent/server/membership
-  ROOMS agent/server/services
+  ROOMS agent/server/names agent/server/services
         agent/volumes
         agent/server/content
         agent/lib/cipher agent/cluster/connections agent/endpoint agent/cluster/gossip agent/raft agent/schema agent/server

@@ -12,6 +12,7 @@
 #include "agent/server/keyring/members.h"
 #include "agent/server/membership/replica.h"
 #include "agent/server/membership/server_selection.h"
+#include "agent/server/names/declared_names.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/standby.h"
@@ -82,6 +83,9 @@ io::Task<Outcome<>> Replica::write_founders() {
     schema::StandbySettings standby;
     standby.set_standby_copies(true);
     batch.put(tables::kStandbySettings, volumes::kStandbySettingsId, standby);
+    schema::CatalogSettings names;
+    names.set_own_names_first(true);
+    batch.put(tables::kCatalogSettings, kCatalogSettingsId, names);
     schema::ContentSettings images;
     images.set_pin_images(true);
     images.set_kept_pulls_mb(kKeptPullsOfNewClusterMb);

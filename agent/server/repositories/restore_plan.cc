@@ -7,6 +7,7 @@
 #include "agent/server/volumes/move_targets.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/standby.h"
+#include "agent/volumes/together_homes.h"
 #include "init/base/ids.h"
 #include "init/base/text.h"
 
@@ -41,6 +42,13 @@ std::vector<MoveTarget> restore_targets(const state::Snapshot& snapshot, const s
   }
 
   std::ranges::stable_partition(targets, [&](const MoveTarget& target) { return target.node_id == own; });
+  // Groups that stay together must meet again, on the node to which the first of them was restored.
+  for (const schema::Home& other : volumes::homes_kept_together(snapshot, home.namespace_(), home.job_id())) {
+    const schema::HomeCopy* copy = volumes::home_copy(snapshot, other);
+    if (copy != nullptr)
+      std::ranges::stable_partition(targets,
+                                    [&](const MoveTarget& target) { return target.node_id == copy->node_id(); });
+  }
   if (!named.empty()) std::erase_if(targets, [&](const MoveTarget& target) { return target.node_id != named; });
   return targets;
 }

@@ -199,6 +199,14 @@ io::Task<Outcome<>> Services::of_alloc(const schema::AllocSpecificRequest& reque
   co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
 }
 
+bool Services::add_name_rules(const Snapshot& snapshot, const schema::CatalogWatchRequest& request,
+                              schema::CatalogWatchReply& reply) {
+  if (!request.has_name_rules_digest() || request.name_rules_digest() == names_.at(snapshot).digest()) return false;
+
+  *reply.mutable_name_rules() = names_.at(snapshot);
+  return true;
+}
+
 void Services::select_for(const Snapshot& snapshot, const NodeId& node, const schema::CatalogWatchRequest& request,
                           schema::CatalogWatchReply& reply, std::vector<WatchKey>& keys) {
   const schema::CatalogSelection& selection = request.selection();
@@ -217,8 +225,10 @@ void Services::select_for(const Snapshot& snapshot, const NodeId& node, const sc
       (reply.whole() || request.intentions_index() != intentions_index(snapshot)))
     *reply.mutable_intentions() = connect_.intentions(snapshot);
 
-  const bool due = differs || reply.whole() || reply.has_intentions() || !selection.waits();
+  const bool lacks_rules = add_name_rules(snapshot, request, reply);
+  const bool due = differs || lacks_rules || reply.whole() || reply.has_intentions() || !selection.waits();
   keys = due ? std::vector<WatchKey>() : watches_of(topics, node);
+  if (!due) keys.push_back(name_rules_watch());
 }
 
 io::Task<Outcome<>> Services::watch(const schema::CatalogWatchRequest& request, const Call& call,
@@ -230,7 +240,7 @@ io::Task<Outcome<>> Services::watch(const schema::CatalogWatchRequest& request, 
   const uint64_t since = request.query().min_query_index();
   std::optional<uint64_t> answer_index;
   auto look = [&](const Snapshot& snapshot, std::vector<WatchKey>& keys) -> Outcome<uint64_t> {
-    keys = {catalog_watch("")};
+    keys = {catalog_watch(""), name_rules_watch()};
     const auto node = snapshot.node(NodeId(node_id));
     if (!node || !node->proves(request.secret_id())) return endpoint::permission_denied();
     if (request.has_selection()) {
@@ -244,11 +254,13 @@ io::Task<Outcome<>> Services::watch(const schema::CatalogWatchRequest& request, 
     reply.Clear();
     if (changed && add_changes(catalog, *changed, reply)) {
       const uint64_t index = std::max(catalog.index(), since);
-      if (request.intentions_index() == intentions_index(snapshot)) return index;
+      const bool lacks_rules = add_name_rules(snapshot, request, reply);
+      if (!lacks_rules && request.intentions_index() == intentions_index(snapshot)) return index;
       answer_index = index;
     } else {
       reply.Clear();
       add_page(catalog, request.after(), reply);
+      add_name_rules(snapshot, request, reply);
       answer_index = snapshot.index();
     }
 

@@ -5,6 +5,7 @@
 
 #include "agent/endpoint/dispatcher.h"
 #include "agent/server/core/core.h"
+#include "agent/server/names/declared_names.h"
 #include "agent/server/services/connect_endpoint.h"
 #include "agent/server/services/derived_catalog.h"
 #include "agent/server/services/kv_endpoint.h"
@@ -37,7 +38,13 @@ class Services {
   // Answers an edge node. It leaves `keys` empty if the reply is due.
   void select_for(const state::Snapshot& snapshot, const NodeId& node, const schema::CatalogWatchRequest& request,
                   schema::CatalogWatchReply& reply, std::vector<state::WatchKey>& keys);
+  // Returns whether the node lacks them.
+  bool add_name_rules(const state::Snapshot& snapshot, const schema::CatalogWatchRequest& request,
+                      schema::CatalogWatchReply& reply);
 
+  Done get_settings(const schema::EmptyRequest& request, const Call& call, schema::CatalogSettingsReply& reply);
+  Done set_settings(const schema::CatalogSettingsRequest& request, const Call& call,
+                    schema::CatalogSettingsReply& reply);
   Done allow_probe(const schema::CatalogAccess& request, const Call& call, schema::CatalogAccess& reply);
   Done report(const schema::CatalogReportRequest& request, const Call& call, schema::GenericReply& reply);
   Done remove(const schema::ServiceDeleteRequest& request, const Call& call, schema::GenericReply& reply);
@@ -46,6 +53,7 @@ class Services {
 
   Core& core_;
   DerivedCatalog catalog_;
+  DeclaredNames names_;
   KeyCommits key_commits_{core_};
   SessionClocks session_clocks_{core_, catalog_, key_commits_};
   SessionEndpoint sessions_{core_, catalog_, key_commits_, session_clocks_};
@@ -56,5 +64,7 @@ class Services {
 
 // What blocking queries of the catalogue wait on: one name in lower case, or "" for all. No row has this kind.
 inline state::WatchKey catalog_watch(std::string_view name) { return state::WatchKey::item("catalog", name); }
+// No service has this name.
+inline state::WatchKey name_rules_watch() { return catalog_watch("/rules"); }
 
 }  // namespace steppe::server

@@ -12,6 +12,7 @@
 #include "agent/server/volumes/volume_endpoint.h"
 #include "agent/state/tables/item_index.h"
 #include "agent/state/tables/tables.h"
+#include "agent/volumes/together_homes.h"
 #include "init/base/text.h"
 
 namespace steppe::server {
@@ -114,6 +115,31 @@ Result<> check_own_volume(const state::Snapshot& snapshot, const schema::Standby
   return {};
 }
 
+// Each home of groups that stay together gets the volumes that it uses.
+std::vector<schema::Home> homes_with_arrival(const state::Snapshot& snapshot, schema::Home own,
+                                             const schema::HomeCopy& arrived) {
+  std::vector<schema::Home> homes;
+  for (schema::Home& home : volumes::homes_kept_together(snapshot, own.namespace_(), own.job_id())) {
+    schema::HomeCopy its = arrived;
+    its.clear_data();
+    for (const schema::HomeData& data : arrived.data()) {
+      const auto is_it = [&](const schema::HomeData& used) {
+        return used.kind() == data.kind() && used.name() == data.name();
+      };
+      if (std::ranges::any_of(home.copies(0).data(), is_it)) *its.add_data() = data;
+    }
+    if (its.data().empty()) continue;
+
+    volumes::put_restored_copy(snapshot, home, its);
+    homes.push_back(std::move(home));
+  }
+  if (std::ranges::contains(homes, own.name(), &schema::Home::name)) return homes;
+
+  volumes::put_restored_copy(snapshot, own, arrived);
+  homes.push_back(std::move(own));
+  return homes;
+}
+
 StandbyLink::Done make_home(const StandbyLink& link, const schema::Failover& failover,
                             const schema::StandbyAnswer& installed, int64_t taken_at) {
   const state::Snapshot snapshot = link.context.core.store.snapshot();
@@ -132,7 +158,6 @@ StandbyLink::Done make_home(const StandbyLink& link, const schema::Failover& fai
   arrived.set_node_id(failover.node_id());
   arrived.set_node_name(failover.node_name());
   *arrived.mutable_data() = installed.installed();
-  volumes::put_restored_copy(snapshot, home, arrived);
 
   schema::Failover& progress = *standby.row.mutable_failover();
   progress.set_installed(true);
@@ -142,7 +167,9 @@ StandbyLink::Done make_home(const StandbyLink& link, const schema::Failover& fai
   standby.row.clear_fault();
   standby.row.clear_error();
 
-  std::vector<schema::ItemWrite> writes = writes_for(snapshot, home);
+  std::vector<schema::ItemWrite> writes;
+  for (const schema::Home& changed : homes_with_arrival(snapshot, std::move(home), arrived))
+    std::ranges::move(writes_for(snapshot, changed), std::back_inserter(writes));
   writes.push_back(tables::kStandbys.put(key, standby.row, standby.index));
   const auto written = co_await link.context.commit(std::move(writes));
   co_return written.ok() ? Outcome<>() : Error(Code::kUnavailable, written.error().message());

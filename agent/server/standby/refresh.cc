@@ -6,6 +6,7 @@
 #include "agent/server/volumes/mirror_pass.h"
 #include "agent/server/volumes/move_targets.h"
 #include "agent/state/tables/tables.h"
+#include "agent/volumes/together_homes.h"
 #include "init/base/text.h"
 
 namespace steppe::server {
@@ -157,11 +158,18 @@ class Refresh {
 
   // The copy counts without the images, which a failover then pulls itself.
   io::Task<void> download_ahead() {
-    const auto alloc = volumes::find_alloc(core_.store.snapshot(), plan_.home->copies(0).alloc_id());
+    const state::Snapshot snapshot = core_.store.snapshot();
+    const auto alloc = volumes::find_alloc(snapshot, plan_.home->copies(0).alloc_id());
     if (!alloc) co_return;
 
     schema::MoveOrder details;
     details.add_allocs(alloc->decode(state::WithJob::kYes).SerializeAsString());
+    if (volumes::keeps_groups_together(snapshot, alloc->ns(), alloc->job_id())) {
+      for (const state::AllocView& other : allocs_of(snapshot, link_.instance)) {
+        if (!other.terminal() && other.id() != alloc->id())
+          details.add_allocs(other.decode(state::WithJob::kYes).SerializeAsString());
+      }
+    }
     details.set_keep_ms(std::chrono::duration_cast<std::chrono::milliseconds>(kKeepDownloads).count());
     const MoveLink mover = link_between();
     schema::MoveAnswer answer;

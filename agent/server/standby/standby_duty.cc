@@ -10,6 +10,7 @@
 #include "agent/server/standby/refresh.h"
 #include "agent/server/volumes/move_targets.h"
 #include "agent/state/tables/tables.h"
+#include "agent/volumes/together_homes.h"
 
 namespace steppe::server {
 namespace {
@@ -43,7 +44,7 @@ bool is_read_by_restore(const state::Snapshot& snapshot, const schema::Failover&
 }  // namespace
 
 Result<> StandbyDuty::renew_lease(const state::Snapshot& snapshot, const state::AllocView& alloc) {
-  const std::string key = volumes::key_of({alloc.ns(), alloc.job_id(), alloc.name()});
+  const std::string key = volumes::standby_key(snapshot, volumes::key_of({alloc.ns(), alloc.job_id(), alloc.name()}));
   const auto watch = watches_.find(key);
   if (watch != watches_.end() && watch->second.work == Work::kBeginFailover)
     return {Code::kDenied, "the instance is failing over"};

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <format>
+#include <functional>
+#include <set>
 
 #include "agent/model/alloc_status.h"
 #include "agent/model/disks/disk_fault.h"
@@ -12,6 +14,7 @@
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/rows.h"
+#include "agent/volumes/together_homes.h"
 #include "init/base/assert.h"
 
 namespace steppe::server {
@@ -57,6 +60,29 @@ std::string why_unfit(const state::Snapshot& snapshot, const schema::Home& home,
   return {};
 }
 
+std::string why_any_is_unfit(const state::Snapshot& snapshot, const schema::Home& home,
+                             const std::vector<schema::Home>& together, const schema::Standby& standby) {
+  if (std::string why = why_unfit(snapshot, home, standby); !why.empty()) return why;
+
+  for (const schema::Home& other : together) {
+    if (std::string why = why_unfit(snapshot, other, standby); !why.empty()) return other.name() + ": " + why;
+    if (other.copies(0).node_id() != home.copies(0).node_id()) return other.name() + " has its data on another node";
+  }
+  return {};
+}
+
+bool is_same_data(const schema::HomeData& one, const schema::HomeData& other) {
+  return one.kind() == other.kind() && one.name() == other.name();
+}
+
+void add_volumes_of(const state::Snapshot& snapshot, const schema::Home& home, schema::MomentRequest& request) {
+  const schema::MomentRequest its = volumes::moment_request(snapshot, home);
+  for (const schema::MomentVolume& volume : its.volumes()) {
+    const auto is_it = [&](const schema::MomentVolume& known) { return is_same_data(known.data(), volume.data()); };
+    if (std::ranges::none_of(request.volumes(), is_it)) *request.add_volumes() = volume;
+  }
+}
+
 // A volume that had files in the last copy must still have some.
 void expect_files(const schema::Standby& standby, schema::MomentRequest& request) {
   for (schema::MomentVolume& volume : *request.mutable_volumes()) {
@@ -91,11 +117,20 @@ StandbyPlan plan_standby(const state::Snapshot& snapshot, std::string_view key, 
   const schema::Job job = view ? view->decode() : schema::Job();
   const schema::TaskGroup* group = model::find_group(job, instance.task_group());
   if (group != nullptr) plan.policy = model::standby_policy(job, *group);
-  plan.unfit = plan.home ? why_unfit(snapshot, *plan.home, standby) : "the instance has no home";
+
+  // A copy from before the job kept its groups together goes, since the one of all groups replaces it.
+  const auto together = volumes::homes_kept_together(snapshot, instance.namespace_(), instance.job_id());
+  if (!together.empty() && volumes::standby_key(snapshot, key) != key) {
+    plan.need = StandbyPlan::Need::kDelete;
+    return plan;
+  }
+
+  plan.unfit = plan.home ? why_any_is_unfit(snapshot, *plan.home, together, standby) : "the instance has no home";
   plan.wanted = plan.policy.wanted.value_or(volumes::makes_standby_copies(snapshot).value_or(false));
   if (!plan.unfit.empty()) return plan;
 
   plan.request = volumes::moment_request(snapshot, *plan.home);
+  for (const schema::Home& other : together) add_volumes_of(snapshot, other, plan.request);
   if (plan.wanted && !plan.policy.wanted) {
     const auto node = volumes::find_node(snapshot, plan.home->copies(0).node_id());
     plan.wanted = keep_default_volumes(plan.request) && !model::is_edge(node->decode());
@@ -134,9 +169,10 @@ std::vector<std::string> standby_candidates(const state::Snapshot& snapshot, con
 }
 
 std::vector<state::AllocView> allocs_of(const state::Snapshot& snapshot, const schema::InstanceName& instance) {
+  const bool all = volumes::keeps_groups_together(snapshot, instance.namespace_(), instance.job_id());
   std::vector<state::AllocView> allocs;
   for (const auto& alloc : snapshot.allocs_by_job(instance.namespace_(), instance.job_id(), state::Incarnation::kAny)) {
-    if (alloc.name() == instance.name()) allocs.push_back(alloc);
+    if (all || alloc.name() == instance.name()) allocs.push_back(alloc);
   }
   return allocs;
 }
@@ -160,18 +196,20 @@ Duration lease_with_margin(Duration lease) { return lease + lease / 10 + std::ch
 // A released copy is one that the owner has given up, unless another instance has come to use the same volume.
 bool holds_only_released_data(const state::Snapshot& snapshot, const schema::Home& home,
                               const schema::Standby& standby) {
-  const schema::HomeCopy* copy = volumes::copy_on(home, standby.node_id());
-  if (copy == nullptr || !copy->released()) return false;
+  std::set<std::string> own{volumes::home_key(home)};
+  for (const schema::Home& other : volumes::homes_kept_together(snapshot, home.namespace_(), home.job_id()))
+    own.insert(volumes::home_key(other));
 
-  const auto is_copied = [&](const schema::HomeData& data) {
-    return std::ranges::any_of(standby.moment().volumes(), [&](const schema::MomentVolume& volume) {
-      return volume.data().kind() == data.kind() && volume.data().name() == data.name();
-    });
-  };
-  if (std::ranges::count_if(copy->data(), is_copied) != standby.moment().volumes_size()) return false;
-  return std::ranges::none_of(volumes::homes_on(snapshot, standby.node_id()), [&](const schema::Home& other) {
-    return volumes::home_key(other) != volumes::home_key(home) &&
-           std::ranges::any_of(volumes::copy_on(other, standby.node_id())->data(), is_copied);
+  const std::vector<schema::Home> there = volumes::homes_on(snapshot, standby.node_id());
+  return std::ranges::all_of(standby.moment().volumes(), [&](const schema::MomentVolume& volume) {
+    bool released = false;
+    for (const schema::Home& other : there) {
+      const schema::HomeCopy& copy = *volumes::copy_on(other, standby.node_id());
+      if (std::ranges::none_of(copy.data(), std::bind_front(is_same_data, std::cref(volume.data())))) continue;
+      if (!copy.released() || !own.contains(volumes::home_key(other))) return false;
+      released = true;
+    }
+    return released;
   });
 }
 
@@ -181,8 +219,8 @@ std::optional<schema::Failover> automatic_failover(const state::Snapshot& snapsh
   if (!plan.policy.lease || copy == nullptr || node_is_up(snapshot, copy->node_id())) return std::nullopt;
 
   const std::optional<schema::Standby> standby = volumes::usable_standby(snapshot, key);
-  if (!standby || standby->node_id() == copy->node_id() || standby->moment().node_id() != copy->node_id())
-    return std::nullopt;
+  if (!standby || volumes::instance_key(standby->instance()) != key) return std::nullopt;
+  if (standby->node_id() == copy->node_id() || standby->moment().node_id() != copy->node_id()) return std::nullopt;
   if (snapshot.job(plan.home->namespace_(), plan.home->job_id())->stop() ||
       volumes::data_at_stake(snapshot, *plan.home).empty())
     return std::nullopt;

@@ -10,6 +10,7 @@
 #include "agent/server/standby/failover.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
+#include "agent/volumes/together_homes.h"
 #include "init/base/text.h"
 
 namespace steppe::server {
@@ -38,8 +39,11 @@ Outcome<std::vector<schema::Standby>> choose_for_failover(const state::Snapshot&
                                                           const schema::StandbyChangeRequest& request) {
   if (!snapshot.job(space, request.job_id())) return endpoint::not_found("job");
   std::vector<schema::Standby> chosen = standbys_of_job(snapshot, space, request.job_id());
+  const bool as_one = volumes::keeps_groups_together(snapshot, space, request.job_id());
   std::erase_if(chosen, [&](const schema::Standby& standby) {
-    return !standby.has_moment() || !is_named_by(standby.instance(), request.instance());
+    const std::string key = volumes::instance_key(standby.instance());
+    return !standby.has_moment() ||
+           (as_one ? volumes::standby_key(snapshot, key) != key : !is_named_by(standby.instance(), request.instance()));
   });
   if (chosen.empty()) {
     return bad_request(
@@ -96,10 +100,11 @@ Standbys::Done Standbys::list(const schema::StandbyListRequest& request, const C
 Standbys::Done Standbys::refresh(const schema::StandbyChangeRequest& request, const Call& call,
                                  schema::StandbyReply& reply) {
   const state::Snapshot snapshot = core_.store.snapshot();
+  const bool as_one = volumes::keeps_groups_together(snapshot, call.space(), request.job_id());
   bool has_home = false;
   for (const schema::Home& home : volumes::homes_of_job(snapshot, call.space(), request.job_id())) {
     const StandbyLink link{context_, volumes::instance_of(home), "", call.deadline().stop};
-    if (!is_named_by(link.instance, request.instance())) continue;
+    if (!as_one && !is_named_by(link.instance, request.instance())) continue;
 
     has_home = true;
     const std::string key = volumes::home_key(home);

@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <format>
 #include <map>
+#include <memory>
 #include <set>
 
 #include "agent/model/alloc_status.h"
+#include "agent/model/groups/together.h"
 #include "agent/model/node_class.h"
 #include "agent/model/update_kind.h"
 #include "agent/scheduler/feasibility.h"
@@ -20,19 +22,27 @@ namespace steppe::server {
 namespace {
 
 struct MovingInstance {
-  schema::Job job;
+  std::shared_ptr<const schema::Job> job;
   std::string group;
 
-  scheduler::GroupAsk ask() const { return {job, *model::find_group(job, group)}; }
+  scheduler::GroupAsk ask() const { return {*job, *model::find_group(*job, group)}; }
 };
 using MovingInstances = std::map<std::string, MovingInstance>;  // The key is that of the home.
 
 void add_instance(const state::Snapshot& snapshot, const schema::Home& home, MovingInstances& instances) {
   const auto job = snapshot.job(home.namespace_(), home.job_id());
   if (!job) return;
-  MovingInstance instance{job->decode(), home.task_group()};
-  if (model::find_group(instance.job, instance.group) != nullptr)
-    instances.emplace(volumes::home_key(home), std::move(instance));
+  const auto spec = std::make_shared<const schema::Job>(job->decode());
+  if (model::find_group(*spec, home.task_group()) == nullptr) return;
+  instances.emplace(volumes::home_key(home), MovingInstance{spec, home.task_group()});
+  if (!model::stays_together(*spec)) return;
+
+  for (const schema::TaskGroup& group : spec->task_groups()) {
+    for (uint64_t index = 0; index < model::count_per_instance(*spec, group); ++index) {
+      const std::string name = model::alloc_name(spec->id(), group.name(), index);
+      instances.emplace(volumes::key_of({spec->namespace_(), spec->id(), name}), MovingInstance{spec, group.name()});
+    }
+  }
 }
 
 // Returns the instances that other moves are taking to each node.
@@ -60,7 +70,7 @@ void judge_room(const state::Snapshot& snapshot, const state::NodeView& node, co
   target.spare_memory_mb = has.memory_total[row] - has.memory_reserved[row] - used.memory[row];
 
   for (const auto& [key, instance] : instances) {
-    if (instance.job.stop()) continue;
+    if (instance.job->stop()) continue;
     const scheduler::GroupAsk ask = instance.ask();
     cpu -= ask.cpu_mhz;
     cores -= ask.cores;
@@ -128,10 +138,10 @@ std::string clash_with_jobs(const state::Snapshot& snapshot, const volumes::Volu
   for (const auto& [key, instance] : instances) {
     const scheduler::GroupAsk ask = instance.ask();
     std::string why = scheduler::check_node(checker, ask, node).reason;
-    if (!scheduler::job_admits(instance.job, view->datacenter(), view->pool()))
+    if (!scheduler::job_admits(*instance.job, view->datacenter(), view->pool()))
       why = "it is in another datacenter or pool";
     if (why.empty()) why = clash_with_neighbours(snapshot, view->id(), ask);
-    if (!why.empty()) return std::format("job {} cannot run there: {}", instance.job.id(), why);
+    if (!why.empty()) return std::format("job {} cannot run there: {}", instance.job->id(), why);
   }
   return {};
 }

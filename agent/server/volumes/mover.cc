@@ -16,6 +16,7 @@
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/node_data.h"
+#include "agent/volumes/together_homes.h"
 #include "init/base/text.h"
 #include "init/io/backoff.h"
 
@@ -104,10 +105,22 @@ std::vector<std::string> allocs_to_follow(const state::Snapshot& snapshot, const
   if (!node) return {};
 
   const std::set<std::string> users = users_of_source(snapshot, move, {});
+  std::vector<state::AllocView> services = snapshot.allocs_by_node(node->id());
+  std::erase_if(services,
+                [](const auto& alloc) { return alloc.terminal() || alloc.job().type() != state::JobType::kService; });
+  const auto uses_it = [&](const state::AllocView& alloc) {
+    return users.contains(alloc.id().text()) || has_moved_data(snapshot, move, alloc);
+  };
+
+  std::set<std::pair<std::string_view, std::string_view>> whole_jobs;
+  for (const state::AllocView& alloc : services) {
+    if (uses_it(alloc) && volumes::keeps_groups_together(snapshot, alloc.ns(), alloc.job_id()))
+      whole_jobs.emplace(alloc.ns(), alloc.job_id());
+  }
+
   std::vector<std::string> allocs;
-  for (const state::AllocView& alloc : snapshot.allocs_by_node(node->id())) {
-    if (alloc.terminal() || alloc.job().type() != state::JobType::kService) continue;
-    if (users.contains(alloc.id().text()) || has_moved_data(snapshot, move, alloc))
+  for (const state::AllocView& alloc : services) {
+    if (whole_jobs.contains({alloc.ns(), alloc.job_id()}) || uses_it(alloc))
       allocs.push_back(alloc.decode(state::WithJob::kYes).SerializeAsString());
   }
   return allocs;

@@ -12,6 +12,7 @@
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/node_data.h"
+#include "agent/volumes/together_homes.h"
 
 namespace steppe::server {
 
@@ -131,11 +132,15 @@ volumes::VolumeGroup group_around(const state::Snapshot& snapshot, const schema:
   return {{move}};
 }
 
-// A home follows its first path, so a path takes all other data of its instances along.
+// A home follows its first path, so a path takes all other data of its instances along. So does any volume of groups
+// that stay together.
 Outcome<MoveWrites> begin_with_group(const state::Snapshot& snapshot, const endpoint::Call& call,
                                      schema::VolumeMove& move, Core& core) {
   const volumes::VolumeGroup group = group_around(snapshot, move);
-  if (!move.kind().empty() && group.volumes.size() > 1) move.set_group_id(Uuid::random(core.rng).text());
+  const bool together = std::ranges::any_of(group.homes, [&](const schema::Home& home) {
+    return volumes::keeps_groups_together(snapshot, home.namespace_(), home.job_id());
+  });
+  if ((together || !move.kind().empty()) && group.volumes.size() > 1) move.set_group_id(Uuid::random(core.rng).text());
   STEPPE_TRY(MoveWrites all, begin_writes(snapshot, move, core.rng, core.loop.wall()));
 
   if (const std::string why = why_jobs_cannot_follow(snapshot, group, move.target_node_id()); !why.empty()) {

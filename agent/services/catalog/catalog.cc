@@ -34,6 +34,16 @@ schema::ServiceRegistration Endpoint::registration() const {
   return out;
 }
 
+bool Standpoint::reaches(const Endpoint& endpoint) const {
+  if (node_id.empty() || endpoint.set->node_id() == node_id) return true;
+  if (endpoint.service->node_local()) return false;
+  if (endpoint.from_outside() || endpoint.address() == endpoint.set->node_address()) return true;
+
+  const Result<kernel::IpAddress> address = kernel::IpAddress::parse(endpoint.address());
+  return !address.ok() ||
+         std::ranges::none_of(bridge_subnets, [&](const kernel::IpPrefix& own) { return own.contains(*address); });
+}
+
 void Catalog::put(schema::ServiceSet set, uint64_t index) {
   const uint64_t emptied = emptied_index_;
   const std::string id = set.id();
@@ -111,6 +121,22 @@ std::vector<Endpoint> Catalog::named(std::string_view name) const {
   }
   if (!std::ranges::all_of(out, &Endpoint::from_outside)) std::erase_if(out, std::mem_fn(&Endpoint::from_outside));
   return out;
+}
+
+std::vector<Endpoint> Catalog::named_for(std::string_view name, std::string_view asker) const {
+  std::vector<Endpoint> found = named(name);
+  const auto is_own = [&](const Endpoint& one) { return !one.from_outside() && one.set->namespace_() == asker; };
+
+  bool owned = false;
+  if (name_rules.own_names_first() && !asker.empty()) {
+    const std::string wanted = lower(name);
+    const auto shared = std::ranges::lower_bound(name_rules.shared(), wanted, {}, &schema::SharedName::name);
+    owned = std::ranges::any_of(found, is_own) || (shared != name_rules.shared().end() && shared->name() == wanted &&
+                                                   std::ranges::contains(shared->namespaces(), asker));
+  }
+
+  std::erase_if(found, [&](const Endpoint& one) { return (owned && !is_own(one)) || !here.reaches(one); });
+  return found;
 }
 
 void Catalog::each_endpoint(const std::function<void(const Endpoint&)>& visit) const {

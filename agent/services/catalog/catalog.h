@@ -10,6 +10,7 @@
 
 #include "agent/schema/services.pb.h"
 #include "agent/services/catalog/dns/topics.h"
+#include "init/sys/kernel/ip_prefix.h"
 
 namespace steppe::catalog {
 
@@ -28,6 +29,15 @@ struct Endpoint {
   schema::ServiceRegistration registration() const;
 };
 
+// The node that holds a copy of the catalogue. Nodes have the same subnets on their bridges, so another node's address
+// there would lead to one of this node's tasks.
+struct Standpoint {
+  std::string node_id = {};  // empty on a server, which hides nothing
+  std::vector<kernel::IpPrefix> bridge_subnets = {};
+
+  bool reaches(const Endpoint& endpoint) const;
+};
+
 // Sets of services, indexed by the services' names. A change costs what it touches. Pure.
 class Catalog {
  public:
@@ -41,6 +51,9 @@ class Catalog {
   const schema::ServiceSet* find(std::string_view id) const;
   // Whatever the case of `name`. Services from outside are hidden while a job has one of that name.
   std::vector<Endpoint> named(std::string_view name) const;
+  // Those that a task of the namespace `asker` gets on this node. If the cluster puts own names first and a job of that
+  // namespace declares the name, they are only that namespace's. `asker` is empty if it is unknown.
+  std::vector<Endpoint> named_for(std::string_view name, std::string_view asker) const;
   void each_endpoint(const std::function<void(const Endpoint&)>& visit) const;
   std::vector<const schema::ServiceSet*> nodes() const;
   const schema::ServiceSet* node_named(std::string_view name) const;
@@ -59,6 +72,8 @@ class Catalog {
 
   std::vector<schema::CatalogServer> servers;
   schema::IntentionSet intentions;  // in a node's copy
+  schema::NameRules name_rules;  // the same
+  Standpoint here;
   topic::Set topics{topic::kEverything};  // An edge node's copy is complete only for these.
 
  private:
@@ -69,7 +84,7 @@ class Catalog {
   static bool by_id(const schema::ServiceSet* a, const schema::ServiceSet* b) { return a->id() < b->id(); }
 
   Sets sets_;
-  std::map<std::string, Name, std::less<>> names_;                      // in lower case
+  std::map<std::string, Name, std::less<>> names_;  // in lower case
   std::multimap<std::string, const schema::ServiceSet*, std::less<>> nodes_;  // by name, in lower case
   std::map<std::string, size_t> mesh_services_;
   uint64_t index_ = 0, emptied_index_ = 0, mesh_index_ = 0, intentions_index_ = 0;

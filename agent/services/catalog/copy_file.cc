@@ -26,6 +26,7 @@ std::string encode_copy(const Catalog& catalog) {
   for (const auto& [id, set] : catalog.sets()) *whole.add_sets() = set;
   whole.mutable_servers()->Add(catalog.servers.begin(), catalog.servers.end());
   *whole.mutable_intentions() = catalog.intentions;
+  if (catalog.name_rules.digest() != 0) *whole.mutable_name_rules() = catalog.name_rules;
   if (!catalog.topics.contains(topic::kEverything))
     whole.mutable_selected()->mutable_topics()->Add(catalog.topics.begin(), catalog.topics.end());
 
@@ -45,6 +46,7 @@ Result<Catalog> decode_copy(std::string_view bytes) {
   for (schema::ServiceSet& set : *whole.mutable_sets()) catalog.put(std::move(set), whole.meta().index());
   catalog.servers.assign(whole.servers().begin(), whole.servers().end());
   catalog.intentions = whole.intentions();
+  catalog.name_rules = whole.name_rules();
   if (whole.has_selected())
     catalog.topics = topic::Set(whole.selected().topics().begin(), whole.selected().topics().end());
   return catalog;

@@ -59,6 +59,7 @@ io::Task<Result<>> NodeCopy::wait_ready(io::Deadline deadline) {
 
 void NodeCopy::recall(Catalog kept) {
   catalog_ = std::move(kept);
+  catalog_->here = {settings_.node().id(), settings_.bridge_subnets};
   recalled_at_ = loop_.now();
   for (const std::string& name : catalog_->topics) {
     if (name != topic::kEverything) want(name);
@@ -143,6 +144,7 @@ io::Task<Result<NodeCopy::Reply>> NodeCopy::ask(uint64_t since, std::string afte
   request.set_secret_id(settings_.node().secret_id());
   request.set_after(std::move(after));
   if (catalog_) request.set_intentions_index(catalog_->intentions.index());
+  request.set_name_rules_digest(catalog_ ? catalog_->name_rules.digest() : 0);
   if (settings_.on_demand && request.after().empty()) add_selection(request);
 
   const bool waits = since != 0 || request.selection().waits();
@@ -170,6 +172,8 @@ io::Task<Result<>> NodeCopy::read_whole(Reply page, std::stop_token stop) {
   whole.servers.assign(page->servers().begin(), page->servers().end());
   // Older servers send them with the next answer only.
   whole.intentions = page->has_intentions() || !catalog_ ? page->intentions() : catalog_->intentions;
+  whole.name_rules = page->has_name_rules() || !catalog_ ? page->name_rules() : catalog_->name_rules;
+  whole.here = {settings_.node().id(), settings_.bridge_subnets};
   for (;;) {
     for (schema::ServiceSet& set : *page->mutable_sets()) whole.put(std::move(set), index);
     if (!page->more() || whole.sets().empty()) break;
@@ -232,6 +236,11 @@ void NodeCopy::take_changes(schema::CatalogWatchReply& changes) {
 
   catalog_->servers.assign(changes.servers().begin(), changes.servers().end());
   if (changes.has_intentions()) catalog_->set_intentions(changes.intentions(), index);
+  if (changes.has_name_rules()) {
+    catalog_->name_rules = changes.name_rules();
+    catalog_->mark_all_changed(index);
+    change.name_rules = true;
+  }
   if (has_news || catalog_->index() == index) announce(change);
 }
 

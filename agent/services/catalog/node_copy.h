@@ -27,6 +27,7 @@ class NodeCopy {
   struct Change {
     bool whole = false;
     std::vector<std::string> sets = {};  // that were put or removed
+    bool name_rules = false;
   };
   struct Settings {
     std::string region;
@@ -36,6 +37,7 @@ class NodeCopy {
     std::function<io::Task<Result<>>()> vouch;
     std::function<void(const Change&)> on_change = {};
     bool on_demand = false;  // It follows only the topics that are wanted (selection.h).
+    std::vector<kernel::IpPrefix> bridge_subnets = {};
   };
   NodeCopy(io::Loop& loop, Rng& rng, endpoint::Caller& servers, log::Logger logger, Settings settings)
       : loop_(loop), rng_(rng), servers_(servers), logger_(std::move(logger)), settings_(std::move(settings)) {}

@@ -34,3 +34,47 @@ open_node() { must steppe node eligibility -enable "$(node_id "$1")"; }
 replaced() { local now; now=$(live "$1" ID); [ -n "$now" ] && [[ $now != *"$2"* ]]; }
 # Without data-unprotected, which is pending for all data until its first copy or backup.
 conditions_of() { query 'conditions?pending=true' "[.. | objects | select(.JobID == \"$1\" and .Kind != \"data-unprotected\") | \"\(.Kind): \(.Cause) \(.NextStep)\"] | join(\"\n\")"; }
+
+# member GROUP SCRIPT [LINES-OF-THE-GROUP] [LINES-OF-THE-TASK] [CONFIG]: prints a group with a bridge network, whose container
+# "t" runs the script. $ports goes into its network block.
+member() {
+  cat <<HCL
+  group "$1" {
+    network {
+      mode = "bridge"
+      ${ports:-}
+    }
+    ephemeral_disk { size = 110 }
+    ${3:-}
+    task "t" {
+      driver = "docker"
+      resources {
+        cpu    = 50
+        memory = ${memory:-32}
+      }
+      ${4:-}
+      config {
+        image = "busybox:1"
+        init  = true
+        args  = ["sh", "-c", $(jq -n --arg script "$2" '$script')]
+        ${5:-}
+      }
+    }
+  }
+HCL
+}
+# meta KEY=VALUE...: prints a meta block whose keys begin with steppe_.
+meta() {
+  local pair
+  echo 'meta {'
+  for pair; do printf 'steppe_%s = %s\n' "${pair%%=*}" "$(jq -n --arg value "${pair#*=}" '$value')"; done
+  echo '}'
+}
+# serve TEXT: the script of a web server on port 80.
+serve() { echo "echo $1 >/tmp/index.html; exec httpd -f -p 80 -h /tmp"; }
+# live_in JOB GROUP FIELD; in_group JOB GROUP SCRIPT. Both heed $NOMAD_NAMESPACE.
+live_in() {
+  query "job/$1/allocations?namespace=${NOMAD_NAMESPACE:-default}" \
+    "map(select(.TaskGroup == \"$2\" and .DesiredStatus == \"run\" and .ClientStatus == \"running\")) | sort_by(.Name) | map(.$3) | join(\" \")"
+}
+in_group() { steppe alloc exec -i=false -t=false "$(live_in "$1" "$2" ID | cut -d' ' -f1)" sh -c "$3"; }

@@ -21,5 +21,5 @@ compiles() {
 }
 expect "the compile commands are written" /src/tools/tidy/compile_commands.py
 expect "a part of a unity file has one" compiles init/upgrade/version.cc
-expect "and so has a header without a source file" compiles agent/scheduler/multiversion.h
+expect "and so has a header without a source file" compiles agent/scheduler/arithmetic/multiversion.h
 end_test

@@ -151,7 +151,9 @@ Api::Answer Api::read_catalog(Exchange& exchange, const ReadRoute& route) {
   const auto may_read = [&](std::string_view space) { return !judged || readable.contains(space); };
 
   const schema::ConsulNode self = settings_.self();
-  const View view{*copy_.last_known(), self, may_read, exchange.request.query, argument, !judged || rights.node_meta()};
+  const std::string asker = settings_.asker_at ? settings_.asker_at(exchange.request.remote) : "";
+  const View view{*copy_.last_known(),           self, may_read, exchange.request.query, argument,
+                  !judged || rights.node_meta(), asker};
   STEPPE_CO_TRY(std::string body, route.show(view));
   http::Response response = http::Response::json(std::move(body));
   if (route.http_status != nullptr) response.status = route.http_status(view);

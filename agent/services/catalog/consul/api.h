@@ -23,6 +23,8 @@ class Api {
     OutsideServices::Publish publish;
     std::function<io::Task<Result<>>(io::Deadline)> published;  // returns when the servers have all of it
     std::function<io::Task<CheckResult>(const CheckDefinition&, io::Deadline)> probe;
+    // The namespace of the task with that Request::remote, or "". May be empty.
+    std::function<std::string(const std::string&)> asker_at = {};
   };
 
   Api(io::Loop& loop, endpoint::Caller& caller, catalog::NodeCopy& copy, Settings settings);

@@ -57,7 +57,7 @@ bool is_shown(const View& view, const Endpoint& endpoint) {
 enum class Reach : uint8_t { kPlain, kConnect };
 
 std::vector<Endpoint> of_service(const View& view, Reach reach = Reach::kPlain) {
-  std::vector<Endpoint> out = reach == Reach::kPlain ? view.catalog.named(view.argument)
+  std::vector<Endpoint> out = reach == Reach::kPlain ? view.catalog.named_for(view.argument, view.asker)
                                                      : catalog::connect_endpoints(view.catalog, view.argument);
   std::erase_if(out, [&](const Endpoint& endpoint) { return !is_shown(view, endpoint); });
   return out;
@@ -67,7 +67,8 @@ std::vector<Endpoint> of_service(const View& view, Reach reach = Reach::kPlain) 
 std::vector<Endpoint> of_node(const View& view, std::string_view name) {
   std::vector<Endpoint> out;
   view.catalog.each_endpoint([&](const Endpoint& endpoint) {
-    if ((name.empty() || equals_ignoring_case(endpoint.set->node_name(), name)) && is_shown(view, endpoint))
+    if ((name.empty() || equals_ignoring_case(endpoint.set->node_name(), name)) && is_shown(view, endpoint) &&
+        view.catalog.here.reaches(endpoint))
       out.push_back(endpoint);
   });
   return out;

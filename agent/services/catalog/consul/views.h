@@ -20,6 +20,7 @@ struct View {
   const http::Query& query;  // filter, tag, passing, dc, node-meta
   std::string argument;  // the rest of the path
   bool reads_node_meta = true;
+  std::string asker = {};  // the namespace of the task that asks; empty: unknown
 };
 
 struct ReadRoute {

@@ -38,6 +38,7 @@ enum Field : uint16_t {
   kOnDemand,
   kTopics,
   kWanted,
+  kNodeLocal,
 };
 
 frame::Builder frame_of(Verb verb) {
@@ -64,6 +65,7 @@ std::string encode_record(const Record& record) {
       .text(kSpace, record.space)
       .text(kDatacenter, record.datacenter)
       .text(kTags, record.tags)
+      .integer(kNodeLocal, record.node_local ? 1 : 0)
       .finish();
 }
 
@@ -79,7 +81,8 @@ Record record_in(const frame::Message& frame) {
           .other_address = std::string(frame.text(kOtherAddress)),
           .space = std::string(frame.text(kSpace)),
           .datacenter = std::string(frame.text(kDatacenter)),
-          .tags = std::string(frame.text(kTags))};
+          .tags = std::string(frame.text(kTags)),
+          .node_local = frame.integer(kNodeLocal) != 0};
 }
 
 std::vector<std::string> words_in(std::string_view text) {

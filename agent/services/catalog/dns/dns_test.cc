@@ -65,6 +65,34 @@ TEST_F(Dns, AnswersWithTheInstancesThatAreNotCritical) {
     EXPECT_EQ(ask(name), "3 0 1 0") << name;
 }
 
+TEST_F(Dns, ATaskGetsItsOwnNamespaceAndItsPeers) {
+  add("db", "10.0.0.1");
+  add("db", "10.0.0.2", {.space = "staging"});
+  add("cache", "10.0.0.3");
+  table.put("tasks", {{.kind = Record::Kind::kTask, .name = "172.26.64.2", .space = "staging", .tags = "a\nb\n"},
+                      {.kind = Record::Kind::kPeer, .name = "a/pg", .address = "172.26.64.3"},
+                      {.kind = Record::Kind::kPeer, .name = "b/pg", .address = "172.26.64.3"},
+                      {.kind = Record::Kind::kPeer, .name = "c/web", .address = "172.26.64.4"}});
+  const auto as_task = [&](std::string_view name, Type type = Type::kA) {
+    const std::string packet = make_query(name, type);
+    const Query query = or_default(Query::parse(packet));
+    const Zone zone{.table = table, .own_address = "172.26.64.1", .asker = "172.26.64.2"};
+    return counts(is_in_zone(query) ? answer(zone, query, kPlainDatagram, rng, hosts)
+                                    : answer_peer(zone, query, kPlainDatagram, rng));
+  };
+  EXPECT_EQ(as_task("PG"), "0 1 0 0");
+  EXPECT_EQ(as_task("pg", Type::kAaaa), "0 0 0 0");
+  EXPECT_EQ(as_task("web"), "none");
+  EXPECT_EQ(as_task("db.service.consul"), "0 2 0 0");
+
+  table.put("rules", {{.kind = Record::Kind::kDeclared},
+                      {.kind = Record::Kind::kDeclared, .name = "cache", .space = "staging"}});
+  EXPECT_EQ(as_task("db.service.consul"), "0 1 0 0");
+  EXPECT_EQ(as_task("cache.service.consul"), "3 0 1 0");
+  EXPECT_EQ(as_task("cache.service.default.ns.consul"), "0 1 0 0");
+  EXPECT_EQ(ask("db.service.consul"), "0 2 0 0");
+}
+
 TEST_F(Dns, TheNomadProvidersNamesBelongToTheirNamespace) {
   add("web", "10.0.0.1", {.needs_namespace = true, .space = "team"});
   EXPECT_EQ(ask("web.service.nomad"), "3 0 1 0");

@@ -51,8 +51,13 @@ Server::Server(io::Loop& loop, io::Network& network, Rng& rng, Sources& sources,
       socket_(std::move(datagrams)),
       own_ip_(listener_->local().ip == kHostNetworkAddress ? "127.0.0.1" : listener_->local().ip) {}
 
-std::string Server::answer_from_table(const Query& query, bool stream, OutsideHosts& hosts) {
-  return answer({sources_.table, own_ip_, sources_.settings.http_port}, query, limit_of(query, stream), order_, hosts);
+Zone Server::zone_for(const std::string& from) const {
+  const bool local = from == own_ip_ || is_local(sources_.settings.task_subnets, from);
+  return {sources_.table, own_ip_, sources_.settings.http_port, from, local};
+}
+
+std::string Server::answer_from_table(const Query& query, const std::string& from, bool stream, OutsideHosts& hosts) {
+  return answer(zone_for(from), query, limit_of(query, stream), order_, hosts);
 }
 
 std::optional<std::string> Server::answer_at_once(std::string_view packet, const std::string& from, bool stream) {
@@ -60,6 +65,9 @@ std::optional<std::string> Server::answer_at_once(std::string_view packet, const
   const bool local = is_local(sources_.settings.task_subnets, from);
   if (!query || (!local && is_local(sources_.settings.task_subnets, own_ip_))) return "";
   if (query->status != Status::kOk) return refusal(*query, query->status);
+
+  std::string of_peer = local ? answer_peer(zone_for(from), *query, limit_of(*query, stream), order_) : "";
+  if (!of_peer.empty()) return of_peer;
 
   if (!is_in_zone(*query)) {
     std::string reply = answer_reverse(sources_.table, *query, limit_of(*query, stream));
@@ -70,7 +78,7 @@ std::optional<std::string> Server::answer_at_once(std::string_view packet, const
   if (!sources_.has_table.is_set()) return std::nullopt;
 
   OutsideHosts hosts;
-  std::string reply = answer_from_table(*query, stream, hosts);
+  std::string reply = answer_from_table(*query, from, stream, hosts);
   return hosts.empty() ? std::optional(std::move(reply)) : std::nullopt;
 }
 
@@ -117,7 +125,7 @@ io::Task<void> Server::look_up(const std::string& host, Type type, std::vector<s
   std::ranges::move(addresses_in(reply), std::back_inserter(addresses));
 }
 
-io::Task<std::string> Server::answer_later(std::string packet, bool stream) {
+io::Task<std::string> Server::answer_later(std::string packet, std::string from, bool stream) {
   const Query query = Query::parse(packet).value_or(Query());
   if (!is_in_zone(query)) {
     const std::string reply = co_await forward(packet, stream);
@@ -132,7 +140,7 @@ io::Task<std::string> Server::answer_later(std::string packet, bool stream) {
 
   // A name that could not be fetched may well exist.
   OutsideHosts hosts;
-  const std::string draft = answer_from_table(query, stream, hosts);
+  const std::string draft = answer_from_table(query, from, stream, hosts);
   if (!complete && status_in_reply(draft) == Status::kNoSuchName) co_return refusal(query, Status::kFailure);
 
   io::Scope lookups(loop_);
@@ -141,11 +149,11 @@ io::Task<std::string> Server::answer_later(std::string packet, bool stream) {
     if (query.type != Type::kA) lookups.spawn(look_up(host, Type::kAaaa, addresses));
   }
   co_await lookups.join();
-  co_return answer_from_table(query, stream, hosts);
+  co_return answer_from_table(query, from, stream, hosts);
 }
 
 io::Task<void> Server::reply_later(std::string packet, io::Address to) {
-  const std::string reply = co_await answer_later(std::move(packet), false);
+  const std::string reply = co_await answer_later(std::move(packet), to.ip, false);
   const auto turn = co_await sending_.take();
   (void)co_await socket_->send(as_bytes(reply), to, {.stop = scope_.token()});
   --waiting_;
@@ -176,7 +184,7 @@ io::Task<void> Server::serve_stream(std::unique_ptr<io::Stream> stream) {
     const auto packet = co_await read_message(*stream, io::Deadline::in(loop_, kStreamIdle, stop));
     if (!packet.ok()) break;
     std::optional<std::string> reply = answer_at_once(*packet, stream->peer().ip, true);
-    if (!reply) reply = co_await answer_later(*packet, true);
+    if (!reply) reply = co_await answer_later(*packet, stream->peer().ip, true);
     if (reply->empty()) break;
     const Result<> sent = co_await write_message(*stream, *reply, io::Deadline::in(loop_, kStreamIdle, scope_.token()));
     if (!sent.ok()) break;

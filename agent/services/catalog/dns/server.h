@@ -35,8 +35,9 @@ class Server {
  private:
   // Absent: it takes waiting. Empty: no reply.
   std::optional<std::string> answer_at_once(std::string_view packet, const std::string& from, bool stream);
-  io::Task<std::string> answer_later(std::string packet, bool stream);
-  std::string answer_from_table(const Query& query, bool stream, OutsideHosts& hosts);
+  io::Task<std::string> answer_later(std::string packet, std::string from, bool stream);
+  Zone zone_for(const std::string& from) const;
+  std::string answer_from_table(const Query& query, const std::string& from, bool stream, OutsideHosts& hosts);
   io::Task<void> look_up(const std::string& host, Type type, std::vector<std::string>& addresses);
   io::Task<std::string> forward(const std::string& packet, bool stream);  // empty: no name server has answered
   io::Task<Result<std::string>> ask(io::Address upstream, const std::string& packet, bool stream);

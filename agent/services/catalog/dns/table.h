@@ -11,7 +11,10 @@ namespace steppe::dns {
 // What DNS knows of one service instance, one node or one virtual address. Its texts are in lower case.
 struct Record {
   // The numbers of both enums are part of the control protocol.
-  enum class Kind : uint8_t { kService = 0, kNode = 1, kVirtual = 2 };
+  //   kTask      a task of this node. `name` is its address, and `tags` are the networks of groups that stay together
+  //   kPeer      the address of such a group. `name` is "NETWORK/NAME"
+  //   kDeclared  a job of `space` declares the service `name`. One without a name says that own names come first
+  enum class Kind : uint8_t { kService = 0, kNode = 1, kVirtual = 2, kTask = 3, kPeer = 4, kDeclared = 5 };
   // Among the instances of one name, only those of the first origin that has any are answered.
   enum class Origin : uint8_t { kJob = 0, kApi = 1, kAgent = 2, kServerList = 3 };
 
@@ -21,11 +24,12 @@ struct Record {
   bool needs_namespace = false;  // it is found only by a name that gives its namespace
   uint16_t port = 0, weight = 1;
   std::string name = {};
-  std::string address = {};        // an IP address or a host's name
+  std::string address = {};  // an IP address or a host's name
   std::string other_address = {};  // a tagged IP address of the other family
   std::string space = {};
   std::string datacenter = {};  // empty: any
-  std::string tags = {};        // with a line break after each
+  std::string tags = {};  // with a line break after each
+  bool node_local = false;  // only this node and its tasks reach the address
 
   bool operator==(const Record&) const = default;
 };

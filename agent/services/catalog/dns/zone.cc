@@ -72,16 +72,38 @@ Target target_of(const Record& record) {
   return {record.address, record.datacenter, record.port, record.weight, record.other_address};
 }
 
+// Null if the asker is on the host's network, or is no task of this node.
+const Record* asking_task(const Zone& zone) {
+  const std::vector<const Record*> tasks = zone.table.named(Record::Kind::kTask, zone.asker);
+  return tasks.empty() ? nullptr : tasks.front();
+}
+
+// Returns the asker's namespace if only that may answer for the name, as Catalog::named_for() decides. Else "".
+std::string owning_space(const Zone& zone, const std::string& name, const std::vector<const Record*>& instances) {
+  const Record* task = asking_task(zone);
+  if (task == nullptr || task->space.empty() || zone.table.named(Record::Kind::kDeclared, "").empty()) return "";
+
+  const auto is_own = [&](const Record* one) {
+    return one->origin == Record::Origin::kJob && one->space == task->space;
+  };
+  const bool owned = std::ranges::any_of(instances, is_own) ||
+                     std::ranges::any_of(zone.table.named(Record::Kind::kDeclared, name), is_own);
+  return owned ? task->space : "";
+}
+
 std::vector<Target> find_service(const Zone& zone, const Asked& asked) {
   const std::vector<const Record*> records = zone.table.named(Record::Kind::kService, asked.name);
   // Consul's API is on every node, and a server may not have it.
   if (asked.name == "consul" && (records.empty() || records.front()->origin == Record::Origin::kAgent))
     return {{.address = std::string(zone.own_address), .port = zone.http_port}};
 
+  Asked meant = asked;
+  if (meant.space.empty()) meant.space = owning_space(zone, asked.name, records);
+
   std::vector<Target> out;
   out.reserve(records.size());
   for (const Record* record : records) {
-    if (matches(*record, asked)) out.push_back(target_of(*record));
+    if (matches(*record, meant) && (zone.asker_is_local || !record->node_local)) out.push_back(target_of(*record));
   }
   return out;
 }
@@ -250,6 +272,23 @@ std::string topic_of_host(std::string_view name) { return topic_of(query_for_hos
 std::string address_of(const Table& table, std::string_view name, Rng& rng) {
   const std::vector<Target> targets = find_host({table, "127.0.0.1"}, name).value_or(std::vector<Target>());
   return targets.empty() ? "" : targets[rng.below(targets.size())].address;
+}
+
+std::string answer_peer(const Zone& zone, const Query& query, size_t limit, Rng& rng) {
+  const Record* task = asking_task(zone);
+  if (task == nullptr || task->tags.empty()) return "";
+
+  std::vector<Target> targets;
+  for (const std::string_view network : split(task->tags, '\n')) {
+    for (const Record* peer : zone.table.named(Record::Kind::kPeer, concat({network, "/", dotted(query.labels)})))
+      targets.push_back(target_of(*peer));
+  }
+  if (targets.empty()) return "";
+  for (size_t i = targets.size(); i > 1; --i) std::swap(targets[i - 1], targets[rng.below(i)]);
+
+  Reply reply(query, Status::kOk, limit);
+  add_records(addresses_of(targets, {}).bytes, query.type, Section::kAnswer, kAskedName, reply);
+  return std::move(reply).finish();
 }
 
 std::string answer_reverse(const Table& table, const Query& query, size_t limit) {

@@ -21,6 +21,8 @@ struct Zone {
   const Table& table;
   std::string_view own_address;  // at which the asker reaches this node: consul.service.consul
   uint16_t http_port = 0;        // of Consul's API there
+  std::string_view asker = {};   // its address
+  bool asker_is_local = true;    // it is this node, or one of its tasks
 };
 
 // The addresses of hosts outside the zone that instances give as their address. Each has 4 or 16 bytes.
@@ -35,6 +37,9 @@ std::string answer(const Zone& zone, const Query& query, size_t limit, Rng& rng,
 // Return the topic (topics.h) that the answer depends on, or "" if there is none.
 std::string topic_of(const Query& query);
 std::string topic_of_host(std::string_view name);
+
+// The answer to a task that asks for one of the groups that it stays together with. Empty for any other query.
+std::string answer_peer(const Zone& zone, const Query& query, size_t limit, Rng& rng);
 
 // The answer to a PTR query for the address of a node or an instance. Empty for any other query.
 std::string answer_reverse(const Table& table, const Query& query, size_t limit);

@@ -1,4 +1,4 @@
-#include "agent/scheduler/placement_causes.h"
+#include "agent/scheduler/causes/placement_causes.h"
 
 #include <algorithm>
 #include <map>
@@ -16,7 +16,7 @@ std::map<std::string, PlacementCause> possible_causes(const GroupAsk& ask) {
   using enum PlacementCause::Kind;
   std::map<std::string, PlacementCause> causes;
   for (const char* dimension : {"cpu", "memory", "disk"}) causes[dimension] = {kShortage};
-  for (const std::string_view key : {kNotAtHome, kOutdatedCopy}) causes[std::string(key)] = {kHome};
+  for (const std::string_view key : {kNotAtHome, kOutdatedCopy, kNotTogether}) causes[std::string(key)] = {kHome};
   causes[kMissingDrivers] = {kDriver};
 
   causes[kDistinctHosts] = {kConstraint};

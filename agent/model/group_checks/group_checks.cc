@@ -1,0 +1,230 @@
+#include "agent/model/group_checks/group_checks.h"
+
+#include <algorithm>
+#include <format>
+#include <map>
+#include <span>
+
+#include "agent/model/constraint.h"
+#include "agent/model/group_data.h"
+#include "agent/model/groups/meta_values.h"
+#include "agent/model/groups/start_order.h"
+#include "agent/model/groups/task_check.h"
+#include "agent/model/groups/together.h"
+#include "agent/model/standby/standby_policy.h"
+#include "agent/model/update_kind.h"
+#include "agent/schema/job.pb.h"
+#include "drivers/api/container_config.h"
+
+namespace steppe::model {
+namespace {
+
+// Each allocation's firewall has a rule for each of the others.
+constexpr uint64_t kMaxAllocsTogether = 250;
+constexpr size_t kMaxNamesOfGroup = 256, kMaxNameBytes = 253;
+
+constexpr const char* kJobKeys[] = {kTogetherKey, kInstancesKey};
+constexpr const char* kGroupKeys[] = {kNetworksKey, kAliasesKey, kAfterKey, kOnceKey};
+constexpr const char* kTaskKeys[] = {kCheckKey, kCheckIntervalKey, kCheckTimeoutKey, kCheckRetriesKey, kAwaitedKey};
+constexpr const char* kStandbyKeys[] = {kStandbyKey, kStandbyPauseKey, kFailoverKey};
+
+template <class... Arguments>
+Error refused(std::format_string<Arguments...> text, Arguments&&... arguments) {
+  return {Code::kInvalid, std::format(text, std::forward<Arguments>(arguments)...)};
+}
+
+template <class Owner>
+Result<> check_absent(const Owner& owner, std::span<const char* const> keys, std::string_view place) {
+  for (const char* key : keys) {
+    if (owner.meta().contains(key)) return refused("move {} to the meta of {}", key, place);
+  }
+  return {};
+}
+
+template <class Owner>
+Result<> check_switch(const Owner& owner, const char* key) {
+  const std::string_view value = meta_value(owner, key);
+  if (value.empty() || value == "true" || value == "false") return {};
+  return refused(R"(meta {} = "{}" must be "true" or "false")", key, value);
+}
+
+bool is_network_name(std::string_view name) {
+  const auto is_allowed = [](char c) {
+    return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '-' || c == '_' || c == '.';
+  };
+  return !name.empty() && name.size() <= kMaxNameBytes && std::ranges::all_of(lower(name), is_allowed);
+}
+
+Result<> check_names(const schema::TaskGroup& group) {
+  const std::vector<std::string> networks = networks_of(group);
+  const std::vector<std::string_view> aliases = meta_list(group, kAliasesKey);
+  if (networks.size() * (aliases.size() + 1) > kMaxNamesOfGroup)
+    return refused("it has more than {} names, counted on each of its networks", kMaxNamesOfGroup);
+
+  for (const std::string& network : networks) {
+    if (!is_network_name(network))
+      return refused("meta {}: \"{}\" may have only letters, digits, '-', '_' and '.'", kNetworksKey, network);
+  }
+  for (const std::string_view alias : aliases) {
+    const size_t colon = alias.find(':');
+    if (!is_network_name(alias.substr(colon + 1)))
+      return refused("meta {}: \"{}\" may have only letters, digits, '-', '_' and '.'", kAliasesKey, alias);
+    if (colon != std::string_view::npos && !std::ranges::contains(networks, lower(alias.substr(0, colon))))
+      return refused("meta {}: the network of \"{}\" is not in its {}", kAliasesKey, alias, kNetworksKey);
+  }
+  return {};
+}
+
+// A container on the bridge of all containers would be open to other jobs.
+Result<> check_own_network(const schema::TaskGroup& group) {
+  const std::string mode = group.networks().empty() ? "" : group.networks(0).mode();
+  if (mode != "bridge" && mode != "host" && mode != "none")
+    return refused(R"(with {}, it needs network {{ mode = "bridge" }}, or the mode "host" or "none")", kTogetherKey);
+
+  for (const schema::Task& task : group.tasks()) {
+    const auto own = task.config().find("network_mode");
+    if (own != task.config().end() && own->second.text() == "bridge")
+      return refused("task \"{}\": remove network_mode, which takes it out of the job's network", task.name());
+  }
+  return {};
+}
+
+Result<> check_instances(const schema::Job& job, const schema::TaskGroup& group) {
+  const uint64_t instances = instance_count(job);
+  if (instances == 1) return {};
+  if (static_cast<uint64_t>(group.count()) % instances != 0)
+    return refused("its count of {} must be a multiple of {} = {}", group.count(), kInstancesKey, instances);
+
+  for (const GroupData& data : group_data(group)) {
+    if (data.writable && is_lasting(job, group, data))
+      return refused("it writes to {} {}, so the job can have only one instance: remove {}", data.kind, data.name,
+                     kInstancesKey);
+  }
+  return {};
+}
+
+Result<> check_together(const schema::Job& job, const schema::TaskGroup& group) {
+  if (!stays_together(job)) {
+    for (const char* key : {kNetworksKey, kAliasesKey}) {
+      if (group.meta().contains(key))
+        return refused("meta {} needs {} = \"true\" in the job's meta", key, kTogetherKey);
+    }
+    return {};
+  }
+
+  STEPPE_TRY_VOID(check_absent(group, kStandbyKeys, "the job, whose groups are copied as one"));
+  STEPPE_TRY_VOID(check_own_network(group));
+  STEPPE_TRY_VOID(check_names(group));
+  return check_instances(job, group);
+}
+
+Result<> check_dependencies(const schema::Job& job, const schema::TaskGroup& group) {
+  STEPPE_TRY(const std::vector<GroupDependency> dependencies, parse_dependencies(group));
+  const bool is_batch = job.type() == "batch" || job.type() == "sysbatch";
+  for (const GroupDependency& dependency : dependencies) {
+    const schema::TaskGroup* other = find_group(job, dependency.group);
+    if (other == nullptr || other->count() == 0) {
+      if (dependency.optional || group.count() == 0) continue;
+      return refused("meta {}: the job runs no group \"{}\". Correct the name, or add :optional", kAfterKey,
+                     dependency.group);
+    }
+
+    if (dependency.until == GroupDependency::Until::kCompleted && !is_batch && !runs_once(job, *other)) {
+      return refused(R"(meta {}: group "{}" never completes. Set {} = "true" in its meta, or wait for "{}:healthy")",
+                     kAfterKey, dependency.group, kOnceKey, dependency.group);
+    }
+  }
+  return {};
+}
+
+Result<> check_task(const schema::Task& task) {
+  STEPPE_TRY_VOID(check_absent(task, kJobKeys, "the job"));
+  STEPPE_TRY_VOID(check_absent(task, kGroupKeys, "its group"));
+  STEPPE_TRY(const TaskCheck check, parse_task_check(task));
+  if (check.source == TaskCheck::Source::kImage && !drivers::is_container_driver(task.driver()))
+    return refused("meta {} = \"image\" needs a container, and the driver is {}", kCheckKey, task.driver());
+
+  const bool starts_first = task.lifecycle().hook() == "prestart" && task.lifecycle().sidecar();
+  if (task.meta().contains(kAwaitedKey) && (!is_awaited(task) || !starts_first))
+    return refused(R"(meta {} must be "healthy", and needs lifecycle {{ hook = "prestart" sidecar = true }})",
+                   kAwaitedKey);
+  return {};
+}
+
+Result<> check_group(const schema::Job& job, const schema::TaskGroup& group) {
+  STEPPE_TRY_VOID(check_absent(group, kJobKeys, "the job"));
+  STEPPE_TRY_VOID(check_absent(group, kTaskKeys, "a task"));
+  STEPPE_TRY_VOID(check_switch(group, kOnceKey));
+  if (runs_once(job, group) && group.update().canary() > 0)
+    return refused("with {}, a canary would run it twice: set update {{ canary = 0 }} in the group", kOnceKey);
+
+  for (const schema::Task& task : group.tasks())
+    STEPPE_TRY_VOID(check_task(task).wrap(std::format("task \"{}\"", task.name())));
+  STEPPE_TRY_VOID(check_dependencies(job, group));
+  return check_together(job, group);
+}
+
+// Removes the groups that wait for none of the remaining ones. Each group that is left then waits for another that is
+// left, so a walk from any of them ends in a cycle.
+Result<> check_no_cycle(const schema::Job& job) {
+  std::map<std::string, std::vector<GroupDependency>> waiting;
+  for (const schema::TaskGroup& group : job.task_groups()) {
+    if (auto dependencies = dependencies_of(group); !dependencies.empty())
+      waiting[group.name()] = std::move(dependencies);
+  }
+
+  const auto is_left = [&](const GroupDependency& one) { return waiting.contains(one.group); };
+  const auto can_start = [&](const auto& entry) { return std::ranges::none_of(entry.second, is_left); };
+  for (size_t removed = 1; removed > 0;) removed = std::erase_if(waiting, can_start);
+  if (waiting.empty()) return {};
+
+  std::vector<std::string> walk{waiting.begin()->first};
+  while (std::ranges::count(walk, walk.back()) == 1)
+    walk.push_back(std::ranges::find_if(waiting.at(walk.back()), is_left)->group);
+  walk.erase(walk.begin(), std::ranges::find(walk, walk.back()));
+  return refused("meta {} has a cycle, in which no group could start: {}", kAfterKey, join(walk, " -> "));
+}
+
+Result<> check_job_keys(const schema::Job& job) {
+  STEPPE_TRY_VOID(check_absent(job, kGroupKeys, "a group"));
+  STEPPE_TRY_VOID(check_absent(job, kTaskKeys, "a task"));
+  STEPPE_TRY_VOID(check_switch(job, kTogetherKey));
+
+  if (const std::string_view instances = meta_value(job, kInstancesKey); !instances.empty()) {
+    const uint64_t number = parse_uint(instances).value_or(0);
+    if (number == 0 || number > INT32_MAX)
+      return refused("meta {} = \"{}\" must be a number from 1", kInstancesKey, instances);
+    if (!stays_together(job) || (job.type() != "service" && number > 1))
+      return refused("meta {} needs a service job with {} = \"true\"", kInstancesKey, kTogetherKey);
+  }
+  if (!stays_together(job)) return {};
+
+  for (const schema::Constraint& constraint : job.constraints()) {
+    if (constraint.operand() != kDistinctHosts && constraint.operand() != kDistinctProperty) continue;
+    return refused("{} in the job would keep its groups apart. To keep its instances apart, move it into one group",
+                   constraint.operand());
+  }
+
+  uint64_t allocs = 0;
+  for (const schema::TaskGroup& group : job.task_groups()) allocs += count_per_instance(job, group);
+  if (allocs > kMaxAllocsTogether)
+    return refused("at most {} allocations can stay together, and the job has {}", kMaxAllocsTogether, allocs);
+  return {};
+}
+
+}  // namespace
+
+std::vector<std::string> check_group_keys(const schema::Job& job) {
+  std::vector<std::string> errors;
+  const auto note = [&](const Result<>& checked) {
+    if (!checked.ok()) errors.push_back(checked.error().message());
+  };
+
+  note(check_job_keys(job));
+  for (const schema::TaskGroup& group : job.task_groups())
+    note(check_group(job, group).wrap(std::format("group \"{}\"", group.name())));
+  note(check_no_cycle(job));
+  return errors;
+}
+
+}  // namespace steppe::model

@@ -1,0 +1,105 @@
+#include "agent/server/names/declared_names.h"
+
+#include "agent/schema/job.pb.h"
+#include "agent/state/tables/tables.h"
+#include "init/base/text.h"
+
+namespace steppe::server {
+
+std::optional<bool> puts_own_names_first(const state::Snapshot& snapshot) {
+  const auto settings = tables::kCatalogSettings.find(snapshot, kCatalogSettingsId);
+  return settings ? std::optional(settings->own_names_first()) : std::nullopt;
+}
+
+std::set<std::string> declared_names(const schema::Job& job) {
+  std::set<std::string> names;
+  const auto add = [&](const auto& services) {
+    for (const schema::Service& service : services) {
+      if (!service.name().contains("${")) names.insert(lower(service.name()));
+    }
+  };
+
+  for (const schema::TaskGroup& group : job.task_groups()) {
+    add(group.services());
+    for (const schema::Task& task : group.tasks()) add(task.services());
+  }
+  return names;
+}
+
+DeclaredNames::Sources DeclaredNames::sources_of(const state::Snapshot& snapshot) {
+  return {snapshot.table_index(state::Table::kJobs), snapshot.item_index(tables::kCatalogSettings),
+          snapshot.restored_index()};
+}
+
+// Returns whether the job's names have changed. The runs of a periodic or parameterized job have their parent's.
+bool DeclaredNames::read_job(const state::Snapshot& snapshot, const std::string& space, const std::string& id) {
+  const auto job = snapshot.job(space, id);
+  const bool counts = job && job->parent_id().empty();
+  JobNames& known = jobs_[{space, id}];
+  if (counts && known.job_modify_index == job->job_modify_index()) return false;
+
+  const JobNames before =
+      std::exchange(known, counts ? JobNames{job->job_modify_index(), declared_names(job->decode())} : JobNames());
+  for (const std::string& name : known.names) ++declarations_[name][space];
+  for (const std::string& name : before.names) {
+    std::map<std::string, size_t>& spaces = declarations_.at(name);
+    if (--spaces.at(space) == 0) spaces.erase(space);
+    if (spaces.empty()) declarations_.erase(name);
+  }
+
+  const bool changed = before.names != known.names;
+  if (!counts) jobs_.erase({space, id});
+  return changed;
+}
+
+void DeclaredNames::write_rules(const state::Snapshot& snapshot) {
+  rules_.Clear();
+  if (!puts_own_names_first(snapshot).value_or(false)) return;
+
+  rules_.set_own_names_first(true);
+  for (const auto& [name, spaces] : declarations_) {
+    if (spaces.size() < 2) continue;
+    schema::SharedName& shared = *rules_.add_shared();
+    shared.set_name(name);
+    for (const auto& [space, count] : spaces) shared.add_namespaces(space);
+  }
+  rules_.set_digest(std::hash<std::string>()(rules_.SerializeAsString()) | 1U);
+}
+
+const schema::NameRules& DeclaredNames::at(const state::Snapshot& snapshot) {
+  if (sources_ == sources_of(snapshot)) return rules_;
+
+  jobs_.clear();
+  declarations_.clear();
+  snapshot.each_job({}, state::Order::kForward, [&](const state::JobView& job) {
+    read_job(snapshot, std::string(job.ns()), std::string(job.id()));
+    return true;
+  });
+  write_rules(snapshot);
+  sources_ = sources_of(snapshot);
+  return rules_;
+}
+
+bool DeclaredNames::applied(const state::Snapshot& before, const state::Snapshot& after,
+                            const state::Outcome& outcome) {
+  // Whatever replaces the state wakes all who wait.
+  if (!sources_ || sources_ != sources_of(before) || before.restored_index() != after.restored_index()) {
+    sources_.reset();
+    return false;
+  }
+  sources_ = sources_of(after);
+
+  bool changed = before.item_index(tables::kCatalogSettings) != after.item_index(tables::kCatalogSettings);
+  for (const state::Change& change : outcome.changes) {
+    const size_t cut = change.table == state::Table::kJobs ? change.key.find('\0') : std::string::npos;
+    if (cut != std::string::npos)
+      changed = read_job(after, change.key.substr(0, cut), change.key.substr(cut + 1)) || changed;
+  }
+  if (!changed) return false;
+
+  const uint64_t digest = rules_.digest();
+  write_rules(after);
+  return rules_.digest() != digest;
+}
+
+}  // namespace steppe::server

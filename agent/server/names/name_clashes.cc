@@ -1,0 +1,162 @@
+#include "agent/server/names/name_clashes.h"
+
+#include <algorithm>
+#include <format>
+#include <map>
+#include <optional>
+
+#include "agent/schema/job.pb.h"
+#include "agent/server/names/declared_names.h"
+#include "agent/services/catalog/catalog.h"
+#include "drivers/api/container_config.h"
+#include "init/base/text.h"
+
+namespace steppe::server {
+namespace {
+
+constexpr size_t kMaxClashes = 20;
+
+std::string network_mode_of(const schema::TaskGroup& group) {
+  return group.networks().empty() || group.networks(0).mode().empty() ? "host" : group.networks(0).mode();
+}
+
+bool uses_host_network(const schema::TaskGroup& group, const schema::Task& task) {
+  if (!drivers::is_container_driver(task.driver())) return network_mode_of(group) == "host";
+
+  const auto mode = task.config().find("network_mode");
+  return mode != task.config().end() && mode->second.text() == "host";
+}
+
+bool has_task_on_host_network(const schema::Job& job) {
+  return std::ranges::any_of(job.task_groups(), [](const schema::TaskGroup& group) {
+    return std::ranges::any_of(group.tasks(), [&](const schema::Task& task) { return uses_host_network(group, task); });
+  });
+}
+
+// Remembers, for each namespace, a job that runs on the host's network.
+class HostNetworkJobs {
+ public:
+  explicit HostNetworkJobs(const state::Snapshot& snapshot) : snapshot_(snapshot) {}
+
+  std::string in_any(const std::set<std::string>& spaces) {
+    for (const std::string& space : spaces) {
+      const auto [known, is_new] = jobs_.try_emplace(space);
+      if (is_new) known->second = find_in(space);
+      if (!known->second.empty()) return known->second;
+    }
+    return "";
+  }
+
+ private:
+  std::string find_in(const std::string& space) const {
+    std::string found;
+    snapshot_.each_job(space + '\0', state::Order::kForward, [&](const state::JobView& job) {
+      if (job.ns() != space) return false;
+      if (job.status() != state::JobStatus::kDead && has_task_on_host_network(job.decode())) found = job.id();
+      return found.empty();
+    });
+    return found;
+  }
+
+  const state::Snapshot& snapshot_;
+  std::map<std::string, std::string> jobs_;
+};
+
+// A name without a namespace finds Consul's services of all namespaces, and Nomad's of `default`.
+struct Offers {
+  std::set<std::string> namespaces;
+  bool found_by_all = false;
+
+  void add(const std::string& space, const std::string& provider) {
+    namespaces.insert(space);
+    found_by_all = found_by_all || provider != "nomad" || space == "default";
+  }
+  void add(const catalog::Endpoint& one) {
+    const bool is_sidecar =
+        !one.service->connect_service().empty() && one.service->connect_service() != one.service->name();
+    if (!one.from_outside() && !is_sidecar) add(one.set->namespace_(), one.service->provider());
+  }
+  bool clash() const { return found_by_all && namespaces.size() > 1; }
+};
+
+template <class Visit>
+void each_service(const schema::Job& job, Visit visit) {
+  for (const schema::TaskGroup& group : job.task_groups()) {
+    for (const schema::Service& service : group.services()) visit(service, network_mode_of(group) == "bridge");
+
+    for (const schema::Task& task : group.tasks()) {
+      const bool on_bridge = !uses_host_network(group, task) && !network_mode_of(group).starts_with("cni/");
+      for (const schema::Service& service : task.services()) visit(service, on_bridge);
+    }
+  }
+}
+
+std::vector<std::string> address_warnings(const schema::Job& job) {
+  std::vector<std::string> warnings;
+  each_service(job, [&](const schema::Service& service, bool on_bridge) {
+    const std::string& mode = service.address_mode();
+    if (!on_bridge || service.has_connect() || !service.address().empty() || (mode != "alloc" && mode != "driver"))
+      return;
+    warnings.push_back(std::format(
+        "service \"{}\": address_mode \"{}\" gives an address on the node's bridge. Other nodes get no answer for it, "
+        "unless "
+        "each has a bridge_network_subnet of its own and routes to the others. Publish a port to reach it from there",
+        service.name(), mode));
+  });
+  return warnings;
+}
+
+}  // namespace
+
+std::string NameClash::cause() const {
+  const std::string offered = std::format("the namespaces {} offer the service \"{}\"",
+                                          join({namespaces.begin(), namespaces.end()}, " and "), name);
+  if (unknown_asker.empty()) return offered + ", and a task that asks for that name may get either's";
+  return std::format("{}, and tasks on the host's network, such as those of job {}, may get either's", offered,
+                     unknown_asker);
+}
+
+std::vector<NameClash> name_clashes(const state::Snapshot& snapshot, const catalog::Catalog& catalog) {
+  const std::optional<bool> own_first = puts_own_names_first(snapshot);
+  if (!own_first.value_or(true)) return {};
+
+  std::map<std::string, Offers> offers;
+  catalog.each_endpoint([&](const catalog::Endpoint& one) { offers[lower(one.service->name())].add(one); });
+
+  HostNetworkJobs on_host(snapshot);
+  std::vector<NameClash> clashes;
+  for (const auto& [name, its] : offers) {
+    if (!its.clash() || clashes.size() == kMaxClashes) continue;
+    std::string asker = own_first ? on_host.in_any(its.namespaces) : "";
+    if (!own_first || !asker.empty()) clashes.push_back({name, its.namespaces, std::move(asker)});
+  }
+  return clashes;
+}
+
+std::vector<std::string> name_warnings(const state::Snapshot& snapshot,
+                                       const std::function<const catalog::Catalog&()>& catalog,
+                                       const schema::Job& job) {
+  std::vector<std::string> warnings = address_warnings(job);
+  const std::optional<bool> own_first = puts_own_names_first(snapshot);
+  if (!own_first.value_or(true) || !catalog) return warnings;
+
+  std::map<std::string, Offers> offers;
+  each_service(job, [&](const schema::Service& service, bool) {
+    offers[lower(service.name())].add(job.namespace_(), service.provider());
+  });
+
+  HostNetworkJobs on_host(snapshot);
+  for (auto& [name, its] : offers) {
+    for (const catalog::Endpoint& one : catalog().named(name)) its.add(one);
+    if (!its.clash()) continue;
+
+    NameClash clash{name, its.namespaces, ""};
+    if (own_first) clash.unknown_asker = has_task_on_host_network(job) ? job.id() : on_host.in_any(its.namespaces);
+    if (own_first && clash.unknown_asker.empty()) continue;
+    warnings.push_back(std::format("{}. Ask for {}{}", clash.cause(), clash.full_name(),
+                                   own_first ? "" : ", or run `steppe service settings -own-names-first`"));
+  }
+  return warnings;
+}
+
+}  // namespace steppe::server

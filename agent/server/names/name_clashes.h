@@ -1,0 +1,39 @@
+#pragma once
+
+#include <functional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "agent/state/snapshot.h"
+
+namespace steppe::catalog {
+class Catalog;
+}
+namespace steppe::schema {
+class Job;
+}
+
+// Finds the names by which a task may reach another namespace's service in place of its own. Pure.
+namespace steppe::server {
+
+struct NameClash {
+  std::string name;
+  std::set<std::string> namespaces;
+  // A job of one of those whose tasks use the host's network, where no asker can be told from another. It is empty if
+  // the cluster does not put own names first.
+  std::string unknown_asker;
+
+  std::string cause() const;
+  std::string full_name() const { return name + ".service.NAMESPACE.ns.consul"; }
+};
+
+// There are none if the owner has turned the setting off, and so shares names on purpose.
+std::vector<NameClash> name_clashes(const state::Snapshot& snapshot, const catalog::Catalog& catalog);
+
+// Warns of the clashes that the job would be part of, and of its services whose address only their own node reaches.
+// `catalog` is called only for a job with services.
+std::vector<std::string> name_warnings(const state::Snapshot& snapshot,
+                                       const std::function<const catalog::Catalog&()>& catalog, const schema::Job& job);
+
+}  // namespace steppe::server

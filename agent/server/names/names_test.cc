@@ -1,0 +1,125 @@
+#include <gmock/gmock.h>
+
+#include "agent/scheduler/test_cluster.h"
+#include "agent/server/names/declared_names.h"
+#include "agent/server/names/name_clashes.h"
+#include "agent/services/catalog/catalog.h"
+#include "agent/state/tables/tables.h"
+
+namespace steppe::server {
+namespace {
+
+using testing::ElementsAre;
+using testing::HasSubstr;
+
+class NamesTest : public testing::Test {
+ protected:
+  static schema::Job db_in(const std::string& space, const std::string& mode = "bridge") {
+    schema::Job job = scheduler::TestCluster::job("db", 1);
+    job.set_namespace_(space);
+    job.mutable_task_groups(0)->add_networks()->set_mode(mode);
+    schema::Service& service = *job.mutable_task_groups(0)->add_services();
+    service.set_name("DB");
+    service.set_provider("consul");
+    return job;
+  }
+
+  void offer_in(const std::string& space) {
+    schema::ServiceSet set;
+    set.set_id(space);
+    set.set_namespace_(space);
+    set.set_job_id("db");
+    set.add_services()->set_name("db");
+    set.mutable_services(0)->set_provider("consul");
+    catalog_.put(set, 1);
+  }
+
+  // Returns whether the rules have changed.
+  template <class Command>
+  bool apply(schema::LogType type, const Command& command) {
+    const state::Snapshot before = cluster_.snapshot();
+    const state::Outcome outcome = cluster_.apply(type, command);
+    return names_.applied(before, cluster_.snapshot(), outcome);
+  }
+
+  bool submit(const schema::Job& job) {
+    schema::LogJobRegister command;
+    *command.mutable_job() = job;
+    return apply(schema::LOG_JOB_REGISTER, command);
+  }
+
+  bool choose(bool own_names_first) {
+    schema::CatalogSettings settings;
+    settings.set_own_names_first(own_names_first);
+    schema::LogItems command;
+    *command.add_writes() = tables::kCatalogSettings.put(kCatalogSettingsId, settings);
+    return apply(schema::LOG_ITEMS, command);
+  }
+
+  std::vector<std::string> warnings(const schema::Job& job) {
+    return name_warnings(cluster_.snapshot(), [this]() -> const catalog::Catalog& { return catalog_; }, job);
+  }
+
+  scheduler::TestCluster cluster_;
+  catalog::Catalog catalog_;
+  DeclaredNames names_;
+};
+
+TEST_F(NamesTest, AnExistingClusterIsToldUntilItsOwnerChooses) {
+  offer_in("default");
+  EXPECT_THAT(warnings(db_in("default")), ElementsAre());
+  EXPECT_THAT(warnings(db_in("staging")), ElementsAre(HasSubstr("default and staging offer the service \"db\"")));
+  offer_in("staging");
+  EXPECT_EQ(name_clashes(cluster_.snapshot(), catalog_).size(), 1U);
+
+  choose(true);
+  EXPECT_THAT(warnings(db_in("staging")), ElementsAre());
+  EXPECT_THAT(warnings(db_in("staging", "host")), ElementsAre(HasSubstr("on the host's network")));
+  EXPECT_TRUE(name_clashes(cluster_.snapshot(), catalog_).empty());
+
+  choose(false);
+  EXPECT_THAT(warnings(db_in("staging", "host")), ElementsAre());
+}
+
+TEST_F(NamesTest, OnlyNamesOfSeveralNamespacesNeedARule) {
+  EXPECT_EQ(names_.at(cluster_.snapshot()).digest(), 0U);
+  EXPECT_TRUE(choose(true));
+  EXPECT_FALSE(submit(db_in("default")));
+
+  schema::Job stopped = db_in("staging");
+  stopped.set_stop(true);
+  EXPECT_TRUE(submit(stopped));
+  const schema::NameRules rules = names_.at(cluster_.snapshot());
+  ASSERT_EQ(rules.shared_size(), 1);
+  EXPECT_THAT(rules.shared(0).namespaces(), ElementsAre("default", "staging"));
+  EXPECT_EQ(DeclaredNames().at(cluster_.snapshot()).digest(), rules.digest());
+
+  offer_in("default");
+  catalog_.name_rules = rules;
+  EXPECT_EQ(catalog_.named_for("db", "staging").size(), 0U);
+  EXPECT_EQ(catalog_.named_for("db", "guest").size(), 1U);
+
+  stopped.mutable_task_groups(0)->clear_services();
+  EXPECT_TRUE(submit(stopped));
+  EXPECT_EQ(names_.at(cluster_.snapshot()).shared_size(), 0);
+}
+
+TEST_F(NamesTest, AnAddressOnAnotherNodesBridgeIsHidden) {
+  catalog_.here = {"here", {kernel::IpPrefix::parse("10.7.0.0/16").value()}};
+  const auto reached = [&](const char* node, const char* address, bool node_local) {
+    schema::ServiceSet set;
+    set.set_node_id(node);
+    set.set_job_id("db");
+    set.add_services()->set_address(address);
+    set.mutable_services(0)->set_node_local(node_local);
+    return catalog_.here.reaches({&set, &set.services(0)});
+  };
+
+  EXPECT_TRUE(reached("here", "10.7.0.2", true));
+  EXPECT_TRUE(reached("there", "10.8.0.2", false));
+  EXPECT_FALSE(reached("there", "10.8.0.2", true));
+  EXPECT_FALSE(reached("there", "10.7.0.2", false));
+}
+
+}  // namespace
+}  // namespace steppe::server

@@ -1,0 +1,58 @@
+#!/usr/bin/env bash
+# Groups wait for each other across nodes, and stay together in system jobs and in several instances.
+. "$(dirname "$0")/../lib/site.sh"
+. /src/tests/integration/lib/keepers.sh
+form_cluster s1 c1
+
+on_node() { printf 'constraint {\nattribute = "${node.unique.name}"\nvalue = "%s"\n}\n' "$1"; }
+shared="volumes = [\"$work:/out\"]"
+cat >apart.hcl <<HCL
+job "apart" {
+  meta { steppe_cache = "/out" }
+  update { min_healthy_time = "1s" }
+  $(member db 'sleep 9999' "$(on_node s1)" "$(meta 'healthcheck=["CMD", "test", "-e", "/out/ready"]' healthcheck_interval=500ms)" "$shared")
+  $(member web 'sleep 9999' "$(on_node c1)
+    $(meta after=db:healthy)
+    update {
+      healthy_deadline  = \"4s\"
+      progress_deadline = \"5s\"
+    }")
+}
+HCL
+steppe job run apart.hcl >apart.out 2>&1 &
+deploying=$!
+until_text "a group waits for one on another node" 'Waiting for group db to be healthy' query job/apart/allocations '.[].ClientDescription'
+sleep 6
+expect "it has not started" runs_on apart s1
+touch ready
+expect "the wait has used up neither deadline" wait $deploying
+expect "and both run" runs_on apart c1 s1
+
+cycle() { printf 'job "cycle" {\n%s\n%s\n}\n' "$(member a true "$(meta after=b)")" "$(member b true "$(meta after=a:healthy)")" | steppe job run -; }
+expect_text "a cycle is refused" 'cycle, in which no group could start: a -> b -> a' not cycle
+
+# pair JOB LINES-OF-THE-JOB LINES-OF-EACH-GROUP: a server that names its node, and a group that has asked it once.
+pair() {
+  steppe job run - <<HCL
+job "$1" {
+  $2
+  update { min_healthy_time = "1s" }
+  $(member api "$(serve '$NODE')" "$3" "env { NODE = \"\${node.unique.name}\" }
+    $(meta 'healthcheck=["CMD-SHELL", "wget -qO- 127.0.0.1"]')")
+  $(member ask 'echo $NODE=$(wget -qO- api) >>/out/$NOMAD_JOB_ID.answers' "$3
+    $(meta once=true after=api:healthy cache=/out)" 'env { NODE = "${node.unique.name}" }' "$shared")
+}
+HCL
+}
+answers() { sort "$1.answers" | xargs; }
+expect "a system job deploys" pair devices "type = \"system\"
+  $(meta together=true)" ''
+expect_text "each node has all groups, which reach each other" '^c1=c1 s1=s1$' answers devices
+expect "two instances deploy" pair twice "$(meta together=true instances=2)" 'count = 2'
+expect_text "they spread, and each reaches its own" '^c1=c1 s1=s1$' answers twice
+
+expect "a drain ends" steppe node drain -enable -yes -ignore-system -deadline 1s "$(node_id c1)"
+await runs_on twice s1 s1 s1 s1
+until_text "the instance has moved as one" '^c1=c1 s1=s1 s1=s1$' answers twice
+expect_text "instances on one node do not see each other" '^1$' in_group twice api 'nslookup -type=a api. | grep -c "^Address: *172.26.64.[0-9]*$"'
+end_test
