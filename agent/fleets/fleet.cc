@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/fleets/selector.h"
+#include "agent/model/groups/together.h"
 #include "agent/model/updates/protocol.h"
 #include "agent/state/edge/edge_nodes.h"
 #include "agent/state/job_key.h"
@@ -25,8 +26,9 @@ bool runs_on_edge(const state::Snapshot& snapshot, const std::vector<state::Allo
   });
 }
 
-// A service of one instance has one device, so the job's verdict is that device's.
+// A service of one instance has one device, so the job's verdict is that device's. Groups that stay together move as one.
 bool would_be_judged_on_edge(const schema::Job& job) {
+  if (job.type() == "service" && model::stays_together(job)) return false;
   return std::ranges::any_of(job.task_groups(), [&](const schema::TaskGroup& group) {
     return group.update().max_parallel() > 0 && (job.type() == "system" || group.count() > 1);
   });

@@ -1,6 +1,8 @@
 # A pure core: (snapshot, evaluation, now) in, plan and evaluations out. Scores must be the same bits on every machine,
 # so the compiler may not fuse multiply and add where the processor could.
-steppe_room(agent/scheduler HOT ROOMS agent/fleets agent/model/updates
+steppe_room(agent/scheduler HOT ROOMS agent/scheduler/leaving
+        agent/fleets agent/model/updates
         agent/model/standby agent/state/edge
+        agent/model/groups
         init/base agent/schema agent/model agent/state agent/state/encoding agent/volumes)
 target_compile_options(agent_scheduler PRIVATE -ffp-contract=off)

@@ -5,7 +5,8 @@
 
 #include "agent/model/alloc_status.h"
 #include "agent/model/fit.h"
-#include "agent/scheduler/leaving.h"
+#include "agent/model/groups/together.h"
+#include "agent/scheduler/leaving/leaving.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/scheduler/preemption.h"
 #include "agent/state/edge/edge_nodes.h"
@@ -75,6 +76,7 @@ PlacementRules EvalRun::rules_of(const schema::Job* of) const {
       }
     }
   }
+  if (of != nullptr && model::stays_together(*of)) out_rules.memory_oversubscription = true;
   out_rules.algorithm = algorithm == "spread" ? Algorithm::kSpread : Algorithm::kBinpack;
   return out_rules;
 }

@@ -3,11 +3,12 @@ steppe_room(agent/monitoring/conditions
   ROOMS agent/fleets agent/model/updates agent/server/fleets
         agent/model/hardware init/sys/health
         agent/model/disks agent/model/standby agent/http agent/lib/shell agent/server/keyring
+        agent/model/groups agent/server/names agent/services/catalog
         agent/state/edge
         agent/server/access
         agent/server/content agent/server/rights
         agent/server/nodes
-        agent/scheduler
+        agent/scheduler agent/scheduler/causes
         agent/server/repositories agent/volumes/restic
         agent/endpoint agent/model agent/os/rollout agent/schema agent/server/backups agent/server/core agent/server/logs
         agent/server/membership agent/server/restarts agent/server/services agent/state agent/telemetry agent/volumes init/base init/io

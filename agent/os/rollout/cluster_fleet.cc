@@ -7,7 +7,7 @@
 #include "agent/model/update_kind.h"
 #include "agent/os/rollout/machines.h"
 #include "agent/os/rollout/rows.h"
-#include "agent/scheduler/leaving.h"
+#include "agent/scheduler/leaving/leaving.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/server/nodes/node_holds.h"

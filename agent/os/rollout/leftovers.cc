@@ -6,7 +6,7 @@
 #include "agent/os/rollout/profile_rows.h"
 #include "agent/os/rollout/rows.h"
 #include "agent/os/rollout/rules.h"
-#include "agent/scheduler/leaving.h"
+#include "agent/scheduler/leaving/leaving.h"
 #include "agent/server/nodes/node_holds.h"
 #include "agent/state/tables/tables.h"
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <set>
 
-#include "agent/scheduler/leaving.h"
+#include "agent/scheduler/leaving/leaving.h"
 #include "agent/schema/log.pb.h"
 #include "agent/server/core/commands.h"
 #include "agent/server/scheduling/leaving_nodes.h"

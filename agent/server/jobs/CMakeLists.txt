@@ -2,6 +2,7 @@
 steppe_room(agent/server/jobs
   ROOMS agent/fleets agent/model/updates
         agent/model/backup agent/model/standby agent/state/edge
+        agent/model/groups agent/model/group_checks agent/server/names
         agent/server/content agent/server/rights
         agent/volumes
         agent/fetch/registry agent/lib/content_names agent/server/content

@@ -7,7 +7,7 @@
 
 #include "agent/model/group_data.h"
 #include "agent/model/update_kind.h"
-#include "agent/scheduler/leaving.h"
+#include "agent/scheduler/leaving/leaving.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"

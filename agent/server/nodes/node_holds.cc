@@ -2,7 +2,7 @@
 
 #include <format>
 
-#include "agent/scheduler/leaving.h"
+#include "agent/scheduler/leaving/leaving.h"
 #include "agent/schema/homes.pb.h"
 #include "agent/schema/log.pb.h"
 #include "agent/schema/node.pb.h"

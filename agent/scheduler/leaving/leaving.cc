@@ -1,4 +1,4 @@
-#include "agent/scheduler/leaving.h"
+#include "agent/scheduler/leaving/leaving.h"
 
 #include "agent/model/group_data.h"
 #include "agent/model/update_kind.h"
