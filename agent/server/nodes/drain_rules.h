@@ -51,7 +51,7 @@ struct DrainDoubts {
 //   service alloc               goes while its group keeps count - migrate.max_parallel healthy ones, over all nodes. An
 //                               unhealthy one counts as decided, unless it came for one that was moved (decision 0045).
 //                               One on a node that nobody hears does not count
-//   staying or handing over     see agent/scheduler/leaving.h
+//   staying or handing over     see agent/scheduler/leaving/leaving.h
 //   batch and sysbatch alloc    stays to its end
 //   system alloc                goes after all others of the node are over; stays with ignore_system_jobs
 // A node is done when its allocs have stopped, and until the deadline not before their ephemeral disks were fetched.

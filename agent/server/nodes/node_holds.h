@@ -31,7 +31,7 @@ enum class OperatorWish : uint8_t { kKeepAway, kEndDrain, kLetIn };
 // is to be proposed, as a rollout goes on holding the node. 409 when it would only undo what a rollout needs.
 io::Task<endpoint::Outcome<bool>> note_operator(Core& core, NodeId node, OperatorWish wish);
 
-// Drains the node for a rollout, but for `staying` (agent/scheduler/leaving.h). An operator's drain is left to end first.
+// Drains the node for a rollout, but for `staying` (agent/scheduler/leaving/leaving.h). An operator's drain is left to end first.
 // `deadline`: 0 for none.
 io::Task<endpoint::Outcome<>> hold_node(Core& core, NodeId node, std::string rollout_id, Duration deadline,
                                         std::vector<AllocId> staying);
