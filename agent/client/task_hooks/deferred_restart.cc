@@ -9,6 +9,9 @@ namespace {
 
 constexpr Duration kRestartLockLook = std::chrono::milliseconds(500);
 
+// Names the attempt whose restart waits, by its number of restarts.
+TaskFile waiting_restart_file(const TaskInput& input) { return {input.name(), "private/waiting_restart"}; }
+
 bool waits_for_locks(const TaskInput& input) {
   return input.node != nullptr && model::honours_update_lock(*input.node, input.alloc->job());
 }
@@ -21,6 +24,12 @@ void DeferredRestart::ask(const TaskHookContext& context, std::function<void()> 
     context.scope.spawn(await_lock(context, std::move(restart), std::move(stop)));
 }
 
+io::Task<bool> DeferredRestart::was_waiting(TaskHookContext context) {
+  const TaskInput input = context.task.input();
+  const Result<std::string> noted = co_await context.files.read(waiting_restart_file(input), 1_KiB);
+  co_return noted.ok() && *noted == std::to_string(input.restarts);
+}
+
 io::Task<void> DeferredRestart::await_lock(TaskHookContext context, std::function<void()> restart,
                                            std::stop_token stop) {
   Result<kernel::Fd> lock = kernel::Fd();
@@ -30,8 +39,12 @@ io::Task<void> DeferredRestart::await_lock(TaskHookContext context, std::functio
     lock = take_update_lock(input.directory->root());
     if (lock.ok()) break;
 
-    if (!is_told)
+    if (!is_told) {
+      const Result<> noted =
+          co_await context.files.store(waiting_restart_file(input), Secret(std::to_string(input.restarts)));
+      if (!noted.ok()) context.logger.warn("a waiting restart is not stored", {{"error", noted.error()}});
       context.task.emit_event(event::with_message(event::kTemplate, "The restart waits: " + lock.error().message()));
+    }
     (void)co_await io::sleep_for(context.loop, kRestartLockLook, stop);
   }
   if (stop.stop_requested()) co_return;

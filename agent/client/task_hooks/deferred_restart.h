@@ -13,6 +13,9 @@ class DeferredRestart {
   // `stop` is set when the attempt ends. Does nothing while an earlier restart waits.
   void ask(const TaskHookContext& context, std::function<void()> restart, std::stop_token stop);
 
+  // Whether the running attempt's restart was waiting when the agent before this one ended.
+  static io::Task<bool> was_waiting(TaskHookContext context);
+
  private:
   io::Task<void> await_lock(TaskHookContext context, std::function<void()> restart, std::stop_token stop);
 

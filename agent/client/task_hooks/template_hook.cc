@@ -279,6 +279,7 @@ class TemplateHook final : public TaskHook {
     if (!complete.ok()) co_return;
 
     TemplateChanges changes;
+    changes.restart = co_await DeferredRestart::was_waiting(context_);
     for (size_t i = 0; i < reads_.size(); ++i) {
       if (may_change(entry_at(input, i))) co_await render_again(i, entry_at(input, i), changes, stop);
     }

@@ -58,6 +58,10 @@ set_address c1 "${gateway%.*}.77"
 until_text "a port follows the node's address" '^hello$' curl -sm 2 "http://${address[c1]}:$port/"
 until_text "so does its service" "${address[c1]}" steppe service info web
 expect_text "the allocation stays" '^run running$' status_of_held
+stop_agent_on c1
+start_agent_on c1
+await in_task app true
+expect_text "a new agent lets the task go on too" 'three web$' starts
 rm holding
 until_text "the restart follows when the lock is free" 'three web web$' starts
 
