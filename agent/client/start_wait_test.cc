@@ -9,6 +9,7 @@ class RefusingHomes final : public HomeLink {
   Done ask(const schema::HomeReportRequest&, schema::HomeReportReply&, io::Deadline) override { co_return answer; }
   Done ask(const schema::HomeWatchRequest&, schema::HomeWatchReply&, io::Deadline) override { co_return answer; }
   Done ask(const schema::PredecessorRequest&, schema::PredecessorReply&, io::Deadline) override { co_return answer; }
+  Done ask(const schema::StartOrderRequest&, schema::StartOrderReply&, io::Deadline) override { co_return answer; }
 
   Result<> answer{Code::kDenied, "the secret is wrong"};
 };

@@ -43,6 +43,7 @@ class GenericRun {
     input.update_kind = [this](const JobAlloc& item, const schema::TaskGroup& group) { return judge(item, group); };
     ReconcileResult result = reconcile(input, run_.rng);
     hold_ordered_updates(input, result);
+    end_hopeless_waits(input, result);
     together_.arrange(allocs, result);
     if (result.new_deployment) {
       deployment_id_ = told_deployment_ = result.deployment.id();

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 
 #include "agent/model/alloc_status.h"
 #include "agent/model/groups/start_order.h"
@@ -30,6 +31,28 @@ bool is_being_replaced(const ReconcileInput& input, const schema::Deployment& de
   return std::ranges::count_if(input.allocs, goes_on) < group->count();
 }
 
+bool is_of_this_version(const ReconcileInput& input, const JobAlloc& item) {
+  return item.job != nullptr && item.job->version() == input.job->version() &&
+         item.job->create_index() == input.job->create_index();
+}
+
+std::set<std::string> groups_failed_for_good(const ReconcileInput& input, const ReconcileResult& result) {
+  std::set<const schema::Allocation*> replaced;
+  for (const PlacementAsk& ask : result.place) replaced.insert(ask.previous.alloc);
+
+  std::set<std::string> failed;
+  for (const JobAlloc& item : input.allocs) {
+    const schema::Allocation& alloc = *item.alloc;
+    if (alloc.client_status() != "failed" || !is_of_this_version(input, item) || model::server_terminal(alloc))
+      continue;
+
+    const bool comes_again = replaced.contains(&alloc) || !alloc.next_allocation().empty() ||
+                             !alloc.followup_eval_id().empty() || result.followup_of.contains(alloc.id());
+    if (!comes_again) failed.insert(alloc.task_group());
+  }
+  return failed;
+}
+
 }  // namespace
 
 void hold_ordered_updates(const ReconcileInput& input, ReconcileResult& result) {
@@ -45,6 +68,34 @@ void hold_ordered_updates(const ReconcileInput& input, ReconcileResult& result) 
     held[group.name()] = std::ranges::any_of(model::dependencies_of(group), holds_up);
 
   std::erase_if(result.destructive, [&](const DestructiveAsk& ask) { return held.at(ask.place.group); });
+}
+
+void end_hopeless_waits(const ReconcileInput& input, ReconcileResult& result) {
+  if (!input.batch || model::job_stopped(input.job)) return;
+  std::set<std::string> ended = groups_failed_for_good(input, result);
+
+  std::set<std::string> hopeless;
+  const auto has_ended = [&](const model::GroupDependency& one) { return !one.optional && ended.contains(one.group); };
+  for (size_t known = 0; known != ended.size();) {
+    known = ended.size();
+    for (const schema::TaskGroup& group : input.job->task_groups()) {
+      if (std::ranges::none_of(model::dependencies_of(group), has_ended)) continue;
+      hopeless.insert(group.name());
+      ended.insert(group.name());
+    }
+  }
+  if (hopeless.empty()) return;
+
+  std::erase_if(result.place, [&](const PlacementAsk& ask) { return hopeless.contains(ask.group); });
+  for (const JobAlloc& item : input.allocs) {
+    const schema::Allocation& alloc = *item.alloc;
+    const bool waits =
+        alloc.client_status() == "pending" && !model::server_terminal(alloc) && is_of_this_version(input, item);
+    const bool is_stopped =
+        std::ranges::any_of(result.stop, [&](const StopAsk& ask) { return ask.alloc.alloc == &alloc; });
+    if (waits && !is_stopped && hopeless.contains(alloc.task_group()))
+      result.stop.push_back({item, "alloc waits for a group that has failed", {}, {}});
+  }
 }
 
 }  // namespace steppe::scheduler

@@ -9,4 +9,8 @@ namespace steppe::scheduler {
 // failed. The deployment's watcher asks for another evaluation when that group is healthy. Pure.
 void hold_ordered_updates(const ReconcileInput& input, ReconcileResult& result);
 
+// In a batch job, stops the allocations that wait for a group which has failed for good, and places no others of theirs.
+// The job would never end otherwise. They are placed again when that group is. Pure.
+void end_hopeless_waits(const ReconcileInput& input, ReconcileResult& result);
+
 }  // namespace steppe::scheduler

@@ -67,7 +67,7 @@ io::Task<int> job_dispatch(Context& context, const Flags& flags) {
   context.ui().line();
   const int placed = co_await monitor_eval(context, reply.eval_id(), flags.on("verbose"));
   if (placed != 0 || !flags.on("wait")) co_return placed;
-  co_return co_await await_end(context, {reply.dispatched_job_id(), name->space});
+  co_return co_await await_end(context, {reply.dispatched_job_id(), name->space}, FailsBy::kAnyAttempt);
 }
 
 io::Task<int> job_action(Context& context, const Flags& flags) {

@@ -7,6 +7,7 @@
 #include <set>
 
 #include "agent/cli/core/show.h"
+#include "agent/model/group_data.h"
 #include "agent/model/groups/task_check.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/api.pb.h"
@@ -23,7 +24,7 @@ constexpr Duration kJobLook = std::chrono::milliseconds(500), kLongestOutage = s
 std::string route_of_job(const std::string& id) { return "/v1/job/" + http::percent_encode(id); }
 
 // The last allocation of each instance of this version. A sysbatch job has the same names on each node.
-std::vector<schema::AllocListStub> last_allocs(const schema::Job& job, const schema::AllocListReply& listed) {
+std::vector<schema::AllocListStub> last_allocs(const schema::Job& job, const schema::JobAllocationsReply& listed) {
   std::map<std::pair<std::string, std::string>, schema::AllocListStub> last;
   for (const schema::AllocListStub& alloc : listed.allocations()) {
     if (alloc.job_version() != job.version() && !job.stop()) continue;
@@ -64,7 +65,7 @@ io::Task<Result<schema::Job>> dead_job(Context& context, JobName name) {
 
 }  // namespace
 
-io::Task<int> await_end(Context& context, JobName name) {
+io::Task<int> await_end(Context& context, JobName name, FailsBy rule) {
   const Result<schema::Job> job = co_await dead_job(context, name);
   if (!job.ok()) co_return fail(context, "querying job", job.error());
 
@@ -72,8 +73,11 @@ io::Task<int> await_end(Context& context, JobName name) {
   const Result<> summed = co_await context.get_into(route_of_job(name.id) + "/summary", in_space(name.space), &summary);
   if (!summed.ok()) co_return fail(context, "querying job summary", summed.error());
   context.ui().line("\n" + context.ui().bold("Summary") + "\n" + show_summary(summary));
+  if (rule == FailsBy::kAnyAttempt)
+    co_return std::ranges::any_of(summary.summary(), [](const auto& group) { return group.second.failed() > 0; }) ? 2
+                                                                                                                  : 0;
 
-  schema::AllocListReply listed;
+  schema::JobAllocationsReply listed;
   const Result<> got =
       co_await context.get_into(route_of_job(name.id) + "/allocations", in_space(name.space), &listed, "Allocations");
   if (!got.ok()) co_return fail(context, "querying allocations", got.error());
@@ -98,6 +102,26 @@ Result<> check_job_ends(const schema::Job& job) {
   return {};
 }
 
+void show_waits(Context& context, const schema::JobAllocationsReply& listed) {
+  constexpr size_t kMaxShown = 10;
+  std::set<Row> waits;
+  for (const schema::AllocListStub& alloc : listed.allocations()) {
+    for (const auto& [task, state] : alloc.task_states()) {
+      if (alloc.desired_status() != "run" || state.state() != "pending" || state.events().empty()) continue;
+
+      const auto& details = state.events().rbegin()->details();
+      const auto awaited = details.find(model::kHeldBackFor);
+      if (awaited != details.end()) waits.insert({alloc.name(), alloc.node_name(), awaited->second});
+    }
+  }
+  if (waits.empty()) return;
+
+  std::vector<Row> rows{{"Instance", "Node", "Waits For"}};
+  std::ranges::copy(waits | std::views::take(kMaxShown), std::back_inserter(rows));
+  if (waits.size() > kMaxShown) rows.push_back({std::format("and {} more", waits.size() - kMaxShown), "", ""});
+  context.ui().line("\n" + context.ui().bold("Waiting") + "\n" + table(rows));
+}
+
 io::Task<void> note_unused_checks(Context& context, const schema::Job& job) {
   const auto may_have_one = [](const schema::TaskGroup& group) {
     return std::ranges::any_of(group.tasks(), [](const schema::Task& task) {
@@ -106,7 +130,7 @@ io::Task<void> note_unused_checks(Context& context, const schema::Job& job) {
   };
   if (std::ranges::none_of(job.task_groups(), may_have_one)) co_return;
 
-  schema::AllocListReply listed;
+  schema::JobAllocationsReply listed;
   const Result<> got = co_await context.get_into(route_of_job(job.id()) + "/allocations", in_space(job.namespace_()),
                                                  &listed, "Allocations");
   if (!got.ok()) co_return;

@@ -7,6 +7,7 @@
 #include "agent/cli/core/stragglers.h"
 #include "agent/cli/job/commands.h"
 #include "agent/cli/job/job_ties.h"
+#include "agent/cli/job/job_end.h"
 #include "agent/cli/core/show.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/job.pb.h"
@@ -208,6 +209,7 @@ io::Task<int> show_job(Context& context, const Flags& flags, JobName name) {
     context.ui().line("\n" + context.ui().bold("Nodes Behind") + "\n" + show_stragglers(behind, job.version()));
   show_actions(context, job);
   co_await show_homes(context, job);
+  show_waits(context, status->allocs);
   context.ui().line("\n" + context.ui().bold("Allocations") + "\n" +
                     show_named_allocs(context, status->allocs.allocations(), verbose, &job));
   co_return 0;

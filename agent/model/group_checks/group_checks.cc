@@ -120,7 +120,10 @@ Result<> check_together(const schema::Job& job, const schema::TaskGroup& group) 
 
 Result<> check_dependencies(const schema::Job& job, const schema::TaskGroup& group) {
   STEPPE_TRY(const std::vector<GroupDependency> dependencies, parse_dependencies(group));
-  const bool is_batch = job.type() == "batch" || job.type() == "sysbatch";
+  if (job.type() == "sysbatch" && !dependencies.empty())
+    return refused("a sysbatch job cannot have meta {}: order its tasks by `lifecycle` blocks", kAfterKey);
+
+  const bool is_batch = job.type() == "batch";
   for (const GroupDependency& dependency : dependencies) {
     const schema::TaskGroup* other = find_group(job, dependency.group);
     if (other == nullptr || other->count() == 0) {

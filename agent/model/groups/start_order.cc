@@ -91,6 +91,12 @@ std::vector<GroupDependency> dependencies_after_reboot(const schema::Job& job, c
   return all;
 }
 
+bool others_wait_for(const schema::Job& job, std::string_view group) {
+  return std::ranges::any_of(job.task_groups(), [&](const schema::TaskGroup& other) {
+    return std::ranges::contains(dependencies_of(other), group, &GroupDependency::group);
+  });
+}
+
 bool runs_once(const schema::Job& job, const schema::TaskGroup& group) {
   return meta_value(group, kOnceKey) == "true" && job.type() != "batch" && job.type() != "sysbatch";
 }

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <span>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "init/base/result.h"
@@ -34,6 +35,8 @@ std::vector<GroupDependency> dependencies_of(const schema::TaskGroup& group);
 // For a task that has run, and starts again after a reboot. A group that had to complete does not run again, so what
 // that one has waited for takes its place.
 std::vector<GroupDependency> dependencies_after_reboot(const schema::Job& job, const schema::TaskGroup& group);
+
+bool others_wait_for(const schema::Job& job, std::string_view group);
 
 // Whether the group's tasks end for good, in a job whose other groups go on. Its allocation stays until it is replaced.
 bool runs_once(const schema::Job& job, const schema::TaskGroup& group);

@@ -1,6 +1,6 @@
 # Node registration, heartbeats, failure detection, pools and drains.
 steppe_room(agent/server/nodes
-  ROOMS agent/state/edge
+  ROOMS agent/model/groups agent/state/edge
         agent/scheduler
         agent/volumes agent/cluster/connections agent/endpoint agent/model agent/schema agent/server/core agent/server/keyring agent/state
         init/base init/io

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "agent/model/alloc_status.h"
+#include "agent/model/groups/start_order.h"
 #include "agent/model/next_version.h"
 #include "agent/model/reschedule.h"
 #include "agent/model/update_kind.h"
@@ -182,7 +183,8 @@ void UpdateBatcher::add_evals(schema::LogAllocClientUpdate* command) {
     if (!current || current->stop()) continue;
     const schema::Job job = current->decode();
     if (!back && outlived && job.type() != "service" && job.type() != "system") continue;
-    if (!back && !advances && failed && !reschedulable(*view, update, job, now)) continue;
+    const bool ends_waits = failed && job.type() == "batch" && model::others_wait_for(job, view->task_group());
+    if (!back && !advances && !ends_waits && failed && !reschedulable(*view, update, job, now)) continue;
     const std::string key = state::job_key(view->ns(), view->job_id());
     if (evals.contains(key)) continue;
     schema::Evaluation eval = new_eval(core_, job.namespace_(), job.id(), job.type(), job.priority(), back ? "reconnect" : failed ? "alloc-failure" : advances ? "rolling-update" : "alloc-stop");

@@ -22,6 +22,7 @@ HCL
 steppe job run apart.hcl >apart.out 2>&1 &
 deploying=$!
 until_text "a group waits for one on another node" 'Waiting for group db to be healthy' query job/apart/allocations '.[].ClientDescription'
+expect_text "job status says so" 'apart.web\[0\] +c1 +group db to be healthy' steppe job status apart
 sleep 6
 expect "it has not started" runs_on apart s1
 touch ready
@@ -30,6 +31,21 @@ expect "and both run" runs_on apart c1 s1
 
 cycle() { printf 'job "cycle" {\n%s\n%s\n}\n' "$(member a true "$(meta after=b)")" "$(member b true "$(meta after=a:healthy)")" | steppe job run -; }
 expect_text "a cycle is refused" 'cycle, in which no group could start: a -> b -> a' not cycle
+
+# stages FIRST-SCRIPT: a batch job whose second group waits for the first.
+stages() {
+  timeout 60 "$bin/steppe" job run -wait - <<HCL
+job "stages" {
+  type = "batch"
+  $(member first "$1" 'restart { attempts = 0 }
+    reschedule { attempts = 0 }' '' "$shared")
+  $(member second 'echo second >>/out/stages' "$(meta after=first:completed)" '' "$shared")
+}
+HCL
+}
+expect "a batch job runs in stages" stages 'sleep 1; echo first >>/out/stages'
+expect_text "and ends when one fails" 'stages.first\[0\]\) is failed' not stages 'exit 1'
+expect_text "without running the next" '^first second$' xargs -a stages
 
 # pair JOB LINES-OF-THE-JOB LINES-OF-EACH-GROUP: a server that names its node, and a group that has asked it once.
 pair() {

@@ -43,7 +43,7 @@ start_agent_on s1
 await steppe alloc checks "$worker"
 rm well
 until_text "the next agent runs it too" "health check fails" events_of worker
-until_text "health shows it" 'check-failing: the health check of task' query 'conditions?pending=true' '.Conditions[] | "\(.Kind): \(.Cause)"'
+until_text "health shows it" 'check-failing: The health check of task' query 'conditions?pending=true' '.Conditions[] | "\(.Kind): \(.Cause)"'
 until_text "it counts for the group's service" 'critical' steppe service info served
 
 must steppe var put nomad/jobs/first word=sesame

@@ -52,8 +52,8 @@ frame::Builder frame_of(Verb verb, const Place& place) {
 }
 
 std::string encode_record(const Record& record) {
-  return frame_of(Verb::kRecord)
-      .integer(kKind, static_cast<int64_t>(record.kind))
+  frame::Builder frame = frame_of(Verb::kRecord);
+  frame.integer(kKind, static_cast<int64_t>(record.kind))
       .integer(kOrigin, static_cast<int64_t>(record.origin))
       .integer(kHealthy, record.healthy ? 1 : 0)
       .integer(kNeedsNamespace, record.needs_namespace ? 1 : 0)
@@ -64,9 +64,9 @@ std::string encode_record(const Record& record) {
       .text(kOtherAddress, record.other_address)
       .text(kSpace, record.space)
       .text(kDatacenter, record.datacenter)
-      .text(kTags, record.tags)
-      .integer(kNodeLocal, record.node_local ? 1 : 0)
-      .finish();
+      .text(kTags, record.tags);
+  if (record.node_local) frame.integer(kNodeLocal, 1);
+  return frame.finish();
 }
 
 Record record_in(const frame::Message& frame) {
