@@ -603,5 +603,16 @@ TEST(TaskEvent, SchemaRoundTripAndTexts) {
   EXPECT_EQ(TaskEvent::from_schema(message), event);
 }
 
+TEST(HealthByCompletion, TasksMustHaveEndedWell) {
+  const HealthPolicy policy{.min_healthy_time = {}, .by_completion = true};
+  const MonoTime later = MonoTime() + std::chrono::minutes(1);
+  HealthMachine well(policy, {{.name = "migrate"}}, {});
+  EXPECT_EQ(well.step({{.phase = TaskPhase::kRunning}}, {0}, later), std::nullopt);
+  EXPECT_EQ(well.step({{.phase = TaskPhase::kDead}}, {0}, later), true);
+
+  HealthMachine failed(policy, {{.name = "migrate"}}, {});
+  EXPECT_EQ(failed.step({{.phase = TaskPhase::kDead, .failed = true}}, {0}, later), false);
+}
+
 }  // namespace
 }  // namespace steppe::client

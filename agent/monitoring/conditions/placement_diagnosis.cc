@@ -4,11 +4,13 @@
 #include <format>
 #include <set>
 
+#include "agent/model/groups/together.h"
 #include "agent/monitoring/conditions/edge_fleet.h"
 #include "agent/monitoring/conditions/home_conditions.h"
 #include "agent/monitoring/conditions/steps.h"
 #include "agent/scheduler/causes/placement_causes.h"
 #include "agent/scheduler/feasibility.h"
+#include "agent/scheduler/home_rule.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/state/tables/tables.h"
@@ -164,6 +166,15 @@ Diagnosis explain(const Unplaced& what, const scheduler::GroupAsk& ask, const sc
   const std::string nodes = counted(cause.nodes, "node");
   const Advice change_job =
       "change the job, or add a node that suits it; " + steps::some_node_details() + " shows what a node has";
+
+  if (cause.key == scheduler::kNotTogether) {
+    return {"it stays together with the job's other groups, whose node or whose data's node cannot take it",
+            "bring that node back or make room on it; " + steps::some_node_details() + " shows what a node has"};
+  }
+  if (cause.kind == kShortage && model::stays_together(what.job)) {
+    return {std::format("the groups that stay together lack {} on {}", cause.key, nodes),
+            "ask for less, stop another job, or add a node with room for all of them"};
+  }
 
   switch (cause.kind) {
     case kPort: return port_collision(what, cause.port);

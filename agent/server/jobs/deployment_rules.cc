@@ -40,7 +40,9 @@ void judge_alloc(const DeploymentLook& look, const schema::Allocation& alloc, De
   if (changed > look.seen_index && alloc.deployment_status().has_healthy()) {
     verdict.seen_index = std::max(verdict.seen_index, changed);
     // A healthy canary lets nothing go on: its promotion does, which has an evaluation of its own.
-    const bool waits = alloc.deployment_status().canary() && !unhealthy(alloc) && !group->second.promoted();
+    // The groups that wait for its group are the exception.
+    const bool waits = alloc.deployment_status().canary() && !unhealthy(alloc) && !group->second.promoted() &&
+                       !model::others_wait_for(*look.job, alloc.task_group());
     if (verdict.act == Act::kNone && !waits) verdict.act = Act::kEvaluate;
   }
   if (!unhealthy(alloc)) return;

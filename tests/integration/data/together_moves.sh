@@ -58,4 +58,10 @@ rm "$work/c2/disk"
 await all_on c1
 is_whole "after the automatic failover" second
 expect_text "both homes are there" '^c1 c1 c1$' query job/shop/homes '(.Homes // .) | map(.Copies[0].NodeName) | join(" ")'
+
+open_node s1
+until_text "the next copy goes to the last node" 'to node s1' steppe job home copy -instance web shop
+expect "a failover by hand takes all groups too" steppe job home failover -yes shop
+await all_on s1
+is_whole "after that failover" second
 end_test

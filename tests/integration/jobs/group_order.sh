@@ -32,6 +32,26 @@ expect "and both run" runs_on apart c1 s1
 cycle() { printf 'job "cycle" {\n%s\n%s\n}\n' "$(member a true "$(meta after=b)")" "$(member b true "$(meta after=a:healthy)")" | steppe job run -; }
 expect_text "a cycle is refused" 'cycle, in which no group could start: a -> b -> a' not cycle
 
+# canary VERSION: the web server's canary needs the migration, which waits for the database's canary.
+canary() {
+  local rolling=$'update {\ncanary = 1\nauto_promote = true\n}' version="env { VERSION = $1 }"
+  timeout 60 "$bin/steppe" job run - <<HCL
+job "canary" {
+  $(meta together=true)
+  update { min_healthy_time = "1s" }
+  $(member db "$(serve db)" "$rolling" "$version")
+  $(member migrate 'wget -qO- db' "$(meta once=true after=db)
+    restart { delay = \"1s\" }")
+  $(member web 'sleep 9999' "$rolling
+    $(meta after=migrate:completed)" "$version")
+}
+HCL
+}
+must canary 1
+expect "canaries are promoted along the order" canary 2
+until_text "and all is on one node" '^(c1 c1 c1|s1 s1 s1)$' live canary NodeName
+must steppe job stop -detach canary
+
 # stages FIRST-SCRIPT: a batch job whose second group waits for the first.
 stages() {
   timeout 60 "$bin/steppe" job run -wait - <<HCL
@@ -67,7 +87,12 @@ expect_text "each node has all groups, which reach each other" '^c1=c1 s1=s1$' a
 expect "two instances deploy" pair twice "$(meta together=true instances=2)" 'count = 2'
 expect_text "they spread, and each reaches its own" '^c1=c1 s1=s1$' answers twice
 
-expect "a drain ends" steppe node drain -enable -yes -ignore-system -deadline 1s "$(node_id c1)"
+printf 'job "large" {\n%s\n%s\n%s\n}\n' "$(meta together=true)" "$(member small true)" \
+  "$(memory=9000000 member huge true)" >large.hcl
+must steppe job run -detach large.hcl
+until_text "health says why no group is placed" 'small.*the groups that stay together lack memory on 2 nodes' conditions_of large
+
+expect "a drain ends" steppe node drain -enable -yes -ignore-system -deadline 1m "$(node_id c1)"
 await runs_on twice s1 s1 s1 s1
 until_text "the instance has moved as one" '^c1=c1 s1=s1 s1=s1$' answers twice
 expect_text "instances on one node do not see each other" '^1$' in_group twice api 'nslookup -type=a api. | grep -c "^Address: *172.26.64.[0-9]*$"'

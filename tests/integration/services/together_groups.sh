@@ -17,7 +17,16 @@ job "shop" {
   update { min_healthy_time = "1s" }
   $(member db "sleep 2; echo db >>/data/starts; $(serve "$1-db")" "$(meta 'aliases=postgres, back:store' networks=back)" \
     "$(meta 'healthcheck=["CMD-SHELL", "wget -qO- 127.0.0.1"]' healthcheck_interval=1s)" "$(named_volume shop_data)")
-  $(member cache "$(serve cache)" "$(meta networks=front)")
+  $(member cache "$(serve cache)" "$(meta networks=front)
+    service {
+      port         = \"80\"
+      address_mode = \"alloc\"
+      check {
+        type     = \"tcp\"
+        interval = \"5s\"
+        timeout  = \"2s\"
+      }
+    }")
   $(member migrate "wget -qO- db && echo migrate >>/data/starts && ${3:-true}" "$(meta once=true after=db:healthy networks=back)
     $once" '' "$(named_volume shop_data)")
   $(ports='port "http" { to = 80 }' member web "echo web >>/data/starts; httpd -p 81 -h /tmp; $(serve "web-${2:-1}")" \
@@ -57,6 +66,7 @@ expect "nor an unpublished port of the web server" not in_task other "timeout 1 
 expect_text "a published port answers from outside" '^web-1$' curl -sm 10 "${address[c1]}:$port"
 expect_text "and from another job" '^web-1$' in_task other "wget -qO- ${address[c1]}:$port"
 NOMAD_NAMESPACE=staging must steppe job stop -detach shop
+until_text "a completed group ends with its job" '^true$' query 'job/shop/allocations?namespace=staging' 'all(.ClientStatus == "complete")'
 
 open_node s1
 db=$(live_in shop db ID) web=$(address_of web)
@@ -69,6 +79,12 @@ expect "an unchanged job is accepted" run_shop production 2
 expect "a failed migration fails the deployment" not run_shop production 3 false
 expect_text "and the old web server goes on" '^web-2$' fetch shop db web
 expect "the next version deploys" run_shop production 3
+
+must steppe system gc
+must steppe alloc restart -all-tasks "$(live_in shop migrate ID)"
+until_text "the migration can be run again by hand" 'web migrate$' starts
+expect "a rolling restart passes it by" timeout 60 "$bin/steppe" job restart -rolling shop
+until_text "and restarts the others" '^web-3$' fetch shop db web
 before=$(starts)
 
 stop_agent_on c1 KILL
