@@ -50,6 +50,7 @@ class GenericRun {
     }
     ReconcileResult result = reconcile(input, run_.rng);
     hold_ordered_updates(input, result);
+    end_hopeless_waits(input, result);
     together_.arrange(allocs, result);
     if (result.new_deployment) {
       deployment_id_ = told_deployment_ = result.deployment.id();

@@ -3,6 +3,7 @@ steppe_room(agent/server/nodes
   ROOMS agent/scheduler/leaving
         agent/fleets agent/model/updates
         agent/state/edge
+        agent/model/groups
         agent/scheduler
         agent/volumes agent/cluster/connections agent/endpoint agent/model agent/schema agent/server/core agent/server/keyring agent/state
         init/base init/io
