@@ -16,6 +16,7 @@ constexpr FirstCommand kFirstCommands[] = {
     {"Set up a cluster", "cluster join", "add this host to a cluster"},
     {"Set up a cluster", "node status", "list nodes, or show one"},
     {"Set up a cluster", "ui", "open the web UI"},
+    {"Run applications", "compose up", "run the Compose project in this folder"},
     {"Run applications", "job run", "run or update a job"},
     {"Run applications", "job status", "list jobs, or show one"},
     {"Run applications", "job stop", "stop a job"},
@@ -28,8 +29,8 @@ constexpr FirstCommand kFirstCommands[] = {
 
 // A test fails for a command that is missing here.
 constexpr std::pair<std::string_view, std::string_view> kHelpSubjects[] = {
-    {"Jobs", "job, alloc, deployment, eval, scaling, container, content, fmt"},
-    {"Network", "service, connect, intention"},
+    {"Jobs", "job, compose, alloc, deployment, eval, scaling, container, content, fmt"},
+    {"Network", "service, ingress, connect, intention"},
     {"Data", "var, volume, backup, plugin"},
     {"Monitoring", "health, status, log, notify, monitor, ui"},
     {"Cluster", "cluster, node, server, operator, system"},
@@ -47,8 +48,11 @@ constexpr Example kExamples[] = {
     {"cluster init", "-advertise 10.0.0.1", "Choose which of this host's addresses the others use"},
     {"cluster join", "TOKEN", "As root, join with a token from `cluster init` or `cluster token create`"},
     {"cluster token create", "-role server -uses 1 -ttl 1h", "Admit one more server within an hour"},
+    {"compose up", "", "Run the project in this folder, or update what has changed"},
+    {"compose up", "-node-pool sensors -every-node", "Run it on every device of a pool"},
     {"health", "", "Check the whole cluster"},
     {"health", "-job web", "Find out why the job web does not run"},
+    {"ingress enable", "-email ops@example.org", "Serve HTTPS, with certificates from Let's Encrypt"},
     {"job plan", "web.nomad.hcl", "See what an edit would change"},
     {"job run", "web.nomad.hcl", "Run a job, and wait until it is healthy"},
     {"job run", "-detach -var tag=1.2 web.nomad.hcl", "Set one of the file's variables, and do not wait"},

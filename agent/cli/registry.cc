@@ -6,6 +6,7 @@
 #include "agent/cli/alloc/commands.h"
 #include "agent/cli/backup/commands.h"
 #include "agent/cli/cluster/commands.h"
+#include "agent/cli/compose/commands.h"
 #include "agent/cli/container/commands.h"
 #include "agent/cli/content/commands.h"
 #include "agent/cli/data/commands.h"
@@ -13,6 +14,7 @@
 #include "agent/cli/debug/commands.h"
 #include "agent/cli/files/commands.h"
 #include "agent/cli/health/commands.h"
+#include "agent/cli/ingress/commands.h"
 #include "agent/cli/intention/commands.h"
 #include "agent/cli/intention/connect_commands.h"
 #include "agent/cli/job/commands.h"
@@ -42,12 +44,14 @@ std::vector<Command> make_commands() {
   add_backup_commands(all);
   add_content_commands(all);
   add_cluster_commands(all);
+  add_compose_commands(all);
   add_container_commands(all);
   add_data_commands(all);
   add_debug_command(all);
   add_files_commands(all);
   add_health_command(all);
   add_notify_commands(all);
+  add_ingress_commands(all);
   add_intention_commands(all);
   add_connect_commands(all);
   add_job_commands(all);
@@ -156,6 +160,7 @@ io::Task<int> run_command(Context& context, std::string program, std::vector<std
     aim.assign(words.begin() + 1, end);
     words.erase(words.begin() + 1, end);
   }
+  put_compose_verb_first(words);
   const Found found = find_command(words);
   if (found.command == nullptr) {
     context.ui().error(words.empty() ? help_of_all(program) : no_such_command(program, "", words[0]));

@@ -3,6 +3,7 @@
 #include <format>
 
 #include "agent/jobspec/decoder.h"
+#include "agent/jobspec/foreign_file.h"
 #include "agent/jobspec/functions.h"
 #include "agent/jobspec/normalize.h"
 #include "agent/jobspec/variables.h"
@@ -55,7 +56,10 @@ Result<schema::Job> parse(std::string_view file_name, std::string_view text, con
   hcl::Diagnostics diagnostics;
   hcl::Source source{std::string(file_name), std::string(text)};
   hcl::Body file = hcl::parse_body(source, diagnostics);
-  if (diagnostics.has_errors()) return diagnostics.to_error();
+  if (diagnostics.has_errors()) {
+    const std::string advice = advice_on_foreign_file(text);
+    return advice.empty() ? diagnostics.to_error() : Error(Code::kInvalid, std::format("{}: {}", file_name, advice));
+  }
 
   hcl::Budget budget;
   hcl::FunctionTable functions = make_functions(options);

@@ -8,6 +8,7 @@
 #include <thread>
 
 #include "agent/jobspec/parse.h"
+#include "agent/main/compose_endpoint.h"
 #include "agent/model/canonicalize.h"
 #include "agent/schema/agent.pb.h"
 #include "agent/schema/codec.h"
@@ -31,6 +32,7 @@ void AgentEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
   dispatcher.add<Method::kAgentSelf>(loop_, [this](const auto& request, const Call& call, auto& reply) { return self(request, call, reply); });
   dispatcher.add<Method::kAgentHealth>(loop_, [this](const auto& request, const Call& call, auto& reply) { return health(request, call, reply); });
   dispatcher.add<Method::kJobParse>(loop_, [this](const auto& request, const Call& call, auto& reply) { return parse(request, call, reply); });
+  serve_compose(loop_, parsing_, dispatcher);
 }
 
 namespace {

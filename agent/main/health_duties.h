@@ -2,6 +2,7 @@
 
 #include "agent/monitoring/conditions/condition_endpoint.h"
 #include "agent/monitoring/notifications/notifier.h"
+#include "agent/server/ingress/route_keeper.h"
 #include "agent/server/membership/replica.h"
 #include "agent/server/restarts/restarter.h"
 #include "agent/server/rights/denial_reporter.h"
@@ -18,13 +19,15 @@ class HealthDuties {
                   std::bind_front(notifications::send_post, std::ref(core_.loop), std::ref(network),
                                   std::ref(core_.rng), core_.find_service)),
         restarter_(core_, nodes),
-        denials_(core_, nodes) {}
+        denials_(core_, nodes),
+        ingress_(core_, nodes, network) {}
 
   void add_methods(endpoint::Dispatcher& dispatcher) {
     endpoint_.add_methods(dispatcher);
     notifier_.add_methods(dispatcher);
     restarter_.add_methods(dispatcher);
     denials_.add_methods(dispatcher);
+    ingress_.add_methods(dispatcher);
   }
 
   void start() {
@@ -32,6 +35,7 @@ class HealthDuties {
     scope_.spawn(notifier_.run(scope_.token()));
     scope_.spawn(restarter_.run(scope_.token()));
     scope_.spawn(denials_.run(scope_.token()));
+    scope_.spawn(ingress_.run(scope_.token()));
   }
 
   void request_stop() { scope_.request_stop(); }
@@ -45,6 +49,7 @@ class HealthDuties {
   notifications::Notifier notifier_;
   restarts::Restarter restarter_;
   rights::DenialReporter denials_;
+  ingress::RouteKeeper ingress_;
   io::Scope scope_{core_.loop};
 };
 

@@ -3,6 +3,7 @@
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <openssl/x509_vfy.h>
+#include <openssl/x509v3.h>
 
 #include <format>
 #include <vector>
@@ -11,6 +12,8 @@
 #include "agent/tls/certificate.h"
 #include "agent/tls/host_authorities.h"
 #include "agent/tls/https_redirect.h"
+#include "agent/tls/shown_certificate.h"
+#include "init/base/text.h"
 
 namespace steppe::tls {
 namespace {
@@ -91,6 +94,8 @@ class TlsStream final : public io::Stream {
   }
 
   Result<std::string> peer_pin() const { return pin_of(SSL_get0_peer_certificate(ssl_)); }
+
+  X509* peer_certificate() const { return SSL_get0_peer_certificate(ssl_); }
 
   Result<> shutdown_write() override { return below_->shutdown_write(); }
   io::Address peer() const override { return below_->peer(); }
@@ -202,6 +207,21 @@ io::Task<Result<std::unique_ptr<io::Stream>>> start_pinned_tls(std::unique_ptr<i
   STEPPE_CO_TRY(const std::string pin, out->peer_pin());
   STEPPE_CO_TRY_VOID(take(pin));
   co_return std::unique_ptr<io::Stream>(std::move(out));
+}
+
+io::Task<Result<ShownCertificate>> look_at_certificate(std::unique_ptr<io::Stream> stream, std::string host,
+                                                       io::Deadline deadline) {
+  STEPPE_CO_TRY(const auto secured, co_await start_tls(std::move(stream), host, Verify::kNo, deadline));
+  X509* certificate = static_cast<const TlsStream&>(*secured).peer_certificate();
+  if (certificate == nullptr) co_return Error(Code::kDenied, "TLS handshake: the peer has shown no certificate");
+
+  char issuer[128] = "";
+  X509_NAME_get_text_by_NID(X509_get_issuer_name(certificate), NID_commonName, issuer, sizeof issuer);
+  ShownCertificate out{.issuer = issuer};
+  out.is_for_host = X509_check_host(certificate, host.data(), host.size(), 0, nullptr) == 1;
+  STEPPE_CO_TRY(out.from, parse_rfc3339(date_text(X509_get0_notBefore(certificate))));
+  STEPPE_CO_TRY(out.until, parse_rfc3339(date_text(X509_get0_notAfter(certificate))));
+  co_return out;
 }
 
 std::unique_ptr<io::Stream> serve_tls(std::unique_ptr<io::Stream> stream, void* context, std::string_view to_plain_http) {

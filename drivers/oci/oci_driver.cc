@@ -107,6 +107,14 @@ class ContainerTask final : public Task {
   std::atomic<bool> stopped_ = false;
 };
 
+// As a job's constraint names them: "chown,kill", and "all" too if none is missing.
+std::string capability_list(kernel::CapabilitySet allowed) {
+  std::vector<std::string> names;
+  for (const std::string& name : kernel::capability_names(allowed)) names.push_back(lower(name.substr(4)));
+  if ((kernel::capability_from_name("all").value_or(0) & ~allowed) == 0) names.emplace_back("all");
+  return join(names, ",");
+}
+
 void apply_limits(const drivers::ContainerConfig& config, const drivers::ContainerOptions& options,
                   drivers::TaskConfig& task) {
   drivers::Resources& resources = task.resources;
@@ -164,6 +172,7 @@ class OciDriver final : public drivers::Driver {
     if (name_ == "docker") out.attributes[prefix + ".version"] = kDockerVersion;
     if (options_.allow_privileged) out.attributes[prefix + ".privileged.enabled"] = "true";
     if (options_.allow_host_paths) out.attributes[prefix + ".volumes.enabled"] = "true";
+    if (name_ == "docker") out.attributes[prefix + ".allow_caps"] = capability_list(options_.allowed_capabilities);
     return out;
   }
 

@@ -16,15 +16,6 @@
 namespace steppe::cli {
 namespace {
 
-std::string find_in_path(const Environment& environment, std::string_view program) {
-  const auto path = environment.find("PATH");
-  for (const std::string_view folder : split(path == environment.end() ? "" : std::string_view(path->second), ':')) {
-    std::string candidate = std::format("{}/{}", folder, program);
-    if (folder.starts_with('/') && ::access(candidate.c_str(), X_OK) == 0) return candidate;
-  }
-  return "";
-}
-
 io::Task<Result<LocalBlob>> save_with(Context& context, std::string program, std::string image) {
   STEPPE_CO_TRY(kernel::Fd archive, temporary_file(context.environment()));
   STEPPE_CO_TRY(const kernel::Fd errors, kernel::memory_file("errors"));
@@ -68,7 +59,7 @@ Result<registry::Reference> name_in_cluster(const std::string& name) {
   return reference;
 }
 
-io::Task<Result<>> push_files(Context& context, const LocalImage& image, const registry::Reference& name) {
+io::Task<Result<std::string>> push_files(Context& context, const LocalImage& image, const registry::Reference& name) {
   schema::ContentCommitRequest request;
   request.set_repository(name.repository);
   for (const LocalBlob& blob : image.blobs) {
@@ -85,10 +76,21 @@ io::Task<Result<>> push_files(Context& context, const LocalImage& image, const r
     STEPPE_CO_TRY(last, co_await commit_content(context, {}, request));
   }
   context.ui().line(std::format("Pushed {}, which is {}", last.name(), last.blob().digest()));
-  co_return Result<>();
+  co_return last.blob().digest();
 }
 
-io::Task<Result<>> push_source(Context& context, std::string source, std::string name) {
+}  // namespace
+
+std::string find_in_path(const Environment& environment, std::string_view program) {
+  const auto path = environment.find("PATH");
+  for (const std::string_view folder : split(path == environment.end() ? "" : std::string_view(path->second), ':')) {
+    std::string candidate = std::format("{}/{}", folder, program);
+    if (folder.starts_with('/') && ::access(candidate.c_str(), X_OK) == 0) return candidate;
+  }
+  return "";
+}
+
+io::Task<Result<std::string>> push_local_image(Context& context, std::string source, std::string name) {
   if (!name.empty()) STEPPE_CO_TRY_VOID(name_in_cluster(name));
   const bool is_path = io::kind_of_path(source) != io::PathKind::kMissing;
   STEPPE_CO_TRY(const FindImageFile files, co_await open_source(context, source));
@@ -102,15 +104,13 @@ io::Task<Result<>> push_source(Context& context, std::string source, std::string
   co_return co_await push_files(context, image, reference);
 }
 
-}  // namespace
-
 io::Task<int> push_image(Context& context, const Flags& flags) {
   const std::vector<std::string>& words = flags.words();
   if (words.empty() || words.size() > 2)
     co_return misused(context,
                       "This command takes an archive, an OCI layout or a local image, and may take a new name");
 
-  const Result<> pushed = co_await push_source(context, words[0], words.size() == 2 ? words[1] : "");
+  const Result<std::string> pushed = co_await push_local_image(context, words[0], words.size() == 2 ? words[1] : "");
   co_return pushed.ok() ? 0 : fail(context, "pushing " + words[0], pushed.error());
 }
 

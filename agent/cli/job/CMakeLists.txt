@@ -1,4 +1,4 @@
 # The commands job, deployment and scaling.
 steppe_room(agent/cli/job
-  ROOMS agent/lib/shell
+  ROOMS agent/lib/shell agent/cli/ingress
         agent/cli/alloc agent/cli/content agent/cli/core agent/jobspec agent/model agent/schema init/base init/io)

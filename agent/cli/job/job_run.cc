@@ -5,6 +5,7 @@
 #include "agent/cli/content/local_artifacts.h"
 #include "agent/cli/core/api_data.h"
 #include "agent/cli/core/command.h"
+#include "agent/cli/ingress/commands.h"
 #include "agent/cli/job/commands.h"
 #include "agent/cli/job/job_file.h"
 #include "agent/cli/core/show.h"
@@ -135,6 +136,7 @@ io::Task<int> job_run(Context& context, const Flags& flags) {
   if (flags.on("detach")) context.ui().line("Job registration successful\nEvaluation ID: " + reply.eval_id());
   else status = co_await monitor_eval(context, reply.eval_id(), flags.on("verbose"));
   co_await note_homes(context, request.job());
+  if (status == 0 && !flags.on("detach")) co_await tell_addresses(context, request.job(), reply.job_modify_index());
   co_return status;
 }
 

@@ -58,7 +58,8 @@ void IdleTimeout::note_connected(MonoTime now) {
   if (!are_similar(before, suspected_)) return;
 
   const Duration pause = std::min(before, std::exchange(suspected_, {}));
-  const Duration interval = std::chrono::floor<std::chrono::seconds>(last->ended_in_it() ? pause * 85 / 100 : pause / 2);
+  const Duration interval =
+      std::chrono::floor<std::chrono::seconds>(last->ended_in_it() ? pause * 85 / 100 : pause / 2);
   ping_interval_ = std::max(interval, kShortestIdlePing);
 }
 

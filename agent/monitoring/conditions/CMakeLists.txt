@@ -2,7 +2,7 @@
 steppe_room(agent/monitoring/conditions
   ROOMS agent/model/hardware init/sys/health
         agent/model/disks agent/model/standby agent/http agent/lib/shell agent/server/keyring
-        agent/state/edge
+        agent/state/edge agent/ingress
         agent/server/access
         agent/server/content agent/server/rights
         agent/server/nodes

@@ -27,7 +27,9 @@ std::vector<Advice> data_steps(const std::string& name) {
           steps::fail_over(copy, "Sure?"), steps::wait_for_homes(),
           steps::backup_status(),          steps::show_backups(),
           steps::set_up_backups(),         steps::run_backups(),
-          steps::resume_backups(),         steps::list_content("default")};
+          steps::resume_backups(),         steps::list_content("default"),
+          steps::ingress_status(),         steps::ingress_log(),
+          steps::restart_ingress()};
 }
 
 std::vector<Advice> other_steps(const std::string& name) {

@@ -11,6 +11,7 @@
 #include "agent/monitoring/conditions/home_conditions.h"
 #include "agent/monitoring/conditions/placement_diagnosis.h"
 #include "agent/monitoring/conditions/right_conditions.h"
+#include "agent/monitoring/conditions/route_conditions.h"
 #include "agent/monitoring/conditions/standby_conditions.h"
 #include "agent/monitoring/conditions/steps.h"
 #include "agent/monitoring/conditions/task_diagnosis.h"
@@ -484,6 +485,7 @@ Findings examine_job(const state::Snapshot& snapshot, const Subject& subject, Wa
   Findings out{subject, title_in(subject.space, "job " + subject.id)};
   const auto job = snapshot.job(subject.space, subject.id);
   if (job && !job->stop()) examine_denials(snapshot, *job, now, out);
+  if (job && !job->stop()) examine_routes(snapshot, out);
 
   if (!job || job->stop()) {
     if (job) examine_losses(snapshot, *job, out);

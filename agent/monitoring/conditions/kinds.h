@@ -85,6 +85,9 @@ inline constexpr Kind kBackupStale{"backup-stale", kWarning};
 inline constexpr Kind kBackupFailing{"backup-failing", kWarning, std::chrono::minutes(6)};  // after one retry
 inline constexpr Kind kBackupsPaused{"backups-paused", kWarning};
 inline constexpr Kind kContentMissing{"content-missing", kCritical};
+inline constexpr Kind kRouteRefused{"route-refused", kWarning};
+inline constexpr Kind kCertificateMissing{"certificate-missing", kCritical, std::chrono::seconds(15)};
+inline constexpr Kind kNameMisdirected{"name-misdirected", kCritical};
 inline constexpr Kind kDataUnprotected{"data-unprotected", kWarning, std::chrono::minutes(15)};
 
 inline constexpr Kind kKinds[] = {
@@ -100,6 +103,7 @@ inline constexpr Kind kKinds[] = {
     kNotificationFailing, kBackupStale,      kBackupFailing,       kBackupsPaused,    kDataUnprotected,
     kDriveWorn,           kDriveFailing,     kArrayDegraded,       kBondDegraded,     kMemoryErrors,
     kMemoryFailing,       kOverheating,      kUndervoltage,        kConnectionsFull,  kPartitionDamaged,
-    kDiskBypassed,        kImagesNotPinned,  kContentMissing};
+    kDiskBypassed,        kImagesNotPinned,  kContentMissing,      kRouteRefused,     kCertificateMissing,
+    kNameMisdirected};
 
 }  // namespace steppe::conditions

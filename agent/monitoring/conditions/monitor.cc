@@ -124,7 +124,8 @@ void Monitor::mark(const state::Snapshot& snapshot, const state::Change& change)
           if (job.status() != state::JobStatus::kDead) mark_job(snapshot, job.ns(), job.id());
           return true;
         });
-      } else if ((head == tables::kJobRestarts || head == tables::kJobDenials) && tail.contains('/')) {
+      } else if ((head == tables::kJobRestarts || head == tables::kJobDenials || head == tables::kIngressRoutes) &&
+                 tail.contains('/')) {
         mark_job(snapshot, tail.substr(0, tail.find('/')), tail.substr(tail.find('/') + 1));
       }
       break;

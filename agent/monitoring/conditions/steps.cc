@@ -1,4 +1,5 @@
 #include "agent/monitoring/conditions/steps.h"
+#include "agent/ingress/ingress_job.h"
 
 #include <format>
 
@@ -109,6 +110,12 @@ Advice restore_backup(Named job, std::string_view instance) {
 }
 
 Advice list_content(std::string_view space) { return CommandLine("content list").in(space); }
+
+Advice ingress_status() { return CommandLine("ingress status"); }
+
+Advice ingress_log() { return CommandLine("alloc logs -stderr -job").in(ingress::kNamespace).operand(ingress::kJob); }
+
+Advice restart_ingress() { return CommandLine("job restart").in(ingress::kNamespace).operand(ingress::kJob); }
 
 Advice run_backups() { return CommandLine("backup run"); }
 

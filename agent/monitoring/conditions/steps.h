@@ -47,6 +47,8 @@ Advice backup_status();
 Advice show_backups();
 Advice rollout_status();
 Advice channel_status();
+Advice ingress_status();
+Advice ingress_log();
 
 // These have a placeholder for the user to replace.
 Advice some_alloc_status();
@@ -65,6 +67,7 @@ Advice demote_member();
 
 // These change something, and have no button.
 Advice stop_job(Named job);
+Advice restart_ingress();
 Advice grant_job(Named job);
 Advice apply_policy(const schema::ACLPolicy& policy);
 Advice allow_call(std::string_view source, std::string_view destination);

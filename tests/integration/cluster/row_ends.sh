@@ -44,6 +44,13 @@ for job in deleted kept stopped unmounted; do await runs_on $job c1; done
 until_text "a failure is stored" '^TaskFailure 1' tables
 until_text "a team finds its logs" 'the salaries' in_team steppe log search salaries
 
+# A job's routes end with it, and the ingress's variable with the ingress.
+must steppe ingress enable -detach -image busybox:1
+keeper routed '' 'service { tags = ["steppe.https=routed.internal"] }'
+until_text "a route is stored" 'routed.internal' steppe ingress status
+must steppe job stop -detach -purge routed
+must steppe job stop -detach -purge -namespace steppe ingress
+
 # Homes. An agent that starts looks at its directories at once.
 must steppe job stop -detach -purge deleted kept unmounted team
 must steppe job stop -detach stopped
@@ -66,6 +73,9 @@ expect_text "so does a batch job's volume on a node" 'named volume figures on no
 read -ra advised < <(grep -o '`[^`]*`' "$work/out" | tr -d '`')
 expect "the advice removes it" "${advised[@]}"
 expect "then the namespace is deleted" steppe namespace delete team
+
+for node in s1 c1; do steppe container volume remove -namespace steppe -node $node ingress >/dev/null 2>&1; done
+await steppe namespace delete steppe
 
 must steppe namespace apply team
 for kind in jobs allocations evaluations deployments; do

@@ -11,10 +11,9 @@ eval "$(steppe_on s1 context env)"
 talk_to s1
 tries=60 example getting-started 'node status' ''
 
-# The pages show the job on s1. The README's first two commands are those above.
+# The page shows the job on s1.
 close_node c1
 example getting-started 'hello.nomad.hcl' ''
-example README 'hello.nomad.hcl' '' 'sudo steppe cluster' : /usr/share/doc/steppe /src
 must steppe job stop hello
 open_node c1
 

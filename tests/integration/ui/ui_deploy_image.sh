@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The web UI's form runs an image with a port, a volume and a secret, and the menu hides what is not in use.
+# The web UI's form runs an image with a port, a volume and a secret, its editor a Compose file, and the menu hides what is not in use.
 images='busybox nginx'
 . "$(dirname "$0")/../lib/container.sh"
 configure
@@ -19,4 +19,16 @@ in_site() { task=app inside site "$@"; }
   expect "and so does the volume's path" in_site sh -c 'echo kept >"$0/note"' "$path"
 }
 expect_text "the file is in the volume" '^kept$' cat "$(steppe volume status -t '{{.HostPath}}' site)/note"
+
+cat >"$work/compose.yaml" <<'YAML'
+services:
+  web:
+    image: nginx:latest
+    cpus: 1
+    ports: ["8081:80"]
+    environment: [PASSWORD]
+YAML
+expect "the editor runs a Compose file" node /src/agent/ui/tests/compose_file.js "$work/compose.yaml"
+until_text "its service answers" '^HTTP/1.1 200' get -I "http://$node_ip:8081"
+expect_text "with the secret from the page" '^sesame' steppe alloc exec -i=false -t=false -job pasted sh -c 'env | sed -n s/^PASSWORD=//p'
 end_test

@@ -17,6 +17,7 @@ export interface TaskGroup {
   Tasks: {
     Name: string;
     Driver: string;
+    Meta?: Table<string>;
     Config: { image?: unknown } | null;
     Actions: List<{ Name: string; Command: string; Args: List<string> }>;
     Services: List<Service>;

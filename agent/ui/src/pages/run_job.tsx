@@ -4,6 +4,7 @@ import { useNamespaceNames } from "../api/lists";
 import { useRights } from "../api/session";
 import { get } from "../api/socket";
 import type { Diff, Job, JobName, PlacementFailure, Submission, Table } from "../api/types";
+import { convert, type Converted, isCompose, markVariables, storeVariables } from "../model/compose_file";
 import { jobPath, sourceOf, variablesOf } from "../model/job_actions";
 import { Action } from "../parts/action";
 import { Card, Choice, Notice, Page } from "../parts/basics";
@@ -58,11 +59,13 @@ interface Draft {
   source: string;
   variables: string;
   note?: string;
+  project?: string;
 }
 
 interface Plan {
   job: Job;
   submission: Submission;
+  converted?: Converted;
   Diff: Diff;
   FailedTGAllocs: Table<PlacementFailure>;
   JobModifyIndex: number;
@@ -84,7 +87,11 @@ async function draftOf(name: JobName, form: string): Promise<Draft> {
   return { source: JSON.stringify({ Job: Versions[0] }, null, 2), variables: "" };
 }
 
-async function makePlan({ source, variables }: Draft, namespace: string): Promise<Plan> {
+async function makePlan(draft: Draft, namespace: string): Promise<Plan> {
+  const converted = isCompose(draft.source)
+    ? await convert(draft.source, draft.variables, draft.project ?? "", namespace)
+    : undefined;
+  const { source, variables } = converted ? { source: converted.JobHCL, variables: "" } : draft;
   const isJson = source.trimStart().startsWith("{");
   const parsed = isJson
     ? (JSON.parse(source) as Job & { Job?: Job })
@@ -96,15 +103,17 @@ async function makePlan({ source, variables }: Draft, namespace: string): Promis
   job.Namespace ||= namespace;
   job.ID ||= job.Name;
   if (!job.ID) throw new Error("The job has neither an ID nor a Name.");
+  if (converted) await markVariables(job, converted);
   const submission = { Source: source, Format: isJson ? "json" : "hcl2", Variables: variables };
-  return { ...(await put<Plan>(jobPath(job, "/plan"), { Job: job, Diff: true })), job, submission };
+  return { ...(await put<Plan>(jobPath(job, "/plan"), { Job: job, Diff: true })), job, submission, converted };
 }
 
 function Review({ plan, back }: { plan: Plan; back: () => void }) {
-  const { job, submission, JobModifyIndex } = plan;
+  const { job, submission, converted, JobModifyIndex } = plan;
   const allowed = useRights(job.Namespace).has("submit-job", "register-job");
   // The index makes the run fail if somebody changed the job after the plan.
   const run = async () => {
+    if (converted) await storeVariables(job, converted);
     await put(jobPath(job), { Job: job, Submission: submission, EnforceIndex: true, JobModifyIndex });
     go(jobLink(job.ID, job.Namespace));
   };
@@ -126,6 +135,11 @@ function Review({ plan, back }: { plan: Plan; back: () => void }) {
       {plan.Warnings && (
         <Notice tone="warn">
           <span class="lines">{plan.Warnings}</span>
+        </Notice>
+      )}
+      {converted && converted.Notes.length > 0 && (
+        <Notice tone="warn">
+          <span class="lines">{converted.Notes.join("\n")}</span>
         </Notice>
       )}
       {plan.Diff.TaskGroups?.filter((group) => group.Updates).map((group) => (
@@ -156,7 +170,9 @@ export default function RunJob({ path: [named = "", tab] }: PageProps) {
     if (editing) draftOf({ ID, Namespace }, form).then(setDraft, fail);
   }, [editing, ID, Namespace, form]);
   const edit = (change: Partial<Draft>) => setDraft((before) => ({ ...before, ...change }));
-  const showPlan = () => makePlan(draft, namespace).then((plan) => setResult({ plan }), fail);
+  const ofCompose = isCompose(draft.source);
+  const showPlan = () =>
+    makePlan({ project: editing ? ID : "", ...draft }, namespace).then((plan) => setResult({ plan }), fail);
   const above: [string, string][] = editing
     ? [
         ["Jobs", "jobs"],
@@ -192,14 +208,24 @@ export default function RunJob({ path: [named = "", tab] }: PageProps) {
             {result.error}
           </div>
         )}
-        <Card title="Job file" actions={actions}>
+        <Card title={ofCompose ? "Compose file" : "Job file"} actions={actions}>
           <Editor label="Job file" value={draft.source} onChange={(source) => edit({ source })} />
+          {ofCompose && !editing && (
+            <label class="field">
+              <span>Project name</span>
+              <input
+                placeholder="app"
+                value={draft.project ?? ""}
+                onInput={(e) => edit({ project: e.currentTarget.value })}
+              />
+            </label>
+          )}
           <label class="field">
-            <span>Variables</span>
+            <span>{ofCompose ? "Variables, as in .env" : "Variables"}</span>
             <textarea
               rows={3}
               spellcheck={false}
-              placeholder={'name = "value"'}
+              placeholder={ofCompose ? "NAME=value" : 'name = "value"'}
               value={draft.variables}
               onInput={(e) => edit({ variables: e.currentTarget.value })}
             />

@@ -1,0 +1,34 @@
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "agent/cli/core/command.h"
+#include "agent/compose/translate.h"
+#include "agent/schema/job.pb.h"
+
+namespace steppe::cli {
+
+// This computer's files. Blocks.
+class ProjectFiles final : public compose::Files {
+ public:
+  Result<std::string> read(const std::string& path) override;
+  Kind kind(const std::string& path) override;
+};
+
+// Reads the project that the flags name. Blocks.
+Result<compose::Project> read_project(const Context& context, const Flags& flags);
+Result<compose::TranslateOptions> translate_options(const Flags& flags);
+// With -p, no file is read.
+Result<std::string> project_name(const Context& context, const Flags& flags);
+
+// Prints what is wrong with a project, each fault on a line that begins with its place, and returns 1.
+int refuse_project(Context& context, const Error& error);
+// To standard error.
+void tell_notes(Context& context, const compose::Translation& translation);
+
+std::string project_path(const std::string& name);
+// kExists if a job of that name was not made from a Compose file.
+io::Task<Result<std::optional<schema::Job>>> find_project_job(Context& context, std::string name);
+
+}  // namespace steppe::cli

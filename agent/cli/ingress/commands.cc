@@ -1,0 +1,294 @@
+#include "agent/cli/ingress/commands.h"
+
+#include <algorithm>
+#include <format>
+
+#include "agent/cli/core/shared_flags.h"
+#include "agent/ingress/ingress_job.h"
+#include "agent/ingress/route_table.h"
+#include "agent/jobspec/parse.h"
+#include "agent/schema/job.pb.h"
+#include "agent/schema/rpc.pb.h"
+#include "agent/schema/tenancy.pb.h"
+#include "init/base/text.h"
+#include "init/io/path_file.h"
+#include "init/io/wait.h"
+
+namespace steppe::cli {
+namespace {
+
+using ingress::JobSettings;
+
+constexpr Duration kAddressWait = std::chrono::seconds(20), kAddressPoll = std::chrono::milliseconds(300);
+constexpr std::string_view kSettingFlags[] = {"acme-directory", "acme-ca", "email", "image", "node"};
+
+http::Query in_ingress_space() { return in_space(std::string(ingress::kNamespace)); }
+std::string ingress_job_path() { return std::format("/v1/job/{}", ingress::kJob); }
+
+std::string url_of(const schema::IngressStatusReply& status, const schema::IngressRoute& route) {
+  if (route.host().empty()) return "";
+  const bool is_usual = status.https_port() == 443 || status.https_port() == 0;
+  return std::format("https://{}{}{}", route.host(), is_usual ? "" : std::format(":{}", status.https_port()),
+                     route.path());
+}
+
+// Empty if the route works.
+std::string problem_of(const schema::IngressRoute& route) {
+  const schema::IngressProbe& probe = route.probe();
+  if (route.state() != ingress::route_state::kServed) return route.refusal();
+
+  std::vector<std::string> out;
+  if (!probe.other_node().empty()) out.push_back("its DNS record points to node " + probe.other_node());
+  if (!probe.problem().empty()) out.push_back("no new certificate: " + probe.problem());
+  else if (probe.certificate().empty()) out.emplace_back("its certificate has not been seen yet");
+  else if (probe.certificate() != ingress::certificate_state::kValid) out.emplace_back("no new certificate yet");
+  return join(out, "; ");
+}
+
+bool is_settled(const schema::IngressStatusReply& status, uint64_t job_modify_index) {
+  if (status.jobs().empty() || status.jobs(0).job_modify_index() < job_modify_index) return false;
+
+  const auto is_known = [](const schema::IngressRoute& route) {
+    return route.state() != ingress::route_state::kServed || !route.probe().problem().empty() ||
+           route.probe().certificate() == ingress::certificate_state::kValid;
+  };
+  return status.node_name().empty() || std::ranges::all_of(status.jobs(0).routes(), is_known);
+}
+
+bool has_own_tag(const schema::Job& job) {
+  const auto has = [](const schema::Service& service) {
+    return std::ranges::any_of(service.tags(),
+                               [](const std::string& tag) { return tag.starts_with(ingress::kHttpsTag); });
+  };
+  return std::ranges::any_of(job.task_groups(), [&](const schema::TaskGroup& group) {
+    return std::ranges::any_of(group.services(), has) ||
+           std::ranges::any_of(group.tasks(),
+                               [&](const schema::Task& task) { return std::ranges::any_of(task.services(), has); });
+  });
+}
+
+// Returns false for 404.
+io::Task<Result<bool>> read_if_there(Context& context, std::string path, http::Query query,
+                                     google::protobuf::Message* into) {
+  STEPPE_CO_TRY(const http::Response answer, co_await context.exchange("GET", std::move(path), std::move(query)));
+  if (answer.status == 404) co_return false;
+  if (answer.status != 200) co_return refusal(answer);
+  STEPPE_CO_TRY_VOID(read_answer(answer.body, into));
+  co_return true;
+}
+
+JobSettings settings_in(const schema::Job& job) {
+  JobSettings out;
+  for (const JobSettings::Key& key : ingress::kSettingKeys) {
+    const auto found = job.meta().find(std::string(key.name));
+    if (found != job.meta().end()) out.*key.member = found->second;
+  }
+  return out;
+}
+
+Result<> apply_flags(const Flags& flags, JobSettings& settings) {
+  const JobSettings defaults;
+  for (const JobSettings::Key& key : ingress::kSettingKeys) {
+    std::string flag(key.name);
+    std::ranges::replace(flag, '_', '-');
+    if (!flags.given(flag)) continue;
+
+    std::string value = flags.text(flag);
+    if (key.member == &JobSettings::acme_ca && !value.empty()) {
+      STEPPE_TRY(value, io::read_path(value, Bytes::kib(32)));
+      value.erase(0, std::min(value.find("-----BEGIN"), value.size() - std::min<size_t>(value.size(), 1)));
+    }
+    settings.*key.member = value.empty() ? defaults.*key.member : value;
+  }
+  return {};
+}
+
+// Returns the file to run. Without a new setting that is the file which runs already, since its owner may have changed it.
+io::Task<Result<std::string>> ingress_file(Context& context, const Flags& flags) {
+  schema::Job running;
+  STEPPE_CO_TRY(const bool exists, co_await read_if_there(context, ingress_job_path(), in_ingress_space(), &running));
+  JobSettings settings = settings_in(running);
+
+  if (exists && !flags.on("replace")) {
+    schema::JobSubmission file;
+    // Stopping a job makes a version without a file.
+    for (uint64_t back = 0; back <= std::min<uint64_t>(running.version(), 5) && file.source().empty(); ++back) {
+      http::Query query = in_ingress_space();
+      query.add("version", std::to_string(running.version() - back));
+      STEPPE_CO_TRY_VOID(co_await read_if_there(context, ingress_job_path() + "/submission", std::move(query), &file));
+    }
+
+    const bool has_settings =
+        std::ranges::any_of(kSettingFlags, [&](std::string_view name) { return flags.given(name); });
+    if (!has_settings && file.format() == "hcl2" && file.variable_flags().empty() && file.variables().empty())
+      co_return file.source();
+    if (file.source() != ingress::job_text(settings).value_or("")) {
+      co_return Error(Code::kExists,
+                      "the job differs from the one that ships with this release. Change its file and "
+                      "run that, or give -replace to drop the differences");
+    }
+  }
+
+  // With one node, a job that asks for a copy would be a lasting warning.
+  schema::NodeListReply nodes;
+  STEPPE_CO_TRY_VOID(co_await context.get_into("/v1/nodes", {}, &nodes, "Nodes"));
+  if (nodes.nodes_size() > 1) settings.standby = "1m";
+
+  STEPPE_CO_TRY_VOID(apply_flags(flags, settings));
+  if (flags.given("node") && !settings.node.empty() &&
+      !std::ranges::contains(nodes.nodes(), settings.node, &schema::NodeListStub::name))
+    co_return Error(Code::kNotFound, std::format("no node has the name \"{}\"", settings.node));
+  co_return ingress::job_text(settings);
+}
+
+io::Task<Result<>> provide_namespace(Context& context) {
+  const std::string path = std::format("/v1/namespace/{}", ingress::kNamespace);
+  schema::NamespaceView space;
+  STEPPE_CO_TRY(const bool exists, co_await read_if_there(context, path, {}, &space));
+  if (exists) co_return Result<>();
+
+  const std::string body =
+      std::format(R"({{"Name":"{}","Description":"Jobs that ship with Steppe"}})", ingress::kNamespace);
+  STEPPE_CO_TRY_VOID(co_await context.request("PUT", path, {}, body));
+  co_return Result<>();
+}
+
+std::string place_text(const schema::IngressStatusReply& status) {
+  if (!status.enabled()) return "The ingress is not enabled";
+  if (status.node_name().empty())
+    return "The ingress is enabled, but does not run: see `steppe health -namespace steppe`";
+  return std::format("The ingress runs on node {}. Point your names to {}", printable(status.node_name()),
+                     printable(status.address()));
+}
+
+io::Task<int> enable_ingress(Context& context, const Flags& flags) {
+  if (!flags.words().empty()) co_return misused(context, kNoArguments);
+  const Result<std::string> text = co_await ingress_file(context, flags);
+  if (!text.ok()) co_return fail(context, "preparing the ingress's job", text.error());
+  if (flags.on("print")) {
+    context.ui().raw(*text);
+    co_return 0;
+  }
+
+  // Servers of an earlier release would never write the job's variable.
+  schema::IngressStatusReply status;
+  Result<> done = co_await context.get_into("/v1/ingress", in_ingress_space(), &status);
+  if (!done.ok()) co_return fail(context, "asking the servers about the ingress", done.error());
+  done = co_await provide_namespace(context);
+  if (!done.ok()) co_return fail(context, "creating the ingress's namespace", done.error());
+
+  Result<schema::Job> job = jobspec::parse("ingress.nomad.hcl", *text, {});
+  if (!job.ok()) co_return fail(context, "reading the ingress's job", job.error());
+  schema::JobRegisterRequest request;
+  *request.mutable_job() = *std::move(job);
+  request.mutable_submission()->set_source(*text);
+  request.mutable_submission()->set_format("hcl2");
+
+  schema::JobRegisterReply reply;
+  done = co_await context.put_into("/v1/jobs", in_ingress_space(), request, &reply);
+  if (!done.ok()) co_return fail(context, "submitting the ingress's job", done.error());
+  if (!reply.warnings().empty()) context.ui().warn(reply.warnings());
+  if (flags.on("detach")) {
+    context.ui().line("Evaluation ID: " + reply.eval_id());
+    co_return 0;
+  }
+
+  const int code = co_await monitor_eval(context, reply.eval_id(), flags.on("verbose"));
+  done = co_await context.get_into("/v1/ingress", in_ingress_space(), &status);
+  if (code == 0 && done.ok()) context.ui().line("\n" + place_text(status));
+  co_return code;
+}
+
+io::Task<int> disable_ingress(Context& context, const Flags& flags) {
+  if (!flags.words().empty()) co_return misused(context, kNoArguments);
+  schema::Job job;
+  const Result<bool> exists = co_await read_if_there(context, ingress_job_path(), in_ingress_space(), &job);
+  if (!exists.ok()) co_return fail(context, "reading the ingress's job", exists.error());
+  if (!*exists || job.stop()) {
+    context.ui().line("The ingress is not enabled");
+    co_return 0;
+  }
+
+  const Result<http::Response> stopped = co_await context.request("DELETE", ingress_job_path(), in_ingress_space());
+  if (!stopped.ok()) co_return fail(context, "stopping the ingress's job", stopped.error());
+  context.ui().line("The ingress is stopped. Its certificates stay on its node");
+  co_return 0;
+}
+
+io::Task<int> show_ingress(Context& context, const Flags& flags) {
+  if (!flags.words().empty()) co_return misused(context, kNoArguments);
+  schema::IngressStatusReply status;
+  const Result<> got = co_await context.get_into("/v1/ingress", in_space(flags.text("namespace", "*")), &status);
+  if (!got.ok()) co_return fail(context, "reading the ingress's routes", got.error());
+  if (flags.on("json")) co_return print_json(context, status);
+
+  std::vector<Row> rows{{"Address", "Namespace", "Job", "Service", "State", "Certificate Ends", "Problem"}};
+  for (const schema::IngressRoutes& job : status.jobs()) {
+    for (const schema::IngressRoute& route : job.routes()) {
+      const int64_t ends = route.probe().expires();
+      rows.push_back({url_of(status, route), job.namespace_(), job.job_id(), route.service(), route.state(),
+                      ends == 0 ? "" : date(ends), problem_of(route)});
+    }
+  }
+
+  context.ui().line(place_text(status));
+  if (rows.size() > 1) context.ui().line("\n" + table(rows));
+  else if (status.enabled()) context.ui().line("No service asks for a name: give one the tag steppe.https=NAME");
+  co_return 0;
+}
+
+}  // namespace
+
+io::Task<void> tell_addresses(Context& context, const schema::Job& job, uint64_t job_modify_index) {
+  const ingress::Declared declared = ingress::Declared::of(job);
+  const auto has_routes = [](const ingress::Declared::Service& service) { return !service.routes.empty(); };
+  if (!declared.has_variables && std::ranges::none_of(declared.services, has_routes)) co_return;
+
+  http::Query query = in_space(job.namespace_());
+  query.add("job_id", job.id());
+  schema::IngressStatusReply status;
+  const MonoTime began = context.loop().now();
+  while (true) {
+    status.Clear();
+    if (!(co_await context.get_into("/v1/ingress", query, &status)).ok()) co_return;
+
+    // Tags with variables may turn out to ask for nothing.
+    const Duration patience = status.jobs().empty() ? kAddressWait / 5 : kAddressWait;
+    if (!status.enabled() || is_settled(status, job_modify_index) || context.loop().now() - began > patience) break;
+    (void)co_await io::sleep_for(context.loop(), kAddressPoll, {});
+  }
+
+  if (!status.enabled() && has_own_tag(job))
+    context.ui().warn(std::format("The job asks for HTTPS, which needs `{} ingress enable`", context.program()));
+  if (!status.enabled() || status.jobs().empty()) co_return;
+
+  context.ui().line("\n" + place_text(status));
+  for (const schema::IngressRoute& route : status.jobs(0).routes()) {
+    const std::string url = route.host().empty() ? "A route of " + route.service() : url_of(status, route);
+    const std::string problem = problem_of(route);
+    if (route.state() != ingress::route_state::kServed)
+      context.ui().line(
+          printable(std::format("{} is not served: {}", url, problem.empty() ? "it is stopped" : problem)));
+    else context.ui().line(printable(problem.empty() ? url : std::format("{} ({})", url, problem)));
+  }
+}
+
+void add_ingress_commands(std::vector<Command>& all) {
+  const std::vector<Spec> enable{
+      {"email", kText, "the address that the certificate authority may write to"},
+      {"acme-directory", kText, "URL of the authority's ACME directory (default: Let's Encrypt's)"},
+      {"acme-ca", kText, "PEM file by which that URL's server is trusted"},
+      {"node", kText, "name of the node to prefer for the first start"},
+      {"image", kText, "another image of Caddy, such as a pushed one"},
+      {"print", kSwitch, "print the job file, and run nothing"},
+      {"replace", kSwitch, "drop changes that were made to the job file"},
+      kDetach,
+      kVerbose};
+  add_rows(all,
+           {{"ingress", "", "HTTPS for services, by a job that runs Caddy"},
+            {"ingress disable", "", "stop serving HTTPS; the certificates stay", {}, disable_ingress},
+            {"ingress enable", "", "run the job that serves HTTPS, or change its settings", enable, enable_ingress},
+            {"ingress status", "", "show where it runs, and each name", {kJson}, show_ingress}});
+}
+
+}  // namespace steppe::cli

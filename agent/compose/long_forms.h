@@ -1,0 +1,29 @@
+#pragma once
+
+#include <string>
+
+#include "agent/compose/yaml_tree.h"
+
+// Most keys of a service have a short and a long form. Files are merged and translated in the long one. Pure.
+namespace steppe::compose {
+
+// Where the paths of a file count from. Both are absolute.
+struct PathBase {
+  std::string directory, home;
+
+  std::string resolve(std::string_view path) const;
+};
+
+// A bind has this entry if its source was written as a path on the user's computer.
+inline constexpr std::string_view kLocalMark = "x-steppe-local";
+
+// Brings a service into its long form, with absolute paths.
+Result<> lengthen_service(Node& service, const PathBase& base);
+
+// Applies a later file to an earlier one, or a service to the one that it extends.
+void merge_project(Node& base, Node later);
+void merge_service(Node& base, Node later);
+// Removes what has the tag !reset and had nothing to reset.
+void drop_resets(Node& node);
+
+}  // namespace steppe::compose

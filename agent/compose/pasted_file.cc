@@ -1,0 +1,68 @@
+#include "agent/compose/pasted_file.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <format>
+
+#include "agent/compose/long_forms.h"
+#include "init/base/text.h"
+
+namespace steppe::compose {
+namespace {
+
+constexpr std::string_view kUseTheCommand = "run `steppe compose up` in the project's folder";
+
+class PastedFiles final : public Files {
+ public:
+  PastedFiles(const PastedFile& pasted, const std::string& folder)
+      : texts_{{folder + "/compose.yaml", pasted.compose}, {folder + "/.env", pasted.env}} {}
+
+  Result<std::string> read(const std::string& path) override {
+    if (const auto found = texts_.find(path); found != texts_.end()) return found->second;
+    return {Code::kNotFound,
+            std::format("{} is not here: {}", std::filesystem::path(path).filename().string(), kUseTheCommand)};
+  }
+  Kind kind(const std::string& path) override { return texts_.contains(path) ? Kind::kFile : Kind::kMissing; }
+
+ private:
+  const std::map<std::string, std::string> texts_;
+};
+
+// Without the folder, only a writable path with no extension can be taken for data.
+void add_unknown_binds(const Node& service, std::vector<std::string>& refusals) {
+  const Node* mounts = service.find("volumes");
+  for (size_t i = 0; mounts != nullptr && i < mounts->items.size(); ++i) {
+    const Node& mount = mounts->items[i];
+    const std::filesystem::path source = mount.text_at("source");
+    const bool may_have_files =
+        mount.text_at("read_only") == "true" || source.has_extension() || source.filename() == ".env";
+    if (mount.find(kLocalMark) != nullptr && may_have_files)
+      refusals.push_back(mount.say(std::format("{} must be uploaded: {}", source.filename().string(), kUseTheCommand)));
+  }
+}
+
+}  // namespace
+
+Result<Translation> translate_pasted(const PastedFile& pasted) {
+  std::string name = pasted.name.empty() ? "app" : pasted.name;
+  std::erase_if(name, [](char c) { return c == '/' || c == '.'; });
+  const LoadOptions options{.working_directory = "/pasted/" + name, .files = {"compose.yaml"}};
+  PastedFiles files(pasted, options.working_directory);
+  STEPPE_TRY(const Project project, load_project(options, files));
+
+  std::vector<std::string> refusals;
+  for (const Node& service : project.root.find("services")->items) {
+    if (const Node* build = service.find("build"))
+      refusals.push_back(build->say(std::format("a browser cannot build: {}", kUseTheCommand)));
+    add_unknown_binds(service, refusals);
+  }
+  if (!refusals.empty()) return {Code::kInvalid, join(refusals, "\n")};
+
+  STEPPE_TRY(Translation out, translate(project, {}, files));
+  if (!out.uploads.empty())
+    return {Code::kInvalid, std::format("{} must be uploaded: {}", out.uploads[0], kUseTheCommand)};
+  for (const Need& need : out.needs) out.notes.push_back(need.text);
+  return out;
+}
+
+}  // namespace steppe::compose

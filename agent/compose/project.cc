@@ -1,0 +1,373 @@
+#include "agent/compose/project.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <format>
+
+#include "agent/compose/long_forms.h"
+#include "init/base/text.h"
+
+namespace steppe::compose {
+namespace {
+
+constexpr int kMaxFilesRead = 200;
+constexpr size_t kMaxChain = 16, kMaxServices = 200, kMaxEntries = 5000, kMaxInterpolatedBytes = 16 << 20;
+constexpr std::string_view kNameVariable = "COMPOSE_PROJECT_NAME";
+
+std::string folder_of(const std::string& path) { return std::filesystem::path(path).parent_path().string(); }
+
+std::string normal_project_name(std::string_view text) {
+  std::string out = lower(text);
+  std::erase_if(out, [](char c) { return !std::string_view("abcdefghijklmnopqrstuvwxyz0123456789_-").contains(c); });
+  return out.substr(std::min(out.find_first_not_of("_-"), out.size()));
+}
+
+std::vector<std::string> texts_in(const Node* node) {
+  std::vector<std::string> out;
+  if (node != nullptr && node->is_scalar()) out.push_back(node->text);
+  for (size_t i = 0; node != nullptr && i < node->items.size(); ++i) out.push_back(node->items[i].text);
+  return out;
+}
+
+class Loader {
+ public:
+  Loader(const LoadOptions& options, Files& files)
+      : options_(options),
+        files_(files),
+        here_{options.working_directory, lookup_in(options.environment)("HOME").value_or("/")} {}
+
+  Result<Project> load() {
+    STEPPE_TRY(const std::vector<std::string> paths, find_files());
+    out_.directory =
+        options_.project_directory.empty() ? folder_of(paths[0]) : here_.resolve(options_.project_directory);
+    std::vector<std::string> env_files;
+    for (const std::string& path : options_.env_files) env_files.push_back(here_.resolve(path));
+    STEPPE_TRY(out_.variables, variables_of(out_.directory, env_files, options_.environment));
+    STEPPE_TRY_VOID(choose_name(paths));
+
+    STEPPE_TRY(out_.root, load_files(paths, {out_.directory, here_.home}, out_.variables));
+    drop_resets(out_.root);
+    Node* services = out_.root.find("services");
+    if (services == nullptr || services->items.empty()) {
+      return {Code::kInvalid,
+              shown(paths[0]) + ": it has no services: a Compose file lists them below the key \"services\""};
+    }
+
+    apply_profiles(*services);
+    if (services->items.empty()) return services->error("each service has a profile: choose one with -profile");
+    for (Node& service : services->items) {
+      STEPPE_TRY_VOID(resolve_environment(service));
+      STEPPE_TRY_VOID(add_pairs_from_files(service, "label_file", "labels"));
+    }
+    return std::move(out_);
+  }
+
+ private:
+  std::string shown(const std::string& path) const {
+    return path.starts_with(here_.directory + "/") ? path.substr(here_.directory.size() + 1) : path;
+  }
+
+  void note(const std::string& text) {
+    if (!std::ranges::contains(out_.notes, text) && out_.notes.size() < kMaxEntries) out_.notes.push_back(text);
+  }
+
+  Result<std::string> read(const std::string& path) {
+    if (++files_read_ > kMaxFilesRead * 10) return {Code::kInvalid, "the project reads too many files"};
+    return files_.read(path);
+  }
+
+  std::string first_file(const std::string& folder, std::initializer_list<const char*> names) {
+    for (const char* name : names) {
+      if (std::string path = PathBase{folder}.resolve(name); files_.is_file(path)) return path;
+    }
+    return "";
+  }
+
+  Result<std::vector<std::string>> find_files() {
+    std::vector<std::string> out;
+    for (const std::string& path : options_.files) out.push_back(here_.resolve(path));
+    if (!out.empty()) return out;
+
+    std::vector<std::string> env_files;
+    for (const std::string& path : options_.env_files) env_files.push_back(here_.resolve(path));
+    STEPPE_TRY(const Variables variables, variables_of(here_.directory, env_files, options_.environment));
+    const std::string listed = lookup_in(variables)("COMPOSE_FILE").value_or("");
+    for (const std::string_view path : split(listed, ':')) {
+      if (!path.empty()) out.push_back(here_.resolve(path));
+    }
+    if (!out.empty()) return out;
+
+    for (std::string folder = here_.resolve(options_.project_directory);; folder = folder_of(folder)) {
+      const std::string main =
+          first_file(folder, {"compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"});
+      if (!main.empty()) {
+        out = {main, first_file(folder, {"compose.override.yml", "compose.override.yaml", "docker-compose.override.yml",
+                                         "docker-compose.override.yaml"})};
+        std::erase(out, "");
+        return out;
+      }
+      if (folder == folder_of(folder))
+        return {Code::kNotFound, "there is no compose.yaml or docker-compose.yml here or above: name the file with -f"};
+    }
+  }
+
+  // The variables of `outer` win over those of the files.
+  Result<Variables> variables_of(const std::string& folder, std::vector<std::string> env_files,
+                                 const Variables& outer) {
+    if (const std::string usual = first_file(folder, {".env"}); env_files.empty() && !usual.empty())
+      env_files.push_back(usual);
+
+    Variables out = outer;
+    for (const std::string& path : env_files) {
+      STEPPE_TRY(const std::string text, read(path));
+      STEPPE_TRY(const EnvFile file, parse_env_file(shown(path), text, lookup_in(out), EnvFormat::kInterpolated));
+      for (const std::string& one : file.notes) note(one);
+      for (const EnvEntry& entry : file.entries) {
+        if (!outer.contains(entry.name)) out[entry.name] = entry.value;
+      }
+    }
+    return out;
+  }
+
+  Result<> choose_name(const std::vector<std::string>& paths) {
+    out_.name = options_.name.empty() ? lookup_in(out_.variables)(kNameVariable).value_or("") : options_.name;
+    if (out_.name != normal_project_name(out_.name))
+      return {Code::kInvalid,
+              "a project's name has lower-case letters, digits, - and _, and begins with a letter or digit"};
+
+    std::string written;
+    for (const std::string& path : out_.name.empty() ? paths : std::vector<std::string>()) {
+      STEPPE_TRY(const std::string text, read(path));
+      STEPPE_TRY(const std::vector<Node> documents, parse_yaml(shown(path), text));
+      for (const Node& document : documents) {
+        if (!document.text_at("name").empty()) written = document.text_at("name");
+      }
+    }
+    if (out_.name.empty())
+      out_.name = normal_project_name(interpolate(written, lookup_in(out_.variables)).value_or(Interpolated()).text);
+    if (out_.name.empty()) out_.name = normal_project_name(std::filesystem::path(out_.directory).filename().string());
+    if (out_.name.empty()) return {Code::kInvalid, "the project needs a name: write `name: NAME` in the file"};
+
+    out_.variables[std::string(kNameVariable)] = out_.name;
+    return {};
+  }
+
+  Result<> interpolate_tree(Node& node, const Variables& variables) {
+    if (node.items.size() > kMaxEntries) return node.error(std::format("it has more than {} entries", kMaxEntries));
+    for (Node& item : node.items) STEPPE_TRY_VOID(interpolate_tree(item, variables));
+    if (!node.text.contains('$')) return {};
+
+    Result<Interpolated> done = interpolate(node.text, lookup_in(variables));
+    if (!done.ok()) return node.error(done.error().message());
+    interpolated_bytes_ += done->text.size();
+    if (interpolated_bytes_ > kMaxInterpolatedBytes) return node.error("the project's values have more than 16 MiB");
+    for (const std::string& name : done->unset) {
+      if (unset_.insert(name).second) note(node.say(std::format("the variable {} is not set, so it is empty", name)));
+    }
+
+    done->used.erase(std::string(kNameVariable));
+    node.is_private = !done->used.empty();
+    node.written = std::exchange(node.text, std::move(done->text));
+    return {};
+  }
+
+  // Returns a file's documents, interpolated and in the long forms.
+  Result<std::vector<Node>> read_documents(const std::string& path, const PathBase& base, const Variables& variables) {
+    if (++compose_files_read_ > kMaxFilesRead)
+      return {Code::kInvalid, "the project includes or extends too many files"};
+    STEPPE_TRY(const std::string text, read(path));
+    STEPPE_TRY(std::vector<Node> documents, parse_yaml(shown(path), text));
+
+    for (Node& document : documents) {
+      if (!document.is_map()) return document.error("a Compose file is a mapping with the key \"services\"");
+      std::erase_if(document.items,
+                    [](const Node& item) { return item.key.starts_with("x-") && item.key != "x-steppe"; });
+      STEPPE_TRY_VOID(interpolate_tree(document, variables));
+
+      for (Node& section : document.items) {
+        if (!std::ranges::contains(kSections, section.key)) continue;
+        if (!section.is_map() && !section.is_null())
+          return section.error("this must be a mapping by names, not a list");
+        if (section.items.size() > kMaxServices)
+          return section.error(std::format("it has more than {} entries", kMaxServices));
+
+        for (Node& entry : section.items) {
+          if (section.key == "services") STEPPE_TRY_VOID(lengthen_service(entry, base));
+          else if (Node* file = entry.find("file")) file->text = base.resolve(file->text);
+        }
+      }
+    }
+    return documents;
+  }
+
+  // Returns the service with all that it extends. `services` are those of its file, whose paths count from `base`.
+  Result<Node> extended(const Node& services, Node service, const PathBase& base, const Variables& variables,
+                        size_t depth) {
+    const Node* found = service.find("extends");
+    if (found == nullptr) return service;
+
+    const Node extends = *found;
+    service.erase("extends");
+    if (depth == kMaxChain) return extends.error("the services extend each other in a circle");
+
+    Node others;
+    PathBase other_base = base;
+    if (const std::string file = extends.text_at("file"); !file.empty()) {
+      const std::string path = base.resolve(file);
+      other_base.directory = folder_of(path);
+      STEPPE_TRY(std::vector<Node> documents, read_documents(path, other_base, variables).wrap(extends.say(file)));
+      for (Node& document : documents) {
+        if (Node* more = document.find("services")) merge_project(others, std::move(*more));
+      }
+    }
+
+    const Node& candidates = extends.text_at("file").empty() ? services : others;
+    const std::string name = extends.is_scalar() ? extends.text : extends.text_at("service");
+    const Node* parent = candidates.find(name);
+    if (parent == nullptr) return extends.error(std::format("there is no service \"{}\" to extend", name));
+
+    STEPPE_TRY(Node out, extended(candidates, *parent, other_base, variables, depth + 1));
+    out.key = service.key;
+    out.line = service.line;
+    out.file = service.file;
+    out.path = service.path;
+    merge_service(out, std::move(service));
+    return out;
+  }
+
+  Result<> include(const Node& entry, const PathBase& base, const Variables& outer, Node& into) {
+    std::vector<std::string> paths = texts_in(entry.is_map() ? entry.find("path") : &entry);
+    std::vector<std::string> env_files = texts_in(entry.find("env_file"));
+    if (paths.empty()) return entry.error("give the path of a Compose file");
+    if (paths[0].contains("://")) return entry.error("only local files are read: download it, and give its path");
+    for (std::vector<std::string>* list : {&paths, &env_files}) {
+      for (std::string& path : *list) path = base.resolve(path);
+    }
+    if (std::ranges::contains(including_, paths[0]) || including_.size() > kMaxChain)
+      return entry.error("the files include each other in a circle");
+
+    const std::string written = entry.text_at("project_directory");
+    const PathBase own{written.empty() ? folder_of(paths[0]) : base.resolve(written), base.home};
+    STEPPE_TRY(const Variables variables, variables_of(own.directory, env_files, outer));
+    STEPPE_TRY(Node included, load_files(paths, own, variables).wrap(entry.say(shown(paths[0]))));
+
+    std::erase_if(included.items, [](const Node& item) { return !std::ranges::contains(kSections, item.key); });
+    if (Node* services = included.find("services")) {
+      for (Node& service : services->items) inherit_variables(service, variables);
+    }
+    merge_project(into, std::move(included));
+    return {};
+  }
+
+  Result<Node> load_files(const std::vector<std::string>& paths, const PathBase& base, const Variables& variables) {
+    including_.push_back(paths[0]);
+    Node out{.kind = Node::Kind::kMap};
+    for (const std::string& path : paths) {
+      STEPPE_TRY(std::vector<Node> documents, read_documents(path, base, variables));
+      for (Node& document : documents) {
+        Node whole = document.derive(Node::Kind::kMap);
+        if (Node* entries = document.find("include")) {
+          if (!entries->is_list() && !entries->is_null()) return entries->error("this must be a list of paths");
+          for (const Node& entry : entries->items) STEPPE_TRY_VOID(include(entry, base, variables, whole));
+          document.erase("include");
+        }
+
+        if (Node* services = document.find("services")) {
+          Node known = whole.find("services") != nullptr ? *whole.find("services") : Node();
+          merge_project(known, *services);
+          for (Node& service : services->items) {
+            STEPPE_TRY(service, extended(known, service, base, variables, 0));
+          }
+        }
+        merge_project(whole, std::move(document));
+        if (out.file == nullptr) out = std::move(whole);
+        else merge_project(out, std::move(whole));
+      }
+    }
+    including_.pop_back();
+    return out;
+  }
+
+  void apply_profiles(Node& services) {
+    std::vector<std::string> active = options_.profiles;
+    const std::string listed = lookup_in(out_.variables)("COMPOSE_PROFILES").value_or("");
+    if (active.empty()) {
+      for (const std::string_view name : split(listed, ',')) active.emplace_back(trim(name));
+    }
+
+    std::erase_if(services.items, [&](const Node& service) {
+      const std::vector<std::string> own = texts_in(service.find("profiles"));
+      const auto is_active = [&](const std::string& name) { return name == "*" || std::ranges::contains(own, name); };
+      return !own.empty() && std::ranges::none_of(active, is_active);
+    });
+  }
+
+  // A name without a value takes that of the project's variable.
+  static void inherit_variables(Node& service, const Variables& variables) {
+    Node* build = service.find("build");
+    for (Node* pairs : {service.find("environment"), build == nullptr ? nullptr : build->find("args")}) {
+      for (size_t i = 0; pairs != nullptr && i < pairs->items.size(); ++i) {
+        Node& entry = pairs->items[i];
+        const auto found = variables.find(entry.key);
+        if (!entry.is_null() || found == variables.end()) continue;
+
+        entry = entry.scalar(found->second);
+        entry.is_private = true;
+      }
+    }
+  }
+
+  Result<> resolve_environment(Node& service) {
+    inherit_variables(service, out_.variables);
+    return add_pairs_from_files(service, "env_file", "environment");
+  }
+
+  Result<> add_pairs_from_files(Node& service, const char* files_key, const char* pairs_key) {
+    const Node* list = service.find(files_key);
+    if (list == nullptr) return {};
+    const Node own = service.find(pairs_key) != nullptr ? *service.find(pairs_key) : list->derive(Node::Kind::kMap);
+    if (!own.is_map() && !own.is_null()) return own.error("this must be a mapping, or a list of NAME=value");
+
+    Node all = own.derive(Node::Kind::kMap);
+    const Lookup lookup = [&](std::string_view name) -> std::optional<std::string> {
+      if (std::optional<std::string> value = lookup_in(out_.variables)(name)) return value;
+      const Node* known = own.find(name) != nullptr ? own.find(name) : all.find(name);
+      return known == nullptr || known->is_null() ? std::nullopt : std::optional(known->text);
+    };
+
+    for (const Node& entry : list->items) {
+      const std::string path = entry.text_at("path");
+      if (!files_.is_file(path) && entry.text_at("required") == "false") continue;
+
+      STEPPE_TRY(const std::string text, read(path).wrap(entry.say("create the file, or write `required: false`")));
+      const EnvFormat format = entry.text_at("format") == "raw" ? EnvFormat::kRaw : EnvFormat::kInterpolated;
+      STEPPE_TRY(const EnvFile file, parse_env_file(shown(path), text, lookup, format));
+      if (file.entries.size() > kMaxEntries)
+        return entry.error(std::format("it has more than {} entries", kMaxEntries));
+      for (const std::string& one : file.notes) note(one);
+      for (const EnvEntry& pair : file.entries) all.set(pair.name, entry.scalar(pair.value)).is_private = true;
+    }
+
+    for (const Node& entry : own.items) all.set(entry.key, entry);
+    service.erase(files_key);
+    service.set(pairs_key, std::move(all));
+    return {};
+  }
+
+  static constexpr std::string_view kSections[] = {"services", "volumes", "networks", "secrets", "configs"};
+
+  const LoadOptions& options_;
+  Files& files_;
+  const PathBase here_;
+  Project out_;
+  std::vector<std::string> including_;
+  std::set<std::string> unset_;
+  int files_read_ = 0, compose_files_read_ = 0;
+  size_t interpolated_bytes_ = 0;
+};
+
+}  // namespace
+
+Result<Project> load_project(const LoadOptions& options, Files& files) { return Loader(options, files).load(); }
+
+}  // namespace steppe::compose

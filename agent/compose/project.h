@@ -1,0 +1,47 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "agent/compose/interpolation.h"
+#include "agent/compose/yaml_tree.h"
+
+namespace steppe::compose {
+
+// The user's files, by absolute paths.
+class Files {
+ public:
+  // A folder counts as empty if it has only files such as .gitkeep.
+  enum class Kind : uint8_t { kMissing, kFile, kEmptyFolder, kFolder };
+
+  virtual ~Files() = default;
+  virtual Result<std::string> read(const std::string& path) = 0;
+  virtual Kind kind(const std::string& path) = 0;
+
+  bool is_file(const std::string& path) { return kind(path) == Kind::kFile; }
+};
+
+struct LoadOptions {
+  std::string working_directory;
+  std::vector<std::string> files;  // none: compose.yaml or its kin, here or above, and its override
+  std::vector<std::string> env_files;  // none: .env
+  std::vector<std::string> profiles;
+  std::string name;
+  std::string project_directory;
+  Variables environment;
+};
+
+// What `docker compose config` would print: one tree in the long forms, with the services of the active profiles. Each
+// service's env_file and label_file are in its environment and labels.
+struct Project {
+  std::string name;
+  std::string directory;
+  Node root;
+  Variables variables;  // of the environment and .env
+  std::vector<std::string> notes;
+};
+
+// kNotFound if there is no Compose file. Other errors begin with a file and a line.
+Result<Project> load_project(const LoadOptions& options, Files& files);
+
+}  // namespace steppe::compose

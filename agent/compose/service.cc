@@ -1,0 +1,66 @@
+#include "agent/compose/service.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <format>
+
+namespace steppe::compose {
+
+std::string task_name(std::string_view service) {
+  std::string out(service);
+  std::ranges::replace(out, '.', '-');
+  return out;
+}
+
+Service::Service(const Node& definition, std::string group_name)
+    : node(definition), name(task_name(definition.key)), group(std::move(group_name)), task("task " + hcl_text(name)) {}
+
+std::string Service::store(std::string_view hint, std::string value) {
+  std::string base(hint);
+  std::ranges::replace_if(base, [](unsigned char c) { return c > 127 || std::isalnum(c) == 0; }, '_');
+  if (base.empty() || std::isdigit(static_cast<unsigned char>(base[0])) != 0) base.insert(0, "_");
+
+  std::string item = base;
+  for (int number = 2; items.contains(item); ++number) item = std::format("{}_{}", base, number);
+  items[item] = std::move(value);
+  return item;
+}
+
+std::string Service::config_value(const Node& value, std::string_view hint) {
+  if (!value.is_private || value.text.empty()) return hcl_config_text(value.text);
+  reads_secret_block = true;
+  return std::format("\"${{secret.compose.{}}}\"", store(hint, value.text));
+}
+
+const Node* Translator::declared(std::string_view section, std::string_view name) const {
+  const Node* entries = project.root.find(section);
+  return entries == nullptr ? nullptr : entries->find(name);
+}
+
+const Node* Translator::service_named(std::string_view name) const {
+  if (name.starts_with("service:")) name.remove_prefix(8);
+  if (!name.starts_with("container:")) return declared("services", name);
+
+  for (const Node& service : project.root.find("services")->items) {
+    if (service.text_at("container_name") == name.substr(10)) return &service;
+  }
+  return nullptr;
+}
+
+std::string Translator::relative(const std::string& path) const {
+  const std::string text = std::filesystem::path(path).lexically_relative(project.directory).string();
+  if (text == "." || text == "..") return text + "/";
+  return text.starts_with("../") ? text : "./" + text;
+}
+
+void Translator::need(Service& service, const Node& at, Permission permission) {
+  const bool for_paths = permission == Permission::kHostPaths;
+  const std::string attribute = std::format("${{attr.driver.docker.{}.enabled}}", for_paths ? "volumes" : "privileged");
+  out.needs.push_back(
+      {attribute, at.say(std::format("needs a node whose plugin \"docker\" has {}",
+                                     for_paths ? "volumes { enabled = true }" : "allow_privileged = true"))});
+  if (service.permissions.insert(permission).second)
+    service.more.emplace_back("constraint").set("attribute", "\"" + attribute + "\"").set_text("value", "true");
+}
+
+}  // namespace steppe::compose

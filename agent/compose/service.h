@@ -1,0 +1,99 @@
+#pragma once
+
+#include <deque>
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "agent/compose/hcl_block.h"
+#include "agent/compose/keys.h"
+#include "agent/compose/translate.h"
+
+// What the parts of the translation share.
+namespace steppe::compose {
+
+struct Dependency {
+  const Node* at = nullptr;
+  std::string service;
+  std::string condition;  // started, healthy, completed
+  bool is_optional = false;
+};
+
+struct PublishedPort {
+  const Node* at = nullptr;
+  uint16_t host = 0;  // 0: any
+  uint16_t target = 0;
+};
+
+// The tags by which the ingress finds one port of a service.
+struct Routed {
+  const Node* at = nullptr;
+  uint16_t port = 0;
+  std::vector<std::string> tags;
+};
+
+enum class Permission : uint8_t { kHostPaths, kPrivileged };
+
+// One service, while it becomes a task.
+struct Service {
+  Service(const Node& definition, std::string group_name);
+
+  // Each returns an expression for `config`. What is private goes into the task's variable, under a name like `hint`.
+  std::string config_value(const Node& value, std::string_view hint);
+  // Returns the item's name.
+  std::string store(std::string_view hint, std::string value);
+
+  const Node& node;
+  std::string name;  // of the task
+  std::string group;
+  std::string variable_path;
+  std::map<std::string, std::string> items;
+  bool reads_secret_block = false;
+
+  HclBlock task, meta{"meta"}, config{"config"};
+  std::list<HclBlock> files;  // templates and artifacts
+  std::vector<std::string> binds;  // expressions for `volumes`
+  std::vector<std::string> tmpfs;
+  std::list<HclBlock> more;  // env, resources, constraints
+
+  std::vector<Dependency> dependencies;
+  std::vector<PublishedPort> ports;
+  std::vector<Routed> routed;
+  std::vector<std::string> aliases, networks;
+  std::string network_mode;  // bridge, host or none
+  std::string hostname;
+  int64_t replicas = 1, retries = 0;
+  Duration time_to_health{};
+  bool is_once = false;
+  bool keeps_data = false;
+  std::set<Permission> permissions;
+};
+
+struct Translator {
+  const Project& project;
+  const TranslateOptions& options;
+  Files& files;
+  Report report = {};
+  Translation out = {};
+  std::deque<Service> services = {};
+
+  // Returns an entry of a top-level section, such as "volumes", or null.
+  const Node* declared(std::string_view section, std::string_view name) const;
+  // Takes the name of a service, or with "container:" before it a container_name.
+  const Node* service_named(std::string_view name) const;
+  // Returns a path as one that counts from the project's folder: "./data".
+  std::string relative(const std::string& path) const;
+  void need(Service& service, const Node& at, Permission permission);
+};
+
+// service_task.cc
+void read_task(Translator& all, Service& service, Keys& keys);
+// service_image.cc
+void read_image(Translator& all, Service& service, Keys& keys);
+// service_storage.cc
+void read_storage(Translator& all, Service& service, Keys& keys);
+// service_network.cc
+void read_network(Translator& all, Service& service, Keys& keys);
+
+}  // namespace steppe::compose

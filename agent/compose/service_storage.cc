@@ -1,0 +1,388 @@
+// A service's volumes, binds, secrets, configs and devices.
+#include <algorithm>
+#include <filesystem>
+#include <format>
+
+#include "agent/compose/long_forms.h"
+#include "agent/compose/service.h"
+#include "init/base/text.h"
+
+namespace steppe::compose {
+namespace {
+
+constexpr size_t kMaxVolumeName = 200, kMaxVariableBytes = 60 << 10;
+
+struct Mount {
+  const Node& at;
+  std::string source, target;
+  bool is_read_only = false, is_unfilled = false;
+  std::string propagation;
+};
+
+bool lies_in(std::string_view path, std::string_view folder) {
+  return path == folder || (path.starts_with(folder) && path[folder.size()] == '/');
+}
+
+// Different paths give different names.
+std::string name_for_path(std::string_view path) {
+  if (path.starts_with("./")) path.remove_prefix(2);
+  while (path.starts_with('/')) path.remove_prefix(1);
+
+  std::string out;
+  for (const unsigned char c : path) {
+    if (c == '/') out += '.';
+    else if ((c < 128 && std::isalnum(c) != 0) || c == '_' || c == '-') out += static_cast<char>(c);
+    else out += std::format("_{:02x}", c);
+  }
+  return out;
+}
+
+HclBlock& add_volume(Translator& all, Service& service, const Mount& mount, const std::string& name) {
+  const bool is_valid = name.size() <= kMaxVolumeName && !name.empty() && name[0] != '.' &&
+                        std::ranges::all_of(name, [](unsigned char c) {
+                          return std::isalnum(c) != 0 || c == '_' || c == '.' || c == '-';
+                        });
+  if (!is_valid) all.report.refuse(mount.at, "a volume's name has at most 200 letters, digits and _.-");
+
+  HclBlock& block = service.config.add("mount");
+  block.set_text("type", "volume").set_text("source", name).set("target", hcl_config_text(mount.target));
+  if (mount.is_read_only) block.set("readonly", "true");
+  service.keeps_data = service.keeps_data || !mount.is_read_only;
+  return block;
+}
+
+void mount_named_volume(Translator& all, Service& service, const Mount& mount) {
+  const Node* declared = all.declared("volumes", mount.source);
+  if (declared == nullptr) {
+    return all.report.refuse(
+        mount.at,
+        std::format("declare the volume \"{0}\" below the file's volumes, or write ./{0} for a folder", mount.source));
+  }
+
+  Keys keys(declared, all.report);
+  const Node* external = keys.take("external");
+  const bool is_external = external != nullptr && (external->is_map() || keys.flag("external"));
+  std::string name = keys.text("name");
+  if (name.empty() && is_external) name = external->is_map() ? external->text_at("name") : mount.source;
+  if (name.empty()) name = all.project.name + "_" + mount.source;
+  if (is_external)
+    all.report.note(
+        *external,
+        std::format("this is the namespace's volume {} on the project's node; it starts empty if that has none", name));
+  else all.out.volumes.insert(name);
+
+  if (const Node* driver = keys.scalar("driver"); driver != nullptr && driver->text != "local")
+    all.report.refuse(*driver, "there are no volume plugins: write local, with driver_opts for a network share");
+  keys.no_effect({{"labels", "volumes have none"}});
+
+  std::vector<std::pair<std::string, std::string>> options;
+  for (const Node& entry : keys.pairs("driver_opts"))
+    options.emplace_back(entry.key, service.config_value(entry, "volume_" + entry.key));
+  HclBlock& settings = add_volume(all, service, mount, name).add("volume_options");
+  if (mount.is_unfilled) settings.set("no_copy", "true");
+  if (options.empty()) return;
+
+  const Node& place = *declared->find("driver_opts");
+  settings.add("driver_config").set_text("name", "local").set("options", hcl_map(options));
+  all.need(service, place, Permission::kPrivileged);
+  if (place.text_at("o").contains("bind")) all.need(service, place, Permission::kHostPaths);
+}
+
+void add_bind(Translator& all, Service& service, const Mount& mount, const std::string& source) {
+  if (source.contains(':') || mount.target.contains(':'))
+    all.report.refuse(mount.at, "a bind's paths cannot have a colon");
+
+  std::vector<std::string> options;
+  if (mount.is_read_only) options.emplace_back("ro");
+  if (!mount.propagation.empty()) options.push_back(mount.propagation);
+  service.binds.push_back(
+      hcl_config_text(std::format("{}:{}{}{}", source, mount.target, options.empty() ? "" : ":", join(options, ","))));
+}
+
+void upload(Translator& all, Service& service, const Mount& mount) {
+  const std::string path = all.relative(mount.source);
+  if (path.contains('?') || path.contains("${"))
+    all.report.refuse(mount.at, "rename it: an uploaded path cannot have ? or ${");
+  if (!std::ranges::contains(all.out.uploads, path)) all.out.uploads.push_back(path);
+
+  const std::string place = "local/binds/" + name_for_path(mount.target);
+  HclBlock& artifact = service.files.emplace_back("artifact");
+  artifact.set_text("source", path).set_text("destination", place);
+  if (all.files.is_file(mount.source)) artifact.set_text("mode", "file").add("options").set_text("archive", "false");
+  if (!mount.is_read_only && !service.node.text_at("user").empty()) artifact.set("chown", "true");
+  add_bind(all, service, mount, place);
+}
+
+// Whether some service may write to the path. Readers must then get the same volume.
+bool is_written_as_data(const Translator& all, const std::string& path) {
+  constexpr std::string_view kForConfiguration[] = {
+      "/etc",        "/usr/local/etc", "/usr/share/nginx", "/docker-entrypoint-initdb.d", "/docker-entrypoint.d",
+      "/run/secrets"};
+  for (const Node& service : all.project.root.find("services")->items) {
+    const Node* mounts = service.find("volumes");
+    const Node* build = service.find("build");
+    const std::string context = build == nullptr                    ? ""
+                                : build->find("context") == nullptr ? all.project.directory
+                                                                    : build->text_at("context");
+
+    for (size_t i = 0; mounts != nullptr && i < mounts->items.size(); ++i) {
+      const Node& mount = mounts->items[i];
+      if (mount.text_at("source") != path || lower(mount.text_at("read_only")) == "true") continue;
+
+      const bool is_configuration = std::ranges::any_of(
+          kForConfiguration, [&](std::string_view folder) { return lies_in(mount.text_at("target"), folder); });
+      const bool is_code = path == all.project.directory || path == context ||
+                           (!context.empty() && lies_in(path, context) && path.ends_with("/src"));
+      if (!is_configuration && !is_code) return true;
+    }
+  }
+  return false;
+}
+
+void mount_local_path(Translator& all, Service& service, const Mount& mount) {
+  const std::string path = all.relative(mount.source), extension = std::filesystem::path(path).extension().string();
+  const Files::Kind kind = all.files.kind(mount.source);
+  const bool is_database = extension == ".db" || extension.starts_with(".sqlite") || path.ends_with("/acme.json");
+  if (all.files.is_file(mount.source) && is_database && !mount.is_read_only)
+    return all.report.refuse(
+        mount.at,
+        std::format("{} is a file of data, and a volume is a folder: bind the folder that has it, or add :ro", path));
+
+  if (all.files.is_file(mount.source) || (kind == Files::Kind::kFolder && !is_written_as_data(all, mount.source))) {
+    all.report.note(
+        mount.at,
+        std::format(
+            "{} is uploaded{}", path,
+            mount.is_read_only
+                ? ""
+                : "; what the service writes there lasts until it is replaced, so use a named volume for data"));
+    return upload(all, service, mount);
+  }
+
+  const std::string name = std::format("{}_dir_{}", all.project.name, name_for_path(path));
+  std::string_view more;
+  if (kind == Files::Kind::kFolder)
+    more = ", which starts WITHOUT the files that it has here; add :ro to upload them instead";
+  else if (kind == Files::Kind::kMissing && extension.size() > 2) more = "; if it should be a file, create it first";
+  all.report.note(mount.at, std::format("{} becomes the volume {}{}", path, name, more));
+  all.out.volumes.insert(name);
+  add_volume(all, service, mount, name);
+}
+
+void mount_host_path(Translator& all, Service& service, const Mount& mount) {
+  add_bind(all, service, mount, mount.source);
+  if (mount.source == "/dev/null" || mount.source == "/dev/urandom" || mount.source == "/dev/net/tun") return;
+
+  all.need(service, mount.at, Permission::kHostPaths);
+  if (mount.propagation.ends_with("shared")) all.need(service, mount.at, Permission::kPrivileged);
+  if (mount.source.ends_with("/docker.sock"))
+    all.report.note(mount.at, "on a node without Docker, this socket only lists containers and their logs");
+}
+
+void mount_tmpfs(Service& service, const Mount& mount, Keys& keys) {
+  std::string options = "notmpcopyup,noexec";
+  if (const auto size = keys.size("size")) options += std::format(",size={}", size->count);
+  if (const auto mode = keys.file_mode("mode")) options += std::format(",mode={:o}", *mode);
+  service.tmpfs.push_back(
+      hcl_config_text(std::format("{}:{}{}", mount.target, options, mount.is_read_only ? ",ro" : "")));
+}
+
+void read_mount(Translator& all, Service& service, const Node& item, bool is_forced_read_only) {
+  Keys keys(&item, all.report), bind = keys.below("bind"), volume = keys.below("volume"), tmpfs = keys.below("tmpfs");
+  const std::string type = keys.text("type");
+  Mount mount{item,
+              keys.text("source"),
+              keys.text("target"),
+              keys.flag("read_only") || is_forced_read_only,
+              volume.flag("nocopy"),
+              bind.text("propagation")};
+  if (mount.propagation.ends_with("private")) mount.propagation.clear();
+
+  keys.no_effect({{"consistency", "it is for macOS"}});
+  keys.refuse({{"image", "copy the files into the service's image"}});
+  bind.no_effect({{"create_host_path", "a missing folder is always created"},
+                  {"recursive", "binds are recursive"},
+                  {"selinux", "containers have no SELinux label"}});
+  volume.no_effect({{"labels", "volumes have none"}});
+  volume.refuse({{"subpath", "mount the whole volume, or make a volume for that folder"}});
+  if (!mount.target.starts_with('/') || mount.target == "/")
+    return all.report.refuse(item, std::format("the target \"{}\" must be an absolute path below /", mount.target));
+
+  const bool is_local = item.find(kLocalMark) != nullptr ||
+                        (all.project.directory != "/" && lies_in(mount.source, all.project.directory));
+  if (type == "tmpfs") {
+    mount_tmpfs(service, mount, tmpfs);
+  } else if (type == "volume" && mount.source.empty()) {
+    // Docker keeps an anonymous volume across restarts and updates, and a task's lasts for one start.
+    const std::string name = std::format("{}_{}_at_{}", all.project.name, service.name, name_for_path(mount.target));
+    all.out.volumes.insert(name);
+    add_volume(all, service, mount, name);
+  } else if (type == "volume") {
+    mount_named_volume(all, service, mount);
+  } else if (type != "bind" || mount.source.empty()) {
+    all.report.refuse(item, "write type: volume, type: tmpfs, or type: bind with a source");
+  } else if (is_local) {
+    mount_local_path(all, service, mount);
+  } else {
+    mount_host_path(all, service, mount);
+  }
+}
+
+void read_mounts(Translator& all, Service& service, Keys& keys) {
+  std::set<std::string> targets;
+  for (const Node& item : keys.list("volumes")) {
+    targets.insert(item.text_at("target"));
+    read_mount(all, service, item, false);
+  }
+
+  for (const Node& item : keys.list("volumes_from")) {
+    const bool has_mode = item.text.ends_with(":ro") || item.text.ends_with(":rw");
+    const Node* other =
+        item.is_scalar() ? all.service_named(item.text.substr(0, item.text.size() - (has_mode ? 3 : 0))) : nullptr;
+    const Node* mounts = other == nullptr ? nullptr : other->find("volumes");
+    const auto has_source = [](const Node& mount) { return !mount.text_at("source").empty(); };
+    if (mounts == nullptr || other->find("volumes_from") != nullptr ||
+        !std::ranges::all_of(mounts->items, has_source)) {
+      all.report.refuse(item, "mount a named volume in both services");
+      continue;
+    }
+
+    service.dependencies.push_back({&item, other->key, "started"});
+    for (const Node& mount : mounts->items) {
+      if (targets.insert(mount.text_at("target")).second) read_mount(all, service, mount, item.text.ends_with(":ro"));
+    }
+  }
+
+  for (const Node& item : keys.list("tmpfs")) {
+    const std::vector<std::string_view> parts = split(item.text, ':');
+    std::string options = "notmpcopyup";
+    bool may_execute = false;
+    for (const std::string_view option : split(parts.size() > 1 ? parts[1] : "", ',')) {
+      may_execute = may_execute || option == "exec";
+      if (option == "ro" || option.starts_with("size=") || option.starts_with("mode="))
+        options += std::format(",{}", option);
+      else if (option.starts_with("uid=") || option.starts_with("gid=")) options += options.contains(",U") ? "" : ",U";
+      else if (!option.empty() && option != "rw" && option != "exec" && option != "noexec" && option != "nosuid" &&
+               option != "nodev")
+        all.report.no_effect(item, std::format("a tmpfs has no option {}", option));
+    }
+    service.tmpfs.push_back(hcl_config_text(std::format("{}:{}{}", parts[0], options, may_execute ? "" : ",noexec")));
+  }
+}
+
+// Returns a template that prints the text, which is stored in the task's variable.
+std::string template_of_item(Service& service, const std::string& hint, const std::string& text) {
+  const bool is_text = is_utf8(text) && !text.contains('\0');
+  const std::string item = service.store(hint, is_text ? text : base64(as_bytes(text)));
+  return std::format("{{{{ with nomadVar \"{}\" }}}}{{{{ .{}.Value{} }}}}{{{{ end }}}}", service.variable_path, item,
+                     is_text ? "" : " | base64Decode");
+}
+
+// Returns the content of a secret, or of a config that is no file.
+std::optional<Node> content_of(Translator& all, const Node& declared, Keys& keys) {
+  const Node* file = keys.scalar("file");
+  const Node* variable = keys.scalar("environment");
+  if (const Node* content = keys.scalar("content")) return *content;
+
+  std::optional<std::string> text;
+  if (file != nullptr) {
+    Result<std::string> read = all.files.read(file->text);
+    if (read.ok()) text = *std::move(read);
+    else all.report.refuse(*file, read.error().message());
+  } else if (variable != nullptr) {
+    text = lookup_in(all.project.variables)(variable->text);
+    if (!text) all.report.refuse(*variable, std::format("set the variable {} in .env", variable->text));
+  } else {
+    all.report.refuse(declared, "give it a file or an environment variable; external ones are Swarm's");
+  }
+  if (!text) return std::nullopt;
+
+  Node out = declared.scalar(*std::move(text));
+  out.is_private = true;
+  return out;
+}
+
+void read_secret_or_config(Translator& all, Service& service, const Node& use, const std::string& section) {
+  Keys keys(&use, all.report);
+  const bool is_secret = section == "secrets";
+  const std::string name = keys.text("source"), written = keys.text("target"),
+                    target = written.empty() ? name : written;
+  const std::optional<uint32_t> mode = keys.file_mode("mode");
+  const std::optional<int64_t> uid = keys.number("uid"), gid = keys.number("gid");
+  const Node* declared = all.declared(section, name);
+  if (declared == nullptr)
+    return all.report.refuse(use, std::format("declare \"{}\" below the file's {}", name, section));
+
+  Keys own(declared, all.report);
+  for (const char* key : {"name", "external"}) own.take(key);
+  own.no_effect({{"labels", "nothing reads them"}});
+  own.refuse({{"driver", "it is for Swarm: give a file"},
+              {"driver_opts", "it is for Swarm: give a file"},
+              {"template_driver", "it is for Swarm: use ${NAME} in content"}});
+
+  const Mount mount{use, own.text("file"),
+                    target.starts_with('/') ? target : (is_secret ? "/run/secrets/" : "/") + target, true};
+  if (!is_secret && !mount.source.empty()) {
+    if (all.files.kind(mount.source) == Files::Kind::kMissing)
+      return all.report.refuse(*declared, std::format("{} does not exist", all.relative(mount.source)));
+    if (mode || uid || gid)
+      all.report.no_effect(use, "as with Docker, a config from a file has no owner or mode of its own");
+    all.report.note(use, std::format("{} is uploaded", all.relative(mount.source)));
+    return upload(all, service, mount);
+  }
+
+  const std::optional<Node> content = content_of(all, *declared, own);
+  if (!content) return;
+
+  const bool is_stored =
+      !content->text.empty() && (content->is_private || content->text.contains("{{") || content->text.contains("${"));
+  const std::string place = std::format("{}/{}", is_stored ? "secrets" : "local", name_for_path(mount.target));
+  HclBlock& file = service.files.emplace_back("template");
+  file.set_text("destination", place)
+      .set_text("perms", std::format("{:o}", mode.value_or(0444)))
+      .set_text("change_mode", "noop");
+  if (uid) file.set("uid", std::to_string(*uid));
+  if (gid) file.set("gid", std::to_string(*gid));
+  file.set_text("data", is_stored               ? template_of_item(service, "file_" + name, content->text)
+                        : content->text.empty() ? "{{ \"\" }}"
+                                                : content->text);
+  add_bind(all, service, mount, place);
+}
+
+void read_devices(Translator& all, Service& service, Keys& service_keys) {
+  constexpr std::string_view kPrivileged[] = {"/dev/sd",       "/dev/nvme",    "/dev/vd",     "/dev/mmcblk",
+                                              "/dev/disk/",    "/dev/mapper/", "/dev/mem",    "/dev/tpm",
+                                              "/dev/watchdog", "/dev/ipmi",    "/dev/console"};
+  for (const Node& item : service_keys.list("devices")) {
+    Keys keys(&item, all.report);
+    const std::string source = keys.text("source"), target = keys.text("target"),
+                      permissions = keys.text("permissions");
+    if (source.empty()) all.report.refuse(item, "give the device's path");
+    if (std::ranges::any_of(kPrivileged, [&](std::string_view start) { return source.starts_with(start); }))
+      all.need(service, item, Permission::kPrivileged);
+
+    HclBlock& device = service.config.add("devices").set("host_path", hcl_config_text(source));
+    if (!target.empty() && target != source) device.set("container_path", hcl_config_text(target));
+    if (!permissions.empty()) device.set_text("cgroup_permissions", permissions);
+  }
+}
+
+}  // namespace
+
+void read_storage(Translator& all, Service& service, Keys& keys) {
+  read_mounts(all, service, keys);
+  for (const char* section : {"secrets", "configs"}) {
+    for (const Node& use : keys.list(section)) read_secret_or_config(all, service, use, section);
+  }
+  read_devices(all, service, keys);
+  if (!service.binds.empty()) service.config.set("volumes", hcl_list(service.binds));
+  if (!service.tmpfs.empty()) service.config.set("tmpfs", hcl_list(service.tmpfs));
+
+  size_t bytes = 0;
+  for (const auto& [name, value] : service.items) bytes += name.size() + value.size();
+  if (bytes > kMaxVariableBytes)
+    all.report.refuse(service.node,
+                      "its secrets and variables have more than 60 KiB: bind a large file with :ro instead");
+}
+
+}  // namespace steppe::compose

@@ -1,0 +1,382 @@
+#include "agent/compose/translate.h"
+
+#include <algorithm>
+#include <format>
+
+#include "agent/compose/service.h"
+#include "init/base/text.h"
+
+namespace steppe::compose {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr size_t kMaxVariablePath = 128, kMaxServiceName = 63;
+constexpr Duration kUsualHealthyDeadline = 5min;
+
+// How the project is placed.
+struct Placement {
+  int64_t instances = 1;
+  bool every_node = false;
+};
+
+// The services that share one network namespace. The first is its owner.
+using Group = std::vector<Service*>;
+
+// Returns the service whose network this one uses in the end.
+const Node& network_owner(Translator& all, const Node& service) {
+  const Node* owner = &service;
+  for (size_t steps = 0; steps <= all.project.root.find("services")->items.size(); ++steps) {
+    const std::string mode = owner->text_at("network_mode");
+    if (!mode.starts_with("service:") && !mode.starts_with("container:")) return *owner;
+
+    const Node* next = all.service_named(mode);
+    if (next == nullptr) {
+      all.report.refuse(*owner->find("network_mode"), "write service:NAME with a service of this project");
+      return *owner;
+    }
+    owner = next;
+  }
+  all.report.refuse(*service.find("network_mode"), "the services join each other's networks in a circle");
+  return service;
+}
+
+bool is_awaited_to_complete(const Node& services, const std::string& name) {
+  return std::ranges::any_of(services.items, [&](const Node& other) {
+    const Node* entry = other.find("depends_on") == nullptr ? nullptr : other.find("depends_on")->find(name);
+    return entry != nullptr && entry->text_at("condition") == "service_completed_successfully";
+  });
+}
+
+void add_service(Translator& all, const Node& services, const Node& node) {
+  const Node& owner = network_owner(all, node);
+  const bool is_valid = !node.key.empty() && std::ranges::all_of(node.key, [](unsigned char c) {
+    return c < 128 && (std::isalnum(c) != 0 || c == '.' || c == '_' || c == '-');
+  });
+  if (!is_valid) all.report.refuse(node, "a service's name has letters, digits and ._-");
+  if (std::ranges::contains(all.services, task_name(node.key), &Service::name))
+    all.report.refuse(node, "rename it: its name differs from another only by . and -");
+
+  Service& service = all.services.emplace_back(node, task_name(owner.key));
+  service.variable_path = std::format("nomad/jobs/{}/{}/{}", all.project.name, service.group, service.name);
+  service.is_once = is_awaited_to_complete(services, node.key);
+
+  const std::string mode = owner.text_at("network_mode");
+  service.network_mode = mode == "host" || mode == "none" ? mode : "bridge";
+  if (service.network_mode == "bridge" && !mode.empty() && mode != "bridge" && mode != "default" && !mode.contains(':'))
+    all.report.refuse(*owner.find("network_mode"),
+                      "write bridge, host, none or service:NAME, or list the network below networks");
+  if (const Node* joined = &owner == &node ? nullptr : all.service_named(node.text_at("network_mode")))
+    service.dependencies.push_back({node.find("network_mode"), joined->key, "started"});
+}
+
+void read_services(Translator& all) {
+  const Node& services = *all.project.root.find("services");
+  for (const Node& node : services.items) add_service(all, services, node);
+
+  for (Service& service : all.services) {
+    Keys keys(&service.node, all.report);
+    keys.take("profiles");
+    service.task.set_text("driver", "docker");
+    read_image(all, service, keys);
+    read_task(all, service, keys);
+    read_network(all, service, keys);
+    read_storage(all, service, keys);
+    if (!service.items.empty() && service.variable_path.size() > kMaxVariablePath)
+      all.report.refuse(service.node,
+                        "shorten its name or the project's: the path of its variable has over 128 characters");
+  }
+}
+
+Service* find_service(Translator& all, const std::string& name) {
+  const auto found = std::ranges::find(all.services, name, [](const Service& service) { return service.node.key; });
+  return found == all.services.end() ? nullptr : &*found;
+}
+
+// Removes the dependencies on services that do not run.
+void check_dependencies(Translator& all) {
+  for (Service& service : all.services) {
+    std::erase_if(service.dependencies, [&](const Dependency& one) {
+      const Service* other = find_service(all, one.service);
+      if (other == nullptr && !one.is_optional)
+        all.report.refuse(*one.at,
+                          std::format("there is no service \"{}\", or its profile is not active", one.service));
+      return other == nullptr || other->replicas == 0;
+    });
+  }
+
+  // A circle of services is one of tasks in a group, or one of groups.
+  for (const bool of_groups : {false, true}) {
+    const auto id_of = [&](const Service& service) { return of_groups ? service.group : service.name; };
+    std::multimap<std::string, std::pair<std::string, const Node*>> waits;
+    for (const Service& service : all.services) {
+      for (const Dependency& one : service.dependencies) {
+        const std::string other = id_of(*find_service(all, one.service));
+        if (!of_groups || other != service.group) waits.emplace(id_of(service), std::pair(other, one.at));
+      }
+    }
+
+    for (size_t before = 0; std::exchange(before, waits.size()) != waits.size();) {
+      for (auto wait = waits.begin(); wait != waits.end();)
+        wait = waits.contains(wait->second.first) ? std::next(wait) : waits.erase(wait);
+    }
+    if (waits.empty()) continue;
+    return all.report.refuse(*waits.begin()->second.second,
+                             of_groups ? "services that share a network start as one, so these wait for each other in "
+                                         "a circle: remove a dependency"
+                                       : "the services wait for each other in a circle: remove a dependency");
+  }
+}
+
+// Within a group, what others wait for becomes a prestart task.
+void order_tasks(Translator& all, const Group& group, Service& task) {
+  std::string awaited;
+  for (const Service* other : group) {
+    for (const Dependency& one : other->dependencies) {
+      if (one.service == task.node.key && (awaited.empty() || one.condition != "started")) awaited = one.condition;
+    }
+  }
+  if (awaited.empty()) {
+    if (task.is_once && group.size() > 1) task.task.add("lifecycle").set_text("hook", "poststart");
+    return;
+  }
+
+  HclBlock& lifecycle = task.task.add("lifecycle").set_text("hook", "prestart");
+  if (!task.is_once) lifecycle.set("sidecar", "true");
+  if (awaited == "healthy" && !task.is_once) task.meta.set_text("steppe_awaited", "healthy");
+  for (const Dependency& one : task.dependencies) {
+    if (find_service(all, one.service)->group == task.group && one.at->key != "network_mode")
+      all.report.no_effect(*one.at, "in a shared network, all services that others wait for start together");
+  }
+}
+
+void add_task(Translator& all, const Group& group, Service& service, HclBlock& into) {
+  order_tasks(all, group, service);
+  if (const auto index = all.options.variable_indexes.find(service.variable_path);
+      index != all.options.variable_indexes.end())
+    service.meta.set_text("variable_index", std::to_string(index->second));
+
+  service.task.add(std::move(service.meta));
+  service.task.add(std::move(service.config));
+  if (service.reads_secret_block)
+    service.task.add("secret \"compose\"").set_text("provider", "nomad").set_text("path", service.variable_path);
+  for (std::list<HclBlock>* blocks : {&service.more, &service.files}) {
+    for (HclBlock& block : *blocks) service.task.add(std::move(block));
+  }
+
+  if (!service.items.empty()) all.out.variables[service.variable_path] = service.items;
+  into.add(std::move(service.task));
+}
+
+void add_group_meta(Translator& all, const Group& group, HclBlock& meta) {
+  std::set<std::string> aliases;
+  std::map<std::string, std::string> after;
+  for (const Service* service : group) {
+    aliases.insert(service->aliases.begin(), service->aliases.end());
+    for (const Dependency& one : service->dependencies) {
+      const Service& other = *find_service(all, one.service);
+      if (other.group == service->group) continue;
+
+      const bool shares = std::ranges::count(all.services, other.group, &Service::group) > 1;
+      if (one.condition == "completed" && shares)
+        all.report.refuse(*one.at,
+                          "a service that shares its network cannot be waited for to complete: give it its own");
+      std::string& entry = after[other.group];
+      if (entry.empty() || one.condition != "started") entry = one.condition + (one.is_optional ? ":optional" : "");
+    }
+  }
+
+  std::vector<std::string> waits;
+  waits.reserve(after.size());
+  for (const auto& [name, condition] : after) waits.push_back(name + ":" + condition);
+  const Service& owner = *group[0];
+  const bool has_names = owner.network_mode == "bridge";
+  if (!waits.empty()) meta.set_text("steppe_after", join(waits, ", "));
+  if (has_names && !aliases.empty()) meta.set_text("steppe_aliases", join({aliases.begin(), aliases.end()}, ", "));
+  if (has_names && !owner.networks.empty() && owner.networks != std::vector<std::string>{"default"})
+    meta.set_text("steppe_networks", join(owner.networks, ", "));
+  if (group.size() == 1 && owner.is_once) meta.set_text("steppe_once", "true");
+}
+
+// TCP and UDP are forwarded alike, so a port that is published for both is one.
+void add_ports(Translator& all, const Group& group, std::map<uint16_t, const Service*>& taken, HclBlock& network,
+               std::map<uint16_t, std::string>& labels) {
+  std::set<std::pair<uint16_t, uint16_t>> seen;
+  for (const Service* service : group) {
+    for (const PublishedPort& port : service->ports) {
+      if (!seen.emplace(port.host, port.target).second) continue;
+      if (port.host != 0 && !taken.emplace(port.host, service).second)
+        all.report.refuse(*port.at, std::format("{} has port {} of the node, for both TCP and UDP: choose another",
+                                                taken[port.host]->node.key, port.host));
+      if (port.host != 0 && group[0]->replicas > 1)
+        all.report.refuse(*port.at,
+                          "replicas cannot share a port of the node: write the container's port alone, or use the "
+                          "label steppe.https");
+
+      const std::string label = port.host == 0 ? std::format("to_{}", port.target) : std::format("port_{}", port.host);
+      HclBlock& block = network.add("port " + hcl_text(label));
+      if (port.host != 0) block.set("static", std::to_string(port.host));
+      block.set("to", std::to_string(port.target));
+      labels.emplace(port.target, label);
+    }
+  }
+}
+
+std::string catalog_name(const Translator& all, const Service& service, const Routed& routed) {
+  std::string name = lower(std::format("{}-{}", all.project.name, service.name));
+  std::ranges::replace(name, '_', '-');
+  const std::string port = service.routed.size() > 1 ? std::format("-{}", routed.port) : "";
+  name.resize(std::min(name.size(), kMaxServiceName - port.size()));
+  while (name.ends_with('-')) name.pop_back();
+  return name + port;
+}
+
+// Returns whether the ingress sends requests to the group.
+bool add_network(Translator& all, const Group& group, std::map<uint16_t, const Service*>& taken, HclBlock& block) {
+  const Service& owner = *group[0];
+  HclBlock& network = block.add("network").set_text("mode", owner.network_mode);
+  if (!owner.hostname.empty()) network.set_text("hostname", owner.hostname);
+  std::map<uint16_t, std::string> labels;  // by the container's port
+  add_ports(all, group, taken, network, labels);
+
+  bool is_routed = false;
+  for (const Service* service : group) {
+    for (const Routed& routed : service->routed) {
+      const auto [label, is_new] = labels.emplace(routed.port, std::format("to_{}", routed.port));
+      if (is_new) {
+        network.add("port " + hcl_text(label->second))
+            .set(owner.network_mode == "host" ? "static" : "to", std::to_string(routed.port));
+        all.report.note(
+            *routed.at,
+            std::format("the ingress reaches port {} by a port of the node, which is open to the node's network",
+                        routed.port));
+      }
+
+      std::vector<std::string> tags(routed.tags.size());
+      std::ranges::transform(routed.tags, tags.begin(), hcl_text);
+      HclBlock& offered = block.add("service");
+      offered.set_text("name", catalog_name(all, *service, routed))
+          .set_text("provider", "nomad")
+          .set_text("port", label->second)
+          .set("tags", hcl_list(tags));
+      offered.add("check").set_text("type", "tcp").set_text("interval", "10s").set_text("timeout", "5s");
+      is_routed = true;
+    }
+  }
+  return is_routed;
+}
+
+void add_policies(const Group& group, const Placement& placement, HclBlock& block) {
+  const Service& owner = *group[0];
+  if (group.size() == 1 && owner.is_once) {
+    block.add("restart")
+        .set("attempts", std::to_string(owner.retries))
+        .set_text("delay", "3s")
+        .set_text("interval", "24h")
+        .set_text("mode", "fail");
+    if (!placement.every_node) block.add("reschedule").set("attempts", "0").set("unlimited", "false");
+  } else {
+    block.add("restart")
+        .set("attempts", "10")
+        .set_text("delay", "3s")
+        .set_text("interval", "1m")
+        .set_text("mode", "delay");
+  }
+
+  Duration needed{};
+  for (const Service* service : group) needed += service->time_to_health;
+  if (needed + 1min <= kUsualHealthyDeadline) return;
+
+  const Duration deadline = std::chrono::ceil<std::chrono::minutes>(std::min<Duration>(needed, 24h) + 1min);
+  block.add("update")
+      .set_text("healthy_deadline", format_duration(deadline))
+      .set_text("progress_deadline", format_duration(deadline + 5min));
+}
+
+void add_groups(Translator& all, const Placement& placement, HclBlock& job) {
+  std::map<uint16_t, const Service*> taken;
+  for (Service& owner : all.services) {
+    if (owner.name != owner.group || owner.replicas == 0) continue;
+
+    Group group{&owner};
+    for (Service& other : all.services) {
+      if (&other == &owner || other.group != owner.group || other.replicas == 0) continue;
+      if (other.replicas > 1 && other.replicas != owner.replicas)
+        all.report.refuse(other.node,
+                          "it has as many replicas as the service whose network it joins: remove its own number");
+      group.push_back(&other);
+    }
+
+    HclBlock& block = job.add("group " + hcl_text(owner.group));
+    if (placement.every_node && owner.replicas > 1)
+      all.report.refuse(owner.node, "on every node, a service has one replica");
+    if (owner.replicas * placement.instances != 1)
+      block.set("count", std::to_string(owner.replicas * placement.instances));
+    add_group_meta(all, group, block.add("meta"));
+    // The ingress learns within a second that an instance is leaving.
+    if (add_network(all, group, taken, block)) block.set_text("shutdown_delay", "3s");
+    add_policies(group, placement, block);
+    // Each task's logs may take 100 MB of it.
+    if (group.size() > 2) block.add("ephemeral_disk").set("size", std::to_string(100 * (group.size() + 1)));
+    for (Service* service : group) add_task(all, group, *service, block);
+  }
+}
+
+Placement read_placement(Translator& all, Keys& top, HclBlock& job) {
+  Keys keys = top.below("x-steppe");
+  const int64_t written = keys.number("instances").value_or(1);
+  const Placement out{all.options.instances != 0 ? all.options.instances : written,
+                      keys.flag("every_node") || all.options.every_node};
+  const std::string own_pool = keys.text("node_pool"),
+                    pool = all.options.node_pool.empty() ? own_pool : all.options.node_pool;
+  const Node& place =
+      all.project.root.find("x-steppe") != nullptr ? *all.project.root.find("x-steppe") : all.project.root;
+
+  if (out.instances < 1 || out.instances > 10'000) all.report.refuse(place, "a project can have 1 to 10000 instances");
+  if (out.instances > 1 && out.every_node) all.report.refuse(place, "choose a number of instances, or every node");
+  for (const Service& service : all.services) {
+    if (out.instances > 1 && service.keeps_data)
+      all.report.refuse(service.node, "it has a volume, so the project can have one instance, or one on every node");
+  }
+
+  if (out.every_node) job.set_text("type", "system");
+  if (!pool.empty()) job.set_text("node_pool", pool);
+  HclBlock& meta = job.add("meta").set_text(std::string(kComposeMark), "true").set_text("steppe_together", "true");
+  if (out.instances > 1) meta.set_text("steppe_instances", std::to_string(out.instances));
+  for (const std::string key : {"standby", "standby_pause", "failover"}) {
+    if (const std::string value = keys.text(key); !value.empty()) meta.set_text("steppe_" + key, value);
+  }
+  return {std::clamp<int64_t>(out.instances, 1, 10'000), out.every_node};
+}
+
+void write_job(Translator& all) {
+  Keys top(&all.project.root, all.report);
+  for (const char* key : {"version", "name", "services", "volumes", "networks", "secrets", "configs"}) top.take(key);
+  top.refuse({{"models", "run the model's server as a service"}});
+
+  read_services(all);
+  check_dependencies(all);
+  for (Service& service : all.services) service.replicas = std::clamp<int64_t>(service.replicas, 0, 1000);
+  if (std::ranges::all_of(all.services, [](const Service& service) { return service.replicas == 0; }))
+    all.report.refuse(*all.project.root.find("services"), "no service has a replica");
+
+  HclBlock job("job " + hcl_text(all.project.name));
+  const Placement placement = read_placement(all, top, job);
+  job.add("update").set_text("min_healthy_time", "3s");
+  add_groups(all, placement, job);
+  all.out.job_text = job.text();
+}
+
+}  // namespace
+
+Result<Translation> translate(const Project& project, const TranslateOptions& options, Files& files) {
+  Translator all{project, options, files};
+  all.report.notes = project.notes;
+  write_job(all);
+  if (!all.report.refusals.empty()) return {Code::kInvalid, join(all.report.refusals, "\n")};
+
+  all.out.notes = std::move(all.report.notes);
+  return std::move(all.out);
+}
+
+}  // namespace steppe::compose

@@ -1,0 +1,57 @@
+#pragma once
+
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "agent/compose/project.h"
+
+// Translates a Compose project into an ordinary job (decision 0370): a group for each service, and all groups together on
+// one node. The servers know nothing of Compose. Pure, but for the files that it is given.
+namespace steppe::compose {
+
+// The job's meta has this key.
+inline constexpr std::string_view kComposeMark = "steppe_compose";
+
+struct TranslateOptions {
+  // These override the file's `x-steppe`.
+  int64_t instances = 0;
+  std::string node_pool;
+  bool every_node = false;
+
+  // A task is replaced when one of these changes.
+  std::map<std::string, std::string> image_digests;  // of built images, by their names in the cluster
+  std::map<std::string, uint64_t> variable_indexes;  // by path
+};
+
+// An image that the user's Docker or podman builds.
+struct Build {
+  std::string service;
+  std::string name;  // "shop-web:latest", here and in the cluster
+  std::vector<std::string> arguments;  // of `docker build`
+  std::string dockerfile;  // for its standard input
+};
+
+// Something that a node must allow. The job has a constraint on the attribute.
+struct Need {
+  std::string attribute, text;
+};
+
+struct Translation {
+  std::string job_text;
+  std::map<std::string, std::map<std::string, std::string>> variables;  // by path; the job reads them
+  std::vector<Build> builds;
+  std::vector<std::string> uploads;  // paths that count from the project's folder
+  std::set<std::string> volumes;  // the named ones that are not external
+  std::vector<Need> needs;
+  std::vector<std::string> notes;
+};
+
+// kInvalid has a line for each thing that is refused, with its place and what to write instead.
+Result<Translation> translate(const Project& project, const TranslateOptions& options, Files& files);
+
+// Returns the name of a service's task.
+std::string task_name(std::string_view service);
+
+}  // namespace steppe::compose

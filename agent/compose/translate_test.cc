@@ -1,0 +1,288 @@
+#include "agent/compose/translate.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <format>
+#include <random>
+
+#include "agent/compose/pasted_file.h"
+#include "agent/jobspec/parse.h"
+#include "agent/schema/job.pb.h"
+#include "init/base/text.h"
+
+namespace steppe::compose {
+namespace {
+
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::Not;
+
+// By paths that count from /shop.
+using Texts = std::map<std::string, std::string>;
+
+class FakeFiles final : public Files {
+ public:
+  explicit FakeFiles(Texts texts) : texts_(std::move(texts)) {}
+
+  Result<std::string> read(const std::string& path) override {
+    if (!is_file(path)) return {Code::kNotFound, path + " is missing"};
+    return texts_.at(path.substr(6));
+  }
+  Kind kind(const std::string& path) override {
+    if (!path.starts_with("/shop/")) return Kind::kMissing;
+    if (texts_.contains(path.substr(6))) return Kind::kFile;
+    const auto next = texts_.lower_bound(path.substr(6) + "/");
+    return next != texts_.end() && next->first.starts_with(path.substr(6) + "/") ? Kind::kFolder : Kind::kMissing;
+  }
+
+ private:
+  const Texts texts_;
+};
+
+Result<Translation> translated(Texts texts, const LoadOptions& more = {}, const TranslateOptions& options = {}) {
+  FakeFiles files(std::move(texts));
+  LoadOptions load = more;
+  load.working_directory = "/shop";
+  STEPPE_TRY(const Project project, load_project(load, files));
+  return translate(project, options, files);
+}
+
+// The job's text with single spaces, and then the notes; or the refusals.
+std::string all_of(const Result<Translation>& done) {
+  if (!done.ok()) return done.error().message();
+  const Result<schema::Job> job = jobspec::parse("job", done->job_text, {});
+  EXPECT_TRUE(job.ok()) << job.error().message() << done->job_text;
+
+  std::string out;
+  for (const char c : done->job_text + join(done->notes, "\n")) {
+    if ((c != ' ' && c != '\n') || !out.ends_with(' ')) out += c == '\n' ? ' ' : c;
+  }
+  return out;
+}
+
+// `keys` are on line 4.
+std::string of_service(const std::string& keys, Texts more = {}) {
+  more["compose.yaml"] = "services:\n  a:\n    image: a\n    " + keys + "\n";
+  return all_of(translated(std::move(more)));
+}
+
+std::string expanded(std::string_view text) {
+  const Variables variables{{"A", "1"}, {"EMPTY", ""}};
+  const Result<Interpolated> done = interpolate(text, lookup_in(variables));
+  return done.ok() ? done->text : done.error().message();
+}
+
+std::string env_values(std::string_view text) {
+  const Variables outer{{"OUTER", "o"}};
+  const Result<EnvFile> file = parse_env_file(".env", text, lookup_in(outer), EnvFormat::kInterpolated);
+  if (!file.ok()) return file.error().message();
+
+  std::string out;
+  for (const EnvEntry& entry : file->entries) out += entry.name + "=<" + entry.value + ">";
+  return out;
+}
+
+TEST(Interpolation, HasEachForm) {
+  EXPECT_EQ(expanded("$A ${A}x $$A $ $1 $NONE."), "1 1x $A $ $1 .");
+  EXPECT_EQ(expanded("${EMPTY-a}|${EMPTY:-a}|${NONE-a}|${EMPTY+b}|${EMPTY:+b}|${A:+b}"), "|a|a|b||b");
+  EXPECT_EQ(expanded("${NONE:-${ALSO:-$A}}} ${NONE:-{\"a\":1}}"), "1} {\"a\":1}");
+  EXPECT_EQ(expanded("${A:-${NONE:?unused}}"), "1");
+  EXPECT_EQ(expanded("${EMPTY:?say so}"), "set the variable EMPTY in .env: say so");
+  for (const char* text : {"${", "${}", "${A", "${A:1}", "${A/x/y}"})
+    EXPECT_THAT(expanded(text), HasSubstr("write $$"));
+}
+
+TEST(EnvFile, IsReadAsEditorsSaveIt) {
+  EXPECT_EQ(env_values("\xEF\xBB\xBF# a\r\nexport A = 1 # b\r\n\r\nB: x#y\r\nOUTER\r\nNONE\r\nC="),
+            "A=<1>B=<x#y>OUTER=<o>C=<>");
+  EXPECT_EQ(env_values("A='$OUTER\\n\\''\nB=\"$OUTER\\n\\$A\\\"\" # c\nC=${A:+z}\nD=\"x\ny\""),
+            "A=<$OUTER\\n'>B=<o\n$A\">C=<z>D=<x\ny>");
+  EXPECT_EQ(env_values("A=1\nB='sesame"), ".env:2: the value's quote is never closed");
+  EXPECT_THAT(env_values("A=1\nmy password"), testing::StartsWith(".env:2: a line must be NAME=value"));
+  EXPECT_THAT(env_values(std::string("\xFF\xFE"
+                                     "A\0=\0",
+                                     6)),
+              HasSubstr("UTF-8"));
+  EXPECT_THAT(env_values("A=1\rB=2\r"), HasSubstr("carriage return"));
+}
+
+TEST(Command, IsSplitWithoutAShell) {
+  EXPECT_THAT(split_words("a 'b c' \"d\\\"\" e\\ f '' $G").value_or(Words()).words,
+              ElementsAre("a", "b c", "d\"", "e f", "", "$G"));
+  EXPECT_THAT(split_words("$(a b) `c d` e\\nf").value_or(Words()).words, ElementsAre("$(a b)", "`c d`", "e\nf"));
+  EXPECT_THAT(of_service("command: a && b"), testing::AllOf(HasSubstr(R"(args = ["a"])"), HasSubstr("write sh -c")));
+}
+
+TEST(Yaml, ScalarsAreWhatDockerMakesOfThem) {
+  EXPECT_THAT(of_service("environment: {A: no, B: 1.10, C: 010, D: True, E: '1.10', F: 22:22, G: 1.2.3}"),
+              HasSubstr(R"(A = "no" B = "1.1" C = "8" D = "true" E = "1.10" F = "22:22" G = "1.2.3")"));
+  EXPECT_THAT(of_service("ports: [22:22]"), HasSubstr("static = 22 to = 22"));
+}
+
+TEST(Yaml, AliasesCannotMultiplyWithoutEnd) {
+  std::string text = "x-0: &a0 [x, x]\n";
+  for (int i = 1; i < 35; ++i) text += std::format("x-{0}: &a{0} [*a{1}, *a{1}]\n", i, i - 1);
+  EXPECT_THAT(all_of(translated({{"compose.yaml", text}})), HasSubstr("too large"));
+}
+
+TEST(Project, AnOverrideMergesAsInDocker) {
+  const std::string job =
+      all_of(translated({{"compose.yaml",
+                          "services:\n  a: {image: a, command: [x, y], environment: [A=1, B=1], ports: ['80:80'],"
+                          " volumes: [/a:/v, /b:/w], dns_search: [a], user: u}"},
+                         {"compose.override.yaml",
+                          "services:\n  a: {command: z, environment: {B: 2}, ports: ['80:80', '81:81'],"
+                          " volumes: [/c:/v], dns_search: !override [b], user: !reset null}"}}));
+  for (const char* part :
+       {R"(args = ["z"])", R"(A = "1" B = "2")", "port_80", "port_81", R"(["/c:/v", "/b:/w"])", R"(domains = ["b"])"})
+    EXPECT_THAT(job, HasSubstr(part));
+  EXPECT_THAT(job, Not(HasSubstr("user")));
+}
+
+TEST(Project, ExtendsAndIncludeKeepTheirOwnFoldersAndVariables) {
+  const std::string job = all_of(
+      translated({{"compose.yaml",
+                   "include: [db/compose.yaml]\nservices:\n  a: {extends: {file: base/b.yaml, service: b}, user: u}"},
+                  {"base/b.yaml", "services:\n  b: {extends: c, volumes: [./data:/data]}\n  c: {image: base}"},
+                  {"db/compose.yaml", "services:\n  db: {image: 'db:${TAG}'}"},
+                  {"db/.env", "TAG=7"}}));
+  for (const char* part : {R"("db:7")", R"("base")", "shop_dir_base.data", R"(user = "u")"})
+    EXPECT_THAT(job, HasSubstr(part));
+
+  EXPECT_THAT(of_service("extends: a"), HasSubstr("in a circle"));
+  EXPECT_THAT(all_of(translated({{"compose.yaml", "include: [compose.yaml]"}})), HasSubstr("in a circle"));
+}
+
+TEST(Project, ProfilesAndNamesAreChosen) {
+  const Texts texts{{"compose.yaml", "name: Own\nservices:\n  a: {image: a}\n  b: {image: b, profiles: [debug]}"}};
+  EXPECT_THAT(all_of(translated(texts)), testing::AllOf(HasSubstr(R"(job "own")"), Not(HasSubstr(R"(group "b")"))));
+  EXPECT_THAT(all_of(translated(texts, {.profiles = {"debug"}, .name = "given"})),
+              testing::AllOf(HasSubstr(R"(job "given")"), HasSubstr(R"(group "b")")));
+}
+
+TEST(Translation, KeepsPrivateValuesOutOfTheJob) {
+  const Result<Translation> done =
+      translated({{"compose.yaml",
+                   "services:\n  a:\n    image: a:${TAG}\n    command: run --password ${PW}\n    env_file: a.env\n"
+                   "    environment: [URL=db://$PW@db, PW, 'OPEN=${NONE:-1}']\n    healthcheck: {test: ping $PW}\n"
+                   "    secrets: [s]\nsecrets: {s: {file: s.txt}}"},
+                  {".env", "PW=sesame1\nTAG=7"},
+                  {"a.env", "KEY=sesame2\nOPEN=2"},
+                  {"s.txt", "sesame3"}});
+  const std::string job = all_of(done);
+  EXPECT_THAT(job, Not(HasSubstr("sesame")));
+  for (const char* part : {R"("a:7")", R"(["run", "--password", "${secret.compose.command}"])", R"(OPEN = "1")"})
+    EXPECT_THAT(job, HasSubstr(part));
+
+  ASSERT_TRUE(done.ok());
+  EXPECT_EQ(done->variables.at("nomad/jobs/shop/a/a"), (Texts{{"KEY", "sesame2"},
+                                                              {"PW", "sesame1"},
+                                                              {"URL", "db://sesame1@db"},
+                                                              {"command", "sesame1"},
+                                                              {"file_s", "sesame3"},
+                                                              {"healthcheck", "ping sesame1"}}));
+}
+
+TEST(Translation, TellsConfigurationFromData) {
+  const Texts files{{"conf/a", ""}, {"site.conf", ""}, {"app.db", ""}};
+  EXPECT_THAT(of_service("volumes: [./conf:/x:ro]", files), HasSubstr("./conf is uploaded"));
+  EXPECT_THAT(of_service("volumes: [./conf:/etc/x]", files), HasSubstr("./conf is uploaded; what the service writes"));
+  EXPECT_THAT(of_service("volumes: [./site.conf:/x]", files), HasSubstr(R"(mode = "file")"));
+  EXPECT_THAT(of_service("volumes: [./conf:/data]", files), HasSubstr("starts WITHOUT the files"));
+  EXPECT_THAT(of_service("volumes: [/shop/new:/data]", files), HasSubstr("./new becomes the volume shop_dir_new"));
+  EXPECT_THAT(of_service("volumes: [./app.db:/app.db]", files), HasSubstr("is a file of data"));
+  EXPECT_THAT(of_service("volumes: [/data]"), HasSubstr("shop_a_at_data"));
+}
+
+TEST(Translation, AddsNoLimitAndNoPort) {
+  EXPECT_THAT(of_service("expose: [5432]"), testing::AllOf(HasSubstr("memory_max = -1"), Not(HasSubstr("5432"))));
+  EXPECT_THAT(of_service("mem_limit: 1.5g"), HasSubstr("memory_max = 1536"));
+  EXPECT_THAT(of_service("ports: ['127.0.0.1:5432:5432']"),
+              testing::AllOf(Not(HasSubstr("static")), HasSubstr("not published")));
+}
+
+TEST(Translation, NamesEachKeyThatItDoesNotHonour) {
+  EXPECT_THAT(of_service("cpus: 2"), HasSubstr("compose.yaml:4: services.a.cpus: no effect"));
+  EXPECT_EQ(of_service("enviroment: {}"),
+            "compose.yaml:4: services.a.enviroment: Compose has no such key here: did you mean environment?");
+  EXPECT_THAT(of_service("healthcheck: {intervall: 1s}"), HasSubstr("did you mean interval?"));
+  EXPECT_THAT(of_service("pid: service:b"),
+              HasSubstr("compose.yaml:4: services.a.pid: services share only their network"));
+  EXPECT_THAT(of_service("volumes: [data:/data]"), HasSubstr("declare the volume"));
+  EXPECT_THAT(of_service("extra_hosts: ['db:x.x.x.x']"),
+              HasSubstr("compose.yaml:4: services.a.extra_hosts: write NAME:ADDRESS"));
+  EXPECT_THAT(of_service("image: b"), HasSubstr("is also on line 3"));
+}
+
+TEST(Translation, OrdersGroupsAndTasks) {
+  const std::string job = all_of(translated(
+      {{"compose.yaml",
+        "services:\n  vpn: {image: a}\n  init: {image: a}\n  app:\n    image: a\n    network_mode: service:vpn\n"
+        "    depends_on: {vpn: {condition: service_healthy}, init: {condition: service_completed_successfully}}"}}));
+  for (const char* part : {R"(steppe_after = "init:completed" steppe_aliases = "app")", R"(steppe_once = "true")",
+                           R"(steppe_awaited = "healthy")", R"(hook = "prestart" sidecar = true)"})
+    EXPECT_THAT(job, HasSubstr(part));
+  EXPECT_THAT(job, Not(HasSubstr(R"(group "app")")));
+
+  EXPECT_THAT(of_service("depends_on: [b]\n  b: {image: b, depends_on: [a]}"), HasSubstr("in a circle"));
+  EXPECT_THAT(of_service("depends_on: [b]"), HasSubstr("there is no service \"b\""));
+}
+
+TEST(Translation, GivesRoutesToTheIngress) {
+  EXPECT_THAT(of_service("labels: [steppe.https=a.org:8000/x]"),
+              HasSubstr(R"(port = "to_8000" tags = ["steppe.https=a.org/x"])"));
+  EXPECT_THAT(of_service("labels: [steppe.https=a.org]"), HasSubstr("with the container's port"));
+
+  const std::string labels = "expose: [80]\n    labels: ['traefik.http.routers.a.rule=Host(`a.org`)'";
+  EXPECT_THAT(of_service(labels + "]"), HasSubstr(R"(port = "to_80")"));
+  EXPECT_THAT(of_service(labels + ", traefik.http.routers.a.middlewares=sso]"),
+              testing::AllOf(Not(HasSubstr("to_80")), HasSubstr("is not served")));
+  EXPECT_THAT(of_service(labels + "]\n  proxy: {image: traefik:v3}"), Not(HasSubstr("to_80")));
+}
+
+TEST(Translation, ABuiltImageServesAllThatNameIt) {
+  const Result<Translation> done = translated(
+      {{"compose.yaml",
+        "services:\n  a: {image: own, build: {context: web, args: [V=1], target: t}}\n  b: {image: 'own:latest'}"}},
+      {}, {.image_digests = {{"shop-a:latest", "sha256:1"}}});
+  EXPECT_THAT(all_of(done), testing::ContainsRegex("(steppe.internal/shop-a:latest@sha256:1.*){2}"));
+  ASSERT_TRUE(done.ok());
+  EXPECT_THAT(done->builds.at(0).arguments,
+              ElementsAre("--tag=shop-a:latest", "--target=t", "--build-arg=V=1", "--", "/shop/web"));
+}
+
+TEST(PastedFile, ReadsNoFileAndBuildsNothing) {
+  for (const char* keys :
+       {"env_file: /etc/passwd", "extends: {file: /etc/passwd, service: a}", "build: .", "volumes: [./a.conf:/a]"})
+    EXPECT_THAT(all_of(translate_pasted({std::string("services:\n  a:\n    image: a\n    ") + keys})),
+                HasSubstr("steppe compose up"));
+}
+
+TEST(Translation, AnyTextSurvivesAsAnEnvironmentValue) {
+  constexpr std::string_view kPieces[] = {"$", "%", "{", "}", "\"", "\\", "\n", "\t", "a", " ", "é", "#"};
+  std::mt19937 random(73);  // NOLINT(cert-msc51-cpp)
+  for (int round = 0; round < 300; ++round) {
+    std::string value, written;
+    for (size_t left = random() % 8; left > 0; --left) {
+      const std::string_view piece = kPieces[random() % std::size(kPieces)];
+      value += piece;
+      written += piece == "$"                     ? "$$"
+                 : piece == "\n"                  ? "\\n"
+                 : piece == "\"" || piece == "\\" ? "\\" + std::string(piece)
+                                                  : std::string(piece);
+    }
+
+    const Result<Translation> done =
+        translate_pasted({"services: {a: {image: a, environment: {V: \"" + written + "\"}}}"});
+    ASSERT_TRUE(done.ok()) << done.error().message();
+    const Result<schema::Job> job = jobspec::parse("job", done->job_text, {});
+    ASSERT_TRUE(job.ok()) << done->job_text;
+    EXPECT_EQ(
+        done->variables.empty() ? job->task_groups(0).tasks(0).env().at("V") : done->variables.begin()->second.at("V"),
+        value);
+  }
+}
+
+}  // namespace
+}  // namespace steppe::compose

@@ -1,0 +1,202 @@
+#include "agent/ingress/ingress_job.h"
+
+#include <algorithm>
+#include <format>
+
+#include "init/base/text.h"
+#include "init/json/writer.h"
+
+namespace steppe::ingress {
+namespace {
+
+constexpr std::string_view kJobHead =
+    R"(# Serves HTTPS for the services whose tags ask for a name. `steppe ingress enable -print` prints this file.
+job "ingress" {
+  namespace = "steppe"
+  priority  = 80
+
+  meta {
+)";
+
+constexpr std::string_view kJobRest = R"hcl(
+  group "ingress" {
+    network {
+      port "http" { static = 80 }
+      port "https" { static = 443 }
+    }
+
+    update { min_healthy_time = "2s" }
+
+    restart {
+      attempts = 5
+      interval = "1m"
+      delay    = "5s"
+      mode     = "delay"
+    }
+
+    service {
+      name     = "steppe-ingress"
+      provider = "nomad"
+      port     = "https"
+
+      check {
+        type     = "tcp"
+        port     = "http"
+        interval = "10s"
+        timeout  = "5s"
+      }
+    }
+
+    task "caddy" {
+      driver       = "docker"
+      kill_timeout = "15s"
+
+      config {
+        image = "${NOMAD_META_image}"
+        args  = ["caddy", "run", "--config", "/secrets/Caddyfile", "--adapter", "caddyfile"]
+        ports = ["http", "https"]
+
+        # Connections that wait to be accepted survive a reload.
+        sysctl = { "net.ipv4.tcp_migrate_req" = "1" }
+
+        # The certificates, their keys and the ACME account.
+        mount {
+          type   = "volume"
+          source = "ingress"
+          target = "/data"
+        }
+      }
+
+      resources {
+        cpu    = 200
+        memory = 256
+      }
+
+      template {
+        destination = "local/acme-ca.pem"
+        data        = "{{ env \"NOMAD_META_acme_ca\" }}"
+      }
+
+      template {
+        destination = "secrets/Caddyfile"
+        splay       = "0s"
+        change_mode = "script"
+
+        # Caddy may still be starting.
+        change_script {
+          command = "/bin/sh"
+          args    = ["-c", "for try in 1 2 3 4 5 6 7 8; do caddy reload --config /secrets/Caddyfile --adapter caddyfile && exit; sleep $try; done; exit 1"]
+          timeout = "2m"
+        }
+
+        data = <<-CADDYFILE
+          {
+            # Only this task has the socket.
+            admin unix//secrets/admin.sock
+            storage file_system /data/caddy
+            skip_install_trust
+            grace_period 10s
+            acme_ca {{ env "NOMAD_META_acme_directory" }}
+            {{ if env "NOMAD_META_acme_ca" }}acme_ca_root /local/acme-ca.pem{{ end }}
+            {{ with env "NOMAD_META_email" }}email {{ . }}{{ end }}
+          }
+
+          :80 {
+            respond "No service has this name" 404
+          }
+          {{ with nomadVar "nomad/jobs/ingress" }}{{ range .sites.Value | parseJSON }}
+          {{ .Host }} {
+            {{ if .Private }}tls internal{{ end }}
+            route {
+              {{- range .Routes }}
+              route {{ .Path }}* {
+                {{- if .Logins }}
+                basicauth {
+                  {{- range .Logins }}
+                  {{ .User }} {{ .Hash }}
+                  {{- end }}
+                }
+                {{- end }}
+                {{- range .StripPrefixes }}
+                uri strip_prefix {{ . }}
+                {{- end }}
+                {{- if .Compress }}
+                encode zstd gzip
+                {{- end }}
+                {{- if .Closed }}
+                respond "This route is not served: see steppe ingress status" 403
+                {{- else if or .Lookup .Upstreams }}
+                reverse_proxy {{ range .Upstreams }}{{ . }} {{ end }}{
+                  {{- if .Lookup }}
+                  dynamic srv {{ .Lookup }} {
+                    refresh 1s
+                  }
+                  {{- end }}
+                  lb_try_duration 10s
+                }
+                {{- else }}
+                respond "The service has no healthy instance" 503
+                {{- end }}
+              }
+              {{- end }}
+              respond "No service has this path" 404
+            }
+          }
+          {{ end }}{{ end }}
+        CADDYFILE
+      }
+    }
+  }
+}
+)hcl";
+
+// Settings pass through HCL and a Caddyfile unquoted.
+bool is_plain(std::string_view text, std::string_view white_space) {
+  return std::ranges::all_of(text, [&](unsigned char c) {
+    return white_space.contains(static_cast<char>(c)) ||
+           (c > ' ' && c <= '~' && !std::string_view("\"\\{}`#").contains(static_cast<char>(c)));
+  });
+}
+
+Result<> check_settings(const JobSettings& settings) {
+  for (const JobSettings::Key& key : kSettingKeys) {
+    if (!is_plain(settings.*key.member, key.member == &JobSettings::acme_ca ? " \r\n" : ""))
+      return {Code::kInvalid, std::format("{} must be ASCII without spaces, quotes or braces", key.name)};
+  }
+
+  if (settings.image.empty()) return {Code::kInvalid, "the image must have a name"};
+  if (!settings.acme_directory.starts_with("https://"))
+    return {Code::kInvalid, "the ACME directory must be a URL that begins with https://"};
+  if (!settings.email.empty() && !settings.email.contains('@'))
+    return {Code::kInvalid, std::format("\"{}\" is no e-mail address", settings.email)};
+  if (!settings.acme_ca.empty() &&
+      (!settings.acme_ca.contains("-----BEGIN CERTIFICATE-----") || settings.acme_ca.contains("PRIVATE KEY")))
+    return {Code::kInvalid, "the ACME server's authority must be a PEM file with certificates and no key"};
+  return {};
+}
+
+}  // namespace
+
+Result<std::string> job_text(const JobSettings& settings) {
+  STEPPE_TRY_VOID(check_settings(settings));
+
+  std::string out(kJobHead);
+  for (const JobSettings::Key& key : kSettingKeys) {
+    if ((settings.*key.member).empty()) continue;
+    out += std::format("    {:14} = ", key.name);
+    json::append_quoted(&out, settings.*key.member);
+    out += "\n";
+  }
+  out += "  }\n";
+
+  // A constraint would forbid a failover.
+  if (!settings.node.empty()) {
+    out += std::format(
+        "\n  affinity {{\n    attribute = \"${{node.unique.name}}\"\n    value     = \"{}\"\n    weight    = 100\n  "
+        "}}\n",
+        settings.node);
+  }
+  return out + std::string(kJobRest);
+}
+
+}  // namespace steppe::ingress

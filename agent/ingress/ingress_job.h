@@ -1,0 +1,41 @@
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "init/base/result.h"
+
+// The job that serves HTTPS (decision 0371). It has a namespace of its own, so that no other job can mount the volume
+// with its keys or write its variable.
+namespace steppe::ingress {
+
+inline constexpr std::string_view kNamespace = "steppe", kJob = "ingress", kTask = "caddy";
+// Its service, whose port is that of HTTPS.
+inline constexpr std::string_view kService = "steppe-ingress";
+// The leader writes the sites into this item.
+inline constexpr std::string_view kVariablePath = "nomad/jobs/ingress", kVariableItem = "sites";
+
+struct JobSettings {
+  std::string image = "caddy:2.10.2-alpine@sha256:4c6e91c6ed0e2fa03efd5b44747b625fec79bc9cd06ac5235a779726618e530d";
+  std::string acme_directory = "https://acme-v02.api.letsencrypt.org/directory";
+  std::string acme_ca;  // PEM, by which the directory's server is trusted; empty: the image's authorities
+  std::string email;
+  std::string node;  // the name of the one that it prefers
+  std::string standby;  // the interval of its standby copies; empty: the cluster's setting
+
+  // The job's meta has each under its key.
+  struct Key {
+    std::string_view name;
+    std::string JobSettings::* member;
+  };
+};
+
+inline constexpr JobSettings::Key kSettingKeys[] = {
+    {"image", &JobSettings::image},     {"acme_directory", &JobSettings::acme_directory},
+    {"acme_ca", &JobSettings::acme_ca}, {"email", &JobSettings::email},
+    {"node", &JobSettings::node},       {"steppe_standby", &JobSettings::standby}};
+
+// Returns the job file. kInvalid names a setting that cannot be used.
+Result<std::string> job_text(const JobSettings& settings);
+
+}  // namespace steppe::ingress

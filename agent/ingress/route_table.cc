@@ -1,0 +1,295 @@
+#include "agent/ingress/route_table.h"
+
+#include <algorithm>
+#include <format>
+#include <set>
+
+#include "agent/schema/job.pb.h"
+#include "init/base/text.h"
+#include "init/json/writer.h"
+
+namespace steppe::ingress {
+namespace {
+
+constexpr size_t kMaxRoutesOfJob = 100, kMaxRoutes = 2000, kMaxUpstreams = 64;
+
+// One job's wish for one route, by its text or by one of its instances.
+struct Ask {
+  const AskingJob* job = nullptr;
+  std::string service;
+  Route route;
+  const Instance* instance = nullptr;
+  bool has_canary_tags = false;
+  bool is_remembered = false;  // from the row of a job whose tags cannot be read now
+};
+
+void add_declared(const schema::Service& service, Declared& out) {
+  std::vector<std::string> tags;
+  bool has_variables = false;
+  for (const std::string& tag : service.tags()) {
+    if (!is_route_tag(tag)) continue;
+    tags.push_back(tag);
+    has_variables = has_variables || tag.contains("${") || service.name().contains("${");
+  }
+  if (tags.empty() && std::ranges::none_of(service.canary_tags(), is_route_tag)) return;
+
+  out.has_variables = out.has_variables || has_variables;
+  out.services.push_back(
+      {service.name(), has_variables ? std::vector<Route>() : routes_of(tags), !service.canary_tags().empty()});
+}
+
+std::vector<Ask> asks_of(const AskingJob& job, const Rows& before) {
+  const bool has_canary_tags = std::ranges::any_of(job.declared.services, &Declared::Service::has_canary_tags);
+  std::vector<Ask> out;
+  for (const Declared::Service& service : job.declared.services) {
+    for (const Route& route : service.routes) out.push_back({&job, service.name, route, nullptr, has_canary_tags});
+  }
+  for (const Instance& instance : job.instances) {
+    for (const Route& route : instance.routes)
+      out.push_back({&job, instance.service, route, &instance, has_canary_tags});
+  }
+
+  const auto row = before.find(job.space + "/" + job.id);
+  if (!job.declared.has_variables || row == before.end()) return out;
+  std::set<std::string> known;
+  for (const Ask& ask : out) known.insert(ask.service);
+  for (const schema::IngressRoute& old : row->second.routes()) {
+    if (old.state() != route_state::kTaken && !known.contains(old.service()))
+      out.push_back({&job, old.service(), {.host = old.host(), .path = old.path()}, nullptr, false, true});
+  }
+  return out;
+}
+
+bool is_idle(const Ask& ask) { return ask.job->is_stopped || ask.is_remembered; }
+
+// Returns the namespace of each host. `asks` has the oldest job first.
+std::map<std::string, std::string> holders_of(const std::vector<Ask>& asks, const Rows& before) {
+  std::set<std::pair<std::string, std::string>> held;
+  for (const auto& [id, row] : before) {
+    for (const schema::IngressRoute& route : row.routes()) {
+      if (route.state() != route_state::kTaken) held.emplace(route.host(), row.namespace_());
+    }
+  }
+
+  std::map<std::string, std::string> out;
+  for (const Ask& ask : asks) {
+    if (held.contains({ask.route.host, ask.job->space})) out.emplace(ask.route.host, ask.job->space);
+  }
+  for (const Ask& ask : asks) {
+    if (!is_idle(ask)) out.emplace(ask.route.host, ask.job->space);
+  }
+  out.erase("");
+  return out;
+}
+
+// All that one namespace asks for at one host and path.
+struct Target {
+  std::vector<const Ask*> asks;
+
+  bool is_closed() const {
+    return std::ranges::any_of(asks, [](const Ask* ask) { return ask->route.closes != Closes::kNothing; });
+  }
+
+  // While an update adds a login, instances with and without it are asked for. The job's text comes first.
+  const Treatment& treatment() const {
+    const auto rank = [](const Ask* ask) {
+      return std::pair(ask->route.treatment.logins.empty(), ask->instance != nullptr);
+    };
+    return std::ranges::min(asks, {}, rank)->route.treatment;
+  }
+
+  // The node's DNS follows instances without a reload of the proxy, which would end WebSockets. It serves only if the
+  // name stands for just the instances that ask for this route.
+  std::string lookup(const InstanceCounts& counts) const {
+    const std::string name = lookup_name(asks[0]->job->space, asks[0]->service);
+    std::set<const Instance*> instances;
+    for (const Ask* ask : asks) {
+      if (ask->has_canary_tags || ask->route.port != 0 || lookup_name(ask->job->space, ask->service) != name) return "";
+      if (ask->instance != nullptr) instances.insert(ask->instance);
+    }
+
+    const auto count = counts.find(name);
+    const bool is_plain = name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-.") == std::string::npos &&
+                          !asks[0]->service.contains('.') && asks[0]->job->space.size() <= 63;
+    return is_plain && instances.size() == (count == counts.end() ? 0 : count->second) ? name : "";
+  }
+
+  std::set<std::string> upstreams() const {
+    std::set<std::string> out;
+    for (const Ask* ask : asks) {
+      if (ask->instance == nullptr || !ask->instance->is_healthy || out.size() == kMaxUpstreams) continue;
+
+      const std::string address = lower(ask->instance->address);
+      const uint16_t port = ask->route.port != 0 ? ask->route.port : ask->instance->port;
+      if (port == 0 || address.empty() ||
+          address.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-.:") != std::string::npos)
+        continue;
+      out.insert(address.contains(':') ? std::format("[{}]:{}", address, port) : std::format("{}:{}", address, port));
+    }
+    return out;
+  }
+};
+
+template <class Texts>
+void write_texts(json::Writer& out, std::string_view key, const Texts& texts) {
+  out.key(key);
+  out.begin_array();
+  for (const std::string& text : texts) out.text(text);
+  out.end_array();
+}
+
+void write_target(json::Writer& out, const std::string& path, const Target& target, const InstanceCounts& counts) {
+  const bool is_closed = target.is_closed();
+  const Treatment treatment = is_closed ? Treatment() : target.treatment();
+  const std::string lookup = is_closed ? "" : target.lookup(counts);
+
+  out.begin_object();
+  out.key("Path");
+  out.text(path);
+  out.key("Closed");
+  out.boolean(is_closed);
+  out.key("Compress");
+  out.boolean(treatment.compress);
+  out.key("Lookup");
+  out.text(lookup);
+  write_texts(out, "Upstreams", is_closed || !lookup.empty() ? std::set<std::string>() : target.upstreams());
+  write_texts(out, "StripPrefixes", treatment.strip_prefixes);
+
+  out.key("Logins");
+  out.begin_array();
+  for (const Login& login : treatment.logins) {
+    out.begin_object();
+    out.key("User");
+    out.text(login.user);
+    out.key("Hash");
+    out.text(login.bcrypt_hash);
+    out.end_object();
+  }
+  out.end_array();
+  out.end_object();
+}
+
+// By path in lower case, as Caddy compares them. In this order a path comes before its own prefixes.
+using Site = std::map<std::string, Target, std::greater<>>;
+
+std::string sites_json(const std::map<std::string, Site>& sites, const InstanceCounts& counts) {
+  std::string text;
+  json::Writer out(&text);
+  out.begin_array();
+  for (const auto& [host, site] : sites) {
+    // A name with nothing to serve needs no certificate.
+    if (std::ranges::all_of(site, [](const auto& entry) { return entry.second.is_closed(); })) continue;
+
+    out.begin_object();
+    out.key("Host");
+    out.text(host);
+    out.key("Private");
+    out.boolean(is_private_name(host));
+    out.key("Routes");
+    out.begin_array();
+    for (const auto& [path, target] : site) write_target(out, path, target, counts);
+    out.end_array();
+    out.end_object();
+  }
+  out.end_array();
+  return text;
+}
+
+void add_to_row(const Ask& ask, std::string_view state, const std::string& refusal, Rows& rows) {
+  schema::IngressRoutes& row = rows[ask.job->space + "/" + ask.job->id];
+  row.set_namespace_(ask.job->space);
+  row.set_job_id(ask.job->id);
+  row.set_job_modify_index(ask.job->job_modify_index);
+
+  const auto is_same = [&](const schema::IngressRoute& one) {
+    return one.host() == ask.route.host && one.path() == ask.route.path && one.service() == ask.service &&
+           one.refusal() == refusal;
+  };
+  if (std::ranges::any_of(row.routes(), is_same)) return;
+
+  schema::IngressRoute& route = *row.add_routes();
+  route.set_host(ask.route.host);
+  route.set_path(ask.route.path);
+  route.set_service(ask.service);
+  route.set_state(std::string(state));
+  route.set_refusal(refusal);
+}
+
+// Leaving out only some routes of a job could leave out its login.
+void apply_limits(std::vector<Ask>& asks, size_t& total) {
+  std::set<std::tuple<std::string, std::string, std::string, std::string>> distinct;
+  for (const Ask& ask : asks) distinct.emplace(ask.route.host, ask.route.path, ask.service, ask.route.refusal);
+  if (distinct.size() <= kMaxRoutesOfJob && total + distinct.size() <= kMaxRoutes) {
+    total += distinct.size();
+    return;
+  }
+
+  asks.resize(1);
+  asks[0].route = {.refusal =
+                       std::format("a job can have {} routes, and all jobs together {}", kMaxRoutesOfJob, kMaxRoutes)};
+}
+
+}  // namespace
+
+Declared Declared::of(const schema::Job& job) {
+  Declared out;
+  if (job.has_periodic() || (job.has_parameterized_job() && !job.dispatched())) return out;
+
+  for (const schema::TaskGroup& group : job.task_groups()) {
+    for (const schema::Service& service : group.services()) add_declared(service, out);
+    for (const schema::Task& task : group.tasks()) {
+      for (const schema::Service& service : task.services()) add_declared(service, out);
+    }
+  }
+  return out;
+}
+
+std::string lookup_name(std::string_view space, std::string_view service) {
+  return lower(std::format("{}.service.{}.ns.consul.", service, space));
+}
+
+RouteTable make_route_table(std::vector<AskingJob> jobs, const InstanceCounts& counts, const Rows& before) {
+  std::ranges::stable_sort(jobs, {}, &AskingJob::create_index);
+  std::vector<Ask> asks;
+  size_t total = 0;
+  for (const AskingJob& job : jobs) {
+    std::vector<Ask> own = asks_of(job, before);
+    if (!own.empty()) apply_limits(own, total);
+    asks.insert(asks.end(), own.begin(), own.end());
+  }
+
+  const std::map<std::string, std::string> holders = holders_of(asks, before);
+  const auto holder_of = [&](const Ask& ask) {
+    const auto found = holders.find(ask.route.host);
+    return found == holders.end() ? std::string() : found->second;
+  };
+
+  std::map<std::string, Site> sites;
+  std::set<std::string> closed_hosts;
+  for (const Ask& ask : asks) {
+    if (is_idle(ask) || holder_of(ask) != ask.job->space) continue;
+    if (ask.route.closes == Closes::kHost) closed_hosts.insert(ask.route.host);
+    if (ask.route.refusal.empty() || ask.route.closes == Closes::kPath)
+      sites[ask.route.host][lower(ask.route.path)].asks.push_back(&ask);
+  }
+  for (const std::string& host : closed_hosts) sites.erase(host);
+
+  RouteTable out{.sites = sites_json(sites, counts)};
+  for (const Ask& ask : asks) {
+    const std::string holder = holder_of(ask);
+    if (is_idle(ask)) {
+      if (holder == ask.job->space) add_to_row(ask, route_state::kStopped, "", out.rows);
+    } else if (!holder.empty() && holder != ask.job->space) {
+      add_to_row(ask, route_state::kTaken, std::format("the namespace {} has that name", holder), out.rows);
+    } else if (!ask.route.refusal.empty()) {
+      add_to_row(ask, route_state::kRefused, ask.route.refusal, out.rows);
+    } else if (closed_hosts.contains(ask.route.host) || sites[ask.route.host][lower(ask.route.path)].is_closed()) {
+      add_to_row(ask, route_state::kRefused, "a refused route of that name may be its login", out.rows);
+    } else {
+      add_to_row(ask, route_state::kServed, "", out.rows);
+    }
+  }
+  return out;
+}
+
+}  // namespace steppe::ingress

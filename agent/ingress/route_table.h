@@ -1,0 +1,70 @@
+#pragma once
+
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "agent/ingress/tags/route_tags.h"
+#include "agent/schema/ingress.pb.h"
+
+namespace steppe::schema {
+class Job;
+}
+
+// Decides which namespace has which name, and what the ingress serves under it. Pure.
+//
+// A namespace holds a name from the first time that one of its jobs asks for it, for as long as one of them does. A job
+// that is stopped keeps its names and gains none.
+namespace steppe::ingress {
+
+namespace route_state {
+inline constexpr std::string_view kServed = "served", kStopped = "stopped", kTaken = "taken", kRefused = "refused";
+}
+
+namespace certificate_state {
+inline constexpr std::string_view kValid = "valid", kMissing = "missing", kExpiring = "expiring";
+}
+
+// What a job's text says. Tags with variables are known only from instances.
+struct Declared {
+  struct Service {
+    std::string name;
+    std::vector<Route> routes;
+    bool has_canary_tags = false;
+  };
+  std::vector<Service> services;  // those with route tags
+  bool has_variables = false;
+
+  static Declared of(const schema::Job& job);
+};
+
+struct Instance {
+  std::string service;
+  std::vector<Route> routes;
+  std::string address;
+  uint16_t port = 0;
+  bool is_healthy = false;
+};
+
+struct AskingJob {
+  std::string space, id;
+  uint64_t create_index = 0, job_modify_index = 0;
+  bool is_stopped = false;
+  Declared declared;
+  std::vector<Instance> instances;  // those with routes
+};
+
+using Rows = std::map<std::string, schema::IngressRoutes>;  // by "NAMESPACE/JOB"
+// How many instances DNS knows under each lookup_name(), with or without routes.
+using InstanceCounts = std::map<std::string, size_t>;
+
+struct RouteTable {
+  Rows rows;  // without probes
+  std::string sites;  // JSON, for the job's template
+};
+
+std::string lookup_name(std::string_view space, std::string_view service);
+RouteTable make_route_table(std::vector<AskingJob> jobs, const InstanceCounts& counts, const Rows& before);
+
+}  // namespace steppe::ingress

@@ -1,0 +1,118 @@
+#include "agent/ingress/route_table.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "agent/ingress/ingress_job.h"
+#include "agent/jobspec/parse.h"
+#include "agent/schema/job.pb.h"
+#include "init/io/path_file.h"
+
+namespace steppe::ingress {
+namespace {
+
+using testing::HasSubstr;
+using testing::Not;
+
+AskingJob asking(const std::string& space, uint64_t created, const std::vector<std::string>& tags) {
+  schema::Job job;
+  schema::Service& service = *job.add_task_groups()->add_services();
+  service.set_name("web");
+  service.mutable_tags()->Add(tags.begin(), tags.end());
+  return {
+      .space = space, .id = "job" + std::to_string(created), .create_index = created, .declared = Declared::of(job)};
+}
+
+std::string state_of(const RouteTable& table, const std::string& id, int route = 0) {
+  return table.rows.contains(id) ? table.rows.at(id).routes(route).state() : "";
+}
+
+TEST(RouteTable, AnOlderJobOfAnotherNamespaceCannotTakeAName) {
+  AskingJob holder = asking("prod", 9, {"steppe.https=a.org"});
+  const AskingJob other = asking("test", 1, {"steppe.https=A.org/login"});
+  RouteTable table = make_route_table({holder}, {}, {});
+  table = make_route_table({holder, other}, {}, table.rows);
+  EXPECT_EQ(state_of(table, "prod/job9"), "served");
+  EXPECT_EQ(state_of(table, "test/job1"), "taken");
+  EXPECT_THAT(table.sites, Not(HasSubstr("login")));
+
+  holder.is_stopped = true;
+  table = make_route_table({holder, other}, {}, table.rows);
+  EXPECT_EQ(state_of(table, "prod/job9"), "stopped");
+  EXPECT_EQ(table.sites, "[]");
+
+  EXPECT_EQ(state_of(make_route_table({other}, {}, table.rows), "test/job1"), "served");
+}
+
+TEST(RouteTable, ANameFromAVariableIsHeldWhileNoInstanceRuns) {
+  AskingJob holder = asking("prod", 9, {"steppe.https=${NOMAD_META_host}"});
+  holder.instances = {{"web", routes_of({"steppe.https=a.org"}), "10.0.0.1", 80, true}};
+  const RouteTable first = make_route_table({holder}, {}, {});
+
+  holder.instances.clear();
+  const RouteTable table = make_route_table({holder, asking("test", 1, {"steppe.https=a.org"})}, {}, first.rows);
+  EXPECT_EQ(state_of(table, "test/job1"), "taken");
+}
+
+TEST(RouteTable, ARefusedPathIsNotServedByAShorterOne) {
+  const RouteTable table = make_route_table(
+      {asking("prod", 1, {"steppe.https=a.org"}), asking("prod", 2, {"urlprefix-a.org/admin auth=staff"})}, {}, {});
+  EXPECT_THAT(table.sites, HasSubstr(R"("Routes":[{"Path":"/admin","Closed":true)"));
+  EXPECT_THAT(table.sites, HasSubstr(R"({"Path":"","Closed":false)"));
+  EXPECT_EQ(state_of(table, "prod/job2"), "refused");
+}
+
+TEST(RouteTable, AnotherNamespaceCannotCloseAName) {
+  const RouteTable table = make_route_table(
+      {asking("prod", 1, {"steppe.https=a.org"}), asking("test", 2, {"urlprefix-a.org/ auth=staff"})}, {}, {});
+  EXPECT_EQ(state_of(table, "prod/job1"), "served");
+}
+
+TEST(RouteTable, DnsIsUsedOnlyIfItHasJustTheInstancesThatAsk) {
+  AskingJob job = asking("prod", 1, {"steppe.https=a.org"});
+  const std::vector<Route> routes = job.declared.services[0].routes;
+  job.instances = {
+      {"web", routes, "10.0.0.1", 80, true}, {"web", routes, "10.0.0.2", 80, false}, {"web", routes, "x {", 80, true}};
+  const std::string name = lookup_name("prod", "web"), listed = R"("Lookup":"","Upstreams":["10.0.0.1:80"])";
+  EXPECT_THAT(make_route_table({job}, {{name, 3}}, {}).sites,
+              HasSubstr(R"("web.service.prod.ns.consul.","Upstreams":[])"));
+  EXPECT_THAT(make_route_table({job}, {{name, 4}}, {}).sites, HasSubstr(listed));
+
+  job.declared.services[0].has_canary_tags = true;
+  EXPECT_THAT(make_route_table({job}, {{name, 3}}, {}).sites, HasSubstr(listed));
+}
+
+TEST(RouteTable, AJobWithTooManyRoutesHasNone) {
+  std::vector<std::string> tags(101);
+  for (size_t i = 0; i < tags.size(); ++i) tags[i] = "steppe.https=a.org/" + std::to_string(i);
+  const RouteTable table = make_route_table({asking("prod", 1, tags)}, {}, {});
+  EXPECT_EQ(table.sites, "[]");
+  EXPECT_EQ(state_of(table, "prod/job1"), "refused");
+}
+
+TEST(RouteTable, AStoredRowStillHoldsItsName) {
+  const Result<std::string> stored = io::read_path("tests/data/ingress-routes-1", Bytes::kib(4));
+  ASSERT_TRUE(stored.ok());
+  Rows before;
+  ASSERT_TRUE(before["prod/job9"].ParseFromString(*stored));
+  EXPECT_EQ(before["prod/job9"].routes(0).probe().certificate(), "valid");
+
+  const RouteTable table = make_route_table(
+      {asking("prod", 9, {"steppe.https=a.org"}), asking("test", 1, {"steppe.https=a.org"})}, {}, before);
+  EXPECT_EQ(state_of(table, "test/job1"), "taken");
+}
+
+TEST(IngressJob, ParsesWithItsSettingsInItsMeta) {
+  const JobSettings settings{.acme_ca = "-----BEGIN CERTIFICATE-----\nAA==\n", .email = "a@b.org", .node = "s1"};
+  const Result<schema::Job> job = jobspec::parse("ingress", job_text(settings).value_or(""), {});
+  ASSERT_TRUE(job.ok()) << job.error().message();
+  EXPECT_EQ(job->namespace_(), kNamespace);
+  EXPECT_EQ(job->meta().at("acme_ca"), settings.acme_ca);
+  EXPECT_EQ(job->task_groups(0).services(0).name(), kService);
+
+  EXPECT_FALSE(job_text({.email = "a@b.org }"}).ok());
+  EXPECT_FALSE(job_text({.acme_directory = "http://a.org"}).ok());
+}
+
+}  // namespace
+}  // namespace steppe::ingress

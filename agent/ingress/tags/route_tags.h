@@ -1,0 +1,50 @@
+#pragma once
+
+#include <compare>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+// Three spellings are read: `steppe.https=HOST[/PATH]`, Fabio's `urlprefix-` and Traefik's HTTP routers. Pure.
+//
+// Tags are written by any job, and their values end up in the proxy's configuration. So every text of a Route that is
+// not refused consists of characters that need no quoting there.
+namespace steppe::ingress {
+
+inline constexpr std::string_view kHttpsTag = "steppe.https";
+
+struct Login {
+  std::string user, bcrypt_hash;
+  friend auto operator<=>(const Login&, const Login&) = default;
+};
+
+// What is done to a request before it is passed on.
+struct Treatment {
+  std::vector<Login> logins;  // empty: none is needed
+  std::vector<std::string> strip_prefixes;
+  bool compress = false;
+  friend auto operator<=>(const Treatment&, const Treatment&) = default;
+};
+
+// A refused route may have been the only login in front of its requests, so no other route may serve them.
+enum class Closes : uint8_t { kNothing, kPath, kHost };
+
+struct Route {
+  std::string host;  // in lower case; may be empty if it is refused
+  std::string path;  // a prefix; empty for all
+  Treatment treatment;
+  uint16_t port = 0;  // in place of the service's own
+  std::string refusal;  // why it is not served, as a clause
+  Closes closes = Closes::kNothing;
+  friend auto operator<=>(const Route&, const Route&) = default;
+};
+
+// Whether the tag is in one of the three spellings.
+bool is_route_tag(std::string_view tag);
+// Returns them sorted, each once.
+std::vector<Route> routes_of(const std::vector<std::string>& tags);
+// Whether no public authority may certify the name.
+bool is_private_name(std::string_view host);
+
+}  // namespace steppe::ingress

@@ -1,0 +1,66 @@
+#include "agent/monitoring/conditions/route_conditions.h"
+
+#include <format>
+
+#include "agent/ingress/route_table.h"
+#include "agent/monitoring/conditions/steps.h"
+#include "agent/state/tables/tables.h"
+#include "init/base/text.h"
+
+namespace steppe::conditions {
+namespace {
+
+// By the error types of RFC 8555, section 6.7.
+Advice how_to_get_certificate(const schema::IngressRoute& route) {
+  const std::string& type = route.probe().problem_type();
+  const Advice again = "; Caddy tries again ever more rarely, and at once after " + steps::restart_ingress();
+  if (type == "dns" || type == "connection" || type == "unauthorized" || type == "tls" || type == "incorrectResponse") {
+    return std::format("point the DNS record of {} to the address in ", route.host()) + steps::ingress_status() +
+           ", and let the authority reach its ports 80 and 443" + again;
+  }
+
+  if (type == "rateLimited") return "wait until the authority's limit has passed; Caddy tries again by itself";
+  if (type == "rejectedIdentifier" || type == "caa") return "choose a name that the authority may certify" + again;
+  return "see " + steps::ingress_log() + again;
+}
+
+void examine_probe(const schema::IngressRoute& route, Findings& out) {
+  const schema::IngressProbe& probe = route.probe();
+  const std::string why = one_line(probe.problem().empty() ? "Caddy has not reported a failure" : probe.problem(), 400);
+  if (probe.certificate() == ingress::certificate_state::kMissing) {
+    out.add(kCertificateMissing, route.host(),
+            {std::format("there is no certificate for {}: {}", route.host(), why), how_to_get_certificate(route)});
+  } else if (probe.certificate() == ingress::certificate_state::kExpiring) {
+    out.add(kCertificateExpiring, route.host(),
+            {std::format("the certificate of {} ends at {}, and was not renewed: {}", route.host(),
+                         format_rfc3339({probe.expires()}), why),
+             how_to_get_certificate(route)});
+  }
+
+  if (probe.other_node().empty()) return;
+  out.add(kNameMisdirected, route.host(),
+          {std::format("the DNS record of {} points to node {}, where the ingress does not run", route.host(),
+                       probe.other_node()),
+           "point it to the address in " + steps::ingress_status()});
+}
+
+}  // namespace
+
+void examine_routes(const state::Snapshot& snapshot, Findings& out) {
+  const auto row = tables::kIngressRoutes.find(snapshot, out.subject.space + "/" + out.subject.id);
+  if (!row) return;
+
+  for (const schema::IngressRoute& route : row->routes()) {
+    if (route.state() == ingress::route_state::kServed) examine_probe(route, out);
+    if (route.refusal().empty()) continue;
+
+    const std::string name = route.host().empty() ? "a route" : "the route " + route.host() + route.path();
+    const bool is_taken = route.state() == ingress::route_state::kTaken;
+    out.add(kRouteRefused, route.service() + "/" + name,
+            {std::format("{} of service \"{}\" is not served: {}", name, route.service(), route.refusal()),
+             is_taken ? "choose another name, or remove it from that namespace's jobs"
+                      : "change the service's tags; if it needs no login, replace them by steppe.https=NAME"});
+  }
+}
+
+}  // namespace steppe::conditions

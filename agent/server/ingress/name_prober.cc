@@ -1,0 +1,202 @@
+#include "agent/server/ingress/name_prober.h"
+
+#include <algorithm>
+#include <format>
+
+#include "agent/ingress/ingress_job.h"
+#include "agent/ingress/route_table.h"
+#include "agent/lib/document/document.h"
+#include "agent/lib/resolver/resolver.h"
+#include "agent/schema/logs.pb.h"
+#include "agent/schema/node.pb.h"
+#include "agent/services/catalog/catalog.h"
+#include "agent/tls/shown_certificate.h"
+#include "init/base/text.h"
+
+namespace steppe::ingress {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr size_t kNamesPerRound = 16, kMaxProblemBytes = 400;
+constexpr int64_t kLogLinesRead = 1000;
+constexpr Duration kProbeLimit = 5s, kFirstPause = 1s, kLongestPauseInTrouble = 15s, kLongestPause = 1min;
+constexpr std::string_view kFailureMessage = "could not get certificate from issuer";
+constexpr std::string_view kChallengeMessage = "challenge failed";
+
+std::string_view state_of_certificate(const tls::ShownCertificate& shown, WallTime now) {
+  if (!shown.is_for_host || shown.until.unix_ns <= now.unix_ns) return certificate_state::kMissing;
+
+  // Caddy renews when a third of the lifetime is left.
+  const bool is_late = shown.until.unix_ns - now.unix_ns < (shown.until.unix_ns - shown.from.unix_ns) / 6;
+  return is_late ? certificate_state::kExpiring : certificate_state::kValid;
+}
+
+bool lacks_certificate(const schema::IngressProbe& probe) { return probe.certificate() != certificate_state::kValid; }
+
+// The text has "urn:ietf:params:acme:error:TYPE - DETAIL" if the authority has answered.
+OrderFailure failure_in(const std::string& text) {
+  constexpr std::string_view kUrn = "urn:ietf:params:acme:error:";
+  const size_t at = text.find(kUrn);
+  if (at == std::string::npos) return {"", to_utf8(text.substr(0, kMaxProblemBytes))};
+
+  const std::string rest = text.substr(at + kUrn.size(), kMaxProblemBytes);
+  return {to_utf8(rest.substr(0, rest.find(' '))), "the authority says: " + to_utf8(rest)};
+}
+
+}  // namespace
+
+std::optional<Place> place_of_ingress(const catalog::Catalog& catalog) {
+  for (const catalog::Endpoint& one : catalog.named(kService)) {
+    if (one.set->namespace_() != kNamespace || one.set->job_id() != kJob || one.status() == catalog::kCritical)
+      continue;
+    return Place{one.set->id(),
+                 one.set->node_id(),
+                 one.set->node_name(),
+                 {.ip = one.address(), .port = static_cast<uint16_t>(one.service->port())}};
+  }
+  return std::nullopt;
+}
+
+std::map<std::string, OrderFailure> read_order_failures(const std::vector<std::string>& lines) {
+  // When both kinds of challenge have failed, the attempt's own error only says that no kind is left.
+  std::map<std::string, OrderFailure> out, challenges;
+  for (const std::string& line : lines) {
+    const Result<document::Document> entry = document::Document::parse(line);
+    if (!entry.ok()) continue;
+
+    const std::string host = entry->first("identifier");
+    if (entry->first("msg") == kChallengeMessage)
+      challenges[host] = failure_in(entry->first("problem/type") + " - " + entry->first("problem/detail"));
+    if (entry->first("msg") != kFailureMessage) continue;
+
+    const auto challenge = challenges.extract(host);
+    out[host] = failure_in(entry->first("error"));
+    if (out[host].type.empty() && challenge && !challenge.mapped().type.empty()) out[host] = challenge.mapped();
+  }
+  return out;
+}
+
+void NameProber::follow(const std::map<std::string, schema::IngressProbe>& names) {
+  std::erase_if(names_, [&](const auto& entry) { return !names.contains(entry.first); });
+  for (const auto& [host, probe] : names) names_.try_emplace(host, Name{probe, core_.loop.now() + kFirstPause});
+}
+
+schema::IngressProbe NameProber::result(const std::string& host) const {
+  const auto found = names_.find(host);
+  return found == names_.end() ? schema::IngressProbe() : found->second.probe;
+}
+
+void NameProber::start_round(const Place& place, io::Scope& tasks) {
+  if (is_in_round_) return;
+
+  const bool has_moved = std::exchange(place_, place) != place;
+  std::vector<std::pair<MonoTime, std::string>> due;
+  for (auto& [host, name] : names_) {
+    if (has_moved) name = {name.probe, core_.loop.now()};
+    if (name.due <= core_.loop.now()) due.emplace_back(name.due, host);
+  }
+  if (due.empty()) return;
+
+  std::ranges::sort(due);
+  due.resize(std::min(due.size(), kNamesPerRound));
+  Probes probes;
+  for (const auto& [when, host] : due) probes[host] = names_[host].probe;
+  is_in_round_ = true;
+  tasks.spawn(round(place, std::move(probes), tasks.token()));
+}
+
+io::Task<void> NameProber::round(Place place, Probes probes, std::stop_token stop) {
+  io::Scope looks(core_.loop);
+  for (auto& [host, probe] : probes) {
+    looks.spawn(ask_for_certificate(place, host, probe, stop));
+    looks.spawn(ask_dns(place, host, probe, stop));
+  }
+  co_await looks.join();
+  if (std::ranges::any_of(probes, [](const auto& entry) { return lacks_certificate(entry.second); }))
+    co_await read_failures(place, probes, stop);
+
+  is_in_round_ = false;
+  for (const auto& [host, probe] : probes) {
+    const auto found = names_.find(host);
+    if (found == names_.end()) continue;
+
+    Name& name = found->second;
+    if (name.probe.SerializeAsString() != probe.SerializeAsString()) ++version_;
+    const bool in_trouble = lacks_certificate(probe) || !probe.other_node().empty();
+    name.probe = probe;
+    name.pause = std::clamp(name.pause * 3 / 2, kFirstPause, in_trouble ? kLongestPauseInTrouble : kLongestPause);
+    name.due = core_.loop.now() + name.pause;
+  }
+}
+
+io::Task<void> NameProber::ask_for_certificate(Place place, std::string host, schema::IngressProbe& probe,
+                                               std::stop_token stop) {
+  const io::Deadline deadline = io::Deadline::in(core_.loop, kProbeLimit, stop);
+  Result<std::unique_ptr<io::Stream>> stream = co_await network_.connect(place.https, deadline);
+  if (!stream.ok()) co_return;
+
+  const Result<tls::ShownCertificate> shown = co_await tls::look_at_certificate(*std::move(stream), host, deadline);
+  if (!shown.ok() && shown.error().code() != Code::kDenied) co_return;
+
+  const std::string_view state =
+      shown.ok() ? state_of_certificate(*shown, core_.loop.wall()) : certificate_state::kMissing;
+  probe.set_certificate(std::string(state));
+  probe.set_issuer(shown.ok() ? to_utf8(shown->issuer) : "");
+  probe.set_expires(shown.ok() ? shown->until.unix_ns : 0);
+  if (state != certificate_state::kValid) co_return;
+
+  probe.clear_problem();
+  probe.clear_problem_type();
+}
+
+io::Task<void> NameProber::ask_dns(Place place, std::string host, schema::IngressProbe& probe, std::stop_token stop) {
+  const auto addresses =
+      co_await resolver::resolve(core_.loop, host, 0, io::Deadline::in(core_.loop, kProbeLimit, stop));
+  if (!addresses.ok()) co_return;
+
+  // An address that is no node's may be a router's or a CDN's, and says nothing.
+  probe.clear_other_node();
+  const catalog::Catalog& catalog = core_.services();
+  const auto is_named = [&](const std::string& ip) { return std::ranges::contains(*addresses, ip, &io::Address::ip); };
+  if (is_named(place.https.ip)) co_return;
+  for (const schema::ServiceSet* node : catalog.nodes()) {
+    if (node->node_id() != place.node_id && is_named(node->node_address())) probe.set_other_node(node->node_name());
+  }
+
+  // After a failover the old node is down, and so is not in the catalogue.
+  core_.store.snapshot().each_node({}, state::Order::kForward, [&](const state::NodeView& node) {
+    if (node.status() != state::NodeStatus::kDown || node.name() == place.node_name) return true;
+    const std::string address = node.decode().http_addr();
+    if (const Result<io::Address> at = io::Address::parse(address); at.ok() && is_named(at->ip))
+      probe.set_other_node(std::string(node.name()));
+    return true;
+  });
+}
+
+io::Task<void> NameProber::read_failures(Place place, Probes& probes, std::stop_token stop) {
+  schema::NodeOutputRequest request;
+  request.set_node_id(place.node_id);
+  request.add_namespaces(std::string(kNamespace));
+  request.mutable_search()->set_alloc_id(place.alloc_id);
+  request.mutable_search()->set_pattern(std::format("{}|{}", kFailureMessage, kChallengeMessage));
+  request.mutable_search()->set_limit(kLogLinesRead);
+
+  endpoint::CallContext context{.home = &core_.loop,
+                                .peer = {.role = endpoint::CertificateRole::kServer},
+                                .deadline = io::Deadline::in(core_.loop, kProbeLimit, stop)};
+  const auto reply = co_await nodes_.call<endpoint::Method::kClientLogsSearch>(request, std::move(context));
+  if (!reply.ok()) co_return;
+
+  std::vector<std::string> lines;
+  for (const schema::OutputLine& line : (*reply)->frame().lines()) lines.push_back(line.text());
+  for (const auto& [host, failure] : read_order_failures(lines)) {
+    const auto found = probes.find(host);
+    if (found == probes.end() || found->second.certificate().empty() || !lacks_certificate(found->second)) continue;
+
+    found->second.set_problem_type(failure.type);
+    found->second.set_problem(failure.text);
+  }
+}
+
+}  // namespace steppe::ingress

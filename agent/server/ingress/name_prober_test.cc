@@ -1,0 +1,35 @@
+#include "agent/server/ingress/name_prober.h"
+
+#include <gtest/gtest.h>
+
+namespace steppe::ingress {
+namespace {
+
+std::string attempt(const std::string& error) {
+  return R"({"msg":"could not get certificate from issuer","identifier":"a.org","error":")" + error + "\"}";
+}
+
+const std::string kChallenge = R"({"msg":"challenge failed","identifier":"a.org",)"
+                               R"("problem":{"type":"urn:ietf:params:acme:error:connection","detail":"refused"}})";
+
+TEST(OrderFailure, HasTheAuthoritysTypeAndWords) {
+  const OrderFailure failure =
+      read_order_failures({attempt("HTTP 400 urn:ietf:params:acme:error:dns - NXDOMAIN")})["a.org"];
+  EXPECT_EQ(failure.type, "dns");
+  EXPECT_EQ(failure.text, "the authority says: dns - NXDOMAIN");
+}
+
+TEST(OrderFailure, IsThatOfAChallengeOfTheLastAttempt) {
+  EXPECT_EQ(read_order_failures({kChallenge, attempt("no solvers")})["a.org"].type, "connection");
+  EXPECT_EQ(read_order_failures({kChallenge, attempt("no solvers"), attempt("timeout")})["a.org"].text, "timeout");
+  EXPECT_TRUE(read_order_failures({kChallenge}).empty());
+}
+
+TEST(OrderFailure, IsNotReadFromAVisitorsRequest) {
+  EXPECT_TRUE(read_order_failures({R"({"msg":"dial","uri":"could not get certificate from issuer","identifier":"a"})",
+                                   "could not get certificate from issuer"})
+                  .empty());
+}
+
+}  // namespace
+}  // namespace steppe::ingress
