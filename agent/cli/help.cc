@@ -21,7 +21,6 @@ constexpr FirstCommand kFirstCommands[] = {
     {"Run applications", "job status", "list jobs, or show one"},
     {"Run applications", "job stop", "stop a job"},
     {"Run applications", "var put", "store a secret"},
-    {"Run applications", "volume create", "create a volume for data that must last"},
     {"Find a problem", "health", "show what is wrong, why, and what to do"},
     {"Find a problem", "alloc logs", "print a task's output"},
     {"Find a problem", "alloc exec", "run a command inside a task"},

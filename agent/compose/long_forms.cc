@@ -13,6 +13,7 @@ namespace {
 using Kind = Node::Kind;
 
 constexpr uint64_t kMaxPortsInRange = 1024;
+constexpr size_t kMaxItemBytes = 2048;
 
 bool is_among(std::string_view word, std::initializer_list<std::string_view> words) {
   return std::ranges::contains(words, word);
@@ -60,6 +61,7 @@ Result<> lengthen_items(Node* node, Lengthen lengthen) {
 
   std::vector<Node> out;
   for (Node& item : node->items) {
+    if (item.text.size() + item.written.size() > kMaxItemBytes) return item.error("an item of this list is too long");
     if (!item.is_scalar() && !item.is_map()) return item.error("an item of this list is empty, or is itself a list");
     STEPPE_TRY_VOID(lengthen(item, out));
   }

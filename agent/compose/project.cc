@@ -11,7 +11,7 @@ namespace steppe::compose {
 namespace {
 
 constexpr int kMaxFilesRead = 200;
-constexpr size_t kMaxChain = 16, kMaxServices = 200, kMaxEntries = 5000, kMaxInterpolatedBytes = 16 << 20;
+constexpr size_t kMaxChain = 16, kMaxServices = 200, kMaxEntries = 1000;
 constexpr std::string_view kNameVariable = "COMPOSE_PROJECT_NAME";
 
 std::string folder_of(const std::string& path) { return std::filesystem::path(path).parent_path().string(); }
@@ -48,6 +48,8 @@ class Loader {
     STEPPE_TRY(out_.root, load_files(paths, {out_.directory, here_.home}, out_.variables));
     drop_resets(out_.root);
     Node* services = out_.root.find("services");
+    if (services != nullptr && services->items.size() > kMaxServices)
+      return services->error(std::format("it has more than {} entries", kMaxServices));
     if (services == nullptr || services->items.empty()) {
       return {Code::kInvalid,
               shown(paths[0]) + ": it has no services: a Compose file lists them below the key \"services\""};
@@ -159,8 +161,7 @@ class Loader {
 
     Result<Interpolated> done = interpolate(node.text, lookup_in(variables));
     if (!done.ok()) return node.error(done.error().message());
-    interpolated_bytes_ += done->text.size();
-    if (interpolated_bytes_ > kMaxInterpolatedBytes) return node.error("the project's values have more than 16 MiB");
+    STEPPE_TRY_VOID(budget_.spend(node, done->text.size()));
     for (const std::string& name : done->unset) {
       if (unset_.insert(name).second) note(node.say(std::format("the variable {} is not set, so it is empty", name)));
     }
@@ -194,6 +195,7 @@ class Loader {
         for (Node& entry : section.items) {
           if (section.key == "services") STEPPE_TRY_VOID(lengthen_service(entry, base));
           else if (Node* file = entry.find("file")) file->text = base.resolve(file->text);
+          STEPPE_TRY_VOID(budget_.spend(entry, entry));
         }
       }
     }
@@ -226,6 +228,7 @@ class Loader {
     const Node* parent = candidates.find(name);
     if (parent == nullptr) return extends.error(std::format("there is no service \"{}\" to extend", name));
 
+    STEPPE_TRY_VOID(budget_.spend(extends, *parent));
     STEPPE_TRY(Node out, extended(candidates, *parent, other_base, variables, depth + 1));
     out.key = service.key;
     out.line = service.line;
@@ -253,7 +256,7 @@ class Loader {
 
     std::erase_if(included.items, [](const Node& item) { return !std::ranges::contains(kSections, item.key); });
     if (Node* services = included.find("services")) {
-      for (Node& service : services->items) inherit_variables(service, variables);
+      for (Node& service : services->items) STEPPE_TRY_VOID(inherit_variables(service, variables));
     }
     merge_project(into, std::move(included));
     return {};
@@ -303,7 +306,7 @@ class Loader {
   }
 
   // A name without a value takes that of the project's variable.
-  static void inherit_variables(Node& service, const Variables& variables) {
+  Result<> inherit_variables(Node& service, const Variables& variables) {
     Node* build = service.find("build");
     for (Node* pairs : {service.find("environment"), build == nullptr ? nullptr : build->find("args")}) {
       for (size_t i = 0; pairs != nullptr && i < pairs->items.size(); ++i) {
@@ -311,14 +314,16 @@ class Loader {
         const auto found = variables.find(entry.key);
         if (!entry.is_null() || found == variables.end()) continue;
 
+        STEPPE_TRY_VOID(budget_.spend(entry, found->second.size()));
         entry = entry.scalar(found->second);
         entry.is_private = true;
       }
     }
+    return {};
   }
 
   Result<> resolve_environment(Node& service) {
-    inherit_variables(service, out_.variables);
+    STEPPE_TRY_VOID(inherit_variables(service, out_.variables));
     return add_pairs_from_files(service, "env_file", "environment");
   }
 
@@ -345,7 +350,11 @@ class Loader {
       if (file.entries.size() > kMaxEntries)
         return entry.error(std::format("it has more than {} entries", kMaxEntries));
       for (const std::string& one : file.notes) note(one);
-      for (const EnvEntry& pair : file.entries) all.set(pair.name, entry.scalar(pair.value)).is_private = true;
+      for (const EnvEntry& pair : file.entries) {
+        Node& value = all.set(pair.name, entry.scalar(pair.value));
+        value.is_private = true;
+        STEPPE_TRY_VOID(budget_.spend(entry, value));
+      }
     }
 
     for (const Node& entry : own.items) all.set(entry.key, entry);
@@ -363,7 +372,7 @@ class Loader {
   std::vector<std::string> including_;
   std::set<std::string> unset_;
   int files_read_ = 0, compose_files_read_ = 0;
-  size_t interpolated_bytes_ = 0;
+  CopyBudget budget_;
 };
 
 }  // namespace

@@ -21,7 +21,7 @@ std::string Service::store(std::string_view hint, std::string value) {
   if (base.empty() || std::isdigit(static_cast<unsigned char>(base[0])) != 0) base.insert(0, "_");
 
   std::string item = base;
-  for (int number = 2; items.contains(item); ++number) item = std::format("{}_{}", base, number);
+  for (size_t number = items.size() + 1; items.contains(item); ++number) item = std::format("{}_{}", base, number);
   items[item] = std::move(value);
   return item;
 }
@@ -51,6 +51,14 @@ std::string Translator::relative(const std::string& path) const {
   const std::string text = std::filesystem::path(path).lexically_relative(project.directory).string();
   if (text == "." || text == "..") return text + "/";
   return text.starts_with("../") ? text : "./" + text;
+}
+
+bool Translator::may_copy(const Node& at, const Node& copied) {
+  if (!budget.spend(at, 0).ok()) return false;
+
+  const Result<> spent = budget.spend(at, copied);
+  if (!spent.ok()) report.refusals.push_back(spent.error().message());
+  return spent.ok();
 }
 
 void Translator::need(Service& service, const Node& at, Permission permission) {

@@ -77,6 +77,7 @@ struct Translator {
   Report report = {};
   Translation out = {};
   std::deque<Service> services = {};
+  CopyBudget budget = {};
 
   // Returns an entry of a top-level section, such as "volumes", or null.
   const Node* declared(std::string_view section, std::string_view name) const;
@@ -84,6 +85,8 @@ struct Translator {
   const Node* service_named(std::string_view name) const;
   // Returns a path as one that counts from the project's folder: "./data".
   std::string relative(const std::string& path) const;
+  // Refuses the project if it repeats too much. Then nothing more is to be made of `copied`.
+  bool may_copy(const Node& at, const Node& copied);
   void need(Service& service, const Node& at, Permission permission);
 };
 

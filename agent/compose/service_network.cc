@@ -28,6 +28,8 @@ void add_alias(Translator& all, Service& service, const Node& at, const std::str
 }
 
 void read_declared_network(Translator& all, const Node* declared) {
+  if (declared == nullptr || !all.may_copy(*declared, *declared)) return;
+
   Keys keys(declared, all.report);
   for (const char* key : {"name", "enable_ipv4"}) keys.take(key);
   const Node* driver = keys.scalar("driver");

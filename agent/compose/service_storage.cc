@@ -59,6 +59,8 @@ void mount_named_volume(Translator& all, Service& service, const Mount& mount) {
         std::format("declare the volume \"{0}\" below the file's volumes, or write ./{0} for a folder", mount.source));
   }
 
+  if (!all.may_copy(mount.at, *declared)) return;
+
   Keys keys(declared, all.report);
   const Node* external = keys.take("external");
   const bool is_external = external != nullptr && (external->is_map() || keys.flag("external"));
@@ -247,6 +249,7 @@ void read_mounts(Translator& all, Service& service, Keys& keys) {
       continue;
     }
 
+    if (!all.may_copy(item, *mounts)) return;
     service.dependencies.push_back({&item, other->key, "started"});
     for (const Node& mount : mounts->items) {
       if (targets.insert(mount.text_at("target")).second) read_mount(all, service, mount, item.text.ends_with(":ro"));
@@ -313,6 +316,8 @@ void read_secret_or_config(Translator& all, Service& service, const Node& use, c
   if (declared == nullptr)
     return all.report.refuse(use, std::format("declare \"{}\" below the file's {}", name, section));
 
+  if (!all.may_copy(use, *declared)) return;
+
   Keys own(declared, all.report);
   for (const char* key : {"name", "external"}) own.take(key);
   own.no_effect({{"labels", "nothing reads them"}});
@@ -332,7 +337,7 @@ void read_secret_or_config(Translator& all, Service& service, const Node& use, c
   }
 
   const std::optional<Node> content = content_of(all, *declared, own);
-  if (!content) return;
+  if (!content || !all.may_copy(use, *content)) return;
 
   const bool is_stored =
       !content->text.empty() && (content->is_private || content->text.contains("{{") || content->text.contains("${"));

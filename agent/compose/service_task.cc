@@ -10,6 +10,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
+constexpr size_t kMaxWords = 1000;
 constexpr int64_t kReservedMegabytes = 64, kLeastMegabytes = 10;
 constexpr std::string_view kByWeight = "tasks share the processors by weight", kNoSwap = "containers do not swap";
 
@@ -61,6 +62,11 @@ std::vector<Node> words_of(Translator& all, const Node& command) {
   if (parts.ok() && parts->is_cut)
     all.report.note(command,
                     "no shell runs it, so it ends before its first ; & | < or >, as with Docker; write sh -c '...'");
+
+  if (parts.ok() && parts->words.size() > kMaxWords) {
+    all.report.refuse(command, std::format("a command can have {} words", kMaxWords));
+    return {};
+  }
 
   const std::vector<std::string> written = split_words(command.written).value_or(Words()).words;
   std::vector<Node> out;

@@ -126,6 +126,16 @@ TEST(Yaml, AliasesCannotMultiplyWithoutEnd) {
   EXPECT_THAT(all_of(translated({{"compose.yaml", text}})), HasSubstr("too large"));
 }
 
+TEST(Project, ALargeValueCannotBeRepeatedWithoutEnd) {
+  const std::string large(900'000, 'x');
+  for (const char* use : {"{extends: large}", "{image: a, environment: [LARGE]}", "{image: a, env_file: .env}",
+                          "{image: a, configs: [large]}", "{image: a, ports: [1-1024]}"}) {
+    std::string text = "configs: {large: {environment: LARGE}}\nservices:\n  large: {image: $LARGE}\n";
+    for (int i = 0; i < 100; ++i) text += std::format("  s{}: {}\n", i, use);
+    EXPECT_THAT(all_of(translate_pasted({text, "LARGE=" + large})), HasSubstr("the project is too large")) << use;
+  }
+}
+
 TEST(Project, AnOverrideMergesAsInDocker) {
   const std::string job =
       all_of(translated({{"compose.yaml",

@@ -75,7 +75,7 @@ void resolve_plain(Node& node) {
 }
 
 size_t weight_of(const Node& node, int& depth) {
-  size_t out = sizeof(Node) + kMaxPathShown + node.key.size() + node.text.size();
+  size_t out = sizeof(Node) + kMaxPathShown + node.key.size() + node.text.size() + node.written.size();
   int deepest = 0;
   for (const Node& item : node.items) {
     int below = 0;
@@ -279,12 +279,22 @@ Node Node::scalar(std::string value) const {
           .file = file,
           .path = path,
           .key = key,
-          .text = std::move(value),
-          .written = written};
+          .text = std::move(value)};
 }
 
 std::string Node::say(std::string_view what) const {
   return std::format("{}:{}: {}{}{}", file ? *file : "", line, path, path.empty() ? "" : ": ", what);
+}
+
+Result<> CopyBudget::spend(const Node& at, const Node& copied) {
+  int depth = 0;
+  return spend(at, weight_of(copied, depth));
+}
+
+Result<> CopyBudget::spend(const Node& at, size_t bytes) {
+  bytes_ += bytes;
+  if (bytes_ <= kMaxTreeBytes) return {};
+  return at.error("the project is too large, with all that it repeats");
 }
 
 Result<std::vector<Node>> parse_yaml(const std::string& file_name, std::string_view text) {

@@ -48,6 +48,17 @@ struct Node {
   Error error(std::string_view what) const { return {Code::kInvalid, say(what)}; }
 };
 
+// Counts the memory of what is copied, since a small file can name one large value many times.
+class CopyBudget {
+ public:
+  // kInvalid, with the place of `at`, once the sum is too large.
+  Result<> spend(const Node& at, const Node& copied);
+  Result<> spend(const Node& at, size_t bytes);
+
+ private:
+  size_t bytes_ = 0;
+};
+
 // Returns the documents of a file, with aliases and merge keys resolved. Their size is bounded.
 Result<std::vector<Node>> parse_yaml(const std::string& file_name, std::string_view text);
 

@@ -38,6 +38,21 @@ void add_declared(const schema::Service& service, Declared& out) {
       {service.name(), has_variables ? std::vector<Route>() : routes_of(tags), !service.canary_tags().empty()});
 }
 
+// Lets the job keep the names of those services for which `asks` has none.
+void remember(const AskingJob& job, const Rows& before, std::vector<Ask>& asks) {
+  const auto row = before.find(job.space + "/" + job.id);
+  if (row == before.end()) return;
+
+  std::set<std::string> known;
+  for (const Ask& ask : asks) {
+    if (!ask.route.host.empty()) known.insert(ask.service);
+  }
+  for (const schema::IngressRoute& old : row->second.routes()) {
+    if (old.state() != route_state::kTaken && !old.host().empty() && !known.contains(old.service()))
+      asks.push_back({&job, old.service(), {.host = old.host(), .path = old.path()}, nullptr, false, true});
+  }
+}
+
 std::vector<Ask> asks_of(const AskingJob& job, const Rows& before) {
   const bool has_canary_tags = std::ranges::any_of(job.declared.services, &Declared::Service::has_canary_tags);
   std::vector<Ask> out;
@@ -49,14 +64,7 @@ std::vector<Ask> asks_of(const AskingJob& job, const Rows& before) {
       out.push_back({&job, instance.service, route, &instance, has_canary_tags});
   }
 
-  const auto row = before.find(job.space + "/" + job.id);
-  if (!job.declared.has_variables || row == before.end()) return out;
-  std::set<std::string> known;
-  for (const Ask& ask : out) known.insert(ask.service);
-  for (const schema::IngressRoute& old : row->second.routes()) {
-    if (old.state() != route_state::kTaken && !known.contains(old.service()))
-      out.push_back({&job, old.service(), {.host = old.host(), .path = old.path()}, nullptr, false, true});
-  }
+  if (job.declared.has_variables) remember(job, before, out);
   return out;
 }
 
@@ -216,7 +224,7 @@ void add_to_row(const Ask& ask, std::string_view state, const std::string& refus
 }
 
 // Leaving out only some routes of a job could leave out its login.
-void apply_limits(std::vector<Ask>& asks, size_t& total) {
+void apply_limits(const Rows& before, std::vector<Ask>& asks, size_t& total) {
   std::set<std::tuple<std::string, std::string, std::string, std::string>> distinct;
   for (const Ask& ask : asks) distinct.emplace(ask.route.host, ask.route.path, ask.service, ask.route.refusal);
   if (distinct.size() <= kMaxRoutesOfJob && total + distinct.size() <= kMaxRoutes) {
@@ -227,6 +235,7 @@ void apply_limits(std::vector<Ask>& asks, size_t& total) {
   asks.resize(1);
   asks[0].route = {.refusal =
                        std::format("a job can have {} routes, and all jobs together {}", kMaxRoutesOfJob, kMaxRoutes)};
+  remember(*asks[0].job, before, asks);
 }
 
 }  // namespace
@@ -254,7 +263,7 @@ RouteTable make_route_table(std::vector<AskingJob> jobs, const InstanceCounts& c
   size_t total = 0;
   for (const AskingJob& job : jobs) {
     std::vector<Ask> own = asks_of(job, before);
-    if (!own.empty()) apply_limits(own, total);
+    if (!own.empty()) apply_limits(before, own, total);
     asks.insert(asks.end(), own.begin(), own.end());
   }
 

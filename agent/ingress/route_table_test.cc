@@ -82,10 +82,13 @@ TEST(RouteTable, DnsIsUsedOnlyIfItHasJustTheInstancesThatAsk) {
   EXPECT_THAT(make_route_table({job}, {{name, 3}}, {}).sites, HasSubstr(listed));
 }
 
-TEST(RouteTable, AJobWithTooManyRoutesHasNone) {
+TEST(RouteTable, AJobWithTooManyRoutesHasNoneAndKeepsItsNames) {
   std::vector<std::string> tags(101);
   for (size_t i = 0; i < tags.size(); ++i) tags[i] = "steppe.https=a.org/" + std::to_string(i);
-  const RouteTable table = make_route_table({asking("prod", 1, tags)}, {}, {});
+  const Rows before = make_route_table({asking("prod", 1, {"steppe.https=a.org"})}, {}, {}).rows;
+  const RouteTable table =
+      make_route_table({asking("prod", 1, tags), asking("test", 2, {"steppe.https=a.org"})}, {}, before);
+  EXPECT_EQ(state_of(table, "test/job2"), "taken");
   EXPECT_EQ(table.sites, "[]");
   EXPECT_EQ(state_of(table, "prod/job1"), "refused");
 }

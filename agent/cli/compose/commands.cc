@@ -58,12 +58,27 @@ std::string ports_of(const schema::AllocListStub& alloc) {
   return out.size() <= 4 ? join(out, ", ") : std::format("{} and {} more", out[0], out.size() - 1);
 }
 
+io::Task<Result<schema::AllocListReply>> project_allocations(Context& context, std::string name) {
+  http::Query query;
+  query.add("resources", "true");
+  query.add("filter", std::format("JobID == \"{}\" and DesiredStatus == \"run\" and NextAllocation == \"\"", name));
+  schema::AllocListReply reply;
+  STEPPE_CO_TRY_VOID(co_await context.get_into("/v1/allocations", std::move(query), &reply, "Allocations"));
+  co_return reply;
+}
+
 io::Task<int> compose_ps(Context& context, const Flags& flags) {
   if (!flags.words().empty()) co_return misused(context, kNoArguments);
   const Result<std::string> name = project_name(context, flags);
   if (!name.ok()) co_return refuse_project(context, name.error());
   const Result<std::optional<schema::Job>> job = co_await find_project_job(context, *name);
   if (!job.ok()) co_return fail(context, "looking for the project's job", job.error());
+
+  if (flags.on("json")) {
+    const Result<schema::AllocListReply> reply = co_await project_allocations(context, *name);
+    co_return reply.ok() ? print_json(context, *reply, "allocations")
+                         : fail(context, "listing the project's allocations", reply.error());
+  }
 
   const std::optional<schema::Job>& found = *job;
   if (!found || found->stop()) {
@@ -100,12 +115,7 @@ io::Task<int> compose_logs(Context& context, const Flags& flags) {
 }  // namespace
 
 io::Task<Result<>> show_project(Context& context, const schema::Job& job) {
-  http::Query query;
-  query.add("resources", "true");
-  query.add("filter", std::format("JobID == \"{}\" and DesiredStatus == \"run\" and NextAllocation == \"\"", job.id()));
-  schema::AllocListReply reply;
-  STEPPE_CO_TRY_VOID(co_await context.get_into("/v1/allocations", std::move(query), &reply, "Allocations"));
-
+  STEPPE_CO_TRY(const schema::AllocListReply reply, co_await project_allocations(context, job.id()));
   std::vector<Row> rows;
   for (const schema::TaskGroup& group : job.task_groups()) {
     for (const schema::Task& task : group.tasks()) {
@@ -178,7 +188,7 @@ void add_compose_commands(std::vector<Command>& all) {
                  {"compose convert", "", "print the project as a job file", convert, compose_convert},
                  {"compose down", "", "stop the project, and delete its variables", down, compose_down},
                  {"compose logs", "[service]", "print the output of its services", logs, compose_logs},
-                 {"compose ps", "", "list its services", project, compose_ps},
+                 {"compose ps", "", "list its services", with({kJson}, project), compose_ps},
                  {"compose up", "", "build, run or update the project, and wait until it is healthy", up, compose_up}});
 }
 

@@ -12,6 +12,7 @@ namespace {
 
 constexpr std::string_view kFabioPrefix = "urlprefix-", kTraefikPrefix = "traefik.";
 constexpr size_t kMaxLogins = 20, kMaxStrips = 8, kMaxPathBytes = 200, kMaxRuleRoutes = 64, kMaxQuotedBytes = 80;
+constexpr size_t kMaxTagBytes = 16 << 10, kMaxRoutesOfService = 256;
 constexpr int kMaxRuleDepth = 8;
 
 using Settings = std::map<std::string, std::string, std::less<>>;
@@ -314,7 +315,7 @@ void read_traefik(const Settings& all, std::vector<PortRoute>& out) {
 
   const Settings routers = below(all, "http.routers.");
   for (const auto& [key, rule] : routers) {
-    if (!key.ends_with(".rule") || std::ranges::count(key, '.') != 1) continue;
+    if (!key.ends_with(".rule") || std::ranges::count(key, '.') != 1 || out.size() > kMaxRoutesOfService) continue;
 
     std::vector<Route> routes;
     if (const auto matches = RuleReader(rule).read()) {
@@ -338,8 +339,11 @@ bool is_route_tag(std::string_view tag) {
 std::vector<Route> routes_of(const std::vector<std::string>& tags) {
   std::vector<PortRoute> found;
   Settings traefik;
+  size_t bytes = 0;
   for (const std::string_view tag : tags) {
     if (!is_route_tag(tag)) continue;
+    bytes += tag.size();
+    if (bytes > kMaxTagBytes) return {{.refusal = "the service has more than 16 KiB of such tags"}};
 
     const size_t equals = std::min(tag.find('='), tag.size());
     const std::string_view key = trim(tag.substr(0, equals)),
@@ -349,6 +353,7 @@ std::vector<Route> routes_of(const std::vector<std::string>& tags) {
     else traefik[lower(key.substr(kTraefikPrefix.size()))] = value;
   }
   read_traefik(traefik, found);
+  if (found.size() > kMaxRoutesOfService) return {{.refusal = "the service has too many routes"}};
 
   // Port 80 only redirects here, so what was written for it gives way to a route for HTTPS.
   std::vector<Route> out;

@@ -76,6 +76,11 @@ TEST(RouteTags, ARouteForPort80GivesWay) {
   EXPECT_EQ(summary({"urlprefix-a.org:443/", "urlprefix-a.org:80/ redirect=308,https://a.org$path"}), "a.org");
 }
 
+TEST(RouteTags, TooManyAreRefusedAsAWhole) {
+  EXPECT_EQ(summary(std::vector<std::string>(300, "steppe.https=a.org")), " refused");
+  EXPECT_EQ(summary({"steppe.https=a.org", router("a.middlewares=" + std::string(20'000, ','))}), " refused");
+}
+
 TEST(RouteTags, TellsPrivateNames) {
   for (const char* name : {"wiki", "wiki.lan", "a.home.arpa", "a.internal"}) EXPECT_TRUE(is_private_name(name));
   for (const char* name : {"example.org", "milan.it", "a.plan"}) EXPECT_FALSE(is_private_name(name));

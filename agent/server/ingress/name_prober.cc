@@ -66,8 +66,12 @@ std::map<std::string, OrderFailure> read_order_failures(const std::vector<std::s
     if (!entry.ok()) continue;
 
     const std::string host = entry->first("identifier");
-    if (entry->first("msg") == kChallengeMessage)
-      challenges[host] = failure_in(entry->first("problem/type") + " - " + entry->first("problem/detail"));
+    if (entry->first("msg") == kChallengeMessage) {
+// Debian's build has the problem in two fields of the line itself.
+      const bool is_flat = entry->first("problem/type").empty();
+      challenges[host] = failure_in(entry->first(is_flat ? "problem_type" : "problem/type") + " - " +
+                                    entry->first(is_flat ? "error" : "problem/detail"));
+    }
     if (entry->first("msg") != kFailureMessage) continue;
 
     const auto challenge = challenges.extract(host);

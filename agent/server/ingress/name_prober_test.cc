@@ -23,6 +23,10 @@ TEST(OrderFailure, IsThatOfAChallengeOfTheLastAttempt) {
   EXPECT_EQ(read_order_failures({kChallenge, attempt("no solvers")})["a.org"].type, "connection");
   EXPECT_EQ(read_order_failures({kChallenge, attempt("no solvers"), attempt("timeout")})["a.org"].text, "timeout");
   EXPECT_TRUE(read_order_failures({kChallenge}).empty());
+
+  const std::string flat = R"({"msg":"challenge failed","identifier":"a.org",)"
+                           R"("problem_type":"urn:ietf:params:acme:error:tls","error":"alert"})";
+  EXPECT_EQ(read_order_failures({flat, attempt("no solvers")})["a.org"].text, "the authority says: tls - alert");
 }
 
 TEST(OrderFailure, IsNotReadFromAVisitorsRequest) {

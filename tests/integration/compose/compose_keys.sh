@@ -61,6 +61,7 @@ expect "the converted file is a valid job" steppe job validate app.nomad.hcl
 expect "and is laid out as fmt does it" steppe fmt -check app.nomad.hcl
 expect_text "up lists the services with their ports" '^web .* running .*:8080->80' steppe compose -f compose.yaml up -d
 
+expect_text "ps prints JSON" '^2$' jq length <(steppe compose ps -json)
 expect_text "a service waits for the one whose network it joins" '^up$' inside worker 'wget -qO- http://site'
 expect_text "both have that network's names" '^up$' inside worker 'wget -qO- http://gate'
 # shellcheck disable=SC2016 # nothing may expand these

@@ -79,9 +79,13 @@ expect_text "which its holder still serves" '^own$' visit own.example.org/admin/
 expect_text "job run says why a name has no certificate" '^https://nowhere.example.org \(no new certificate: the authority says' \
   site lost '"steppe.https=nowhere.example.org,astray.example.org"'
 until_text "so does health" 'certificate-missing: There is no certificate for nowhere.example.org: the authority says' conditions_of lost
-until_text "with what the challenges met" 'astray.example.org: the authority says: connection.*DNS record' conditions_of lost
+until_text "with what the challenges met" 'astray.example.org: the authority says: .*10.96.0.11.*Point the DNS record' conditions_of lost
 until_text "and it names a record that points to another node" 'name-misdirected: .*astray.example.org points to node c1' conditions_of lost
 expect_text "status lists the names of all namespaces" 'own.example.org/admin +other +older +older +taken' steppe ingress status
+must steppe acl policy apply other - <<<'namespace "other" { policy = "write" }'
+token=$(steppe acl token create -name other -policy other -t '{{.SecretID}}')
+expect_text "and to a tenant only its own" '^older$' jq -r '[.Jobs[].JobID] | join(" ")' <(steppe ingress status -token "$token" -json)
+expect_text "who cannot read the routes' variable" 'Permission denied' not steppe var get -token "$token" -namespace steppe nomad/jobs/ingress
 
 steppe ingress enable -print | sed 's/No service has this name/Nobody home/' >ingress.nomad.hcl
 expect "the owner can change the job" steppe job run ingress.nomad.hcl

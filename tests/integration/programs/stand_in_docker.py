@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Stands in for `docker build --tag=NAME -- FOLDER` and `docker save -- NAME`, and keeps its images in $HOME/images.
 
-A Dockerfile may have FROM with an image of $STAND_INS, COPY of one file, and CMD as a list. The same files give the same
-image, as with Docker's cache.
+A Dockerfile may have FROM with an image of $STAND_INS, COPY of one file, and CMD as a list. The same files give the
+same image, as with Docker's cache.
 """
 
 import io
@@ -46,7 +46,8 @@ def build(name: str, folder: Path) -> None:
             add(tar, target.lstrip("/"), (folder / source).read_bytes(), mode=(folder / source).stat().st_mode & 0o777)
 
     process = process_of(storage, "library/" + steps[0][1])
-    process.update({"Cmd": json.loads(rest) for step, rest in steps if step == "CMD"})
+    if command := dict(steps).get("CMD"):
+        process["Cmd"] = json.loads(command)
     rootfs = {"type": "layers", "diff_ids": [*(layer.diff_id for layer in base), digest_of(own.getvalue())]}
     config = {"architecture": ARCHITECTURE, "os": "linux", "config": process, "rootfs": rootfs}
     manifest = {
