@@ -62,6 +62,7 @@ class Sweeping : public testing::Test {
     put(tables::kJobScalingEvents, key);
     put(tables::kJobRestarts, "default/" + id);
     put(tables::kJobDenials, "default/" + id);
+    put(tables::kIngressRoutes, "default/" + id);
 
     schema::StickyClaim claim;
     claim.set_volume_id("volume");
