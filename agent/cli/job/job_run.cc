@@ -5,6 +5,7 @@
 #include "agent/cli/content/local_artifacts.h"
 #include "agent/cli/core/api_data.h"
 #include "agent/cli/core/command.h"
+#include "agent/cli/ingress/commands.h"
 #include "agent/cli/job/commands.h"
 #include "agent/cli/job/job_end.h"
 #include "agent/cli/job/job_file.h"
@@ -145,7 +146,9 @@ io::Task<int> job_run(Context& context, const Flags& flags) {
     if (const std::string next = known ? show_next_launch(job, context.now_ns()) : ""; !next.empty()) context.ui().line("Approximate next launch time: " + next);
     co_return 0;
   }
-  co_return co_await follow_run(context, flags, request.job(), reply.eval_id());
+  const int status = co_await follow_run(context, flags, request.job(), reply.eval_id());
+  if (status == 0 && !flags.on("detach")) co_await tell_addresses(context, request.job(), reply.job_modify_index());
+  co_return status;
 }
 
 io::Task<int> job_validate(Context& context, const Flags& flags) {

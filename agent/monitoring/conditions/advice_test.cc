@@ -35,7 +35,10 @@ std::vector<Advice> data_steps(const std::string& name) {
           steps::set_up_backups(),
           steps::run_backups(),
           steps::resume_backups(),
-          steps::list_content("default")};
+          steps::list_content("default"),
+          steps::ingress_status(),
+          steps::ingress_log(),
+          steps::restart_ingress()};
 }
 
 std::vector<Advice> other_steps(const std::string& name) {
