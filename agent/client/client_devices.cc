@@ -53,7 +53,9 @@ void Client::act_on_devices() {
       // A task that has not started yet checks its devices itself.
       if (held.empty() || (task->snapshot().state() != "running" && task->snapshot().phase != TaskPhase::kStarting))
         continue;
-      if (DeviceVerdict verdict = judge_devices(*config_.devices, held); verdict.failed) {
+      // The device hook restarts a task that can do without a device.
+      const std::vector<std::string> required = sort_devices(alloc->alloc(), task->name()).required;
+      if (DeviceVerdict verdict = judge_devices(*config_.devices, required); verdict.failed) {
         if (!task->snapshot().asked.kill)
           task->kill(device_failure(verdict), TaskMachine::KillMode::kNoDelay, TaskMachine::KillMeaning::kFail);
         continue;

@@ -26,6 +26,7 @@
 #include "agent/client/task_hooks/validation_hook.h"
 #include "agent/client/task_hooks/vault_hook.h"
 #include "agent/client/task_hooks/volume_hook.h"
+#include "agent/client/updates/update_lock.h"
 #include "agent/schema/job.pb.h"
 
 namespace steppe::client {
@@ -62,7 +63,7 @@ TaskHooks task_hooks(const NodeFeatures& node, const TaskHookContext& context, c
   add_hook(hooks, "vault", make_vault_hook(context, input, sources));
   add_hook(hooks, "secrets", make_secrets_hook(context, input, sources));
   add_hook(hooks, "validation", make_validation_hook(driver, node.users));
-  add_hook(hooks, "device", make_device_hook(context, input, node.devices));
+  add_hook(hooks, "device", make_device_hook(context, input, node.devices, take_update_lock));
   add_hook(hooks, "dispatch", make_dispatch_hook(context, input));
   add_hook(hooks, "identity", make_identity_hook(context, input, sources, node.workloads));
   add_hook(hooks, "consul", make_consul_hook(context, input, sources, catalog));

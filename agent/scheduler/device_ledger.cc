@@ -6,6 +6,7 @@
 #include <cmath>
 #include <format>
 
+#include "agent/model/devices/device_asks.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
@@ -154,6 +155,50 @@ bool id_is_asked(const schema::RequestedDevice& ask, std::string_view id) {
 
 uint64_t count_of(const schema::RequestedDevice& ask) { return ask.has_count() ? ask.count() : 1; }
 
+using Grants = std::vector<schema::AllocatedDeviceResource>;
+
+// The healthy and free devices of all groups that match, one share of each. It leaves out those in `own`.
+template <class Held>
+Grants all_free_devices(model::ConstraintChecker& checker, const schema::RequestedDevice& ask, const schema::Node& node,
+                        Held& held, std::set<std::string, std::less<>> own) {
+  Grants out;
+  for (const auto& group : node.node_resources().devices()) {
+    if (!device_group_matches(checker, ask, group)) continue;
+
+    schema::AllocatedDeviceResource grant;
+    auto& taken = held[{group.vendor(), group.type(), group.name()}];
+    for (const auto& instance : group.instances()) {
+      if (!instance.healthy() || taken.contains(instance.id()) || !id_is_asked(ask, instance.id())) continue;
+      if (!own.emplace(device_of(instance.id())).second) continue;
+
+      taken.insert(instance.id());
+      grant.add_device_ids(instance.id());
+    }
+    if (grant.device_ids().empty()) continue;
+
+    grant.set_vendor(group.vendor());
+    grant.set_type(group.type());
+    grant.set_name(group.name());
+    out.push_back(std::move(grant));
+  }
+  return out;
+}
+
+uint64_t instances_in(const Grants& grants) {
+  uint64_t count = 0;
+  for (const auto& grant : grants) count += static_cast<uint64_t>(grant.device_ids_size());
+  return count;
+}
+
+uint64_t matching_instances(model::ConstraintChecker& checker, const schema::RequestedDevice& ask,
+                            const schema::Node& node) {
+  uint64_t count = 0;
+  for (const auto& group : node.node_resources().devices()) {
+    if (device_group_matches(checker, ask, group)) count += static_cast<uint64_t>(group.instances_size());
+  }
+  return count;
+}
+
 }  // namespace
 
 schema::Attribute parse_attribute(std::string_view text) {
@@ -216,13 +261,7 @@ bool check_attribute(model::ConstraintChecker& checker, std::string_view operand
 }
 
 bool device_id_matches(std::string_view requested, const schema::NodeDeviceResource& group) {
-  const size_t first = requested.find('/');
-  if (first == std::string_view::npos) return requested == group.type();
-  if (requested.substr(0, first) != group.vendor()) return false;
-  const std::string_view rest = requested.substr(first + 1);
-  const size_t second = rest.find('/');
-  if (second == std::string_view::npos) return rest == group.type();
-  return rest.substr(0, second) == group.type() && rest.substr(second + 1) == group.name();
+  return model::device_name_matches(requested, {group.vendor(), group.type(), group.name()});
 }
 
 bool device_group_matches(model::ConstraintChecker& checker, const schema::RequestedDevice& ask,
@@ -243,6 +282,10 @@ bool node_has_devices(model::ConstraintChecker& checker, const std::vector<const
   }
   for (const schema::Task* task : tasks) {
     for (const auto& ask : task->resources().devices()) {
+      if (model::asks_for_all(*task, ask)) {
+        if (matching_instances(checker, ask, node) < count_of(ask)) return false;
+        continue;
+      }
       bool found = false;
       for (int i = 0; i < node.node_resources().devices_size() && !found; ++i) {
         if (left[static_cast<size_t>(i)] < count_of(ask)) continue;
@@ -274,10 +317,32 @@ void DeviceLedger::hold_pick(const Pick& pick) {
   }
 }
 
+bool DeviceLedger::add_free(model::ConstraintChecker& checker, const schema::Task& task,
+                            schema::AllocatedTaskResources& given) {
+  const int before = given.devices_size();
+  for (const auto& ask : task.resources().devices()) {
+    if (!model::asks_for_all(task, ask)) continue;
+
+    std::set<std::string, std::less<>> own;
+    for (const auto& grant : given.devices()) {
+      for (const std::string& id : grant.device_ids()) own.emplace(device_of(id));
+    }
+    for (auto& grant : all_free_devices(checker, ask, *node_, held_, std::move(own)))
+      *given.add_devices() = std::move(grant);
+  }
+  return given.devices_size() > before;
+}
+
 DeviceLedger::Pick DeviceLedger::pick(model::ConstraintChecker& checker, const schema::Task& task) const {
   Pick out;
   auto held = held_;
   for (const auto& ask : task.resources().devices()) {
+    if (model::asks_for_all(task, ask)) {
+      const Grants all = all_free_devices(checker, ask, *node_, held, {});
+      if (instances_in(all) < count_of(ask)) return {.refusal = std::format("devices: {} in use or unhealthy", ask.name())};
+      out.devices.insert(out.devices.end(), all.begin(), all.end());
+      continue;
+    }
     double total = 0;
     for (const auto& affinity : ask.affinities()) total += std::abs(static_cast<double>(affinity.weight()));
     const schema::NodeDeviceResource* chosen = nullptr;

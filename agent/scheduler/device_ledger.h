@@ -13,6 +13,7 @@
 namespace steppe::schema {
 class AllocatedDeviceResource;
 class AllocatedResources;
+class AllocatedTaskResources;
 class Attribute;
 class Constraint;
 class Node;
@@ -51,17 +52,19 @@ class DeviceLedger {
   void hold(const schema::AllocatedResources& resources);
 
   struct Pick {
-    std::vector<schema::AllocatedDeviceResource> devices;  // one per request, in order
+    std::vector<schema::AllocatedDeviceResource> devices;  // in the order of the requests
     double matched_weight = 0;  // of the affinities that the chosen groups match
     double total_weight = 0;    // sum of the absolute weights of all affinities
     std::string refusal;        // "no devices match request", "no devices available: all are in use", ...
     bool ok() const { return refusal.empty(); }
   };
   // Instances for every request of the task, without holding them. Where several groups match, the one with the higher affinity,
-  // then the first.
+  // then the first. A request for all devices gets the healthy and free ones of every group that matches.
   Pick pick(model::ConstraintChecker& checker, const schema::Task& task) const;
   // Marks what was picked as held, for the next task of the same group.
   void hold_pick(const Pick& pick);
+  // Adds to `given`, and holds, what the task's requests for all devices can have beyond it. False: there is nothing.
+  bool add_free(model::ConstraintChecker& checker, const schema::Task& task, schema::AllocatedTaskResources& given);
 
  private:
   using Key = std::tuple<std::string, std::string, std::string>;  // vendor, type, name

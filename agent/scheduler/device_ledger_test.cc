@@ -118,6 +118,40 @@ TEST(DeviceLedger, TakesHealthyFreeInstancesOnce) {
   EXPECT_EQ(ledger.pick(checker, asking("fpga", 1)).refusal, "devices: no devices match request");
 }
 
+TEST(DeviceLedger, ARequestForAllTakesEachHealthyCardOnceAndGrows) {
+  schema::Node node = gpus();
+  auto& second_share = *node.mutable_node_resources()->mutable_devices(1)->add_instances();
+  second_share.set_id("l0::2");
+  second_share.set_healthy(true);
+  model::ConstraintChecker checker;
+  schema::Task task = asking("gpu", 3);
+  (*task.mutable_meta())["steppe_all_devices"] = "gpu";
+  const auto ids_of = [](const auto& grants) {
+    std::string ids;
+    for (const auto& grant : grants) {
+      for (const std::string& id : grant.device_ids()) ids += id + " ";
+    }
+    return ids;
+  };
+
+  DeviceLedger ledger(node);
+  const auto pick = ledger.pick(checker, task);
+  EXPECT_EQ(ids_of(pick.devices), "s0 s2 l0 ");
+  ledger.hold_pick(pick);
+  schema::AllocatedTaskResources given;
+  given.mutable_devices()->Add(pick.devices.begin(), pick.devices.end());
+  EXPECT_FALSE(ledger.add_free(checker, task, given));
+
+  task.mutable_resources()->mutable_devices(0)->set_count(4);
+  EXPECT_TRUE(node_has_devices(checker, {&task}, node));
+  EXPECT_FALSE(DeviceLedger(node).pick(checker, task).ok());
+
+  node.mutable_node_resources()->mutable_devices(0)->mutable_instances(1)->set_healthy(true);
+  EXPECT_TRUE(ledger.add_free(checker, task, given));
+  EXPECT_EQ(ids_of(given.devices()), "s0 s2 l0 s1 ");
+  EXPECT_FALSE(ledger.pick(checker, asking("nvidia/gpu/1080ti", 1)).ok());
+}
+
 TEST(DeviceLedger, ConstraintsAndAffinitiesChooseTheGroup) {
   const schema::Node node = gpus();
   model::ConstraintChecker checker;

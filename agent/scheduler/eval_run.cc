@@ -275,6 +275,7 @@ void EvalRun::fill_eligibility(schema::Evaluation& target) const {
 }
 
 void EvalRun::finish() {
+  grow_device_grants(*this, members_);
   out.plan_empty = plan.empty();
   if (out.eval.failed_tg_allocs().empty()) {
     out.eval.set_status("complete");

@@ -118,6 +118,10 @@ class EvalRun {
 // from that node: they have no local data and no higher priority, and there is room for all of them on other nodes.
 std::optional<Chosen> make_room_at_home(EvalRun& run, GroupTable& table, GroupTable::Request request);
 
+// Gives each allocation that asks for all devices those that have come to its node, or have become healthy or free. It
+// is updated in place, and its node restarts the task. Call it when the rest of the plan is complete.
+void grow_device_grants(EvalRun& run, const AllocSet& allocs);
+
 // service and batch.
 void run_generic(EvalRun& run);
 // system and sysbatch.

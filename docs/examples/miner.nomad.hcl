@@ -1,4 +1,5 @@
-# XMRig on every rig, with one NVIDIA card. The check restarts a miner whose hash rate stays too low.
+# XMRig on every rig, with all its healthy NVIDIA cards. The check publishes the hash rate, and restarts a miner whose rate
+# stays too low.
 variable "image" {
   type = string # one with xmrig and its CUDA plugin, sh, wget, tr and sed
 }
@@ -30,6 +31,7 @@ job "miner" {
         command = "xmrig"
         args    = ["--cuda", "--url", var.pool, "--user", var.wallet, "--rig-id", "${node.unique.name}", "--http-port", "8080"]
       }
+      meta { steppe_all_devices = "nvidia/gpu" }
       resources {
         memory = 3072
         device "nvidia/gpu" {}
@@ -41,6 +43,7 @@ job "miner" {
         data        = <<-SH
           rate=$(wget -qO- http://127.0.0.1:8080/2/summary | tr -d ' \n' | sed -n 's/.*"hashrate":{"total":\[\([0-9]*\).*/\1/p')
           echo "$rate hashes a second"
+          echo "hashes_per_second 0$rate" >/secrets/metrics.prom
           [ "0$rate" -ge ${var.least_hashes} ] || exit 2
         SH
       }

@@ -1,4 +1,5 @@
-# Runs a miner on each rig, with that rig's own wallet. The image reads WALLET, POOL and WORKER.
+# Runs a miner on all healthy cards of each rig, with that rig's own wallet. The image reads WALLET, POOL and WORKER.
+# If it writes its hash rate to /secrets/metrics.prom, the web UI shows that.
 variable "image" {
   default = "registry.example.org/miner:1"
 }
@@ -30,9 +31,10 @@ job "rig" {
         EOT
       }
 
+      meta { steppe_all_devices = "gpu" }
       resources {
         memory = 1024
-        device "gpu" { count = 1 }
+        device "gpu" {}
       }
     }
   }

@@ -3,10 +3,29 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/model/devices/device_asks.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 
 namespace steppe::client {
+namespace {
+
+std::vector<TaskDevices::Pool> empty_pools_of(const schema::Allocation& alloc, const std::string& task_name) {
+  std::vector<TaskDevices::Pool> pools;
+  for (const schema::TaskGroup& group : alloc.job().task_groups()) {
+    if (group.name() != alloc.task_group()) continue;
+
+    for (const schema::Task& task : group.tasks()) {
+      if (task.name() != task_name) continue;
+      for (const schema::RequestedDevice& ask : task.resources().devices()) {
+        if (model::asks_for_all(task, ask)) pools.push_back({ask.name(), std::max<size_t>(ask.count(), 1), {}});
+      }
+    }
+  }
+  return pools;
+}
+
+}  // namespace
 
 std::vector<std::string> devices_of(const schema::Allocation& alloc, const std::string& task) {
   std::vector<std::string> ids;
@@ -19,6 +38,23 @@ std::vector<std::string> devices_of(const schema::Allocation& alloc, const std::
     }
   }
   return ids;
+}
+
+TaskDevices sort_devices(const schema::Allocation& alloc, const std::string& task) {
+  TaskDevices out{.required = devices_of(alloc, task)};
+  if (out.required.empty()) return out;
+
+  out.pools = empty_pools_of(alloc, task);
+  std::vector<std::string> pooled;
+  for (TaskDevices::Pool& pool : out.pools) {
+    for (const schema::AllocatedDeviceResource& group : alloc.allocated_resources().tasks().at(task).devices()) {
+      if (!model::device_name_matches(pool.name, {group.vendor(), group.type(), group.name()})) continue;
+      for (const std::string& share : group.device_ids())
+        pooled.push_back(pool.ids.emplace_back(drivers::device_of_share(share)));
+    }
+  }
+  std::erase_if(out.required, [&](const std::string& id) { return std::ranges::contains(pooled, id); });
+  return out;
 }
 
 DeviceVerdict judge_devices(const drivers::DeviceHost& host, const std::vector<std::string>& ids) {

@@ -12,7 +12,11 @@ class FakeDevices final : public drivers::DeviceHost {
   explicit FakeDevices(io::Loop& loop) : changed_(loop) {}
 
   io::Task<void> run(std::stop_token) override { co_return; }
-  std::vector<drivers::Device> devices() const override { return {card}; }
+  std::vector<drivers::Device> devices() const override {
+    std::vector<drivers::Device> all = others;
+    all.push_back(card);
+    return all;
+  }
   bool settled() const override { return true; }
   io::Event& changed() override { return changed_; }
   std::vector<drivers::DeviceNews> take_news() override { return {}; }
@@ -33,11 +37,17 @@ class FakeDevices final : public drivers::DeviceHost {
   }
 
   drivers::Device card{.type = "gpu", .id = "gpu0", .address = "01:00.0"};
+  std::vector<drivers::Device> others;
   Result<> answer;
 
  private:
   io::Event changed_;
 };
+
+Result<kernel::Fd> lock_unless_marked(const kernel::Beneath& alloc_dir) {
+  if (alloc_dir.stat("web/local/locked").ok()) return Error(Code::kUnavailable, "the task holds it");
+  return kernel::Fd();
+}
 
 class DeviceHookTest : public TaskHookWorld {
  protected:
@@ -46,7 +56,7 @@ class DeviceHookTest : public TaskHookWorld {
   }
 
   std::unique_ptr<TaskHook> make(const TaskHookContext& context) override {
-    return make_device_hook(context, input(), &devices_);
+    return make_device_hook(context, input(), &devices_, lock_unless_marked);
   }
 
   FakeDevices devices_{loop_};
@@ -89,6 +99,98 @@ TEST_F(DeviceHookTest, AnUnpluggedDeviceIsWaitedForUntilRelease) {
 
   release();
   EXPECT_TRUE(fails_with(finish(pending), Code::kNotFound, "unplugged"));
+}
+
+class AllDevicesHookTest : public TaskHookWorld {
+ protected:
+  AllDevicesHookTest() {
+    alloc_.mutable_job()->set_type("system");
+    (*node_.mutable_attributes())["steppe.edge"] = "true";
+    merge(task(), R"(meta { key: "steppe_all_devices" value: "gpu" } resources { devices { name: "gpu" count: 1 } })");
+    devices_.others = {{.type = "gpu", .id = "gpu1"}, {.type = "gpu", .id = "gpu2"}};
+    grant("gpu0");
+    grant("gpu1");
+  }
+
+  std::unique_ptr<TaskHook> make(const TaskHookContext& context) override {
+    return make_device_hook(context, input(), &devices_, lock_unless_marked);
+  }
+
+  void grant(const std::string& id) {
+    auto& group = *(*alloc_.mutable_allocated_resources()->mutable_tasks())["web"].add_devices();
+    group.set_type("gpu");
+    group.add_device_ids(id);
+  }
+  void set_fault(drivers::Device& card, const std::string& fault) {
+    card.fault = fault;
+    card.failed = !fault.empty();
+    loop_.run_for(5s);
+  }
+  // Returns the devices of the attempt that follows, or "" if the hook has not asked for one.
+  std::string follow_restart() {
+    if (std::exchange(restarts_, {}).empty()) return "";
+    start();
+    return env_.variables["STEPPE_DEVICE_IDS"];
+  }
+
+  FakeDevices devices_{loop_};
+};
+
+TEST_F(AllDevicesHookTest, GoesOnWithoutAHotCardAndRestsOneThatFailsAgain) {
+  start();
+  EXPECT_EQ(env_.variables["STEPPE_DEVICE_IDS"], "gpu0,gpu1");
+
+  set_fault(devices_.card, "too hot");
+  EXPECT_EQ(follow_restart(), "gpu1");
+  set_fault(devices_.card, "");
+  EXPECT_EQ(follow_restart(), "gpu0,gpu1");
+
+  set_fault(devices_.card, "too hot");
+  EXPECT_EQ(follow_restart(), "gpu1");
+  set_fault(devices_.card, "");
+  EXPECT_EQ(follow_restart(), "");
+  loop_.run_for(5min);
+  EXPECT_EQ(follow_restart(), "gpu0,gpu1");
+  EXPECT_TRUE(failures_.empty());
+}
+
+TEST_F(AllDevicesHookTest, ANewCardWaitsForTheUpdateLockAndAHotOneDoesNot) {
+  start();
+  write("local/locked", "");
+  set_fault(devices_.card, "too hot");
+  EXPECT_EQ(follow_restart(), "gpu1");
+
+  grant("gpu2");
+  loop_.run_for(1min);
+  EXPECT_EQ(follow_restart(), "");
+  std::filesystem::remove(path_of("local/locked"));
+  loop_.run_for(5s);
+  EXPECT_EQ(follow_restart(), "gpu1,gpu2");
+}
+
+TEST_F(AllDevicesHookTest, TheNextAgentKnowsWhichCardsTheTaskHas) {
+  set_fault(devices_.card, "too hot");
+  start();
+  EXPECT_EQ(recover().variables["STEPPE_DEVICE_IDS"], "gpu1");
+  loop_.run_for(1min);
+  EXPECT_EQ(follow_restart(), "");
+
+  kill_agent();
+  set_fault(devices_.card, "");
+  recover();
+  loop_.run_for(5s);
+  EXPECT_EQ(follow_restart(), "gpu0,gpu1");
+}
+
+TEST_F(AllDevicesHookTest, WithoutACardASystemJobWaitsAndAServiceMoves) {
+  set_fault(devices_.card, "too hot");
+  set_fault(devices_.others[0], "fell off the bus");
+  const auto pending = begin_prepare();
+  loop_.run_for(1h);
+  EXPECT_FALSE(pending->has_value());
+
+  alloc_.mutable_job()->set_type("service");
+  EXPECT_TRUE(fails_with(finish(pending), Code::kNotFound, "0 of its 2 are healthy"));
 }
 
 class DeviceGrantHookTest : public DeviceHookTest {

@@ -2,7 +2,7 @@
 steppe_room(agent/server/jobs
   ROOMS agent/model/backup agent/model/standby agent/state/edge
         agent/server/content agent/server/rights
-        agent/volumes
+        agent/model/devices agent/volumes
         agent/fetch/registry agent/lib/content_names agent/server/content
         agent/endpoint agent/jobspec agent/model agent/scheduler agent/schema agent/server/access agent/server/core
         agent/server/nodes agent/server/tenancy agent/state init/base init/io

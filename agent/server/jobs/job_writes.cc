@@ -7,6 +7,7 @@
 #include "agent/model/connect.h"
 #include "agent/model/group_data.h"
 #include "agent/model/backup/backup_policy.h"
+#include "agent/model/devices/device_asks.h"
 #include "agent/model/standby/standby_policy.h"
 #include "agent/model/group_index.h"
 #include "agent/model/implied_constraints.h"
@@ -135,6 +136,8 @@ model::JobLimits job_limits(const Core& core, const state::Snapshot& snapshot, c
 std::vector<std::string> check_places(const state::Snapshot& snapshot, const schema::Job& job) {
   std::vector<std::string> errors = check_in_namespace(snapshot, job);
   if (const Result<> standby = model::check_standby_policies(job); !standby.ok()) errors.push_back(standby.error().message());
+  if (const Result<> devices = model::check_device_asks(job); !devices.ok())
+    errors.push_back(devices.error().message());
   if (const Result<> backup = model::check_backup_policies(job); !backup.ok())
     errors.push_back(backup.error().message());
   if (!known_pool(snapshot, job.node_pool())) errors.push_back(std::format("job \"{}\" is in nonexistent node pool \"{}\"", job.id(), job.node_pool()));
