@@ -113,6 +113,19 @@ std::vector<Command> member_rows() {
   };
 }
 
+std::vector<Command> address_rows() {
+  return {
+      {"cluster address", "", "public addresses of the servers' API, which all members learn"},
+      {"cluster address list", "", "list them", {kJson}, as_command<cluster_address_list>},
+      {"cluster address add",
+       "<host:port>",
+       "tell all members of a new address, such as a new name before a NAT",
+       {},
+       as_command<cluster_address_add, 1>},
+      {"cluster address remove", "<host:port>", "take one back", {}, as_command<cluster_address_remove, 1>},
+  };
+}
+
 std::vector<Command> leaving_and_recovery_rows() {
   return {
       {"cluster leave",
@@ -172,6 +185,7 @@ std::vector<Command> context_rows() {
 void add_secure_commands(std::vector<Command>& all) {
   add_rows(all, membership_rows());
   add_rows(all, member_rows());
+  add_rows(all, address_rows());
   add_rows(all, leaving_and_recovery_rows());
   add_rows(all, context_rows());
 }

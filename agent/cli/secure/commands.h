@@ -31,6 +31,10 @@ Step cluster_ca_show(Context& context, const Flags& flags);
 Step cluster_ca_rotate(Context& context, const Flags& flags);
 Step cluster_ca_retire(Context& context, const Flags& flags);
 
+Step cluster_address_list(Context& context, const Flags& flags);
+Step cluster_address_add(Context& context, const Flags& flags);
+Step cluster_address_remove(Context& context, const Flags& flags);
+
 Step context_add(Context& context, const Flags& flags);
 Step context_list(Context& context, const Flags& flags);
 Step context_use(Context& context, const Flags& flags);

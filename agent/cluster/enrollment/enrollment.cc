@@ -198,6 +198,7 @@ Urgency urgency_of(const schema::EnrollGrant& grant, const Applicant& who, WallT
 
 schema::ClusterServers known_servers(const schema::Enrollment& enrollment) {
   schema::ClusterServers servers = enrollment.grant().servers();
+  add_new(*servers.mutable_http(), enrollment.grant().servers().public_http());
   add_new(*servers.mutable_http(), enrollment.first_servers().http());
   add_new(*servers.mutable_rpc(), enrollment.first_servers().rpc());
   return servers;

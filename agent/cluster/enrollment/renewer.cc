@@ -46,6 +46,7 @@ void Renewer::add_servers(schema::ClusterServers found) {
     found.add_http(known.http(at));
     found.add_rpc(known.rpc(at));
   }
+  *found.mutable_public_http() = known.public_http();
   known = std::move(found);
   unsaved_ = true;
   news_.set();

@@ -10,6 +10,7 @@
 #include "agent/server/core/query.h"
 #include "agent/server/enrollment/grants.h"
 #include "agent/server/enrollment/join_tokens.h"
+#include "agent/server/enrollment/public_addresses.h"
 #include "agent/server/enrollment/stored_authority.h"
 #include "agent/server/keyring/members.h"
 #include "agent/state/items.h"
@@ -30,7 +31,8 @@ class EnrollmentEndpoint {
   Done authority(const schema::EmptyRequest& request, const Call& call, schema::ClusterAuthorityReply& reply) {
     auto look = [&](const state::Snapshot& snapshot, std::vector<state::WatchKey>& keys) -> Outcome<uint64_t> {
       keys = {state::WatchKey::item(tables::kClusterAuthority, ""), state::WatchKey::item(tables::kServers, ""),
-              state::WatchKey::item(tables::kMemberNotices, request.query().prefix())};
+              state::WatchKey::item(tables::kMemberNotices, request.query().prefix()),
+              state::WatchKey::item(tables::kPublicAddresses, "")};
       if (auto shown = cluster_authority(snapshot)) {
         *reply.mutable_authority() = *std::move(shown);
         *reply.mutable_servers() = server_addresses(core_);
@@ -45,7 +47,8 @@ class EnrollmentEndpoint {
         return true;
       });
       return std::max<uint64_t>({snapshot.item_index(tables::kClusterAuthority), snapshot.item_index(tables::kServers),
-                                 snapshot.item_index(tables::kMemberNotices), 1});
+                                 snapshot.item_index(tables::kMemberNotices),
+                                 snapshot.item_index(tables::kPublicAddresses), 1});
     };
     co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
   }
@@ -95,6 +98,12 @@ class EnrollmentEndpoint {
 
     enrollment::retire_former_roots(authority.shown);
     STEPPE_CO_TRY(const uint64_t index, co_await store_cluster_authority(core_, std::move(authority)));
+    reply.mutable_meta()->set_index(index);
+    co_return Outcome<>();
+  }
+
+  Done set_addresses(const schema::ClusterAddressRequest& request, const Call&, schema::GenericReply& reply) {
+    STEPPE_CO_TRY(const uint64_t index, co_await store_public_addresses(core_, request));
     reply.mutable_meta()->set_index(index);
     co_return Outcome<>();
   }
@@ -182,6 +191,7 @@ void serve_enrollment(Core& core, endpoint::Dispatcher& dispatcher) {
   add_enrollment_method<Method::kClusterAdopt>(core, dispatcher, &EnrollmentEndpoint::adopt);
   add_enrollment_method<Method::kClusterRotate>(core, dispatcher, &EnrollmentEndpoint::rotate);
   add_enrollment_method<Method::kClusterRetire>(core, dispatcher, &EnrollmentEndpoint::retire);
+  add_enrollment_method<Method::kClusterSetAddresses>(core, dispatcher, &EnrollmentEndpoint::set_addresses);
   add_enrollment_method<Method::kClusterCreateToken>(core, dispatcher, &EnrollmentEndpoint::create_token);
   add_enrollment_method<Method::kClusterListTokens>(core, dispatcher, &EnrollmentEndpoint::list_tokens);
   add_enrollment_method<Method::kClusterRevokeToken>(core, dispatcher, &EnrollmentEndpoint::revoke_token);

@@ -52,7 +52,8 @@ Outcome<JoinToken> new_join_token(Core& core, const schema::JoinTokenRequest& re
   token.secret = cipher::random_key(core.rng, JoinToken::kSecretBytes);
 
   const schema::ClusterServers servers = server_addresses(core);
-  for (const std::string& address : request.addresses().empty() ? servers.http() : request.addresses()) {
+  const auto& usual = request.edge() && !servers.public_http().empty() ? servers.public_http() : servers.http();
+  for (const std::string& address : request.addresses().empty() ? usual : request.addresses()) {
     STEPPE_TRY_VOID(machine::check_server(address).wrap("a token's address"));
     if (token.addresses.size() < JoinToken::kMostAddresses) token.addresses.push_back(address);
   }

@@ -5,6 +5,7 @@
 #include "agent/schema/keyring.pb.h"
 #include "agent/schema/log.pb.h"
 #include "agent/server/core/item_batch.h"
+#include "agent/server/enrollment/public_addresses.h"
 #include "agent/server/keyring/keyring.h"
 #include "agent/state/tables/tables.h"
 #include "init/io/host_address.h"
@@ -61,8 +62,8 @@ io::Task<endpoint::Outcome<>> assert_authority(Core& core, enrollment::Authority
   co_return endpoint::Outcome<>();
 }
 
-schema::ClusterServers server_addresses(const Core& core) {
-  schema::ClusterServers out;
+schema::ClusterServers server_addresses(Core& core) {
+  schema::ClusterServers out = public_addresses(core.store.snapshot());
   for (const ServerInfo& server : core.servers) {
     const auto rpc = io::HostAddress::parse(server.rpc_address, 4647);
     auto http = io::HostAddress::parse(server.http_address, 4646);

@@ -20,6 +20,6 @@ io::Task<endpoint::Outcome<uint64_t>> store_cluster_authority(Core& core, enroll
 // cluster is new, or was restored from a snapshot. A restore also raises the generation, so that all members report.
 io::Task<endpoint::Outcome<>> assert_authority(Core& core, enrollment::Authority own);
 
-schema::ClusterServers server_addresses(const Core& core);
+schema::ClusterServers server_addresses(Core& core);
 
 }  // namespace steppe::server

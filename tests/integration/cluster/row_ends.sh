@@ -17,6 +17,7 @@ has_home() { [ "$(query "node/$(node_id c1)/homes" "any(.Homes[]?; .JobID == \"$
 nothing_runs() { [ "$(query 'allocations?namespace=*' 'all(.ClientStatus | IN("complete", "failed"))')" = true ]; }
 
 store_objects team
+must steppe cluster address add cluster.example.org:443
 must steppe job restart -rolling -detach team
 on c1 sh -c 'mkdir -p /srv/disk /srv/mounted; mount --bind /srv/disk /srv/mounted'
 for job in deleted kept stopped; do keeper $job "volumes = [\"/srv/$job:/data\"]" "$(pinned_to c1)"; done
