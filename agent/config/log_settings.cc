@@ -4,14 +4,25 @@
 #include <format>
 
 #include "init/base/byte_size.h"
+#include "init/base/text.h"
 
 namespace steppe::config {
 namespace {
+
+// Nothing for a key that is not set.
+Result<std::optional<Duration>> log_interval(std::string_view key, const std::string& text) {
+  if (text.empty()) return std::optional<Duration>();
+
+  const Result<Duration> interval = parse_duration(text);
+  if (interval.ok() && *interval >= Duration::zero() && *interval <= hours(1)) return std::optional(*interval);
+  return Error(Code::kInvalid, std::format(R"({} is "{}": expected "0s" to "1h")", key, text));
+}
 
 Result<logs::Receiver> receiver_of(const std::string& name, const LogForward& given) {
   logs::Receiver out{.name = name, .ca_file = given.ca_file, .tenant = given.tenant};
   STEPPE_TRY(out.address, logs::Address::parse(given.address.reveal()));
   STEPPE_TRY(out.facility, logs::parse_facility(given.facility));
+  STEPPE_TRY(out.batch_interval, log_interval("batch_interval", given.batch_interval));
   out.labels.insert(given.labels.begin(), given.labels.end());
   STEPPE_TRY_VOID(logs::check_labels(out.labels));
 
@@ -35,6 +46,7 @@ Result<logs::Receiver> receiver_of(const std::string& name, const LogForward& gi
 void describe_logs_block(Fields& fields, Logs& logs) {
   fields.text("retention_size", logs.retention_size);
   fields.duration("retention_age", logs.retention_age);
+  fields.text("write_interval", logs.write_interval);
   fields.texts("allowed_receivers", logs.allowed_receivers);
 
   fields.named_blocks("forward", names_of(logs.forward), [&](Fields& in, const std::string& label) {
@@ -45,12 +57,14 @@ void describe_logs_block(Fields& fields, Logs& logs) {
     in.text("facility", forward.facility);
     in.text("tenant", forward.tenant);
     in.text("ca_file", forward.ca_file);
+    in.text("batch_interval", forward.batch_interval);
   });
 }
 
 Result<logs::Settings> log_settings(const Logs& given) {
   logs::Settings out{.retention_age = given.retention_age};
   STEPPE_TRY(out.retention_size, parse_byte_size(given.retention_size).wrap("logs.retention_size"));
+  STEPPE_TRY(out.write_interval, log_interval("logs.write_interval", given.write_interval));
 
   for (const std::string& allowed : given.allowed_receivers) {
     if (allowed.find_first_of("*?") == std::string::npos)

@@ -586,7 +586,7 @@ io::Task<void> Agent::life(int& exit_code) {
     if (sd_notify(0, "READY=1") > 0) report(scope);
     scope.spawn(machine_->watch_trial([this] { return client_ ? std::optional(client_->healthy()) : std::nullopt; }, scope.token()));
     leases.spawn(follow_leases(leases.token()));
-    if (client_) leases.spawn(cluster_->watch_edge_link([this] { client_->link_changed(); }, leases.token()));
+    if (client_) leases.spawn(cluster_->watch_edge_link([this] { client_->link_changed(cluster_->pool().link().idle_timeout.ping_interval()); }, leases.token()));
     tend_machine(leases);
     if (!settings_.dev) leases.spawn(serve_console(leases.token()));
     leases.spawn(keep_certificates(leases.token()));

@@ -129,6 +129,7 @@ Result<> ClientRole::open_drivers(const Settings& settings, const Places& places
   executor::HostOptions host;
   host.run_dir = places.run_dir;
   host.program = settings.executor;
+  host.log_write_interval = settings.logs.output_wait();
   STEPPE_TRY(host_, executor::Host::open(std::move(host), io::system_clock()));
   std::optional<kernel::ProgramSources> programs = kernel::machine_programs();
   if (programs && !settings.docker_plugin.host_path_root.empty()) programs->host_paths = settings.docker_plugin.host_path_root;
@@ -223,10 +224,11 @@ void ClientRole::open_downloads(const Settings& settings, const Places& places, 
   artifacts_ = content::with_uploaded_artifacts(client::make_artifact_fetcher(*loop_, settings.program, std::move(artifact)), *content_);
 }
 
-void ClientRole::open_endpoints(const Settings& settings) {
+void ClientRole::open_endpoints(const Settings& settings, const Places& places) {
   api_ = std::make_unique<client::ClientApi>(*client_, *loop_);
-  sampler_ = std::make_unique<client::NodeSampler>(*client_, sampler_options(settings.telemetry, settings.name));
+  sampler_ = std::make_unique<client::NodeSampler>(*client_, logger_, places.state_dir, sampler_options(settings.telemetry, settings.name));
   api_->remote_exec = settings.remote_exec;
+  api_->holds_logs = settings.logs.output_wait() > Duration::zero();
   region_ = settings.region;
   machine_debug_ = settings.acl.enabled || settings.machine_debug;
   meta_ = std::make_unique<client::NodeMeta>(*client_);
@@ -301,7 +303,7 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
   role->task_api_->node_secret = [client = role->client_.get()] { return Secret(client->node().secret_id()); };
   role->task_api_->acls = settings.acl.enabled;
   role->link_->open_task_api = std::bind_front(&TaskApi::open, role->task_api_.get());
-  role->open_endpoints(settings);
+  role->open_endpoints(settings, places);
   return role;
 }
 

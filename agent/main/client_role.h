@@ -65,9 +65,12 @@ class ClientRole {
   // (blocks) After end(), and when no call is under way.
   void stop();
 
-  // Any thread. Passes Client::link_changed() on.
-  void link_changed() {
-    loop_->post([this] { client_->link_changed(); });
+  // Any thread. Passes Client::set_idle_pings() and link_changed() on.
+  void link_changed(Duration idle_pings) {
+    loop_->post([this, idle_pings] {
+      client_->set_idle_pings(idle_pings);
+      client_->link_changed();
+    });
   }
 
   const std::string& node_name() const { return node_name_; }
@@ -99,7 +102,7 @@ class ClientRole {
   client::LogKeeper* open_logs(const Settings& settings, const Places& places, endpoint::Caller& servers);
   void open_link(const Settings& settings, endpoint::Caller& servers);
   void open_downloads(const Settings& settings, const Places& places, endpoint::Caller& servers);
-  void open_endpoints(const Settings& settings);
+  void open_endpoints(const Settings& settings, const Places& places);
   ClientRole();
   io::Task<void> life(client::Client::Leave leave, std::function<void(const Error&)> failed);
   void note_standing();

@@ -1,5 +1,6 @@
 #include "agent/main/server_data.h"
 
+#include "agent/monitoring/metrics/fleet_readings.h"
 #include "agent/server/logs/cluster_search.h"
 #include "agent/server/membership/snapshot_endpoint.h"
 #include "agent/server/membership/snapshot_file.h"
@@ -27,6 +28,7 @@ ServerData::ServerData(server::Replica& replica, endpoint::Dispatcher& dispatche
                       [&replica] { return capture_snapshot(replica); }),
       duties_(replica.core().loop) {
   server::serve_log_search(replica.core(), nodes, dispatcher);
+  server::serve_fleet_readings(replica.core(), nodes, dispatcher);
   failures_.add_methods(dispatcher);
   snapshots_.add_methods(dispatcher);
   backups_.add_methods(dispatcher);

@@ -146,6 +146,12 @@ client::TemplateRules template_rules(const config::TemplateSettings& config) {
           .most_wait = or_none(config.bounds_max)};
 }
 
+Result<> read_log_settings(const config::AgentConfig& config, Settings& settings) {
+  STEPPE_TRY(settings.logs, config::log_settings(config.logs));
+  settings.logs.edge = config.client.edge;
+  return {};
+}
+
 // This is no error, because a join token may still make the node an edge node.
 void note_idle_edge_keys(const config::AgentConfig& config, Settings& settings) {
   if (config.client.edge) return;
@@ -357,7 +363,7 @@ Result<Settings> read_settings(const std::vector<std::string>& words, const std:
   STEPPE_TRY_VOID(read_volume_settings(config, settings));
   STEPPE_TRY_VOID(read_host_file_settings(config, settings));
   STEPPE_TRY_VOID(protect_own_ports(settings));
-  STEPPE_TRY(settings.logs, config::log_settings(config.logs));
+  STEPPE_TRY_VOID(read_log_settings(config, settings));
   if (settings.dev || settings.options.raw_exec) settings.raw_exec_plugin.enabled = true;
   return settings;
 }

@@ -42,6 +42,7 @@ io::Task<endpoint::Outcome<>> show_link(io::Loop& loop, const connections::Pool&
   reply.set_bytes_received(link.bytes_received);
   reply.set_last_error(to_utf8(link.last_error));
   reply.set_clock_offset(Duration(std::chrono::floor<std::chrono::seconds>(link.clock_offset(loop))).count());
+  reply.set_idle_ping_interval(link.idle_timeout.ping_interval().count());
   reply.set_clock_wrong(link.clock_is_wrong(loop));
 
   if (!pool.card().cluster_id.empty()) {

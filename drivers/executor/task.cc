@@ -149,6 +149,7 @@ class ExecutorTask : public Task {
   }
   Result<> resume() override { return call_until(Verb::kResume, {}); }
   Result<> extend_lease(MonoTime end) override { return call_until(Verb::kLease, end); }
+  Result<> write_logs(MonoTime until) override { return call_until(Verb::kWriteLogs, until); }
 
   Result<drivers::TaskStats> stats() override {
     STEPPE_TRY(bool gone, is_gone());
@@ -303,7 +304,7 @@ uint32_t next_log_index(const Beneath& logs, const std::vector<kernel::Directory
   return found.back();
 }
 
-Result<> prepare_logs(Launch& launch) {
+Result<> prepare_logs(const Host& host, Launch& launch) {
   const TaskConfig& config = *launch.config;
   if (config.logs.disabled || !config.log_dir.valid()) return {};
   isolate::PlanHead& head = launch.plan.head;
@@ -322,6 +323,7 @@ Result<> prepare_logs(Launch& launch) {
   }
   head.log_max_files = static_cast<uint32_t>(max_files);
   head.log_max_size = std::max<uint64_t>(config.logs.max_file_size.count, 1024);
+  head.log_write_interval_ns = host.options().log_write_interval.count();
   head.log_dir_fd = config.log_dir.get();
   launch.plan.inherit(config.log_dir.get());
   return {};
@@ -371,7 +373,7 @@ Result<std::unique_ptr<Task>> start_in(const std::shared_ptr<const Host>& host, 
   }
   STEPPE_TRY_VOID(directory.write(kProfileFile, as_bytes(launch.profile.encode()), 0600));
   STEPPE_TRY(Fd listener, kernel::listen_packets(directory.fd(), kSocketFile));
-  STEPPE_TRY_VOID(prepare_logs(launch));
+  STEPPE_TRY_VOID(prepare_logs(*host, launch));
   const Result<Fd> times_dir = prepare_log_times(launch);
   std::optional<Cgroup> cgroup;
   STEPPE_TRY_VOID(prepare_cgroup(*host, launch, cgroup));

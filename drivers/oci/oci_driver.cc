@@ -84,6 +84,7 @@ class ContainerTask final : public Task {
   Result<> pause(MonoTime until) override { return inner_->pause(until); }
   Result<> resume() override { return inner_->resume(); }
   Result<> extend_lease(MonoTime end) override { return inner_->extend_lease(end); }
+  Result<> write_logs(MonoTime until) override { return inner_->write_logs(until); }
   Result<drivers::TaskStats> stats() override { return inner_->stats(); }
   Result<std::unique_ptr<drivers::ExecSession>> exec(drivers::ExecRequest request) override {
     if (request.tool_layers) {

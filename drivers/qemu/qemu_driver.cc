@@ -201,6 +201,7 @@ class Guest final : public Task {
   Result<> pause(MonoTime until) override { return emulator_->pause(until); }
   Result<> resume() override { return emulator_->resume(); }
   Result<> extend_lease(MonoTime end) override { return emulator_->extend_lease(end); }
+  Result<> write_logs(MonoTime until) override { return emulator_->write_logs(until); }
   Result<drivers::TaskStats> stats() override { return emulator_->stats(); }
   Result<std::unique_ptr<drivers::ExecSession>> exec(drivers::ExecRequest request) override {
     return emulator_->exec(std::move(request));

@@ -26,6 +26,7 @@ class ClosedTask final : public drivers::Task {
   Result<> pause(MonoTime until) override { return task_->pause(until); }
   Result<> resume() override { return task_->resume(); }
   Result<> extend_lease(MonoTime end) override { return task_->extend_lease(end); }
+  Result<> write_logs(MonoTime until) override { return task_->write_logs(until); }
   Result<drivers::TaskStats> stats() override { return task_->stats(); }
   Result<> destroy() override { return task_->destroy(); }
   Result<std::unique_ptr<drivers::ExecSession>> exec(drivers::ExecRequest) override {

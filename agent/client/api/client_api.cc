@@ -31,6 +31,7 @@ using endpoint::Outcome;
 
 constexpr Duration kRestartPatience = std::chrono::seconds(30);
 constexpr Duration kRestartLook = std::chrono::milliseconds(20);
+constexpr Duration kLogWriteRenewal = std::chrono::seconds(10);
 
 double core_mhz(const schema::Node& node) {
   const schema::LegacyNodeCpuResources& cpu = node.node_resources().cpu();
@@ -378,6 +379,20 @@ io::Task<Outcome<>> ClientApi::stream(const schema::FsReadRequest& request, cons
   co_return finish(std::move(done), path);
 }
 
+// A task that has ended, or whose executor is of an earlier release, holds nothing back. So errors are ignored.
+io::Task<void> ClientApi::write_logs(std::string alloc_id, std::string task, Duration lasting) {
+  AllocRunner* alloc = client_.left() ? nullptr : client_.find(alloc_id);
+  TaskRunner* runner = alloc == nullptr ? nullptr : alloc->task(task);
+  if (runner != nullptr) (void)co_await runner->write_logs(loop_.now() + lasting);
+}
+
+io::Task<void> ClientApi::keep_writing_logs(std::string alloc_id, std::string task, std::stop_token stop) {
+  while (!stop.stop_requested()) {
+    co_await write_logs(alloc_id, task, 2 * kLogWriteRenewal);
+    (void)co_await io::sleep_for(loop_, kLogWriteRenewal, stop);
+  }
+}
+
 io::Task<Outcome<>> ClientApi::logs(const schema::FsLogsRequest& request, const Call& call, endpoint::Stream& stream) {
   auto alloc = find_with_files(request.alloc_id(), call);
   if (!alloc.ok()) co_return alloc.error();
@@ -405,7 +420,12 @@ io::Task<Outcome<>> ClientApi::logs(const schema::FsLogsRequest& request, const 
     TaskRunner* one = holder == nullptr ? nullptr : holder->task(task);
     return one == nullptr || one->snapshot().state() == "dead";
   };
+  if (holds_logs) co_await write_logs(id, task, {});
+  io::Scope beside(loop_);
+  if (holds_logs && request.follow()) beside.spawn(keep_writing_logs(id, task, beside.token()));
   Result<> done = co_await stream_logs(loop_, *root, task, type, range, gone, sink, call.deadline());
+  beside.request_stop();
+  co_await beside.join();
   co_return finish(std::move(done), task);
 }
 

@@ -20,6 +20,7 @@ class ClientApi {
   ClientApi(Client& client, io::Loop& loop);
 
   bool remote_exec = true;  // false: client.disable_remote_exec
+  bool holds_logs = false;  // whether executors may keep output in memory (logs.write_interval)
 
   // Adds the handlers. Before the first call; the dispatcher must not be called after this object is gone.
   void serve(endpoint::Dispatcher& dispatcher);
@@ -41,6 +42,8 @@ class ClientApi {
   io::Task<endpoint::Outcome<>> read(const schema::FsReadRequest& request, const Call& call, endpoint::Stream& stream);
   io::Task<endpoint::Outcome<>> stream(const schema::FsReadRequest& request, const Call& call, endpoint::Stream& stream);
   io::Task<endpoint::Outcome<>> logs(const schema::FsLogsRequest& request, const Call& call, endpoint::Stream& stream);
+  io::Task<void> write_logs(std::string alloc_id, std::string task, Duration lasting);
+  io::Task<void> keep_writing_logs(std::string alloc_id, std::string task, std::stop_token stop);
   io::Task<endpoint::Outcome<>> exec(const schema::AllocExecRequest& request, const Call& call, endpoint::Stream& stream);
   io::Task<endpoint::Outcome<>> port_forward(const schema::PortForwardRequest& request, const Call& call, endpoint::Stream& stream);
 

@@ -140,6 +140,10 @@ io::Task<void> NodeSampler::sample_host(Report& out) {
   host_stats(reading.sample, host_before_, total_mhz, host);
   host_before_ = std::move(reading.sample);
   host_history_.add(client_.loop().wall(), host.cpu_ticks_consumed(), host.memory().used());
+  host_now_.set_uptime_s(host.uptime());
+  host_now_.set_cpu_mhz(static_cast<uint64_t>(std::max(0.0, host.cpu_ticks_consumed())));
+  host_now_.set_memory_used_bytes(host.memory().used());
+  host_now_.set_memory_total_bytes(host.memory().total());
 
   const Labels node = node_labels();
   out.gauge("nomad.client.uptime", node, static_cast<double>(host.uptime()));
@@ -217,13 +221,20 @@ io::Task<void> NodeSampler::sample_task(std::string alloc_id, std::string name, 
     }
     report_task_state(alloc->alloc(), *task, record.labels, out);
   }
-  if (task->snapshot().state() != "running") co_return;
+  record.runs = task->snapshot().state() == "running";
+  record.restarts = task->snapshot().restarts;
+  if (!record.runs) {
+    record.published = {};
+    co_return;
+  }
   const Result<drivers::TaskStats> stats = co_await task->stats();
   if (!stats.ok()) co_return;
   schema::ResourceUsage usage;
   meter_.task(alloc_id + "/" + name, *stats, client_.loop().now(), usage);
   const Bytes memory = stats->memory_usage.value_or(stats->memory_rss.value_or(Bytes{0}));
   record.history.add(client_.loop().wall(), usage.cpu_stats().total_ticks(), memory.count);
+  record.cpu_mhz = usage.cpu_stats().total_ticks();
+  record.memory = memory;
   if (options_.allocation_metrics) report_usage(*stats, usage.cpu_stats(), record.labels, out);
 }
 
@@ -236,7 +247,7 @@ size_t NodeSampler::running_tasks() const {
 io::Task<void> NodeSampler::sample() {
   const Result<io::Permits::Held> turn = co_await turn_.take();
   if (client_.left() || client_.node().id().empty()) co_return;
-  auto next = std::make_shared<Report>();
+  auto next = std::make_shared<telemetry::ReportWithNumbers>();
   co_await sample_host(*next);
   if (client_.left()) co_return;
   count_allocations(*next);
@@ -247,6 +258,7 @@ io::Task<void> NodeSampler::sample() {
     for (const auto& task : alloc->tasks()) tasks.emplace_back(id, task->name());
   }
   for (auto& [id, name] : tasks) co_await sample_task(std::move(id), std::move(name), *next);
+  co_await sample_readings(*next);
   sampled_tasks_ = running;
   const std::lock_guard lock(mutex_);
   report_ = std::move(next);
@@ -264,12 +276,15 @@ io::Task<void> NodeSampler::run(std::stop_token stop) {
   MonoTime next = loop.now() + std::chrono::seconds(1);
   while (true) {
     const Result<> slept = co_await io::sleep_until(loop, next, stop);
-    if (!slept.ok()) co_return;
+    if (!slept.ok()) break;
     const MonoTime began = loop.now();
     co_await sample();
     const Duration rest = std::min<Duration>(kPauseFactor * (loop.now() - began), std::chrono::seconds(30));
     next = next_tick(loop.now() + std::max(rest, interval / 2), interval);
   }
+
+  const Result<io::Permits::Held> turn = co_await turn_.take();
+  co_await week_.save();
 }
 
 io::Task<endpoint::Outcome<>> NodeSampler::alloc_history(const schema::AllocStatsRequest& request,
@@ -301,6 +316,7 @@ io::Task<endpoint::Outcome<>> NodeSampler::host_history(const schema::ClientStat
 }
 
 void NodeSampler::serve(endpoint::Dispatcher& dispatcher) {
+  serve_readings(dispatcher);
   dispatcher.add<endpoint::Method::kAllocationsHistory>(
       client_.loop(),
       [this](const auto& request, const auto& call, auto& reply) { return alloc_history(request, call, reply); });

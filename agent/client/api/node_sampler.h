@@ -8,7 +8,9 @@
 #include <vector>
 
 #include "agent/client/api/host_reading.h"
+#include "agent/client/api/metrics_files.h"
 #include "agent/client/api/usage.h"
+#include "agent/client/api/week_keeper.h"
 #include "agent/client/client.h"
 #include "agent/client/metrics/usage_history.h"
 #include "agent/endpoint/dispatcher.h"
@@ -27,10 +29,14 @@ class NodeSampler {
     std::vector<std::string> meta_keys;  // of a task's metadata, which become labels of its series
   };
 
-  // `client` outlives the sampler.
-  NodeSampler(Client& client, Options options) : client_(client), options_(std::move(options)) {}
+  // `client` outlives the sampler. The week is kept in `state_dir`.
+  NodeSampler(Client& client, const log::Logger& logger, std::string state_dir, Options options)
+      : client_(client),
+        logger_(logger),
+        options_(std::move(options)),
+        week_(client.loop(), logger, std::move(state_dir)) {}
 
-  // Registers the methods that return the history.
+  // Registers the methods that return the history and the readings.
   void serve(endpoint::Dispatcher& dispatcher);
   io::Task<void> run(std::stop_token stop);
   // Samples at once if there is no sample yet, or the number of running tasks has changed since. A node with many
@@ -44,6 +50,11 @@ class NodeSampler {
     telemetry::Labels labels;
     uint64_t labels_index = 0;  // the version of the allocation that they were made from
     UsageHistory history;
+    bool runs = false;  // The rest is of the last sample, if it does.
+    double cpu_mhz = 0;
+    Bytes memory;
+    uint64_t restarts = 0;
+    MetricsFile published;
   };
   using TaskRecords = std::map<std::string, TaskRecord, std::less<>>;  // by task name
 
@@ -58,7 +69,21 @@ class NodeSampler {
                                               schema::AgentReply& reply);
   io::Task<endpoint::Outcome<>> host_history(const schema::ClientStatsRequest& request, schema::AgentReply& reply);
 
+  // node_sampler_readings.cc
+  void serve_readings(endpoint::Dispatcher& dispatcher);
+  io::Task<void> sample_readings(telemetry::ReportWithNumbers& out);
+  io::Task<void> read_published_numbers();
+  void add_to_week();
+  template <class Visit>
+  void each_running_task(const Visit& visit) const;
+  io::Task<endpoint::Outcome<>> readings(schema::NodeReadings& reply);
+  io::Task<endpoint::Outcome<>> node_week(const schema::NodeWeekRequest& request, const endpoint::Call& call,
+                                          schema::AgentReply& reply);
+  io::Task<endpoint::Outcome<>> alloc_week(const schema::AllocWeekRequest& request, const endpoint::Call& call,
+                                           schema::AgentReply& reply);
+
   Client& client_;
+  const log::Logger logger_;
   const Options options_;
   io::Permits turn_{client_.loop(), 1};  // one sample at a time
   std::optional<size_t> sampled_tasks_;
@@ -66,6 +91,10 @@ class NodeSampler {
   HostReader host_reader_{client_.loop()};
   std::optional<HostSample> host_before_;
   UsageHistory host_history_;
+  schema::NodeReadings host_now_;  // without its disk, cards and tasks
+  WeekKeeper week_;
+  io::HangGuard metrics_files_{client_.loop()};
+  MonoTime readings_due_;
   std::map<std::string, TaskRecords, std::less<>> records_;  // by allocation id
   mutable std::mutex mutex_;
   std::shared_ptr<const telemetry::Report> report_ = std::make_shared<telemetry::Report>();  // guarded by mutex_

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "agent/schema/readings.pb.h"
 #include "agent/schema/stats.pb.h"
 #include "agent/schema/value.pb.h"
 
@@ -48,6 +49,25 @@ void add_device_stats(const std::vector<drivers::Device>& devices, schema::HostS
     group.set_type(gpu.type);
     group.set_name(gpu.name);
     (*group.mutable_instance_stats())[gpu.id] = std::move(stats);
+  }
+}
+
+void add_card_readings(const std::vector<drivers::Device>& devices, schema::NodeReadings& out) {
+  for (const drivers::Device& gpu : devices) {
+    if (gpu.type != "gpu") continue;
+
+    schema::CardReading& card = *out.add_cards();
+    card.set_address(gpu.address);
+    card.set_vendor(gpu.vendor);
+    card.set_model(gpu.name);
+    card.set_fault(gpu.fault);
+
+    const drivers::GpuReading& reading = gpu.reading;
+    if (reading.celsius) card.set_celsius(*reading.celsius);
+    if (reading.watts) card.set_watts(*reading.watts);
+    if (reading.fan_percent) card.set_fan_percent(*reading.fan_percent);
+    if (reading.fan_rpm) card.set_fan_rpm(*reading.fan_rpm);
+    if (reading.busy_percent) card.set_busy_percent(*reading.busy_percent);
   }
 }
 

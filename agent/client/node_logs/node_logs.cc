@@ -19,6 +19,7 @@ namespace {
 
 constexpr size_t kSearchesAtOnce = 2;
 constexpr Duration kSearchLimit = std::chrono::seconds(10);
+constexpr Duration kFollowersPause = std::chrono::seconds(5);  // at most, between two of its rounds
 constexpr std::string_view kRoutePrefix = "route.";
 
 std::string route_name(const schema::OutputRoute& route) {
@@ -48,7 +49,9 @@ NodeLogs::NodeLogs(Parts parts)
                   parts_.node_name, parts_.records_dir, parts_.catalog},
       retention_(parts_.loop, parts_.logger, parts_.settings, parts_.alloc_dir),
       searches_(parts_.loop, kSearchesAtOnce),
-      scope_(parts_.loop) {}
+      scope_(parts_.loop) {
+  forwarding_.edge = parts_.settings.edge;
+}
 
 void NodeLogs::serve(Client& client, endpoint::Dispatcher& dispatcher) {
   client_ = &client;
@@ -103,6 +106,15 @@ std::vector<logs::Source> NodeLogs::sources(const std::string& alloc_prefix) con
   return out;
 }
 
+// A task that has ended, or whose executor is of an earlier release, holds nothing back. So errors are ignored.
+io::Task<void> NodeLogs::write_held_output(const std::vector<logs::Source>& of, MonoTime until) {
+  for (const logs::Source& source : of) {
+    AllocRunner* alloc = source.ended || client_->left() ? nullptr : client_->find(source.alloc_id);
+    TaskRunner* task = alloc == nullptr ? nullptr : alloc->task(source.task);
+    if (task != nullptr) (void)co_await task->write_logs(until);
+  }
+}
+
 // On a thread of its own, so that no start or stop of a task waits for a search.
 io::Task<endpoint::Outcome<>> NodeLogs::search(const schema::NodeOutputRequest& request, io::Deadline deadline,
                                                schema::NodeOutputReply& reply) {
@@ -114,6 +126,9 @@ io::Task<endpoint::Outcome<>> NodeLogs::search(const schema::NodeOutputRequest& 
   std::vector<logs::Source> selected = sources(request.search().alloc_id());
   std::erase_if(selected, [&](const logs::Source& source) { return !logs::selects(request, source); });
   if (selected.empty()) co_return endpoint::Outcome<>();
+
+  const MonoTime read_until = parts_.loop.now() + (request.search().follow() ? kFollowersPause : Duration::zero());
+  if (parts_.settings.output_wait() > Duration::zero()) co_await write_held_output(selected, read_until);
 
   const io::Deadline limit = io::Deadline::in(parts_.loop, kSearchLimit, deadline.stop);
   STEPPE_CO_TRY(const auto turn, co_await searches_.take(limit));

@@ -48,6 +48,8 @@ class NodeLogs final : public LogKeeper {
   io::Task<endpoint::Outcome<>> search(const schema::NodeOutputRequest& request, io::Deadline deadline,
                                        schema::NodeOutputReply& reply);
 
+  io::Task<void> write_held_output(const std::vector<logs::Source>& of, MonoTime until);
+
   io::Task<void> resume_routes();
   Result<> start_route(const schema::OutputRoute& route);
   io::Task<void> run_route(std::string name);

@@ -74,6 +74,15 @@ rpc::SessionLimits edge_limits(Duration ping_interval, EdgeEnd end) {
   return limits;
 }
 
+rpc::SessionLimits edge_node_limits(Duration ping_interval, Duration idle_pings) {
+  rpc::SessionLimits limits = edge_limits(ping_interval, EdgeEnd::kNode);
+  if (idle_pings == Duration::zero()) return limits;
+
+  limits.keepalive = std::min(limits.keepalive, idle_pings);
+  limits.silence = limits.keepalive + edge_patience(ping_interval);
+  return limits;
+}
+
 std::shared_ptr<endpoint::Caller> make_edge_caller(io::Loop& loop, std::shared_ptr<rpc::Session> session,
                                                    Duration ping_interval) {
   return std::make_shared<EdgeCaller>(loop, std::move(session), edge_patience(ping_interval));

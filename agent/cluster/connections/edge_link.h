@@ -15,6 +15,9 @@ Duration edge_patience(Duration ping_interval);
 enum class EdgeEnd : uint8_t { kNode, kServer };
 rpc::SessionLimits edge_limits(Duration ping_interval, EdgeEnd end);
 
+// The same for a node's own connection, which also pings after `idle_pings` without a word, unless that is zero.
+rpc::SessionLimits edge_node_limits(Duration ping_interval, Duration idle_pings);
+
 // Calls over `session`. Standing watches wait for an hour, and other calls get at least edge_patience() unless they are
 // in a hurry. A call during which nothing arrives for that long closes the session.
 std::shared_ptr<endpoint::Caller> make_edge_caller(io::Loop& loop, std::shared_ptr<rpc::Session> session,

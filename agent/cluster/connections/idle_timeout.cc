@@ -17,7 +17,8 @@ bool are_similar(Duration a, Duration b) { return std::min(a, b) >= std::max(a, 
 void Pauses::note_sent(MonoTime now) {
   if (ended_) return;
 
-  unanswered_ = std::max(unanswered_, now - last_traffic_);
+  // Later pauses are waits for an answer, not idle time.
+  if (unanswered_ < kShortestIdleTimeout) unanswered_ = now - last_traffic_;
   last_traffic_ = now;
 }
 
@@ -58,7 +59,8 @@ void IdleTimeout::note_connected(MonoTime now) {
   if (!are_similar(before, suspected_)) return;
 
   const Duration pause = std::min(before, std::exchange(suspected_, {}));
-  const Duration interval = std::chrono::floor<std::chrono::seconds>(last->ended_in_it() ? pause * 85 / 100 : pause / 2);
+  const Duration interval =
+      std::chrono::floor<std::chrono::seconds>(last->ended_in_it() ? pause * 85 / 100 : pause / 2);
   ping_interval_ = std::max(interval, kShortestIdlePing);
 }
 

@@ -14,11 +14,11 @@ class Pauses {
 
   void note_sent(MonoTime now);
   void note_received(MonoTime now);
-  // Only the first call counts, and later traffic is ignored.
+  // The other end has closed or reset the connection. Later calls and traffic are ignored.
   void note_end(MonoTime now);
 
   Duration survived() const { return survived_; }  // the longest pause after which the peer was heard
-  Duration unanswered() const { return unanswered_; }  // the longest since the peer was last heard
+  Duration unanswered() const { return unanswered_; }  // the idle time since the peer was last heard
   bool ended_in_it() const { return ended_in_it_; }  // the connection ended during that pause, not after it
 
  private:

@@ -328,7 +328,11 @@ io::Task<Result<ConnectionPtr>> Pool::shake_hands(std::unique_ptr<io::Stream> st
   peer.purpose = purpose;
   met_strict_server_ = met_strict_server_ || (peer.nodes_prove && peer.knows_node);
   const auto side = purpose == Purpose::kCalls ? rpc::Session::Side::kOpens : rpc::Session::Side::kServes;
-  const rpc::SessionLimits limits = limits_between(settings_.card, peer.card, Ours::kDialled);
+  rpc::SessionLimits limits = limits_between(settings_.card, peer.card, Ours::kDialled);
+  if (is_edge(settings_.card)) {
+    if (purpose == Purpose::kCalls) link_.idle_timeout.note_connected(loop_.now());
+    limits = edge_node_limits(settings_.card.edge_pings, link_.idle_timeout.ping_interval());
+  }
   co_return join_up(std::move(link), std::move(peer), dialled, side, limits);
 }
 
@@ -518,6 +522,7 @@ io::Task<void> Pool::work_for(ConnectionPtr server, ServerAddress address, std::
                                         : be_called(same, with_it.get_token()));
   changed_.pulse();
   co_await carry(server);
+  if (is_edge(settings_.card)) link_.idle_timeout.note_ended(link_.pauses, loop_.now());
   with_it.request_stop();
   co_await beside.join();
   if (!stop.stop_requested()) logger_.warn("the connection to the server ended", {{"server", server->peer.card.name}});

@@ -13,7 +13,11 @@ namespace steppe::logs {
 namespace {
 
 constexpr Duration kFeedPeriod = std::chrono::seconds(1), kStopGrace = std::chrono::seconds(1);
-constexpr Duration kSendLimit = std::chrono::seconds(30), kLongestRetry = std::chrono::seconds(5);
+constexpr Duration kLongestRetry = std::chrono::seconds(5), kLongestEdgeRetry = std::chrono::minutes(1);
+// Loki's is below the time after which a sender keeps its connection alive. Syslog gains little by long batches.
+constexpr Duration kEdgeLokiBatches = std::chrono::seconds(50), kEdgeSyslogBatches = std::chrono::seconds(10);
+// A save costs a card some 30 KiB. After a power cut, the lines since the last one are sent again.
+constexpr Duration kEdgeSavePeriod = std::chrono::minutes(15);
 constexpr Duration kWarningPeriod = std::chrono::minutes(5), kFailingAfter = std::chrono::seconds(20);
 
 class Forwarder {
@@ -29,16 +33,17 @@ class Forwarder {
 
     for (bool last = false; !last && !abort_.stop_requested();) {
       last = stop_.stop_requested();
-      const Result<Batch> batch = co_await on_pool([this] { return feed_.next(); });
-      if (!batch.ok()) {
-        warn("logs cannot be read for forwarding", batch.error().message());
-      } else {
-        const bool delivered = co_await deliver(*batch);
-        if (!delivered || batch->last) break;
+      if (last || loop.now() >= next_batch_at_) {
+        const bool goes_on = co_await forward_batch();
+        if (!goes_on) break;
       }
+      if (loop.now() >= next_save_at_) co_await save();
+      if (more_) continue;
 
-      if (!batch.ok() || !batch->more) (void)co_await io::sleep_for(loop, kFeedPeriod, stop_);
+      co_await sender_.keep_alive(stop_);
+      (void)co_await io::sleep_for(loop, kFeedPeriod, stop_);
     }
+    co_await save();
     if (grace) loop.cancel_timer(*grace);
     note_success();
   }
@@ -51,16 +56,43 @@ class Forwarder {
     co_return co_await io::run_blocking(context_.loop, std::move(work));
   }
 
+  Duration batch_interval() const {
+    const Duration on_edge = receiver_.address.is_loki() ? kEdgeLokiBatches : kEdgeSyslogBatches;
+    return receiver_.batch_interval.value_or(context_.edge ? on_edge : Duration::zero());
+  }
+
+  // False: the feed has ended, or the forwarder was stopped before the batch was delivered.
+  io::Task<bool> forward_batch() {
+    const Result<Batch> batch = co_await on_pool([this] { return feed_.next(); });
+    more_ = batch.ok() && batch->more;
+    if (!batch.ok()) {
+      warn("logs cannot be read for forwarding", batch.error().message());
+      co_return true;
+    }
+
+    const bool delivered = co_await deliver(*batch);
+    if (batch->last) unsaved_ = {};  // the feed has removed its record
+    co_return delivered && !batch->last;
+  }
+
+  // Without waiting for a turn: an agent that is killed before this repeats the lines.
+  io::Task<void> save() {
+    if (!unsaved_) co_return;
+
+    const Result<> saved = co_await io::run_blocking(context_.loop, std::exchange(unsaved_, {}));
+    if (!saved.ok()) warn("the position of log forwarding is not saved", saved.error().message());
+    if (context_.edge) next_save_at_ = context_.loop.now() + kEdgeSavePeriod;
+  }
+
   // False: it was stopped first.
   io::Task<bool> deliver(const Batch& batch) {
     count_dropped(batch.dropped);
     const uint64_t lines = line_count(batch.groups);
     if (lines == 0) co_return true;
 
-    io::Backoff backoff(context_.loop, context_.rng, {kFeedPeriod, kLongestRetry});
+    io::Backoff backoff(context_.loop, context_.rng, {kFeedPeriod, context_.edge ? kLongestEdgeRetry : kLongestRetry});
     while (true) {
-      const io::Deadline deadline = io::Deadline::in(context_.loop, kSendLimit, abort_.get_token());
-      const Result<Refusal> verdict = co_await sender_.deliver(batch.groups, deadline);
+      const Result<Refusal> verdict = co_await sender_.deliver(batch.groups, abort_.get_token());
       if (verdict.ok()) {
         context_.counters.add(receiver_.name, {.sent = lines - verdict->lines});
         count_dropped(verdict->lines);
@@ -76,9 +108,8 @@ class Forwarder {
       (void)co_await backoff.wait(stop_);
     }
 
-    // Without waiting for a turn: an agent that is killed before this repeats the batch.
-    const Result<> saved = co_await io::run_blocking(context_.loop, [this] { return feed_.save(); });
-    if (!saved.ok()) warn("the position of log forwarding is not saved", saved.error().message());
+    unsaved_ = feed_.checkpoint();
+    if (!batch.more) next_batch_at_ = context_.loop.now() + batch_interval();
     co_return true;
   }
 
@@ -121,6 +152,9 @@ class Forwarder {
   const std::stop_token stop_;
   std::stop_source abort_;
   Sender sender_;
+  bool more_ = false;  // further lines are waiting
+  MonoTime next_batch_at_, next_save_at_;
+  Feed::Save unsaved_;  // empty: the record is up to date
   std::optional<MonoTime> failing_since_;
   std::string trouble_;
   std::map<std::string_view, MonoTime> quiet_until_;

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -27,8 +28,12 @@ class Feed {
 
   // The lines behind those of the batch before.
   virtual Result<Batch> next() = 0;
-  // All batches so far have been delivered, and the next agent must not repeat them.
-  virtual Result<> save() { return {}; }
+  // All batches so far have been delivered. The result, which blocks too, keeps the next agent from repeating them. It
+  // may be called after further batches have been read.
+  using Save = std::function<Result<>()>;
+  virtual Save checkpoint() const {
+    return [] { return Result<>(); };
+  }
   // The receiver is not taking the last batch. Returns how many further lines have been lost.
   virtual uint64_t stalled() { return 0; }
 };

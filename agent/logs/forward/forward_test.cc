@@ -55,9 +55,21 @@ TEST_F(Feeds, RestartsAndRotationsLoseAndRepeatNothing) {
     if (rng.chance(1, 3)) (void)task_feed()->next();  // read, but never delivered
     const auto feed = task_feed();
     std::ranges::copy(texts_of(feed->next()), std::back_inserter(got));
-    ASSERT_TRUE(feed->save().ok());
+    ASSERT_TRUE(feed->checkpoint()().ok());
   }
   EXPECT_EQ(got, expected);
+}
+
+TEST_F(Feeds, ALateSaveLeavesOutWhatWasReadSince) {
+  const auto feed = task_feed();
+  dir_.append(file(0), "delivered\n");
+  ASSERT_TRUE(feed->next().ok());
+  const Feed::Save save = feed->checkpoint();
+  dir_.append(file(0), "only read\n");
+  ASSERT_TRUE(feed->next().ok());
+
+  ASSERT_TRUE(save().ok());
+  EXPECT_EQ(texts_of(task_feed()->next()), Texts{"only read"});
 }
 
 TEST_F(Feeds, LinesThatRotateAwayUnsentAreCounted) {
@@ -101,7 +113,7 @@ TEST_F(Feeds, TheKernelsLogResumesAndCountsGaps) {
   dir_.append("kmsg", "4,7,100,-;disk is slow\n");
   KernelFeed first(io::system_clock(), record_, dir_ / "kmsg");
   EXPECT_EQ(texts_of(first.next()), Texts{"disk is slow"});
-  ASSERT_TRUE(first.save().ok());
+  ASSERT_TRUE(first.checkpoint()().ok());
 
   KernelFeed second(io::system_clock(), record_, dir_ / "kmsg");
   EXPECT_EQ(texts_of(second.next()), Texts{});
@@ -141,7 +153,7 @@ TEST_F(Feeds, TimesRiseThroughABurstAndARestart) {
     const Batch batch = feed->next().value();
     for (const Line& line : batch.groups.at(0).lines)
       ASSERT_LT(std::exchange(last, line.time).unix_ns, line.time.unix_ns);
-    ASSERT_TRUE(feed->save().ok());
+    ASSERT_TRUE(feed->checkpoint()().ok());
   }
 }
 

@@ -53,10 +53,10 @@ Result<Batch> KernelFeed::next() {
   return batch;
 }
 
-Result<> KernelFeed::save() {
+Feed::Save KernelFeed::checkpoint() const {
   schema::ForwardingRecord record;
   (*record.mutable_positions())[boot_id_].set_lines(next_sequence_.value_or(0));
-  return file_.write(record);
+  return [file = file_, record = std::move(record)] { return file.write(record); };
 }
 
 }  // namespace steppe::logs

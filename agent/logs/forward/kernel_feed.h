@@ -14,7 +14,7 @@ class KernelFeed final : public Feed {
       : clock_(clock), file_(std::move(file)), device_(std::move(device)) {}
 
   Result<Batch> next() override;
-  Result<> save() override;
+  Save checkpoint() const override;
 
  private:
   Result<> open_device();

@@ -3,26 +3,44 @@
 #include <array>
 #include <format>
 
-#include "agent/fetch/dialler.h"
+#include "agent/http/client.h"
+#include "agent/http/server.h"
 #include "agent/logs/source.h"
-#include "agent/services/providers/http_peer.h"
 #include "init/base/text.h"
 #include "init/io/path_file.h"
+#include "init/io/posix_sockets.h"
+#include "init/io/resolve.h"
 
 namespace steppe::logs {
 namespace {
 
 constexpr size_t kDatagramsAtOnce = 32, kLongestRefusal = 200;
-constexpr Duration kMoment = std::chrono::milliseconds(1);
+constexpr Duration kMoment = std::chrono::milliseconds(1), kLongestAckPoll = std::chrono::milliseconds(100);
+constexpr Duration kSendLimit = std::chrono::seconds(30);
+// Syslog's lines are acknowledged in pieces, each of which a slow link carries within kSendLimit.
+constexpr size_t kSyslogPiece = 256 << 10, kEdgeSyslogPiece = 32 << 10;
+// Load balancers commonly close a connection after 60 idle seconds, and Loki after 120.
+constexpr Duration kLongestIdleTime = std::chrono::seconds(55), kKeptAliveFor = std::chrono::minutes(10);
 
 }  // namespace
 
-io::Task<Result<Refusal>> Sender::deliver(const std::vector<LineGroup>& groups, io::Deadline deadline) {
-  if (receiver_.address.is_loki()) return push(groups, std::move(deadline));
+io::Task<Result<Refusal>> Sender::deliver(const std::vector<LineGroup>& groups, std::stop_token stop) {
+  if (receiver_.address.is_loki()) return push(groups, std::move(stop));
 
   std::vector<std::string> messages = syslog_messages(receiver_, context_.node_name, groups);
-  if (receiver_.address.scheme == "udp") return send_datagrams(std::move(messages), std::move(deadline));
-  return send_frames(std::move(messages), std::move(deadline));
+  if (receiver_.address.scheme == "udp") return send_datagrams(std::move(messages), in_time(std::move(stop)));
+  return send_frames(std::move(messages), std::move(stop));
+}
+
+client::Url Sender::url() const { return {receiver_.address.scheme, receiver_.address.host, receiver_.address.port}; }
+
+client::Dialler Sender::dialler() const {
+  return {context_.loop, context_.network, context_.catalog,
+          receiver_.address.is_loki() ? client::proxies_of_environment() : client::Proxies()};
+}
+
+io::Deadline Sender::in_time(std::stop_token stop) const {
+  return io::Deadline::in(context_.loop, kSendLimit, std::move(stop));
 }
 
 io::Task<Result<tls::ClientTls>> Sender::tls_settings() {
@@ -39,23 +57,98 @@ io::Task<Result<std::vector<io::Address>>> Sender::resolve(io::Deadline deadline
   return resolver::resolve(context_.loop, to.host, to.port, std::move(deadline), {context_.catalog});
 }
 
-io::Task<Result<Refusal>> Sender::push(const std::vector<LineGroup>& groups, io::Deadline deadline) {
+io::Task<Result<>> Sender::connect(io::Deadline deadline) {
+  STEPPE_CO_TRY(tls::ClientTls trust, co_await tls_settings());
+  const client::Dialler way = dialler();
+  STEPPE_CO_TRY(const client::Dialler::Route route, co_await way.route(url(), std::move(trust), deadline));
+  STEPPE_CO_TRY(std::unique_ptr<io::Stream> stream,
+                co_await io::connect_any(context_.loop, context_.network, route.addresses, deadline));
+  if (context_.edge) io::stop_keepalive(*stream);
+
+  socket_ = stream.get();
+  if (route.handshake) {
+    STEPPE_CO_TRY(stream, co_await route.handshake(std::move(stream), deadline));
+  }
+  connection_ = std::move(stream);
+  co_return Result<>();
+}
+
+// The first write to a closed connection succeeds, so only a read shows the close. Loki says nothing unasked.
+io::Task<bool> Sender::stays_open(Duration time, std::stop_token stop) {
+  std::array<std::byte, 256> unused;
+  const Result<size_t> read =
+      co_await connection_->read(unused, io::Deadline::in(context_.loop, time, std::move(stop)));
+  co_return read.ok() ? *read > 0 && !receiver_.address.is_loki() : read.error().code() == Code::kTimeout;
+}
+
+io::Task<void> Sender::drop_if_closed() {
+  if (!connection_) co_return;
+
+  const bool open = co_await stays_open(kMoment, {});
+  if (!open) connection_.reset();
+}
+
+// ---- Loki ----
+
+// Requires a connection, and drops it unless it can carry another request.
+io::Task<Result<http::Response>> Sender::exchange(http::Request request, io::Deadline deadline) {
+  const client::Url to = url();
+  dialler().address(to, request);
+  http::Client client(context_.loop, context_.network, context_.rng,
+                      {.host = io::Address{.ip = to.host, .port = to.port}.text()});
+  Result<http::Response> response = co_await client.call_on(*connection_, std::move(request), std::move(deadline));
+
+  const std::string* wish = response.ok() ? http::find_header(response->headers, "Connection") : nullptr;
+  if (!response.ok() || (wish != nullptr && lower(*wish).contains("close"))) connection_.reset();
+  last_request_ = context_.loop.now();
+  co_return response;
+}
+
+// A kept connection may have died without a word. That says nothing about the receiver, so a new one is tried at once.
+io::Task<Result<http::Response>> Sender::call(http::Request request, std::stop_token stop) {
+  co_await drop_if_closed();
+  if (connection_) {
+    Result<http::Response> response = co_await exchange(request, in_time(stop));
+    if (response.ok() || stop.stop_requested()) co_return response;
+  }
+
+  const io::Deadline deadline = in_time(stop);
+  STEPPE_CO_TRY_VOID(co_await connect(deadline));
+  co_return co_await exchange(std::move(request), deadline);
+}
+
+io::Task<void> Sender::keep_alive(std::stop_token stop) {
+  const MonoTime now = context_.loop.now();
+  if (!context_.edge || !receiver_.address.is_loki() || now - last_request_ < kLongestIdleTime) co_return;
+
+  if (now - last_push_ > kKeptAliveFor) connection_.reset();
+  co_await drop_if_closed();
+  // Any status serves.
+  if (connection_) (void)co_await exchange({.method = "HEAD", .path = "/ready"}, in_time(std::move(stop)));
+}
+
+io::Task<Result<Refusal>> Sender::push(const std::vector<LineGroup>& groups, std::stop_token stop) {
   const Address& to = receiver_.address;
+  if (receiver_.tenant.find_first_of(std::string_view("\r\n\0", 3)) != std::string::npos)
+    co_return Error(Code::kInvalid, "the tenant has a line break");
+
   http::Request request{.method = "POST", .path = to.path, .body = loki_push(receiver_, context_.node_name, groups)};
   request.headers.emplace_back("Content-Type", "application/json");
+  if (context_.edge) {
+    request.body = http::gzip(request.body);
+    request.headers.emplace_back("Content-Encoding", "gzip");
+  }
   if (!receiver_.tenant.empty()) request.headers.emplace_back("X-Scope-OrgID", receiver_.tenant);
   if (!to.credentials.empty()) {
     const std::string pair = http::percent_decode(to.credentials.reveal(), false).value_or(to.credentials.reveal());
     request.headers.emplace_back("Authorization", "Basic " + base64(as_bytes(pair)));
   }
 
-  STEPPE_CO_TRY(tls::ClientTls tls, co_await tls_settings());
-  providers::HttpPeer peer(context_.loop, context_.network, context_.rng,
-                           {to.origin(), std::move(tls), {}, context_.catalog});
-  STEPPE_CO_TRY(const http::Response response, co_await peer.call(std::move(request), deadline));
+  STEPPE_CO_TRY(const http::Response response, co_await call(std::move(request), stop));
+  last_push_ = context_.loop.now();
 
   if (response.status / 100 == 2) co_return Refusal();
-  if (response.status == 413 && line_count(groups) > 1) co_return co_await push_halves(groups, deadline);
+  if (response.status == 413 && line_count(groups) > 1) co_return co_await push_halves(groups, stop);
   if (response.status == 400 || response.status == 413 || response.status == 422)
     co_return read_loki_refusal(response.status, response.body, groups);
 
@@ -64,7 +157,7 @@ io::Task<Result<Refusal>> Sender::push(const std::vector<LineGroup>& groups, io:
 }
 
 // If the second half fails, the first is sent again with it. Loki drops lines that it already has.
-io::Task<Result<Refusal>> Sender::push_halves(const std::vector<LineGroup>& groups, io::Deadline deadline) {
+io::Task<Result<Refusal>> Sender::push_halves(const std::vector<LineGroup>& groups, std::stop_token stop) {
   std::array<std::vector<LineGroup>, 2> halves;
   auto room = static_cast<ptrdiff_t>(line_count(groups) / 2);
   for (const LineGroup& group : groups) {
@@ -76,42 +169,51 @@ io::Task<Result<Refusal>> Sender::push_halves(const std::vector<LineGroup>& grou
 
   Refusal both;
   for (const std::vector<LineGroup>& half : halves) {
-    STEPPE_CO_TRY(const Refusal refusal, co_await push(half, deadline));
+    STEPPE_CO_TRY(const Refusal refusal, co_await push(half, stop));
     if (refusal.lines > 0) both = {both.lines + refusal.lines, refusal.reason};
   }
   co_return both;
 }
 
-io::Task<Result<>> Sender::ensure_connected(io::Deadline deadline) {
-  // Syslog has no acknowledgements, and the first write to a closed connection succeeds. Only a read shows the close.
-  if (connection_) {
-    std::array<std::byte, 256> unused;
-    const Result<size_t> read = co_await connection_->read(unused, io::Deadline::in(context_.loop, kMoment));
-    if (read.ok() ? *read > 0 : read.error().code() == Code::kTimeout) co_return Result<>();
-    connection_.reset();
-  }
+// ---- Syslog ----
 
-  const client::Url url{receiver_.address.scheme, receiver_.address.host, receiver_.address.port};
-  const client::Dialler dialler(context_.loop, context_.network, context_.catalog, {});
-  tls::ClientTls trust;
-  if (url.scheme == "tcp+tls") {
-    STEPPE_CO_TRY(trust, co_await tls_settings());
+// Syslog has no acknowledgements of its own, and no event tells of TCP's.
+io::Task<Result<>> Sender::write_acknowledged(const std::string& bytes, io::Deadline deadline) {
+  STEPPE_CO_TRY_VOID(co_await connection_->write(as_bytes(bytes), deadline));
+
+  bool open = true;
+  for (Duration pause = kMoment;; pause = std::min(2 * pause, kLongestAckPoll)) {
+    STEPPE_CO_TRY(const size_t waiting, io::unacknowledged_bytes(*socket_));
+    if (waiting == 0) co_return Result<>();
+    if (!open) co_return Error(Code::kIo, "the connection ended before the lines were acknowledged");
+    if (context_.loop.now() >= deadline.at)
+      co_return Error(Code::kTimeout, std::format("it has not acknowledged lines for {}", format_duration(kSendLimit)));
+
+    open = co_await stays_open(pause, deadline.stop);
   }
-  STEPPE_CO_TRY(connection_, co_await dialler.connect(url, std::move(trust), deadline));
-  co_return Result<>();
 }
 
 // Each message follows its length (RFC 6587, 3.4.1).
-io::Task<Result<Refusal>> Sender::send_frames(std::vector<std::string> messages, io::Deadline deadline) {
-  STEPPE_CO_TRY_VOID(co_await ensure_connected(deadline));
+io::Task<Result<Refusal>> Sender::send_frames(std::vector<std::string> messages, std::stop_token stop) {
+  co_await drop_if_closed();
+  if (!connection_) STEPPE_CO_TRY_VOID(co_await connect(in_time(stop)));
 
-  std::string frames;
-  for (const std::string& message : messages) frames += std::format("{} {}", message.size(), message);
-  const Result<> written = co_await connection_->write(as_bytes(frames), deadline);
-  if (written.ok()) co_return Refusal();
+  while (acknowledged_ < messages.size()) {
+    std::string frames;
+    size_t end = acknowledged_;
+    for (; end < messages.size() && frames.size() < (context_.edge ? kEdgeSyslogPiece : kSyslogPiece); ++end)
+      frames += std::format("{} {}", messages[end].size(), messages[end]);
 
-  connection_.reset();
-  co_return written.error();
+    const Result<> written = co_await write_acknowledged(frames, in_time(stop));
+    if (!written.ok()) {
+      connection_.reset();
+      co_return written.error();
+    }
+    acknowledged_ = end;
+  }
+
+  acknowledged_ = 0;
+  co_return Refusal();
 }
 
 io::Task<Result<Refusal>> Sender::send_datagrams(std::vector<std::string> messages, io::Deadline deadline) {

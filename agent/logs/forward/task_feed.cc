@@ -49,10 +49,10 @@ Result<> TaskFeed::load() {
   const schema::ForwardingRecord record = file_.read();
   for (const auto& [key, saved] : record.positions())
     cursors_[key] = {{saved.file(), saved.offset()}, saved.lines(), {saved.last_time()}};
-  return route_ ? save() : Result<>();
+  return route_ ? checkpoint()() : Result<>();
 }
 
-Result<> TaskFeed::save() {
+Feed::Save TaskFeed::checkpoint() const {
   schema::ForwardingRecord record;
   if (route_) *record.mutable_route() = *route_;
 
@@ -63,7 +63,7 @@ Result<> TaskFeed::save() {
     saved.set_lines(cursor.lines);
     saved.set_last_time(cursor.last_time.unix_ns);
   }
-  return file_.write(record);
+  return [file = file_, record = std::move(record)] { return file.write(record); };
 }
 
 Result<> TaskFeed::each_stream(const Source& source, const std::function<Result<>(StreamFiles&, Cursor&)>& visit) {

@@ -25,7 +25,7 @@ class TaskFeed final : public Feed {
 
   void refresh() override { sources_ = list_(); }
   Result<Batch> next() override;
-  Result<> save() override;
+  Save checkpoint() const override;
   uint64_t stalled() override;
 
  private:

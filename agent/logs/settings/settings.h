@@ -44,6 +44,10 @@ struct Settings {
   std::vector<Receiver> receivers;
   std::vector<std::string> allowed_receivers;  // origins, with * and ? as wildcards
   std::optional<Duration> write_interval = {};  // the least time between two writes of a quiet task's output
+  bool edge = false;  // The node pays for each byte, and its disk wears.
+
+  // write_interval, or its default on this kind of node.
+  Duration output_wait() const { return write_interval.value_or(edge ? std::chrono::minutes(5) : Duration::zero()); }
 
   // Whether a task's `logging` block may send there.
   bool allows(const Address& address) const;

@@ -6,6 +6,7 @@
 #include "agent/monitoring/conditions/disk_conditions.h"
 #include "agent/monitoring/conditions/edge_fleet.h"
 #include "agent/monitoring/conditions/hardware_conditions.h"
+#include "agent/monitoring/conditions/link_conditions.h"
 #include "agent/monitoring/conditions/receiver_conditions.h"
 #include "agent/monitoring/conditions/volume_conditions.h"
 #include "agent/os/rollout/profile_rows.h"
@@ -214,6 +215,7 @@ Findings examine_node(const state::Snapshot& snapshot, const Subject& subject, c
   examine_crash(snapshot, subject.id, now, out);
   examine_full_volumes(snapshot, node, now, out);
   examine_log_receivers(node, out);
+  examine_idle_pings(node, out);
   return out;
 }
 

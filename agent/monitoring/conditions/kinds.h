@@ -80,6 +80,7 @@ inline constexpr Kind kRolloutPaused{"rollout-paused", kWarning};
 inline constexpr Kind kCertificateExpiring{"certificate-expiring", kWarning};
 inline constexpr Kind kChannelFailing{"channel-failing", kWarning, std::chrono::minutes(10)};
 inline constexpr Kind kLogsFailing{"logs-failing", kWarning, std::chrono::seconds(40)};
+inline constexpr Kind kLinkCostly{"link-costly", kWarning};
 inline constexpr Kind kNotificationFailing{"notification-failing", kWarning, std::chrono::minutes(1)};
 inline constexpr Kind kBackupStale{"backup-stale", kWarning};
 inline constexpr Kind kBackupFailing{"backup-failing", kWarning, std::chrono::minutes(6)};  // after one retry
@@ -100,6 +101,6 @@ inline constexpr Kind kKinds[] = {
     kNotificationFailing, kBackupStale,      kBackupFailing,       kBackupsPaused,    kDataUnprotected,
     kDriveWorn,           kDriveFailing,     kArrayDegraded,       kBondDegraded,     kMemoryErrors,
     kMemoryFailing,       kOverheating,      kUndervoltage,        kConnectionsFull,  kPartitionDamaged,
-    kDiskBypassed,        kImagesNotPinned,  kContentMissing};
+    kDiskBypassed,        kImagesNotPinned,  kContentMissing,      kLinkCostly};
 
 }  // namespace steppe::conditions

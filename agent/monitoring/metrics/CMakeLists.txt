@@ -1,2 +1,4 @@
-# Metrics that are read from the cluster's state and from Raft when somebody asks.
-steppe_room(agent/monitoring/metrics ROOMS agent/raft agent/os/rollout agent/schema agent/server/core agent/state agent/telemetry init/base)
+# Metrics that are read from the cluster's state, from Raft and from the nodes when somebody asks.
+steppe_room(agent/monitoring/metrics
+  ROOMS agent/endpoint agent/raft agent/os/rollout agent/schema agent/server/core agent/state agent/state/edge agent/telemetry
+        agent/telemetry/published init/base init/io)

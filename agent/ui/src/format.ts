@@ -11,6 +11,14 @@ export function bytes(count: number): string {
 
 export const megahertz = (mhz: number) => (mhz < 1000 ? `${Math.round(mhz)} MHz` : `${+(mhz / 1000).toFixed(1)} GHz`);
 
+const COMPACT = new Intl.NumberFormat("en", { maximumSignificantDigits: 4 });
+
+/** A number of any size, with an SI prefix: "812.5", "61.2 M". */
+export function compact(value: number): string {
+  const power = Math.min(6, Math.max(0, Math.floor(Math.log10(Math.abs(value) || 1) / 3)));
+  return `${COMPACT.format(value / 1000 ** power)} ${" kMGTPE"[power]}`.trim();
+}
+
 export function duration(seconds: number): string {
   if (seconds < 60) return `${Math.floor(seconds)} s`;
   if (seconds < 3600) return `${Math.floor(seconds / 60)} min`;

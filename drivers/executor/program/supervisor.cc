@@ -8,6 +8,7 @@
 
 #include "drivers/executor/program/control.h"
 #include "drivers/executor/program/freezer.h"
+#include "drivers/executor/program/held_output.h"
 #include "drivers/executor/program/log_file.h"
 #include "drivers/executor/program/system.h"
 #include "drivers/executor/protocol.h"
@@ -60,6 +61,7 @@ struct Supervisor {
   bool times_waiting = false, alarm_set = false;
 };
 Supervisor g;
+HeldOutput g_held;  // apart from `g`, so that its pages stay untouched where nothing is held
 char g_buffer[kPumpBuffer];
 
 struct ChildArguments {
@@ -180,6 +182,27 @@ void close_output(const ChildArguments& arguments) {
   }
 }
 
+void write_log(int which, const char* data, size_t size, int64_t unix_ns) {
+  g.times_waiting = g.plan.times_dir_fd >= 0;
+  g.logs[which].write(data, size, unix_ns);
+}
+
+bool holds_output() { return g.plan.log_write_interval_ns > 0; }
+
+void write_held_output() {
+  if (holds_output()) g_held.drain(clock_ns(kBoottime), write_log);
+}
+
+void capture(int which, size_t size) {
+  const int64_t unix_ns = g.plan.times_dir_fd >= 0 ? clock_ns(kRealtime) : 0;
+  if (holds_output() && g_held.hold(which, g_buffer, size, unix_ns, clock_ns(kBoottime))) return;
+
+  write_held_output();
+  write_log(which, g_buffer, size, unix_ns);
+}
+
+int64_t held_output_due_at() { return holds_output() ? g_held.due_at() : 0; }
+
 void pump(int which) {
   for (int turn = 0; turn < kMaxPumpTurns; ++turn) {
     long n = sys_read(g.pipes[which], g_buffer, sizeof g_buffer);
@@ -190,10 +213,7 @@ void pump(int which) {
       g.pipes[which] = -1;
       return;
     }
-    if (g.plan.log_dir_fd >= 0) {
-      g.times_waiting = g.plan.times_dir_fd >= 0;
-      g.logs[which].write(g_buffer, static_cast<size_t>(n), g.times_waiting ? clock_ns(kRealtime) : 0);
-    }
+    if (g.plan.log_dir_fd >= 0) capture(which, static_cast<size_t>(n));
     if (static_cast<size_t>(n) < sizeof g_buffer) return;  // another read would find the pipe empty
   }
 }
@@ -347,7 +367,12 @@ long serve(const Request& request) {
       if (g.plan.lease_end_ns == 0) return -EOPNOTSUPP;
       if (request.until_ns > g.plan.lease_end_ns) g.plan.lease_end_ns = request.until_ns;
       return 0;
-    case Verb::kWriteLogs: return 0;
+    case Verb::kWriteLogs:
+      if (!holds_output()) return 0;
+      if (g_held.due_at() != 0) write_held_output();
+      g_held.hold_none_before(request.until_ns);
+      flush_times();
+      return 0;
     case Verb::kHeld: return -ENOENT;  // Control answers where there is one
     case Verb::kLaunch:
     case Verb::kFork: return -EEXIST;
@@ -373,6 +398,7 @@ void keep_pause_and_lease(int64_t now) {
 
 int poll_timeout_ms(int64_t now) {
   int64_t at = g.main_ended ? g.give_up_at : earlier(earlier(g.kill_at, g.freezer.until_ns()), next_look_at_lease(now));
+  at = earlier(at, held_output_due_at());
   if (at == 0) return -1;
   int64_t ms = at <= now ? 0 : (at - now) / 1'000'000 + 1;
   return static_cast<int>(ms > 1'000'000 ? 1'000'000 : ms);
@@ -401,6 +427,7 @@ void run_until_ended() {
   for (;;) {
     bool children = reap();
     int64_t now = clock_ns(kBoottime);
+    if (held_output_due_at() != 0 && now >= held_output_due_at()) write_held_output();
     flush_times_when_due(now);
     keep_pause_and_lease(now);
     if (!g.main_ended && g.kill_at != 0 && now >= g.kill_at) {
@@ -556,7 +583,9 @@ int supervise(int argc, char** argv) {
   unmap_plan(plan);
   g.control.report_started(g.task_pid, g.task_pidfd);
   g.control.hold(g.plan.held_fd);
+  if (holds_output()) g_held.begin(g.plan.log_write_interval_ns, clock_ns(kBoottime));
   run_until_ended();
+  write_held_output();
   flush_times();
   g.oom = oom_in_cgroup();
   write_record();

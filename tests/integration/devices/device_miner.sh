@@ -18,6 +18,7 @@ ARGS="args = $(jq -cn --arg text "$miner" '["-c", $text]')" awk '
 expect "the job is accepted" steppe job run -detach -var image=busybox:1 -var pool=pool:3333 -var wallet=none "$work/miner.hcl"
 checks() { steppe alloc checks "$(alloc_of miner)"; }
 until_text "its check reads the hash rate" '812 hashes a second' checks
+until_text "and publishes it" '^task_hashes_per_second\{job="miner".* 812$' steppe operator metrics -format prometheus
 expect_text "the miner has not been restarted" '^1$' eval 'events_of miner | grep -c ^Started'
 task=xmrig inside miner sh -c "$(summary 12.0)"
 until_text "it is when the rate falls" '^2$' eval 'events_of miner | grep -c ^Started'

@@ -13,7 +13,7 @@ on_router() { nsenter --net=/run/netns/router "$@"; }
 
 start_carrier() {
   must dpkg-deb -x "$PROXY_PACKAGE" tinyproxy
-  printf '%s\n' 'Port 3128' "Listen $gateway" 'Timeout 600' 'BasicAuth device secret' 'ConnectPort 443' >proxy.conf
+  printf '%s\n' 'Port 3128' "Listen $gateway" "Timeout ${proxy_timeout:-600}" 'BasicAuth device secret' 'ConnectPort 443' >proxy.conf
   tinyproxy/usr/bin/tinyproxy -d -c proxy.conf >proxy.log 2>&1 &
   disown
   must on s1 nft 'add table ip web; add chain ip web in { type nat hook prerouting priority -101; }

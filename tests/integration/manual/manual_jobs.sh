@@ -79,6 +79,7 @@ await runs_on sensor c1
 example edge 'node status' '' pump-4 c1
 must steppe node pool apply - <<<'node_pool "rigs" {}'
 example edge 'rig.nomad.hcl' Evaluation YOUR-MINER busybox
+example edge 'address add' 'learn this address' cluster.example.net "${address[s1]}"
 example edge 'port-forward' 200 '7f3a 8080:http' "$web 8081:http & curl -I 127.0.0.1:8081"
 example reference-updates 'ignore_update_locks' '' NODE "$(node_id c1)"
 NOMAD_ALLOC_DIR=. example reference-updates 'flock' 'mixing a batch' ./mix 'cat update.lock'

@@ -1,5 +1,9 @@
-"""log_receiver.py syslog|loki HOST PORT [PEM]: a stand-in receiver that prints each message on a line."""
+"""log_receiver.py syslog|loki HOST PORT [PEM]: a stand-in receiver that prints each message on a line.
 
+On standard error, Loki notes each connection, and the encoding and size of each push.
+"""
+
+import gzip
 import json
 import socketserver
 import ssl
@@ -26,8 +30,26 @@ class Syslog(socketserver.StreamRequestHandler):
 
 
 class Loki(BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+    timeout = 120  # This is Loki's default for an idle connection.
+    wbufsize = -1  # An answer is one packet.
+
+    def setup(self) -> None:
+        super().setup()
+        print("connection", file=sys.stderr, flush=True)
+
+    def do_HEAD(self) -> None:
+        self.send_response(200)
+        self.send_header("Content-Length", "6")
+        self.end_headers()
+
     def do_POST(self) -> None:
-        body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        encoding = self.headers["Content-Encoding"]
+        sent = self.rfile.read(int(self.headers["Content-Length"]))
+        body = json.loads(gzip.decompress(sent) if encoding == "gzip" else sent)
+        lines = sum(len(stream["values"]) for stream in body["streams"])
+        print(f"push {encoding} of {lines} lines", file=sys.stderr, flush=True)
+
         if any(len(stream["stream"]) > MOST_LABELS for stream in body["streams"]):
             self.send_error(400, explain=f"a stream has more label names; limit {MOST_LABELS}")
             return

@@ -122,6 +122,8 @@ function Summary({ alloc }: { alloc: Allocation }) {
             {state.State === "running" && (
               <Usage
                 history={history?.[name]}
+                week={api`/v1/client/allocation/${alloc.ID}/stats/week`}
+                task={name}
                 mhz={reserved?.Cpu.CpuShares ?? 0}
                 memoryMib={reserved?.Memory.MemoryMB ?? 0}
               />

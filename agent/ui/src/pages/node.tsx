@@ -98,6 +98,7 @@ function Summary({ node }: { node: Node }) {
         {up && (
           <Usage
             history={history}
+            week={api`/v1/client/stats/week?node_id=${node.ID}`}
             mhz={node.NodeResources?.Cpu.CpuShares ?? 0}
             memoryMib={node.NodeResources?.Memory.MemoryMB ?? 0}
           />

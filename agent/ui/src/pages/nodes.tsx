@@ -6,9 +6,9 @@ import { isLive, nodeStatus } from "../model/status";
 import { Card, Choice, Empty, Loaded, Page, Search, Status, Tabs } from "../parts/basics";
 import { DrainActions } from "../parts/drain";
 import { behindOf, OfflineSince, useFleet, versionsOf } from "../parts/edge";
-import { HeatMap } from "../parts/gpus";
 import { NodeLoad, RESOURCES, useHostStats } from "../parts/node_load";
 import { PowerList } from "../parts/power";
+import { Rigs } from "../parts/rigs";
 import { Table, useSelection } from "../parts/table";
 import { nodeLink, useParameter } from "../router";
 import type { PageProps } from "../routes";
@@ -130,7 +130,7 @@ export default function Nodes({ path: [tab = ""] }: PageProps) {
     >
       <Tabs at="clients" names={["All nodes", "GPUs", "Power"]} current={tab} />
       <Loaded live={useNodes("?resources=true")} what="nodes">
-        {(nodes) => (tab === "power" ? <PowerList /> : tab ? <HeatMap nodes={nodes} /> : <NodeList nodes={nodes} />)}
+        {(nodes) => (tab === "power" ? <PowerList /> : tab ? <Rigs /> : <NodeList nodes={nodes} />)}
       </Loaded>
     </Page>
   );
