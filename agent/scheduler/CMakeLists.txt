@@ -4,5 +4,5 @@ steppe_room(agent/scheduler HOT ROOMS agent/scheduler/leaving
         agent/fleets agent/model/updates
         agent/model/standby agent/state/edge
         agent/model/groups
-        init/base agent/schema agent/model agent/state agent/state/encoding agent/volumes)
+        init/base agent/schema agent/model agent/state agent/state/encoding agent/volumes agent/model/devices)
 target_compile_options(agent_scheduler PRIVATE -ffp-contract=off)

@@ -17,7 +17,8 @@ bool are_similar(Duration a, Duration b) { return std::min(a, b) >= std::max(a, 
 void Pauses::note_sent(MonoTime now) {
   if (ended_) return;
 
-  unanswered_ = std::max(unanswered_, now - last_traffic_);
+  // Later pauses are waits for an answer, not idle time.
+  if (unanswered_ < kShortestIdleTimeout) unanswered_ = now - last_traffic_;
   last_traffic_ = now;
 }
 

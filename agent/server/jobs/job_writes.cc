@@ -8,6 +8,7 @@
 #include "agent/model/group_checks/group_checks.h"
 #include "agent/model/group_data.h"
 #include "agent/model/backup/backup_policy.h"
+#include "agent/model/devices/device_asks.h"
 #include "agent/model/standby/standby_policy.h"
 #include "agent/model/group_index.h"
 #include "agent/model/implied_constraints.h"
@@ -139,6 +140,8 @@ std::vector<std::string> check_places(const state::Snapshot& snapshot, const sch
   std::vector<std::string> errors = check_in_namespace(snapshot, job);
   if (const Result<> standby = model::check_standby_policies(job); !standby.ok()) errors.push_back(standby.error().message());
   if (const auto policy = model::parse_verdict_policy(job); !policy.ok()) errors.push_back(policy.error().message());
+  if (const Result<> devices = model::check_device_asks(job); !devices.ok())
+    errors.push_back(devices.error().message());
   if (const Result<> backup = model::check_backup_policies(job); !backup.ok())
     errors.push_back(backup.error().message());
   std::ranges::move(model::check_group_keys(job), std::back_inserter(errors));
