@@ -61,6 +61,8 @@ TEST(ConfigReader, table) {
       {"range", {{"command", "x"}, {"n", 11}}, "\"n\": must be 0 to 10, found 11"},
       {"null is absent", {{"command", "x"}, {"n", ConfigValue()}}, ""},
       {"number in a string", {{"command", "x"}, {"n", "7"}}, ""},
+      {"whole number with a point", {{"command", "x"}, {"n", 7.0}}, ""},
+      {"fraction", {{"command", "x"}, {"n", 7.5}}, "\"n\": expected an integer, found a number"},
   };
   for (const Case& c : cases) {
     ConfigReader read(c.config, "exec");

@@ -1,11 +1,18 @@
 #include "drivers/api/config_value.h"
 
 #include <algorithm>
+#include <cmath>
 #include <format>
 
 #include "init/base/text.h"
 
 namespace steppe::drivers {
+namespace {
+
+// `job inspect` and `job run -output` print every number of a config as Nomad does: 200.0.
+bool is_whole(double number) { return std::trunc(number) == number && std::abs(number) <= 0x1p53; }
+
+}  // namespace
 
 ConfigReader::ConfigReader(const ConfigMap& config, std::string_view driver) : config_(config), driver_(driver) {}
 
@@ -62,6 +69,8 @@ int64_t ConfigReader::integer(std::string_view key, int64_t otherwise, int64_t l
   int64_t number = otherwise;
   if (const auto* direct = std::get_if<int64_t>(&value->value)) {
     number = *direct;
+  } else if (const auto* real = std::get_if<double>(&value->value); real != nullptr && is_whole(*real)) {
+    number = static_cast<int64_t>(*real);
   } else if (const auto* text = std::get_if<std::string>(&value->value)) {
     auto parsed = parse_int(*text);
     if (!parsed.ok()) {

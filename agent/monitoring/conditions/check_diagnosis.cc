@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <format>
 
-#include "agent/monitoring/conditions/reported_causes.h"
+#include "agent/monitoring/causes/reported_causes.h"
 #include "agent/monitoring/conditions/steps.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/services.pb.h"

@@ -4,7 +4,7 @@
 #include <format>
 
 #include "agent/lib/shell/shell_words.h"
-#include "agent/monitoring/conditions/reported_causes.h"
+#include "agent/monitoring/causes/reported_causes.h"
 #include "agent/monitoring/conditions/steps.h"
 #include "agent/server/rights/denial_rows.h"
 #include "agent/server/rights/task_reads.h"

@@ -6,7 +6,7 @@
 #include <set>
 
 #include "agent/model/group_data.h"
-#include "agent/monitoring/conditions/reported_causes.h"
+#include "agent/monitoring/causes/reported_causes.h"
 #include "agent/monitoring/conditions/steps.h"
 #include "agent/schema/alloc.pb.h"
 #include "init/base/text.h"

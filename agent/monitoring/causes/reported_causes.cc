@@ -1,4 +1,4 @@
-#include "agent/monitoring/conditions/reported_causes.h"
+#include "agent/monitoring/causes/reported_causes.h"
 
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/services.pb.h"
