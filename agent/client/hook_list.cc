@@ -29,7 +29,7 @@
 #include "agent/client/task_hooks/validation_hook.h"
 #include "agent/client/task_hooks/vault_hook.h"
 #include "agent/client/task_hooks/volume_hook.h"
-#include "agent/client/updates/update_lock.h"
+#include "agent/client/hooks/update_lock.h"
 #include "agent/schema/job.pb.h"
 
 namespace steppe::client {

@@ -94,7 +94,7 @@ void end_hopeless_waits(const ReconcileInput& input, ReconcileResult& result) {
     const bool is_stopped =
         std::ranges::any_of(result.stop, [&](const StopAsk& ask) { return ask.alloc.alloc == &alloc; });
     if (waits && !is_stopped && hopeless.contains(alloc.task_group()))
-      result.stop.push_back({item, "alloc waits for a group that has failed", {}, {}});
+      result.stop.push_back({item, model::kAllocWaitsInVain, {}, {}});
   }
 }
 

@@ -26,7 +26,7 @@ void DeferredRestart::ask(const TaskHookContext& context, std::function<void()> 
 
 io::Task<bool> DeferredRestart::was_waiting(TaskHookContext context) {
   const TaskInput input = context.task.input();
-  const Result<std::string> noted = co_await context.files.read(waiting_restart_file(input), 1_KiB);
+  const Result<std::string> noted = co_await context.files.read(waiting_restart_file(input), Bytes::kib(1));
   co_return noted.ok() && *noted == std::to_string(input.restarts);
 }
 

@@ -5,7 +5,7 @@
 
 #include "agent/client/devices/device_choice.h"
 #include "agent/client/devices/task_devices.h"
-#include "agent/model/edge.h"
+#include "agent/model/updates/verdict_policy.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "drivers/api/container_config.h"
@@ -192,7 +192,7 @@ class AllDevicesHook final : public TaskHook {
     if (added.empty()) co_return false;
 
     Result<kernel::Fd> lock = kernel::Fd();
-    if (model::honours_update_locks(*now.node))
+    if (model::honours_update_lock(*now.node, now.alloc->job()))
       lock = co_await io::run_blocking(context_.loop, [&] { return take_lock_(now.directory->root()); });
     if (!lock.ok() || stop.stop_requested()) co_return false;
 

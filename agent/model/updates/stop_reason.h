@@ -22,6 +22,7 @@ inline constexpr StopReason kAllocMigrating{schema::STOP_MIGRATED, "alloc is bei
 inline constexpr StopReason kAllocNodeTainted{schema::STOP_MIGRATED, "alloc not needed as node is tainted"};
 inline constexpr StopReason kAllocRescheduled{schema::STOP_FAILED, "alloc was rescheduled because it failed"};
 inline constexpr StopReason kAllocGoesBack{schema::STOP_FAILED, "alloc is unhealthy, so its device goes back"};
+inline constexpr StopReason kAllocWaitsInVain{schema::STOP_FAILED, "alloc waits for a group that has failed"};
 inline constexpr StopReason kAllocLost{schema::STOP_LOST, "alloc is lost since its node is down"};
 inline constexpr StopReason kAllocReconnected{schema::STOP_DUPLICATE,
                                               "alloc not needed due to disconnected client reconnect"};
