@@ -12,7 +12,7 @@ using testing::IsEmpty;
 TEST(Complete, CommandsAndSubcommands) {
   EXPECT_THAT(complete("steppe ag").words, ElementsAre("agent", "agent-info"));
   EXPECT_THAT(complete("steppe ").words, testing::IsSupersetOf({"agent", "alloc", "job", "run", "status"}));
-  EXPECT_THAT(complete("nomad job re").words, ElementsAre("redeploy", "restart", "revert"));
+  EXPECT_THAT(complete("nomad job re").words, ElementsAre("redeploy", "release", "restart", "revert"));
   // A group within a group is one word, once.
   EXPECT_THAT(complete("steppe job per").words, ElementsAre("periodic"));
   EXPECT_THAT(complete("steppe job periodic ").words, ElementsAre("force"));
