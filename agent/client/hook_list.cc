@@ -11,6 +11,7 @@
 #include "agent/client/groups/order_hook.h"
 #include "agent/client/homes/gate_hooks.h"
 #include "agent/client/hooks/log_keeper.h"
+#include "agent/client/hooks/update_lock.h"
 #include "agent/client/services/service_host.h"
 #include "agent/client/task_hooks/artifact_hook.h"
 #include "agent/client/task_hooks/consul_hook.h"
@@ -29,7 +30,6 @@
 #include "agent/client/task_hooks/validation_hook.h"
 #include "agent/client/task_hooks/vault_hook.h"
 #include "agent/client/task_hooks/volume_hook.h"
-#include "agent/client/hooks/update_lock.h"
 #include "agent/schema/job.pb.h"
 
 namespace steppe::client {

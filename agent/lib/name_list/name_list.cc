@@ -106,6 +106,10 @@ class CsvReader {
   size_t line_ = 1;
 };
 
+size_t filled_cells(const Record& record) {
+  return record.cells.size() - static_cast<size_t>(std::ranges::count(record.cells, ""));
+}
+
 std::optional<size_t> name_column(const Record& header) {
   const auto is_name = [](const std::string& cell) {
     const std::string title = lower(cell);
@@ -129,6 +133,8 @@ Result<NamedDevice> device_of(Record record, std::optional<size_t> column) {
     else if (!record.cells[at].empty()) device.keys.push_back(record.cells[at]);
   }
   if (device.name.empty()) return Error(Code::kInvalid, std::format("line {}: the name is missing", record.line));
+  if (std::ranges::any_of(device.name, [](unsigned char c) { return c < ' '; }))
+    return Error(Code::kInvalid, std::format("line {}: the name has a control character", record.line));
   if (device.keys.empty())
     return Error(Code::kInvalid, std::format("line {}: nothing says which device is {}", record.line, device.name));
   return device;
@@ -141,8 +147,10 @@ Result<std::vector<NamedDevice>> read_name_list(std::string_view bytes) {
   if (text.contains('\0')) return Error(Code::kInvalid, "it is no text: save the list as CSV in UTF-8");
   STEPPE_TRY(std::vector<Record> records, CsvReader(text).read());
 
-  const std::optional<size_t> column = records.empty() ? std::nullopt : name_column(records.front());
-  if (column) records.erase(records.begin());
+  // A sheet may have a title above its header.
+  const auto header = std::ranges::find_if(records, [](const Record& row) { return filled_cells(row) > 1; });
+  const std::optional<size_t> column = header == records.end() ? std::nullopt : name_column(*header);
+  if (column) records.erase(records.begin(), header + 1);
   if (records.empty()) return Error(Code::kInvalid, "it names no device");
 
   std::vector<NamedDevice> devices;

@@ -25,6 +25,8 @@ TEST(NameList, EveryWayOfSavingGivesTheSameDevices) {
 
     const bool has_header = rng.chance(1, 2);
     std::string text = has_header ? cell("Name") + separator + "Serial" + end : "# devices" + end;
+    if (has_header && separator != ' ' && rng.chance(1, 3))
+      text.insert(0, std::string("Pumps") + separator + end);
     const size_t count = 1 + rng.below(5);
     for (size_t i = 0; i < count; ++i) {
       const std::string key = cell(std::format("SN{}", i)), name = cell(std::format("pump-{}", i));
@@ -51,6 +53,7 @@ TEST(NameList, AMistakeNamesItsLine) {
   EXPECT_THAT(read_name_list("a,x\nb,X\n").error().message(), HasSubstr("lines 1 and 2"));
   EXPECT_THAT(read_name_list("a,x\nb,y,z\n").error().message(), HasSubstr("line 2: expected"));
   EXPECT_THAT(read_name_list("a,x\n\"b,y\n").error().message(), HasSubstr("line 2: a quotation mark"));
+  EXPECT_THAT(read_name_list("a,b\tc\n").error().message(), HasSubstr("line 1: the name has a control character"));
   EXPECT_THAT(read_name_list("a,\n").error().message(), HasSubstr("line 1: the name is missing"));
   EXPECT_THAT(read_name_list("serial,name\n").error().message(), HasSubstr("no device"));
 }

@@ -98,6 +98,24 @@ inline constexpr Kind kCertificateMissing{"certificate-missing", kCritical, std:
 inline constexpr Kind kNameMisdirected{"name-misdirected", kCritical};
 inline constexpr Kind kDataUnprotected{"data-unprotected", kWarning, std::chrono::minutes(15)};
 
-inline constexpr Kind kKinds[] = {kServiceDown, kCheckFailing, kServiceStarting, kPortUnpublished, kItemMissing, kNameShared, kAskerUnknown, kTaskFailing, kTaskWaiting, kAccessDenied, kCallDenied, kUnplaced, kTaskHeldBack, kWaitsForHome, kDataSplit, kDataLost, kDataMissing, kDataNotShared, kDataNotKept, kHomesNotAwaited, kImagesNotPinned, kStandbyStale, kStandbyOff, kFailoverFailed, kRunsSkipped, kDownloadFailing, kDevicesLeftBehind, kDevicesIdle, kVersionStopped, kUpdateWaits, kUpdateLocked, kDeploymentFailed, kRunFailed, kRestartFailed, kNodeDown, kNodeDisconnected, kNodeFull, kVolumeFull, kVolumeMoving, kVolumeMoveFailed, kDiskFailing, kDriveWorn, kDriveFailing, kArrayDegraded, kBondDegraded, kMemoryErrors, kMemoryFailing, kOverheating, kUndervoltage, kConnectionsFull, kPartitionDamaged, kDiskBypassed, kDeviceUnhealthy, kMachineCrashed, kServerDown, kQuorumAtRisk, kServerLogDamaged, kTwoServers, kAgentRefused, kProfileFailed, kRolloutPaused, kCertificateExpiring, kChannelFailing, kLogsFailing, kLinkCostly, kNotificationFailing, kBackupStale, kBackupFailing, kBackupsPaused, kContentMissing, kRouteRefused, kCertificateMissing, kNameMisdirected, kDataUnprotected};
+inline constexpr Kind kKinds[] = {kServiceDown,      kCheckFailing,        kServiceStarting,   kPortUnpublished,
+                                  kItemMissing,      kNameShared,          kAskerUnknown,      kTaskFailing,
+                                  kTaskWaiting,      kAccessDenied,        kCallDenied,        kUnplaced,
+                                  kTaskHeldBack,     kWaitsForHome,        kDataSplit,         kDataLost,
+                                  kDataMissing,      kDataNotShared,       kDataNotKept,       kHomesNotAwaited,
+                                  kImagesNotPinned,  kStandbyStale,        kStandbyOff,        kFailoverFailed,
+                                  kRunsSkipped,      kDownloadFailing,     kDevicesLeftBehind, kDevicesIdle,
+                                  kVersionStopped,   kUpdateWaits,         kUpdateLocked,      kDeploymentFailed,
+                                  kRunFailed,        kRestartFailed,       kNodeDown,          kNodeDisconnected,
+                                  kNodeFull,         kVolumeFull,          kVolumeMoving,      kVolumeMoveFailed,
+                                  kDiskFailing,      kDriveWorn,           kDriveFailing,      kArrayDegraded,
+                                  kBondDegraded,     kMemoryErrors,        kMemoryFailing,     kOverheating,
+                                  kUndervoltage,     kConnectionsFull,     kPartitionDamaged,  kDiskBypassed,
+                                  kDeviceUnhealthy,  kMachineCrashed,      kServerDown,        kQuorumAtRisk,
+                                  kServerLogDamaged, kTwoServers,          kAgentRefused,      kProfileFailed,
+                                  kRolloutPaused,    kCertificateExpiring, kChannelFailing,    kLogsFailing,
+                                  kLinkCostly,       kNotificationFailing, kBackupStale,       kBackupFailing,
+                                  kBackupsPaused,    kContentMissing,      kRouteRefused,      kCertificateMissing,
+                                  kNameMisdirected,  kDataUnprotected};
 
 }  // namespace steppe::conditions
