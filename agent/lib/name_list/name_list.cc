@@ -46,7 +46,7 @@ class CsvReader {
         continue;
       }
 
-      if (!separator_) separator_ = separator_in(line);
+      if (!separator_) separator_ = separator_in(rest_);
       STEPPE_TRY(Record record, read_record());
       if (!std::ranges::all_of(record.cells, &std::string::empty)) records.push_back(std::move(record));
     }
@@ -54,9 +54,14 @@ class CsvReader {
   }
 
  private:
-  static char separator_in(std::string_view line) {
-    bool is_quoted = false;
-    for (const char c : line) {
+  // The first one outside quotes and comments, since a title may have none.
+  static char separator_in(std::string_view text) {
+    bool is_quoted = false, is_comment = false, begins_line = true;
+    for (const char c : text) {
+      if (begins_line) is_comment = !is_quoted && c == '#';
+      begins_line = c == '\r' || c == '\n';
+      if (is_comment) continue;
+
       if (c == '"') is_quoted = !is_quoted;
       if (!is_quoted && (c == ',' || c == ';' || c == '\t')) return c;
     }
