@@ -29,6 +29,12 @@ void set_rule(schema::JobReleases& releases, const schema::VersionRule& rule) {
   releases.mutable_rules()->Assign(rules.begin(), rules.end());
 }
 
+bool is_gated(const schema::JobReleases& releases) {
+  return std::ranges::any_of(releases.rules(), [](const schema::VersionRule& rule) {
+    return rule.has_version() && (!rule.hold() || selects_all(rule.selector()));
+  });
+}
+
 bool remove_rule(schema::JobReleases& releases, const schema::NodeSelector& selector) {
   auto& rules = *releases.mutable_rules();
   const auto found = std::ranges::find_if(

@@ -15,6 +15,9 @@ inline constexpr int kMaxVersionRules = 1000;
 // follow the job. It leaves no rule of its own if it follows the job too.
 void set_rule(schema::JobReleases& releases, const schema::VersionRule& rule);
 
+// Whether a new version of the job reaches some devices only when it is released.
+bool is_gated(const schema::JobReleases& releases);
+
 // False: no rule has this selector.
 bool remove_rule(schema::JobReleases& releases, const schema::NodeSelector& selector);
 

@@ -26,11 +26,18 @@ Duration pause_after(const schema::Allocation& failed) {
   return model::next_delay(system_retry_policy(), &failed.reschedule_tracker(), {failed.create_time()});
 }
 
+// A fleet is evaluated for each verdict and each device that comes online, which is no reason for another to try again.
+bool replaces_at_once(const EvalRun& run, const schema::Allocation& failed) {
+  const std::string& trigger = run.eval.triggered_by();
+  if (!run.fleet) return trigger != "alloc-failure" && trigger != kSystemRetryTrigger;
+  if (trigger == "node-update") return run.eval.node_id() == failed.node_id();
+  return trigger == "job-register" || trigger == "alloc-stop";
+}
+
 }  // namespace
 
 bool SystemRetries::waits(const schema::Allocation& failed) {
-  const std::string& trigger = run_.eval.triggered_by();
-  if (trigger != "alloc-failure" && trigger != kSystemRetryTrigger) return false;
+  if (replaces_at_once(run_, failed)) return false;
 
   const WallTime due = WallTime{failed.modify_time()} + pause_after(failed);
   const Duration left = due - run_.options.now;

@@ -5,7 +5,7 @@
 namespace steppe::scheduler {
 
 // Paces the replacement of a system job's failed allocations. Such a job has no `reschedule` block, so the pauses are
-// fixed: 10 s, doubling up to 5 minutes. Evaluations that no failure has caused replace at once.
+// fixed: 10 s, doubling up to 5 minutes. Evaluations that no failure has caused replace at once, except in a fleet.
 class SystemRetries {
  public:
   explicit SystemRetries(EvalRun& run) : run_(run) {}

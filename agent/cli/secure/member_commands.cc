@@ -10,6 +10,7 @@
 #include "agent/schema/enrollment.pb.h"
 #include "agent/schema/homes.pb.h"
 #include "agent/schema/job.pb.h"
+#include "agent/schema/tenancy.pb.h"
 #include "init/base/text.h"
 #include "init/io/wait.h"
 #include "init/machine/join_token.h"
@@ -164,6 +165,28 @@ Step confirm_pool_change(Context& context, const Flags& flags, const schema::Clu
   co_return Result<>();
 }
 
+// Returns the variables below nomad/nodes/ that the token may list.
+io::Task<schema::VariableListReply> list_node_variables(Context& context) {
+  http::Query query;
+  query.add("prefix", "nomad/nodes/");
+  query.add("namespace", "*");
+  schema::VariableListReply reply;
+  (void)co_await context.get_into("/v1/vars", std::move(query), &reply, "Variables");
+  co_return reply;
+}
+
+void warn_of_own_variables(Context& context, const schema::VariableListReply& all, const std::string& name,
+                           const std::string& new_name) {
+  const std::string folder = "nomad/nodes/" + name;
+  for (const schema::Variable& variable : all.variables()) {
+    if (name == new_name || !(variable.path() + '/').starts_with(folder + '/')) continue;
+    context.ui().warn(
+        printable(std::format("Warning: as {0}, the node cannot read {1}. Copy that variable to "
+                              "nomad/nodes/{0}{2}, and delete it",
+                              new_name, variable.path(), variable.path().substr(folder.size()))));
+  }
+}
+
 }  // namespace
 
 Step cluster_member_update(Context& context, const Flags& flags) {
@@ -178,6 +201,10 @@ Step cluster_member_update(Context& context, const Flags& flags) {
   STEPPE_CO_TRY_VOID(co_await confirm_pool_change(context, flags, found.member));
   STEPPE_CO_TRY_VOID(co_await send_member_change(context, found.member.id(), schema::write_json(request)));
   context.ui().line(std::format("{} is updated.", found.member.name()));
+  if (request.name().empty()) co_return Result<>();
+
+  const schema::VariableListReply variables = co_await list_node_variables(context);
+  warn_of_own_variables(context, variables, found.member.name(), request.name());
   co_return Result<>();
 }
 
@@ -193,6 +220,7 @@ Step cluster_member_rename(Context& context, const Flags& flags) {
     context.ui().warn(printable(std::format("Line {}: no member is {}, so none is named {}", device->line,
                                             join(device->keys, " or "), device->name)));
   }
+  const schema::VariableListReply variables = co_await list_node_variables(context);
   for (const auto& [member, name] : plan.changes) {
     schema::MemberUpdateRequest request;
     request.set_name(name);
@@ -202,6 +230,7 @@ Step cluster_member_rename(Context& context, const Flags& flags) {
     if (!done.ok()) co_return done.error().wrap(std::format("naming {} {}", member->name(), name));
     context.ui().line(
         printable(std::format("{} {} {}", member->name(), flags.on("dry-run") ? "would be" : "is now", name)));
+    warn_of_own_variables(context, variables, member->name(), name);
   }
 
   if (plan.unknown.size() == devices.size()) co_return Error(Code::kNotFound, "no row of the file matches a member");

@@ -85,7 +85,8 @@ class DeviceListing {
     set_state(device, device_state::kCurrent);
     for (const AllocView& alloc : live) {
       const bool is_behind = alloc.job().version() != device.target() || alloc.terminal();
-      if (!is_behind && !fleets::awaits_verdict(alloc)) continue;
+      const bool is_pending = alloc.client_status() == state::ClientStatus::kPending;
+      if (!is_behind && !is_pending && !fleets::awaits_verdict(alloc)) continue;
 
       const std::string id = alloc.id().text();
       if (!device.online()) return set_state(device, device_state::kWaiting, "The node is offline", id);
@@ -96,7 +97,8 @@ class DeviceListing {
         const bool is_locked = report->stage() == schema::UpdateReport::LOCKED;
         return set_state(device, is_locked ? device_state::kLocked : device_state::kUpdating, report->message(), id);
       }
-      if (!is_behind) set_state(device, device_state::kUpdating, "It has yet to become healthy", id);
+      const char* step = is_pending ? "Its tasks have yet to start" : "It has yet to become healthy";
+      if (!is_behind) set_state(device, device_state::kUpdating, step, id);
       else if (!alloc.terminal()) set_state(device, device_state::kWaiting, "", id);
     }
   }
@@ -113,7 +115,10 @@ class DeviceListing {
 
     const auto absence =
         live.empty() ? why_not_running(node, fleet_ ? *fleet_->version(device.target()) : job_) : std::nullopt;
-    if (live.empty() && !absence) return;
+    const AllocView* failed = failed_one(allocs);
+    const bool awaits_rescheduling = failed != nullptr && job_.type() == "service" && !job_.stop() &&
+                                     failed->decode(state::WithJob::kNo).next_allocation().empty();
+    if (live.empty() && !absence && !awaits_rescheduling) return;
 
     device.set_node_id(node.id().text());
     device.set_node_name(std::string(node.name()));
@@ -123,7 +128,7 @@ class DeviceListing {
 
     const schema::DeviceRecord& record = fleet_ ? fleet_->record(node.id()) : schema::DeviceRecord::default_instance();
     const schema::DeviceFailure& failure = record.failure();
-    if (const AllocView* failed = failed_one(allocs)) {
+    if (failed != nullptr) {
       set_state(device, device_state::kFailing, fleets::setback_of(*failed, node).message, failed->id().text());
     } else if (!record.broken().empty()) {
       set_state(device, device_state::kFailing, record.broken());

@@ -52,13 +52,6 @@ endpoint::Outcome<uint64_t> version_to_hold(const Devices& devices, const schema
   return std::ranges::max_element(counts, {}, [](const auto& entry) { return entry.second; })->first;
 }
 
-// Whether a new version of the job reaches some devices only when it is released.
-bool is_gated(const schema::JobReleases& releases) {
-  return std::ranges::any_of(releases.rules(), [](const schema::VersionRule& rule) {
-    return rule.has_version() && (!rule.hold() || fleets::selects_all(rule.selector()));
-  });
-}
-
 void change_rules(const schema::JobReleaseRequest& request, uint64_t version, schema::JobReleases& releases) {
   schema::VersionRule rule;
   *rule.mutable_selector() = request.selector();
@@ -66,7 +59,7 @@ void change_rules(const schema::JobReleaseRequest& request, uint64_t version, sc
   if (!request.follow()) rule.set_version(version);
 
   const bool is_plain = !request.hold() && !request.follow() && !request.has_version();
-  if (is_plain && !is_gated(releases)) fleets::remove_rule(releases, request.selector());
+  if (is_plain && !fleets::is_gated(releases)) fleets::remove_rule(releases, request.selector());
   else fleets::set_rule(releases, rule);
 }
 

@@ -45,7 +45,7 @@ ReleaseEndpoint::Done ReleaseEndpoint::release(const schema::JobReleaseRequest& 
     reply.Clear();
     STEPPE_CO_TRY(ItemBatch batch, plan_release(snapshot, *job, request, reply));
     endpoint::Outcome<uint64_t> done = co_await batch.commit(core_);
-    if (done.ok()) evals.push_back(new_eval(core_, job->ns(), job->id(), "system", job->priority(), "rolling-update"));
+    if (done.ok()) evals.push_back(new_eval(core_, job->ns(), job->id(), "system", job->priority(), "job-register"));
     else if (done.error().code() != Code::kExists || tries == kReleaseTries) co_return std::move(done).error();
   }
 

@@ -2,6 +2,8 @@
 #include <format>
 
 #include "agent/jobspec/not_acted_on.h"
+#include "agent/fleets/fleet.h"
+#include "agent/fleets/rules.h"
 #include "agent/model/alloc_status.h"
 #include "agent/model/canonicalize.h"
 #include "agent/model/connect.h"
@@ -231,6 +233,10 @@ Outcome<> finish_registration(const state::Snapshot& snapshot, schema::Job& job,
     // field that nothing reads, and that spec_changed() and diffs leave out.
     job.set_nomad_token_id(std::format("retry of version {}", old.version()));
     out.changed = true;
+  }
+  if (out.changed && !job.stop() && fleets::is_gated(fleets::stored_releases(snapshot, *existing))) {
+    out.verdict.warnings.emplace_back(
+        "the job's devices are held, so this version waits for `steppe job release`; `-follow` also ends the hold");
   }
   out.unchanged_index = existing->job_modify_index();
   return {};

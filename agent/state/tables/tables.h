@@ -42,9 +42,9 @@ inline constexpr ItemTable<schema::RootKeyRecord> kRootKeys{
     "root_key", "RootKey", kBookkeeping, ends::kByOwner, kRestored};
 inline constexpr SealedTable<schema::ClusterAuthority> kClusterAuthority{
     "cluster_ca", "ClusterAuthority", kBookkeeping, ends::kWithCluster, kNotInDrill};
-// One row, with only public_http.
+// One row, with only public_http. Devices would lose their way to the servers if a restore took an address back.
 inline constexpr ItemTable<schema::ClusterServers> kPublicAddresses{
-    "public_addresses", "ClusterMetadata", kUserData, ends::kByOwner, kNotInDrill};
+    "public_addresses", "ClusterMetadata", kUserData, ends::kByOwner, kKeptInOwnCluster};
 // By member id. A removed member keeps its row until its certificate has expired.
 inline constexpr ItemTable<schema::ClusterMember> kMembers{
     "member", "ClusterMember", kBookkeeping, ends::by_duty("members"), kKeptInOwnCluster};

@@ -28,4 +28,7 @@ until_text "the sound devices run the good version again" '^c1=[13]/current c2=.
 expect_text "no more devices than the limit and one have run it" '^[12]$' grep -c bad log/starts
 until_text "each device runs one instance" '^c1 c2 c3$' \
   query job/app/allocations 'map(select(.ClientStatus == "running") | .NodeName) | sort | join(" ")'
+
+must steppe alloc signal -s SIGKILL "$(query job/app/allocations 'map(select(.NodeName == "c3" and .ClientStatus == "running"))[0].ID')"
+until_text "a device is listed while it awaits rescheduling" 'c3 +online +<none> .* failing' steppe job devices app
 end_test

@@ -38,7 +38,7 @@ must steppe node meta apply -node c1 ring=early
 until_text "the nodes have it" 'ring += early' steppe node meta read -node-id "$(node_id c1)"
 expect_text "all devices are held" 'Version 3 is held on 3 devices' steppe job hold app
 must steppe job hold -node c3 app
-must release three
+expect_text "job run says that the version waits" 'this version waits for `steppe job release`' release three
 expect_text "a new version waits" '^c1=3/current c2=3/current c3=3/current$' devices
 expect_text "a mistyped ring is refused" 'no device of job "app" matches' not steppe job release -meta ring=erly app
 expect_text "it is released to a ring" 'Version 4 is released to 1 device: c1' steppe job release -meta ring=early app
@@ -69,13 +69,21 @@ until_text "a condition names it" 'devices-left-behind: An earlier version runs 
 expect_text "so does the job's status" 'c3 +online +3 +3 +left-behind' steppe job status app
 expect "and the web UI" env "STEPPE_ADDR=$NOMAD_ADDR" node /src/agent/ui/tests/edge.js jobs/app '2 on version 12' 'left behind'
 expect_text "the job keeps the version" '^12$' query job/app .Version
-rm log/broken-c3-four
+
+touch log/broken-c3
+must steppe alloc stop -detach "$(alloc_on c3)"
+until_text "a device that fails its former version too is named" 'task-failing: .*Device: c3' conditions_of app
+expect_text "and tries again after a pause" '^true$' query job/app/evaluations 'any(.[]; .Status == "pending" and .WaitUntil != null)'
+rm log/broken-c3 log/broken-c3-four
 must steppe job release -node c3 app
 until_text "the owner lets it try again" '^c1=12/current c2=12/current c3=12/current$' devices
 
 mac=$(query cluster/members 'map(select(.Name == "c2"))[0].MACs[0]')
 expect_text "members are listed with their MAC addresses" "^c2 .* $mac" steppe cluster member list
 printf '\xef\xbb\xbfName;MAC\r\npump-2;%s\r\npump-9;02-00-00-00-00-99\r\n' "$(tr 'a-f:' 'A-F-' <<<"$mac")" >names.csv
+must steppe var put nomad/nodes/c2/app key=2
+expect_text "a new name's effect on variables is told" 'Copy that variable to nomad/nodes/pump-2/app' \
+  steppe cluster member rename -dry-run names.csv
 expect_text "a spreadsheet names them" 'c2 is now pump-2' steppe cluster member rename names.csv
 until_text "the device has its name" 'pump-2=12/current' devices
 

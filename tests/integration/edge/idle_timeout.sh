@@ -36,8 +36,10 @@ async def main():
 asyncio.run(main())
 PY
 disown
+must steppe operator snapshot save before.snap
 expect_text "one command adds an address" 'learn this address now' steppe cluster address add 10.96.0.99:443
-expect_text "it is listed" '^10.96.0.99:443$' steppe cluster address list
+must steppe operator snapshot restore before.snap
+until_text "it is listed, also after a restore" '^10.96.0.99:443$' steppe cluster address list
 expect_text "also as JSON" '^\["10.96.0.99:443"\]$' eval 'steppe cluster address list -json | jq -c .'
 until_text "the device stores it" 10.96.0.99:443 on c1 sh -c 'cat $(find /var/lib/steppe -name enrollment.json)'
 stop_agent_on c1
