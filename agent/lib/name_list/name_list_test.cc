@@ -25,8 +25,7 @@ TEST(NameList, EveryWayOfSavingGivesTheSameDevices) {
 
     const bool has_header = rng.chance(1, 2);
     std::string text = has_header ? cell("Name") + separator + "Serial" + end : "# devices" + end;
-    if (has_header && separator != ' ' && rng.chance(1, 3))
-      text.insert(0, std::string("Pumps") + separator + end);
+    if (has_header && separator != ' ' && rng.chance(1, 3)) text.insert(0, std::string("Pumps") + separator + end);
     const size_t count = 1 + rng.below(5);
     for (size_t i = 0; i < count; ++i) {
       const std::string key = cell(std::format("SN{}", i)), name = cell(std::format("pump-{}", i));
