@@ -23,7 +23,8 @@ std::string Service::store(std::string_view hint, std::string value) {
   std::string item = base;
   for (size_t number = items.size() + 1; items.contains(item); ++number) item = std::format("{}_{}", base, number);
   items[item] = std::move(value);
-  return item;
+  const auto renamed = item_names.find(item);
+  return renamed == item_names.end() ? item : renamed->second;
 }
 
 std::string Service::config_value(const Node& value, std::string_view hint) {

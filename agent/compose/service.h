@@ -49,6 +49,7 @@ struct Service {
   std::string group;
   std::string variable_path;
   std::map<std::string, std::string> items;
+  std::map<std::string, std::string> item_names;  // under which `items` are stored, if not under their own
   bool reads_secret_block = false;
 
   HclBlock task, meta{"meta"}, config{"config"};

@@ -218,6 +218,8 @@ void read_labels(Translator& all, Service& service, Keys& keys) {
   std::vector<std::pair<std::string, std::string>> entries;
   for (const Node& label : labels) {
     if (label.key == ingress::kHttpsTag) read_https_label(all, service, label);
+    else if (lower(label.key).starts_with("steppe."))
+      all.report.refuse(label, "Steppe has no such label: write steppe.https, or a name outside of steppe.*");
     else entries.emplace_back(label.key, hcl_config_text(label.text));
   }
   read_traefik_labels(all, service, labels);

@@ -59,6 +59,8 @@ void add_service(Translator& all, const Node& services, const Node& node) {
 
   Service& service = all.services.emplace_back(node, task_name(owner.key));
   service.variable_path = std::format("nomad/jobs/{}/{}/{}", all.project.name, service.group, service.name);
+  if (const auto names = all.options.item_names.find(service.variable_path); names != all.options.item_names.end())
+    service.item_names = names->second;
   service.is_once = is_awaited_to_complete(services, node.key);
 
   const std::string mode = owner.text_at("network_mode");
@@ -152,10 +154,6 @@ void order_tasks(Translator& all, const Group& group, Service& task) {
 
 void add_task(Translator& all, const Group& group, Service& service, HclBlock& into) {
   order_tasks(all, group, service);
-  if (const auto index = all.options.variable_indexes.find(service.variable_path);
-      index != all.options.variable_indexes.end())
-    service.meta.set_text("variable_index", std::to_string(index->second));
-
   service.task.add(std::move(service.meta));
   service.task.add(std::move(service.config));
   if (service.reads_secret_block)
@@ -362,6 +360,7 @@ void write_job(Translator& all) {
 
   HclBlock job("job " + hcl_text(all.project.name));
   const Placement placement = read_placement(all, top, job);
+  if (!all.options.description.empty()) job.add("ui").set_text("description", all.options.description);
   job.add("update").set_text("min_healthy_time", "3s");
   add_groups(all, placement, job);
   all.out.job_text = job.text();

@@ -22,7 +22,10 @@ struct TranslateOptions {
 
   // A task is replaced when one of these changes.
   std::map<std::string, std::string> image_digests;  // of built images, by their names in the cluster
-  std::map<std::string, uint64_t> variable_indexes;  // by path
+  std::map<std::string, std::map<std::string, std::string>> item_names;  // by path, as plan_variable() gives them
+
+  // A change of it makes a version that replaces only the services that run once.
+  std::string description;
 };
 
 // An image that the user's Docker or podman builds.

@@ -242,6 +242,7 @@ TEST(Translation, OrdersGroupsAndTasks) {
 TEST(Translation, GivesRoutesToTheIngress) {
   EXPECT_THAT(of_service("labels: [steppe.https=a.org:8000/x]"),
               HasSubstr(R"(port = "to_8000" tags = ["steppe.https=a.org/x"])"));
+  EXPECT_THAT(of_service("labels: [steppe.http=a.org:80]"), HasSubstr("no such label"));
   EXPECT_THAT(of_service("labels: [steppe.https=a.org]"), HasSubstr("with the container's port"));
 
   const std::string labels = "expose: [80]\n    labels: ['traefik.http.routers.a.rule=Host(`a.org`)'";

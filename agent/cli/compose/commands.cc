@@ -4,12 +4,14 @@
 #include <format>
 
 #include "agent/cli/compose/local_project.h"
+#include "agent/cli/compose/project_history.h"
 #include "agent/cli/content/local_artifacts.h"
 #include "agent/cli/core/shared_flags.h"
 #include "agent/cli/core/show.h"
 #include "agent/cli/data/commands.h"
 #include "agent/schema/compose.pb.h"
 #include "agent/schema/rpc.pb.h"
+#include "agent/schema/services.pb.h"
 #include "init/base/text.h"
 
 namespace steppe::cli {
@@ -58,13 +60,16 @@ std::string ports_of(const schema::AllocListStub& alloc) {
   return out.size() <= 4 ? join(out, ", ") : std::format("{} and {} more", out[0], out.size() - 1);
 }
 
-io::Task<Result<schema::AllocListReply>> project_allocations(Context& context, std::string name) {
-  http::Query query;
-  query.add("resources", "true");
-  query.add("filter", std::format("JobID == \"{}\" and DesiredStatus == \"run\" and NextAllocation == \"\"", name));
-  schema::AllocListReply reply;
-  STEPPE_CO_TRY_VOID(co_await context.get_into("/v1/allocations", std::move(query), &reply, "Allocations"));
-  co_return reply;
+// Returns "" for a task without checks.
+std::string health_of_service(const schema::AllocChecksReply& checks, const std::string& task) {
+  std::string out;
+  for (const auto& [id, check] : checks.results()) {
+    if (!check.task().empty() && check.task() != task) continue;
+    if (check.status() == "failure") return " (unhealthy)";
+    if (check.status() != "success") out = " (starting)";
+    else if (out.empty()) out = " (healthy)";
+  }
+  return out;
 }
 
 io::Task<int> compose_ps(Context& context, const Flags& flags) {
@@ -116,6 +121,15 @@ io::Task<int> compose_logs(Context& context, const Flags& flags) {
 
 io::Task<Result<>> show_project(Context& context, const schema::Job& job) {
   STEPPE_CO_TRY(const schema::AllocListReply reply, co_await project_allocations(context, job.id()));
+  std::map<std::string, schema::AllocChecksReply> checks;  // by allocation
+  for (const schema::AllocListStub& alloc : reply.allocations()) {
+    if (alloc.client_status() != "running") continue;
+
+    // A node that does not answer leaves the health of its services open.
+    const std::string path = std::format("/v1/client/allocation/{}/checks", alloc.id());
+    (void)co_await context.get_into(path, {}, &checks[alloc.id()], "Results");
+  }
+
   std::vector<Row> rows;
   for (const schema::TaskGroup& group : job.task_groups()) {
     for (const schema::Task& task : group.tasks()) {
@@ -126,8 +140,9 @@ io::Task<Result<>> show_project(Context& context, const schema::Job& job) {
         const auto found = alloc.task_states().find(task.name());
         const schema::TaskState& state =
             found == alloc.task_states().end() ? schema::TaskState::default_instance() : found->second;
-        rows.push_back({task.name(), short_id(alloc.id(), false), alloc.node_name(), state_of_service(alloc, state),
-                        std::to_string(state.restarts()), ports_of(alloc)});
+        const std::string health = state.state() == "running" ? health_of_service(checks[alloc.id()], task.name()) : "";
+        rows.push_back({task.name(), short_id(alloc.id(), false), alloc.node_name(),
+                        state_of_service(alloc, state) + health, std::to_string(state.restarts()), ports_of(alloc)});
       }
       if (rows.size() == before) rows.push_back({task.name(), "", "", "not placed", "0", ""});
     }

@@ -4,6 +4,9 @@
 
 #include "agent/cli/compose/commands.h"
 #include "agent/cli/compose/local_project.h"
+#include "agent/cli/compose/project_history.h"
+#include "agent/cli/ingress/commands.h"
+#include "agent/schema/containers.pb.h"
 #include "agent/schema/homes.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "init/io/wait.h"
@@ -48,21 +51,31 @@ io::Task<Result<>> delete_unless_missing(Context& context, std::string path, htt
 
 // Those of services that the file no longer has go too.
 io::Task<Result<>> delete_variables(Context& context, std::string name) {
-  schema::JobVersionsReply versions;
-  STEPPE_CO_TRY_VOID(co_await context.get_into(project_path(name) + "/versions", {}, &versions));
-  std::set<std::string> paths;
-  for (const schema::Job& job : versions.versions()) {
-    for (const schema::TaskGroup& group : job.task_groups()) {
-      for (const schema::Task& task : group.tasks()) {
-        if (task.meta().contains("variable_index"))
-          paths.insert(std::format("nomad/jobs/{}/{}/{}", name, group.name(), task.name()));
-      }
-    }
-  }
-
-  for (const std::string& path : paths)
+  STEPPE_CO_TRY(const auto use, co_await item_use_of_project(context, name));
+  for (const auto& [path, items] : use) {
+    // Deleting a variable that is gone succeeds too.
+    STEPPE_CO_TRY(const http::Response found, co_await context.exchange("GET", "/v1/var/" + path, {}));
+    if (found.status == 404) continue;
     STEPPE_CO_TRY_VOID(co_await delete_unless_missing(context, "/v1/var/" + path, {}, "the variable " + path));
+  }
   co_return Result<>();
+}
+
+// A volume that the file does not list may be external or another project's, so it is only named.
+io::Task<void> tell_left_volumes(Context& context, const schema::Job& job, std::string node_id, std::string node) {
+  http::Query query;
+  query.add("node_id", node_id);
+  schema::ContainerVolumesReply reply;
+  if (!(co_await context.get_into("/v1/client/containers/volumes", std::move(query), &reply)).ok()) co_return;
+
+  for (const schema::ContainerVolume& volume : reply.volumes()) {
+    if (volume.space() != job.namespace_() || !volume.name().starts_with(job.id() + "_") || !volume.alloc_ids().empty())
+      continue;
+    context.ui().warn(printable(
+        std::format("The volume {0} stays on node {1}, since the file does not have it as its own. To delete it: {2} "
+                    "container volume remove -namespace {3} -node-id {4} {0}",
+                    volume.name(), node, context.program(), volume.space(), node_id)));
+  }
 }
 
 io::Task<Result<>> delete_volumes(Context& context, std::string name, std::set<std::string> volumes, NodeNames nodes) {
@@ -112,6 +125,7 @@ io::Task<int> compose_down(Context& context, const Flags& flags) {
   if (!job.ok()) co_return fail(context, "looking for the project's job", job.error());
   Result<NodeNames> nodes = NodeNames();
   if (*job) {
+    co_await warn_of_waiting_namespaces(context, **job);
     nodes = co_await stop_project(context, *name);
     if (!nodes.ok()) co_return fail(context, "stopping the project", nodes.error());
     const Result<> deleted = co_await delete_variables(context, *name);
@@ -123,6 +137,8 @@ io::Task<int> compose_down(Context& context, const Flags& flags) {
     if (!deleted.ok()) co_return fail(context, "deleting the project's volumes", deleted.error());
   }
   if (with_volumes && *job) {
+    for (const auto& [id, node] : *nodes) co_await tell_left_volumes(context, **job, id, node);
+
     http::Query purge;
     purge.add("purge", "true");
     const Result<http::Response> purged = co_await context.request("DELETE", project_path(*name), std::move(purge));

@@ -3,9 +3,11 @@
 
 #include <algorithm>
 #include <format>
+#include <set>
 
 #include "agent/cli/compose/commands.h"
 #include "agent/cli/compose/local_project.h"
+#include "agent/cli/compose/project_history.h"
 #include "agent/cli/content/commands.h"
 #include "agent/cli/content/local_artifacts.h"
 #include "agent/cli/ingress/commands.h"
@@ -50,24 +52,48 @@ io::Task<Result<>> build_image(Context& context, const compose::Build& build) {
   co_return Result<>();
 }
 
-// Writes the variables that differ, and returns the index of each.
-io::Task<Result<std::map<std::string, uint64_t>>> store_variables(Context& context,
-                                                                  const compose::Translation& translation) {
-  std::map<std::string, uint64_t> indexes;
-  for (const auto& [path, items] : translation.variables) {
-    schema::Variable stored;
-    const bool is_known = (co_await context.get_into("/v1/var/" + path, {}, &stored)).ok();
-    if (!is_known || std::map<std::string, std::string>(stored.items().begin(), stored.items().end()) != items) {
-      schema::Variable wanted;
-      wanted.set_path(path);
-      wanted.mutable_items()->insert(items.begin(), items.end());
-      stored.Clear();
-      STEPPE_CO_TRY_VOID((co_await context.put_into("/v1/var/" + path, {}, wanted, &stored)).wrap(path));
-      context.ui().line(std::format("==> Stored the variable {}", path));
-    }
-    indexes[path] = stored.modify_index();
+// Writes the variable if it differs, and returns the item that has each wanted value.
+io::Task<Result<std::map<std::string, std::string>>> store_variable(Context& context, const std::string& path,
+                                                                    const compose::Items& wanted,
+                                                                    const compose::ItemUse& use) {
+  STEPPE_CO_TRY(const http::Response answer, co_await context.exchange("GET", "/v1/var/" + path, {}));
+  if (answer.status != 200 && answer.status != 404) co_return refusal(answer);
+  schema::Variable stored;
+  if (answer.status == 200) STEPPE_CO_TRY_VOID(read_answer(answer.body, &stored));
+
+  const compose::Items items(stored.items().begin(), stored.items().end());
+  STEPPE_CO_TRY(const compose::VariablePlan plan, compose::plan_variable(wanted, items, use));
+  if (plan.items == items) co_return plan.names;
+
+  schema::Variable changed;
+  changed.set_path(path);
+  changed.mutable_items()->insert(plan.items.begin(), plan.items.end());
+  http::Query query;
+  query.add("cas", std::to_string(stored.modify_index()));
+  STEPPE_CO_TRY_VOID(co_await context.put_into("/v1/var/" + path, std::move(query), changed, nullptr));
+  context.ui().line(std::format("==> Stored the variable {}", path));
+  co_return plan.names;
+}
+
+std::set<std::string> services_of_job(const schema::Job& job) {
+  std::set<std::string> out;
+  for (const schema::TaskGroup& group : job.task_groups()) {
+    for (const schema::Task& task : group.tasks()) out.insert(task.name());
   }
-  co_return indexes;
+  return out;
+}
+
+// Returns the services that `wanted` removes. If that is all of them, it is likely another project of the same name.
+Result<std::vector<std::string>> removed_services(const schema::Job& running, const schema::Job& wanted) {
+  const std::set<std::string> before = services_of_job(running);
+  std::vector<std::string> out;
+  std::ranges::set_difference(before, services_of_job(wanted), std::back_inserter(out));
+  if (out.size() < before.size()) return out;
+
+  return {Code::kExists,
+          std::format("a project named {0} runs already, and this file has none of its services ({1}). Give this one "
+                      "another name with -p, or run `compose down -p {0}` first",
+                      running.id(), printable(join(out, ", ")))};
 }
 
 // Refuses a project that no node allows. Other reasons why it is not placed may pass, and the monitor tells of them.
@@ -117,6 +143,12 @@ class ProjectLaunch {
                       project_.name));
     }
 
+    std::vector<std::string> removed;
+    if (running && !running->stop()) {
+      STEPPE_CO_TRY(removed, removed_services(*running, request_.job()));
+      STEPPE_CO_TRY_VOID(co_await retry_if_failed(*running));
+    }
+
     const std::vector<compose::Build> builds =
         flags_.on("no-build") ? std::vector<compose::Build>() : translation_.builds;
     for (const compose::Build& build : builds) {
@@ -128,8 +160,18 @@ class ProjectLaunch {
 
     STEPPE_CO_TRY_VOID(co_await upload_artifacts(context_, request_.job(), artifacts_));
     STEPPE_CO_TRY_VOID(co_await check_needs(context_, request_.job(), translation_.needs));
-    STEPPE_CO_TRY(options_.variable_indexes, co_await store_variables(context_, translation_));
-    co_return options_.variable_indexes.empty() ? Result<>() : translate();
+
+    std::map<std::string, compose::ItemUse> use;
+    if (running && !translation_.variables.empty()) {
+      STEPPE_CO_TRY(use, co_await item_use_of_project(context_, project_.name));
+    }
+    for (const auto& [path, items] : translation_.variables) {
+      STEPPE_CO_TRY(options_.item_names[path], (co_await store_variable(context_, path, items, use[path])).wrap(path));
+    }
+
+    for (const std::string& service : removed)
+      context_.ui().line(std::format("==> Removing the service {}. Its volumes stay", printable(service)));
+    co_return options_.item_names.empty() && options_.description.empty() ? Result<>() : translate();
   }
 
   io::Task<int> submit() {
@@ -151,11 +193,22 @@ class ProjectLaunch {
     context_.ui().line();
     if (const Result<> shown = co_await show_project(context_, request_.job()); !shown.ok())
       context_.ui().warn(shown.error().message());
-    co_await tell_addresses(context_, request_.job(), reply.job_modify_index());
-    co_return 0;
+    const bool has_its_names = co_await tell_addresses(context_, request_.job(), reply.job_modify_index());
+    co_return has_its_names ? 0 : 1;
   }
 
  private:
+  // Only a new version is deployed again. Later runs keep its description, or they would make one more version.
+  io::Task<Result<>> retry_if_failed(const schema::Job& running) {
+    options_.description = running.ui().description();
+    STEPPE_CO_TRY(const bool has_failed, co_await has_version_failed(context_, running));
+    if (!has_failed) co_return Result<>();
+
+    options_.description = std::format("Deployed again after version {} failed", running.version());
+    context_.ui().line(std::format("==> Version {} has failed, so the project is deployed again", running.version()));
+    co_return Result<>();
+  }
+
   Context& context_;
   const Flags& flags_;
   const compose::Project project_;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <format>
+#include <set>
 
 #include "agent/cli/core/shared_flags.h"
 #include "agent/ingress/ingress_job.h"
@@ -9,6 +10,7 @@
 #include "agent/jobspec/parse.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/rpc.pb.h"
+#include "agent/schema/services.pb.h"
 #include "agent/schema/tenancy.pb.h"
 #include "init/base/text.h"
 #include "init/io/path_file.h"
@@ -199,6 +201,36 @@ io::Task<int> enable_ingress(Context& context, const Flags& flags) {
   co_return code;
 }
 
+std::string as_shell_word(const std::string& text) {
+  const auto is_plain = [](unsigned char c) { return std::isalnum(c) != 0 || std::string_view("@:/._-+").contains(c); };
+  if (std::ranges::all_of(text, is_plain)) return text;
+
+  std::string out = "'";
+  for (const char c : text) out += c == '\'' ? std::string("'\\''") : std::string(1, c);
+  return out + "'";
+}
+
+// The settings are only in the job, which is collected some time after it has stopped.
+void tell_how_to_enable(Context& context, const JobSettings& settings) {
+  const JobSettings defaults;
+  std::string command = std::format("{} ingress enable", context.program());
+  for (const JobSettings::Key& key : ingress::kSettingKeys) {
+    std::string flag(key.name);
+    std::ranges::replace(flag, '_', '-');
+    if (!std::ranges::contains(kSettingFlags, flag) || settings.*key.member == defaults.*key.member) continue;
+    command += std::format(" -{} {}", flag,
+                           key.member == &JobSettings::acme_ca ? "acme-ca.pem" : as_shell_word(settings.*key.member));
+  }
+
+  context.ui().line("Its settings are lost when the stopped job is collected. This enables it with the same ones:");
+  context.ui().line("\n    " + printable(command) + "\n");
+  context.ui().line("If you have changed its job file, save that now with `ingress enable -print`");
+  if (settings.acme_ca.empty()) return;
+
+  context.ui().line("\nacme-ca.pem is:");
+  for (const std::string_view line : split(trim(settings.acme_ca), '\n')) context.ui().line(printable(line));
+}
+
 io::Task<int> disable_ingress(Context& context, const Flags& flags) {
   if (!flags.words().empty()) co_return misused(context, kNoArguments);
   schema::Job job;
@@ -212,7 +244,21 @@ io::Task<int> disable_ingress(Context& context, const Flags& flags) {
   const Result<http::Response> stopped = co_await context.request("DELETE", ingress_job_path(), in_ingress_space());
   if (!stopped.ok()) co_return fail(context, "stopping the ingress's job", stopped.error());
   context.ui().line("The ingress is stopped. Its certificates stay on its node");
+  tell_how_to_enable(context, settings_in(job));
   co_return 0;
+}
+
+// Returns false if the catalogue cannot be read.
+io::Task<bool> lacks_healthy_instance(Context& context, std::string space, std::string service) {
+  http::Query query = in_space(space);
+  query.add("health", "true");
+  query.add("provider", "all");
+  schema::ServiceRegistrationsReply reply;
+  const Result<> got =
+      co_await context.get_into("/v1/service/" + http::percent_encode(service), std::move(query), &reply, "Services");
+  co_return got.ok() && std::ranges::all_of(reply.services(), [](const schema::ServiceRegistration& instance) {
+    return instance.status() == "critical";
+  });
 }
 
 io::Task<int> show_ingress(Context& context, const Flags& flags) {
@@ -220,14 +266,32 @@ io::Task<int> show_ingress(Context& context, const Flags& flags) {
   schema::IngressStatusReply status;
   const Result<> got = co_await context.get_into("/v1/ingress", in_space(flags.text("namespace", "*")), &status);
   if (!got.ok()) co_return fail(context, "reading the ingress's routes", got.error());
+
+  // The leader rewrites the routes a moment after the ingress is disabled.
+  for (schema::IngressRoutes& job : *status.mutable_jobs()) {
+    for (schema::IngressRoute& route : *job.mutable_routes()) {
+      if (!status.enabled() && route.state() == ingress::route_state::kServed)
+        route.set_state(std::string(ingress::route_state::kStopped));
+    }
+  }
   if (flags.on("json")) co_return print_json(context, status);
 
   std::vector<Row> rows{{"Address", "Namespace", "Job", "Service", "State", "Certificate Ends", "Problem"}};
   for (const schema::IngressRoutes& job : status.jobs()) {
+    std::map<std::string, bool> is_down;  // by service
     for (const schema::IngressRoute& route : job.routes()) {
+      const bool is_served = route.state() == ingress::route_state::kServed;
+      if (is_served && !is_down.contains(route.service())) {
+        const bool lacks = co_await lacks_healthy_instance(context, job.namespace_(), route.service());
+        is_down[route.service()] = lacks;
+      }
+
+      std::string problem = problem_of(route);
+      if (is_served && is_down[route.service()])
+        problem.insert(0, problem.empty() ? "no healthy instance" : "no healthy instance; ");
       const int64_t ends = route.probe().expires();
       rows.push_back({url_of(status, route), job.namespace_(), job.job_id(), route.service(), route.state(),
-                      ends == 0 ? "" : date(ends), problem_of(route)});
+                      ends == 0 ? "" : date(ends), problem});
     }
   }
 
@@ -239,10 +303,10 @@ io::Task<int> show_ingress(Context& context, const Flags& flags) {
 
 }  // namespace
 
-io::Task<void> tell_addresses(Context& context, const schema::Job& job, uint64_t job_modify_index) {
+io::Task<bool> tell_addresses(Context& context, const schema::Job& job, uint64_t job_modify_index) {
   const ingress::Declared declared = ingress::Declared::of(job);
   const auto has_routes = [](const ingress::Declared::Service& service) { return !service.routes.empty(); };
-  if (!declared.has_variables && std::ranges::none_of(declared.services, has_routes)) co_return;
+  if (!declared.has_variables && std::ranges::none_of(declared.services, has_routes)) co_return true;
 
   http::Query query = in_space(job.namespace_());
   query.add("job_id", job.id());
@@ -250,7 +314,7 @@ io::Task<void> tell_addresses(Context& context, const schema::Job& job, uint64_t
   const MonoTime began = context.loop().now();
   while (true) {
     status.Clear();
-    if (!(co_await context.get_into("/v1/ingress", query, &status)).ok()) co_return;
+    if (!(co_await context.get_into("/v1/ingress", query, &status)).ok()) co_return true;
 
     // Tags with variables may turn out to ask for nothing.
     const Duration patience = status.jobs().empty() ? kAddressWait / 5 : kAddressWait;
@@ -260,7 +324,7 @@ io::Task<void> tell_addresses(Context& context, const schema::Job& job, uint64_t
 
   if (!status.enabled() && has_own_tag(job))
     context.ui().warn(std::format("The job asks for HTTPS, which needs `{} ingress enable`", context.program()));
-  if (!status.enabled() || status.jobs().empty()) co_return;
+  if (!status.enabled() || status.jobs().empty()) co_return true;
 
   context.ui().line("\n" + place_text(status));
   for (const schema::IngressRoute& route : status.jobs(0).routes()) {
@@ -270,6 +334,28 @@ io::Task<void> tell_addresses(Context& context, const schema::Job& job, uint64_t
       context.ui().line(
           printable(std::format("{} is not served: {}", url, problem.empty() ? "it is stopped" : problem)));
     else context.ui().line(printable(problem.empty() ? url : std::format("{} ({})", url, problem)));
+  }
+  co_return !std::ranges::contains(status.jobs(0).routes(), ingress::route_state::kTaken, &schema::IngressRoute::state);
+}
+
+io::Task<void> warn_of_waiting_namespaces(Context& context, const schema::Job& job) {
+  schema::IngressStatusReply status;
+  if (!(co_await context.get_into("/v1/ingress", in_space("*"), &status)).ok()) co_return;
+
+  std::set<std::string> own, shared;
+  std::set<std::pair<std::string, std::string>> waiting;  // names, and namespaces
+  for (const schema::IngressRoutes& row : status.jobs()) {
+    for (const schema::IngressRoute& route : row.routes()) {
+      if (route.state() == ingress::route_state::kTaken) waiting.emplace(route.host(), row.namespace_());
+      else if (row.namespace_() == job.namespace_()) (row.job_id() == job.id() ? own : shared).insert(route.host());
+    }
+  }
+
+  for (const auto& [host, space] : waiting) {
+    if (!own.contains(host) || shared.contains(host)) continue;
+    context.ui().warn(printable(
+        std::format("The namespace {} waits for the name {}, and gets it once this stopped job is purged or collected",
+                    space, host)));
   }
 }
 

@@ -30,7 +30,9 @@ void explain_refusal(const schema::TaskGroup& group, const schema::AllocatedPort
     out.next_step = unpublished.next_step;
   } else if (port.to() > 0 && port.to() != port.value()) {
     out.cause += std::format("; port \"{}\" has `to = {}`, and nothing answers there", port.label(), port.to());
-    out.next_step = "set `to` to the port that the program listens on, and let it listen on 0.0.0.0";
+    out.next_step =
+        "set `to` to the port that the program listens on, and let it listen on 0.0.0.0; in a Compose file, that "
+        "is the port in the service's label";
   } else {
     out.next_step = std::format("let the program listen on the port in $NOMAD_PORT_{}", as_prose(port.label()));
   }

@@ -87,6 +87,7 @@ expect "and the other has kept running" test "$worker" = "$(ids worker)"
 
 expect_text "down keeps the volumes" 'Its volumes stay' steppe compose down
 expect_text "and no variable" '^0$' query vars length
+expect "a second down removes nothing" not grep Removed <(steppe compose down)
 must steppe job stop -purge app
 expect "the project comes up again after its job is gone" steppe compose up
 expect_text "with its data" '^kept$' inside web 'cat /data/note'
@@ -111,6 +112,10 @@ expect_text "one with a volume cannot" 'it has a volume' not steppe compose up -
 expect "but can run on every node" steppe compose up -every-node
 until_text "as it then does" '^c1 s1$' live plain NodeName
 
+plain '    labels: {steppe.http: "a.example.org:80"}\n'
+expect_text "a mistyped label is refused with its line" 'compose.yaml:6: .*no such label' not steppe compose convert
+
+plain
 keeper taken ''
 expect_text "another job of the project's name is not replaced" 'not made from a Compose file' not steppe compose up -p taken
 expect_text "or stopped" 'not made from a Compose file' not steppe compose down -p taken

@@ -87,13 +87,28 @@ token=$(steppe acl token create -name other -policy other -t '{{.SecretID}}')
 expect_text "and to a tenant only its own" '^older$' jq -r '[.Jobs[].JobID] | join(" ")' <(steppe ingress status -token "$token" -json)
 expect_text "who cannot read the routes' variable" 'Permission denied' not steppe var get -token "$token" -namespace steppe nomad/jobs/ingress
 
+cat >compose.yaml <<'YAML'
+services:
+  web: {image: busybox:1, stop_signal: SIGKILL, command: httpd -f -p 80, labels: {steppe.https: "blog.internal:${PORT:-80}"}}
+YAML
+PORT=81 must steppe compose up -p blog -detach
+until_text "status says that a wrong port leaves no instance" 'blog.internal .* served .*no healthy instance' steppe ingress status
+expect "and not of a route that has one" not grep 'fabio.*no healthy' <(steppe ingress status)
+expect "up fails if another namespace has its name" not steppe compose up -p blog -namespace other
+cp "$work/out" taken.out
+expect "and says so" grep -q 'blog.internal is not served: the namespace default has' taken.out
+expect_text "down warns that the other one gets it" 'namespace other waits for the name blog.internal' steppe compose down -p blog
+must steppe job stop -purge -detach -namespace other blog
+
 steppe ingress enable -print | sed 's/No service has this name/Nobody home/' >ingress.nomad.hcl
 expect "the owner can change the job" steppe job run ingress.nomad.hcl
 until_text "which takes effect" 'Nobody home' curl -s "http://${address[s1]}"
 expect_text "a new setting would lose that change" 'give -replace' not steppe ingress enable -email ops@example.org
 
 issued=$(certificates_issued)
-expect "the ingress is disabled" steppe ingress disable
+expect_text "disable prints the command with the settings" \
+  'ingress enable -image steppe.internal/caddy.* -acme-directory https://.* -acme-ca acme-ca.pem' steppe ingress disable
+expect "no name is served then" not grep ' served ' <(steppe ingress status)
 until_text "its conditions end" '^0$' query 'conditions?pending=true' '[.. | objects | select(.JobID == "lost")] | length'
 expect "and enabled again" steppe ingress enable
 until_text "with the owner's change" 'Nobody home' curl -s "http://${address[s1]}"

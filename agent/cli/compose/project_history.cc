@@ -1,0 +1,105 @@
+#include "agent/cli/compose/project_history.h"
+
+#include <algorithm>
+#include <format>
+#include <set>
+
+#include "agent/cli/compose/local_project.h"
+#include "agent/schema/alloc.pb.h"
+#include "agent/schema/plan.pb.h"
+#include "init/base/text.h"
+
+namespace steppe::cli {
+namespace {
+
+bool has_ended(const schema::AllocListStub& alloc) {
+  return alloc.client_status() == "complete" || alloc.client_status() == "failed" || alloc.client_status() == "lost";
+}
+
+// By the paths of the variables.
+std::map<std::string, compose::ItemNames> items_of_version(const schema::Job& job) {
+  std::map<std::string, compose::ItemNames> out;
+  for (const schema::TaskGroup& group : job.task_groups()) {
+    for (const schema::Task& task : group.tasks()) {
+      compose::ItemNames names = compose::items_read_by(task.SerializeAsString());
+      if (!names.empty())
+        out[std::format("nomad/jobs/{}/{}/{}", job.id(), group.name(), task.name())] = std::move(names);
+    }
+  }
+  return out;
+}
+
+}  // namespace
+
+io::Task<Result<std::map<std::string, compose::ItemUse>>> item_use_of_project(Context& context, std::string name) {
+  schema::JobVersionsReply reply;
+  STEPPE_CO_TRY_VOID(co_await context.get_into(project_path(name) + "/versions", {}, &reply));
+  schema::JobAllocationsReply allocs;
+  STEPPE_CO_TRY_VOID(co_await context.get_into(project_path(name) + "/allocations", {}, &allocs, "Allocations"));
+
+  std::map<uint64_t, schema::Job, std::greater<>> versions;
+  for (const schema::Job& job : reply.versions()) versions[job.version()] = job;
+  std::set<uint64_t> needed;
+  const auto stable = std::ranges::find_if(versions, [](const auto& one) { return one.second.stable(); });
+  if (stable != versions.end() && !versions.begin()->second.stop()) needed.insert(stable->first);
+
+  for (const schema::AllocListStub& stub : allocs.allocations()) {
+    if (has_ended(stub)) continue;
+    needed.insert(stub.job_version());
+    if (versions.contains(stub.job_version())) continue;
+
+    // An allocation can outlast its version's place in the job's history.
+    schema::Allocation alloc;
+    STEPPE_CO_TRY_VOID(co_await context.get_into("/v1/allocation/" + stub.id(), {}, &alloc));
+    versions[stub.job_version()] = alloc.job();
+  }
+
+  std::map<std::string, compose::ItemUse> out;
+  for (const auto& [version, job] : versions) {
+    for (const auto& [path, names] : items_of_version(job)) {
+      out[path].history.push_back(names);
+      if (needed.contains(version)) out[path].needed.insert(names.begin(), names.end());
+    }
+  }
+  co_return out;
+}
+
+io::Task<Result<bool>> has_version_failed(Context& context, const schema::Job& job) {
+  STEPPE_CO_TRY(const std::string body, co_await context.get(project_path(job.id()) + "/deployment", {}));
+  schema::Deployment deployment;
+  if (trim(body) != "null") STEPPE_CO_TRY_VOID(read_answer(body, &deployment));
+  if (deployment.job_version() == job.version() && deployment.status() == "failed") co_return true;
+
+  STEPPE_CO_TRY(const schema::AllocListReply reply, co_await project_allocations(context, job.id()));
+  co_return std::ranges::any_of(reply.allocations(), [&](const schema::AllocListStub& alloc) {
+    return alloc.job_version() == job.version() && alloc.client_status() == "failed" &&
+           alloc.followup_eval_id().empty();
+  });
+}
+
+io::Task<Result<schema::AllocListReply>> project_allocations(Context& context, std::string name) {
+  http::Query query;
+  query.add("resources", "true");
+  query.add("filter", std::format("JobID == \"{}\" and DesiredStatus == \"run\" and NextAllocation == \"\"", name));
+  schema::AllocListReply all;
+  STEPPE_CO_TRY_VOID(co_await context.get_into("/v1/allocations", std::move(query), &all, "Allocations"));
+
+  // After a snapshot is restored, an allocation that has ended does not name the one that took its place.
+  const auto place_of = [](const schema::AllocListStub& alloc) {
+    return std::pair(alloc.name(), alloc.job_type() == "system" ? alloc.node_id() : std::string());
+  };
+  const auto rank_of = [](const schema::AllocListStub& alloc) {
+    return std::pair(!has_ended(alloc), alloc.create_index());
+  };
+  std::map<std::pair<std::string, std::string>, std::pair<bool, uint64_t>> best;
+  for (const schema::AllocListStub& alloc : all.allocations())
+    best[place_of(alloc)] = std::max(best[place_of(alloc)], rank_of(alloc));
+
+  schema::AllocListReply out;
+  for (const schema::AllocListStub& alloc : all.allocations()) {
+    if (!has_ended(alloc) || rank_of(alloc) == best[place_of(alloc)]) *out.add_allocations() = alloc;
+  }
+  co_return out;
+}
+
+}  // namespace steppe::cli

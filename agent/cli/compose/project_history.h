@@ -1,0 +1,23 @@
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "agent/cli/core/command.h"
+#include "agent/compose/variable_plan.h"
+#include "agent/schema/job.pb.h"
+#include "agent/schema/rpc.pb.h"
+
+namespace steppe::cli {
+
+// Returns, by the paths of the project's variables, which items its versions read. The job must exist.
+io::Task<Result<std::map<std::string, compose::ItemUse>>> item_use_of_project(Context& context, std::string name);
+
+// Returns whether this version's latest deployment, or one of its allocations, has failed for good.
+io::Task<Result<bool>> has_version_failed(Context& context, const schema::Job& job);
+
+// Returns the allocations that should run and have not been replaced.
+io::Task<Result<schema::AllocListReply>> project_allocations(Context& context, std::string name);
+
+}  // namespace steppe::cli

@@ -1,0 +1,67 @@
+#include "agent/compose/variable_plan.h"
+
+#include <algorithm>
+#include <format>
+
+namespace steppe::compose {
+namespace {
+
+constexpr size_t kMaxStoredBytes = 63 << 10;
+
+// Returns whether the items fit. If not, `into` is unchanged.
+bool add_stored_items(const ItemNames& names, const Items& stored, Items& into) {
+  Items more = into;
+  for (const std::string& name : names) {
+    if (const auto found = stored.find(name); found != stored.end()) more.insert(*found);
+  }
+
+  size_t bytes = 0;
+  for (const auto& [name, value] : more) bytes += name.size() + value.size();
+  if (bytes > kMaxStoredBytes) return false;
+
+  into = std::move(more);
+  return true;
+}
+
+}  // namespace
+
+ItemNames items_read_by(std::string_view task) {
+  constexpr std::string_view kNameCharacters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_";
+  ItemNames out;
+  for (const auto& [before, after] :
+       {std::pair<std::string_view, std::string_view>{"${secret.compose.", "}"}, {"\" }}{{ .", ".Value"}}) {
+    for (size_t at = task.find(before); at != std::string_view::npos; at = task.find(before, at + 1)) {
+      const std::string_view rest = task.substr(at + before.size());
+      const std::string_view name = rest.substr(0, rest.find_first_not_of(kNameCharacters));
+      if (rest.substr(name.size()).starts_with(after)) out.emplace(name);
+    }
+  }
+  return out;
+}
+
+Result<VariablePlan> plan_variable(const Items& wanted, const Items& stored, const ItemUse& use) {
+  ItemNames used = use.needed;
+  for (const ItemNames& version : use.history) used.insert(version.begin(), version.end());
+
+  VariablePlan out;
+  for (const auto& [base, value] : wanted) {
+    const auto same = std::ranges::find_if(stored, [&](const auto& item) {
+      return item.second == value && (item.first == base || item.first.starts_with(base + "__"));
+    });
+
+    std::string name = same == stored.end() ? base : same->first;
+    const auto is_taken = [&] { return used.contains(name) || stored.contains(name) || out.items.contains(name); };
+    for (size_t number = 2; same == stored.end() && is_taken(); ++number) name = std::format("{}__{}", base, number);
+    out.names[base] = name;
+    out.items[name] = value;
+  }
+
+  if (!add_stored_items(use.needed, stored, out.items)) {
+    return {Code::kInvalid,
+            "the new secrets do not fit beside those of the version that runs: run `compose down` first"};
+  }
+  for (const ItemNames& version : use.history) add_stored_items(version, stored, out.items);
+  return out;
+}
+
+}  // namespace steppe::compose
