@@ -41,6 +41,7 @@ class Loader {
     out_.directory =
         options_.project_directory.empty() ? folder_of(paths[0]) : here_.resolve(options_.project_directory);
     std::vector<std::string> env_files;
+    env_files.reserve(options_.env_files.size());
     for (const std::string& path : options_.env_files) env_files.push_back(here_.resolve(path));
     STEPPE_TRY(out_.variables, variables_of(out_.directory, env_files, options_.environment));
     STEPPE_TRY_VOID(choose_name(paths));

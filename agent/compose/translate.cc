@@ -38,7 +38,7 @@ const Node& network_owner(Translator& all, const Node& service) {
     owner = next;
   }
   all.report.refuse(*service.find("network_mode"), "the services join each other's networks in a circle");
-  return service;
+  return *owner;
 }
 
 bool is_awaited_to_complete(const Node& services, const std::string& name) {
@@ -186,7 +186,7 @@ void add_group_meta(Translator& all, const Group& group, HclBlock& meta) {
 
   std::vector<std::string> waits;
   waits.reserve(after.size());
-  for (const auto& [name, condition] : after) waits.push_back(name + ":" + condition);
+  for (const auto& [name, condition] : after) waits.push_back(std::format("{}:{}", name, condition));
   const Service& owner = *group[0];
   const bool has_names = owner.network_mode == "bridge";
   if (!waits.empty()) meta.set_text("steppe_after", join(waits, ", "));

@@ -66,7 +66,7 @@ class Fleet {
   bool is_broken(const NodeId& node) const { return !record(node).broken().empty(); }
 
   const Tally& tally(uint64_t version) const;
-  uint64_t allowed_failures(uint64_t version) const;
+  uint64_t allowed_failures(uint64_t number) const;
   // Whether no further device may take the version until some have answered.
   bool is_held_up(uint64_t version) const;
 

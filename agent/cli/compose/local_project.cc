@@ -48,7 +48,7 @@ Result<std::string> project_name(const Context& context, const Flags& flags) {
 }
 
 int refuse_project(Context& context, const Error& error) {
-  const std::string message = error.message();
+  const std::string& message = error.message();
   context.ui().error("Error reading the Compose project:");
   for (const std::string_view line : split(message, '\n')) context.ui().error(printable(line));
   return 1;

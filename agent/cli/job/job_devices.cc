@@ -28,7 +28,7 @@ std::string device_table(std::vector<Row> rows) {
 }
 
 void show_version_rules(Context& context, const schema::JobDevices& devices) {
-  const auto name_of = [&](std::string id) {
+  const auto name_of = [&](const std::string& id) {
     const auto found = std::ranges::find(devices.devices(), id, &schema::JobDevice::node_id);
     return found == devices.devices().end() ? id : found->node_name();
   };

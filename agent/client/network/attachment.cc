@@ -55,6 +55,7 @@ std::string Attachment::encode() const {
   if (!spec.tenant.empty()) field("tenant", spec.tenant);
   if (spec.member.closed()) {
     std::vector<std::string> ports;
+    ports.reserve(spec.member.checked_ports.size());
     for (const uint16_t port : spec.member.checked_ports) ports.push_back(std::to_string(port));
     field("role", spec.member.role);
     field("networks", join(spec.member.networks, "\n"));

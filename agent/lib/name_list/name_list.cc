@@ -79,8 +79,10 @@ class CsvReader {
     std::string cell;
     for (size_t at = 1; at < rest_.size(); ++at) {
       if (rest_[at] == '\n') ++line_;
-      if (rest_[at] == '"' && !rest_.substr(++at).starts_with('"')) {
-        rest_.remove_prefix(at);
+      if (rest_.substr(at).starts_with("\"\"")) {
+        ++at;
+      } else if (rest_[at] == '"') {
+        rest_.remove_prefix(at + 1);
         return cell;
       }
       cell += rest_[at];

@@ -29,9 +29,11 @@ TEST(NameList, EveryWayOfSavingGivesTheSameDevices) {
     const size_t count = 1 + rng.below(5);
     for (size_t i = 0; i < count; ++i) {
       const std::string key = cell(std::format("SN{}", i)), name = cell(std::format("pump-{}", i));
-      text += (has_header ? name + separator + key : key + separator + name) + end + (rng.chance(1, 4) ? end : "");
+      text += std::format("{}{}{}{}", has_header ? name : key, separator, has_header ? key : name, end);
+      if (rng.chance(1, 4)) text += end;
     }
-    text = std::array{text, "\xEF\xBB\xBF" + text, in_utf16(text)}[rng.below(3)];
+    if (rng.chance(1, 3)) text = in_utf16(text);
+    else if (rng.chance(1, 2)) text.insert(0, "\xEF\xBB\xBF");
 
     const auto devices = read_name_list(text);
     ASSERT_TRUE(devices.ok()) << seed << ": " << devices.error().message();

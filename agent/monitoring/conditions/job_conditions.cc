@@ -4,6 +4,7 @@
 #include <format>
 #include <ranges>
 
+#include "agent/fleets/fleet.h"
 #include "agent/model/cron.h"
 #include "agent/model/updates/protocol.h"
 #include "agent/monitoring/conditions/backup_conditions.h"
@@ -293,8 +294,14 @@ class JobExamination {
 
   // A failed allocation counts until its replacement has settled, so that a crash loop is one condition.
   void examine_failed() {
+    if (!std::ranges::contains(allocs_, ClientStatus::kFailed, &AllocView::client_status)) return;
+
+    const std::optional<fleets::Fleet> fleet = fleets::Fleet::of(snapshot_, spec_);
     const auto has_failed = [&](const AllocView& alloc) {
-      return alloc.client_status() == ClientStatus::kFailed && alloc.job().version() == job_.version();
+      if (alloc.client_status() != ClientStatus::kFailed) return false;
+      const auto device = fleet ? snapshot_.node(alloc.node_id()) : std::nullopt;
+      const uint64_t version = alloc.job().version();
+      return version == job_.version() || (device && version == fleet->target(*device));
     };
     if (std::ranges::none_of(allocs_, has_failed)) return;
 
