@@ -203,7 +203,10 @@ class EnvReader {
         skip(i + 1);
         return quote == '"' ? expand(unescape(text)) : text;
       }
-      if (rest_[i] == '\\' && i + 1 < rest_.size() && rest_[++i] != quote) text += '\\';
+      if (rest_[i] == '\\' && i + 1 < rest_.size()) {
+        ++i;
+        if (rest_[i] != quote) text += '\\';
+      }
       text += rest_[i];
     }
     return {Code::kInvalid, "the value's quote is never closed"};

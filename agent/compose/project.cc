@@ -40,9 +40,7 @@ class Loader {
     STEPPE_TRY(const std::vector<std::string> paths, find_files());
     out_.directory =
         options_.project_directory.empty() ? folder_of(paths[0]) : here_.resolve(options_.project_directory);
-    std::vector<std::string> env_files;
-    env_files.reserve(options_.env_files.size());
-    for (const std::string& path : options_.env_files) env_files.push_back(here_.resolve(path));
+    const std::vector<std::string> env_files = resolved(options_.env_files);
     STEPPE_TRY(out_.variables, variables_of(out_.directory, env_files, options_.environment));
     STEPPE_TRY_VOID(choose_name(paths));
 
@@ -86,13 +84,16 @@ class Loader {
     return "";
   }
 
+  std::vector<std::string> resolved(std::vector<std::string> paths) const {
+    for (std::string& path : paths) path = here_.resolve(path);
+    return paths;
+  }
+
   Result<std::vector<std::string>> find_files() {
-    std::vector<std::string> out;
-    for (const std::string& path : options_.files) out.push_back(here_.resolve(path));
+    std::vector<std::string> out = resolved(options_.files);
     if (!out.empty()) return out;
 
-    std::vector<std::string> env_files;
-    for (const std::string& path : options_.env_files) env_files.push_back(here_.resolve(path));
+    const std::vector<std::string> env_files = resolved(options_.env_files);
     STEPPE_TRY(const Variables variables, variables_of(here_.directory, env_files, options_.environment));
     const std::string listed = lookup_in(variables)("COMPOSE_FILE").value_or("");
     for (const std::string_view path : split(listed, ':')) {

@@ -105,7 +105,7 @@ TEST(TableDeclarations, KeepTheReleasedRulesForRestores) {
 
   EXPECT_EQ(names[OnRestore::kKept], "server ");
   EXPECT_EQ(names[OnRestore::kDropped], "restore backup_writer ");
-  EXPECT_EQ(names[OnRestore::kKeptInOwnCluster], "member member_notice member_horizon join_token ");
+  EXPECT_EQ(names[OnRestore::kKeptInOwnCluster], "member member_notice member_horizon join_token public_addresses ");
 }
 
 }  // namespace
