@@ -85,6 +85,7 @@ expect "and leaves nothing" test -z "$(uploads_on s1)"
 must steppe content upload -namespace team app
 expect_text "a smaller one counts toward it" ' 1 / 2$' steppe quota status small
 
+sleep 2 # A server keeps a file for an hour if its row ends before the server has seen the two together.
 must steppe content remove "steppe://sha256:$digits/large"
 has_file() { files_on s1 | grep -q "$digits"; }
 await not has_file
