@@ -287,14 +287,19 @@ io::Task<void> NodeSampler::run(std::stop_token stop) {
   co_await week_.save();
 }
 
-io::Task<endpoint::Outcome<>> NodeSampler::alloc_history(const schema::AllocStatsRequest& request,
-                                                         const endpoint::Call& call, schema::AgentReply& reply) {
-  const AllocRunner* alloc = client_.left() ? nullptr : client_.find(request.alloc_id());
+endpoint::Outcome<const AllocRunner*> NodeSampler::authorised_alloc(const std::string& id, const endpoint::Call& call) {
+  const AllocRunner* alloc = client_.left() ? nullptr : client_.find(id);
   if (alloc == nullptr) {
     call.absent();
-    co_return endpoint::not_found("alloc");
+    return endpoint::not_found("alloc");
   }
-  STEPPE_CO_TRY_VOID(call.authorise(alloc->alloc().namespace_()));
+  STEPPE_TRY_VOID(call.authorise(alloc->alloc().namespace_()));
+  return alloc;
+}
+
+io::Task<endpoint::Outcome<>> NodeSampler::alloc_history(const schema::AllocStatsRequest& request,
+                                                         const endpoint::Call& call, schema::AgentReply& reply) {
+  STEPPE_CO_TRY_VOID(authorised_alloc(request.alloc_id(), call));
   json::Writer writer(reply.mutable_body());
   writer.begin_object();
   for (const auto& [name, record] : records_[request.alloc_id()]) {

@@ -81,6 +81,7 @@ class NodeSampler {
                                           schema::AgentReply& reply);
   io::Task<endpoint::Outcome<>> alloc_week(const schema::AllocWeekRequest& request, const endpoint::Call& call,
                                            schema::AgentReply& reply);
+  endpoint::Outcome<const AllocRunner*> authorised_alloc(const std::string& id, const endpoint::Call& call);
 
   Client& client_;
   const log::Logger logger_;

@@ -146,12 +146,7 @@ io::Task<endpoint::Outcome<>> NodeSampler::node_week(const schema::NodeWeekReque
 
 io::Task<endpoint::Outcome<>> NodeSampler::alloc_week(const schema::AllocWeekRequest& request,
                                                       const endpoint::Call& call, schema::AgentReply& reply) {
-  const AllocRunner* alloc = client_.left() ? nullptr : client_.find(request.alloc_id());
-  if (alloc == nullptr) {
-    call.absent();
-    co_return endpoint::not_found("alloc");
-  }
-  STEPPE_CO_TRY_VOID(call.authorise(alloc->alloc().namespace_()));
+  STEPPE_CO_TRY(const AllocRunner* alloc, authorised_alloc(request.alloc_id(), call));
 
   auto wanted = [space = alloc->alloc().namespace_(), name = alloc->alloc().name()](const SeriesKey& key) {
     return key.space == space && key.alloc_name == name;
