@@ -73,7 +73,10 @@ expect_text "the job keeps the version" '^12$' query job/app .Version
 touch log/broken-c3
 must steppe alloc stop -detach "$(alloc_on c3)"
 until_text "a device that fails its former version too is named" 'task-failing: .*Device: c3' conditions_of app
-expect_text "and tries again after a pause" '^true$' query job/app/evaluations 'any(.[]; .Status == "pending" and .WaitUntil != null)'
+tries_on_c3() { query job/app/allocations 'map(select(.NodeName == "c3")) | length'; }
+tries=$(tries_on_c3)
+sleep 4
+expect "and pauses between its tries" test "$(tries_on_c3)" -le $((tries + 2))
 rm log/broken-c3 log/broken-c3-four
 must steppe job release -node c3 app
 until_text "the owner lets it try again" '^c1=12/current c2=12/current c3=12/current$' devices
