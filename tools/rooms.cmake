@@ -273,11 +273,15 @@ function(steppe_precompile)
     if(messages_too)
       string(APPEND set _messages)
     endif()
-    # Most of a file's time is what the headers cost each: a few files of a room are compiled as one, so their names
-    # without linkage are unique in the room.
+    # Most of a file's time goes to headers and to templates that its neighbours instantiate too. So a room's files are
+    # compiled as one, and their names without linkage are unique in the room. Tests are larger, and go in smaller units.
+    set(batch 32)
+    if(target MATCHES "_test$")
+      set(batch 8)
+    endif()
     if(messages_too OR NOT target MATCHES
        "^(init_(boot|control|pid1|supervise|sys_kernel|upgrade_esp)|init_(machine|sys|upgrade).*_test$|tests_sim_slots)")
-      set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 8)
+      set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE ${batch})
     endif()
     if(target MATCHES "_test$")
       string(APPEND set _test)

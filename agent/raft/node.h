@@ -182,6 +182,10 @@ class Node {
   void starve(const Error& error);
   void refuse_starved();
   io::Task<Result<>> on_disk(io::Task<Result<>> operation);
+  // While run() waits for a disk that is slow but not stalled, these keep the leader and its followers in touch.
+  bool disk_is_slow() const;
+  void repeat_heartbeats();
+  void answer_heartbeat(const Message& heartbeat);
   bool snapshot_due() const;
   io::Task<Result<>> save_snapshot(SnapshotPoint point);
   io::Task<void> snapshot_in_background();
@@ -204,6 +208,7 @@ class Node {
   std::optional<Error> starved_;  // why the log cannot grow now
   std::optional<MonoTime> on_disk_since_;
   bool stalled_ = false;
+  std::map<PeerId, OutgoingMessage> last_heartbeats_;
   bool patient_ = true;           // OnFullDisk::kWait is heeded
   Leadership leadership_;
   std::optional<std::pair<Term, Role>> drawn_;  // for which the election timeout was drawn

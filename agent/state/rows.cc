@@ -12,7 +12,7 @@ uint64_t seed(Table table) { return static_cast<uint64_t>(table); }
 
 }  // namespace
 
-uint32_t newest_cluster_version() { return 5; }
+uint32_t newest_cluster_version() { return 6; }
 
 uint64_t JobSpec::compute_digest() const {
   Digest d(seed(Table::kJobVersions));

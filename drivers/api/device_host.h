@@ -29,6 +29,7 @@ struct Device {
   std::string vendor, type, name;  // as a job's `device` block has them
   std::string id;                  // stays the same across restarts and plugging
   std::string address;             // of a GPU on the PCI bus
+  std::optional<uint64_t> numa_node;  // absent: no node is nearer than another
   std::map<std::string, DeviceAttribute> attributes;
   int64_t shares = 1;   // how many tasks may hold it
   std::string fault;    // why no task is placed on it; empty: healthy

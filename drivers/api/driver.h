@@ -54,6 +54,7 @@ struct Capabilities {
 struct Resources {
   int64_t cpu_mhz = 0;                      // job's `cpu`, or the share of its cores; becomes cpu.weight
   std::string cores;                        // cpuset list "0-1,4"; empty: no pinning
+  std::string memory_nodes;                 // cpuset list of NUMA nodes; empty: the nearest that has room
   Bytes memory;                             // job's `memory`; 0: no limit
   Bytes memory_max;                         // job's `memory_max`; 0: same as memory
   bool memory_unlimited = false;            // memory_max = -1: `memory` is what others cannot take, and no limit
