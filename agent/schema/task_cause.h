@@ -22,6 +22,10 @@ struct TaskCause {
     kCallRefused,  // intentions do not let the service `reason` call the service `subject`
     kOtherProvider,  // `nomadService` asks for `subject`, which only the consul provider has
     kDriverWarning,
+    kHostNotice,  // what the host cannot do for any task
+    kJobFault,  // only a change of the job can cure it
+    kPortSilent,  // nothing listens behind the port with the label `subject`; `reason` is the likely `to`, if any
+    kPortListens,  // ends kPortSilent
   };
 
   Kind kind = Kind::kNone;
@@ -58,7 +62,11 @@ struct TaskCause {
                                                 "denied",
                                                 "call_refused",
                                                 "other_provider",
-                                                "driver_warning"};
+                                                "driver_warning",
+                                                "host_notice",
+                                                "job_fault",
+                                                "port_silent",
+                                                "port_listens"};
 };
 
 // Separates what the agent observed from the body in an HTTP check's output.

@@ -24,6 +24,7 @@ struct ImageProcess {
   std::string user, work_dir, stop_signal;
   std::string foreign_architecture = {};  // the image's label, if this node's processor does not run that
   HealthCommand health = {};
+  std::vector<uint16_t> exposed_ports = {};  // TCP, ascending
   friend bool operator==(const ImageProcess&, const ImageProcess&) = default;
 };
 

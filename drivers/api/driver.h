@@ -180,6 +180,8 @@ class Task {
   virtual const TaskHandle& handle() const = 0;
   // True when start() could not honour something, for a task event: "no cgroup v2 controllers: runs without limits".
   virtual const std::vector<std::string>& warnings() const = 0;
+  // The one of warnings() that describes the host, and so explains no failure of this task. Empty if there is none.
+  virtual std::string host_notice() const { return {}; }
 
   // A descriptor that becomes readable (poll, epoll) once the task has ended and its exit result is durable. Owned by
   // the Task, valid until it is destroyed; do not read from it.

@@ -8,13 +8,16 @@
 
 namespace steppe::cli {
 
-// What a command prints. Colour only where `colour` says so (a terminal, and no -no-color).
+// What a command prints. Colour only where `colour` says so (a terminal, and no -no-color). Everything passes
+// for_terminal(), except as noted.
 class Ui {
  public:
   Ui(std::FILE* out, std::FILE* err, bool colour) : out_(out), err_(err), colour_(colour) {}
 
   void line(std::string_view text = "");      // to standard output, with a newline
-  void raw(std::string_view bytes);           // as they are, flushed
+  void text(std::string_view text);           // the same without a newline
+  void document(std::string_view bytes);      // a stored file or value: unchanged unless the output is a terminal
+  void raw(std::string_view bytes);           // unchanged: only for a task's own logs, files and terminal
   void raw_error(std::string_view bytes);
   void error(std::string_view text);          // to standard error
   void warn(std::string_view text);

@@ -106,6 +106,8 @@ class ContainerHost final : public NodeImages, public NodeNetworks {
   io::Task<Result<>> redirect(std::string address, uint16_t port, uint16_t to);
   // Asked before each start, with the task's gateway or "" on the host's network: the task's name server, or "".
   std::function<io::Task<std::string>(std::string gateway)> name_server;
+  // Says why the node's name server does not run, or "". May be empty.
+  std::function<std::string()> name_server_fault;
 
   // What belongs to allocations that nobody knows any more.
   io::Task<void> release_all_but(std::set<std::string, std::less<>> known);
