@@ -366,7 +366,7 @@ Result<std::string> policy_json(std::string_view text) {
   return schema::write_json(out);
 }
 
-Result<std::vector<Rule>> parse_policy(std::string_view text) {
+Result<std::vector<Rule>> parse_policy(std::string_view text, std::vector<std::string>*) {
   std::vector<Rule> rules;
   if (text.empty()) return rules;
   if (text.size() > kLongestPolicy) return faulty(std::format("Invalid policy: longer than {} bytes", kLongestPolicy));

@@ -33,9 +33,9 @@ struct Rule {
 inline constexpr size_t kLongestPolicy = size_t{1} << 20;
 
 // The rules of a policy in Nomad's language, as HCL or JSON, with `policy = "read"` and its like spelt out. kInvalid for
-// whatever is not understood: an unknown key or capability, a block without its label, an expression. Nothing is
-// evaluated, so time and memory are linear in the text. An empty text has no rules.
-Result<std::vector<Rule>> parse_policy(std::string_view text);
+// what Nomad refuses too: an unknown block or capability, an expression. Nothing is evaluated, so time and memory are
+// linear in the text. An empty text has no rules. `warnings` gets a sentence for each key that has no effect.
+Result<std::vector<Rule>> parse_policy(std::string_view text, std::vector<std::string>* warnings = nullptr);
 
 // The same as the API's RulesJSON: an object for each block, with its `policy` spelt out among its capabilities.
 Result<std::string> policy_json(std::string_view text);

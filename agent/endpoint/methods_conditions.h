@@ -6,6 +6,8 @@
 #define STEPPE_CONDITION_METHODS(X) \
   X(ConditionList, "Condition.List", kRead, kLeader, ConditionListRequest, ConditionListReply, kNone, kClient, kSmall, kAnyToken) \
   X(JobRights, "Job.Rights", kWrite, kLeader, JobRightsRequest, JobRightsReply, kJob, kClient, kJob, kReadJob, kPlanJob, kSubmitJob) \
+  X(JobGrant, "Job.Grant", kWrite, kLeader, JobRightsRequest, JobRightsReply, kJob, kClient, kJob, kRegisterJob, kSubmitJob) \
+  X(JobRevokeGrants, "Job.RevokeGrants", kWrite, kLeader, JobRightsRequest, JobRightsReply, kRequest, kClient, kSmall, kRegisterJob, kSubmitJob) \
   X(ServerReportDenials, "Server.ReportDenials", kWrite, kLeader, DenialReport, GenericReply, kNone, kServer, kJob, kManagement) \
   X(AgentRecentLog, "Agent.RecentLog", kRead, kNode, AgentLogRequest, AgentLogReply, kNone, kClient, kSmall, kAgentRead) \
   X(NotificationList, "Notification.List", kRead, kLeader, EmptyRequest, NotificationListReply, kNone, kClient, kSmall, kOperatorRead) \

@@ -144,7 +144,7 @@ constexpr HttpRoute kRoutes[] = {
     {kWrites, "/v1/acl/identity/client-introduction-token", kACLCreateClientIntroductionToken, kJson},
     {kGet, "/v1/operator/raft/configuration", kOperatorRaftGetConfiguration},
     {kGet, "/v1/operator/snapshot", kOperatorSnapshotSave, kNone, kFile},
-    {kWrites, "/v1/operator/snapshot", kOperatorSnapshotRestore, RequestBody::kStream, kEmpty},
+    {kWrites, "/v1/operator/snapshot", kOperatorSnapshotRestore, RequestBody::kStream, kEmpty, "", "", "acls"},
     {kDelete, "/v1/operator/raft/peer", kOperatorRaftRemovePeerByID, kNone, kEmpty, "", "", "id address"},
     {kWrites, "/v1/operator/raft/transfer-leadership", kOperatorTransferLeadershipToPeer, kNone, kReply, "", "", "id address"},
     {kGet, "/v1/operator/autopilot/configuration", kOperatorAutopilotGetConfiguration},

@@ -1,6 +1,8 @@
 // Rows of route.cc: conditions, notifications and rolling restarts.
     {kGet, "/v1/conditions", kConditionList, kNone, kReply, "", "", "job_id node_id pending"},
     {kWrites, "/v1/job/:job_id/rights", kJobRights, kJson},
+    {kWrites, "/v1/job/:job_id/grants", kJobGrant, kJson},
+    {kDelete, "/v1/job/:job_id/grants", kJobRevokeGrants},
     {kGet, "/v1/agent/log", kAgentRecentLog, kNone, kReply, "", "", "node_id"},
     {kGet, "/v1/notifications", kNotificationList, kNone, kField, "targets"},
     {kWrites, "/v1/notification/:name", kNotificationApply, kJson, kEmpty},

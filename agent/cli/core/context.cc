@@ -245,8 +245,8 @@ io::Task<Result<>> Context::stream(std::string path, http::Query query, http::Bo
   co_return Result<>();
 }
 
-io::Task<Result<>> Context::upload(std::string path, uint64_t size, http::BodySource source, io::Deadline deadline) {
-  http::Request request = make_request("PUT", std::move(path), {}, "");
+io::Task<Result<>> Context::upload(std::string path, uint64_t size, http::BodySource source, io::Deadline deadline, http::Query query) {
+  http::Request request = make_request("PUT", std::move(path), std::move(query), "");
   STEPPE_CO_TRY(http::Target target, co_await this->target(request));
   http::Client client(loop_, network_, rng_, std::move(target));
   STEPPE_CO_TRY(http::Response response, co_await client.upload(std::move(request), size, std::move(source), deadline));

@@ -70,12 +70,12 @@ class Context {
   // Of the last answer: where its next page begins; "" after the last page.
   const std::string& next_token() const { return next_token_; }
 
-  // For explain_denial(): what was asked last, and whether the command has reported "Permission denied".
+  // For explain_denial(): what was asked last, and whether the command has reported "Permission denied" without a reason.
   struct Asked {
     std::string method, path, space;
   };
   const Asked& last_request() const { return last_request_; }
-  void note_failure(std::string_view text) { denied_ = text.contains("Permission denied"); }
+  void note_failure(std::string_view text) { denied_ = text.contains("Permission denied") && !text.contains("Permission denied: "); }
   bool denied() const { return denied_; }
 
   // What works on servers' files without an agent; null in programs that have no servers' code.
@@ -112,7 +112,7 @@ class Context {
   // The same, with the answer's headers.
   io::Task<Result<http::Headers>> download(std::string path, http::Query query, http::BodySink sink, io::Deadline deadline);
   // Sends a body of `size` bytes with PUT.
-  io::Task<Result<>> upload(std::string path, uint64_t size, http::BodySource source, io::Deadline deadline);
+  io::Task<Result<>> upload(std::string path, uint64_t size, http::BodySource source, io::Deadline deadline, http::Query query = {});
   io::Task<Result<std::unique_ptr<http::WebSocket>>> websocket(std::string path, http::Query query);
 
  private:

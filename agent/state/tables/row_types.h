@@ -39,6 +39,7 @@ class Intention;
 class IntroducedNodeRecord;
 class Job;
 class JobDenials;
+class JobGrants;
 class JobReleases;
 class JobScalingEvents;
 class JobTags;

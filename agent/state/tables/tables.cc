@@ -55,7 +55,7 @@ constexpr auto kAll = list_of(
     kImageShares, kMachines, kChannel, kRollouts, kRolloutNodes, kLeases, kProfiles, kProfileTexts, kNetbootSettings,
     kNetbootRules, kOfferedImages, kNetbootPins, kNetbootSecrets, kContentBlobs, kContentTags, kContentSettings,
     kContentCollection, kNetbootOffers, kPowerControls, kWakeTargets, kJobReleases, kJobDevices, kDeviceVersions,
-    kPublicAddresses, kCatalogSettings, kIngressRoutes);
+    kPublicAddresses, kCatalogSettings, kIngressRoutes, kJobGrants);
 
 // Returns whether each name is used once, and each parent is listed before its children.
 constexpr bool is_well_ordered() {

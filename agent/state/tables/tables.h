@@ -105,6 +105,9 @@ inline constexpr ItemTable<schema::RollingRestart> kJobRestarts{
     "job_restart", "JobMetadata", kBookkeeping, ends::kWithJob, kRestored};
 inline constexpr ItemTable<schema::JobDenials> kJobDenials{
     "job_denials", "JobMetadata", kBookkeeping, ends::kWithJob, kRestored};
+// By "NAMESPACE/JOB". `job run -grant` writes a row just before its job.
+inline constexpr ItemTable<schema::JobGrants> kJobGrants{
+    "job_grants", "JobGrant", kUserData, ends::kWithJob, kRestored};
 inline constexpr ItemTable<schema::JobReleases> kJobReleases{
     "job_releases", "JobRelease", kUserData, ends::kWithJob, kRestored};
 // By fleets::device_key().
