@@ -22,7 +22,7 @@ struct Waiting {
 };
 constexpr Waiting kWaiting[] = {
     {"Job", "multiregion", "multiregion"}, {"Consul", "partition", "partition"}, {"Service", "identity", "identity"},
-    {"Consul", "namespace", "namespace"},  {"Task", "schedule", "schedule"},     {"Resources", "numa", "numa"},
+    {"Consul", "namespace", "namespace"},  {"Task", "schedule", "schedule"},
 };
 
 // Texts of which only these values are acted on.
@@ -81,6 +81,7 @@ class Finder {
     reflection->ListFields(message, &fields);
     if (type == "Template") check_template(static_cast<const schema::Template&>(message), path);
     if (type == "TaskArtifact") check_artifact(static_cast<const schema::TaskArtifact&>(message), path);
+    if (type == "Resources") check_numa(static_cast<const schema::Resources&>(message), path);
     for (const FieldDescriptor* field : fields) {
       if (is_waiting(type, *field, message, path)) continue;
       check_limited(type, *field, message, path);
@@ -164,6 +165,10 @@ class Finder {
   void check_artifact(const schema::TaskArtifact& artifact, const std::string& path) {
     if (const std::string source = foreign_source(artifact.getter_source()); !source.empty())
       add(join(path, std::format("source = \"{}\"", source)));
+  }
+
+  void check_numa(const schema::Resources& resources, const std::string& path) {
+    if (resources.has_numa() && resources.cores() == 0) add(join(path, "numa without cores"));
   }
 
   void check_limited(std::string_view type, const FieldDescriptor& field, const Message& message,

@@ -489,7 +489,9 @@ TEST(Waiting, LeavesDefaultsAlone) {
   schema::Task& task = *job.mutable_task_groups(0)->mutable_tasks(0);
   task.mutable_identity()->set_file(true);
   task.mutable_resources()->mutable_numa()->set_affinity("require");
-  EXPECT_EQ(not_yet_acted_on(job), (std::vector<std::string>{"group g > task t > resources > numa"}));
+  EXPECT_EQ(not_yet_acted_on(job), (std::vector<std::string>{"group g > task t > resources > numa without cores"}));
+  task.mutable_resources()->set_cores(2);
+  EXPECT_TRUE(not_yet_acted_on(job).empty());
 }
 
 TEST(Variables, AValueThatCannotBeUsedIsOneError) {

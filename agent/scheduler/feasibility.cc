@@ -6,7 +6,7 @@
 #include "agent/model/alloc_status.h"
 #include "agent/model/interpolate.h"
 #include "agent/model/node_class.h"
-#include "agent/scheduler/device_ledger.h"
+#include "agent/scheduler/hardware/device_ledger.h"
 #include "init/base/text.h"
 
 namespace steppe::scheduler {

@@ -8,6 +8,7 @@
 
 #include "agent/model/fit.h"
 #include "agent/model/interpolate.h"
+#include "agent/scheduler/hardware/task_hardware.h"
 #include "agent/scheduler/home_rule.h"
 #include "agent/state/encoding/carried_scores.h"
 #include "init/base/assert.h"
@@ -363,27 +364,8 @@ bool GroupTable::assign_tasks(NodeLedger& ledger, Chosen& out, std::string& refu
   DeviceLedger devices = ledger.devices;
   CoreLedger cores = ledger.cores;
   for (const auto& task : ask_.group->tasks()) {
-    auto& allocated = (*out.resources.mutable_tasks())[task.name()];
-    if (task.resources().cores() > 0) {
-      const auto picked = cores.pick(task.resources().cores());
-      if (!picked) {
-        refusal = "cores";
-        return false;
-      }
-      for (const uint64_t id : *picked) {
-        cores.hold_core(id);
-        allocated.mutable_cpu()->add_reserved_cores(id);
-      }
-      allocated.mutable_cpu()->set_cpu_shares(cores.mhz(*picked));
-    }
-    if (task.resources().devices_size() == 0) continue;
-    const auto pick = devices.pick(checker_, task);
-    if (!pick.ok()) {
-      refusal = pick.refusal;
-      return false;
-    }
-    devices.hold_pick(pick);
-    for (const auto& device : pick.devices) *allocated.add_devices() = device;
+    refusal = assign_hardware(checker_, task, cores, devices, (*out.resources.mutable_tasks())[task.name()]);
+    if (!refusal.empty()) return false;
   }
   return true;
 }

@@ -3,64 +3,6 @@
 #include "agent/schema/alloc.pb.h"
 
 namespace steppe::scheduler {
-namespace {
-
-int64_t core_speed(const schema::CpuCore& core) {
-  if (core.base_speed() > 0) return static_cast<int64_t>(core.base_speed());
-  if (core.max_speed() > 0) return static_cast<int64_t>(core.max_speed());
-  return static_cast<int64_t>(core.guess_speed());
-}
-
-}  // namespace
-
-CoreLedger::CoreLedger(const schema::Node& node) {
-  const auto& resources = node.node_resources();
-  for (const auto& core : resources.processors().topology().cores()) {
-    if (!core.disable()) speed_[core.id()] = core_speed(core);
-  }
-  if (speed_.empty()) {
-    // A node from before topologies: total MHz over the cores that it lists.
-    const auto& cpu = resources.cpu();
-    const auto cores = static_cast<int64_t>(cpu.total_cpu_cores());
-    for (const uint64_t id : cpu.reservable_cpu_cores()) speed_[id] = cores > 0 ? cpu.cpu_shares() / cores : 0;
-  } else if (resources.cpu().reservable_cpu_cores_size() > 0) {
-    const std::set<uint64_t> reservable(resources.cpu().reservable_cpu_cores().begin(),
-                                        resources.cpu().reservable_cpu_cores().end());
-    std::erase_if(speed_, [&](const auto& core) { return !reservable.contains(core.first); });
-  }
-  for (const uint64_t id : node.reserved_resources().cpu().reserved_cpu_cores()) speed_.erase(id);
-}
-
-void CoreLedger::hold(const schema::AllocatedResources& resources) {
-  for (const auto& [name, task] : resources.tasks()) {
-    held_.insert(task.cpu().reserved_cores().begin(), task.cpu().reserved_cores().end());
-  }
-}
-
-std::optional<std::vector<uint64_t>> CoreLedger::pick(int64_t count) const {
-  std::vector<uint64_t> out;
-  for (const auto& [id, speed] : speed_) {
-    if (static_cast<int64_t>(out.size()) == count) break;
-    if (!held_.contains(id)) out.push_back(id);
-  }
-  if (static_cast<int64_t>(out.size()) < count) return std::nullopt;
-  return out;
-}
-
-int64_t CoreLedger::mhz(const std::vector<uint64_t>& cores) const {
-  int64_t total = 0;
-  for (const uint64_t id : cores) {
-    if (const auto it = speed_.find(id); it != speed_.end()) total += it->second;
-  }
-  return total;
-}
-
-double CoreLedger::mean_mhz() const {
-  if (speed_.empty()) return 0;
-  double total = 0;
-  for (const auto& [id, speed] : speed_) total += static_cast<double>(speed);
-  return total / static_cast<double>(speed_.size());
-}
 
 void Proposed::shift(uint32_t ordinal, const state::Usage& usage, int64_t sign) {
   Delta& delta = deltas_[ordinal];

@@ -9,28 +9,12 @@
 #include <unordered_map>
 #include <vector>
 
-#include "agent/scheduler/device_ledger.h"
+#include "agent/scheduler/hardware/core_ledger.h"
+#include "agent/scheduler/hardware/device_ledger.h"
 #include "agent/scheduler/node_traits.h"
 #include "agent/scheduler/port_ledger.h"
 
 namespace steppe::scheduler {
-
-// The whole cores of one node.
-class CoreLedger {
- public:
-  explicit CoreLedger(const schema::Node& node);
-  void hold(const schema::AllocatedResources& resources);
-  void hold_core(uint64_t id) { held_.insert(id); }
-  // The lowest free ids; nullopt when fewer are free.
-  std::optional<std::vector<uint64_t>> pick(int64_t count) const;
-  int64_t mhz(const std::vector<uint64_t>& cores) const;
-  // The mean speed of the reservable cores: what a score reckons with.
-  double mean_mhz() const;
-
- private:
-  std::map<uint64_t, int64_t> speed_;  // reservable id -> MHz
-  std::set<uint64_t> held_;
-};
 
 // What cannot be read off a column: who holds which port, device and core of a node.
 struct NodeLedger {

@@ -26,6 +26,7 @@ CardWatch::CardWatch(WatchContext& context, PciCard card)
               .name = std::format("{:04x}:{:04x}", card_.vendor_id, card_.device_id),
               .id = card_.address,
               .address = card_.address,
+              .numa_node = card_.numa_node,
               .shares = context.options.gpu_shares,
               .fault = "it has not answered yet"} {
   // Tasks hold the card by its id, which it cannot tell while it hangs.

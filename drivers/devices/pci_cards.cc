@@ -39,6 +39,7 @@ std::vector<PciCard> find_cards(const std::string& root) {
     card.device_id = hex_number(attribute_at(card.directory + "/device")).value_or(0);
     card.vendor = gpu_vendor(card, class_code);
     if (card.vendor.empty()) continue;
+    if (const auto node = parse_uint(attribute_at(card.directory + "/numa_node")); node.ok()) card.numa_node = *node;
     card.driver = link_name(card.directory + "/driver");
     card.drm = names_in(card.directory + "/drm");
     std::erase_if(card.drm,

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -13,6 +14,7 @@ struct PciCard {
   std::string directory;  // in sysfs
   std::string vendor;     // "nvidia", "amd" or "intel"
   uint32_t vendor_id = 0, device_id = 0;
+  std::optional<uint64_t> numa_node;  // absent: no node is nearer than another
   std::string driver;            // empty: none is bound
   std::vector<std::string> drm;  // "card1", "renderD128"
   std::string hwmon;             // the directory of its sensors; empty: none

@@ -88,6 +88,7 @@ std::vector<std::pair<std::string, std::string>> cgroup_settings(const Host& hos
     if (r.cpu_quota_percent) add("cpu.max", std::format("{} {}", std::max<int64_t>(*r.cpu_quota_percent * r.cpu_period_us / 100, 1000), r.cpu_period_us));
   }
   if (host.has_controller("cpuset") && !r.cores.empty()) add("cpuset.cpus", r.cores);
+  if (host.has_controller("cpuset") && !r.memory_nodes.empty()) add("cpuset.mems", r.memory_nodes);
   if (host.has_controller("memory") && r.memory.count > 0) {
     const bool over = r.memory_unlimited || r.memory_max > r.memory;
     if (over) add("memory.low", std::to_string(r.memory.count));

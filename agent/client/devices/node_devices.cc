@@ -41,6 +41,7 @@ void show_group(const Group& group, schema::NodeDeviceResource& out) {
       instance.set_healthy(device->fault.empty());
       instance.set_health_description(device->fault);
       if (!device->address.empty()) instance.mutable_locality()->set_pci_bus_id(device->address);
+      if (device->numa_node) instance.mutable_locality()->set_numa_node(*device->numa_node);
     }
   }
 }

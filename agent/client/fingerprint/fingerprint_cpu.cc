@@ -88,6 +88,18 @@ std::vector<uint64_t> online_cpus(const std::string& root, const std::string& cp
   return out;
 }
 
+// "Node 0 MemTotal:       65843216 kB"
+std::optional<uint64_t> numa_memory_mb(const std::string& node_dir) {
+  const std::string text = read_topology(node_dir + "/meminfo");
+  constexpr std::string_view kKey = "MemTotal:";
+  const size_t at = text.find(kKey);
+  if (at == text.npos) return std::nullopt;
+
+  const std::string_view rest = trim(std::string_view(text).substr(at + kKey.size()));
+  const auto kib = parse_uint(rest.substr(0, rest.find(' ')));
+  return kib.ok() ? std::optional(*kib / 1024) : std::nullopt;
+}
+
 std::map<uint64_t, uint64_t> numa_of_cpu(const std::string& root, std::vector<uint64_t>& nodes, schema::CpuTopology& topology) {
   std::map<uint64_t, uint64_t> out;
   auto known = parse_cpuset(read_topology(root + "/sys/devices/system/node/online"));
@@ -104,6 +116,7 @@ std::map<uint64_t, uint64_t> numa_of_cpu(const std::string& root, std::vector<ui
       if (auto value = parse_uint(word); value.ok()) distances.add_items(*value);
     }
     if (distances.items().empty()) distances.add_items(10);
+    if (const auto memory = numa_memory_mb(dir); memory && nodes.size() > 1) topology.add_node_memory_mb(*memory);
   }
   return out;
 }
@@ -151,6 +164,8 @@ void fingerprint_cpu(const NodeConfig& config, const std::string& root, schema::
     core.set_id(cpu);
     core.set_socket_id(read_number(dir + "/topology/physical_package_id").value_or(0));
     core.set_node_id(numa.contains(cpu) ? numa[cpu] : 0);
+    const auto siblings = parse_cpuset(read_topology(dir + "/topology/thread_siblings_list"));
+    if (siblings.ok() && siblings->size() > 1) core.set_first_sibling(siblings->front());
     core.set_grade(is_slow ? "efficiency" : "performance");
     core.set_disable(!may_reserve);
     core.set_base_speed(speeds.base);

@@ -3,24 +3,40 @@
 #include <fcntl.h>
 
 #include <algorithm>
+#include <set>
 
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
+#include "agent/schema/node.pb.h"
 
 namespace steppe::client {
 namespace {
 
 Bytes mebibytes(int64_t count) { return Bytes::mib(static_cast<uint64_t>(std::max<int64_t>(0, count))); }
 
-drivers::Resources resources_of(const schema::Allocation& alloc, const std::string& task) {
+// The kernel prefers near memory by itself. Only a task that requires it is denied far memory.
+std::string memory_nodes_of(const TaskInput& input, const schema::AllocatedCpuResources& given) {
+  const schema::CpuTopology& topology = input.node->node_resources().processors().topology();
+  if (input.task->resources().numa().affinity() != "require" || topology.node_ids_size() < 2) return "";
+
+  std::set<uint64_t> nodes;
+  for (const schema::CpuCore& core : topology.cores()) {
+    if (std::ranges::contains(given.reserved_cores(), core.id())) nodes.insert(core.node_id());
+  }
+  return cpuset_text({nodes.begin(), nodes.end()});
+}
+
+drivers::Resources resources_of(const TaskInput& input) {
   drivers::Resources out;
-  const auto found = alloc.allocated_resources().tasks().find(task);
-  if (found == alloc.allocated_resources().tasks().end()) return out;
+  const auto& tasks = input.alloc->allocated_resources().tasks();
+  const auto found = tasks.find(input.name());
+  if (found == tasks.end()) return out;
 
   const schema::AllocatedTaskResources& given = found->second;
   const auto& cores = given.cpu().reserved_cores();
   out.cpu_mhz = given.cpu().cpu_shares();
   out.cores = cpuset_text({cores.begin(), cores.end()});
+  out.memory_nodes = memory_nodes_of(input, given.cpu());
   out.memory = mebibytes(given.memory().memory_mb());
   out.memory_max = mebibytes(given.memory().memory_max_mb());
   out.memory_unlimited = given.memory().memory_max_mb() < 0;
@@ -61,7 +77,7 @@ Result<drivers::TaskConfig> driver_config(const TaskInput& input, std::string id
                              .host_env = env.host_list(),
                              .user = env.replace(input.task->user()),
                              .config = env.config(*input.task),
-                             .resources = resources_of(*input.alloc, input.name()),
+                             .resources = resources_of(input),
                              .logs = logs_of(input.task->log_config()),
                              .mounts = std::move(prepared.mounts),
                              .devices = std::move(prepared.devices),

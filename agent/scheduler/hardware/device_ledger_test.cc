@@ -1,4 +1,4 @@
-#include "agent/scheduler/device_ledger.h"
+#include "agent/scheduler/hardware/device_ledger.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "agent/scheduler/device_ledger.h"
+#include "agent/scheduler/hardware/device_ledger.h"
 
 #include <algorithm>
 #include <array>
@@ -315,6 +315,33 @@ void DeviceLedger::hold_pick(const Pick& pick) {
     auto& ids = held_[{device.vendor(), device.type(), device.name()}];
     ids.insert(device.device_ids().begin(), device.device_ids().end());
   }
+}
+
+static bool is_far(const schema::NodeDevice& instance, uint64_t numa_node) {
+  return instance.locality().has_numa_node() && instance.locality().numa_node() != numa_node;
+}
+
+bool DeviceLedger::is_near(const Pick& pick, uint64_t numa_node) const {
+  for (const auto& group : node_->node_resources().devices()) {
+    for (const auto& instance : group.instances()) {
+      const auto has_it = [&](const auto& given) { return std::ranges::contains(given.device_ids(), instance.id()); };
+      if (is_far(instance, numa_node) && std::ranges::any_of(pick.devices, has_it)) return false;
+    }
+  }
+  return true;
+}
+
+DeviceLedger DeviceLedger::only_near(uint64_t numa_node, const std::vector<std::string>& names) const {
+  DeviceLedger near = *this;
+  for (const auto& group : node_->node_resources().devices()) {
+    const auto matches = [&](const std::string& name) { return device_id_matches(name, group); };
+    if (!names.empty() && std::ranges::none_of(names, matches)) continue;
+
+    for (const auto& instance : group.instances()) {
+      if (is_far(instance, numa_node)) near.held_[{group.vendor(), group.type(), group.name()}].insert(instance.id());
+    }
+  }
+  return near;
 }
 
 bool DeviceLedger::add_free(model::ConstraintChecker& checker, const schema::Task& task,

@@ -66,6 +66,11 @@ class DeviceLedger {
   // Adds to `given`, and holds, what the task's requests for all devices can have beyond it. False: there is nothing.
   bool add_free(model::ConstraintChecker& checker, const schema::Task& task, schema::AllocatedTaskResources& given);
 
+  // A device without a NUMA node is near to all of them.
+  bool is_near(const Pick& pick, uint64_t numa_node) const;
+  // Returns a copy in which the far devices are held: those that `names` match, or all if it is empty.
+  DeviceLedger only_near(uint64_t numa_node, const std::vector<std::string>& names) const;
+
  private:
   using Key = std::tuple<std::string, std::string, std::string>;  // vendor, type, name
   const schema::Node* node_;

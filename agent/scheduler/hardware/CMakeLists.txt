@@ -1,0 +1,3 @@
+# Which of a node's cores and devices a task gets.
+steppe_room(agent/scheduler/hardware ROOMS agent/model agent/model/devices agent/schema init/base)
+target_compile_options(agent_scheduler_hardware PRIVATE -ffp-contract=off)
