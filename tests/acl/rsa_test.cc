@@ -1,5 +1,7 @@
 // Root keys get an RSA half where the servers are told to sign by RS256, and verifiers find it in the key set.
 #include "agent/schema/tenancy.pb.h"
+#include "agent/server/keyring/own_tokens.h"
+#include "agent/server/keyring/published_keys.h"
 #include "agent/server/keyring/rsa_tokens.h"
 #include "init/base/bytes.h"
 #include "init/base/text.h"
@@ -78,6 +80,60 @@ TEST(RsaIdentities, AKeyIsPublishedBeforeItSignsAndCountsUntilItIsRemoved) {
   cluster.must("DELETE /v1/operator/keyring/key/" + first_key);
   EXPECT_EQ(taken_by_cluster(cluster, first), "");
   EXPECT_EQ(taken_by_cluster(cluster, rsa_signed(cluster, "third").value()), "third");
+}
+
+std::string algorithms_in(const schema::JsonWebKeySet& set) {
+  std::string all;
+  for (const schema::JsonWebKey& key : set.keys()) all.append(key.alg()).append(" ");
+  return all;
+}
+
+TEST(PublishedKeys, AreThoseThatSignForOthers) {
+  Guarded cluster(rsa_options());
+  server::Keyring& keyring = *cluster.servers[0].replica().core().keyring;
+  for (int i = 0; i < 2; ++i) {
+    cluster.must("PUT /v1/operator/keyring/rotate");
+    cluster.servers.loop.run_for(10s);
+  }
+
+  std::vector<server::RootKey> keys = keyring.root_keys();
+  EXPECT_EQ(algorithms_in(server::published_keys(keys, true)), "RS256 EdDSA RS256 RS256 ") << "founded with EdDSA";
+  EXPECT_EQ(algorithms_in(server::published_keys(keys, false)), "RS256 EdDSA RS256 EdDSA RS256 EdDSA ");
+  keys[0].record.set_rsa_by_default(true);
+  EXPECT_EQ(algorithms_in(server::published_keys(keys, true)), "RS256 RS256 RS256 ");
+}
+
+TEST(OwnTokens, AreTakenUnchangedUntilTheirKeyIsRemoved) {
+  Guarded cluster;
+  server::Keyring& keyring = *cluster.servers[0].replica().core().keyring;
+  const auto sign = [&](const std::string& subject) {
+    schema::WorkloadClaims claims;
+    claims.set_sub(subject);
+    return server::sign_own_token(keyring, claims).value();
+  };
+  const auto subject_of = [&](const std::string& token) {
+    schema::WorkloadClaims claims;
+    return server::verify_own_token(keyring, token, claims).ok() ? claims.sub() : "";
+  };
+
+  const std::string token = sign("a"), other = sign("b");
+  EXPECT_EQ(sign("a"), token);
+  EXPECT_EQ(subject_of(token), "a");
+  const auto parts = split(token, '.');
+  EXPECT_EQ(subject_of(std::format("{}.{}.{}", parts[0], split(other, '.')[1], parts[2])), "");
+  for (size_t at = 0; at < token.size(); ++at) {
+    std::string changed = token;
+    changed[at] = changed[at] == 'A' ? 'B' : 'A';
+    EXPECT_EQ(subject_of(changed), "") << at;
+    EXPECT_EQ(subject_of(token.substr(0, at)), "") << at;
+  }
+
+  const std::string key = keyring.root_keys().front().id;
+  cluster.must("PUT /v1/operator/keyring/rotate?full=true");
+  cluster.servers.loop.run_for(30s);
+  EXPECT_EQ(subject_of(token), "a");
+  cluster.must("DELETE /v1/operator/keyring/key/" + key);
+  EXPECT_EQ(subject_of(token), "");
 }
 
 TEST(RsaIdentities, ASignerFollowsARotationAndItsCopyKeepsTheOldKey) {

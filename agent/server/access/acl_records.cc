@@ -117,7 +117,8 @@ endpoint::Outcome<schema::ACLGrant> AclRecords::grant(const acl::Proof& proof) {
   std::set<std::string> policies;
   if (!proof.jwt.empty()) {
     WallTime expires;
-    const Result<endpoint::Workload> task = verify_workload(snapshot, proof.jwt.reveal(), core_.loop.wall(), &expires);
+    const Result<endpoint::Workload> task =
+        verify_workload(*core_.keyring, snapshot, proof.jwt.reveal(), core_.loop.wall(), &expires);
     if (!task.ok()) return acl::token_not_found();
     schema::ACLJobLink& link = *grant.mutable_workload();
     link.set_namespace_(task->space);

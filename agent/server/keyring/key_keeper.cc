@@ -7,6 +7,7 @@
 #include "agent/lib/cipher/cipher.h"
 #include "agent/schema/cluster.pb.h"
 #include "agent/server/core/item_batch.h"
+#include "agent/server/keyring/published_keys.h"
 #include "agent/server/keyring/rsa_tokens.h"
 #include "agent/state/tables/tables.h"
 #include "init/frame/frame.h"
@@ -165,10 +166,35 @@ io::Task<Outcome<>> KeyKeeper::replace_root_key(std::vector<schema::ItemWrite> b
   co_return co_await write(std::move(before));
 }
 
+static bool has_rsa_half(const std::vector<RootKey>& keys) {
+  return std::ranges::any_of(keys, [](const RootKey& key) { return !key.record.rsa_modulus().empty(); });
+}
+
 io::Task<Outcome<>> KeyKeeper::add_rsa_half(RootKey key) {
+  // An earlier key has one, so this key was made after the change to RS256.
+  if (!key.record.has_signs_eddsa() && has_rsa_half(ring_.root_keys())) key.record.set_signs_eddsa(false);
+
   STEPPE_CO_TRY(RsaPair pair, co_await io::run_blocking(parts_.loop, make_rsa_pair));
   STEPPE_CO_TRY(schema::ItemWrite row, ring_.with_rsa_half(key, std::move(pair.modulus), pair.private_key));
   std::vector<schema::ItemWrite> writes{std::move(row)};
+  co_return co_await write(std::move(writes));
+}
+
+io::Task<Outcome<>> KeyKeeper::note_eddsa(RootKey key) {
+  key.record.set_signs_eddsa(true);
+  std::vector<schema::ItemWrite> writes{Keyring::with_state(key, key.record.state())};
+  co_return co_await write(std::move(writes));
+}
+
+io::Task<Outcome<>> KeyKeeper::withdraw_unused_key() {
+  if (parts_.loop.now() < next_withdrawal_) co_return Outcome<>();
+
+  auto row = next_withdrawal(ring_.root_keys(), parts_.core.store.snapshot(), parts_.loop.wall());
+  if (!row) {
+    next_withdrawal_ = parts_.loop.now() + std::chrono::hours(1);
+    co_return Outcome<>();
+  }
+  std::vector<schema::ItemWrite> writes{*std::move(row)};
   co_return co_await write(std::move(writes));
 }
 
@@ -213,6 +239,8 @@ io::Task<Outcome<>> KeyKeeper::tend() {
         key.record.rsa_modulus().empty() && ring_.has(key.record.recovery_key())) {
       co_return co_await add_rsa_half(key);
     }
+    if (signs && !key.record.signs_eddsa() && has_rsa_half(keys) && !signs_by_rsa(parts_.core))
+      co_return co_await note_eddsa(key);
   }
   for (const RootKey& key : keys) {
     const schema::RootKeyRecord& record = key.record;
@@ -232,7 +260,7 @@ io::Task<Outcome<>> KeyKeeper::tend() {
   // One that came with another cluster's state, and that nobody here can open, encrypts nothing new.
   const bool foreign = !ring_.has(active->record.recovery_key());
   const bool old = now - active->record.create_time() >= Duration(kRootKeyLasts).count();
-  if (!foreign && !old) co_return Outcome<>();
+  if (!foreign && !old) co_return co_await withdraw_unused_key();
   std::vector<schema::ItemWrite> writes{Keyring::with_state(*active, root_key::kInactive)};
   co_return co_await replace_root_key(std::move(writes));
 }

@@ -53,6 +53,8 @@ class KeyKeeper {
   Done found_keyring();
   Done replace_root_key(std::vector<schema::ItemWrite> before);
   Done add_rsa_half(RootKey key);
+  Done note_eddsa(RootKey key);
+  Done withdraw_unused_key();
   Done seal_anew(const RootKey& old);
   Done write(std::vector<schema::ItemWrite> writes);
 
@@ -64,6 +66,7 @@ class KeyKeeper {
   Keyring& ring_;
   io::Permits writing_;
   Secret drawn_;  // a first key that too few servers have yet
+  MonoTime next_withdrawal_;
 };
 
 }  // namespace steppe::server

@@ -81,8 +81,10 @@ io::Task<Outcome<>> KeyringEndpoint::remove(const schema::KeyringDeleteRequest& 
   if (found->record.state() == root_key::kActive)
     co_return rpc_error("active root key cannot be deleted - call rotate first");
   const bool has_signed = found->record.state() != root_key::kPrepublished;
-  const bool in_use = core_.keyring->in_use(found->id) ||
-                      (has_signed && workloads_signed_before(core_.store.snapshot(), found->modify_index));
+  const uint64_t signed_until =
+      found->record.withdrawn_index() != 0 ? found->record.withdrawn_index() : found->modify_index;
+  const bool in_use =
+      core_.keyring->in_use(found->id) || (has_signed && workloads_signed_before(core_.store.snapshot(), signed_until));
   if (!request.force() && in_use) co_return rpc_error("root key in use, cannot delete");
   ItemBatch batch;
   batch.erase(tables::kRootKeys, found->id).if_index(found->modify_index);

@@ -1,14 +1,18 @@
 #include "agent/server/keyring/workload_endpoint.h"
 
+#include <algorithm>
+
+#include "agent/schema/job.pb.h"
 #include "agent/schema/tenancy.pb.h"
 #include "agent/server/core/led.h"
 #include "agent/server/core/query.h"
 #include "agent/server/keyring/keyring.h"
+#include "agent/server/keyring/own_tokens.h"
+#include "agent/server/keyring/published_keys.h"
 #include "agent/server/keyring/rsa_tokens.h"
 #include "agent/server/keyring/tokens.h"
 #include "agent/server/keyring/workload_identity.h"
 #include "agent/state/tables/tables.h"
-#include "init/base/bytes.h"
 
 namespace steppe::server {
 
@@ -19,15 +23,13 @@ namespace {
 
 constexpr int kMostIdentitiesAtOnce = 64;
 
-bool signs_by_rsa(const Core& core) {
-  return core.settings.rsa_identities || (core.settings.rsa_if_default && core.keyring->rsa_by_default());
-}
-
 }  // namespace
 
 // RSA runs on the pool: when thousands of nodes ask at once, it would keep the loop from consensus for seconds.
-io::Task<Result<std::string>> WorkloadEndpoint::sign_claims(const google::protobuf::Message& claims) {
-  if (!signs_by_rsa(core_)) co_return sign_token(*core_.keyring, claims);
+io::Task<Result<std::string>> WorkloadEndpoint::sign_claims(const google::protobuf::Message& claims, bool for_others) {
+  if (!for_others && core_.store.snapshot().cluster_version() >= state::kOwnTokensVersion)
+    co_return sign_own_token(*core_.keyring, claims);
+  if (!for_others || !signs_by_rsa(core_)) co_return sign_token(*core_.keyring, claims);
 
   STEPPE_CO_TRY_VOID(rsa_.use_active_key(*core_.keyring));
   auto work = [signer = rsa_, &claims] { return signer.sign(claims); };
@@ -47,10 +49,12 @@ io::Task<Outcome<>> WorkloadEndpoint::sign(const schema::SignIdentitiesRequest& 
   if (alloc->client_terminal()) co_return endpoint::bad_request("the allocation has ended");
   const WorkloadSigning signing{core_.settings.region, core_.settings.oidc_issuer, core_.loop.wall(),
                                 core_.settings.vault_identity};
+  const schema::Job job = alloc->job().decode();
   for (const std::string& name : request.names()) {
     STEPPE_CO_TRY(const schema::WorkloadClaims claims,
-                  workload_claims(*core_.keyring, snapshot, *alloc, request.task(), name, signing));
-    STEPPE_CO_TRY(*reply.add_tokens(), co_await sign_claims(claims));
+                  workload_claims(*core_.keyring, snapshot, *alloc, job, request.task(), name, signing));
+    const bool for_others = is_for_others(job, alloc->task_group(), request.task(), name);
+    STEPPE_CO_TRY(*reply.add_tokens(), co_await sign_claims(claims, for_others));
   }
   set_meta(core_, snapshot.index(), reply.mutable_meta());
   co_return Outcome<>();
@@ -60,29 +64,16 @@ io::Task<Outcome<>> WorkloadEndpoint::check(const schema::CheckIdentityRequest& 
                                             schema::CheckIdentityReply& reply) {
   if (request.token().empty()) co_return endpoint::bad_request("missing token");
   const state::Snapshot snapshot = core_.store.snapshot();
-  STEPPE_CO_TRY_VOID(verify_workload(snapshot, request.token(), core_.loop.wall()));
+  STEPPE_CO_TRY_VOID(verify_workload(*core_.keyring, snapshot, request.token(), core_.loop.wall()));
   set_meta(core_, snapshot.index(), reply.mutable_meta());
   co_return Outcome<>();
 }
 
-// Those that will sign one day are shown too: who caches the set has them in time.
 io::Task<Outcome<>> WorkloadEndpoint::public_keys(const schema::EmptyRequest& request, const Call& call,
                                                   schema::PublicKeysReply& reply) {
   auto look = [&](const state::Snapshot& snapshot, std::vector<state::WatchKey>& keys) -> Outcome<uint64_t> {
     keys = {state::WatchKey::item(tables::kRootKeys, {})};
-    schema::JsonWebKeySet& set = *reply.mutable_key_set();
-    set.Clear();
-    for (const RootKey& key : core_.keyring->root_keys()) {
-      if (!key.record.rsa_modulus().empty()) *set.add_keys() = rsa_web_key(key);
-      if (key.record.public_key().empty()) continue;
-      schema::JsonWebKey& shown = *set.add_keys();
-      shown.set_use("sig");
-      shown.set_kty("OKP");
-      shown.set_kid(key.id);
-      shown.set_crv("Ed25519");
-      shown.set_alg("EdDSA");
-      shown.set_x(url_base64(as_bytes(key.record.public_key())));
-    }
+    *reply.mutable_key_set() = published_keys(core_.keyring->root_keys(), signs_by_rsa(core_));
     return snapshot.item_index(tables::kRootKeys);
   };
   co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
@@ -93,8 +84,10 @@ io::Task<Outcome<>> WorkloadEndpoint::discovery(schema::OpenIdConfigurationReply
   set_meta(core_, 0, reply.mutable_meta());
   if (issuer.empty()) co_return Outcome<>();
   schema::OpenIdConfiguration& out = *reply.mutable_configuration();
-  if (signs_by_rsa(core_)) out.add_algorithms(std::string(kRsaAlgorithm));
-  out.add_algorithms("EdDSA");
+  const bool by_rsa = signs_by_rsa(core_);
+  if (by_rsa) out.add_algorithms(std::string(kRsaAlgorithm));
+  const schema::JsonWebKeySet set = published_keys(core_.keyring->root_keys(), by_rsa);
+  if (!by_rsa || std::ranges::contains(set.keys(), "EdDSA", &schema::JsonWebKey::alg)) out.add_algorithms("EdDSA");
   out.set_issuer(issuer);
   out.set_jwks_uri(issuer + (issuer.ends_with('/') ? "" : "/") + ".well-known/jwks.json");
   out.add_response_types("code");

@@ -21,7 +21,7 @@ class WorkloadEndpoint {
   Done check(const schema::CheckIdentityRequest& request, const Call& call, schema::CheckIdentityReply& reply);
   Done public_keys(const schema::EmptyRequest& request, const Call& call, schema::PublicKeysReply& reply);
   Done discovery(schema::OpenIdConfigurationReply& reply);
-  io::Task<Result<std::string>> sign_claims(const google::protobuf::Message& claims);
+  io::Task<Result<std::string>> sign_claims(const google::protobuf::Message& claims, bool for_others);
 
   static constexpr size_t kSigningAtOnce = 4;
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <format>
+#include <functional>
 #include <set>
 
 #include "agent/model/consul_token.h"
@@ -9,6 +10,7 @@
 #include "agent/schema/job.pb.h"
 #include "agent/schema/tenancy.pb.h"
 #include "agent/server/core/namespace_rules.h"
+#include "agent/server/keyring/own_tokens.h"
 #include "agent/server/keyring/rsa_tokens.h"
 #include "agent/server/keyring/tokens.h"
 #include "init/base/ids.h"
@@ -89,23 +91,37 @@ std::optional<schema::WorkloadIdentity> identity_in_job(const schema::Job& job, 
   return implied;
 }
 
-bool job_hands_out_tokens(const schema::Job& job) {
-  const auto handed_out = [](const schema::WorkloadIdentity& identity) { return identity.env() || identity.file(); };
-  for (const schema::TaskGroup& group : job.task_groups()) {
-    for (const schema::Task& task : group.tasks()) {
-      if (model::consul_token_need(group, task) != model::TokenNeed::kNone) return true;
-      if (handed_out(task.identity()) || std::ranges::any_of(task.identities(), handed_out)) return true;
-    }
-  }
-  return false;
+bool is_handed_out(const schema::WorkloadIdentity& identity) { return identity.env() || identity.file(); }
+
+bool asks_for_default_identity(const schema::TaskGroup& group, const schema::Task& task) {
+  return is_handed_out(task.identity()) || model::consul_token_need(group, task) == model::TokenNeed::kStated;
+}
+
+using TaskTest = std::function<bool(const schema::TaskGroup&, const schema::Task&)>;
+
+bool any_task_runs_since(const state::Snapshot& snapshot, uint64_t index, const TaskTest& test) {
+  const auto has_such_task = [&](const schema::Job& job) {
+    return std::ranges::any_of(job.task_groups(), [&](const schema::TaskGroup& group) {
+      return std::ranges::any_of(group.tasks(), [&](const schema::Task& task) { return test(group, task); });
+    });
+  };
+
+  std::set<const void*> seen;
+  bool found = false;
+  snapshot.each_alloc({}, state::Order::kForward, [&](const state::AllocView& alloc) {
+    if (alloc.client_terminal() || alloc.create_index() >= index) return true;
+    found = seen.insert(alloc.job().identity()).second && has_such_task(alloc.job().decode());
+    return !found;
+  });
+  return found;
 }
 
 }  // namespace
 
 Result<schema::WorkloadClaims> workload_claims(Keyring& keyring, const state::Snapshot& snapshot,
-                                               const state::AllocView& alloc, std::string_view task,
-                                               std::string_view name, const WorkloadSigning& signing) {
-  const schema::Job job = alloc.job().decode();
+                                               const state::AllocView& alloc, const schema::Job& job,
+                                               std::string_view task, std::string_view name,
+                                               const WorkloadSigning& signing) {
   const auto identity = identity_in_job(job, alloc.task_group(), task, name, signing.vault);
   if (!identity) return Error(Code::kNotFound, std::format("task \"{}\" has no identity \"{}\"", task, name));
   const std::optional<RootKey> key = keyring.active();
@@ -135,11 +151,21 @@ Result<schema::WorkloadClaims> workload_claims(Keyring& keyring, const state::Sn
   return claims;
 }
 
-Result<endpoint::Workload> verify_workload(const state::Snapshot& snapshot, std::string_view token, WallTime now,
-                                           WallTime* expires) {
+bool is_for_others(const schema::Job& job, std::string_view group, std::string_view task, std::string_view name) {
+  const schema::TaskGroup* in_job = model::find_group(job, group);
+  if (name != "default" || in_job == nullptr) return true;
+
+  const auto found = std::ranges::find(in_job->tasks(), task, &schema::Task::name);
+  return found == in_job->tasks().end() || asks_for_default_identity(*in_job, *found);
+}
+
+Result<endpoint::Workload> verify_workload(Keyring& keyring, const state::Snapshot& snapshot, std::string_view token,
+                                           WallTime now, WallTime* expires) {
   schema::WorkloadClaims claims;
-  STEPPE_TRY_VOID(is_rsa_token(token) ? verify_rsa_token(snapshot, token, claims)
-                                      : verify_token(snapshot, token, claims));
+  STEPPE_TRY_VOID(is_own_token(token)   ? verify_own_token(keyring, token, claims)
+                  : is_rsa_token(token) ? verify_rsa_token(snapshot, token, claims)
+                                        : verify_token(snapshot, token, claims));
+
   const auto id = AllocId::parse(claims.allocation_id());
   if (!id.ok()) return Error(Code::kDenied, "the token is no workload identity");
   if (claims.exp() != 0 && now.unix_ns / kNsPerTokenSecond >= claims.exp())
@@ -160,14 +186,20 @@ Result<endpoint::Workload> verify_workload(const state::Snapshot& snapshot, std:
 }
 
 bool workloads_signed_before(const state::Snapshot& snapshot, uint64_t index) {
-  std::set<const void*> seen;
-  bool found = false;
-  snapshot.each_alloc({}, state::Order::kForward, [&](const state::AllocView& alloc) {
-    if (alloc.client_terminal() || alloc.create_index() >= index) return true;
-    found = seen.insert(alloc.job().identity()).second && job_hands_out_tokens(alloc.job().decode());
-    return !found;
+  return any_task_runs_since(snapshot, index, [](const schema::TaskGroup& group, const schema::Task& task) {
+    return model::consul_token_need(group, task) != model::TokenNeed::kNone || is_handed_out(task.identity()) ||
+           std::ranges::any_of(task.identities(), is_handed_out);
   });
-  return found;
+}
+
+bool lasting_tokens_signed_before(const state::Snapshot& snapshot, uint64_t index, Duration time) {
+  const auto lasts = [&](const schema::WorkloadIdentity& one) { return one.ttl() <= 0 || Duration(one.ttl()) > time; };
+  const auto is_held = [&](const schema::WorkloadIdentity& one) { return is_handed_out(one) && lasts(one); };
+
+  return any_task_runs_since(snapshot, index, [&](const schema::TaskGroup& group, const schema::Task& task) {
+    return (asks_for_default_identity(group, task) && lasts(task.identity())) ||
+           std::ranges::any_of(task.identities(), is_held);
+  });
 }
 
 }  // namespace steppe::server

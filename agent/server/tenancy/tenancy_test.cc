@@ -5,6 +5,8 @@
 #include "agent/schema/api.pb.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/tenancy.pb.h"
+#include "agent/server/keyring/own_tokens.h"
+#include "agent/server/keyring/published_keys.h"
 #include "agent/server/keyring/rsa_tokens.h"
 #include "agent/server/keyring/tokens.h"
 #include "agent/server/keyring/workload_identity.h"
@@ -372,7 +374,9 @@ TEST(TenancyOfRsaCluster, TakesTheTokensThatItSigns) {
   TestCluster c(1, {.rsa_identities = true});
   c.make_keys();
   const std::string node = c.add_node();
-  c.call<Method::kJobRegister>(registration(test_job("web", 1)));
+  schema::Job job = test_job("web", 1);
+  job.mutable_task_groups(0)->mutable_tasks(0)->mutable_identity()->set_file(true);
+  c.call<Method::kJobRegister>(registration(job));
   c.settle();
   auto request = sent_as<schema::SignIdentitiesRequest>(R"({"Names":["default"]})");
   request.set_alloc_id(c.allocs("web").at(0).id());
@@ -391,10 +395,55 @@ TEST(TenancyOfRsaCluster, TakesTheTokensThatItSigns) {
     EXPECT_FALSE(entry.contains(pair.private_key.reveal().substr(300, 32)));
   const std::string token = c.call<Method::kAllocSignIdentities>(request).tokens(0);
   EXPECT_TRUE(is_rsa_token(token));
-  EXPECT_EQ(verify_workload(c.snapshot(), token, c.loop.wall()).value().job_id, "web");
+  EXPECT_EQ(verify_workload(*c.server->core().keyring, c.snapshot(), token, c.loop.wall()).value().job_id, "web");
   c.run(expect_timers_during_burst(c, request));
   c.report(node, request.alloc_id(), "complete");
-  EXPECT_FALSE(verify_workload(c.snapshot(), token, c.loop.wall()).ok());
+  EXPECT_FALSE(verify_workload(*c.server->core().keyring, c.snapshot(), token, c.loop.wall()).ok());
+}
+
+TEST_F(TenancyOfCluster, OnlyAnIdentityThatTheJobAsksForIsSignedForOthers) {
+  const std::string node = c.add_node();
+  const auto is_cheap = [&](const std::string& name, std::string_view task) {
+    schema::JobRegisterRequest job = job_in("default", name, 1);
+    job.mutable_job()->mutable_task_groups(0)->mutable_tasks(0)->MergeFrom(sent_as<schema::Task>(std::string(task)));
+    c.call<Method::kJobRegister>(job);
+    c.settle();
+
+    auto request = sent_as<schema::SignIdentitiesRequest>(R"({"Names":["default"]})");
+    request.set_alloc_id(c.allocs(name).at(0).id());
+    request.set_task(job.job().task_groups(0).tasks(0).name());
+    request.set_secret_id("secret-" + node);
+    const std::string token = c.call<Method::kAllocSignIdentities>(request).tokens(0);
+    EXPECT_TRUE(verify_workload(*c.server->core().keyring, c.snapshot(), token, c.loop.wall()).ok());
+    return is_own_token(token);
+  };
+
+  EXPECT_TRUE(is_cheap("plain", "{}"));
+  EXPECT_TRUE(is_cheap("service", R"({"Services":[{"Name":"web"}]})"));
+  EXPECT_FALSE(is_cheap("handed", R"({"Identity":{"Env":true}})"));
+  EXPECT_FALSE(is_cheap("consul", R"({"Consul":{}})"));
+}
+
+TEST_F(TenancyOfCluster, AKeyStaysPublishedWhileATaskMayHoldItsToken) {
+  const std::string node = c.add_node();
+  for (const auto& [name, ttl] : {std::pair{"lasting", "0"}, {"renewed", "3600000000000"}}) {
+    schema::JobRegisterRequest job = job_in("default", name, 1);
+    *job.mutable_job()->mutable_task_groups(0)->mutable_tasks(0)->add_identities() = sent_as<schema::WorkloadIdentity>(
+        std::format(R"({{"Name":"far","Audience":["far"],"File":true,"TTL":{}}})", ttl));
+    c.call<Method::kJobRegister>(job);
+  }
+  c.settle();
+  const auto is_withdrawn_after = [&](std::chrono::days time) {
+    const WallTime then{c.loop.wall().unix_ns + Duration(time).count()};
+    return next_withdrawal(c.server->core().keyring->root_keys(), c.snapshot(), then).has_value();
+  };
+
+  c.call<Method::kKeyringRotate>({});
+  c.call<Method::kKeyringRotate>({});
+  EXPECT_FALSE(is_withdrawn_after(std::chrono::days(8)));
+  c.report(node, c.allocs("lasting").at(0).id(), "complete");
+  EXPECT_FALSE(is_withdrawn_after(std::chrono::days(6)));
+  EXPECT_TRUE(is_withdrawn_after(std::chrono::days(8)));
 }
 
 TEST_F(TenancyOfCluster, AWorkloadsTokenCountsWhileItsAllocAndItsKeyLive) {
@@ -414,9 +463,10 @@ TEST_F(TenancyOfCluster, AWorkloadsTokenCountsWhileItsAllocAndItsKeyLive) {
   request.set_secret_id("secret-" + node);
   const auto tokens = c.call<Method::kAllocSignIdentities>(request).tokens();
   const auto counts = [&](const std::string& token) {
-    return verify_workload(c.snapshot(), token, c.loop.wall()).ok();
+    return verify_workload(*c.server->core().keyring, c.snapshot(), token, c.loop.wall()).ok();
   };
-  EXPECT_EQ(verify_workload(c.snapshot(), tokens.at(0), c.loop.wall()).value().job_id, "web");
+  EXPECT_EQ(verify_workload(*c.server->core().keyring, c.snapshot(), tokens.at(0), c.loop.wall()).value().job_id,
+            "web");
   schema::WorkloadClaims claims;
   ASSERT_TRUE(verify_token(c.snapshot(), tokens.at(1), claims).ok());
   EXPECT_EQ(claims.sub(), "global:default:web:web:" + task.name() + ":far");
