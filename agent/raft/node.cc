@@ -26,7 +26,8 @@ std::string id_list(const std::vector<PeerId>& ids) {
 }
 
 constexpr Duration kSpaceRetry = std::chrono::seconds(1);
-constexpr Duration kStalledAfter = std::chrono::seconds(3);
+// A disk that a task saturates takes seconds for a sync. One that takes longer than this has failed.
+constexpr Duration kStalledAfter = std::chrono::seconds(10);
 constexpr Duration kSnapshotRetry = std::chrono::minutes(1);  // kSpaceRetry, when a follower waits for one
 // Followers that lose their leader at the same moment campaign one after the other, so that their votes do not split.
 constexpr Duration kFirstCampaign = std::chrono::milliseconds(10), kNextCampaign = std::chrono::milliseconds(60);
@@ -166,6 +167,7 @@ io::Task<void> Node::tick_loop() {
     if (!diverged_ && !abstains_until_) engine_->tick();
     if (on_disk_since_ && parts_.loop.now() - *on_disk_since_ > kStalledAfter && !std::exchange(stalled_, true))
       parts_.logger.error("the disk of the raft log does not answer: writes wait for it, or for another leader");
+    if (disk_is_slow()) repeat_heartbeats();
     if (starved_ || stalled_) note_state();  // run() waits for the disk, while the others may have elected another leader
     mark_due_ = true;
     kick();
@@ -242,6 +244,10 @@ io::Task<Result<>> Node::persist(Ready& ready, io::Meanwhile meanwhile) {
   batch.entries = std::move(ready.entries);
   batch.hard = unwritten_hard_;
   co_return co_await write_log(std::move(batch));
+}
+
+bool Node::disk_is_slow() const {
+  return on_disk_since_ && !stalled_ && parts_.loop.now() - *on_disk_since_ > settings_.tick;
 }
 
 io::Task<Result<>> Node::on_disk(io::Task<Result<>> operation) {

@@ -68,10 +68,34 @@ void Node::transmit(std::vector<OutgoingMessage> messages) {
       scope_.spawn(send_snapshot(std::move(message)));
       continue;
     }
+    if (message.type == std::to_underlying(MessageType::kHeartbeat)) last_heartbeats_[message.to] = message;
     std::string frame(1, static_cast<char>(FrameKind::kMessage));
     frame += message.bytes;
     parts_.transport.send(message.to, std::move(frame));
   }
+}
+
+// To Raft these are duplicates, which any network may deliver.
+void Node::repeat_heartbeats() {
+  const EngineStatus status = engine_->status();
+  std::erase_if(last_heartbeats_, [&](const auto& last) {
+    const auto message = decode_message(as_bytes(last.second.bytes));
+    return status.role != Role::kLeader || !message.ok() || message->term != status.term;
+  });
+
+  std::vector<OutgoingMessage> again;
+  again.reserve(last_heartbeats_.size());
+  for (const auto& [peer, heartbeat] : last_heartbeats_) again.push_back(heartbeat);
+  transmit(std::move(again));
+}
+
+// Without a context, the answer confirms no read and acknowledges no entry. It only says that this member is there.
+void Node::answer_heartbeat(const Message& heartbeat) {
+  if (heartbeat.term != engine_->status().term) return;
+
+  const MessageType type = MessageType::kHeartbeatResponse;
+  const Message answer{.type = type, .to = heartbeat.from, .from = settings_.id, .term = heartbeat.term};
+  transmit({{.to = answer.to, .type = std::to_underlying(type), .bytes = encode_message(answer)}});
 }
 
 io::Task<void> Node::send_snapshot(OutgoingMessage message) {
@@ -221,6 +245,8 @@ void Node::receive_message(std::string_view bytes) {
   const Result<> stepped = engine_->step(as_bytes(bytes));
   if (stepped.ok() && message.ok() && message->type == MessageType::kSnapshot) incoming_->accepted = true;
   if (stepped.ok() && message.ok()) note_message(*message);
+  if (stepped.ok() && message.ok() && message->type == MessageType::kHeartbeat && disk_is_slow())
+    answer_heartbeat(*message);
   if (!stepped.ok() && stepped.error().code() == Code::kCorrupt && parts_.on_diverged) {
     return diverge(Error(Code::kCorrupt, std::format("this server's log ends at index {}, but it has acknowledged later entries: its disk went back in time", engine_->status().last_index)));
   }

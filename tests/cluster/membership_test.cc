@@ -240,7 +240,7 @@ TEST(HungDisk, ALeaderGivesWayAndSaysWhy) {
 
   hung.raft_disk().hangs = true;
   (void)hung.call<Method::kJobRegister>(small_job("uncertain"));
-  servers.loop.run_for(5s);
+  servers.loop.run_for(13s);
   EXPECT_NE(servers.wait_for_leader(), &hung);
   EXPECT_TRUE(hung.replica().trouble().contains("does not answer"));
   EXPECT_TRUE(hung.call<Method::kJobRegister>(small_job("passed-on")).ok());
@@ -248,6 +248,30 @@ TEST(HungDisk, ALeaderGivesWayAndSaysWhy) {
   hung.raft_disk().hangs = false;
   servers.loop.run_for(10s);
   EXPECT_EQ(hung.replica().trouble(), "");
+}
+
+// Each sync takes four seconds: on the leader's disk, on those of its followers, or on all.
+TEST(SaturatedDisk, CostsNoLeadership) {
+  for (const auto& [on_leader, on_followers] : {std::pair{true, false}, {false, true}, {true, true}}) {
+    SimServers servers(42, 3);
+    servers.start_all({});
+    SimServer& leader = *servers.wait_for_leader();
+    servers.loop.run_for(2s);
+    const auto set_slow = [&](bool slow) {
+      for (size_t i = 0; i < 3; ++i)
+        servers[i].raft_disk().hangs = slow && (&servers[i] == &leader ? on_leader : on_followers);
+    };
+
+    for (int round = 0; round < 5; ++round) {
+      set_slow(true);
+      const auto sync_ends = servers.loop.start_timer(servers.loop.now() + 4s, [&] { set_slow(false); });
+      EXPECT_TRUE(leader.call<Method::kJobRegister>(small_job(std::format("job-{}", round))).ok());
+      servers.loop.run_for(4s);
+      servers.loop.cancel_timer(sync_ends);
+      EXPECT_EQ(servers.wait_for_leader(10ms), &leader) << on_leader << on_followers << round;
+    }
+    EXPECT_EQ(leader.replica().trouble(), "");
+  }
 }
 
 // In simulated time: the election timeout is 1 s at least.
