@@ -4,11 +4,10 @@
 #include <ifaddrs.h>
 #include <net/if.h>
 #include <poll.h>
+#include <sys/epoll.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include <algorithm>
-#include <array>
 #include <cerrno>
 #include <set>
 #include <string>
@@ -33,17 +32,15 @@ std::set<unsigned> cards(int family) {
 const sockaddr_in& old_ip(const sockaddr_storage& address) { return reinterpret_cast<const sockaddr_in&>(address); }
 const sockaddr_in6& new_ip(const sockaddr_storage& address) { return reinterpret_cast<const sockaddr_in6&>(address); }
 
-template <class T>
-T read_as(const cmsghdr* message) {
-  T out{};
-  std::copy_n(CMSG_DATA(message), sizeof out, reinterpret_cast<unsigned char*>(&out));
-  return out;
+uint16_t udp_port_of(const sockaddr_storage& address) {
+  return ntohs(address.ss_family == AF_INET ? old_ip(address).sin_port : new_ip(address).sin6_port);
 }
 
 }  // namespace
 
 MulticastSocket::~MulticastSocket() {
   if (fd_ >= 0) close(fd_);
+  for (const auto& [card, socket] : sockets_) close(socket);
 }
 
 Result<MulticastSocket> MulticastSocket::open(std::string_view group, uint16_t port) {
@@ -62,87 +59,98 @@ Result<MulticastSocket> MulticastSocket::open(std::string_view group, uint16_t p
   } else {
     return Error(Code::kInvalid, text + " is no IP address");
   }
-  out.fd_ = socket(out.group_.ss_family, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-  if (out.fd_ < 0) return Error::from_errno(errno, "open a UDP socket");
+  out.fd_ = epoll_create1(EPOLL_CLOEXEC);
+  if (out.fd_ < 0) return Error::from_errno(errno, "epoll_create1");
   return out;
 }
 
-Result<MulticastSocket> MulticastSocket::ask(std::string_view group, uint16_t port) { return open(group, port); }
+Result<> MulticastSocket::add_socket(unsigned card) {
+  const int fd = socket(group_.ss_family, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+  if (fd < 0) return Error::from_errno(errno, "open a UDP socket");
+
+  sockaddr_storage own = group_;
+  if (own.ss_family == AF_INET6) reinterpret_cast<sockaddr_in6&>(own).sin6_scope_id = card;
+  if (listens_) {
+    const int on = 1;
+    setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+    setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof on);
+  }
+
+  epoll_event event{.events = EPOLLIN, .data = {.fd = fd}};
+  const bool bound = !listens_ || bind(fd, reinterpret_cast<const sockaddr*>(&own), group_size_) == 0;
+  if (!bound || epoll_ctl(fd_, EPOLL_CTL_ADD, fd, &event) != 0) {
+    const int why = errno;
+    close(fd);
+    return Error::from_errno(why, "bind UDP port " + std::to_string(udp_port_of(group_)));
+  }
+  sockets_[card] = fd;
+  return {};
+}
+
+Result<MulticastSocket> MulticastSocket::ask(std::string_view group, uint16_t port) {
+  STEPPE_TRY(MulticastSocket out, open(group, port));
+  STEPPE_TRY_VOID(out.add_socket(0));
+  return out;
+}
 
 Result<MulticastSocket> MulticastSocket::listen(std::string_view group, uint16_t port) {
   STEPPE_TRY(MulticastSocket out, open(group, port));
-  const int on = 1, fd = out.fd();
-  setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-  setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof on);
-  sockaddr_storage any{};
-  any.ss_family = out.group_.ss_family;
-  if (any.ss_family == AF_INET) {
-    setsockopt(fd, IPPROTO_IP, IP_PKTINFO, &on, sizeof on);
-    reinterpret_cast<sockaddr_in&>(any).sin_port = htons(port);
-  } else {
-    setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof on);
-    setsockopt(fd, IPPROTO_IPV6, IPV6_RECVPKTINFO, &on, sizeof on);
-    reinterpret_cast<sockaddr_in6&>(any).sin6_port = htons(port);
-  }
-  if (bind(fd, reinterpret_cast<const sockaddr*>(&any), out.group_size_) != 0)
-    return Error::from_errno(errno, "bind UDP port " + std::to_string(port));
+  out.listens_ = true;
+  if (!out.has_socket_per_card()) STEPPE_TRY_VOID(out.add_socket(0));
+
+  out.follow_cards();
   return out;
 }
 
-// To join a second time is an error that nothing follows from.
-void MulticastSocket::join() {
-  for (const unsigned card : cards(group_.ss_family)) {
-    if (group_.ss_family == AF_INET) {
+// Joining a second time is an error that nothing follows from.
+void MulticastSocket::follow_cards() {
+  const std::set<unsigned> present = cards(group_.ss_family);
+  std::erase_if(sockets_, [&](const auto& one) {
+    const bool gone = one.first != 0 && !present.contains(one.first);
+    if (gone) close(one.second);
+    return gone;
+  });
+
+  for (const unsigned card : present) {
+    if (!has_socket_per_card()) {
       const ip_mreqn what{
           .imr_multiaddr = old_ip(group_).sin_addr, .imr_address = {}, .imr_ifindex = static_cast<int>(card)};
-      setsockopt(fd(), IPPROTO_IP, IP_ADD_MEMBERSHIP, &what, sizeof what);
-    } else {
+      setsockopt(sockets_.at(0), IPPROTO_IP, IP_ADD_MEMBERSHIP, &what, sizeof what);
+    } else if (sockets_.contains(card) || add_socket(card).ok()) {
       const ipv6_mreq what{.ipv6mr_multiaddr = new_ip(group_).sin6_addr, .ipv6mr_interface = card};
-      setsockopt(fd(), IPPROTO_IPV6, IPV6_ADD_MEMBERSHIP, &what, sizeof what);
+      setsockopt(sockets_.at(card), IPPROTO_IPV6, IPV6_ADD_MEMBERSHIP, &what, sizeof what);
     }
   }
 }
 
 void MulticastSocket::say(std::string_view packet) const {
   for (const unsigned card : cards(group_.ss_family)) {
+    const auto socket = sockets_.find(has_socket_per_card() ? card : 0);
+    if (socket == sockets_.end()) continue;
+
     sockaddr_storage to = group_;
     if (group_.ss_family == AF_INET) {
       const ip_mreqn by{.imr_multiaddr = {}, .imr_address = {}, .imr_ifindex = static_cast<int>(card)};
-      setsockopt(fd(), IPPROTO_IP, IP_MULTICAST_IF, &by, sizeof by);
+      setsockopt(socket->second, IPPROTO_IP, IP_MULTICAST_IF, &by, sizeof by);
     } else {
       reinterpret_cast<sockaddr_in6&>(to).sin6_scope_id = card;
     }
-    sendto(fd(), packet.data(), packet.size(), MSG_NOSIGNAL, reinterpret_cast<const sockaddr*>(&to), group_size_);
+    sendto(socket->second, packet.data(), packet.size(), MSG_NOSIGNAL, reinterpret_cast<const sockaddr*>(&to),
+           group_size_);
   }
 }
 
 std::optional<MulticastSocket::Packet> MulticastSocket::take(ByteSpan into) const {
-  Packet out;
-  std::array<char, 256> control;
-  iovec bytes{into.data(), into.size()};
-  msghdr message{};
-  message.msg_name = &out.from;
-  message.msg_namelen = sizeof out.from;
-  message.msg_iov = &bytes;
-  message.msg_iovlen = 1;
-  message.msg_control = control.data();
-  message.msg_controllen = control.size();
-  ssize_t count = 0;
-  do {
-    count = recvmsg(fd(), &message, 0);
-  } while (count < 0 && errno == EINTR);
+  epoll_event ready{};
+  if (epoll_wait(fd_, &ready, 1, 0) != 1) return std::nullopt;
+
+  Packet out{.socket = ready.data.fd, .from_size = sizeof(sockaddr_storage)};
+  const ssize_t count =
+      recvfrom(out.socket, into.data(), into.size(), 0, reinterpret_cast<sockaddr*>(&out.from), &out.from_size);
   if (count < 0) return std::nullopt;
+
   out.size = static_cast<size_t>(count);
-  out.from_size = message.msg_namelen;
-  out.port = ntohs(group_.ss_family == AF_INET ? old_ip(out.from).sin_port : new_ip(out.from).sin6_port);
-  for (const cmsghdr* one = CMSG_FIRSTHDR(&message); one != nullptr;
-       one = CMSG_NXTHDR(&message, const_cast<cmsghdr*>(one))) {
-    if (one->cmsg_level == IPPROTO_IP && one->cmsg_type == IP_PKTINFO)
-      out.to_group = read_as<in_pktinfo>(one).ipi_addr.s_addr == old_ip(group_).sin_addr.s_addr;
-    if (one->cmsg_level != IPPROTO_IPV6 || one->cmsg_type != IPV6_PKTINFO) continue;
-    const auto info = read_as<in6_pktinfo>(one);
-    out.to_group = IN6_ARE_ADDR_EQUAL(&info.ipi6_addr, &new_ip(group_).sin6_addr);
-  }
+  out.port = udp_port_of(out.from);
   return out;
 }
 
@@ -154,7 +162,8 @@ void MulticastSocket::wait(const std::vector<MulticastSocket>& sockets, Duration
 }
 
 void MulticastSocket::answer(std::string_view packet, const Packet& to) const {
-  sendto(fd(), packet.data(), packet.size(), MSG_NOSIGNAL, reinterpret_cast<const sockaddr*>(&to.from), to.from_size);
+  sendto(to.socket, packet.data(), packet.size(), MSG_NOSIGNAL, reinterpret_cast<const sockaddr*>(&to.from),
+         to.from_size);
 }
 
 }  // namespace steppe::io

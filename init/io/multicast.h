@@ -2,6 +2,7 @@
 
 #include <netinet/in.h>
 
+#include <map>
 #include <optional>
 #include <string_view>
 #include <utility>
@@ -18,24 +19,29 @@ class MulticastSocket {
  public:
   struct Packet {
     size_t size = 0;
-    bool to_group = false;  // else it was sent to this machine alone
+    int socket = -1;  // on which it came
     uint16_t port = 0;      // of who sent it
     sockaddr_storage from{};
     socklen_t from_size = 0;
   };
 
   MulticastSocket(MulticastSocket&& other) noexcept
-      : fd_(std::exchange(other.fd_, -1)), group_(other.group_), group_size_(other.group_size_) {}
+      : fd_(std::exchange(other.fd_, -1)),
+        sockets_(std::exchange(other.sockets_, {})),
+        group_(other.group_),
+        group_size_(other.group_size_),
+        listens_(other.listens_) {}
   MulticastSocket& operator=(MulticastSocket&&) = delete;
   ~MulticastSocket();
 
   // `group`: "224.0.0.251", "ff02::fb". With a port of its own, to ask.
   static Result<MulticastSocket> ask(std::string_view group, uint16_t port);
-  // At the group's own port, beside others on this machine that listen there.
+  // At the group's own port, beside others on this machine that listen there. It is bound to the group's address, so
+  // packets to this machine alone are left to them.
   static Result<MulticastSocket> listen(std::string_view group, uint16_t port);
 
-  // The cards that there are by now are listened to.
-  void join();
+  // Listens on the cards that there are by now.
+  void follow_cards();
   void say(std::string_view packet) const;
   // nullopt: there is none now.
   std::optional<Packet> take(ByteSpan into) const;
@@ -47,10 +53,15 @@ class MulticastSocket {
  private:
   MulticastSocket() = default;
   static Result<MulticastSocket> open(std::string_view group, uint16_t port);
+  Result<> add_socket(unsigned card);
+  bool has_socket_per_card() const { return listens_ && group_.ss_family == AF_INET6; }
 
-  int fd_ = -1;
+  int fd_ = -1;  // an epoll set of `sockets_`
+  // By card, since IPv6 binds a link's group on one card only. Otherwise there is one, under 0.
+  std::map<unsigned, int> sockets_;
   sockaddr_storage group_{};
   socklen_t group_size_ = 0;
+  bool listens_ = false;
 };
 
 }  // namespace steppe::io

@@ -79,7 +79,7 @@ std::string question(std::string_view type, uint16_t id) {
   Writer out(id, false, 1, 0, 0);
   out.name(type);
   out.number(ns_t_ptr);
-  out.number(ns_c_in | kUnicastAnswer);
+  out.number(id == 0 ? ns_c_in : ns_c_in | kUnicastAnswer);
   return out.take();
 }
 

@@ -14,7 +14,7 @@ namespace steppe::discover {
 // What is said in multicast DNS (RFC 6762) about services of a type (RFC 6763). A type is "_steppe._tcp.local"; case does not
 // matter in names.
 
-// Who offers it?
+// Who offers it? The answer is wanted by unicast, or by multicast if `id` is 0.
 std::string question(std::string_view type, uint16_t id);
 
 struct Asked {

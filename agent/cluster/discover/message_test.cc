@@ -18,6 +18,7 @@ TEST(Message, WhoAsksIsUnderstood) {
   ASSERT_TRUE(found);
   EXPECT_EQ(found->id, 77);
   EXPECT_TRUE(found->wants_unicast);
+  EXPECT_FALSE(asks_for(as_bytes(question(kType, 0)), kType).value_or(*found).wants_unicast);
   EXPECT_FALSE(asks_for(as_bytes(asked), "_nomad._tcp.local"));
   EXPECT_FALSE(asks_for(as_bytes(answer(kType, {"a", kOld}, 1, true)), kType)) << "an answer asks nothing";
 }

@@ -19,14 +19,13 @@ constexpr Duration kLookAtCards = std::chrono::seconds(10);  // some come later,
 constexpr size_t kLargest = 9000;                            // RFC 6762, 17
 constexpr int kAtOnce = 32;                                  // packets: then others have their turn on the loop
 
-// What was sent to this machine alone may come from anywhere, in anybody's name: it gets no answer (RFC 6762, 11).
 void answer_all(const io::MulticastSocket& socket, std::string_view type,
                 const std::function<std::optional<Offer>()>& offer) {
   std::array<std::byte, kLargest> bytes;
   for (int left = kAtOnce; left > 0; --left) {
     const auto packet = socket.take(bytes);
     if (!packet) return;
-    const auto asked = packet->to_group ? asks_for(ByteView(bytes).first(packet->size), type) : std::optional<Asked>();
+    const auto asked = asks_for(ByteView(bytes).first(packet->size), type);
     const std::optional<Offer> what = asked ? offer() : std::nullopt;
     if (!what) continue;
     const bool once = packet->port != kPort;  // from a port of its own: it waits for the answer to its question
@@ -38,7 +37,7 @@ void answer_all(const io::MulticastSocket& socket, std::string_view type,
 io::Task<void> serve(io::Loop& loop, io::MulticastSocket socket, std::string type,
                      std::function<std::optional<Offer>()> offer, std::stop_token stop) {
   while (!stop.stop_requested()) {
-    socket.join();
+    socket.follow_cards();
     const io::Deadline soon = io::Deadline::in(loop, kLookAtCards, stop);
     const Result<> ready = co_await io::wait_ready(loop, socket.fd(), io::Readiness::kReadable, soon);
     if (ready.ok()) answer_all(socket, type, offer);
@@ -51,9 +50,14 @@ Result<std::vector<io::Address>> find_neighbours(const Provider& provider, const
   std::vector<io::MulticastSocket> sockets;
   for (const char* group : kGroups) {
     if (provider.get(std::string_view(group).contains(':') ? "v6" : "v4") == "false") continue;
-    if (auto socket = io::MulticastSocket::ask(group, kPort); socket.ok()) sockets.push_back(*std::move(socket));
+
+    // A firewall relates no unicast answer to a question that went to a group, and some Wi-Fi drops multicast answers.
+    if (auto socket = io::MulticastSocket::ask(group, kPort); socket.ok())
+      sockets.emplace_back(*std::move(socket)).say(question(provider.type, 1));
+    if (auto socket = io::MulticastSocket::listen(group, kPort); socket.ok())
+      sockets.emplace_back(*std::move(socket)).say(question(provider.type, 0));
   }
-  for (const io::MulticastSocket& socket : sockets) socket.say(question(provider.type, 1));
+
   std::vector<io::Address> found;
   const MonoTime last = clock.now() + provider.timeout;
   MonoTime end = last;
