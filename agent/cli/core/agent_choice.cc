@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/cli/core/agent_route.h"
 #include "agent/cluster/discover/cluster_service.h"
 #include "agent/cluster/discover/neighbours.h"
 #include "init/base/or_default.h"
 #include "init/io/host_address.h"
-#include "init/io/resolve.h"
 #include "init/sys/device/interfaces.h"
 
 namespace steppe::cli {
@@ -77,7 +77,7 @@ io::Task<Result<std::unique_ptr<io::Stream>>> verify_agent(std::unique_ptr<io::S
                                                            tls::ClientTls trust, io::Deadline deadline,
                                                            bool& verified) {
   auto secure = co_await tls::start_tls(std::move(stream), std::move(host), std::move(trust), std::move(deadline));
-  verified = secure.ok();
+  verified = verified || secure.ok();
   co_return secure;
 }
 
@@ -85,14 +85,13 @@ io::Task<Result<std::unique_ptr<io::Stream>>> verify_agent(std::unique_ptr<io::S
 io::Task<bool> agent_answers(Context& context, const schema::SavedContext& saved, AgentChoice choice) {
   const auto place = io::HostAddress::parse(host_and_port(choice.address), 443);
   if (!place.ok()) co_return false;
-  http::Target target{or_default(io::resolve(place->host, place->port)), place->text()};
-  if (target.addresses.empty()) co_return false;
-
+  http::Target target{.host = place->text()};
   bool verified = false;
   const tls::ClientTls trust{.authority = saved.authority(), .server_name = choice.server_name};
   target.secure = [&](std::unique_ptr<io::Stream> stream, io::Deadline deadline) {
     return verify_agent(std::move(stream), place->host, trust, std::move(deadline), verified);
   };
+  if (!route_to_agent(context, *place, target).ok()) co_return false;
 
   http::Request request;
   request.method = "GET";

@@ -9,11 +9,11 @@
 #include <numeric>
 
 #include "agent/cli/core/agent_choice.h"
+#include "agent/cli/core/agent_route.h"
 #include "agent/cli/core/saved_contexts.h"
 #include "agent/cli/core/tls_settings.h"
 #include "agent/schema/answer.h"
 #include "init/base/text.h"
-#include "init/io/resolve.h"
 
 namespace steppe::cli {
 
@@ -165,8 +165,8 @@ io::Task<Result<http::Target>> Context::target(const http::Request& request) {
     co_return Error(Code::kUnavailable, std::format("only the agent at {} can answer this: start it, or name another by -address", silent_agent_));
   }
 
-  if (target_.addresses.empty()) {
-    STEPPE_CO_TRY(target_.addresses, io::resolve(host_, port_).wrap(std::format("agent at {}", options_.address)));
+  if (target_.addresses.empty() && !target_.connect) {
+    STEPPE_CO_TRY_VOID(route_to_agent(*this, {host_, port_}, target_).wrap(std::format("agent at {}", options_.address)));
   }
   co_return target_;
 }

@@ -14,17 +14,25 @@ namespace {
 
 constexpr Duration kRouteHeadStart = std::chrono::milliseconds(500);
 
-client::Url url_of(const ServerAddress& address) {
-  return {.scheme = "https", .host = address.host, .port = address.port};
+client::Url url_of(const ApiRoute& route) {
+  return {.scheme = route.scheme == Scheme::kHttps ? "https" : "http",
+          .host = route.address.host,
+          .port = route.address.port};
 }
 
-Result<std::optional<client::Url>> proxy_of(const ServerAddress& address) {
-  return client::proxy_for(client::proxies_of_environment(), url_of(address));
+Result<std::optional<client::Url>> proxy_of(const ApiRoute& route) {
+  return client::proxy_for(client::proxies_of_environment(), url_of(route));
+}
+
+std::string fault_of(const ApiRoute& route, const Error& error) {
+  if (!route.proxied) return error.message();
+  return (route.scheme == Scheme::kHttps ? "through HTTPS_PROXY: " : "through HTTP_PROXY: ") + error.message();
 }
 
 class RouteRace {
  public:
-  RouteRace(io::Loop& loop, io::Network& network) : loop_(loop), network_(network) {}
+  RouteRace(io::Loop& loop, io::Network& network, Handshake handshake)
+      : loop_(loop), network_(network), handshake_(std::move(handshake)) {}
 
   io::Task<Result<OpenRoute>> run(std::vector<ApiRoute> routes, Duration limit, std::stop_token stop) {
     const std::stop_callback relay(stop, [this] { attempts_.request_stop(); });
@@ -52,19 +60,21 @@ class RouteRace {
   client::Dialler::Connecting open(ApiRoute route, io::Deadline deadline) {
     std::optional<client::Url> proxy;
     if (route.proxied) {
-      STEPPE_CO_TRY(proxy, proxy_of(route.address));
+      STEPPE_CO_TRY(proxy, proxy_of(route));
     }
     if (!proxy) co_return co_await connect(route.address, deadline);
 
     const ServerAddress first{.host = proxy->host, .port = proxy->port};
     STEPPE_CO_TRY(auto stream, co_await connect(first, deadline));
-    co_return co_await client::open_tunnel(url_of(route.address), *proxy, std::move(stream), deadline);
+    co_return co_await client::open_tunnel(url_of(route), *proxy, std::move(stream), deadline);
   }
 
   io::Task<void> attempt(ApiRoute route, io::Deadline deadline) {
-    auto stream = co_await open(route, std::move(deadline));
+    auto stream = co_await open(route, deadline);
+    if (stream.ok() && handshake_) stream = co_await handshake_(*std::move(stream), std::move(deadline));
+
     if (!stream.ok()) {
-      faults_.push_back((route.proxied ? "through HTTPS_PROXY: " : "") + stream.error().message());
+      faults_.push_back(fault_of(route, stream.error()));
       failed_.pulse();
     } else if (!winner_) {
       winner_ = OpenRoute{std::move(route), *std::move(stream)};
@@ -74,6 +84,7 @@ class RouteRace {
 
   io::Loop& loop_;
   io::Network& network_;
+  const Handshake handshake_;
   io::Scope attempts_{loop_};
   io::Event failed_{loop_};
   std::optional<OpenRoute> winner_;
@@ -82,22 +93,22 @@ class RouteRace {
 
 }  // namespace
 
-std::vector<ApiRoute> api_routes(const std::vector<ServerAddress>& addresses) {
+std::vector<ApiRoute> api_routes(const std::vector<ServerAddress>& addresses, Scheme scheme) {
   std::vector<ApiRoute> routes;
   routes.reserve(2 * addresses.size());
-  for (const ServerAddress& address : addresses) routes.push_back({address});
+  for (const ServerAddress& address : addresses) routes.push_back({.address = address, .scheme = scheme});
 
   // A malformed proxy gets a route too, so that its fault is reported.
   for (const ServerAddress& address : addresses) {
-    if (const auto proxy = proxy_of(address); !proxy.ok() || proxy->has_value())
-      routes.push_back({.address = address, .proxied = true});
+    const ApiRoute proxied{.address = address, .proxied = true, .scheme = scheme};
+    if (const auto proxy = proxy_of(proxied); !proxy.ok() || proxy->has_value()) routes.push_back(proxied);
   }
   return routes;
 }
 
 io::Task<Result<OpenRoute>> open_first(io::Loop& loop, io::Network& network, std::vector<ApiRoute> routes,
-                                       Duration limit, std::stop_token stop) {
-  RouteRace race(loop, network);
+                                       Duration limit, std::stop_token stop, Handshake handshake) {
+  RouteRace race(loop, network, std::move(handshake));
   co_return co_await race.run(std::move(routes), limit, std::move(stop));
 }
 

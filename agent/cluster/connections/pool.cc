@@ -306,10 +306,12 @@ io::Task<Result<ConnectionPtr>> Pool::connect_by_api(Purpose purpose, std::stop_
     const io::Deadline deadline = io::Deadline::in(loop_, edge ? kSlowHandshake : settings_.handshake, stop);
     auto made = co_await shake_hands(std::move(open->stream), open->route.address.text(), purpose, deadline);
     if (made.ok()) link_.way = open->route.proxied ? kByProxy : kByApiPort;
-    if (made.ok() || made.error().code() == Code::kDenied || was_turned_away_) co_return made;
+    const bool refused = !made.ok() && (made.error().code() == Code::kDenied || was_turned_away_);
+    if (made.ok() || (refused && open->route.proxied)) co_return made;
 
-    fault = made.error();
-    std::erase(routes, open->route);
+    // A server's refusal holds for all servers. It may be a portal's certificate, though, so the proxy is still asked.
+    if (!fault || fault->code() != Code::kDenied) fault = made.error();
+    std::erase_if(routes, [&](const ApiRoute& route) { return route == open->route || (refused && !route.proxied); });
   }
 }
 
@@ -472,7 +474,8 @@ io::Task<void> Pool::keep_one(std::stop_token stop) {
       if (made.error().code() == Code::kDenied) note_turned_away();
 
       const bool looked_at_all = by_api || ++failures % any_of_.size() == 0;
-      api_next = looked_at_all && !by_api && !was_turned_away_ && !api_addresses_.empty();
+      const bool has_proxy = std::ranges::any_of(api_routes(api_addresses_), &ApiRoute::proxied);
+      api_next = looked_at_all && !by_api && (has_proxy || !was_turned_away_) && !api_addresses_.empty();
       if (looked_at_all && !api_next) co_await pause_before_dialling(backoff, stop);
       continue;
     }

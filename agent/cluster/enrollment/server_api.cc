@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <format>
 
-#include "agent/cluster/connections/api_routes.h"
 #include "agent/http/client.h"
 #include "agent/schema/answer.h"
 #include "init/base/text.h"
@@ -33,11 +32,21 @@ schema::ClusterServers servers_of_token(const machine::JoinToken& token, schema:
   return advertised;
 }
 
+// The route that is taken leaves `routes`. If none can be, they all do.
 io::Task<Result<std::unique_ptr<io::Stream>>> connect_to_api(io::Loop& loop, io::Network& network,
-                                                             connections::ServerAddress place, io::Deadline deadline) {
-  const std::vector<connections::ApiRoute> routes = connections::api_routes({std::move(place)});
-  STEPPE_CO_TRY(connections::OpenRoute open,
-                co_await connections::open_first(loop, network, routes, deadline.at - loop.now(), deadline.stop));
+                                                             std::vector<connections::ApiRoute>& routes,
+                                                             tls::ClientTls trust, io::Deadline deadline) {
+  const std::string host = routes.front().address.host;
+  const connections::Handshake handshake = [&](std::unique_ptr<io::Stream> stream, io::Deadline until) {
+    return tls::start_tls(std::move(stream), host, trust, std::move(until));
+  };
+
+  std::vector<connections::ApiRoute> left = std::exchange(routes, {});
+  STEPPE_CO_TRY(
+      connections::OpenRoute open,
+      co_await connections::open_first(loop, network, left, deadline.at - loop.now(), deadline.stop, handshake));
+  std::erase(left, open.route);
+  routes = std::move(left);
   co_return std::move(open.stream);
 }
 
@@ -50,11 +59,13 @@ tls::ClientTls server_trust(const schema::EnrollGrant& grant, WallTime now) {
 
 io::Task<Result<>> ServerApi::ask(std::string address, tls::ClientTls trust, Exchange exchange) {
   STEPPE_CO_TRY(const auto place, connections::ServerAddress::parse(address, kApiPort));
+  Routes routes = connections::api_routes({place});
+  co_return co_await ask_by(routes, std::move(address), std::move(trust), std::move(exchange));
+}
+
+io::Task<Result<>> ServerApi::ask_by(Routes& routes, std::string address, tls::ClientTls trust, Exchange exchange) {
   http::Target target{.host = "localhost"};  // every API answers to it; the certificate says whose it is
-  target.connect = std::bind_front(connect_to_api, std::ref(loop_), std::ref(network_), place);
-  target.secure = [&](std::unique_ptr<io::Stream> stream, io::Deadline deadline) {
-    return tls::start_tls(std::move(stream), place.host, trust, std::move(deadline));
-  };
+  target.connect = std::bind_front(connect_to_api, std::ref(loop_), std::ref(network_), std::ref(routes), trust);
 
   http::Request request;
   request.method = exchange.body.empty() ? "GET" : "PUT";
@@ -88,10 +99,24 @@ io::Task<Result<>> ServerApi::ask_any(const schema::Enrollment& enrollment, Exch
   co_return last;
 }
 
-// The roots are public, so they may come from anybody. The pin picks one, and the next connection is verified by it.
+// Nobody is verified yet, so a captive portal may answer first. The other route is then asked.
 io::Task<Result<tls::ClientTls>> ServerApi::trust_by_pin(std::string address, std::string pin) {
+  STEPPE_CO_TRY(const auto place, connections::ServerAddress::parse(address, kApiPort));
+  Routes routes = connections::api_routes({place});
+
+  Result<tls::ClientTls> trust = co_await trust_by_route(routes, address, pin);
+  while (!trust.ok() && !routes.empty()) {
+    Result<tls::ClientTls> next = co_await trust_by_route(routes, address, pin);
+    if (next.ok() || next.error().code() == Code::kDenied) trust = std::move(next);
+    else trust = Error(trust.error().code(), std::format("{}; {}", trust.error().message(), next.error().message()));
+  }
+  co_return trust;
+}
+
+// The roots are public, so they may come from anybody. The pin picks one, and the next connection is verified by it.
+io::Task<Result<tls::ClientTls>> ServerApi::trust_by_route(Routes& routes, std::string address, std::string pin) {
   schema::ClusterAuthorityReply shown;
-  STEPPE_CO_TRY_VOID(co_await ask(address, {.verify = tls::Verify::kNo}, {kStaleAuthorityPath, "", &shown}));
+  STEPPE_CO_TRY_VOID(co_await ask_by(routes, address, {.verify = tls::Verify::kNo}, {kStaleAuthorityPath, "", &shown}));
 
   tls::ClientTls trust{.authority = pinned_root(shown.authority(), pin),
                        .server_name = role_name(machine::kServerRole, shown.region())};

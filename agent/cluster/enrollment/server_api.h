@@ -3,6 +3,7 @@
 #include <stop_token>
 #include <string>
 
+#include "agent/cluster/connections/api_routes.h"
 #include "agent/cluster/enrollment/enrollment.h"
 #include "agent/tls/tls_stream.h"
 #include "init/io/loop.h"
@@ -43,6 +44,12 @@ class ServerApi {
   io::Task<Result<>> ask_any(const schema::Enrollment& enrollment, Exchange exchange);
 
  private:
+  using Routes = std::vector<connections::ApiRoute>;
+
+  // These two take the route that they have used out of `routes`.
+  io::Task<Result<>> ask_by(Routes& routes, std::string address, tls::ClientTls trust, Exchange exchange);
+  io::Task<Result<tls::ClientTls>> trust_by_route(Routes& routes, std::string address, std::string pin);
+
   io::Task<Result<tls::ClientTls>> trust_by_pin(std::string address, std::string pin);
   io::Task<Result<>> ask_by_token(const machine::JoinToken& token, Exchange exchange);
   io::Task<Result<schema::EnrollGrant>> present(const machine::JoinToken& token, schema::EnrollRequest request);

@@ -36,6 +36,33 @@ plug_into_carrier() {
   must on c1 sh -ec 'ip -4 addr flush dev eth0; ip addr add 192.168.8.2/24 dev eth0; ip route add default via 192.168.8.1'
 }
 
+# obstruct KIND: puts an obstacle on each direct way of c1, in place of the router's filter. The proxy stays open, and
+# `proxy_timeout=SECONDS start_carrier` makes that the obstacle.
+#   resets   a firewall that completes the TCP handshake, and resets the connection at its first data
+#   silent   one that drops all data after the handshake, so that a server or a registry's mirror never answers
+#   portal   a captive portal, which answers each request over TLS with its own page and certificate
+obstruct() {
+  local direct='tcp dport != 3128' data='tcp flags & psh == psh'
+  must on_router nft 'flush chain ip carrier pass
+    add chain ip carrier in { type nat hook prerouting priority -100; }; flush chain ip carrier in'
+
+  case $1 in
+    resets) must on_router nft "add rule ip carrier pass oifname wan $direct $data reject with tcp reset" ;;
+    silent) must on_router nft "add rule ip carrier pass oifname wan $direct $data drop" ;;
+    portal)
+      [ -e portal.pem ] || start_portal
+      must on_router nft "add rule ip carrier in iifname to-c1 $direct redirect to 8443" ;;
+    *) bad "no such obstacle: $1" ;;
+  esac
+}
+
+start_portal() {
+  must openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=portal -keyout portal.key -out portal.pem
+  on_router openssl s_server -accept 8443 -cert portal.pem -key portal.key -www >portal.log 2>&1 </dev/null &
+  disown
+  await grep -q ACCEPT portal.log
+}
+
 with_proxy() { HTTPS_PROXY=$proxy_url HTTP_PROXY=$proxy_url "$@"; }
 # web_token ROLE: a join token that names only port 443.
 web_token() { steppe cluster token create -role "$1" -server 10.96.0.1:443 2>/dev/null | grep -oE '[^ "]{60,}' | head -n 1; }
