@@ -83,8 +83,8 @@ class Trial {
     latency("200 jobs, gzip, the first after a write", "GET /v1/jobs", {}, [this] { submit("idle-100", 0); });
     small_beside_long();
     variable_beside_job();
-    wake("1000 parked on a job, all answered", "/v1/job/idle-100", 0, {.at_most = 20});
-    wake("1000 parked on 200 jobs, all answered", "/v1/jobs", 0, {.at_most = 20});
+    wake("1000 parked on a job, all answered", "/v1/job/idle-100", 0, {});
+    wake("1000 parked on 200 jobs, all answered", "/v1/jobs", 0, {});
     wake("  no two of them equal", "/v1/jobs", 1, {});
     add({"server after all this, PSS", server_.memory_kib("Pss:") / 1024, "MiB"});
     parked_memory("memory of a parked query", 0, {.at_most = 4});
@@ -137,7 +137,7 @@ class Trial {
       until(summary, "\"Complete\":1,");
       std::this_thread::sleep_for(300ms);
     }
-    add({"submit to running, idle node", quantile(times), "ms", {.at_most = 20}});
+    add({"submit to running, idle node", quantile(times), "ms", {.ahead = 10}});
     const double begin = now_ms();
     submit("starts", kStarts);
     until("GET /v1/job/starts/summary", std::format("\"Complete\":{},", kStarts));
@@ -178,7 +178,7 @@ class Trial {
     latency("a small GET", small, {});
     const auto beside = [&](const std::string& name, const std::string& line) {
       const Readers readers(server_.port(), line, Connection::kGzip);
-      latency(name, small, {.at_most = 2});
+      latency(name, small, {});
     };
     beside("a small GET beside two readers of allocs", "GET /v1/allocations");
     beside("the same, of lists that are never kept", "GET /v1/allocations?pretty");

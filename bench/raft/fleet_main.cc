@@ -1,5 +1,6 @@
 // Clients of a cluster, as many as asked for: each has the connections, heartbeats and long polls of a real one, and
-// nothing to run. With the word "work" they fetch their allocs and report them running. Says "ready SECONDS" once all are, and goes on until its standard input ends.
+// nothing to run. With the word "work" they fetch their allocs and report them running. With "apps" each alloc also reads a
+// variable and has a service. Says "ready SECONDS" once all are, and goes on until its standard input ends.
 #include <fcntl.h>
 #include <unistd.h>
 
@@ -29,7 +30,7 @@ namespace {
 
 constexpr Duration kCall = std::chrono::seconds(60);
 
-enum class Work : uint8_t { kNone, kTaken };
+enum class Work : uint8_t { kNone, kTaken, kApplications };
 
 std::shared_ptr<const schema::Node> small_node(const std::string& id, const std::string& secret, size_t number,
                                                Work work) {
@@ -45,6 +46,7 @@ std::shared_ptr<const schema::Node> small_node(const std::string& id, const std:
   if (work == Work::kNone) return out;
   out->mutable_node_resources()->mutable_disk()->set_disk_mb(1'000'000);
   (*out->mutable_attributes())["driver.raw_exec"] = "1";
+  (*out->mutable_attributes())["consul.version"] = "1.20.0";
   schema::DriverInfo& driver = (*out->mutable_drivers())["raw_exec"];
   driver.set_detected(true);
   driver.set_healthy(true);
@@ -90,8 +92,8 @@ class Client {
     }
   }
 
-  io::Task<void> poll(InstantTasks::Identities identities, std::stop_token stop) {
-    InstantTasks tasks(loop_, *router_, id_, secret_, identities);
+  io::Task<void> poll(InstantTasks::Kind kind, std::stop_token stop) {
+    InstantTasks tasks(loop_, *router_, id_, secret_, kind);
     co_await tasks.run(std::move(stop));
   }
 
@@ -137,10 +139,9 @@ Result<tls::Credentials> client_credentials(const std::string& folder) {
   return tls::Credentials::from_pem(certificate, key, authority);
 }
 
-// With a folder of certificates, the clients also ask for a workload identity for each allocation.
 io::Task<void> run_fleet(io::Loop& loop, size_t count, std::string addresses, Work work, std::string certificates) {
   const std::unique_ptr<io::Network> network = io::make_posix_network(loop);
-  const auto identities = certificates.empty() ? InstantTasks::Identities::kNone : InstantTasks::Identities::kSigned;
+  const auto kind = work == Work::kApplications ? InstantTasks::Kind::kApplication : InstantTasks::Kind::kPlain;
   const auto credentials =
       certificates.empty() ? tls::Credentials::generate("fleet") : client_credentials(certificates);
   if (!credentials.ok()) co_return;
@@ -161,7 +162,7 @@ io::Task<void> run_fleet(io::Loop& loop, size_t count, std::string addresses, Wo
       clients.push_back(std::make_unique<Client>(loop, *network, *credentials, clients.size() + 1, work));
       clients.back()->connect(servers);
       scope.spawn(clients.back()->beat(ready, scope.token()));
-      scope.spawn(clients.back()->poll(identities, scope.token()));
+      scope.spawn(clients.back()->poll(kind, scope.token()));
     }
     (void)co_await io::sleep_for(loop, std::chrono::milliseconds(5), {});
   }
@@ -177,9 +178,10 @@ io::Task<void> run_fleet(io::Loop& loop, size_t count, std::string addresses, Wo
 
 int main_of(int count, char** words) {
   const size_t clients = count > 1 ? parse_uint(words[1]).value_or(0) : 0;
-  const Work work = (count == 4 || count == 5) && std::string_view(words[3]) == "work" ? Work::kTaken : Work::kNone;
+  const std::string_view word = count == 4 || count == 5 ? words[3] : "";
+  const Work work = word == "work" ? Work::kTaken : word == "apps" ? Work::kApplications : Work::kNone;
   if ((count != 3 && work == Work::kNone) || clients == 0) {
-    std::fputs("raft-fleet CLIENTS SERVER:PORT,... [work [CERTIFICATES]]\n", stderr);
+    std::fputs("raft-fleet CLIENTS SERVER:PORT,... [work|apps [CERTIFICATES]]\n", stderr);
     return 2;
   }
   if (!kernel::raise_open_files().ok()) return 1;

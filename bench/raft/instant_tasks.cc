@@ -4,6 +4,7 @@
 
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/nodes.pb.h"
+#include "agent/schema/services.pb.h"
 #include "agent/schema/tenancy.pb.h"
 
 namespace steppe::bench {
@@ -34,6 +35,7 @@ std::string report_of(const schema::Allocation& alloc, WallTime now) {
   static schema::Allocation report;  // keeps its memory
   report.set_id(alloc.id());
   report.set_node_id(alloc.node_id());
+  report.set_job_id(alloc.job_id());
   report.set_client_status(alloc.desired_status() == "run" ? "running" : "complete");
   set_started(now, report);
   return report.SerializeAsString();
@@ -42,12 +44,8 @@ std::string report_of(const schema::Allocation& alloc, WallTime now) {
 }  // namespace
 
 InstantTasks::InstantTasks(io::Loop& loop, endpoint::Caller& servers, std::string node_id, std::string secret,
-                           Identities identities)
-    : loop_(loop),
-      servers_(servers),
-      node_id_(std::move(node_id)),
-      secret_(std::move(secret)),
-      identities_(identities) {}
+                           Kind kind)
+    : loop_(loop), servers_(servers), node_id_(std::move(node_id)), secret_(std::move(secret)), kind_(kind) {}
 
 endpoint::CallContext InstantTasks::context() const {
   return {.home = &loop_,
@@ -113,20 +111,49 @@ io::Task<Result<>> InstantTasks::follow() {
   co_return Result<>();
 }
 
-io::Task<Result<>> InstantTasks::ask_for_identities(const std::vector<std::string>& reports) {
+io::Task<Result<>> InstantTasks::read_variable(const schema::Allocation& alloc) {
+  schema::SignIdentitiesRequest request;
+  request.set_alloc_id(alloc.id());
+  request.set_secret_id(secret_);
+  request.set_task("t");
+  request.add_names("default");
+  const auto tokens = co_await servers_.call<Method::kAllocSignIdentities>(request, context());
+  if (!tokens.ok()) co_return Error(tokens.error());
+
+  schema::VariableWatchRequest watch;
+  schema::VariableAsk& ask = *watch.add_asks();
+  ask.set_namespace_("default");
+  ask.set_path("nomad/jobs");
+  endpoint::CallContext as_task = context();
+  as_task.token = Secret((*tokens)->tokens(0));
+  const auto read = co_await servers_.call<Method::kVariablesWatch>(watch, std::move(as_task));
+  if (!read.ok()) co_return Error(read.error());
+
+  if ((*read)->found(0).variables().empty()) co_return Error(Code::kDenied, "the task did not get its variable");
+  co_return Result<>();
+}
+
+io::Task<Result<>> InstantTasks::start_applications(const std::vector<std::string>& reports) {
+  auto services = from_this_node<schema::CatalogReportRequest>();
   for (const std::string& report : reports) {
     schema::Allocation alloc;
     if (!alloc.ParseFromString(report) || alloc.client_status() != "running") continue;
+    STEPPE_CO_TRY_VOID(co_await read_variable(alloc));
 
-    schema::SignIdentitiesRequest request;
-    request.set_alloc_id(alloc.id());
-    request.set_secret_id(secret_);
-    request.set_task("t");
-    request.add_names("default");
-    const auto tokens = co_await servers_.call<Method::kAllocSignIdentities>(request, context());
-    if (!tokens.ok()) co_return Error(tokens.error());
+    schema::ServiceSet& set = *services.add_sets();
+    set.set_id(alloc.id());
+    set.set_namespace_("default");
+    set.set_job_id(alloc.job_id());
+    set.set_node_id(node_id_);
+    schema::ServiceInstance& service = *set.add_services();
+    service.set_id("_nomad-task-" + alloc.id());
+    service.set_name(alloc.job_id());
+    service.set_provider("consul");
+    service.set_address("10.0.0.1");
   }
-  co_return Result<>();
+
+  const auto sent = co_await servers_.call<Method::kCatalogReport>(services, context());
+  co_return sent.ok() ? Result<>() : Result<>(Error(sent.error()));
 }
 
 io::Task<Result<>> InstantTasks::fetch_and_report(std::vector<std::string> ids, std::vector<std::string> reports) {
@@ -139,7 +166,7 @@ io::Task<Result<>> InstantTasks::fetch_and_report(std::vector<std::string> ids, 
     for (const schema::Allocation& alloc : (*fetched)->allocs()) reports.push_back(report_of(alloc, loop_.wall()));
   }
   if (reports.empty()) co_return Result<>();
-  if (identities_ == Identities::kSigned) STEPPE_CO_TRY_VOID(co_await ask_for_identities(reports));
+  if (kind_ == Kind::kApplication) STEPPE_CO_TRY_VOID(co_await start_applications(reports));
 
   auto update = from_this_node<schema::AllocUpdateRequest>();
   auto* encoded = schema::AllocUpdateRequest::GetReflection()->MutableUnknownFields(&update);

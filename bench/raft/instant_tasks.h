@@ -12,10 +12,10 @@ namespace steppe::bench {
 // these share the processors with the servers, so the jobs are received and not decoded.
 class InstantTasks {
  public:
-  enum class Identities : uint8_t { kNone, kSigned };
+  // An application also reads a variable by its identity, and registers a service.
+  enum class Kind : uint8_t { kPlain, kApplication };
 
-  InstantTasks(io::Loop& loop, endpoint::Caller& servers, std::string node_id, std::string secret,
-               Identities identities);
+  InstantTasks(io::Loop& loop, endpoint::Caller& servers, std::string node_id, std::string secret, Kind kind);
 
   io::Task<void> run(std::stop_token stop);
 
@@ -26,13 +26,14 @@ class InstantTasks {
 
   io::Task<Result<>> read_all();
   io::Task<Result<>> follow();
-  io::Task<Result<>> ask_for_identities(const std::vector<std::string>& reports);
+  io::Task<Result<>> read_variable(const schema::Allocation& alloc);
+  io::Task<Result<>> start_applications(const std::vector<std::string>& reports);
   io::Task<Result<>> fetch_and_report(std::vector<std::string> ids, std::vector<std::string> reports);
 
   io::Loop& loop_;
   endpoint::Caller& servers_;
   const std::string node_id_, secret_;
-  const Identities identities_;
+  const Kind kind_;
   std::stop_token stop_;
   client::AllocList list_;
 };

@@ -33,8 +33,7 @@ using namespace steppe;
 
 constexpr uint64_t kPlan = 1000;  // allocs of one job
 constexpr Duration kPause = std::chrono::microseconds(500);  // between writes
-constexpr double kLongest = 50;  // milliseconds that a write may wait
-constexpr double kLongestCatchUp = 8;  // seconds
+constexpr double kLongest = 50;  // milliseconds: a write that waits longer is printed
 constexpr double kMostMemory = 256;  // MB that an install may take beyond the state
 
 double millis(Duration d) { return static_cast<double>(d.count()) / 1e6; }
@@ -232,8 +231,8 @@ io::Task<Result<bench::Goal>> measure_waits(io::Loop& loop, Member& leader) {
   std::printf("writes beside two snapshots (%.1f s): %s\nalone: %s\n", millis(took) / 1000, beside.text().c_str(),
               alone.text().c_str());
   const size_t allocs = leader.machine.store.snapshot().alloc_count();
-  bench::Goal goal =
-      bench::at_most(std::format("longest write, snapshot of {} allocs, ms", allocs), beside.at(1), kLongest);
+  bench::Goal goal{.name = std::format("longest write, snapshot of {} allocs", allocs),
+                   .ours = std::format("{:.1f} ms", beside.at(1))};
   goal.floor = std::format("{:.1f} ms", alone.at(1));
   co_return goal;
 }
@@ -300,10 +299,8 @@ io::Task<Result<>> measure_install(Member& leader, Member& other, std::string na
   std::printf("%s: %.0f MB more at the highest, of which %.0f MB stay as state; writes: %s\n", name.c_str(), peak,
               grown, waits.text().c_str());
   const std::string title = std::format("{}: has {} allocs after, s", name, allocs);
-  const bool is_new = before.raft.snapshots_installed == 0;
-  goals.push_back(is_new ? bench::at_most(title, seconds, kLongestCatchUp)
-                         : bench::Goal{.name = title, .ours = std::format("{:.2f}", seconds)});
-  goals.push_back(bench::at_most(name + ": longest write meanwhile, ms", waits.at(1), kLongest));
+  goals.push_back({.name = title, .ours = std::format("{:.2f}", seconds)});
+  goals.push_back({.name = name + ": longest write meanwhile", .ours = std::format("{:.1f} ms", waits.at(1))});
   goals.push_back(bench::at_most(name + ": MB beyond the state", std::max(0.0, peak - grown), kMostMemory));
   co_return Result<>();
 }

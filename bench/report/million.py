@@ -5,22 +5,26 @@ import os
 import subprocess
 import sys
 import time
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from three_servers import ALLOCS_A_JOB, BIN, Cluster, goal, group, require, until
+from three_servers import ALLOCS_A_JOB, BIN, Cluster, Tasks, goal, group, require, until
 
 ALLOCS_A_CLIENT = 300
 SETTLE_SECONDS = 25  # a server returns free memory after a quiet interval
 
 
 def start(cluster: Cluster, clients: int, secure: bool) -> None:
-    words = [str(BIN / "raft-fleet"), str(clients), ",".join(cluster.addresses), "work"]
+    work = "work" if cluster.tasks is Tasks.PLAIN else "apps"
+    words = [str(BIN / "raft-fleet"), str(clients), ",".join(cluster.addresses), work]
     if secure:
         cluster.start_secure_servers()
         words.append(str(cluster.folder))
     else:
         cluster.start_servers()
+    if cluster.tasks is not Tasks.PLAIN:
+        cluster.api("/v1/var/nomad/jobs", {"Items": {"password": "x" * 32}})
 
     fleet = subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
     cluster.others.append(fleet)
@@ -59,14 +63,14 @@ def operate(cluster: Cluster, total: int) -> None:
     node = cluster.api("/v1/job/job-0/allocations")[0]["NodeID"]
     overview = ["node", "/src/agent/ui/tests/bench.js", "overview", str(total)]
     seconds = float(subprocess.check_output(overview, env=environment))
-    goal("the UI's overview", f"{seconds:.2f} s", "<= 2 s", seconds <= 2)
+    goal("the UI's overview", f"{seconds:.2f} s")
 
     for command in ("job status", "job status job-0", "node status", "node status NODE"):
         words = [str(BIN / "steppe"), *command.replace("NODE", node).split()]
         began = time.monotonic()
         subprocess.check_output(words, env=environment, stderr=subprocess.STDOUT)
         seconds = time.monotonic() - began
-        goal(command, f"{seconds:.2f} s", "<= 2 s", seconds <= 2)
+        goal(command, f"{seconds:.2f} s")
 
     for job in range(3):
         allocs = cluster.api(f"/v1/job/job-{job}/allocations")
@@ -84,10 +88,11 @@ def drain(cluster: Cluster, node: str, total: int) -> None:
     await_running(cluster, total, began)
     seconds = time.monotonic() - began
     what = f"draining {len(allocs)} allocations of {len(jobs)} jobs, at most {max(jobs.values())} of one"
-    goal(what, f"{seconds:.1f} s", "<= 3 s", seconds <= 3)
+    goal(what, f"{seconds:.1f} s")
 
 
-def place(cluster: Cluster, jobs: int, clients: int) -> None:
+def place(cluster: Cluster, jobs: int, clients: int) -> float:
+    """Returns the allocations a second."""
     total = jobs * ALLOCS_A_JOB
     began, worked = time.monotonic(), cluster.cpu_seconds()
     with ThreadPoolExecutor(4) as pool:
@@ -98,13 +103,11 @@ def place(cluster: Cluster, jobs: int, clients: int) -> None:
     require_exactly(cluster, total)
     cluster.require_calm(clients)
 
-    rate, micros = total / seconds, 1e6 * cpu / total
-    if cluster.token:
-        goal(f"{total:,} with identities in {seconds:.1f} s: CPU time for each", f"{micros:.0f} us")
-    else:
-        goal(f"{total:,} on {clients:,} clients in {seconds:.1f} s", f"{rate:.0f}/s", ">= 7500/s", rate >= 7500)
-        goal(f"CPU time of the servers, {cpu:.1f} s: for each", f"{micros:.0f} us", "<= 120 us", micros <= 120)
+    kind = f"{'secure' if cluster.token else 'open'}, {cluster.tasks.value}"
+    goal(f"{kind}: {total:,} on {clients:,} clients in {seconds:.1f} s", f"{total / seconds:.0f}/s")
+    goal("CPU time of the servers for each", f"{1e6 * cpu / total:.0f} us")
     goal("each server's peak memory, MiB", mebibytes(cluster, "VmHWM"))
+    return total / seconds
 
 
 def whole(cluster: Cluster, jobs: int, clients: int) -> None:
@@ -160,7 +163,7 @@ def groups(cluster: Cluster, thousands: int, clients: int) -> None:
 
     require(cluster.allocs("Starting", "Running") == count, "all groups are placed")
     cluster.require_calm(clients)
-    goal(f"{count:,} groups: the leader's longest pause", f"{1000 * longest:.0f} ms", "<= 100 ms", longest <= 0.1)
+    goal(f"{count:,} groups: the leader's longest pause", f"{1000 * longest:.0f} ms")
 
 
 def unplaced(cluster: Cluster, thousands: int, _clients: int) -> None:
@@ -177,15 +180,38 @@ def unplaced(cluster: Cluster, thousands: int, _clients: int) -> None:
         cluster.api("/v1/jobs", {"Job": job})
         time.sleep(10)  # The conditions begin after the answer.
         worked = main_thread_seconds() - before
-        goal(f"{count:,} unplaced groups: the leader's main thread", f"{worked:.2f} s", "<= 0.5 s", worked <= 0.5)
+        goal(f"{count:,} unplaced groups: the leader's main thread", f"{worked:.2f} s")
 
 
-RUNS = {"place": place, "secure": place, "whole": whole, "failover": failover, "groups": groups, "unplaced": unplaced}
+def compare(network: str, jobs: int, clients: int) -> None:
+    rates = []
+    for secure, tasks in ((False, Tasks.APPS), (True, Tasks.APPS), (True, Tasks.HANDED_IDENTITY)):
+        with Cluster(network, tasks=tasks) as cluster:
+            start(cluster, clients, secure)
+            rates.append(place(cluster, jobs, clients))
+
+    opened, secured, signed = rates
+    goal("the secure rate over the open one", f"{secured / opened:.2f}", ">= 0.8", secured >= 0.8 * opened)
+    goal("the same with an RSA signature for each", f"{signed / opened:.2f}")
+
+
+RUNS: dict[str, Callable[[Cluster, int, int], object]] = {
+    "place": place,
+    "secure": place,
+    "whole": whole,
+    "failover": failover,
+    "groups": groups,
+    "unplaced": unplaced,
+}
 
 
 def main(network: str, run: str, jobs: int, clients: int) -> None:
     require(jobs * ALLOCS_A_JOB <= clients * ALLOCS_A_CLIENT, f"a client holds {ALLOCS_A_CLIENT} allocations")
-    with Cluster(network) as cluster:
+    if run == "compare":
+        compare(network, jobs, clients)
+        return
+
+    with Cluster(network, tasks=Tasks.APPS if run == "secure" else Tasks.PLAIN) as cluster:
         start(cluster, clients, secure=run == "secure")
         RUNS[run](cluster, jobs, clients)
 

@@ -9,6 +9,7 @@ import subprocess
 import tempfile
 import time
 from collections.abc import Callable
+from enum import Enum
 from pathlib import Path
 from typing import Any
 
@@ -52,6 +53,12 @@ tls {{
 """
 
 
+class Tasks(Enum):
+    PLAIN = "plain tasks"
+    APPS = "a variable and a service"
+    HANDED_IDENTITY = "also an RS256 identity"
+
+
 def goal(name: str, ours: str, asked: str = "", met: bool = True, peer: str = "") -> None:
     """A line for `judged` of goal.sh."""
     print(f"goal|{name}|{ours}|{peer}|{asked}|{json.dumps(met)}", flush=True)
@@ -69,14 +76,21 @@ def until(what: str, holds: Callable[[], object], seconds: float = 120) -> None:
         time.sleep(0.05)
 
 
-def group(name: str, count: int) -> dict[str, Any]:
-    task = {
+def group(name: str, count: int, tasks: Tasks = Tasks.PLAIN) -> dict[str, Any]:
+    task: dict[str, Any] = {
         "Name": "t",
         "Driver": "raw_exec",
         "Config": {"command": "/bin/true"},
         "Resources": {"CPU": 10, "MemoryMB": 16},
         "LogConfig": {"MaxFiles": 1, "MaxFileSizeMB": 1},
     }
+    if tasks is not Tasks.PLAIN:
+        text = '{{ with nomadVar "nomad/jobs" }}{{ .password }}{{ end }}'
+        task["Templates"] = [{"EmbeddedTmpl": text, "DestPath": "secrets/password"}]
+        task["Services"] = [{"Name": "${JOB}"}]
+    if tasks is Tasks.HANDED_IDENTITY:
+        task["Identity"] = {"Env": True}
+
     return {
         "Name": name,
         "Count": count,
@@ -89,7 +103,10 @@ def group(name: str, count: int) -> dict[str, Any]:
 class Cluster:
     """Its data is on the disk of the checkout. Agent N listens on NETWORK.N; 1 to 3 are the servers."""
 
-    def __init__(self, network: str, program: Path = BIN / "steppe", settings: str = "") -> None:
+    def __init__(
+        self, network: str, program: Path = BIN / "steppe", settings: str = "", tasks: Tasks = Tasks.PLAIN
+    ) -> None:
+        self.tasks = tasks
         self.network = network
         self.program = program
         self.settings = settings
@@ -159,7 +176,8 @@ class Cluster:
 
     def submit(self, number: int) -> None:
         name = f"job-{number}"
-        self.api("/v1/jobs", {"Job": {"ID": name, "Type": "service", "TaskGroups": [group("g", ALLOCS_A_JOB)]}})
+        groups = [group("g", ALLOCS_A_JOB, self.tasks)]
+        self.api("/v1/jobs", {"Job": {"ID": name, "Type": "service", "TaskGroups": groups}})
 
     def allocs(self, *statuses: str) -> int:
         summaries = [one for job in self.api("/v1/jobs") for one in job["JobSummary"]["Summary"].values()]

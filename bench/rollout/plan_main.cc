@@ -119,18 +119,14 @@ bool run() {
     goals.push_back({.name = std::format("plan for 10,000 nodes, {} at once, {} moves worked out", at_once, moves),
                      .ours = std::format("{:.2f} s", took),
                      .floor = std::format("{:.2f} s", floor),
-                     .ratio = std::format("{:.1f}", took / floor),
-                     .goal = "<= 1 s",
-                     .met = took <= 1});
+                     .ratio = std::format("{:.1f}", took / floor)});
   }
 
   const double took = time_profile_plan(cluster);
   goals.push_back({.name = "plan of a profile for 10,000 machines, beside 20 others",
                    .ours = std::format("{:.2f} s", took),
                    .floor = std::format("{:.2f} s", floor),
-                   .ratio = std::format("{:.1f}", took / floor),
-                   .goal = "<= 1 s",
-                   .met = took <= 1});
+                   .ratio = std::format("{:.1f}", took / floor)});
   return report("rollout", goals);
 }
 

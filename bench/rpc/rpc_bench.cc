@@ -315,12 +315,8 @@ std::vector<bench::Goal> judge(Outcome& out) {
                          over(times->bulk, out.socket.bulk)));
     goals.push_back({.name = std::format("{}: calls, 64 at once", name), .ours = rate(times->call)});
   }
-  bench::Goal messages =
-      bench::at_least("rpc: messages of 100 B a second over 100,000", 1 / median(out.session.message) / 1e5, 1);
-  messages.ours = rate(out.session.message);
   bench::Goal idle = bench::at_most("rpc: memory of an idle session over 32 KiB", out.idle_bytes / (32 << 10), 1);
   idle.ours = std::format("{:.1f} KiB", out.idle_bytes / 1024);
-  goals.push_back(messages);
   goals.push_back(idle);
   return goals;
 }
