@@ -259,42 +259,59 @@ Result<> check_label(const BlockForm& form, const Item& block, const std::string
   return faulty(std::format("Invalid {} name: {}", spoken(form), shown_block(form, block)));
 }
 
-Result<> add_labelled(const BlockForm& form, const Item& block, const std::string& space, std::vector<Rule>& rules);
+struct Parsed {
+  std::vector<Rule> rules;
+  std::vector<std::string> warnings;
+};
 
-Result<> add_variables(const Item& block, const std::string& space, std::vector<Rule>& rules) {
-  if (block.items.empty())
-    return faulty(std::format("Invalid variable policy: no variable paths in namespace {}", space));
+bool has_key(const BlockForm& form, std::string_view key) {
+  return (key == "policy" && form.area != Area::kVariable) || (key == "capabilities" && !form.words.empty()) ||
+         (key == "variables" && form.area == Area::kNamespace);
+}
+
+// Nomad passes over the keys that it does not know, except at the top.
+void pass_over(const Item& item, std::string_view block, Parsed& out) {
+  out.warnings.push_back(std::format("the key '{}' in {} has no effect", item.key, block));
+}
+
+Result<> add_labelled(const BlockForm& form, const Item& block, const std::string& space, Parsed& out);
+
+Result<> add_variables(const Item& block, const std::string& space, Parsed& out) {
+  const size_t before = out.rules.size();
   for (const Item& item : block.items) {
-    if (lower(item.key) != kPathForm.key) return faulty(std::format("Invalid key '{}' in variables", item.key));
-    STEPPE_TRY_VOID(add_labelled(kPathForm, item, space, rules));
+    if (lower(item.key) == kPathForm.key) STEPPE_TRY_VOID(add_labelled(kPathForm, item, space, out));
+    else pass_over(item, "variables", out);
   }
-  return {};
+  if (out.rules.size() > before) return {};
+  return faulty(std::format("Invalid variable policy: no variable paths in namespace {}", space));
 }
 
 // The inside of one block. `rule` says what it is about.
-Result<> add_rule(const BlockForm& form, const Item& block, Rule rule, std::vector<Rule>& rules) {
+Result<> add_rule(const BlockForm& form, const Item& block, Rule rule, Parsed& out) {
   for (const Item& item : block.items) {
     const std::string key = lower(item.key);
-    if (key == "policy" && item.kind == Item::Kind::kText && form.area != Area::kVariable) {
+    if (!has_key(form, key)) {
+      pass_over(item, form.key, out);
+    } else if (key == "policy" && item.kind == Item::Kind::kText) {
       STEPPE_TRY(const Rights rights, rights_of_policy(form, block, item.texts[0]));
       rule.rights |= rights;
-    } else if (key == "capabilities" && item.kind == Item::Kind::kList && !form.words.empty()) {
+    } else if (key == "capabilities" && item.kind == Item::Kind::kList) {
       for (const std::string& word : item.texts) {
         STEPPE_TRY(const Rights rights, rights_of_capability(form, block, rule.name, word));
         rule.rights |= rights;
       }
-    } else if (key == "variables" && item.kind == Item::Kind::kBlock && form.area == Area::kNamespace) {
-      STEPPE_TRY_VOID(add_variables(item, rule.name, rules));
+    } else if (key == "variables" && item.kind == Item::Kind::kBlock) {
+      STEPPE_TRY_VOID(add_variables(item, rule.name, out));
     } else {
       return faulty(std::format("Invalid key or value '{}' in {}", item.key, form.key));
     }
   }
   if (form.words.empty() && rule.rights == 0) return invalid_policy(form, block, "");
-  rules.push_back(std::move(rule));
+  out.rules.push_back(std::move(rule));
   return {};
 }
 
-Result<> add_labelled(const BlockForm& form, const Item& block, const std::string& space, std::vector<Rule>& rules) {
+Result<> add_labelled(const BlockForm& form, const Item& block, const std::string& space, Parsed& out) {
   const auto is_block = [](const Item& item) { return item.kind == Item::Kind::kBlock; };
   if (block.items.empty() || !std::ranges::all_of(block.items, is_block))
     return faulty(std::format("Invalid {0} block: it needs one label, as in {0} \"name\" {{ ... }}", form.key));
@@ -302,7 +319,7 @@ Result<> add_labelled(const BlockForm& form, const Item& block, const std::strin
     STEPPE_TRY_VOID(check_label(form, named, space));
     const bool of_path = form.area == Area::kVariable;
     Rule rule{.area = form.area, .name = of_path ? space : named.key, .path = of_path ? named.key : ""};
-    STEPPE_TRY_VOID(add_rule(form, named, std::move(rule), rules));
+    STEPPE_TRY_VOID(add_rule(form, named, std::move(rule), out));
   }
   return {};
 }
@@ -327,21 +344,24 @@ std::vector<std::string> capabilities_in(const BlockForm& form, const Item& bloc
 }
 
 Result<> show_block(const BlockForm& form, const Item& block, schema::Value& out) {
-  std::vector<Rule> rules;
-  STEPPE_TRY_VOID(add_rule(form, block, {.area = form.area, .name = block.key, .path = {}}, rules));
+  Parsed parsed;
+  STEPPE_TRY_VOID(add_rule(form, block, {.area = form.area, .name = block.key, .path = {}}, parsed));
   auto& fields = *out.mutable_object()->mutable_fields();
   if (form.area != Area::kCluster) fields[form.area == Area::kVariable ? "PathSpec" : "Name"].set_text(block.key);
   if (form.area != Area::kVariable) fields["Policy"].set_text("");
   if (form.area == Area::kNamespace) fields["Variables"].set_null(true);
   if (!form.words.empty()) {
     auto& list = *fields["Capabilities"].mutable_list();
-    for (const std::string& name : capabilities_in(form, block, rules.back().rights)) list.add_items()->set_text(name);
+    for (const std::string& name : capabilities_in(form, block, parsed.rules.back().rights))
+      list.add_items()->set_text(name);
   }
   for (const Item& item : block.items) {
+    if (!has_key(form, lower(item.key))) continue;
     if (lower(item.key) == "policy") fields["Policy"].set_text(item.texts[0]);
     if (lower(item.key) != "variables") continue;
     auto& paths = *(*fields["Variables"].mutable_object()->mutable_fields())["Paths"].mutable_list();
     for (const Item& path : item.items) {
+      if (lower(path.key) != kPathForm.key) continue;
       for (const Item& named : path.items) STEPPE_TRY_VOID(show_block(kPathForm, named, *paths.add_items()));
     }
   }
@@ -366,9 +386,9 @@ Result<std::string> policy_json(std::string_view text) {
   return schema::write_json(out);
 }
 
-Result<std::vector<Rule>> parse_policy(std::string_view text, std::vector<std::string>*) {
-  std::vector<Rule> rules;
-  if (text.empty()) return rules;
+Result<std::vector<Rule>> parse_policy(std::string_view text, std::vector<std::string>* warnings) {
+  Parsed parsed;
+  if (text.empty()) return parsed.rules;
   if (text.size() > kLongestPolicy) return faulty(std::format("Invalid policy: longer than {} bytes", kLongestPolicy));
   const Result<std::vector<Item>> items = read_items(text);
   if (!items.ok()) return faulty("Failed to parse ACL Policy: " + items.error().message());
@@ -378,12 +398,13 @@ Result<std::vector<Rule>> parse_policy(std::string_view text, std::vector<std::s
     const bool known = form != std::end(kBlockForms) && item.kind == Item::Kind::kBlock;
     if (!known || (form->area == Area::kCluster && !seen.insert(form->key).second))
       return faulty("Invalid or duplicate policy keys: " + item.key);
-    if (form->area != Area::kCluster) STEPPE_TRY_VOID(add_labelled(*form, item, {}, rules));
+    if (form->area != Area::kCluster) STEPPE_TRY_VOID(add_labelled(*form, item, {}, parsed));
     else
-      STEPPE_TRY_VOID(add_rule(*form, item, {.area = form->area, .name = std::string(form->key), .path = {}}, rules));
+      STEPPE_TRY_VOID(add_rule(*form, item, {.area = form->area, .name = std::string(form->key), .path = {}}, parsed));
   }
-  if (rules.empty()) return faulty("Invalid policy: it has no rules");
-  return rules;
+  if (parsed.rules.empty()) return faulty("Invalid policy: it has no rules");
+  if (warnings != nullptr) *warnings = std::move(parsed.warnings);
+  return std::move(parsed.rules);
 }
 
 }  // namespace steppe::acl

@@ -18,6 +18,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   grant.add_rules(text);
   const auto identity = steppe::acl::Compiler().compile(grant);
   if (!identity.ok()) return 0;
+  STEPPE_ASSERT(text.empty() || steppe::acl::policy_json(text).ok());
   const steppe::endpoint::Identity& who = **identity;
   STEPPE_ASSERT(!who.allows(Capability::kManagement, {}) && !who.allows(Capability::kNodeSelf, {}));
   STEPPE_ASSERT(!who.allows(Capability::kReadJob, "default") || who.allows_somewhere(Capability::kReadJob));

@@ -5,6 +5,7 @@
 
 #include "agent/acl/auth_method.h"
 #include "agent/acl/token_identity.h"
+#include "agent/endpoint/denial.h"
 #include "agent/schema/codec.h"
 #include "init/base/rng.h"
 #include "init/base/text.h"
@@ -54,7 +55,8 @@ TEST(Policy, WhatIsNotUnderstoodIsRefused) {
       {R"(namespace { policy = "read" })", "needs one label"},
       {R"(namespace "a" "b" { policy = "read" })", "policy keys: namespace"},
       {R"(namespace "a b" { policy = "read" })", "Invalid namespace name"},
-      {R"(namespace "a" { polcy = "deny" })", "'polcy'"},
+      {R"(namespace "a" { capabilities = "deny" })", "'capabilities'"},
+      {R"(namespace "a" { variables { name = "x" } })", "no variable paths"},
       {R"(namespace "a" { policy = "all" })",
        R"(Invalid namespace policy: &acl.NamespacePolicy{Name:"a", Policy:"all", )"},
       {R"(host_volume "v" { capabilities = ["deny", "x"] })",
@@ -70,7 +72,7 @@ TEST(Policy, WhatIsNotUnderstoodIsRefused) {
       {"namespace \"a\" {\n variables {}\n}", "no variable paths"},
       {"namespace \"a\" {\n variables {\n path \"/x\" {}\n}\n}", "start with '/'"},
       {"namespace \"a\" {\n variables {\n path { capabilities = [\"read\"] }\n}\n}", "needs one label"},
-      {R"(node "a" { policy = "read" })", "'a' in node"},
+      {R"(node "a" { policy = "read" })", "Invalid node policy"},
       {"node {}", "Invalid node policy"},
       {"node { policy = \"read\" }\nnode { policy = \"deny\" }", "duplicate"},
       {R"(nodes { policy = "read" })", "policy keys: nodes"},
@@ -82,6 +84,49 @@ TEST(Policy, WhatIsNotUnderstoodIsRefused) {
     EXPECT_TRUE(!rules.ok() && rules.error().message().contains(why))
         << text << (rules.ok() ? "" : rules.error().message());
   }
+}
+
+// Nomad 1.11.3 takes each of these.
+TEST(Policy, AKeyThatNomadPassesOverIsAWarning) {
+  const std::pair<const char*, const char*> cases[] = {
+      {R"(namespace "a" { name = "b" policy = "read" })", "'name' in namespace"},
+      {R"(namespace "a" { polcy = "deny" })", "'polcy' in namespace"},
+      {R"(namespace "a" { variable { path "x" { capabilities = ["read"] } } })", "'variable' in namespace"},
+      {R"(namespace "a" { variables { n { m = 1 } path "x" { capabilities = ["read"] } } })", "'n' in variables"},
+      {R"(namespace "a" { variables { path "x" { policy = 1 } } })", "'policy' in path"},
+      {R"(node { policy = "read" capabilities = ["x"] })", "'capabilities' in node"},
+      {R"(host_volume "a" { policy = "read" name = "b" })", "'name' in host_volume"},
+      {R"({"node_pool": {"a": {"policy": "read", "variables": 2}}})", "'variables' in node_pool"}};
+  for (const auto& [text, warning] : cases) {
+    std::vector<std::string> warnings;
+    ASSERT_TRUE(parse_policy(text, &warnings).ok()) << text;
+    EXPECT_EQ(join(warnings, "; "), std::format("the key {} has no effect", warning));
+    EXPECT_TRUE(policy_json(text).ok()) << text;
+  }
+
+  const IdentityPtr who = holder_of({cases[0].first});
+  EXPECT_TRUE(who->allows(kReadJob, "a") && !who->sees_namespace("b"));
+}
+
+TEST(Policy, TheRuleThatARefusalNamesGivesTheRight) {
+  for (uint8_t number = 0; number < std::to_underlying(kAnyToken); ++number) {
+    const auto one = static_cast<endpoint::Capability>(number);
+    EXPECT_TRUE(holder_of({endpoint::lack_of({one}, "a").rule})->allows(one, "a")) << endpoint::capability_name(one);
+  }
+
+  const auto writes = endpoint::VolumeAccess::kReadWrite;
+  for (const char* name : {"notes", "a.b[0]"})
+    EXPECT_TRUE(holder_of({endpoint::lack_of_host_volume(writes, name).rule})->allows_host_volume(writes, name));
+  EXPECT_TRUE(holder_of({endpoint::lack_of_key(VariableAccess::kDestroy, "a/b").rule})
+                  ->allows_variable(VariableAccess::kDestroy, "default", "kv:a/b"));
+  EXPECT_TRUE(holder_of({endpoint::lack_of_pool(kNodePoolDelete, "p").rule})->allows_pool(kNodePoolDelete, "p"));
+
+  schema::ACLGrant token;
+  token.set_accessor_id("a");
+  const endpoint::Lack lack = endpoint::lack_of({kManagement});
+  EXPECT_EQ(endpoint::denied(*holder_of({}, token), lack).message(),
+            "Permission denied: this needs a management token");
+  EXPECT_EQ(endpoint::denied(*holder_of({}), lack).message(), "Permission denied");
 }
 
 // CVE-2023-1299: no policy is no right. CVE-2023-1296: a deny holds for a task's own variables, too. CVE-2022-3866: it

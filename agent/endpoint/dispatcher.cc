@@ -8,6 +8,7 @@
 #include <stop_token>
 #include <utility>
 
+#include "agent/endpoint/denial.h"
 #include "agent/endpoint/listing.h"
 #include "agent/endpoint/stream_pipe.h"
 #include "agent/schema/rpc.pb.h"
@@ -73,6 +74,12 @@ struct Dispatcher::Slot {
 
 namespace {
 
+// The namespace of an object is named only to a caller who sees it.
+Failure refusal_of(const Row& row, const Identity& identity, std::string_view space) {
+  const bool is_hidden = row.source == NamespaceSource::kObject && !identity.sees_namespace(space);
+  return denied(identity, lack_of(row.any_of, is_hidden ? "" : space));
+}
+
 // The first of a row's capabilities is the one that its caller is told to get.
 Failure deny(const Row& row, const Identity& identity, std::string_view space) {
   const Workload* task = identity.workload();
@@ -84,7 +91,7 @@ Failure deny(const Row& row, const Identity& identity, std::string_view space) {
     identity.note_denied({Right::Kind::kCapability, namespaced(capability) ? where : "", std::string(capability_name(capability))});
     break;
   }
-  return permission_denied();
+  return refusal_of(row, identity, space);
 }
 
 // One request that counts against its row's in_flight until it is gone.
@@ -153,7 +160,9 @@ Outcome<> Call::authorise(std::string_view space) const {
 Outcome<> Call::judge_anew(std::shared_ptr<const Identity> identity) {
   const auto runs_on_node = [this](const Identity& who) { return who.allows(Capability::kAllocNodeExec, object_space_); };
   const bool lost_node = row_.any_of.has(Capability::kAllocExec) && runs_on_node(*identity_) && !runs_on_node(*identity);
-  if (lost_node || !authorised(row_, *identity, object_space_.empty() ? space_ : object_space_)) return permission_denied();
+  const std::string& space = object_space_.empty() ? space_ : object_space_;
+  if (!authorised(row_, *identity, space)) return refusal_of(row_, *identity, space);
+  if (lost_node) return denied(*identity, lack_of({Capability::kAllocNodeExec}, space));
   identity_ = std::move(identity);
   return {};
 }
@@ -201,7 +210,7 @@ void Dispatcher::add_stream_handler(Method method, io::Loop& loop, StreamHandler
 }
 
 Outcome<> Dispatcher::admit_to_machine(const Identity& identity) const {
-  if (resolver_.enforces()) return identity.allows(Capability::kAgentWrite, {}) ? Outcome<>() : permission_denied();
+  if (resolver_.enforces()) return identity.allows(Capability::kAgentWrite, {}) ? Outcome<>() : denied(identity, lack_of({Capability::kAgentWrite}));
   if (machine_open_) return {};
   return Failure(403, Code::kDenied,
                  "Permission denied: without ACLs a machine takes verbs through other agents only where its agent's "

@@ -15,6 +15,7 @@
 #include <set>
 
 #include "agent/config/variable_secrets.h"
+#include "agent/endpoint/denial.h"
 #include "agent/schema/agent.pb.h"
 #include "agent/schema/api.pb.h"
 #include "agent/schema/codec.h"
@@ -239,8 +240,8 @@ io::Task<Outcome<>> HostEndpoint::monitor(const schema::MonitorRequest& request,
 }
 
 // Without access control this much is told only where somebody tries things out.
-io::Task<Outcome<>> HostEndpoint::host(const schema::AgentRequest&, const Call&, schema::AgentReply& reply) {
-  if (!dev_mode_) co_return endpoint::permission_denied();
+io::Task<Outcome<>> HostEndpoint::host(const schema::AgentRequest&, const Call& call, schema::AgentReply& reply) {
+  if (!dev_mode_) co_return endpoint::denied_because(call.identity(), "only an agent that runs with -dev answers this");
   reply.set_body(co_await io::run_blocking(loop_, [] { return describe_host(); }));
   reply.set_content_type("application/json");
   co_return Outcome<>();

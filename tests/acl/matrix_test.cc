@@ -167,6 +167,10 @@ TEST(AclMatrix, EachMethodAnswersWhomItIsFor) {
   for (const auto& [name, line] : lines) ADD_FAILURE() << kMatrixFile << " lacks the line\n" << name << "\t" << line;
 }
 
+bool names_a_rule_and_no_namespace(const Error& refusal, const std::string& space) {
+  return refusal.message().starts_with("Permission denied: the token lacks ") && !refusal.message().contains(space);
+}
+
 TEST(AclMatrix, AnObjectIsJudgedByItsOwnNamespace) {
   Guarded cluster;
   SimServer& server = cluster.servers[0];
@@ -201,13 +205,13 @@ TEST(AclMatrix, AnObjectIsJudgedByItsOwnNamespace) {
       health->add_healthy_allocation_ids(alloc.id());
     if (row.kind == endpoint::Kind::kStream) {
       const auto stream = finish(cluster.servers.loop, server.router().open(row.method, *request, context));
-      EXPECT_EQ(stream.ok() ? "a stream" : stream.error().message(), "Permission denied") << row.name;
+      EXPECT_TRUE(!stream.ok() && names_a_rule_and_no_namespace(stream.error(), alloc.namespace_())) << row.name;
       continue;
     }
     const auto reply = finish(cluster.servers.loop, server.router().call(row.method, *request, context));
     if (reply.ok() && row.name.ends_with(".Allocations"))
       EXPECT_FALSE(schema::write_json(**reply).contains(alloc.id())) << row.name;
-    else EXPECT_EQ(reply.ok() ? "an answer" : reply.error().message(), "Permission denied") << row.name;
+    else EXPECT_TRUE(!reply.ok() && names_a_rule_and_no_namespace(reply.error(), alloc.namespace_())) << row.name;
   }
 }
 

@@ -1,3 +1,3 @@
 # The commands acl and login.
 steppe_room(agent/cli/acl
-  ROOMS agent/cli/core agent/http agent/schema init/base init/io init/json)
+  ROOMS agent/acl agent/cli/core agent/http agent/schema init/base init/io init/json)

@@ -188,7 +188,7 @@ io::Task<Result<JobName>> find_job(Context& context, std::string prefix, std::st
   schema::JobListReply reply;
   Result<> listed = co_await context.get_into("/v1/jobs", std::move(query), &reply, "Jobs");
   // A token may be allowed to act on jobs and not to list them: then the word is the whole id.
-  const bool unlisted = !listed.ok() && listed.error().message().ends_with("403 (Permission denied)");
+  const bool unlisted = !listed.ok() && listed.error().message().contains("403 (Permission denied");
   if (unlisted && context.options().space != "*") co_return JobName{prefix, context.options().space};
   STEPPE_CO_TRY_VOID(std::move(listed).wrap(std::format("Error querying job prefix \"{}\"", prefix)));
   const auto name_of = [](const schema::JobListStub& stub) { return JobName{stub.id(), stub.namespace_()}; };

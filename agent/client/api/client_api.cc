@@ -9,6 +9,7 @@
 #include "agent/client/hardware/hardware_watch.h"
 #include "agent/client/metrics/gpu_sensors.h"
 #include "agent/client/task/task_policy.h"
+#include "agent/endpoint/denial.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/job.pb.h"
@@ -464,7 +465,7 @@ io::Task<Outcome<>> ClientApi::exec(const schema::AllocExecRequest& request, con
   if (task == nullptr) co_return Failure(404, Code::kNotFound, std::format("unknown task name \"{}\"", request.task()));
   // A command in a task without isolation runs on the node itself.
   if (!task->isolated() && !call.identity().allows(endpoint::Capability::kAllocNodeExec, (*alloc)->alloc().namespace_())) {
-    co_return endpoint::permission_denied();
+    co_return endpoint::denied(call.identity(), endpoint::lack_of({endpoint::Capability::kAllocNodeExec}, (*alloc)->alloc().namespace_()));
   }
   drivers::ExecRequest command;
   command.argv = {request.cmd().begin(), request.cmd().end()};

@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/client/api/exec_frames.h"
+#include "agent/endpoint/denial.h"
 #include "agent/schema/nodes.pb.h"
 #include "init/base/text.h"
 #include "init/io/posix_net.h"
@@ -77,7 +78,8 @@ io::Task<endpoint::Outcome<>> forward_port(io::Loop& loop, const AllocRunner& al
                                            endpoint::Stream& stream) {
   const bool isolated = std::ranges::all_of(alloc.tasks(), [](const auto& task) { return task->isolated(); });
   if (!isolated && !call.identity().allows(endpoint::Capability::kAllocNodeExec, alloc.alloc().namespace_()))
-    co_return endpoint::permission_denied();
+    co_return endpoint::denied(call.identity(),
+                               endpoint::lack_of({endpoint::Capability::kAllocNodeExec}, alloc.alloc().namespace_()));
 
   // The ports of a stopped allocation may belong to another one already.
   const auto runs = [](const auto& task) { return task->snapshot().state() == "running"; };

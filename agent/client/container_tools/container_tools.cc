@@ -4,6 +4,7 @@
 #include <cctype>
 #include <format>
 
+#include "agent/endpoint/denial.h"
 #include "agent/schema/alloc.pb.h"
 #include "drivers/api/failed_layers.h"
 #include "init/base/ids.h"
@@ -22,7 +23,8 @@ Outcome<std::string> namespace_of(const std::string& named, const endpoint::Call
   if (space.size() > 128 || !std::ranges::all_of(space, [](unsigned char c) { return std::isalnum(c) || c == '-'; }))
     return endpoint::bad_request(std::format("\"{}\" is not the name of a namespace", space.substr(0, 128)));
 
-  if (!call.identity().sees_namespace(space)) return endpoint::permission_denied();
+  if (!call.identity().sees_namespace(space))
+    return endpoint::denied(call.identity(), endpoint::lack_of({endpoint::Capability::kReadJob}, space));
   return space;
 }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "agent/endpoint/denial.h"
 #include "agent/model/cron.h"
 #include "agent/monitoring/conditions/edge_fleet.h"
 #include "agent/monitoring/conditions/right_conditions.h"
@@ -22,6 +23,11 @@ constexpr Duration kCatchUpLimit = std::chrono::seconds(2);
 constexpr int kMostOfOneKind = 500;
 
 // Who may see nothing is refused, since an empty list would say that all is well.
+endpoint::Lack lack_to_ask(const std::string& space, const schema::ConditionListRequest& request) {
+  const bool of_node = request.job_id().empty() && !request.node_id().empty();
+  return endpoint::lack_of({of_node ? Capability::kNodeRead : Capability::kReadJob}, space);
+}
+
 bool may_ask(const endpoint::Identity& who, const std::string& space, const schema::ConditionListRequest& request) {
   const auto holds = [&](Capability capability) {
     return space == "*" ? who.allows_somewhere(capability) : who.allows(capability, space);
@@ -105,7 +111,8 @@ ConditionEndpoint::Done ConditionEndpoint::fleet(const schema::EmptyRequest& req
 ConditionEndpoint::Done ConditionEndpoint::list(const schema::ConditionListRequest& request, const endpoint::Call& call,
                                                 schema::ConditionListReply& reply) {
   const std::string space = request.query().namespace_().empty() ? "default" : request.query().namespace_();
-  if (!may_ask(call.identity(), space, request)) co_return endpoint::permission_denied();
+  if (!may_ask(call.identity(), space, request))
+    co_return endpoint::denied(call.identity(), lack_to_ask(space, request));
 
   co_await monitor_.catch_up(io::Deadline::in(core_.loop, kCatchUpLimit, call.deadline().stop));
   const state::Snapshot snapshot = core_.store.snapshot();

@@ -3,6 +3,7 @@
 #include <format>
 
 #include "agent/acl/auth_method.h"
+#include "agent/endpoint/denial.h"
 #include "agent/endpoint/router.h"
 #include "agent/model/validate.h"
 #include "agent/schema/job.pb.h"
@@ -47,22 +48,31 @@ Outcome<> refuse_faults(std::string_view what, const std::vector<std::string>& f
 
 Outcome<> authorise_volumes(const endpoint::Call& call, const schema::Job& job) {
   using enum endpoint::VolumeAccess;
+  constexpr size_t kMaxLacksNamed = 10;
   const endpoint::Identity& who = call.identity();
+  std::vector<endpoint::Lack> lacks;
+  const auto need = [&](endpoint::Capability capability) {
+    if (!who.allows(capability, call.space())) lacks.push_back(endpoint::lack_of({capability}, call.space()));
+  };
+
   for (const schema::TaskGroup& group : job.task_groups()) {
-    const bool runs_plugin = std::ranges::any_of(group.tasks(), &schema::Task::has_csi_plugin_config);
-    if (runs_plugin && !who.allows(endpoint::Capability::kCsiRegisterPlugin, call.space()))
-      return endpoint::permission_denied();
+    if (std::ranges::any_of(group.tasks(), &schema::Task::has_csi_plugin_config))
+      need(endpoint::Capability::kCsiRegisterPlugin);
     for (const auto& [name, volume] : group.volumes()) {
-      if (volume.type() == "csi") {
-        const bool mounts = who.allows(endpoint::Capability::kCsiMountVolume, call.space());
-        if (!mounts || !who.allows(endpoint::Capability::kPluginRead, {})) return endpoint::permission_denied();
-        continue;
-      }
       const auto access = volume.read_only() ? kReadOnly : kReadWrite;
-      if (!who.allows_host_volume(access, volume.source())) return endpoint::permission_denied();
+      if (volume.type() == "csi") {
+        need(endpoint::Capability::kCsiMountVolume);
+        need(endpoint::Capability::kPluginRead);
+      } else if (!who.allows_host_volume(access, volume.source())) {
+        lacks.push_back(endpoint::lack_of_host_volume(access, volume.source()));
+      }
     }
   }
-  return {};
+  if (lacks.empty()) return {};
+
+  std::ranges::sort(lacks, {}, &endpoint::Lack::rule);
+  lacks.resize(std::min(lacks.size(), kMaxLacksNamed));
+  return endpoint::denied(who, lacks);
 }
 
 AclMethods::Done AclMethods::commit(ItemBatch batch, Reply& reply) {

@@ -1,4 +1,5 @@
 // A one-time token hands a token on through a place that is not secret for long, such as a link. A token has one at most.
+#include "agent/endpoint/denial.h"
 #include "agent/server/access/acl_methods.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/state/tables/tables.h"
@@ -24,7 +25,7 @@ AclMethods::Done AclMethods::make_one_time(const schema::ACLOneTimeRequest& /*re
   const state::Snapshot snapshot = core_.store.snapshot();
   // Tasks and callers without a token have no row.
   const auto token = tables::kAclTokens.find(snapshot, call.identity().accessor());
-  if (!token) co_return endpoint::permission_denied();
+  if (!token) co_return endpoint::denied_because(call.identity(), "only an ACL token can make a one-time token");
   schema::ACLOneTimeToken made;
   made.set_accessor_id(token->accessor_id());
   made.set_expires_at(core_.loop.wall().unix_ns + kOneTimeLasts.count());

@@ -2,6 +2,7 @@
 #include <format>
 
 #include "agent/acl/policy.h"
+#include "agent/endpoint/denial.h"
 #include "agent/server/access/acl_methods.h"
 #include "agent/server/core/page.h"
 #include "agent/state/tables/tables.h"
@@ -81,7 +82,7 @@ Outcome<> look_at_roles(const state::Snapshot& snapshot, const schema::ACLReadRe
   reply.clear_role();
   const auto role =
       request.id().empty() ? role_by_name(snapshot, request.name()) : tables::kAclRoles.find(snapshot, request.id());
-  if (role ? !readable(*role) : !manages(call)) return endpoint::permission_denied();
+  if (role ? !readable(*role) : !manages(call)) return endpoint::needs_management(call.identity());
   if (role) *reply.mutable_role() = *role;
   return {};
 }
@@ -149,7 +150,7 @@ Outcome<> AclMethods::look_at_tokens(const state::Snapshot& snapshot, const Read
   reply.clear_token();
   const std::string_view own = call.identity().accessor();
   const std::string_view wanted = request.id().empty() ? own : request.id();
-  if ((wanted != own || is_anonymous(call)) && !manages(call)) return endpoint::permission_denied();
+  if ((wanted != own || is_anonymous(call)) && !manages(call)) return endpoint::needs_management(call.identity());
   const auto item = snapshot.item(tables::kAclTokens, wanted);
   if (!item) return {};
   STEPPE_TRY(const Keyring::Opened opened, core_.keyring->open_item(tables::kAclTokens, *item));
@@ -176,7 +177,7 @@ Outcome<> AclMethods::look_at_policies(const state::Snapshot& snapshot, const Re
                          reply.mutable_policies(), stub);
   }
   reply.clear_policy();
-  if (!all && !own.contains(request.id())) return endpoint::permission_denied();
+  if (!all && !own.contains(request.id())) return endpoint::needs_management(call.identity());
   if (auto policy = tables::kAclPolicies.find(snapshot, request.id())) {
     policy->set_rules_json(acl::policy_json(policy->rules()).value_or(""));
     *reply.mutable_policy() = *policy;

@@ -5,6 +5,7 @@
 #include <map>
 #include <set>
 
+#include "agent/endpoint/denial.h"
 #include "agent/schema/api.pb.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/rpc.pb.h"
@@ -144,7 +145,8 @@ io::Task<Outcome<>> send_line(endpoint::Stream& stream, std::string line, io::De
 io::Task<Outcome<>> EventEndpoint::stream(const schema::EventStreamRequest& request, const endpoint::Call& call,
                                           endpoint::Stream& stream) {
   STEPPE_CO_TRY(const EventFilter filter, EventFilter::parse(request));
-  if (!filter.admits(call)) co_return endpoint::permission_denied();
+  if (!filter.admits(call))
+    co_return endpoint::denied(call.identity(), endpoint::lack_of({endpoint::Capability::kReadJob}, call.space()));
   if (!core_.settings.event_stream) co_return endpoint::rpc_error("EventBroker not configured");
   // Where a reader begins may be gone already, or lie in a history that a restore replaced: it gets what there is. What it
   // misses later it is told of.
@@ -154,7 +156,8 @@ io::Task<Outcome<>> EventEndpoint::stream(const schema::EventStreamRequest& requ
   STEPPE_CO_TRY_VOID(co_await send_line(stream, "{}\n", call.deadline()));
   MonoTime beat = core_.loop.now() + kHeartbeat;
   while (true) {
-    if (!filter.admits(call)) co_return endpoint::permission_denied();
+    if (!filter.admits(call))
+      co_return endpoint::denied(call.identity(), endpoint::lack_of({endpoint::Capability::kReadJob}, call.space()));
     const auto entry = log_.next(next, gap);
     if (gap) co_return endpoint::rpc_error("subscription closed by server, client should resubscribe");
     if (entry) {

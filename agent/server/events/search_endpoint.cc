@@ -6,6 +6,7 @@
 #include <set>
 #include <tuple>
 
+#include "agent/endpoint/denial.h"
 #include "agent/schema/api.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
@@ -323,7 +324,8 @@ void look_at_context(const Snapshot& snapshot, const endpoint::Call& call, const
 
 io::Task<Outcome<>> SearchEndpoint::by_prefix(const schema::SearchRequest& request, const Call& call,
                                               schema::SearchReply& reply) {
-  if (!may_search(call, request.context())) co_return endpoint::permission_denied();
+  if (!may_search(call, request.context()))
+    co_return endpoint::denied(call.identity(), endpoint::lack_of({endpoint::Capability::kReadJob}, call.space()));
   const std::string& prefix = request.query().prefix();
   STEPPE_CO_TRY(const std::vector<Context> wanted, contexts_of(request.context()));
   const std::optional<IdPrefix> ids = uuid_prefix(prefix);
@@ -350,7 +352,8 @@ io::Task<Outcome<>> SearchEndpoint::by_prefix(const schema::SearchRequest& reque
 
 io::Task<Outcome<>> SearchEndpoint::by_part(const schema::FuzzySearchRequest& request, const Call& call,
                                             schema::FuzzySearchReply& reply) {
-  if (!may_search(call, request.context())) co_return endpoint::permission_denied();
+  if (!may_search(call, request.context()))
+    co_return endpoint::denied(call.identity(), endpoint::lack_of({endpoint::Capability::kReadJob}, call.space()));
   const SearchLimits& limits = core_.settings.search;
   if (!limits.fuzzy) co_return endpoint::rpc_error("fuzzy search is not enabled");
   if (request.text().size() < limits.shortest_term) {

@@ -3,6 +3,7 @@
 #include <format>
 #include <functional>
 
+#include "agent/endpoint/denial.h"
 #include "agent/model/alloc_status.h"
 #include "agent/schema/api.pb.h"
 #include "agent/schema/log.pb.h"
@@ -237,7 +238,9 @@ io::Task<Outcome<>> JobEndpoint::scale_status(const schema::JobSpecificRequest& 
 
 io::Task<Outcome<>> JobEndpoint::list_policies(const schema::ScalingPolicyListRequest& request, const Call& call,
                                                schema::ScalingPolicyListReply& reply) {
-  if (call.space() != "*" && !sees_policies(call, call.space())) co_return endpoint::permission_denied();
+  if (call.space() != "*" && !sees_policies(call, call.space()))
+    co_return endpoint::denied(call.identity(),
+                               endpoint::lack_of({endpoint::Capability::kListScalingPolicies}, call.space()));
   auto look = [&](const Snapshot& snapshot, std::vector<WatchKey>& keys) -> Outcome<uint64_t> {
     keys = {WatchKey::whole(Table::kJobs)};
     reply.clear_policies();
@@ -261,7 +264,9 @@ io::Task<Outcome<>> JobEndpoint::list_policies(const schema::ScalingPolicyListRe
 
 io::Task<Outcome<>> JobEndpoint::get_policy(const schema::ScalingPolicySpecificRequest& request, const Call& call,
                                             schema::SingleScalingPolicyReply& reply) {
-  if (call.space() != "*" && !sees_policies(call, call.space())) co_return endpoint::permission_denied();
+  if (call.space() != "*" && !sees_policies(call, call.space()))
+    co_return endpoint::denied(call.identity(),
+                               endpoint::lack_of({endpoint::Capability::kReadScalingPolicy}, call.space()));
   auto look = [&](const Snapshot& snapshot, std::vector<WatchKey>& keys) -> Outcome<uint64_t> {
     keys = {WatchKey::whole(Table::kJobs)};
     reply.clear_policy();

@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/endpoint/denial.h"
 #include "agent/jobspec/not_acted_on.h"
 #include "agent/fleets/fleet.h"
 #include "agent/fleets/rules.h"
@@ -340,7 +341,7 @@ io::Task<Outcome<>> JobEndpoint::register_prepared(schema::Job job, const schema
 io::Task<Outcome<>> JobEndpoint::deregister(const schema::JobDeregisterRequest& request, const Call& call, schema::JobDeregisterReply& reply) {
   if (request.job_id().empty()) co_return rpc_error("missing job ID for deregistering");
   const auto holds = [&call](endpoint::Capability capability) { return call.identity().allows(capability, call.space()); };
-  if (request.purge() && !holds(endpoint::Capability::kSubmitJob) && !holds(endpoint::Capability::kPurgeJob)) co_return endpoint::permission_denied();
+  if (request.purge() && !holds(endpoint::Capability::kSubmitJob) && !holds(endpoint::Capability::kPurgeJob)) co_return endpoint::denied(call.identity(), endpoint::lack_of({endpoint::Capability::kSubmitJob, endpoint::Capability::kPurgeJob}, call.space()));
   schema::LogJobDeregister command;
   {
     const state::Snapshot snapshot = core_.store.snapshot();

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/endpoint/denial.h"
 #include "agent/model/validate.h"
 #include "agent/schema/api.pb.h"
 #include "agent/schema/log.pb.h"
@@ -111,7 +112,8 @@ io::Task<Outcome<>> NodePoolEndpoint::list(const schema::NodePoolRequest& reques
 io::Task<Outcome<>> NodePoolEndpoint::get(const schema::NodePoolRequest& request, const Call& call,
                                           schema::SingleNodePoolReply& reply) {
   if (!call.identity().allows_pool(endpoint::Capability::kNodePoolRead, request.name()))
-    co_return endpoint::permission_denied();
+    co_return endpoint::denied(call.identity(),
+                               endpoint::lack_of_pool(endpoint::Capability::kNodePoolRead, request.name()));
   auto look = [&](const Snapshot& snapshot, std::vector<WatchKey>& keys) -> Outcome<uint64_t> {
     keys = {WatchKey::row(Table::kNodePools, request.name())};
     reply.clear_node_pool();
@@ -126,7 +128,8 @@ io::Task<Outcome<>> NodePoolEndpoint::get(const schema::NodePoolRequest& request
 io::Task<Outcome<>> NodePoolEndpoint::nodes(const schema::NodePoolRequest& request, const Call& call,
                                             schema::NodeListReply& reply) {
   if (!call.identity().allows_pool(endpoint::Capability::kNodePoolRead, request.name()))
-    co_return endpoint::permission_denied();
+    co_return endpoint::denied(call.identity(),
+                               endpoint::lack_of_pool(endpoint::Capability::kNodePoolRead, request.name()));
   if (!request.query().prefix().empty()) co_return bad_request("prefix argument not allowed");
   auto look = [&](const Snapshot& snapshot, std::vector<WatchKey>& keys) -> Outcome<uint64_t> {
     keys = {WatchKey::whole(Table::kNodes)};
@@ -149,7 +152,8 @@ io::Task<Outcome<>> NodePoolEndpoint::nodes(const schema::NodePoolRequest& reque
 io::Task<Outcome<>> NodePoolEndpoint::jobs(const schema::NodePoolRequest& request, const Call& call,
                                            schema::JobListReply& reply) {
   if (!call.identity().allows_pool(endpoint::Capability::kNodePoolRead, request.name()))
-    co_return endpoint::permission_denied();
+    co_return endpoint::denied(call.identity(),
+                               endpoint::lack_of_pool(endpoint::Capability::kNodePoolRead, request.name()));
   if (!request.query().prefix().empty()) co_return bad_request("prefix argument not allowed");
   auto look = [&](const Snapshot& snapshot, std::vector<WatchKey>& keys) -> Outcome<uint64_t> {
     const std::string space = request.query().namespace_().empty() ? "default" : request.query().namespace_();
@@ -175,7 +179,8 @@ io::Task<Outcome<>> NodePoolEndpoint::jobs(const schema::NodePoolRequest& reques
 io::Task<Outcome<>> NodePoolEndpoint::upsert(const schema::NodePoolUpsertRequest& request, const Call& call,
                                              schema::GenericReply& reply) {
   if (!call.identity().allows_pool(endpoint::Capability::kNodePoolWrite, request.pool().name()))
-    co_return endpoint::permission_denied();
+    co_return endpoint::denied(call.identity(),
+                               endpoint::lack_of_pool(endpoint::Capability::kNodePoolWrite, request.pool().name()));
   STEPPE_CO_TRY_VOID(check_pool(request.pool()));
   schema::LogNodePoolUpsert command;
   schema::NodePool& pool = *command.add_pools();
@@ -199,7 +204,8 @@ io::Task<Outcome<>> NodePoolEndpoint::upsert(const schema::NodePoolUpsertRequest
 io::Task<Outcome<>> NodePoolEndpoint::remove(const schema::NodePoolDeleteRequest& request, const Call& call,
                                              schema::GenericReply& reply) {
   if (!call.identity().allows_pool(endpoint::Capability::kNodePoolDelete, request.name()))
-    co_return endpoint::permission_denied();
+    co_return endpoint::denied(call.identity(),
+                               endpoint::lack_of_pool(endpoint::Capability::kNodePoolDelete, request.name()));
   const std::string& name = request.name();
   if (name == "all" || name == "default") {
     co_return endpoint::rpc_error(std::format("deleting node pool \"{}\" is not allowed", name));

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/endpoint/denial.h"
 #include "agent/model/connect.h"
 #include "agent/model/quoted.h"
 #include "agent/schema/connect.pb.h"
@@ -236,11 +237,13 @@ io::Task<Outcome<>> ConnectEndpoint::sign_for_token(const schema::ConnectSignReq
   const endpoint::Workload* workload = who.workload();
   if (request.service().empty()) {
     if (workload == nullptr && !who.allows_somewhere(endpoint::Capability::kReadJob))
-      co_return endpoint::permission_denied();
+      co_return endpoint::denied(who, endpoint::lack_of({endpoint::Capability::kReadJob}, "*"));
   } else if (workload != nullptr && alloc_offering(core_.store.snapshot(), workload->alloc_id, request.service())) {
     STEPPE_CO_TRY_VOID(co_await claim(request.service(), workload->space));
   } else if (!may_name(who, core_.store.snapshot(), request.service())) {
-    co_return endpoint::permission_denied();
+    co_return endpoint::denied_because(who,
+                                       "a service's certificate needs the capability submit-job in the namespace that "
+                                       "has its name, or a management token");
   }
   co_return co_await sign(request, call, reply);
 }

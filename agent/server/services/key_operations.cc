@@ -1,4 +1,5 @@
 #include "agent/server/services/key_operations.h"
+#include "agent/endpoint/denial.h"
 
 #include <algorithm>
 #include <cctype>
@@ -50,7 +51,8 @@ class KeyTransaction {
     const auto* verb = std::ranges::find(kVerbs, op.verb(), &Verb::name);
     if (verb == std::end(kVerbs)) return refuse(std::format("unknown KV verb \"{}\"", op.verb()));
 
-    if (!demand_key(rules_.who, verb->access, op.key())) return endpoint::permission_denied();
+    if (!demand_key(rules_.who, verb->access, op.key()))
+      return endpoint::denied(rules_.who, endpoint::lack_of_key(verb->access, op.key()));
     if (op.key().empty() && !verb->name.ends_with("-tree")) return endpoint::bad_request("Missing key name");
     if (op.key().size() > kLongestKey || op.key().contains('\0'))
       return endpoint::bad_request("a key has at most 1024 bytes, and no zero byte");
@@ -184,7 +186,8 @@ class KeyTransaction {
 
   Outcome<> erase_tree(const KvOperation& op) {
     for (const std::string& key : draft_.keys_below(op.key(), KeyDraft::kMostKeys + 1)) {
-      if (!allows_key(rules_.who, VariableAccess::kDestroy, key)) return endpoint::permission_denied();
+      if (!allows_key(rules_.who, VariableAccess::kDestroy, key))
+        return endpoint::denied(rules_.who, endpoint::lack_of_key(VariableAccess::kDestroy, op.key() + "*"));
       draft_.erase(key);
     }
     return {};

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "agent/endpoint/denial.h"
 #include "agent/schema/log.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/schema/services.pb.h"
@@ -66,7 +67,7 @@ io::Task<Outcome<>> KvEndpoint::read(const schema::KvReadRequest& asked, const e
   request.set_key(
       key_of_url(core_.store.snapshot(), asked.key(), asked.recurse() ? KeyMatch::kPrefix : KeyMatch::kExact));
   if (!request.recurse() && !demand_key(call.identity(), VariableAccess::kRead, request.key()))
-    co_return endpoint::permission_denied();
+    co_return endpoint::denied(call.identity(), endpoint::lack_of_key(VariableAccess::kRead, request.key()));
 
   std::pair<uint64_t, uint64_t> shown_at;  // the index of the reply, and of the last restore
   auto look = [&](const state::Snapshot& snapshot, std::vector<state::WatchKey>& keys) -> Outcome<uint64_t> {
@@ -114,7 +115,7 @@ io::Task<Outcome<>> KvEndpoint::erase_tree(const schema::KvWriteRequest& request
   if (!allowed(request.key()) || !std::ranges::all_of(keys, allowed)) {
     call.identity().note_denied(
         {endpoint::Right::Kind::kPrefix, "default", "kv:" + request.key(), VariableAccess::kDestroy});
-    co_return endpoint::permission_denied();
+    co_return endpoint::denied(call.identity(), endpoint::lack_of_key(VariableAccess::kDestroy, request.key() + "*"));
   }
 
   for (size_t first = 0; first < keys.size(); first += kKeysErasedAtOnce) {

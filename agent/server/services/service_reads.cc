@@ -1,6 +1,7 @@
 // The methods of Services that read.
 #include <format>
 
+#include "agent/endpoint/denial.h"
 #include "agent/model/connect.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/server/core/page.h"
@@ -117,7 +118,8 @@ std::vector<WatchKey> watches_of(const topic::Set& topics, const NodeId& node) {
 
 io::Task<Outcome<>> Services::list(const schema::ServiceRequest& request, const Call& call,
                                    schema::ServiceListReply& reply) {
-  if (!may_read_services(call, call.space())) co_return endpoint::permission_denied();
+  if (!may_read_services(call, call.space()))
+    co_return endpoint::denied(call.identity(), endpoint::lack_of({endpoint::Capability::kReadJob}, call.space()));
   STEPPE_CO_TRY_VOID(check_provider(request.provider()));
   auto look = [&](const Snapshot& snapshot, std::vector<WatchKey>& keys) -> Outcome<uint64_t> {
     keys = {catalog_watch("")};
@@ -134,7 +136,8 @@ io::Task<Outcome<>> Services::list(const schema::ServiceRequest& request, const 
 }
 
 io::Task<Outcome<>> Services::get(const schema::ServiceRequest& request, const Call& call, Registrations& reply) {
-  if (!may_read_services(call, call.space())) co_return endpoint::permission_denied();
+  if (!may_read_services(call, call.space()))
+    co_return endpoint::denied(call.identity(), endpoint::lack_of({endpoint::Capability::kReadJob}, call.space()));
   STEPPE_CO_TRY_VOID(check_provider(request.provider()));
   const std::vector<std::string_view> choice = split(request.choose(), '|');
   if (!request.choose().empty() && (choice.size() != 2 || !parse_uint(choice[0]).ok())) {

@@ -2,6 +2,7 @@
 
 #include <format>
 
+#include "agent/endpoint/denial.h"
 #include "agent/server/core/led.h"
 #include "agent/server/core/query.h"
 #include "agent/server/services/session_rules.h"
@@ -70,7 +71,9 @@ Outcome<> SessionEndpoint::admit(schema::KvSession& session) {
 
 io::Task<Outcome<>> SessionEndpoint::create(schema::KvSession session, const endpoint::Call& call,
                                             schema::SessionApplyReply& reply) {
-  if (!allows_session(call, VariableAccess::kWrite, session)) co_return endpoint::permission_denied();
+  if (!allows_session(call, VariableAccess::kWrite, session))
+    co_return endpoint::denied(call.identity(),
+                               endpoint::lack_of_variable(VariableAccess::kWrite, "default", "session:*"));
 
   session.set_id(Uuid::random(core_.rng).text());
   const auto add = [&](KeyDraft& draft) -> Outcome<> {
@@ -105,7 +108,9 @@ io::Task<Outcome<>> SessionEndpoint::apply(const schema::SessionApplyRequest& re
   const std::string& id = request.session().id();
   STEPPE_CO_TRY_VOID(parse_id("session", id));
   const std::optional<schema::KvSession> session = stored_session(core_.store.snapshot(), id);
-  if (session && !allows_session(call, VariableAccess::kWrite, *session)) co_return endpoint::permission_denied();
+  if (session && !allows_session(call, VariableAccess::kWrite, *session))
+    co_return endpoint::denied(call.identity(),
+                               endpoint::lack_of_variable(VariableAccess::kWrite, "default", "session:*"));
   if (request.verb() == schema::SessionApplyRequest::DESTROY) co_return co_await destroy(id, call, reply);
 
   // A renewal writes nothing. led() confirms afterwards that no other server leads, whose clock might be older.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/endpoint/denial.h"
 #include "agent/model/quoted.h"
 #include "agent/model/validate.h"
 #include "agent/schema/codec.h"
@@ -80,7 +81,8 @@ io::Task<Outcome<>> NamespaceEndpoint::list(const schema::NamespaceRequest& requ
 
 io::Task<Outcome<>> NamespaceEndpoint::get(const schema::NamespaceRequest& request, const Call& call,
                                            schema::SingleNamespaceReply& reply) {
-  if (!call.identity().sees_namespace(request.name())) co_return endpoint::permission_denied();
+  if (!call.identity().sees_namespace(request.name()))
+    co_return endpoint::denied(call.identity(), endpoint::lack_of({endpoint::Capability::kReadJob}, request.name()));
   auto look = [&](const Snapshot& snapshot, std::vector<WatchKey>& keys) -> Outcome<uint64_t> {
     keys = {WatchKey::item(tables::kNamespaces, request.name())};
     reply.clear_namespace_();

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/endpoint/denial.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
 #include "agent/server/core/namespace_rules.h"
@@ -83,7 +84,7 @@ io::Task<Outcome<>> VariableEndpoint::read(const schema::VariableReadRequest& re
   const std::string& path = request.variable_path();
   if (path.empty()) co_return bad_request("missing variable path");
   if (!call.identity().demand_variable(VariableAccess::kRead, call.space(), path))
-    co_return endpoint::permission_denied();
+    co_return endpoint::denied(call.identity(), endpoint::lack_of_variable(VariableAccess::kRead, call.space(), path));
   auto look = [&](const Snapshot& snapshot, std::vector<WatchKey>& keys) -> Outcome<uint64_t> {
     keys = {WatchKey::item(tables::kVariables, variable_id(call.space(), path))};
     reply.clear_variable();
@@ -167,7 +168,8 @@ io::Task<Outcome<>> VariableEndpoint::apply(const schema::VariableWriteRequest& 
   sent.set_path(request.variable_path());
   if (sent.namespace_().empty()) sent.set_namespace_(call.space());
   if (!call.identity().demand_variable(VariableAccess::kWrite, sent.namespace_(), sent.path()))
-    co_return endpoint::permission_denied();
+    co_return endpoint::denied(call.identity(),
+                               endpoint::lack_of_variable(VariableAccess::kWrite, sent.namespace_(), sent.path()));
   if (request.lock_operations_size() > 1) co_return bad_request("multiple lock operations");
   STEPPE_CO_TRY(order.cas, variable_cas(request.cas()));
   for (const std::string& operation : request.lock_operations()) {
@@ -199,7 +201,8 @@ io::Task<Outcome<>> VariableEndpoint::remove(const schema::VariableWriteRequest&
                                              schema::VariableWriteReply& reply) {
   if (request.variable_path().empty()) co_return bad_request("missing variable path");
   if (!call.identity().demand_variable(VariableAccess::kDestroy, call.space(), request.variable_path()))
-    co_return endpoint::permission_denied();
+    co_return endpoint::denied(
+        call.identity(), endpoint::lack_of_variable(VariableAccess::kDestroy, call.space(), request.variable_path()));
   Order order{.kind = Order::Kind::kDelete};
   order.variable.set_namespace_(call.space());
   order.variable.set_path(request.variable_path());

@@ -1,5 +1,6 @@
 #include "agent/server/volumes/volume_endpoint.h"
 
+#include "agent/endpoint/denial.h"
 #include "agent/server/core/led.h"
 #include "init/base/text.h"
 
@@ -40,7 +41,7 @@ void add_header_secrets(std::string_view header, google::protobuf::Map<std::stri
 
 endpoint::Outcome<> authorise_plugins(const endpoint::Call& call) {
   if (call.identity().allows(endpoint::Capability::kPluginRead, {})) return {};
-  return endpoint::permission_denied();
+  return endpoint::denied(call.identity(), endpoint::lack_of({endpoint::Capability::kPluginRead}));
 }
 
 std::string space_of_volume(const std::string& of_volume, const schema::WriteRequest& write) {

@@ -3,6 +3,7 @@
 #include <format>
 #include <set>
 
+#include "agent/endpoint/denial.h"
 #include "agent/schema/codec.h"
 #include "agent/server/core/page.h"
 #include "agent/server/core/query.h"
@@ -164,7 +165,10 @@ void show_csi_volume(const Snapshot& snapshot, schema::CSIVolume& volume) {
 io::Task<Outcome<>> VolumeEndpoint::list(const Read& request, const Call& call, schema::VolumeListReply& reply) {
   const std::string& type = request.type();
   if (!type.empty() && type != "host" && type != "csi") co_return endpoint::not_found("resource");
-  if (!type.empty() && !may_list_volumes(call, type == "host", call.space())) co_return endpoint::permission_denied();
+  if (!type.empty() && !may_list_volumes(call, type == "host", call.space()))
+    co_return endpoint::denied(
+        call.identity(),
+        endpoint::lack_of({type == "host" ? Capability::kHostVolumeRead : Capability::kCsiListVolume}, call.space()));
   auto look = [&](const Snapshot& snapshot, std::vector<WatchKey>& keys) -> Outcome<uint64_t> {
     std::vector<std::string> rows;
     if (!type.empty()) {

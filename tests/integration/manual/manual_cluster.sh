@@ -26,6 +26,14 @@ example upgrading 'finalize' ''
 example nodes 'rack.hcl' 'valid' /etc/steppe.d "$work/s1/config" 'sudo systemctl' :
 
 example access 'policy apply' 'Secret ID'
+deployer=$(sed -n 's/^Secret ID *= //p' example.out)
+expect "its token runs a job with a volume" steppe job run -detach -token "$deployer" notes.nomad.hcl
+must steppe job stop -detach -purge notes
+for file in /src/docs/examples/*.nomad.hcl; do
+  grep -q '^  namespace = ' "$file" && continue
+  expect "and is not refused ${file##*/}" not grep -E 'Permission denied|Not with this token' \
+    <(steppe job plan -token "$deployer" -grant "$file" 2>&1)
+done
 expect "the team's policy is accepted" steppe acl policy apply shop <(block access 'shop-*')
 example reference-security 'token/onetime' '"SecretID"' '</dev/null' '</dev/null | jq -r .OneTimeToken.OneTimeSecretID >once' ... "'\$(cat once)'"
 example reference-security 'keyring generate' '' OLD_KEY "$(query agent/keyring/list '.Keys | keys[0]')"

@@ -47,7 +47,7 @@ until_text "the list names a failing target" 'old .*answers 404' steppe notify l
 expect_text "no secret is stored or logged in the clear" '^0$' \
   wc -l < <(grep -rl s3cret "$work/node-1/server" "$work/node-1.log" <(steppe notify list -json))
 
-expect_text "a 403 names the capability" 'Hint: the token lacks .*alloc-lifecycle in namespace "default"' with "$reader" job restart -rolling shop
+expect_text "a 403 names the capability" 'Permission denied: the token lacks .*alloc-lifecycle in namespace "default"' with "$reader" job restart -rolling shop
 expect_text "also for a variable" 'lacks the capability read for the variable a/b' with "$reader" var get a/b
 expect_text "or a management token" 'needs a management token' with "$reader" notify delete old
 expect_text "an unknown token learns nothing" 'does not know this token' with 00000000-0000-4000-8000-000000000000 health

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/endpoint/denial.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/rpc.pb.h"
 #include "init/base/text.h"
@@ -26,7 +27,8 @@ io::Task<Outcome<>> grant_namespaces(const schema::CatalogAccess& request, const
                                      schema::CatalogAccess& reply) {
   const endpoint::Identity& who = call.identity();
   const bool all = who.workload() != nullptr;
-  if (!all && !who.allows_somewhere(endpoint::Capability::kReadJob)) co_return endpoint::permission_denied();
+  if (!all && !who.allows_somewhere(endpoint::Capability::kReadJob))
+    co_return endpoint::denied(who, endpoint::lack_of({endpoint::Capability::kReadJob}, "*"));
   for (const std::string& space : request.namespaces()) {
     if (all || who.allows(endpoint::Capability::kReadJob, space)) reply.add_namespaces(space);
   }
