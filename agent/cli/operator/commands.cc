@@ -183,7 +183,7 @@ std::vector<Command> snapshot_rows() {
       {"operator snapshot restore",
        "<file>",
        "give the cluster the state of a snapshot: what came since is lost",
-       {},
+       {{"acls", kSwitch, "also bring back its tokens, policies, roles, logins and intentions"}},
        snapshot_restore},
       {"operator snapshot save",
        "[file]",

@@ -3,9 +3,12 @@
 #include <chrono>
 #include <filesystem>
 #include <format>
+#include <optional>
+#include <set>
 
 #include "agent/cli/operator/commands.h"
 #include "agent/cluster/server_files/server_files.h"
+#include "agent/schema/acl.pb.h"
 #include "agent/schema/enrollment.pb.h"
 #include "init/base/text.h"
 #include "init/io/path_file.h"
@@ -70,7 +73,7 @@ io::Task<Result<>> save_snapshot(Context& context, const std::string& path, http
   co_return saved;
 }
 
-io::Task<Result<>> send_snapshot(Context& context, const std::string& path) {
+io::Task<Result<>> send_snapshot(Context& context, const std::string& path, http::Query query) {
   STEPPE_CO_TRY(const FilePlace place, place_of(context, path));
   STEPPE_CO_TRY(const std::unique_ptr<io::File> file, co_await place.directory->open(place.name, io::OpenMode::kRead));
   STEPPE_CO_TRY(const uint64_t size, co_await file->size());
@@ -86,7 +89,7 @@ io::Task<Result<>> send_snapshot(Context& context, const std::string& path) {
   };
   const http::BodySource source = [&] { return Source::next(*file, at); };
   const io::Deadline deadline = io::Deadline::in(context.loop(), kLongest);
-  co_return co_await context.upload("/v1/operator/snapshot", size, source, deadline);
+  co_return co_await context.upload("/v1/operator/snapshot", size, source, deadline, std::move(query));
 }
 
 // Returns an empty one for a cluster that issues no certificates.
@@ -94,6 +97,34 @@ io::Task<schema::ClusterAuthority> authority_of_cluster(Context& context) {
   schema::ClusterAuthorityReply reply;
   (void)co_await context.get_into("/v1/cluster/ca", {}, &reply);
   co_return reply.authority();
+}
+
+// Returns nothing without ACLs, or if the restore has ended the caller's token.
+io::Task<std::optional<schema::ACLReply>> tokens_of_cluster(Context& context) {
+  schema::ACLReply reply;
+  if (!(co_await context.get_into("/v1/acl/tokens", {}, &reply, "Tokens")).ok()) co_return std::nullopt;
+  co_return reply;
+}
+
+// Says what has happened and not what was asked for, since a leader of an earlier release restores all tokens.
+void report_tokens(Ui& ui, const schema::ACLReply& before, const schema::ACLReply& after, const Flags& flags) {
+  constexpr size_t kMaxTokensNamed = 20;
+  std::set<std::string> known;
+  for (const schema::ACLToken& token : before.tokens()) known.insert(token.accessor_id());
+
+  size_t back = 0;
+  for (const schema::ACLToken& token : after.tokens()) {
+    if (known.contains(token.accessor_id())) continue;
+    if (back < kMaxTokensNamed)
+      ui.warn(std::format("The snapshot has brought back the token \"{}\" ({})", printable(token.name()),
+                          token.accessor_id()));
+    ++back;
+  }
+  if (back > kMaxTokensNamed) ui.warn(std::format("and {} more: see `steppe acl token list`", back - kMaxTokensNamed));
+
+  if (back == 0 && !flags.on("acls"))
+    ui.warn("No deleted token has come back. -acls also restores tokens, policies, roles, logins and intentions.");
+  ui.warn("Variables and keys have the snapshot's values: repeat any change of a leaked secret.");
 }
 
 int no_snapshot(Context& context, const std::string& path) {
@@ -187,9 +218,16 @@ io::Task<int> snapshot_restore(Context& context, const Flags& flags) {
   if (flags.words().size() != 1) co_return usage(context, "This command takes one argument: <filename>");
   if (io::kind_of_path(flags.words()[0]) == io::PathKind::kMissing) co_return no_snapshot(context, flags.words()[0]);
   const schema::ClusterAuthority before = co_await authority_of_cluster(context);
-  const Result<> sent = co_await send_snapshot(context, flags.words()[0]);
+  const std::optional<schema::ACLReply> tokens_before = co_await tokens_of_cluster(context);
+  http::Query query;
+  if (flags.on("acls")) query.add("acls", "true");
+  const Result<> sent = co_await send_snapshot(context, flags.words()[0], std::move(query));
   if (!sent.ok()) co_return fail(context, "restoring the snapshot", sent.error());
   context.ui().line("Snapshot Restored");
+  if (tokens_before) {
+    const std::optional<schema::ACLReply> tokens = co_await tokens_of_cluster(context);
+    if (tokens) report_tokens(context.ui(), *tokens_before, *tokens, flags);
+  }
   if (before.id().empty()) co_return 0;
 
   // The leader soon replaces the snapshot's authority with its own, and notes that it did.

@@ -6,6 +6,7 @@
 #include "agent/schema/cluster.pb.h"
 #include "agent/schema/log.pb.h"
 #include "agent/schema/rpc.pb.h"
+#include "agent/server/access/kept_access.h"
 #include "agent/server/access/recovery_tokens.h"
 #include "agent/server/core/core.h"
 #include "agent/server/core/item_batch.h"
@@ -36,16 +37,39 @@ endpoint::Failure not_restored(const Error& why) {
   return {500, why.code(), std::format("snapshot not restored, nothing has changed: {}", why.message())};
 }
 
+bool is_own_snapshot(const state::Snapshot& snapshot, const std::string& saved_by) {
+  schema::ClusterRecord cluster;
+  if (!tables::kClusterRecord.read(snapshot, "cluster", cluster)) return false;
+  return saved_by == cluster.id() || std::ranges::contains(cluster.replaces(), saved_by) ||
+         std::ranges::contains(restored_clusters(snapshot), saved_by);
+}
+
+// (blocks) Returns the slices of the saved state with the access control of the living one.
+Result<std::vector<std::string>> slices_keeping_access(std::unique_ptr<state::Writer> saved,
+                                                       const state::Snapshot& living) {
+  state::Store store;
+  store.install(std::move(saved));
+  const schema::LogItems writes = writes_to_keep_access(living, store.snapshot());
+  if (!writes.writes().empty()) {
+    const std::string entry = writes.SerializeAsString();
+    STEPPE_TRY(const state::Outcome done,
+               store.apply(store.snapshot().index() + 1, schema::LOG_ITEMS, as_bytes(entry)));
+    if (done.refused) return *done.refused;
+  }
+
+  std::vector<std::string> slices;
+  state::PersistWriter writer(store.snapshot());
+  for (std::string chunk = writer.next_chunk(); !chunk.empty(); chunk = writer.next_chunk()) {
+    for (size_t at = 0; at < chunk.size(); at += state::kMaxSlice)
+      slices.push_back(state::pack_slice(std::string_view(chunk).substr(at, state::kMaxSlice)));
+  }
+  return slices;
+}
+
 // A cluster knows its members better than its own snapshots do. Those of another cluster bring their members along.
 bool keeps_members(Replica& replica, const std::string& saved_by) {
   const state::Snapshot snapshot = replica.snapshot();
-  schema::ClusterRecord cluster;
-  if (snapshot.item_index(tables::kMembers) == 0 || !tables::kClusterRecord.read(snapshot, "cluster", cluster))
-    return false;
-
-  const bool own = saved_by == cluster.id() || std::ranges::contains(cluster.replaces(), saved_by) ||
-                   std::ranges::contains(restored_clusters(snapshot), saved_by);
-  if (!own) return false;
+  if (snapshot.item_index(tables::kMembers) == 0 || !is_own_snapshot(snapshot, saved_by)) return false;
 
   // An older program would apply the entry differently from the others.
   const auto is_older = [](const ServerInfo& server) { return server.member_id.empty(); };
@@ -105,6 +129,8 @@ struct SnapshotEndpoint::Upload {
   SnapshotFileReader file;
   state::PersistReader state;  // checks on the way what every server will read
   uint32_t slices = 0;
+  bool may_keep_access = false;
+  std::optional<state::Snapshot> living;  // whose access control the slices have
 };
 
 io::Task<Outcome<>> SnapshotEndpoint::store_slice(const Upload& upload, uint32_t number, std::string packed) {
@@ -121,24 +147,33 @@ io::Task<Outcome<>> SnapshotEndpoint::take_file(Upload& upload, const Call& call
     Result<std::vector<std::string>> slices = upload.file.feed(as_bytes(piece->payload()));
     if (!slices.ok()) co_return slices.error();
     for (std::string& slice : *slices) {
+      if (upload.may_keep_access)
+        upload.may_keep_access = is_own_snapshot(replica_.snapshot(), upload.file.head().cluster_id());
       auto work = [&]() -> Result<> {
         STEPPE_TRY(const std::string bytes, state::unpack_slice(slice));
         return upload.state.feed(as_bytes(bytes));
       };
       STEPPE_CO_TRY_VOID(co_await io::run_blocking(loop_, std::move(work)));
-      STEPPE_CO_TRY_VOID(co_await store_slice(upload, upload.slices++, std::move(slice)));
+      if (!upload.may_keep_access) STEPPE_CO_TRY_VOID(co_await store_slice(upload, upload.slices++, std::move(slice)));
     }
   }
   STEPPE_CO_TRY_VOID(upload.file.finish());
-  auto work = [&]() -> Result<> {
-    STEPPE_TRY(const std::unique_ptr<state::Writer> whole, upload.state.finish());
-    return {};
+
+  if (upload.may_keep_access) upload.living = replica_.snapshot();
+  auto work = [&]() -> Result<std::vector<std::string>> {
+    STEPPE_TRY(std::unique_ptr<state::Writer> whole, upload.state.finish());
+    if (!upload.living) return std::vector<std::string>();
+    return slices_keeping_access(std::move(whole), *upload.living);
   };
-  STEPPE_CO_TRY_VOID(co_await io::run_blocking(loop_, std::move(work)));
+  STEPPE_CO_TRY(std::vector<std::string> edited, co_await io::run_blocking(loop_, std::move(work)));
+  for (std::string& slice : edited) STEPPE_CO_TRY_VOID(co_await store_slice(upload, upload.slices++, std::move(slice)));
+
+  if (upload.living && access_has_changed(*upload.living, replica_.snapshot()))
+    co_return Error(Code::kUnavailable, "tokens, policies or intentions were changed meanwhile: try again");
   co_return Outcome<>();
 }
 
-io::Task<Outcome<>> SnapshotEndpoint::restore(const schema::SnapshotRestoreRequest&, const Call& call,
+io::Task<Outcome<>> SnapshotEndpoint::restore(const schema::SnapshotRestoreRequest& request, const Call& call,
                                               endpoint::Stream& stream) {
   if (!core_.leader) STEPPE_CO_TRY_VOID(co_await wait_to_lead(core_, call.deadline()));
   schema::LogRestore command;
@@ -151,6 +186,7 @@ io::Task<Outcome<>> SnapshotEndpoint::restore(const schema::SnapshotRestoreReque
   co_await replica_.forget_slices();
   auto upload = std::make_unique<Upload>();
   upload->attempt = Uuid::random(core_.rng).text();
+  upload->may_keep_access = core_.settings.acl.enabled && !request.acls();
   Outcome<> done = co_await take_file(*upload, call, stream);
   if (done.ok()) {
     const schema::SnapshotFileHead head = upload->file.head();
