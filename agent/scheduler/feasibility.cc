@@ -7,6 +7,7 @@
 #include "agent/model/interpolate.h"
 #include "agent/model/node_class.h"
 #include "agent/scheduler/hardware/device_ledger.h"
+#include "agent/volumes/offers.h"
 #include "init/base/text.h"
 
 namespace steppe::scheduler {
@@ -63,15 +64,15 @@ std::string distinct_property_text(const GroupAsk::DistinctProperty& property) {
   return std::format("distinct_property: {}={}", property.attribute, property.limit);
 }
 
-std::string host_volume_refusal(const schema::Node& node, std::string_view name, const schema::VolumeRequest& request, std::string_view alloc_name) {
+std::string host_volume_refusal(const schema::Node& node, std::string_view space, std::string_view name, const schema::VolumeRequest& request, std::string_view alloc_name) {
   std::string source = request.source();
   if (request.per_alloc()) {
     const auto index = model::alloc_index(alloc_name);
     if (index) source += std::format("[{}]", *index);
   }
-  const auto it = node.host_volumes().find(source);
-  if (it == node.host_volumes().end()) return std::format("{}: no host_volume {} for volume {}", kMissingVolumes, source, name);
-  if (!it->second.read_only() || request.read_only()) return {};
+  const schema::ClientHostVolumeConfig* offer = volumes::find_offer(node, space, source);
+  if (offer == nullptr) return std::format("{}: no host_volume {} for volume {}", kMissingVolumes, source, name);
+  if (!offer->read_only() || request.read_only()) return {};
   return std::format("{}: host_volume {} is read-only, and volume {} is not", kMissingVolumes, source, name);
 }
 
@@ -94,7 +95,7 @@ Refusal check_node(model::ConstraintChecker& checker, const GroupAsk& ask, const
   for (const auto& [name, volume] : volumes) {
     // CSI and per-alloc volumes are looked at when a node is picked (volume_check.h).
     if (volume->type() != "host" || volume->per_alloc()) continue;
-    if (std::string reason = host_volume_refusal(node, name, *volume, {}); !reason.empty()) return {std::move(reason), false};
+    if (std::string reason = host_volume_refusal(node, ask.job->namespace_(), name, *volume, {}); !reason.empty()) return {std::move(reason), false};
   }
   return {};
 }

@@ -37,7 +37,7 @@ bool has_escaped(const GroupAsk& ask);
 // Why the group's volume `name` is not there: Nomad's words, which programs look for, and what would have to change. "" when it is
 // there. Per-alloc volumes carry the alloc's index.
 inline constexpr std::string_view kMissingVolumes = "missing compatible host volumes";
-std::string host_volume_refusal(const schema::Node& node, std::string_view name, const schema::VolumeRequest& request, std::string_view alloc_name);
+std::string host_volume_refusal(const schema::Node& node, std::string_view space, std::string_view name, const schema::VolumeRequest& request, std::string_view alloc_name);
 
 // Counts for AllocMetric.
 struct FilterCounts {

@@ -14,6 +14,7 @@
 #include "agent/volumes/csi_messages.h"
 #include "agent/volumes/moves.h"
 #include "agent/volumes/node_data.h"
+#include "agent/volumes/offers.h"
 #include "agent/volumes/rows.h"
 
 namespace steppe::scheduler {
@@ -102,9 +103,10 @@ class VolumeCheck::Checker {
     // check_node() has judged the others by what the node's configuration declares.
     if (!request.per_alloc() && snapshot_.item_index(tables::kHostVolumes) == 0) return {};
     const schema::Node& node = proposed_.cluster().node(ordinal);
-    if (std::string why = host_volume_refusal(node, name, request, alloc_name); !why.empty()) return why;
+    if (std::string why = host_volume_refusal(node, job_.namespace_(), name, request, alloc_name); !why.empty())
+      return why;
     const std::string source = volumes::source_of(request, alloc_name);
-    const std::string& id = node.host_volumes().at(source).id();
+    const std::string& id = volumes::find_offer(node, job_.namespace_(), source)->id();
     const auto refuse = [&](std::string_view why) {
       return std::format("{}: volume {} {}", kMissingVolumes, source, why);
     };
@@ -122,7 +124,8 @@ class VolumeCheck::Checker {
     if (!mine) return refuse(no_capability(request));
     if (!volumes::is_exclusive(*volume)) return {};
     const auto stays = [&](const state::AllocView& other) {
-      return !other.terminal() && volumes::clashes_with_group(*mine, *volume, groups_.of(other), other.name());
+      return !other.terminal() && other.ns() == job_.namespace_() &&
+             volumes::clashes_with_group(*mine, *volume, groups_.of(other), other.name());
     };
     const auto comes = [&](const schema::Allocation* other) {
       return volumes::clashes_with_group(*mine, *volume, AllocGroups::in(job_, other->task_group()), other->name());
@@ -241,14 +244,15 @@ std::string host_volume_clash(const state::Snapshot& snapshot, const schema::Pla
   for (const schema::Allocation& alloc : placed->second.items()) {
     if (alloc.create_index() != 0) continue;
     for (const auto& [name, request] : AllocGroups::in(plan.job(), alloc.task_group()).volumes()) {
-      const auto offered = node.host_volumes().find(volumes::source_of(request, alloc.name()));
-      if (request.type() == "csi" || offered == node.host_volumes().end()) continue;
-      const auto volume = tables::kHostVolumes.find(snapshot, offered->second.id());
+      const auto* offer = volumes::find_offer(node, plan.job().namespace_(), volumes::source_of(request, alloc.name()));
+      if (request.type() == "csi" || offer == nullptr) continue;
+      const auto volume = tables::kHostVolumes.find(snapshot, offer->id());
       if (volume && volumes::is_fenced(volume->state())) return std::format("volume {} is being moved", volume->name());
       if (!volume || !volumes::is_exclusive(*volume)) continue;
       const std::optional<Use> mine = volumes::use_of(request, volume->requested_capabilities());
       for (const state::AllocView& other : snapshot.allocs_by_node(*id)) {
-        if (!mine || other.terminal() || leaving.contains(other.id().text())) continue;
+        if (!mine || other.terminal() || other.ns() != volume->namespace_() || leaving.contains(other.id().text()))
+          continue;
         if (volumes::clashes_with_group(*mine, *volume, groups.of(other), other.name()))
           return std::format("volume {} has its single writer already", volume->name());
       }

@@ -11,6 +11,7 @@
 #include "agent/state/tables/item_index.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/node_data.h"
+#include "agent/volumes/offers.h"
 #include "agent/volumes/rows.h"
 #include "agent/volumes/together_homes.h"
 #include "init/base/text.h"
@@ -56,14 +57,16 @@ bool names_data(const model::GroupData& asked, const schema::HomeData& data) {
 }
 
 // A restore can drop the row of a volume that its node still offers.
-bool was_deleted(const state::Snapshot& snapshot, const schema::HomeCopy& copy, const schema::HomeData& data) {
+bool was_deleted(const state::Snapshot& snapshot, std::string_view space, const schema::HomeCopy& copy,
+                 const schema::HomeData& data) {
   if (data.kind() != model::kHostVolume || (data.volume_id().empty() && !data.path().empty())) return false;
   if (!data.volume_id().empty() && snapshot.item(tables::kHostVolumes, data.volume_id())) return false;
 
   const auto node = find_node(snapshot, copy.node_id());
-  if (node && node->decode().host_volumes().contains(data.name())) return false;
-  return !std::ranges::contains(tables::kHostVolumesByNode.list(snapshot, copy.node_id()), data.name(),
-                                &schema::HostVolume::name);
+  if (node && find_own_offer(node->decode(), space, data.name()) != nullptr) return false;
+  return std::ranges::none_of(tables::kHostVolumesByNode.list(snapshot, copy.node_id()), [&](const auto& volume) {
+    return volume.name() == data.name() && volume.namespace_() == space;
+  });
 }
 
 // Only a move leaves a host volume without a path.
@@ -183,7 +186,8 @@ bool is_at_home(const state::Snapshot& snapshot, const state::AllocView& alloc) 
 std::vector<schema::HomeData> used_data(const state::Snapshot& snapshot, const schema::HomeCopy& copy,
                                         const schema::Job& job, const schema::TaskGroup& group) {
   std::vector<schema::HomeData> used = named_data(copy, job, group);
-  std::erase_if(used, [&](const schema::HomeData& data) { return was_deleted(snapshot, copy, data); });
+  std::erase_if(used,
+                [&](const schema::HomeData& data) { return was_deleted(snapshot, job.namespace_(), copy, data); });
   return used;
 }
 
@@ -237,7 +241,9 @@ Loss loss_of(const state::Snapshot& snapshot, const schema::Home& home) {
   if (!node) return Loss::kNodeRemoved;
   if (missing) return Loss::kMissing;
   if (newest.emptied()) return Loss::kStartedEmpty;
-  const auto is_deleted = [&](const schema::HomeData& one) { return was_deleted(snapshot, newest, one); };
+  const auto is_deleted = [&](const schema::HomeData& one) {
+    return was_deleted(snapshot, home.namespace_(), newest, one);
+  };
   return std::ranges::any_of(data, is_deleted) ? Loss::kVolumeDeleted : Loss::kNone;
 }
 

@@ -28,6 +28,10 @@ std::string copy_attribute(const schema::VolumeMove& move) {
   return std::format("{}{}{}", kCopyAttributes, in_namespace ? move.space() + "/" : "", move.name());
 }
 
+std::string namesake_copy_attribute(const schema::VolumeMove& move) {
+  return std::format("{}{}/dynamic/{}", kCopyAttributes, move.space(), move.name());
+}
+
 std::string named_volume_id(std::string_view node_id, std::string_view space, std::string_view name) {
   return std::format("{}:{}:{}", node_id, space, name);
 }

@@ -50,6 +50,8 @@ inline constexpr const char* kTransfersAllAttribute = "storage.transfers_all";
 // A node has one attribute with this prefix for each record of a copy. Its value is "STATE MOVE-ID".
 inline constexpr std::string_view kCopyAttributes = "unique.storage.copy.";
 std::string copy_attribute(const schema::VolumeMove& move);
+// Takes its place for a dynamic volume if another namespace's volume of that name had the attribute first.
+std::string namesake_copy_attribute(const schema::VolumeMove& move);
 // A node has one attribute with this prefix for each host volume that is nearly full. Its value is "space" or "inodes".
 inline constexpr std::string_view kFullVolumeAttributes = "unique.storage.full_volume.";
 inline constexpr int kFullVolumePercent = 90;

@@ -66,7 +66,8 @@ schema::MomentRequest moment_request(const state::Snapshot& snapshot, const sche
     if (data.kind() != model::kHostVolume) continue;
 
     for (const schema::HostVolume& dynamic : tables::kHostVolumesByNode.list(snapshot, copy->node_id())) {
-      if (dynamic.name() == data.name()) volume.set_host_volume(dynamic.SerializeAsString());
+      if (dynamic.name() == data.name() && dynamic.namespace_() == job.namespace_())
+        volume.set_host_volume(dynamic.SerializeAsString());
     }
   }
   return request;

@@ -172,7 +172,8 @@ io::Task<void> add_volume_use(Context& context, const gotemplate::Value& volume,
   if (!(co_await context.get_into("/v1/client/volumes/usage", std::move(query), &reply)).ok()) co_return;
 
   for (const schema::VolumeUsage& one : reply.volumes()) {
-    if (one.name() == text_in(volume, "Name") && one.namespace_().empty() && one.error().empty())
+    if (one.path() == text_in(volume, "HostPath") && one.name().ends_with(text_in(volume, "Name")) &&
+        one.namespace_().empty() && one.error().empty())
       rows.push_back({"Used", (one.partial() ? "over " : "") + size_text(one.used_bytes())});
   }
 }

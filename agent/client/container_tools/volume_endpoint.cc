@@ -5,12 +5,14 @@
 
 #include "agent/client/container_tools/container_tools.h"
 #include "agent/client/context/task_group.h"
+#include "agent/endpoint/denial.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/conditions.pb.h"
 #include "agent/schema/containers.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/volumes/access.h"
+#include "agent/volumes/offers.h"
 #include "init/base/text.h"
 
 namespace steppe::client {
@@ -35,10 +37,13 @@ void add_path_use(const std::string& root, const std::string& alloc_id, const st
   if (parts.size() >= 2) uses.push_back({alloc_id, std::string(parts[0]), std::string(parts[1])});
 }
 
-bool asks_for_host_volume(const schema::Allocation& alloc, const std::string& name) {
+bool asks_for_host_volume(const schema::Allocation& alloc, const schema::Node& node,
+                          const schema::ClientHostVolumeConfig& volume) {
   const schema::TaskGroup* group = group_of(alloc);
   return group != nullptr && std::ranges::any_of(group->volumes(), [&](const auto& entry) {
-           return entry.second.type() != "csi" && volumes::source_of(entry.second, alloc.name()) == name;
+           return entry.second.type() != "csi" &&
+                  volumes::find_own_offer(node, alloc.namespace_(), volumes::source_of(entry.second, alloc.name())) ==
+                      &volume;
          });
 }
 
@@ -66,7 +71,8 @@ std::vector<Use> all_uses(const ContainerTools& tools) {
     if (alloc->finished()) continue;
     for (const auto& task : alloc->tasks()) add_uses(root, task->input(), uses);
     for (const auto& [name, volume] : tools.client.context().node->host_volumes()) {
-      if (asks_for_host_volume(alloc->alloc(), name)) add_path_use(root, id, volume.path(), uses);
+      if (asks_for_host_volume(alloc->alloc(), *tools.client.context().node, volume))
+        add_path_use(root, id, volume.path(), uses);
     }
   }
   return uses;
@@ -133,7 +139,8 @@ io::Task<Outcome<>> volume_usage(ContainerTools& tools, const schema::ContainerL
     return out;
   };
   for (const auto& [name, volume] : tools.client.context().node->host_volumes())
-    add(name, volume.path(), [&](const auto& alloc) { return asks_for_host_volume(alloc, name); });
+    add(name, volume.path(),
+        [&](const auto& alloc) { return asks_for_host_volume(alloc, *tools.client.context().node, volume); });
   for (const schema::ContainerVolume& volume : named.volumes()) {
     const auto is_user = [&](const auto& alloc) { return std::ranges::contains(volume.alloc_ids(), alloc.id()); };
     add(volume.name(), volume.path(), is_user)->set_namespace_(volume.space());
@@ -166,7 +173,8 @@ io::Task<Outcome<>> remove_volume(ContainerTools& tools, const schema::Container
                                   const Call& call, schema::GenericReply&) {
   const std::string& name = request.name();
   STEPPE_CO_TRY(const std::string space, namespace_of(request.write().namespace_(), call));
-  if (!call.identity().allows(endpoint::Capability::kSubmitJob, space)) co_return endpoint::permission_denied();
+  if (!call.identity().allows(endpoint::Capability::kSubmitJob, space))
+    co_return endpoint::denied(call.identity(), endpoint::lack_of({endpoint::Capability::kSubmitJob}, space));
   if (name.empty() || name.starts_with('.') || name.contains('/') || name.contains('\0'))
     co_return endpoint::bad_request(std::format("\"{}\" is not the name of a volume", name));
   STEPPE_CO_TRY_VOID(require_unused(tools, space, name));

@@ -15,6 +15,7 @@
 #include "agent/model/group_data.h"
 #include "agent/schema/node.pb.h"
 #include "agent/volumes/access.h"
+#include "agent/volumes/offers.h"
 #include "drivers/api/container_config.h"
 #include "init/sys/kernel/host_path.h"
 
@@ -48,8 +49,8 @@ void add_host_volumes(const TaskInput& input, const DataRoots& roots, std::vecto
     const auto block = blocks.find(mount.volume());
     if (block == blocks.end() || block->second.type() == "csi") continue;
     const std::string source = volumes::source_of(block->second, input.alloc->name());
-    const auto offered = input.node->host_volumes().find(source);
-    if (offered == input.node->host_volumes().end()) continue;
+    const auto* offered = volumes::find_own_offer(*input.node, input.alloc->namespace_(), source);
+    if (offered == nullptr) continue;
 
     const model::GroupData named{.kind = model::kHostVolume,
                                  .name = source,
@@ -58,12 +59,12 @@ void add_host_volumes(const TaskInput& input, const DataRoots& roots, std::vecto
                                  .sticky = block->second.sticky()};
     if (!named.writable && !named.sticky) continue;
 
-    TaskData& data = all.emplace_back(data_at(input, named, offered->second.path()));
-    data.place.set_volume_id(offered->second.id());
+    TaskData& data = all.emplace_back(data_at(input, named, offered->path()));
+    data.place.set_volume_id(offered->id());
 
     std::string_view configured = data.place.path();
     if (configured.starts_with(roots.host_paths + "/")) configured.remove_prefix(roots.host_paths.size());
-    if (offered->second.id().empty() && !named.sticky && model::is_transient_path(configured)) data.lasting = false;
+    if (offered->id().empty() && !named.sticky && model::is_transient_path(configured)) data.lasting = false;
   }
 }
 

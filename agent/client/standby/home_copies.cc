@@ -8,6 +8,7 @@
 #include "agent/client/volumes/copy_records.h"
 #include "agent/client/volumes/data_paths.h"
 #include "agent/model/group_data.h"
+#include "agent/volumes/offers.h"
 #include "agent/volumes/standby.h"
 #include "init/sys/kernel/file_access.h"
 #include "init/upgrade/sha256.h"
@@ -70,8 +71,8 @@ Result<schema::HomeData> place_on_node(const NodeLink& node, std::string_view sp
   asked.set_name(volume.bound_path().empty() ? data.name() : volume.bound_path());
   STEPPE_TRY(*data.mutable_path(), data_path(node, space, asked));
 
-  if (data.kind() == model::kHostVolume)
-    data.set_volume_id(node.client->context.node->host_volumes().at(data.name()).id());
+  const auto* offer = volumes::find_own_offer(*node.client->context.node, space, data.name());
+  if (data.kind() == model::kHostVolume && offer != nullptr) data.set_volume_id(offer->id());
   return data;
 }
 

@@ -5,6 +5,7 @@
 
 #include "agent/client/volumes/copy_rules.h"
 #include "agent/client/volumes/host_tools.h"
+#include "init/io/path_file.h"
 #include "init/upgrade/sha256.h"
 
 namespace steppe::client {
@@ -25,8 +26,8 @@ Result<> keep_record_reserve(const std::string& directory) {
 }
 
 // (blocks) Until a copy retires, its tasks run and would take the room that the reserve gives up.
-Result<> write_copy_record(const std::string& directory, const schema::CopyRecord& record) {
-  const std::string name = copy_file_name(volumes::copy_attribute(record.move()));
+Result<> write_copy_record(const std::string& directory, const std::string& key, const schema::CopyRecord& record) {
+  const std::string name = copy_file_name(key);
   Result<> written = write_record(directory, name, record.SerializeAsString());
   if (written.ok()) (void)keep_record_reserve(directory);  // The next record tries again.
   if (written.ok() || written.error().sys_errno() != ENOSPC) return written;
@@ -60,11 +61,30 @@ io::Task<void> CopyRecords::load() {
 
   for (const std::string& bytes : stored.value_or(std::vector<std::string>())) {
     schema::CopyRecord record;
-    if (record.ParseFromString(bytes) && !record.path().empty())
-      records_[volumes::copy_attribute(record.move())] = record;
-    else node_.logger.error("the record of a moved volume is damaged", {{"directory", directory()}});
+    if (!record.ParseFromString(bytes) || record.path().empty()) {
+      node_.logger.error("the record of a moved volume is damaged", {{"directory", directory()}});
+      continue;
+    }
+
+    // Only the name of its file says which key a record has.
+    const std::string namesake = volumes::namesake_copy_attribute(record.move());
+    auto look = [path = directory() + "/" + copy_file_name(namesake)] { return io::kind_of_path(path); };
+    const io::PathKind kind = co_await io::run_blocking(node_.loop, std::move(look));
+    const bool is_namesake = !record.move().named() && kind == io::PathKind::kFile;
+    records_[is_namesake ? namesake : volumes::copy_attribute(record.move())] = record;
   }
   if (!records_.empty()) node_.client->refresh_node();
+}
+
+std::string CopyRecords::key_of(const schema::VolumeMove& move) const {
+  std::string plain = volumes::copy_attribute(move), namesake = volumes::namesake_copy_attribute(move);
+  if (move.named()) return plain;
+  if (records_.contains(namesake)) return namesake;
+
+  const auto first = records_.find(plain);
+  const bool is_taken =
+      first != records_.end() && !first->second.move().named() && first->second.move().space() != move.space();
+  return is_taken ? namesake : plain;
 }
 
 void CopyRecords::describe(schema::Node& node) const {
@@ -78,9 +98,9 @@ void CopyRecords::describe(schema::Node& node) const {
 }
 
 io::Task<Result<>> CopyRecords::store(schema::CopyRecord record) {
-  const std::string key = volumes::copy_attribute(record.move());
+  const std::string key = key_of(record.move());
   const Result<> written =
-      co_await io::run_blocking(node_.loop, [&] { return write_copy_record(directory(), record); });
+      co_await io::run_blocking(node_.loop, [&] { return write_copy_record(directory(), key, record); });
   if (!written.ok() && !is_record_of_source(record)) co_return written;
 
   if (written.ok()) unsaved_.erase(key);
@@ -97,7 +117,7 @@ io::Task<void> CopyRecords::save_again(std::string key) {
   if (!unsaved_.contains(key)) co_return;
   const schema::CopyRecord record = records_.at(key);
   const Result<> written =
-      co_await io::run_blocking(node_.loop, [&] { return write_copy_record(directory(), record); });
+      co_await io::run_blocking(node_.loop, [&] { return write_copy_record(directory(), key, record); });
   if (written.ok()) unsaved_.erase(key);
 }
 

@@ -20,7 +20,9 @@ class CopyRecords {
   io::Task<void> load();
   void describe(schema::Node& node) const;
 
-  // The key is volumes::copy_attribute(). Callers change one key at a time.
+  // The key of the volume's record, also if it has none yet. Callers hold the turn of volumes::copy_attribute().
+  std::string key_of(const schema::VolumeMove& move) const;
+  // Callers change one key at a time.
   const std::map<std::string, schema::CopyRecord>& all() const { return records_; }
   // Data must be able to leave a full or read-only disk, so a source's record that cannot be written counts from memory.
   // If it is lost, the leader freezes and verifies the copy again, or has recorded the move's end itself.

@@ -7,6 +7,7 @@
 
 #include "agent/client/volumes/mkdir_plugin.h"
 #include "agent/model/group_data.h"
+#include "agent/volumes/offers.h"
 #include "init/sys/kernel/host_path.h"
 #include "init/sys/tree/tree_walk.h"
 
@@ -60,12 +61,10 @@ Result<std::string> data_path(const NodeLink& node, std::string_view space, cons
 
   if (data.kind() != model::kHostVolume)
     return Error(Code::kInvalid, std::format("\"{}\" is not a kind of data that has a path", data.kind()));
-  const auto& offered = node.client->context.node->host_volumes();
-  const auto found = offered.find(data.name());
-  if (found == offered.end()) return Error(Code::kNotFound, std::format("the node offers no volume {}", data.name()));
-  if (found->second.read_only())
-    return Error(Code::kDenied, std::format("volume {} is read-only on the node", data.name()));
-  return found->second.path();
+  const auto* found = volumes::find_own_offer(*node.client->context.node, space, data.name());
+  if (found == nullptr) return Error(Code::kNotFound, std::format("the node offers no volume {}", data.name()));
+  if (found->read_only()) return Error(Code::kDenied, std::format("volume {} is read-only on the node", data.name()));
+  return found->path();
 }
 
 Result<std::string> resolve_host_path(const VolumeSettings& settings, const std::string& path) {

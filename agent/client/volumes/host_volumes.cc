@@ -13,6 +13,7 @@
 #include "agent/schema/value.pb.h"
 #include "agent/volumes/access.h"
 #include "agent/volumes/moves.h"
+#include "agent/volumes/offers.h"
 #include "init/base/text.h"
 #include "init/io/path_file.h"
 #include "init/sys/kernel/host_file.h"
@@ -106,7 +107,9 @@ io::Task<Result<>> HostVolumes::provision(schema::HostVolume& volume, std::stop_
   co_return Result<>();
 }
 
-io::Task<Result<>> HostVolumes::store(const schema::HostVolume& volume) {
+// A record has the key as the volume's name, so that an earlier release does not mistake one namesake for another.
+io::Task<Result<>> HostVolumes::store(std::string key, schema::HostVolume volume) {
+  volume.set_name(std::move(key));
   return io::run_blocking(node_.loop, [this, id = volume.id(), bytes = volume.SerializeAsString()] {
     return write_record(node_.settings.records_dir, id, bytes);
   });
@@ -123,10 +126,16 @@ io::Task<Result<>> HostVolumes::destroy(schema::HostVolume volume, std::stop_tok
                                       [&] { return remove_record(node_.settings.records_dir, volume.id()); });
 }
 
-Result<std::optional<schema::HostVolume>> HostVolumes::find(const std::string& name) const {
+std::string HostVolumes::key_of(std::string_view space, const std::string& name) const {
+  const std::string namesake = volumes::namesake_key(space, name);
+  return entries_.contains(namesake) ? namesake : name;
+}
+
+Result<std::optional<schema::HostVolume>> HostVolumes::find(std::string_view space, const std::string& name) const {
   if (!loaded_) return Error(Code::kUnavailable, "the node is starting: try again");
-  const auto known = entries_.find(name);
-  return known == entries_.end() ? std::nullopt : std::optional(known->second.volume);
+  const auto known = entries_.find(key_of(space, name));
+  const bool is_own = known != entries_.end() && (space.empty() || known->second.volume.namespace_() == space);
+  return is_own ? std::optional(known->second.volume) : std::nullopt;
 }
 
 io::Task<Result<>> HostVolumes::create(schema::HostVolume& volume, io::Deadline deadline) {
@@ -134,8 +143,11 @@ io::Task<Result<>> HostVolumes::create(schema::HostVolume& volume, io::Deadline 
   if (!volume.plugin_id().empty()) STEPPE_CO_TRY_VOID(volumes::check_name("plugin_id", volume.plugin_id()));
   if (!loaded_) co_return Error(Code::kExhausted, "the node is starting: try again");
   STEPPE_CO_TRY(const auto turn, co_await turns_.take(volume.name(), deadline));
-  const auto known = entries_.find(volume.name());
-  if ((known != entries_.end() && known->second.volume.id() != volume.id()) ||
+  std::string key = key_of(volume.namespace_(), volume.name());
+  if (entries_.contains(key) && entries_.at(key).volume.namespace_() != volume.namespace_())
+    key = volumes::namesake_key(volume.namespace_(), volume.name());
+  const auto known = entries_.find(key);
+  if ((known != entries_.end() && known->second.volume.id() != volume.id()) || node_.client->declared.contains(key) ||
       node_.client->declared.contains(volume.name()) || node_.settings.mounts.contains(volume.name()))
     co_return Error(Code::kExists, "the node has another volume of this name");
   if (known != entries_.end() && !volume.plugin_id().empty()) {
@@ -145,14 +157,14 @@ io::Task<Result<>> HostVolumes::create(schema::HostVolume& volume, io::Deadline 
   // By the servers' row too: this node may have lost its record of a volume that holds data.
   const bool fresh = known == entries_.end() && volume.create_index() == 0;
   Result<> made = co_await provision(volume, deadline.stop);
-  if (made.ok()) made = co_await store(volume);
+  if (made.ok()) made = co_await store(key, volume);
   if (!made.ok() && fresh) {
     const Result<> undone = co_await destroy(volume, deadline.stop);
     if (!undone.ok()) co_return Error(Code::kUncertain, made.error().message() + "; then " + undone.error().message());
     co_return Error(made.error().code() == Code::kInvalid ? Code::kInvalid : Code::kDenied, made.error().message());
   }
   if (!made.ok()) co_return made;
-  Entry& entry = entries_[volume.name()];
+  Entry& entry = entries_[key];
   entry.volume = volume;
   entry.fault.clear();
   made_.set();
@@ -165,7 +177,7 @@ io::Task<Result<>> HostVolumes::remove(schema::HostVolume volume, io::Deadline d
   if (!volume.plugin_id().empty()) STEPPE_CO_TRY_VOID(volumes::check_name("plugin_id", volume.plugin_id()));
   if (!loaded_ || !node_.allocs_known) co_return Error(Code::kUnavailable, "the node is starting: try again");
   STEPPE_CO_TRY(const auto turn, co_await turns_.take(volume.name(), deadline));
-  const auto known = entries_.find(volume.name());
+  const auto known = entries_.find(key_of(volume.namespace_(), volume.name()));
   if (known == entries_.end() || known->second.volume.id() != volume.id())
     co_return co_await destroy(volume, deadline.stop);
   if (const auto others = users(known->second, ""); !others.empty())
@@ -184,10 +196,10 @@ io::Task<Result<>> HostVolumes::remove(schema::HostVolume volume, io::Deadline d
   co_return destroyed;
 }
 
-io::Task<void> HostVolumes::check(std::string name, std::stop_token stop) {
-  const auto turn = co_await turns_.take(name, {.stop = stop});
-  if (!turn.ok() || !entries_.contains(name)) co_return;
-  Entry& entry = entries_.at(name);
+io::Task<void> HostVolumes::check(std::string key, std::stop_token stop) {
+  const auto turn = co_await turns_.take(volumes::name_in_key(key), {.stop = stop});
+  if (!turn.ok() || !entries_.contains(key)) co_return;
+  Entry& entry = entries_.at(key);
   schema::HostVolume volume = entry.volume;
   Result<> there;
   if (entry.fault.empty() || volume.plugin_id() == "mkdir") {
@@ -204,7 +216,7 @@ io::Task<void> HostVolumes::check(std::string name, std::stop_token stop) {
   }
   const std::string fault = there.ok() ? "" : there.error().message();
   if (stop.stop_requested() || fault == entry.fault) co_return;
-  if (!there.ok()) node_.logger.error("a host volume is unavailable", {{"volume", name}, {"why", fault}});
+  if (!there.ok()) node_.logger.error("a host volume is unavailable", {{"volume", key}, {"why", fault}});
   entry.fault = fault;
   node_.client->refresh_node();
 }
@@ -215,8 +227,14 @@ io::Task<void> HostVolumes::run(io::Event& settled, std::stop_token stop) {
   if (!records.ok()) node_.logger.error("host volumes are not restored", {{"error", records.error()}});
   for (const std::string& bytes : records.value_or(std::vector<std::string>())) {
     schema::HostVolume volume;
-    if (volume.ParseFromString(bytes) && Uuid::parse(volume.id()).ok()) entries_[volume.name()].volume = volume;
-    else node_.logger.error("a host volume's record is damaged; `volume create -id` brings the volume back");
+    if (!volume.ParseFromString(bytes) || !Uuid::parse(volume.id()).ok()) {
+      node_.logger.error("a host volume's record is damaged; `volume create -id` brings the volume back");
+      continue;
+    }
+
+    const std::string key = volume.name();
+    volume.set_name(volumes::name_in_key(key));
+    entries_[key].volume = volume;
   }
   if (!entries_.empty()) made_.set();
   loaded_ = true;
@@ -238,12 +256,16 @@ void HostVolumes::describe(schema::Node& node) const {
   auto& offered = *node.mutable_host_volumes();
   for (auto at = offered.begin(); at != offered.end();)
     at = at->second.id().empty() ? std::next(at) : offered.erase(at);
-  for (const auto& [name, entry] : entries_) {
-    if (!entry.fault.empty() || offered.contains(name)) continue;
-    offered[name].set_name(name);
-    offered[name].set_id(entry.volume.id());
-    offered[name].set_path(entry.volume.host_path());
+  for (const auto& [key, entry] : entries_) {
+    const std::string& name = entry.volume.name();
+    const bool is_configured = offered.contains(name) && offered.at(name).id().empty();
+    if (!entry.fault.empty() || offered.contains(key) || is_configured) continue;
+    offered[key].set_name(name);
+    offered[key].set_namespace_(entry.volume.namespace_());
+    offered[key].set_id(entry.volume.id());
+    offered[key].set_path(entry.volume.host_path());
   }
+  (*node.mutable_attributes())[volumes::kNamesakesAttribute] = "true";
   (*node.mutable_attributes())["plugins.host_volume.mkdir.version"] = "0.0.1";
   for (const auto& [name, version] : plugins_)
     (*node.mutable_attributes())[std::format("plugins.host_volume.{}.version", name)] = version;
@@ -253,7 +275,7 @@ std::vector<const schema::Allocation*> HostVolumes::users(const Entry& entry, st
   std::vector<const schema::Allocation*> out;
   for (const auto& [id, runner] : node_.client->allocs) {
     const schema::TaskGroup* group = id == but || runner->finished() ? nullptr : group_of(runner->alloc());
-    if (group == nullptr ||
+    if (group == nullptr || runner->alloc().namespace_() != entry.volume.namespace_() ||
         volumes::requests_for(*group, runner->alloc().name(), volumes::Type::kHost, entry.volume.name()).empty())
       continue;
     // An earlier agent may have given it to the allocation.
@@ -278,8 +300,8 @@ io::Task<Result<std::optional<drivers::Mount>>> HostVolumes::acquire(const schem
   const std::string name = volumes::source_of(request, alloc.name());
   if (node_.client->declared.contains(name)) co_return std::optional<drivers::Mount>();
   if (!loaded_) co_return Error(Code::kUnavailable, "the node's volumes are not restored yet");
-  const auto known = entries_.find(name);
-  if (known == entries_.end()) co_return std::optional<drivers::Mount>();
+  const auto known = entries_.find(key_of(alloc.namespace_(), name));
+  if (known == entries_.end() || known->second.volume.name() != name) co_return std::optional<drivers::Mount>();
   Entry& entry = known->second;
   if (entry.volume.namespace_() != alloc.namespace_()) co_return Error(Code::kInvalid, "it is in another namespace");
   if (!entry.fault.empty()) co_return Error(Code::kUnavailable, entry.fault);

@@ -21,8 +21,10 @@ class HostVolumes {
   io::Task<void> run(io::Event& settled, std::stop_token stop);
   void describe(schema::Node& node) const;
 
-  // kUnavailable until the records are read.
-  Result<std::optional<schema::HostVolume>> find(const std::string& name) const;
+  // The key under which the node offers the namespace's volume (agent/volumes/offers.h), or else the name.
+  std::string key_of(std::string_view space, const std::string& name) const;
+  // kUnavailable until the records are read. An empty `space` stands for the first volume of that name.
+  Result<std::optional<schema::HostVolume>> find(std::string_view space, const std::string& name) const;
 
   // Makes, changes or, without a plugin, registers. Fills the volume's path and capacity.
   io::Task<Result<>> create(schema::HostVolume& volume, io::Deadline deadline);
@@ -40,12 +42,12 @@ class HostVolumes {
   };
 
   io::Task<void> find_plugins(std::stop_token stop);
-  io::Task<void> check(std::string name, std::stop_token stop);
+  io::Task<void> check(std::string key, std::stop_token stop);
   io::Task<Result<>> provision(schema::HostVolume& volume, std::stop_token stop);
   io::Task<Result<>> destroy(schema::HostVolume volume, std::stop_token stop);
   io::Task<Result<std::string>> run_plugin(std::string plugin, std::string operation, const schema::HostVolume* volume,
                                            std::stop_token stop);
-  io::Task<Result<>> store(const schema::HostVolume& volume);
+  io::Task<Result<>> store(std::string key, schema::HostVolume volume);
   // The other allocations that may have the volume mounted.
   std::vector<const schema::Allocation*> users(const Entry& entry, std::string_view but) const;
 
@@ -53,7 +55,7 @@ class HostVolumes {
   volumes::Turns turns_;  // by name
   io::Event made_;  // set while there are volumes
   bool loaded_ = false;
-  std::map<std::string, Entry> entries_;  // by name
+  std::map<std::string, Entry> entries_;  // by key_of()
   std::map<std::string, std::string> plugins_;  // versions of the external ones
 };
 

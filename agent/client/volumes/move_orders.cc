@@ -14,6 +14,7 @@
 #include "agent/schema/alloc.pb.h"
 #include "agent/volumes/archive/attributes.h"
 #include "agent/volumes/archive/replacement.h"
+#include "agent/volumes/offers.h"
 #include "agent/volumes/rows.h"
 #include "init/sys/kernel/file_access.h"
 #include "init/sys/kernel/host_file.h"
@@ -130,7 +131,8 @@ io::Task<Result<std::string>> MoveOrders::rowless_path(const schema::VolumeMove&
   data.set_kind(volumes::moved_kind(move));
   data.set_name(move.name());
   STEPPE_CO_TRY(std::string path, data_path(node_, move.space(), data));
-  if (data.kind() == model::kHostVolume && !node_.client->context.node->host_volumes().at(move.name()).id().empty())
+  const auto* offer = volumes::find_offer(*node_.client->context.node, move.space(), move.name());
+  if (data.kind() == model::kHostVolume && !offer->id().empty())
     co_return Error(Code::kDenied, std::format("its volume {} is a dynamic one", move.name()));
   if (data.kind() != model::kHostPath) co_return path;
 
@@ -143,7 +145,7 @@ io::Task<Result<MoveOrders::Copy>> MoveOrders::find(schema::VolumeMove move, io:
   const auto own_id = [this](const schema::VolumeMove& one) {
     return one.source_node_id() == node_.client->context.node->id() ? one.source_id() : one.target_id();
   };
-  Copy copy{volumes::copy_attribute(move)};
+  Copy copy{records_.key_of(move)};
   copy.kind = volumes::moved_kind(move);
   const auto& records = records_.all();
 
@@ -157,7 +159,7 @@ io::Task<Result<MoveOrders::Copy>> MoveOrders::find(schema::VolumeMove move, io:
     }
     copy.path = *path;
   } else {
-    STEPPE_CO_TRY(copy.dynamic, host_volumes_.find(move.name()));
+    STEPPE_CO_TRY(copy.dynamic, host_volumes_.find(move.space(), move.name()));
     const std::string id = copy.dynamic ? copy.dynamic->id() : "";
     if (records.contains(copy.key) && own_id(records.at(copy.key).move()) != id)
       STEPPE_CO_TRY_VOID(co_await records_.forget(copy.key));
@@ -181,12 +183,14 @@ io::Task<Result<MoveOrders::Copy>> MoveOrders::find(schema::VolumeMove move, io:
 // Answers with all records, and with the dynamic volume that the order names.
 io::Task<Result<>> MoveOrders::list(const schema::MoveOrder& order, schema::MoveAnswer& answer, io::Deadline deadline) {
   for (const auto& [key, record] : records_.all()) *answer.add_records() = record;
-  STEPPE_CO_TRY(std::optional<schema::HostVolume> volume, host_volumes_.find(order.move().name()));
+  STEPPE_CO_TRY(std::optional<schema::HostVolume> volume,
+                host_volumes_.find(order.move().space(), order.move().name()));
   if (!volume) co_return Result<>();
 
   schema::VolumeMove asked = order.move();
   asked.set_target_id(volume->id());
-  const auto record = records_.all().find(volumes::copy_attribute(asked));
+  asked.set_space(volume->namespace_());
+  const auto record = records_.all().find(records_.key_of(asked));
   if (record != records_.all().end()) asked.set_id(record->second.move().id());
   STEPPE_CO_TRY(const Copy copy, co_await find(std::move(asked), std::move(deadline)));
 
@@ -325,7 +329,7 @@ io::Task<void> MoveOrders::run(std::stop_token stop) {
     ordered_.reset();
     for (const auto& [key, record] : std::map(records_.all())) {
       const io::Deadline deadline = io::Deadline::in(node_.loop, kCopySweepPeriod, stop);
-      const auto turn = co_await turns_.take(key, deadline);
+      const auto turn = co_await turns_.take(volumes::copy_attribute(record.move()), deadline);
       if (!turn.ok() || !records_.all().contains(key)) continue;
 
       (void)co_await find(records_.all().at(key).move(), deadline);  // The next round tries again.

@@ -6,6 +6,7 @@
 
 #include "agent/client/context/task_group.h"
 #include "agent/volumes/access.h"
+#include "agent/volumes/offers.h"
 #include "drivers/api/container_config.h"
 #include "init/sys/kernel/host_path.h"
 
@@ -55,11 +56,10 @@ std::vector<PathUse> PathUses::uses_of(const AllocRunner& runner) const {
   if (group == nullptr) return {};
 
   std::vector<PathUse> uses;
-  const auto& offered = node_.client->context.node->host_volumes();
   for (const auto& [label, request] : group->volumes()) {
-    const auto volume = offered.find(volumes::source_of(request, runner.alloc().name()));
-    if (request.type() != "csi" && volume != offered.end())
-      uses.push_back({volume->second.path(), !request.read_only()});
+    const auto* volume = volumes::find_own_offer(*node_.client->context.node, runner.alloc().namespace_(),
+                                                 volumes::source_of(request, runner.alloc().name()));
+    if (request.type() != "csi" && volume != nullptr) uses.push_back({volume->path(), !request.read_only()});
   }
 
   for (const auto& task : runner.tasks()) {

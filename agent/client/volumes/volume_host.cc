@@ -14,6 +14,7 @@
 #include "agent/client/volumes/node_mounts.h"
 #include "agent/client/volumes/transfers.h"
 #include "agent/client/volumes/volume_disks.h"
+#include "agent/model/group_data.h"
 #include "agent/schema/standby.pb.h"
 #include "agent/volumes/access.h"
 #include "agent/volumes/rows.h"
@@ -168,7 +169,7 @@ class WholeVolumeHost final : public VolumeHost {
 
   // A registered volume keeps its files when it is deleted.
   io::Task<Result<>> check_deletable(const schema::HostVolume& volume, std::stop_token stop) {
-    STEPPE_CO_TRY_VOID(transfers_.check_free(volume.name()));
+    STEPPE_CO_TRY_VOID(transfers_.check_free(host_volumes_.key_of(volume.namespace_(), volume.name())));
     if (volume.plugin_id().empty() || volume.host_path().empty()) co_return Result<>();
 
     co_await uses_.resolve_links({volume.host_path()}, std::move(stop));
@@ -198,7 +199,7 @@ class WholeVolumeHost final : public VolumeHost {
                                        std::stop_token stop) {
     const schema::VolumeRequest block = label.empty() ? schema::VolumeRequest() : group_of(alloc)->volumes().at(label);
     const bool csi = block.type() == "csi";
-    if (!csi) STEPPE_CO_TRY_VOID(transfers_.check_free(source));
+    if (!csi) STEPPE_CO_TRY_VOID(transfers_.check_free(host_volumes_.key_of(alloc.namespace_(), source)));
     if (!csi && !node_.settings.mounts.contains(source)) co_return co_await host_volumes_.acquire(alloc, block, stop);
     io::Task<Result<drivers::Mount>> mounting =
         csi ? csi_mounts_.mount(alloc, label, stop) : mounts_.acquire(source, stop);
@@ -230,9 +231,10 @@ class WholeVolumeHost final : public VolumeHost {
     STEPPE_CO_TRY_VOID(check_running());
     const Errand errand(call, stop_);
     if (call.row().method == endpoint::Method::kClientHostVolumeDelete) {
+      const std::string key = host_volumes_.key_of(request.volume().namespace_(), request.volume().name());
       STEPPE_CO_TRY_VOID(co_await check_deletable(request.volume(), errand.deadline.stop));
       STEPPE_CO_TRY_VOID(co_await host_volumes_.remove(request.volume(), errand.deadline));
-      co_await transfers_.discard_upload(request.volume().name(), errand.deadline.stop);
+      co_await transfers_.discard_upload(key, errand.deadline.stop);
     } else {
       *reply.mutable_volume() = request.volume();
       STEPPE_CO_TRY_VOID(co_await host_volumes_.create(*reply.mutable_volume(), errand.deadline));
@@ -240,11 +242,20 @@ class WholeVolumeHost final : public VolumeHost {
     co_return Outcome<>();
   }
 
+  // Transfers know a host volume by the key under which the node offers it.
+  template <class Request>
+  Request with_key_as_name(Request request, std::string_view space) const {
+    if (request.kind().empty() || request.kind() == model::kHostVolume)
+      request.set_name(host_volumes_.key_of(space, request.name()));
+    return request;
+  }
+
   io::Task<Outcome<>> answer_export(const schema::VolumeExportRequest& request, const endpoint::Call& call,
                                     schema::VolumeExportReply& reply) {
     STEPPE_CO_TRY_VOID(check_running());
     const Errand errand(call, stop_);
-    STEPPE_CO_TRY_VOID(co_await transfers_.read(request, reply, errand.deadline));
+    const auto keyed = with_key_as_name(request, request.query().namespace_());
+    STEPPE_CO_TRY_VOID(co_await transfers_.read(keyed, reply, errand.deadline));
     co_return Outcome<>();
   }
 
@@ -252,9 +263,13 @@ class WholeVolumeHost final : public VolumeHost {
                                     schema::VolumeImportReply& reply) {
     STEPPE_CO_TRY_VOID(check_running());
     const Errand errand(call, stop_);
-    if (request.has_order())
+    if (request.has_order()) {
       STEPPE_CO_TRY_VOID(co_await moves_.obey(request.order(), *reply.mutable_answer(), errand.deadline));
-    else STEPPE_CO_TRY_VOID(co_await transfers_.write(request, reply, errand.deadline));
+      co_return Outcome<>();
+    }
+
+    const auto keyed = with_key_as_name(request, request.write().namespace_());
+    STEPPE_CO_TRY_VOID(co_await transfers_.write(keyed, reply, errand.deadline));
     co_return Outcome<>();
   }
 

@@ -137,7 +137,7 @@ void examine_full_volumes(const state::Snapshot& snapshot, const schema::Node& n
     const Advice advice = "delete files in it, or raise `capacity_min` in its file and run " +
                           steps::change_volume({volume->namespace_(), volume->id()});
     Finding& found = out.add(kVolumeFull, name, {std::format("{} on node {}", cause, node.name()), advice});
-    set_volume(found.condition, {volume->namespace_(), name}, jobs_using(snapshot, *volume));
+    set_volume(found.condition, {volume->namespace_(), volume->name()}, jobs_using(snapshot, *volume));
     out.before(now, now + kVolumeUsersLook);
   }
 }

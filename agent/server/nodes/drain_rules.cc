@@ -15,6 +15,7 @@
 #include "agent/state/row_facts.h"
 #include "agent/volumes/access.h"
 #include "agent/volumes/node_data.h"
+#include "agent/volumes/offers.h"
 #include "agent/volumes/rows.h"
 
 namespace steppe::server {
@@ -252,8 +253,10 @@ std::string volume_move_hint(const schema::Node& node, const AllocView& alloc) {
   const schema::TaskGroup* group = model::find_group(job, alloc.task_group());
 
   std::set<std::string> names;
-  for (const auto& [name, offered] : node.host_volumes()) {
-    if (group == nullptr || offered.id().empty()) continue;
+  for (const auto& [key, offered] : node.host_volumes()) {
+    const std::string name = volumes::name_in_key(key);
+    if (group == nullptr || offered.id().empty() || volumes::find_own_offer(node, alloc.ns(), name) != &offered)
+      continue;
     if (!volumes::requests_for(*group, alloc.name(), volumes::Type::kHost, name).empty()) names.insert(name);
   }
   if (names.empty()) return {};

@@ -62,7 +62,9 @@ Result<> check_ended(const state::Snapshot& snapshot, const schema::Standby& sta
 StandbyLink::Done make_dynamic_volume(const StandbyLink& link, const std::string& node_id, schema::HostVolume volume) {
   Core& core = link.context.core;
   const auto present = tables::kHostVolumesByNode.list(core.store.snapshot(), node_id);
-  const auto namesake = std::ranges::find(present, volume.name(), &schema::HostVolume::name);
+  const auto namesake = std::ranges::find_if(present, [&](const schema::HostVolume& one) {
+    return one.name() == volume.name() && one.namespace_() == link.instance.namespace_();
+  });
 
   if (namesake == present.end()) {
     volume.set_id(Uuid::random(core.rng).text());
@@ -80,7 +82,7 @@ StandbyLink::Done make_dynamic_volume(const StandbyLink& link, const std::string
     }
     STEPPE_CO_TRY_VOID(check_node_takes(core.store.snapshot(), volume));
     STEPPE_CO_TRY_VOID(co_await link.context.commit(tables::kHostVolumes.put(volume.id(), volume, 0)));
-  } else if (namesake->namespace_() != link.instance.namespace_() || volumes::is_fenced(namesake->state())) {
+  } else if (volumes::is_fenced(namesake->state())) {
     co_return Error(Code::kDenied, std::format("the node has another volume {}: `steppe volume delete -type host {}` "
                                                "deletes it",
                                                volume.name(), namesake->id()));
@@ -108,11 +110,13 @@ StandbyLink::Done make_dynamic_volume(const StandbyLink& link, const std::string
 
 // A host volume that was not dynamic must not lead into another namespace's.
 Result<> check_own_volume(const state::Snapshot& snapshot, const schema::Standby& standby, const std::string& name) {
+  Result<> own;
   for (const schema::HostVolume& volume : tables::kHostVolumesByNode.list(snapshot, standby.failover().node_id())) {
-    if (volume.name() == name && volume.namespace_() != standby.instance().namespace_())
-      return {Code::kDenied, std::format("the node's volume {} belongs to another namespace", name)};
+    if (volume.name() != name) continue;
+    if (volume.namespace_() == standby.instance().namespace_()) return {};
+    own = Error(Code::kDenied, std::format("the node's volume {} belongs to another namespace", name));
   }
-  return {};
+  return own;
 }
 
 // Each home of groups that stay together gets the volumes that it uses.

@@ -11,6 +11,7 @@
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/access.h"
 #include "agent/volumes/node_data.h"
+#include "agent/volumes/offers.h"
 
 namespace steppe::server {
 
@@ -125,7 +126,7 @@ Adoption::Done Adoption::look_at(NodeId id, std::stop_token stop) {
   for (const auto& [name, offered] : node->host_volumes()) {
     if (!offered.id().empty() && !core_.store.snapshot().item(tables::kHostVolumes, offered.id())) unknown.insert(name);
   }
-  for (const std::string& name : unknown) STEPPE_CO_TRY_VOID(co_await adopt_volume(*node, name, stop));
+  for (const std::string& key : unknown) STEPPE_CO_TRY_VOID(co_await adopt_volume(*node, key, stop));
 
   const auto is_record = [](const auto& attribute) { return attribute.first.starts_with(volumes::kCopyAttributes); };
   const bool has_records = std::any_of(node->attributes().begin(), node->attributes().end(), is_record);
@@ -154,10 +155,12 @@ Adoption::Done Adoption::repair_rows(std::string node_id, std::stop_token stop) 
   co_return Outcome<>();
 }
 
-Adoption::Done Adoption::adopt_volume(const schema::Node& node, std::string name, std::stop_token stop) {
+Adoption::Done Adoption::adopt_volume(const schema::Node& node, std::string key, std::stop_token stop) {
+  const std::string name = volumes::name_in_key(key);
   STEPPE_CO_TRY(const auto turn, co_await context_.turns.take("host " + name, {.stop = stop}));
   MoveLink link{context_, {}, stop};
   link.move.set_name(name);
+  link.move.set_space(node.host_volumes().at(key).namespace_());
   link.move.set_target_node_id(node.id());
   schema::MoveAnswer answer;
   STEPPE_CO_TRY_VOID(co_await link.order(MoveLink::End::kTarget, volumes::order::kList, answer));

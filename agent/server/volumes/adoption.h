@@ -21,7 +21,7 @@ class Adoption {
   using Done = io::Task<endpoint::Outcome<>>;
 
   Done look_at(NodeId id, std::stop_token stop);
-  Done adopt_volume(const schema::Node& node, std::string name, std::stop_token stop);
+  Done adopt_volume(const schema::Node& node, std::string key, std::stop_token stop);
   Done adopt_moves(std::string node_id, std::stop_token stop);
   Done repair_rows(std::string node_id, std::stop_token stop);
 

@@ -15,6 +15,7 @@ schema::VolumeExportRequest reading_of(const MoveLink& link, MoveLink::End end, 
   schema::VolumeExportRequest request;
   request.set_node_id(link.node_id(end));
   request.set_name(link.move.name());
+  request.mutable_query()->set_namespace_(link.move.space());
   request.set_version(version);
   request.set_unused(link.move.stopping());
   return request;
@@ -26,6 +27,7 @@ MoveLink::Done send_archive(const MoveLink& link, const schema::VolumeExportRepl
   schema::VolumeImportRequest write;
   write.set_node_id(link.move.target_node_id());
   write.set_name(link.move.name());
+  write.mutable_write()->set_namespace_(link.move.space());
   write.set_sha256(archive.version());
   write.set_size(archive.size());
   write.set_replace(true);

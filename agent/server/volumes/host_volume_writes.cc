@@ -16,6 +16,7 @@
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/access.h"
 #include "agent/volumes/homes.h"
+#include "agent/volumes/offers.h"
 #include "init/base/text.h"
 
 namespace steppe::server {
@@ -105,7 +106,8 @@ std::string unfit_for_volume(const state::NodeView& view, const schema::HostVolu
   if (!volume.node_pool().empty() && volume.node_pool() != "all" && volume.node_pool() != view.pool())
     return "is not in node pool " + volume.node_pool();
   const schema::Node node = view.decode();
-  if (node.host_volumes().contains(volume.name())) return "has a volume of this name (-id changes it)";
+  if (volumes::find_own_offer(node, volume.namespace_(), volume.name()) != nullptr)
+    return "has a volume of this name (-id changes it)";
   const std::string plugin = std::format("plugins.host_volume.{}.version", volume.plugin_id());
   if (!volume.plugin_id().empty() && !node.attributes().contains(plugin)) return "lacks plugin " + volume.plugin_id();
   for (const schema::Constraint& one : volume.constraints()) {
@@ -118,10 +120,13 @@ std::string unfit_for_volume(const state::NodeView& view, const schema::HostVolu
 // The nodes to try, those with the fewest volumes first.
 Outcome<std::vector<std::string>> nodes_for_volume(const Snapshot& snapshot, const schema::HostVolume& volume) {
   std::map<std::string, int64_t> held, refusals;
-  std::set<std::string> namesakes;
+  std::set<std::string> namesakes, too_old;
   for (const auto& other : tables::kHostVolumes.list(snapshot)) {
     ++held[other.node_id()];
-    if (other.name() == volume.name()) namesakes.insert(other.node_id());
+    if (other.name() != volume.name()) continue;
+    if (other.namespace_() == volume.namespace_()) namesakes.insert(other.node_id());
+    else if (!node_has_attribute(snapshot, other.node_id(), volumes::kNamesakesAttribute))
+      too_old.insert(other.node_id());
   }
   model::ConstraintChecker checker;
   std::vector<std::string> nodes;
@@ -130,7 +135,9 @@ Outcome<std::vector<std::string>> nodes_for_volume(const Snapshot& snapshot, con
     const bool named = !volume.node_id().empty();
     if (named && id != volume.node_id()) return true;
     const std::string why = namesakes.contains(id) ? "has a volume of this name (-id changes it)"
-                                                   : unfit_for_volume(view, volume, named, checker);
+                            : too_old.contains(id)
+                                ? "needs a newer agent, since another namespace has a volume of this name there"
+                                : unfit_for_volume(view, volume, named, checker);
     if (why.empty()) nodes.push_back(id);
     else ++refusals[why];
     return true;

@@ -35,7 +35,7 @@ Outcome<schema::HostVolume> move_target(const state::Snapshot& snapshot, const s
       return base;
     }
 
-    if (other.name() == source.name())
+    if (other.name() == source.name() && other.namespace_() == source.namespace_())
       return bad_request(std::format(
           "node {0} has a volume of this name: {1}, which is {2}. `steppe volume delete -type host {1}` deletes it",
           node->name(), other.id(), other.state()));
@@ -59,7 +59,10 @@ Outcome<schema::HostVolume> move_target(const state::Snapshot& snapshot, const s
 std::string copy_state_on(const Snapshot& snapshot, const std::string& node_id, const schema::VolumeMove& move) {
   const auto view = volumes::find_node(snapshot, node_id);
   const schema::Node node = view ? view->decode() : schema::Node();
-  const auto found = node.attributes().find(volumes::copy_attribute(move));
+  auto found = node.attributes().find(volumes::copy_attribute(move));
+  if (const auto own = node.attributes().find(volumes::namesake_copy_attribute(move));
+      !move.named() && own != node.attributes().end())
+    found = own;
   return found == node.attributes().end() ? "" : found->second;
 }
 
@@ -67,7 +70,8 @@ std::string copy_state_on(const Snapshot& snapshot, const std::string& node_id, 
 bool has_arrived_by(const Snapshot& snapshot, const schema::VolumeMove& move, const schema::VolumeMove& last) {
   const std::string record = copy_state_on(snapshot, move.source_node_id(), move);
   return std::ranges::any_of(tables::kVolumeMoves.list(snapshot), [&](const schema::VolumeMove& arrival) {
-    return (arrival.id() == last.id() || !arrival.base_move_id().empty()) &&
+    return (move.named() || arrival.space() == move.space()) &&
+           (arrival.id() == last.id() || !arrival.base_move_id().empty()) &&
            record == std::format("{} {}", volumes::name_of(volumes::CopyState::kArrived), arrival.id());
   });
 }
@@ -165,7 +169,8 @@ std::optional<schema::VolumeMove> move_that_retired(const Snapshot& snapshot, co
   std::string copy_id = move.named() ? volumes::rowless_id(node_id, move) : "";
   if (const auto source = host_volume_row(snapshot, move.source_id())) {
     for (const auto& other : tables::kHostVolumesByNode.list(snapshot, node_id)) {
-      if (other.name() == move.name() && other.state() == volumes::kMoved && has_same_capacity(other, *source))
+      if (other.name() == move.name() && other.namespace_() == move.space() && other.state() == volumes::kMoved &&
+          has_same_capacity(other, *source))
         copy_id = other.id();
     }
   }

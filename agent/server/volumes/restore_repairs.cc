@@ -37,6 +37,7 @@ bool is_current_copy(const state::Snapshot& snapshot, const schema::HostVolume& 
                      const schema::MoveAnswer& records) {
   for (const schema::CopyRecord& record : records.records()) {
     if (record.move().named() || record.move().name() != volume.name()) continue;
+    if (record.move().space() != volume.namespace_()) continue;
     const volumes::CopyState state = volumes::copy_state_named(record.state());
     if (state == volumes::CopyState::kArrived) return record.move().target_id() == volume.id();
     if (state != volumes::CopyState::kLive) return false;

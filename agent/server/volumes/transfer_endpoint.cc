@@ -4,6 +4,7 @@
 #include <format>
 #include <ranges>
 
+#include "agent/endpoint/denial.h"
 #include "agent/model/group_data.h"
 #include "agent/schema/node.pb.h"
 #include "agent/server/core/led.h"
@@ -12,6 +13,7 @@
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/node_data.h"
+#include "agent/volumes/offers.h"
 #include "agent/volumes/together_homes.h"
 
 namespace steppe::server {
@@ -27,33 +29,42 @@ bool is_being_filled(const state::Snapshot& snapshot, const schema::HostVolume& 
   return volume.state() == volumes::kIncoming && is_in_running_move(snapshot, volume.id());
 }
 
+Outcome<> authorise_mount(const endpoint::Call& call, VolumeAccess access, const std::string& name) {
+  if (call.identity().allows_host_volume(access, name)) return {};
+  return endpoint::denied(call.identity(), endpoint::lack_of_host_volume(access, name));
+}
+
 // The same rules as for a job that mounts the volume.
 Outcome<> authorise_transfer(const state::Snapshot& snapshot, const endpoint::Call& call, VolumeAccess access,
                              const std::string& node_id, const std::string& name) {
-  if (!call.identity().allows_host_volume(access, name)) return endpoint::permission_denied();
+  STEPPE_TRY_VOID(authorise_mount(call, access, name));
   const auto view = volumes::find_node(snapshot, node_id);
   if (!view) return endpoint::not_found("node");
 
   const schema::Node node = view->decode();
-  const auto offered = node.host_volumes().find(name);
-  if (offered == node.host_volumes().end()) {
+  const auto* offered = volumes::find_offer(node, call.space(), name);
+  if (offered == nullptr) {
     const char* advice = access == VolumeAccess::kReadWrite ? "`steppe volume create` makes one"
                                                             : "`steppe volume status` lists the volumes";
     return Error(Code::kNotFound, std::format("node {} offers no volume {}: {}", node.name(), name, advice));
   }
-  if (access == VolumeAccess::kReadWrite && offered->second.read_only()) return bad_request("the volume is read-only");
-  if (offered->second.id().empty()) return {};
+  if (access == VolumeAccess::kReadWrite && offered->read_only()) return bad_request("the volume is read-only");
+  if (offered->id().empty()) return {};
 
-  const auto volume = tables::kHostVolumes.find(snapshot, offered->second.id());
+  const auto volume = tables::kHostVolumes.find(snapshot, offered->id());
   if (!volume || volume->namespace_() != call.space()) return endpoint::not_found("volume");
   if (access == VolumeAccess::kReadWrite ? volumes::is_fenced(volume->state()) : is_being_filled(snapshot, *volume))
     return bad_request(std::format("the volume is part of a move: its state is {}", volume->state()));
   return {};
 }
 
-bool may_manage_node_data(const endpoint::Call& call) {
-  return call.identity().allows(endpoint::Capability::kSubmitJob, call.space()) &&
-         call.identity().allows(endpoint::Capability::kNodeWrite, call.space());
+Outcome<> authorise_node_data(const endpoint::Call& call) {
+  std::vector<endpoint::Lack> lacks;
+  for (const auto needed : {endpoint::Capability::kSubmitJob, endpoint::Capability::kNodeWrite}) {
+    if (!call.identity().allows(needed, call.space())) lacks.push_back(endpoint::lack_of({needed}, call.space()));
+  }
+  if (lacks.empty()) return {};
+  return endpoint::denied(call.identity(), lacks);
 }
 
 Outcome<> check_rowless_name(std::string_view kind, std::string_view name) {
@@ -80,8 +91,7 @@ Outcome<> authorise_archive(const state::Snapshot& snapshot, const endpoint::Cal
 
   if (kind != model::kNamedVolume && kind != model::kHostPath)
     return bad_request("kind must be \"host volume\", \"named volume\" or \"host path\"");
-  if ((kind == model::kHostPath || access == VolumeAccess::kReadWrite) && !may_manage_node_data(call))
-    return endpoint::permission_denied();
+  if (kind == model::kHostPath || access == VolumeAccess::kReadWrite) STEPPE_TRY_VOID(authorise_node_data(call));
   STEPPE_TRY_VOID(check_rowless_name(kind, request.name()));
 
   if (!volumes::find_node(snapshot, request.node_id())) return endpoint::not_found("node");
@@ -114,11 +124,11 @@ std::optional<schema::VolumeMove> rowless_of_request(std::string_view space, std
 // Moving data without a row needs the same rights as removing a named volume.
 Outcome<> authorise_move(const endpoint::Call& call, const schema::VolumeMove& move) {
   const std::string kind = volumes::moved_kind(move);
-  if (move.space() != call.space() || (move.named() && !may_manage_node_data(call)))
-    return endpoint::permission_denied();
+  if (move.space() != call.space())
+    return endpoint::denied_because(call.identity(), "the move involves a volume of another namespace");
+  if (move.named()) STEPPE_TRY_VOID(authorise_node_data(call));
   if (kind != model::kHostVolume) return check_rowless_name(kind, move.name());
-  if (!call.identity().allows_host_volume(VolumeAccess::kReadWrite, move.name())) return endpoint::permission_denied();
-  return {};
+  return authorise_mount(call, VolumeAccess::kReadWrite, move.name());
 }
 
 // Returns the volumes that the instances of this one use, with their homes.
@@ -168,8 +178,7 @@ Outcome<schema::VolumeMove> volume_to_move(const state::Snapshot& snapshot, cons
 
   const auto volume = host_volume_row(snapshot, id);
   if (!volume || volume->namespace_() != call.space()) return endpoint::not_found("volume");
-  if (!call.identity().allows_host_volume(VolumeAccess::kReadWrite, volume->name()))
-    return endpoint::permission_denied();
+  STEPPE_TRY_VOID(authorise_mount(call, VolumeAccess::kReadWrite, volume->name()));
   return volumes::move_from(volume->node_id(), volume->namespace_(), volume->name(), id);
 }
 
@@ -226,7 +235,8 @@ TransferEndpoint::Done TransferEndpoint::begin_move(const schema::VolumeMoveRequ
   schema::VolumeMove& move = *reply.mutable_move();
   STEPPE_CO_TRY(move, volume_to_move(core_.store.snapshot(), call, request.id()));
   if (request.delete_source() && !call.identity().allows(endpoint::Capability::kHostVolumeDelete, call.space()))
-    co_return endpoint::permission_denied();
+    co_return endpoint::denied(call.identity(),
+                               endpoint::lack_of({endpoint::Capability::kHostVolumeDelete}, call.space()));
   STEPPE_CO_TRY(const auto turn, co_await context_.turns.take("host " + move.name(), call.deadline()));
 
   const state::Snapshot snapshot = core_.store.snapshot();
@@ -296,7 +306,8 @@ TransferEndpoint::Done TransferEndpoint::cancel_move(const schema::VolumeMoveReq
 
 Outcome<> TransferEndpoint::show_node_data(const std::string& node_id, const Call& call,
                                            schema::VolumeMoveReply& reply) const {
-  if (!call.identity().allows(endpoint::Capability::kNodeRead, call.space())) return endpoint::permission_denied();
+  if (!call.identity().allows(endpoint::Capability::kNodeRead, call.space()))
+    return endpoint::denied(call.identity(), endpoint::lack_of({endpoint::Capability::kNodeRead}));
   const state::Snapshot snapshot = core_.store.snapshot();
   const auto view = volumes::find_node(snapshot, node_id);
   if (!view) return endpoint::not_found("node");

@@ -9,6 +9,7 @@
 #include "agent/state/tables/item_index.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/access.h"
+#include "agent/volumes/offers.h"
 #include "init/base/text.h"
 
 namespace steppe::server {
@@ -20,8 +21,8 @@ std::string state_of_host_volume(const state::Snapshot& snapshot, const schema::
   const auto view = volumes::find_node(snapshot, volume.node_id());
   if (view && (view->status() == state::NodeStatus::kReady || view->status() == state::NodeStatus::kInitializing)) {
     const schema::Node node = view->decode();
-    const auto offered = node.host_volumes().find(volume.name());
-    if (offered != node.host_volumes().end() && offered->second.id() == volume.id()) return "ready";
+    const auto* offered = volumes::find_offer(node, volume.namespace_(), volume.name());
+    if (offered != nullptr && offered->id() == volume.id()) return "ready";
   }
   return volume.state() == "pending" ? "pending" : "unavailable";
 }

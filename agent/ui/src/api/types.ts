@@ -183,7 +183,7 @@ export interface Node {
   Attributes?: Table<string>;
   Meta?: Table<string>;
   Drivers: Table<{ Detected: boolean; Healthy: boolean; HealthDescription: string }>;
-  HostVolumes: Table<{ Path: string; ReadOnly: boolean }>;
+  HostVolumes: Table<{ Path: string; ReadOnly: boolean; Namespace?: string }>;
   Events?: List<{ Message: string; Subsystem: string; Timestamp: string }>;
   ReservedResources?: Capacity | null;
   NodeResources?:

@@ -54,7 +54,14 @@ function merge(nodes: Node[], dynamic: Dynamic[], usages: Map<string, { Volumes:
   for (const node of nodes)
     for (const [name, { ReadOnly }] of Object.entries(node.HostVolumes ?? {}))
       add(node.ID, name, { readOnly: ReadOnly });
-  for (const volume of dynamic) add(volume.NodeID, volume.Name, { dynamic: volume });
+  // A node offers a second namespace's volume of a name as NAMESPACE/NAME.
+  for (const volume of dynamic) {
+    const own = `${volume.Namespace}/${volume.Name}`;
+    const first = nodes.find((node) => node.ID === volume.NodeID)?.HostVolumes?.[volume.Name];
+    const isNamesake =
+      rows.has(`${volume.NodeID}//${own}`) || (first?.Namespace ?? volume.Namespace) !== volume.Namespace;
+    add(volume.NodeID, isNamesake ? own : volume.Name, { dynamic: volume, name: volume.Name });
+  }
   for (const [id, answer] of usages) {
     for (const usage of answer?.Volumes ?? [])
       if (usage.Namespace || rows.has(`${id}//${usage.Name}`)) add(id, usage.Name, { usage });
