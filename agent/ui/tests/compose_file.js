@@ -20,4 +20,18 @@ assert.deepEqual(await call("GET", "/v1/vars?prefix=nomad/jobs/pasted"), []);
 await press("Run");
 await page.waitForURL("**/jobs/pasted@default");
 assert(!JSON.stringify(await call("GET", "/v1/job/pasted/submission?version=0")).includes("sesame"));
+
+// A changed secret gets a new item, so the earlier version keeps its own.
+const [{ Path }] = await call("GET", "/v1/vars?prefix=nomad/jobs/pasted");
+for (const password of ["changed", "sesame"]) {
+  await page.goto(`${agent}/ui/jobs/run`);
+  await page.locator("input[type=file]").setInputFiles(process.argv[2]);
+  await page.getByLabel("Project name").fill("pasted");
+  await page.getByLabel("Variables, as in .env").fill(`PASSWORD=${password}`);
+  await press("Plan");
+  await press("Run");
+  await page.waitForURL("**/jobs/pasted@default");
+  assert.deepEqual((await call("GET", `/v1/var/${Path}`)).Items, { PASSWORD: "sesame", PASSWORD__2: "changed" });
+  assert.equal(JSON.stringify(await call("GET", "/v1/job/pasted")).includes("PASSWORD__2"), password === "changed");
+}
 await browser.close();

@@ -30,5 +30,5 @@ services:
 YAML
 expect "the editor runs a Compose file" node /src/agent/ui/tests/compose_file.js "$work/compose.yaml"
 until_text "its service answers" '^HTTP/1.1 200' get -I "http://$node_ip:8081"
-expect_text "with the secret from the page" '^sesame' steppe alloc exec -i=false -t=false -job pasted sh -c 'env | sed -n s/^PASSWORD=//p'
+until_text "with the secret from the page" '^sesame' steppe alloc exec -i=false -t=false -job pasted sh -c 'env | sed -n s/^PASSWORD=//p'
 end_test

@@ -4,7 +4,7 @@ import { useNamespaceNames } from "../api/lists";
 import { useRights } from "../api/session";
 import { get } from "../api/socket";
 import type { Diff, Job, JobName, PlacementFailure, Submission, Table } from "../api/types";
-import { convert, type Converted, isCompose, markVariables, storeVariables } from "../model/compose_file";
+import { convert, type Project, isCompose, storeVariables } from "../model/compose_file";
 import { jobPath, sourceOf, variablesOf } from "../model/job_actions";
 import { Action } from "../parts/action";
 import { Card, Choice, Notice, Page } from "../parts/basics";
@@ -65,7 +65,7 @@ interface Draft {
 interface Plan {
   job: Job;
   submission: Submission;
-  converted?: Converted;
+  converted?: Project;
   Diff: Diff;
   FailedTGAllocs: Table<PlacementFailure>;
   JobModifyIndex: number;
@@ -103,7 +103,6 @@ async function makePlan(draft: Draft, namespace: string): Promise<Plan> {
   job.Namespace ||= namespace;
   job.ID ||= job.Name;
   if (!job.ID) throw new Error("The job has neither an ID nor a Name.");
-  if (converted) await markVariables(job, converted);
   const submission = { Source: source, Format: isJson ? "json" : "hcl2", Variables: variables };
   return { ...(await put<Plan>(jobPath(job, "/plan"), { Job: job, Diff: true })), job, submission, converted };
 }
@@ -113,7 +112,7 @@ function Review({ plan, back }: { plan: Plan; back: () => void }) {
   const allowed = useRights(job.Namespace).has("submit-job", "register-job");
   // The index makes the run fail if somebody changed the job after the plan.
   const run = async () => {
-    if (converted) await storeVariables(job, converted);
+    if (converted) await storeVariables(converted);
     await put(jobPath(job), { Job: job, Submission: submission, EnforceIndex: true, JobModifyIndex });
     go(jobLink(job.ID, job.Namespace));
   };
