@@ -174,7 +174,9 @@ std::vector<Command> job_run_rows() {
       {"job grant",
        "<job>",
        "create the policies and intentions that a job lacks",
-       {{"dry-run", kSwitch, "only show them"}},
+       {{"dry-run", kSwitch, "only show them"},
+        {"wide", kSwitch, "also what reaches beyond the job's namespace"},
+        {"revoke", kSwitch, "end the grants that its team has made"}},
        job_grant},
       {"job validate", "<path>", "check a job file", job_file_flags(), job_validate, "validate"},
   };

@@ -8,7 +8,7 @@ namespace steppe::cli {
 
 enum class Granting : uint8_t { kShow, kCreate };
 
-// Prints the policies and intentions that the job's text needs, and creates them by the ordinary routes.
+// Prints the policies and intentions that the job's text needs within its namespace, and creates them.
 io::Task<Result<>> grant_rights(Context& context, const schema::Job& job, Granting granting);
 
 io::Task<int> job_grant(Context& context, const Flags& flags);

@@ -114,7 +114,7 @@ void Monitor::mark(const state::Snapshot& snapshot, const state::Change& change)
       } else if (head == tables::kJobDevices || head == tables::kJobReleases) {
         const std::vector<std::string_view> parts = split(tail, '\0');
         if (parts.size() >= 2) mark_job(snapshot, parts[0], parts[1]);
-      } else if (head == tables::kAclPolicies) {
+      } else if (head == tables::kAclPolicies || head == tables::kJobGrants) {
         snapshot.each_item(tables::kJobDenials, {}, state::Order::kForward, [&](const state::ItemView& item) {
           const std::string id(item.id());
           mark_job(snapshot, id.substr(0, id.find('/')), id.substr(id.find('/') + 1));

@@ -7,6 +7,7 @@
 #include "agent/monitoring/causes/reported_causes.h"
 #include "agent/monitoring/conditions/steps.h"
 #include "agent/server/rights/denial_rows.h"
+#include "agent/server/rights/grant_limits.h"
 #include "agent/server/rights/task_reads.h"
 #include "init/base/text.h"
 
@@ -29,9 +30,16 @@ Advice how_to_allow(const schema::Job& job, const rights::TaskRules& rules, cons
   if (rules.standing(denial.right) != rights::Standing::kMissing)
     return "if it should, write a policy and attach it with " + steps::attach_policy(name);
 
+  // A task chooses what it asks for, so there is no ready command that would give it what belongs to others.
+  if (rights::is_wide(denial.right, job.namespace_())) {
+    return "that reaches beyond the job's namespace; if its owner agrees, write a policy and attach it with " +
+           steps::attach_policy(name);
+  }
+
   const Advice command = steps::apply_policy(rules.policy_for({&denial.right, 1}));
   if (!is_in_job_text(job, denial)) return "if it should, allow it with " + command;
-  return "allow all that the job's text reads with " + steps::grant_job(name) + ", or only this with " + command;
+  return "allow all that the job's text reads in its namespace with " + steps::grant_job(name) +
+         ", or only this with " + command;
 }
 
 bool examine_call(const state::Snapshot& snapshot, const rights::ServiceCall& call, rights::Acls acls, Findings& out) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstring>
 
+#include "agent/schema/rights.pb.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/keyring/members.h"
 #include "agent/server/keyring/workload_identity.h"
@@ -51,7 +52,8 @@ std::set<std::string> policies_of_token(const state::Snapshot& snapshot, const s
 
 uint64_t acl_version(const state::Snapshot& snapshot) {
   return std::max({snapshot.item_index(tables::kAclTokens), snapshot.item_index(tables::kAclPolicies),
-                   snapshot.item_index(tables::kAclRoles), snapshot.restored_index()});
+                   snapshot.item_index(tables::kAclRoles), snapshot.item_index(tables::kJobGrants),
+                   snapshot.restored_index()});
 }
 
 Result<> put_token(Keyring& keyring, ItemBatch& batch, schema::ACLToken token, std::string_view secret) {
@@ -111,6 +113,14 @@ static void add_node_names(Core& core, const state::Snapshot& snapshot, schema::
   }
 }
 
+static void add_team_grants(const state::Snapshot& snapshot, const endpoint::Workload& task, schema::ACLGrant& grant) {
+  const auto stored = tables::kJobGrants.find_or_new(snapshot, task.space + "/" + task.job_id);
+  for (const schema::JobGrant& one : stored.row.grants()) {
+    const schema::ACLJobLink& link = one.policy().job();
+    if (link.group() == task.group && link.task() == task.task) grant.add_rules(one.policy().rules());
+  }
+}
+
 endpoint::Outcome<schema::ACLGrant> AclRecords::grant(const acl::Proof& proof) {
   const state::Snapshot snapshot = core_.store.snapshot();
   schema::ACLGrant grant;
@@ -129,6 +139,7 @@ endpoint::Outcome<schema::ACLGrant> AclRecords::grant(const acl::Proof& proof) {
     add_node_names(core_, snapshot, grant);
     grant.set_expiration_time(expires.unix_ns);
     policies = policies_of_workload(snapshot, *task);
+    add_team_grants(snapshot, *task, grant);
   } else if (proof.digest.empty()) {
     policies = {std::string(kAnonymousPolicy)};
   } else {

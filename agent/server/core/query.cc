@@ -38,7 +38,8 @@ uint64_t watch_policies(const state::Snapshot& snapshot, const endpoint::Call& c
   if (call.identity().workload() == nullptr) return 0;
 
   keys.push_back(state::WatchKey::item(tables::kAclPolicies, {}));
-  return snapshot.item_index(tables::kAclPolicies);
+  keys.push_back(state::WatchKey::item(tables::kJobGrants, {}));
+  return std::max(snapshot.item_index(tables::kAclPolicies), snapshot.item_index(tables::kJobGrants));
 }
 
 io::Task<Outcome<>> answer(Core& core, const schema::QueryOptions& options, const endpoint::Call& call, schema::QueryMeta* meta, Look look) {

@@ -45,6 +45,8 @@ class JobEndpoint {
   Done plan(const schema::JobPlanRequest& request, const Call& call, schema::JobPlanReply& reply);
   Done validate(const schema::JobValidateRequest& request, const Call& call, schema::JobValidateReply& reply);
   Done missing_rights(const schema::JobRightsRequest& request, const Call& call, schema::JobRightsReply& reply);
+  Done grant(const schema::JobRightsRequest& request, const Call& call, schema::JobRightsReply& reply);
+  Done revoke_grants(const schema::JobRightsRequest& request, const Call& call, schema::JobRightsReply& reply);
   // job_reads.cc
   Done get_job(const schema::JobSpecificRequest& request, const Call& call, schema::SingleJobReply& reply);
   Done list(const schema::JobListRequest& request, const Call& call, schema::JobListReply& reply);

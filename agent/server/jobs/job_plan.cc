@@ -11,12 +11,12 @@
 #include "agent/schema/plan.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/scheduler/scheduler.h"
+#include "agent/server/access/acl_endpoint.h"
 #include "agent/server/jobs/deployment_waits.h"
 #include "agent/server/jobs/job_endpoint.h"
 #include "agent/server/jobs/tag_lookups.h"
 #include "agent/server/core/namespace_rules.h"
 #include "agent/server/core/off_loop.h"
-#include "agent/server/rights/job_rights.h"
 #include "agent/server/tenancy/quota_rules.h"
 #include "agent/state/row_facts.h"
 
@@ -110,6 +110,8 @@ io::Task<Outcome<>> JobEndpoint::plan(const schema::JobPlanRequest& request, con
   const size_t bytes = request.job().ByteSizeLong() + state::job_bytes(run.snapshot, call.space(), request.job().id());
   auto prepare = [&] { return prepare_plan(core_, request, call.space(), run); };
   STEPPE_CO_TRY_VOID(co_await run_by_size(core_, bytes, prepare));
+  if (const Outcome<> mounts = authorise_volumes(call, request.job()); !mounts.ok())
+    run.verdict.warnings.push_back("this token cannot run the job. " + mounts.error().message());
   if (!run.pinning.questions().empty()) co_await ask_about_tags(core_, nodes_, run.pinning.questions(), call.deadline().stop);
   auto finish = [&] { return finish_plan(run, old, reply); };
   STEPPE_CO_TRY_VOID(co_await run_by_size(core_, bytes, finish));
@@ -142,26 +144,6 @@ io::Task<Outcome<>> JobEndpoint::plan(const schema::JobPlanRequest& request, con
   }
   reply.mutable_meta()->set_index(index);
   co_await free_by_size(core_, bytes, std::pair(std::move(job), std::move(old)));
-  co_return Outcome<>();
-}
-
-io::Task<Outcome<>> JobEndpoint::missing_rights(const schema::JobRightsRequest& request, const Call& call, schema::JobRightsReply& reply) {
-  if (request.has_job() && request.job().id() != request.job_id()) co_return endpoint::bad_request("Job ID does not match the request's path");
-
-  const state::Snapshot snapshot = core_.store.snapshot();
-  const auto registered = snapshot.job(call.space(), request.job_id());
-  if (!request.has_job() && !registered) co_return endpoint::not_found("job");
-
-  auto judge = [&]() -> Outcome<> {
-    schema::Job job = request.has_job() ? request.job() : registered->decode();
-    job.set_namespace_(call.space());
-    if (request.has_job()) STEPPE_TRY_VOID(admit_job(core_, snapshot, &job));
-    reply = rights::missing_rights(snapshot, job, core_.settings.acl.enabled ? rights::Acls::kOn : rights::Acls::kOff);
-    return {};
-  };
-  const size_t bytes = request.ByteSizeLong() + state::job_bytes(snapshot, call.space(), request.job_id());
-  STEPPE_CO_TRY_VOID(co_await run_by_size(core_, bytes, judge));
-  reply.mutable_meta()->set_index(snapshot.index());
   co_return Outcome<>();
 }
 

@@ -3,6 +3,7 @@
 #include <format>
 #include <optional>
 
+#include "agent/endpoint/denial.h"
 #include "agent/server/rights/task_reads.h"
 #include "agent/server/services/connect_names.h"
 #include "agent/server/services/service_rows.h"
@@ -14,17 +15,39 @@ namespace {
 
 constexpr int kMostWarnings = 20;
 
-void add_reads(const TaskRules& rules, const std::string& task, const std::set<endpoint::Right>& reads,
-               schema::JobRightsReply& out) {
+void withhold_wide(const std::string& clause, schema::JobRightsReply& out) {
+  out.add_missing(clause);
+  out.add_withheld(clause);
+  out.add_wide(clause);
+}
+
+std::string why_team_may_not(const endpoint::Right& right, std::string_view space) {
+  if (is_wide(right, space)) return std::format("only a management token can let a job {}", describe(right));
+
+  const std::string path = right.kind == endpoint::Right::Kind::kPrefix ? right.name + "*" : right.name;
+  return std::format("a token grants only what it may do itself, and this one may not {}. A policy gives that with: {}",
+                     describe(right), endpoint::lack_of_variable(right.access, right.space, path).rule);
+}
+
+void add_reads(const TaskRules& rules, const endpoint::Workload& task, const std::set<endpoint::Right>& reads,
+               const GrantScope& scope, schema::JobRightsReply& out) {
   std::vector<endpoint::Right> missing;
   for (const endpoint::Right& right : reads) {
     const Standing standing = rules.standing(right);
     const bool filtered_on_purpose = standing == Standing::kDenied && right.kind == endpoint::Right::Kind::kPrefix;
     if (standing == Standing::kHeld || filtered_on_purpose) continue;
 
-    std::string clause = std::format("task \"{}\" may not {}", task, describe(right));
+    std::string clause = std::format("task \"{}\" may not {}", task.task, describe(right));
+    const bool wide = is_wide(right, task.space);
+    if (standing == Standing::kMissing && wide && !scope.wide) {
+      withhold_wide(clause + ": that reaches beyond the job's namespace", out);
+      continue;
+    }
+
     if (standing == Standing::kMissing) {
       missing.push_back(right);
+      if (scope.team && (wide || !scope.team->covers(rules.policy_for({&right, 1}))))
+        out.add_refused(why_team_may_not(right, task.space));
     } else {
       clause += standing == Standing::kDenied ? ": a policy denies it" : ": its name needs a policy written by hand";
       out.add_withheld(clause);
@@ -37,13 +60,20 @@ void add_reads(const TaskRules& rules, const std::string& task, const std::set<e
   policy.set_description("Granted for the job's templates and secrets");
 }
 
-void add_calls(const state::Snapshot& snapshot, const schema::Job& job, Acls acls, schema::JobRightsReply& out) {
+void add_calls(const state::Snapshot& snapshot, const schema::Job& job, Acls acls, const GrantScope& scope,
+               schema::JobRightsReply& out) {
+  const auto is_foreign = [&](const std::string& service) {
+    return server::namespace_of_name(snapshot, service).value_or(job.namespace_()) != job.namespace_();
+  };
   for (const ServiceCall& call : upstreams_of(job)) {
     const Standing standing = standing_of(snapshot, call, acls);
     if (standing == Standing::kDenied) {
       const std::string clause = describe(call) + ": an intention denies it";
       out.add_missing(clause);
       out.add_withheld(clause);
+    } else if (standing == Standing::kMissing && !scope.wide &&
+               (is_foreign(call.source) || is_foreign(call.destination))) {
+      withhold_wide(describe(call) + ": that reaches beyond the job's namespace", out);
     } else if (standing == Standing::kMissing) {
       out.add_missing(describe(call) + ": no intention allows it");
       schema::Intention& intention = *out.add_intentions();
@@ -87,9 +117,11 @@ std::string describe(const ServiceCall& call) {
   return std::format("service \"{}\" may not call \"{}\"", call.source, call.destination);
 }
 
-schema::JobRightsReply missing_rights(const state::Snapshot& snapshot, const schema::Job& job, Acls acls) {
+schema::JobRightsReply missing_rights(const state::Snapshot& snapshot, const schema::Job& job, Acls acls,
+                                      const GrantScope& scope) {
   schema::JobRightsReply out;
-  add_calls(snapshot, job, acls, out);
+  out.set_by_team(scope.team.has_value());
+  add_calls(snapshot, job, acls, scope, out);
   if (acls == Acls::kOff) return out;
 
   const std::string& id = job.parent_id().empty() ? job.id() : job.parent_id();
@@ -100,7 +132,8 @@ schema::JobRightsReply missing_rights(const state::Snapshot& snapshot, const sch
       if (reads.empty()) continue;
 
       if (!policies) policies = policies_of_job(snapshot, job.namespace_(), id);
-      add_reads(TaskRules(*policies, {job.namespace_(), id, group.name(), task.name(), ""}), task.name(), reads, out);
+      const endpoint::Workload workload{job.namespace_(), id, group.name(), task.name(), ""};
+      add_reads(TaskRules(*policies, workload), workload, reads, scope, out);
     }
   }
   return out;
@@ -116,6 +149,8 @@ std::vector<std::string> warnings_of(const schema::JobRightsReply& rights) {
     warnings.emplace_back(
         "`steppe job run -grant` creates each missing ACL policy and intention, and `steppe job plan -grant` shows "
         "them");
+  if (!rights.wide().empty())
+    warnings.emplace_back("an administrator can grant what reaches beyond the namespace with `steppe job grant -wide`");
   return warnings;
 }
 

@@ -7,6 +7,8 @@
 #include <utility>
 
 #include "agent/acl/token_identity.h"
+#include "agent/endpoint/denial.h"
+#include "agent/schema/rights.pb.h"
 #include "agent/server/access/acl_records.h"
 #include "agent/state/tables/tables.h"
 #include "init/base/bytes.h"
@@ -75,14 +77,6 @@ std::string capabilities_line(Area area, acl::Rights rights) {
   return std::format("capabilities = [{}]", join(words, ", "));
 }
 
-// Takes a name such as "node:read" or "operator:snapshot-save".
-std::string cluster_block(std::string_view capability) {
-  const std::string_view block = capability.substr(0, capability.find(':')), word = capability.substr(block.size() + 1);
-  if (block == "node_pool") return std::format("node_pool \"*\" {{ capabilities = [\"{}\"] }}\n", word);
-  if (word.contains('-')) return std::format("{} {{ capabilities = [\"{}\"] }}\n", block, word);
-  return std::format("{} {{ policy = \"{}\" }}\n", block, word);
-}
-
 std::string policy_name(const schema::ACLPolicy& policy) {
   std::string job = policy.job().job_id().substr(0, 40);
   std::ranges::replace_if(job, std::not_fn(is_letter_or_digit), '-');
@@ -101,6 +95,9 @@ std::vector<schema::ACLPolicy> policies_of_job(const state::Snapshot& snapshot, 
     if (link.namespace_() == space && (link.job_id().empty() || link.job_id() == job_id))
       policies.push_back(std::move(policy));
   });
+
+  const auto granted = tables::kJobGrants.find_or_new(snapshot, std::format("{}/{}", space, job_id));
+  for (const schema::JobGrant& grant : granted.row.grants()) policies.push_back(grant.policy());
   return policies;
 }
 
@@ -149,7 +146,7 @@ schema::ACLPolicy TaskRules::policy_for(std::span<const Right> missing) const {
   for (const Right& right : missing) {
     if (right.kind != Right::Kind::kCapability)
       namespaces[right.space].paths[pattern_of(right)] |= acl::rights_of(right.access);
-    else if (right.name.contains(':')) text += cluster_block(right.name);
+    else if (right.name.contains(':')) text += endpoint::lack_of({capability_named(right.name)}).rule + "\n";
     else namespaces[right.space].capabilities |= acl::rights_of(capability_named(right.name));
   }
 

@@ -18,7 +18,7 @@ enum class Standing : uint8_t {
   kUnnamable,  // No rule can allow just this.
 };
 
-// Returns the policies that are attached to the job, a part of it, or its namespace.
+// Returns the policies that are attached to the job, a part of it, or its namespace, and those of its team's grants.
 std::vector<schema::ACLPolicy> policies_of_job(const state::Snapshot& snapshot, std::string_view space,
                                                std::string_view job_id);
 

@@ -33,8 +33,10 @@ bool job_exists(const Snapshot& snapshot, std::string_view row_id) {
   return snapshot.job(row_id.substr(0, separator), rest.substr(0, rest.find('\0'))).has_value();
 }
 
-bool may_precede_owner(Cause cause) {
-  return cause == Cause::kNode || cause == Cause::kAgent || cause == Cause::kParentRow;
+bool may_precede_owner(const ItemKind& table) {
+  const Cause cause = table.end.cause;
+  return cause == Cause::kNode || cause == Cause::kAgent || cause == Cause::kParentRow ||
+         table.name == tables::kJobGrants.name();
 }
 
 FoundRow found_row(const ItemKind& table, const ItemView& item) {
@@ -96,7 +98,7 @@ std::vector<FoundRow> ended_rows(const Snapshot& snapshot, uint64_t settled, Wal
     if (!table.end.is_swept()) continue;
 
     state::each_item_below(snapshot, table.name, "", [&](const ItemView& item) {
-      const bool too_new = may_precede_owner(table.end.cause) && item.modify_index() > settled;
+      const bool too_new = may_precede_owner(table) && item.modify_index() > settled;
       if (!too_new && has_ended(snapshot, table, item, now)) rows.push_back(found_row(table, item));
       return true;
     });

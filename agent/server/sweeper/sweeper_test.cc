@@ -63,6 +63,7 @@ class Sweeping : public testing::Test {
     put(tables::kJobScalingEvents, key);
     put(tables::kJobRestarts, "default/" + id);
     put(tables::kJobDenials, "default/" + id);
+    put(tables::kJobGrants, "default/" + id);
     put(tables::kIngressRoutes, "default/" + id);
 
     schema::StickyClaim claim;
@@ -178,6 +179,15 @@ TEST_F(Sweeping, ARowMayWaitAWholePeriodForItsNode) {
   EXPECT_EQ(rows_in(tables::kNodeHolders), 1U);
   cluster_.run_for(62s);
   EXPECT_EQ(rows_in(tables::kNodeHolders), 0U);
+}
+
+TEST_F(Sweeping, AGrantMayWaitAWholePeriodForItsJob) {
+  cluster_.run_for(50s);
+  put(tables::kJobGrants, "default/never-submitted");
+  cluster_.run_for(59s);
+  EXPECT_EQ(rows_in(tables::kJobGrants), 1U);
+  cluster_.run_for(62s);
+  EXPECT_EQ(rows_in(tables::kJobGrants), 0U);
 }
 
 TEST_F(Sweeping, ADeletedNamespaceLeavesItsPoliciesAndNothingElse) {

@@ -192,7 +192,14 @@ io::Task<endpoint::Outcome<uint64_t>> erase_namespace(Core& core, std::string na
   STEPPE_ASSERT(name != "default");
   STEPPE_CO_TRY_VOID(co_await purge_stopped_jobs(core, name));
   STEPPE_CO_TRY_VOID(co_await reap_finished_work(core, name));
-  STEPPE_CO_TRY(const uint64_t index, co_await ItemBatch().erase(tables::kNamespaces, name).commit(core));
+
+  // The sweeper lets a new grant wait for its job, which a namesake of the namespace could bring.
+  ItemBatch batch;
+  state::each_item_below(core.store.snapshot(), tables::kJobGrants, name + "/", [&](const state::ItemView& item) {
+    batch.erase(tables::kJobGrants, item.id());
+    return true;
+  });
+  STEPPE_CO_TRY(const uint64_t index, co_await batch.erase(tables::kNamespaces, name).commit(core));
 
   const endpoint::Outcome<> swept = co_await sweep_now(core);
   if (!swept.ok()) core.log.warn("the rows of a deleted namespace are erased later", {{"error", swept.error()}});

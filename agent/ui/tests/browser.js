@@ -76,7 +76,10 @@ export function person(page) {
     async confirm(name, fields = {}) {
       await button(name).click();
       const dialog = page.getByRole("dialog");
-      for (const [label, value] of Object.entries(fields)) await dialog.getByLabel(new RegExp(`^${label}`)).fill(value);
+      for (const [label, value] of Object.entries(fields)) {
+        const field = dialog.getByLabel(new RegExp(`^\\s*${label}`));
+        await (value === true ? field.check() : field.fill(value));
+      }
       await button(name, dialog).click();
       await dialog.waitFor({ state: "detached" });
     },

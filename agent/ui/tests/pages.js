@@ -142,7 +142,7 @@ const PAGES = {
   tokens: ["administration", "deploy"],
   policies: ["administration/policies", "Runs jobs"],
   policy: ["administration/policies/deploy", "write"],
-  roles: ["administration/roles", "developers", () => confirm("Create", { Name: "developers", Policies: "deploy" })],
+  roles: ["administration/roles", "developers", () => confirm("Create", { Name: "developers", deploy: true })],
   token: ["settings/tokens", "Sign out"],
   overview: ["", "cannot be placed"],
 };

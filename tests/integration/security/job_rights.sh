@@ -4,7 +4,7 @@
 . "$(dirname "$0")/../lib/site.sh"
 . /src/tests/integration/lib/site_jobs.sh
 
-form_cluster s1 s2
+form_cluster s1 s2 s3
 put_key site/domain example.test
 put_key app/level debug
 must steppe var put shared/db password=sesame
@@ -32,8 +32,8 @@ expect_text "a plan names a key" 'may not read the key app/level' steppe job pla
 expect_text "a variable" 'may not read the variable shared/db' steppe job plan waits.hcl
 expect_text "and an upstream" '"web" may not call "api"' steppe job plan web.hcl
 expect_text "it shows the policy" 'path "kv:site/\*" \{ capabilities = \["read"\]' steppe job plan -grant list.hcl
-expect_text "granting needs the right to write policies" 'management token' steppe job run -token "$deployer" -grant waits.hcl
-expect_text "or intentions" 'operator:write' steppe job run -token "$deployer" -grant web.hcl
+expect_text "a team grants only what it may read" 'may not read the key app/level. A policy gives that' steppe job run -token "$deployer" -grant waits.hcl
+expect_text "and no intentions" 'operator:write' steppe job run -token "$deployer" -grant web.hcl
 expect_text "so nothing was created" '^1$' query acl/policies length
 
 until_text "a list that a follower has filtered is a condition" 'access-denied: .* keys site/\*.*incomplete' conditions_of list
@@ -49,6 +49,9 @@ expect "a registered job is granted its rights" steppe job grant waits
 expect "so is one that is run" steppe job run -detach -grant web.hcl
 job_file planned exec "$show" "$(template '{{ key "app/level" }}')"
 expect "the UI has a button for both" env STEPPE_ADDR="$NOMAD_ADDR" node /src/agent/ui/tests/rights.js button planned.hcl
+reader=$(token_with reader 'namespace "default" { policy = "write" variables { path "shared/*" { capabilities = ["read"] } } }')
+job_file team exec "$show" "$(template '{{ (nomadVar "shared/db").password }} {{ (nomadVar "db@other").password }}')"
+expect "it makes tokens, and lets a team grant" env STEPPE_ADDR="$NOMAD_ADDR" node /src/agent/ui/tests/teams.js "$reader" team.hcl
 
 while read -r job text; do
   until_text "$job gets what it lacked" "$text" output_of "$job"

@@ -7,7 +7,7 @@ import type { Token } from "../api/types";
 import { commaList, shortId } from "../format";
 import { Action, type Field, type Values } from "../parts/action";
 import { Ago, Card, Empty, Loaded, Notice, Page, Tabs, Text } from "../parts/basics";
-import { Roles } from "../parts/roles";
+import { Roles, useChoices } from "../parts/roles";
 import { Table } from "../parts/table";
 import { go } from "../router";
 import type { PageProps } from "../routes";
@@ -109,16 +109,19 @@ function OnePolicy({ name, allowed }: { name: string; allowed: boolean }) {
   );
 }
 
-const TOKEN_FIELDS: Field[] = [
+const isClient = ({ type }: Values) => type !== "management";
+const tokenFields = (policies: Field, roles: Field): Field[] => [
   { name: "name", label: "Name", required: true },
   { name: "type", label: "Type", options: ["client", "management"] },
-  { name: "policies", label: "Policies", hint: "Separated by commas" },
-  { name: "roles", label: "Roles", hint: "Separated by commas" },
-  { name: "ttl", label: "Expires after", hint: "Such as 8h; empty for never" },
+  { ...policies, when: isClient },
+  { ...roles, when: isClient },
+  { name: "ttl", label: "Expires after", hint: "Such as 30m or 8h; empty for never" },
 ];
 
 function Tokens({ allowed }: { allowed: boolean }) {
   const [made, setMade] = useState<Token>();
+  const policyChoices = useChoices("policies", "Policies");
+  const roleChoices = useChoices("roles", "Roles");
   const create = async ({ name, type, policies, roles, ttl }: Values) =>
     setMade(
       await put<Token>("/v1/acl/token", {
@@ -140,9 +143,9 @@ function Tokens({ allowed }: { allowed: boolean }) {
         <Action
           label="Create"
           kind="primary"
-          allowed={allowed}
+          allowed={allowed && !!policyChoices.options && !!roleChoices.options}
           ask="Create a token"
-          fields={TOKEN_FIELDS}
+          fields={tokenFields(policyChoices, roleChoices)}
           run={create}
         />
       }

@@ -20,7 +20,7 @@ interface JoinToken {
   Expires?: string;
 }
 
-const LIFETIMES: Record<string, string> = { "24 hours": "24h", "1 hour": "1h", "30 days": "720h", never: "never" };
+const ENOUGH_SERVERS = 3;
 
 async function download(name: string, text: string) {
   const href = URL.createObjectURL(new Blob([text], { type: "application/octet-stream" }));
@@ -48,7 +48,9 @@ join {
 
 function NewToken({ region, allowed }: { region: string; allowed: boolean }) {
   const [token, setToken] = useState("");
-  const create = (
+  const peers = useLive<string[]>("/v1/status/peers", { poll: 5000 });
+  const needsServers = (peers.data?.length ?? ENOUGH_SERVERS) < ENOUGH_SERVERS;
+  const create = (peers.data ?? peers.error) && (
     <Action
       label="Create a join token"
       kind="primary"
@@ -58,14 +60,20 @@ function NewToken({ region, allowed }: { region: string; allowed: boolean }) {
         {
           name: "role",
           label: "Role",
-          options: ["server", "client"],
+          options: needsServers ? ["server", "client"] : ["client", "server"],
           hint: "Both run jobs. A cluster needs three servers to survive the loss of one; they hold all its secrets.",
         },
-        { name: "life", label: "Expires", options: Object.keys(LIFETIMES), hint: "Diskless machines need never." },
+        {
+          name: "life",
+          label: "Expires after",
+          value: "24h",
+          required: true,
+          hint: "Such as 30m or 720h. Diskless machines need never.",
+        },
         { name: "description", label: "Description" },
       ]}
       run={async ({ role, life = "", description }) => {
-        const request = { Role: role, TTL: LIFETIMES[life], Description: description };
+        const request = { Role: role, TTL: life.trim(), Description: description };
         setToken((await put<{ Token: string }>("/v1/cluster/tokens", request)).Token);
       }}
     />

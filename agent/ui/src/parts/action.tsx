@@ -2,12 +2,13 @@
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { messageOf } from "../api/http";
+import { commaList } from "../format";
 import { Signal, useSignal } from "../signal";
 
 export interface Field {
   name: string;
   label: string;
-  type?: "text" | "number" | "checkbox" | "lines";
+  type?: "text" | "number" | "checkbox" | "choices" | "lines";
   value?: string | number;
   required?: boolean;
   options?: string[];
@@ -15,7 +16,7 @@ export interface Field {
   /** In a dialog: whether it is asked for, given the other fields. */
   when?: (values: Values) => boolean;
 }
-/** By the fields' names. A checkbox is "on" or absent. */
+/** By the fields' names. A checkbox is "on" or absent, and choices are separated by commas. */
 export type Values = Partial<Record<string, string>>;
 
 interface Props {
@@ -81,6 +82,20 @@ export function Input({ name, label, type = "text", value, required, options, hi
         <input type="checkbox" name={name} /> {label}
       </label>
     );
+  if (type === "choices") {
+    const chosen = commaList(value?.toString());
+    return (
+      <fieldset class="field choices">
+        <legend>{label}</legend>
+        {[...new Set([...(options ?? []), ...chosen])].map((option) => (
+          <label class="check" key={option}>
+            <input type="checkbox" name={name} value={option} defaultChecked={chosen.includes(option)} /> {option}
+          </label>
+        ))}
+        {hint && <small>{hint}</small>}
+      </fieldset>
+    );
+  }
   return (
     <label class="field">
       <span>{label}</span>
@@ -102,7 +117,10 @@ export function Input({ name, label, type = "text", value, required, options, hi
   );
 }
 
-export const valuesOf = (form: HTMLFormElement) => Object.fromEntries(new FormData(form)) as Values;
+export function valuesOf(form: HTMLFormElement): Values {
+  const data = new FormData(form);
+  return Object.fromEntries([...data.keys()].map((name) => [name, (data.getAll(name) as string[]).join(",")]));
+}
 
 /** Stays open on an error, so that what was typed is not lost. */
 function Dialog({ label, run, kind, ask, text, fields, done }: Props) {

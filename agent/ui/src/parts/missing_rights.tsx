@@ -9,6 +9,10 @@ import { Card, Text } from "./basics";
 interface Needed {
   Policies: { Name: string; Rules: string; JobACL: { Group: string; Task: string } }[];
   Intentions: { SourceName: string; DestinationName: string }[];
+  /** Servers of an earlier release leave the following out. */
+  ByTeam?: boolean;
+  Refused?: string[];
+  Wide?: string[];
 }
 
 interface Props {
@@ -18,7 +22,7 @@ interface Props {
   onGranted?: () => Promise<unknown>;
 }
 
-/** Shows the policies and intentions that a job's text needs, and creates just those that it has shown. */
+/** Shows the policies and intentions that a job's text needs in its namespace, and creates them. */
 export function MissingRights({ job, planned, onGranted }: Props) {
   const rights = useRights(job.Namespace);
   const [needed, setNeeded] = useState<Needed>();
@@ -29,20 +33,30 @@ export function MissingRights({ job, planned, onGranted }: Props) {
   useEffect(() => {
     put<Needed>(path, { Job: draft }).then(setNeeded, () => setNeeded(undefined));
   }, [path, draft, job.Version]);
-  if (!needed || needed.Policies.length + needed.Intentions.length === 0) return null;
+  if (!needed || needed.Policies.length + needed.Intentions.length + (needed.Wide?.length ?? 0) === 0) return null;
 
   const grant = async () => {
-    for (const policy of needed.Policies) await put(api`/v1/acl/policy/${policy.Name}`, policy);
+    if (!needed.ByTeam) for (const policy of needed.Policies) await put(api`/v1/acl/policy/${policy.Name}`, policy);
+    else if (needed.Policies.length > 0) await put(jobPath(job, "/grants"), { Job: draft });
     for (const intention of needed.Intentions) await put("/v1/connect/intentions", intention);
     setNeeded(undefined);
     await onGranted?.();
   };
-  const allowed = rights.has(needed.Policies.length > 0 ? "management" : "operator:write");
+  const mayGivePolicies = needed.ByTeam
+    ? !needed.Refused?.length && rights.has("submit-job", "register-job")
+    : rights.has("management");
+  const allowed =
+    (needed.Policies.length === 0 || mayGivePolicies) &&
+    (needed.Intentions.length === 0 || rights.has("operator:write"));
 
   return (
     <Card
       title="Missing rights"
-      actions={<Action label="Grant" allowed={allowed} run={grant} done="The rights were granted" />}
+      actions={
+        needed.Policies.length + needed.Intentions.length > 0 && (
+          <Action label="Grant" allowed={allowed} run={grant} done="The rights were granted" />
+        )
+      }
     >
       {needed.Policies.map(({ Name, Rules, JobACL }) => (
         <div key={Name}>
@@ -55,6 +69,14 @@ export function MissingRights({ job, planned, onGranted }: Props) {
       {needed.Intentions.map(({ SourceName, DestinationName }) => (
         <p key={`${SourceName} ${DestinationName}`}>
           An intention that lets <strong>{SourceName}</strong> call <strong>{DestinationName}</strong>.
+        </p>
+      ))}
+      {needed.Refused?.map((clause) => (
+        <p key={clause}>Not with your token: {clause}</p>
+      ))}
+      {needed.Wide?.map((clause) => (
+        <p key={clause}>
+          Not granted here: {clause}. An administrator can use <code>steppe job grant -wide</code>.
         </p>
       ))}
     </Card>

@@ -13,16 +13,16 @@ interface Role {
   Policies: List<{ Name: string }>;
 }
 
-const fields = (role?: Role): Field[] => [
+/** Offers the names of a list of the API, such as that of policies. It has no options until that has loaded. */
+export function useChoices(name: "policies" | "roles", label: string): Field {
+  const options = useLive<{ Name: string }[]>(`/v1/acl/${name}`).data?.map((one) => one.Name);
+  return { name, label, type: "choices", options, hint: options?.length ? undefined : "There are none yet." };
+}
+
+const fields = (policies: Field, role?: Role): Field[] => [
   { name: "name", label: "Name", required: true, value: role?.Name },
   { name: "description", label: "Description", value: role?.Description },
-  {
-    name: "policies",
-    label: "Policies",
-    required: true,
-    hint: "Separated by commas",
-    value: role?.Policies?.map((policy) => policy.Name).join(", "),
-  },
+  { ...policies, value: role?.Policies?.map((policy) => policy.Name).join(",") },
 ];
 
 const roleOf = ({ name, description, policies }: Values) => ({
@@ -32,13 +32,14 @@ const roleOf = ({ name, description, policies }: Values) => ({
 });
 
 export function Roles({ allowed }: { allowed: boolean }) {
+  const policies = useChoices("policies", "Policies");
   const create = (
     <Action
       label="Create"
       kind="primary"
-      allowed={allowed}
+      allowed={allowed && !!policies.options}
       ask="Create a role"
-      fields={fields()}
+      fields={fields(policies)}
       run={(values) => put("/v1/acl/role", roleOf(values))}
     />
   );
@@ -48,7 +49,7 @@ export function Roles({ allowed }: { allowed: boolean }) {
         label="Edit"
         allowed={allowed}
         ask={`Edit ${role.Name}`}
-        fields={fields(role)}
+        fields={fields(policies, role)}
         run={(values) => put(api`/v1/acl/role/${role.ID}`, { ID: role.ID, ...roleOf(values) })}
       />{" "}
       <Action
