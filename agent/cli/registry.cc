@@ -190,6 +190,10 @@ io::Task<int> run_command(Context& context, std::string program, std::vector<std
     context.ui().error(flags.error().message() + "\n" + help_of(command, program));
     co_return 1;
   }
+  // Requests are JSON, which would replace such bytes. Other arguments may be paths, or a program's own.
+  for (const char* stored : {"description", "name", "message", "meta", "var"}) {
+    if (!std::ranges::all_of(flags->list(stored), is_utf8)) co_return usage(context, std::format("-{} is not text in UTF-8: check the terminal's encoding", stored));
+  }
   const auto of_template = std::ranges::find(command.flags, "t", &Spec::name);
   if (of_template != command.flags.end() && of_template->kind == kText && !flags->text("t").empty()) {
     // Of `job plan`, -json says what the file is.

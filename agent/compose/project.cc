@@ -5,6 +5,7 @@
 #include <format>
 
 #include "agent/compose/long_forms.h"
+#include "init/base/saved_text.h"
 #include "init/base/text.h"
 
 namespace steppe::compose {
@@ -74,7 +75,8 @@ class Loader {
 
   Result<std::string> read(const std::string& path) {
     if (++files_read_ > kMaxFilesRead * 10) return {Code::kInvalid, "the project reads too many files"};
-    return files_.read(path);
+    STEPPE_TRY(const std::string saved, files_.read(path));
+    return as_plain_utf8(saved);
   }
 
   std::string first_file(const std::string& folder, std::initializer_list<const char*> names) {

@@ -13,7 +13,12 @@ namespace {
 constexpr size_t kReadSize = 32 << 10;
 constexpr size_t kFirstReadSize = 1000;  // enough for a health check, of which many wait at once
 
-std::string request_bytes(const Request& request, const std::string& host, uint64_t body_size) {
+Result<std::string> request_bytes(const Request& request, const std::string& host, uint64_t body_size) {
+  for (const auto& [key, value] : request.headers) {
+    if (value.find_first_of("\r\n") != std::string::npos)
+      return {Code::kInvalid, std::format("the value of the header {} has a line break", key)};
+  }
+
   const std::string query = request.query.text();
   std::string head = std::format("{} {}{}{} HTTP/1.1\r\nHost: {}\r\n", request.method, request.path, query.empty() ? "" : "?", query, host);
   for (const auto& [key, value] : request.headers) head.append(key).append(": ").append(value).append("\r\n");
@@ -32,7 +37,7 @@ io::Task<Result<std::unique_ptr<io::Stream>>> Client::send(const Request& reques
   if (target_.secure) {
     STEPPE_CO_TRY(stream, co_await target_.secure(std::move(stream), deadline));
   }
-  const std::string head = request_bytes(request, target_.host, body_size);
+  STEPPE_CO_TRY(const std::string head, request_bytes(request, target_.host, body_size));
   STEPPE_CO_TRY_VOID(co_await stream->write(as_bytes(head), deadline));
   co_return stream;
 }
@@ -42,7 +47,7 @@ io::Task<Result<Response>> Client::call(Request request, io::Deadline deadline) 
 }
 
 io::Task<Result<Response>> Client::call_on(io::Stream& connection, Request request, io::Deadline deadline) {
-  const std::string bytes = request_bytes(request, target_.host, request.body.size());
+  STEPPE_CO_TRY(const std::string bytes, request_bytes(request, target_.host, request.body.size()));
   STEPPE_CO_TRY_VOID(co_await connection.write(as_bytes(bytes), deadline));
   co_return co_await receive(connection, request.method == "HEAD", {}, deadline);
 }

@@ -2,6 +2,7 @@
 
 #include "agent/jobspec/function_families.h"
 #include "init/base/bytes.h"
+#include "init/base/saved_text.h"
 #include "init/base/text.h"
 
 namespace steppe::jobspec {
@@ -240,6 +241,7 @@ void add_files(hcl::FunctionTable& table, const ParseOptions& options) {
   });
   add_one("file", {path}, [](Files& files, Arguments a, hcl::Budget& budget) -> Result<Value> {
     STEPPE_TRY(std::string text, files.contents(a[0], budget));
+    if (is_utf16(text) && text.contains('\0') && text.size() % 2 == 0) text = as_plain_utf8(text);
     if (!is_utf8(text)) return invalid("contents are not valid UTF-8; use filebase64 to read them as base64");
     return Value(std::move(text));
   });

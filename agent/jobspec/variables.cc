@@ -6,6 +6,7 @@
 #include "agent/jobspec/function_families.h"
 #include "init/base/text.h"
 #include "init/hcl/lexer.h"
+#include "init/hcl/secret_values.h"
 #include "init/json/reader.h"
 
 namespace steppe::jobspec {
@@ -187,9 +188,12 @@ void Variables::set_value(const std::string& name, Variable& variable, const hcl
                           const hcl::Source& source, hcl::Range range) {
   auto converted = variable.type ? hcl::convert(value, *variable.type) : Result<hcl::Value>(value);
   if (!converted.ok()) {
-    diagnostics_.error(source, range, "Invalid value for variable",
-                       std::format("The value for {} is not compatible with the variable's type constraint: {}.", name,
-                                   converted.error().message()));
+    const std::string detail = std::format("The value for {} is not compatible with the variable's type constraint: {}.",
+                                           name, converted.error().message());
+    // The text of a flag or an environment variable is the value alone, without the name that marks it as a secret.
+    if (origin != "varfile" && hcl::names_secret(name))
+      diagnostics_.error(source.name, "Invalid value for variable", detail);
+    else diagnostics_.error(source, range, "Invalid value for variable", detail);
     return;
   }
   variable.value = *std::move(converted);

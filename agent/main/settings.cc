@@ -22,6 +22,7 @@
 #include "agent/main/volume_settings.h"
 #include "agent/tls/certificate.h"
 #include "init/base/byte_size.h"
+#include "init/base/saved_text.h"
 #include "init/base/text.h"
 #include "init/base/version.h"
 #include "init/io/host_address.h"
@@ -328,9 +329,9 @@ Result<Settings> read_settings(const std::vector<std::string>& words, const std:
   if (config.name.empty()) config.name = host_name();
   settings.name = config.name;
   STEPPE_TRY_VOID(set_places(config, settings));
-  settings.join.introduction_token = flags.text("client-intro-token");
+  settings.join.introduction_token = bare_token(flags.text("client-intro-token"));
   for (const std::string_view name : {"NOMAD_CLIENT_INTRO_TOKEN", "STEPPE_CLIENT_INTRO_TOKEN"}) {
-    if (const auto given = environment.find(name); given != environment.end() && !given->second.empty()) settings.join.introduction_token = given->second;
+    if (const auto given = environment.find(name); given != environment.end() && !given->second.empty()) settings.join.introduction_token = bare_token(given->second);
   }
   STEPPE_TRY_VOID(set_logging(config, settings));
   settings.show = shown_of(config, settings, files);

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "agent/cli/core/command.h"
+#include "agent/cli/core/terminal_text.h"
 #include "agent/cli/help.h"
 #include "agent/fetch/copy/copy_command.h"
 #include "agent/fetch/artifact_fetcher.h"
@@ -95,14 +96,14 @@ int run_agent(const std::string& program, const std::vector<std::string>& words,
   }
   auto settings = steppe::agent::read_settings(words, environment);
   if (!settings.ok()) {
-    std::fprintf(stderr, "==> %s\n", settings.error().message().c_str());
+    std::fprintf(stderr, "==> %s\n", steppe::cli::for_terminal(settings.error().message()).c_str());
     return 1;
   }
 #ifdef STEPPE_PORTABLE
   if (settings->executor.empty()) {
     auto own = steppe::agent::readable_at("steppe-executor", {executor_begin, executor_end});
     if (!own.ok()) {
-      std::fprintf(stderr, "==> %s\n", own.error().message().c_str());
+      std::fprintf(stderr, "==> %s\n", steppe::cli::for_terminal(own.error().message()).c_str());
       return 1;
     }
     settings->executor = *std::move(own);
@@ -111,7 +112,7 @@ int run_agent(const std::string& program, const std::vector<std::string>& words,
   if (settings->executor.empty()) settings->executor = steppe::agent::directory_of_program() + "/steppe-executor";
   auto code = steppe::agent::run_agent(std::move(*settings));
   if (!code.ok()) {
-    std::fprintf(stderr, "==> Error starting agent: %s\n", code.error().message().c_str());
+    std::fprintf(stderr, "==> Error starting agent: %s\n", steppe::cli::for_terminal(code.error().message()).c_str());
     return 1;
   }
   return *code;

@@ -1,6 +1,7 @@
 #include "init/base/saved_text.h"
 
 #include <cstdint>
+#include <utility>
 
 namespace steppe {
 namespace {
@@ -32,10 +33,51 @@ std::string from_utf16(std::string_view bytes) {
   return out;
 }
 
+// The last three are a no-break space, a zero-width space and a byte order mark.
+constexpr std::string_view kTokenSpaces[] = {" ", "\t", "\r", "\n", "\xc2\xa0", "\xe2\x80\x8b", "\xef\xbb\xbf"};
+constexpr std::pair<std::string_view, std::string_view> kTokenQuotes[] = {
+    {"\"", "\""}, {"'", "'"}, {"`", "`"}, {"“", "”"}, {"‘", "’"}};
+
+std::string_view without_outer_layer(std::string_view text) {
+  for (const std::string_view space : kTokenSpaces) {
+    if (text.starts_with(space)) return text.substr(space.size());
+    if (text.ends_with(space)) return text.substr(0, text.size() - space.size());
+  }
+  for (const auto& [open, close] : kTokenQuotes) {
+    if (text.starts_with(open) && text.substr(open.size()).ends_with(close))
+      return text.substr(open.size(), text.size() - open.size() - close.size());
+  }
+  return text;
+}
+
 }  // namespace
 
+bool is_utf16(std::string_view saved) { return saved.starts_with("\xff\xfe") || saved.starts_with("\xfe\xff"); }
+
+std::string bare_token(std::string_view pasted) {
+  // A shell's $(cat FILE) drops the zero bytes of UTF-16, and leaves ASCII behind the mark.
+  if (is_utf16(pasted) && !pasted.contains('\0')) pasted.remove_prefix(2);
+
+  const std::string plain = as_plain_utf8(pasted);
+  std::string_view text = plain;
+  for (size_t before = 0; std::exchange(before, text.size()) != text.size();) text = without_outer_layer(text);
+  return std::string(text);
+}
+
+std::string unwrapped_token(std::string_view pasted) {
+  const std::string bare = bare_token(pasted);
+  std::string out;
+  for (const char byte : bare) {
+    out += byte;
+    for (const std::string_view space : kTokenSpaces) {
+      if (out.ends_with(space)) out.resize(out.size() - space.size());
+    }
+  }
+  return out;
+}
+
 std::string as_plain_utf8(std::string_view saved) {
-  if (saved.starts_with("\xff\xfe") || saved.starts_with("\xfe\xff")) return from_utf16(saved);
+  if (is_utf16(saved)) return from_utf16(saved);
   return std::string(saved.substr(saved.starts_with("\xef\xbb\xbf") ? 3 : 0));
 }
 

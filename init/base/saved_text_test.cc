@@ -11,5 +11,14 @@ TEST(SavedText, EachByteOrderMarkGivesTheSameText) {
     EXPECT_EQ(as_plain_utf8(saved), "ké");
 }
 
+TEST(SavedText, ATokenLosesWhatIsAroundIt) {
+  for (const char* pasted : {"k-y", " k-y\r\n", "\xef\xbb\xbfk-y", "\"k-y\"\n", "“ k-y”\u00a0", "\xff\xfek-y\r"})
+    EXPECT_EQ(bare_token(pasted), "k-y");
+
+  EXPECT_EQ(bare_token("\""), "\"");
+  EXPECT_EQ(bare_token("k\ny"), "k\ny");
+  EXPECT_EQ(unwrapped_token("'k\r\n \u00a0y'"), "ky");
+}
+
 }  // namespace
 }  // namespace steppe

@@ -4,6 +4,7 @@
 #include <format>
 
 #include "init/base/text.h"
+#include "init/hcl/secret_values.h"
 
 namespace steppe::hcl {
 namespace {
@@ -38,12 +39,12 @@ std::string without_controls(std::string_view line) {
   return out;
 }
 
-// Where a cloud's credential begins in a line of retry_join; the line's size without one.
-size_t credential_in(std::string_view line) {
-  size_t first = line.size();
-  if (!line.contains("provider")) return first;
-  for (const std::string_view key : {"access_key", "_token"}) first = std::min(first, line.find('=', line.find(key)));
-  return first;
+// Returns the part of the line around `at` that may be a secret. It lasts to the line's end, and may be empty.
+Range secret_near(std::string_view text, size_t at) {
+  at = std::min(at, text.size());
+  const size_t begin = text.substr(0, at).rfind('\n') + 1;
+  const size_t end = std::min(text.find_first_of("\r\n", at), text.size());
+  return {static_cast<uint32_t>(begin + secret_start(text.substr(begin, end - begin))), static_cast<uint32_t>(end)};
 }
 
 std::string excerpt_of(const Source& source, Range range, uint32_t line_number) {
@@ -53,7 +54,7 @@ std::string excerpt_of(const Source& source, Range range, uint32_t line_number) 
   while (begin > 0 && text[begin - 1] != '\n') --begin;
   size_t end = at;
   while (end < text.size() && text[end] != '\n' && text[end] != '\r') ++end;
-  const size_t credential = begin + credential_in(text.substr(begin, end - begin));
+  const size_t secret = secret_near(text, at).start;
   // A very long line is cut around the place, at code point borders.
   if (at - begin > kMaxExcerptBytes / 2) {
     begin = at - kMaxExcerptBytes / 2;
@@ -66,7 +67,7 @@ std::string excerpt_of(const Source& source, Range range, uint32_t line_number) 
   std::string_view line = text.substr(begin, end - begin);
   std::string number = std::format("{:5} | ", line_number);
   std::string printable = without_controls(line);
-  for (size_t i = std::max(begin, credential + 1); i < end; ++i) printable[i - begin] = '*';
+  for (size_t i = std::max(begin, secret); i < end; ++i) printable[i - begin] = '*';
   size_t from = std::min(at - begin, line.size());
   size_t to = std::clamp<size_t>(range.end > begin ? range.end - begin : 0, from, line.size());
   return number + printable + "\n      | " + carets_under(printable, from, to);
@@ -79,7 +80,9 @@ Diagnostic make(Severity severity, const Source& source, Range range, std::strin
   diagnostic.start = position_at(source, range.start);
   diagnostic.end = range.end > range.start ? position_at(source, range.end) : diagnostic.start;
   diagnostic.summary = std::move(summary);
-  diagnostic.detail = std::move(detail);
+  const Range secret = secret_near(source.text, range.start);
+  const bool is_about_secret = secret.start < secret.end && range.end > secret.start;
+  diagnostic.detail = is_about_secret ? without_secret(detail, source.slice(secret)) : std::move(detail);
   diagnostic.excerpt = excerpt_of(source, range, diagnostic.start.line);
   return diagnostic;
 }

@@ -183,6 +183,8 @@ TEST(Expression, FailsWithPlaceAndReason) {
       {"<<EOT abc\n", "Invalid heredoc"},
       {"'a'", "Use double quotes"},
       {"1 +\r2", "carriage return alone"},
+      {"# a\r1", "carriage return alone"},
+      {"1 +\u00a02", "no-break"},
       {"\xE2\x80\x9C"
        "a\xE2\x80\x9D",
        "Curly quotes"},

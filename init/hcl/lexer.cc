@@ -174,6 +174,13 @@ class Lexer {
 
   // The line end after a comment is a token of its own, as for every other line.
   void lex_line_comment() {
+    // In a file whose lines all end so, the comment would hide the rest.
+    const size_t lone = text_.find_first_of("\r\n", at_);
+    if (lone != text_.npos && text_[lone] == '\r' && lone + 1 < text_.size() && text_[lone + 1] != '\n' && !text_.contains('\n')) {
+      at_ = lone;
+      return fail_character('\r');
+    }
+
     size_t end = text_.find('\n', at_);
     if (end == text_.npos) end = text_.size();
     if (end > at_ && end < text_.size() && text_[end - 1] == '\r') --end;
@@ -212,7 +219,7 @@ class Lexer {
     }
     if (length == 0) {
       return fail(at_, name + 1, "Invalid heredoc",
-                  "\"<<\" opens a heredoc: a marker must follow at once and end the line, as in <<EOT.");
+                  "\"<<\" opens a heredoc: a marker must follow at once and end the line, as in <<EOT. Not even a space may follow it.");
     }
     Mode mode{Mode::kHeredoc, static_cast<uint32_t>(at_)};
     mode.marker = text_.substr(name, length);
@@ -245,6 +252,11 @@ class Lexer {
     std::string hint = "This character is not used in the language.";
     if (sign == "“" || sign == "”" || sign == "„")
       hint = "\"Curly quotes\" are not valid here. Use straight quotes (\").";
+    if (sign == "‘" || sign == "’") hint = "Curly single quotes are not valid. Use double quotes (\") around strings.";
+    if (sign == "\u00a0" || sign == "\u202f" || (sign >= "\u2000" && sign <= "\u200a") || sign == "\u3000")
+      hint = "This is a no-break or other special space, as in text copied from a web page. Replace it with a plain space.";
+    if ((sign >= "\u200b" && sign <= "\u200f") || sign == "\u2060" || sign == "\ufeff" || sign == "\u00ad")
+      hint = "This is an invisible character, such as a zero-width space or a byte order mark. Delete it.";
     if (c == '\r') hint = "This line ends with a carriage return alone. Save the file with LF or CRLF line ends.";
     if (c == '\'') hint = "Single quotes are not valid. Use double quotes (\") around strings.";
     if (c == '&') hint = "Did you mean the boolean operator \"&&\"?";

@@ -27,7 +27,7 @@ bool parses_as_hcl(const std::string& text) {
 }  // namespace
 
 std::string from_desktop_editor(std::string text) {
-  if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff")) text = as_plain_utf8(text);
+  if (is_utf16(text)) text = as_plain_utf8(text);
   if (!is_utf8(text)) return text;
 
   std::string plain = as_plain_utf8(text);

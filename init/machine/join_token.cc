@@ -1,6 +1,7 @@
 #include "init/machine/join_token.h"
 
 #include "init/base/bytes.h"
+#include "init/base/saved_text.h"
 #include "init/base/text.h"
 #include "init/machine/machine_config.h"
 
@@ -22,11 +23,12 @@ Error damaged_token() { return {Code::kInvalid, "the join token is incomplete or
 
 }  // namespace
 
-bool is_join_token(std::string_view text) { return text.starts_with(kTokenPrefix); }
+bool is_join_token(std::string_view text) { return unwrapped_token(text).starts_with(kTokenPrefix); }
 
-bool is_server_token(std::string_view text) { return text.starts_with(token_prefix(kServerRole)); }
+bool is_server_token(std::string_view text) { return unwrapped_token(text).starts_with(token_prefix(kServerRole)); }
 
-Result<JoinToken> JoinToken::parse(std::string_view text) {
+Result<JoinToken> JoinToken::parse(std::string_view pasted) {
+  const std::string text = unwrapped_token(pasted);
   if (!is_join_token(text))
     return {Code::kInvalid, "this is not a join token: `steppe cluster token create` prints one"};
 

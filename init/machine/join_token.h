@@ -27,8 +27,8 @@ struct JoinToken {
   Secret secret;
   std::vector<std::string> addresses;  // of the servers' API; one at least
 
-  // kInvalid. The error never quotes the text.
-  static Result<JoinToken> parse(std::string_view text);
+  // Quotes around the text and white space anywhere in it are dropped. kInvalid: the error never quotes the text.
+  static Result<JoinToken> parse(std::string_view pasted);
   std::string text() const;
 };
 

@@ -41,6 +41,13 @@ TEST(JoinToken, ReadsBackAndNoticesEveryCutAndTypo) {
   }
 }
 
+TEST(JoinToken, MayBeWrappedAnywhere) {
+  SeededRng rng(1);
+  const std::string text = random_join_token(rng, kServerRole).text();
+  for (size_t at = 0; at <= text.size(); ++at)
+    EXPECT_EQ(JoinToken::parse(std::string(text).insert(at, "\r\n  ")).value().text(), text);
+}
+
 TEST(JoinToken, NamesOneToEightPlainAddresses) {
   SeededRng rng(1);
   JoinToken token = random_join_token(rng, kClientRole);

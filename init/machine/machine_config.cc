@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "init/base/bytes.h"
+#include "init/base/saved_text.h"
 #include "init/base/text.h"
 #include "init/hcl/parser.h"
 #include "init/machine/body_reader.h"
@@ -277,8 +278,12 @@ void read_identity(BodyReader& reader, Identity& identity) {
     if (key.contains('\0') || value.contains('\0')) reader.error("meta", "a name or value has a zero byte");
 }
 
+// Only a join token has a checksum, which proves that its pieces belong together.
+std::string token_as_meant(std::string_view pasted) { return is_join_token(pasted) ? unwrapped_token(pasted) : bare_token(pasted); }
+
 // Not shown when it is wrong: it may nearly be one.
-Result<> check_join_token(std::string_view text) {
+Result<> check_join_token(std::string_view pasted) {
+  const std::string text = token_as_meant(pasted);
   if (is_join_token(text)) {
     STEPPE_TRY_VOID(JoinToken::parse(text));
     return {};
@@ -298,6 +303,7 @@ void read_join(BodyReader& reader, Join& join) {
   if (join.server_target != 0 && join.server_target % 2 == 0)
     reader.error("server_target", "is even, expected 1, 3, 5, 7 or 9: one server fewer survives as many losses");
   reader.text("token", join.token, check_join_token);
+  join.token = token_as_meant(join.token);
   if (const Result<JoinToken> token = JoinToken::parse(join.token); token.ok()) {
     if (!join.key.empty()) reader.error("key", "is not needed with a join token: the cluster hands it to its servers");
     if (token->role == kClientRole && (join.discard || join.server_target != 0 || !join.rack.empty()))

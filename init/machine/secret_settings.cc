@@ -28,6 +28,7 @@ struct WrittenSetting {
   bool is_secret() const {
     const auto ends_path = [this](std::string_view ending) { return path.ends_with(ending); };
     if (std::ranges::any_of(kSecretEndings, ends_path)) return true;
+    if (path.ends_with(".options") && (value.contains("pass=") || value.contains("password="))) return true;
 
     const bool has_credentials = value.contains('@') || value.contains("secret") || value.contains("token=");
     return has_credentials && std::ranges::any_of(kAddressEndings, ends_path);

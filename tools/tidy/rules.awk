@@ -69,6 +69,14 @@ FNR == 1 {
   }
   if (!test && path ~ /^agent\// && path !~ /^agent\/state\/tables\// && text ~ /ParseFromString\([a-z_]+(\.|->)value\(\)\)/)
     report(FNR, "hand-decoded", "rows are decoded by their table (agent/state/tables/tables.h)")
+  if (!test && path ~ /^agent\/cli\//) {
+    if (path !~ /\/core\/input_file\.cc$/ && text ~ /(read_path|read_host_file)\(/)
+      report(FNR, "command-input", "commands read files by agent/cli/core/input_file.h")
+    # A task's own logs, files and terminal are passed on unchanged.
+    if (path !~ /\/(core\/(ui\.cc|command\.h)|alloc\/alloc_(fs|exec)\.cc)$/ &&
+        text ~ /ui(_|\(\))?(\.|->)raw(_error)?\(|[^_a-z](printer|f?printf|f?puts|fwrite)\(|std::(cout|cerr|print)/)
+      report(FNR, "command-output", "commands print by Ui's line(), text() or document(), which filter control characters")
+  }
   # Privileged code resolves names under directory descriptors, never by path strings.
   if (!test && path ~ /^drivers\/(executor|isolate)\// && text ~ /(^|[^_a-zA-Z0-9.>:])(::)?(open|fopen|unlink|rename|chmod|chown|mkdir|rmdir|symlink)\(/ &&
       text !~ /[^_a-zA-Z]open\(\)/ && (text !~ /[a-zA-Z_>&\*] +[a-z]+\(/ || text ~ /return +[a-z:]+\(/))

@@ -6,13 +6,12 @@
 
 #include "agent/acl/policy.h"
 #include "agent/cli/acl/commands.h"
+#include "agent/cli/core/input_file.h"
 #include "agent/cli/core/show.h"
 #include "agent/schema/acl.pb.h"
 #include "agent/schema/codec.h"
 #include "init/base/ids.h"
-#include "init/base/saved_text.h"
 #include "init/base/text.h"
-#include "init/io/path_file.h"
 #include "init/json/writer.h"
 
 namespace steppe::cli {
@@ -63,11 +62,12 @@ Result<> bring_token(const Flags& flags, schema::ACLToken& token) {
     return flags.words().empty() ? Result<>() : wrong("A SecretID file path was provided but -accessor was not set");
   if (flags.words().empty()) return wrong(R"(-accessor requires a SecretID supplied as a file path or "-" for stdin)");
   if (!Uuid::parse(flags.text("accessor")).ok()) return wrong("-accessor value must be a valid UUID");
-  STEPPE_TRY(const std::string saved, io::read_path(flags.words()[0], kLongestPolicy).wrap("Error reading SecretID"));
-  const std::string secret = as_plain_utf8(saved);
-  if (!Uuid::parse(trim(secret)).ok()) return wrong("SecretID must be a valid UUID");
+  STEPPE_TRY(
+      const std::string secret,
+      read_secret_file("the argument", flags.words()[0], kLongestPolicy, Input::kToken).wrap("Error reading SecretID"));
+  if (!Uuid::parse(secret).ok()) return wrong("SecretID must be a valid UUID");
   token.set_accessor_id(flags.text("accessor"));
-  token.set_secret_id(std::string(trim(secret)));
+  token.set_secret_id(secret);
   return {};
 }
 
@@ -84,14 +84,15 @@ int print_token(Context& context, const Flags& flags, const std::string& body) {
 io::Task<int> acl_bootstrap(Context& context, const Flags& flags) {
   if (flags.words().size() > 1) co_return misused(context, "This command takes up to one argument");
   Result<std::string> secret = std::string();
-  if (!flags.words().empty()) secret = io::read_path(flags.words()[0], kLongestPolicy);
+  if (!flags.words().empty())
+    secret = read_secret_file("the argument", flags.words()[0], kLongestPolicy, Input::kToken);
   if (!secret.ok()) co_return fail(context, "reading provided token", secret.error());
   std::string body;
   if (!secret->empty()) {
     json::Writer writer(&body);
     writer.begin_object();
     writer.key("BootstrapSecret");
-    writer.text(trim(as_plain_utf8(*secret)));
+    writer.text(*secret);
     writer.end_object();
   }
   const Result<http::Response> done = co_await context.request("PUT", "/v1/acl/bootstrap", {}, std::move(body));
@@ -126,7 +127,7 @@ io::Task<int> acl_policy_info(Context& context, const Flags& flags) {
 io::Task<int> acl_policy_apply(Context& context, const Flags& flags) {
   if (flags.words().size() != 2) co_return misused(context, "This command takes two arguments: <name> and <path>");
   const std::string& name = flags.words()[0];
-  const Result<std::string> rules = io::read_path(flags.words()[1], kLongestPolicy);
+  const Result<std::string> rules = read_input_file(flags.words()[1], kLongestPolicy, Input::kText);
   if (!rules.ok()) co_return usage(context, "Failed to read file: " + rules.error().message());
   if (flags.given("job") && context.options().space.empty())
     co_return usage(context, "-namespace is required if -job is set");

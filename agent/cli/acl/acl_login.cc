@@ -3,13 +3,14 @@
 #include <format>
 
 #include "agent/cli/acl/acl_commands.h"
+#include "agent/cli/core/input_file.h"
 #include "agent/cli/core/show.h"
 #include "agent/http/server.h"
 #include "agent/schema/acl.pb.h"
 #include "agent/schema/codec.h"
 #include "init/base/ids.h"
+#include "init/base/saved_text.h"
 #include "init/base/text.h"
-#include "init/io/path_file.h"
 
 namespace steppe::cli {
 namespace {
@@ -162,7 +163,8 @@ Result<> fill_method(const Flags& flags, Message& message) {
   if (!flags.given("config")) return {};
   std::string config = flags.text("config");
   if (config == "-" || config.starts_with('@')) {
-    STEPPE_TRY(config, io::read_path(config == "-" ? config : config.substr(1), Bytes::mib(1)).wrap("-config"));
+    STEPPE_TRY(config,
+               read_input_file(config == "-" ? config : config.substr(1), Bytes::mib(1), Input::kText).wrap("-config"));
   }
   return schema::read_json(config, method.mutable_config()).wrap("-config");
 }
@@ -375,7 +377,7 @@ io::Task<int> log_in(Context& context, const Flags& flags) {
                                           : "Error: method " + name + " not found in the state store.");
   schema::ACLLoginRequest request;
   request.set_auth_method(method->name());
-  request.set_login_token(flags.text("login-token"));
+  request.set_login_token(bare_token(flags.text("login-token")));
   const bool by_jwt = method->type() == "JWT";
   if (by_jwt && request.login_token().empty()) co_return usage(context, "You need to provide a login token.");
   if (!by_jwt) {

@@ -1,9 +1,9 @@
 #include "agent/cli/backup/commands.h"
 
+#include "agent/cli/core/input_file.h"
 #include "agent/cli/core/shared_flags.h"
 #include "agent/schema/backup_repositories.pb.h"
 #include "agent/volumes/restic/repository.h"
-#include "init/io/path_file.h"
 
 namespace steppe::cli {
 namespace {
@@ -88,9 +88,8 @@ io::Task<Result<schema::BackupStatusReply>> await_backups(Context& context, Back
 }
 
 Result<Secret> read_backup_secret(const Flags& flags) {
-  const Result<std::string> text = io::read_path(flags.text("secret"), Bytes::kib(4));
-  if (!text.ok()) return {Code::kInvalid, "-secret needs a readable file with the secret, or - for standard input"};
-  return restic::parse_secret(*text).wrap("-secret");
+  STEPPE_TRY(const std::string text, read_secret_file("-secret", flags.text("secret"), Bytes::kib(4), Input::kToken));
+  return restic::parse_secret(text).wrap("-secret");
 }
 
 Result<schema::BackupSetupRequest> backup_target_of(Environment environment, const Flags& flags) {
@@ -103,7 +102,8 @@ Result<schema::BackupSetupRequest> backup_target_of(Environment environment, con
   settings.set_endpoint(flags.text("s3-endpoint"));
   settings.set_region(flags.text("s3-region"));
   if (flags.given("s3-ca-file")) {
-    STEPPE_TRY(*settings.mutable_ca_certificate(), io::read_path(flags.text("s3-ca-file"), Bytes::kib(40)));
+    STEPPE_TRY(*settings.mutable_ca_certificate(),
+               read_input_file(flags.text("s3-ca-file"), Bytes::kib(40), Input::kLooseText));
   }
 
   schema::BackupKeys& keys = *request.mutable_keys();

@@ -51,8 +51,8 @@ Step fetch_state(Context& context, const Flags& flags, const schema::BackupSetup
                                                                      io::Deadline::in(context.loop(), kListLimit)));
   STEPPE_CO_TRY(const std::vector<schema::Backup> backups, restic::parse_backups(json));
   STEPPE_CO_TRY(const schema::Backup backup, restic::choose_backup(backups, flags.text("backup")));
-  context.ui().raw(std::format("Rebuilding from backup {} of {} ({})\n", short_id(backup.id(), false),
-                               date(backup.time()), age(backup.time(), context.now_ns(), false)));
+  context.ui().text(std::format("Rebuilding from backup {} of {} ({})\n", short_id(backup.id(), false),
+                                date(backup.time()), age(backup.time(), context.now_ns(), false)));
 
   STEPPE_CO_TRY(restic::Run fetch, run_on_state(context.environment(), flags, target,
                                                 {"restore", "--quiet", "--target", scratch + "/state", backup.id()}));

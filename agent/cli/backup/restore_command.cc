@@ -38,10 +38,10 @@ io::Task<int> restore_job(Context& context, const Flags& flags, BackupScope scop
 
   for (const schema::BackupRepository& row : begun.repositories()) {
     const schema::Backup& backup = row.restore().backup();
-    context.ui().raw(printable(std::format("Restoring {} on node {} from backup {} of {} ({})", row.instance(),
-                                           row.restore().node_name(), short_id(backup.id(), false), date(backup.time()),
-                                           age(backup.time(), context.now_ns(), false))) +
-                     "\n");
+    context.ui().text(printable(std::format("Restoring {} on node {} from backup {} of {} ({})", row.instance(),
+                                            row.restore().node_name(), short_id(backup.id(), false),
+                                            date(backup.time()), age(backup.time(), context.now_ns(), false))) +
+                      "\n");
   }
   if (flags.on("detach")) co_return 0;
 
@@ -59,7 +59,7 @@ io::Task<int> restore_all(Context& context, const Flags& flags, schema::BackupRe
   bool told = false;
   const auto is_known = [&](const schema::BackupStatusReply& status) {
     if (std::ranges::none_of(status.repositories(), &schema::BackupRepository::home_is_silent)) return true;
-    if (!std::exchange(told, true)) context.ui().raw("Waiting for silent nodes to answer, or to count as down\n");
+    if (!std::exchange(told, true)) context.ui().text("Waiting for silent nodes to answer, or to count as down\n");
     return false;
   };
   BackupScope all;

@@ -111,7 +111,7 @@ io::Task<int> backup_setup(Context& context, const Flags& flags) {
   const Result<> set = co_await context.put_into(kBackupRoute, {}, *request, &reply);
   if (!set.ok()) co_return fail(context, "setting up backups", set.error());
 
-  context.ui().raw(std::format(
+  context.ui().text(std::format(
       "Backups go to {} every {}. Keep this secret outside the cluster.\n"
       "It opens all backups, and without it none can be read:\n\n    {}\n\n",
       printable(reply.settings().target()), format_duration(Duration(reply.settings().interval())), reply.secret()));

@@ -42,7 +42,7 @@ io::Task<int> compose_convert(Context& context, const Flags& flags) {
   for (const compose::Build& build : translation->builds)
     context.ui().warn(
         std::format("The job needs the image {}: build it, and run `container image push {}`", build.name, build.name));
-  context.ui().raw(translation->job_text);
+  context.ui().document(translation->job_text);
   co_return 0;
 }
 

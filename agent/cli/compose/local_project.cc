@@ -3,12 +3,15 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/cli/core/input_file.h"
 #include "init/base/text.h"
 #include "init/io/path_file.h"
 
 namespace steppe::cli {
 
-Result<std::string> ProjectFiles::read(const std::string& path) { return io::read_path(path, Bytes::mib(1)); }
+Result<std::string> ProjectFiles::read(const std::string& path) {
+  return read_input_file(path, Bytes::mib(1), Input::kBytes);
+}
 
 compose::Files::Kind ProjectFiles::kind(const std::string& path) {
   const io::PathKind found = io::kind_of_path(path);

@@ -10,9 +10,11 @@
 
 #include "agent/cli/core/agent_choice.h"
 #include "agent/cli/core/agent_route.h"
+#include "agent/cli/core/input_file.h"
 #include "agent/cli/core/saved_contexts.h"
 #include "agent/cli/core/tls_settings.h"
 #include "agent/schema/answer.h"
+#include "init/base/saved_text.h"
 #include "init/base/text.h"
 
 namespace steppe::cli {
@@ -90,6 +92,7 @@ Result<> Context::configure(const Flags& flags) {
   options_.space = flags.text("namespace", setting(environment_, "NAMESPACE"));
   options_.token = flags.text("token", setting(environment_, "TOKEN"));
   if (options_.token.empty() && !flags.given("token")) options_.token = saved.token();
+  options_.token = bare_token(options_.token);
   STEPPE_TRY_VOID(read_address(flags));
 
   if (!tls_.authority.empty()) return {};
@@ -160,6 +163,7 @@ io::Task<std::string> Context::public_address() {
 
 // Names are looked up once, and only by commands that ask an agent.
 io::Task<Result<http::Target>> Context::target(const http::Request& request) {
+  STEPPE_CO_TRY_VOID(check_token(options_.token));
   if (std::exchange(may_choose_agent_, false)) STEPPE_CO_TRY_VOID(co_await use_answering_agent());
   if (!silent_agent_.empty() && concerns_one_agent(request.path, request.query)) {
     co_return Error(Code::kUnavailable, std::format("only the agent at {} can answer this: start it, or name another by -address", silent_agent_));

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <format>
+#include <ranges>
 #include <span>
+#include <tuple>
 
 #include "agent/cli/core/advice.h"
 #include "agent/cli/core/command.h"
@@ -73,25 +75,67 @@ io::Task<Result<std::string>> find_alloc(Context& context, std::string prefix) {
 }
 
 io::Task<Result<std::string>> alloc_of(Context& context, const Flags& flags) {
-  if (!flags.on("job")) co_return co_await find_alloc(context, flags.words()[0]);
-  STEPPE_CO_TRY(JobName name, co_await find_job(context, flags.words()[0]));
-  co_return co_await alloc_of_job(context, std::move(name), flags.text("group"));
+  const std::string& word = flags.words()[0];
+  if (flags.on("job")) {
+    STEPPE_CO_TRY(JobName name, co_await find_job(context, word));
+    co_return co_await alloc_of_job(context, std::move(name), flags.text("group"));
+  }
+
+  Result<std::string> id = co_await find_alloc(context, word);
+  if (id.ok() || id.error().code() != Code::kNotFound) co_return id;
+  const Result<JobName> job = co_await find_job(context, word);
+  if (!job.ok() || job->id != word) co_return id;
+  co_return Error(Code::kNotFound, std::format("{}\n\"{}\" is a job: put -job before its name", id.error().message(), word));
 }
 
-io::Task<Result<std::string>> alloc_of_job(Context& context, JobName name, std::string group) {
-  http::Query query;
-  query.add("namespace", name.space);
+namespace {
+
+// Returns a running allocation, or else the newest; "" if the job has none.
+io::Task<Result<std::string>> own_alloc_of_job(Context& context, JobName name, std::string group) {
   schema::JobAllocationsReply reply;
-  STEPPE_CO_TRY_VOID(co_await context.get_into(std::format("/v1/job/{}/allocations", http::percent_encode(name.id)), std::move(query), &reply, "Allocations"));
+  STEPPE_CO_TRY_VOID(co_await context.get_into(std::format("/v1/job/{}/allocations", http::percent_encode(name.id)), in_space(name.space), &reply, "Allocations"));
+
+  const auto rank = [](const schema::AllocListStub& stub) { return std::tuple(stub.client_status() == "running", stub.client_status() != "pending", stub.create_index()); };
   const schema::AllocListStub* best = nullptr;
   for (const schema::AllocListStub& stub : reply.allocations()) {
-    if (!group.empty() && stub.task_group() != group) continue;
-    const bool better = best == nullptr || (stub.client_status() == "running" && best->client_status() != "running") ||
-                        (stub.client_status() == best->client_status() && stub.create_index() > best->create_index());
-    if (better) best = &stub;
+    if ((group.empty() || stub.task_group() == group) && (best == nullptr || rank(stub) > rank(*best))) best = &stub;
   }
-  if (best == nullptr) co_return Error(Code::kNotFound, std::format("No allocations for job \"{}\" found", name.id));
-  co_return best->id();
+  co_return best == nullptr ? "" : best->id();
+}
+
+// Returns the newest runs of a periodic or parameterized job, the newest first.
+io::Task<std::vector<std::string>> latest_runs(Context& context, JobName parent) {
+  constexpr size_t kMostRuns = 10;
+  http::Query query = in_space(parent.space);
+  query.add("prefix", parent.id + "/");
+  schema::JobListReply reply;
+  (void)co_await context.get_into("/v1/jobs", std::move(query), &reply, "Jobs");
+
+  std::map<uint64_t, std::string, std::greater<>> runs;
+  for (const schema::JobListStub& stub : reply.jobs()) {
+    if (stub.parent_id() == parent.id) runs[stub.create_index()] = stub.id();
+  }
+  std::vector<std::string> ids;
+  std::ranges::copy(runs | std::views::values | std::views::take(kMostRuns), std::back_inserter(ids));
+  co_return ids;
+}
+
+}  // namespace
+
+io::Task<Result<std::string>> alloc_of_job(Context& context, JobName name, std::string group) {
+  STEPPE_CO_TRY(std::string id, co_await own_alloc_of_job(context, name, group));
+  if (!id.empty()) co_return id;
+
+  const std::vector<std::string> runs = co_await latest_runs(context, name);
+  for (const std::string& run : runs) {
+    const JobName child{run, name.space};
+    STEPPE_CO_TRY(id, co_await own_alloc_of_job(context, child, group));
+    if (id.empty()) continue;
+
+    context.ui().warn(std::format("Using the latest run, {}", run));
+    co_return id;
+  }
+  co_return Error(Code::kNotFound, std::format("No allocations for job \"{}\" found", name.id));
 }
 
 namespace {
@@ -267,7 +311,8 @@ int print_value(Context& context, const gotemplate::Value& data) {
   const std::string& form = context.output_template();
   const Result<std::string> text = form.empty() ? Result<std::string>(data_json(data)) : render_data(form, data);
   if (!text.ok()) return fail(context, "formatting the data", text.error());
-  context.ui().line(*text);
+  if (form.empty()) context.ui().line(*text);
+  else context.ui().document(*text + '\n');
   return 0;
 }
 
@@ -318,7 +363,7 @@ int write_example(Context& context, const Flags& flags, const std::string& path,
 
 io::Task<Result<bool>> confirm(Context& context, std::string question) {
   static constexpr size_t kLongestAnswer = 64;
-  context.ui().raw(printable(question) + " [y/N] ");
+  context.ui().text(printable(question) + " [y/N] ");
   std::string answer;
   while (!answer.ends_with('\n') && answer.size() < kLongestAnswer) {
     // One at a time: what follows the line may answer the next question.

@@ -4,6 +4,7 @@
 #include <filesystem>
 #include <format>
 
+#include "agent/cli/core/input_file.h"
 #include "agent/schema/codec.h"
 #include "init/io/path_file.h"
 #include "init/sys/kernel/beneath.h"
@@ -37,7 +38,7 @@ Result<schema::SavedContexts> read_contexts(const Environment& environment) {
   schema::SavedContexts contexts;
   if (directory.empty() || io::kind_of_path(path) != io::PathKind::kFile) return contexts;
 
-  STEPPE_TRY(const std::string text, io::read_path(path, Bytes::mib(16)));
+  STEPPE_TRY(const std::string text, read_input_file(path, Bytes::mib(16), Input::kText));
   STEPPE_TRY_VOID(schema::read_json(text, &contexts).wrap(path));
   if (contexts.format() != kContextsFormat)
     return {Code::kUnsupported, std::format("{} has format {}, and this version reads 1", path, contexts.format())};

@@ -6,10 +6,11 @@
 #include <set>
 
 #include "agent/cli/core/api_data.h"
+#include "agent/cli/core/input_file.h"
 #include "init/base/text.h"
 #include "init/hcl/eval.h"
 #include "init/hcl/parser.h"
-#include "init/io/path_file.h"
+#include "init/hcl/secret_values.h"
 #include "init/json/writer.h"
 
 namespace steppe::cli {
@@ -46,11 +47,25 @@ class SpecReader {
     std::string out;
     json::Writer writer(&out);
     write_body(writer, body, type);
-    if (diagnostics_.has_errors()) return diagnostics_.to_error();
-    return out;
+    if (!diagnostics_.has_errors()) return out;
+    return type == "Variable" ? error_without_values() : diagnostics_.to_error();
   }
 
  private:
+  // Every value of a variable is a secret, whatever its key.
+  Error error_without_values() const {
+    const std::vector<std::string_view> lines = split(source_.text, '\n');
+    std::vector<std::string> errors;
+    errors.reserve(diagnostics_.list().size());
+    for (const hcl::Diagnostic& one : diagnostics_.list()) {
+      const std::string_view line = lines[one.start.line - 1];
+      const std::string detail = hcl::without_secret(one.detail, line.substr(line.find('=') + 1));
+      errors.push_back(
+          std::format("{}:{},{}: {}; {}", one.file, one.start.line, one.start.column, one.summary, detail));
+    }
+    return {Code::kInvalid, join(errors, "\n")};
+  }
+
   // The field behind a name of the file; without one that is an error of the file's. Maps take any name.
   ApiMember member(hcl::Range range, std::string_view name, std::string_view type) {
     if (type.starts_with('{')) return {std::string(name), type.substr(1)};
@@ -129,7 +144,7 @@ class SpecReader {
 }  // namespace
 
 Result<std::string> read_spec(const SpecFile& file) {
-  STEPPE_TRY(std::string text, io::read_path(file.path, kLongestSpec));
+  STEPPE_TRY(std::string text, read_input_file(file.path, kLongestSpec, Input::kText));
   if (!file.json) return SpecReader(file.path, text).read(file.type);
   STEPPE_TRY_VOID(read_api_data(text, file.type, DataUse::kJson).wrap(file.path));
   return text;

@@ -3,14 +3,19 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/cli/core/terminal.h"
+#include "agent/cli/core/terminal_text.h"
 #include "init/base/text.h"
 
 namespace steppe::cli {
 
-void Ui::line(std::string_view text) {
-  std::fwrite(text.data(), 1, text.size(), out_);
-  std::fputc('\n', out_);
-  std::fflush(out_);
+void Ui::line(std::string_view text) { this->text(std::string(text) + '\n'); }
+
+void Ui::text(std::string_view text) { raw(for_terminal(text, colour_ ? Colours::kOwn : Colours::kNone)); }
+
+void Ui::document(std::string_view bytes) {
+  if (is_terminal(fileno(out_))) raw(for_terminal(bytes));
+  else raw(bytes);
 }
 
 void Ui::raw(std::string_view bytes) {
@@ -24,11 +29,11 @@ void Ui::raw_error(std::string_view bytes) {
 }
 
 void Ui::error(std::string_view text) {
-  std::fprintf(err_, "%s\n", red(text).c_str());
+  raw_error(for_terminal(red(text) + '\n', colour_ ? Colours::kOwn : Colours::kNone));
 }
 
 void Ui::warn(std::string_view text) {
-  std::fprintf(err_, "%s\n", yellow(text).c_str());
+  raw_error(for_terminal(yellow(text) + '\n', colour_ ? Colours::kOwn : Colours::kNone));
 }
 
 std::string Ui::bold(std::string_view text) const { return paint("1", text); }

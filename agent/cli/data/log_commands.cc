@@ -49,7 +49,7 @@ class FramePrinter {
     std::string text;
     for (const schema::OutputLine& line : frame.lines())
       text += (flags_.on("json") ? schema::write_json(line) : shown_line(line)) + "\n";
-    ui_.raw(text);
+    ui_.text(text);
 
     if (!flags_.on("f") && frame.lines().empty()) ui_.warn("No lines found");
     if (!flags_.on("f") && frame.truncated())

@@ -1,9 +1,9 @@
 #include <format>
 
+#include "agent/cli/core/input_file.h"
 #include "agent/cli/data/commands.h"
 #include "agent/schema/backups.pb.h"
 #include "init/base/text.h"
-#include "init/io/path_file.h"
 
 namespace steppe::cli {
 namespace {
@@ -22,7 +22,8 @@ Result<schema::SnapshotScheduleRequest> schedule_of(Environment environment, con
   schedule.set_endpoint(flags.text("s3-endpoint"));
   schedule.set_region(flags.text("s3-region"));
   if (flags.given("s3-ca-file")) {
-    STEPPE_TRY(*schedule.mutable_ca_certificate(), io::read_path(flags.text("s3-ca-file"), Bytes::kib(48)));
+    STEPPE_TRY(*schedule.mutable_ca_certificate(),
+               read_input_file(flags.text("s3-ca-file"), Bytes::kib(48), Input::kLooseText));
   }
 
   if (schedule.target().starts_with("s3://")) {

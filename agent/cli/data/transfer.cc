@@ -25,7 +25,7 @@ io::Task<Result<>> Transfer::ask(std::string method, std::string path, http::Que
 void Transfer::progress(std::string_view step, uint64_t done, uint64_t total) {
   if (context_.loop().now() < next_line_) return;
   next_line_ = context_.loop().now() + kLinePeriod;
-  context_.ui().raw(std::format("    {}: {} of {}\n", printable(step), size_text(done), size_text(total)));
+  context_.ui().text(std::format("    {}: {} of {}\n", printable(step), size_text(done), size_text(total)));
 }
 
 }  // namespace steppe::cli

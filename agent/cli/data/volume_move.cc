@@ -36,7 +36,7 @@ io::Task<Result<>> follow_move(Context& context, std::string route) {
     if (has_moved) move.set_step("starting " + move.starting(0));
 
     const std::string now = move.waiting().empty() ? move.step() : "waiting: " + move.waiting();
-    if (std::exchange(shown, now) != now && !now.empty()) context.ui().raw("==> " + printable(now) + "\n");
+    if (std::exchange(shown, now) != now && !now.empty()) context.ui().text("==> " + printable(now) + "\n");
     if (move.waiting().empty() && move.done_bytes() > 0)
       transfer.progress(move.step(), move.done_bytes(), move.total_bytes());
     STEPPE_CO_TRY_VOID(co_await io::sleep_for(context.loop(), std::chrono::milliseconds(250), {}));
@@ -72,7 +72,7 @@ io::Task<Result<>> move_volume(Context& context, const Flags& flags) {
 
     schema::VolumeMove move;
     STEPPE_CO_TRY_VOID(co_await context.put_into(route, {}, request, &move));
-    context.ui().raw(std::format("The servers are moving volume {}; they go on if this command ends\n", volume.name));
+    context.ui().text(std::format("The servers are moving volume {}; they go on if this command ends\n", volume.name));
     if (flags.on("detach")) co_return Result<>();
   }
   co_return co_await follow_move(context, route);

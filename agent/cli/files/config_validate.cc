@@ -2,6 +2,7 @@
 
 #include "agent/cli/files/commands.h"
 #include "agent/cli/core/config_files.h"
+#include "agent/cli/core/input_file.h"
 #include "agent/config/judge.h"
 #include "init/base/text.h"
 #include "init/io/path_file.h"
@@ -13,7 +14,7 @@ namespace {
 constexpr Bytes kLongestConfigFile = Bytes::mib(1);
 
 Result<> add_file(const std::string& path, std::vector<config::File>& files) {
-  STEPPE_TRY(std::string text, io::read_path(path, kLongestConfigFile));
+  STEPPE_TRY(std::string text, read_input_file(path, kLongestConfigFile, Input::kText));
   files.push_back({path, std::move(text)});
   return {};
 }

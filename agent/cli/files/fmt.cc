@@ -1,5 +1,6 @@
 #include <format>
 
+#include "agent/cli/core/input_file.h"
 #include "agent/cli/files/commands.h"
 #include "agent/cli/files/hcl_format.h"
 #include "init/hcl/parser.h"
@@ -56,7 +57,7 @@ class Formatter {
   }
 
   void file(const std::string& path) {
-    Result<std::string> text = io::read_path(path, kLongestHcl);
+    Result<std::string> text = read_input_file(path, kLongestHcl, Input::kSource);
     if (!text.ok()) return refuse(text.error().message());
     const hcl::Source source{path == "-" ? "<stdin>" : path, *std::move(text)};
     hcl::Diagnostics diagnostics;
@@ -70,7 +71,7 @@ class Formatter {
       if (const Result<> written = io::overwrite_path(path, formatted); !written.ok())
         refuse(written.error().message());
     }
-    if (path == "-" || (!list_ && !write_)) context_.ui().raw(formatted);
+    if (path == "-" || (!list_ && !write_)) context_.ui().document(formatted);
   }
 
   Context& context_;

@@ -1,6 +1,7 @@
 #include <filesystem>
 #include <format>
 
+#include "agent/cli/core/input_file.h"
 #include "agent/cli/core/show.h"
 #include "agent/cli/core/tls_settings.h"
 #include "agent/cli/files/commands.h"
@@ -51,8 +52,9 @@ struct Order {
 };
 
 Result<Pair> make_certificate(const Order& order, WallTime now) {
-  STEPPE_TRY(const std::string certificate, io::read_path(order.authority, kLargestPem).wrap("-ca"));
-  STEPPE_TRY(const std::string key, io::read_path(order.authority_key, kLargestPem).wrap("-key"));
+  STEPPE_TRY(const std::string certificate,
+             read_input_file(order.authority, kLargestPem, Input::kLooseText).wrap("-ca"));
+  STEPPE_TRY(const std::string key, read_input_file(order.authority_key, kLargestPem, Input::kLooseText).wrap("-key"));
   STEPPE_TRY(const tls::Authority authority, tls::Authority::from_pem(certificate, key));
   STEPPE_TRY(const tls::Credentials made, tls::Credentials::generate(order.names.front()));
   STEPPE_TRY(std::string signed_one, authority.sign(made.public_key_pem(), order.names, now, order.valid));

@@ -1,12 +1,11 @@
 #include <format>
 
+#include "agent/cli/core/input_file.h"
 #include "agent/cli/core/shared_flags.h"
 #include "agent/cli/health/commands.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/conditions.pb.h"
-#include "init/base/saved_text.h"
 #include "init/base/text.h"
-#include "init/io/path_file.h"
 
 namespace steppe::cli {
 namespace {
@@ -19,15 +18,16 @@ std::string target_path(const Flags& flags) { return "/v1/notification/" + http:
 // "@FILE" keeps a secret out of the shell's history and the process list.
 Result<std::string> text_or_file(const std::string& word) {
   if (!word.starts_with('@')) return word;
-  STEPPE_TRY(const std::string text, io::read_path(word.substr(1), kLongestTargetFile));
-  return std::string(trim(as_plain_utf8(text)));
+  STEPPE_TRY(const std::string text, read_input_file(word.substr(1), kLongestTargetFile, Input::kText));
+  return std::string(trim(text));
 }
 
 Result<> read_target_secrets(const Flags& flags, schema::NotificationSecrets& secrets) {
   STEPPE_TRY(*secrets.mutable_url(), text_or_file(flags.words()[1]));
   STEPPE_TRY(*secrets.mutable_body_template(), text_or_file(flags.text("template")));
   if (flags.given("target-ca")) {
-    STEPPE_TRY(*secrets.mutable_ca_cert(), io::read_path(flags.text("target-ca"), kLongestTargetFile));
+    STEPPE_TRY(*secrets.mutable_ca_cert(),
+               read_input_file(flags.text("target-ca"), kLongestTargetFile, Input::kLooseText));
   }
 
   for (const std::string& word : flags.list("header")) {

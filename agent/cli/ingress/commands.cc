@@ -4,6 +4,7 @@
 #include <format>
 #include <set>
 
+#include "agent/cli/core/input_file.h"
 #include "agent/cli/core/shared_flags.h"
 #include "agent/ingress/ingress_job.h"
 #include "agent/ingress/route_table.h"
@@ -13,7 +14,6 @@
 #include "agent/schema/services.pb.h"
 #include "agent/schema/tenancy.pb.h"
 #include "init/base/text.h"
-#include "init/io/path_file.h"
 #include "init/io/wait.h"
 
 namespace steppe::cli {
@@ -97,7 +97,7 @@ Result<> apply_flags(const Flags& flags, JobSettings& settings) {
 
     std::string value = flags.text(flag);
     if (key.member == &JobSettings::acme_ca && !value.empty()) {
-      STEPPE_TRY(value, io::read_path(value, Bytes::kib(32)));
+      STEPPE_TRY(value, read_input_file(value, Bytes::kib(32), Input::kLooseText));
       value.erase(0, std::min(value.find("-----BEGIN"), value.size() - std::min<size_t>(value.size(), 1)));
     }
     settings.*key.member = value.empty() ? defaults.*key.member : value;
@@ -168,7 +168,7 @@ io::Task<int> enable_ingress(Context& context, const Flags& flags) {
   const Result<std::string> text = co_await ingress_file(context, flags);
   if (!text.ok()) co_return fail(context, "preparing the ingress's job", text.error());
   if (flags.on("print")) {
-    context.ui().raw(*text);
+    context.ui().document(*text);
     co_return 0;
   }
 
@@ -335,7 +335,9 @@ io::Task<bool> tell_addresses(Context& context, const schema::Job& job, uint64_t
           printable(std::format("{} is not served: {}", url, problem.empty() ? "it is stopped" : problem)));
     else context.ui().line(printable(problem.empty() ? url : std::format("{} ({})", url, problem)));
   }
-  co_return !std::ranges::contains(status.jobs(0).routes(), ingress::route_state::kTaken, &schema::IngressRoute::state);
+  co_return std::ranges::none_of(status.jobs(0).routes(), [](const schema::IngressRoute& route) {
+    return route.state() == ingress::route_state::kTaken || route.state() == ingress::route_state::kRefused;
+  });
 }
 
 io::Task<void> warn_of_waiting_namespaces(Context& context, const schema::Job& job) {

@@ -2,13 +2,13 @@
 #include <format>
 
 #include "agent/cli/alloc/exec_session.h"
+#include "agent/cli/core/input_file.h"
 #include "agent/cli/core/show.h"
 #include "agent/cli/job/commands.h"
 #include "agent/cli/job/job_end.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/api.pb.h"
 #include "agent/schema/job.pb.h"
-#include "init/io/path_file.h"
 #include "init/io/wait.h"
 
 namespace steppe::cli {
@@ -37,7 +37,7 @@ io::Task<int> job_dispatch(Context& context, const Flags& flags) {
   schema::JobDispatchRequest request;
   if (Result<> read = read_meta(flags, request); !read.ok()) co_return usage(context, read.error().message());
   if (words.size() == 2) {
-    Result<std::string> payload = io::read_path(words[1], kLongestPayload);
+    Result<std::string> payload = read_input_file(words[1], kLongestPayload, Input::kBytes);
     if (!payload.ok()) co_return fail(context, "reading input data", payload.error());
     request.set_data(*std::move(payload));
   }

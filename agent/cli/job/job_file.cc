@@ -4,6 +4,7 @@
 #include <set>
 
 #include "agent/cli/content/local_artifacts.h"
+#include "agent/cli/core/input_file.h"
 #include "agent/jobspec/parse.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/job.pb.h"
@@ -23,7 +24,7 @@ constexpr Bytes kLongestIncludedFile = Bytes::mib(16);
 class PathReader final : public jobspec::FileReader {
  public:
   explicit PathReader(const Environment& environment) : environment_(environment) {}
-  Result<std::string> read(const std::string& path) override { return io::read_path(path, kLongestIncludedFile); }
+  Result<std::string> read(const std::string& path) override { return read_input_file(path, kLongestIncludedFile, Input::kBytes); }
   Result<bool> exists(const std::string& path) override { return io::kind_of_path(path) == io::PathKind::kFile; }
   Result<std::vector<std::string>> list(const std::string& directory) override {
     std::vector<std::string> found;
@@ -78,18 +79,6 @@ Result<> read_json_job(const std::string& text, schema::Job* job) {
   return job->id().empty() ? outer : Result<>();
 }
 
-// A program or an archive given by mistake: said as such, before a parser finds fault with its bytes.
-Result<> check_text(const std::string& path, std::string_view text) {
-  size_t line = 1;
-  for (const std::string_view piece : split(text, '\n')) {
-    if (piece.find('\0') != std::string_view::npos || !is_utf8(piece)) {
-      return Error(Code::kInvalid, std::format("{}: line {} is not text: a job file is HCL, or with -json JSON, in UTF-8", path, line));
-    }
-    ++line;
-  }
-  return {};
-}
-
 }  // namespace
 
 std::vector<Flags::Spec> job_file_flags() {
@@ -104,13 +93,12 @@ std::vector<Flags::Spec> job_file_flags() {
 
 Result<JobFile> read_job_file(Context& context, const Flags& flags, const std::string& path, schema::Job* job) {
   JobFile file;
-  Result<std::string> text = io::read_path(path, kLongestJobFile);
+  Result<std::string> text = read_input_file(path, kLongestJobFile, Input::kText);
   if (!text.ok() && text.error().code() == Code::kNotFound) {
     const std::string base = path.starts_with('/') ? "" : io::working_directory().value_or(".") + "/";
     return Error(Code::kNotFound, std::format("Error getting jobfile from \"{}\": source path error: stat {}{}: no such file or directory", path, base, path));
   }
   STEPPE_TRY(file.text, std::move(text));
-  STEPPE_TRY_VOID(check_text(path == "-" ? "<stdin>" : path, file.text));
   if (flags.on("json")) {
     file.format = "json";
     STEPPE_TRY_VOID(read_json_job(file.text, job).wrap(path));
@@ -121,7 +109,7 @@ Result<JobFile> read_job_file(Context& context, const Flags& flags, const std::s
   jobspec::ParseOptions options;
   options.var_flags = flags.list("var");
   for (const std::string& name : flags.list("var-file")) {
-    STEPPE_TRY(std::string text, io::read_path(name, kLongestJobFile));
+    STEPPE_TRY(std::string text, read_input_file(name, kLongestJobFile, Input::kText));
     options.var_files.push_back({name, std::move(text)});
   }
   options.environment.insert(context.environment().begin(), context.environment().end());
@@ -153,7 +141,7 @@ void fill_submission(const JobFile& file, const Flags& flags, const Environment&
   }
   std::string variables;
   for (const std::string& name : flags.list("var-file")) {
-    Result<std::string> text = io::read_path(name, kLongestJobFile);
+    Result<std::string> text = read_input_file(name, kLongestJobFile, Input::kText);
     if (text.ok()) variables.append(*text).append("\n");
   }
   submission->set_variables(variables);

@@ -37,7 +37,7 @@ io::Task<int> show_source(Context& context, const Flags& flags, JobName name) {
   got = co_await context.get_into(path_of(name, "/submission"), std::move(query), &submission);
   if (!got.ok()) co_return fail(context, "retrieving the job's source", got.error());
   if (flags.on("with-vars")) show_variables(context, submission);
-  context.ui().raw(submission.source());
+  context.ui().document(submission.source());
   co_return 0;
 }
 

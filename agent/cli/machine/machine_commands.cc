@@ -5,6 +5,7 @@
 #include <span>
 
 #include "agent/cli/alloc/exec_session.h"
+#include "agent/cli/core/input_file.h"
 #include "agent/cli/core/node_lookup.h"
 #include "agent/cli/machine/commands.h"
 #include "agent/cli/core/local_file.h"
@@ -15,7 +16,6 @@
 #include "agent/schema/rpc.pb.h"
 #include "init/base/ids.h"
 #include "init/base/text.h"
-#include "init/io/path_file.h"
 #include "init/io/wait.h"
 #include "init/json/writer.h"
 #include "init/machine/machine_config.h"
@@ -399,13 +399,13 @@ io::Task<int> machine_config_get(Context& context, const Flags& flags) {
   if (!got.ok()) co_return fail(context, "querying the machine", got.error());
   if (flags.on("origins") && !reply.stored().empty()) context.ui().warn("This machine's image is too old for -origins. This is its applied document:");
   if (flags.on("json")) co_return print_json(context, reply);
-  context.ui().raw(reply.text());
+  context.ui().document(reply.text());
   co_return 0;
 }
 
 io::Task<int> machine_config_apply(Context& context, const Flags& flags) {
   if (flags.words().size() != 1) co_return usage(context, "This command takes one argument: <path>");
-  Result<std::string> text = io::read_path(flags.words()[0], Bytes{machine::kMaxConfigBytes});
+  Result<std::string> text = read_input_file(flags.words()[0], Bytes{machine::kMaxConfigBytes}, Input::kSource);
   if (!text.ok()) co_return fail(context, "reading configuration", text.error());
   http::Query query;
   if (flags.given("deadline")) query.add("deadline", flags.text("deadline"));

@@ -5,12 +5,12 @@
 #include <format>
 #include <span>
 
+#include "agent/cli/core/input_file.h"
 #include "agent/cli/core/terminal.h"
 #include "agent/cli/machine/commands.h"
 #include "agent/config/load.h"
 #include "agent/tls/tls_stream.h"
 #include "init/base/text.h"
-#include "init/io/path_file.h"
 #include "init/io/resolve.h"
 #include "init/machine/machine_config.h"
 #include "init/machine/sources.h"
@@ -41,7 +41,7 @@ Result<http::Target> read_target(std::string_view address) {
 
 // What the machine would refuse is not sent.
 Result<std::string> read_document(const std::string& path) {
-  STEPPE_TRY(std::string text, io::read_path(path, Bytes{machine::kMaxConfigBytes}));
+  STEPPE_TRY(std::string text, read_input_file(path, Bytes{machine::kMaxConfigBytes}, Input::kSource));
   STEPPE_TRY(const machine::MachineConfig config, machine::validate_machine_config(path, text, config::check_text));
   if (machine::opens_api(config)) return text;
   return Error(Code::kInvalid, std::format("{} has no agent block, and without one {}", path, machine::kUnreached));
@@ -49,7 +49,7 @@ Result<std::string> read_document(const std::string& path) {
 
 io::Task<Result<std::string>> ask_line(Context& context, std::string question) {
   static constexpr size_t kLongestAnswer = 64;
-  context.ui().raw(question);
+  context.ui().text(question);
   std::string answer;
   while (!answer.ends_with('\n') && answer.size() < kLongestAnswer) {
     std::byte one{};

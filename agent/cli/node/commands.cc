@@ -83,7 +83,10 @@ std::vector<Command> node_meta_rows() {
       {"node meta read",
        "",
        "show it, and where it comes from",
-       {{"node-id", kText, "the node (default: the agent's own)"}, kJson, kTemplate},
+       {{"node", kText, "the node, by its name or ID (default: the agent's own)"},
+        {"node-id", kText, "the same as -node"},
+        kJson,
+        kTemplate},
        node_meta_read},
   };
 }

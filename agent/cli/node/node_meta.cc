@@ -15,10 +15,10 @@ namespace {
 
 constexpr const char* kMetaPath = "/v1/client/metadata";
 
-// -node-id may be the beginning of an id; without it, the agent's own node is meant.
+// -node and -node-id take a name, or the beginning of an id; without them, the agent's own node is meant.
 io::Task<Result<std::string>> node_of(Context& context, const Flags& flags) {
-  if (!flags.given("node-id")) co_return std::string();
-  co_return co_await find_node(context, flags.text("node-id"));
+  if (!flags.given("node-id") && !flags.given("node")) co_return std::string();
+  co_return co_await find_node(context, flags.text("node", flags.text("node-id")));
 }
 
 std::string meta_rows(const google::protobuf::Map<std::string, std::string>& meta) {
@@ -62,6 +62,7 @@ io::Task<int> node_meta_apply(Context& context, const Flags& flags) {
 
   schema::NodeMetaApplyRequest request;
   for (const std::string& pair : flags.words()) {
+    if (!is_utf8(pair)) co_return usage(context, "An argument is not text in UTF-8: check the terminal's encoding");
     const size_t equals = pair.find('=');
     (*request.mutable_meta())[pair.substr(0, equals)].set_text(equals == std::string::npos ? ""
                                                                                            : pair.substr(equals + 1));

@@ -1,5 +1,6 @@
 #include <format>
 
+#include "agent/cli/core/input_file.h"
 #include "agent/cli/core/show.h"
 #include "agent/cli/node/commands.h"
 #include "agent/schema/api.pb.h"
@@ -10,7 +11,6 @@
 #include "init/base/text.h"
 #include "init/hcl/eval.h"
 #include "init/hcl/parser.h"
-#include "init/io/path_file.h"
 
 namespace steppe::cli {
 
@@ -130,7 +130,7 @@ class PoolFile {
 };
 
 Result<schema::NodePoolView> read_pool_file(const std::string& path, bool json) {
-  STEPPE_TRY(const std::string text, io::read_path(path, kLongestPoolFile));
+  STEPPE_TRY(const std::string text, read_input_file(path, kLongestPoolFile, Input::kText));
   if (!json) return PoolFile(path, text).read();
   schema::NodePoolView pool;
   STEPPE_TRY_VOID(schema::read_json(text, &pool).wrap(path));

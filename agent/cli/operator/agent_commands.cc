@@ -4,11 +4,11 @@
 
 #include <format>
 
+#include "agent/cli/core/input_file.h"
 #include "agent/cli/core/show.h"
 #include "agent/cli/core/terminal.h"
 #include "agent/cli/operator/commands.h"
 #include "init/base/text.h"
-#include "init/io/path_file.h"
 
 namespace steppe::cli {
 
@@ -53,7 +53,7 @@ constexpr Bytes kLongestBody = Bytes::mib(256);
 Result<std::string> piped_input() {
   struct stat of{};
   const bool piped = fstat(STDIN_FILENO, &of) == 0 && (S_ISFIFO(of.st_mode) || S_ISREG(of.st_mode));
-  return piped ? io::read_path("-", kLongestBody) : Result<std::string>("");
+  return piped ? read_input_file("-", kLongestBody, Input::kBytes) : Result<std::string>("");
 }
 
 Result<ApiCall> call_of(const Flags& flags) {
@@ -111,7 +111,7 @@ io::Task<int> operator_api(Context& context, const Flags& flags) {
   }
   for (const std::string& header : flags.list("H")) {
     const size_t colon = header.find(':');
-    if (colon == std::string::npos) co_return usage(context, std::format("-H \"{}\": expected NAME: VALUE", header));
+    if (colon == std::string::npos) co_return usage(context, "-H: expected NAME: VALUE");
     context.add_header(header.substr(0, colon), std::string(trim(std::string_view(header).substr(colon + 1))));
   }
   const bool verbose = flags.on("verbose");
@@ -129,7 +129,7 @@ io::Task<int> operator_api(Context& context, const Flags& flags) {
       if (name != "Content-Length" && name != "Connection") context.ui().warn(std::format("< {}: {}", name, value));
     }
   }
-  context.ui().raw(response->body);  // whatever the status says: it is for whoever reads the body
+  context.ui().document(response->body);  // whatever the status says: it is for whoever reads the body
   co_return 0;
 }
 

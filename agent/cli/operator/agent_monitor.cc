@@ -1,5 +1,6 @@
 #include "agent/cli/core/node_lookup.h"
 #include "agent/cli/core/terminal.h"
+#include "agent/cli/core/terminal_text.h"
 #include "agent/cli/operator/commands.h"
 
 namespace steppe::cli {
@@ -19,7 +20,7 @@ io::Task<int> agent_monitor(Context& context, const Flags& flags) {
   }
 
   end_well_on_interrupt();
-  Result<> ended = co_await context.stream("/v1/agent/monitor", std::move(query), printer(context.ui(), false), {});
+  Result<> ended = co_await context.stream("/v1/agent/monitor", std::move(query), text_printer(context.ui()), {});
   if (!ended.ok()) co_return fail(context, "starting monitor", ended.error());
   co_return 0;
 }

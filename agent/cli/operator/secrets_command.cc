@@ -4,7 +4,7 @@
 #include <format>
 #include <span>
 
-#include "agent/cli/core/terminal.h"
+#include "agent/cli/core/input_file.h"
 #include "agent/cli/operator/commands.h"
 #include "agent/cluster/server_files/server_files.h"
 #include "agent/schema/codec.h"
@@ -13,23 +13,6 @@
 #include "init/base/text.h"
 
 namespace steppe::cli {
-namespace {
-
-constexpr size_t kLongestInput = size_t{64} << 10;
-
-io::Task<Result<std::string>> read_all_input(Context& context) {
-  std::string text;
-  std::string part(4096, '\0');
-  while (text.size() < kLongestInput) {
-    STEPPE_CO_TRY(const size_t count,
-                  co_await read_input(context.loop(), STDIN_FILENO, std::as_writable_bytes(std::span(part)), {}));
-    if (count == 0) break;
-    text.append(part, 0, count);
-  }
-  co_return text;
-}
-
-}  // namespace
 
 io::Task<int> node_intro_create(Context& context, const Flags& flags) {
   if (!flags.words().empty()) co_return misused(context, "This command takes no arguments");
@@ -67,7 +50,7 @@ io::Task<int> root_keyring_recovery_key(Context& context, const Flags& flags) {
 io::Task<int> root_keyring_recover(Context& context, const Flags& flags) {
   if (!flags.words().empty())
     co_return misused(context, "This command takes no arguments: the key comes on the standard input");
-  const Result<std::string> text = co_await read_all_input(context);
+  const Result<std::string> text = read_input_file("-", Bytes::kib(64), Input::kText);
   if (!text.ok()) co_return fail(context, "reading the standard input", text.error());
   const Result<std::vector<Secret>> keys = server_files::parse_recovery_keys(*text);
   if (!keys.ok()) co_return usage(context, "in the standard input, " + std::string(keys.error().message()));

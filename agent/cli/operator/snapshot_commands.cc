@@ -6,6 +6,7 @@
 #include <optional>
 #include <set>
 
+#include "agent/cli/core/terminal_text.h"
 #include "agent/cli/operator/commands.h"
 #include "agent/cluster/server_files/server_files.h"
 #include "agent/schema/acl.pb.h"
@@ -256,7 +257,7 @@ io::Task<int> snapshot_state(Context& context, const Flags& flags) {
   if (flags.words().size() != 1) co_return usage(context, "This command takes one argument: <filename>");
   if (context.server_files() == nullptr) co_return usage(context, "this program reads no servers' files");
   const Result<> shown = co_await context.server_files()->show_snapshot(flags.words()[0], flags.text("filter"),
-                                                                        printer(context.ui(), false));
+                                                                        text_printer(context.ui()));
   if (!shown.ok()) co_return fail(context, "reading the snapshot", shown.error());
   co_return 0;
 }

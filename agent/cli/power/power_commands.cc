@@ -4,12 +4,12 @@
 #include <array>
 #include <format>
 
+#include "agent/cli/core/input_file.h"
 #include "agent/cli/core/terminal.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/power.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "init/base/text.h"
-#include "init/io/path_file.h"
 #include "init/io/wait.h"
 
 namespace steppe::cli {
@@ -26,7 +26,7 @@ Result<std::string> power_path(const Flags& flags) {
 io::Task<Result<std::string>> read_password(Context& context, std::string path) {
   std::string text;
   if (path != "-") {
-    STEPPE_CO_TRY(text, io::read_path(path, kMaxPasswordFile));
+    STEPPE_CO_TRY(text, read_secret_file("-password-file", path, kMaxPasswordFile, Input::kBytes));
   }
   for (std::array<std::byte, 256> piece; path == "-" && !text.contains('\n') && text.size() < kMaxPasswordFile.count;) {
     STEPPE_CO_TRY(const size_t size, co_await read_input(context.loop(), 0, piece, {}));
@@ -34,6 +34,7 @@ io::Task<Result<std::string>> read_password(Context& context, std::string path) 
     text += as_text({piece.data(), size});
   }
 
+  STEPPE_CO_TRY(text, decode_input("-password-file", std::move(text), Input::kText));
   text.resize(std::min(text.find_first_of("\r\n"), text.size()));
   if (text.empty()) co_return Error(Code::kInvalid, "its first line is empty");
   co_return text;

@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/cli/core/input_file.h"
 #include "agent/cli/core/local_file.h"
 #include "agent/cli/rollout/rollout_commands.h"
 #include "agent/cli/rollout/rollout_settings.h"
@@ -68,7 +69,7 @@ ChannelAnswer channel_follow(Context& context, const Flags& flags) {
   schema::ChannelSettings& settings = *request.mutable_settings();
   if (!flags.words().empty()) settings.set_url(flags.words()[0]);
   settings.set_policy(flags.text("policy"));
-  STEPPE_CO_TRY(*settings.mutable_key(), io::read_path(flags.text("key"), Bytes::kib(32)));
+  STEPPE_CO_TRY(*settings.mutable_key(), read_input_file(flags.text("key"), Bytes::kib(32), Input::kLooseText));
   if (settings.key().contains("PRIVATE KEY"))
     co_return Error(Code::kInvalid, "-key takes the certificate, not the private key");
 
@@ -79,7 +80,7 @@ ChannelAnswer channel_follow(Context& context, const Flags& flags) {
 }
 
 ChannelAnswer offer_index(Context& context, std::string path, schema::ChannelRequest& request) {
-  STEPPE_CO_TRY(*request.mutable_signed_index(), io::read_path(path, Bytes::kib(256)));
+  STEPPE_CO_TRY(*request.mutable_signed_index(), read_input_file(path, Bytes::kib(256), Input::kBytes));
   if (request.signed_index().empty()) co_return Error(Code::kInvalid, path + " is empty");
   co_return co_await put_channel(context, "/v1/channel/check", request);
 }

@@ -8,11 +8,11 @@
 #include <format>
 
 #include "agent/cli/core/command.h"
+#include "agent/cli/core/input_file.h"
 #include "agent/cli/core/node_lookup.h"
 #include "agent/lib/shell/shell_words.h"
 #include "agent/schema/netboot.pb.h"
 #include "init/base/text.h"
-#include "init/io/path_file.h"
 #include "init/sys/kernel/ip_prefix.h"
 
 namespace steppe::cli {
@@ -88,7 +88,7 @@ io::Task<int> netboot_enable(Context& context, const Flags& flags) {
   request.set_unknown(flags.text("unknown"));
   *request.mutable_identity() = netboot_identity(flags);
   if (flags.given("config")) {
-    Result<std::string> text = io::read_path(flags.text("config"), Bytes::kib(64));
+    Result<std::string> text = read_input_file(flags.text("config"), Bytes::kib(64), Input::kSource);
     if (!text.ok()) co_return fail(context, "reading the configuration", text.error());
     request.set_config(*std::move(text));
   }

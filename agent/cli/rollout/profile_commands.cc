@@ -3,10 +3,10 @@
 #include <format>
 #include <map>
 
+#include "agent/cli/core/input_file.h"
 #include "agent/cli/rollout/profile_view.h"
 #include "agent/cli/rollout/rollout_commands.h"
 #include "init/base/text.h"
-#include "init/io/path_file.h"
 #include "init/io/wait.h"
 #include "init/machine/desktop_text.h"
 
@@ -68,14 +68,12 @@ io::Task<int> show_profile_change(Context& context, const Flags& flags, schema::
 io::Task<int> profile_submit(Context& context, const Flags& flags) {
   if (flags.words().size() != 1)
     co_return misused(context, "This command takes one argument, behind its flags: <path>");
-  Result<std::string> text = io::read_path(flags.words()[0], Bytes::kib(256));
+  Result<std::string> text = read_input_file(flags.words()[0], Bytes::kib(256), Input::kSource);
   if (!text.ok()) co_return fail(context, "reading the profile", text.error());
 
   schema::ProfileChangeRequest request;
   request.set_file(to_utf8(flags.words()[0]));
   request.set_text(machine::from_desktop_editor(*std::move(text)));
-  if (!is_utf8(request.text()))
-    co_return fail(context, "reading the profile", Error(Code::kInvalid, request.file() + " is not UTF-8 text"));
 
   const bool plans = context.command().ends_with("plan");
   schema::ProfilePlanReply plan;
@@ -116,7 +114,7 @@ io::Task<int> profile_get(Context& context, const Flags& flags) {
   schema::ProfileTextReply reply;
   const Result<> got = co_await context.get_into(profile_path(flags.words()[0]) + "/text", *query, &reply);
   if (!got.ok()) co_return fail(context, "querying the profile", got.error());
-  context.ui().raw(reply.text());
+  context.ui().document(reply.text());
   co_return 0;
 }
 

@@ -5,11 +5,11 @@
 #include <map>
 
 #include "agent/cli/core/command.h"
+#include "agent/cli/core/input_file.h"
 #include "agent/cli/rollout/rollout_settings.h"
 #include "agent/cli/rollout/rollout_view.h"
 #include "agent/schema/codec.h"
 #include "init/base/text.h"
-#include "init/io/path_file.h"
 #include "init/io/wait.h"
 
 namespace steppe::cli {
@@ -30,7 +30,7 @@ Result<schema::RolloutStartRequest> rollout_request(const Flags& flags) {
                  std::format("A rollout takes a published image: `steppe image publish {}` comes first", word));
   }
   if (word == "-" || lower(word).ends_with(".hcl")) {
-    STEPPE_TRY(const std::string text, io::read_path(word, Bytes::mib(1)));
+    STEPPE_TRY(const std::string text, read_input_file(word, Bytes::mib(1), Input::kText));
     STEPPE_TRY(*request.mutable_spec(), parse_rollout_file(word, text));
   } else {
     request.mutable_spec()->set_image(word);

@@ -98,7 +98,7 @@ Step cluster_member_list(Context& context, const Flags& flags) {
 Step cluster_ca_show(Context& context, const Flags& flags) {
   STEPPE_CO_TRY(const schema::ClusterAuthority authority, co_await fetch_authority(context));
   if (flags.on("json")) print_json(context, authority);
-  else context.ui().raw(authority.certificate());
+  else context.ui().document(authority.certificate());
   co_return Result<>();
 }
 

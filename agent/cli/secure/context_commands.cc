@@ -1,6 +1,7 @@
 #include <format>
 
 #include "agent/cli/core/agent_choice.h"
+#include "agent/cli/core/input_file.h"
 #include "agent/cli/core/saved_contexts.h"
 #include "agent/cli/core/tls_settings.h"
 #include "agent/cli/secure/commands.h"
@@ -54,6 +55,7 @@ Step context_add(Context& context, const Flags& flags) {
   if (!trust.certificate.empty() || trust.verify == tls::Verify::kNo)
     co_return Error(Code::kInvalid, "a context holds neither a client certificate nor -tls-skip-verify");
   if (!trust.authority.empty()) STEPPE_CO_TRY_VOID(tls::read_certificates(trust.authority, "-ca-cert"));
+  STEPPE_CO_TRY_VOID(check_token(context.options().token));
 
   schema::SavedContext saved;
   saved.set_name(flags.words()[0]);
@@ -131,7 +133,7 @@ Step context_env(Context& context, const Flags& flags) {
   saved.set_address(choice.address);
   saved.set_server_name(choice.server_name);
 
-  context.ui().raw(shell == "sh" ? posix_script(saved) : powershell_script(saved));
+  context.ui().document(shell == "sh" ? posix_script(saved) : powershell_script(saved));
   co_return Result<>();
 }
 

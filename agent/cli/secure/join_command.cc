@@ -2,14 +2,13 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/cli/core/input_file.h"
 #include "agent/cli/secure/host_steps.h"
 #include "agent/cli/secure/left_node.h"
 #include "agent/cli/secure/port_check.h"
 #include "agent/cli/secure/service_proxy.h"
 #include "agent/cluster/enrollment/succession.h"
-#include "init/base/saved_text.h"
 #include "init/base/text.h"
-#include "init/io/path_file.h"
 
 namespace steppe::cli {
 namespace {
@@ -144,9 +143,9 @@ Step join_again(Context& context, const Flags& flags, const LocalAgent& agent, c
 Step cluster_join(Context& context, const Flags& flags) {
   std::string text = flags.words()[0];
   if (text == "-") {
-    STEPPE_CO_TRY(text, io::read_path("-", Bytes::kib(16)));
+    STEPPE_CO_TRY(text, read_input_file("-", Bytes::kib(16), Input::kToken));
   }
-  STEPPE_CO_TRY(const auto token, machine::JoinToken::parse(trim(as_plain_utf8(text))));
+  STEPPE_CO_TRY(const auto token, machine::JoinToken::parse(text));
   STEPPE_CO_TRY(const LocalAgent agent, LocalAgent::find(flags));
 
   if (agent.is_enrolled()) co_return co_await join_again(context, flags, agent, token);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <filesystem>
 
+#include "agent/cli/core/input_file.h"
 #include "init/base/or_default.h"
 #include "init/io/path_file.h"
 #include "init/sys/kernel/beneath.h"
@@ -22,7 +23,7 @@ Result<> write_durably(const files::path& directory, const char* name, const std
 
 Result<> copy_homes(const files::path& from, const files::path& to) {
   if (io::kind_of_path(from / kHomesFile) == io::PathKind::kMissing) return {};
-  STEPPE_TRY(const std::string homes, io::read_path(from / kHomesFile, Bytes::mib(64)));
+  STEPPE_TRY(const std::string homes, read_input_file(from / kHomesFile, Bytes::mib(64), Input::kBytes));
 
   // Tasks of other users pass through the directory of allocations.
   std::error_code failed;
@@ -38,7 +39,7 @@ files::path newest_left_state(const files::path& state_dir, const schema::Cluste
     if (!name.starts_with(state_dir.filename().string() + ".left-")) continue;
 
     const files::path aside = state_dir.parent_path() / name;
-    const Result<std::string> id = io::read_path(aside / kLeftClusterFile, Bytes::kib(1));
+    const Result<std::string> id = read_input_file(aside / kLeftClusterFile, Bytes::kib(1), Input::kBytes);
     if (id.ok() && (*id == cluster.id() || std::ranges::contains(cluster.restored_from(), *id)))
       newest = std::max(newest, aside);
   }

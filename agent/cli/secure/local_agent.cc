@@ -9,6 +9,7 @@
 #include <format>
 
 #include "agent/cli/core/config_files.h"
+#include "agent/cli/core/input_file.h"
 #include "agent/cli/secure/service_proxy.h"
 #include "agent/config/load.h"
 #include "agent/config/places.h"
@@ -299,13 +300,14 @@ echo $! >"$3/agent.pid")";
 }
 
 Result<> LocalAgent::check_running() const {
-  const Result<std::string> pid = io::read_path(config_.data_dir + "/agent.pid", Bytes::kib(1));
+  const Result<std::string> pid = read_input_file(config_.data_dir + "/agent.pid", Bytes::kib(1), Input::kBytes);
   if (is_service(directory_) || !pid.ok()) return {};
 
-  const Result<std::string> status = io::read_path(std::format("/proc/{}/stat", trim(*pid)), Bytes::kib(4));
+  const Result<std::string> status =
+      read_input_file(std::format("/proc/{}/stat", trim(*pid)), Bytes::kib(4), Input::kBytes);
   if (status.ok() && !status->contains(") Z ")) return {};
 
-  const std::string log = io::read_path(config_.data_dir + "/agent.log", Bytes::mib(1)).value_or("");
+  const std::string log = read_input_file(config_.data_dir + "/agent.log", Bytes::mib(1), Input::kBytes).value_or("");
   return {Code::kIo, std::format("the agent is configured, but has exited: {}", split(trim(log), '\n').back())};
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/cli/core/input_file.h"
 #include "agent/cli/secure/commands.h"
 #include "agent/cli/secure/renamings.h"
 #include "agent/schema/cluster.pb.h"
@@ -14,7 +15,6 @@
 #include "init/base/text.h"
 #include "init/io/wait.h"
 #include "init/machine/join_token.h"
-#include "init/sys/kernel/host_file.h"
 
 namespace steppe::cli {
 namespace {
@@ -210,7 +210,7 @@ Step cluster_member_update(Context& context, const Flags& flags) {
 
 Step cluster_member_rename(Context& context, const Flags& flags) {
   const std::string& path = flags.words()[0];
-  STEPPE_CO_TRY(const std::string text, kernel::read_host_file(path, Bytes::mib(16)));
+  STEPPE_CO_TRY(const std::string text, read_input_file(path, Bytes::mib(16), Input::kLooseText));
   STEPPE_CO_TRY(const std::vector<NamedDevice> devices, read_name_list(text).wrap(path));
   schema::ClusterMemberListReply reply;
   STEPPE_CO_TRY_VOID(co_await context.get_into("/v1/cluster/members", {}, &reply, "Members"));

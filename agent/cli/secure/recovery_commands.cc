@@ -1,6 +1,7 @@
 // `cluster admin-token` and `cluster restore` are the ways back after the loss of the token, or of all servers.
 #include <format>
 
+#include "agent/cli/core/input_file.h"
 #include "agent/cli/secure/host_steps.h"
 #include "agent/cli/secure/restored_content.h"
 #include "agent/cluster/enrollment/server_search.h"
@@ -40,12 +41,9 @@ Step save_admin_token(Context& context, const LocalAgent& agent, const schema::E
   co_return Result<>();
 }
 
-// The error never quotes the flag, whose value may be the key itself by mistake.
 Result<std::vector<Secret>> read_key_file(const std::string& path) {
-  const Result<std::string> text = io::read_path(path, Bytes::kib(64));
-  if (!text.ok()) return {Code::kInvalid, "-recovery-key needs a readable file with the key, or - for standard input"};
-
-  return server_files::parse_recovery_keys(*text).wrap("-recovery-key");
+  STEPPE_TRY(const std::string text, read_secret_file("-recovery-key", path, Bytes::kib(64), Input::kText));
+  return server_files::parse_recovery_keys(text).wrap("-recovery-key");
 }
 
 Step check_old_cluster_is_gone(Context& context, const schema::EnrollGrant& old) {

@@ -8,12 +8,12 @@
 #include <set>
 
 #include "agent/cli/core/advice.h"
+#include "agent/cli/core/input_file.h"
 #include "agent/cli/core/show.h"
 #include "agent/cli/core/spec_file.h"
 #include "agent/cli/core/terminal.h"
 #include "agent/cli/tenancy/commands.h"
 #include "init/base/text.h"
-#include "init/io/path_file.h"
 #include "init/json/writer.h"
 
 namespace steppe::cli {
@@ -99,12 +99,12 @@ int show_variable(Context& context, const Flags& flags, const std::string& form,
       read_api_data(body, "Variable", rendered ? DataUse::kTemplate : DataUse::kJson);
   if (!variable.ok()) return fail(context, "reading the answer", variable.error());
   if (form == "json") context.ui().line(data_json(*variable));
-  if (form == "hcl") context.ui().line(as_hcl(*variable));
+  if (form == "hcl") context.ui().document(as_hcl(*variable) + '\n');
   if (form == "table") context.ui().line(as_table(context, *variable));
   if (!rendered) return 0;
   const Result<std::string> text = render_data(flags.text("template"), *variable);
   if (!text.ok()) return fail(context, "formatting the data", text.error());
-  context.ui().line(*text);
+  context.ui().document(*text + '\n');
   return 0;
 }
 
@@ -144,7 +144,7 @@ io::Task<int> var_get(Context& context, const Flags& flags) {
   const std::string item = flags.text("item");
   if (!map_in(*variable, "Items").contains(item))
     co_return usage(context, std::format("Variable does not contain \"{}\" item", item));
-  context.ui().raw(text_in(field(*variable, "Items"), item));
+  context.ui().document(text_in(field(*variable, "Items"), item));
   co_return 0;
 }
 
@@ -283,17 +283,26 @@ Result<Draft> read_draft(std::string_view reference, const Flags& flags) {
 }
 
 // KEY=VALUE, KEY=@FILE or KEY=-; without a value the item goes.
-Result<> add_item(const std::string& word, Draft& draft) {
+Result<> add_item(const std::string& word, size_t position, Draft& draft) {
   const size_t equals = word.find('=');
   if (equals == std::string::npos || equals == 0)
-    return Error(Code::kInvalid, std::format("invalid key/value pair \"{}\": format must be key=value", word));
+    return Error(Code::kInvalid,
+                 std::format("invalid key/value pair in argument {}: format must be key=value", position));
   const std::string key = word.substr(0, equals);
   std::string value = word.substr(equals + 1);
   if (value == "-" || value.starts_with('@')) {
-    STEPPE_TRY(value, io::read_path(value == "-" ? value : value.substr(1), kLongestValue));
+    const std::string name = key + (value == "-" ? "=-" : "=@FILE");
+    Result<std::string> read =
+        read_secret_file(name, value == "-" ? value : value.substr(1), kLongestValue, Input::kValue);
+    if (!read.ok() && read.error().code() == Code::kNotFound)
+      return Error(Code::kNotFound, read.error().message() + ". If the value itself begins with @, write \\@");
+    STEPPE_TRY(value, std::move(read));
   } else if (value.starts_with("\\@")) {
     value.erase(0, 1);
   }
+  if (!is_utf8(key) || !is_utf8(value))
+    return Error(Code::kInvalid,
+                 std::format("argument {} is not text in UTF-8: encode binary data as base64", position));
   if (value.empty()) draft.items.erase(key);
   else draft.items[key] = std::move(value);
   return {};
@@ -317,7 +326,8 @@ Result<Draft> draft_of(const Context& context, const Flags& flags) {
     draft.space = context.options().space;
     draft.index = "0";
   }
-  for (; next < words.size(); ++next) STEPPE_TRY_VOID(add_item(words[next], draft).wrap("Failed to parse K=V data"));
+  for (; next < words.size(); ++next)
+    STEPPE_TRY_VOID(add_item(words[next], next + 1, draft).wrap("Failed to parse K=V data"));
   if (flags.given("check-index")) draft.index = flags.text("check-index");
   return draft;
 }

@@ -1,12 +1,12 @@
 // The commands that make, change and remove volumes, their claims and their snapshots.
 #include <format>
 
+#include "agent/cli/core/input_file.h"
 #include "agent/cli/core/show.h"
 #include "agent/cli/volume/commands.h"
 #include "agent/cli/volume/volume_spec.h"
 #include "init/base/ids.h"
 #include "init/base/text.h"
-#include "init/io/path_file.h"
 
 namespace steppe::cli {
 namespace {
@@ -58,7 +58,7 @@ io::Task<int> put_host_volume(Context& context, const Flags& flags, schema::Host
 
 io::Task<int> put_volume(Context& context, const Flags& flags, bool creates) {
   if (flags.words().size() != 1) co_return misused(context, "This command takes one argument: <input>");
-  const Result<std::string> text = io::read_path(flags.words()[0], Bytes::mib(1));
+  const Result<std::string> text = read_input_file(flags.words()[0], Bytes::mib(1), Input::kText);
   if (!text.ok()) co_return fail(context, "reading the volume's file", text.error());
   const Result<VolumeSpec> spec = parse_volume_spec(flags.words()[0], *text);
   if (!spec.ok()) co_return fail(context, "decoding the volume definition", spec.error());

@@ -9,9 +9,10 @@ Result<std::vector<Secret>> parse_recovery_keys(std::string_view text) {
   std::vector<Secret> keys;
   const std::string plain = as_plain_utf8(text);
   for (const std::string_view line : split(plain, '\n')) {
-    if (trim(line).empty()) continue;
+    const std::string bare = bare_token(line);
+    if (bare.empty()) continue;
 
-    Result<std::string> key = unbase64(trim(line));
+    Result<std::string> key = unbase64(bare);
     if (!key.ok())
       return {Code::kInvalid, "a line is not a key as `steppe operator root keyring recovery-key` prints it"};
     keys.emplace_back(*std::move(key));

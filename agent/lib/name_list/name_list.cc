@@ -5,6 +5,7 @@
 #include <map>
 #include <optional>
 
+#include "init/base/saved_text.h"
 #include "init/base/text.h"
 
 namespace steppe {
@@ -14,21 +15,6 @@ struct Record {
   std::vector<std::string> cells;
   size_t line = 0;
 };
-
-// Names, serial numbers and addresses are ASCII. Other characters, as in a column of notes, become U+FFFD.
-std::string as_utf8(std::string_view bytes) {
-  const bool is_little = bytes.starts_with("\xFF\xFE");
-  if (!is_little && !bytes.starts_with("\xFE\xFF"))
-    return to_utf8(bytes.substr(bytes.starts_with("\xEF\xBB\xBF") ? 3 : 0));
-
-  std::string text;
-  for (size_t at = 2; at + 1 < bytes.size(); at += 2) {
-    const char low = bytes[is_little ? at : at + 1], high = bytes[is_little ? at + 1 : at];
-    if (high == 0 && static_cast<unsigned char>(low) < 0x80) text += low;
-    else text += "\xEF\xBF\xBD";
-  }
-  return text;
-}
 
 class CsvReader {
  public:
@@ -150,7 +136,8 @@ Result<NamedDevice> device_of(Record record, std::optional<size_t> column) {
 }  // namespace
 
 Result<std::vector<NamedDevice>> read_name_list(std::string_view bytes) {
-  const std::string text = as_utf8(bytes);
+  // Names, serial numbers and addresses are ASCII. Bytes of a code page, as in a column of notes, become U+FFFD.
+  const std::string text = to_utf8(as_plain_utf8(bytes));
   if (text.contains('\0')) return Error(Code::kInvalid, "it is no text: save the list as CSV in UTF-8");
   STEPPE_TRY(std::vector<Record> records, CsvReader(text).read());
 

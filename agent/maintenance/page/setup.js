@@ -136,6 +136,11 @@ function fillChoices(typed) {
   reflectChoices();
 }
 
+// A whole command will do, and so will a token that an e-mail has wrapped or quoted.
+function joinTokenIn(pasted) {
+  return pasted.slice(Math.max(pasted.indexOf("steppe1-"), 0)).replace(/[^\w-]/g, "");
+}
+
 function entered() {
   const form = new FormData($("choices"));
   const disk = hardware.Disks.find((one) => one.Name === form.get("Disk"));
@@ -143,7 +148,7 @@ function entered() {
     ...Object.fromEntries(form),
     Extensions: form.getAll("extension"),
     Bond: form.get("BondMode") ? form.getAll("Bond") : [],
-    JoinToken: $("join").checked ? $("join-token").value.trim().split(/\s+/).pop() : "", // a whole command will do
+    JoinToken: $("join").checked ? joinTokenIn($("join-token").value) : "",
     Erase: !!disk && !disk.Blank,
     Encrypt: $("encrypt").checked,
     SnapshotKey: $("restore").checked ? $("snapshot-key").value : "",

@@ -179,6 +179,15 @@ bool is_own_agent_key(std::string key) {
                              [&](std::string_view own) { return key.starts_with(std::format("agent.{}.", own)); });
 }
 
+bool has_login_among_options(const std::string& key, const std::string& value) {
+  if (!key.starts_with("agent.client") || !key.contains(".mount") || !key.ends_with(".options")) return false;
+
+  constexpr std::string_view kLoginOptions[] = {"user=", "username=", "pass=", "password=", "password2="};
+  return std::ranges::any_of(kLoginOptions, [&](std::string_view option) {
+    return value.contains(std::format("\"{}", option)) || value.contains(std::format(",{}", option));
+  });
+}
+
 Result<> check_values(Document& document) {
   const auto refuse = [&](const std::string& key, std::string_view why) {
     return Error(Code::kInvalid, std::format("{}: {} {}", document.content.place_of(key), key, why));
@@ -191,6 +200,8 @@ Result<> check_values(Document& document) {
     if (is_own_agent_key(key)) return refuse(key, kSetItOnTheMachine);
     // A list is one value, so the keys of an object in it would be neither checked nor hidden.
     if (value.text.starts_with("[{")) return refuse(key, "is a list of objects: write each as a block");
+    if (has_login_among_options(key, value.text))
+      return refuse(key, "holds a user name or password: use the mount's keys `username` and `password`");
     if (value.text == value.shown) continue;
 
     document.version.set_has_secrets(true);

@@ -6,8 +6,11 @@ import { Ago, Card, Empty, Facts, Notice, Page } from "../parts/basics";
 import { useSignal } from "../signal";
 import { acls } from "../site";
 
+/** What files and web pages put around a token: white space, a byte order mark and quotes. */
+const AROUND_TOKEN = /^[\s\u200b"'`“‘]+|[\s\u200b"'`”’]+$/g;
+
 function submit(form: HTMLFormElement) {
-  const secret = valuesOf(form)["secret"]?.trim() ?? "";
+  const secret = valuesOf(form)["secret"]?.replace(AROUND_TOKEN, "") ?? "";
   if (/^[!-~]+$/.test(secret)) token.set(secret);
   else session.set({ problem: "That is not a token. Paste its Secret ID." });
   form.reset();
