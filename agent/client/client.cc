@@ -16,6 +16,7 @@
 #include "agent/client/updates/node_updates.h"
 #include "agent/client/updates/way_back.h"
 #include "agent/model/alloc_status.h"
+#include "agent/model/dns_fault.h"
 #include "agent/model/edge.h"
 #include "agent/model/node_boot.h"
 #include "agent/model/node_class.h"
@@ -134,6 +135,7 @@ void Client::fill_meta(schema::Node& node) const {
     else node.mutable_meta()->erase(key);
   }
   if (config_.services != nullptr) {
+    node.mutable_attributes()->erase(model::kDnsFaultAttribute);
     for (const auto& [key, value] : config_.services->attributes()) (*node.mutable_attributes())[key] = value;
   }
   declared_volumes_.describe(node);

@@ -23,6 +23,7 @@
 #include "agent/client/task_hooks/image_hook.h"
 #include "agent/client/task_hooks/lease_hook.h"
 #include "agent/client/task_hooks/network_hook.h"
+#include "agent/client/task_hooks/port_hook.h"
 #include "agent/client/task_hooks/secret_checks.h"
 #include "agent/client/task_hooks/secrets_hook.h"
 #include "agent/client/task_hooks/sidecar_hook.h"
@@ -88,6 +89,7 @@ TaskHooks task_hooks(const NodeFeatures& node, const std::shared_ptr<ImageChecks
   add_hook(hooks, "sidecar", make_sidecar_hook(context, input, node.services));
   add_hook(hooks, "gate", make_gate_hook(context, input, node.gate, driver));
   add_hook(hooks, "network", make_network_hook(context, node.networks));
+  add_hook(hooks, "ports", make_port_hook(context, input, node.networks));
   add_hook(hooks, "device_grant", make_device_grant_hook(input, node.devices));
   add_hook(hooks, "lease", make_lease_hook(context, input, node.volumes));
   return hooks;

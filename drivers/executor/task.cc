@@ -110,6 +110,7 @@ class ExecutorTask : public Task {
 
   const TaskHandle& handle() const override { return handle_; }
   const std::vector<std::string>& warnings() const override { return warnings_; }
+  std::string host_notice() const override { return std::ranges::contains(warnings_, host_->limits_missing()) ? host_->limits_missing() : ""; }
   int wait_fd() const override { return done_.valid() ? done_.get() : ended_.valid() ? ended_.get() : executor_.fd(); }
 
   Result<ExitResult> reap() override {

@@ -70,6 +70,7 @@ class ContainerTask final : public Task {
 
   const drivers::TaskHandle& handle() const override { return inner_->handle(); }
   const std::vector<std::string>& warnings() const override { return inner_->warnings(); }
+  std::string host_notice() const override { return inner_->host_notice(); }
   int wait_fd() const override { return inner_->wait_fd(); }
   Result<drivers::ExitResult> reap() override { return inner_->reap(); }
   Result<> stop(int signal, Duration grace) override {

@@ -194,6 +194,7 @@ class Guest final : public Task {
   }
   const drivers::TaskHandle& handle() const override { return emulator_->handle(); }
   const Words& warnings() const override { return emulator_->warnings(); }
+  std::string host_notice() const override { return emulator_->host_notice(); }
   int wait_fd() const override { return emulator_->wait_fd(); }
   Result<drivers::ExitResult> reap() override { return emulator_->reap(); }
   Result<> kill() override { return emulator_->kill(); }

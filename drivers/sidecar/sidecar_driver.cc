@@ -18,6 +18,7 @@ class ClosedTask final : public drivers::Task {
 
   const drivers::TaskHandle& handle() const override { return task_->handle(); }
   const std::vector<std::string>& warnings() const override { return task_->warnings(); }
+  std::string host_notice() const override { return task_->host_notice(); }
   int wait_fd() const override { return task_->wait_fd(); }
   Result<drivers::ExitResult> reap() override { return task_->reap(); }
   Result<> stop(int signal, Duration grace) override { return task_->stop(signal, grace); }

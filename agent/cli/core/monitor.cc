@@ -11,6 +11,8 @@
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/plan.pb.h"
 #include "agent/schema/rpc.pb.h"
+#include "agent/schema/task_cause.h"
+#include "init/base/text.h"
 #include "init/io/wait.h"
 
 namespace steppe::cli {
@@ -71,6 +73,7 @@ class Teller {
       for (const schema::TaskEvent& event : state.events()) {
         const bool failed = event.type() == "Terminated" && (event.exit_code() != 0 || event.signal() != 0);
         if (!failed && !std::ranges::contains(kTroubles, event.type())) continue;
+        if (schema::TaskCause::read_from(event.details()).kind == schema::TaskCause::Kind::kPortSilent) continue;  // problems() has it
         const std::string text = std::format("task \"{}\": {}: {}", task, event.type(), event.display_message());
         if (troubles_.insert(stub.id() + text).second) tell(std::format("Allocation \"{}\" {}", short_id(stub.id(), verbose_), text));
       }
@@ -97,7 +100,18 @@ class Teller {
     for (const schema::Condition& one : found) {
       if (!troubles_.insert(one.cause() + (one.task_output().empty() ? "" : "+")).second) continue;
       tell(std::format("{}: {}", one.severity() == "info" ? "Note" : "Problem", show_condition(one, "      ")));
+      has_problem_ = has_problem_ || one.severity() != "info";
     }
+  }
+
+  // Once, after the first problem: how long the command may go on waiting.
+  void patience(const schema::Deployment& deployment) {
+    if (!has_problem_ || std::exchange(told_patience_, true)) return;
+
+    int64_t longest = 0;
+    for (const auto& [name, group] : deployment.task_groups()) longest = std::max<int64_t>(longest, group.progress_deadline());
+    const std::string limit = longest == 0 ? "until the deployment ends" : std::format("for up to {} without progress", format_duration(Duration(longest)));
+    tell(std::format("Waiting {}. Ctrl-C is safe: it ends only this command, and the servers keep trying", limit));
   }
 
  private:
@@ -124,6 +138,7 @@ class Teller {
   std::string description_;
   std::map<std::string, std::string> groups_;
   std::set<std::string> troubles_;
+  bool has_problem_ = false, told_patience_ = false;
 };
 
 void tell_failures(Context& context, const schema::Evaluation& eval, Teller& teller, bool verbose) {
@@ -154,6 +169,26 @@ bool found_no_room(const schema::Deployment& deployment, Duration waited) {
 
 bool reverts(const schema::Deployment& deployment) {
   return std::ranges::any_of(deployment.task_groups(), [](const auto& group) { return group.second.auto_revert(); });
+}
+
+// Whether a task has failed for a reason that no other attempt or node can cure.
+bool has_job_fault(const schema::AllocListStub& stub) {
+  const auto is_job_fault = [](const schema::TaskEvent& event) {
+    return schema::TaskCause::read_from(event.details()).kind == schema::TaskCause::Kind::kJobFault;
+  };
+  return std::ranges::any_of(stub.task_states(), [&](const auto& entry) {
+    return entry.second.failed() && std::ranges::any_of(entry.second.events(), is_job_fault);
+  });
+}
+
+// A revert is worth waiting for, and scripts that call `nomad` expect the deployment's own end.
+bool is_hopeless(const Context& context, const schema::Deployment& deployment, const schema::EvalAllocationsReply& allocs) {
+  if (context.command() != "job run" || context.program() == "nomad" || reverts(deployment)) return false;
+
+  return std::ranges::any_of(allocs.allocations(), [&](const schema::AllocListStub& stub) {
+    const auto group = deployment.task_groups().find(stub.task_group());
+    return has_job_fault(stub) && group != deployment.task_groups().end() && group->second.healthy_allocs() == 0;
+  });
 }
 
 // After one that failed and has its job go back: the deployment of that, where there is something to go back to.
@@ -215,6 +250,12 @@ io::Task<int> watch_deployment(Context& context, std::string id, bool verbose) {
       co_return 2;
     }
     for (const schema::AllocListStub& stub : allocs.allocations()) teller.troubles(stub);
+    if (is_hopeless(context, deployment, allocs)) {
+      co_await teller.problems(job, Conditions::kAlsoPending);
+      teller.tell("A task cannot start as it is written. The job stays registered: correct it and run it again");
+      co_return 1;
+    }
+    teller.patience(deployment);
   }
 }
 

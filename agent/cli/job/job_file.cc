@@ -5,6 +5,7 @@
 
 #include "agent/cli/content/local_artifacts.h"
 #include "agent/cli/core/input_file.h"
+#include "agent/cli/job/job_ports.h"
 #include "agent/jobspec/parse.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/job.pb.h"
@@ -120,6 +121,7 @@ Result<JobFile> read_job_file(Context& context, const Flags& flags, const std::s
   options.mark_empty = flags.given("output") && flags.on("output");
   jobspec::Findings findings;
   Result<schema::Job> parsed = jobspec::parse(path == "-" ? "<stdin>" : path, file.text, options, &findings);
+  if (const Result<> ports = parsed.ok() ? check_listed_ports(*parsed, {path == "-" ? "<stdin>" : path, file.text}) : Result<>(); !ports.ok()) parsed = ports.error();
   // Each mistake begins a line with its place, which is where editors look for it.
   if (!parsed.ok()) return Error(parsed.error().code(), std::format("Error parsing job file from {}:\n{}", path, parsed.error().message()));
   *job = *std::move(parsed);

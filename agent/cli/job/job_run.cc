@@ -147,8 +147,9 @@ io::Task<int> job_run(Context& context, const Flags& flags) {
     co_return 0;
   }
   const int status = co_await follow_run(context, flags, request.job(), reply.eval_id());
-  if (status == 0 && !flags.on("detach")) co_await tell_addresses(context, request.job(), reply.job_modify_index());
-  co_return status;
+  if (status != 0 || flags.on("detach")) co_return status;
+  const bool is_served = co_await tell_addresses(context, request.job(), reply.job_modify_index());
+  co_return is_served ? 0 : 1;
 }
 
 io::Task<int> job_validate(Context& context, const Flags& flags) {

@@ -198,9 +198,14 @@ io::Task<NodeNameServer> ContainerHost::own_name_server(std::string network_id) 
   NodeNameServer out;
   if (!name_server) co_return out;
 
+  const auto why_none = [this] {
+    const std::string fault = name_server_fault ? name_server_fault() : "";
+    return fault.empty() ? "" : "The node's DNS process does not run: " + fault;
+  };
   const network::Attachment* attachment = networks_->find(network_id);
   if (attachment == nullptr) {
     out.address = co_await name_server("");
+    if (out.address.empty()) out.obstacle = why_none();
     co_return out;
   }
 
@@ -209,7 +214,8 @@ io::Task<NodeNameServer> ContainerHost::own_name_server(std::string network_id) 
   for (const BridgeInfo& bridge : bridges()) {
     if (!bridge.subnet.contains(attachment->ipv4)) continue;
     out.address = co_await name_server(bridge.gateway);
-    if (!out.address.empty()) out.obstacle = co_await networks_->dns_obstacle(mode);
+    if (out.address.empty()) out.obstacle = why_none();
+    else out.obstacle = co_await networks_->dns_obstacle(mode);
     break;
   }
   co_return out;
@@ -349,9 +355,9 @@ io::Task<Result<NodeNetworks::Joined>> ContainerHost::join_process(const NodeNet
   NodeNameServer node = co_await own_name_server(out.network_id);
   co_await report_covered_listeners(request);
   if (!settings_.exec_has_host_etc || mounts_own_resolv_conf(request)) node = {};
+  if (driver.mounts) report_obstacle(request, node, wanted);
   if (!driver.mounts || (wanted.empty() && !own && node.address.empty())) co_return out;
 
-  report_obstacle(request, node, wanted);
   STEPPE_CO_TRY_VOID(co_await io::run_blocking(loop_, [&]() -> Result<> {
     // Nothing can be mounted where the host's /etc has no entry.
     if (struct stat st; ::lstat("/etc/resolv.conf", &st) != 0) node = {};

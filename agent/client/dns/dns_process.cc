@@ -5,6 +5,7 @@
 #include <array>
 #include <csignal>
 #include <cstdio>
+#include <format>
 
 #include "agent/client/dns/records.h"
 #include "init/base/or_default.h"
@@ -24,6 +25,9 @@ constexpr const char* kDnsSocket = "dns.sock";
 constexpr const char* kNewDnsSocket = "dns.sock.new";
 constexpr Duration kDnsProcessLimit = std::chrono::seconds(10), kDnsExitLimit = std::chrono::seconds(1);
 constexpr io::Backoff::Steps kDnsRestartSteps{std::chrono::milliseconds(20), std::chrono::seconds(30)};
+// A process that ends this often is a fault of the node, until one has run for the calm time.
+constexpr int kDnsFailuresThatCount = 3;
+constexpr Duration kDnsCalmTime = std::chrono::minutes(1);
 
 struct SpawnedDns {
   kernel::Fd connection;
@@ -65,6 +69,7 @@ io::Task<Result<std::map<dns::Place, dns::Port>>> await_sync(dns::Control& contr
   for (std::map<dns::Place, dns::Port> ports;;) {
     STEPPE_CO_TRY(dns::Command command, co_await control.receive(deadline));
     if (command.verb == dns::Verb::kSync) co_return ports;
+    if (command.verb == dns::Verb::kFailure) co_return Error(Code::kUnavailable, std::move(command.failure));
     if (command.verb == dns::Verb::kWant) copy.want(command.wanted);
     if (command.port.listener) ports[command.place] = std::move(command.port);
   }
@@ -213,14 +218,36 @@ io::Task<Result<>> DnsProcess::start_process() {
   co_return co_await io::run_blocking(loop_, [this] { return rename_dns_socket(directory_); });
 }
 
-io::Task<void> DnsProcess::drop_link() {
+// Returns " (signal N)" if the process has crashed, for the end of a message.
+io::Task<std::string> DnsProcess::drop_link() {
   const std::unique_ptr<Link> link = std::move(link_);
-  if (!link || !link->process.valid()) co_return;
+  if (!link || !link->process.valid()) co_return "";
 
   (void)link->process.signal(SIGKILL);
   (void)co_await io::wait_ready(loop_, link->process.fd(), io::Readiness::kReadable,
                                 io::Deadline::in(loop_, kDnsExitLimit));
-  if (or_default(link->process.ended())) (void)link->process.reap();
+  if (!or_default(link->process.ended())) co_return "";
+
+  const kernel::WaitStatus status = or_default(link->process.reap());
+  if (status.signal != 0 && status.signal != SIGKILL) co_return std::format(" (signal {})", status.signal);
+  co_return "";
+}
+
+void DnsProcess::note_failure(const std::string& reason) {
+  if (loop_.now() - last_failure_ >= kDnsCalmTime) failures_ = 0;
+  last_failure_ = loop_.now();
+  ++failures_;
+
+  if (!failing_ && failures_ < kDnsFailuresThatCount) return;
+  if (std::exchange(fault_, reason) != reason && fault_changed) fault_changed();
+}
+
+void DnsProcess::note_success() {
+  const bool may_fail_again = failures_ >= kDnsFailuresThatCount && loop_.now() - last_failure_ < kDnsCalmTime;
+  if (fault_.empty() || may_fail_again) return;
+
+  fault_.clear();
+  if (fault_changed) fault_changed();
 }
 
 io::Task<Result<>> DnsProcess::update() {
@@ -237,7 +264,7 @@ io::Task<Result<>> DnsProcess::update() {
   if (started.ok()) co_return started;
 
   logger_.warn("the running steppe-dns stays, since no new one starts", {{"error", started.error()}});
-  co_await drop_link();
+  (void)co_await drop_link();
   link_ = std::move(earlier);
   link_->has_table = false;
   co_return co_await send_changes();
@@ -257,7 +284,9 @@ io::Task<void> DnsProcess::await_change(std::stop_token stop) {
     }
   }
 
-  const Result<> changed = co_await changed_.wait({.stop = waiting.token()});
+  io::Deadline deadline{.stop = waiting.token()};
+  if (!fault_.empty()) deadline = io::Deadline::in(loop_, kDnsCalmTime, waiting.token());
+  const Result<> changed = co_await changed_.wait(deadline);
   queried_ = queried_ || !changed.ok();
   waiting.request_stop();
   co_await waiting.join();
@@ -279,6 +308,15 @@ io::Task<void> DnsProcess::run(std::stop_token stop) {
 
     const Result<> done = co_await update();
     failing_ = !done.ok() && !was_running;
+    if (done.ok()) {
+      note_success();
+    } else {
+      const std::string crash = co_await drop_link();
+      const std::string reason = done.error().message() + crash;
+      logger_.warn("the DNS process has failed and is started again", {{"error", reason}});
+      note_failure(reason);
+    }
+
     passed_on_ = changes;
     updated_.pulse();
     if (done.ok()) {
@@ -286,14 +324,11 @@ io::Task<void> DnsProcess::run(std::stop_token stop) {
       co_await await_change(stop);
       continue;
     }
-
-    logger_.warn("the DNS process has failed and is started again", {{"error", done.error()}});
-    co_await drop_link();
     (void)co_await changed_.wait(io::Deadline::in(loop_, backoff.next(), stop));
   }
 
   if (link_) (void)co_await send_changes();
-  if (!settings_.outlives_agent) co_await drop_link();  // its ports are free when the agent has ended
+  if (!settings_.outlives_agent) (void)co_await drop_link();  // its ports are free when the agent has ended
   link_.reset();
   passed_on_ = UINT64_MAX;
   updated_.pulse();

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -47,6 +48,9 @@ class DnsProcess {
   // Returns when run() has tried to pass on all changes so far.
   io::Task<void> flush();
   bool failing() const { return failing_; }  // no process could be started
+  // Why no process starts, or why they keep ending; otherwise empty. `fault_changed` hears of each change.
+  const std::string& fault() const { return fault_; }
+  std::function<void()> fault_changed;
 
   // When it is stopped, it passes on the last changes and leaves the process to itself.
   io::Task<void> run(std::stop_token stop);
@@ -66,7 +70,9 @@ class DnsProcess {
   io::Task<Result<>> update();
   io::Task<Result<>> start_process();
   io::Task<Result<>> send_changes();
-  io::Task<void> drop_link();
+  io::Task<std::string> drop_link();
+  void note_failure(const std::string& reason);
+  void note_success();
   io::Task<void> await_change(std::stop_token stop);
   std::string take_table_changes();
   void note_change();
@@ -82,6 +88,9 @@ class DnsProcess {
   std::vector<dns::Record> own_tasks_;
   std::unique_ptr<Link> link_;
   bool queried_ = false, failing_ = false, upgrade_tried_ = false;
+  std::string fault_;
+  int failures_ = 0;  // in a row, without a calm minute between them
+  MonoTime last_failure_;
   uint64_t changes_ = 0, passed_on_ = 0;
   io::Event changed_{loop_}, updated_{loop_};
 };

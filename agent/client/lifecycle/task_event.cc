@@ -183,7 +183,9 @@ TaskEvent waiting(std::string_view type, const std::string& subject, const std::
 }
 
 TaskEvent with_driver_cause(TaskEvent event, const Error& error) {
-  if (error.code() != Code::kDenied || error.sys_errno() != 0) return event;
+  if (error.sys_errno() != 0) return event;
+  if (error.code() == Code::kInvalid) return with_cause(std::move(event), {TaskCause::Kind::kJobFault});
+  if (error.code() != Code::kDenied) return event;
   return with_cause(std::move(event), {TaskCause::Kind::kNodeForbids});
 }
 

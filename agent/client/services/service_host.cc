@@ -8,6 +8,7 @@
 #include "agent/client/services/outside_probe.h"
 #include "agent/client/services/reporter.h"
 #include "agent/client/services/sidecar_routes.h"
+#include "agent/model/dns_fault.h"
 #include "agent/model/groups/together.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/codec.h"
@@ -179,9 +180,15 @@ ServiceHost::ServiceHost(io::Loop& loop, Rng& rng, log::Logger logger, endpoint:
       parts_(std::make_unique<Parts>(*this, caller)) {
   if (containers_ != nullptr) {
     containers_->name_server = [this](std::string gateway) { return name_server(std::move(gateway)); };
+    containers_->name_server_fault = [this] { return parts_->dns.fault(); };
     containers_->resolve_by(catalog_lookup());
     containers_->on_release = [this] { announce_own_tasks(); };
   }
+  parts_->dns.fault_changed = [this] {
+    if (parts_->dns.fault().empty()) attributes_.erase(model::kDnsFaultAttribute);
+    else attributes_[model::kDnsFaultAttribute] = parts_->dns.fault();
+    if (attributes_changed) attributes_changed();
+  };
   if (!settings_.vault) return;
 
   providers::VaultSettings vault = *settings_.vault;

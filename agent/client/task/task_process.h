@@ -20,6 +20,7 @@ class TaskProcess {
   bool exists() const { return task_ != nullptr; }
   std::optional<drivers::TaskHandle> handle() const;
   const std::vector<std::string>& warnings() const { return task_->warnings(); }
+  std::string host_notice() const { return task_->host_notice(); }
 
   // A start that is given up, at the deadline or by give_up_start(), is undone if it succeeds after all.
   io::Task<Result<>> start(drivers::TaskConfig config);

@@ -215,8 +215,11 @@ io::Task<void> TaskRunner::start() {
   }
   if (!started.ok()) co_return apply(machine_.start_failed(started.error(), worth_retrying(started.error()), now()));
 
-  for (const std::string& warning : process_.warnings())
-    (void)machine_.record(event::with_cause(driver_message(warning), {TaskCause::Kind::kDriverWarning}), now());
+  for (const std::string& warning : process_.warnings()) {
+    const auto kind =
+        warning == process_.host_notice() ? TaskCause::Kind::kHostNotice : TaskCause::Kind::kDriverWarning;
+    (void)machine_.record(event::with_cause(driver_message(warning), {kind}), now());
+  }
   awaits_first_start_ = false;
   apply(machine_.started(now()));
   watch();

@@ -37,7 +37,9 @@ class NetworkHook final : public TaskHook {
     co_return output;
   }
 
-  TaskEvent failure_event(const Error& error) const override { return driver_failure(error); }
+  TaskEvent failure_event(const Error& error) const override {
+    return event::with_driver_cause(driver_failure(error), error);
+  }
 
  private:
   const TaskHookContext context_;

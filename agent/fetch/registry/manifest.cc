@@ -85,6 +85,17 @@ std::vector<std::string> command_words(const schema::Value& command) {
   return words;
 }
 
+// `name` is "80/tcp", "53/udp", or a bare number for TCP.
+void add_exposed_port(std::string_view name, std::vector<uint16_t>& ports) {
+  constexpr size_t kMostExposedPorts = 64;
+  if (name.ends_with("/tcp")) name.remove_suffix(4);
+  const uint64_t port = parse_uint(name).value_or(0);
+  if (port == 0 || port > UINT16_MAX || std::ranges::contains(ports, port)) return;
+
+  ports.insert(std::ranges::upper_bound(ports, port), static_cast<uint16_t>(port));
+  if (ports.size() > kMostExposedPorts) ports.pop_back();
+}
+
 drivers::ImageProcess process_of(const schema::OciProcess& config) {
   drivers::ImageProcess out{.entrypoint = command_words(config.entrypoint()),
                             .command = command_words(config.cmd()),
@@ -94,6 +105,7 @@ drivers::ImageProcess process_of(const schema::OciProcess& config) {
                             .stop_signal = config.stop_signal()};
   for (const auto& [path, nothing] : config.volumes()) out.volumes.push_back(path);
   std::ranges::sort(out.volumes);
+  for (const auto& [name, nothing] : config.exposed_ports()) add_exposed_port(name, out.exposed_ports);
   out.health = model::health_command_of(config.health_check(), {config.shell().begin(), config.shell().end()});
   return out;
 }
@@ -108,6 +120,7 @@ drivers::ImageProcess read_process(const Document& from) {
                             .stop_signal = from.first("config/StopSignal"),
                             .foreign_architecture = from.first("foreign_architecture")};
   for (const Document* volume : from.all("config/Volumes/*")) out.volumes.push_back(volume->name);
+  for (const Document* port : from.all("config/ExposedPorts/*")) add_exposed_port(port->name, out.exposed_ports);
   out.health = {.argv = texts_at(from, "config/Healthcheck/Command"),
                 .interval_ns = parse_int(from.first("config/Healthcheck/Interval")).value_or(0),
                 .timeout_ns = parse_int(from.first("config/Healthcheck/Timeout")).value_or(0),
@@ -243,6 +256,12 @@ void Image::write(json::Writer& out) const {
     write_text(out, "Interval", std::to_string(process.health.interval_ns));
     write_text(out, "Timeout", std::to_string(process.health.timeout_ns));
     write_text(out, "Retries", std::to_string(process.health.retries));
+    out.end_object();
+  }
+  if (!process.exposed_ports.empty()) {
+    out.key("ExposedPorts");
+    out.begin_object();
+    for (const uint16_t port : process.exposed_ports) write_text(out, std::to_string(port), "");
     out.end_object();
   }
   out.key("Volumes");

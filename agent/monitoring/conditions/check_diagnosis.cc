@@ -51,6 +51,26 @@ Diagnosis unpublished_port(const std::string& label) {
           std::format("add `ports = [\"{}\"]` to the task's `config` block", as_prose(label))};
 }
 
+std::map<std::string, Diagnosis> silent_ports(const schema::Allocation& alloc, const std::string& task) {
+  std::map<std::string, Diagnosis> ports;
+  const schema::TaskState& state = alloc.task_states().at(task);
+  if (state.state() != "running") return ports;
+
+  for (const schema::TaskEvent& event : state.events()) {
+    const schema::TaskCause cause = cause_of(event);
+    if (event.type() == "Started") ports.clear();
+    if (cause.kind == schema::TaskCause::Kind::kPortListens) ports.erase(cause.subject);
+    if (cause.kind != schema::TaskCause::Kind::kPortSilent) continue;
+
+    const std::string step =
+        cause.reason.empty()
+            ? "let the program listen on 0.0.0.0, and set the port's `to` to the number that it listens on"
+            : std::format("set `to = {}` in the block `port \"{}\"`", as_prose(cause.reason), as_prose(cause.subject));
+    ports[cause.subject] = {event_text(event), step, alloc.id()};
+  }
+  return ports;
+}
+
 Diagnosis why_check_fails(const schema::Allocation& alloc, const schema::TaskGroup& group,
                           const schema::ServiceInstance& service, const schema::CheckState& check) {
   const CheckAnswer answer = answer_of(check);

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <map>
 #include <string>
 #include <string_view>
 
@@ -20,5 +21,8 @@ Diagnosis unpublished_port(const std::string& label);
 
 Diagnosis why_check_fails(const schema::Allocation& alloc, const schema::TaskGroup& group,
                           const schema::ServiceInstance& service, const schema::CheckState& check);
+
+// The mapped ports behind which a running task's node has found no listener, by label.
+std::map<std::string, Diagnosis> silent_ports(const schema::Allocation& alloc, const std::string& task);
 
 }  // namespace steppe::conditions

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/model/dns_fault.h"
 #include "agent/monitoring/conditions/disk_conditions.h"
 #include "agent/monitoring/conditions/edge_fleet.h"
 #include "agent/monitoring/conditions/hardware_conditions.h"
@@ -67,6 +68,16 @@ void examine_hardware(const schema::Node& node, Findings& out) {
   }
 }
 
+void examine_dns_process(const schema::Node& node, Findings& out) {
+  const std::string fault = node_attribute(node, model::kDnsFaultAttribute);
+  if (fault.empty()) return;
+
+  out.add(kDnsFailing, "",
+          {"the node's DNS process keeps failing, so its tasks cannot resolve services: " + one_line(fault, 300),
+           "remove what stops it, such as a system call filter or a limit on the agent's service. Then restart the "
+           "tasks that have started meanwhile, which have the host's name servers"});
+}
+
 void examine_crash(const state::Snapshot& snapshot, const std::string& node_id, WallTime now, Findings& out) {
   schema::MachineReport machine;
   if (!tables::kMachines.read(snapshot, node_id, machine) || machine.crash().empty()) return;
@@ -115,19 +126,24 @@ Advice advise_on_lost_server(const state::Snapshot& snapshot, const std::vector<
 
 void examine_servers(const state::Snapshot& snapshot, const std::vector<server::MemberHealth>& members, Findings& out) {
   size_t voters = 0;
-  std::vector<std::string> lost;
+  std::vector<std::string> unreachable, lagging;
   for (const server::MemberHealth& member : members) {
-    if (member.voter) ++voters;
-    if (member.voter && (member.unreachable_for || !member.stable_for)) lost.push_back(member.server.name);
+    if (!member.voter) continue;
+    ++voters;
+    if (member.unreachable_for) unreachable.push_back(member.server.name);
+    else if (!member.stable_for) lagging.push_back(member.server.name);
   }
-  if (lost.empty()) return;
 
-  const bool at_risk = voters - lost.size() <= voters / 2 + 1;
-  out.add(at_risk ? kQuorumAtRisk : kServerDown, "",
-          {std::format("{} of {} servers {} not keep up with the leader ({}){}", lost.size(), voters,
-                       lost.size() == 1 ? "does" : "do", join(lost, ", "),
-                       at_risk ? ", and the cluster stops if one more fails" : ""),
-           advise_on_lost_server(snapshot, members)});
+  std::vector<std::string> clauses;
+  for (const auto& [names, state] : {std::pair(&unreachable, "unreachable"), {&lagging, "behind with the Raft log"}}) {
+    if (names->size() == 1) clauses.push_back(std::format("server {} is {}", names->front(), state));
+    if (names->size() > 1) clauses.push_back(std::format("servers {} are {}", join(*names, ", "), state));
+  }
+  if (clauses.empty()) return;
+
+  const bool at_risk = voters - unreachable.size() - lagging.size() <= voters / 2 + 1;
+  if (at_risk) clauses.emplace_back("and the cluster stops if one more fails");
+  out.add(at_risk ? kQuorumAtRisk : kServerDown, "", {join(clauses, ", "), advise_on_lost_server(snapshot, members)});
 }
 
 void examine_server_logs(const state::Snapshot& snapshot, WallTime now, Findings& out) {
@@ -215,6 +231,7 @@ Findings examine_node(const state::Snapshot& snapshot, const Subject& subject, c
   examine_crash(snapshot, subject.id, now, out);
   examine_full_volumes(snapshot, node, now, out);
   examine_log_receivers(node, out);
+  examine_dns_process(node, out);
   examine_idle_pings(node, out);
   return out;
 }

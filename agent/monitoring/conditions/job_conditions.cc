@@ -202,6 +202,10 @@ class JobExamination {
       if (!has_services(group_named(alloc.task_group()), task) && examine_own_check(alloc, task, out_)) any = true;
       if (examine_refused_calls(snapshot_, state, history_.acls, now_, out_)) any = true;
       if (examine_prestart(alloc, task, state)) any = true;
+      for (auto& [label, diagnosis] : silent_ports(alloc, task)) {
+        silent_ports_.emplace_back(std::format("{}/{}", alloc.task_group(), label), std::move(diagnosis));
+        any = true;
+      }
       if (const auto wait = state.state() == "pending" ? why_task_waits(alloc, task) : std::nullopt) {
         add(kTaskWaiting, part, *wait);
         any = true;
@@ -432,10 +436,11 @@ class JobExamination {
               restart->alloc_id()});
   }
 
-  // Without a check, a forgotten `ports` has no other symptom.
+  // Without a check, a forgotten `ports` or `to` has no other symptom.
   void examine_ports() {
     if (first_cause_ || job_.status() != state::JobStatus::kRunning) return;
 
+    for (const auto& [part, diagnosis] : silent_ports_) out_.add(kPortSilent, part, diagnosis);
     for (const schema::TaskGroup& group : spec_.task_groups()) {
       for (const schema::NetworkResource& network : group.networks()) {
         for (const auto* ports : {&network.reserved_ports(), &network.dynamic_ports()}) {
@@ -461,6 +466,7 @@ class JobExamination {
   std::map<std::string, std::set<std::string>> devices_;  // the names of nodes, by the id of a condition
   std::map<std::string, int64_t> serving_;  // running allocations with services, by group
   std::map<std::string, FailingService> failing_;  // by name
+  std::vector<std::pair<std::string, Diagnosis>> silent_ports_;  // with "GROUP/LABEL"
   std::optional<Diagnosis> first_cause_;
 };
 

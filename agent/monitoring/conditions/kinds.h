@@ -27,6 +27,7 @@ inline constexpr Kind kServiceDown{"service-down", kCritical};
 inline constexpr Kind kCheckFailing{"check-failing", kWarning, std::chrono::seconds(15)};
 inline constexpr Kind kServiceStarting{"service-starting", kInfo, std::chrono::seconds(5)};
 inline constexpr Kind kPortUnpublished{"port-unpublished", kInfo};
+inline constexpr Kind kPortSilent{"port-silent", kInfo};
 inline constexpr Kind kItemMissing{"item-missing", kInfo};
 inline constexpr Kind kNameShared{"name-shared", kWarning};
 inline constexpr Kind kAskerUnknown{"asker-unknown", kInfo};
@@ -87,6 +88,7 @@ inline constexpr Kind kRolloutPaused{"rollout-paused", kWarning};
 inline constexpr Kind kCertificateExpiring{"certificate-expiring", kWarning};
 inline constexpr Kind kChannelFailing{"channel-failing", kWarning, std::chrono::minutes(10)};
 inline constexpr Kind kLogsFailing{"logs-failing", kWarning, std::chrono::seconds(40)};
+inline constexpr Kind kDnsFailing{"dns-failing", kCritical, std::chrono::seconds(5)};
 inline constexpr Kind kLinkCostly{"link-costly", kWarning};
 inline constexpr Kind kNotificationFailing{"notification-failing", kWarning, std::chrono::minutes(1)};
 inline constexpr Kind kBackupStale{"backup-stale", kWarning};
@@ -116,6 +118,6 @@ inline constexpr Kind kKinds[] = {kServiceDown,      kCheckFailing,        kServ
                                   kRolloutPaused,    kCertificateExpiring, kChannelFailing,    kLogsFailing,
                                   kLinkCostly,       kNotificationFailing, kBackupStale,       kBackupFailing,
                                   kBackupsPaused,    kContentMissing,      kRouteRefused,      kCertificateMissing,
-                                  kNameMisdirected,  kDataUnprotected};
+                                  kNameMisdirected,  kDataUnprotected,     kPortSilent,        kDnsFailing};
 
 }  // namespace steppe::conditions

@@ -132,13 +132,15 @@ TEST_F(Conditions, TheAdviceForADownNodeRemovesNothingElse) {
 
 TEST_F(Conditions, TheQuorumIsAtRiskWhenNoOtherServerMayFail) {
   members.assign(5, {.voter = true, .stable_for = 1h});
+  members[0].server.name = "s1";
+  members[1].server.name = "s2";
   members[0].unreachable_for = 1s;
   pass(12s);
-  EXPECT_TRUE(account().starts_with("server-down: 1 of 5")) << account();
+  EXPECT_TRUE(account().starts_with("server-down: Server s1 is unreachable.")) << account();
 
   members[1].unreachable_for = 1s;
   pass(12s);
-  EXPECT_TRUE(account().contains("quorum-at-risk: 2 of 5")) << account();
+  EXPECT_TRUE(account().contains("quorum-at-risk: Servers s1, s2 are unreachable, and the cluster stops")) << account();
 }
 
 TEST_F(Conditions, ExpiringCertificatesAreOneCondition) {

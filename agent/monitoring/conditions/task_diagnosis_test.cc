@@ -41,6 +41,22 @@ TEST(TaskDiagnosis, KeepsWhatAScriptWroteOutOfTheCause) {
   }
 }
 
+TEST(TaskDiagnosis, AddsTheDriversWarningsButNoNoticeAboutTheHost) {
+  schema::Allocation alloc;
+  schema::TaskState& state = (*alloc.mutable_task_states())["t"];
+  state.set_failed(true);
+  for (const auto& [kind, text] :
+       {std::pair(TaskCause::Kind::kHostNotice, "no cgroups"), {TaskCause::Kind::kDriverWarning, "no file"}}) {
+    schema::TaskEvent& event = *state.add_events();
+    event.set_message(text);
+    TaskCause{kind}.write_to(*event.mutable_details());
+  }
+  state.add_events()->set_type("Terminated");
+  state.mutable_events()->rbegin()->set_exit_code(3);
+
+  EXPECT_EQ(why_unhealthy(alloc).value_or(Diagnosis()).cause, "task \"t\" exited with code 3; no file");
+}
+
 TEST(TaskDiagnosis, QuotesTheWaitsOfEarlierReleases) {
   EXPECT_THAT(diagnose_event("Template", "Missing: kv.block(a)").cause,
               HasSubstr("cannot start yet: Missing: kv.block(a)"));

@@ -17,6 +17,7 @@
 #include "agent/server/jobs/tag_lookups.h"
 #include "agent/server/core/namespace_rules.h"
 #include "agent/server/core/off_loop.h"
+#include "agent/server/jobs/port_admission.h"
 #include "agent/server/tenancy/quota_rules.h"
 #include "agent/state/row_facts.h"
 
@@ -89,6 +90,7 @@ Outcome<> validate_job(const Core& core, const state::Snapshot& snapshot, schema
   model::canonicalize(&job, {.priority = core.settings.default_priority});
   model::add_sidecars(&job);
   model::Verdict verdict = model::validate(job, job_limits(core, snapshot, job.node_pool()));
+  judge_listed_ports(snapshot, job, verdict);
   for (std::string& error : check_places(snapshot, job)) verdict.errors.push_back(std::move(error));
   for (const std::string& error : verdict.errors) reply.add_validation_errors(error);
   warn_of_waiting(job, &verdict);

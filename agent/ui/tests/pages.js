@@ -89,6 +89,7 @@ const PAGES = {
   failing: ["jobs/mailer@default", "exited with code"],
   unplaced: ["jobs/train-model@default", "MiB of memory"],
   periodic: ["jobs/backup@default", "complete"],
+  "periodic-logs": ["jobs/backup@default/logs", "Latest run: backup/periodic-"],
   logs: ["jobs/storefront@default/logs", "GET /products"],
   "logs-search": ["logs", "Last lines of failed tasks", () => see("GET /products")],
   versions: ["jobs/storefront@default/versions", "Count"],

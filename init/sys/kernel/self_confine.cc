@@ -48,7 +48,8 @@ Result<bool> restrict_files(const Confinement& wanted) {
   attributes.handled_access_fs = kHandled;
   // The first ABI knows this field only; a later kernel takes the short form.
   long made = ::syscall(SYS_landlock_create_ruleset, &attributes, sizeof attributes.handled_access_fs, 0);
-  if (made < 0 && (errno == ENOSYS || errno == EOPNOTSUPP)) return false;
+  // EPERM comes from a system call filter that does not know Landlock, such as that of systemd-nspawn 252.
+  if (made < 0 && (errno == ENOSYS || errno == EOPNOTSUPP || errno == EPERM)) return false;
   if (made < 0) return Error::from_errno(errno, "landlock ruleset");
   Fd ruleset(static_cast<int>(made));
   for (const std::string& path : wanted.readable) {

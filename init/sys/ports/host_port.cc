@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <charconv>
 #include <cstring>
 #include <format>
 
@@ -85,7 +86,7 @@ Result<Fd> reserve_port(const HostPort& port, Transport transport) {
 }
 
 std::vector<PortListener> parse_listeners(std::string_view table, Transport transport, const HostPort& port) {
-  const std::string suffix = std::format(":{:04X}", port.port);
+  const std::string suffix = port.port == 0 ? "" : std::format(":{:04X}", port.port);
   const std::string_view waiting = transport == Transport::kTcp ? "0A" : "07";  // TCP_LISTEN; not connected
 
   std::vector<PortListener> out;
@@ -95,10 +96,14 @@ std::vector<PortListener> parse_listeners(std::string_view table, Transport tran
     std::erase(fields, "");
     if (fields.size() < 10 || !fields[1].ends_with(suffix) || fields[3] != waiting) continue;
 
-    const IpAddress address = listed_address(fields[1].substr(0, fields[1].find(':')));
+    const size_t colon = fields[1].find(':');
+    const IpAddress address = listed_address(fields[1].substr(0, colon));
+    uint16_t number = 0;
+    (void)std::from_chars(fields[1].data() + (colon + 1), fields[1].data() + fields[1].size(), number, 16);
+
     const bool wildcard = address.bytes == IpAddress().bytes && address.size >= port.address.size;
     if (address.size != 0 && (wildcard || port.address.size == 0 || address == port.address)) {
-      out.push_back({transport, {address, port.port}, parse_uint(fields[9]).value_or(0)});
+      out.push_back({transport, {address, number}, parse_uint(fields[9]).value_or(0)});
     }
   }
   return out;

@@ -27,7 +27,8 @@ struct PortListener {
   uint64_t inode = 0;
 };
 
-// The sockets of /proc/net/tcp, udp, tcp6 or udp6 (proc_net(5)) that wait for packets to `port`. Pure.
+// The sockets of /proc/net/tcp, udp, tcp6 or udp6 (proc_net(5)) that wait for packets to `port`. Its number 0 means any.
+// Pure.
 std::vector<PortListener> parse_listeners(std::string_view table, Transport transport, const HostPort& port);
 // The same of this host, for both transports. Blocks.
 std::vector<PortListener> find_listeners(const HostPort& port);

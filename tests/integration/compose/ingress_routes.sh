@@ -71,6 +71,8 @@ for path in admin/ /admin/ x/../admin/ %61dmin/; do
   expect_text "/$path has an unknown middleware, and is closed" '^403$' status_of "traefik.example.org/$path" --path-as-is
 done
 until_text "health says why" 'route-refused: The route traefik.example.org/admin .*"sso@file" is not defined' conditions_of traefik
+expect "job run fails for such a route" not site unknown "\"$router.x.rule=Host(\`traefik.example.org\`) && PathPrefix(\`/x\`)\", \"$router.x.middlewares=sso@file\""
+must steppe job stop -purge -detach unknown
 
 expect_text "an older job of another namespace cannot take a name" 'own.example.org/admin is not served: the namespace default has' \
   site older '"steppe.https=own.example.org/admin"' '' -namespace other

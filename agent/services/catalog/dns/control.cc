@@ -39,6 +39,7 @@ enum Field : uint16_t {
   kTopics,
   kWanted,
   kNodeLocal,
+  kFailureReason,
 };
 
 frame::Builder frame_of(Verb verb) {
@@ -136,6 +137,10 @@ std::string encode(const Settings& settings) {
   return frame.finish();
 }
 
+std::string encode_failure(std::string_view reason) {
+  return frame_of(Verb::kFailure).text(kFailureReason, reason).finish();
+}
+
 std::string encode_close(const Place& place) { return frame_of(Verb::kClose, place).finish(); }
 
 std::string encode_set(std::string_view id, const std::vector<Record>& records) {
@@ -155,7 +160,8 @@ Result<Command> take_command(std::string_view& bytes) {
                  .port = {static_cast<uint16_t>(frame.integer(kBoundPort))},
                  .record = record_in(frame),
                  .set_id = std::string(frame.text(kSetId)),
-                 .wanted = std::string(frame.text(kWanted))};
+                 .wanted = std::string(frame.text(kWanted)),
+                 .failure = std::string(frame.text(kFailureReason))};
 }
 
 io::Task<Result<>> Control::send(std::string frames, io::Deadline deadline, std::vector<int> descriptors) {

@@ -16,6 +16,7 @@
 // two may be of different releases, so numbers are only added, and a reader skips the verbs and fields that it lacks.
 //
 //   on a new connection, the process sends   kPort for each that it serves, kHeldPort for each that it holds, kSync
+//                                            kFailure                          instead, if it cannot start
 //   the agent sends, at any time             kSettings; kPort; kClose
 //                                            kHeldPort                         only to a process of its own release
 //                                            kRecord... kSet                   replaces one set
@@ -24,7 +25,19 @@
 //   on an edge node, the process sends       kWant                             for a topic that was asked for
 namespace steppe::dns {
 
-enum class Verb : uint8_t { kSync = 1, kSettings, kPort, kClose, kRecord, kSet, kBegin, kEnd, kHeldPort, kWant };
+enum class Verb : uint8_t {
+  kSync = 1,
+  kSettings,
+  kPort,
+  kClose,
+  kRecord,
+  kSet,
+  kBegin,
+  kEnd,
+  kHeldPort,
+  kWant,
+  kFailure
+};
 
 struct Settings {
   std::vector<std::string> upstreams = {};      // the host's name servers
@@ -62,6 +75,7 @@ inline constexpr std::string_view kHostNetworkAddress = "127.0.0.86";  // the na
 
 std::string encode(Verb verb);
 std::string encode(const Settings& settings);
+std::string encode_failure(std::string_view reason);
 std::string encode_close(const Place& place);
 std::string encode_set(std::string_view id, const std::vector<Record>& records);
 
@@ -74,6 +88,7 @@ struct Command {
   Record record = {};
   std::string set_id = {};
   std::string wanted = {};
+  std::string failure = {};
 };
 // Takes the first frame off `bytes`. kUnavailable: it is not whole yet.
 Result<Command> take_command(std::string_view& bytes);

@@ -8,12 +8,15 @@
 #include <algorithm>
 #include <csignal>
 
+#include "agent/services/catalog/dns/control.h"
 #include "agent/services/catalog/dns/daemon.h"
 #include "init/base/text.h"
 #include "init/io/epoll_loop.h"
+#include "init/io/posix_sockets.h"
 #include "init/io/scope.h"
 #include "init/sys/kernel/host_file.h"
 #include "init/sys/kernel/self_confine.h"
+#include "init/sys/kernel/unix_socket.h"
 
 namespace steppe::dns {
 namespace {
@@ -48,9 +51,7 @@ Result<> give_up_rights() {
   return {};
 }
 
-Result<> run(std::string_view listener_word, std::string_view file_word) {
-  STEPPE_TRY(const int listener, parse_uint(listener_word));
-  STEPPE_TRY(const int file, parse_uint(file_word));
+Result<> serve(int listener, int file) {
   STEPPE_TRY_VOID(detach(std::min(listener, file), std::max(listener, file)));
   STEPPE_TRY_VOID(give_up_rights());
 
@@ -59,6 +60,19 @@ Result<> run(std::string_view listener_word, std::string_view file_word) {
                  [&loop] { loop->stop(); });
   loop->run();
   return {};
+}
+
+Result<> run(std::string_view listener_word, std::string_view file_word) {
+  STEPPE_TRY(const int listener, parse_uint(listener_word));
+  STEPPE_TRY(const int file, parse_uint(file_word));
+  Result<> served = serve(listener, file);
+  if (served.ok()) return served;
+
+  // The process has no output, but the agent that starts it has connected before.
+  STEPPE_TRY(const int agent, io::accept_descriptor(listener));
+  const std::string reason = encode_failure(served.error().message());
+  STEPPE_TRY_VOID(kernel::send_packet(kernel::Fd(agent), as_bytes(reason), Duration::zero()));
+  return served;
 }
 
 }  // namespace

@@ -8,7 +8,7 @@ import { useRights } from "../api/session";
 import type { Allocation, Deployment, Diff, Evaluation, Job, JobName, List, Submission } from "../api/types";
 import { bytes, megahertz, MIB, shortId, sum, toBase64 } from "../format";
 import { jobPath, restartJob, sourceOf, startJob, stopJob } from "../model/job_actions";
-import { isLive, jobHealth } from "../model/status";
+import { jobHealth } from "../model/status";
 import { Action, type Field, type Values } from "../parts/action";
 import { Addresses } from "../parts/addresses";
 import { Allocations } from "../parts/allocations";
@@ -18,9 +18,9 @@ import { MissingRights } from "../parts/missing_rights";
 import { Changes } from "../parts/diff";
 import { Instances } from "../parts/instances";
 import { JobDevices } from "../parts/job_devices";
+import { JobLogs } from "../parts/job_logs";
 import { LastRun, NextRun, RestartProgress, UpdateProgress } from "../parts/job_progress";
 import { JobImages, TaskActions } from "../parts/job_tasks";
-import { Logs } from "../parts/logs";
 import { Table } from "../parts/table";
 import { go, jobLink, useNamespacedName, useParameter } from "../router";
 import type { PageProps } from "../routes";
@@ -438,7 +438,6 @@ export default function JobPage({ path: [named = "", tab = ""] }: PageProps) {
   const rights = useRights(name.Namespace);
   const conditions = useJobConditions(name);
   const known = TABS.some((one) => one.toLowerCase() === tab && tab !== "overview");
-  const running = allocs.filter(isLive);
   return (
     <Page
       title={live.data?.Name ?? name.ID}
@@ -451,9 +450,7 @@ export default function JobPage({ path: [named = "", tab = ""] }: PageProps) {
         {(job) => (
           <>
             {!known && <Summary job={job} allocs={allocs} />}
-            {tab === "logs" && (
-              <Logs allocs={running.length > 0 ? running : allocs} allowed={rights.has("read-logs", "read-fs")} />
-            )}
+            {tab === "logs" && <JobLogs job={job} allocs={allocs} allowed={rights.has("read-logs", "read-fs")} />}
             {tab === "versions" && <Versions job={job} />}
             {tab === "definition" && <Definition job={job} />}
             {tab === "services" && <Services job={job} />}
