@@ -50,6 +50,16 @@ Dialler::Connecting shake_hands(Url url, std::optional<Url> proxy, tls::ClientTl
   co_return co_await tls::start_tls(std::move(stream), url.host, std::move(trust), deadline);
 }
 
+// For a failure to reach the first hop, whose address alone would not show that it is a proxy.
+Error with_proxy_named(const Proxies& proxies, const Url& url, const Error& error) {
+  const Result<std::optional<Url>> proxy = proxy_for(proxies, url);
+  if (!proxy.ok() || !proxy->has_value()) return error;
+
+  return error.wrap(
+      std::format("the proxy in the agent's {}_PROXY is not reached (correct that, or add {} to NO_PROXY)",
+                  url.scheme == "https" ? "HTTPS" : "HTTP", url.host));
+}
+
 Dialler::Resolving resolve_blocking(std::string host, uint16_t port, io::Deadline) {
   STEPPE_CO_TRY(const std::string listed, resolver::ask_agent(host));
   co_return io::resolve(listed, port);
@@ -97,8 +107,13 @@ io::Task<Result<Dialler::Route>> Dialler::route(Url url, tls::ClientTls trust, i
 }
 
 Dialler::Connecting Dialler::connect(Url url, tls::ClientTls trust, io::Deadline deadline) const {
-  STEPPE_CO_TRY(const Route found, co_await route(std::move(url), std::move(trust), deadline));
-  STEPPE_CO_TRY(auto stream, co_await io::connect_any(clock_, network_, found.addresses, deadline));
+  const Result<Route> way = co_await route(url, std::move(trust), deadline);
+  if (!way.ok()) co_return with_proxy_named(proxies_, url, way.error());
+  const Route& found = *way;
+
+  auto connected = co_await io::connect_any(clock_, network_, found.addresses, deadline);
+  if (!connected.ok()) co_return with_proxy_named(proxies_, url, connected.error());
+  std::unique_ptr<io::Stream> stream = *std::move(connected);
   if (!found.handshake) co_return stream;
   co_return co_await found.handshake(std::move(stream), deadline);
 }

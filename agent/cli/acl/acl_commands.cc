@@ -229,7 +229,10 @@ io::Task<int> acl_token_create(Context& context, const Flags& flags) {
   // A token may name a policy that is written later; mostly it is a typing error.
   for (const std::string& policy : flags.list("policy")) {
     const Result<std::string> known = co_await context.get(policy_path(policy));
-    if (!known.ok())
+    if (!known.ok() && known.error().code() == Code::kNotFound)
+      context.ui().warn(
+          std::format("Warning: there is no policy {} yet. The token gets its rights once you apply it.", policy));
+    else if (!known.ok())
       context.ui().warn(std::format("Error fetching info on {} policy: {}", policy, known.error().message()));
   }
   const Result<http::Response> done = co_await context.request("PUT", "/v1/acl/token", {}, schema::write_json(token));

@@ -49,7 +49,9 @@ io::Task<void> explain_denial(Context& context) {
   if (schema::Value rights; answer->status == 200 && schema::read_json(answer->body, &rights).ok()) {
     hint = what_token_lacks(needed, rights, space);
   } else if (answer->status == 403) {
-    hint = "the cluster does not know this token";
+    hint =
+        "the cluster does not know this token. Use its Secret ID, not its Accessor ID. If it was deleted, have another "
+        "made by `acl token create`";
   }
 
   if (hint.empty()) co_return;

@@ -9,12 +9,13 @@
 namespace steppe::cli {
 
 std::vector<Spec> with_selector_flags(std::vector<Spec> others) {
-  others.insert(others.end(), {{"node", kList, "only this node, by its name or ID; * stands for any text"},
-                               {"node-pool", kList, "only the nodes of this pool"},
-                               {"node-class", kList, "only the nodes of this class"},
-                               {"datacenter", kList, "only the nodes of this datacenter"},
-                               {"meta", kList, "only the nodes with this KEY=VALUE"},
-                               {"hardware", kList, "only the machines of this hardware class or PCI device"}});
+  others.insert(others.end(),
+                {{"node", kList, "only this node, by its name or ID; * stands for any text; may be repeated"},
+                 {"node-pool", kList, "only the nodes of this pool"},
+                 {"node-class", kList, "only the nodes of this class"},
+                 {"datacenter", kList, "only the nodes of this datacenter"},
+                 {"meta", kList, "only the nodes with this KEY=VALUE"},
+                 {"hardware", kList, "only the machines of this hardware class or PCI device"}});
   return others;
 }
 

@@ -10,6 +10,7 @@
 #include "agent/cli/operator/commands.h"
 #include "agent/cluster/server_files/server_files.h"
 #include "agent/schema/acl.pb.h"
+#include "agent/schema/backup_repositories.pb.h"
 #include "agent/schema/enrollment.pb.h"
 #include "init/base/text.h"
 #include "init/io/path_file.h"
@@ -229,6 +230,10 @@ io::Task<int> snapshot_restore(Context& context, const Flags& flags) {
     const std::optional<schema::ACLReply> tokens = co_await tokens_of_cluster(context);
     if (tokens) report_tokens(context.ui(), *tokens_before, *tokens, flags);
   }
+
+  schema::BackupStatusReply backups;
+  if ((co_await context.get_into("/v1/operator/backup", {}, &backups)).ok() && backups.has_settings())
+    context.ui().warn("Backups are paused. Restore any data that is missing, and then run `steppe backup resume`.");
   if (before.id().empty()) co_return 0;
 
   // The leader soon replaces the snapshot's authority with its own, and notes that it did.

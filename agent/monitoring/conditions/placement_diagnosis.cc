@@ -10,6 +10,7 @@
 #include "agent/monitoring/conditions/steps.h"
 #include "agent/scheduler/causes/placement_causes.h"
 #include "agent/scheduler/feasibility.h"
+#include "agent/scheduler/hardware/task_hardware.h"
 #include "agent/scheduler/home_rule.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/node.pb.h"
@@ -174,6 +175,16 @@ Diagnosis explain(const Unplaced& what, const scheduler::GroupAsk& ask, const sc
   if (cause.kind == kShortage && model::stays_together(what.job)) {
     return {std::format("the groups that stay together lack {} on {}", cause.key, nodes),
             "ask for less, stop another job, or add a node with room for all of them"};
+  }
+
+  if (ask.cores > 0 && cause.key == scheduler::kNoNumaNode) {
+    return {std::format("no NUMA node of {} has its cores, memory and devices free together", nodes),
+            "ask for less, set `affinity = \"prefer\"` in `numa`, or stop another job"};
+  }
+  if (ask.cores > 0 && (cause.key == "cores" || cause.key == "cpu")) {
+    return {
+        std::format("it needs {} to itself, and no suitable node has that much CPU free", counted(ask.cores, "core")),
+        "lower `cores` in the job, stop another job, or add a node"};
   }
 
   switch (cause.kind) {

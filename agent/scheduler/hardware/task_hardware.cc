@@ -56,7 +56,7 @@ std::string assign_hardware(model::ConstraintChecker& checker, const schema::Tas
   if (count > 0) {
     const std::vector<uint64_t> nodes = cores.numa_nodes_with_room(count, given.memory().memory_mb());
     std::optional<NumaChoice> choice = choose_numa_node(checker, task, nodes, devices, pick);
-    if (!choice && requires_numa(task)) return "room on one NUMA node";
+    if (!choice && requires_numa(task)) return std::string(kNoNumaNode);
     if (choice) pick = std::move(choice->devices);
 
     const std::vector<uint64_t> ids = cores.pick(count, choice ? std::optional(choice->node) : std::nullopt);

@@ -24,7 +24,8 @@ endpoint::Outcome<> resolve_nodes(const state::Snapshot& snapshot, schema::NodeS
     const std::vector<state::NodeView>& found = by_name.empty() ? by_id : by_name;
     if (found.size() != 1) {
       return endpoint::bad_request(
-          std::format("{} the name or ID \"{}\"", found.empty() ? "no node has" : "several nodes have", word));
+          std::format("{} the name or ID \"{}\"{}", found.empty() ? "no node has" : "several nodes have", word,
+                      word.contains(',') ? ": name each node by itself, as in -node a -node b" : ""));
     }
     word = found.front().id().text();
   }

@@ -195,10 +195,12 @@ StandbyLink::Done install_copy(const StandbyLink& link, const schema::Standby& s
 
   for (const schema::MomentVolume& volume : inspected.moments(0).volumes()) {
     if (volume.data().kind() != model::kHostVolume) continue;
-    STEPPE_CO_TRY_VOID(check_own_volume(snapshot(), standby, volume.data().name()));
 
     schema::HostVolume dynamic;
-    if (volume.host_volume().empty() || !dynamic.ParseFromString(volume.host_volume())) continue;
+    if (volume.host_volume().empty() || !dynamic.ParseFromString(volume.host_volume())) {
+      STEPPE_CO_TRY_VOID(check_own_volume(snapshot(), standby, volume.data().name()));
+      continue;
+    }
     dynamic.set_name(volume.data().name());
     STEPPE_CO_TRY_VOID(co_await make_dynamic_volume(link, failover.node_id(), std::move(dynamic)));
   }

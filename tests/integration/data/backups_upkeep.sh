@@ -66,7 +66,7 @@ mv target/away target/cluster
 must steppe backup pause
 must steppe backup resume
 must steppe operator snapshot save now.snap
-must steppe operator snapshot restore now.snap
+expect_text "a restore says that it pauses them" 'Backups are paused.*backup resume' steppe operator snapshot restore now.snap
 expect_text "a restored cluster is paused" 'backups are paused' steppe backup run
 until_text "which is a condition" 'No backups are made' steppe health
 must steppe backup disable

@@ -37,6 +37,7 @@ expect_text "selectors set meta on many nodes" 'c2 +[0-9a-f]+ +now' steppe node 
 must steppe node meta apply -node c1 ring=early
 until_text "the nodes have it" 'ring += early' steppe node meta read -node-id "$(node_id c1)"
 expect_text "all devices are held" 'Version 3 is held on 3 devices' steppe job hold app
+expect_text "a list of nodes is explained" '-node a -node b' steppe job hold -node c2,c3 app
 must steppe job hold -node c3 app
 expect_text "job run says that the version waits" 'this version waits for `steppe job release`' release three
 expect_text "a new version waits" '^c1=3/current c2=3/current c3=3/current$' devices

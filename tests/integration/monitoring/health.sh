@@ -50,7 +50,7 @@ expect_text "no secret is stored or logged in the clear" '^0$' \
 expect_text "a 403 names the capability" 'Permission denied: the token lacks .*alloc-lifecycle in namespace "default"' with "$reader" job restart -rolling shop
 expect_text "also for a variable" 'lacks the capability read for the variable a/b' with "$reader" var get a/b
 expect_text "or a management token" 'needs a management token' with "$reader" notify delete old
-expect_text "an unknown token learns nothing" 'does not know this token' with 00000000-0000-4000-8000-000000000000 health
+expect_text "an unknown token learns nothing" 'does not know this token. Use its Secret ID' with 00000000-0000-4000-8000-000000000000 health
 expect_text "no token" 'Hint: this needs a token' with "" health
 
 expect_text "a scale without a group" 'missing task group' steppe operator api -X PUT /v1/job/none/scale <<<'{"Target":{"Group":""}}'

@@ -59,6 +59,7 @@ mistake variable 'waits for the variable shop/bd' "$idle" "$(template '{{ (nomad
 mistake item 'variable shop/db had no item "pasword"' "$idle" "$(template '{{ (nomadVar "shop/db").pasword }}')"
 mistake key 'waits for the key shop/mode' "$idle" "$(template '{{ key "shop/mode" }}')"
 mistake quote 'cannot start: .*line 1: a quote has no end' "$idle" "$(template '"open')"
+mistake cores 'needs 999 cores to itself' "$idle" 'resources { cores = 999 }'
 mistake artifact 'cannot start: .*app.bin.*404' "$idle" 'artifact { source = "http://127.0.0.1:8082/app.bin" }'
 mistake volume 'cannot be placed: .*volume pgdata' "$idle" '' $'volume "v" {\n type = "host"\n source = "pgdata"\n}'
 mistake job-port 'port 8081 is held by job "holder"' "$web" '' "$(port 'static = 8081')"

@@ -44,4 +44,10 @@ until_text "and reaches a service" '^POST /topic direct' notify http://receiver.
 upload() { AWS_ACCESS_KEY_ID=a AWS_SECRET_ACCESS_KEY=b steppe operator snapshot schedule set -s3-endpoint "$1" s3://bucket; cat requests; }
 expect_text "a snapshot passes the proxy" "^PUT http://s3.test/bucket/.* $proxied" upload http://s3.test
 expect_text "and reaches a service" '^PUT /bucket/.* direct' upload http://receiver.service.consul:3128
+
+stop_agent_on s1
+HTTP_PROXY=http://$gateway:9 start_agent_on s1
+printf 'job "late" {\ntask "t" {\ndriver = "exec"\nartifact { source = "http://files.test/late" }\nconfig { command = "/bin/true" }\n}\n}\n' >late.hcl
+await steppe job run -detach late.hcl
+until_text "a dead proxy is named" "proxy in the agent's HTTP_PROXY is not reached .*add files.test to NO_PROXY" events_of late
 end_test

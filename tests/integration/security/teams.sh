@@ -4,6 +4,7 @@
 . "$(dirname "$0")/../lib/site.sh"
 . /src/tests/integration/lib/site_jobs.sh
 
+use_cgroups
 SITE_PASSWORD=of-the-agent form_cluster s1 c1
 declare -A token=()
 team_policy() {
@@ -155,4 +156,10 @@ expect_text "an administrator's policies stay, as SECURITY.md says" 'job-greedy'
 as blue must steppe volume create - < <(volume_on c1)
 store blue
 until_text "its volume is a new one" '^blue$' inside blue db 'cat /data/* | xargs'
+
+await as blue steppe job home copy db
+power_off c1
+expect_text "it fails over to a node on which red has a volume of that name" 'is now node s1' as blue steppe job home failover -yes db
+until_text "with its own data" '^blue blue$' inside blue db 'cat /data/* | xargs'
+expect_text "and red keeps its own" '^red( red)+$' inside red db 'cat /data/* | xargs'
 end_test
