@@ -526,7 +526,7 @@ TEST_F(CommandTest, FollowsAFileUntilItIsGone) {
 TEST_F(CommandTest, ShowsATokensTimesAsGoDoesAndWarnsOfAPolicyThatIsNone) {
   answers_ = {{"PUT /v1/acl/token", R"({"Type":"client","CreateTime":"2026-11-21T11:16:05.25Z"})"}};
   EXPECT_EQ(run({"acl", "token", "create", "-policy", "raed"}), 0);
-  EXPECT_TRUE(said().starts_with("Error fetching info on raed policy: ")) << said();
+  EXPECT_TRUE(said().starts_with("Warning: there is no policy raed yet.")) << said();
   EXPECT_TRUE(said().contains("Create Time  = 2026-11-21 11:16:05.25 +0000 UTC\nExpiry Time  = <none>\n")) << said();
   EXPECT_EQ(run({"acl", "token", "create", "-t", "{{.CreateTime}}"}), 0);
   EXPECT_TRUE(said().ends_with("\n2026-11-21 11:16:05.25 +0000 UTC\n")) << said();

@@ -8,7 +8,7 @@
 namespace steppe::cli {
 namespace {
 
-constexpr Duration kRouteLimit = std::chrono::seconds(30);
+constexpr Duration kRouteLimit = std::chrono::seconds(10);
 
 io::Task<Result<std::unique_ptr<io::Stream>>> open_route(Context& context, std::vector<connections::ApiRoute> routes,
                                                          connections::Handshake handshake, io::Deadline deadline) {

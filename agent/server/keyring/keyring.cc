@@ -147,6 +147,10 @@ Result<Keyring::Signing> Keyring::signing_key(std::string_view key_id) {
     if (!key) return Error(Code::kUnavailable, "the cluster's root keys are not made yet: try again");
     id = key->id;
   }
+  // The secrets of a key that was removed stay in memory, and must verify nothing.
+  if (!store_.snapshot().item(tables::kRootKeys, id))
+    return Error(Code::kNotFound, std::format("the cluster has no root key {}", id));
+
   STEPPE_TRY(schema::RootKeySecrets * secrets, secrets_of(id));
   return Signing{.key_id = std::move(id), .seed = Secret(secrets->signing())};
 }

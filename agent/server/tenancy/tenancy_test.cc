@@ -419,9 +419,13 @@ TEST_F(TenancyOfCluster, OnlyAnIdentityThatTheJobAsksForIsSignedForOthers) {
   };
 
   EXPECT_TRUE(is_cheap("plain", "{}"));
-  EXPECT_TRUE(is_cheap("service", R"({"Services":[{"Name":"web"}]})"));
   EXPECT_FALSE(is_cheap("handed", R"({"Identity":{"Env":true}})"));
-  EXPECT_FALSE(is_cheap("consul", R"({"Consul":{}})"));
+
+  const auto job = sent_as<schema::Job>(R"({"TaskGroups":[{"Name":"g","Tasks":[
+      {"Name":"service","Services":[{"Provider":"consul"}]}, {"Name":"consul","Consul":{}}]}]})");
+  EXPECT_FALSE(is_for_others(job, "g", "service", "default"));
+  EXPECT_TRUE(is_for_others(job, "g", "service", "vault_default"));
+  EXPECT_TRUE(is_for_others(job, "g", "consul", "default"));
 }
 
 TEST_F(TenancyOfCluster, AKeyStaysPublishedWhileATaskMayHoldItsToken) {

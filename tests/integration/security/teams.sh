@@ -161,5 +161,6 @@ await as blue steppe job home copy db
 power_off c1
 expect_text "it fails over to a node on which red has a volume of that name" 'is now node s1' as blue steppe job home failover -yes db
 until_text "with its own data" '^blue blue$' inside blue db 'cat /data/* | xargs'
-expect_text "and red keeps its own" '^red( red)+$' inside red db 'cat /data/* | xargs'
+power_on c1
+until_text "and red keeps its own" '^red( red)+$' inside red db 'cat /data/* | xargs'
 end_test
