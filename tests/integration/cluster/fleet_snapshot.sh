@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Stored snapshots are restored whole: one with a profile, members and an absent edge node's queued meta, and one with the
-# versions and verdicts of devices.
+# Stored snapshots are restored whole: one with a profile, members and an absent edge node's queued meta, one with the
+# versions and verdicts of devices, and one with a team's grant and a task's identity.
 . "$(dirname "$0")/../lib/site.sh"
 . /src/tests/integration/lib/host_life.sh
 fixture=/src/tests/data/fleet-cluster-4
@@ -26,4 +26,12 @@ expect_text "and a stopped version" '^1 +Failed due to unhealthy allocations on 
 expect_text "and a stop that waits for its lock" 'c2 .* locked .*mixing' steppe job devices locked
 expect_text "the public addresses are kept" :4646 steppe cluster address list
 expect_text "so are the settings of the catalogue" "Own Names First = true" steppe service settings
+
+fixture=/src/tests/data/identities-cluster-6
+add_host c1
+must cluster_on c1 restore -recovery-key $fixture/recovery-key -old-cluster-is-gone $fixture/snapshot
+eval "$(as_root c1 context env)"
+talk_to c1
+NOMAD_TOKEN=$(cat $fixture/token) expect_text "a task's identity still reads what its team granted" '^stored$' \
+  query var/site/db .Items.password
 end_test
