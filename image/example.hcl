@@ -125,8 +125,10 @@ archive {
   security   = "http://mirror.example.org/debian-security" # its security updates; beside it, unless said; "" for none
 }
 
-# Rows of the hardening table (`steppe-image inspect` prints it) that this image does without.
+# The hardening table, which `steppe-image inspect` prints.
 hardening {
+  level = "standard" # "strict"; SECURITY.md says how they differ
+  # A row that this image does without.
   waive "argument ia32_emulation" {
     reason  = "32-bit game servers"
     enabled = true # this

@@ -21,6 +21,9 @@ variable "intel_microcode" {
 variable "encryption" {
   default = "auto" # "on" or "off": whether the image can encrypt and unlock disks; "auto" is "on" unless the drivers are "minimal"
 }
+variable "hardening" {
+  default = "standard" # or "strict", which slows tasks and stops eBPF monitors: see SECURITY.md
+}
 variable "gpu" {
   default = "none" # "amd", "intel" or "all": the drivers of GPUs, as extensions
 }
@@ -673,6 +676,7 @@ extension "nvidia" {
 }
 
 hardening {
+  level = var.hardening
   waive "kernel CONFIG_XFS_SUPPORT_V4" {
     enabled = var.arch == "arm64" || var.drivers != "minimal"
     reason  = "Debian builds xfs with its old format; only the disks that the owner names are mounted"

@@ -20,6 +20,16 @@ bool is_for(const Requirement& one, Architecture architecture) {
   return one.processor == Processor::kAny || (one.processor == Processor::kAmd64) == (architecture == Architecture::kAmd64);
 }
 
+Requirement at_level(Requirement one, HardeningLevel level) {
+  if (level == HardeningLevel::kStrict || one.standard_reason.empty()) return one;
+
+  one.state = State::kWaived;
+  one.reason = one.standard_reason;
+  one.weaker = !one.standard_value.empty();
+  one.value = one.standard_value;
+  return one;
+}
+
 void waive(Row& row, std::string reason) {
   row.state = Row::State::kWaived;
   row.applied = false;
@@ -41,7 +51,7 @@ class Decision {
                             .wrap(std::format("boot/config-{}", input_.kernel_release)));
     table_.kernel = input_.kernel_release;
     for (const Requirement& one : input_.requirements) {
-      if (is_for(one, spec_.image.architecture)) add(one);
+      if (is_for(one, spec_.image.architecture)) add(at_level(one, spec_.hardening_level));
     }
     for (const Waiver& one : spec_.waivers) {
       if (!waived_.contains(one.row)) fault(one.row, std::format("{} waives it, but the table has no such row: "

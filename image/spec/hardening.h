@@ -30,6 +30,8 @@ struct Requirement {
   hardening::Row::Need need = hardening::Row::Need::kRequired;
   Processor processor = Processor::kAny;
   std::string_view absent_module = {};  // the waiver holds because the image has no module of this name: checked
+  // Not empty: at the level "standard" the row is waived for this reason, and has `standard_value` if there is one.
+  std::string_view standard_reason = {}, standard_value = {};
 };
 
 std::span<const Requirement> hardening_requirements();    // settings, arguments, mounts

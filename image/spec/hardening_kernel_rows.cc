@@ -8,6 +8,8 @@ constexpr std::string_view kGcc = "Debian builds its kernel with gcc, which has 
 constexpr std::string_view kBuiltWithout = "Debian builds its generic kernel without; an image takes it as it is, "
     "with its signature and its security updates";
 constexpr std::string_view kTraced = "lockdown=confidentiality keeps tracefs and perf shut, also for root";
+constexpr std::string_view kRootTraces = "level standard: root may trace and read the kernel, as on Debian";
+constexpr std::string_view kAsDebian = "level standard: Debian's default, which costs tasks less";
 constexpr std::string_view kNoModule = "a module that the image does not have";
 
 constexpr Requirement on(std::string_view name, std::string_view since) { return enforced(Kind::kKernel, name, "y", since); }
@@ -23,6 +25,9 @@ constexpr Requirement no_off(std::string_view name, std::string_view since, std:
 }
 constexpr Requirement no_is(std::string_view name, std::string_view asked, std::string_view since, std::string_view reason) {
   return waived(Kind::kKernel, name, asked, since, reason);
+}
+constexpr Requirement tracing(std::string_view name, std::string_view since, std::string_view reason = kTraced) {
+  return strict(no_off(name, since, reason), kRootTraces);
 }
 // Waived for as long as the image has no such module.
 constexpr Requirement no_module(std::string_view name, std::string_view since, std::string_view module) {
@@ -55,12 +60,12 @@ constexpr Requirement kKernelRows[] = {
     off("CONFIG_HARDENED_USERCOPY_PAGESPAN", "4.8"),
     on("CONFIG_HW_RANDOM_TPM", "3.7"),
     on("CONFIG_INIT_ON_ALLOC_DEFAULT_ON", "5.3"),
-    no_on("CONFIG_INIT_ON_FREE_DEFAULT_ON", "5.3", "the argument init_on_free=1 does the same"),
+    strict(no_on("CONFIG_INIT_ON_FREE_DEFAULT_ON", "5.3", "the argument init_on_free=1 does the same"), kAsDebian),
     on("CONFIG_INIT_STACK_ALL_ZERO", "5.9"),
     on("CONFIG_IOMMU_SUPPORT", "3.1"),
     off("CONFIG_IOMMU_DEFAULT_PASSTHROUGH", "4.19"),
-    no_on("CONFIG_IOMMU_DEFAULT_DMA_STRICT", "5.15", "the argument iommu.strict=1 does the same"),
-    no_off("CONFIG_IOMMU_DEFAULT_DMA_LAZY", "5.15", "the argument iommu.strict=1 overrides it"),
+    strict(no_on("CONFIG_IOMMU_DEFAULT_DMA_STRICT", "5.15", "the argument iommu.strict=1 does the same"), kAsDebian),
+    strict(no_off("CONFIG_IOMMU_DEFAULT_DMA_LAZY", "5.15", "the argument iommu.strict=1 overrides it"), kAsDebian),
     amd64(on("CONFIG_AMD_IOMMU", "2.6.27")),
     amd64(on("CONFIG_INTEL_IOMMU", "3.2")),
     amd64(on("CONFIG_INTEL_IOMMU_SVM", "4.4")),
@@ -145,8 +150,8 @@ constexpr Requirement kKernelRows[] = {
     amd64(on("CONFIG_X86_INTEL_TSX_MODE_OFF", "5.4")),
     // Policy, and what the kernel lets in.
     on("CONFIG_BPF_UNPRIV_DEFAULT_OFF", "5.13"),
-    no_on("CONFIG_LOCK_DOWN_KERNEL_FORCE_CONFIDENTIALITY", "5.4",
-           "the argument lockdown=confidentiality does the same"),
+    strict(no_on("CONFIG_LOCK_DOWN_KERNEL_FORCE_CONFIDENTIALITY", "5.4",
+                 "the argument lockdown=confidentiality does the same"), kRootTraces),
     is("CONFIG_LSM", "+landlock,lockdown,yama", "5.1"),
     on("CONFIG_MODULE_SIG", "3.7"),
     no_on("CONFIG_MODULE_SIG_ALL", "3.7",
@@ -177,7 +182,7 @@ constexpr Requirement kKernelRows[] = {
     no_off("CONFIG_COREDUMP", "3.7",
            "whatever PID 1 starts has a limit of 0 bytes for its core; a job may raise its own to find a fault"),
     no_on("CONFIG_PROC_MEM_NO_FORCE", "6.12", "the argument proc_mem.force_override=never does the same"),
-    // What is not needed. Of tracing: lockdown=confidentiality keeps tracefs and perf shut, also for root.
+    // What is not needed.
     off("CONFIG_ACPI_CONFIGFS", "4.8"),
     off("CONFIG_ACPI_CUSTOM_METHOD", "3.0"),
     no_off("CONFIG_ACPI_TABLE_UPGRADE", "4.7",
@@ -190,12 +195,13 @@ constexpr Requirement kKernelRows[] = {
            "registers a format"),
     no_module("CONFIG_BLK_DEV_FD", "2.6.12", "floppy"),
     off("CONFIG_BLK_DEV_FD_RAWCMD", "5.18"),
-    no_off("CONFIG_BLK_DEV_IO_TRACE", "2.6.17", kTraced),
+    tracing("CONFIG_BLK_DEV_IO_TRACE", "2.6.17"),
     no_module("CONFIG_BLK_DEV_UBLK", "6.0", "ublk_drv"),
     no_off("CONFIG_BLK_DEV_WRITE_MOUNTED", "6.8", "the argument bdev_allow_write_mounted=0 does the same"),
-    no_off("CONFIG_BPF_SYSCALL", "3.18",
-           "cgroup v2 guards devices by such programs; tasks' call filter refuses the call, others need "
-           "CAP_BPF, and lockdown keeps kernel memory out of reach"),
+    strict(no_off("CONFIG_BPF_SYSCALL", "3.18",
+                  "cgroup v2 guards devices by such programs; tasks' call filter refuses the call, others need "
+                  "CAP_BPF, and lockdown keeps kernel memory out of reach"),
+           "level standard: cgroup v2 guards devices by such programs, and monitors with CAP_BPF load their own"),
     no_off("CONFIG_CACHESTAT_SYSCALL", "6.6",
            "programs ask by it what of a file of theirs is in memory; it shows no content"),
     no_off("CONFIG_CHECKPOINT_RESTORE", "3.3",
@@ -231,10 +237,10 @@ constexpr Requirement kKernelRows[] = {
     off("CONFIG_FAIL_FUTEX", "4.3"),
     off("CONFIG_FAULT_INJECTION", "2.6.20"),
     no_off("CONFIG_FB", "2.6.12", "the console on the screen needs it"),
-    no_off("CONFIG_FTRACE", "2.6.28", kTraced),
-    no_off("CONFIG_FUNCTION_TRACER", "2.6.28", kTraced),
-    no_off("CONFIG_GENERIC_TRACER", "2.6.31", kTraced),
-    no_off("CONFIG_HIST_TRIGGERS", "4.7", kTraced),
+    tracing("CONFIG_FTRACE", "2.6.28"),
+    tracing("CONFIG_FUNCTION_TRACER", "2.6.28"),
+    tracing("CONFIG_GENERIC_TRACER", "2.6.31"),
+    tracing("CONFIG_HIST_TRIGGERS", "4.7"),
     no_off("CONFIG_HIBERNATION", "2.6.23", "lockdown refuses it"),
     no_module("CONFIG_HWPOISON_INJECT", "2.6.32", "hwpoison_inject"),
     no_off("CONFIG_INET_DIAG", "2.6.14",
@@ -250,8 +256,8 @@ constexpr Requirement kKernelRows[] = {
     no_off("CONFIG_KEXEC", "2.6.13", "kernel.kexec_load_disabled=1 ends it before the first service starts"),
     no_off("CONFIG_KEXEC_FILE", "3.17", "as kernel.kexec_load_disabled"),
     off("CONFIG_KGDB", "2.6.26"),
-    no_off("CONFIG_KPROBES", "2.6.12", "lockdown=confidentiality refuses them"),
-    no_off("CONFIG_KPROBE_EVENTS", "4.12", kTraced),
+    tracing("CONFIG_KPROBES", "2.6.12", "lockdown=confidentiality refuses them"),
+    tracing("CONFIG_KPROBE_EVENTS", "4.12"),
     no_off("CONFIG_KSM", "2.6.32", "it does nothing until root writes to /sys/kernel/mm/ksm/run"),
     off("CONFIG_LATENCYTOP", "2.6.25"),
     no_off("CONFIG_LDISC_AUTOLOAD", "5.1", "the setting dev.tty.ldisc_autoload=0 does the same"),
@@ -265,7 +271,7 @@ constexpr Requirement kKernelRows[] = {
            "PID 1 resets a machine that hangs by /proc/sysrq-trigger; kernel.sysrq=0 closes the keys"),
     no_off("CONFIG_MAGIC_SYSRQ_SERIAL", "4.12", "the setting kernel.sysrq=0 closes it"),
     amd64(no_off("CONFIG_MEM_SOFT_DIRTY", "3.11", "on in Debian; a process sees it of its own memory")),
-    amd64(no_off("CONFIG_MMIOTRACE", "2.6.27", kTraced)),
+    amd64(tracing("CONFIG_MMIOTRACE", "2.6.27")),
     amd64(off("CONFIG_MMIOTRACE_TEST", "2.6.27")),
     amd64(no_off("CONFIG_MODIFY_LDT_SYSCALL", "4.3",
            "on in Debian, for 16-bit and some 32-bit programs; it changes a process's own descriptors alone")),
@@ -279,7 +285,7 @@ constexpr Requirement kKernelRows[] = {
     off("CONFIG_N_GSM", "2.6.35"),
     off("CONFIG_OABI_COMPAT", "2.6.16"),
     off("CONFIG_PREEMPTIRQ_TRACEPOINTS", "4.18"),
-    no_off("CONFIG_PROC_KCORE", "2.6.12", "lockdown=confidentiality refuses to open it"),
+    tracing("CONFIG_PROC_KCORE", "2.6.12", "lockdown=confidentiality refuses to open it"),
     no_off("CONFIG_PROC_PAGE_MONITOR", "2.6.25",
            "by it the memory that a task shares is told from what it has alone; physical addresses need "
            "CAP_SYS_ADMIN"),
@@ -291,7 +297,7 @@ constexpr Requirement kKernelRows[] = {
     no_off("CONFIG_RSEQ", "4.18", "the C library of every current program uses it"),
     off("CONFIG_SECCOMP_CACHE_DEBUG", "5.11"),
     no_module("CONFIG_SMB_SERVER", "5.15", "ksmbd"),
-    no_off("CONFIG_STACK_TRACER", "2.6.28", kTraced),
+    tracing("CONFIG_STACK_TRACER", "2.6.28"),
     no_off("CONFIG_STAGING", "2.6.28", "a menu of modules, of which no module class takes one"),
     no_off("CONFIG_SUNRPC_DEBUG", "2.6.12", "on in Debian; messages only, which root turns on"),
     off("CONFIG_TEST_DEBUG_VIRTUAL", "4.11"),
@@ -299,7 +305,7 @@ constexpr Requirement kKernelRows[] = {
     no_off("CONFIG_TLS", "4.13", "a module; web servers in tasks hand their encryption to it"),
     no_on("CONFIG_TRIM_UNUSED_KSYMS", "4.7",
            "extensions bring modules of their own, which link to what the base has no use for"),
-    no_off("CONFIG_UPROBE_EVENTS", "4.12", kTraced),
+    tracing("CONFIG_UPROBE_EVENTS", "4.12"),
     no_off("CONFIG_USELIB", "3.18", "tasks' call filter refuses it"),
     no_off("CONFIG_USERFAULTFD", "4.3",
            "vm.unprivileged_userfaultfd=0 keeps kernel faults from it, and tasks' call filter refuses the call"),

@@ -18,6 +18,12 @@ constexpr Requirement weaker(Requirement row, std::string_view value) {
   row.weaker = true, row.value = value;
   return row;
 }
+// `row` holds at the level "strict". At "standard" it is waived, and `value`, if any, is set in its place.
+constexpr Requirement strict(Requirement row, std::string_view reason, std::string_view value = {}) {
+  row.standard_reason = reason;
+  row.standard_value = value;
+  return row;
+}
 constexpr Requirement optional(Requirement row) {
   row.need = hardening::Row::Need::kOptional;
   return row;

@@ -68,6 +68,53 @@ TEST(Hardening, TheKnownConflictsAreDecided) {
   EXPECT_EQ(table.find(hardening::Kind::kSetting, "net.ipv4.conf.all.rp_filter")->value, "2");
 }
 
+Result<Spec> spec_with(std::string_view hardening) {
+  constexpr std::string_view kLeast = "image { version = \"1\" }\nkernel { package = \"k\" }\nboot { init = \"/i\" }\n";
+  return parse_spec(std::string(kLeast) + std::string(hardening), "a.hcl", {});
+}
+
+TEST(Hardening, ASpecThatNamesNoLevelIsStrict) {
+  const Table strict = *decide_hardening(*spec_with("hardening { level = \"strict\" }"), product());
+  EXPECT_EQ(*decide_hardening(*spec_with(""), product()), strict);
+  EXPECT_EQ(*decide_hardening(*spec_with("hardening {}"), product()), strict);
+
+  const std::vector<std::string> arguments = *merge_arguments({}, strict);
+  for (const char* word : {"init_on_free=1", "iommu.strict=1", "pti=on", "lockdown=confidentiality"})
+    EXPECT_TRUE(std::ranges::contains(arguments, word)) << word;
+  EXPECT_TRUE(hardening::settings_file(strict).contains("kernel/warn_limit 100\n"));
+  EXPECT_FALSE(spec_with("hardening { level = \"fast\" }").ok());
+}
+
+TEST(Hardening, TheStandardLevelChangesFiveRows) {
+  const Table strict = *decide_hardening({}, product());
+  const Table standard = *decide_hardening(*spec_with("hardening { level = \"standard\" }"), product());
+  ASSERT_EQ(standard.rows.size(), strict.rows.size());
+
+  std::map<std::string, std::string> changed;
+  for (size_t i = 0; i < standard.rows.size(); ++i) {
+    const Row& one = standard.rows[i];
+    if (one.applied != strict.rows[i].applied || one.value != strict.rows[i].value) changed[one.name] = one.value;
+  }
+  const std::map<std::string, std::string> expected = {
+      {"init_on_free", ""}, {"iommu.strict", ""}, {"kernel.warn_limit", ""}, {"lockdown", "integrity"}, {"pti", ""}};
+  EXPECT_EQ(changed, expected);
+  EXPECT_TRUE(merge_arguments({"pti=on", "iommu.strict=1"}, standard).ok()) << "an owner may take single rows";
+}
+
+TEST(Hardening, NoReasonOfTheStandardLevelRestsOnAStrictRow) {
+  HardeningInput parts = product();
+  for (const Requirement& one : kernel_requirements()) {
+    if (one.state == State::kWaived && one.asked == hardening::kNotSet && one.absent_module.empty())
+      parts.kernel_config += std::format("{}=y\n", one.name);
+  }
+  const auto table = decide_hardening(*spec_with("hardening { level = \"standard\" }"), parts);
+  ASSERT_TRUE(table.ok()) << table.error().message();
+  for (const Row& one : table->rows) {
+    for (const char* word : {"init_on_free=", "iommu.strict=", "pti=", "confidentiality", "warn_limit"})
+      EXPECT_FALSE(one.reason.contains(word)) << one.name << ": " << one.reason;
+  }
+}
+
 TEST(Hardening, WhatIsWrongWithARowFailsTheBuild) {
   using hardening::Kind;
   const struct {

@@ -266,6 +266,9 @@ void read_all(Body& body, const Place& place, Spec& spec) {
     spec.archive.security = std::move(security);
   });
   body.block("hardening", [&](Body& inner) {
+    size_t level = 0;
+    inner.choice("level", {"strict", "standard"}, level);
+    spec.hardening_level = static_cast<HardeningLevel>(level);
     inner.labelled("waive", [&](Body& row, const std::string& name) {
       Waiver waiver{.row = name, .reason = {}};
       if (!row.text("reason", waiver.reason) || trim(waiver.reason).empty())

@@ -138,6 +138,9 @@ struct Archive {  // Debian's, where packages come from: as the build host's apt
   bool backports = false;               // the kernel comes from Debian's backports
 };
 
+// kStrict: every row of the hardening table. kStandard: without those that slow every task or stop monitors.
+enum class HardeningLevel : uint8_t { kStrict, kStandard };
+
 struct Waiver {  // of one row of the hardening table, for this image
   std::string row, reason;  // "sysctl kernel.kexec_load_disabled"
 };
@@ -161,6 +164,7 @@ struct Spec {
     std::vector<NvidiaDriver> nvidia_drivers;
     std::map<std::string, TaskRoot> programs;  // by extension
   } disabled;
+  HardeningLevel hardening_level = HardeningLevel::kStrict;
   std::vector<Waiver> waivers;
   Signing signing;
   Limits limits;

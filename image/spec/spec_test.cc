@@ -215,6 +215,12 @@ TEST(Product, SpecAndLocksBelongTogether) {
   }
 }
 
+TEST(Product, IsStrictOnlyWhenAsked) {
+  const std::string text = *io::read_path("image/steppe.hcl", Bytes::mib(1));
+  EXPECT_EQ(parse_spec(text, "image/steppe.hcl", {})->hardening_level, HardeningLevel::kStandard);
+  EXPECT_EQ(parse_spec(text, "image/steppe.hcl", {{"hardening", "strict"}})->hardening_level, HardeningLevel::kStrict);
+}
+
 TEST(Product, OnlyAnImageWithNvidiasDriverTakesHeadersOrWaivesMoreThanXfs) {
   const std::string text = *io::read_path("image/steppe.hcl", Bytes::mib(1));
   const Lock whole = *parse_lock(*io::read_path("image/steppe.lock", Bytes::mib(1)), "steppe.lock");

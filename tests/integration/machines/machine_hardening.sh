@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # (long) The product's image, booted and read back row by row against its hardening table; and the same with rows that were not applied. An
-# extension of it is the root of a job that names it.
+# extension of it is the root of a job that names it. Its kernel has Debian's defaults for the costly rows, unless the image is strict.
 . "$(dirname "$0")/../lib/image_guest.sh"
 export STEPPE_ADDR=http://127.0.0.1:$port
 steppe() { "$bin/steppe" "$@"; }
@@ -124,11 +124,48 @@ read_back() {
   steppe alloc logs -task task "$alloc" >"$work/task" 2>/dev/null
 }
 
+# kernel_is NAME LINE...: what root sees of the rows in which the levels differ has these lines.
+cat >"$work/kernel.hcl" <<'HCL'
+job "kernel" {
+  type = "batch"
+  group "g" {
+    ephemeral_disk { size = 10 }
+    task "t" {
+      driver = "raw_exec"
+      user   = "root"
+      config {
+        command = "/bin/sh"
+        args = ["-c", <<-SH
+          echo iommu $(cat /sys/kernel/iommu_groups/*/type | sort -u)
+          echo pti $(grep -cw pti /proc/cpuinfo), meltdown $(cat /sys/devices/system/cpu/vulnerabilities/meltdown)
+          busybox dmesg | grep -o 'heap free:[a-z]*'
+          echo warn_limit $(cat /proc/sys/kernel/warn_limit)
+          echo lockdown $(grep -o '\[.*\]' /sys/kernel/security/lockdown)
+          if grep -q sched_switch /sys/kernel/tracing/available_events; then echo tracing works; else echo tracing is refused; fi
+        SH
+        ]
+      }
+      logs {
+        max_files     = 1
+        max_file_size = 1
+      }
+    }
+  }
+}
+HCL
+kernel_is() {
+  local want
+  steppe job run -detach "$work/kernel.hcl" >"$work/out" 2>&1 || cat "$work/out"
+  for _ in $(seq 240); do steppe alloc logs -job kernel >"$work/kernel" 2>&1; grep -q '^tracing' "$work/kernel" && break; sleep 1; done
+  for want in "${@:2}"; do grep -Fxq "$want" "$work/kernel" && ok "$1: $want" || { bad "$1: $want"; cat "$work/kernel"; }; done
+}
+
 # From a disk under UEFI firmware, so that there is all that the table has rows for.
 truncate -s 3G "$set_.raw"
 cp /usr/share/OVMF/OVMF_VARS_4M.fd "$work/vars"
 mapfile -t words < <(firmware "$work/vars" "$set_.raw")
-boot "as built" "$work/good.log" "${words[@]}" && read_back
+boot "as built" "$work/good.log" -device intel-iommu "${words[@]}" && read_back
+kernel_is standard 'iommu DMA-FQ' 'pti 0, meltdown Not affected' 'heap free:off' 'warn_limit 0' 'lockdown [integrity]' 'tracing works'
 for place in /efi /sys/firmware/efi/efivars /state /data; do
   steppe machine mounts -json | jq -e --arg place "$place" 'any(.. | objects; .Target? == $place)' >/dev/null && ok "it has $place" || bad "it has $place"
 done
@@ -160,4 +197,11 @@ for want in '^sysctl kernel.sysrq: "[1-9][0-9]*", not "0"$' '^argument slab_nome
 done
 [ "$(wc -l <"$work/host.err")" = 2 ] && ok "and nothing else" || { bad "and nothing else"; cat "$work/host.err"; }
 cmp -s "$work/table" "$work/host" && bad "its table differs" || ok "its table differs"
+
+"$bin/steppe-image" build "$work/steppe.hcl" -var "bin=$bin" -var hardening=strict -o "$work/strict" -netboot >"$work/out" 2>&1 || { bad "the strict image"; cat "$work/out"; exit 1; }
+image=$(ls "$work"/strict/*.efi); set_=${image%.efi}
+arguments=$("$bin/steppe-image" inspect "$image" | sed -n 's/^arguments  *//p')
+boot "strict" "$work/strict.log" -machine q35 -device intel-iommu -kernel "$set_.vmlinuz" -initrd "$set_.initrd" -append "$arguments no_timer_check" && read_back
+"$bin/steppe-image" inspect -hardening "$image" | cmp - "$work/host" && ok "the strict machine's table is its image's" || { bad "the strict machine's table is its image's"; cat "$work/host.err"; }
+kernel_is strict 'iommu DMA' 'pti 1, meltdown Not affected' 'heap free:on' 'warn_limit 100' 'lockdown [confidentiality]' 'tracing is refused'
 end_test
