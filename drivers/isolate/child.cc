@@ -230,7 +230,8 @@ long load_seccomp(const Mapped& plan, const Step& s) {
   sock_fprog program = {};
   program.len = static_cast<unsigned short>(s.a);
   program.filter = reinterpret_cast<sock_filter*>(plan.base + s.b);
-  return syscall(__NR_seccomp, SECCOMP_SET_MODE_FILTER, 0, pointer(&program));
+  // Without the flag, kernels before 5.16 turn off store bypass and indirect branch speculation for a filtered task.
+  return syscall(__NR_seccomp, SECCOMP_SET_MODE_FILTER, SECCOMP_FILTER_FLAG_SPEC_ALLOW, pointer(&program));
 }
 
 // Tries each candidate in order, as a shell walks PATH: a path that is not there gives way to the next, and an

@@ -10,8 +10,13 @@ start_agent -dev
 vars=(-var "source=http://127.0.0.1:$((port + 1))/hello.tar.gz" -var "checksum=sha256:$sum" -var "word=$word")
 
 expect_text "a plan shows what would be placed" '1 create' steppe job plan "${vars[@]}" /src/tests/data/hello.nomad.hcl
+strace -f -e trace=seccomp -e signal=none -p "$agent_pid" 2>"$work/filters" &
+tracer=$!
+until_text "the agent is traced" 'attached' cat "$work/filters"
 expect_text "the job is accepted and followed until it is healthy" '^Status *= successful' steppe job run "${vars[@]}" /src/tests/data/hello.nomad.hcl
 until_text "the service runs" '[0-9a-f]{8}-' running_alloc hello
+kill "$tracer"; wait "$tracer"
+expect_text "its filter does not turn speculation off" 'SET_MODE_FILTER, SECCOMP_FILTER_FLAG_SPEC_ALLOW' cat "$work/filters"
 alloc=$(running_alloc hello)
 until_text "its line comes back with the drawn value and its id" "hello $word from allocation $alloc" steppe alloc logs "$alloc"
 expect_text "alloc status names the task" 'Task "server" is "running"' steppe alloc status "$alloc"
