@@ -115,7 +115,8 @@ kernel {
   initrd  = ["loop", "squashfs"]
   # panic: a machine that cannot go on starts again, so that a trial of a new image ends.
   # hid: the generic driver also takes keyboards that have a driver of their own, which the image lacks.
-  arguments = ["console=tty0", var.board == "pi5" ? "console=ttyAMA10,115200" : var.arch == "arm64" ? "console=ttyAMA0,115200" : "console=ttyS0,115200", "hid.ignore_special_drivers=1", "quiet", "panic=30"]
+  # cryptomgr: the self-tests of the kernel's ciphers, which only FIPS mode needs, delay every boot.
+  arguments = ["console=tty0", var.board == "pi5" ? "console=ttyAMA10,115200" : var.arch == "arm64" ? "console=ttyAMA0,115200" : "console=ttyS0,115200", "hid.ignore_special_drivers=1", "cryptomgr.notests", "quiet", "panic=30"]
 }
 
 boot {

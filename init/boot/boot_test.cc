@@ -91,6 +91,16 @@ TEST_F(BootTest, modules_are_named_below_their_directory) {
   for (const char* path : {"../x.ko", "/etc/passwd", "out.ko"}) EXPECT_FALSE(load_module_file(fd_.get(), path).ok()) << path;
 }
 
+TEST_F(BootTest, only_a_module_that_has_started_is_live) {
+  write("nf_tables/initstate", "live\n");
+  write("veth/initstate", "coming\n");
+  write("bridge/initstate", "going\n");
+  write("built_in/parameters/a", "1\n");
+  EXPECT_TRUE(is_module_live("kernel/net/nf-tables.ko", directory_));
+  for (const char* path : {"veth.ko", "bridge.ko", "built_in.ko", "absent.ko"})
+    EXPECT_FALSE(is_module_live(path, directory_)) << path;
+}
+
 TEST_F(BootTest, every_modalias_below_is_met_links_are_not_followed) {
   write("devices/pci0/0000:00:01.0/modalias", "pci:v1\n");
   write("devices/pci0/0000:00:01.0/virtio0/modalias", "virtio:d1v2\n");

@@ -106,6 +106,9 @@ namespace {
 
 // A driver that refuses its parameters loads without them: it may be that of the disk, and a trial has to hear of it.
 Result<> load_by_command_line(int directory, std::string_view path) {
+  // The kernel reads the whole file and checks its signature before it notices that it has the module.
+  if (is_module_live(path)) return {};
+
   const std::string module = module_of_file(path);
   const ModuleArguments arguments = module_arguments(kernel::read_host_file("/proc/cmdline").value_or(""), module);
   if (arguments.blacklisted) return {};
@@ -261,6 +264,8 @@ int run_devices() {
   keep_only_module_loading();
   std::optional<ProbePatience> patience(std::in_place, tell_parent);
   drivers.add_extensions();
+  // The kernel hashes each module for its signature, which the processor's own SHA-256 does many times faster.
+  (void)drivers.request("crypto-sha256");
   // Listening began before the walk, so a device that comes meanwhile is met by one of the two; the same for an extension.
   drivers.walk(devices.get());
   if (!drain_uevents(*uevents, drivers)) drivers.walk(devices.get());

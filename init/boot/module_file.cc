@@ -59,6 +59,14 @@ bool plain_file_name(std::string_view name) {
   return true;
 }
 
+bool is_module_live(std::string_view path, std::string_view modules) {
+  const std::string state = std::string(modules) + "/" + module_of_file(path) + "/initstate";
+  const kernel::Fd file(::open(state.c_str(), O_RDONLY | O_CLOEXEC));
+  char text[8];
+  const ssize_t size = file.valid() ? ::read(file.get(), text, sizeof text) : 0;
+  return size > 0 && std::string_view(text, static_cast<size_t>(size)) == "live\n";
+}
+
 Result<> load_module_file(int directory, std::string_view path, std::string_view parameters) {
   std::string name(path);
   const kernel::Fd file = open_below(directory, name);

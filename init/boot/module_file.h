@@ -17,6 +17,9 @@ inline constexpr std::string_view kCompiledModules = "extra/", kSignerSuffix = "
 // Needs CAP_SYS_MODULE. `parameters`, each followed by a space, come before those of kModuleParameters.
 Result<> load_module_file(int directory, std::string_view path, std::string_view parameters = {});
 
+// Whether the kernel runs the module of this file, by its directory below `modules`. False while it is still loading.
+bool is_module_live(std::string_view path, std::string_view modules = "/sys/module");
+
 // A name of a list of files: not empty, at most 255 bytes, no '/', not "." or "..", printable ASCII.
 bool plain_file_name(std::string_view name);
 

@@ -6,7 +6,7 @@ site_images=$site_programs/../site-images
 # The product's spec, compressed in less time and with kernel arguments for a slow emulator. Firmware in setup mode
 # enrols the key; the ordinary OVMF has no Secure Boot.
 site_spec() {
-  sed '/^limits {/,/^}/d; s/"panic=30"/"panic=1", "no_timer_check", "cryptomgr.notests"/' /src/image/steppe.hcl
+  sed '/^limits {/,/^}/d; s/"panic=30"/"panic=1", "no_timer_check"/' /src/image/steppe.hcl
   cat <<HCL
 compression {
   level = 1
