@@ -61,7 +61,7 @@ def first_line(command: list[str]) -> float:
         return (time.perf_counter() - begin) * 1000
 
 
-def write_images(storage: Storage) -> None:
+def write_images(storage: Storage, task: Path) -> None:
     def layer(files: int) -> Layer:
         buffer = io.BytesIO()
         with tarfile.open(fileobj=buffer, mode="w") as tar:
@@ -74,6 +74,11 @@ def write_images(storage: Storage) -> None:
         storage.image(f"bench/layers:{tag}", busybox + [layer(10) for _ in range(12 * scale)], {})
         storage.image(f"bench/files:{tag}", [*busybox, layer(5000 * scale)], {})
 
+    archive = io.BytesIO()
+    with tarfile.open(fileobj=archive, mode="w") as tar:
+        add(tar, "bench-task", task.read_bytes(), mode=0o755)
+    storage.image("bench/task:1", [storage.layer(archive.getvalue())], {"Entrypoint": ["/bench-task"]})
+
 
 match sys.argv[1:]:
     case ["start", driver, rounds]:
@@ -84,5 +89,5 @@ match sys.argv[1:]:
         print(f"{statistics.median(first_line(command) for _ in range(9)):.0f}")
     case ["blobs", root, name]:
         print(*(layer.descriptor["digest"] for layer in Storage(Path(root)).layers_of(name)))
-    case ["images", root]:
-        write_images(Storage(Path(root)))
+    case ["images", root, task]:
+        write_images(Storage(Path(root)), Path(task))
