@@ -190,6 +190,15 @@ TEST_F(Limits, the_task_sees_its_own_cgroup_read_only) {
   EXPECT_EQ(log(), "0::/\nrefused\n3\n");
 }
 
+TEST_F(Limits, cores_and_memory_nodes_are_bound) {
+  drivers::Resources resources;
+  resources.cores = "0";
+  resources.memory_nodes = "0";
+
+  EXPECT_EQ(run("cat /sys/fs/cgroup/cpuset.cpus /sys/fs/cgroup/cpuset.mems", resources).code, 0);
+  EXPECT_EQ(log(), "0\n0\n");
+}
+
 TEST_F(Limits, a_sigterm_ignorer_ends_with_its_children) {
   drivers::Task* task = start("trap '' TERM; (trap '' TERM; sleep 600) & echo ready; while :; do sleep 1; done", {});
   ASSERT_NE(task, nullptr);

@@ -24,6 +24,7 @@ refused() {
   fi
 }
 # sent NAME PATTERN: standard input goes over a plain connection as it is; what comes back within 5 s matches.
+shopt -s lastpipe  # so that a check at the end of a pipe counts
 sent() {
   local name=$1 pattern=$2
   exec 7<>"/dev/tcp/127.0.0.1/$port"; cat >&7
@@ -144,7 +145,7 @@ refused "2,000 words in the query" 413 'parameters' "$api/v1/jobs?$(zeros 2000 '
 
 # --- What is no HTTP
 head -c 5000 /dev/urandom | sent "random bytes" '^HTTP/1.1 400 .*malformed HTTP message'
-printf '\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03' | sent "a TLS greeting" '^HTTP/1.1 400 '
+{ printf '\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03'; head -c 506 /dev/zero; } | sent "a TLS greeting" '^HTTP/1.1 400 '
 printf 'GET /\r\n\r\n' | sent "HTTP/0.9" '^HTTP/1.1 400 '
 printf 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n' | sent "HTTP/2" '^HTTP/1.1 400 '
 printf 'GET /v1/jobs HTTP/1.1\r\n\r\n' | sent "no Host" '^HTTP/1.1 400 .*no Host header'

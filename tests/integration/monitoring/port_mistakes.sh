@@ -26,7 +26,7 @@ job_file unread docker "$(listed true 8080:80)" '' "$(network bridge 'to = 80')"
 expect "a job that runs in spite of it is accepted" steppe job validate unread.hcl
 submit stored docker "$(listed true 8080:80)" '' 'count = 0'
 expect "a stored job with such a port can be scaled" steppe job scale -detach stored g 1
-must steppe job scale -detach stored g 0
+await steppe job scale -detach stored g 0
 expect "and reverted" steppe job revert -detach stored 1
 
 job_file hopeless docker "$(listed true '${node.datacenter}')"

@@ -84,7 +84,10 @@ until_text "and tells the servers" 'steppe.disk.unresponsive' steppe node status
 write_job later "$(script 'echo later')"
 expect_text "it gets no new work" "node's disk does not answer" steppe job plan "$work/later.hcl"
 kill -CONT "$share_pid"
+until_text "the node notices that its disk is back" '"ok":true' client_health
+# The node now knows the share as a disk of its own, and would miss it.
 umount -l "$data/alloc"
+rm -f "$data/client/other_disks"
 job later "$(script 'echo later')"
 prints "until the disk answers again" later '^later$'
 end_test
