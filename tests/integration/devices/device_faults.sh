@@ -49,15 +49,23 @@ NOMAD_TOKEN=$(jq -r .SecretID "$work/out"); export NOMAD_TOKEN
 
 settings() { (cd "$(card "$1")" && echo "$(<limit) $(<core) $(<fan1) $(<manual0) $(<manual1) $(<memory_offset)"); }
 amd_settings() { (cd "$(hwmon "$1")" && echo "$(<power1_cap) $(<pwm1) $(<pwm1_enable)"); }
-until_text "a profile passes its trial" '0000:04:00.0: profile "quiet" is in use' node_status
+for bus in 1 2 3 4; do until_text "a profile passes its trial" "$(slot $bus): profile .quiet. is in use" node_status; done
+for bus in 5 6; do until_text "on AMD too" "$(slot $bus): profile .radeon. is in use" node_status; done
 expect_text "an NVIDIA card has it" '^220000 1400 70 1 1 0$' settings 1
 expect_text "and an AMD card its own" '^150000000 153 1$' amd_settings 5
 expect_text "huge pages are reserved" '^128$' cat "$rig/sys/kernel/mm/hugepages/hugepages-2048kB/nr_hugepages"
 expect_text "and no task is promised their memory" '^256 128$' eval 'node_json | jq -r "\"\(.ReservedResources.Memory.MemoryMB) \(.Attributes[\"memory.hugepages.2m\"])\""'
 
-put "$(card 1)" limit=320000 core=0 manual0=0; put "$(hwmon 5)" power1_cap=255000000 pwm1_enable=2
-until_text "after a reset the limits are set again" '^220000 1400 70 1 1 0$' settings 1
-until_text "on AMD too" '^150000000 153 1$' amd_settings 5
+# A write that lands while the agent applies a profile looks like the card's refusal of it. So each card loses one of
+# the settings that the agent reads back, by a rename. The core clock is not read back.
+reset_to() { echo "$1" >"$work/setting"; mv "$work/setting" "$2"; }
+put "$(card 1)" core=0
+reset_to 320000 "$(card 1)/limit"
+reset_to 0 "$(card 2)/manual0"
+reset_to 255000000 "$(hwmon 5)/power1_cap"
+reset_to 2 "$(hwmon 6)/pwm1_enable"
+for bus in 1 2; do until_text "after a reset the limits are set again" '^220000 1400 70 1 1 0$' settings $bus; done
+for bus in 5 6; do until_text "on AMD too" '^150000000 153 1$' amd_settings $bus; done
 
 cat >"$work/miner.hcl" <<'HCL'
 job "miner" {
@@ -98,7 +106,8 @@ until_text "its task is told" 'GPU 0000:01:00.0 is unhealthy' task_events
 until_text "the policy reboots the machine" '^reboot$' cat "$work/reboots"
 until_text "and then keeps its limit" 'Not rebooting: the limit is 1 in 24h' node_events
 until_text "only that task moves" '^GPU-2:0 GPU-3:0 GPU-4:0$' placed
-rm "$(card 1)/lost"; put "$(card 1)" limit=320000
+reset_to 320000 "$(card 1)/limit"
+rm "$(card 1)/lost"
 until_text "the card comes back" '0000:01:00.0 .* is healthy again' node_events
 expect_text "with its limits" '^220000 1400 70 1 1 0$' settings 1
 
