@@ -6,7 +6,7 @@ if [ -z "${STEPPE_GENERIC:-}" ]; then
   STEPPE_GENERIC=$(mktemp -d /src/build/generic-XXXXXX)
   trap 'rm -rf "$STEPPE_GENERIC"' EXIT
   "$STEPPE_BIN/steppe-image" keygen "$STEPPE_GENERIC/key" >/dev/null &&
-    /src/tools/image -sign "$STEPPE_GENERIC/key" -o "$STEPPE_GENERIC" "${image_words[@]}" && "$0" "$@"
+    /src/tools/image -sign "$STEPPE_GENERIC/key" -o "$STEPPE_GENERIC" -var version=0.1.0 "${image_words[@]}" && "$0" "$@"
   exit
 fi
 . /src/tests/integration/lib/container.sh

@@ -18,6 +18,7 @@ cp /src/image/steppe.arm64.lock "$work/pi.arm64.lock"
 { sed '/^limits {/,/^}/d' /src/image/steppe.hcl; printf 'compression { level = 1 }\nlimits {\n  image = "96MiB"\n  task_root = "16MiB"\n}\n'; } >"$work/pi.hcl"
 # pi_image DIRECTORY BUILD-WORDS...
 pi_image() {
-  "$bin/steppe-image" build "$work/pi.hcl" -var arch=arm64 -var "bin=$work/bin" -sign "$work/key" -o "$work/$1" "${@:2}" >"$work/out" 2>&1 ||
+  "$bin/steppe-image" build "$work/pi.hcl" -var version=0.1.0 -var arch=arm64 -var "bin=$work/bin" \
+    -sign "$work/key" -o "$work/$1" "${@:2}" >"$work/out" 2>&1 ||
     { bad "the image $1 is built"; cat "$work/out"; exit 1; }
 }

@@ -6,7 +6,9 @@ mkdir -p "$images"
 [ -e "$key.key" ] || "$bin/steppe-image" keygen "$key" >/dev/null
 
 # product NAME SPEC BUILD-WORDS...: builds it into $images/NAME, signed, unless the same inputs have built it there before.
+# Its version is 0.1.0 unless the words name another.
 product() {
+  set -- "$1" "$2" -var version=0.1.0 "${@:3}"
   local out=$images/$1 inputs
   inputs=$( (echo "${@:3}"; cat "$2" /src/image/steppe.lock "$key.crt"; cd "$bin" && sha256sum steppe{,-init,-node,-executor,-image}) | sha256sum)
   [ "$(cat "$out/inputs" 2>/dev/null)" != "$inputs" ] || return 0

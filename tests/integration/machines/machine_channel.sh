@@ -15,6 +15,7 @@ for part in key crt; do cp "$STEPPE_GENERIC/key.$part" keys/image.$part; done
 cp /src/docs/examples/{builder,channel}.*.hcl .
 echo 'Acquire::AllowInsecureRepositories "true"; APT::Get::AllowUnauthenticated "true";' >unsigned
 sed -i "s|\"gpu=all.*|\"drivers=minimal shares=true\"|; s|^ *load .*|&\nvolumes = [\"$work/unsigned:/etc/apt/apt.conf.d/unsigned\"]|" builder.nomad.hcl
+sed -i 's/"steppe-builder:.*"/"steppe-builder:0.1.0"/' builder.nomad.hcl
 export url=$files/steppe-builder.tar.gz debian=$files/debian sha256
 sha256=$(sha256sum <www/steppe-builder.tar.gz | cut -c1-64)
 configure 'volumes { enabled = true }'

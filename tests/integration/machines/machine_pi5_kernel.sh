@@ -10,7 +10,7 @@ export STEPPE_VM_DEADLINE=${STEPPE_VM_DEADLINE:-900}
 # QEMU has no Pi 5, and its board has the console on another port.
 cp /src/image/steppe.arm64.backports.lock "$work/"
 sed 's/ttyAMA10/ttyAMA0/' /src/image/steppe.hcl - <<<'compression { level = 1 }' >"$work/steppe.hcl"
-"$bin/steppe-image" build "$work/steppe.hcl" -var arch=arm64 -var board=pi5 -var filesystems=true \
+"$bin/steppe-image" build "$work/steppe.hcl" -var version=0.1.0 -var arch=arm64 -var board=pi5 -var filesystems=true \
   -var bin=/src/build/arm64/bin -sign "$key" -disk 1GiB -o "$work" || exit 1
 
 cat >"$work/machine.hcl" <<'HCL'

@@ -19,6 +19,8 @@ PATH=$bin:$PATH
 sed -n '/^## Install by commands/,/^## /p' /src/docs/machines.md >section
 sed -n '/^    version = 1$/,/^$/s/^    //p' section | sed "s/TOKEN/$(join_token client)/" >steppe.hcl
 mapfile -t commands < <(grep -E '^    (steppe|steppe-image|mcopy) ' section | sed 's/ *#.*//; s/^ *//')
+first_version=$(sed -n 's/^ *steppe-image write .*steppe-\(.*\)-amd64.raw.*/\1/p' section)
+next_version=$(sed -n 's/^ *steppe-image build .*-var version=\([0-9.]*\).*/\1/p' section)
 
 # The loop device is detached when this descriptor is closed.
 truncate -s 4G m1/stick
@@ -45,18 +47,18 @@ start_machine m1 -no-reboot -drive "if=none,id=stick,format=raw,file=m1/stick" -
   -device usb-storage,drive=stick,removable=on,bootindex=0
 joins rig-7
 follows '^vda '
-follows '^steppe-0\.1\.0\.efi is installed on /dev/vda with its configuration'
+follows "^steppe-$first_version\.efi is installed on /dev/vda with its configuration"
 follows reboots
 await is_off m1
 
 : >m1/console
 start_machine m1
 reaches "without the stick, its state is on its disk" '/state is on /dev/vda2' console m1
-reaches "and it is a member again" '^Image *= 0\.1\.0' steppe machine info -node rig-7
+reaches "and it is a member again" "^Image *= $first_version" steppe machine info -node rig-7
 follows 'MiB, signed, kernel'
-follows '^version 0\.1\.1 staged'
+follows "^version $next_version staged"
 follows reboots
 reaches "the next image is found good" '^steppe: this image is good$' console m1
-reaches "and runs" '^Image *= 0\.1\.1' steppe machine info -node rig-7
+reaches "and runs" "^Image *= $next_version" steppe machine info -node rig-7
 expect "the manual has no further command" test ${#commands[@]} = 0
 end_test
