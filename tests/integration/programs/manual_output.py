@@ -9,7 +9,7 @@ import sys
 from pathlib import Path
 
 VARYING = [
-    (r"(?<=\d)\+g[0-9a-f]+", ""),  # A build between releases has its commit in its version.
+    (r"(?<=\d)\+(g[0-9a-f]+(\.modified)?|unknown)", ""),  # tools/stamp.cmake appends these to the version.
     (r"\d{4}-\d\d-\d\dT[\d:.]+Z", "<time>"),
     (r"\b[0-9a-f]{8,}(-[0-9a-f]{4,})*\b", "<id>"),
     (r"\b\d+(\.\d+){3}\b", "<address>"),
