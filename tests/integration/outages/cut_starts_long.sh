@@ -1,6 +1,3 @@
 #!/usr/bin/env bash
 # (long) Power cuts at all steps of an allocation's start, on a disk that loses unsynced writes, end in a right start.
-. "$(dirname "$0")/../lib/site.sh"
-stride=1
-. /src/tests/integration/lib/cut_starts.sh
-end_test
+exec "$(dirname "$0")/cut_starts.sh" 1
