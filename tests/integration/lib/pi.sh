@@ -22,3 +22,46 @@ pi_image() {
     -sign "$work/key" -o "$work/$1" "${@:2}" >"$work/out" 2>&1 ||
     { bad "the image $1 is built"; cat "$work/out"; exit 1; }
 }
+
+# A card, and QEMU's Raspberry Pi 3. With restricted=off the guest can reach the host.
+card=$work/card
+first=$card@@1M
+new_card() { pi_image "$@" -raspberry-pi -config "$work/machine.hcl"; mv "$work/$1"/*.pi.raw "$card"; truncate -s 4G "$card"; }
+clang-19 --target=aarch64-linux-gnu -fuse-ld=lld -nostdlib -static -Wl,--oformat=binary,--build-id=none,-e,0 -o "$work/probe" "$here/../programs/print_device_tree.S" || { bad "the probe is assembled"; exit 1; }
+# QEMU reads and writes a card a sector at a time, which is slow by threads.
+aio=threads
+[ "$(cat /proc/sys/kernel/io_uring_disabled 2>/dev/null)" != 0 ] || aio=io_uring
+# board QEMU-WORDS...: the guest ends when it is reset.
+board() {
+  end_guest
+  : >"$console"
+  "$arm64/usr/bin/qemu-system-aarch64" -machine raspi3b -accel tcg,thread=single -nodefaults -display none -no-reboot -dtb "$work/loaded/dtb" \
+    -drive "if=sd,format=raw,cache=unsafe,aio=$aio,file=$card" -serial "file:$work/pl011" -serial "file:$console" "$@" </dev/null >>"$work/qemu.out" 2>&1 &
+  guest_pid=$!
+}
+network=(-netdev "user,id=net,restrict=${restricted:-on},hostfwd=tcp:127.0.0.1:$api_port-:4646" -device "usb-net,netdev=net")
+# QEMU runs no firmware: the model loads what it would.
+firmware_loads() { end_guest; python3 "$here/../programs/pi_firmware.py" "$card" bcm2837-rpi-3-b "$work/loaded" || { bad "the firmware starts the card"; exit 1; }; }
+# Under QEMU, U-Boot takes minutes to load a kernel. So it starts the probe in its place, which shows the arguments.
+# loader_chooses NAME PARTITION [ARGUMENT]: $extra has the machine's own arguments.
+loader_chooses() {
+  side=$card@@$((65 + 256 * ($2 - 2)))M
+  firmware_loads >"$work/partition"
+  for file in kernel initrd; do mren -i "$side" "::/$file.img" "::/$file.old"; mcopy -i "$side" "$work/probe" "::/$file.img"; done
+  board -kernel "$work/loaded/kernel"
+  timeout "${STEPPE_VM_DEADLINE:-420}" tail --pid="$guest_pid" -f /dev/null
+  end_guest
+  for file in kernel initrd; do mdel -i "$side" "::/$file.img"; mren -i "$side" "::/$file.old" "::/$file.img"; done
+  arguments=$(grep -ao 'console=tty0[[:print:]]*' "$work/pl011")
+  [[ $arguments == "$(mtype -i "$side" ::/args.txt | cut -d= -f2-) console=ttyS1,115200 ${extra:-} loader.takes_arguments steppe.boot_partition="*" steppe.boot_side=$2 ${3:-}" ]] &&
+    ok "$1" || { bad "$1: $arguments"; tail -n 20 "$console" "$work/qemu.out"; exit 1; }
+}
+# QEMU resets the board as soon as its watchdog is armed. Without that driver a reboot halts.
+emulated="module_blacklist=bcm2835_wdt nr_cpus=1 cryptomgr.notests"
+# What U-Boot chose last.
+start_kernel() {
+  mcopy -o -i "$side" ::/kernel.img ::/initrd.img "$work"
+  board -kernel "$work/kernel.img" -initrd "$work/initrd.img" -append "$arguments $emulated" "${network[@]}"
+}
+shows() { until_line "$1" "$console" "$2" || exit 1; }
+is_ready() { shows "it gets an address over USB" '10\.0\.2\.15'; shows "it is ready" '^steppe: ready'; }

@@ -3,7 +3,6 @@
 . "$(dirname "$0")/../lib/image_guest.sh"
 . "$(dirname "$0")/../lib/pi.sh"
 [[ $missing != *steppe-* ]] || skip_test "run tools/sdk/arm64 build first"
-. "$here/../lib/pi_board.sh"
 printf 'version = 1\nagent {\n  bind_addr = "0.0.0.0"\n  server {\n    enabled = true\n    bootstrap_expect = 1\n  }\n}\n' >"$work/machine.hcl"
 
 # A small image, with the stand-in for the agent.

@@ -2,7 +2,6 @@
 # (long) U-Boot on QEMU's Raspberry Pi 3 passes on a card's own kernel arguments, and those on trial only once.
 . "$(dirname "$0")/../lib/image_guest.sh"
 . "$(dirname "$0")/../lib/pi.sh"
-. "$here/../lib/pi_board.sh"
 printf 'version = 1\nboot { arguments = { "usb_storage.quirks" = "152d:0578:u" } }\n' >"$work/machine.hcl"
 
 # A probe takes the kernel's place, so the image needs no agent, and few drivers.

@@ -3,9 +3,8 @@
 export PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=/src/tools/stand_ins:/src/tests/integration/programs
 [ -x /src/build/arm64/bin/steppe ] || { echo "SKIPPED: run tools/sdk/arm64 build first"; exit 0; }
 . "$(dirname "$0")/../lib/image_guest.sh"
-. "$(dirname "$0")/../lib/pi.sh"
 restricted=off
-. "$here/../lib/pi_board.sh"
+. "$(dirname "$0")/../lib/pi.sh"
 . "$here/../lib/product.sh"
 
 # A cluster and a registry on the host. The container is one static program.
