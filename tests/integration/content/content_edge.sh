@@ -2,7 +2,6 @@
 # One changed file in a layer, a folder or an archive of 50 MB costs an edge node less than 1 MB.
 . "$(dirname "$0")/../lib/site.sh"
 . /src/tests/integration/lib/content.sh
-. /src/tests/integration/lib/wire.sh
 form_cluster s1
 must steppe node eligibility -disable "$(node_id s1)"
 client_settings='edge = true' join_hosts c1

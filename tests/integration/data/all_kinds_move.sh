@@ -53,7 +53,6 @@ rows() { in_task db "for at in $mounts; do xargs <\$at/rows; done | uniq -c | xa
 drain() { timeout 120 "$bin/steppe" node drain -enable -yes -move-data "$(node_id "$1")"; }
 has_stopped() { [ "$(query job/db/allocations 'all(.ClientStatus != "running")')" = true ]; }
 attribute() { on "$1" python3 -c 'import os, sys; print(os.getxattr(*sys.argv[1:]).hex())' "$2" "$3"; }
-wire_bytes() { ip -s -j link show to-c1 | jq '.[0].stats64 | .rx.bytes + .tx.bytes'; }
 
 printf 'type = "host"\nname = "pg"\nnode_id = "%s"\n' "$(node_id c1)" >pg.hcl
 must steppe volume create pg.hcl
@@ -93,11 +92,11 @@ expect "no data is left behind" not grep -q data-split <(api 'conditions?pending
 put two
 expect_text "a volume does not move to where its job cannot run" 'not ready and eligible' steppe volume move /srv/db c1
 await steppe node eligibility -enable "$(node_id c1)"
-before=$(wire_bytes)
+before=$(wire_bytes to-c1)
 expect_text "a host path moves back, with all that its job has" 'Moved volume /srv/db' timeout 120 "$bin/steppe" volume move /srv/db c1
 expect "the job runs there" runs_on db c1
 expect_text "with the newer rows" '^6 one two$' rows
-expect "the retired copies were the base" test $(($(wire_bytes) - before)) -lt 8000000
+expect "the retired copies were the base" test $(($(wire_bytes to-c1) - before)) -lt 8000000
 
 expect_text "the old copy of a configured volume is deleted on request" 'old copy is deleted' \
   steppe volume move -delete-source -node s1 conf c1

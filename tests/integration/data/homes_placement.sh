@@ -4,7 +4,6 @@
 . /src/tests/integration/lib/keepers.sh
 server_settings=$short_heartbeats client_settings='memory_total_mb = 1000'
 form_cluster s1 c1 c2
-pinned() { printf 'constraint {\nattribute = "${node.unique.name}"\nvalue = "%s"\n}\n' "$1"; }
 said() { cat "$work/must.out"; }
 
 close_node s1
@@ -14,16 +13,16 @@ expect_text "job run says what will tie a job" 'tied to .* by its named volume u
 until_text "a task writes" '^start$' rows_of db
 expect_text "job status says to which node" 'db.g.0. +c1 +named volume uploads +waits' steppe job status db
 open_node s1
-memory=600 keeper busy '' "$(pinned s1)"
+memory=600 keeper busy '' "$(pinned_to s1)"
 await runs_on busy s1
 
 keeper worker "$(named_volume uploads)"
 until_text "a second writer gets the same volume" '^start start$' rows_of worker
-keeper apart "$(named_volume uploads)" "$(pinned s1)"
+keeper apart "$(named_volume uploads)" "$(pinned_to s1)"
 until_text "one that a constraint keeps away is reported" 'data-not-shared: .* on node s1, and .* on node c1' conditions_of apart
 must steppe job stop -purge -detach worker apart busy
 
-memory=500 keeper db "$(named_volume uploads)" "$(pinned s1)"
+memory=500 keeper db "$(named_volume uploads)" "$(pinned_to s1)"
 expect_text "a version that cannot run at home is warned of" 'db.g.0. has its named volume uploads on node c1, which does not meet' said
 must steppe job stop -detach db
 until_text "the database is stopped" '^true$' query job/db/allocations 'all(.ClientStatus == "complete")'

@@ -13,7 +13,6 @@ service_of() {
   job_of "$1" | sed 's/group "g" {/meta { steppe_max_failures = "1" }\n&\ncount = 3\nconstraint { distinct_hosts = true }/'
 }
 deploy() { service_of "$1" | steppe job run "${@:2}" -; }
-devices() { query job/app/devices '.Devices | map("\(.NodeName)=\(.Version // "-")/\(.State)") | join(" ")'; }
 publish one
 publish two '[ $DEVICE != c2 ] || exit 3'
 publish bad 'exit 1'

@@ -12,7 +12,6 @@ client_settings='edge = true
 
 # A build fails on a device while log/broken-DEVICE or log/broken-DEVICE-BUILD exists.
 build() { publish "$1" "[ ! -e /log/broken-\$DEVICE ] && [ ! -e /log/broken-\$DEVICE-$1 ] || exit 3"; }
-devices() { query job/app/devices '.Devices | map("\(.NodeName)=\(.Version // "-")/\(.State)") | join(" ")'; }
 alloc_on() { query job/app/allocations "map(select(.NodeName == \"$1\" and .ClientStatus == \"running\"))[0].ID"; }
 for name in one two three four; do build $name; done
 publish bad 'exit 1'

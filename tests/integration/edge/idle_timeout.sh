@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
 # An edge node learns its proxy's idle timeout and says what it costs, and follows the servers to a new public address.
 . "$(dirname "$0")/../lib/mobile.sh"
-. /src/tests/integration/lib/wire.sh
 agent_settings='cluster { mdns = false }'
 form_cluster s1
 proxy_timeout=8 start_carrier

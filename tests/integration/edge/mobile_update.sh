@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
 # (long) Behind NAT and a proxy, at 160 kbit/s with loss, a device takes an update of 8 MB across two power cuts.
 . "$(dirname "$0")/../lib/mobile.sh"
-. /src/tests/integration/lib/wire.sh
 size=8000000
 form_cluster s1
 must steppe node eligibility -disable "$(node_id s1)"

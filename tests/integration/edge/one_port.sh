@@ -2,7 +2,6 @@
 # A client joins, renews and works through the API's port alone: directly, and on 443 behind NAT and a proxy.
 . "$(dirname "$0")/../lib/mobile.sh"
 . /src/tests/integration/lib/site_jobs.sh
-. /src/tests/integration/lib/wire.sh
 agent_settings='cluster { mdns = false }'
 form_cluster s1
 must steppe node eligibility -disable "$(node_id s1)"

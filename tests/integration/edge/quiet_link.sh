@@ -2,7 +2,6 @@
 # An edge node's quiet is not taken for death, its absence is noticed, it returns at once, and a wrong clock is named.
 . "$(dirname "$0")/../lib/site.sh"
 . /src/tests/integration/lib/site_jobs.sh
-. /src/tests/integration/lib/wire.sh
 server_settings=$short_heartbeats
 form_cluster s1
 must steppe node eligibility -disable "$(node_id s1)"

@@ -9,13 +9,6 @@ close_node s1
 client_settings='edge = true
   edge_ping_interval = "2s"' join_hosts c1
 
-# The lock of the host's flock is the same as a task's.
-hold_lock() {
-  touch holding
-  on c1 sh -c 'exec 9>>"$0"; flock 9; echo mixing >&9; while [ -e holding ]; do sleep 0.1; done' \
-    "/var/lib/steppe/alloc/$(live app ID)/alloc/update.lock" &
-  await in_task app 'grep mixing /alloc/update.lock'
-}
 for name in one two three; do publish $name; done
 must release one
 

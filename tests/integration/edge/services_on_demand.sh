@@ -5,11 +5,10 @@
 form_cluster s1
 client_settings='edge = true' join_hosts c1
 
-pinned() { printf 'constraint {\nattribute = "%s"\nvalue = "%s"\n}\n' "\${node.unique.name}" "$1"; }
 service() { printf 'service {\nname = "%s"\nprovider = "%s"\nport = "http"\ntags = ["%s"]\n}\n' "$@"; }
 # offer TAG: one allocation on s1 has all these services.
 offer() {
-  submit offers docker "$(container 'sleep 1000')" "" "$(pinned s1)
+  submit offers docker "$(container 'sleep 1000')" "" "$(pinned_to s1)
     network {
       port \"http\" {}
     }
@@ -17,7 +16,7 @@ offer() {
 }
 # meshed JOB HOST SCRIPT [LINES-OF-THE-PROXY]
 meshed() {
-  submit "$1" docker "$(container "$3")" "" "$(pinned "$2")
+  submit "$1" docker "$(container "$3")" "" "$(pinned_to "$2")
     network { mode = \"bridge\" }
     service {
       name = \"$1\"
@@ -38,7 +37,7 @@ holds() { on c1 grep -qa "$1" /var/lib/steppe/client/catalog-copy; }
 offer first
 await runs_on offers s1
 submit reader docker "$(container 'sleep 1000')" \
-  "$(template '{{ range service "by-template" }}{{ .Tags }}{{ end }}' local/out 'change_mode = "noop"')" "$(pinned c1)"
+  "$(template '{{ range service "by-template" }}{{ .Tags }}{{ end }}' local/out 'change_mode = "noop"')" "$(pinned_to c1)"
 await runs_on reader c1
 until_text "a template gets its service" first in_task reader 'cat /local/out'
 expect_text "the first query of a name is answered" '^10.96.0.1$' resolve +short by-dns.service.consul

@@ -9,13 +9,6 @@ close_node s1
 client_settings='edge = true
   edge_ping_interval = "2s"' join_hosts c1
 
-hold_lock() {
-  held=$(live app ID)
-  touch holding
-  on c1 sh -c 'exec 9>>"$0"; flock 9; echo mixing >&9; while [ -e holding ]; do sleep 0.1; done' \
-    "/var/lib/steppe/alloc/$held/alloc/update.lock" &
-  await in_task app 'grep mixing /alloc/update.lock'
-}
 status_of_held() { query "allocation/$held" '.DesiredStatus + " " + .ClientStatus'; }
 for name in one two; do publish $name; done
 must release one

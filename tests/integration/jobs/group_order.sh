@@ -4,14 +4,13 @@
 . /src/tests/integration/lib/keepers.sh
 form_cluster s1 c1
 
-on_node() { printf 'constraint {\nattribute = "${node.unique.name}"\nvalue = "%s"\n}\n' "$1"; }
 shared="volumes = [\"$work:/out\"]"
 cat >apart.hcl <<HCL
 job "apart" {
   meta { steppe_cache = "/out" }
   update { min_healthy_time = "1s" }
-  $(member db 'sleep 9999' "$(on_node s1)" "$(meta 'healthcheck=["CMD", "test", "-e", "/out/ready"]' healthcheck_interval=500ms)" "$shared")
-  $(member web 'sleep 9999' "$(on_node c1)
+  $(member db 'sleep 9999' "$(pinned_to s1)" "$(meta 'healthcheck=["CMD", "test", "-e", "/out/ready"]' healthcheck_interval=500ms)" "$shared")
+  $(member web 'sleep 9999' "$(pinned_to c1)
     $(meta after=db:healthy)
     update {
       healthy_deadline  = \"4s\"

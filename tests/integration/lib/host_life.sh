@@ -7,7 +7,6 @@ as_root() (unset "${!NOMAD_@}"; steppe_on "$@" </dev/null)
 cluster_on() { as_root "$1" cluster "$2" -config-dir "$work/$1/config" "${@:3}"; }
 voters_are() { [ "$(query operator/raft/configuration '.Servers | map(select(.Voter).Node | sub(".global"; "")) | sort | join(" ")')" = "$*" ]; }
 answers() { api "client/stats?node_id=$(node_id "$1")" -f; }
-pinned_to() { printf 'constraint {\nattribute = "%s"\nvalue = "%s"\n}\n' "\${node.unique.name}" "$1"; }
 
 # back_up SERVER writes backup.snap and recovery.key.
 back_up() {

@@ -41,3 +41,13 @@ HCL
 # release NAME [FLAG...]
 release() { job_of "$1" | steppe job run "${@:2}" -; }
 deployed() { [ "$(query job/app/deployment .Status)" = successful ]; }
+devices() { query job/app/devices '.Devices | map("\(.NodeName)=\(.Version // "-")/\(.State)") | join(" ")'; }
+
+# Holds the update lock of the allocation on c1, $held, as its task would, until the file `holding` is removed.
+hold_lock() {
+  held=$(live app ID)
+  touch holding
+  on c1 sh -c 'exec 9>>"$0"; flock 9; echo mixing >&9; while [ -e holding ]; do sleep 0.1; done' \
+    "/var/lib/steppe/alloc/$held/alloc/update.lock" &
+  await in_task app 'grep mixing /alloc/update.lock'
+}

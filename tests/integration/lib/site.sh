@@ -143,6 +143,8 @@ stop_agent_on() { kill "-${2:-TERM}" "$(agent_on "$1")"; await not agent_on "$1"
 
 cut_link() { ip link set "to-$1" nomaster; }
 restore_link() { ip link set "to-$1" master lan; }
+# wire_bytes INTERFACE [OPTION-OF-IP...]: the bytes of the IP packets that have passed it, in both directions.
+wire_bytes() { ip "${@:2}" -s -j link show "$1" | jq '.[0].stats64 | .rx.bytes + .tx.bytes - 14 * (.rx.packets + .tx.packets)'; }
 # set_address HOST ADDRESS: as a new DHCP lease does. It lasts across reboots.
 set_address() {
   address[$1]=$2
@@ -197,6 +199,10 @@ api() { curl -sS -m 20 --cacert "$NOMAD_CACERT" -H "X-Nomad-Token: $NOMAD_TOKEN"
 query() { api "$1" | jq -r "$2"; }
 node_id() { query nodes "map(select(.Name == \"$1\")) | max_by(.CreateIndex).ID"; }
 node_is() { [ "$(query nodes "any(.Name == \"$1\" and .Status == \"$2\")")" = true ]; }
+# link_of HOST JQ-FILTER: asks the node about its connection, through the servers.
+link_of() { query "client/link?node_id=$(node_id "$1")" "$2"; }
+# pinned_to NAME: prints a constraint.
+pinned_to() { printf 'constraint {\nattribute = "${node.unique.name}"\nvalue = "%s"\n}\n' "$1"; }
 # live JOB FIELD: that field of each allocation that runs and should.
 live() {
   query "job/$1/allocations" "map(select(.DesiredStatus == \"run\" and .ClientStatus == \"running\").$2) | sort | join(\" \")"

@@ -23,7 +23,6 @@ inside() { as "$1" steppe alloc exec -i=false -t=false "$(alloc_in "$1" "$2")" s
 health_of() { as "$1" query 'conditions?namespace=*' '.Conditions[] | "\(.Kind): \(.Subject): \(.Cause) \(.NextStep)"'; }
 absent() { local text; text=$("${@:2}" 2>&1) && ! grep -E -- "$1" <<<"$text"; }
 
-pinned() { printf 'constraint {\nattribute = "${node.unique.name}"\nvalue = "%s"\n}\n' "$1"; }
 volume_on() { printf 'type = "host"\nname = "data"\nnode_id = "%s"\ncapability {\naccess_mode = "single-node-single-writer"\nattachment_mode = "file-system"\n}\n' "$(node_id "$1")"; }
 volume_block() { printf 'volume "v" {\ntype = "host"\nsource = "%s"\n}\n' "$1"; }
 mount=$'volume_mount {\nvolume = "v"\ndestination = "/data"\n}'
@@ -42,7 +41,7 @@ done
 as red must steppe var put nomad/jobs/shop password=of-red
 as blue must steppe var put site/db password=of-blue
 must steppe var put -namespace blue locked/db password=of-the-administrator
-as red submit holder docker "$idle" '' "$(port 8080)$(echo; pinned s1)"
+as red submit holder docker "$idle" '' "$(port 8080)$(echo; pinned_to s1)"
 as red submit broken docker "$(container 'echo reds-own-trouble; exit 1')"
 as blue submit greedy docker "$idle" "$(template '{{ (nomadVar "nomad/jobs/shop@red").password }}')"
 
@@ -60,13 +59,13 @@ expect_text "the node's key for red's volume is no name" 'no host_volume red/dat
 
 # Ports, environment and names
 await inside red holder true
-job_file clash docker "$idle" '' "$(port 8080)$(echo; pinned s1)"
+job_file clash docker "$idle" '' "$(port 8080)$(echo; pinned_to s1)"
 expect_text "a port belongs to the first job" 'port collision' as blue steppe job plan clash.hcl
 expect "whose name the other team does not learn" absent holder eval 'as blue steppe job plan clash.hcl; true'
 job_file agent docker "$idle" '' "$(port 4646)"
 expect_text "no team gets the agent's port" 'port.*4646' as blue steppe job plan agent.hcl
 expect "the agent has a password in its environment" grep -qa SITE_PASSWORD "/proc/$(agent_on s1)/environ"
-as blue submit env exec "$(shell 'env; cat local/out; echo end')" "$(template '{{ env "SITE_PASSWORD" }}')" "$(pinned s1)"
+as blue submit env exec "$(shell 'env; cat local/out; echo end')" "$(template '{{ env "SITE_PASSWORD" }}')" "$(pinned_to s1)"
 for team in blue red; do
   as $team submit caller docker "$idle" '' 'network { mode = "bridge" }'
 done

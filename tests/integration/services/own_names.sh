@@ -7,12 +7,11 @@ form_cluster s1 c1
 must steppe namespace apply staging
 must steppe namespace apply guest
 
-on_node() { printf 'constraint {\nattribute = "${node.unique.name}"\nvalue = "%s"\n}\n' "$1"; }
 # offer NAMESPACE NODE: runs the service "db" there.
 offer() {
   NOMAD_NAMESPACE=$1 steppe job run -detach - <<HCL
 job "db" {
-  $(ports='port "db" { static = 80 }' member g "$(serve "$1")" "$(on_node "$2")
+  $(ports='port "db" { static = 80 }' member g "$(serve "$1")" "$(pinned_to "$2")
     service {
       name = \"db\"
       port = \"db\"
@@ -23,7 +22,7 @@ HCL
 for space in default staging guest; do
   NOMAD_NAMESPACE=$space must steppe job run -detach - <<HCL
 job "web" {
-  $(member g 'sleep 9999' "$(on_node c1)" \
+  $(member g 'sleep 9999' "$(pinned_to c1)" \
     "$(template 'nodes:{{ range service "db" }} {{ .Node }}{{ end }}' local/out 'change_mode = "noop"')")
 }
 HCL
@@ -63,7 +62,7 @@ until_text "a purged job gives its name up" '^dns: 10.96.0.11, api: c1, nodes: c
 
 cat >private.hcl <<HCL
 job "private" {
-  $(member g "$(serve private)" "$(on_node s1)
+  $(member g "$(serve private)" "$(pinned_to s1)
     service {
       name         = \"private\"
       port         = \"80\"
