@@ -42,7 +42,6 @@ start_rig() {
     >>"$work/agent.log" 2>&1 </dev/null &
   agent_pid=$!
 }
-kill_agent() { kill -KILL "$agent_pid"; wait "$agent_pid" 2>/dev/null; agent_pid=; }
 start_rig
 until_text "the first token" '"SecretID"' steppe acl bootstrap -json || exit 1
 NOMAD_TOKEN=$(jq -r .SecretID "$work/out"); export NOMAD_TOKEN

@@ -1,16 +1,6 @@
 #!/usr/bin/env bash
 # The image builder: two builds are equal byte for byte, bad specs are refused with their place, budgets and the scan hold.
-set -uo pipefail
-. "$(dirname "$0")/../lib/verdict.sh"
-bin=${STEPPE_BIN:-/src/build/release/bin}
-work=$(mktemp -d /tmp/steppe-image-XXXXXX)
-on_exit 'rm -rf "$work"'
-expect() { local name=$1; shift; if "$@" >"$work/out" 2>&1; then ok "$name"; else bad "$name: $*"; head -c 3000 "$work/out"; fi; }
-# refused NAME PATTERN COMMAND...: it fails and says so.
-refused() {
-  local name=$1 pattern=$2; shift 2
-  if "$@" >"$work/out" 2>&1; then bad "$name: it was accepted"; elif grep -Eq -- "$pattern" "$work/out"; then ok "$name"; else bad "$name: no \"$pattern\""; head -c 3000 "$work/out"; fi
-}
+. "$(dirname "$0")/../lib/agent.sh"
 image() { "$bin/steppe-image" "$@"; }
 
 # spec FILE [SED-WORDS...]: a small image over the build root's own kernel, as fast as it gets.

@@ -1,16 +1,7 @@
 #!/usr/bin/env bash
 # Extensions by the builder: two builds are equal, the hash tree is the one that sha256sum finds, the image names what was built, and
 # nothing that was changed afterwards is taken.
-set -uo pipefail
-. "$(dirname "$0")/../lib/verdict.sh"
-bin=${STEPPE_BIN:-/src/build/release/bin}
-work=$(mktemp -d /tmp/steppe-extension-XXXXXX)
-on_exit 'rm -rf "$work"'
-expect() { local name=$1; shift; if "$@" >"$work/out" 2>&1; then ok "$name"; else bad "$name: $*"; head -c 3000 "$work/out"; fi; }
-refused() {
-  local name=$1 pattern=$2; shift 2
-  if "$@" >"$work/out" 2>&1; then bad "$name: it was accepted"; elif grep -Eq -- "$pattern" "$work/out"; then ok "$name"; else bad "$name: no \"$pattern\""; head -c 3000 "$work/out"; fi
-}
+. "$(dirname "$0")/../lib/agent.sh"
 image() { "$bin/steppe-image" "$@"; }
 made=steppe-0.0.7-amd64.extensions
 

@@ -1,19 +1,10 @@
 #!/usr/bin/env bash
 # steppe-image write on real block devices (loop): what it refuses, what it writes, and in which state a failing device is left.
-set -uo pipefail
-. "$(dirname "$0")/../lib/verdict.sh"
-bin=${STEPPE_BIN:-/src/build/release/bin}
+[ "$(id -u)" != 0 ] || [ "${1:-}" = inside ] || exec unshare --mount --propagation private "$0" inside
+. "$(dirname "$0")/../lib/agent.sh"
 [ "$(id -u)" = 0 ] || skip_test "loop devices need root"
-[ "${1:-}" = inside ] || exec unshare --mount --propagation private "$0" inside
-work=$(mktemp -d /tmp/steppe-write-XXXXXX)
 loops=()
-end() { local one; umount "$work/mnt" 2>/dev/null; for one in "${loops[@]}"; do losetup -d "$one" 2>/dev/null; done; umount "$work/full" 2>/dev/null; rm -rf "$work"; }
-on_exit 'end'
-expect() { local name=$1; shift; if "$@" >"$work/out" 2>&1; then ok "$name"; else bad "$name: $*"; head -c 3000 "$work/out"; fi; }
-refused() {
-  local name=$1 pattern=$2; shift 2
-  if "$@" >"$work/out" 2>&1; then bad "$name: it was accepted"; elif grep -Eq -- "$pattern" "$work/out"; then ok "$name"; else bad "$name: no \"$pattern\""; head -c 3000 "$work/out"; fi
-}
+at_end() { local one; umount "$work/mnt" 2>/dev/null; for one in "${loops[@]}"; do losetup -d "$one" 2>/dev/null; done; umount "$work/full" 2>/dev/null; }
 write() { "$bin/steppe-image" write "$@"; }
 # attach FILE [LOSETUP-WORDS...]: a loop device over it, as $device.
 attach() { device=$(losetup -f --show "${@:2}" "$1") || skip_test "no loop device can be had here"; loops+=("$device"); }

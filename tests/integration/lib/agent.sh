@@ -30,6 +30,7 @@ stop_agent() {
   agent_pid=
   return $code
 }
+kill_agent() { kill -KILL "$agent_pid"; wait "$agent_pid" 2>/dev/null; agent_pid=; }
 # An agent that ends leaves its tasks to the next one, and there is none.
 end_tasks() {
   local process above
@@ -49,7 +50,7 @@ finish() {
   stop_agent
   if declare -F at_end >/dev/null; then at_end; fi
   end_tasks
-  if [ "$failures" != 0 ]; then echo "--- agent log"; tail -n ${STEPPE_TEST_LOG_LINES:-60} "$work/agent.log"; fi
+  if [ "$failures" != 0 ] && [ -e "$work/agent.log" ]; then echo "--- agent log"; tail -n ${STEPPE_TEST_LOG_LINES:-60} "$work/agent.log"; fi
   rm -rf "$work" 2>/dev/null
 }
 on_exit 'finish'
@@ -64,4 +65,19 @@ until_text() {
   for _ in $(seq "${STEPPE_TEST_TRIES:-300}"); do [ $SECONDS -lt $end ] || break; "$@" >"$work/out" 2>&1; grep -Eq -- "$pattern" "$work/out" && { ok "$name"; return 0; }; sleep 0.2; done
   bad "$name: never \"$pattern\" in the output of: $*"; cat "$work/out"; return 1
 }
+# refused NAME PATTERN COMMAND...: the command fails, and its output names the expected error.
+refused() {
+  if "${@:3}" >"$work/out" 2>&1; then bad "$1: it succeeded: ${*:3}"
+  elif grep -Eq -- "$2" "$work/out"; then ok "$1"; return
+  else bad "$1: no \"$2\" in the output of: ${*:3}"; fi
+  cat "$work/out"
+}
+# exits NAME STATUS COMMAND...: the command exits with exactly this status. For commands that fail silently.
+exits() {
+  "${@:3}" >"$work/out" 2>&1
+  local status=$?
+  if [ "$status" = "$2" ]; then ok "$1"; else bad "$1: status $status instead of $2 from: ${*:3}"; cat "$work/out"; fi
+}
+# no_match NAME GREP-ARGUMENT...: grep reads all its files and selects no line. An error, such as a missing file, is status 2.
+no_match() { exits "$1" 1 grep "${@:2}"; }
 running_alloc() { steppe operator api "/v1/job/$1/allocations" | jq -r 'map(select(.ClientStatus == "running" and .DesiredStatus == "run")) | .[0].ID // empty'; }

@@ -66,7 +66,6 @@ HCL
 }
 data=$work/data
 start_node() { start_agent -server -client -data-dir "$data" -bind 127.0.0.1 -config "$work/agent.hcl"; }
-kill_agent() { kill -KILL "$agent_pid"; wait "$agent_pid" 2>/dev/null; agent_pid=; }
 
 at_end() {
   local pid
@@ -135,18 +134,3 @@ prints() {
 # fails NAME JOB PATTERN: the task has failed, and an event says why.
 fails() { until_text "$2 ends" '^(failed|complete)$' status_of "$2" >/dev/null; expect_text "$1" "$3" events_of "$2"; }
 get() { curl -s -m 5 "$@"; }
-# refused NAME PATTERN COMMAND...: the command fails, and its output names the expected error.
-refused() {
-  if "${@:3}" >"$work/out" 2>&1; then bad "$1: it succeeded: ${*:3}"
-  elif grep -Eq -- "$2" "$work/out"; then ok "$1"; return
-  else bad "$1: no \"$2\" in the output of: ${*:3}"; fi
-  cat "$work/out"
-}
-# exits NAME STATUS COMMAND...: the command exits with exactly this status. For commands that fail silently.
-exits() {
-  "${@:3}" >"$work/out" 2>&1
-  local status=$?
-  if [ "$status" = "$2" ]; then ok "$1"; else bad "$1: status $status instead of $2 from: ${*:3}"; cat "$work/out"; fi
-}
-# no_match NAME GREP-ARGUMENT...: grep reads all its files and selects no line. An error, such as a missing file, is status 2.
-no_match() { exits "$1" 1 grep "${@:2}"; }
