@@ -2,10 +2,7 @@
 # (long) Three servers and two clients on addresses of their own find each other by configuration files as Nomad has them, run one job
 # between them, and go on when one of them dies.
 . "$(dirname "$0")/../lib/agent.sh"
-key=$(openssl rand -base64 32)
-declare -A pids=()
-# address ROLE NUMBER: 127.1.X.NUMBER, where nothing else of this machine listens.
-net=127.1.$slot
+. "$(dirname "$0")/../lib/cluster.sh"
 for n in 1 2 3; do
   cat >"$work/server$n.hcl" <<HCL
 name      = "server-$n"
@@ -14,7 +11,7 @@ bind_addr = "$net.$n"
 server {
   enabled          = true
   bootstrap_expect = 3
-  encrypt          = "$key"
+  encrypt          = "$cluster_key"
   server_join {
     retry_join     = ["$net.1", "$net.2", "$net.3:4648"]
     retry_interval = "15s"
@@ -22,34 +19,8 @@ server {
 }
 HCL
 done
-for n in 4 5; do
-  cat >"$work/client$n.hcl" <<HCL
-name      = "client-$n"
-data_dir  = "$work/client$n"
-bind_addr = "$net.$n"
-client {
-  enabled = true
-  servers = ["$net.1:4647", "$net.2:4647", "$net.3"]
-}
-plugin "raw_exec" {
-  config {
-    enabled = true
-  }
-}
-HCL
-done
-start() {
-  "$bin/steppe" agent -config "$work/$1.hcl" >>"$work/$1.log" 2>&1 </dev/null &
-  pids[$1]=$!
-}
-at_end() {
-  local name
-  touch "$work/agent.log"
-  for name in "${!pids[@]}"; do kill -TERM "${pids[$name]}" 2>/dev/null; done
-  for name in "${!pids[@]}"; do wait "${pids[$name]}" 2>/dev/null; done
-  if [ "$failures" != 0 ]; then for name in "${!pids[@]}"; do echo "--- $name"; tail -n 40 "$work/$name.log"; done; fi
-}
-on() { STEPPE_ADDR=http://$net.$1:4646 "${@:2}"; }
+for n in 4 5; do client_config $n; done
+sed -i -E '/servers =/s/(\.[12])"/\1:4647"/g' "$work"/client?.hcl # An address may have a port.
 leader() { on "$1" steppe operator api /v1/status/leader | tr -d '"' | sed "s/^$net\.//; s/:.*//"; }
 instances() { on "$1" steppe operator api /v1/job/web/allocations | jq -r '[.[] | select(.ClientStatus == "running" and .DesiredStatus == "run")] | "\(length) on \([.[].NodeName] | unique | length) nodes"'; }
 
@@ -87,7 +58,7 @@ for n in 1 2 3 4; do until_text "its log is read through agent $n" '^on [0-3]$' 
 expect_text "a command runs inside through another client" '^inside$' on 4 steppe alloc exec -t=false -i=false "$alloc" /bin/echo inside
 
 old=$(leader 1)
-kill -KILL "${pids[server$old]}"; wait "${pids[server$old]}" 2>/dev/null; unset "pids[server$old]"
+end KILL "server$old"
 other=$((old % 3 + 1))
 until_text "the leader is killed: another one leads" "^[^$old]$" leader "$other"
 until_text "the job is still there" '^4 on 2 nodes$' instances "$other"

@@ -3,30 +3,8 @@
 # that share a key, two clients without any. Then the same with certificates made by openssl. What was said between the hosts is captured:
 # none of it can be read.
 . "$(dirname "$0")/../lib/agent.sh"
-tag=s$$
-net=10.207.$slot
-declare -A pids=()
-capture_pid=
-
-at_end() {
-  local name n
-  [ -n "$capture_pid" ] && kill "$capture_pid" 2>/dev/null
-  for name in "${!pids[@]}"; do kill -TERM "${pids[$name]}" 2>/dev/null; done
-  for name in "${!pids[@]}"; do wait "${pids[$name]}" 2>/dev/null; done
-  if [ "$failures" != 0 ]; then for name in "${!pids[@]}"; do echo "--- $name"; tail -n 30 "$work/$name.log"; done; fi
-  rm -f "$work/agent.log"; touch "$work/agent.log"
-  for n in 1 2 3 4 5; do ip netns del "$tag-$n" 2>/dev/null; done
-  ip link del "$tag" 2>/dev/null
-}
-
-ip link add "$tag" type bridge && ip link set "$tag" up || { bad "a bridge of its own"; exit 1; }
-for n in 1 2 3 4 5; do
-  ip netns add "$tag-$n"
-  ip link add "$tag-$n" type veth peer name eth0 netns "$tag-$n"
-  ip link set "$tag-$n" master "$tag" up
-  ip -n "$tag-$n" link set lo up; ip -n "$tag-$n" link set eth0 up; ip -n "$tag-$n" address add "$net.$n/24" dev eth0
-done
-on() { ip netns exec "$tag-$1" env "PATH=$bin:$PATH" STEPPE_ADDR=http://127.0.0.1:4646 "${@:2}"; }
+. "$(dirname "$0")/../lib/cluster.sh"
+make_hosts 5 "10.207.$slot"
 
 # Every frame that enters or leaves a host, as it is.
 python3 -u - "$work/frames" "$tag"-{1,2,3,4,5} <<'PY' &
@@ -41,26 +19,21 @@ with open(sys.argv[1], "wb") as out, selectors.DefaultSelector() as ports:
             out.write(ready.fileobj.recv(65535))
         out.flush()
 PY
-capture_pid=$!
+writer=$!
 
-start() {  # NUMBER FILE
-  ip netns exec "$tag-$1" "$bin/steppe" agent -config "$work/$2.hcl" -node "host-$1" -data-dir "$work/data-$2-$1" >>"$work/host-$1.log" 2>&1 </dev/null &
-  pids[host-$1]=$!
-}
 stop_all() { local name; for name in "${!pids[@]}"; do kill -TERM "${pids[$name]}"; done; for name in "${!pids[@]}"; do wait "${pids[$name]}"; done; pids=(); }
 plugin='plugin "raw_exec" {
   config {
     enabled = true
   }
 }'
-key=$(openssl rand -base64 32)
 cat >"$work/server.hcl" <<HCL
 datacenter = "dc1"
 data_dir   = "/opt/nomad/data"
 server {
   enabled          = true
   bootstrap_expect = 3
-  encrypt          = "$key"
+  encrypt          = "$cluster_key"
   server_join {
     retry_join     = ["$net.1", "$net.2", "$net.3"]
     retry_max      = 3
@@ -112,9 +85,9 @@ works() {  # WHAT
   expect_text "$1: a command runs inside" '^marked-exec-31337$' on 5 steppe alloc exec -t=false -i=false -job marked-job-31337 /bin/echo marked-exec-31337
 }
 
-for n in 1 2 3; do start $n server; done; for n in 4 5; do start $n client; done
+for n in 1 2 3; do start_on_host $n server; done; for n in 4 5; do start_on_host $n client; done
 works "with a key"
-sed "s|$key|$(openssl rand -base64 32)|; s/bootstrap_expect.*//" "$work/server.hcl" >"$work/stranger.hcl"
+sed "s|$cluster_key|$(openssl rand -base64 32)|; s/bootstrap_expect.*//" "$work/server.hcl" >"$work/stranger.hcl"
 ip netns exec "$tag-5" "$bin/steppe" agent -config "$work/stranger.hcl" -node stranger -data-dir "$work/data-stranger" -http-port 14646 >"$work/stranger.log" 2>&1 </dev/null &
 pids[stranger]=$!
 until_text "a server with another key is refused, and told why" 'the servers of this cluster share a key' cat "$work/stranger.log" "$work/host-1.log"
@@ -137,13 +110,13 @@ tls {
 }
 HCL
 done
-for n in 1 2 3; do start $n server-tls; done; for n in 4 5; do start $n client-tls; done
+for n in 1 2 3; do start_on_host $n server-tls; done; for n in 4 5; do start_on_host $n client-tls; done
 works "with certificates"
-kill "${pids[host-5]}"; wait "${pids[host-5]}"; start 5 client
+kill "${pids[host-5]}"; wait "${pids[host-5]}"; start_on_host 5 client
 until_text "a client without a certificate is refused" 'no connection with another agent' tail -n 5 "$work/host-5.log"
 stop_all
 
-kill "$capture_pid"; wait "$capture_pid" 2>/dev/null; capture_pid=
+kill "$writer"; wait "$writer" 2>/dev/null; writer=
 size=$(stat -c %s "$work/frames")
 [ "$size" -gt 100000 ] && ok "the capture has what was said ($size bytes)" || bad "the capture has what was said: $size bytes"
 expect_text "none of the marked words is in it" '^0$' grep -a -c 'marked-' "$work/frames"

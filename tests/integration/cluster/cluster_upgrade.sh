@@ -19,6 +19,7 @@ for name in server1 server2 server3 client4; do start $name steppe; done
 until_text "the client is ready" '^1$' sh -c "STEPPE_ADDR=http://$net.4:4646 $bin/steppe node status | grep -c ready"
 cat >"$work/one.hcl" <<HCL
 job "one" {
+  update { min_healthy_time = "1s" }
   group "g" {
     task "t" {
       driver = "raw_exec"

@@ -2,28 +2,8 @@
 # A node whose link is cut, and that comes back: a server and two clients, each a host of its own (network namespaces on a bridge).
 # What a job's `disconnect` block says is what happens on both sides of the cut, and one instance is left in the end.
 . "$(dirname "$0")/../lib/agent.sh"
-tag=dc$$
-net=10.209.$slot
-declare -A pids=()
-
-at_end() {
-  local name n
-  for name in "${!pids[@]}"; do kill -TERM "${pids[$name]}" 2>/dev/null; done
-  for name in "${!pids[@]}"; do wait "${pids[$name]}" 2>/dev/null; done
-  if [ "$failures" != 0 ]; then for name in "$work"/*.log; do echo "--- ${name##*/}"; tail -n 40 "$name"; done; fi
-  touch "$work/agent.log"
-  for n in 1 2 3; do ip netns del "$tag-$n" 2>/dev/null; done
-  ip link del "$tag" 2>/dev/null
-}
-
-ip link add "$tag" type bridge && ip link set "$tag" up || { bad "a bridge of its own"; exit 1; }
-for n in 1 2 3; do
-  ip netns add "$tag-$n"
-  ip link add "$tag-$n" type veth peer name eth0 netns "$tag-$n"
-  ip link set "$tag-$n" master "$tag" up
-  ip -n "$tag-$n" link set lo up; ip -n "$tag-$n" link set eth0 up; ip -n "$tag-$n" address add "$net.$n/24" dev eth0
-done
-on() { ip netns exec "$tag-$1" env "PATH=$bin:$PATH" STEPPE_ADDR=http://127.0.0.1:4646 "${@:2}"; }
+. "$(dirname "$0")/../lib/cluster.sh"
+make_hosts 3 "10.209.$slot"
 part() { ip link set "$tag-$1" down; }
 mend() { ip link set "$tag-$1" up; }
 
@@ -46,10 +26,6 @@ plugin "raw_exec" {
   }
 }
 HCL
-start() {  # NUMBER FILE
-  ip netns exec "$tag-$1" "$bin/steppe" agent -config "$work/$2.hcl" -node "host-$1" -data-dir "$work/data-$1" >>"$work/host-$1.log" 2>&1 </dev/null &
-  pids[host-$1]=$!
-}
 run() {  # JOB DISCONNECT
   cat >"$work/$1.hcl" <<HCL
 job "$1" {
@@ -83,11 +59,11 @@ tasks() {
   local process
   for process in $(pgrep -x sleep); do
     tr '\0' '\n' 2>/dev/null <"/proc/$process/environ" | grep -qx "NOMAD_JOB_ID=$1" || continue
-    tr '\0' '\n' 2>/dev/null <"/proc/$process/environ" | sed -n "s|^NOMAD_ALLOC_DIR=$work/data-\([0-9]*\)/.*|host-\1|p"
+    tr '\0' '\n' 2>/dev/null <"/proc/$process/environ" | sed -n "s|^NOMAD_ALLOC_DIR=$work/data-client-\([0-9]*\)/.*|host-\1|p"
   done | sort | paste -sd ' '
 }
 
-start 1 server; start 2 client
+start_on_host 1 server; start_on_host 2 client
 until_text "the first node is ready" 'host-2 .*ready' on 1 steppe node status
 run waits 'lost_after = "10m"
       replace = false'
@@ -97,7 +73,7 @@ run moves 'lost_after = "10m"
       reconcile = "keep_replacement"'
 run ends 'stop_on_client_after = "4s"'
 for job in waits returns moves ends; do until_text "$job runs" '^host-2:running:run$' allocs $job; done
-start 3 client
+start_on_host 3 client
 until_text "the second node is ready" 'host-3 .*ready' on 1 steppe node status
 
 part 2
