@@ -35,5 +35,13 @@ expect_text "a change of eligibility says nothing of heartbeats" '^\["EvalCreate
   put "node/$node/eligibility" '{"Eligibility": "ineligible"}' keys
 expect_text "no nodes are an empty object" '^\{\}$' put job/other/plan "${job/web/other}" .FailedTGAllocs.g.NodesAvailable
 expect "the job stops" steppe job stop -purge -detach web
+
+# Nomad's settings that have no effect here are accepted with a warning.
+echo 'node_pool "rigs" { node_identity_ttl = "72h" }' >"$work/pool.hcl"
+expect_text "a pool's identity TTL is warned of" 'node_identity_ttl .*no effect' steppe node pool apply "$work/pool.hcl"
+curl -sf -o /dev/null -X PUT "$STEPPE_ADDR/v1/operator/scheduler/configuration" -d '{"NodeLimitForFeasibilityChecks": 40}'
+for name in NodeIdentityTTL NodeLimitForFeasibilityChecks; do
+  until_text "the leader warns of $name" "WARN.*$name is stored and has no effect" cat "$work/agent.log"
+done
 expect "the agent ends on SIGTERM" stop_agent
 end_test

@@ -323,6 +323,43 @@ expect "the trap is stopped" steppe job stop -purge -detach trap
 gone() { steppe system gc; find "$work/data/alloc" -mindepth 1 -name .logs -prune -o -print | wc -l; }
 until_text "its files are all gone" '^0$' gone
 expect_text "and what its links showed is not" 'root:' cat /etc/passwd
+
+# --- Requests that would hold up the leader, or take all the room for bodies
+job_of() {
+  jq -cn --argjson n "$1" '{Job: {ID: "many", Type: "batch", Datacenters: ["nowhere"], TaskGroups:
+    [range($n) | {Name: "g\(.)", Tasks: [{Name: "t", Driver: "raw_exec", Config: {command: "/bin/true"}}]}]}}' >"$work/in"
+}
+job_of 3000
+expect_text "a job of thousands of tasks is taken" EvalID curl -fsS -X PUT --data-binary "@$work/in" "$api/v1/jobs"
+job_of 150000
+expect_text "one that could never be stored is refused" ' 413$' curl -s -w ' %{http_code}' -X PUT --data-binary "@$work/in" "$api/v1/jobs"
+jq -cn '{Items: [range(60000) | {key: tostring, value: ""}] | from_entries}' >"$work/in"
+refused "a huge variable" 400 'limited to 64KiB' -X PUT --data-binary "@$work/in" "$api/v1/var/huge"
+
+uploads() {
+  python3 - "$port" <<'PY'
+import select, socket, sys
+
+def upload(source, announced, sent):
+    to = socket.create_connection(("127.0.0.1", int(sys.argv[1])), 60, (source, 0))
+    to.sendall(b"PUT /v1/jobs HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n" % announced)
+    try:
+        to.sendall(b" " * sent)
+    except OSError:
+        pass
+    return to
+
+def status(to):
+    return to.recv(12).decode()[-3:]
+
+unread = status(upload("127.0.0.2", 32 << 20, 0))
+stalled = [upload("127.0.0.2", 9 << 20, (8 << 20) + 1000) for _ in range(2)]
+beyond = status(select.select(stalled, [], [], 60)[0][0])
+print(unread, beyond, status(upload("127.0.0.3", 9 << 20, 9 << 20)))
+PY
+}
+expect_text "too large: unread; one host gets its share; another is still heard" '^413 429 400$' uploads
+
 [ -d "/proc/$agent_pid" ] && ok "the agent is the one that was started" || bad "the agent is the one that was started"
 expect_text "it noted no bug of its own" '^0$' sh -c "grep -c 'ASSERT\|assertion\|panic' '$work/agent.log' || true"
 expect "the agent ends on SIGTERM" stop_agent

@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
-# The manual's job files, configuration and commands about jobs work as written on a secure cluster.
+# The manual's job files, configuration and commands about jobs and their content work as written on a secure cluster.
 images="busybox nginx"
 . "$(dirname "$0")/../lib/site.sh"
 . /src/tests/integration/lib/manual.sh
+. /src/tests/integration/lib/content.sh
 form_cluster s1
 node=$(node_id s1)
 
@@ -11,6 +12,21 @@ for file in blocks/*.agent; do
   sed "s/…/$(printf %032d 0 | base64)/" "$file" >part.hcl
   expect "${file#*/} is valid configuration" steppe config validate /src/tools/package/steppe.hcl part.hcl
 done
+
+make_program hello 1
+rm hello.nomad.hcl # It is a link to another example.
+block content 'job "hello"' >hello.nomad.hcl
+example content 'steppe job run hello' ''
+until_text "the program runs" '^version 1$' versions_of hello
+
+make_image layout 2
+tar -C layout -cf shop.tar .
+example content 'container image push' ''
+content_job shop docker "$(block content 'image = "steppe.internal' | grep image)"
+must steppe job run shop.hcl
+until_text "the image runs" '^version 2$' versions_of shop
+example content 'steppe content list' ''
+for job in hello shop; do must steppe job stop -detach -purge $job; done
 
 block containers 'job "web"' >nginx.nomad.hcl
 block networking 'group "api"' | sed 's/config { image.*/config {\nimage = "busybox:1"\nargs = ["sleep", "999"]\n}/' >mesh.hcl

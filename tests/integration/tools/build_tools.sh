@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# What a first build relies on: its progress, the choice of a mirror, and a compile command for every file.
+# What a build relies on: its progress, the choice of a mirror, a compile command for every file, and its own headers.
 . "$(dirname "$0")/../lib/agent.sh"
 . /src/tools/progress.sh
 touch "$work/agent.log"
@@ -22,4 +22,9 @@ compiles() {
 expect "the compile commands are written" /src/tools/tidy/compile_commands.py
 expect "a part of a unity file has one" compiles init/upgrade/version.cc
 expect "and so has a header without a source file" compiles agent/scheduler/arithmetic/multiversion.h
+
+# A cached precompiled header would name the files of another build directory. Use steppe_header_set (tools/rooms.cmake).
+ninja -C /src/build/release -t commands all | grep -e ' -emit-pch ' >"$work/header-commands"
+expect "the build precompiles headers" test -s "$work/header-commands"
+no_match "none of them goes through the compiler cache" -e '/ccache ' "$work/header-commands"
 end_test

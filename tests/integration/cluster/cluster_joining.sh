@@ -1,13 +1,22 @@
 #!/usr/bin/env bash
-# A cluster that takes only nodes that were introduced: by a token, by the servers' own key; and one that was purged stays out.
+# Joining: a server logs an address that does not answer. A strict cluster takes only nodes that were introduced, by a
+# token or by the servers' own key, and one that was purged stays out.
 . "$(dirname "$0")/../lib/agent.sh"
 . "$(dirname "$0")/../lib/cluster.sh"
 for n in 1 2 3; do
   server_config $n
   sed -i 's/^server {/server {\n  client_introduction {\n    enforcement = "strict"\n  }/' "$work/server$n.hcl"
-  start server$n
 done
+
+unreached() { grep "WARN.*a server to join is not reached.*$net.$1:" "$work/server1.log"; }
+start server1
+until_text "an address that does not answer is logged with the reason" 'refused' unreached 3
+start server2
+until_text "the second server is seen" '2 of 3 servers' cat "$work/server1.log"
+start server3
 until_text "the cluster has its keys" 'active' on 2 steppe operator root keyring list
+expect_text "the address was logged once" '^1$' grep -c . <(unreached 3)
+
 STEPPE_ADDR=http://$net.1:4646
 absent() { ! steppe node status | grep "$1"; }
 client_config 4
