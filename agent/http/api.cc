@@ -467,7 +467,10 @@ io::Task<void> Api::answer_websocket(Exchange& exchange, ResponseWriter& writer)
       static_cast<void>(co_await (*socket)->close(1008, "failed to decode handshake: " + token.error().message(), brief));
       co_return;
     }
-    exchange.token = Secret(*token);
+
+    // A proxy can add a token only as a header.
+    const bool has_header = find_header(exchange.request.headers, "X-Nomad-Token") != nullptr;
+    if (!token->empty() || !has_header) exchange.token = Secret(*token);
   }
   auto stream = co_await caller_.open(exchange.route.method, *exchange.message, context(exchange, exchange.stop));
   std::stop_source both;

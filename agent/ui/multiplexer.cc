@@ -156,12 +156,15 @@ io::Task<void> answer(Session& session, const http::Handler& api, Order order, s
 }
 
 // Returns when the peer closes the socket, or with what was wrong.
-io::Task<Result<>> take_orders(Session& session, const http::Handler& api, const std::string& remote) {
+io::Task<Result<>> take_orders(Session& session, const http::Handler& api, const http::Request& opening) {
+  const std::string* const socket_token = http::find_header(opening.headers, "X-Nomad-Token");
   while (true) {
     const io::Deadline idle = io::Deadline::in(session.loop, kIdleLimit, session.scope.token());
     STEPPE_CO_TRY(const http::WebSocket::Message message, co_await session.socket.receive(idle));
     if (message.closed) co_return Result<>();
     STEPPE_CO_TRY(Order order, parse_order(message.text));
+    if (order.token.empty() && socket_token != nullptr) order.token = *socket_token;
+
     const auto known = session.open.find(order.id);
     if (order.id == 0) {
       STEPPE_CO_TRY_VOID(co_await session.send("{}"));
@@ -174,7 +177,7 @@ io::Task<Result<>> take_orders(Session& session, const http::Handler& api, const
       STEPPE_CO_TRY_VOID(co_await refused.send(http::Response::text(429, "too many requests on this socket")));
     } else {
       session.open[order.id];
-      session.scope.spawn(answer(session, api, std::move(order), remote));
+      session.scope.spawn(answer(session, api, std::move(order), opening.remote));
     }
   }
 }
@@ -190,7 +193,7 @@ io::Task<void> multiplex(io::Loop& loop, http::Handler api, const http::Request&
   }
   Session session{loop, **socket};
   const std::stop_callback with_server(writer.stop(), [&session] { session.scope.request_stop(); });
-  const Result<> ended = co_await take_orders(session, api, request.remote);
+  const Result<> ended = co_await take_orders(session, api, request);
   session.scope.request_stop();
   co_await session.scope.join();
   const bool invalid = !ended.ok() && ended.error().code() == Code::kInvalid;

@@ -7,7 +7,8 @@ namespace steppe::ui {
 inline constexpr std::string_view kMultiplexPath = "/v1/multiplex";
 
 // Carries many blocking queries and streams of the API over one WebSocket, because a browser opens only six
-// connections to a host. Each is an ordinary GET request to `api`, with a token of its own: the socket grants nothing.
+// connections to a host. Each is an ordinary GET request to `api`, with a token of its own. One without a token gets
+// the X-Nomad-Token header of the request that opened the socket, which a proxy may have added.
 //
 //   to the agent    {"ID": 1, "Path": "/v1/jobs?index=7", "Token": "…"}   starts a request
 //                   {"ID": 1, "Path": "…", "Head": true}                  the same, but a success comes without its body

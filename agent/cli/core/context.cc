@@ -4,6 +4,7 @@
 #include <google/protobuf/message.h>
 
 #include <algorithm>
+#include <array>
 #include <format>
 #include <functional>
 #include <numeric>
@@ -66,7 +67,8 @@ Result<> read_answer(std::string_view json, google::protobuf::Message* into) {
 
 Error refusal(const http::Response& response) {
   const std::string_view why = trim(response.body);
-  const bool for_now = response.status == 500 || response.status == 429;  // Nomad's API has 500 for "No cluster leader"
+  // Nomad's API has 500 for "No cluster leader". A proxy answers 502 to 504 while its agent is away.
+  const bool for_now = std::ranges::contains(std::array{429, 500, 502, 503, 504}, response.status);
   return {response.status == 404 ? Code::kNotFound : for_now ? Code::kUnavailable : Code::kInvalid,
           std::format("Unexpected response code: {}{}", response.status, why.empty() ? "" : std::format(" ({})", why))};
 }
