@@ -614,7 +614,7 @@ std::string show_as_nomad(const AgentConfig& config, const Origin& origin) {
                                                                             {"VersionPrerelease", ""},
                                                                             {"VersionMetadata", ""},
                                                                             {"Revision", ""},
-                                                                            {"Steppe", kProgramVersion}}) {
+                                                                            {"Steppe", program_version()}}) {
     writer.key(key);
     writer.text(value);
   }

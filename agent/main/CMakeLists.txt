@@ -1,5 +1,5 @@
 steppe_room(agent/main
-  ROOMS agent/server/rights agent/server/ingress agent/compose
+  ROOMS agent/server/rights agent/server/ingress agent/compose agent/ingress
         drivers/isolate init/sys/access
         agent/client/hardware agent/client/lifecycle agent/machine/rescue
         agent/server/joining agent/telemetry/logging agent/routes agent/server/files agent/services/proxy agent/services/proxy/launch drivers/sidecar
@@ -21,11 +21,17 @@ steppe_room(agent/main
         agent/content/node agent/content/registry agent/content/store agent/lib/content_names
   SYSTEM systemd crypto
   TEST_ROOMS tests/sim)
-steppe_program(steppe SOURCES steppe_main.cc ROOMS agent/main)
+
+# The commit is looked up at every build.
+set(stamp ${CMAKE_CURRENT_BINARY_DIR}/stamp.cc)
+add_custom_target(stamp BYPRODUCTS ${stamp} COMMENT "Looking up the commit"
+  COMMAND ${CMAKE_COMMAND} -DSOURCES=${CMAKE_SOURCE_DIR} -DRELEASE=${PROJECT_VERSION} -DOUTPUT=${stamp}
+          -P ${CMAKE_SOURCE_DIR}/tools/stamp.cmake)
+steppe_program(steppe SOURCES steppe_main.cc ${stamp} ROOMS agent/main)
 
 # The same for any Linux (decision 0029): nothing is loaded beside it. build/release/portable is the archive's bin.
 if(STEPPE_TREE STREQUAL "release")
-  steppe_program(steppe-portable SOURCES steppe_main.cc ROOMS agent/main)
+  steppe_program(steppe-portable SOURCES steppe_main.cc ${stamp} ROOMS agent/main)
   target_compile_definitions(steppe-portable PRIVATE STEPPE_PORTABLE)
   set_target_properties(steppe-portable PROPERTIES STEPPE_PORTABLE ON OUTPUT_NAME steppe RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/portable)
   # -nostdlib++ and the library by name, since -static-libstdc++ (of the other programs) asks for shared libraries after it.

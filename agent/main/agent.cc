@@ -338,7 +338,7 @@ void Agent::serve_api(std::unique_ptr<io::Listener> listener) {
 
 void Agent::announce() {
   const std::string roles = std::string(settings_.server ? "server" : "") + (settings_.server && settings_.client ? "," : "") + (settings_.client ? "client" : "");
-  logger_.info("Steppe agent started", {{"version", kProgramVersion}, {"roles", roles}, {"region", settings_.region}, {"http", http_address_.text()}, {"data_dir", settings_.data_dir}});
+  logger_.info("Steppe agent started", {{"version", program_version()}, {"roles", roles}, {"region", settings_.region}, {"http", http_address_.text()}, {"data_dir", settings_.data_dir}});
   if (!settings_.ignored.empty()) {
     for (const std::string& key : settings_.ignored) logger_.warn("configuration is known but not acted on by this version", {{"key", key}});
   }

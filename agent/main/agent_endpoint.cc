@@ -118,7 +118,7 @@ void write_runtime_stats(json::Writer& writer) {
   member(writer, "kernel.name", lower(system.sysname));
   stat(writer, "cpu_count", static_cast<uint64_t>(std::max(1L, sysconf(_SC_NPROCESSORS_CONF))));
   stat(writer, "max_procs", std::thread::hardware_concurrency());
-  member(writer, "version", std::format("steppe {}", kProgramVersion));
+  member(writer, "version", std::format("steppe {}", program_version()));
   writer.end_object();
 }
 

@@ -184,7 +184,7 @@ Result<> ClusterRole::open_server(std::function<void(const Error&)> failed) {
                          .datacenter = server.datacenter,
                          .rpc_address = server.rpc_address,
                          .serf_port = server.serf_port};
-  own.version = kProgramVersion;
+  own.version = program_version();
   own.newest_cluster_version = state::newest_cluster_version();
   own.as_needed = join.as_needed;
   own.member_id = settings_.member_id;

@@ -217,7 +217,7 @@ client::NodeConfig node_of(const config::AgentConfig& config) {
   node.node_class = config.client.node_class;
   node.node_pool = config.client.node_pool;
   node.meta.insert(config.client.meta.begin(), config.client.meta.end());
-  node.steppe_version = kProgramVersion;
+  node.steppe_version = program_version();
   node.network_interface = config.client.network_interface;
   node.network_speed = config.client.network_speed;
   node.cpu_total_compute = config.client.cpu_total_compute;

@@ -1,7 +1,6 @@
 # What answers for a machine that has no configuration yet: one document is taken, over TLS, by a code that the console shows.
 steppe_room(agent/maintenance ROOMS init/base init/io init/json init/hcl init/machine init/machine/network init/sys/kernel agent/http agent/config agent/tls
   agent/cluster/enrollment agent/schema agent/cluster/server_files init/sys/device)
-target_compile_definitions(agent_maintenance PRIVATE STEPPE_VERSION="${PROJECT_VERSION}")
 
 # The files of the set-up page, as string constants. A partial tree links this room's library from the release tree.
 if(NOT STEPPE_PLAIN_TREE)

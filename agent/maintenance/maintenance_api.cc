@@ -4,6 +4,7 @@
 
 #include "agent/config/load.h"
 #include "init/base/text.h"
+#include "init/base/version.h"
 #include "init/json/writer.h"
 #include "init/machine/sources.h"
 
@@ -67,7 +68,7 @@ Response MaintenanceApi::status() const {
   writer.key("State");
   writer.text("maintenance");
   writer.key("Version");
-  writer.text(STEPPE_VERSION);
+  writer.text(program_version());
   writer.key("Lines");
   writer.begin_array();
   for (const std::string& line : hooks_.lines()) writer.text(line);

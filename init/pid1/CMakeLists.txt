@@ -12,7 +12,6 @@ add_executable(steppe-init pid1_main.cc ${steppe_init_sources}
                ${CMAKE_SOURCE_DIR}/init/sys/kernel/mount_syntax/built_in.cc
                ${CMAKE_SOURCE_DIR}/init/sys/kernel/host_file.cc ${CMAKE_SOURCE_DIR}/init/sys/kernel/beneath.cc)
 target_include_directories(steppe-init PRIVATE ${CMAKE_SOURCE_DIR})
-target_compile_definitions(steppe-init PRIVATE STEPPE_VERSION="${PROJECT_VERSION}")
 target_compile_options(steppe-init PRIVATE -O2 -fno-exceptions -fno-rtti -fno-sanitize=all)
 steppe_precompile_own(steppe-init <algorithm> <chrono> <format> <functional> <map> <optional> <string> <vector>)
 # Position-independent: the kernel places it by chance, and it does not register its unwind tables at every start of it. -nostdlib++

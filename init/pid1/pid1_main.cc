@@ -17,6 +17,7 @@
 #include <string>
 #include <string_view>
 
+#include "init/base/version.h"
 #include "init/boot/cgroup_tree.h"
 #include "init/boot/coldplug.h"
 #include "init/boot/early_mounts.h"
@@ -236,7 +237,7 @@ std::string image_version() {
   constexpr std::string_view kKey = "\nIMAGE_VERSION=";
   std::string_view found(text, static_cast<size_t>(size < 0 ? 0 : size) + 1);
   const size_t at = found.find(kKey);
-  if (at == found.npos) return STEPPE_VERSION;
+  if (at == found.npos) return std::string(kReleaseVersion);
   found.remove_prefix(at + kKey.size());
   return std::string(found.substr(0, found.find('\n')));
 }

@@ -198,8 +198,8 @@ io::Task<int> web_address(Context& context, const Flags& flags) {
 
 io::Task<int> version(Context& context, const Flags&) {
   // Programs that call us `nomad` read the version from the first line.
-  if (context.program() == "nomad") context.ui().line(std::format("Nomad v{}\nSteppe v{}", kNomadVersion, kProgramVersion));
-  else context.ui().line(std::format("Steppe v{} (answers as Nomad v{})", kProgramVersion, kNomadVersion));
+  if (context.program() == "nomad") context.ui().line(std::format("Nomad v{}\nSteppe v{}", kNomadVersion, program_version()));
+  else context.ui().line(std::format("Steppe v{} (answers as Nomad v{})", program_version(), kNomadVersion));
   co_return 0;
 }
 

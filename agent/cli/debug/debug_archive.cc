@@ -53,7 +53,7 @@ std::string DebugArchive::pack(const std::string& folder) const {
     tar.append(copy::tar_header(entry)).append(content).append(copy::tar_padding(content.size()));
   };
 
-  std::string summary = std::format("Written by steppe {}\n", kProgramVersion);
+  std::string summary = std::format("Written by steppe {}\n", program_version());
   for (const auto& [name, why] : failures_)
     summary += std::format("{} was not read: {}\n", name, redaction.of_text(why));
   add("summary.txt", summary);

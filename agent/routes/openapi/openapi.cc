@@ -139,7 +139,7 @@ class DescriptionWriter {
     text("openapi", "3.1.0");
     object("info", [&] {
       text("title", "Steppe");
-      text("version", kProgramVersion);
+      text("version", kReleaseVersion);
     });
     raw("security", R"([{"token":[]},{"bearer":[]},{}])");
     object("paths", [&] {

@@ -37,7 +37,7 @@ io::Task<Result<std::string>> Replica::put_state_aside(std::string name) {
   head.set_term(metrics().engine.term);
   head.set_cluster_id(identity_.cluster_id);
   head.set_region(own_.region);
-  head.set_program(std::string(kProgramVersion));
+  head.set_program(std::string(program_version()));
   head.set_cluster_version(state.cluster_version());
   const std::string part = name + ".part";
   STEPPE_CO_TRY(const std::unique_ptr<io::File> file, co_await parts_.directory.open(part, io::OpenMode::kCreate));

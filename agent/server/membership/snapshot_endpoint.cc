@@ -88,7 +88,7 @@ schema::SnapshotFileHead SnapshotEndpoint::head_of(const state::Snapshot& snapsh
   head.set_term(replica_.metrics().engine.term);
   head.set_cluster_id(replica_.identity().cluster_id);
   head.set_region(core_.settings.region);
-  head.set_program(std::string(kProgramVersion));
+  head.set_program(std::string(program_version()));
   head.set_cluster_version(snapshot.cluster_version());
   return head;
 }

@@ -96,7 +96,7 @@ io::Task<Result<http::Response>> ask_once(io::Loop& loop, io::Network& network, 
   request.method = asked.form.empty() ? "GET" : "POST";
   request.body = asked.form.reveal();
   request.headers.emplace_back("Accept", "application/json");
-  request.headers.emplace_back("User-Agent", std::format("Steppe/{}", kProgramVersion));
+  request.headers.emplace_back("User-Agent", std::format("Steppe/{}", program_version()));
   if (!asked.form.empty()) request.headers.emplace_back("Content-Type", "application/x-www-form-urlencoded");
   if (!asked.authorization.empty()) request.headers.emplace_back("Authorization", asked.authorization.reveal());
   http::Client client(loop, network, io::system_rng(), std::move(target), {.body = Bytes::mib(1)});

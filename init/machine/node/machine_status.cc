@@ -65,7 +65,7 @@ console::StatusPage page_of_flow(const FlowStatus& flow) {
 void add_boot_status(const std::string& root, const std::string& run, console::StatusPage& page) {
   const std::string release = kernel::read_host_file(root + "etc/os-release").value_or("");
   page.version = join(lines_after("IMAGE_VERSION=", release), "");
-  if (page.version.empty()) page.version = kProgramVersion;
+  if (page.version.empty()) page.version = kReleaseVersion;
 
   if (std::string notice = installed_disk_notice(run); !notice.empty())
     page.problems.insert(page.problems.begin(), std::move(notice));
