@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Builds stand-ins for public container images from Debian's packages, and prints the registry storage that has them.
 
-    images.py NAME...    busybox, nginx, redis, postgres, sqlite, haproxy, game, wireguard;
+    images.py NAME...    busybox, nginx, redis, postgres, sqlite, haproxy, game, wireguard, guestbook;
                          traefik and prometheus, from the programs that $TRAEFIK and $PROMETHEUS name
 
 They behave as the public ones do where a runtime can tell: who they start as, where they log, their volumes and their
@@ -11,6 +11,7 @@ stop signals.
 import functools
 import io
 import os
+import re
 import subprocess
 import sys
 import tarfile
@@ -68,6 +69,9 @@ HAPROXY = b"""#!/bin/sh
 exec "$@"
 """
 
+# PostgreSQL's JIT compiler and Perl would be two thirds of its image, which emulated machines take long to unpack.
+LEFT_OUT = re.compile(r"usr/share/(doc|man|locale|i18n|perl)/|usr/lib/.*/(libLLVM|libz3|llvmjit|bitcode|libperl|perl/)")
+
 # A change of these scripts starts a new storage.
 RECIPE = digest_of(Path(__file__).read_bytes() + Path(__file__).with_name("storage.py").read_bytes())[7:19]
 ROOT = CACHE / f"registry-{RECIPE}"
@@ -89,7 +93,7 @@ def make_layer(fill: Callable[[tarfile.TarFile], None], debs: list[Path] | None 
     buffer = io.BytesIO()
     with tarfile.open(fileobj=buffer, mode="w") as tar:
         for name, (entry, body) in entries.items():
-            if not name.startswith(("usr/share/doc/", "usr/share/man/", "usr/share/locale/")):
+            if not LEFT_OUT.match(name):
                 tar.addfile(entry, None if body is None else io.BytesIO(body))
     return STORAGE.layer(buffer.getvalue())
 
@@ -164,7 +168,12 @@ def postgres() -> None:
 
     config = {"Entrypoint": ["entry"], "Cmd": ["postgres"], "Volumes": {data: {}}, "StopSignal": "SIGINT",
               "Env": [PATH.replace("=", "=/usr/lib/postgresql/17/bin:"), f"PGDATA={data}"]}
-    STORAGE.image("library/postgres:17", on_base("postgresql-17", fill), config)
+    layers = on_base("postgresql-17", fill)
+    STORAGE.image("library/postgres:17", layers, config)
+
+    # The page of tools/demo needs psql and a web server.
+    web = make_layer(lambda tar: add(tar, "usr/bin/busybox", Path("/bin/busybox").read_bytes(), mode=0o755))
+    STORAGE.image("library/guestbook:1", [*layers, web], {"Env": config["Env"]})
 
 
 def haproxy() -> None:
@@ -202,6 +211,7 @@ IMAGES: dict[str, tuple[str, Callable[[], None]]] = {
     "game": ("alexwhen/docker-2048:latest", lambda: web_server("alexwhen/docker-2048:latest", 8080)),
     "redis": ("library/redis:7", redis),
     "postgres": ("library/postgres:17", postgres),
+    "guestbook": ("library/guestbook:1", postgres),
     "sqlite": ("library/sqlite:3", sqlite),
     "ipmitool": ("library/debian:13-slim", ipmitool),
     "haproxy": ("library/haproxy:3.0", haproxy),

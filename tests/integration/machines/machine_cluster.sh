@@ -7,7 +7,7 @@ export STEPPE_HTTP_PORT=$((21000 + RANDOM % 8000)) STEPPE_RUN_STATE=build/test/c
 on_exit 'tools/run --stop >/dev/null 2>&1; [ "$failures" != 0 ] || rm -rf "$STEPPE_RUN_STATE"'
 bin=/src/${STEPPE_RUN_TREE:-build/release}/bin
 sdk() { tools/sdk/sdk run env STEPPE_ADDR="http://127.0.0.1:$STEPPE_HTTP_PORT" "$@"; }
-steppe() { sdk "$bin/steppe" "$@"; }
+steppe() { "$STEPPE_RUN_STATE/bin/steppe" "$@"; }
 
 # says NAME PATTERN COMMAND...: it exits with $status or 0 and its output matches, within $patience seconds, or the test ends.
 says() {
@@ -20,10 +20,12 @@ says() {
 }
 soon() { patience=300 says "$@"; }
 refused() { status=1 says "$@"; }
-on_third() { curl -s -m 30 "http://127.0.0.1:$((STEPPE_HTTP_PORT + 14))/$1"; }
+on_third() { curl -s -m 30 "http://127.0.0.1:$((STEPPE_HTTP_PORT + 14))/$1" "${@:2}"; }
 process_log() { steppe alloc logs "$(steppe job allocs caller | awk '$3 == "process" {print $1; exit}')"; }
 
 says "three machines form a cluster" '^== whole after' tools/run
+says "all are members" 'node-3 +server' steppe cluster member list
+says "the guestbook takes an entry" 'Entries: 1' on_third guestbook -L -d entry=precious
 says "a variable is written" 'kept' steppe var put kept word=precious
 says "a container answers on the port of the third" '^hello from a container on node-3$' on_third ''
 
@@ -31,6 +33,7 @@ refused "an unknown machine is refused" 'there is no machine "node-7"' tools/run
 says "all three are replaced" '^== node-3 is replaced' tools/run --replace node-1 node-2 node-3
 says "their former nodes are purged" '^3$' steppe node status -t '{{len .}}'
 says "the variable is still there" '^precious' steppe var get -item word kept
+soon "and the guestbook's entry" precious on_third guestbook
 says "and the job" '^Status += running' steppe job status hello
 
 soon "the job on port 8080 makes room" '[0-9a-f]{8}-' steppe job stop -detach web

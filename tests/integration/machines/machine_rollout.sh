@@ -15,37 +15,35 @@ if [ -z "${STEPPE_RUN_STATE:-}" ]; then
 else
   on_exit '[ -z "$prober" ] || kill "$prober"'
 fi
-below=$STEPPE_RUN_STATE state=$repo/$STEPPE_RUN_STATE port=$STEPPE_HTTP_PORT tree=${STEPPE_RUN_TREE:-build/release}
+. tools/demo/processes.sh
+. tools/demo/machines.sh
+. tools/demo/cluster.sh
 out=$state/out
-sdk() { tools/sdk/sdk run "$@"; }
 die() { bad "$*"; exit 1; }
-say() { printf '== %s\n' "$*"; }
-alive() { local pid; pid=$(cat "$state/$1.pid" 2>/dev/null) && [ -d "/proc/$pid" ]; }
-. tools/cluster.sh
 steppe() { sdk env STEPPE_ADDR="http://127.0.0.1:$(node_port "$(speaker || echo 1)")" "/src/$tree/bin/steppe" "$@"; }
 says() { local name=$1 pattern=$2; shift 2; "$@" >"$out" 2>&1; has "$name" "$pattern"; }
 has() { if grep -aEq -- "$2" "$out"; then ok "$1"; else bad "$1: no \"$2\""; tail -n 60 "$out"; fi; }
 versions() { api /v1/machines | sdk jq -r 'sort_by(.Name) | map(.Report.Version) | join(" ")'; }
 rollout() { api /v1/rollout/latest | sdk jq -r "$1" 2>/dev/null; }
 all_run() { [ "$(versions | tr ' ' '\n' | grep -cxF "$1")" = "$nodes" ] && ok "all run $1" || bad "all run $1, not $(versions)"; }
-next_version() { printf '0.1.%s' $(($({ api /v1/images | sdk jq -r '.[].Version'; echo 0.1.0; } | sort -V | tail -n 1 | cut -d. -f3) + 1)); }
+next_version() { printf '%s.%s' "${first_version%.*}" $(($({ api /v1/images | sdk jq -r '.[].Version'; echo "$first_version"; } | sort -V | tail -n 1 | cut -d. -f3) + 1)); }
 cut_power() { echo "node-$1" >>"$state/cuts"; kill -KILL "$(cat "$(node_dir "$1")/machine.pid")"; while node_alive "$1"; do sleep 0.2; done; power_on "$1"; }
 
 # $1: the version; $2: C for the agent's place, else the product. Sets $image.
 build() {
   local bin=$tree/bin
   if [ -n "${2:-}" ]; then
-    bin=$below/bin; rm -rf "$bin"; mkdir -p "$bin"; cp "$tree"/bin/steppe-{executor,init,node} "$bin"
+    bin=$state/bin; rm -rf "$bin"; mkdir -p "$bin"; cp "$tree"/bin/steppe-{executor,init,node} "$bin"
     printf '#include <fcntl.h>\n#include <stdio.h>\n#include <unistd.h>\nint main(int n, char** words) {\n if (n < 2 || words[1][0] != 0x61) return 0;\n %s\n}\n' "$2" |
       sdk clang-19 -w -x c -static -o "$bin/steppe" - || die "an agent that is no good"
   fi
-  image=$below/next/steppe-$1-amd64.efi
-  sdk "$tree/bin/steppe-image" build image/steppe.hcl -var "bin=/src/$bin" -var "version=$1" -sign "$below/keys/image" -o "$below/next" >"$out" 2>&1 ||
+  image=$state/next/steppe-$1-amd64.efi
+  sdk "$tree/bin/steppe-image" build image/steppe.hcl -var "bin=/src/$bin" -var "version=$1" -sign "$state/keys/image" -o "$state/next" >"$out" 2>&1 ||
     { cat "$out"; die "image $1"; }
 }
 begin_probes() {
   : >"$state/cuts"
-  tools/sdk/sdk run python3 tests/integration/programs/rollout_probe.py "$below" "$port" "$nodes" >"$state/probes" 2>"$state/probes.log" &
+  tools/sdk/sdk run python3 tests/integration/programs/rollout_probe.py "$state" "$port" "$nodes" >"$state/probes" 2>"$state/probes.log" &
   prober=$!
   sleep 5
   await_six "six instances are probed"
@@ -64,17 +62,16 @@ end_probes() {
 doors() {
   says "nothing is told without a token" 'Permission denied' sdk env -u NOMAD_TOKEN STEPPE_ADDR="http://127.0.0.1:$port" "/src/$tree/bin/steppe" rollout machines
   says "a machine takes verbs through another" "node-$nodes" sdk env STEPPE_ADDR="http://127.0.0.1:$port" "/src/$tree/bin/steppe" machine info -node "node-$nodes"
-  cat "$state"/node-*/console.log "$state"/node-*/machine.hcl >"$out"
-  has "the console says how to get the first token" 'steppe acl bootstrap'
+  cat "$state"/node-*/console.log >"$out"
   grep -aqF "$NOMAD_TOKEN" "$out" && bad "the token is on no console" || ok "the token is on no console"
 }
 
 refusals() {
-  local first=$below/image/steppe-0.1.0-amd64.efi
+  local first=$state/image/steppe-$first_version-amd64.efi
   head -c 5000000 "$first" >"$state/cut.efi"
-  says "a cut image is refused" 'cut short' steppe image publish "$below/cut.efi"
+  says "a cut image is refused" 'cut short' steppe image publish "$state/cut.efi"
   says "what machines run is taken" 'is on [23] of 3 servers' steppe image publish "$first"
-  says "and is nothing to roll out" 'run this image already' steppe rollout start 0.1.0
+  says "and is nothing to roll out" 'run this image already' steppe rollout start "$first_version"
 }
 
 good() {
@@ -142,9 +139,12 @@ kills() {
 if ! speaker >/dev/null; then
   mkdir -p "$state"
   says "$nodes machines" '^== whole after' tools/run --acl --nodes "$nodes"
-  take_token
   [ "$failures" = 0 ] || exit 1
 fi
+NOMAD_TOKEN=$(cat "$state/admin.token")
+export NOMAD_TOKEN
+first_version=$(basename "$state"/image/*.efi | cut -d- -f2)
+steppe job stop -detach guestbook >/dev/null # Its copies would take the processors from the probes.
 if ! api /v1/jobs | grep -q '"answering"'; then
   sdk ninja -C "$tree" answering-service >/dev/null && cp "$tree/bin/answering-service" "$state/www/" || die "the service's program"
   says "a service of six" 'successful' steppe job run -var "source=http://10.0.2.2:$((port + 10))/answering-service" tests/vm/probed.nomad.hcl

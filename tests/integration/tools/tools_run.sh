@@ -26,11 +26,11 @@ pid=$(cat "$state/agent.pid")
 says "--status tells" "^agent: running, pid $pid, http://127.0.0.1:$STEPPE_HTTP_PORT" tools/run --status; ends "--status" 0
 says "and lists the job" '^hello +service +50 +running' tools/run --status
 # What it says to type next works as it stands; a log that is followed has no end of its own.
-grep -E '^  tools/sdk/sdk run ' "$work/first" >"$work/next"
+grep -E '^  steppe ' "$work/first" >"$work/next"
 [ "$(wc -l <"$work/next")" = 3 ] && ok "it names three commands to go on with" || bad "it names three commands to go on with"
 while read -r line; do
   case $line in *" -f "*) line="timeout 5 $line" ;; esac
-  bash -c "$line" </dev/null >"$work/out" 2>&1; code=$?
+  bash -c "cd /; $(grep '^  export PATH=' "$work/first"); $line" </dev/null >"$work/out" 2>&1; code=$?
   case $code in 0 | 124) [ -s "$work/out" ] && ok "works: $line" || bad "says nothing: $line" ;; *) bad "exit code $code: $line"; tail "$work/out" ;; esac
 done <"$work/next"
 

@@ -1,4 +1,4 @@
-# The container job that tools/run starts: a web server on every machine, behind a mapped port.
+# A web server on every machine of tools/run. It passes /guestbook on to that service, which it finds by its name.
 variable "image" {
   type        = string
   description = "an image of busybox"
@@ -22,7 +22,7 @@ job "web" {
 
       config {
         image = var.image
-        args  = ["httpd", "-f", "-h", "/local"]
+        args  = ["httpd", "-f", "-h", "/local", "-c", "/local/httpd.conf"]
         ports = ["http"]
         init  = true
       }
@@ -30,6 +30,11 @@ job "web" {
       template {
         data        = "hello from a container on {{ env \"node.unique.name\" }}\n"
         destination = "local/index.html"
+      }
+
+      template {
+        data        = "P:/guestbook:guestbook.service.consul:8081/cgi-bin/guestbook\n"
+        destination = "local/httpd.conf"
       }
 
       resources {
