@@ -159,6 +159,10 @@ bool is_plain(std::string_view text, std::string_view white_space) {
 }
 
 Result<> check_settings(const JobSettings& settings) {
+  if (!settings.acme_ca.empty() &&
+      (!settings.acme_ca.contains("-----BEGIN CERTIFICATE-----") || settings.acme_ca.contains("PRIVATE KEY")))
+    return {Code::kInvalid, "the ACME server's authority must be a PEM file with certificates and no key"};
+
   for (const JobSettings::Key& key : kSettingKeys) {
     if (!is_plain(settings.*key.member, key.member == &JobSettings::acme_ca ? " \r\n" : ""))
       return {Code::kInvalid, std::format("{} must be ASCII without spaces, quotes or braces", key.name)};
@@ -169,13 +173,22 @@ Result<> check_settings(const JobSettings& settings) {
     return {Code::kInvalid, "the ACME directory must be a URL that begins with https://"};
   if (!settings.email.empty() && !settings.email.contains('@'))
     return {Code::kInvalid, std::format("\"{}\" is no e-mail address", settings.email)};
-  if (!settings.acme_ca.empty() &&
-      (!settings.acme_ca.contains("-----BEGIN CERTIFICATE-----") || settings.acme_ca.contains("PRIVATE KEY")))
-    return {Code::kInvalid, "the ACME server's authority must be a PEM file with certificates and no key"};
   return {};
 }
 
 }  // namespace
+
+Result<> change_setting(JobSettings& settings, std::string_view name, std::string value) {
+  const auto* const key = std::ranges::find(kSettingKeys, name, &JobSettings::Key::name);
+  if (key == std::end(kSettingKeys)) return {Code::kInvalid, std::format("the ingress has no setting \"{}\"", name)};
+
+  // Tools write a description before a certificate.
+  const size_t certificate = value.find("-----BEGIN");
+  if (key->member == &JobSettings::acme_ca && certificate != std::string::npos) value.erase(0, certificate);
+
+  settings.*key->member = value.empty() ? JobSettings().*key->member : std::move(value);
+  return {};
+}
 
 Result<std::string> job_text(const JobSettings& settings) {
   STEPPE_TRY_VOID(check_settings(settings));

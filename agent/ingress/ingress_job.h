@@ -35,6 +35,9 @@ inline constexpr JobSettings::Key kSettingKeys[] = {
     {"acme_ca", &JobSettings::acme_ca}, {"email", &JobSettings::email},
     {"node", &JobSettings::node},       {"steppe_standby", &JobSettings::standby}};
 
+// An empty value restores the default. kInvalid if no setting has that name.
+Result<> change_setting(JobSettings& settings, std::string_view name, std::string value);
+
 // Returns the job file. kInvalid names a setting that cannot be used.
 Result<std::string> job_text(const JobSettings& settings);
 

@@ -105,6 +105,19 @@ TEST(RouteTable, AStoredRowStillHoldsItsName) {
   EXPECT_EQ(state_of(table, "test/job1"), "taken");
 }
 
+TEST(IngressJob, TakesSettingsByName) {
+  JobSettings settings{.image = "caddy:1"};
+  ASSERT_TRUE(change_setting(settings, "image", "").ok());
+  EXPECT_EQ(settings.image, JobSettings().image);
+
+  ASSERT_TRUE(change_setting(settings, "acme_ca", "# Issuer\n-----BEGIN CERTIFICATE-----\n").ok());
+  EXPECT_EQ(settings.acme_ca, "-----BEGIN CERTIFICATE-----\n");
+  ASSERT_TRUE(change_setting(settings, "acme_ca", "{}").ok());
+  EXPECT_THAT(job_text(settings).error().message(), HasSubstr("must be a PEM file"));
+
+  EXPECT_THAT(change_setting(settings, "mail", "a@b.org").error().message(), HasSubstr("no setting \"mail\""));
+}
+
 TEST(IngressJob, ParsesWithItsSettingsInItsMeta) {
   const JobSettings settings{.acme_ca = "-----BEGIN CERTIFICATE-----\nAA==\n", .email = "a@b.org", .node = "s1"};
   const Result<schema::Job> job = jobspec::parse("ingress", job_text(settings).value_or(""), {});

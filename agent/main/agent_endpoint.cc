@@ -9,6 +9,7 @@
 
 #include "agent/jobspec/parse.h"
 #include "agent/main/compose_endpoint.h"
+#include "agent/main/ingress_endpoint.h"
 #include "agent/model/canonicalize.h"
 #include "agent/schema/agent.pb.h"
 #include "agent/schema/codec.h"
@@ -33,6 +34,7 @@ void AgentEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
   dispatcher.add<Method::kAgentHealth>(loop_, [this](const auto& request, const Call& call, auto& reply) { return health(request, call, reply); });
   dispatcher.add<Method::kJobParse>(loop_, [this](const auto& request, const Call& call, auto& reply) { return parse(request, call, reply); });
   serve_compose(loop_, parsing_, dispatcher);
+  serve_ingress_file(loop_, dispatcher);
 }
 
 namespace {

@@ -89,7 +89,6 @@ JobSettings settings_in(const schema::Job& job) {
 }
 
 Result<> apply_flags(const Flags& flags, JobSettings& settings) {
-  const JobSettings defaults;
   for (const JobSettings::Key& key : ingress::kSettingKeys) {
     std::string flag(key.name);
     std::ranges::replace(flag, '_', '-');
@@ -98,9 +97,8 @@ Result<> apply_flags(const Flags& flags, JobSettings& settings) {
     std::string value = flags.text(flag);
     if (key.member == &JobSettings::acme_ca && !value.empty()) {
       STEPPE_TRY(value, read_input_file(value, Bytes::kib(32), Input::kLooseText));
-      value.erase(0, std::min(value.find("-----BEGIN"), value.size() - std::min<size_t>(value.size(), 1)));
     }
-    settings.*key.member = value.empty() ? defaults.*key.member : value;
+    STEPPE_TRY_VOID(ingress::change_setting(settings, key.name, std::move(value)));
   }
   return {};
 }

@@ -96,7 +96,9 @@ function diskChoice(disk, checked) {
 }
 
 function extensionChoice({ Name, Suggested, Available, Size }) {
-  const input = { type: "checkbox", name: "extension", value: Name, checked: Suggested && Available };
+  // Backups need restic on every server, and on every node with data.
+  const checked = Available && (Suggested || Name === "restic");
+  const input = { type: "checkbox", name: "extension", value: Name, checked };
   const hint = Available ? "Suggested for this hardware." : "This hardware could use it, but it is not in this image.";
   const purpose = PURPOSES.get(Name) ?? "Added by whoever built this image.";
   const title = Size ? `${Name} (${size(Size)})` : Name;

@@ -30,6 +30,7 @@ const Variables = lazy<PageProps>(() => import("./pages/variables"));
 const Variable = lazy<PageProps>(() => import("./pages/variable"));
 const OTHERS = new Map<string, Shown>([
   ["services", lazy(() => import("./pages/services"))],
+  ["https", lazy(() => import("./pages/https"))],
   ["deploy", lazy(() => import("./pages/deploy_image"))],
   ["health", lazy(() => import("./pages/health"))],
   ["keys", lazy(() => import("./pages/keys"))],

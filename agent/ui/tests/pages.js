@@ -109,6 +109,7 @@ const PAGES = {
   gpus: ["clients/gpus", "83 °C"],
   node: [`clients/${rig}`, "83 °C"],
   attributes: [`clients/${rig}/attributes`, "kernel.name"],
+  https: ["https", "The ingress is not enabled"],
   backups: ["backups", "No backups are set up"],
   content: ["content", "Upload a program or an archive"],
   profiles: ["profiles", "No profiles"],

@@ -72,8 +72,8 @@ Result<std::string> find_program() {
     if (io::kind_of_path(path) == io::PathKind::kFile) return std::string(path);
   }
   return {Code::kUnsupported,
-          "restic is in neither /usr/bin nor /usr/local/bin: install the package restic, or for a "
-          "machine build its image with -var restic=true"};
+          "restic is in neither /usr/bin nor /usr/local/bin: install the package restic. On a machine, add \"restic\" "
+          "to `extensions { use = [...] }` in its configuration; an image of your own needs -var restic=true"};
 }
 
 io::Task<Result<std::string>> run_program(io::Loop& loop, Run run, io::Deadline deadline) {

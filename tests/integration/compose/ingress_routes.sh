@@ -42,13 +42,15 @@ job "$1" {
 HCL
 }
 status_of() { visit "$@" -o /dev/null -w '%{http_code}\n'; }
+on_https_page() { STEPPE_ADDR=$NOMAD_ADDR NODE_EXTRA_CA_CERTS=$NOMAD_CACERT node /src/agent/ui/tests/https.js "$@"; }
 in_ingress() { steppe alloc exec -namespace steppe -i=false -t=false -job ingress "$@"; }
 
 must site older '"none"' '' -detach -namespace other
 # shellcheck disable=SC2016 # the node expands it
 expect_text "without the ingress, job run says what a tag needs" 'needs .*steppe ingress enable' site own '"steppe.https=${NOMAD_META_host},wiki.internal"'
 expect_text "a bad setting is refused" 'must be a URL' not steppe ingress enable -acme-directory example.org
-expect "the ingress starts" enable_ingress s1
+push_caddy
+expect "the web UI enables the ingress" on_https_page enable "https://$gateway:14000/dir" "$work/pebble.pem"
 until_text "a tag gives a name" '^own$' visit own.example.org
 until_text "a private name has a certificate" '^own$' visit wiki.internal -k
 in_ingress cat /data/caddy/pki/authorities/local/root.crt >own-authority.pem
@@ -106,6 +108,7 @@ steppe ingress enable -print | sed 's/No service has this name/Nobody home/' >in
 expect "the owner can change the job" steppe job run ingress.nomad.hcl
 until_text "which takes effect" 'Nobody home' curl -s "http://${address[s1]}"
 expect_text "a new setting would lose that change" 'give -replace' not steppe ingress enable -email ops@example.org
+expect "the web UI keeps it too" on_https_page edited
 
 issued=$(certificates_issued)
 expect_text "disable prints the command with the settings" \

@@ -74,8 +74,7 @@ start_authority() {
   disown
   await curl -fsS --cacert "$work/pebble.pem" -o "$work/authority.pem" "https://$gateway:15000/roots/0"
 }
-# enable_ingress NODE
-enable_ingress() {
+push_caddy() {
   mkdir -p "$work/caddy"
   cp /tmp/acme/usr/bin/caddy "$work/caddy/caddy"
   {
@@ -87,6 +86,10 @@ enable_ingress() {
   } >"$work/caddy/Dockerfile"
   must docker build --tag=caddy:1 -- "$work/caddy"
   must steppe container image push -namespace steppe caddy:1
+}
+# enable_ingress NODE
+enable_ingress() {
+  push_caddy
   steppe ingress enable -node "$1" -image steppe.internal/caddy:1 -acme-directory "https://$gateway:14000/dir" -acme-ca "$work/pebble.pem"
 }
 visit() { curl -sS -m 30 --cacert "$work/authority.pem" "${@:2}" "https://$1"; }

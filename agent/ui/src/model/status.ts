@@ -5,10 +5,10 @@ import { groupBy, sum } from "../format";
 export type Tone = "good" | "busy" | "warn" | "bad" | "idle";
 
 const WORDS: Record<Tone, string> = {
-  good: "running,ready,healthy,successful,done,alive,good,leader,passing,allow,current,stable",
+  good: "running,ready,healthy,successful,done,alive,good,leader,passing,allow,current,stable,served",
   busy: "pending,starting,deploying,initializing,leased,draining,staged,rebooting,trial,soaking,in progress,info,updating,behind",
   warn: "degraded,unplaced,blocked,paused,ineligible,needs promotion,unknown,disconnected,restarting,aborting,warning,waiting,restart failed,left behind,locked",
-  bad: "failed,failing,lost,down,unhealthy,deployment failed,reverted,bad,unavailable,critical,last run failed,deny,missing,not running",
+  bad: "failed,failing,lost,down,unhealthy,deployment failed,reverted,bad,unavailable,critical,last run failed,deny,missing,not running,taken,refused",
   idle: "",
 };
 const TONES = new Map(Object.entries(WORDS).flatMap(([tone, words]) => words.split(",").map((w) => [w, tone as Tone])));

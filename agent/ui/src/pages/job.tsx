@@ -17,6 +17,7 @@ import { Conditions } from "../parts/conditions";
 import { MissingRights } from "../parts/missing_rights";
 import { Changes } from "../parts/diff";
 import { Instances } from "../parts/instances";
+import { JobRoutes } from "../parts/ingress_routes";
 import { JobDevices } from "../parts/job_devices";
 import { JobLogs } from "../parts/job_logs";
 import { LastRun, NextRun, RestartProgress, UpdateProgress } from "../parts/job_progress";
@@ -267,6 +268,7 @@ function Summary({ job, allocs }: { job: Job; allocs: Allocation[] }) {
   return (
     <>
       <Diagnosis job={job} allocs={allocs} />
+      <JobRoutes job={job} />
       {reachable.length > 0 && <Addresses allocs={reachable} />}
       <RestartProgress job={job} />
       <DeploymentProgress job={job} />

@@ -11,6 +11,7 @@ const GROUPS = {
   Applications: {
     jobs: "Jobs",
     services: "Services",
+    https: "HTTPS",
     content: "Content",
     storage: "Volumes",
     variables: "Variables",

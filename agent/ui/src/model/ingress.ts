@@ -1,0 +1,82 @@
+// The ingress is an ordinary job, whose meta has its settings (agent/ingress/ingress_job.h).
+import { api, put } from "../api/http";
+import { find } from "../api/socket";
+import type { Job } from "../api/types";
+import { jobPath, sourceOf, startJob } from "./job_actions";
+
+export const INGRESS = { ID: "ingress", Namespace: "steppe" };
+const SETTINGS = ["image", "acme_directory", "acme_ca", "email", "node", "steppe_standby"];
+const MAX_VERSIONS_BACK = 5;
+
+export type Settings = Partial<Record<string, string>>;
+
+export interface Route {
+  Host: string;
+  Path: string;
+  Service: string;
+  State: string;
+  Refusal: string;
+  Probe: { Certificate: string; Expires: string; Problem: string; OtherNode: string } | null;
+}
+
+export interface Ingress {
+  Enabled: boolean;
+  NodeName: string;
+  Address: string;
+  HTTPSPort: number;
+  Jobs: { Namespace: string; JobID: string; Routes: Route[] }[];
+}
+
+/** Empty if the route works. */
+export function problemOf({ State, Refusal, Probe }: Route): string {
+  if (State !== "served") return Refusal;
+
+  const problems = Probe?.OtherNode ? [`its DNS record points to node ${Probe.OtherNode}`] : [];
+  if (Probe?.Problem) problems.push(`no new certificate: ${Probe.Problem}`);
+  else if (Probe?.Certificate !== "valid") problems.push("no new certificate yet");
+  return problems.join("; ");
+}
+
+async function render(settings: Settings): Promise<string> {
+  const Settings = Object.fromEntries(SETTINGS.map((name) => [name, settings[name] ?? ""]));
+  return (await put<{ JobHCL: string }>(api`/v1/ingress/render?namespace=${INGRESS.Namespace}`, { Settings })).JobHCL;
+}
+
+/** Stopping a job makes a version without a file. */
+async function latestSource(job: Job): Promise<string | undefined> {
+  for (let back = 0; back <= Math.min(job.Version, MAX_VERSIONS_BACK); back++) {
+    const file = await sourceOf(job, job.Version - back);
+    if (file?.Source) return file.Source;
+  }
+}
+
+/** As `steppe ingress enable`: a job file that its owner has changed is dropped only with `replace`. */
+export async function enableIngress(entered: Settings, { nodes, replace }: { nodes: number; replace: boolean }) {
+  const job = await find<Job>(jobPath(INGRESS));
+  const before: Settings = job?.Meta ?? {};
+  const changes = Object.entries(entered)
+    .map(([name, value = ""]) => [name, value.trim()] as const)
+    .filter(([name, value]) => SETTINGS.includes(name) && value !== (before[name] ?? "").trim());
+
+  if (job && !replace) {
+    if (changes.length === 0) return startJob(INGRESS);
+    if ((await latestSource(job)) !== (await render(before)))
+      throw new Error("The job differs from the one that ships with this release. Edit the job, or drop its changes.");
+  }
+
+  // With one node, a job that asks for a copy would be a lasting warning.
+  const Source = await render({
+    ...before,
+    ...(nodes > 1 && { steppe_standby: "1m" }),
+    ...Object.fromEntries(changes),
+  });
+  const space = api`/v1/namespace/${INGRESS.Namespace}`;
+  if (!(await find(space))) await put(space, { Name: INGRESS.Namespace, Description: "Jobs that ship with Steppe" });
+
+  await put(jobPath(INGRESS), {
+    Job: await put<Job>(api`/v1/jobs/parse?namespace=${INGRESS.Namespace}`, { JobHCL: Source }),
+    Submission: { Source, Format: "hcl2" },
+    EnforceIndex: true,
+    JobModifyIndex: job?.JobModifyIndex ?? 0,
+  });
+}
