@@ -13,7 +13,7 @@ if [ "$REQUEST_METHOD" = POST ]; then
   fi
   form=$(head -c "${CONTENT_LENGTH:-0}")
   echo "insert into entries (entry) values (:'entry')" | sql --set "entry=$(busybox httpd -d "${form#entry=}")" || unavailable
-  printf 'Status: 303 See Other\r\nLocation: /guestbook\r\n\r\n'
+  printf 'Status: 303 See Other\r\nLocation: /guestbook/\r\n\r\n'
   exit
 fi
 

@@ -82,7 +82,7 @@ submit_application() {
   submit web -var "image=$registry/library/busybox:1" tools/demo/web.nomad.hcl
 }
 
-guestbook_url() { echo "http://127.0.0.1:$(web_port "$(connected_nodes | head -n 1)")/guestbook"; }
+guestbook_url() { echo "http://127.0.0.1:$(web_port "$(connected_nodes | head -n 1)")/guestbook/"; }
 guestbook_line() { sdk curl -fsS -m 30 "$(guestbook_url)" | grep -o 'PostgreSQL [^<]*'; }
 container_lines() {
   local n

@@ -1,4 +1,4 @@
-# A web server on every machine of tools/run. It passes /guestbook on to that service, which it finds by its name.
+# A web server on every machine of tools/run. It passes /guestbook/ on to that service, which it finds by its name.
 variable "image" {
   type        = string
   description = "an image of busybox"
@@ -22,7 +22,7 @@ job "web" {
 
       config {
         image = var.image
-        args  = ["httpd", "-f", "-h", "/local", "-c", "/local/httpd.conf"]
+        args  = ["httpd", "-f", "-h", "/local"]
         ports = ["http"]
         init  = true
       }
@@ -32,9 +32,22 @@ job "web" {
         destination = "local/index.html"
       }
 
+      # httpd runs index.cgi for a folder that has no index.html.
       template {
-        data        = "P:/guestbook:guestbook.service.consul:8081/cgi-bin/guestbook\n"
-        destination = "local/httpd.conf"
+        data        = "\n"
+        destination = "local/guestbook/empty"
+      }
+
+      template {
+        destination = "local/cgi-bin/index.cgi"
+        perms       = "755"
+        data        = <<-SH
+          #!/bin/sh
+          length=$((CONTENT_LENGTH))
+          { printf '%s /cgi-bin/guestbook HTTP/1.0\r\nContent-Length: %s\r\n\r\n' "$REQUEST_METHOD" $length; head -c $length; } |
+            nc -w 20 guestbook.service.consul 8081 ||
+            printf 'Status: 502 Bad Gateway\r\nContent-Type: text/plain\r\n\r\nThe guestbook does not answer: see steppe health.\n'
+        SH
       }
 
       resources {

@@ -25,7 +25,7 @@ process_log() { steppe alloc logs "$(steppe job allocs caller | awk '$3 == "proc
 
 says "three machines form a cluster" '^== whole after' tools/run
 says "all are members" 'node-3 +server' steppe cluster member list
-says "the guestbook takes an entry" 'Entries: 1' on_third guestbook -L -d entry=precious
+says "the guestbook takes an entry" 'Entries: 1' on_third guestbook/ -L -d entry=precious
 says "a variable is written" 'kept' steppe var put kept word=precious
 says "a container answers on the port of the third" '^hello from a container on node-3$' on_third ''
 
@@ -33,7 +33,7 @@ refused "an unknown machine is refused" 'there is no machine "node-7"' tools/run
 says "all three are replaced" '^== node-3 is replaced' tools/run --replace node-1 node-2 node-3
 says "their former nodes are purged" '^3$' steppe node status -t '{{len .}}'
 says "the variable is still there" '^precious' steppe var get -item word kept
-soon "and the guestbook's entry" precious on_third guestbook
+soon "and the guestbook's entry" precious on_third guestbook/
 says "and the job" '^Status += running' steppe job status hello
 
 soon "the job on port 8080 makes room" '[0-9a-f]{8}-' steppe job stop -detach web

@@ -35,7 +35,7 @@ NOMAD_TOKEN=wrong expect_text "its steppe ignores another cluster's variables" '
 must demo 'provide_password'
 must demo 'submit guestbook -var registry=docker.io tools/demo/guestbook.nomad.hcl'
 must demo 'submit web -var image=busybox:1 tools/demo/web.nomad.hcl'
-guestbook() { curl -sSL -m 20 "http://${address[s1]}:8080/guestbook" "$@"; }
+guestbook() { curl -sSL -m 20 "http://${address[s1]}:8080/guestbook/" "$@"; }
 await guestbook -f
 expect_text "the guestbook answers from its database" 'PostgreSQL 17.* answers on s1. Entries: 0' guestbook
 expect_text "an entry stays text" ">&lt;b&gt;it's'\); -- é &amp;<" guestbook --data-urlencode "entry=<b>it's'); -- é &"
