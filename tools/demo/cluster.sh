@@ -19,11 +19,21 @@ speaker() {
   return 1
 }
 on_any() { local n; n=$(speaker) && on_node "$n" "$@"; }
-api() { on_any operator api -X GET "$1"; }
-leader_node() { api /v1/status/leader | sed -n "s/^\"$lan\.\([0-9]*\):.*/\1/p"; }
+api() {
+  local answer
+  answer=$(on_any operator api -X GET "$1") && [[ $answer == [[{\"]* ]] || { echo "${answer:-no leader}" >&2; return 1; }
+  echo "$answer"
+}
+leader_node() { api /v1/status/leader 2>/dev/null | sed -n "s/^\"$lan\.\([0-9]*\):.*/\1/p"; }
 running_on() {
   api "/v1/job/$1/allocations" |
     sdk jq -r 'map(select(.ClientStatus == "running" and .DesiredStatus == "run").NodeName) | sort | join(" ")'
+}
+
+# Lines "ID MACHINE".
+voters() {
+  api /v1/operator/raft/configuration |
+    sdk jq -er '.Servers[] | select(.Voter) | "\(.ID) \(.Address | split(":")[0] | split(".")[3])"'
 }
 
 # Exactly the connected machines are ready, and the job hello has all its instances on them.
@@ -95,7 +105,7 @@ choose_cluster() {
     say "the image has changed: a new machine takes the place of each, without the earlier jobs"
     rm -rf "$state"/node-[1-9]
   fi
-  [ -n "$(nodes)" ] || rm -f "$state/ca.pem"
+  [ -n "$(nodes)" ] || rm -f "$state"/{ca.pem,voters}
 }
 
 has_disk() { [ -e "$(node_dir "$1")/machine.image" ]; }
@@ -119,6 +129,10 @@ start_cluster() {
     give_up "node-1 did not create a cluster"
   start_forwarder "$1"
 
+  # Emulated servers take minutes to copy the guestbook's image to each other, and lose their leader meanwhile.
+  [ -e "$state/voters" ] || [ "$(accelerator)" = kvm ] ||
+    await 900 try "waiting for a leader" on_any container settings -kept-pulls=0 || give_up "the cluster has no leader"
+
   for n in $(seq "$1"); do
     has_disk "$n" && continue
     mkdir -p "$(node_dir "$n")"
@@ -134,7 +148,10 @@ start_cluster() {
 all_are_up() {
   local n
   for n in $(nodes); do grep -aq '^steppe: ready' "$(node_dir "$n")/console.log" || return 1; done
-  whole
+  whole && save "$state/voters" voters || return 1
+
+  # A second server votes only when there is a third.
+  [ "$(nodes | wc -l)" -lt 3 ] || [ "$(wc -l <"$state/voters")" -ge 3 ]
 }
 
 # A machine gives its tasks 100 s to stop. One that does not take the order, or does not finish, has its power cut.

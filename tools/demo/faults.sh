@@ -17,11 +17,6 @@ need_node() {
 }
 if_leader() { [ "$1" != "$(leader_node)" ] || echo ', the leader'; }
 
-# Lines "ID MACHINE".
-voters() {
-  api /v1/operator/raft/configuration |
-    sdk jq -er '.Servers[] | select(.Voter) | "\(.ID) \(.Address | split(":")[0] | split(".")[3])"'
-}
 # has_quorum_without N: by the file $state/voters.
 has_quorum_without() {
   local other left=0
@@ -112,6 +107,15 @@ replaced() {
   try "waiting for all nodes and the job's instances" whole && try "waiting for a leader" save "$state/stored.now" stored
 }
 
+# purge_former_nodes N: the servers keep a replaced node that held data, since they cannot know that its disk is gone.
+purge_former_nodes() {
+  local id nodes
+  nodes=$(api /v1/nodes) || return 1
+  for id in $(sdk jq -r --arg name "node-$1" 'map(select(.Name == $name)) | sort_by(.CreateIndex)[:-1][].ID' <<<"$nodes"); do
+    on_any operator api -X PUT "/v1/node/$id/purge" || return 1
+  done
+}
+
 # has_failed_over N
 has_failed_over() {
   local home
@@ -122,6 +126,7 @@ has_failed_over() {
 retire_node() {
   local has_data=
   [ "$(cat "$state/home")" != "node-$1" ] || ! is_wanted guestbook || has_data=1
+  [ -z "$has_data" ] || say "the guestbook's data goes to another machine first"
   if [ -n "$has_data" ] && is_connected "$1"; then
     await 300 try "copying the guestbook's data" steppe job home copy guestbook ||
       die "node-$1 has the guestbook's data, which could not be copied: its disk is not erased"
@@ -150,6 +155,7 @@ replace_node() {
   make_node_disk "$n"
   power_on "$n"
   await 900 replaced "$n" || give_up "node-$n did not come back"
+  await 120 try "waiting for a leader" purge_former_nodes "$n" || die "the old record of node-$n could not be purged"
   use_connected_node
 
   lost=$(grep -vxFf "$state/stored.now" "$state/stored") && die "gone since node-$n was replaced: $lost"
