@@ -157,6 +157,11 @@ io::Task<Result<>> CardWatch::apply(GpuSettings settings, std::stop_token stop) 
     STEPPE_CO_TRY(const Replies replies, co_await ask(dialect_->set(setting, value), stop));
     const auto refused = std::ranges::find_if(replies, [](const Reply& reply) { return reply.code != 0; });
     if (refused == replies.end()) continue;
+
+    // A card that was lost since the last look refuses everything, which says nothing about the profile.
+    STEPPE_CO_TRY(const Replies state, co_await ask(dialect_->sample(), stop));
+    if (std::string fault = dialect_->sampled(state).fault; !fault.empty())
+      co_return Error(Code::kIo, std::move(fault));
     co_return Error(Code::kInvalid,
                     std::format("{} = {}: {}", drivers::name_of(setting), value, dialect_->error_text(refused->code)));
   }

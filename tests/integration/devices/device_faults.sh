@@ -99,7 +99,8 @@ until_text "three tasks have a card each" '^GPU-1:0 GPU-2:0 GPU-3:0$' placed
 bystander=$(on_card 3)
 until_text "a raw_exec task is told which" '^GPU-3$' steppe alloc logs "$bystander"
 
-touch "$(card 1)/lost"
+touch "$(card 1)/lost_at_set"
+reset_to 320000 "$(card 1)/limit"
 until_text "a card that is lost is named by its slot" 'GPU 0000:01:00.0 \(NVIDIA GeForce RTX 3080\) is unhealthy: it has fallen off the bus' node_events
 until_text "its task is told" 'GPU 0000:01:00.0 is unhealthy' task_events
 until_text "the policy reboots the machine" '^reboot$' cat "$work/reboots"

@@ -3,6 +3,7 @@
 // its calls wait. It shows what the agent asks and sets, and nothing about a real driver.
 #define _GNU_SOURCE
 #include <dlfcn.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -35,7 +36,9 @@ static int get(const char* name, int* value) {
   return code;
 }
 
+// The file `lost_at_set` makes the card fall off the bus between a sample and the next setting.
 static int set(const char* name, int value) {
+  if (unlink(path_of("lost_at_set")) == 0) close(creat(path_of("lost"), 0644));
   if (access(path_of("lost"), F_OK) == 0) return kLost;
   FILE* file = fopen(path_of(name), "w");
   fprintf(file, "%d\n", value);
