@@ -286,7 +286,15 @@ function forgetAnswer() {
   $("question").hidden = true;
 }
 
-$("unlock").onsubmit = handler(async () => follow(await ask("GET", "")));
+// A complete code is sent by itself, and often by Enter too. A second reading would reset what was entered meanwhile.
+let unlocking = Promise.resolve();
+function unlock() {
+  const attempt = async () => $("unlock").hidden || follow(await ask("GET", ""));
+  unlocking = unlocking.then(attempt, attempt);
+  return unlocking;
+}
+
+$("unlock").onsubmit = handler(unlock);
 $("code").oninput = () => /^\w{5}-?\w{5}$/.test($("code").value.trim()) && $("unlock").requestSubmit();
 $("join-token").oninput = () => ($("join").checked = true);
 $("choices").oninput = reflectChoices;

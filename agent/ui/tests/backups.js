@@ -1,4 +1,5 @@
 // backups.js TARGET INSTANCE: sets up backups on their page, and restores the instance's backup over its data.
+// The cluster has one node, so its job's page says why there is no standby copy.
 import assert from "node:assert/strict";
 import { accessibilityFindings, agent, call, launch, openPage, person, rootToken, until } from "./browser.js";
 
@@ -13,8 +14,14 @@ await page.goto(`${agent}/ui/backups`);
 await page.locator("input[type=password]").fill(rootToken);
 await press("Sign in");
 
+await press("Set up");
+await page.getByLabel("Target").fill("s3://");
+await see("S3 endpoint");
+await press("Cancel");
+
 await confirm("Set up", { Target: target });
 await see(/^steppe-backup-[0-9a-f]{64}$/);
+await see(/^6 h$/);
 await until("the instance has a backup", async () => (await repository())?.Latest, 120);
 
 await follow(instance);
@@ -29,4 +36,12 @@ await until("it is restored", async () => (await repository()).Restore?.Status =
 await confirm("Pause");
 await see("this cluster only reads the target");
 assert.deepEqual(await accessibilityFindings(page), []);
+
+await page.goto(`${agent}/ui/jobs/${instance.split(".")[0]}@default`);
+await press("Copy now");
+await page
+  .getByRole("row")
+  .filter({ hasText: instance })
+  .filter({ hasText: /No copy.*node/ })
+  .waitFor();
 await browser.close();

@@ -21,11 +21,19 @@ async function begin(address, code, name) {
   await page.getByLabel("Code on").fill("AAAAA-AAAAA");
   await person(page).see("That is not the code");
 
-  await page.getByLabel("Code on").fill(code);
+  // The code is sent twice, as by Enter on a slow machine.
+  let readings = 0;
+  page.on("request", (request) => request.url().endsWith("/setup/hardware") && readings++);
+  await page.getByLabel("Code on").evaluate((field, value) => {
+    field.value = value;
+    field.dispatchEvent(new Event("input"));
+    field.form.requestSubmit();
+  }, code);
   await page.getByLabel("Name", { exact: true }).fill(name);
   const disk = page.getByLabel(/vda.*Erases: <b>Photos<\/b>/);
   assert(!(await disk.isChecked()));
   await disk.check();
+  assert.equal(readings, 1);
   return page;
 }
 

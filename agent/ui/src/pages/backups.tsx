@@ -33,7 +33,7 @@ interface Repository {
 }
 
 interface Overview {
-  Settings: { Target: string; Interval: string } | null;
+  Settings: { Target: string; Interval: number } | null;
   Paused: boolean;
   Repositories: Repository[];
 }
@@ -42,6 +42,9 @@ const ROUTE = "/v1/operator/backup";
 const jobPath = (of: Repository, verb = "") =>
   api`/v1/job/${of.JobID}/backups` + verb + api`?namespace=${of.Namespace}`;
 const nameOf = (of: Repository) => of.Instance || "Cluster state";
+
+const intervalText = (seconds: number) =>
+  seconds % 60 ? `${seconds} s` : seconds % 3600 ? `${seconds / 60} min` : `${seconds / 3600} h`;
 
 const isS3 = ({ target = "" }: Values) => target.startsWith("s3://");
 const SETUP_FIELDS: Field[] = [
@@ -182,7 +185,7 @@ function Schedule({ of: { Settings, Paused, Repositories } }: { of: Overview }) 
     <>
       {Paused && <Notice tone="warn">Backups are paused: this cluster only reads the target.</Notice>}
       <Card title="Schedule" actions={actions}>
-        <Facts of={{ Target: Settings?.Target, Interval: Settings?.Interval }} />
+        <Facts of={{ Target: Settings?.Target, Interval: Settings && intervalText(Settings.Interval / 1e9) }} />
       </Card>
       <Card title="Repositories">
         <RepositoryTable rows={Repositories} />

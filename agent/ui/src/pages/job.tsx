@@ -18,6 +18,7 @@ import { MissingRights } from "../parts/missing_rights";
 import { Changes } from "../parts/diff";
 import { Instances } from "../parts/instances";
 import { JobRoutes } from "../parts/ingress_routes";
+import { JobStandby } from "../parts/job_standby";
 import { JobDevices } from "../parts/job_devices";
 import { JobLogs } from "../parts/job_logs";
 import { LastRun, NextRun, RestartProgress, UpdateProgress } from "../parts/job_progress";
@@ -275,6 +276,7 @@ function Summary({ job, allocs }: { job: Job; allocs: Allocation[] }) {
       <UpdateProgress allocs={allocs} />
       <JobDevices job={job} />
       {launches(job) ? <JobList parent={job} /> : <Allocations allocs={allocs} of="job" />}
+      <JobStandby job={job} />
       <Card>
         <Facts
           of={{

@@ -142,7 +142,7 @@ function Dialog({ label, run, kind, ask, text, fields, done }: Props) {
   return (
     <dialog ref={dialog} aria-labelledby="question" onClose={() => question.set(undefined)}>
       <form
-        onChange={(event) => setValues(valuesOf(event.currentTarget))}
+        onInput={(event) => setValues(valuesOf(event.currentTarget))}
         onSubmit={(event) => {
           event.preventDefault();
           void submit(event.currentTarget);

@@ -7,6 +7,7 @@ import { Ago, Notice, Status, Text } from "./basics";
 import { NextSteps } from "./next_steps";
 
 const SHOWN_OF_ONE_KIND = 3;
+const OF_THE_INGRESS = ["certificate-missing", "certificate-expiring", "name-misdirected"];
 
 /** The servers put keys between backticks. */
 const Sentence = ({ text }: { text: string }) => (
@@ -62,6 +63,7 @@ function ConditionNotice({ condition, named }: { condition: Condition; named?: b
           </small>
           {AllocID && <a href={allocationLink(AllocID)}>See the allocation</a>}
           {Task && <a href={allocationLink(AllocID) + api`/logs?task=${Task}`}>Read its output</a>}
+          {OF_THE_INGRESS.includes(condition.Kind) && <a href="https">See the ingress and its address</a>}
           <NextSteps condition={condition} />
         </span>
       </div>

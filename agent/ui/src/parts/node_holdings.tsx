@@ -29,7 +29,7 @@ export function NodeHoldings({ id }: { id: string }) {
     ? [
         "It holds this data:",
         ...held.map((one) => `• ${one}`),
-        "The data stays on its disk. A job that waits for its data stays down until you restore it or accept the loss. Any other starts elsewhere without it.",
+        "The data stays on its disk. A job that waits for its data stays down until you start it on its standby copy, restore it or accept the loss, as Health offers. Any other starts elsewhere without it.",
       ]
     : ["No job has its data on this node."];
   if (volumes.length > 0) lines.push(`Its host volumes: ${volumes.join(", ")}.`);
