@@ -55,7 +55,11 @@ io::Task<void> explain_denial(Context& context) {
   }
 
   if (hint.empty()) co_return;
-  if (context.options().token.empty()) hint = "this needs a token: set STEPPE_TOKEN, or pass -token";
+  if (context.options().token.empty()) {
+    hint =
+        "this needs a token: set STEPPE_TOKEN, or pass -token. On a server, `sudo steppe cluster admin-token` makes "
+        "one";
+  }
   context.ui().error(std::format("Hint: {}.", printable(hint)));
 }
 

@@ -213,7 +213,7 @@ std::vector<Command> job_restart_rows() {
         {"group", kList, "only this group; may be repeated"},
         {"task", kList, "only this task; may be repeated"},
         {"no-shutdown-delay", kSwitch, "do not wait for the shutdown delay"},
-        {"on-error", kText, "ask or fail"},
+        {"on-error", kText, "ask (the default in a terminal) or fail"},
         {"reschedule", kSwitch, "place them anew instead"},
         {"rolling", kSwitch, "let the servers restart them, each when the one before is healthy"},
         {"detach", kSwitch, "with -rolling: return at once"},

@@ -45,10 +45,10 @@ Result<RestartPlan> read_plan(const Flags& flags) {
     if (!duration.ok()) return bad("batch-wait", "a duration like 10s, or \"ask\"");
     plan.batch_wait = *duration;
   }
-  const std::string on_error = flags.text("on-error", "ask");
+  const bool answers = flags.on("yes") || is_terminal(0);
+  const std::string on_error = flags.text("on-error", answers ? "ask" : "fail");
   if (on_error != "ask" && on_error != "fail") return bad("on-error", "valid options are \"ask\" and \"fail\"");
   plan.ask_on_error = on_error == "ask";
-  const bool answers = flags.on("yes") || is_terminal(0);
   if (!answers && plan.wait_for_yes)
     return bad("batch-wait", "\"ask\" cannot be used when terminal is not interactive");
   if (!answers && plan.ask_on_error) {

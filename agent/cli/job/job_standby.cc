@@ -5,6 +5,7 @@
 #include <format>
 
 #include "agent/cli/job/commands.h"
+#include "agent/ingress/ingress_job.h"
 #include "init/base/text.h"
 
 namespace steppe::cli {
@@ -82,6 +83,9 @@ io::Task<Result<>> await_failover(Context& context, const Flags& flags, schema::
     co_return Error(Code::kIo, std::format("{}: {}. Its home is unchanged", name, row->failover().error()));
 
   context.ui().line(printable(std::format("The home of {} is now node {}", name, row->failover().node_name())));
+  if (begun.instance().namespace_() == ingress::kNamespace && begun.instance().job_id() == ingress::kJob)
+    context.ui().line(
+        std::format("Point your names to that node: `{} ingress status` shows its address", context.program()));
   co_return Result<>();
 }
 

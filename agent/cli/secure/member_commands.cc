@@ -133,7 +133,8 @@ Step confirm_data_is_given_up(Context& context, const Flags& flags, const schema
 
   context.ui().warn(
       std::format("{} holds the data of {}. The data stays there. A job that waits for its data stays down until you "
-                  "restore it, or run `{} job home accept JOB`. Any other starts elsewhere without it.\n"
+                  "start it on its standby copy, restore it or accept the loss: `{} health` has the commands. "
+                  "Any other starts elsewhere without it.\n"
                   "`{} node drain -enable -move-data NODE` moves volumes to another node, but only before the removal.",
                   printable(member.name()), printable(join(instances, ", ")), context.program(), context.program()));
   if (flags.on("yes") || ::isatty(STDIN_FILENO) != 1) co_return Result<>();

@@ -159,7 +159,9 @@ io::Task<Result<>> ServerApi::ask_by_token(const machine::JoinToken& token, Exch
   }
 
   if (all_strangers) co_return Error(Code::kDenied, steppe::join(faults, "; "));
-  co_return Error(Code::kUnavailable, "no server of the token is available: " + steppe::join(faults, "; "));
+  co_return Error(Code::kUnavailable, "no server of the token is available: " + steppe::join(faults, "; ") +
+                                          ". If they are gone, `steppe cluster token create -role " + token.role +
+                                          "` makes a token with the present servers");
 }
 
 io::Task<Result<schema::Enrollment>> ServerApi::join(machine::JoinToken token, Applicant who) {

@@ -24,7 +24,7 @@ std::vector<Advice> data_steps(const std::string& name) {
   return {steps::keep_copy(copy),
           steps::release_copy(copy),
           steps::accept_loss(named, name),
-          steps::restore_backup(named, name),
+          steps::restore_backup(named, name, "Sure?"),
           steps::put_own_names_first(),
           steps::make_standby_copies(),
           steps::refresh_standby(copy),

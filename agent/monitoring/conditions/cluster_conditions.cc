@@ -121,7 +121,8 @@ Advice advise_on_lost_server(const state::Snapshot& snapshot, const std::vector<
   const server::StoredMember member = server::find_member(snapshot, silent->server.member_id);
   const Advice removal = member.present() ? steps::remove_server({member.row.id(), member.row.name()})
                                           : steps::remove_peer(silent->server.id);
-  return advice + ". If " + as_prose(silent->server.name) + " is gone for good, " + removal + " removes it";
+  return advice + ". If " + as_prose(silent->server.name) + " is gone for good, " + removal +
+         " removes it. Jobs with data there are listed once its node counts as down: recover them first";
 }
 
 void examine_servers(const state::Snapshot& snapshot, const std::vector<server::MemberHealth>& members, Findings& out) {

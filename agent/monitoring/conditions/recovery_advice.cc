@@ -1,11 +1,15 @@
 #include "agent/monitoring/conditions/recovery_advice.h"
 
+#include <format>
+
 #include "agent/monitoring/conditions/standby_conditions.h"
 #include "agent/monitoring/conditions/steps.h"
 #include "agent/server/repositories/backup_rules.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/restic/repository.h"
+#include "agent/volumes/standby.h"
+#include "init/base/text.h"
 
 namespace steppe::conditions {
 
@@ -14,9 +18,18 @@ std::optional<Advice> how_to_recover(const state::Snapshot& snapshot, const sche
   const auto repository = tables::kBackupRepositories.find(snapshot, server::repository_of(home).path());
   if (!repository || !repository->has_latest()) return failover;
 
-  const Advice restore =
-      "restore its latest backup with " + steps::restore_backup({home.namespace_(), home.job_id()}, home.name());
-  return failover ? *failover + ", or " + restore : restore;
+  if (repository->restore().status() == "running")
+    return Advice("wait for the restore that runs on node " + as_prose(repository->restore().node_name()));
+
+  const int64_t saved_at = repository->latest().time();
+  const std::string backup = "its backup of " + format_rfc3339({saved_at / std::nano::den * std::nano::den});
+  const std::string question = std::format("Restore {} from {}?", home.name(), backup);
+  Advice restore =
+      "restore " + backup + " with " + steps::restore_backup({home.namespace_(), home.job_id()}, home.name(), question);
+
+  const std::optional<schema::Standby> standby = volumes::usable_standby(snapshot, volumes::home_key(home));
+  if (!failover || !standby) return restore;
+  return saved_at > standby->copied_at() ? restore + ", or " + *failover : *failover + ", or " + restore;
 }
 
 }  // namespace steppe::conditions

@@ -8,7 +8,8 @@
 
 namespace steppe::conditions {
 
-// Advises the failover and the restore for which the instance has a copy and a backup. Absent if it has neither.
+// Advises the failover and the restore for which the instance has a copy and a backup, the newer first.
+// Absent if it has neither.
 std::optional<Advice> how_to_recover(const state::Snapshot& snapshot, const schema::Home& home);
 
 }  // namespace steppe::conditions

@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/http/message.h"
+#include "agent/schema/backup_repositories.pb.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/standby.pb.h"
 #include "agent/server/rights/task_rules.h"
@@ -107,8 +108,18 @@ Advice show_backups() { return CommandLine("backup status"); }
 
 Advice set_up_backups() { return CommandLine("backup setup").placeholder("TARGET"); }
 
-Advice restore_backup(Named job, std::string_view instance) {
-  return CommandLine("backup restore").in(job.space).option("-instance", instance).operand(job.id);
+Advice restore_backup(Named job, std::string_view instance, const std::string& question) {
+  CommandLine command("backup restore");
+  command.in(job.space).option("-instance", instance).operand(job.id);
+  if (question.empty()) return command;
+
+  schema::BackupRestoreRequest request;
+  request.set_job_id(std::string(job.id));
+  request.set_instance(std::string(instance));
+  schema::AdviceCall call =
+      button("Restore", {"PUT", job_path(job, "backups/restore"), schema::write_json(request)}, "submit-job");
+  call.set_question(question);
+  return command.call(std::move(call));
 }
 
 Advice list_content(std::string_view space) { return CommandLine("content list").in(space); }
@@ -117,7 +128,12 @@ Advice ingress_status() { return CommandLine("ingress status"); }
 
 Advice ingress_log() { return CommandLine("alloc logs -stderr -job").in(ingress::kNamespace).operand(ingress::kJob); }
 
-Advice restart_ingress() { return CommandLine("job restart").in(ingress::kNamespace).operand(ingress::kJob); }
+Advice restart_ingress() {
+  const Named job{ingress::kNamespace, ingress::kJob};
+  schema::AdviceCall call = button("Restart the ingress", {"PUT", job_path(job, "rolling-restart")}, "management");
+  call.set_question("Restart the ingress? That interrupts all names for a few seconds.");
+  return CommandLine("job restart").in(job.space).operand(job.id).call(std::move(call));
+}
 
 Advice run_backups() { return CommandLine("backup run"); }
 

@@ -104,11 +104,11 @@ Advice test_target(std::string_view target);
 // These have a button that first shows what the node holds.
 Advice remove_member(const Member& member, std::string_view node_id);
 Advice purge_node(std::string_view node_id);
-Advice restore_backup(Named job, std::string_view instance);
 Advice run_backups();
 Advice resume_backups();
 
-// This has a button that first asks `question`, unless that is empty.
+// These have a button that first asks `question`, unless that is empty.
+Advice restore_backup(Named job, std::string_view instance, const std::string& question);
 Advice fail_over(const Copy& copy, const std::string& question);
 
 }  // namespace steppe::conditions::steps

@@ -117,6 +117,9 @@ std::optional<Diagnosis> why_task_failed(const schema::Allocation& alloc, const 
     if (cause_of(event).kind == EventCause::kNodeForbids) {
       step = "change the job, or allow it, restart the node's agent and run " +
              steps::reschedule_job({alloc.namespace_(), alloc.job_id()});
+    } else if (event.type() == "Driver Failure" || event.type() == "Failed Artifact Download") {
+      step += ". If the cause is elsewhere, as with a registry that cannot be reached, correct that and run " +
+              steps::reschedule_job({alloc.namespace_(), alloc.job_id()});
     }
     return Diagnosis{std::format("task \"{}\" {}: {}", task, verb, text), step, alloc.id()};
   };

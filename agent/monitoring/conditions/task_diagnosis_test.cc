@@ -30,6 +30,7 @@ TEST(TaskDiagnosis, AdvisesByTheCauseAndNotByTheSentence) {
               HasSubstr("allow it"));
   EXPECT_THAT(diagnose_event("Driver Failure", "no file \"not allowed on this node\"").next_step.text(),
               HasSubstr("correct the job"));
+  EXPECT_THAT(diagnose_event("Driver Failure", "?").next_step.text(), HasSubstr("job eval -force-reschedule"));
 }
 
 TEST(TaskDiagnosis, KeepsWhatAScriptWroteOutOfTheCause) {

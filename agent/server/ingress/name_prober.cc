@@ -81,6 +81,17 @@ std::map<std::string, OrderFailure> read_order_failures(const std::vector<std::s
   return out;
 }
 
+void note_named_node(std::optional<NamedNode> named, std::span<const io::Address> resolved, const Place& place,
+                     schema::IngressProbe& probe) {
+  if (!named && std::ranges::contains(resolved, probe.named_address(), &io::Address::ip))
+    named = {probe.named_node(), probe.named_address()};
+
+  const NamedNode node = named.value_or(NamedNode());
+  probe.set_named_node(node.name);
+  probe.set_named_address(node.address);
+  probe.set_other_node(node.name == place.node_name ? "" : node.name);
+}
+
 void NameProber::follow(const std::map<std::string, schema::IngressProbe>& names) {
   std::erase_if(names_, [&](const auto& entry) { return !names.contains(entry.first); });
   for (const auto& [host, probe] : names) names_.try_emplace(host, Name{probe, core_.loop.now() + kFirstPause});
@@ -159,13 +170,16 @@ io::Task<void> NameProber::ask_dns(Place place, std::string host, schema::Ingres
       co_await resolver::resolve(core_.loop, host, 0, io::Deadline::in(core_.loop, kProbeLimit, stop));
   if (!addresses.ok()) co_return;
 
-  // An address that is no node's may be a router's or a CDN's, and says nothing.
-  probe.clear_other_node();
-  const catalog::Catalog& catalog = core_.services();
   const auto is_named = [&](const std::string& ip) { return std::ranges::contains(*addresses, ip, &io::Address::ip); };
-  if (is_named(place.https.ip)) co_return;
-  for (const schema::ServiceSet* node : catalog.nodes()) {
-    if (node->node_id() != place.node_id && is_named(node->node_address())) probe.set_other_node(node->node_name());
+  if (is_named(place.https.ip)) {
+    note_named_node(NamedNode{place.node_name, place.https.ip}, *addresses, place, probe);
+    co_return;
+  }
+
+  std::optional<NamedNode> named;
+  for (const schema::ServiceSet* node : core_.services().nodes()) {
+    if (is_named(node->node_address()) && (!named || node->node_id() != place.node_id))
+      named = {node->node_name(), node->node_address()};
   }
 
   // After a failover the old node is down, and so is not in the catalogue.
@@ -173,9 +187,10 @@ io::Task<void> NameProber::ask_dns(Place place, std::string host, schema::Ingres
     if (node.status() != state::NodeStatus::kDown || node.name() == place.node_name) return true;
     const std::string address = node.decode().http_addr();
     if (const Result<io::Address> at = io::Address::parse(address); at.ok() && is_named(at->ip))
-      probe.set_other_node(std::string(node.name()));
+      named = {std::string(node.name()), at->ip};
     return true;
   });
+  note_named_node(std::move(named), *addresses, place, probe);
 }
 
 io::Task<void> NameProber::read_failures(Place place, Probes& probes, std::stop_token stop) {

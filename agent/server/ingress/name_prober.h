@@ -2,6 +2,7 @@
 
 #include <map>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -26,6 +27,15 @@ struct OrderFailure {
 };
 // Returns for each host why Caddy's last attempt to get its certificate failed. `lines` are of its log, the oldest first.
 std::map<std::string, OrderFailure> read_order_failures(const std::vector<std::string>& lines);
+
+struct NamedNode {
+  std::string name, address;
+};
+// Records in `probe` to which node a name leads. `named` is the cluster's node that has one of the `resolved` addresses.
+// Without one, the name may still lead to a node that was removed. Any other address may be a router's or a CDN's, and
+// is no problem.
+void note_named_node(std::optional<NamedNode> named, std::span<const io::Address> resolved, const Place& place,
+                     schema::IngressProbe& probe);
 
 // Looks at names as a visitor does: it asks the ingress for their certificates, and DNS for their addresses. Only
 // evidence changes a result, so an ingress that the leader cannot reach has no missing certificates. Loop thread only.

@@ -12,6 +12,19 @@ std::string attempt(const std::string& error) {
 const std::string kChallenge = R"({"msg":"challenge failed","identifier":"a.org",)"
                                R"("problem":{"type":"urn:ietf:params:acme:error:connection","detail":"refused"}})";
 
+TEST(NamedNode, IsRememberedAfterItsRemovalUntilTheRecordChanges) {
+  const std::vector<io::Address> first{{.ip = "10.0.0.1"}}, router{{.ip = "192.0.2.1"}};
+  schema::IngressProbe probe;
+  note_named_node(NamedNode{"s1", "10.0.0.1"}, first, {.node_name = "s1"}, probe);
+  EXPECT_EQ(probe.other_node(), "");
+
+  note_named_node(std::nullopt, first, {.node_name = "s2"}, probe);
+  EXPECT_EQ(probe.other_node(), "s1");
+
+  note_named_node(std::nullopt, router, {.node_name = "s2"}, probe);
+  EXPECT_EQ(probe.ByteSizeLong(), 0U);
+}
+
 TEST(OrderFailure, HasTheAuthoritysTypeAndWords) {
   const OrderFailure failure =
       read_order_failures({attempt("HTTP 400 urn:ietf:params:acme:error:dns - NXDOMAIN")})["a.org"];

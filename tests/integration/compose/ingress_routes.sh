@@ -4,6 +4,7 @@
 . "$(dirname "$0")/../lib/site.sh"
 . /src/tests/integration/lib/content.sh
 . /src/tests/integration/lib/keepers.sh
+. /src/tests/integration/lib/advice.sh
 form_cluster s1 c1
 use_stand_in_docker
 start_authority
@@ -85,6 +86,7 @@ expect_text "job run says why a name has no certificate" '^https://nowhere.examp
 until_text "so does health" 'certificate-missing: There is no certificate for nowhere.example.org: the authority says' conditions_of lost
 until_text "with what the challenges met" 'astray.example.org: the authority says: .*10.96.0.11.*Point the DNS record' conditions_of lost
 until_text "and it names a record that points to another node" 'name-misdirected: .*astray.example.org points to node c1' conditions_of lost
+expect "the restart that health advises needs no terminal" pasted certificate-missing 'job lost' 'job restart'
 expect_text "status lists the names of all namespaces" 'own.example.org/admin +other +older +older +taken' steppe ingress status
 must steppe acl policy apply other - <<<'namespace "other" { policy = "write" }'
 token=$(steppe acl token create -name other -policy other -t '{{.SecretID}}')

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # A volume that replaces lost data is never backed up, so a restore of the latest backup brings the data back.
 . "$(dirname "$0")/../lib/restic.sh"
+. /src/tests/integration/lib/advice.sh
 mkdir target
 server_settings=$short_heartbeats form_cluster s1 c1
 close_node s1
@@ -31,7 +32,11 @@ job "dumped" {
 HCL
 await runs_on dumped c1
 must in_task dumped 'echo precious >/data/note'
+keeper both "$(named_volume both)" $'meta {\nsteppe_standby = "24h"\nsteppe_standby_pause = "30s"\n}'
+await runs_on both c1
 open_node s1
+await steppe job home copy both
+must in_task both 'echo precious >/data/note'
 set_up_backups "$work/target"
 
 # comes_back JOB [FLAG]
@@ -51,6 +56,10 @@ comes_back wiped
 
 power_off c1
 await node_is c1 down
+until_text "health offers a backup before an older copy" 'restore its backup of 2.*, or start it on its copy of 2' conditions_of both
+expect "its button restores it" pressed waits-for-home 'job both' 'backup restore'
+until_text "with what the copy lacks" '^precious$' in_task both 'cat /data/note'
+
 must steppe job home release released c1
 await runs_on released s1
 comes_back released -overwrite

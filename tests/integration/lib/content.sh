@@ -138,7 +138,8 @@ shop_outlives_nodes() {
   destroy_node "$2"
   in_time "the node is down" " $2 .* down" steppe node status
   expect "the project fails over" steppe job home failover -yes shop
-  expect "the ingress fails over" steppe job home failover -yes -namespace steppe ingress
+  must steppe cluster member remove -yes "$2"
+  expect_text "the ingress fails over, after the node's removal" 'Point your names' steppe job home failover -yes -namespace steppe ingress
   in_time "health says that DNS has the dead node" "name-misdirected: .* points to node $2," conditions_of shop
   point_names "${address[$3]}" default.example.org
   in_time "it answers from the third node, with its rows" 'notes=default,moved,saved visits=' visit default.example.org
