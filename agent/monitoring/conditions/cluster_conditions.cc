@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <format>
+#include <map>
 
 #include "agent/model/dns_fault.h"
 #include "agent/monitoring/conditions/disk_conditions.h"
@@ -111,6 +112,26 @@ Findings examine_absent_node(const state::Snapshot& snapshot, const Subject& sub
           {"the node has been down for so long that it is no longer listed",
            advise_on_silent_node(kCheckDownNode, subject.id, owner)});
   return out;
+}
+
+// A machine that has reverted a stable version stays without it until its owner acts.
+void examine_setbacks(const state::Snapshot& snapshot, const schema::Profile& profile, Findings& out) {
+  std::map<std::string_view, std::string_view> reasons;  // by machine
+  for (const schema::ProfileSetback& setback : profile.setbacks()) {
+    if (setback.until() == 0) reasons[setback.name()] = setback.reason();
+  }
+  if (reasons.empty()) return;
+
+  // A setback outlasts a node that was removed.
+  snapshot.each_node({}, state::Order::kForward, [&](const state::NodeView& node) {
+    const auto found = reasons.find(node.name());
+    if (found == reasons.end()) return true;
+
+    out.add(kProfileFailed, profile.name(),
+            {std::format("machine {} is blocked on the profile {}: {}", node.name(), profile.name(), found->second),
+             std::format("correct the cause, and {} the profile again", profile.deleted() ? "delete" : "apply")});
+    return false;
+  });
 }
 
 Advice advise_on_lost_server(const state::Snapshot& snapshot, const std::vector<server::MemberHealth>& members) {
@@ -251,6 +272,7 @@ Findings examine_cluster(const state::Snapshot& snapshot, const std::vector<serv
 
   for (const schema::Profile& profile : rollout::stored_profiles(snapshot)) {
     const schema::ProfileVersion& newest = *profile.versions().rbegin();
+    if (newest.status() == rollout::kStableVersion) examine_setbacks(snapshot, profile, out);
     if (profile.deleted() || newest.status() != rollout::kFailedVersion) continue;
 
     const auto has_failed = [](const schema::ProfileVersion& one) { return one.status() == rollout::kFailedVersion; };

@@ -3,6 +3,7 @@
 #include "agent/monitoring/conditions/test_watched_cluster.h"
 #include "agent/os/rollout/rows.h"
 #include "agent/schema/backups.pb.h"
+#include "agent/schema/profile.pb.h"
 #include "agent/server/backups/backup_state.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/state/tables/tables.h"
@@ -168,6 +169,27 @@ TEST_F(Conditions, ACrashIsShownForADay) {
   pass(5s);
   EXPECT_TRUE(account().contains("after a kernel panic: Fatal exception")) << account();
   pass(2min);
+  EXPECT_EQ(account(), "");
+}
+
+TEST_F(Conditions, AMachineThatRevertedAStableProfileIsReported) {
+  const auto set_back = [&](const std::string& machine) {
+    schema::Profile profile;
+    profile.set_name("mirror");
+    profile.add_versions()->set_status("stable");
+    schema::ProfileSetback& setback = *profile.add_setbacks();
+    setback.set_name(machine);
+    setback.set_reason("no server");
+
+    server::ItemBatch rows;
+    rows.put(tables::kProfiles, "mirror", profile);
+    cluster.run(commit_rows(cluster.server->core(), rows.command()));
+    pass(2min);
+  };
+
+  set_back(std::string(cluster.snapshot().node(*NodeId::parse(node))->name()));
+  EXPECT_TRUE(account().contains("is blocked on the profile mirror: no server")) << account();
+  set_back("removed");
   EXPECT_EQ(account(), "");
 }
 

@@ -12,7 +12,7 @@ import { jobHealth } from "../model/status";
 import { Action, type Field, type Values } from "../parts/action";
 import { Addresses } from "../parts/addresses";
 import { Allocations } from "../parts/allocations";
-import { Ago, Bar, Card, Choice, Empty, Facts, Loaded, Page, Pairs, Status, Tabs, Text } from "../parts/basics";
+import { Ago, Bar, Card, Choice, Empty, Facts, Loaded, Notice, Page, Pairs, Status, Tabs, Text } from "../parts/basics";
 import { Conditions } from "../parts/conditions";
 import { MissingRights } from "../parts/missing_rights";
 import { Changes } from "../parts/diff";
@@ -437,7 +437,8 @@ const TABS = ["Overview", "Logs", "Versions", "Definition", "Services", "Evaluat
 export default function JobPage({ path: [named = "", tab = ""] }: PageProps) {
   const name = useNamespacedName(named);
   const live = useLive<Job>(jobPath(name));
-  const allocs = useLive<Allocation[]>(live.data ? jobPath(name, "/allocations") : null, { bulk: true }).data ?? [];
+  const listed = useLive<Allocation[]>(live.data ? jobPath(name, "/allocations") : null, { bulk: true });
+  const allocs = listed.data ?? [];
   const row = useJobs().data?.find((one) => one.ID === name.ID && one.Namespace === name.Namespace);
   const rights = useRights(name.Namespace);
   const conditions = useJobConditions(name);
@@ -453,6 +454,9 @@ export default function JobPage({ path: [named = "", tab = ""] }: PageProps) {
       <Loaded live={live} what="this job">
         {(job) => (
           <>
+            {!!listed.error?.status && (
+              <Notice tone="warn">Its allocations cannot be read: {listed.error.message}</Notice>
+            )}
             {!known && <Summary job={job} allocs={allocs} />}
             {tab === "logs" && <JobLogs job={job} allocs={allocs} allowed={rights.has("read-logs", "read-fs")} />}
             {tab === "versions" && <Versions job={job} />}

@@ -42,14 +42,20 @@ function Attention({ jobs }: { jobs?: (JobStatus & JobHealth)[] }) {
       status: "pending",
     });
 
+  const starting = jobs?.filter(({ status }) => status === "starting").length ?? 0;
   const calm =
     jobs?.length === 0 ? (
       <Empty title="No jobs yet">
         <a href="jobs/run">Run your first job</a> from a file, or <a href="deploy">deploy an image</a>.
       </Empty>
+    ) : live.error ? (
+      <p>
+        <Status of="unknown" /> The cluster's health cannot be read now.
+      </p>
     ) : (
       <p>
         <Status of="healthy" /> Nothing needs attention.
+        {starting > 0 && ` Still starting: ${plural(starting, "job")}.`}
       </p>
     );
   const feed = (
@@ -102,7 +108,7 @@ export default function Overview() {
         <Figure
           link="jobs"
           name="Jobs"
-          value={active?.filter(({ status }) => !needsAttention(status)).length}
+          value={active?.filter(({ status }) => !needsAttention(status) && status !== "starting").length}
           of={`of ${active?.length.toLocaleString("en")} in order`}
         />
         <Figure

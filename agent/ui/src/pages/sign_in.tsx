@@ -72,7 +72,8 @@ export default function SignIn() {
           <p class="dim">
             On the host where you ran <code>cluster init</code>, <code>sudo steppe ui -authenticate</code> prints a link
             that signs you in. A machine's set-up page showed the token when it created the cluster. If the token is
-            lost, run <code>sudo steppe cluster admin-token</code> on a server.
+            lost, run <code>sudo steppe cluster admin-token</code> on a server, or type <code>token</code> on its
+            console if it is a machine.
           </p>
         </Card>
       </Page>

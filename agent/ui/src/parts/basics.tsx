@@ -99,7 +99,7 @@ export function Loaded<T>({
   }
   if (error.status === 404)
     return <Empty title={`Cannot find ${what}`}>It may have been removed or garbage collected.</Empty>;
-  return <Empty title={`Cannot read ${what}`}>{error.message} This page keeps trying.</Empty>;
+  return <Empty title={`Cannot read ${what}`}>{error.message.replace(/\.$/, "")}. This page keeps trying.</Empty>;
 }
 
 /** Entries without a value are left out. */
