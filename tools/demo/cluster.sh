@@ -21,7 +21,7 @@ speaker() {
 on_any() { local n; n=$(speaker) && on_node "$n" "$@"; }
 api() {
   local answer
-  answer=$(on_any operator api -X GET "$1") && [[ $answer == [[{\"]* ]] || { echo "${answer:-no leader}" >&2; return 1; }
+  answer=$(on_any operator api -X GET "$1") && [[ $answer == [[\{\"]* ]] || { echo "${answer:-no leader}" >&2; return 1; }
   echo "$answer"
 }
 leader_node() { api /v1/status/leader 2>/dev/null | sed -n "s/^\"$lan\.\([0-9]*\):.*/\1/p"; }
