@@ -66,8 +66,8 @@ start_agent_on c1
 await answers c1
 on c1 cp --remove-destination "$bin/steppe" /usr/bin/steppe
 expect_text "an upgraded package asks for a restart" 'systemctl restart steppe' on c1 sh /src/tools/package/postinst configure 0.0.1
-expect_text "servers show both versions" ' 2\.0\.6 .* [0-9]+\.[0-9]+\.[0-9]+$' steppe server members
-expect_text "and so do nodes" ' 2\.0\.6 .* [0-9]+\.[0-9]+\.[0-9]+$' steppe node status -verbose
+expect_text "servers show both versions" ' 2\.0\.6 .* [0-9]+\.[0-9]+\.[0-9]+(\+[a-z0-9.]+)?$' steppe server members
+expect_text "and so do nodes" ' 2\.0\.6 .* [0-9]+\.[0-9]+\.[0-9]+(\+[a-z0-9.]+)?$' steppe node status -verbose
 expect_text "the package's removal keeps the member" 'still a member' on c1 sh /src/tools/package/prerm remove
 await is_clean c1
 expect_text "and stops tasks gracefully" '^start end$' rows_on c1
