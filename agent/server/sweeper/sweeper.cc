@@ -14,6 +14,7 @@ using endpoint::Outcome;
 
 constexpr Duration kScanPeriod = std::chrono::minutes(1);
 constexpr int kMaxErasuresPerEntry = 2000;
+constexpr int kMaxSweepAttempts = 5;
 constexpr size_t kMaxDamagedRowsLogged = 20;
 
 // A row may have been rewritten since it was found, or its owner created again.
@@ -45,7 +46,13 @@ io::Task<Outcome<>> erase_all_ended(Core& core, uint64_t settled) {
 
 }  // namespace
 
-io::Task<Outcome<>> sweep_now(Core& core) { return erase_all_ended(core, 0); }
+// The duty may erase one of the same rows first, which fails the whole entry.
+io::Task<Outcome<>> sweep_now(Core& core) {
+  for (int attempt = 1;; ++attempt) {
+    Outcome<> swept = co_await erase_all_ended(core, 0);
+    if (swept.ok() || attempt == kMaxSweepAttempts || !core.leader) co_return swept;
+  }
+}
 
 void Sweeper::lead() {
   removed_jobs_.clear();
