@@ -31,7 +31,8 @@ expect "and reverted" steppe job revert -detach stored 1
 
 job_file hopeless docker "$(listed true '${node.datacenter}')"
 expect_text "job run ends when only a change can help" 'cannot start as it is written' timeout 100 "$bin/steppe" job run hopeless.hcl
-job_file no-tag docker 'image = "busybox:none"'
+# This job keeps the default retries. Without them its deployment may fail before the command first looks at it.
+printf 'job "no-tag" {\ntask "t" {\ndriver = "docker"\nconfig { image = "busybox:none" }\n}\n}\n' >no-tag.hcl
 "$bin/steppe" job run no-tag.hcl >no-tag.out 2>&1 &
 waiting=$!
 until_text "otherwise it says how long it waits" 'Waiting for up to 10m0s.*Ctrl-C is safe' cat no-tag.out
