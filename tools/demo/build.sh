@@ -5,7 +5,7 @@
 # build [TARGET...]
 build() {
   local log=$state/build.log
-  [ -e "$tree/build.ninja" ] || say "the first time takes about 40 minutes on 2 cores, downloads about 700 MB and needs 8 GB of disk"
+  [ -e "$tree/build.ninja" ] || say "the first time takes about 40 minutes on 2 cores, downloads about 1 GB and needs 8 GB of disk"
   say "build root"
   tools/sdk/sdk make || die "the build root could not be made"
 
