@@ -121,6 +121,21 @@ class Sweeping : public testing::Test {
   TestCluster cluster_;
 };
 
+io::Task<void> expect_sweep(Core& core) { EXPECT_TRUE((co_await sweep_now(core)).ok()); }
+
+io::Task<void> sweep_twice_at_once(Core& core) {
+  io::Scope sweeps(core.loop);
+  sweeps.spawn(expect_sweep(core));
+  sweeps.spawn(expect_sweep(core));
+  co_await sweeps.join();
+}
+
+TEST_F(Sweeping, ASweepSucceedsBesideAnotherOfTheSameRows) {
+  put(tables::kContentTags, "deleted/image");
+  cluster_.run(sweep_twice_at_once(cluster_.server->core()));
+  EXPECT_EQ(rows_in(tables::kContentTags), 0U);
+}
+
 TEST_F(Sweeping, EveryTableKeepsItsRowUntilItsEndAndNoLonger) {
   const std::string node = cluster_.add_node();
   add_rows_of_job("web");
