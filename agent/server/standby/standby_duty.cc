@@ -103,7 +103,10 @@ io::Task<void> StandbyDuty::run(std::string key, std::function<StandbyLink::Done
 
   const bool goes_on = volumes::is_failing_over(core_.store.snapshot(), key);
   if (!done.ok()) watch.retry_at = core_.loop.now() + (goes_on ? kFailoverPoll : kFailedWorkRetry);
-  if (watch.work == Work::kFailover && done.ok()) watch.refreshed_at.reset();
+  if (watch.work == Work::kFailover && done.ok()) {
+    watch.refreshed_at.reset();
+    watch.inherited = false;
+  }
   watch.work = Work::kNone;
   watch.look_at = {};
   if (!term.stop_requested()) core_.duties.wake(Duty::kStandby);
@@ -120,14 +123,14 @@ void StandbyDuty::start(DutyPass& pass, const std::string& key, Work work,
 
 // ---- Decisions ----
 
-// A new leader goes on from the age of the copy, so that elections put off no refresh for long.
-bool StandbyDuty::refresh_is_due(const StandbyPlan& plan, const schema::Standby& standby, Watch& watch) const {
+// A new leader continues the wait of the last one, so that elections put off no refresh for long.
+bool StandbyDuty::refresh_is_due(const state::Snapshot& snapshot, const StandbyPlan& plan,
+                                 const schema::Standby& standby, Watch& watch) const {
   const MonoTime now = core_.loop.now();
   if (!watch.refreshed_at) {
-    const Duration age =
-        std::clamp(core_.loop.wall() - WallTime{standby.copied_at()}, Duration(), plan.policy.interval);
+    const Duration waited = time_without_copy(snapshot, plan, standby, core_.loop.wall());
     watch.retries_soon = !standby.has_moment();
-    watch.refreshed_at = standby.has_moment() ? now + -age : now;
+    watch.refreshed_at = standby.has_moment() || watch.inherited ? now + -waited : now;
   }
 
   // After `job home keep` or a move, the copy is of files that the instance no longer uses.
@@ -166,7 +169,7 @@ void StandbyDuty::look(DutyPass& pass, const state::Snapshot& snapshot, const st
   const auto is_refresh = [](const auto& entry) { return entry.second.work == Work::kRefresh; };
   if (plan.need == StandbyPlan::Need::kRefresh) {
     // A refresh that ends wakes the duty.
-    if (!refresh_is_due(plan, standby, watch)) return;
+    if (!refresh_is_due(snapshot, plan, standby, watch)) return;
     if (std::cmp_greater_equal(std::ranges::count_if(watches_, is_refresh), kMaxRefreshes)) watch.look_at = now + 1s;
     else start(pass, key, Work::kRefresh, std::bind_front(&StandbyDuty::refresh, this, plan));
   } else if (standby.requests() > standby.served_requests() ||
@@ -218,6 +221,7 @@ io::Task<endpoint::Outcome<>> StandbyDuty::pass(DutyPass& pass) {
 
   for (const std::string& key : keys) {
     Watch& watch = watches_[key];
+    if (pass.is_first) watch.inherited = true;
     const std::array indexes{tables::kHomes.row_index(snapshot, key), tables::kStandbys.row_index(snapshot, key),
                              snapshot.item_index(tables::kHomeSettings)};
     const bool changed = std::exchange(watch.indexes, indexes) != indexes;

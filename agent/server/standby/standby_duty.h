@@ -30,12 +30,14 @@ class StandbyDuty {
     MonoTime look_at = {};
     std::optional<MonoTime> refreshed_at = {};  // when the last refresh ended, or the first wait began
     bool retries_soon = true;
+    bool inherited = false;  // from an earlier leader, and without a failover since
     std::string last_source;  // the home at the last refresh
     MonoTime retry_at = {};  // for all other work that has failed
   };
 
   void look(DutyPass& pass, const state::Snapshot& snapshot, const std::string& key, Watch& watch);
-  bool refresh_is_due(const StandbyPlan& plan, const schema::Standby& standby, Watch& watch) const;
+  bool refresh_is_due(const state::Snapshot& snapshot, const StandbyPlan& plan, const schema::Standby& standby,
+                      Watch& watch) const;
   Duration since_renewal(const std::string& key) const;
   void start(DutyPass& pass, const std::string& key, Work work,
              std::function<StandbyLink::Done(std::stop_token)> make_task);

@@ -141,6 +141,16 @@ StandbyPlan plan_standby(const state::Snapshot& snapshot, std::string_view key, 
   return plan;
 }
 
+Duration time_without_copy(const state::Snapshot& snapshot, const StandbyPlan& plan, const schema::Standby& standby,
+                           WallTime now) {
+  STEPPE_ASSERT(plan.need == StandbyPlan::Need::kRefresh);
+  const auto alloc = volumes::find_alloc(snapshot, plan.home->copies(0).alloc_id());
+  if (!standby.has_moment() && !alloc) return plan.policy.interval;
+
+  const WallTime since{standby.has_moment() ? standby.copied_at() : alloc->create_time()};
+  return std::clamp(now - since, Duration(), plan.policy.interval);
+}
+
 std::vector<std::string> standby_candidates(const state::Snapshot& snapshot, const StandbyPlan& plan,
                                             const schema::Standby& standby) {
   STEPPE_ASSERT(plan.need == StandbyPlan::Need::kRefresh);

@@ -30,6 +30,11 @@ struct StandbyPlan {
 // `standby` is blank if the instance has no row.
 StandbyPlan plan_standby(const state::Snapshot& snapshot, std::string_view key, const schema::Standby& standby);
 
+// The time that the instance has waited for its next copy, up to its interval: since the last copy, or else since its
+// allocation was placed. Requires Need::kRefresh.
+Duration time_without_copy(const state::Snapshot& snapshot, const StandbyPlan& plan, const schema::Standby& standby,
+                           WallTime now);
+
 // The nodes that could run the instance on a copy, best first. Requires Need::kRefresh.
 std::vector<std::string> standby_candidates(const state::Snapshot& snapshot, const StandbyPlan& plan,
                                             const schema::Standby& standby);

@@ -93,6 +93,17 @@ TEST_F(StandbyRules, TheDefaultCopiesANamedVolumeUpToItsLimit) {
   EXPECT_TRUE(plan().request.volumes(0).has_files());
 }
 
+TEST_F(StandbyRules, TheWaitForACopyIsKnownFromTheState) {
+  begin({{model::kStandbyKey, "2m"}});
+  const WallTime placed{volumes::find_alloc(snapshot(), alloc_)->create_time()};
+  EXPECT_EQ(time_without_copy(snapshot(), plan(), {}, placed + 40s), 40s);
+  EXPECT_EQ(time_without_copy(snapshot(), plan(), {}, placed + -1h), 0s);
+
+  standby_.set_copied_at((placed + 30s).unix_ns);
+  EXPECT_EQ(time_without_copy(snapshot(), plan(), standby_, placed + 40s), 10s);
+  EXPECT_EQ(time_without_copy(snapshot(), plan(), standby_, placed + 1h), 2min);
+}
+
 TEST_F(StandbyRules, AnEdgeNodeIsLeftAloneUnlessTheJobAsks) {
   begin({}, [](schema::Node& node) { model::describe_edge({.enabled = true}, node); });
   EXPECT_EQ(plan().need, Need::kDelete);
