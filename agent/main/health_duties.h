@@ -13,7 +13,8 @@ namespace steppe::agent {
 class HealthDuties {
  public:
   HealthDuties(server::Replica& server, endpoint::Caller& nodes, io::Network& network)
-      : core_(server.core()),
+      : server_(server),
+        core_(server.core()),
         monitor_(core_, [&server] { return server.member_health(); }),
         notifier_(core_, monitor_,
                   std::bind_front(notifications::send_post, std::ref(core_.loop), std::ref(network),
@@ -32,6 +33,7 @@ class HealthDuties {
 
   void start() {
     scope_.spawn(monitor_.run(scope_.token()));
+    scope_.spawn(watch_elections());
     scope_.spawn(notifier_.run(scope_.token()));
     scope_.spawn(restarter_.run(scope_.token()));
     scope_.spawn(denials_.run(scope_.token()));
@@ -43,6 +45,16 @@ class HealthDuties {
   const conditions::Monitor& monitor() const { return monitor_; }
 
  private:
+  io::Task<void> watch_elections() {
+    const io::Deadline until_stop{.stop = scope_.token()};
+    while (true) {
+      if (server_.leader() != nullptr) monitor_.note_leader(server_.metrics().engine.term);
+      const Result<> changed = co_await server_.changed().wait(until_stop);
+      if (!changed.ok()) co_return;
+    }
+  }
+
+  server::Replica& server_;
   server::Core& core_;
   conditions::Monitor monitor_;
   conditions::ConditionEndpoint endpoint_{core_, monitor_};

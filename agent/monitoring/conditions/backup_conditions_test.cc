@@ -1,3 +1,4 @@
+#include "agent/monitoring/conditions/recovery_advice.h"
 #include "agent/monitoring/conditions/test_watched_cluster.h"
 #include "agent/schema/standby.pb.h"
 #include "agent/server/core/item_batch.h"
@@ -84,6 +85,22 @@ TEST_F(BackupConditions, ABackupProtectsDataForTwoIntervals) {
   submit(job);
   pass(5s);
   EXPECT_FALSE(is_reported(kDataUnprotected));
+}
+
+TEST_F(BackupConditions, ARunningRestoreIsNotAdvisedAgain) {
+  schema::BackupRepository row = server::repository_of(home);
+  row.mutable_latest()->set_time(cluster.loop.wall().unix_ns);
+  const auto advice = [&] {
+    write(tables::kBackupRepositories.put(row.path(), row));
+    Findings out;
+    return out.add(kDataLost, "", {"lost", how_to_recover(cluster.snapshot(), home).value_or("")})
+        .condition.next_step();
+  };
+  EXPECT_TRUE(advice().contains("steppe backup restore"));
+
+  row.mutable_restore()->set_status("running");
+  row.mutable_restore()->set_node_name("spare");
+  EXPECT_EQ(advice(), "Wait for the restore that runs on node spare.");
 }
 
 }  // namespace

@@ -80,6 +80,7 @@ inline constexpr Kind kDeviceUnhealthy{"device-unhealthy", kCritical};
 inline constexpr Kind kMachineCrashed{"machine-crashed", kWarning};
 inline constexpr Kind kServerDown{"server-down", kWarning, std::chrono::seconds(10)};
 inline constexpr Kind kQuorumAtRisk{"quorum-at-risk", kCritical, std::chrono::seconds(10)};
+inline constexpr Kind kLeaderUnstable{"leader-unstable", kWarning};
 inline constexpr Kind kServerLogDamaged{"server-log-damaged", kWarning};
 inline constexpr Kind kTwoServers{"two-servers", kInfo, std::chrono::seconds(5)};
 inline constexpr Kind kAgentRefused{"agent-refused", kWarning};
@@ -118,6 +119,7 @@ inline constexpr Kind kKinds[] = {kServiceDown,      kCheckFailing,        kServ
                                   kRolloutPaused,    kCertificateExpiring, kChannelFailing,    kLogsFailing,
                                   kLinkCostly,       kNotificationFailing, kBackupStale,       kBackupFailing,
                                   kBackupsPaused,    kContentMissing,      kRouteRefused,      kCertificateMissing,
-                                  kNameMisdirected,  kDataUnprotected,     kPortSilent,        kDnsFailing};
+                                  kNameMisdirected,  kDataUnprotected,     kPortSilent,        kDnsFailing,
+                                  kLeaderUnstable};
 
 }  // namespace steppe::conditions

@@ -5,6 +5,7 @@
 #include <set>
 #include <vector>
 
+#include "agent/monitoring/conditions/election_history.h"
 #include "agent/monitoring/conditions/job_conditions.h"
 #include "agent/monitoring/conditions/tracker.h"
 #include "agent/server/core/certificate_expiry.h"
@@ -27,6 +28,7 @@ class Monitor {
   ~Monitor();
 
   io::Task<void> run(std::stop_token stop);
+  void note_leader(uint64_t term) { elections_.note_leader(term, core_.loop.now()); }
 
   // Whether this server leads and has loaded what the last leader knew.
   bool ready() const { return core_.leader && following_; }
@@ -55,6 +57,7 @@ class Monitor {
   server::Core& core_;
   const Members members_;
   Tracker tracker_;
+  ElectionHistory elections_;
   std::map<Subject, JobHistory> histories_;
   std::set<Subject> marked_;
   Subject last_job_;  // that this entry has marked: a plan holds many allocations of one job
