@@ -8,6 +8,8 @@
 namespace steppe::cli {
 namespace {
 
+constexpr Duration kRestoreProgressPeriod = std::chrono::seconds(30);
+
 // Returns null if another restore has taken its place.
 const schema::BackupRestore* restore_in(const schema::BackupStatusReply& status, const std::string& id) {
   for (const schema::BackupRepository& row : status.repositories()) {
@@ -16,8 +18,24 @@ const schema::BackupRestore* restore_in(const schema::BackupStatusReply& status,
   return nullptr;
 }
 
+void show_restore_progress(Context& context, const schema::BackupStatusReply& status) {
+  for (const schema::BackupRepository& row : status.repositories()) {
+    if (row.restore().status() != "running") continue;
+
+    const std::string step = row.restore().failover_id().empty() ? size_text(row.read_bytes()) + " downloaded"
+                                                                 : "putting the files in place";
+    context.ui().line(printable(std::format("{}: {}", row.instance(), step)));
+  }
+}
+
 io::Task<Result<>> follow_restore(Context& context, BackupScope scope, schema::BackupRepository begun) {
+  MonoTime shown_at = context.loop().now();
   const auto has_ended = [&](const schema::BackupStatusReply& status) {
+    if (context.loop().now() - shown_at >= kRestoreProgressPeriod) {
+      shown_at = context.loop().now();
+      show_restore_progress(context, status);
+    }
+
     const schema::BackupRestore* restore = restore_in(status, begun.restore().id());
     return restore == nullptr || restore->status() != "running";
   };

@@ -65,6 +65,7 @@ void BackupEndpoint::show(const Repositories& rows, Status& reply) const {
   for (const schema::BackupRepository& row : rows) {
     schema::BackupRepository& shown = *reply.add_repositories() = row;
     shown.set_activity(duty_.activity(row.path()));
+    shown.set_read_bytes(context_.read_bytes(row.path()));
     shown.set_skipped(why_no_backup(snapshot, row));
     if (row.job_id().empty()) continue;
 

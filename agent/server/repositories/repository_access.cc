@@ -126,6 +126,7 @@ io::Task<Result<schema::BackupObjectReply>> RepositoryAccess::handle(Step step, 
   reply.set_missing(!range && step.verb() != Step::REMOVE);
   if (range) reply.set_size(range->file_size);
   if (range && reads) reply.set_data(std::move(range->bytes));
+  read_bytes_ += reply.data().size();
   co_return reply;
 }
 

@@ -36,6 +36,9 @@ class RepositoryAccess {
   // Refuses further steps, and removes the locks that the run has left.
   io::Task<Result<>> close(io::Deadline deadline);
 
+  const std::string& path() const { return path_; }
+  uint64_t read_bytes() const { return read_bytes_; }
+
  private:
   using Step = schema::BackupObjectRequest;
 
@@ -47,6 +50,7 @@ class RepositoryAccess {
   const std::string path_;
   const Rights rights_;
   bool closed_ = false;
+  uint64_t read_bytes_ = 0;
   std::map<std::string, std::string> uploads_;  // the pieces so far, by file
   std::set<std::string> locks_;  // the files that the run has written and not removed
   std::string snapshot_id_, snapshot_;

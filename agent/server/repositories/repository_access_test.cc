@@ -77,6 +77,7 @@ TEST_F(Access, ANodeAppendsButNeitherChangesNorRemoves) {
   config.clear_name();
   EXPECT_EQ(answer(node, config), "denied");
   EXPECT_EQ(answer(node, step(Step::READ, "data", "rows")), "rows");
+  EXPECT_EQ(node.read_bytes(), 4U);
 
   RepositoryAccess owner = open(Rights::kOwn);
   EXPECT_EQ(answer(owner, step(Step::REMOVE, "data", "rows")), "");

@@ -30,7 +30,9 @@ const dialog = page.getByRole("dialog");
 await button("Restore", dialog).click();
 await see("it has data on node");
 await dialog.getByLabel("Replace the data").check();
-await button("Restore", dialog).click();
+await dialog.getByLabel("Node").selectOption({ index: 1 });
+const [request] = await Promise.all([page.waitForRequest("**/restore?*"), button("Restore", dialog).click()]);
+assert.equal(request.postDataJSON().NodeID, (await call("GET", "/v1/nodes"))[0].ID);
 await until("it is restored", async () => (await repository()).Restore?.Status === "complete", 120);
 
 await confirm("Pause");

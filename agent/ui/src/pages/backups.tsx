@@ -1,8 +1,10 @@
 // Backups of the cluster's state and of each instance's data.
 import { useState } from "preact/hooks";
 import { api, put, remove } from "../api/http";
+import { useNodes } from "../api/lists";
 import { useLive } from "../api/live";
 import { useRights } from "../api/session";
+import type { Node } from "../api/types";
 import { bytes, shortId } from "../format";
 import { Action, type Field, type Values } from "../parts/action";
 import { Ago, Card, Empty, Facts, Loaded, Notice, Page, Status, Text } from "../parts/basics";
@@ -25,7 +27,8 @@ interface Repository {
   Error: string;
   CheckedAt: string;
   CheckError: string;
-  Restore: { Status: string; Error: string; NodeName: string } | null;
+  Restore: { Status: string; Error: string; NodeName: string; FailoverID: string } | null;
+  ReadBytes?: number;
   Activity: string;
   Skipped: string;
   NeedsRestore: boolean;
@@ -76,12 +79,18 @@ function statusOf(row: Repository): string {
 }
 
 function detailOf(row: Repository): string {
-  if (row.Restore?.Status === "running") return `Restoring on ${row.Restore.NodeName}`;
+  if (row.Restore?.Status === "running") {
+    const step = row.Restore.FailoverID ? "putting the files in place" : `${bytes(row.ReadBytes ?? 0)} downloaded`;
+    return `Restoring on ${row.Restore.NodeName}: ${step}`;
+  }
+
   const restore = row.Restore?.Error ? `The last restore failed: ${row.Restore.Error}` : "";
   return [row.Activity, row.Skipped, row.Error, row.CheckError, restore].filter(Boolean).join("; ");
 }
 
-function Restore({ of, backup }: { of: Repository; backup: Backup }) {
+const nodeLabel = (node: Node) => `${node.Name} (${shortId(node.ID)})`;
+
+function Restore({ of, backup, nodes }: { of: Repository; backup: Backup; nodes: Node[] }) {
   return (
     <Action
       label="Restore"
@@ -89,9 +98,17 @@ function Restore({ of, backup }: { of: Repository; backup: Backup }) {
       allowed={useRights(of.Namespace).has("submit-job")}
       ask={`Restore ${of.Instance}?`}
       text={`It gets its data of ${new Date(backup.Time).toLocaleString()}.`}
-      fields={[{ name: "overwrite", label: "Replace the data that it has now", type: "checkbox" }]}
-      run={({ overwrite }) =>
-        put(jobPath(of, "/restore"), { Instance: of.Instance, BackupID: backup.ID, Overwrite: overwrite === "on" })
+      fields={[
+        { name: "node", label: "Node", options: ["Automatic", ...nodes.map(nodeLabel)] },
+        { name: "overwrite", label: "Replace the data that it has now", type: "checkbox" },
+      ]}
+      run={({ node, overwrite }) =>
+        put(jobPath(of, "/restore"), {
+          Instance: of.Instance,
+          BackupID: backup.ID,
+          NodeID: nodes.find((one) => nodeLabel(one) === node)?.ID,
+          Overwrite: overwrite === "on",
+        })
       }
       done="The restore has begun"
     />
@@ -101,6 +118,8 @@ function Restore({ of, backup }: { of: Repository; backup: Backup }) {
 /** Each read makes the leader run restic, so the list is read again only rarely. */
 function BackupList({ of }: { of: Repository }) {
   const live = useLive<Overview>(of.JobID ? `${jobPath(of)}&list=true` : `${ROUTE}?list=true`, { poll: 60_000 });
+  const nodes = useNodes().data ?? [];
+  const ready = nodes.filter((node) => node.Status === "ready" && node.SchedulingEligibility === "eligible");
   return (
     <Card title={`Backups of ${nameOf(of)}`}>
       <Loaded live={live} what="the backups">
@@ -115,7 +134,7 @@ function BackupList({ of }: { of: Repository }) {
               { name: "Made", cell: (b) => <Ago time={b.Time} /> },
               { name: "Node", cell: (b) => b.NodeName, wide: true },
               { name: "Size", cell: (b) => bytes(b.Bytes), wide: true },
-              { name: "Actions", cell: (b) => of.JobID && <Restore of={of} backup={b} /> },
+              { name: "Actions", cell: (b) => of.JobID && <Restore of={of} backup={b} nodes={ready} /> },
             ]}
           />
         )}
