@@ -16,14 +16,27 @@ namespace {
 
 using machine::hcl_text;
 
-constexpr std::string_view kFounder = R"(agent {{
-  cluster {{
+constexpr std::string_view kFounder = R"(  cluster {{
     enabled         = true
     create          = true
     bootstrap_token = {}
   }}
-}}
 )";
+
+constexpr std::string_view kMirror = R"(  plugin "docker" {{
+    config {{
+      registry "docker.io" {{
+        mirrors = [{}]
+      }}
+    }}
+  }}
+)";
+
+Result<> check_mirror(std::string_view url) {
+  const bool has_scheme = url.starts_with("https://") || url.starts_with("http://");
+  if (has_scheme && !url.ends_with("://") && url.find_first_of("@ \t\r\n") == std::string_view::npos) return {};
+  return {Code::kInvalid, "the registry mirror is one URL such as https://mirror.example.org, without credentials"};
+}
 
 Result<> check_network_fields(const schema::SetupRequest& request) {
   const auto wrong = [](const char* text) { return Error(Code::kInvalid, text); };
@@ -136,8 +149,15 @@ Result<std::string> setup_document(const schema::SetupRequest& request, const st
   text += std::format("extensions {{\n  use = [{}]\n}}\n", join(extensions, ", "));
   text += std::format("console {{\n  rescue = {}\n}}\n", !request.no_rescue());
 
-  if (request.join_token().empty()) text += std::format(kFounder, hcl_text(first_token.reveal()));
+  std::string agent;
+  if (request.join_token().empty()) agent = std::format(kFounder, hcl_text(first_token.reveal()));
   else text += std::format("join {{\n  token = {}\n}}\n", hcl_text(request.join_token()));
+
+  if (const std::string mirror(trim(request.registry_mirror())); !mirror.empty()) {
+    STEPPE_TRY_VOID(check_mirror(mirror));
+    agent += std::format(kMirror, hcl_text(mirror));
+  }
+  if (!agent.empty()) text += std::format("agent {{\n{}}}\n", agent);
 
   STEPPE_TRY_VOID(machine::validate_machine_config("steppe.hcl", text, config::check_text));
   return text;

@@ -17,6 +17,7 @@ Result<std::string> document_from(std::string_view json) {
 TEST(SetupDocument, HoldsWhatWasEnteredAsText) {
   const Result<std::string> text = document_from(R"({"Name": "rig", "Extensions": ["amdgpu"], "DNS": "10.0.0.1",
     "Link": "02:00:5e:10:00:01", "Address": "10.0.0.7/24", "Gateway": "10.0.0.1",
+    "RegistryMirror": " http://10.0.0.9:5000 ",
     "WifiName": "a \" { b", "WifiPassphrase": "${x} \\ \" long", "WifiCountry": "DE"})");
   ASSERT_TRUE(text.ok()) << text.error().message();
 
@@ -26,6 +27,7 @@ TEST(SetupDocument, HoldsWhatWasEnteredAsText) {
   EXPECT_EQ(config.network.links.at(0).addresses.at(0).text(), "10.0.0.7/24");
   EXPECT_EQ(config.network.wifi.networks.size(), 1U);
   EXPECT_TRUE(config.agent.contains("0b7c9d0e"));
+  EXPECT_TRUE(config.agent.contains(R"(mirrors = ["http://10.0.0.9:5000"])"));
   EXPECT_TRUE(config.console.rescue);
 }
 
@@ -57,6 +59,8 @@ TEST(SetupDocument, NamesTheWrongField) {
       {R"({"Name": "a", "Address": "10.0.0.7/8", "SecondAddress": "10.0.0.8/8"})", "one for IPv6"},
       {R"({"Name": "a", "Link": "eth0", "VLAN": "0"})", "1 to 4094"},
       {R"({"Name": "a", "VLAN": "10"})", "needs a network card"},
+      {R"({"Name": "a", "RegistryMirror": "mirror.lan"})", "the registry mirror"},
+      {R"({"Name": "a", "RegistryMirror": "https://me:pw@mirror.lan"})", "without credentials"},
       {R"({"Name": "a", "JoinToken": "steppe1-server-AAAA"})", "incomplete"},
       {R"({"Name": "a", "JoinToken": "x", "SnapshotKey": "y"})", "either joins"},
   };

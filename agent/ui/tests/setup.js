@@ -74,6 +74,8 @@ assert(readFileSync(await file.path(), "utf8").includes(`token = "${token}"`));
 await check(page, "add-machine");
 
 const other = await begin(second, secondCode, "second");
+await other.locator("#network").evaluate((details) => (details.open = true));
+await other.getByLabel("Registry mirror").fill(`http://${first}:5000`);
 await other.getByLabel("Join token").fill(revoked);
 assert.match(await install(other), /was revoked/);
 await other.getByLabel("Join token").fill(token);

@@ -130,7 +130,7 @@ joins() { reaches "$1 is a node of the cluster" " $1 .* ready" steppe node statu
 slots_of() { steppe machine slots -node "$1" -json | jq -r '[.Slots[] | .File + ":" + .State] | join(" ")'; }
 in_browser() { STEPPE_ADDR=$NOMAD_ADDR node /src/agent/ui/tests/machine.js "$@"; }
 
-# The set-up page configures no registry mirror, so the job brings its image as an artifact.
+# The job brings its image as an artifact, so that it runs on machines without a registry mirror.
 pack_container_image() {
   tar -cf layer.tar -C /usr bin/busybox
   jq -n --arg layer "sha256:$(sha256sum <layer.tar | cut -c1-64)" \
@@ -156,7 +156,7 @@ journal_grows() {
   boots[$1]=$(cat "$work/out")
 }
 
-# offer_image NAME TAG: serves a stand-in as an archive, since the set-up page configures no registry mirror.
+# offer_image NAME TAG: serves a stand-in as an archive, for machines without a registry mirror.
 offer_image() (
   local from=http://$gateway:5000/v2/library/$1 accept='Accept: application/vnd.oci.image' blob
   mkdir "$1.image" && cd "$1.image" || exit 1

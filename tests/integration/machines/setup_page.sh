@@ -46,5 +46,6 @@ node /src/agent/ui/tests/setup.js 10.98.0.1 "$(code 1)" 10.98.0.2 "$(code 2)" ||
 expect_text "the suggested extension is configured" 'use = \["intel-gpu"\]' cat "$work/1/root/installed"
 expect_text "a bond and a VLAN that were typed on the console are kept" 'mode = "lacp" .* vlan "vlan10" . parent = "bond0"' \
   bash -c "tr -s ' \\n' ' ' <$work/2/root/installed"
+expect_text "so is the mirror from the page" 'mirrors = \["http://10.98.0.1:5000"\]' cat "$work/2/root/installed"
 expect "the sticks stay blank" test -z "$(find "$work"/?/root -name steppe.hcl)"
 end_test
