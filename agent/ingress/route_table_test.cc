@@ -105,6 +105,13 @@ TEST(RouteTable, AStoredRowStillHoldsItsName) {
   EXPECT_EQ(state_of(table, "test/job1"), "taken");
 }
 
+TEST(RouteTable, AStoredProbeKnowsWhereItsNameLed) {
+  Rows::mapped_type row;
+  ASSERT_TRUE(row.ParseFromString(io::read_path("tests/data/ingress-routes-1-named", Bytes::kib(4)).value()));
+  EXPECT_EQ(row.routes(0).probe().named_node(), "s1");
+  EXPECT_EQ(row.routes(0).probe().named_address(), "192.0.2.1");
+}
+
 TEST(IngressJob, TakesSettingsByName) {
   JobSettings settings{.image = "caddy:1"};
   ASSERT_TRUE(change_setting(settings, "image", "").ok());

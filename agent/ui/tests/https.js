@@ -34,6 +34,9 @@ if (part === "enable") {
 
   await follow("own");
   await page.locator('.addresses a[href="https://own.example.org"]').waitFor();
+
+  await page.goto(`${agent}/ui/jobs/ingress@steppe`);
+  await page.getByRole("row", { name: /ingress\/caddy steppe.internal\/caddy:1/ }).waitFor();
 } else {
   const before = await call("GET", "/v1/job/ingress?namespace=steppe");
   await follow("HTTPS");

@@ -47,6 +47,7 @@ until_text "a team finds its logs" 'the salaries' in_team steppe log search sala
 
 # A job's routes end with it, and the ingress's variable with the ingress.
 must steppe ingress enable -detach -image busybox:1
+expect "the ingress's own job draws no warning" not grep shutdown_delay must.out
 keeper routed '' 'service { tags = ["steppe.https=routed.internal"] }'
 until_text "a route is stored" 'routed.internal' steppe ingress status
 must steppe job stop -detach -purge routed

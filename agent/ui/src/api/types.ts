@@ -12,6 +12,7 @@ export interface Service {
 export interface TaskGroup {
   Name: string;
   Count: number;
+  Meta?: Table<string>;
   Networks: List<{ DynamicPorts: List<unknown>; ReservedPorts: List<unknown> }>;
   Services: List<Service>;
   Tasks: {

@@ -24,6 +24,7 @@ const tasksOf = ({ job, allocs }: Props) =>
     group.Tasks.map((task) => ({
       ...task,
       path: `${group.Name}/${task.Name}`,
+      meta: { ...job.Meta, ...group.Meta, ...task.Meta },
       running: allocs.filter(
         (one) =>
           one.TaskGroup === group.Name &&
@@ -32,6 +33,10 @@ const tasksOf = ({ job, allocs }: Props) =>
       ),
     })),
   );
+
+/** Variables other than the job's meta are known only on a node, and stay as they are. */
+const imageName = (image: string, meta: Partial<Record<string, string>>) =>
+  image.replace(/\$\{NOMAD_META_(\w+)\}/g, (variable, key: string) => meta[key] ?? variable).split("@")[0];
 
 function RunningDigest({ alloc, task }: { alloc?: Allocation; task: string }) {
   const path = alloc ? api`/v1/client/allocation/${alloc.ID}/images` : null;
@@ -52,7 +57,7 @@ export function JobImages(props: Props) {
         empty={null}
         columns={[
           { name: "Task", cell: (task) => task.path, wide: true },
-          { name: "Image", cell: (task) => String(task.Config?.image).split("@")[0] },
+          { name: "Image", cell: (task) => imageName(String(task.Config?.image), task.meta) },
           { name: "Running digest", cell: (task) => <RunningDigest alloc={task.running[0]} task={task.Name} /> },
         ]}
       />
