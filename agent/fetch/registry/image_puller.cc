@@ -177,14 +177,18 @@ io::Task<void> ImagePuller::fetch_layer(Pull& pull, Layer layer, std::string sco
 
 // Less and less often: a task keeps only its last few events.
 io::Task<void> ImagePuller::report_progress(Pull& pull, std::stop_token stop) {
+  uint64_t shown = 0;
   for (Duration pause = kProgressPeriod;; pause = std::min<Duration>(pause * 3 / 2, std::chrono::minutes(2))) {
     const Result<> slept = co_await io::sleep_for(loop_, pause, stop);
     if (!slept.ok()) co_return;
     uint64_t bytes = pull.bytes_done;
     for (const kernel::Fd* answer : pull.running) bytes += downloaded_by(*answer);
     for (const auto& [digest, arrived] : pull.arriving) bytes += arrived;
+
+    // A layer drops out of the sum between its download and its commit.
+    shown = std::max(shown, bytes);
     pull.request.tell(std::format("Image pull progress: {} of {} layers, {:.1f} of {:.1f} MiB", pull.layers_done,
-                                  pull.layers, mebibytes(bytes), mebibytes(pull.bytes)));
+                                  pull.layers, mebibytes(shown), mebibytes(pull.bytes)));
   }
 }
 
