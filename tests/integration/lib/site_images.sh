@@ -27,9 +27,13 @@ HCL
 # site_image NAME BUILD-WORDS...: builds $site_images/NAME, unless it is up to date. $programs and $builder can name others.
 site_image() {
   [ $$ != 1 ] || return 0 # The script is running for the second time, inside the site.
+  mkdir -p "$site_images"
+  { flock 9; build_site_image "$@"; } 9>"$site_images/building" # Scripts that run side by side share images.
+}
+
+build_site_image() {
   local out=$site_images/$1 from=${programs:-$site_programs} builder=${builder:-$site_programs/steppe-image} inputs
 
-  mkdir -p "$site_images"
   [ -e "$site_images/key.key" ] || "$builder" keygen "$site_images/key" >/dev/null || exit 1
   site_spec >"$site_images/steppe.hcl"
   cp /src/image/steppe*.lock "$site_images"
