@@ -46,7 +46,13 @@ sign cures.hcl
 expect "signed ones roll out" profile apply cures.hcl
 expect_text "and are in force" '^nosmt pci=noaer pcie_aspm=off$' sorted_arguments
 
-# With all memory in huge pages, the kernel waits for ever.
+# With all memory in huge pages, the kernel either waits for ever or panics. The guest is halted after a panic, which
+# would restart it.
+{
+  until grep -aq 'Kernel panic' m1/console; do sleep 0.2; done
+  echo stop >m1/monitor.in
+} &
+disown
 write_profile $'boot {\n  arguments = { hugepages = 100000 }\n}' $'power_cycle = true\n    lease_deadline = "4m"'
 sign cures.hcl
 expect_text "a hang reverts when the rollout cycles the power" 'did not come up with the kernel arguments "hugepages=100000' \
