@@ -292,4 +292,15 @@ Findings examine_cluster(const state::Snapshot& snapshot, const std::vector<serv
   return out;
 }
 
+void examine_elections(const server::ElectionHistory& elections, MonoTime now, Findings& out) {
+  if (!elections.is_unstable(now)) return;
+
+  out.add(kLeaderUnstable, "",
+          {std::format("the servers have elected a leader at least {} times in {} minutes, and each election "
+                       "interrupts backups, restores and standby copies",
+                       server::ElectionHistory::kTooMany, server::ElectionHistory::kWindow.count()),
+           "check the servers for busy processors, slow disks and packet loss: they must answer each other within a "
+           "second"});
+}
+
 }  // namespace steppe::conditions

@@ -6,6 +6,7 @@
 #include "agent/monitoring/conditions/steps.h"
 #include "agent/server/core/certificate_expiry.h"
 #include "agent/server/membership/autopilot.h"
+#include "agent/server/membership/election_history.h"
 #include "agent/state/snapshot.h"
 
 namespace steppe::conditions {
@@ -23,5 +24,7 @@ Findings examine_node(const state::Snapshot& snapshot, const Subject& subject, c
 // The servers, certificates, the open rollout and scheduled snapshots. It reads no row of a node or job.
 Findings examine_cluster(const state::Snapshot& snapshot, const std::vector<server::MemberHealth>& members,
                          const std::vector<server::ExpiringCertificate>& certificates, WallTime now);
+
+void examine_elections(const server::ElectionHistory& elections, MonoTime now, Findings& out);
 
 }  // namespace steppe::conditions

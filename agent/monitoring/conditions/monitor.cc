@@ -234,7 +234,7 @@ void Monitor::update_cluster() {
     name_clashes_ = server::name_clashes(snapshot, core_.services());
 
   Findings findings = examine_cluster(snapshot, members_(), certificates_, wall);
-  elections_.examine(now, findings);
+  examine_elections(elections_, now, findings);
   examine_home_settings(snapshot, findings);
   if (has_unpinned_tags_) examine_image_settings(snapshot, findings);
   examine_standby_settings(snapshot, findings);

@@ -5,12 +5,12 @@
 #include <set>
 #include <vector>
 
-#include "agent/monitoring/conditions/election_history.h"
 #include "agent/monitoring/conditions/job_conditions.h"
 #include "agent/monitoring/conditions/tracker.h"
 #include "agent/server/core/certificate_expiry.h"
 #include "agent/server/core/core.h"
 #include "agent/server/membership/autopilot.h"
+#include "agent/server/membership/election_history.h"
 #include "agent/server/names/name_clashes.h"
 #include "agent/telemetry/report.h"
 
@@ -57,7 +57,7 @@ class Monitor {
   server::Core& core_;
   const Members members_;
   Tracker tracker_;
-  ElectionHistory elections_;
+  server::ElectionHistory elections_;
   std::map<Subject, JobHistory> histories_;
   std::set<Subject> marked_;
   Subject last_job_;  // that this entry has marked: a plan holds many allocations of one job
