@@ -48,5 +48,8 @@ await shoot("machine");
 await follow("Rollouts");
 await shoot("rollouts-history");
 await browser.close();
-assert.deepEqual([...findings, ...errors.filter((error) => !/WebSocket connection to|net::ERR_/.test(error))], []);
+
+// The forwarder of tools/run answers 502 while its machine reboots.
+const ofReboot = /WebSocket connection to|net::ERR_|status of 502/;
+assert.deepEqual([...findings, ...errors.filter((error) => !ofReboot.test(error))], []);
 console.log(`ok      the rollout of ${version} was followed to its end`);
