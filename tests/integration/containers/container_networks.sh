@@ -69,7 +69,7 @@ exec curl -s -m 1 "$2"
 SH
 job intruder "$(script 'exec sleep 1001')"
 until_text "another container runs" '^running$' status_of intruder
-pid=$(for pid in $(pgrep -fx 'sleep 1001'); do grep -qsa "$(alloc_of intruder)" "/proc/$pid/environ" && echo "$pid"; done)
+pid=$(task_pid "$(alloc_of intruder)" t)
 exits "the bridge cannot reach the node's loopback listeners" $curl_timed_out nsenter --net="/proc/$pid/ns/net" sh "$work/to-loopback" 172.17.0.1 "http://$mirror/v2/"
 kill -STOP "$agent_pid"  # it would put the guard back
 nft flush chain inet steppe guard

@@ -145,7 +145,7 @@ done_with insecure "https://localhost:$unknown/tool" "^the tool says $work\$" 'i
 
 expect_text "what the links pointed at is as it was" '^untouched$' cat "$canary"
 expect "and nothing was made outside" test ! -e "$work/evil" -a ! -e "$data/evil" -a ! -e /evil
-fetching() { pgrep -fc "^$bin/steppe artifact-fetch"; }
+fetching() { pgrep --ns $$ --nslist mnt -fc "^$bin/steppe artifact-fetch"; }
 until_text "no fetching process is left" '^0$' fetching
 expect "the agent ends on SIGTERM" stop_agent
 

@@ -130,7 +130,7 @@ until_text "which is an event" 'its certificate is not a valid one of this clust
 steppe alloc exec -i=false -task t "$api" /bin/busybox rm /local/ok
 until_text "an instance whose check fails gets no calls" '^confidential-1$' answers
 
-inner=$(grep -las NOMAD_UPSTREAM_ADDR_api /proc/[0-9]*/environ | cut -d/ -f3 | tail -n 1)
+inner=$(task_pid "$(alloc_of web)" t)
 kill -KILL "$second"; wait "$second" 2>/dev/null
 expect_text "calls go on while the caller's agent is dead" '^confidential-1$' nsenter --net="/proc/$inner/ns/net" curl -s -m 10 http://127.0.0.1/word
 start_second

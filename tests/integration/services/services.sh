@@ -140,7 +140,7 @@ modified() { get "$consul_api/v1/catalog/service/shop" | jq '.[0].ModifyIndex //
 before=$(modified)
 kill_agent
 expect_text "without the agent, a task resolves by the host's servers" 10.99.0.7 \
-  nsenter -t "$(grep -las "NOMAD_ALLOC_ID=$shop_alloc" /proc/[0-9]*/environ | cut -d/ -f3 | tail -n 1)" -m -n /bin/ping -c 1 -W 1 far.example.org
+  nsenter -t "$(task_pid "$shop_alloc" t)" -m -n /bin/ping -c 1 -W 1 far.example.org
 start_node
 until_text "the service is there after a restart" '^1$' healthy_instances shop
 until_text "a container resolves again" 'hello from shop' inside reader wget -qO- "http://shop.service.consul:$shop_port/ok"
