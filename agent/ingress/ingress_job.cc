@@ -9,6 +9,8 @@
 namespace steppe::ingress {
 namespace {
 
+// `ingress enable` takes a job that differs from this text for the owner's edit. After a change here, it asks every
+// existing cluster for -replace.
 constexpr std::string_view kJobHead =
     R"(# Serves HTTPS for the services whose tags ask for a name. `steppe ingress enable -print` prints this file.
 job "ingress" {

@@ -199,6 +199,9 @@ void validate_kinds(const schema::Job& job, Findings* out) {
   }
 }
 
+// Clients find the ingress by public DNS and not in the catalogue, so a shutdown_delay would spare them nothing.
+bool is_ingress(const schema::Job& job) { return job.namespace_() == "steppe" && job.id() == "ingress"; }
+
 // A service whose task ends at once is still asked while others learn that it is gone.
 void warn_of_shutdown(const schema::TaskGroup& group, Findings* out) {
   const auto delays = [](const schema::Task& task) { return task.shutdown_delay() > 0; };
@@ -280,7 +283,9 @@ Findings warnings_of(const schema::Job& job, const JobLimits& limits) {
   if (promoting > 0 && promoting < updated) {
     out.add("auto_promote must be true for all groups to enable automatic promotion");
   }
-  for (const auto& group : job.task_groups()) warn_of_shutdown(group, &out);
+  if (!is_ingress(job)) {
+    for (const auto& group : job.task_groups()) warn_of_shutdown(group, &out);
+  }
   for (const auto& group : job.task_groups()) warn_of_vault_policies(group, &out);
   for (const auto& group : job.task_groups()) warn_of_service_ports(group, &out);
   if (!job.periodic().spec().empty()) out.add("periodic.cron is deprecated: use crons, a list");

@@ -161,14 +161,6 @@ std::string place_text(const schema::IngressStatusReply& status) {
                      printable(status.address()));
 }
 
-// Clients find the ingress by DNS and not in the catalogue, so a shutdown_delay would spare them nothing.
-void show_ingress_warnings(Context& context, const std::string& warnings) {
-  for (const std::string_view line : split(warnings, '\n')) {
-    if (!line.empty() && !line.ends_with("warning(s):") && !line.ends_with("shutdown_delay"))
-      context.ui().warn(std::format("Warning: {}", line.substr(line.starts_with("* ") ? 2 : 0)));
-  }
-}
-
 io::Task<int> enable_ingress(Context& context, const Flags& flags) {
   if (!flags.words().empty()) co_return misused(context, kNoArguments);
   const Result<std::string> text = co_await ingress_file(context, flags);
@@ -195,7 +187,7 @@ io::Task<int> enable_ingress(Context& context, const Flags& flags) {
   schema::JobRegisterReply reply;
   done = co_await context.put_into("/v1/jobs", in_ingress_space(), request, &reply);
   if (!done.ok()) co_return fail(context, "submitting the ingress's job", done.error());
-  show_ingress_warnings(context, reply.warnings());
+  if (!reply.warnings().empty()) context.ui().warn(reply.warnings());
   if (flags.on("detach")) {
     context.ui().line("Evaluation ID: " + reply.eval_id());
     co_return 0;

@@ -107,6 +107,10 @@ expect_text "down warns that the other one gets it" 'namespace other waits for t
 must steppe job stop -purge -detach -namespace other blog
 
 steppe ingress enable -print | sed 's/No service has this name/Nobody home/' >ingress.nomad.hcl
+must steppe job validate ingress.nomad.hcl
+no_match "its job needs no shutdown_delay" shutdown_delay must.out
+sed 's/^job "ingress"/job "proxy"/' ingress.nomad.hcl >proxy.nomad.hcl
+expect_text "unlike another job" 'has a shutdown_delay' steppe job validate proxy.nomad.hcl
 expect "the owner can change the job" steppe job run ingress.nomad.hcl
 until_text "which takes effect" 'Nobody home' curl -s "http://${address[s1]}"
 expect_text "a new setting would lose that change" 'give -replace' not steppe ingress enable -email ops@example.org
