@@ -36,11 +36,18 @@ must on c1 mount --bind other /usr/local/bin
 expect_text "a node without restic says so" 'c1.*install the package restic' steppe backup restore -overwrite -node c1 notes
 printf '#!/bin/sh\nexec /bin/sleep 777\n' | install /dev/stdin other/restic
 alloc=$(live notes ID)
-must steppe backup restore -overwrite -detach notes
+steppe backup restore -overwrite notes >restore.out 2>&1 &
+following=$!
 await on c1 pgrep -xf '/bin/sleep 777'
 expect_text "a second restore is refused" 'is being restored' steppe backup restore -overwrite notes
-expect "the first can be cancelled" steppe backup restore -cancel notes
+until_text "the first shows its progress" '^notes.g\[0\]: 0 B downloaded$' cat restore.out
+expect "it can be cancelled" steppe backup restore -cancel notes
+expect "its command then fails" not wait "$following"
 expect_text "which leaves the job alone" "^$alloc\$" live notes ID
+await not on c1 pgrep -xf '/bin/sleep 777'
+expect "-detach does not wait" steppe backup restore -overwrite -detach notes
+await on c1 pgrep -xf '/bin/sleep 777'
+must steppe backup restore -cancel notes
 await not on c1 pgrep -xf '/bin/sleep 777'
 must on c1 umount /usr/local/bin
 
