@@ -28,7 +28,10 @@ services:
     ports: ["8081:80"]
     environment: [PASSWORD]
 YAML
+# Chromium aborts its requests when a container's link appears, so no container starts until it is done.
+expect "the node takes no work" steppe node eligibility -self -disable
 expect "the editor runs a Compose file" node /src/agent/ui/tests/compose_file.js "$work/compose.yaml"
+expect "the node takes work again" steppe node eligibility -self -enable
 until_text "its service answers" '^HTTP/1.1 200' get -I "http://$node_ip:8081"
 until_text "with the secret from the page" '^sesame' steppe alloc exec -i=false -t=false -job pasted sh -c 'env | sed -n s/^PASSWORD=//p'
 end_test
