@@ -16,6 +16,8 @@
   X(ClusterRemoveMember, "Cluster.RemoveMember", kWrite, kLeader, ClusterChangeRequest, GenericReply, kNone, kClient, kSmall, kManagement) \
   X(ClusterUpdateMember, "Cluster.UpdateMember", kWrite, kLeader, MemberUpdateRequest, GenericReply, kNone, kClient, kSmall, kManagement) \
   X(ClusterRenewServer, "Cluster.RenewServer", kWrite, kServer, EnrollRequest, EnrollGrant, kNone, kAnyone, kSmall) \
+  X(ClusterGetSettings, "Cluster.GetSettings", kRead, kFresh, EmptyRequest, ClusterSettingsReply, kNone, kClient, kSmall, kOperatorRead) \
+  X(ClusterSetSettings, "Cluster.SetSettings", kWrite, kLeader, ClusterSettingsRequest, ClusterSettingsReply, kNone, kClient, kSmall, kOperatorWrite) \
   X(ClusterLeave, "Cluster.Leave", kWrite, kLeader, MemberLeaveRequest, MemberLeaveReply, kNone, kAnyone, kSmall) \
   X(ClusterAdminToken, "Cluster.AdminToken", kWrite, kLeader, AdminTokenRequest, AdminTokenReply, kNone, kAnyone, kSmall) \
   X(NodeReportCertificate, "Node.ReportCertificate", kWrite, kLeader, CertificateReport, GenericReply, kNone, kClient, kSmall, kNodeSelf) \

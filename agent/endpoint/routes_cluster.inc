@@ -10,6 +10,8 @@
     {kGet, "/v1/cluster/tokens", kClusterListTokens, kNone, kField, "tokens"},
     {kWrites, "/v1/cluster/tokens", kClusterCreateToken, kJson},
     {kDelete, "/v1/cluster/token/:id", kClusterRevokeToken, kNone, kEmpty},
+    {kGet, "/v1/cluster/settings", kClusterGetSettings, kNone},
+    {kWrites, "/v1/cluster/settings", kClusterSetSettings, kJson},
     {kGet, "/v1/cluster/members", kClusterListMembers, kNone, kField, "members"},
     {kDelete, "/v1/cluster/member/:id", kClusterRemoveMember, kNone, kEmpty},
     {kWrites, "/v1/cluster/member/:id", kClusterUpdateMember, kJson, kEmpty},

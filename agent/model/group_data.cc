@@ -5,7 +5,9 @@
 #include <format>
 #include <set>
 
+#include "agent/model/groups/image_volumes.h"
 #include "agent/model/groups/together.h"
+#include "agent/model/settings/job_settings.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "drivers/api/container_config.h"
@@ -17,7 +19,6 @@ namespace {
 
 using ConfigFields = google::protobuf::Map<std::string, schema::Value>;
 
-constexpr const char* kCacheKey = "steppe_cache";
 constexpr const char* kTaskPath = "task path";
 
 constexpr std::array kTransientTrees{"/dev",
@@ -98,15 +99,43 @@ std::vector<GroupData> written_mounts(const schema::Task& task) {
   return mounts;
 }
 
+bool names_data(std::string_view pattern, const GroupData& data) {
+  return glob_match(pattern, data.name) || glob_match(pattern, data.target);
+}
+
 template <class Owner>
 bool marks_as_cache(const Owner& owner, const GroupData& data) {
-  const auto marked = owner.meta().find(kCacheKey);
-  if (marked == owner.meta().end()) return false;
+  return std::ranges::any_of(job_settings::kCache.of(owner).list(),
+                             [&](std::string_view pattern) { return names_data(pattern, data); });
+}
 
-  return std::ranges::any_of(split(marked->second, ','), [&](std::string_view entry) {
-    const std::string_view pattern = trim(entry);
-    return !pattern.empty() && (glob_match(pattern, data.name) || glob_match(pattern, data.target));
-  });
+template <class Owner>
+void warn_of_unused_caches(const Owner& owner, const std::vector<GroupData>& mounted, std::set<std::string>& warnings) {
+  for (const std::string_view pattern : job_settings::kCache.of(owner).list()) {
+    // Only a node knows what an interpolated name stands for.
+    const auto may_match = [&](const GroupData& data) {
+      return names_data(pattern, data) || data.name.contains("${") || data.target.contains("${");
+    };
+    if (pattern == "*" || std::ranges::any_of(mounted, may_match)) continue;
+    warnings.insert(std::format("meta {}: \"{}\" matches no volume or path that the job mounts there",
+                                job_settings::kCache.key, pattern));
+  }
+}
+
+std::set<std::string> cache_warnings(const schema::Job& job) {
+  std::set<std::string> warnings;
+  if (keeps_image_volumes(job)) return warnings;  // A pattern may be for a VOLUME of an image.
+
+  std::vector<GroupData> of_job;
+  for (const schema::TaskGroup& group : job.task_groups()) {
+    const std::vector<GroupData> mounted = group_data(group);
+    warn_of_unused_caches(group, mounted, warnings);
+    for (const schema::Task& task : group.tasks()) warn_of_unused_caches(task, mounted, warnings);
+    of_job.insert(of_job.end(), mounted.begin(), mounted.end());
+  }
+
+  warn_of_unused_caches(job, of_job, warnings);
+  return warnings;
 }
 
 // Docker would take such a source for a named volume, and nothing in the task makes a file of that name.
@@ -155,6 +184,22 @@ std::vector<GroupData> group_data(const schema::TaskGroup& group) {
   return all;
 }
 
+std::optional<GroupData> image_volume_data(const schema::Job& job, const schema::TaskGroup& group,
+                                           const std::string& name) {
+  if (!keeps_image_volumes(job)) return std::nullopt;
+
+  for (const schema::Task& task : group.tasks()) {
+    const std::optional<std::string> path = image_volume_path({job.id(), task.name()}, name);
+    if (path && !std::ranges::contains(written_mounts(task), *path, &GroupData::target))
+      return GroupData{kNamedVolume, name, *path};
+  }
+  return std::nullopt;
+}
+
+bool may_have_data(const schema::Job& job, const schema::TaskGroup& group) {
+  return keeps_image_volumes(job) || !group_data(group).empty();
+}
+
 bool is_transient_path(std::string_view path) {
   return path == "/" ||
          std::ranges::any_of(kTransientTrees, [&](const char* tree) { return kernel::path_lies_in(path, tree); });
@@ -163,6 +208,11 @@ bool is_transient_path(std::string_view path) {
 bool is_lasting(const schema::Job& job, const schema::TaskGroup& group, const GroupData& data) {
   if (data.sticky || data.kind == kStickyDisk) return true;
   if (is_transient_target(data.target) || (data.kind == kHostPath && is_transient_path(data.name))) return false;
+
+  // A job with several instances has no homes, and many images declare a VOLUME for their sockets.
+  const bool is_for_sockets =
+      kernel::path_lies_in(data.target, "/run") || kernel::path_lies_in(data.target, "/var/run");
+  if ((is_for_sockets || instance_count(job) > 1) && image_volume_data(job, group, data.name)) return false;
 
   return !marks_as_cache(job, data) && !marks_as_cache(group, data) &&
          std::ranges::none_of(group.tasks(), [&](const schema::Task& task) { return marks_as_cache(task, data); });
@@ -180,7 +230,7 @@ bool tolerates_overlap(const schema::Job& job, const schema::TaskGroup& group) {
 }
 
 std::vector<std::string> data_warnings(const schema::Job& job) {
-  std::set<std::string> warnings;
+  std::set<std::string> warnings = cache_warnings(job);
   for (const schema::TaskGroup& group : job.task_groups()) {
     for (const schema::Task& task : group.tasks()) {
       for (const GroupData& mount : written_mounts(task)) {

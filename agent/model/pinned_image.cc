@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "agent/model/settings/job_settings.h"
 #include "agent/model/update_kind.h"
 #include "agent/schema/job.pb.h"
 
@@ -36,8 +37,8 @@ void pin_unpinned(const schema::Task& now, schema::Task& task) {
   const std::string image = image_of(task);
   if (image.empty() || image.contains('@') || tagged_name(task) != tagged_name(now)) return;
 
-  if (now.meta().contains(kUnpinnedDigestKey)) {
-    const std::string& former = now.meta().at(kUnpinnedDigestKey);
+  if (now.meta().contains(job_settings::kUnpinnedDigest.key)) {
+    const std::string& former = now.meta().at(job_settings::kUnpinnedDigest.key);
     pin_image(task, former, former);
   } else if (!now.image_pin().unpinned_digest().empty()) {
     *task.mutable_image_pin() = now.image_pin();
@@ -49,7 +50,8 @@ void pin_unpinned(const schema::Task& now, schema::Task& task) {
 }  // namespace
 
 void pin_image(schema::Task& task, const std::string& digest, const std::string& running) {
-  if (!image_of(task).contains('@') && !running.empty()) (*task.mutable_meta())[kUnpinnedDigestKey] = running;
+  if (!image_of(task).contains('@') && !running.empty())
+    (*task.mutable_meta())[job_settings::kUnpinnedDigest.key] = running;
 
   const std::string pinned = tagged_name(task) + "@" + digest;
   (*task.mutable_config())["image"].set_text(pinned);

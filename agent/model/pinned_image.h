@@ -13,8 +13,6 @@ class Task;
 // So the pinned task's meta records the digest that the tag stood for, and a revert pins that one.
 namespace steppe::model {
 
-inline constexpr const char* kUnpinnedDigestKey = "steppe_unpinned_digest";
-
 // As the job has it; empty for a task that runs no image from a registry.
 std::string image_of(const schema::Task& task);
 std::string without_digest(std::string_view image);

@@ -6,7 +6,9 @@
 #include "agent/model/canonicalize.h"
 #include "agent/model/equality.h"
 #include "agent/model/groups/start_order.h"
+#include "agent/model/settings/job_settings.h"
 #include "agent/schema/job.pb.h"
+#include "init/base/text.h"
 
 namespace steppe::model {
 namespace {
@@ -49,7 +51,18 @@ schema::TaskGroup fixed_part(const schema::TaskGroup& group) {
   return fixed;
 }
 
-// The same of a task, with the meta that it sees: job, group and task, the innermost winning.
+// A setting that changes in place still replaces a task whose own text uses its value.
+void remove_in_place_settings(schema::Task& fixed) {
+  std::string text;
+  for (const job_settings::Setting* setting : job_settings::kAll) {
+    if (setting->change != job_settings::Change::kInPlace || !fixed.meta().contains(setting->key)) continue;
+
+    if (text.empty()) text = lower(fixed.SerializeAsString());
+    if (!text.contains(std::string("nomad_meta_") + setting->key)) fixed.mutable_meta()->erase(setting->key);
+  }
+}
+
+// The fixed part of a task, with the meta that it sees: job, group and task, the innermost winning.
 schema::Task fixed_part(const schema::Job& job, const schema::TaskGroup& group, const schema::Task& task) {
   schema::Task fixed;
   fixed.set_driver(task.driver());
@@ -74,6 +87,7 @@ schema::Task fixed_part(const schema::Job& job, const schema::TaskGroup& group, 
   for (const auto* level : {&job.meta(), &group.meta(), &task.meta()}) {
     for (const auto& [key, value] : *level) meta[key] = value;
   }
+  if (!meta.empty()) remove_in_place_settings(fixed);
   return fixed;
 }
 

@@ -3,13 +3,14 @@
 
 #include "agent/model/alloc_status.h"
 #include "agent/model/devices/device_asks.h"
+#include "agent/model/settings/job_settings.h"
 #include "agent/scheduler/eval_run.h"
 #include "agent/schema/alloc.pb.h"
 
 namespace steppe::scheduler {
 namespace {
 
-bool asks_for_all_devices(const schema::Task& task) { return task.meta().contains(model::kAllDevicesKey); }
+bool asks_for_all_devices(const schema::Task& task) { return task.meta().contains(job_settings::kAllDevices.key); }
 
 schema::Allocation* planned_update_of(schema::Plan& plan, const schema::Allocation& alloc) {
   const auto on_node = plan.mutable_node_allocation()->find(alloc.node_id());

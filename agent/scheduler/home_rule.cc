@@ -4,10 +4,12 @@
 #include <format>
 
 #include "agent/model/alloc_status.h"
+#include "agent/model/groups/image_volumes.h"
 #include "agent/model/groups/together.h"
 #include "agent/model/standby/standby_policy.h"
 #include "agent/model/update_kind.h"
 #include "agent/schema/node.pb.h"
+#include "agent/state/settings/cluster_settings.h"
 #include "agent/state/tables/item_index.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
@@ -34,7 +36,7 @@ bool is_absent(const state::Snapshot& snapshot, std::string_view node_id) {
 bool waits_by_default(const HomeSeeker& seeker, std::string_view node_id) {
   if (model::standby_policy(seeker.job, seeker.group).lease) return true;
   if (seeker.group.count() != 1 && !model::stays_together(seeker.job)) return false;
-  if (!volumes::waits_for_homes(seeker.snapshot).value_or(false)) return false;
+  if (!cluster_settings::kWaitForHomes.is_on(seeker.snapshot)) return false;
   return !seeker.group.has_disconnect() || !is_absent(seeker.snapshot, node_id);
 }
 
@@ -222,7 +224,7 @@ bool mounts_data(const schema::Job& job, const schema::HomeData& data) {
     return asked.kind == data.kind() && (asked.per_alloc || asked.name.contains("${") || asked.name == data.name());
   };
   return std::ranges::any_of(job.task_groups(), [&](const schema::TaskGroup& group) {
-    return std::ranges::any_of(model::group_data(group), is_it);
+    return std::ranges::any_of(model::group_data(group), is_it) || model::image_volume_data(job, group, data.name());
   });
 }
 
@@ -235,7 +237,7 @@ bool HomeRule::allows(std::string_view node) const {
 HomeRule home_rule(const state::Snapshot& snapshot, model::ConstraintChecker& checker, const schema::Job& job,
                    const schema::TaskGroup& group, std::string_view alloc_name) {
   const std::vector<model::GroupData> asked = model::group_data(group);
-  if (asked.empty()) return {};
+  if (asked.empty() && !model::keeps_image_volumes(job)) return {};
 
   const HomeSeeker seeker{snapshot, job, group};
   const std::string key = volumes::key_of({job.namespace_(), job.id(), alloc_name});

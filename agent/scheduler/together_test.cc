@@ -5,6 +5,7 @@
 
 #include "agent/model/groups/start_order.h"
 #include "agent/model/groups/together.h"
+#include "agent/model/settings/job_settings.h"
 #include "agent/scheduler/test_cluster.h"
 
 namespace steppe::scheduler {
@@ -15,8 +16,8 @@ class TogetherTest : public testing::Test {
   // Three groups of 256 MB each.
   static schema::Job shop(int64_t instances = 1, std::string_view type = "service") {
     schema::Job job = TestCluster::job("shop", instances, type);
-    (*job.mutable_meta())[model::kTogetherKey] = "true";
-    (*job.mutable_meta())[model::kInstancesKey] = std::to_string(instances);
+    (*job.mutable_meta())[job_settings::kTogether.key] = "true";
+    (*job.mutable_meta())[job_settings::kInstances.key] = std::to_string(instances);
     for (const char* name : {"db", "cache"}) {
       schema::TaskGroup group = job.task_groups(0);
       group.set_name(name);
@@ -152,7 +153,7 @@ TEST_F(TogetherTest, AnUpdateWaitsForThatOfTheGroupsBeforeIt) {
   add_node(8000);
   schema::Job job = shop();
   for (schema::TaskGroup& group : *job.mutable_task_groups()) group.mutable_update()->set_max_parallel(1);
-  (*job.mutable_task_groups(0)->mutable_meta())[model::kAfterKey] = "db";
+  (*job.mutable_task_groups(0)->mutable_meta())[job_settings::kAfter.key] = "db";
   cluster_.run(cluster_.submit(job));
   const std::string first_web = alloc_of("web");
 

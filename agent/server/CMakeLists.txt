@@ -1,6 +1,6 @@
 # Wires the subjects below it into one server, and starts their leader duties.
 steppe_room(agent/server
-  ROOMS agent/server/fleets
+  ROOMS agent/server/settings agent/server/fleets
         agent/state/edge
         agent/server/homes agent/server/standby agent/server/sweeper
         agent/server/services
@@ -10,7 +10,7 @@ steppe_room(agent/server
   TEST_ROOMS agent/lib/cipher agent/model tests/sim)
 
 # The one-server cluster of test_cluster.h, for the tests of other rooms.
-if(NOT CMAKE_CROSSCOMPILING)
+if(BUILD_TESTING)
   add_library(agent_server_test_cluster STATIC test_cluster_test.cc)
   target_compile_options(agent_server_test_cluster PRIVATE ${STEPPE_TEST_OPTIONS})
   target_link_libraries(agent_server_test_cluster PUBLIC agent_server tests_sim GTest::gtest)

@@ -18,6 +18,7 @@
 #include "agent/server/scheduling/plan_applier.h"
 #include "agent/server/events/search_endpoint.h"
 #include "agent/server/services/services.h"
+#include "agent/server/settings/settings_endpoint.h"
 #include "agent/server/standby/standbys.h"
 #include "agent/server/sweeper/sweeper.h"
 #include "agent/server/tenancy/tenancy.h"
@@ -88,6 +89,7 @@ struct Server::Parts {
   Standbys standbys{core};
   FleetWatcher fleets{core};
   ReleaseEndpoint releases{core};
+  SettingsEndpoint cluster_settings{core};
   Sweeper sweeper{core};
 };
 
@@ -111,6 +113,7 @@ void Server::add_methods(endpoint::Dispatcher& dispatcher) {
   parts_->homes.add_methods(dispatcher);
   parts_->standbys.add_methods(dispatcher);
   parts_->releases.add_methods(dispatcher);
+  parts_->cluster_settings.add_methods(dispatcher);
   parts_->workers.add_methods(dispatcher);
   parts_->keys.add_methods(dispatcher);
   parts_->meta.add_methods(dispatcher);

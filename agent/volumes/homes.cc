@@ -105,7 +105,8 @@ std::vector<schema::HomeData> named_data(const schema::HomeCopy& copy, const sch
     const auto uses = [&](const model::GroupData& one) {
       return names_data(one, data) && model::is_lasting(job, group, one);
     };
-    if (std::ranges::any_of(asked, uses)) named.push_back(data);
+    const std::optional<model::GroupData> of_image = model::image_volume_data(job, group, data.name());
+    if (std::ranges::any_of(asked, uses) || (of_image && uses(*of_image))) named.push_back(data);
   }
   return named;
 }
@@ -249,15 +250,6 @@ Loss loss_of(const state::Snapshot& snapshot, const schema::Home& home) {
 
 bool has_lost_data(const state::Snapshot& snapshot, const schema::Home& home) {
   return loss_of(snapshot, home) != Loss::kNone;
-}
-
-std::optional<bool> waits_for_homes(const state::Snapshot& snapshot) {
-  const auto settings = tables::kHomeSettings.find(snapshot, kHomeSettingsId);
-  return settings ? std::optional(settings->wait_for_homes()) : std::nullopt;
-}
-
-schema::ItemWrite home_settings_write(const schema::HomeSettings& settings) {
-  return tables::kHomeSettings.put(kHomeSettingsId, settings);
 }
 
 void put_data(schema::HomeCopy& copy, const schema::HomeData& data) {

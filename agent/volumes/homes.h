@@ -19,8 +19,6 @@
 // cannot turn a home back.
 namespace steppe::volumes {
 
-inline constexpr std::string_view kHomeSettingsId = "scheduler";
-
 // The values of HomeData.fault.
 inline constexpr const char *kPathEmpty = "empty", *kOtherFileSystem = "other-file-system";
 // The values of Home.tie.
@@ -71,10 +69,6 @@ bool has_lost_data(const state::Snapshot& snapshot, const schema::Home& home);
 // The volumes and host paths of the newest copy that the instance's job names, also deleted ones. Empty if no job has
 // the instance. A job that is stopped or scaled to 0 has its first.
 std::vector<schema::HomeData> data_at_stake(const state::Snapshot& snapshot, const schema::Home& home);
-
-// The scheduler setting. Absent in a cluster from before homes whose owner has not chosen, where it counts as off.
-std::optional<bool> waits_for_homes(const state::Snapshot& snapshot);
-schema::ItemWrite home_settings_write(const schema::HomeSettings& settings);
 
 // ---- Changes ----
 

@@ -26,11 +26,6 @@ schema::InstanceName instance_of(const schema::Home& home) {
   return instance;
 }
 
-std::optional<bool> makes_standby_copies(const state::Snapshot& snapshot) {
-  const auto settings = tables::kStandbySettings.find(snapshot, kStandbySettingsId);
-  return settings ? std::optional(settings->standby_copies()) : std::nullopt;
-}
-
 std::optional<schema::Standby> usable_standby(const state::Snapshot& snapshot, std::string_view key) {
   std::optional<schema::Standby> standby = tables::kStandbys.find(snapshot, standby_key(snapshot, key));
   const auto node = standby && standby->has_moment() ? find_node(snapshot, standby->node_id()) : std::nullopt;

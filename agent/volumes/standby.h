@@ -48,15 +48,11 @@ inline constexpr const char *kFailoverRunning = "running", *kFailoverComplete = 
 inline constexpr const char* kTakesStandbyAttribute = "storage.standby";
 inline constexpr const char* kHasStandbyAttribute = "unique.storage.has_standby";
 
-inline constexpr std::string_view kStandbySettingsId = "standby";
 inline constexpr Bytes kLargestDefaultCopy = Bytes::gib(10);
 
 // The same as home_key() of its home.
 std::string instance_key(const schema::InstanceName& instance);
 schema::InstanceName instance_of(const schema::Home& home);
-
-// The cluster's setting. Absent in an existing cluster whose owner has not chosen, where it counts as off.
-std::optional<bool> makes_standby_copies(const state::Snapshot& snapshot);
 
 // Returns the row only if it has a complete copy on a node that is up.
 std::optional<schema::Standby> usable_standby(const state::Snapshot& snapshot, std::string_view key);

@@ -1,6 +1,6 @@
 # Whole clusters on simulated disks and a simulated network.
 steppe_room(tests/cluster
-  ROOMS agent/fetch agent/fleets agent/model/updates agent/server/fleets
+  ROOMS agent/model/settings agent/fetch agent/fleets agent/model/updates agent/server/fleets
         agent/services/catalog agent/client/containers agent/client/services agent/services/proxy init/sys/kernel
         init/base init/io agent/schema agent/model agent/state agent/scheduler agent/raft agent/endpoint agent/tls
         agent/cluster/connections agent/acl agent/server agent/server/access agent/server/core agent/server/keyring

@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/client/client.h"
+#include "agent/model/settings/job_settings.h"
 #include "agent/model/updates/verdict_policy.h"
 #include "agent/server/fleets/device_status.h"
 #include "init/base/assert.h"
@@ -28,7 +29,8 @@ schema::JobRegisterRequest fleet_job(const FleetRelease& release) {
   schema::Job& job = *request.mutable_job();
   job.set_id("fleet");
   job.set_type("system");
-  if (release.max_failures) (*job.mutable_meta())[model::kMaxFailuresKey] = std::to_string(*release.max_failures);
+  if (release.max_failures)
+    (*job.mutable_meta())[job_settings::kMaxFailures.key] = std::to_string(*release.max_failures);
 
   schema::TaskGroup& group = *job.add_task_groups();
   group.set_name(release.group);

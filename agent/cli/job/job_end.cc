@@ -9,6 +9,7 @@
 #include "agent/cli/core/show.h"
 #include "agent/model/group_data.h"
 #include "agent/model/groups/task_check.h"
+#include "agent/model/settings/job_settings.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/api.pb.h"
 #include "agent/schema/job.pb.h"
@@ -125,7 +126,7 @@ void show_waits(Context& context, const schema::JobAllocationsReply& listed) {
 io::Task<void> note_unused_checks(Context& context, const schema::Job& job) {
   const auto may_have_one = [](const schema::TaskGroup& group) {
     return std::ranges::any_of(group.tasks(), [](const schema::Task& task) {
-      return drivers::is_container_driver(task.driver()) && !task.meta().contains(model::kCheckKey);
+      return drivers::is_container_driver(task.driver()) && !task.meta().contains(job_settings::kCheck.key);
     });
   };
   if (std::ranges::none_of(job.task_groups(), may_have_one)) co_return;
@@ -149,7 +150,7 @@ io::Task<void> note_unused_checks(Context& context, const schema::Job& job) {
     context.ui().warn(printable(std::format(
         R"(Note: the image of task "{}" in group "{}" has a HEALTHCHECK, which is not run. Set {} in the task's meta: "image" )"
         R"(makes it the task's check, and "off" hides this note.)",
-        task, group, model::kCheckKey)));
+        task, group, job_settings::kCheck.key)));
   }
 }
 

@@ -1,5 +1,6 @@
 # Hooks for what agent/model/groups describes: the wait for other groups, an image's HEALTHCHECK, and a lasting address.
 steppe_room(agent/client/groups
-  ROOMS agent/client/alloc agent/client/containers agent/client/context agent/client/homes agent/client/hooks agent/model
+  ROOMS agent/fetch/registry agent/model/settings
+        agent/client/alloc agent/client/containers agent/client/context agent/client/homes agent/client/hooks agent/model
         agent/model/groups agent/schema drivers/api init/base init/io
   TEST_ROOMS tests/sim)

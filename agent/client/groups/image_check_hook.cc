@@ -3,6 +3,7 @@
 #include <format>
 
 #include "agent/model/groups/task_check.h"
+#include "agent/model/settings/job_settings.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/registry.pb.h"
@@ -39,7 +40,7 @@ class ImageCheckHook final : public TaskHook {
     } else if (!command.argv.empty() && !input.prepared_once) {
       TaskEvent event = driver_message(std::format(
           R"(The image's HEALTHCHECK is not run. Set {} in the task's meta: "image" runs it, and "off" hides this note)",
-          model::kCheckKey));
+          job_settings::kCheck.key));
       event.details[model::kImageCheckUnused] = "true";
       context_.task.emit_event(std::move(event));
     }

@@ -2,6 +2,7 @@
 
 #include "agent/client/hooks/hook_test_world.h"
 #include "agent/model/groups/task_check.h"
+#include "agent/model/settings/job_settings.h"
 #include "init/sys/kernel/host_file.h"
 
 namespace steppe::client::test {
@@ -32,7 +33,7 @@ TEST_F(ImageCheckHookTest, AnUnusedCheckIsNamedOnce) {
 }
 
 TEST_F(ImageCheckHookTest, TheNextAgentKnowsTheCheck) {
-  (*task().mutable_meta())[model::kCheckKey] = "image";
+  (*task().mutable_meta())[job_settings::kCheck.key] = "image";
   start();
   EXPECT_EQ(read("private/healthcheck.json"),
             kernel::read_host_file("tests/data/containers-1/healthcheck.json").value());

@@ -7,6 +7,7 @@
 #include "agent/server/content/manifests.h"
 #include "agent/server/core/led.h"
 #include "agent/server/nodes/node_endpoint.h"
+#include "agent/state/settings/cluster_settings.h"
 #include "agent/state/tables/tables.h"
 
 namespace steppe::content {
@@ -108,7 +109,7 @@ NodeMethods::Done NodeMethods::fetch(const schema::ContentReadRequest& request, 
 
 // Drops kept pulls that no job needs, if that makes the room.
 io::Task<bool> NodeMethods::has_room_for_pull(uint64_t size) {
-  const uint64_t limit = stored_settings(core_.store.snapshot()).kept_pulls_mb() << 20;
+  const uint64_t limit = cluster_settings::kKeptPulls.value(core_.store.snapshot()) << 20;
   if (limit == 0 || size > std::min(limit, kMaxFile.count)) co_return false;
 
   const Result<io::Permits::Held> turn = co_await parts_.row_changes.take();
@@ -215,7 +216,7 @@ NodeMethods::Done NodeMethods::keep(const schema::ContentKeepRequest& request, c
     const state::Snapshot snapshot = core_.store.snapshot();
     STEPPE_CO_TRY(const state::NodeView node,
                   server::node_of_request(snapshot, request.node_id(), request.secret_id()));
-    if (stored_settings(snapshot).kept_pulls_mb() == 0) co_return Outcome<>();
+    if (cluster_settings::kKeptPulls.value(snapshot) == 0) co_return Outcome<>();
 
     // A node must not put anything into the namespace's own repositories.
     const bool is_outside = !request.repository().empty() && !request.repository().starts_with(pushed_repository(""));

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "agent/state/settings/cluster_settings.h"
 #include "agent/state/tables/tables.h"
 
 namespace steppe::content {
@@ -69,7 +70,7 @@ io::Task<endpoint::Outcome<>> Upkeep::collect(bool all) {
   }
 
   const auto plan = [snapshot = core_.store.snapshot()] {
-    return excess_pulls(snapshot, stored_settings(snapshot).kept_pulls_mb() << 20, Needed::kMayGo);
+    return excess_pulls(snapshot, cluster_settings::kKeptPulls.value(snapshot) << 20, Needed::kMayGo);
   };
   STEPPE_CO_TRY_VOID(co_await parts_.commit(co_await io::run_blocking(core_.loop, plan)));
   co_return endpoint::Outcome<>();

@@ -1,2 +1,2 @@
 # What a job's meta keys ask of backups.
-steppe_room(agent/model/backup ROOMS agent/schema init/base)
+steppe_room(agent/model/backup ROOMS agent/model/settings agent/schema init/base)

@@ -2,48 +2,31 @@
 
 #include <format>
 
+#include "agent/model/settings/job_settings.h"
 #include "agent/schema/job.pb.h"
-#include "init/base/text.h"
 
 namespace steppe::model {
 namespace {
 
-std::string backup_meta(const google::protobuf::Map<std::string, std::string>& meta, const char* key) {
-  const auto found = meta.find(key);
-  return found == meta.end() ? "" : std::string(trim(found->second));
-}
-
 Result<> read_dump_commands(const schema::Task& task, BackupPolicy& policy) {
-  if (task.meta().contains(kBackupKey))
-    return {Code::kInvalid, std::format("move meta {} from task \"{}\" to its group or job", kBackupKey, task.name())};
-  if (!task.meta().contains(kBackupDumpKey) && !task.meta().contains(kBackupLoadKey)) return {};
-  if (!policy.task.empty()) return {Code::kInvalid, std::format("only one task may have meta {}", kBackupDumpKey)};
+  const job_settings::Value dump = job_settings::kBackupDump.of(task), load = job_settings::kBackupLoad.of(task);
+  if (!dump.is_given && !load.is_given) return {};
+  if (!policy.task.empty())
+    return {Code::kInvalid, std::format("only one task may have meta {}", job_settings::kBackupDump.key)};
 
   policy.task = task.name();
-  policy.dump = backup_meta(task.meta(), kBackupDumpKey);
-  policy.load = backup_meta(task.meta(), kBackupLoadKey);
-  if (!policy.dump.empty() && !policy.load.empty()) return {};
-  return {Code::kInvalid, std::format("task \"{}\" needs a command in both meta {} and {}", task.name(), kBackupDumpKey,
-                                      kBackupLoadKey)};
+  policy.dump = dump.text;
+  policy.load = load.text;
+  if (dump.is_given && load.is_given) return {};
+  return {Code::kInvalid, std::format("task \"{}\" needs a command in both meta {} and {}", task.name(),
+                                      job_settings::kBackupDump.key, job_settings::kBackupLoad.key)};
 }
 
 Result<BackupPolicy> parse_backup_policy(const schema::Job& job, const schema::TaskGroup& group) {
-  BackupPolicy policy;
-  for (const auto* meta : {&job.meta(), &group.meta()}) {
-    for (const char* key : {kBackupDumpKey, kBackupLoadKey}) {
-      if (meta->contains(key)) return {Code::kInvalid, std::format("move meta {} to the task that runs it", key)};
-    }
-    if (!meta->contains(kBackupKey)) continue;
-
-    const std::string word = lower(backup_meta(*meta, kBackupKey));
-    policy.wanted = word == "on" || word == "true";
-    if (!policy.wanted && word != "off" && word != "false")
-      return {Code::kInvalid, std::format(R"(meta {} = "{}" must be "on" or "off")", kBackupKey, word)};
-  }
-
+  BackupPolicy policy{.wanted = job_settings::kBackup.of(job, group).is_on()};
   for (const schema::Task& task : group.tasks()) STEPPE_TRY_VOID(read_dump_commands(task, policy));
   if (job.type() != "service" && !policy.task.empty())
-    return {Code::kInvalid, std::format("only a service is backed up: remove meta {}", kBackupDumpKey)};
+    return {Code::kInvalid, std::format("only a service is backed up: remove meta {}", job_settings::kBackupDump.key)};
   return policy;
 }
 

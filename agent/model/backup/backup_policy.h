@@ -12,10 +12,6 @@ class TaskGroup;
 // What a job asks of the backups of its data, by meta keys. Pure.
 namespace steppe::model {
 
-inline constexpr const char* kBackupKey = "steppe_backup";  // of a job or group
-inline constexpr const char* kBackupDumpKey = "steppe_backup_dump";  // this and the next are of one task
-inline constexpr const char* kBackupLoadKey = "steppe_backup_load";
-
 struct BackupPolicy {
   bool wanted = true;
   // If `task` is set, a backup holds what `dump` prints in it, and a restore gives that to `load`. Both are for sh -c.

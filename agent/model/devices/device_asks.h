@@ -13,9 +13,7 @@ class Task;
 // A task asks for all healthy devices by a meta key, which Nomad parses too. Pure.
 namespace steppe::model {
 
-// Lists names of the task's `device` blocks. The `count` of such a block is the least number that the task runs with.
-inline constexpr const char* kAllDevicesKey = "steppe_all_devices";
-
+// The `count` of such a block is the least number that the task runs with.
 bool asks_for_all(const schema::Task& task, const schema::RequestedDevice& ask);
 // kInvalid names the group or task, and what to write.
 Result<> check_device_asks(const schema::Job& job);

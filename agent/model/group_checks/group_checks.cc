@@ -3,18 +3,18 @@
 #include <algorithm>
 #include <format>
 #include <map>
-#include <span>
 
 #include "agent/model/constraint.h"
 #include "agent/model/group_data.h"
-#include "agent/model/groups/meta_values.h"
 #include "agent/model/groups/start_order.h"
 #include "agent/model/groups/task_check.h"
 #include "agent/model/groups/together.h"
-#include "agent/model/standby/standby_policy.h"
+#include "agent/model/settings/admission.h"
+#include "agent/model/settings/job_settings.h"
 #include "agent/model/update_kind.h"
 #include "agent/schema/job.pb.h"
 #include "drivers/api/container_config.h"
+#include "init/base/text.h"
 
 namespace steppe::model {
 namespace {
@@ -23,29 +23,9 @@ namespace {
 constexpr uint64_t kMaxAllocsTogether = 250;
 constexpr size_t kMaxNamesOfGroup = 256, kMaxNameBytes = 253;
 
-constexpr const char* kJobKeys[] = {kTogetherKey, kInstancesKey};
-constexpr const char* kGroupKeys[] = {kNetworksKey, kAliasesKey, kAfterKey, kOnceKey};
-constexpr const char* kTaskKeys[] = {kCheckKey, kCheckIntervalKey, kCheckTimeoutKey, kCheckRetriesKey, kAwaitedKey};
-constexpr const char* kStandbyKeys[] = {kStandbyKey, kStandbyPauseKey, kFailoverKey};
-
 template <class... Arguments>
 Error refused(std::format_string<Arguments...> text, Arguments&&... arguments) {
   return {Code::kInvalid, std::format(text, std::forward<Arguments>(arguments)...)};
-}
-
-template <class Owner>
-Result<> check_absent(const Owner& owner, std::span<const char* const> keys, std::string_view place) {
-  for (const char* key : keys) {
-    if (owner.meta().contains(key)) return refused("move {} to the meta of {}", key, place);
-  }
-  return {};
-}
-
-template <class Owner>
-Result<> check_switch(const Owner& owner, const char* key) {
-  const std::string_view value = meta_value(owner, key);
-  if (value.empty() || value == "true" || value == "false") return {};
-  return refused(R"(meta {} = "{}" must be "true" or "false")", key, value);
 }
 
 bool is_network_name(std::string_view name) {
@@ -57,20 +37,23 @@ bool is_network_name(std::string_view name) {
 
 Result<> check_names(const schema::TaskGroup& group) {
   const std::vector<std::string> networks = networks_of(group);
-  const std::vector<std::string_view> aliases = meta_list(group, kAliasesKey);
+  const std::vector<std::string_view> aliases = job_settings::kAliases.of(group).list();
   if (networks.size() * (aliases.size() + 1) > kMaxNamesOfGroup)
     return refused("it has more than {} names, counted on each of its networks", kMaxNamesOfGroup);
 
   for (const std::string& network : networks) {
     if (!is_network_name(network))
-      return refused("meta {}: \"{}\" may have only letters, digits, '-', '_' and '.'", kNetworksKey, network);
+      return refused("meta {}: \"{}\" may have only letters, digits, '-', '_' and '.'", job_settings::kNetworks.key,
+                     network);
   }
   for (const std::string_view alias : aliases) {
     const size_t colon = alias.find(':');
     if (!is_network_name(alias.substr(colon + 1)))
-      return refused("meta {}: \"{}\" may have only letters, digits, '-', '_' and '.'", kAliasesKey, alias);
+      return refused("meta {}: \"{}\" may have only letters, digits, '-', '_' and '.'", job_settings::kAliases.key,
+                     alias);
     if (colon != std::string_view::npos && !std::ranges::contains(networks, lower(alias.substr(0, colon))))
-      return refused("meta {}: the network of \"{}\" is not in its {}", kAliasesKey, alias, kNetworksKey);
+      return refused("meta {}: the network of \"{}\" is not in its {}", job_settings::kAliases.key, alias,
+                     job_settings::kNetworks.key);
   }
   return {};
 }
@@ -79,7 +62,8 @@ Result<> check_names(const schema::TaskGroup& group) {
 Result<> check_own_network(const schema::TaskGroup& group) {
   const std::string mode = group.networks().empty() ? "" : group.networks(0).mode();
   if (mode != "bridge" && mode != "host" && mode != "none")
-    return refused(R"(with {}, it needs network {{ mode = "bridge" }}, or the mode "host" or "none")", kTogetherKey);
+    return refused(R"(with {}, it needs network {{ mode = "bridge" }}, or the mode "host" or "none")",
+                   job_settings::kTogether.key);
 
   for (const schema::Task& task : group.tasks()) {
     const auto own = task.config().find("network_mode");
@@ -93,26 +77,30 @@ Result<> check_instances(const schema::Job& job, const schema::TaskGroup& group)
   const uint64_t instances = instance_count(job);
   if (instances == 1) return {};
   if (static_cast<uint64_t>(group.count()) % instances != 0)
-    return refused("its count of {} must be a multiple of {} = {}", group.count(), kInstancesKey, instances);
+    return refused("its count of {} must be a multiple of {} = {}", group.count(), job_settings::kInstances.key,
+                   instances);
 
   for (const GroupData& data : group_data(group)) {
     if (data.writable && is_lasting(job, group, data))
       return refused("it writes to {} {}, so the job can have only one instance: remove {}", data.kind, data.name,
-                     kInstancesKey);
+                     job_settings::kInstances.key);
   }
   return {};
 }
 
 Result<> check_together(const schema::Job& job, const schema::TaskGroup& group) {
   if (!stays_together(job)) {
-    for (const char* key : {kNetworksKey, kAliasesKey}) {
+    for (const char* key : {job_settings::kNetworks.key, job_settings::kAliases.key}) {
       if (group.meta().contains(key))
-        return refused("meta {} needs {} = \"true\" in the job's meta", key, kTogetherKey);
+        return refused("meta {} needs {} = \"true\" in the job's meta", key, job_settings::kTogether.key);
     }
     return {};
   }
 
-  STEPPE_TRY_VOID(check_absent(group, kStandbyKeys, "the job, whose groups are copied as one"));
+  for (const char* key : {job_settings::kStandby.key, job_settings::kStandbyPause.key, job_settings::kFailover.key}) {
+    if (group.meta().contains(key))
+      return refused("move {} to the meta of the job, whose groups are copied as one", key);
+  }
   STEPPE_TRY_VOID(check_own_network(group));
   STEPPE_TRY_VOID(check_names(group));
   return check_instances(job, group);
@@ -121,45 +109,42 @@ Result<> check_together(const schema::Job& job, const schema::TaskGroup& group) 
 Result<> check_dependencies(const schema::Job& job, const schema::TaskGroup& group) {
   STEPPE_TRY(const std::vector<GroupDependency> dependencies, parse_dependencies(group));
   if (job.type() == "sysbatch" && !dependencies.empty())
-    return refused("a sysbatch job cannot have meta {}: order its tasks by `lifecycle` blocks", kAfterKey);
+    return refused("a sysbatch job cannot have meta {}: order its tasks by `lifecycle` blocks",
+                   job_settings::kAfter.key);
 
   const bool is_batch = job.type() == "batch";
   for (const GroupDependency& dependency : dependencies) {
     const schema::TaskGroup* other = find_group(job, dependency.group);
     if (other == nullptr || other->count() == 0) {
       if (dependency.optional || group.count() == 0) continue;
-      return refused("meta {}: the job runs no group \"{}\". Correct the name, or add :optional", kAfterKey,
-                     dependency.group);
+      return refused("meta {}: the job runs no group \"{}\". Correct the name, or add :optional",
+                     job_settings::kAfter.key, dependency.group);
     }
 
     if (dependency.until == GroupDependency::Until::kCompleted && !is_batch && !runs_once(job, *other)) {
       return refused(R"(meta {}: group "{}" never completes. Set {} = "true" in its meta, or wait for "{}:healthy")",
-                     kAfterKey, dependency.group, kOnceKey, dependency.group);
+                     job_settings::kAfter.key, dependency.group, job_settings::kOnce.key, dependency.group);
     }
   }
   return {};
 }
 
 Result<> check_task(const schema::Task& task) {
-  STEPPE_TRY_VOID(check_absent(task, kJobKeys, "the job"));
-  STEPPE_TRY_VOID(check_absent(task, kGroupKeys, "its group"));
   STEPPE_TRY(const TaskCheck check, parse_task_check(task));
   if (check.source == TaskCheck::Source::kImage && !drivers::is_container_driver(task.driver()))
-    return refused("meta {} = \"image\" needs a container, and the driver is {}", kCheckKey, task.driver());
+    return refused("meta {} = \"image\" needs a container, and the driver is {}", job_settings::kCheck.key,
+                   task.driver());
 
   const bool starts_first = task.lifecycle().hook() == "prestart" && task.lifecycle().sidecar();
-  if (task.meta().contains(kAwaitedKey) && (!is_awaited(task) || !starts_first))
-    return refused(R"(meta {} must be "healthy", and needs lifecycle {{ hook = "prestart" sidecar = true }})",
-                   kAwaitedKey);
+  if (is_awaited(task) && !starts_first)
+    return refused(R"(meta {} needs lifecycle {{ hook = "prestart" sidecar = true }})", job_settings::kAwaited.key);
   return {};
 }
 
 Result<> check_group(const schema::Job& job, const schema::TaskGroup& group) {
-  STEPPE_TRY_VOID(check_absent(group, kJobKeys, "the job"));
-  STEPPE_TRY_VOID(check_absent(group, kTaskKeys, "a task"));
-  STEPPE_TRY_VOID(check_switch(group, kOnceKey));
   if (runs_once(job, group) && group.update().canary() > 0)
-    return refused("with {}, a canary would run it twice: set update {{ canary = 0 }} in the group", kOnceKey);
+    return refused("with {}, a canary would run it twice: set update {{ canary = 0 }} in the group",
+                   job_settings::kOnce.key);
 
   for (const schema::Task& task : group.tasks())
     STEPPE_TRY_VOID(check_task(task).wrap(std::format("task \"{}\"", task.name())));
@@ -185,20 +170,15 @@ Result<> check_no_cycle(const schema::Job& job) {
   while (std::ranges::count(walk, walk.back()) == 1)
     walk.push_back(std::ranges::find_if(waiting.at(walk.back()), is_left)->group);
   walk.erase(walk.begin(), std::ranges::find(walk, walk.back()));
-  return refused("meta {} has a cycle, in which no group could start: {}", kAfterKey, join(walk, " -> "));
+  return refused("meta {} has a cycle, in which no group could start: {}", job_settings::kAfter.key,
+                 join(walk, " -> "));
 }
 
 Result<> check_job_keys(const schema::Job& job) {
-  STEPPE_TRY_VOID(check_absent(job, kGroupKeys, "a group"));
-  STEPPE_TRY_VOID(check_absent(job, kTaskKeys, "a task"));
-  STEPPE_TRY_VOID(check_switch(job, kTogetherKey));
-
-  if (const std::string_view instances = meta_value(job, kInstancesKey); !instances.empty()) {
-    const uint64_t number = parse_uint(instances).value_or(0);
-    if (number == 0 || number > INT32_MAX)
-      return refused("meta {} = \"{}\" must be a number from 1", kInstancesKey, instances);
-    if (!stays_together(job) || (job.type() != "service" && number > 1))
-      return refused("meta {} needs a service job with {} = \"true\"", kInstancesKey, kTogetherKey);
+  if (const job_settings::Value instances = job_settings::kInstances.of(job); instances.is_given) {
+    if (!stays_together(job) || (job.type() != "service" && instances.number > 1U))
+      return refused("meta {} needs a service job with {} = \"true\"", job_settings::kInstances.key,
+                     job_settings::kTogether.key);
   }
   if (!stays_together(job)) return {};
 
@@ -218,7 +198,9 @@ Result<> check_job_keys(const schema::Job& job) {
 }  // namespace
 
 std::vector<std::string> check_group_keys(const schema::Job& job) {
-  std::vector<std::string> errors;
+  std::vector<std::string> errors = job_settings::errors_of(job);
+  if (!errors.empty()) return errors;
+
   const auto note = [&](const Result<>& checked) {
     if (!checked.ok()) errors.push_back(checked.error().message());
   };

@@ -8,6 +8,7 @@
 #include "agent/model/groups/start_order.h"
 #include "agent/model/groups/task_check.h"
 #include "agent/model/groups/together.h"
+#include "agent/model/settings/job_settings.h"
 #include "agent/model/update_kind.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/registry.pb.h"
@@ -24,7 +25,7 @@ using Stage = GroupProgress::Stage;
 schema::Job shop() {
   schema::Job job;
   job.set_type("service");
-  (*job.mutable_meta())[kTogetherKey] = "true";
+  (*job.mutable_meta())[job_settings::kTogether.key] = "true";
   for (const char* name : {"web", "db", "migrate"}) {
     schema::TaskGroup& group = *job.add_task_groups();
     group.set_name(name);
@@ -33,7 +34,7 @@ schema::Job shop() {
     group.add_tasks()->set_driver("docker");
     group.mutable_tasks(0)->set_name("t");
   }
-  (*job.mutable_task_groups(2)->mutable_meta())[kOnceKey] = "true";
+  (*job.mutable_task_groups(2)->mutable_meta())[job_settings::kOnce.key] = "true";
   return job;
 }
 
@@ -44,27 +45,28 @@ TEST(GroupKeys, WhatCannotBeCarriedOutIsRefused) {
     const char *key, *value, *error;
   };
   const Case cases[] = {
-      {Of::kGroup, kAfterKey, "db:healthy, migrate:completed, absent:optional, db : started : optional", ""},
-      {Of::kGroup, kAfterKey, "db:ready", "must be GROUP, GROUP:started"},
-      {Of::kGroup, kAfterKey, ":healthy", "must be GROUP"},
-      {Of::kGroup, kAfterKey, "cache", "runs no group \"cache\""},
-      {Of::kGroup, kAfterKey, "db:completed", "never completes"},
-      {Of::kGroup, kAfterKey, "web", "web -> web"},
-      {Of::kGroup, kAliasesKey, "Shop.example, default:www", ""},
-      {Of::kGroup, kAliasesKey, "a b", "only letters"},
-      {Of::kGroup, kAliasesKey, "back:www", "not in its steppe_networks"},
-      {Of::kGroup, kOnceKey, "yes", "\"true\" or \"false\""},
+      {Of::kGroup, job_settings::kAfter.key, "db:healthy, migrate:completed, absent:optional, db : started : optional",
+       ""},
+      {Of::kGroup, job_settings::kAfter.key, "db:ready", "must be GROUP, GROUP:started"},
+      {Of::kGroup, job_settings::kAfter.key, ":healthy", "must be GROUP"},
+      {Of::kGroup, job_settings::kAfter.key, "cache", "runs no group \"cache\""},
+      {Of::kGroup, job_settings::kAfter.key, "db:completed", "never completes"},
+      {Of::kGroup, job_settings::kAfter.key, "web", "web -> web"},
+      {Of::kGroup, job_settings::kAliases.key, "Shop.example, default:www", ""},
+      {Of::kGroup, job_settings::kAliases.key, "a b", "only letters"},
+      {Of::kGroup, job_settings::kAliases.key, "back:www", "not in its steppe_networks"},
+      {Of::kGroup, job_settings::kOnce.key, "yes", "\"on\" or \"off\""},
       {Of::kGroup, "steppe_failover", "auto", "to the meta of the job"},
-      {Of::kGroup, kCheckKey, "image", "to the meta of a task"},
-      {Of::kJob, kAfterKey, "db", "to the meta of a group"},
-      {Of::kJob, kInstancesKey, "2", "must be a multiple"},
-      {Of::kJob, kInstancesKey, "0", "a number from 1"},
-      {Of::kTask, kCheckKey, R"(["CMD", "true"])", ""},
-      {Of::kTask, kCheckKey, "curl localhost", "a JSON list"},
-      {Of::kTask, kCheckKey, R"(["CMD"])", "a JSON list"},
-      {Of::kTask, kCheckIntervalKey, "5s", "need meta steppe_healthcheck"},
-      {Of::kTask, kCheckRetriesKey, "-1", "a number from 1"},
-      {Of::kTask, kAwaitedKey, "healthy", "needs lifecycle"},
+      {Of::kGroup, job_settings::kCheck.key, "image", "to the meta of a task"},
+      {Of::kJob, job_settings::kAfter.key, "db", "to the meta of a group"},
+      {Of::kJob, job_settings::kInstances.key, "2", "must be a multiple"},
+      {Of::kJob, job_settings::kInstances.key, "0", "a number from 1"},
+      {Of::kTask, job_settings::kCheck.key, R"(["CMD", "true"])", ""},
+      {Of::kTask, job_settings::kCheck.key, "curl localhost", "a JSON list"},
+      {Of::kTask, job_settings::kCheck.key, R"(["CMD"])", "a JSON list"},
+      {Of::kTask, job_settings::kCheckInterval.key, "5s", "need meta steppe_healthcheck"},
+      {Of::kTask, job_settings::kCheckRetries.key, "-1", "a number from 1"},
+      {Of::kTask, job_settings::kAwaited.key, "healthy", "needs lifecycle"},
   };
 
   for (const Case& one : cases) {
@@ -85,7 +87,7 @@ TEST(GroupKeys, GroupsThatStayTogetherNeedANetworkAndOneInstanceForData) {
   EXPECT_THAT(check_group_keys(job), ElementsAre(HasSubstr("group \"web\": with steppe_together, it needs network")));
 
   job = shop();
-  (*job.mutable_meta())[kInstancesKey] = "2";
+  (*job.mutable_meta())[job_settings::kInstances.key] = "2";
   for (schema::TaskGroup& group : *job.mutable_task_groups()) group.set_count(4);
   EXPECT_THAT(check_group_keys(job), ElementsAre());
   EXPECT_EQ(instance_of_alloc(job, "shop.web[3]"), 1U);
@@ -109,7 +111,7 @@ TEST(GroupKeys, RandomOrdersAreReadBackAndTheirCyclesFound) {
       for (uint64_t later = index + 1; later < groups; later += 1 + rng.below(3)) {
         const uint64_t until = rng.below(3);
         written.push_back({std::format("g{}", later), static_cast<GroupDependency::Until>(until), rng.below(2) == 0});
-        (*group.mutable_meta())[kAfterKey] +=
+        (*group.mutable_meta())[job_settings::kAfter.key] +=
             std::format(" g{}:{}{},", later, std::array{"started", "healthy", "completed"}.at(until),
                         written.back().optional ? ":optional" : "");
       }
@@ -117,7 +119,8 @@ TEST(GroupKeys, RandomOrdersAreReadBackAndTheirCyclesFound) {
     }
     ASSERT_THAT(check_group_keys(job), ElementsAre()) << seed;
 
-    (*job.mutable_task_groups(static_cast<int>(1 + rng.below(groups - 1)))->mutable_meta())[kAfterKey] += "g0";
+    (*job.mutable_task_groups(static_cast<int>(1 + rng.below(groups - 1)))->mutable_meta())[job_settings::kAfter.key] +=
+        "g0";
     ASSERT_THAT(check_group_keys(job), ElementsAre(HasSubstr("has a cycle"))) << seed;
   }
 }
@@ -126,7 +129,7 @@ TEST(StartOrder, EachConditionHasItsStage) {
   const schema::Job job = shop();
   const auto unmet = [&](const char* after, std::vector<GroupProgress> allocs) {
     schema::TaskGroup group;
-    (*group.mutable_meta())[kAfterKey] = after;
+    (*group.mutable_meta())[job_settings::kAfter.key] = after;
     return unmet_dependency(job, dependencies_of(group), allocs);
   };
 
@@ -143,8 +146,8 @@ TEST(StartOrder, EachConditionHasItsStage) {
 
 TEST(StartOrder, AfterARebootACompletedGroupStandsForWhatItWaitedFor) {
   schema::Job job = shop();
-  (*job.mutable_task_groups(0)->mutable_meta())[kAfterKey] = "migrate:completed";
-  (*job.mutable_task_groups(2)->mutable_meta())[kAfterKey] = "db:healthy";
+  (*job.mutable_task_groups(0)->mutable_meta())[job_settings::kAfter.key] = "migrate:completed";
+  (*job.mutable_task_groups(2)->mutable_meta())[job_settings::kAfter.key] = "db:healthy";
   EXPECT_THAT(dependencies_after_reboot(job, job.task_groups(0)),
               ElementsAre(GroupDependency{"db", GroupDependency::Until::kHealthy}));
 }
@@ -167,8 +170,8 @@ TEST(TaskCheck, TheJobsValuesComeBeforeTheImagesAndDockers) {
   schema::Task task;
   EXPECT_THAT(command_to_run(task_check_of(task), of_image).argv, ElementsAre());
 
-  (*task.mutable_meta())[kCheckKey] = "image";
-  (*task.mutable_meta())[kCheckIntervalKey] = "1ms";
+  (*task.mutable_meta())[job_settings::kCheck.key] = "image";
+  (*task.mutable_meta())[job_settings::kCheckInterval.key] = "1ms";
   EXPECT_EQ(command_to_run(task_check_of(task), of_image),
             (drivers::HealthCommand{{"/bin/sh", "-c", "exit 1"}, 1'000'000, 8, 3}));
   EXPECT_THAT(health_command_of(written, {"/bin/bash", "-ec"}).argv, ElementsAre("/bin/bash", "-ec", "exit 1"));

@@ -7,6 +7,7 @@
 #include "agent/model/groups/start_order.h"
 #include "agent/model/groups/task_check.h"
 #include "agent/model/groups/together.h"
+#include "agent/model/settings/job_settings.h"
 #include "agent/schema/job.pb.h"
 #include "init/base/assert.h"
 #include "init/base/text.h"
@@ -18,16 +19,16 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
 
   schema::Job job;
   job.set_type("service");
-  (*job.mutable_meta())[model::kTogetherKey] = "true";
+  (*job.mutable_meta())[job_settings::kTogether.key] = "true";
   for (const size_t index : std::array<size_t, 2>{0, 1}) {
     schema::TaskGroup& group = *job.add_task_groups();
     group.set_name(index == 0 ? "a" : "b");
     group.set_count(1);
     group.add_networks()->set_mode("bridge");
-    (*group.mutable_meta())[model::kAfterKey] = lines[index];
-    (*group.mutable_meta())[model::kNetworksKey] = lines[2];
-    (*group.mutable_meta())[model::kAliasesKey] = lines[3];
-    (*group.add_tasks()->mutable_meta())[model::kCheckKey] = lines[4];
+    (*group.mutable_meta())[job_settings::kAfter.key] = lines[index];
+    (*group.mutable_meta())[job_settings::kNetworks.key] = lines[2];
+    (*group.mutable_meta())[job_settings::kAliases.key] = lines[3];
+    (*group.add_tasks()->mutable_meta())[job_settings::kCheck.key] = lines[4];
   }
   if (!model::check_group_keys(job).empty()) return 0;
 

@@ -5,10 +5,11 @@
 #include <format>
 #include <set>
 
-#include "agent/model/groups/meta_values.h"
 #include "agent/model/groups/together.h"
+#include "agent/model/settings/job_settings.h"
 #include "agent/schema/job.pb.h"
 #include "init/base/or_default.h"
+#include "init/base/text.h"
 
 namespace steppe::model {
 namespace {
@@ -32,7 +33,7 @@ Result<GroupDependency> parse_dependency(std::string_view entry) {
   if (dependency.group.empty() || parts.size() > 2 || word == kUntilWords.end()) {
     return Error(Code::kInvalid, std::format("meta {}: \"{}\" must be GROUP, GROUP:started, GROUP:healthy or "
                                              "GROUP:completed, and may end in :optional",
-                                             kAfterKey, entry));
+                                             job_settings::kAfter.key, entry));
   }
   dependency.until = static_cast<Until>(word - kUntilWords.begin());
   return dependency;
@@ -62,7 +63,7 @@ bool is_met(const schema::Job& job, const GroupDependency& dependency, std::span
 
 Result<std::vector<GroupDependency>> parse_dependencies(const schema::TaskGroup& group) {
   std::vector<GroupDependency> dependencies;
-  for (const std::string_view entry : meta_list(group, kAfterKey)) {
+  for (const std::string_view entry : job_settings::kAfter.of(group).list()) {
     STEPPE_TRY(dependencies.emplace_back(), parse_dependency(entry));
   }
   return dependencies;
@@ -98,7 +99,7 @@ bool others_wait_for(const schema::Job& job, std::string_view group) {
 }
 
 bool runs_once(const schema::Job& job, const schema::TaskGroup& group) {
-  return meta_value(group, kOnceKey) == "true" && job.type() != "batch" && job.type() != "sysbatch";
+  return job_settings::kOnce.of(group).is_on() && job.type() != "batch" && job.type() != "sysbatch";
 }
 
 std::string unmet_dependency(const schema::Job& job, std::span<const GroupDependency> dependencies,

@@ -16,9 +16,7 @@ class TaskGroup;
 // A group can wait for other groups of its job, and can run only once for each version (decision 0361). Pure.
 namespace steppe::model {
 
-inline constexpr const char *kAfterKey = "steppe_after", *kOnceKey = "steppe_once";  // of a group
-
-// One entry of kAfterKey: GROUP[:started|healthy|completed][:optional].
+// One entry of steppe_after: GROUP[:started|healthy|completed][:optional].
 struct GroupDependency {
   enum class Until : uint8_t { kStarted, kHealthy, kCompleted };
   std::string group;

@@ -2,7 +2,7 @@
 
 #include <format>
 
-#include "agent/model/groups/meta_values.h"
+#include "agent/model/settings/job_settings.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/registry.pb.h"
@@ -12,27 +12,9 @@ namespace steppe::model {
 namespace {
 
 constexpr Duration kDockerCheckTime = std::chrono::seconds(30);  // its interval, and its timeout
-constexpr int64_t kDockerCheckRetries = 3, kMaxCheckRetries = 1'000'000;
-constexpr Duration kShortestCheckTime = std::chrono::milliseconds(1), kLongestCheckTime = std::chrono::days(7);
-
-Result<int64_t> check_time(const schema::Task& task, const char* key) {
-  const std::string_view text = meta_value(task, key);
-  if (text.empty()) return 0;
-
-  const Result<Duration> time = parse_duration(text);
-  if (time.ok() && *time >= kShortestCheckTime && *time <= kLongestCheckTime) return time->count();
-  return Error(Code::kInvalid, std::format("meta {} = \"{}\" must be a duration from 1ms to 168h", key, text));
-}
-
-Result<int64_t> check_retries(const schema::Task& task) {
-  const std::string_view text = meta_value(task, kCheckRetriesKey);
-  if (text.empty()) return 0;
-
-  const int64_t retries = parse_int(text).value_or(0);
-  if (retries >= 1 && retries <= kMaxCheckRetries) return retries;
-  return Error(Code::kInvalid,
-               std::format("meta {} = \"{}\" must be a number from 1 to {}", kCheckRetriesKey, text, kMaxCheckRetries));
-}
+constexpr int64_t kDockerCheckRetries = 3;
+constexpr auto kMaxCheckRetries = static_cast<int64_t>(job_settings::kCheckRetries.type.max_number);
+constexpr Duration kLongestCheckTime = job_settings::kCheckInterval.type.max_duration;
 
 Result<std::vector<std::string>> check_arguments(std::string_view text) {
   schema::OciHealthCheck written;
@@ -45,7 +27,7 @@ Result<std::vector<std::string>> check_arguments(std::string_view text) {
       Code::kInvalid,
       std::format(R"(meta {} must be "image", "off", or a JSON list such as ["CMD", "PROGRAM", "ARGUMENT"] or )"
                   R"(["CMD-SHELL", "COMMAND"])",
-                  kCheckKey));
+                  job_settings::kCheck.key));
 }
 
 int64_t first_given(int64_t of_job, int64_t of_image, int64_t usual, int64_t most) {
@@ -56,23 +38,23 @@ int64_t first_given(int64_t of_job, int64_t of_image, int64_t usual, int64_t mos
 
 Result<TaskCheck> parse_task_check(const schema::Task& task) {
   TaskCheck check;
-  const std::string_view text = meta_value(task, kCheckKey);
-  if (text == "off") {
+  const job_settings::Value value = job_settings::kCheck.of(task);
+  if (value.word == "off") {
     check.source = TaskCheck::Source::kOff;
-  } else if (text == "image") {
+  } else if (value.word == "image") {
     check.source = TaskCheck::Source::kImage;
-  } else if (!text.empty()) {
+  } else if (value.is_given) {
     check.source = TaskCheck::Source::kJob;
-    STEPPE_TRY(check.command.argv, check_arguments(text));
+    STEPPE_TRY(check.command.argv, check_arguments(value.text));
   }
 
-  STEPPE_TRY(check.command.interval_ns, check_time(task, kCheckIntervalKey));
-  STEPPE_TRY(check.command.timeout_ns, check_time(task, kCheckTimeoutKey));
-  STEPPE_TRY(check.command.retries, check_retries(task));
-  if (text.empty() && check.command != drivers::HealthCommand()) {
-    return Error(
-        Code::kInvalid,
-        std::format("a check's interval, timeout and retries need meta {} = \"image\", or a command there", kCheckKey));
+  check.command.interval_ns = job_settings::kCheckInterval.of(task).duration.value_or(Duration()).count();
+  check.command.timeout_ns = job_settings::kCheckTimeout.of(task).duration.value_or(Duration()).count();
+  check.command.retries = static_cast<int64_t>(job_settings::kCheckRetries.of(task).number.value_or(0));
+  if (!value.is_given && check.command != drivers::HealthCommand()) {
+    return Error(Code::kInvalid,
+                 std::format("a check's interval, timeout and retries need meta {} = \"image\", or a command there",
+                             job_settings::kCheck.key));
   }
   return check;
 }
@@ -80,13 +62,13 @@ Result<TaskCheck> parse_task_check(const schema::Task& task) {
 TaskCheck task_check_of(const schema::Task& task) { return or_default(parse_task_check(task)); }
 
 bool asks_for_check(const schema::Task& task) {
-  if (meta_value(task, kCheckKey).empty()) return false;
+  if (!job_settings::kCheck.of(task).is_given) return false;
 
   const TaskCheck::Source source = task_check_of(task).source;
   return source == TaskCheck::Source::kImage || source == TaskCheck::Source::kJob;
 }
 
-bool is_awaited(const schema::Task& task) { return meta_value(task, kAwaitedKey) == "healthy"; }
+bool is_awaited(const schema::Task& task) { return job_settings::kAwaited.of(task).is_given; }
 
 std::string with_secrets(std::string word, const std::function<std::string(std::string_view)>& replace) {
   for (size_t at = 0; (at = word.find("${secret.", at)) != std::string::npos;) {

@@ -16,14 +16,6 @@ class Task;
 // A task's own health check: its image's HEALTHCHECK, or a command in the same form. It needs no service. Pure.
 namespace steppe::model {
 
-// These are keys of a task's meta.
-inline constexpr const char* kCheckKey = "steppe_healthcheck";
-inline constexpr const char* kCheckIntervalKey = "steppe_healthcheck_interval";
-inline constexpr const char* kCheckTimeoutKey = "steppe_healthcheck_timeout";
-inline constexpr const char* kCheckRetriesKey = "steppe_healthcheck_retries";
-// As "healthy" on a prestart sidecar, it has the main tasks wait until the sidecar's check passes.
-inline constexpr const char* kAwaitedKey = "steppe_awaited";
-
 // Details of task events: the image has a HEALTHCHECK that is not run, and the task's check has turned "passing" or
 // "critical" after its first pass.
 inline constexpr const char *kImageCheckUnused = "image_healthcheck_unused", *kTaskCheckStatus = "healthcheck_status";
@@ -39,6 +31,7 @@ Result<TaskCheck> parse_task_check(const schema::Task& task);
 // For a stored job. An earlier release may have stored any value, which then counts as none.
 TaskCheck task_check_of(const schema::Task& task);
 bool asks_for_check(const schema::Task& task);
+// Whether the main tasks wait until the check of this prestart sidecar passes.
 bool is_awaited(const schema::Task& task);
 
 // Passes each ${secret.BLOCK.ITEM} in a word of a check's command to `replace`. Other variables are left to the shell.

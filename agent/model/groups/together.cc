@@ -3,17 +3,18 @@
 #include <algorithm>
 #include <set>
 
-#include "agent/model/groups/meta_values.h"
 #include "agent/model/groups/start_order.h"
 #include "agent/model/groups/task_check.h"
+#include "agent/model/settings/job_settings.h"
 #include "agent/schema/job.pb.h"
+#include "init/base/text.h"
 
 namespace steppe::model {
 
-bool stays_together(const schema::Job& job) { return meta_value(job, kTogetherKey) == "true"; }
+bool stays_together(const schema::Job& job) { return job_settings::kTogether.of(job).is_on(); }
 
 uint64_t instance_count(const schema::Job& job) {
-  return stays_together(job) ? std::max<uint64_t>(parse_uint(meta_value(job, kInstancesKey)).value_or(1), 1) : 1;
+  return stays_together(job) ? job_settings::kInstances.of(job).number.value_or(1) : 1;
 }
 
 uint64_t instance_of_alloc(const schema::Job& job, std::string_view alloc_name) {
@@ -29,8 +30,8 @@ uint64_t count_per_instance(const schema::Job& job, const schema::TaskGroup& gro
 
 std::vector<std::string> networks_of(const schema::TaskGroup& group) {
   std::set<std::string> networks;
-  for (const std::string_view name : meta_list(group, kNetworksKey)) networks.insert(lower(name));
-  if (networks.empty()) return {"default"};
+  for (const std::string_view name : job_settings::kNetworks.of(group).list()) networks.insert(lower(name));
+  if (networks.empty()) return {std::string(job_settings::kNetworks.fallback)};
   return {networks.begin(), networks.end()};
 }
 
@@ -39,7 +40,7 @@ std::vector<GroupName> names_of(const schema::TaskGroup& group) {
   for (const std::string& network : networks_of(group)) {
     names.insert({network, lower(group.name())});
 
-    for (const std::string_view alias : meta_list(group, kAliasesKey)) {
+    for (const std::string_view alias : job_settings::kAliases.of(group).list()) {
       const size_t colon = alias.find(':');
       if (colon == std::string_view::npos) names.insert({network, lower(alias)});
       else if (lower(alias.substr(0, colon)) == network) names.insert({network, lower(alias.substr(colon + 1))});

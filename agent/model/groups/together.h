@@ -14,10 +14,8 @@ class TaskGroup;
 // Nomad parses too. A job may have several such sets, and each allocation belongs to one by its index. Pure.
 namespace steppe::model {
 
-inline constexpr const char *kTogetherKey = "steppe_together", *kInstancesKey = "steppe_instances";  // of the job
-inline constexpr const char *kNetworksKey = "steppe_networks", *kAliasesKey = "steppe_aliases";  // of a group
-
-// A node lists in this attribute which of these keys it acts on. An earlier release would ignore them in silence.
+// A node lists in this attribute which of the settings of groups and checks it acts on. An earlier release
+// would ignore them in silence.
 inline constexpr const char* kJobFeaturesAttribute = "steppe.job_features";
 inline constexpr const char *kTogetherFeature = "together", *kOrderFeature = "order", *kCheckFeature = "healthcheck";
 

@@ -2,51 +2,19 @@
 
 #include <format>
 
+#include "agent/model/settings/job_settings.h"
 #include "agent/schema/job.pb.h"
-#include "init/base/text.h"
 
 namespace steppe::model {
 namespace {
 
 constexpr Duration kDefaultFailoverLease = std::chrono::seconds(30);
 
-struct DurationKey {
-  const char* name;
-  const char* words;  // what it takes beside a duration
-  Duration least, most;
-};
-constexpr DurationKey kStandbyInterval{kStandbyKey, R"("on", "off" or )", std::chrono::seconds(5),
-                                       std::chrono::hours(24)};
-constexpr DurationKey kStandbyPause{kStandbyPauseKey, "", std::chrono::milliseconds(10), std::chrono::minutes(1)};
-constexpr DurationKey kFailoverLease{kFailoverKey, R"("auto", "manual" or )", std::chrono::seconds(5),
-                                     std::chrono::hours(1)};
-
-std::optional<std::string> group_meta_word(const schema::Job& job, const schema::TaskGroup& group, const char* key) {
-  for (const auto* meta : {&group.meta(), &job.meta()}) {
-    if (const auto found = meta->find(key); found != meta->end()) return lower(trim(found->second));
-  }
-  return std::nullopt;
-}
-
-Result<Duration> duration_of_key(const DurationKey& key, const std::string& text) {
-  const Result<Duration> duration = parse_duration(text);
-  if (duration.ok() && *duration >= key.least && *duration <= key.most) return *duration;
-  return {Code::kInvalid, std::format("meta {} = \"{}\" must be {}a duration from {} to {}", key.name, text, key.words,
-                                      format_duration(key.least), format_duration(key.most))};
-}
-
 Result<> check_group_standby(const schema::Job& job, const schema::TaskGroup& group) {
   STEPPE_TRY(const StandbyPolicy policy, parse_standby_policy(job, group));
   if (job.type() != "service" && policy.wanted.value_or(false))
-    return {Code::kInvalid,
-            std::format("only a service has standby copies: remove meta {} and {}", kStandbyKey, kFailoverKey)};
-
-  for (const schema::Task& task : group.tasks()) {
-    for (const char* key : {kStandbyKey, kStandbyPauseKey, kFailoverKey}) {
-      if (task.meta().contains(key))
-        return {Code::kInvalid, std::format("move meta {} from task \"{}\" to its group or job", key, task.name())};
-    }
-  }
+    return {Code::kInvalid, std::format("only a service has standby copies: remove meta {} and {}",
+                                        job_settings::kStandby.key, job_settings::kFailover.key)};
   return {};
 }
 
@@ -54,27 +22,19 @@ Result<> check_group_standby(const schema::Job& job, const schema::TaskGroup& gr
 
 Result<StandbyPolicy> parse_standby_policy(const schema::Job& job, const schema::TaskGroup& group) {
   StandbyPolicy policy;
-  if (const auto word = group_meta_word(job, group, kStandbyKey)) {
-    policy.wanted = *word != "off" && *word != "false";
-    if (*policy.wanted && *word != "on" && *word != "true") {
-      STEPPE_TRY(policy.interval, duration_of_key(kStandbyInterval, *word));
-    }
-  }
-  if (const auto word = group_meta_word(job, group, kStandbyPauseKey)) {
-    STEPPE_TRY(policy.max_pause, duration_of_key(kStandbyPause, *word));
-  }
+  const job_settings::Value standby = job_settings::kStandby.of(job, group);
+  if (standby.is_given) policy.wanted = standby.on.value_or(true);
+  policy.interval = standby.duration.value_or(policy.interval);
+  policy.max_pause = job_settings::kStandbyPause.of(job, group).duration.value_or(policy.max_pause);
 
-  const std::string failover = group_meta_word(job, group, kFailoverKey).value_or("manual");
-  if (failover == "manual") return policy;
+  const job_settings::Value failover = job_settings::kFailover.of(job, group);
+  if (failover.word == "manual") return policy;
   if (!policy.wanted.value_or(true))
-    return Error(Code::kInvalid,
-                 std::format("meta {} needs a standby copy, which {} turns off", kFailoverKey, kStandbyKey));
+    return Error(Code::kInvalid, std::format("meta {} needs a standby copy, which {} turns off",
+                                             job_settings::kFailover.key, job_settings::kStandby.key));
 
   policy.wanted = true;
-  policy.lease = kDefaultFailoverLease;
-  if (failover != "auto") {
-    STEPPE_TRY(policy.lease, duration_of_key(kFailoverLease, failover));
-  }
+  policy.lease = failover.duration.value_or(kDefaultFailoverLease);
   return policy;
 }
 

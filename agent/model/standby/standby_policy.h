@@ -14,10 +14,6 @@ class TaskGroup;
 // too. Pure.
 namespace steppe::model {
 
-inline constexpr const char* kStandbyKey = "steppe_standby";
-inline constexpr const char* kStandbyPauseKey = "steppe_standby_pause";
-inline constexpr const char* kFailoverKey = "steppe_failover";
-
 struct StandbyPolicy {
   std::optional<bool> wanted = {};  // absent: the cluster's setting decides
   Duration interval = std::chrono::minutes(5);
@@ -25,7 +21,7 @@ struct StandbyPolicy {
   std::optional<Duration> lease = {};  // is set if the group fails over by itself
 };
 
-// kInvalid names the key and what it takes.
+// kInvalid names the settings that contradict each other.
 Result<StandbyPolicy> parse_standby_policy(const schema::Job& job, const schema::TaskGroup& group);
 // For a stored job. An earlier release may have stored any value, and then the defaults apply.
 StandbyPolicy standby_policy(const schema::Job& job, const schema::TaskGroup& group);

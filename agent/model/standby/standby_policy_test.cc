@@ -2,6 +2,7 @@
 
 #include <gmock/gmock.h>
 
+#include "agent/model/settings/job_settings.h"
 #include "agent/schema/job.pb.h"
 
 namespace steppe::model {
@@ -23,9 +24,11 @@ StandbyPolicy policy_of(const schema::Job& job) { return standby_policy(job, job
 
 TEST(StandbyPolicy, AGroupsKeysWinOverItsJobs) {
   EXPECT_EQ(policy_of(job_with({})).wanted, std::nullopt);
-  EXPECT_EQ(policy_of(job_with({{kStandbyKey, "on"}}, {{kStandbyKey, " Off "}})).wanted, false);
+  EXPECT_EQ(policy_of(job_with({{job_settings::kStandby.key, "on"}}, {{job_settings::kStandby.key, " Off "}})).wanted,
+            false);
 
-  const StandbyPolicy policy = policy_of(job_with({{kStandbyKey, "1m"}}, {{kStandbyPauseKey, "2s"}}));
+  const StandbyPolicy policy =
+      policy_of(job_with({{job_settings::kStandby.key, "1m"}}, {{job_settings::kStandbyPause.key, "2s"}}));
   EXPECT_EQ(policy.wanted, true);
   EXPECT_EQ(policy.interval, 1min);
   EXPECT_EQ(policy.max_pause, 2s);
@@ -33,26 +36,21 @@ TEST(StandbyPolicy, AGroupsKeysWinOverItsJobs) {
 }
 
 TEST(StandbyPolicy, AutomaticFailoverAsksForACopyAndALease) {
-  EXPECT_EQ(policy_of(job_with({{kFailoverKey, "auto"}})).wanted, true);
-  EXPECT_EQ(policy_of(job_with({{kFailoverKey, "auto"}})).lease, 30s);
-  EXPECT_EQ(policy_of(job_with({{kFailoverKey, "8s"}})).lease, 8s);
-  EXPECT_EQ(policy_of(job_with({{kFailoverKey, "auto"}}, {{kFailoverKey, "manual"}})).lease, std::nullopt);
+  EXPECT_EQ(policy_of(job_with({{job_settings::kFailover.key, "auto"}})).wanted, true);
+  EXPECT_EQ(policy_of(job_with({{job_settings::kFailover.key, "auto"}})).lease, 30s);
+  EXPECT_EQ(policy_of(job_with({{job_settings::kFailover.key, "8s"}})).lease, 8s);
+  EXPECT_EQ(
+      policy_of(job_with({{job_settings::kFailover.key, "auto"}}, {{job_settings::kFailover.key, "manual"}})).lease,
+      std::nullopt);
 }
 
 TEST(StandbyPolicy, WhatCouldNotBeActedOnIsRefused) {
-  schema::Job batch = job_with({{kStandbyKey, "on"}}), in_task = job_with({});
+  schema::Job batch = job_with({{job_settings::kStandby.key, "on"}});
   batch.set_type("batch");
-  (*in_task.mutable_task_groups(0)->add_tasks()->mutable_meta())[kFailoverKey] = "auto";
 
   const std::pair<schema::Job, const char*> cases[] = {
-      {job_with({{kStandbyKey, "hourly"}}),
-       R"(group "g": meta steppe_standby = "hourly" must be "on", "off" or a duration)"},
-      {job_with({{kStandbyKey, "1s"}}), "from 5s to 24h"},
-      {job_with({{kStandbyPauseKey, "250"}}), "steppe_standby_pause"},
-      {job_with({{kFailoverKey, "1s"}}), R"("auto", "manual" or a duration)"},
-      {job_with({{kFailoverKey, "auto"}, {kStandbyKey, "off"}}), "needs a standby copy"},
-      {batch, "only a service"},
-      {in_task, "to its group or job"}};
+      {job_with({{job_settings::kFailover.key, "auto"}, {job_settings::kStandby.key, "off"}}), "needs a standby copy"},
+      {batch, "only a service"}};
   for (const auto& [job, error] : cases) {
     const Result<> checked = check_standby_policies(job);
     ASSERT_FALSE(checked.ok()) << error;

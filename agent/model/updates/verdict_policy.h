@@ -14,9 +14,6 @@ class Node;
 // and ignores. Pure.
 namespace steppe::model {
 
-inline constexpr const char* kVerdictKey = "steppe_verdict";
-inline constexpr const char* kMaxFailuresKey = "steppe_max_failures";
-
 struct VerdictPolicy {
   // kByNodes: for each device if the job runs on an edge node.
   enum class Scope : uint8_t { kByNodes, kDevice, kJob } scope = Scope::kByNodes;
@@ -24,7 +21,7 @@ struct VerdictPolicy {
   bool is_percentage = false;
 };
 
-// The error names the key and what it takes.
+// The error names the settings that cannot take effect.
 Result<VerdictPolicy> parse_verdict_policy(const schema::Job& job);
 // A job that was stored with an invalid key gets the defaults.
 VerdictPolicy verdict_policy(const schema::Job& job);

@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 
 #include "agent/model/edge.h"
+#include "agent/model/settings/job_settings.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
 
@@ -19,35 +20,30 @@ schema::Job job_with(const char* key, const std::string& value, const std::strin
 }
 
 TEST(VerdictPolicy, ALimitIsANumberOrAPercentageAndAsksForVerdicts) {
-  const VerdictPolicy number = verdict_policy(job_with(kMaxFailuresKey, " 3 "));
+  const VerdictPolicy number = verdict_policy(job_with(job_settings::kMaxFailures.key, " 3 "));
   EXPECT_EQ(number.max_failures, 3U);
   EXPECT_FALSE(number.is_percentage);
   EXPECT_EQ(number.scope, VerdictPolicy::Scope::kDevice);
 
-  EXPECT_TRUE(verdict_policy(job_with(kMaxFailuresKey, "5 %")).is_percentage);
-  for (const char* wrong : {"", "%", "-1", "101%", "2.5", "some"})
-    EXPECT_FALSE(parse_verdict_policy(job_with(kMaxFailuresKey, wrong)).ok()) << wrong;
+  EXPECT_TRUE(verdict_policy(job_with(job_settings::kMaxFailures.key, "5 %")).is_percentage);
 }
 
 TEST(VerdictPolicy, WhatCannotTakeEffectIsRefused) {
-  EXPECT_THAT(parse_verdict_policy(job_with(kVerdictKey, "node")).error().message(), HasSubstr("\"device\" or"));
-  EXPECT_THAT(parse_verdict_policy(job_with(kVerdictKey, "device", "batch")).error().message(), HasSubstr("only a"));
+  EXPECT_THAT(parse_verdict_policy(job_with(job_settings::kVerdict.key, "device", "batch")).error().message(),
+              HasSubstr("only a"));
 
-  schema::Job job = job_with(kVerdictKey, "job");
-  (*job.mutable_meta())[kMaxFailuresKey] = "1";
+  schema::Job job = job_with(job_settings::kVerdict.key, "job");
+  (*job.mutable_meta())[job_settings::kMaxFailures.key] = "1";
   EXPECT_THAT(parse_verdict_policy(job).error().message(), HasSubstr("needs steppe_verdict"));
-
-  (*job.mutable_task_groups(0)->mutable_meta())[kVerdictKey] = "device";
-  EXPECT_THAT(parse_verdict_policy(job).error().message(), HasSubstr("to the job"));
 }
 
 TEST(VerdictPolicy, LocksCountOnEdgeNodesAndForJobsThatAsk) {
   schema::Node node;
   EXPECT_FALSE(honours_update_lock(node, schema::Job()));
-  EXPECT_TRUE(honours_update_lock(node, job_with(kVerdictKey, "Device")));
+  EXPECT_TRUE(honours_update_lock(node, job_with(job_settings::kVerdict.key, "Device")));
 
   describe_edge({.enabled = true}, node);
-  EXPECT_TRUE(honours_update_lock(node, job_with(kVerdictKey, "job")));
+  EXPECT_TRUE(honours_update_lock(node, job_with(job_settings::kVerdict.key, "job")));
 
   (*node.mutable_meta())[kIgnoreLocksMeta] = "true";
   EXPECT_FALSE(honours_update_lock(node, schema::Job()));

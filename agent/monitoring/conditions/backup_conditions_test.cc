@@ -1,3 +1,4 @@
+#include "agent/model/settings/job_settings.h"
 #include "agent/monitoring/conditions/recovery_advice.h"
 #include "agent/monitoring/conditions/test_watched_cluster.h"
 #include "agent/schema/standby.pb.h"
@@ -81,7 +82,7 @@ TEST_F(BackupConditions, ABackupProtectsDataForTwoIntervals) {
   pass(6min);
   EXPECT_TRUE(is_reported(kDataUnprotected));
 
-  (*job.mutable_meta())[model::kBackupKey] = "off";
+  (*job.mutable_meta())[job_settings::kBackup.key] = "off";
   submit(job);
   pass(5s);
   EXPECT_FALSE(is_reported(kDataUnprotected));

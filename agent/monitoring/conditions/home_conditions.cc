@@ -14,6 +14,7 @@
 #include "agent/scheduler/home_rule.h"
 #include "agent/schema/node.pb.h"
 #include "agent/server/nodes/leave_drain.h"
+#include "agent/state/settings/cluster_settings.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/moves.h"
@@ -277,7 +278,7 @@ void examine_losses(const state::Snapshot& snapshot, const state::JobView& job, 
 
 std::optional<HomeWait> why_waits_for_home(const state::Snapshot& snapshot, const schema::Job& job,
                                            const schema::TaskGroup& group) {
-  if (model::group_data(group).empty() || job.type() == "system" || job.type() == "sysbatch") return std::nullopt;
+  if (!model::may_have_data(job, group) || job.type() == "system" || job.type() == "sysbatch") return std::nullopt;
 
   std::set<std::string> placed, alive;
   for (const auto& alloc : snapshot.allocs_by_job(job.namespace_(), job.id(), state::Incarnation::kCurrent)) {
@@ -362,7 +363,7 @@ bool examine_task_data(const schema::Allocation& alloc, const std::string& task,
 }
 
 void examine_home_settings(const state::Snapshot& snapshot, Findings& out) {
-  if (snapshot.item_index(tables::kHomes) == 0 || volumes::waits_for_homes(snapshot).has_value()) return;
+  if (snapshot.item_index(tables::kHomes) == 0 || cluster_settings::kWaitForHomes.stored(snapshot).has_value()) return;
   out.add(kHomesNotAwaited, "",
           {"a group of one instance starts without its data when the node that has it is down or drained",
            "let such groups wait with " + steps::wait_for_homes() + ", or keep it so with `-wait-for-homes=false`"});

@@ -5,14 +5,16 @@
 #include "agent/model/image_pins.h"
 #include "agent/monitoring/conditions/steps.h"
 #include "agent/schema/job.pb.h"
-#include "agent/state/tables/tables.h"
+#include "agent/state/settings/cluster_settings.h"
 
 namespace steppe::conditions {
 namespace {
 
 constexpr int kMostJobsReadForTags = 1000;
 
-bool has_image_settings(const state::Snapshot& snapshot) { return snapshot.item_index(tables::kContentSettings) != 0; }
+bool has_image_settings(const state::Snapshot& snapshot) {
+  return cluster_settings::kPinImages.stored(snapshot).has_value();
+}
 
 }  // namespace
 

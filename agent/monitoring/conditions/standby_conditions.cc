@@ -2,9 +2,11 @@
 
 #include <format>
 
+#include "agent/model/settings/job_settings.h"
 #include "agent/model/standby/standby_policy.h"
 #include "agent/model/update_kind.h"
 #include "agent/monitoring/conditions/steps.h"
+#include "agent/state/settings/cluster_settings.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/rows.h"
@@ -45,10 +47,11 @@ Advice cure_for(const schema::Standby& standby) {
   std::string cure = "remove the cause";
   if (standby.fault() == faults::kNoNode) cure = "add a node that suits the job to its pool";
   if (standby.fault() == faults::kNoRoom) cure = "make room on that disk";
-  if (standby.fault() == faults::kTooLarge) cure = std::format("set the job's meta {} to \"on\"", model::kStandbyKey);
+  if (standby.fault() == faults::kTooLarge)
+    cure = std::format("set the job's meta {} to \"on\"", job_settings::kStandby.key);
 
   return cure + ", and run " + steps::refresh_standby(standby_as_copy(standby)) +
-         std::format(". To do without a copy, set the job's meta {} to \"off\"", model::kStandbyKey);
+         std::format(". To do without a copy, set the job's meta {} to \"off\"", job_settings::kStandby.key);
 }
 
 }  // namespace
@@ -79,7 +82,7 @@ void examine_standbys(const state::Snapshot& snapshot, const schema::Job& job, F
 }
 
 void examine_standby_settings(const state::Snapshot& snapshot, Findings& out) {
-  if (snapshot.item_index(tables::kHomes) == 0 || volumes::makes_standby_copies(snapshot).has_value()) return;
+  if (snapshot.item_index(tables::kHomes) == 0 || cluster_settings::kStandbyCopies.stored(snapshot).has_value()) return;
   out.add(kStandbyOff, "",
           {"jobs' volumes have no standby copies, so a node that dies takes its data along",
            "keep a copy of each on another node with " + steps::make_standby_copies() +

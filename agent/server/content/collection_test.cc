@@ -8,6 +8,7 @@
 #include "agent/server/content/manifests.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/test_cluster.h"
+#include "agent/state/settings/cluster_settings.h"
 #include "agent/state/tables/tables.h"
 
 namespace steppe::content {
@@ -191,7 +192,7 @@ TEST_F(ContentRows, VersionOneOfTheRowsOpens) {
   EXPECT_EQ(items[0].name(), "steppe.internal/app:1");
   EXPECT_EQ(items[0].size(), 12U);
   EXPECT_TRUE(items[1].name().ends_with("/hello"));
-  EXPECT_EQ(stored_settings(snapshot).kept_pulls_mb(), 5120U);
+  EXPECT_EQ(cluster_settings::kKeptPulls.value(snapshot), 5120U);
   EXPECT_FALSE(may_collect(snapshot, WallTime{999}));
   EXPECT_TRUE(may_collect(snapshot, WallTime{1000}));
 }

@@ -31,10 +31,6 @@ std::optional<schema::ContentBlob> find_blob(const state::Snapshot& snapshot, st
   return is_there ? blob : std::nullopt;
 }
 
-schema::ContentSettings stored_settings(const state::Snapshot& snapshot) {
-  return tables::kContentSettings.find(snapshot, kSettingsRow).value_or(schema::ContentSettings());
-}
-
 std::optional<schema::ContentCollection> current_collection(const state::Snapshot& snapshot) {
   if (tables::kContentCollection.row_index(snapshot, kCollectionRow) <= snapshot.restored_index()) return std::nullopt;
   return tables::kContentCollection.find(snapshot, kCollectionRow);

@@ -11,7 +11,6 @@
 // The ids of content's rows. A repository is named with its host. Pure, and for any thread.
 namespace steppe::content {
 
-inline constexpr std::string_view kSettingsRow = "settings";
 inline constexpr std::string_view kCollectionRow = "collection";
 
 std::string blob_key(std::string_view space, std::string_view digest);
@@ -21,7 +20,6 @@ std::string tag_key(std::string_view space, std::string_view repository, std::st
 // `reference` is a tag or a digest. An empty repository stands for the namespace's artifacts.
 std::optional<schema::ContentBlob> find_blob(const state::Snapshot& snapshot, std::string_view space,
                                              std::string_view repository, std::string_view reference);
-schema::ContentSettings stored_settings(const state::Snapshot& snapshot);
 // Returns nothing for a row from before the last restore.
 std::optional<schema::ContentCollection> current_collection(const state::Snapshot& snapshot);
 // Whether a server other than this one had all pushed files when the leader last looked, or there are none.

@@ -58,6 +58,12 @@ std::vector<ServerInfo> stored_servers(const state::Snapshot& snapshot) {
   return out;
 }
 
+bool awaits_finalize(const state::Snapshot& snapshot) {
+  const uint32_t newest = state::newest_cluster_version();
+  const auto is_upgraded = [&](const ServerInfo& server) { return server.newest_cluster_version == newest; };
+  return snapshot.cluster_version() < newest && std::ranges::all_of(stored_servers(snapshot), is_upgraded);
+}
+
 const ServerInfo* find_server(const std::vector<ServerInfo>& servers, std::string_view id) {
   const auto found = std::ranges::find(servers, id, &ServerInfo::id);
   return found == servers.end() ? nullptr : &*found;

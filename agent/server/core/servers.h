@@ -54,6 +54,8 @@ void fill_record(const ServerInfo& server, schema::ServerRecord& record);
 
 // Those that the state names, by id.
 std::vector<ServerInfo> stored_servers(const state::Snapshot& snapshot);
+// Whether all servers know this program's cluster version, and the cluster has a lower one.
+bool awaits_finalize(const state::Snapshot& snapshot);
 const ServerInfo* find_server(const std::vector<ServerInfo>& servers, std::string_view id);
 const ServerInfo* find_raft_member(const std::vector<ServerInfo>& servers, raft::PeerId id);
 

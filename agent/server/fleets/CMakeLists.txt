@@ -1,4 +1,5 @@
 # The leader's part of fleets: verdicts of devices, releases and holds, and who runs what.
 steppe_room(agent/server/fleets
-  ROOMS agent/endpoint agent/fleets agent/model agent/model/updates agent/scheduler agent/schema agent/server/core
+  ROOMS agent/model/settings
+        agent/endpoint agent/fleets agent/model agent/model/updates agent/scheduler agent/schema agent/server/core
         agent/server/jobs agent/server/nodes agent/state agent/state/edge init/base init/io)

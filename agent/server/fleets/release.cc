@@ -6,6 +6,7 @@
 #include "agent/fleets/fleet.h"
 #include "agent/fleets/rules.h"
 #include "agent/fleets/selector.h"
+#include "agent/model/settings/job_settings.h"
 #include "agent/server/fleets/device_status.h"
 #include "agent/server/jobs/job_items.h"
 #include "agent/server/nodes/node_selection.h"
@@ -33,7 +34,7 @@ endpoint::Outcome<> check_release(const state::Snapshot& snapshot, const schema:
   if (job.stop()) return bad_request(std::format("job \"{}\" is stopped: start it first", job.id()));
   if (model::verdict_policy(job).scope == model::VerdictPolicy::Scope::kJob)
     return bad_request(
-        std::format("job \"{}\" is judged as a whole: remove its meta {}", job.id(), model::kVerdictKey));
+        std::format("job \"{}\" is judged as a whole: remove its meta {}", job.id(), job_settings::kVerdict.key));
   return {};
 }
 

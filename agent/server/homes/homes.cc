@@ -42,8 +42,6 @@ void Homes::add_methods(endpoint::Dispatcher& dispatcher) {
   methods.add<kHomeListOfJob>(&Homes::list_of_job);
   methods.add<kHomeListOfNode>(&Homes::list_of_node);
   methods.add<kHomeChange>(&Homes::change);
-  methods.add<kHomeGetSettings>(&Homes::get_settings);
-  methods.add<kHomeSetSettings>(&Homes::set_settings);
 }
 
 void Homes::lead() {

@@ -40,8 +40,6 @@ class Homes {
   Done list_of_job(const schema::HomeListRequest& request, const Call& call, schema::HomeListReply& reply);
   Done list_of_node(const schema::HomeListRequest& request, const Call& call, schema::HomeListReply& reply);
   Done change(const schema::HomeChangeRequest& request, const Call& call, schema::HomeListReply& reply);
-  Done get_settings(const schema::EmptyRequest& request, const Call& call, schema::HomeSettingsReply& reply);
-  Done set_settings(const schema::HomeSettingsRequest& request, const Call& call, schema::HomeSettingsReply& reply);
 
   // homes.cc
   Done commit(std::vector<schema::ItemWrite> writes);

@@ -7,6 +7,7 @@
 #include "agent/server/homes/drain_warnings.h"
 #include "agent/server/homes/home_changes.h"
 #include "agent/server/homes/predecessors.h"
+#include "agent/state/settings/cluster_settings.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/rows.h"
 
@@ -50,9 +51,7 @@ class HomeRules : public testing::Test, public scheduler::TestCluster {
   }
 
   void set_waiting(bool on) {
-    schema::HomeSettings settings;
-    settings.set_wait_for_homes(on);
-    write({volumes::home_settings_write(settings)});
+    write(cluster_settings::writes_for(snapshot(), {{&cluster_settings::kWaitForHomes, on}}));
   }
 
   // Each live allocation claims its home and runs.

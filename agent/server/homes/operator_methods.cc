@@ -106,23 +106,4 @@ Homes::Done Homes::change(const schema::HomeChangeRequest& request, const Call& 
   co_return Outcome<>();
 }
 
-Homes::Done Homes::get_settings(const schema::EmptyRequest& request, const Call& call,
-                                schema::HomeSettingsReply& reply) {
-  auto look = [&](const state::Snapshot& snapshot, std::vector<state::WatchKey>& keys) -> Outcome<uint64_t> {
-    reply.mutable_settings()->set_wait_for_homes(volumes::waits_for_homes(snapshot).value_or(false));
-    keys = {state::WatchKey::item(tables::kHomeSettings, "")};
-    return snapshot.item_index(tables::kHomeSettings);
-  };
-  co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
-}
-
-Homes::Done Homes::set_settings(const schema::HomeSettingsRequest& request, const Call&,
-                                schema::HomeSettingsReply& reply) {
-  if (!request.has_wait_for_homes()) co_return endpoint::bad_request("WaitForHomes must be true or false");
-
-  reply.mutable_settings()->set_wait_for_homes(request.wait_for_homes());
-  std::vector<schema::ItemWrite> writes{volumes::home_settings_write(reply.settings())};
-  co_return co_await commit(std::move(writes));
-}
-
 }  // namespace steppe::server

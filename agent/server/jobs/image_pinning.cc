@@ -8,12 +8,15 @@
 #include "agent/lib/content_names/content_names.h"
 #include "agent/model/equality.h"
 #include "agent/model/group_data.h"
+#include "agent/model/groups/image_volumes.h"
 #include "agent/model/image_pins.h"
 #include "agent/model/pinned_image.h"
 #include "agent/model/update_kind.h"
 #include "agent/schema/job.pb.h"
 #include "agent/server/content/rows.h"
 #include "agent/server/jobs/tag_lookups.h"
+#include "agent/state/settings/cluster_settings.h"
+#include "agent/volumes/homes.h"
 
 namespace steppe::server {
 namespace {
@@ -28,8 +31,9 @@ bool forces_pull(const schema::Task& task) {
   return found != task.config().end() && (found->second.boolean() || found->second.text() == "true");
 }
 
-// Goes by the job's text, which also covers a home that is not claimed yet.
-bool task_has_home(const schema::Job& job, const schema::TaskGroup& group, const schema::Task& task) {
+// Goes by the job's text, which also covers a home that is not claimed yet. Only homes tell of an image's volumes.
+bool task_has_home(const state::Snapshot& snapshot, const schema::Job& job, const schema::TaskGroup& group,
+                   const schema::Task& task) {
   schema::TaskGroup alone;
   *alone.mutable_ephemeral_disk() = group.ephemeral_disk();
   *alone.mutable_volumes() = group.volumes();
@@ -38,7 +42,18 @@ bool task_has_home(const schema::Job& job, const schema::TaskGroup& group, const
   const auto is_home = [&](const model::GroupData& data) {
     return data.writable && model::is_lasting(job, group, data);
   };
-  return job.type() == "service" && std::ranges::any_of(model::group_data(alone), is_home);
+  if (job.type() != "service") return false;
+  if (std::ranges::any_of(model::group_data(alone), is_home)) return true;
+  if (!model::keeps_image_volumes(job)) return false;
+
+  const auto is_of_image = [&](const schema::HomeData& data) {
+    const std::optional<model::GroupData> mount = model::image_volume_data(job, alone, data.name());
+    return mount && is_home(*mount);
+  };
+  return std::ranges::any_of(volumes::homes_of_job(snapshot, job.namespace_(), job.id()),
+                             [&](const schema::Home& home) {
+                               return !home.copies().empty() && std::ranges::any_of(home.copies(0).data(), is_of_image);
+                             });
 }
 
 struct FormerImage {
@@ -108,7 +123,7 @@ std::string about_task(const schema::Task& task, std::string_view image, std::st
 struct ImagePinning::Context {
   const state::Snapshot& snapshot;
   const schema::JobRegisterRequest& request;
-  const bool pins = content::stored_settings(snapshot).pin_images();
+  const bool pins = cluster_settings::kPinImages.is_on(snapshot);
   std::optional<schema::Job> before = {};  // is decoded for the first container task
   std::optional<LookupNodes> nodes = {};
   std::map<std::string, size_t> asked = {};  // the questions by their text
@@ -153,7 +168,7 @@ endpoint::Outcome<> ImagePinning::add(Context& context, schema::Job& job, int gr
                   .ran_unpinned = former.is_unpinned,
                   .is_redeployed = std::ranges::any_of(context.request.redeploy(), is_it),
                   .follows_tag = forces_pull(task)};
-  subject.is_held = !subject.is_redeployed && !subject.follows_tag && task_has_home(job, group, task);
+  subject.is_held = !subject.is_redeployed && !subject.follows_tag && task_has_home(context.snapshot, job, group, task);
 
   const bool is_pushed = name->host == content::kRegistryHost;
   if (is_pushed) subject.answer = look_up_pushed(context.snapshot, job.namespace_(), *name);

@@ -7,7 +7,6 @@
 #include "agent/endpoint/dispatcher.h"
 #include "agent/model/validate.h"
 #include "agent/server/core/core.h"
-#include "agent/server/jobs/container_settings.h"
 
 namespace steppe::server {
 
@@ -73,7 +72,6 @@ class JobEndpoint {
 
   Core& core_;
   endpoint::Caller* nodes_ = nullptr;
-  ContainerSettings container_settings_{core_};
 };
 
 struct Admission {

@@ -193,7 +193,6 @@ io::Task<Outcome<>> JobEndpoint::latest_deployment(const schema::JobSpecificRequ
 
 void JobEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
   const LedMethods methods{dispatcher, core_, *this};
-  container_settings_.add_methods(dispatcher);
   methods.add<Method::kJobRegister>(&JobEndpoint::register_job);
   methods.add<Method::kJobDeregister>(&JobEndpoint::deregister);
   methods.add<Method::kJobEvaluate>(&JobEndpoint::evaluate);

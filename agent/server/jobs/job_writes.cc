@@ -12,6 +12,7 @@
 #include "agent/model/group_data.h"
 #include "agent/model/backup/backup_policy.h"
 #include "agent/model/devices/device_asks.h"
+#include "agent/model/settings/admission.h"
 #include "agent/model/standby/standby_policy.h"
 #include "agent/model/group_index.h"
 #include "agent/model/implied_constraints.h"
@@ -156,6 +157,7 @@ std::vector<std::string> check_places(const state::Snapshot& snapshot, const sch
 void warn_of_waiting(const schema::Job& job, model::Verdict* verdict) {
   for (const std::string& ignored : jobspec::not_yet_acted_on(job)) verdict->warnings.push_back("not acted on by this version: " + ignored);
   for (std::string& warning : model::data_warnings(job)) verdict->warnings.push_back(std::move(warning));
+  for (std::string& warning : job_settings::warnings_of(job)) verdict->warnings.push_back(std::move(warning));
   if (job.stop()) verdict->warnings.emplace_back("the job has \"Stop\": true and does not run; leave it out to run it");
 }
 
@@ -163,6 +165,7 @@ Outcome<Admission> admit_job(const Core& core, const state::Snapshot& snapshot, 
   take_pool_of_namespace(snapshot, job);
   model::canonicalize(job, {.priority = core.settings.default_priority});
   if (job->region().empty() || job->region() == "global") job->set_region(core.settings.region);
+  job_settings::respell(*job);
   model::add_sidecars(job);
   model::add_implied_constraints(job);
   STEPPE_TRY_VOID(check_job_size(*job));

@@ -4,7 +4,6 @@
 
 #include "agent/schema/cluster.pb.h"
 #include "agent/schema/log.pb.h"
-#include "agent/server/content/rows.h"
 #include "agent/server/core/core.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
@@ -12,10 +11,8 @@
 #include "agent/server/keyring/members.h"
 #include "agent/server/membership/replica.h"
 #include "agent/server/membership/server_selection.h"
-#include "agent/server/names/declared_names.h"
+#include "agent/state/settings/cluster_settings.h"
 #include "agent/state/tables/tables.h"
-#include "agent/volumes/homes.h"
-#include "agent/volumes/standby.h"
 
 namespace steppe::server {
 
@@ -27,7 +24,6 @@ namespace {
 constexpr Duration kLookSoon = std::chrono::milliseconds(20);
 constexpr Duration kHurry = std::chrono::seconds(1);  // after a change of the servers: the next step often follows
 constexpr Duration kWaitsForPlace = std::chrono::minutes(3);  // a machine that does asks each minute
-constexpr uint64_t kKeptPullsOfNewClusterMb = 5120;
 constexpr Duration kAnnounce = std::chrono::seconds(2);
 
 void put_server(ItemBatch& batch, const ServerInfo& server) {
@@ -77,19 +73,9 @@ io::Task<Outcome<>> Replica::write_founders() {
   batch.put(tables::kClusterRecord, "cluster", cluster).if_index(0);
   for (const ServerInfo& founder : identity_.servers) put_server(batch, founder);
   if (!identity_.older) {
-    schema::HomeSettings homes;
-    homes.set_wait_for_homes(true);
-    batch.add(volumes::home_settings_write(homes));
-    schema::StandbySettings standby;
-    standby.set_standby_copies(true);
-    batch.put(tables::kStandbySettings, volumes::kStandbySettingsId, standby);
-    schema::CatalogSettings names;
-    names.set_own_names_first(true);
-    batch.put(tables::kCatalogSettings, kCatalogSettingsId, names);
-    schema::ContentSettings images;
-    images.set_pin_images(true);
-    images.set_kept_pulls_mb(kKeptPullsOfNewClusterMb);
-    batch.put(tables::kContentSettings, content::kSettingsRow, images);
+    const std::vector<cluster_settings::Choice> choices = cluster_settings::choices_of_new_cluster();
+    for (schema::ItemWrite& write : cluster_settings::writes_for(core.store.snapshot(), choices))
+      batch.add(std::move(write));
   }
   STEPPE_CO_TRY_VOID(co_await batch.commit(core));
   co_return Outcome<>();

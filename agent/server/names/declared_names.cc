@@ -1,15 +1,11 @@
 #include "agent/server/names/declared_names.h"
 
 #include "agent/schema/job.pb.h"
+#include "agent/state/settings/cluster_settings.h"
 #include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 
 namespace steppe::server {
-
-std::optional<bool> puts_own_names_first(const state::Snapshot& snapshot) {
-  const auto settings = tables::kCatalogSettings.find(snapshot, kCatalogSettingsId);
-  return settings ? std::optional(settings->own_names_first()) : std::nullopt;
-}
 
 std::set<std::string> declared_names(const schema::Job& job) {
   std::set<std::string> names;
@@ -54,7 +50,7 @@ bool DeclaredNames::read_job(const state::Snapshot& snapshot, const std::string&
 
 void DeclaredNames::write_rules(const state::Snapshot& snapshot) {
   rules_.Clear();
-  if (!puts_own_names_first(snapshot).value_or(false)) return;
+  if (!cluster_settings::kOwnNamesFirst.is_on(snapshot)) return;
 
   rules_.set_own_names_first(true);
   for (const auto& [name, spaces] : declarations_) {

@@ -15,11 +15,6 @@ class Job;
 
 namespace steppe::server {
 
-inline constexpr std::string_view kCatalogSettingsId = "names";
-
-// The cluster's setting. Absent in an existing cluster whose owner has not chosen, where it counts as off.
-std::optional<bool> puts_own_names_first(const state::Snapshot& snapshot);
-
 // The names of the job's services, in lower case. Those that only a node can interpolate are left out.
 std::set<std::string> declared_names(const schema::Job& job);
 

@@ -8,6 +8,7 @@
 #include "agent/schema/job.pb.h"
 #include "agent/server/names/declared_names.h"
 #include "agent/services/catalog/catalog.h"
+#include "agent/state/settings/cluster_settings.h"
 #include "drivers/api/container_config.h"
 #include "init/base/text.h"
 
@@ -117,7 +118,7 @@ std::string NameClash::cause() const {
 }
 
 std::vector<NameClash> name_clashes(const state::Snapshot& snapshot, const catalog::Catalog& catalog) {
-  const std::optional<bool> own_first = puts_own_names_first(snapshot);
+  const std::optional<uint64_t> own_first = cluster_settings::kOwnNamesFirst.stored(snapshot);
   if (!own_first.value_or(true)) return {};
 
   std::map<std::string, Offers> offers;
@@ -137,7 +138,7 @@ std::vector<std::string> name_warnings(const state::Snapshot& snapshot,
                                        const std::function<const catalog::Catalog&()>& catalog,
                                        const schema::Job& job) {
   std::vector<std::string> warnings = address_warnings(job);
-  const std::optional<bool> own_first = puts_own_names_first(snapshot);
+  const std::optional<uint64_t> own_first = cluster_settings::kOwnNamesFirst.stored(snapshot);
   if (!own_first.value_or(true) || !catalog) return warnings;
 
   std::map<std::string, Offers> offers;

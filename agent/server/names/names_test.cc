@@ -4,6 +4,7 @@
 #include "agent/server/names/declared_names.h"
 #include "agent/server/names/name_clashes.h"
 #include "agent/services/catalog/catalog.h"
+#include "agent/state/settings/cluster_settings.h"
 #include "agent/state/tables/tables.h"
 
 namespace steppe::server {
@@ -52,7 +53,7 @@ class NamesTest : public testing::Test {
     schema::CatalogSettings settings;
     settings.set_own_names_first(own_names_first);
     schema::LogItems command;
-    *command.add_writes() = tables::kCatalogSettings.put(kCatalogSettingsId, settings);
+    *command.add_writes() = tables::kCatalogSettings.put(cluster_settings::kOwnNamesFirst.field.row, settings);
     return apply(schema::LOG_ITEMS, command);
   }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/model/settings/job_settings.h"
 #include "agent/model/update_kind.h"
 #include "agent/server/volumes/move_targets.h"
 #include "agent/state/tables/tables.h"
@@ -110,7 +111,7 @@ std::string why_no_backup(const state::Snapshot& snapshot, const schema::BackupR
 
   const schema::Home home = home_of(snapshot, repository);
   const model::BackupPolicy policy = backup_policy_of(snapshot, home);
-  if (!policy.wanted) return std::format("its job has {} = \"off\"", model::kBackupKey);
+  if (!policy.wanted) return std::format("its job has {} = \"off\"", job_settings::kBackup.key);
   if (!wants_backups(snapshot, home)) return "no job has this instance and its data";
   if (volumes::has_lost_data(snapshot, home)) return "it has lost its data";
   if (lacks_its_data(snapshot, home)) return "its home is not up";

@@ -1,6 +1,7 @@
 #include "agent/server/repositories/backup_rules.h"
 
 #include <gtest/gtest.h>
+#include "agent/model/settings/job_settings.h"
 #include "agent/schema/job.pb.h"
 
 namespace steppe::server {
@@ -60,16 +61,14 @@ TEST(BackupRules, AGroupOverridesItsJobAndMistakesAreNamed) {
   task.set_name("db");
   const auto refusal = [&] { return model::check_backup_policies(job).error().message(); };
 
-  (*job.mutable_meta())[model::kBackupKey] = "off";
+  (*job.mutable_meta())[job_settings::kBackup.key] = "off";
   EXPECT_FALSE(model::backup_policy(job, group).wanted);
-  (*group.mutable_meta())[model::kBackupKey] = "nightly";
-  EXPECT_TRUE(refusal().contains(R"(must be "on" or "off")"));
-  (*group.mutable_meta())[model::kBackupKey] = "on";
+  (*group.mutable_meta())[job_settings::kBackup.key] = "on";
   EXPECT_TRUE(model::backup_policy(job, group).wanted);
 
-  (*task.mutable_meta())[model::kBackupDumpKey] = "pg_dump";
+  (*task.mutable_meta())[job_settings::kBackupDump.key] = "pg_dump";
   EXPECT_TRUE(refusal().contains("needs a command in both"));
-  (*task.mutable_meta())[model::kBackupLoadKey] = "psql";
+  (*task.mutable_meta())[job_settings::kBackupLoad.key] = "psql";
   EXPECT_EQ(model::backup_policy(job, group).task, "db");
   job.set_type("batch");
   EXPECT_TRUE(refusal().contains("only a service"));

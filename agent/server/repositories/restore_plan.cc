@@ -3,6 +3,7 @@
 #include <format>
 
 #include "agent/model/group_data.h"
+#include "agent/model/settings/job_settings.h"
 #include "agent/server/repositories/backup_rules.h"
 #include "agent/server/volumes/move_targets.h"
 #include "agent/volumes/homes.h"
@@ -78,7 +79,8 @@ io::Task<Result<std::string>> choose_restore_node(BackupContext& context, schema
 
 Result<std::string> node_for_dump(const state::Snapshot& snapshot, const schema::Home& home, const std::string& named) {
   if (backup_policy_of(snapshot, home).task.empty())
-    return {Code::kInvalid, std::format("the backup is a dump, and no task has meta {}", model::kBackupLoadKey)};
+    return {Code::kInvalid,
+            std::format("the backup is a dump, and no task has meta {}", job_settings::kBackupLoad.key)};
   if (alloc_at_home(snapshot, home).empty()) {
     return {Code::kInvalid,
             "the backup is a dump, which only a running task can load: start the instance empty, with "

@@ -110,27 +110,6 @@ io::Task<Outcome<>> Services::remove(const schema::ServiceDeleteRequest& request
   co_return co_await batch.commit(core_, *reply.mutable_meta());
 }
 
-Services::Done Services::get_settings(const schema::EmptyRequest& request, const Call& call,
-                                      schema::CatalogSettingsReply& reply) {
-  auto look = [&](const state::Snapshot& snapshot, std::vector<state::WatchKey>& keys) -> Outcome<uint64_t> {
-    reply.mutable_settings()->set_own_names_first(puts_own_names_first(snapshot).value_or(false));
-    keys = {state::WatchKey::item(tables::kCatalogSettings, "")};
-    return snapshot.item_index(tables::kCatalogSettings);
-  };
-  co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
-}
-
-Services::Done Services::set_settings(const schema::CatalogSettingsRequest& request, const Call&,
-                                      schema::CatalogSettingsReply& reply) {
-  if (!request.has_own_names_first()) co_return endpoint::bad_request("OwnNamesFirst must be true or false");
-
-  reply.mutable_settings()->set_own_names_first(request.own_names_first());
-  ItemBatch batch;
-  batch.put(tables::kCatalogSettings, kCatalogSettingsId, reply.settings());
-  STEPPE_CO_TRY_VOID(co_await batch.commit(core_));
-  co_return Outcome<>();
-}
-
 void Services::find_garbage(const state::Snapshot& snapshot, std::string_view prefix) {
   snapshot.each_item(tables::kServices, prefix, state::Order::kForward, [&](const state::ItemView& item) {
     if (!item.id().starts_with(prefix)) return false;
@@ -197,8 +176,6 @@ void Services::add_methods(endpoint::Dispatcher& dispatcher) {
   methods.add<Method::kCatalogReport>(&Services::report);
   methods.add<Method::kCatalogWatch>(&Services::watch);
   methods.add<Method::kCatalogProbe>(&Services::allow_probe);
-  methods.add<Method::kCatalogGetSettings>(&Services::get_settings);
-  methods.add<Method::kCatalogSetSettings>(&Services::set_settings);
   keys_.add_methods(dispatcher);
   sessions_.add_methods(dispatcher);
   connect_.add_methods(dispatcher);

@@ -42,9 +42,6 @@ class Services {
   bool add_name_rules(const state::Snapshot& snapshot, const schema::CatalogWatchRequest& request,
                       schema::CatalogWatchReply& reply);
 
-  Done get_settings(const schema::EmptyRequest& request, const Call& call, schema::CatalogSettingsReply& reply);
-  Done set_settings(const schema::CatalogSettingsRequest& request, const Call& call,
-                    schema::CatalogSettingsReply& reply);
   Done allow_probe(const schema::CatalogAccess& request, const Call& call, schema::CatalogAccess& reply);
   Done report(const schema::CatalogReportRequest& request, const Call& call, schema::GenericReply& reply);
   Done remove(const schema::ServiceDeleteRequest& request, const Call& call, schema::GenericReply& reply);

@@ -11,6 +11,7 @@
 #include "agent/model/update_kind.h"
 #include "agent/schema/node.pb.h"
 #include "agent/server/volumes/move_targets.h"
+#include "agent/state/settings/cluster_settings.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/rows.h"
@@ -126,7 +127,7 @@ StandbyPlan plan_standby(const state::Snapshot& snapshot, std::string_view key, 
   }
 
   plan.unfit = plan.home ? why_any_is_unfit(snapshot, *plan.home, together, standby) : "the instance has no home";
-  plan.wanted = plan.policy.wanted.value_or(volumes::makes_standby_copies(snapshot).value_or(false));
+  plan.wanted = plan.policy.wanted.value_or(cluster_settings::kStandbyCopies.is_on(snapshot));
   if (!plan.unfit.empty()) return plan;
 
   plan.request = volumes::moment_request(snapshot, *plan.home);

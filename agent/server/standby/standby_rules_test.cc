@@ -5,8 +5,10 @@
 
 #include "agent/model/disks/disk_fault.h"
 #include "agent/model/edge.h"
+#include "agent/model/settings/job_settings.h"
 #include "agent/scheduler/test_cluster.h"
 #include "agent/server/standby/failover.h"
+#include "agent/state/settings/cluster_settings.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 
@@ -22,9 +24,7 @@ using Need = StandbyPlan::Need;
 class StandbyRules : public testing::Test, public scheduler::TestCluster {
  protected:
   void begin(const std::map<std::string, std::string>& meta = {}, const std::function<void(schema::Node&)>& of_a = {}) {
-    schema::StandbySettings settings;
-    settings.set_standby_copies(true);
-    write({tables::kStandbySettings.put(volumes::kStandbySettingsId, settings)});
+    write(cluster_settings::writes_for(snapshot(), {{&cluster_settings::kStandbyCopies, 1}}));
 
     db_.mutable_meta()->insert(meta.begin(), meta.end());
     schema::Task& task = *db_.mutable_task_groups(0)->mutable_tasks(0);
@@ -94,7 +94,7 @@ TEST_F(StandbyRules, TheDefaultCopiesANamedVolumeUpToItsLimit) {
 }
 
 TEST_F(StandbyRules, TheWaitForACopyIsKnownFromTheState) {
-  begin({{model::kStandbyKey, "2m"}});
+  begin({{job_settings::kStandby.key, "2m"}});
   const WallTime placed{volumes::find_alloc(snapshot(), alloc_)->create_time()};
   EXPECT_EQ(time_without_copy(snapshot(), plan(), {}, placed + 40s), 40s);
   EXPECT_EQ(time_without_copy(snapshot(), plan(), {}, placed + -1h), 0s);
@@ -108,14 +108,14 @@ TEST_F(StandbyRules, AnEdgeNodeIsLeftAloneUnlessTheJobAsks) {
   begin({}, [](schema::Node& node) { model::describe_edge({.enabled = true}, node); });
   EXPECT_EQ(plan().need, Need::kDelete);
 
-  (*db_.mutable_meta())[model::kStandbyKey] = "on";
+  (*db_.mutable_meta())[job_settings::kStandby.key] = "on";
   submit(db_);
   EXPECT_EQ(plan().need, Need::kRefresh);
   EXPECT_EQ(plan().request.max_bytes(), 0U);
 }
 
 TEST_F(StandbyRules, ACopyThatIsTurnedOffStaysWhileItsHomeIsDown) {
-  begin({{model::kStandbyKey, "off"}});
+  begin({{job_settings::kStandby.key, "off"}});
   set_status(a_, "down");
   EXPECT_EQ(plan().need, Need::kKeep);
   set_status(a_, "ready");
@@ -159,13 +159,13 @@ TEST_F(StandbyRules, OnlyALeasedInstanceFailsOverByItself) {
   EXPECT_FALSE(automatic_failover(snapshot(), plan(), key()));
 
   // The allocation on the silent node is still that of the version without a lease.
-  (*db_.mutable_meta())[model::kFailoverKey] = "auto";
+  (*db_.mutable_meta())[job_settings::kFailover.key] = "auto";
   submit(db_);
   EXPECT_FALSE(automatic_failover(snapshot(), plan(), key()));
 }
 
 TEST_F(StandbyRules, AFailoverEndsTheLease) {
-  begin({{model::kFailoverKey, "20s"}});
+  begin({{job_settings::kFailover.key, "20s"}});
   EXPECT_FALSE(automatic_failover(snapshot(), plan(), key()));
   EXPECT_EQ(open_leases(snapshot(), standby_.instance()).longest, 20s);
   EXPECT_TRUE(lease().ok());

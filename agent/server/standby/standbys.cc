@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/model/settings/job_settings.h"
 #include "agent/server/core/duty_list.h"
 #include "agent/server/core/led.h"
 #include "agent/server/core/query.h"
@@ -78,8 +79,6 @@ void Standbys::add_methods(endpoint::Dispatcher& dispatcher) {
   methods.add<kStandbyRefresh>(&Standbys::refresh);
   methods.add<kStandbyFailOver>(&Standbys::fail_over);
   methods.add<kStandbyLease>(&Standbys::renew_lease);
-  methods.add<kStandbyGetSettings>(&Standbys::get_settings);
-  methods.add<kStandbySetSettings>(&Standbys::set_settings);
 }
 
 void Standbys::lead() { core_.duties.start(Duty::kStandby, std::bind_front(&StandbyDuty::pass, &duty_)); }
@@ -122,7 +121,7 @@ Standbys::Done Standbys::refresh(const schema::StandbyChangeRequest& request, co
     co_return bad_request(
         std::format("{} gets no standby copies: add meta {{ {} = \"on\" }} to it. Without that, only "
                     "named and dynamic volumes get them, where the cluster's setting is on",
-                    describe_request(request), model::kStandbyKey));
+                    describe_request(request), job_settings::kStandby.key));
   }
   co_return Outcome<>();
 }
@@ -173,26 +172,6 @@ Standbys::Done Standbys::renew_lease(const schema::FailoverLeaseRequest& request
 
   const Result<> renewed = duty_.renew_lease(snapshot, *alloc);
   co_return renewed.ok() ? Outcome<>() : bad_request(renewed.error().message());
-}
-
-Standbys::Done Standbys::get_settings(const schema::EmptyRequest& request, const Call& call,
-                                      schema::StandbySettingsReply& reply) {
-  auto look = [&](const state::Snapshot& snapshot, std::vector<state::WatchKey>& keys) -> Outcome<uint64_t> {
-    reply.mutable_settings()->set_standby_copies(volumes::makes_standby_copies(snapshot).value_or(false));
-    keys = {state::WatchKey::item(tables::kStandbySettings, "")};
-    return snapshot.item_index(tables::kStandbySettings);
-  };
-  co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
-}
-
-Standbys::Done Standbys::set_settings(const schema::StandbySettingsRequest& request, const Call&,
-                                      schema::StandbySettingsReply& reply) {
-  if (!request.has_standby_copies()) co_return bad_request("StandbyCopies must be true or false");
-
-  reply.mutable_settings()->set_standby_copies(request.standby_copies());
-  STEPPE_CO_TRY_VOID(
-      co_await context_.commit(tables::kStandbySettings.put(volumes::kStandbySettingsId, reply.settings())));
-  co_return Outcome<>();
 }
 
 }  // namespace steppe::server

@@ -23,9 +23,6 @@ class Standbys {
   Done refresh(const schema::StandbyChangeRequest& request, const Call& call, schema::StandbyReply& reply);
   Done fail_over(const schema::StandbyChangeRequest& request, const Call& call, schema::StandbyReply& reply);
   Done renew_lease(const schema::FailoverLeaseRequest& request, const Call& call, schema::GenericReply& reply);
-  Done get_settings(const schema::EmptyRequest& request, const Call& call, schema::StandbySettingsReply& reply);
-  Done set_settings(const schema::StandbySettingsRequest& request, const Call& call,
-                    schema::StandbySettingsReply& reply);
 
   Core& core_;
   VolumeContext context_;
