@@ -701,6 +701,6 @@ hardening {
 }
 
 limits {
-  image     = var.board == "pi5" ? "96MiB" : var.arch == "arm64" ? "64MiB" : var.intel_microcode != "none" ? "72MiB" : var.drivers == "minimal" ? "38MiB" : "48MiB" # Debian does not compress the kernel of arm64
+  image     = var.board == "pi5" ? "96MiB" : var.arch == "arm64" ? "64MiB" : var.intel_microcode != "none" ? "72MiB" : var.drivers == "minimal" ? "42MiB" : "52MiB" # Debian does not compress the kernel of arm64
   task_root = "8MiB"
 }

@@ -54,7 +54,7 @@ rm -rf "$work"/{first,second,first.sqfs,tree,deb}
 # QEMU has no card of NVIDIA's. The extension "rig" is the sysfs of one, for the agent.
 card=/sys/bus/pci/devices/0000:01:00.0
 cp /src/image/steppe.lock "$work/"
-sed 's/"38MiB"/"64MiB"/' /src/image/steppe.hcl - >"$work/steppe.hcl" <<HCL
+sed 's/"42MiB"/"64MiB"/' /src/image/steppe.hcl - >"$work/steppe.hcl" <<HCL
 compression { level = 1 }
 extension "rig" {
   file "$card/class" { content = "0x030000" }
