@@ -2,7 +2,7 @@
 steppe_room(agent/client
   ROOMS agent/model/updates
         agent/client/updates
-        agent/client/groups
+        agent/client/fingerprint agent/client/groups
         agent/client/disk_transfer agent/client/hardware agent/client/homes
         agent/client/alloc_hooks agent/client/containers agent/client/hooks agent/client/services agent/client/task_hooks
         agent/client/alloc agent/client/context agent/client/link agent/client/store agent/endpoint agent/fetch

@@ -102,7 +102,8 @@ io::Task<Result<>> Client::open() {
                        .services = config_.services,
                        .devices = config_.devices,
                        .docker_sockets = config_.docker_sockets,
-                       .logs = config_.logs});
+                       .logs = config_.logs,
+                       .withheld_env = config_.withheld_env});
   if (config_.logs != nullptr) context_->before_removal = std::bind_front(&LogKeeper::before_removal, config_.logs);
   context_->servers = &servers_;
   context_->fetch_disk = std::bind_front(fetch_disk, std::ref(*context_));
@@ -137,6 +138,10 @@ void Client::fill_meta(schema::Node& node) const {
   if (config_.services != nullptr) {
     node.mutable_attributes()->erase(model::kDnsFaultAttribute);
     for (const auto& [key, value] : config_.services->attributes()) (*node.mutable_attributes())[key] = value;
+  }
+  if (disk_offer_) {
+    node.mutable_node_resources()->mutable_disk()->set_disk_mb(disk_offer_->offered_mb());
+    node.mutable_resources()->set_disk_mb(disk_offer_->offered_mb());
   }
   declared_volumes_.describe(node);
   if (config_.volumes != nullptr) config_.volumes->describe(node);

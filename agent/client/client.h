@@ -14,6 +14,7 @@
 #include "agent/client/context/declared_volumes.h"
 #include "agent/client/context/disk_health.h"
 #include "agent/client/disk_users.h"
+#include "agent/client/fingerprint/disk_offer.h"
 #include "agent/client/hook_list.h"
 #include "agent/client/meta_changes.h"
 #include "agent/client/store/state_recovery.h"
@@ -36,6 +37,7 @@ struct ClientConfig {
   std::string alloc_dir;   // exists
   std::string region = "global";
   EnvMap host_env;         // already filtered
+  std::vector<std::string> withheld_env;  // the names that the filter has taken out
   Duration max_kill_timeout = std::chrono::seconds(30);
   std::map<std::string, HostVolume> host_volumes;
   UserRules users;
@@ -52,6 +54,7 @@ struct ClientConfig {
   size_t gc_max_allocs = 50;
   std::vector<uint32_t> alloc_dir_users = {};
   bool hold_to_disk = false;  // see ClientContext
+  bool offer_follows_disk = false;
   std::vector<DiskPlaces> disk_places;
   Duration disk_interval = std::chrono::seconds(30);
   // (blocks) Of the file system that holds the directory.
@@ -180,6 +183,7 @@ class Client {
   void disk_health_changed();
   io::Task<void> measure_allocs();
   io::Task<void> name_disk_users(uint64_t available);
+  void follow_disk(const kernel::FileSystemUsage& disk);
   io::Task<bool> make_room(kernel::FileSystemUsage disk);
   io::Task<Result<>> vouch_for_servers();
   void fill_meta(schema::Node& node) const;
@@ -224,6 +228,7 @@ class Client {
   std::unique_ptr<ClientContext> context_;
   DeclaredVolumes declared_volumes_{loop_, rng_, logger_, config_.host_volumes};
   std::optional<DiskHealth> disk_health_;
+  std::optional<DiskOffer> disk_offer_;
   std::string disk_users_;  // while the disk is nearly full
   std::string log_trouble_;
   Duration idle_pings_{};

@@ -6,6 +6,7 @@
 #include "agent/client/client.h"
 #include "agent/client/context/tick.h"
 #include "agent/schema/alloc.pb.h"
+#include "agent/schema/node.pb.h"
 #include "init/io/hang_guard.h"
 
 namespace steppe::client {
@@ -86,6 +87,24 @@ io::Task<bool> Client::make_room(kernel::FileSystemUsage disk) {
   co_return most != nullptr;
 }
 
+void Client::follow_disk(const kernel::FileSystemUsage& disk) {
+  const schema::Node& node = *context_->node;
+  uint64_t usable = disk.available;
+  int64_t promised_mb = node.reserved_resources().disk().disk_mb();
+  for (const auto& [id, alloc] : allocs_) {
+    if (!alloc->destroyed()) usable += alloc->disk().used().count;
+    if (!alloc->finished() && alloc->desired_to_run())
+      promised_mb += alloc->alloc().allocated_resources().shared().disk_mb();
+  }
+
+  if (!disk_offer_) disk_offer_.emplace(node.node_resources().disk().disk_mb());
+  if (!disk_offer_->follow({static_cast<int64_t>(std::min(usable, disk.total) >> 20), promised_mb}, loop_.now()))
+    return;
+
+  logger_.info("the node's offer of disk has changed", {{"disk_mb", disk_offer_->offered_mb()}});
+  refresh_node();
+}
+
 io::Task<void> Client::keep_room() {
   const Duration usual = config_.disk_interval / 3;
   Duration pause = std::min<Duration>(usual, std::chrono::seconds(1));
@@ -96,6 +115,7 @@ io::Task<void> Client::keep_room() {
     const Result<kernel::FileSystemUsage> disk = co_await look_at_disk();
     if (!disk.ok()) continue;
     const uint64_t before = std::exchange(available, disk->available);
+    if (config_.offer_follows_disk) follow_disk(*disk);
 
     if (!runs_short(*disk)) {
       pause = std::min(usual, time_to_next_look(*disk, before, pause));

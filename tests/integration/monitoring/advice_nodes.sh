@@ -78,7 +78,12 @@ must on s2 sh -c "fallocate -l $(($(on s2 df --output=avail /srv | tail -n 1) - 
 await step node-full 'node s2' 'container image prune'
 for way in pasted pressed; do expect "node-full: container image prune is $way" $way node-full 'node s2' 'container image prune'; done
 expect "node-full: operator api is pasted" pasted node-full 'node s2' 'operator api'
+offers_disk() { query "node/$(node_id s2)" '.NodeResources.Disk.DiskMB > 1000'; }
+stop_agent_on s2
+start_agent_on s2
+until_text "a node that starts on a full disk offers little of it" '^false$' offers_disk
 must on s2 rm /srv/filler
+until_text "and more when there is room again" '^true$' offers_disk
 until_text "and the condition ends once the data is deleted" '^false$' condition node-full 'node s2'
 
 close_node s2
