@@ -8,6 +8,7 @@
 #include "agent/client/docker_socket/socket_hook.h"
 #include "agent/client/groups/address_hook.h"
 #include "agent/client/groups/image_check_hook.h"
+#include "agent/client/groups/image_volume_hook.h"
 #include "agent/client/groups/order_hook.h"
 #include "agent/client/homes/gate_hooks.h"
 #include "agent/client/hooks/log_keeper.h"
@@ -31,6 +32,7 @@
 #include "agent/client/task_hooks/validation_hook.h"
 #include "agent/client/task_hooks/vault_hook.h"
 #include "agent/client/task_hooks/volume_hook.h"
+#include "agent/client/task_hooks/withheld_env_hook.h"
 #include "agent/schema/job.pb.h"
 
 namespace steppe::client {
@@ -77,12 +79,14 @@ TaskHooks task_hooks(const NodeFeatures& node, const std::shared_ptr<ImageChecks
   add_hook(hooks, "artifact", make_artifact_hook(context, input, node.artifacts, limit));
   add_hook(hooks, "template", make_template_hook(context, input, sources, node.templates));
   add_hook(hooks, "secret_check", make_secret_check_hook(input));
+  add_hook(hooks, "withheld_env", make_withheld_env_hook(context, input, node.withheld_env));
   add_hook(hooks, "csi_plugin", make_csi_plugin_hook(context, input, node.plugins));
   add_hook(hooks, "container_config", make_container_config_hook(input, driver));
   if (node.logs != nullptr) add_hook(hooks, "logs", node.logs->make_hook(context, input));
   add_hook(hooks, "docker_listing", docker::make_listing_hook(context, input, node.docker_sockets, node.containers));
   add_hook(hooks, "docker_socket", docker::make_socket_hook(context, input, node.docker_sockets));
   add_hook(hooks, "image", make_image_hook(context, input, node.containers));
+  add_hook(hooks, "image_volumes", make_image_volume_hook(context, input, node.containers));
   add_hook(hooks, "image_check", make_image_check_hook(context, input, checks));
   add_hook(hooks, "order", make_order_hook(context, input, node.gate));
   add_hook(hooks, "volume", make_volume_hook(context, input, node.volumes));

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -30,6 +31,12 @@ struct GroupData {
 
 // Has one entry for each mount, and one for a sticky disk.
 std::vector<GroupData> group_data(const schema::TaskGroup& group);
+// Returns the mount that a named volume of a home stands for, if it is a VOLUME of one of the group's images
+// (groups/image_volumes.h) and the task mounts nothing else at its path.
+std::optional<GroupData> image_volume_data(const schema::Job& job, const schema::TaskGroup& group,
+                                           const std::string& name);
+// Whether group_data() has entries, or a node may find some in an image.
+bool may_have_data(const schema::Job& job, const schema::TaskGroup& group);
 bool has_sticky_disk(const schema::TaskGroup& group);
 bool has_sticky_volume(const schema::TaskGroup& group);
 

@@ -58,9 +58,9 @@ std::vector<schema::VolumeMove> moves_of_job(const state::Snapshot& snapshot, co
   return moves;
 }
 
-bool needs_volume_check(const state::Snapshot& snapshot, const schema::TaskGroup& group) {
+bool needs_volume_check(const state::Snapshot& snapshot, const schema::Job& job, const schema::TaskGroup& group) {
   return !group.volumes().empty() ||
-         (snapshot.item_index(tables::kVolumeMoves) != 0 && !model::group_data(group).empty());
+         (snapshot.item_index(tables::kVolumeMoves) != 0 && model::may_have_data(job, group));
 }
 
 }  // namespace
@@ -213,7 +213,7 @@ class VolumeCheck::Checker {
 };
 
 VolumeCheck::VolumeCheck(Proposed& proposed, const GroupAsk& ask)
-    : checker_(!needs_volume_check(proposed.cluster().snapshot(), *ask.group)
+    : checker_(!needs_volume_check(proposed.cluster().snapshot(), *ask.job, *ask.group)
                    ? nullptr
                    : std::make_unique<Checker>(proposed, ask)) {}
 VolumeCheck::~VolumeCheck() = default;

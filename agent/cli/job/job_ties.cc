@@ -6,6 +6,7 @@
 
 #include "agent/cli/core/show.h"
 #include "agent/model/group_data.h"
+#include "agent/model/groups/image_volumes.h"
 #include "agent/model/update_kind.h"
 #include "agent/schema/homes.pb.h"
 #include "agent/schema/job.pb.h"
@@ -40,7 +41,9 @@ bool binds_host_path(const schema::Job& job) {
 }
 
 bool may_have_homes(const schema::Job& job) {
-  const auto has_data = [&](const schema::TaskGroup& group) { return !tying_data(job, group).empty(); };
+  const auto has_data = [&](const schema::TaskGroup& group) {
+    return model::keeps_image_volumes(job) || !tying_data(job, group).empty();
+  };
   return (job.type().empty() || job.type() == "service") && std::ranges::any_of(job.task_groups(), has_data);
 }
 
@@ -64,7 +67,16 @@ io::Task<std::vector<schema::Home>> tying_homes(Context& context, const schema::
 }
 
 std::string data_of_home(const schema::Job& job, const schema::Home& home) {
-  return name_data(tying_data(job, *model::find_group(job, home.task_group())));
+  const schema::TaskGroup& group = *model::find_group(job, home.task_group());
+  std::vector<model::GroupData> all = tying_data(job, group);
+  for (const schema::HomeData& data : home.copies(0).data()) {
+    std::optional<model::GroupData> mount = model::image_volume_data(job, group, data.name());
+    if (!mount || !model::is_lasting(job, group, *mount)) continue;
+
+    mount->name += std::format(" (the image's VOLUME {})", mount->target);
+    all.push_back(*std::move(mount));
+  }
+  return name_data(all);
 }
 
 }  // namespace

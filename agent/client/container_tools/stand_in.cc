@@ -2,6 +2,7 @@
 
 #include <format>
 
+#include "agent/client/containers/image_volumes.h"
 #include "agent/client/context/leftovers.h"
 #include "agent/client/docker_socket/socket_hook.h"
 #include "agent/client/task/driver_config.h"
@@ -53,9 +54,13 @@ Result<StandIn> prepare_stand_in(ContainerHost& host, const drivers::Driver& dri
       .space = task.alloc->namespace_(),
       .hostname = "debug",
       .hosts = "127.0.0.1 localhost debug\n",
-      .mhz_per_core = cpu.cpu_shares() / std::max<int64_t>(1, static_cast<int64_t>(cpu.total_cpu_cores())),
-      .config = std::make_shared<const drivers::ContainerConfig>(std::move(config))};
+      .mhz_per_core = cpu.cpu_shares() / std::max<int64_t>(1, static_cast<int64_t>(cpu.total_cpu_cores()))};
   STEPPE_TRY_VOID(add_image(host.image_store(), task, holder, container));
+
+  for (const ImageVolume& volume : image_volumes_of(*task.alloc, *task.task, config, container.process.volumes)) {
+    if (can_keep_volumes(host.options())) config.mounts.push_back(mount_of(volume));
+  }
+  container.config = std::make_shared<const drivers::ContainerConfig>(std::move(config));
 
   StandIn out;
   auto written = drivers::open_failed_layer(host.data_root(), attempt_name(task.alloc->id(), task.name(), 0));

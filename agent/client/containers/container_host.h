@@ -77,6 +77,7 @@ class ContainerHost final : public NodeImages, public NodeNetworks {
   io::Task<void> keep_ways_back(std::map<std::string, std::string> allocs) override;
   registry::ImageStore& image_store() { return *store_; }
   registry::ImagePuller& image_puller() { return *puller_; }
+  const drivers::ContainerOptions& options() const { return settings_.options; }
   const std::string& data_root() const { return settings_.options.data_root; }
   // For the names of registries. Set before the first pull.
   void resolve_by(resolver::CatalogLookup catalog);

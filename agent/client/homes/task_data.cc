@@ -121,6 +121,13 @@ std::vector<TaskData> task_data(const TaskInput& input, const DataRoots& roots) 
   if (input.container) {
     for (const ContainerMount& mount : input.container->config->mounts) add_container_mount(input, roots, mount, all);
   }
+
+  // The configuration of a recovered task has only the job's mounts.
+  for (const auto& [path, name] : input.hook_env.image_volumes) {
+    if (input.container && std::ranges::contains(input.container->config->mounts, name, &ContainerMount::source))
+      continue;
+    add_container_mount(input, roots, {.type = ContainerMount::Type::kVolume, .source = name, .target = path}, all);
+  }
   return all;
 }
 

@@ -4,6 +4,8 @@ namespace steppe::client {
 
 io::Task<Result<>> TaskActions::extend_lease(MonoTime) { co_return Error(Code::kUnsupported, "the task has no lease"); }
 
+io::Task<void> TaskHook::rescue(const TaskInput&, uint64_t) { co_return; }
+
 io::Task<HookEnv> TaskHook::recover(const TaskInput&) { co_return HookEnv(); }
 
 // NOLINTNEXTLINE(performance-unnecessary-value-param): the hooks that override it keep the token

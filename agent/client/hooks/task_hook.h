@@ -17,6 +17,7 @@
 // A hook gives a task one thing that it needs beside its driver. The runner calls a task's hooks in their order:
 //
 //   prepare   before each attempt. It sees what the hooks before it have returned. The first failure ends the attempt
+//   rescue    when a new agent restores the task, before the driver may clear its last attempt away
 //   recover   instead of prepare, when a new agent finds the attempt running. It waits for no server
 //   watch     while the attempt runs, all hooks side by side
 //   release   once the task is dead. `alloc restart -all-tasks` may be followed by another prepare
@@ -73,6 +74,7 @@ class TaskHook : public NamedHook {
 
   // `input` outlives each call. worth_retrying() decides what an error means for the task.
   virtual io::Task<Result<HookOutput>> prepare(const TaskInput& input, std::stop_token stop) = 0;
+  virtual io::Task<void> rescue(const TaskInput& input, uint64_t attempt);
   virtual io::Task<HookEnv> recover(const TaskInput& input);
   // `stop` is set when the attempt ends.
   virtual io::Task<void> watch(const TaskInput& input, std::stop_token stop);

@@ -26,6 +26,7 @@ struct HookEnv {
   EnvMap secrets = {};    // "secret.NAME.KEY": for ${...} alone
   // After recover(): the hook has yet to fetch some of it, and calls TaskActions::update_env() when it has.
   bool incomplete = false;
+  EnvMap image_volumes = {};  // the named volumes that stand for the image's VOLUMEs, by their paths in the task
 };
 
 // A task at one moment, as its hooks see it. It owns all that it refers to, so it stays valid across any wait.

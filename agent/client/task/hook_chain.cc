@@ -38,6 +38,7 @@ TaskInput HookChain::input() const {
   for (const Link& link : links_) {
     overlay(input.hook_env.variables, link.env.variables);
     overlay(input.hook_env.secrets, link.env.secrets);
+    overlay(input.hook_env.image_volumes, link.env.image_volumes);
     input.hook_env.incomplete = input.hook_env.incomplete || link.env.incomplete;
   }
   return input;
@@ -78,6 +79,11 @@ io::Task<std::expected<HookOutput, HookChain::Failure>> HookChain::prepare(std::
     add_output(merged, *std::move(output));
   }
   co_return merged;
+}
+
+io::Task<void> HookChain::rescue(uint64_t attempt) {
+  const TaskInput now = input();
+  for (Link& link : links_) co_await link.hook->rescue(now, attempt);
 }
 
 io::Task<void> HookChain::recover() {

@@ -25,6 +25,7 @@ class HookChain {
 
   // What the hooks have returned, merged, but for the environment, which input() has. Or the first failure.
   io::Task<std::expected<HookOutput, Failure>> prepare(std::stop_token stop);
+  io::Task<void> rescue(uint64_t attempt);
   io::Task<void> recover();
   // The hooks watch in `scope` until `stop`.
   void watch(io::Scope& scope, const std::stop_token& stop);

@@ -286,6 +286,8 @@ io::Task<void> TaskRunner::find_attempt(const StoredTask& stored) {
   const bool rebooted = !stored.boot_id.empty() && stored.boot_id != context_.boot_id;
   const bool ended = !may_run(stored.snapshot.phase) || (rebooted && task_->lifecycle().hook() == "prestart");
   const std::string id = attempt_name(alloc_->id(), name_, stored.snapshot.attempt);
+  co_await hooks_.rescue(stored.snapshot.attempt);
+
   io::Backoff backoff(context_.loop, context_.rng, kRecoverBackoff);
   while (!detached_) {
     Result<> found = co_await process_.recover(stored.handle, id);

@@ -37,6 +37,9 @@ bool PathUse::touches(std::string_view volume, Reach reach) const {
 
 // A task whose configuration does not parse yet has not started, and is checked when it does.
 void PathUses::add_container_mounts(const TaskInput& input, std::vector<PathUse>& uses) const {
+  for (const auto& [path, name] : input.hook_env.image_volumes)
+    uses.push_back({std::format("{}/{}/{}", node_.settings.named_dir, input.alloc->namespace_(), name), true});
+
   const auto parsed = drivers::ContainerConfig::parse(input.env().config(*input.task), input.task->driver());
   if (!input.container && !parsed.ok()) return;
 

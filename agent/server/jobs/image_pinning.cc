@@ -6,6 +6,7 @@
 
 #include "agent/fetch/registry/reference.h"
 #include "agent/lib/content_names/content_names.h"
+#include "agent/model/advice/command_line.h"
 #include "agent/model/equality.h"
 #include "agent/model/group_data.h"
 #include "agent/model/groups/image_volumes.h"
@@ -109,8 +110,8 @@ schema::TagLookupReply look_up_pushed(const state::Snapshot& snapshot, const std
   schema::TagLookupReply found;
   if (blob) found.set_digest(blob->digest());
   else
-    found.set_failure(std::format(
-        "namespace \"{}\" has no such image: `steppe container image push` or `docker push` stores it", space));
+    found.set_failure(std::format("namespace \"{}\" has no such image: {} or `docker push` stores it", space,
+                                  CommandLine("container image push").in(space).quoted()));
   return found;
 }
 
@@ -265,7 +266,9 @@ endpoint::Outcome<> ImagePinning::settle(const Subject& subject, schema::Job& jo
   moved.set_image(subject.image);
   moved.set_digest(found);
   moved.set_held(stays);
-  if (stays) warn("has moved, and the task keeps its digest because it has a home: `steppe job redeploy` updates it");
+  if (stays)
+    warn("has moved, and the task keeps its digest because it has a home: " +
+         CommandLine("job redeploy").in(job.namespace_()).operand(job.id()).quoted() + " updates it");
   return {};
 }
 

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Stands in for `docker build --tag=NAME -- FOLDER` and `docker save -- NAME`, and keeps its images in $HOME/images.
 
-A Dockerfile may have FROM with an image of $STAND_INS, COPY of one file, and CMD as a list. The same files give the
-same image, as with Docker's cache.
+A Dockerfile may have FROM with an image of $STAND_INS, COPY of one file, VOLUME, and CMD as a list. The same files
+give the same image, as with Docker's cache.
 """
 
 import io
@@ -48,6 +48,8 @@ def build(name: str, folder: Path) -> None:
     process = process_of(storage, "library/" + steps[0][1])
     if command := dict(steps).get("CMD"):
         process["Cmd"] = json.loads(command)
+    if volumes := dict(steps).get("VOLUME"):
+        process["Volumes"] = {path: {} for path in volumes.split()}
     rootfs = {"type": "layers", "diff_ids": [*(layer.diff_id for layer in base), digest_of(own.getvalue())]}
     config = {"architecture": ARCHITECTURE, "os": "linux", "config": process, "rootfs": rootfs}
     manifest = {
