@@ -3,14 +3,15 @@
 #include <algorithm>
 #include <format>
 
+#include "init/base/bytes.h"
 #include "init/base/text.h"
 #include "init/json/writer.h"
 
 namespace steppe::ingress {
 namespace {
 
-// `ingress enable` takes a job that differs from this text for the owner's edit. After a change here, it asks every
-// existing cluster for -replace.
+// `ingress enable` takes a job that differs from this text for the owner's edit. When kJobRest changes after a release,
+// add the released one to kEarlierRests.
 constexpr std::string_view kJobHead =
     R"(# Serves HTTPS for the services whose tags ask for a name. `steppe ingress enable -print` prints this file.
 job "ingress" {
@@ -55,7 +56,7 @@ constexpr std::string_view kJobRest = R"hcl(
 
       config {
         image = "${NOMAD_META_image}"
-        args  = ["caddy", "run", "--config", "/secrets/Caddyfile", "--adapter", "caddyfile"]
+        args  = ["/bin/sh", "/local/caddy.sh", "start"]
         ports = ["http", "https"]
 
         # Connections that wait to be accepted survive a reload.
@@ -69,6 +70,9 @@ constexpr std::string_view kJobRest = R"hcl(
         }
       }
 
+      # Caddy saves there each configuration that it has taken.
+      env { XDG_CONFIG_HOME = "/data/config" }
+
       resources {
         cpu    = 200
         memory = 256
@@ -79,15 +83,47 @@ constexpr std::string_view kJobRest = R"hcl(
         data        = "{{ env \"NOMAD_META_acme_ca\" }}"
       }
 
+      # The leader reads the reports in the task's log. A route is served once a file that has it is loaded.
+      template {
+        destination = "local/caddy.sh"
+
+        data = <<-SCRIPT
+          file=/secrets/Caddyfile
+
+          # The index is read first, since the node may write a newer file at any moment.
+          while read -r line; do
+            case $line in "# Routes of index "*) for index in $line; do :; done; break ;; esac
+          done <$file
+
+          try() { output=$(caddy $1 --config $file --adapter caddyfile 2>&1); }
+          report() { printf 'Caddyfile report: %s %s %s\n' "$1" "$index" "$2" >>/proc/1/fd/2; }
+          refused() {
+            printf '%s\n' "$output" | { while read -r line; do last=$line; done; report refused "$last"; }
+          }
+
+          if [ "$1" = start ]; then
+            if try validate; then report loaded; else refused; resume=--resume; fi
+            exec caddy run $resume --config $file --adapter caddyfile
+          fi
+
+          # Caddy may still be starting.
+          for pause in 1 2 3 4 5 6 7 8; do
+            if try reload; then report loaded; exit 0; fi
+            case $output in *admin.sock*) sleep $pause ;; *) break ;; esac
+          done
+          refused
+          exit 1
+        SCRIPT
+      }
+
       template {
         destination = "secrets/Caddyfile"
         splay       = "0s"
         change_mode = "script"
 
-        # Caddy may still be starting.
         change_script {
           command = "/bin/sh"
-          args    = ["-c", "for try in 1 2 3 4 5 6 7 8; do caddy reload --config /secrets/Caddyfile --adapter caddyfile && exit; sleep $try; done; exit 1"]
+          args    = ["/local/caddy.sh", "reload"]
           timeout = "2m"
         }
 
@@ -106,8 +142,10 @@ constexpr std::string_view kJobRest = R"hcl(
           :80 {
             respond "No service has this name" 404
           }
-          {{ with nomadVar "nomad/jobs/ingress" }}{{ range .sites.Value | parseJSON }}
-          {{ .Host }} {
+          {{ with nomadVar "nomad/jobs/ingress" }}
+          # Routes of index {{ .sites.Metadata.ModifyIndex }}
+          {{ range .sites.Value | parseJSON }}
+          https://{{ .Host }} {
             {{ if .Private }}tls internal{{ end }}
             route {
               {{- range .Routes }}
@@ -151,6 +189,9 @@ constexpr std::string_view kJobRest = R"hcl(
   }
 }
 )hcl";
+
+// The size and the CRC-32C of kJobRest in release 0.2.0.
+constexpr std::pair<size_t, uint32_t> kEarlierRests[] = {{3623, 0x580b84b8}};
 
 // Settings pass through HCL and a Caddyfile unquoted.
 bool is_plain(std::string_view text, std::string_view white_space) {
@@ -212,6 +253,17 @@ Result<std::string> job_text(const JobSettings& settings) {
         settings.node);
   }
   return out + std::string(kJobRest);
+}
+
+bool is_shipped_text(std::string_view text, const JobSettings& settings) {
+  const Result<std::string> current = job_text(settings);
+  if (!current.ok()) return false;
+
+  const std::string_view head = std::string_view(*current).substr(0, current->size() - kJobRest.size());
+  if (!text.starts_with(head)) return false;
+
+  const std::string_view rest = text.substr(head.size());
+  return rest == kJobRest || std::ranges::contains(kEarlierRests, std::pair(rest.size(), crc32c(as_bytes(rest))));
 }
 
 }  // namespace steppe::ingress

@@ -3,6 +3,7 @@
 #include <string>
 #include <string_view>
 
+#include "agent/model/settings/job_settings.h"
 #include "init/base/result.h"
 
 // The job that serves HTTPS (decision 0371). It has a namespace of its own, so that no other job can mount the volume
@@ -33,12 +34,14 @@ struct JobSettings {
 inline constexpr JobSettings::Key kSettingKeys[] = {
     {"image", &JobSettings::image},     {"acme_directory", &JobSettings::acme_directory},
     {"acme_ca", &JobSettings::acme_ca}, {"email", &JobSettings::email},
-    {"node", &JobSettings::node},       {"steppe_standby", &JobSettings::standby}};
+    {"node", &JobSettings::node},       {job_settings::kStandby.key, &JobSettings::standby}};
 
 // An empty value restores the default. kInvalid if no setting has that name.
 Result<> change_setting(JobSettings& settings, std::string_view name, std::string value);
 
 // Returns the job file. kInvalid names a setting that cannot be used.
 Result<std::string> job_text(const JobSettings& settings);
+// Whether this release or an earlier one has made the file from these settings, and nobody has changed it.
+bool is_shipped_text(std::string_view text, const JobSettings& settings);
 
 }  // namespace steppe::ingress

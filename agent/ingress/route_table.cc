@@ -5,6 +5,7 @@
 #include <set>
 
 #include "agent/schema/job.pb.h"
+#include "init/base/bytes.h"
 #include "init/base/text.h"
 #include "init/json/writer.h"
 
@@ -177,6 +178,24 @@ void write_target(json::Writer& out, const std::string& path, const Target& targ
   out.end_object();
 }
 
+std::string digest_of_target(const Target& target, const InstanceCounts& counts) {
+  std::string text;
+  json::Writer out(&text);
+  write_target(out, "", target, counts);
+  return std::format("{:08x}", crc32c(as_bytes(text)));
+}
+
+// The template of release 0.2.0, and owners' edits of it, begin a line with the bare host. Caddy knows its directives only
+// in lower case, and takes a host in any.
+std::string unlike_a_directive(std::string host) {
+  constexpr std::string_view kDirectives[] = {
+      "abort",     "basicauth", "bind",  "encode",    "error",  "fs",      "handle", "header", "import",
+      "intercept", "invoke",    "log",   "map",       "method", "metrics", "push",   "redir",  "respond",
+      "rewrite",   "root",      "route", "templates", "tls",    "tracing", "uri",    "vars"};
+  if (std::ranges::contains(kDirectives, host)) host[0] = static_cast<char>(std::toupper(host[0]));
+  return host;
+}
+
 // By path in lower case, as Caddy compares them. In this order a path comes before its own prefixes.
 using Site = std::map<std::string, Target, std::greater<>>;
 
@@ -190,7 +209,7 @@ std::string sites_json(const std::map<std::string, Site>& sites, const InstanceC
 
     out.begin_object();
     out.key("Host");
-    out.text(host);
+    out.text(unlike_a_directive(host));
     out.key("Private");
     out.boolean(is_private_name(host));
     out.key("Routes");
@@ -203,7 +222,8 @@ std::string sites_json(const std::map<std::string, Site>& sites, const InstanceC
   return text;
 }
 
-void add_to_row(const Ask& ask, std::string_view state, const std::string& refusal, Rows& rows) {
+// Returns null if the row has the route already.
+schema::IngressRoute* add_to_row(const Ask& ask, std::string_view state, const std::string& refusal, Rows& rows) {
   schema::IngressRoutes& row = rows[ask.job->space + "/" + ask.job->id];
   row.set_namespace_(ask.job->space);
   row.set_job_id(ask.job->id);
@@ -213,7 +233,7 @@ void add_to_row(const Ask& ask, std::string_view state, const std::string& refus
     return one.host() == ask.route.host && one.path() == ask.route.path && one.service() == ask.service &&
            one.refusal() == refusal;
   };
-  if (std::ranges::any_of(row.routes(), is_same)) return;
+  if (std::ranges::any_of(row.routes(), is_same)) return nullptr;
 
   schema::IngressRoute& route = *row.add_routes();
   route.set_host(ask.route.host);
@@ -221,6 +241,7 @@ void add_to_row(const Ask& ask, std::string_view state, const std::string& refus
   route.set_service(ask.service);
   route.set_state(std::string(state));
   route.set_refusal(refusal);
+  return &route;
 }
 
 // Leaving out only some routes of a job could leave out its login.
@@ -294,8 +315,8 @@ RouteTable make_route_table(std::vector<AskingJob> jobs, const InstanceCounts& c
       add_to_row(ask, route_state::kRefused, ask.route.refusal, out.rows);
     } else if (closed_hosts.contains(ask.route.host) || sites[ask.route.host][lower(ask.route.path)].is_closed()) {
       add_to_row(ask, route_state::kRefused, "a refused route of that name may be its login", out.rows);
-    } else {
-      add_to_row(ask, route_state::kServed, "", out.rows);
+    } else if (schema::IngressRoute* route = add_to_row(ask, route_state::kServed, "", out.rows)) {
+      route->set_digest(digest_of_target(sites[ask.route.host][lower(ask.route.path)], counts));
     }
   }
   return out;

@@ -20,7 +20,9 @@ namespace steppe::ingress {
 
 namespace route_state {
 inline constexpr std::string_view kServed = "served", kStopped = "stopped", kTaken = "taken", kRefused = "refused";
-}
+// Caddy has been told of the route, and has not loaded it yet, or has refused the file.
+inline constexpr std::string_view kPending = "pending", kFailed = "failed";
+}  // namespace route_state
 
 namespace certificate_state {
 inline constexpr std::string_view kValid = "valid", kMissing = "missing", kExpiring = "expiring";
@@ -60,7 +62,7 @@ using Rows = std::map<std::string, schema::IngressRoutes>;  // by "NAMESPACE/JOB
 using InstanceCounts = std::map<std::string, size_t>;
 
 struct RouteTable {
-  Rows rows;  // without probes
+  Rows rows;  // without probes, and as if Caddy had loaded `sites`
   std::string sites;  // JSON, for the job's template
 };
 

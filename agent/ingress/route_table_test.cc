@@ -4,7 +4,9 @@
 #include <gtest/gtest.h>
 
 #include "agent/ingress/ingress_job.h"
+#include "agent/ingress/loaded_routes.h"
 #include "agent/jobspec/parse.h"
+#include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "init/io/path_file.h"
 
@@ -135,6 +137,53 @@ TEST(IngressJob, ParsesWithItsSettingsInItsMeta) {
 
   EXPECT_FALSE(job_text({.email = "a@b.org }"}).ok());
   EXPECT_FALSE(job_text({.acme_directory = "http://a.org"}).ok());
+}
+
+TEST(IngressJob, KnowsTheFileOfAnEarlierRelease) {
+  const JobSettings settings{.image = "caddy:1", .acme_directory = "https://acme.test"};
+  const std::string earlier = io::read_path("tests/data/ingress-job-1", Bytes::kib(16)).value();
+  EXPECT_TRUE(is_shipped_text(earlier, settings));
+  EXPECT_TRUE(is_shipped_text(job_text(settings).value(), settings));
+  EXPECT_FALSE(is_shipped_text(earlier + "# mine", settings));
+
+  EXPECT_FALSE(reports_loads(jobspec::parse("ingress", earlier, {}).value()));
+  EXPECT_TRUE(reports_loads(jobspec::parse("ingress", job_text(settings).value(), {}).value()));
+  EXPECT_THAT(make_route_table({asking("a", 1, {"steppe.https=log"})}, {}, {}).sites, HasSubstr(R"("Host":"Log")"));
+}
+
+TEST(LoadedRoutes, ARouteIsServedOnceAFileWithItsLatestChangeIsLoaded) {
+  Rows rows;
+  const auto states = [&](const std::string& tag, uint64_t variable_index, const LoadState& seen) {
+    RouteTable table = make_route_table({asking("a", 1, {"steppe.https=a.org", tag})}, {}, rows);
+    mark_unloaded_routes(table.rows, rows, seen, variable_index);
+    rows = table.rows;
+    return state_of(table, "a/job1") + " " + state_of(table, "a/job1", 1);
+  };
+  const auto report = [](const std::string& text) { return read_load_reports({std::string(kReportPrefix) + text}); };
+  const std::string first = "urlprefix-b.org/x", changed = first + " strip=/x";
+
+  EXPECT_EQ(states(first, 5, report("loaded 4 ")), "pending pending");
+  EXPECT_EQ(states(first, 7, report("loaded 5 ")), "served served");
+  EXPECT_EQ(states(changed, 9, report("loaded 7 ")), "served pending");
+  EXPECT_EQ(states(changed, 9, report("refused 9 Error: no such directive")), "served failed");
+  EXPECT_EQ(states(changed, 9, {}), "served failed");
+  EXPECT_EQ(rows.at("steppe/ingress").load_failure(), "no such directive");
+  EXPECT_EQ(states(changed, 9, report("loaded 9")), "served served");
+  EXPECT_FALSE(rows.contains("steppe/ingress"));
+
+  schema::TaskState task;
+  task.add_events()->set_type("Task hook failed");
+  EXPECT_EQ(states(first, 11, read_load_events(task)), "failed failed");
+  task.add_events()->set_type("Task hook message");
+  EXPECT_EQ(states(first, 11, read_load_events(task)), "served served");
+}
+
+TEST(LoadedRoutes, TheStoredRowOpens) {
+  schema::IngressRoutes row;
+  ASSERT_TRUE(row.ParseFromString(io::read_path("tests/data/ingress-routes-1-loaded", Bytes::kib(4)).value()));
+  EXPECT_EQ(row.load_failure(), "no such directive");
+  EXPECT_EQ(row.routes(0).digest(), "0123abcd");
+  EXPECT_EQ(row.routes(0).variable_index(), 7U);
 }
 
 }  // namespace

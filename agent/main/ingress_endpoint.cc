@@ -17,6 +17,7 @@ io::Task<endpoint::Outcome<>> render_ingress(const schema::IngressRenderRequest&
   const Result<std::string> text = ingress::job_text(settings);
   if (!text.ok()) co_return endpoint::bad_request(text.error().message());
   reply.set_job_hcl(*text);
+  reply.set_is_shipped(ingress::is_shipped_text(request.source(), settings));
   co_return endpoint::Outcome<>();
 }
 

@@ -37,6 +37,7 @@ std::string url_of(const schema::IngressStatusReply& status, const schema::Ingre
 // Empty if the route works.
 std::string problem_of(const schema::IngressRoute& route) {
   const schema::IngressProbe& probe = route.probe();
+  if (route.state() == ingress::route_state::kPending) return "Caddy has not loaded it yet";
   if (route.state() != ingress::route_state::kServed) return route.refusal();
 
   std::vector<std::string> out;
@@ -51,6 +52,7 @@ bool is_settled(const schema::IngressStatusReply& status, uint64_t job_modify_in
   if (status.jobs().empty() || status.jobs(0).job_modify_index() < job_modify_index) return false;
 
   const auto is_known = [](const schema::IngressRoute& route) {
+    if (route.state() == ingress::route_state::kPending) return false;
     return route.state() != ingress::route_state::kServed || !route.probe().problem().empty() ||
            route.probe().certificate() == ingress::certificate_state::kValid;
   };
@@ -103,7 +105,7 @@ Result<> apply_flags(const Flags& flags, JobSettings& settings) {
   return {};
 }
 
-// Returns the file to run. Without a new setting that is the file which runs already, since its owner may have changed it.
+// Returns the file to run. One that its owner has changed stays, and that of an earlier release is renewed.
 io::Task<Result<std::string>> ingress_file(Context& context, const Flags& flags) {
   schema::Job running;
   STEPPE_CO_TRY(const bool exists, co_await read_if_there(context, ingress_job_path(), in_ingress_space(), &running));
@@ -120,9 +122,11 @@ io::Task<Result<std::string>> ingress_file(Context& context, const Flags& flags)
 
     const bool has_settings =
         std::ranges::any_of(kSettingFlags, [&](std::string_view name) { return flags.given(name); });
+    const bool is_shipped = ingress::is_shipped_text(file.source(), settings);
+    if (!has_settings && is_shipped) co_return ingress::job_text(settings);
     if (!has_settings && file.format() == "hcl2" && file.variable_flags().empty() && file.variables().empty())
       co_return file.source();
-    if (file.source() != ingress::job_text(settings).value_or("")) {
+    if (!is_shipped) {
       co_return Error(Code::kExists,
                       "the job differs from the one that ships with this release. Change its file and "
                       "run that, or give -replace to drop the differences");
@@ -294,6 +298,9 @@ io::Task<int> show_ingress(Context& context, const Flags& flags) {
   }
 
   context.ui().line(place_text(status));
+  for (const schema::IngressRoutes& job : status.jobs()) {
+    if (!job.load_failure().empty()) context.ui().line("Caddy refuses its file: " + printable(job.load_failure()));
+  }
   if (rows.size() > 1) context.ui().line("\n" + table(rows));
   else if (status.enabled()) context.ui().line("No service asks for a name: give one the tag steppe.https=NAME");
   co_return 0;
@@ -334,7 +341,8 @@ io::Task<bool> tell_addresses(Context& context, const schema::Job& job, uint64_t
     else context.ui().line(printable(problem.empty() ? url : std::format("{} ({})", url, problem)));
   }
   co_return std::ranges::none_of(status.jobs(0).routes(), [](const schema::IngressRoute& route) {
-    return route.state() == ingress::route_state::kTaken || route.state() == ingress::route_state::kRefused;
+    return route.state() == ingress::route_state::kTaken || route.state() == ingress::route_state::kRefused ||
+           route.state() == ingress::route_state::kFailed;
   });
 }
 

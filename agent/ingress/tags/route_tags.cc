@@ -5,6 +5,7 @@
 #include <map>
 #include <optional>
 
+#include "agent/ingress/tags/punycode.h"
 #include "init/base/text.h"
 
 namespace steppe::ingress {
@@ -12,7 +13,7 @@ namespace {
 
 constexpr std::string_view kFabioPrefix = "urlprefix-", kTraefikPrefix = "traefik.";
 constexpr size_t kMaxLogins = 20, kMaxStrips = 8, kMaxPathBytes = 200, kMaxRuleRoutes = 64, kMaxQuotedBytes = 80;
-constexpr size_t kMaxTagBytes = 16 << 10, kMaxRoutesOfService = 256;
+constexpr size_t kMaxRoutesOfService = 256, kMaxMiddlewares = 32;
 constexpr int kMaxRuleDepth = 8;
 
 using Settings = std::map<std::string, std::string, std::less<>>;
@@ -44,6 +45,13 @@ bool is_host(std::string_view host) {
   return host.size() <= 253 && std::ranges::all_of(labels, is_label) && !parse_uint(labels.back()).ok();
 }
 
+// Caddy refuses its whole file for a label that does not decode.
+bool has_broken_punycode(const std::string& host) {
+  return std::ranges::any_of(split(host, '.'), [](std::string_view label) {
+    return label.starts_with("xn--") && !is_punycode(label.substr(4));
+  });
+}
+
 bool is_path(std::string_view path) {
   return path.starts_with('/') && path.size() <= kMaxPathBytes && consists_of(path, "/._~-") && !path.contains("//") &&
          !path.contains("/./") && !path.contains("/..");
@@ -60,6 +68,7 @@ Route route_to(std::string_view host, std::string_view path) {
   if (is_host(host)) out.host = lower(host);
   else if (host.empty()) refuse(out, "it has no host name, which a certificate needs", Closes::kNothing);
   else refuse(out, shown(host) + " is no host name: addresses, ports and wildcards are not served", Closes::kNothing);
+  if (has_broken_punycode(out.host)) refuse(out, "what follows xn-- in its name is not Punycode", Closes::kHost);
 
   if (path.empty() || path == "/") return out;
   if (is_path(path)) out.path = path;
@@ -277,9 +286,15 @@ void apply_service(const Settings& all, const Settings& router, Route& route) {
   }
 }
 
-void apply_router(const Settings& all, const Settings& router, PortRoute& out) {
+void apply_router(const Settings& all, const Settings& router, const std::vector<std::string>& middlewares,
+                  PortRoute& out) {
   apply_entry_points(router, out);
-  for (const std::string& name : list_of(router, "middlewares")) apply_middleware(all, name, out);
+  if (middlewares.size() > kMaxMiddlewares)
+    refuse_guarded(out.route, std::format("a router can have {} middlewares", kMaxMiddlewares));
+  for (const std::string& name : middlewares) {
+    if (out.route.closes != Closes::kNothing) break;
+    apply_middleware(all, name, out);
+  }
   apply_service(all, router, out.route);
 
   constexpr std::string_view kKnown[] = {"rule", "entrypoints", "middlewares", "service", "tls", "tls.certresolver"};
@@ -325,7 +340,8 @@ void read_traefik(const Settings& all, std::vector<PortRoute>& out) {
     }
 
     const Settings router = below(routers, key.substr(0, key.find('.') + 1));
-    for (Route& route : routes) apply_router(all, router, out.emplace_back(std::move(route)));
+    const std::vector<std::string> middlewares = list_of(router, "middlewares");
+    for (Route& route : routes) apply_router(all, router, middlewares, out.emplace_back(std::move(route)));
   }
 }
 

@@ -13,6 +13,7 @@
 namespace steppe::ingress {
 
 inline constexpr std::string_view kHttpsTag = "steppe.https";
+inline constexpr size_t kMaxTagBytes = 16 << 10;  // of all route tags of a service
 
 struct Login {
   std::string user, bcrypt_hash;

@@ -108,5 +108,13 @@ TEST(RouteTags, NoMutatedTagBringsSyntaxIntoARoute) {
   }
 }
 
+TEST(RouteTags, RefusesANameThatIsNotPunycode) {
+  for (const std::string name :
+       {"xn--bcher-kva.org", "xn--80akhbyknj4f.xn--p1ai", "xn--ls8h.la", "xn--3b-ww4c5e180e575a65lsy2b.jp"})
+    EXPECT_EQ(summary({"steppe.https=" + name}), name);
+  for (const std::string name : {"xn--0.org", "a.xn--99999999.org", "xn---a.org", "xn--a-zc4g.org"})
+    EXPECT_EQ(summary({"steppe.https=" + name}), name + " refused closes-host");
+}
+
 }  // namespace
 }  // namespace steppe::ingress

@@ -36,6 +36,10 @@ inline constexpr Kind kTaskWaiting{"task-waiting", kWarning, std::chrono::second
 inline constexpr Kind kAccessDenied{"access-denied", kWarning};
 inline constexpr Kind kCallDenied{"call-denied", kWarning, std::chrono::seconds(3)};
 inline constexpr Kind kUnplaced{"unplaced", kWarning, std::chrono::seconds(3)};
+inline constexpr Kind kInstancesMissing{"instances-missing", kWarning, std::chrono::seconds(30)};
+inline constexpr Kind kPortReserved{"port-reserved", kWarning};
+inline constexpr Kind kVariableWithheld{"variable-withheld", kWarning};
+inline constexpr Kind kUpgradeNotFinal{"upgrade-not-final", kInfo, std::chrono::seconds(5)};
 inline constexpr Kind kTaskHeldBack{"task-held-back", kWarning, std::chrono::minutes(1)};
 inline constexpr Kind kWaitsForHome{"waits-for-home", kCritical, std::chrono::seconds(3)};
 inline constexpr Kind kDataSplit{"data-split", kWarning};
@@ -95,31 +99,35 @@ inline constexpr Kind kNotificationFailing{"notification-failing", kWarning, std
 inline constexpr Kind kBackupStale{"backup-stale", kWarning};
 inline constexpr Kind kBackupFailing{"backup-failing", kWarning, std::chrono::minutes(6)};  // after one retry
 inline constexpr Kind kBackupsPaused{"backups-paused", kWarning};
+inline constexpr Kind kResticTooOld{"restic-too-old", kWarning};
 inline constexpr Kind kContentMissing{"content-missing", kCritical};
 inline constexpr Kind kRouteRefused{"route-refused", kWarning};
+inline constexpr Kind kRoutePending{"route-pending", kWarning, std::chrono::minutes(2)};
+inline constexpr Kind kCaddyfileRefused{"caddyfile-refused", kCritical};
 inline constexpr Kind kCertificateMissing{"certificate-missing", kCritical, std::chrono::seconds(15)};
 inline constexpr Kind kNameMisdirected{"name-misdirected", kCritical};
 inline constexpr Kind kDataUnprotected{"data-unprotected", kWarning, std::chrono::minutes(15)};
 
-inline constexpr Kind kKinds[] = {kServiceDown,      kCheckFailing,        kServiceStarting,   kPortUnpublished,
-                                  kItemMissing,      kNameShared,          kAskerUnknown,      kTaskFailing,
-                                  kTaskWaiting,      kAccessDenied,        kCallDenied,        kUnplaced,
-                                  kTaskHeldBack,     kWaitsForHome,        kDataSplit,         kDataLost,
-                                  kDataMissing,      kDataNotShared,       kDataNotKept,       kHomesNotAwaited,
-                                  kImagesNotPinned,  kStandbyStale,        kStandbyOff,        kFailoverFailed,
-                                  kRunsSkipped,      kDownloadFailing,     kDevicesLeftBehind, kDevicesIdle,
-                                  kVersionStopped,   kUpdateWaits,         kUpdateLocked,      kDeploymentFailed,
-                                  kRunFailed,        kRestartFailed,       kNodeDown,          kNodeDisconnected,
-                                  kNodeFull,         kVolumeFull,          kVolumeMoving,      kVolumeMoveFailed,
-                                  kDiskFailing,      kDriveWorn,           kDriveFailing,      kArrayDegraded,
-                                  kBondDegraded,     kMemoryErrors,        kMemoryFailing,     kOverheating,
-                                  kUndervoltage,     kConnectionsFull,     kPartitionDamaged,  kDiskBypassed,
-                                  kDeviceUnhealthy,  kMachineCrashed,      kServerDown,        kQuorumAtRisk,
-                                  kServerLogDamaged, kTwoServers,          kAgentRefused,      kProfileFailed,
-                                  kRolloutPaused,    kCertificateExpiring, kChannelFailing,    kLogsFailing,
-                                  kLinkCostly,       kNotificationFailing, kBackupStale,       kBackupFailing,
-                                  kBackupsPaused,    kContentMissing,      kRouteRefused,      kCertificateMissing,
-                                  kNameMisdirected,  kDataUnprotected,     kPortSilent,        kDnsFailing,
-                                  kLeaderUnstable};
+inline constexpr Kind kKinds[] = {kServiceDown,      kCheckFailing,        kServiceStarting,    kPortUnpublished,
+                                  kItemMissing,      kNameShared,          kAskerUnknown,       kTaskFailing,
+                                  kTaskWaiting,      kAccessDenied,        kCallDenied,         kUnplaced,
+                                  kTaskHeldBack,     kWaitsForHome,        kDataSplit,          kDataLost,
+                                  kDataMissing,      kDataNotShared,       kDataNotKept,        kHomesNotAwaited,
+                                  kImagesNotPinned,  kStandbyStale,        kStandbyOff,         kFailoverFailed,
+                                  kRunsSkipped,      kDownloadFailing,     kDevicesLeftBehind,  kDevicesIdle,
+                                  kVersionStopped,   kUpdateWaits,         kUpdateLocked,       kDeploymentFailed,
+                                  kRunFailed,        kRestartFailed,       kNodeDown,           kNodeDisconnected,
+                                  kNodeFull,         kVolumeFull,          kVolumeMoving,       kVolumeMoveFailed,
+                                  kDiskFailing,      kDriveWorn,           kDriveFailing,       kArrayDegraded,
+                                  kBondDegraded,     kMemoryErrors,        kMemoryFailing,      kOverheating,
+                                  kUndervoltage,     kConnectionsFull,     kPartitionDamaged,   kDiskBypassed,
+                                  kDeviceUnhealthy,  kMachineCrashed,      kServerDown,         kQuorumAtRisk,
+                                  kServerLogDamaged, kTwoServers,          kAgentRefused,       kProfileFailed,
+                                  kRolloutPaused,    kCertificateExpiring, kChannelFailing,     kLogsFailing,
+                                  kLinkCostly,       kNotificationFailing, kBackupStale,        kBackupFailing,
+                                  kBackupsPaused,    kResticTooOld,        kContentMissing,     kRouteRefused,
+                                  kRoutePending,     kCaddyfileRefused,    kCertificateMissing, kNameMisdirected,
+                                  kDataUnprotected,  kPortSilent,          kDnsFailing,         kLeaderUnstable,
+                                  kInstancesMissing, kPortReserved,        kVariableWithheld,   kUpgradeNotFinal};
 
 }  // namespace steppe::conditions

@@ -3,6 +3,7 @@
 #include <format>
 
 #include "agent/ingress/route_table.h"
+#include "agent/model/advice/command_line.h"
 #include "agent/monitoring/conditions/steps.h"
 #include "agent/state/tables/tables.h"
 #include "init/base/text.h"
@@ -44,13 +45,39 @@ void examine_probe(const schema::IngressRoute& route, Findings& out) {
            "point it to the address in " + steps::ingress_status()});
 }
 
+void examine_unloaded(const schema::IngressRoute& route, Findings& out) {
+  const std::string address = route.host() + route.path();
+  const std::string what = std::format("the route {}, or its latest change, is not in effect", address);
+  if (route.state() == ingress::route_state::kFailed) {
+    out.add(
+        kCaddyfileRefused, address,
+        {std::format("{}: {}", what, one_line(route.refusal(), 500)),
+         "ask the cluster's owner to correct the ingress's job; stop this job if it must not be reached as before"});
+  } else {
+    out.add(kRoutePending, address,
+            {what + ": Caddy has not loaded it", "see whether the ingress runs in " + steps::ingress_status()});
+  }
+}
+
 }  // namespace
 
 void examine_routes(const state::Snapshot& snapshot, Findings& out) {
   const auto row = tables::kIngressRoutes.find(snapshot, out.subject.space + "/" + out.subject.id);
   if (!row) return;
 
+  if (!row->load_failure().empty()) {
+    out.add(kCaddyfileRefused, "",
+            {"Caddy refuses its file, so no change of a route takes effect: " + one_line(row->load_failure(), 400),
+             "correct the job's Caddyfile, or go back to the one that ships with " +
+                 Advice(CommandLine("ingress enable -replace"))});
+  }
+
   for (const schema::IngressRoute& route : row->routes()) {
+    if (route.state() == ingress::route_state::kPending || route.state() == ingress::route_state::kFailed) {
+      examine_unloaded(route, out);
+      continue;
+    }
+
     if (route.state() == ingress::route_state::kServed) examine_probe(route, out);
     if (route.refusal().empty()) continue;
 

@@ -7,8 +7,8 @@
 #include "agent/ingress/route_table.h"
 #include "agent/lib/document/document.h"
 #include "agent/lib/resolver/resolver.h"
-#include "agent/schema/logs.pb.h"
 #include "agent/schema/node.pb.h"
+#include "agent/server/ingress/ingress_log.h"
 #include "agent/services/catalog/catalog.h"
 #include "agent/tls/shown_certificate.h"
 #include "init/base/text.h"
@@ -194,21 +194,9 @@ io::Task<void> NameProber::ask_dns(Place place, std::string host, schema::Ingres
 }
 
 io::Task<void> NameProber::read_failures(Place place, Probes& probes, std::stop_token stop) {
-  schema::NodeOutputRequest request;
-  request.set_node_id(place.node_id);
-  request.add_namespaces(std::string(kNamespace));
-  request.mutable_search()->set_alloc_id(place.alloc_id);
-  request.mutable_search()->set_pattern(std::format("{}|{}", kFailureMessage, kChallengeMessage));
-  request.mutable_search()->set_limit(kLogLinesRead);
-
-  endpoint::CallContext context{.home = &core_.loop,
-                                .peer = {.role = endpoint::CertificateRole::kServer},
-                                .deadline = io::Deadline::in(core_.loop, kProbeLimit, stop)};
-  const auto reply = co_await nodes_.call<endpoint::Method::kClientLogsSearch>(request, std::move(context));
-  if (!reply.ok()) co_return;
-
-  std::vector<std::string> lines;
-  for (const schema::OutputLine& line : (*reply)->frame().lines()) lines.push_back(line.text());
+  const LogQuestion question{place.node_id, place.alloc_id, std::format("{}|{}", kFailureMessage, kChallengeMessage),
+                             kLogLinesRead};
+  const std::vector<std::string> lines = co_await search_ingress_log(core_.loop, nodes_, question, std::move(stop));
   for (const auto& [host, failure] : read_order_failures(lines)) {
     const auto found = probes.find(host);
     if (found == probes.end() || found->second.certificate().empty() || !lacks_certificate(found->second)) continue;

@@ -141,6 +141,7 @@ void RouteKeeper::add_probes(Rows& rows, const Rows& before) {
 RouteKeeper::Done RouteKeeper::pass(server::DutyPass& pass) {
   if (pass.is_first) {
     prober_.forget();
+    loads_.forget();
     declared_.clear();
     stored_for_ = {};
   }
@@ -152,8 +153,9 @@ RouteKeeper::Done RouteKeeper::pass(server::DutyPass& pass) {
   if (!has_job && variable_index == 0 && stored_rows(snapshot).empty()) co_return endpoint::Outcome<>();
 
   if (const std::optional<Place> place = place_of_ingress(core_.services())) prober_.start_round(*place, pass.tasks);
-  const std::array<uint64_t, 4> sources{snapshot.table_index(state::Table::kJobs), core_.services().index(),
-                                        variable_index, prober_.version()};
+  loads_.look_if_due(snapshot, pass.tasks);
+  const std::array<uint64_t, 5> sources{snapshot.table_index(state::Table::kJobs), core_.services().index(),
+                                        variable_index, prober_.version(), loads_.version()};
   if (sources == stored_for_) co_return endpoint::Outcome<>();
 
   const MonoTime began = core_.loop.now();
@@ -165,6 +167,10 @@ RouteKeeper::Done RouteKeeper::pass(server::DutyPass& pass) {
 
   // One entry has the rows and the sites, so no name is served that is not held.
   server::ItemBatch batch;
+  STEPPE_CO_TRY_VOID(write_sites(core_, snapshot, table.sites, batch));
+  if (is_enabled(snapshot))
+    mark_unloaded_routes(table.rows, before, loads_.seen(), batch.empty() ? variable_index : snapshot.index() + 1);
+
   for (const auto& [id, row] : before) {
     if (!table.rows.contains(id)) batch.erase(tables::kIngressRoutes, id);
   }
@@ -173,7 +179,6 @@ RouteKeeper::Done RouteKeeper::pass(server::DutyPass& pass) {
     if (old == before.end() || old->second.SerializeAsString() != row.SerializeAsString())
       batch.put(tables::kIngressRoutes, id, row);
   }
-  STEPPE_CO_TRY_VOID(write_sites(core_, snapshot, table.sites, batch));
   pass.rest = (core_.loop.now() - began) * kRestPerWork;
 
   if (!batch.empty()) STEPPE_CO_TRY_VOID(co_await batch.commit(core_));

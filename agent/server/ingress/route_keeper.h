@@ -6,6 +6,7 @@
 
 #include "agent/endpoint/dispatcher.h"
 #include "agent/ingress/route_table.h"
+#include "agent/server/ingress/load_watcher.h"
 #include "agent/server/ingress/name_prober.h"
 
 namespace steppe::ingress {
@@ -16,7 +17,7 @@ class RouteKeeper {
  public:
   // All that is handed in outlives it.
   RouteKeeper(server::Core& core, endpoint::Caller& nodes, io::Network& network)
-      : core_(core), prober_(core, nodes, network) {}
+      : core_(core), prober_(core, nodes, network), loads_(core, nodes) {}
 
   void add_methods(endpoint::Dispatcher& dispatcher);
   io::Task<void> run(std::stop_token stop);
@@ -32,8 +33,9 @@ class RouteKeeper {
 
   server::Core& core_;
   NameProber prober_;
+  LoadWatcher loads_;
   std::map<std::string, std::pair<uint64_t, Declared>> declared_;  // by "NAMESPACE/JOB", with its modify index
-  std::array<uint64_t, 4> stored_for_{};  // the versions of all that the stored routes were derived from
+  std::array<uint64_t, 5> stored_for_{};  // the versions of all that the stored routes were derived from
 };
 
 }  // namespace steppe::ingress

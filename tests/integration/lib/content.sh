@@ -76,10 +76,11 @@ start_authority() {
 }
 push_caddy() {
   mkdir -p "$work/caddy"
-  cp /tmp/acme/usr/bin/caddy "$work/caddy/caddy"
+  cp "${CADDY:-/tmp/acme/usr/bin/caddy}" "$work/caddy/caddy"
   {
     printf 'FROM busybox:1\nCOPY caddy /usr/bin/caddy\n'
-    ldd "$work/caddy/caddy" | grep -oE '/[^ ]+' | while read -r library; do
+    # conda-forge's build needs the loader too, although ldd calls it static.
+    ldd /tmp/acme/usr/bin/caddy | grep -oE '/[^ ]+' | while read -r library; do
       cp "$library" "$work/caddy/"
       echo "COPY ${library##*/} $library"
     done

@@ -29,6 +29,7 @@ export interface Ingress {
 
 /** Empty if the route works. */
 export function problemOf({ State, Refusal, Probe }: Route): string {
+  if (State === "pending") return "Caddy has not loaded it yet";
   if (State !== "served") return Refusal;
 
   const problems = Probe?.OtherNode ? [`its DNS record points to node ${Probe.OtherNode}`] : [];
@@ -37,9 +38,14 @@ export function problemOf({ State, Refusal, Probe }: Route): string {
   return problems.join("; ");
 }
 
-async function render(settings: Settings): Promise<string> {
+interface Rendered {
+  JobHCL: string;
+  IsShipped: boolean;
+}
+
+function render(settings: Settings, Source = "") {
   const Settings = Object.fromEntries(SETTINGS.map((name) => [name, settings[name] ?? ""]));
-  return (await put<{ JobHCL: string }>(api`/v1/ingress/render?namespace=${INGRESS.Namespace}`, { Settings })).JobHCL;
+  return put<Rendered>(api`/v1/ingress/render?namespace=${INGRESS.Namespace}`, { Settings, Source });
 }
 
 /** Stopping a job makes a version without a file. */
@@ -60,12 +66,12 @@ export async function enableIngress(entered: Settings, { nodes, replace }: { nod
 
   if (job && !replace) {
     if (changes.length === 0) return startJob(INGRESS);
-    if ((await latestSource(job)) !== (await render(before)))
+    if (!(await render(before, await latestSource(job))).IsShipped)
       throw new Error("The job differs from the one that ships with this release. Edit the job, or drop its changes.");
   }
 
   // With one node, a job that asks for a copy would be a lasting warning.
-  const Source = await render({
+  const { JobHCL: Source } = await render({
     ...before,
     ...(nodes > 1 && { steppe_standby: "1m" }),
     ...Object.fromEntries(changes),
