@@ -8,7 +8,7 @@
 namespace steppe::compose {
 namespace {
 
-constexpr size_t kWidestList = 90;
+constexpr size_t kWidestList = 90, kWidestAlignedKey = 200;
 
 // "${" and "%{" begin an expression unless their first character is doubled.
 std::string without_expressions(std::string_view text) {
@@ -31,7 +31,7 @@ std::string aligned(const std::vector<std::pair<std::string, std::string>>& entr
         width = std::max(width, entries[next].first.size());
     }
 
-    out += std::format("{}{:{}} = ", indent, entries[i].first, width);
+    out += std::format("{}{:{}} = ", indent, entries[i].first, std::min(width, kWidestAlignedKey));
     for (const char c : entries[i].second) out += c == '\n' ? "\n" + indent : std::string(1, c);
     out += '\n';
   }

@@ -65,7 +65,7 @@ class Interpolator {
     return {Code::kInvalid, "a variable is written as ${NAME} or ${NAME:-default}; write $$ for a dollar sign"};
   }
 
-  void add_value(std::string_view name, const std::optional<std::string>& value) {
+  void add_value(std::string_view name, std::optional<std::string_view> value) {
     if (!value) out.unset.emplace(name);
     else if (!value->empty()) out.used.emplace(name);
     out.text += value.value_or("");
@@ -76,7 +76,7 @@ class Interpolator {
     std::string_view rest = inside.substr(name.size());
     if (name.empty()) return malformed();
 
-    const std::optional<std::string> value = lookup_(name);
+    const std::optional<std::string_view> value = lookup_(name);
     if (rest.empty()) {
       add_value(name, value);
       return {};
@@ -153,8 +153,8 @@ class EnvReader {
     return line;
   }
 
-  std::optional<std::string> find(std::string_view name) const {
-    if (std::optional<std::string> value = outer_(name)) return value;
+  std::optional<std::string_view> find(std::string_view name) const {
+    if (const auto value = outer_(name)) return value;
     return lookup_in(own_)(name);
   }
 
@@ -239,7 +239,7 @@ class EnvReader {
 Lookup lookup_in(const Variables& variables) {
   return [&variables](std::string_view name) {
     const auto found = variables.find(name);
-    return found == variables.end() ? std::nullopt : std::optional(found->second);
+    return found == variables.end() ? std::nullopt : std::optional<std::string_view>(found->second);
   };
 }
 
@@ -271,7 +271,7 @@ Result<Words> split_words(std::string_view text) {
       add(c);
     } else if (c == '"' || c == '\'') {
       quote = c;
-      word = word.value_or("");
+      if (!word) word.emplace();
     } else if (std::string_view(";&|<>").contains(c)) {
       out.is_cut = true;
       if (c == '>' && word && is_digit_byte(word->empty() ? ' ' : word->front())) word.reset();

@@ -14,7 +14,7 @@
 namespace steppe::compose {
 
 using Variables = std::map<std::string, std::string, std::less<>>;
-using Lookup = std::function<std::optional<std::string>(std::string_view name)>;
+using Lookup = std::function<std::optional<std::string_view>(std::string_view name)>;
 
 // `variables` must outlive the result.
 Lookup lookup_in(const Variables& variables);

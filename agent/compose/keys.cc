@@ -9,7 +9,7 @@
 namespace steppe::compose {
 namespace {
 
-constexpr size_t kMaxSaid = 500;
+constexpr size_t kMaxSaid = 500, kMaxSuggestions = 20;
 
 void add_once(std::vector<std::string>& all, std::string text) {
   if (all.size() < kMaxSaid && !std::ranges::contains(all, text)) all.push_back(std::move(text));
@@ -29,14 +29,33 @@ Keys::Keys(const Node* map, Report& report) : map_(map != nullptr && map->is_map
 }
 
 Keys::~Keys() {
-  if (map_ == nullptr) return;
-  for (const Node& entry : map_->items) {
-    if (asked_.contains(entry.key) || entry.key.starts_with("x-")) continue;
+  for (const Node* entry : unasked()) {
+    if (report_.refusals.size() >= kMaxSaid) return;
 
-    const std::string_view near = hcl::nearest_name(entry.key, {asked_.begin(), asked_.end()});
-    report_.refuse(entry, near.empty() ? "Compose has no such key here: check its indentation, or remove it"
-                                       : std::format("Compose has no such key here: did you mean {}?", near));
+    const std::string_view near = report_.refusals.size() < kMaxSuggestions ? nearest(entry->key) : "";
+    report_.refuse(*entry, near.empty() ? "Compose has no such key here: check its indentation, or remove it"
+                                        : std::format("Compose has no such key here: did you mean {}?", near));
   }
+}
+
+std::vector<const Node*> Keys::unasked() const {
+  std::vector<const Node*> out;
+  for (size_t i = 0; map_ != nullptr && i < map_->items.size(); ++i) {
+    const Node& entry = map_->items[i];
+    if (!asked_.contains(entry.key) && !entry.key.starts_with("x-")) out.push_back(&entry);
+  }
+  return out;
+}
+
+std::string_view Keys::nearest(std::string_view key) const {
+  const std::string_view near = hcl::nearest_name(key, {asked_.begin(), asked_.end()});
+  if (!near.empty()) return near;
+
+  // A word may be missing or added, as in "dump" and "standby_interval".
+  const auto found = std::ranges::find_if(asked_, [&](const std::string& known) {
+    return known.ends_with(std::format("_{}", key)) || key.starts_with(known + "_") || key.ends_with("_" + known);
+  });
+  return found == asked_.end() ? std::string_view() : *found;
 }
 
 const Node* Keys::take(std::string_view key) {

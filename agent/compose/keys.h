@@ -57,6 +57,11 @@ class Keys {
   void refuse(std::initializer_list<Reason> reasons) { refuse(std::span(reasons)); }
 
  private:
+  // The entries that nobody has asked for so far.
+  std::vector<const Node*> unasked() const;
+  // Returns the key among those asked for that a mistyped one may stand for, or "".
+  std::string_view nearest(std::string_view key) const;
+
   const Node* map_;
   Report& report_;
   std::set<std::string, std::less<>> asked_;

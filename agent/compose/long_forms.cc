@@ -5,6 +5,7 @@
 #include <format>
 #include <map>
 
+#include "agent/compose/merging.h"
 #include "init/base/text.h"
 
 namespace steppe::compose {
@@ -209,57 +210,6 @@ Result<> lengthen_build(Node* build, const PathBase& base) {
   return {};
 }
 
-// What makes two items of a list the same one. Empty: they never are.
-std::string identity_of(std::string_view list, const Node& item) {
-  if (list == "volumes" || list == "devices") return item.text_at("target");
-  if (list == "env_file" || list == "label_file") return item.text_at("path");
-  if (list == "secrets" || list == "configs") return item.text_at(item.find("target") != nullptr ? "target" : "source");
-  if (list == "ports") {
-    return std::format("{} {} {} {}", item.text_at("host_ip"), item.text_at("published"), item.text_at("target"),
-                       item.text_at("protocol") == "tcp" ? "" : item.text_at("protocol"));
-  }
-  return is_among(list, {"command", "entrypoint", "test"}) ? "" : item.text;
-}
-
-// A later item takes the place of an earlier one.
-void keep_each_once(Node& list) {
-  std::map<std::string, size_t> places;
-  std::vector<Node> out;
-  for (Node& item : list.items) {
-    const std::string identity = identity_of(list.key, item);
-    const auto [place, is_new] = places.emplace(identity, out.size());
-    (is_new || identity.empty() ? out.emplace_back() : out[place->second]) = std::move(item);
-  }
-  list.items = std::move(out);
-}
-
-void merge_value(Node& base, Node later, int depth) {
-  // `depth` is 0 for a service.
-  const bool is_of_pairs = depth == 2 && base.is_scalar();
-  const bool is_replaced = later.merging == Node::Merging::kOverride ||
-                           (depth == 1 && is_among(later.key, {"command", "entrypoint"})) ||
-                           (depth == 2 && later.key == "test") ||
-                           (depth == 1 && later.key == "logging" && later.find("driver") != nullptr &&
-                            base.find("driver") != nullptr && later.text_at("driver") != base.text_at("driver"));
-  if (later.is_null() && !is_replaced && !is_of_pairs) return;
-
-  if (is_replaced || base.kind != later.kind || (!base.is_map() && !base.is_list())) {
-    const std::string key = base.key;
-    base = std::move(later);
-    base.key = key;
-  } else if (base.is_list()) {
-    std::ranges::move(later.items, std::back_inserter(base.items));
-    keep_each_once(base);
-  } else {
-    for (Node& item : later.items) {
-      Node* old = base.find(item.key);
-      if (old != nullptr && item.merging == Node::Merging::kReset) base.erase(item.key);
-      else if (old != nullptr) merge_value(*old, std::move(item), depth + 1);
-      else base.items.push_back(std::move(item));
-    }
-  }
-}
-
 }  // namespace
 
 std::string PathBase::resolve(std::string_view path) const {
@@ -304,15 +254,6 @@ Result<> lengthen_service(Node& service, const PathBase& base) {
     if (entry.is_list()) keep_each_once(entry);
   }
   return {};
-}
-
-void merge_project(Node& base, Node later) { merge_value(base, std::move(later), -2); }
-
-void merge_service(Node& base, Node later) { merge_value(base, std::move(later), 0); }
-
-void drop_resets(Node& node) {
-  std::erase_if(node.items, [](const Node& item) { return item.merging == Node::Merging::kReset; });
-  std::ranges::for_each(node.items, drop_resets);
 }
 
 }  // namespace steppe::compose

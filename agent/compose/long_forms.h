@@ -20,10 +20,4 @@ inline constexpr std::string_view kLocalMark = "x-steppe-local";
 // Brings a service into its long form, with absolute paths.
 Result<> lengthen_service(Node& service, const PathBase& base);
 
-// Applies a later file to an earlier one, or a service to the one that it extends.
-void merge_project(Node& base, Node later);
-void merge_service(Node& base, Node later);
-// Removes what has the tag !reset and had nothing to reset.
-void drop_resets(Node& node);
-
 }  // namespace steppe::compose

@@ -11,6 +11,7 @@ namespace steppe::compose {
 namespace {
 
 constexpr std::string_view kUseTheCommand = "run `steppe compose up` in the project's folder";
+constexpr size_t kMaxFolderName = 255, kMaxPastedBytesRead = 8 << 20;
 
 class PastedFiles final : public Files {
  public:
@@ -18,14 +19,21 @@ class PastedFiles final : public Files {
       : texts_{{folder + "/compose.yaml", pasted.compose}, {folder + "/.env", pasted.env}} {}
 
   Result<std::string> read(const std::string& path) override {
-    if (const auto found = texts_.find(path); found != texts_.end()) return found->second;
-    return {Code::kNotFound,
-            std::format("{} is not here: {}", std::filesystem::path(path).filename().string(), kUseTheCommand)};
+    const std::string name = std::filesystem::path(path).filename();
+    const auto found = texts_.find(path);
+    if (found == texts_.end()) return {Code::kNotFound, std::format("{} is not here: {}", name, kUseTheCommand)};
+    if (found->second.size() > kMaxFileSize.count) return {Code::kInvalid, name + " is larger than 1 MiB"};
+
+    bytes_read_ += found->second.size();
+    if (bytes_read_ > kMaxPastedBytesRead)
+      return {Code::kInvalid, std::format("the project is too large, with each use of {}: {}", name, kUseTheCommand)};
+    return found->second;
   }
   Kind kind(const std::string& path) override { return texts_.contains(path) ? Kind::kFile : Kind::kMissing; }
 
  private:
   const std::map<std::string, std::string> texts_;
+  size_t bytes_read_ = 0;
 };
 
 // Without the folder, only a writable path with no extension can be taken for data.
@@ -44,6 +52,8 @@ void add_unknown_binds(const Node& service, std::vector<std::string>& refusals) 
 }  // namespace
 
 Result<Translation> translate_pasted(const PastedFile& pasted) {
+  if (pasted.name.size() > kMaxFolderName) return {Code::kInvalid, "the project's name is too long"};
+
   std::string name = pasted.name.empty() ? "app" : pasted.name;
   std::erase_if(name, [](char c) { return c == '/' || c == '.'; });
   const LoadOptions options{.working_directory = "/pasted/" + name, .files = {"compose.yaml"}};

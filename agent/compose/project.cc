@@ -1,10 +1,14 @@
 #include "agent/compose/project.h"
 
 #include <algorithm>
+#include <climits>
 #include <filesystem>
 #include <format>
+#include <map>
+#include <set>
 
 #include "agent/compose/long_forms.h"
+#include "agent/compose/merging.h"
 #include "init/base/saved_text.h"
 #include "init/base/text.h"
 
@@ -12,7 +16,7 @@ namespace steppe::compose {
 namespace {
 
 constexpr int kMaxFilesRead = 200;
-constexpr size_t kMaxChain = 16, kMaxServices = 200, kMaxEntries = 1000;
+constexpr size_t kMaxChain = 16, kMaxServices = 200, kMaxEntries = 1000, kMaxNameBytes = 1024;
 constexpr std::string_view kNameVariable = "COMPOSE_PROJECT_NAME";
 
 std::string folder_of(const std::string& path) { return std::filesystem::path(path).parent_path().string(); }
@@ -30,12 +34,33 @@ std::vector<std::string> texts_in(const Node* node) {
   return out;
 }
 
+std::string variable_in(const Variables& variables, std::string_view name) {
+  return std::string(lookup_in(variables)(name).value_or(""));
+}
+
+Result<> check_entries(const Node& node, size_t limit) {
+  if (node.items.size() <= limit) return {};
+  return node.error(std::format("it has more than {} entries", limit));
+}
+
+// The translation compares each service with each other one, by these keys.
+Result<> check_merged_services(const Node& services) {
+  STEPPE_TRY_VOID(check_entries(services, kMaxServices));
+  for (const Node& service : services.items) {
+    STEPPE_TRY_VOID(check_entries(service, kMaxEntries));
+    for (const char* key : {"image", "container_name", "network_mode"}) {
+      if (service.text_at(key).size() > kMaxNameBytes) return service.find(key)->error("the name is too long");
+    }
+  }
+  return {};
+}
+
 class Loader {
  public:
   Loader(const LoadOptions& options, Files& files)
       : options_(options),
         files_(files),
-        here_{options.working_directory, lookup_in(options.environment)("HOME").value_or("/")} {}
+        here_{options.working_directory, std::string(lookup_in(options.environment)("HOME").value_or("/"))} {}
 
   Result<Project> load() {
     STEPPE_TRY(const std::vector<std::string> paths, find_files());
@@ -48,8 +73,8 @@ class Loader {
     STEPPE_TRY(out_.root, load_files(paths, {out_.directory, here_.home}, out_.variables));
     drop_resets(out_.root);
     Node* services = out_.root.find("services");
-    if (services != nullptr && services->items.size() > kMaxServices)
-      return services->error(std::format("it has more than {} entries", kMaxServices));
+    STEPPE_TRY_VOID(check_entries(out_.root, kMaxEntries));
+    if (services != nullptr) STEPPE_TRY_VOID(check_merged_services(*services));
     if (services == nullptr || services->items.empty()) {
       return {Code::kInvalid,
               shown(paths[0]) + ": it has no services: a Compose file lists them below the key \"services\""};
@@ -70,7 +95,7 @@ class Loader {
   }
 
   void note(const std::string& text) {
-    if (!std::ranges::contains(out_.notes, text) && out_.notes.size() < kMaxEntries) out_.notes.push_back(text);
+    if (out_.notes.size() < kMaxEntries && noted_.insert(text).second) out_.notes.push_back(text);
   }
 
   Result<std::string> read(const std::string& path) {
@@ -97,7 +122,7 @@ class Loader {
 
     const std::vector<std::string> env_files = resolved(options_.env_files);
     STEPPE_TRY(const Variables variables, variables_of(here_.directory, env_files, options_.environment));
-    const std::string listed = lookup_in(variables)("COMPOSE_FILE").value_or("");
+    const std::string listed = variable_in(variables, "COMPOSE_FILE");
     for (const std::string_view path : split(listed, ':')) {
       if (!path.empty()) out.push_back(here_.resolve(path));
     }
@@ -128,7 +153,10 @@ class Loader {
       STEPPE_TRY(const std::string text, read(path));
       STEPPE_TRY(const EnvFile file, parse_env_file(shown(path), text, lookup_in(out), EnvFormat::kInterpolated));
       for (const std::string& one : file.notes) note(one);
+
+      const auto name = std::make_shared<const std::string>(shown(path));
       for (const EnvEntry& entry : file.entries) {
+        STEPPE_TRY_VOID(parsed_.spend({.line = entry.line, .file = name}, entry.value.size()));
         if (!outer.contains(entry.name)) out[entry.name] = entry.value;
       }
     }
@@ -136,7 +164,7 @@ class Loader {
   }
 
   Result<> choose_name(const std::vector<std::string>& paths) {
-    out_.name = options_.name.empty() ? lookup_in(out_.variables)(kNameVariable).value_or("") : options_.name;
+    out_.name = options_.name.empty() ? variable_in(out_.variables, kNameVariable) : options_.name;
     if (out_.name != normal_project_name(out_.name))
       return {Code::kInvalid,
               "a project's name has lower-case letters, digits, - and _, and begins with a letter or digit"};
@@ -151,15 +179,17 @@ class Loader {
     }
     if (out_.name.empty())
       out_.name = normal_project_name(interpolate(written, lookup_in(out_.variables)).value_or(Interpolated()).text);
+    out_.is_named_by_folder = out_.name.empty();
     if (out_.name.empty()) out_.name = normal_project_name(std::filesystem::path(out_.directory).filename().string());
     if (out_.name.empty()) return {Code::kInvalid, "the project needs a name: write `name: NAME` in the file"};
+    if (out_.name.size() > kMaxNameBytes) return {Code::kInvalid, "the project's name is too long"};
 
     out_.variables[std::string(kNameVariable)] = out_.name;
     return {};
   }
 
   Result<> interpolate_tree(Node& node, const Variables& variables) {
-    if (node.items.size() > kMaxEntries) return node.error(std::format("it has more than {} entries", kMaxEntries));
+    STEPPE_TRY_VOID(check_entries(node, kMaxEntries));
     for (Node& item : node.items) STEPPE_TRY_VOID(interpolate_tree(item, variables));
     if (!node.text.contains('$')) return {};
 
@@ -185,6 +215,7 @@ class Loader {
 
     for (Node& document : documents) {
       if (!document.is_map()) return document.error("a Compose file is a mapping with the key \"services\"");
+      STEPPE_TRY_VOID(parsed_.spend(document, document));
       std::erase_if(document.items,
                     [](const Node& item) { return item.key.starts_with("x-") && item.key != "x-steppe"; });
       STEPPE_TRY_VOID(interpolate_tree(document, variables));
@@ -193,8 +224,7 @@ class Loader {
         if (!std::ranges::contains(kSections, section.key)) continue;
         if (!section.is_map() && !section.is_null())
           return section.error("this must be a mapping by names, not a list");
-        if (section.items.size() > kMaxServices)
-          return section.error(std::format("it has more than {} entries", kMaxServices));
+        STEPPE_TRY_VOID(check_entries(section, kMaxServices));
 
         for (Node& entry : section.items) {
           if (section.key == "services") STEPPE_TRY_VOID(lengthen_service(entry, base));
@@ -222,9 +252,11 @@ class Loader {
       const std::string path = base.resolve(file);
       other_base.directory = folder_of(path);
       STEPPE_TRY(std::vector<Node> documents, read_documents(path, other_base, variables).wrap(extends.say(file)));
+      Merger merged(Node{});
       for (Node& document : documents) {
-        if (Node* more = document.find("services")) merge_project(others, std::move(*more));
+        if (Node* more = document.find("services")) merged.add(std::move(*more));
       }
+      others = std::move(merged).finish();
     }
 
     const Node& candidates = extends.text_at("file").empty() ? services : others;
@@ -238,11 +270,13 @@ class Loader {
     out.line = service.line;
     out.file = service.file;
     out.path = service.path;
-    merge_service(out, std::move(service));
-    return out;
+
+    Merger merged(std::move(out), Merger::Level::kService);
+    merged.add(std::move(service));
+    return std::move(merged).finish();
   }
 
-  Result<> include(const Node& entry, const PathBase& base, const Variables& outer, Node& into) {
+  Result<> include(const Node& entry, const PathBase& base, const Variables& outer, Merger& into) {
     std::vector<std::string> paths = texts_in(entry.is_map() ? entry.find("path") : &entry);
     std::vector<std::string> env_files = texts_in(entry.find("env_file"));
     if (paths.empty()) return entry.error("give the path of a Compose file");
@@ -255,6 +289,8 @@ class Loader {
 
     const std::string written = entry.text_at("project_directory");
     const PathBase own{written.empty() ? folder_of(paths[0]) : base.resolve(written), base.home};
+    STEPPE_TRY_VOID(parsed_.spend(entry, outer.size() * sizeof(Variables::value_type)));
+    if (own.directory.size() > PATH_MAX) return entry.error("the path is too long");
     STEPPE_TRY(const Variables variables, variables_of(own.directory, env_files, outer));
     STEPPE_TRY(Node included, load_files(paths, own, variables).wrap(entry.say(shown(paths[0]))));
 
@@ -262,50 +298,59 @@ class Loader {
     if (Node* services = included.find("services")) {
       for (Node& service : services->items) STEPPE_TRY_VOID(inherit_variables(service, variables));
     }
-    merge_project(into, std::move(included));
+    into.add(std::move(included));
     return {};
+  }
+
+  // Returns the document with all that it includes, and all that its services extend.
+  Result<Node> completed(Node document, const PathBase& base, const Variables& variables) {
+    Merger includes(document.derive(Node::Kind::kMap));
+    if (Node* entries = document.find("include")) {
+      if (!entries->is_list() && !entries->is_null()) return entries->error("this must be a list of paths");
+      for (const Node& entry : entries->items) STEPPE_TRY_VOID(include(entry, base, variables, includes));
+      document.erase("include");
+    }
+    Node included = std::move(includes).finish();
+
+    if (Node* services = document.find("services")) {
+      Merger both(included.find("services") != nullptr ? *included.find("services") : Node());
+      both.add(*services);
+      const Node known = std::move(both).finish();
+      for (Node& service : services->items) {
+        STEPPE_TRY(service, extended(known, service, base, variables, 0));
+      }
+    }
+
+    Merger whole(std::move(included));
+    whole.add(std::move(document));
+    return std::move(whole).finish();
   }
 
   Result<Node> load_files(const std::vector<std::string>& paths, const PathBase& base, const Variables& variables) {
     including_.push_back(paths[0]);
-    Node out{.kind = Node::Kind::kMap};
+    Merger merged(Node{});
     for (const std::string& path : paths) {
       STEPPE_TRY(std::vector<Node> documents, read_documents(path, base, variables));
       for (Node& document : documents) {
-        Node whole = document.derive(Node::Kind::kMap);
-        if (Node* entries = document.find("include")) {
-          if (!entries->is_list() && !entries->is_null()) return entries->error("this must be a list of paths");
-          for (const Node& entry : entries->items) STEPPE_TRY_VOID(include(entry, base, variables, whole));
-          document.erase("include");
-        }
-
-        if (Node* services = document.find("services")) {
-          Node known = whole.find("services") != nullptr ? *whole.find("services") : Node();
-          merge_project(known, *services);
-          for (Node& service : services->items) {
-            STEPPE_TRY(service, extended(known, service, base, variables, 0));
-          }
-        }
-        merge_project(whole, std::move(document));
-        if (out.file == nullptr) out = std::move(whole);
-        else merge_project(out, std::move(whole));
+        STEPPE_TRY(Node whole, completed(std::move(document), base, variables));
+        merged.add(std::move(whole));
       }
     }
     including_.pop_back();
-    return out;
+    return std::move(merged).finish();
   }
 
   void apply_profiles(Node& services) {
-    std::vector<std::string> active = options_.profiles;
-    const std::string listed = lookup_in(out_.variables)("COMPOSE_PROFILES").value_or("");
+    std::set<std::string> active(options_.profiles.begin(), options_.profiles.end());
+    const std::string listed = variable_in(out_.variables, "COMPOSE_PROFILES");
     if (active.empty()) {
-      for (const std::string_view name : split(listed, ',')) active.emplace_back(trim(name));
+      for (const std::string_view name : split(listed, ',')) active.emplace(trim(name));
     }
 
     std::erase_if(services.items, [&](const Node& service) {
       const std::vector<std::string> own = texts_in(service.find("profiles"));
-      const auto is_active = [&](const std::string& name) { return name == "*" || std::ranges::contains(own, name); };
-      return !own.empty() && std::ranges::none_of(active, is_active);
+      const auto is_active = [&](const std::string& name) { return active.contains(name); };
+      return !own.empty() && !active.contains("*") && std::ranges::none_of(own, is_active);
     });
   }
 
@@ -338,10 +383,22 @@ class Loader {
     if (!own.is_map() && !own.is_null()) return own.error("this must be a mapping, or a list of NAME=value");
 
     Node all = own.derive(Node::Kind::kMap);
-    const Lookup lookup = [&](std::string_view name) -> std::optional<std::string> {
-      if (std::optional<std::string> value = lookup_in(out_.variables)(name)) return value;
-      const Node* known = own.find(name) != nullptr ? own.find(name) : all.find(name);
-      return known == nullptr || known->is_null() ? std::nullopt : std::optional(known->text);
+    std::map<std::string, size_t, std::less<>> places, own_places;
+    for (size_t i = 0; i < own.items.size(); ++i) own_places.emplace(own.items[i].key, i);
+
+    const auto set = [&](const std::string& name, Node value) -> Node& {
+      const auto [place, is_new] = places.emplace(name, all.items.size());
+      value.key = name;
+      return (is_new ? all.items.emplace_back() : all.items[place->second]) = std::move(value);
+    };
+    const Lookup lookup = [&](std::string_view name) -> std::optional<std::string_view> {
+      if (const auto value = lookup_in(out_.variables)(name)) return value;
+
+      const Node* known = nullptr;
+      if (const auto place = places.find(name); place != places.end()) known = &all.items[place->second];
+      if (const auto place = own_places.find(name); place != own_places.end()) known = &own.items[place->second];
+      if (known == nullptr || known->is_null()) return std::nullopt;
+      return known->text;
     };
 
     for (const Node& entry : list->items) {
@@ -355,13 +412,13 @@ class Loader {
         return entry.error(std::format("it has more than {} entries", kMaxEntries));
       for (const std::string& one : file.notes) note(one);
       for (const EnvEntry& pair : file.entries) {
-        Node& value = all.set(pair.name, entry.scalar(pair.value));
+        Node& value = set(pair.name, entry.scalar(pair.value));
         value.is_private = true;
         STEPPE_TRY_VOID(budget_.spend(entry, value));
       }
     }
 
-    for (const Node& entry : own.items) all.set(entry.key, entry);
+    for (const Node& entry : own.items) set(entry.key, entry);
     service.erase(files_key);
     service.set(pairs_key, std::move(all));
     return {};
@@ -374,9 +431,10 @@ class Loader {
   const PathBase here_;
   Project out_;
   std::vector<std::string> including_;
-  std::set<std::string> unset_;
+  std::set<std::string> unset_, noted_;
   int files_read_ = 0, compose_files_read_ = 0;
   CopyBudget budget_;
+  CopyBudget parsed_;  // A project can name one file many times.
 };
 
 }  // namespace

@@ -5,8 +5,11 @@
 
 #include "agent/compose/interpolation.h"
 #include "agent/compose/yaml_tree.h"
+#include "init/base/bytes.h"
 
 namespace steppe::compose {
+
+inline constexpr Bytes kMaxFileSize = Bytes::mib(1);
 
 // The user's files, by absolute paths.
 class Files {
@@ -39,6 +42,7 @@ struct Project {
   Node root;
   Variables variables;  // of the environment and .env
   std::vector<std::string> notes;
+  bool is_named_by_folder = false;
 };
 
 // kNotFound if there is no Compose file. Other errors begin with a file and a line.

@@ -33,19 +33,23 @@ std::string Service::config_value(const Node& value, std::string_view hint) {
   return std::format("\"${{secret.compose.{}}}\"", store(hint, value.text));
 }
 
+void Translator::index_declarations() {
+  for (const Node& section : project.root.items) {
+    if (!section.is_map() || section.key == "container_name") continue;
+    for (const Node& entry : section.items) declarations.emplace(std::pair(section.key, entry.key), &entry);
+  }
+  for (const Node& service : project.root.find("services")->items)
+    declarations.try_emplace({"container_name", service.text_at("container_name")}, &service);
+}
+
 const Node* Translator::declared(std::string_view section, std::string_view name) const {
-  const Node* entries = project.root.find(section);
-  return entries == nullptr ? nullptr : entries->find(name);
+  const auto found = declarations.find({std::string(section), std::string(name)});
+  return found == declarations.end() ? nullptr : found->second;
 }
 
 const Node* Translator::service_named(std::string_view name) const {
   if (name.starts_with("service:")) name.remove_prefix(8);
-  if (!name.starts_with("container:")) return declared("services", name);
-
-  for (const Node& service : project.root.find("services")->items) {
-    if (service.text_at("container_name") == name.substr(10)) return &service;
-  }
-  return nullptr;
+  return name.starts_with("container:") ? declared("container_name", name.substr(10)) : declared("services", name);
 }
 
 std::string Translator::relative(const std::string& path) const {

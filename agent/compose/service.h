@@ -52,6 +52,7 @@ struct Service {
   std::map<std::string, std::string> item_names;  // under which `items` are stored, if not under their own
   bool reads_secret_block = false;
 
+  std::map<std::string, std::string> group_settings;  // by their keys in `meta`
   HclBlock task, meta{"meta"}, config{"config"};
   std::list<HclBlock> files;  // templates and artifacts
   std::vector<std::string> binds;  // expressions for `volumes`
@@ -79,7 +80,14 @@ struct Translator {
   Translation out = {};
   std::deque<Service> services = {};
   CopyBudget budget = {};
+  size_t route_bytes = 0;  // of the labels that were read as routes
+  // By section and name. The section "container_name" has the services under that key's values.
+  std::map<std::pair<std::string, std::string>, const Node*> declarations = {};
+  std::map<std::string, Service*> services_by_key = {};
+  std::map<std::string, std::string> volume_names = {};  // by the sources of the mounts so far: "data", "./data"
+  std::optional<std::set<std::string>> data_paths = {};  // the bound paths to which some service may write data
 
+  void index_declarations();
   // Returns an entry of a top-level section, such as "volumes", or null.
   const Node* declared(std::string_view section, std::string_view name) const;
   // Takes the name of a service, or with "container:" before it a container_name.
@@ -97,6 +105,9 @@ void read_task(Translator& all, Service& service, Keys& keys);
 void read_image(Translator& all, Service& service, Keys& keys);
 // service_storage.cc
 void read_storage(Translator& all, Service& service, Keys& keys);
+// own_settings.cc: the job settings below `x-steppe`. The caller has taken its other keys.
+void read_project_settings(Translator& all, Keys& keys, HclBlock& meta);
+void read_service_settings(Translator& all, Service& service, Keys& keys);
 // service_network.cc
 void read_network(Translator& all, Service& service, Keys& keys);
 

@@ -10,6 +10,8 @@
 namespace steppe::compose {
 namespace {
 
+constexpr size_t kMaxRoutedPorts = 100, kMaxRouteBytes = 256 << 10;
+
 uint16_t port_number(std::string_view text) {
   const uint64_t number = parse_uint(text).value_or(0);
   return number > 65535 ? 0 : static_cast<uint16_t>(number);
@@ -54,7 +56,11 @@ void read_networks(Translator& all, Service& service, Keys& service_keys) {
     const Node* declared = all.declared("networks", entry.key);
     if (declared == nullptr && entry.key != "default")
       all.report.refuse(entry, std::format("declare \"{}\" below the file's networks", entry.key));
-    if (!is_network_name(entry.key)) all.report.refuse(entry, "a network's name has letters, digits and -_.");
+    if (!is_network_name(entry.key)) {
+      all.report.refuse(entry, "a network's name has letters, digits and -_.");
+      continue;
+    }
+
     read_declared_network(all, declared);
     service.networks.push_back(entry.key);
 
@@ -145,6 +151,15 @@ uint16_t only_port(const Service& service) {
   return ports.size() == 1 ? *ports.begin() : 0;
 }
 
+// A short rule can stand for many routes, and an alias repeats it for each service.
+std::vector<ingress::Route> read_routes(Translator& all, const Node& at, const std::vector<std::string>& tags) {
+  for (const std::string& tag : tags) all.route_bytes += tag.size();
+  if (all.route_bytes <= kMaxRouteBytes) return ingress::routes_of(tags);
+
+  all.report.refuse(at, "the project's labels for routes have more than 256 KiB");
+  return {};
+}
+
 void add_routed(Service& service, const Node& at, uint16_t port, const std::vector<std::string>& tags) {
   auto found = std::ranges::find(service.routed, port, &Routed::port);
   if (found == service.routed.end()) found = service.routed.insert(found, Routed{&at, port});
@@ -153,20 +168,23 @@ void add_routed(Service& service, const Node& at, uint16_t port, const std::vect
 
 // steppe.https: HOST[:PORT][/PATH], ...
 void read_https_label(Translator& all, Service& service, const Node& label) {
+  if (label.text.size() > ingress::kMaxTagBytes) return all.report.refuse(label, "the label has more than 16 KiB");
+
   std::map<uint16_t, std::vector<std::string>> by_port;
+  const uint16_t usual_port = only_port(service);
   for (std::string_view address : split(label.text, ',')) {
     address = trim(address);
     const size_t slash = std::min(address.find('/'), address.size()), colon = std::min(address.find(':'), slash);
-    const uint16_t port =
-        colon == slash ? only_port(service) : port_number(address.substr(colon + 1, slash - colon - 1));
+    const uint16_t port = colon == slash ? usual_port : port_number(address.substr(colon + 1, slash - colon - 1));
     if (port == 0)
       return all.report.refuse(label, "write the name with the container's port, as in app.example.org:8000");
     by_port[port].push_back(std::format("{}{}", address.substr(0, colon), address.substr(slash)));
   }
 
+  if (by_port.size() > kMaxRoutedPorts) return all.report.refuse(label, "it names too many ports");
   for (const auto& [port, addresses] : by_port) {
     const std::vector<std::string> tags{std::format("{}={}", ingress::kHttpsTag, join(addresses, ","))};
-    for (const ingress::Route& route : ingress::routes_of(tags)) {
+    for (const ingress::Route& route : read_routes(all, label, tags)) {
       if (!route.refusal.empty()) all.report.refuse(label, route.refusal);
     }
     add_routed(service, label, port, tags);
@@ -195,8 +213,9 @@ void read_traefik_labels(Translator& all, Service& service, std::span<const Node
     else tags.push_back(label.key + "=" + label.text);
   }
 
-  const std::vector<ingress::Route> routes = ingress::routes_of(tags);
-  if (routes.empty() || runs_own_traefik(all)) return;
+  if (first == nullptr || runs_own_traefik(all)) return;
+  const std::vector<ingress::Route> routes = read_routes(all, *first, tags);
+  if (routes.empty()) return;
   for (const ingress::Route& route : routes) {
     if (!route.refusal.empty())
       all.report.note(*first, std::format("the route {}{} is not served: {}", route.host, route.path, route.refusal));
@@ -247,9 +266,9 @@ void read_dependencies(Translator& all, Service& service, Keys& service_keys) {
   for (const Node& link : service_keys.list("links")) {
     const std::vector<std::string_view> parts = split(link.text, ':');
     service.dependencies.push_back({&link, std::string(parts[0]), "started"});
-    for (Service& other : all.services) {
-      if (parts.size() > 1 && other.node.key == parts[0]) add_alias(all, other, link, std::string(parts[1]), "");
-    }
+    const auto other = all.services_by_key.find(std::string(parts[0]));
+    if (parts.size() > 1 && other != all.services_by_key.end())
+      add_alias(all, *other->second, link, std::string(parts[1]), "");
   }
 }
 

@@ -5,10 +5,13 @@
 
 #include "agent/compose/long_forms.h"
 #include "agent/compose/service.h"
+#include "agent/model/groups/image_volumes.h"
 #include "init/base/text.h"
 
 namespace steppe::compose {
 namespace {
+
+using model::name_for_path;
 
 constexpr size_t kMaxVolumeName = 200, kMaxVariableBytes = 60 << 10;
 
@@ -21,20 +24,6 @@ struct Mount {
 
 bool lies_in(std::string_view path, std::string_view folder) {
   return path == folder || (path.starts_with(folder) && path[folder.size()] == '/');
-}
-
-// Different paths give different names.
-std::string name_for_path(std::string_view path) {
-  if (path.starts_with("./")) path.remove_prefix(2);
-  while (path.starts_with('/')) path.remove_prefix(1);
-
-  std::string out;
-  for (const unsigned char c : path) {
-    if (c == '/') out += '.';
-    else if ((c < 128 && std::isalnum(c) != 0) || c == '_' || c == '-') out += static_cast<char>(c);
-    else out += std::format("_{:02x}", c);
-  }
-  return out;
 }
 
 HclBlock& add_volume(Translator& all, Service& service, const Mount& mount, const std::string& name) {
@@ -71,7 +60,8 @@ void mount_named_volume(Translator& all, Service& service, const Mount& mount) {
     all.report.note(
         *external,
         std::format("this is the namespace's volume {} on the project's node; it starts empty if that has none", name));
-  else all.out.volumes.insert(name);
+  (is_external ? all.out.external_volumes : all.out.volumes).insert(name);
+  all.volume_names[mount.source] = name;
 
   if (const Node* driver = keys.scalar("driver"); driver != nullptr && driver->text != "local")
     all.report.refuse(*driver, "there are no volume plugins: write local, with driver_opts for a network share");
@@ -115,11 +105,11 @@ void upload(Translator& all, Service& service, const Mount& mount) {
   add_bind(all, service, mount, place);
 }
 
-// Whether some service may write to the path. Readers must then get the same volume.
-bool is_written_as_data(const Translator& all, const std::string& path) {
+std::set<std::string> paths_written_as_data(const Translator& all) {
   constexpr std::string_view kForConfiguration[] = {
       "/etc",        "/usr/local/etc", "/usr/share/nginx", "/docker-entrypoint-initdb.d", "/docker-entrypoint.d",
       "/run/secrets"};
+  std::set<std::string> paths;
   for (const Node& service : all.project.root.find("services")->items) {
     const Node* mounts = service.find("volumes");
     const Node* build = service.find("build");
@@ -129,16 +119,23 @@ bool is_written_as_data(const Translator& all, const std::string& path) {
 
     for (size_t i = 0; mounts != nullptr && i < mounts->items.size(); ++i) {
       const Node& mount = mounts->items[i];
-      if (mount.text_at("source") != path || lower(mount.text_at("read_only")) == "true") continue;
+      const std::string path = mount.text_at("source");
+      if (lower(mount.text_at("read_only")) == "true") continue;
 
       const bool is_configuration = std::ranges::any_of(
           kForConfiguration, [&](std::string_view folder) { return lies_in(mount.text_at("target"), folder); });
       const bool is_code = path == all.project.directory || path == context ||
                            (!context.empty() && lies_in(path, context) && path.ends_with("/src"));
-      if (!is_configuration && !is_code) return true;
+      if (!is_configuration && !is_code) paths.insert(path);
     }
   }
-  return false;
+  return paths;
+}
+
+// Whether some service may write to the path. Readers must then get the same volume.
+bool is_written_as_data(Translator& all, const std::string& path) {
+  if (!all.data_paths) all.data_paths = paths_written_as_data(all);
+  return all.data_paths->contains(path);
 }
 
 void mount_local_path(Translator& all, Service& service, const Mount& mount) {
@@ -167,6 +164,7 @@ void mount_local_path(Translator& all, Service& service, const Mount& mount) {
     more = ", which starts WITHOUT the files that it has here; add :ro to upload them instead";
   else if (kind == Files::Kind::kMissing && extension.size() > 2) more = "; if it should be a file, create it first";
   all.report.note(mount.at, std::format("{} becomes the volume {}{}", path, name, more));
+  all.volume_names[path] = name;
   all.out.volumes.insert(name);
   add_volume(all, service, mount, name);
 }
@@ -242,6 +240,8 @@ void read_mounts(Translator& all, Service& service, Keys& keys) {
     const Node* other =
         item.is_scalar() ? all.service_named(item.text.substr(0, item.text.size() - (has_mode ? 3 : 0))) : nullptr;
     const Node* mounts = other == nullptr ? nullptr : other->find("volumes");
+    if (mounts != nullptr && !all.may_copy(item, *mounts)) return;
+
     const auto has_source = [](const Node& mount) { return !mount.text_at("source").empty(); };
     if (mounts == nullptr || other->find("volumes_from") != nullptr ||
         !std::ranges::all_of(mounts->items, has_source)) {
@@ -249,7 +249,6 @@ void read_mounts(Translator& all, Service& service, Keys& keys) {
       continue;
     }
 
-    if (!all.may_copy(item, *mounts)) return;
     service.dependencies.push_back({&item, other->key, "started"});
     for (const Node& mount : mounts->items) {
       if (targets.insert(mount.text_at("target")).second) read_mount(all, service, mount, item.text.ends_with(":ro"));
@@ -259,12 +258,13 @@ void read_mounts(Translator& all, Service& service, Keys& keys) {
   for (const Node& item : keys.list("tmpfs")) {
     const std::vector<std::string_view> parts = split(item.text, ':');
     std::string options = "notmpcopyup";
-    bool may_execute = false;
+    bool may_execute = false, has_owner = false;
     for (const std::string_view option : split(parts.size() > 1 ? parts[1] : "", ',')) {
       may_execute = may_execute || option == "exec";
       if (option == "ro" || option.starts_with("size=") || option.starts_with("mode="))
         options += std::format(",{}", option);
-      else if (option.starts_with("uid=") || option.starts_with("gid=")) options += options.contains(",U") ? "" : ",U";
+      else if (option.starts_with("uid=") || option.starts_with("gid="))
+        options += std::exchange(has_owner, true) ? "" : ",U";
       else if (!option.empty() && option != "rw" && option != "exec" && option != "noexec" && option != "nosuid" &&
                option != "nodev")
         all.report.no_effect(item, std::format("a tmpfs has no option {}", option));

@@ -3,6 +3,7 @@
 #include <format>
 
 #include "agent/compose/service.h"
+#include "agent/model/settings/job_settings.h"
 #include "init/base/text.h"
 
 namespace steppe::compose {
@@ -68,10 +69,12 @@ std::vector<Node> words_of(Translator& all, const Node& command) {
     return {};
   }
 
-  const std::vector<std::string> written = split_words(command.written).value_or(Words()).words;
+  std::vector<std::string> written = split_words(command.written).value_or(Words()).words;
+  std::ranges::sort(written);
   std::vector<Node> out;
   for (const std::string& word : parts.value_or(Words()).words)
-    out.emplace_back(command.scalar(word)).is_private = command.is_private && !std::ranges::contains(written, word);
+    out.emplace_back(command.scalar(word)).is_private =
+        command.is_private && !std::ranges::binary_search(written, word);
   return out;
 }
 
@@ -170,7 +173,7 @@ void read_health(Translator& all, Service& service, Keys& service_keys) {
   const std::string command = keys.flag("disable") ? hcl_text("off")
                               : test == nullptr    ? hcl_text("image")
                                                    : check_command(all, service, *test);
-  service.meta.set("steppe_healthcheck", command);
+  service.meta.set(job_settings::kCheck.key, command);
 
   const Duration interval = keys.duration("interval").value_or(0s), timeout = keys.duration("timeout").value_or(0s);
   const int64_t retries = std::clamp<int64_t>(keys.number("retries").value_or(0), 0, 1000);
@@ -179,9 +182,9 @@ void read_health(Translator& all, Service& service, Keys& service_keys) {
   keys.no_effect({{"start_interval", "a check is tried often until it first passes"}});
   if (command == hcl_text("off")) return;
 
-  if (interval != 0s) service.meta.set_text("steppe_healthcheck_interval", format_duration(interval));
-  if (timeout != 0s) service.meta.set_text("steppe_healthcheck_timeout", format_duration(timeout));
-  if (retries != 0) service.meta.set_text("steppe_healthcheck_retries", std::to_string(retries));
+  if (interval != 0s) service.meta.set_text(job_settings::kCheckInterval.key, format_duration(interval));
+  if (timeout != 0s) service.meta.set_text(job_settings::kCheckTimeout.key, format_duration(timeout));
+  if (retries != 0) service.meta.set_text(job_settings::kCheckRetries.key, std::to_string(retries));
 }
 
 void read_gpus(Translator& all, const Node& request, HclBlock& resources) {
@@ -248,7 +251,6 @@ void read_limits(Translator& all, Service& service, Keys& keys) {
 }
 
 void read_restarts(Translator& all, Service& service, Keys& keys, Keys& deploy) {
-  service.is_once = keys.below("x-steppe").flag("once") || service.is_once;
   const Node* restart = keys.scalar("restart");
   const std::string policy = restart == nullptr ? "" : restart->text;
   const bool on_failure = policy.starts_with("on-failure");

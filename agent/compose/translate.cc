@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/compose/service.h"
+#include "agent/model/settings/job_settings.h"
 #include "init/base/text.h"
 
 namespace steppe::compose {
@@ -58,6 +59,7 @@ void add_service(Translator& all, const Node& services, const Node& node) {
     all.report.refuse(node, "rename it: its name differs from another only by . and -");
 
   Service& service = all.services.emplace_back(node, task_name(owner.key));
+  all.services_by_key[node.key] = &service;
   service.variable_path = std::format("nomad/jobs/{}/{}/{}", all.project.name, service.group, service.name);
   if (const auto names = all.options.item_names.find(service.variable_path); names != all.options.item_names.end())
     service.item_names = names->second;
@@ -79,11 +81,15 @@ void read_services(Translator& all) {
   for (Service& service : all.services) {
     Keys keys(&service.node, all.report);
     keys.take("profiles");
+    Keys own = keys.below("x-steppe");
+    service.is_once = own.flag(job_settings::kOnce.name()) || service.is_once;
+
     service.task.set_text("driver", "docker");
     read_image(all, service, keys);
     read_task(all, service, keys);
     read_network(all, service, keys);
     read_storage(all, service, keys);
+    read_service_settings(all, service, own);
     if (!service.items.empty() && service.variable_path.size() > kMaxVariablePath)
       all.report.refuse(service.node,
                         "shorten its name or the project's: the path of its variable has over 128 characters");
@@ -91,8 +97,8 @@ void read_services(Translator& all) {
 }
 
 Service* find_service(Translator& all, const std::string& name) {
-  const auto found = std::ranges::find(all.services, name, [](const Service& service) { return service.node.key; });
-  return found == all.services.end() ? nullptr : &*found;
+  const auto found = all.services_by_key.find(name);
+  return found == all.services_by_key.end() ? nullptr : found->second;
 }
 
 // Removes the dependencies on services that do not run.
@@ -110,20 +116,23 @@ void check_dependencies(Translator& all) {
   // A circle of services is one of tasks in a group, or one of groups.
   for (const bool of_groups : {false, true}) {
     const auto id_of = [&](const Service& service) { return of_groups ? service.group : service.name; };
-    std::multimap<std::string, std::pair<std::string, const Node*>> waits;
+    std::map<std::string, std::deque<std::pair<std::string, const Node*>>> waits;
     for (const Service& service : all.services) {
       for (const Dependency& one : service.dependencies) {
         const std::string other = id_of(*find_service(all, one.service));
-        if (!of_groups || other != service.group) waits.emplace(id_of(service), std::pair(other, one.at));
+        if (!of_groups || other != service.group) waits[id_of(service)].emplace_back(other, one.at);
       }
     }
 
     for (size_t before = 0; std::exchange(before, waits.size()) != waits.size();) {
-      for (auto wait = waits.begin(); wait != waits.end();)
-        wait = waits.contains(wait->second.first) ? std::next(wait) : waits.erase(wait);
+      for (auto wait = waits.begin(); wait != waits.end();) {
+        auto& awaited = wait->second;
+        while (!awaited.empty() && !waits.contains(awaited.front().first)) awaited.pop_front();
+        wait = awaited.empty() ? waits.erase(wait) : std::next(wait);
+      }
     }
     if (waits.empty()) continue;
-    return all.report.refuse(*waits.begin()->second.second,
+    return all.report.refuse(*waits.begin()->second.front().second,
                              of_groups ? "services that share a network start as one, so these wait for each other in "
                                          "a circle: remove a dependency"
                                        : "the services wait for each other in a circle: remove a dependency");
@@ -145,7 +154,7 @@ void order_tasks(Translator& all, const Group& group, Service& task) {
 
   HclBlock& lifecycle = task.task.add("lifecycle").set_text("hook", "prestart");
   if (!task.is_once) lifecycle.set("sidecar", "true");
-  if (awaited == "healthy" && !task.is_once) task.meta.set_text("steppe_awaited", "healthy");
+  if (awaited == "healthy" && !task.is_once) task.meta.set_text(job_settings::kAwaited.key, "healthy");
   for (const Dependency& one : task.dependencies) {
     if (find_service(all, one.service)->group == task.group && one.at->key != "network_mode")
       all.report.no_effect(*one.at, "in a shared network, all services that others wait for start together");
@@ -175,8 +184,7 @@ void add_group_meta(Translator& all, const Group& group, HclBlock& meta) {
       const Service& other = *find_service(all, one.service);
       if (other.group == service->group) continue;
 
-      const bool shares = std::ranges::count(all.services, other.group, &Service::group) > 1;
-      if (one.condition == "completed" && shares)
+      if (one.condition == "completed" && std::ranges::count(all.services, other.group, &Service::group) > 1)
         all.report.refuse(*one.at,
                           "a service that shares its network cannot be waited for to complete: give it its own");
       std::string& entry = after[other.group];
@@ -189,11 +197,13 @@ void add_group_meta(Translator& all, const Group& group, HclBlock& meta) {
   for (const auto& [name, condition] : after) waits.push_back(std::format("{}:{}", name, condition));
   const Service& owner = *group[0];
   const bool has_names = owner.network_mode == "bridge";
-  if (!waits.empty()) meta.set_text("steppe_after", join(waits, ", "));
-  if (has_names && !aliases.empty()) meta.set_text("steppe_aliases", join({aliases.begin(), aliases.end()}, ", "));
+  if (!waits.empty()) meta.set_text(job_settings::kAfter.key, join(waits, ", "));
+  if (has_names && !aliases.empty())
+    meta.set_text(job_settings::kAliases.key, join({aliases.begin(), aliases.end()}, ", "));
   if (has_names && !owner.networks.empty() && owner.networks != std::vector<std::string>{"default"})
-    meta.set_text("steppe_networks", join(owner.networks, ", "));
-  if (group.size() == 1 && owner.is_once) meta.set_text("steppe_once", "true");
+    meta.set_text(job_settings::kNetworks.key, join(owner.networks, ", "));
+  if (group.size() == 1 && owner.is_once) meta.set_text(job_settings::kOnce.key, "true");
+  for (const auto& [key, value] : owner.group_settings) meta.set_text(key, value);
 }
 
 // TCP and UDP are forwarded alike, so a port that is published for both is one.
@@ -322,7 +332,7 @@ void add_groups(Translator& all, const Placement& placement, HclBlock& job) {
 
 Placement read_placement(Translator& all, Keys& top, HclBlock& job) {
   Keys keys = top.below("x-steppe");
-  const int64_t written = keys.number("instances").value_or(1);
+  const int64_t written = keys.number(job_settings::kInstances.name()).value_or(1);
   const Placement out{all.options.instances != 0 ? all.options.instances : written,
                       keys.flag("every_node") || all.options.every_node};
   const std::string own_pool = keys.text("node_pool"),
@@ -339,11 +349,10 @@ Placement read_placement(Translator& all, Keys& top, HclBlock& job) {
 
   if (out.every_node) job.set_text("type", "system");
   if (!pool.empty()) job.set_text("node_pool", pool);
-  HclBlock& meta = job.add("meta").set_text(std::string(kComposeMark), "true").set_text("steppe_together", "true");
-  if (out.instances > 1) meta.set_text("steppe_instances", std::to_string(out.instances));
-  for (const std::string key : {"standby", "standby_pause", "failover"}) {
-    if (const std::string value = keys.text(key); !value.empty()) meta.set_text("steppe_" + key, value);
-  }
+  HclBlock& meta =
+      job.add("meta").set_text(job_settings::kCompose.key, "true").set_text(job_settings::kTogether.key, "true");
+  if (out.instances > 1) meta.set_text(job_settings::kInstances.key, std::to_string(out.instances));
+  read_project_settings(all, keys, meta);
   return {std::clamp<int64_t>(out.instances, 1, 10'000), out.every_node};
 }
 
@@ -352,6 +361,7 @@ void write_job(Translator& all) {
   for (const char* key : {"version", "name", "services", "volumes", "networks", "secrets", "configs"}) top.take(key);
   top.refuse({{"models", "run the model's server as a service"}});
 
+  all.index_declarations();
   read_services(all);
   check_dependencies(all);
   for (Service& service : all.services) service.replicas = std::clamp<int64_t>(service.replicas, 0, 1000);

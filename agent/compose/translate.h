@@ -8,11 +8,8 @@
 #include "agent/compose/project.h"
 
 // Translates a Compose project into an ordinary job (decision 0370): a group for each service, and all groups together on
-// one node. The servers know nothing of Compose. Pure, but for the files that it is given.
+// one node. Pure, but for the files that it is given.
 namespace steppe::compose {
-
-// The job's meta has this key.
-inline constexpr std::string_view kComposeMark = "steppe_compose";
 
 struct TranslateOptions {
   // These override the file's `x-steppe`.
@@ -47,6 +44,7 @@ struct Translation {
   std::vector<Build> builds;
   std::vector<std::string> uploads;  // paths that count from the project's folder
   std::set<std::string> volumes;  // the named ones that are not external
+  std::set<std::string> external_volumes;
   std::vector<Need> needs;
   std::vector<std::string> notes;
 };

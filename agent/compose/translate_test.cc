@@ -130,7 +130,7 @@ TEST(Project, ALargeValueCannotBeRepeatedWithoutEnd) {
   const std::string large(900'000, 'x');
   for (const char* use : {"{extends: large}", "{image: a, environment: [LARGE]}", "{image: a, env_file: .env}",
                           "{image: a, configs: [large]}", "{image: a, ports: [1-1024]}"}) {
-    std::string text = "configs: {large: {environment: LARGE}}\nservices:\n  large: {image: $LARGE}\n";
+    std::string text = "configs: {large: {environment: LARGE}}\nservices:\n  large: {image: a, user: $LARGE}\n";
     for (int i = 0; i < 100; ++i) text += std::format("  s{}: {}\n", i, use);
     EXPECT_THAT(all_of(translate_pasted({text, "LARGE=" + large})), HasSubstr("the project is too large")) << use;
   }
@@ -293,6 +293,39 @@ TEST(Translation, AnyTextSurvivesAsAnEnvironmentValue) {
         done->variables.empty() ? job->task_groups(0).tasks(0).env().at("V") : done->variables.begin()->second.at("V"),
         value);
   }
+}
+
+TEST(OwnSettings, ComeFromTheTableOfJobSettings) {
+  EXPECT_THAT(of_service("x-steppe: {backup_dump: pg_dump, backup_load: psql}"),
+              HasSubstr(R"(steppe_backup_dump = "pg_dump" steppe_backup_load = "psql" } config)"));
+  EXPECT_THAT(of_service("x-steppe: {backup: no}"), HasSubstr(R"(group "a" { meta { steppe_backup = "off" })"));
+  EXPECT_THAT(of_service("volumes: [tmp:/a, ./b:/b]\nvolumes: {tmp: }\nx-steppe: {cache: [tmp, ./b/, /c]}"),
+              HasSubstr(R"(steppe_cache = "/c, shop_dir_b, shop_tmp")"));
+
+  EXPECT_THAT(of_service("x-steppe: {cache: tmp}"), HasSubstr("no volume \"tmp\" is mounted"));
+  EXPECT_THAT(of_service("x-steppe: {dump: a}"), HasSubstr("did you mean backup_dump?"));
+  EXPECT_THAT(of_service("\nx-steppe: {stanby: 1m}"), HasSubstr("did you mean standby?"));
+  EXPECT_THAT(of_service("\nx-steppe: {standby: often}"), HasSubstr("compose.yaml:5: x-steppe.standby: write"));
+  EXPECT_THAT(of_service("x-steppe: {standby: 1m}"), HasSubstr("at the top of the file"));
+  EXPECT_THAT(of_service("\nx-steppe: {backup_dump: a}"), HasSubstr("x-steppe of a service"));
+}
+
+TEST(Merging, TakesManyDocuments) {
+  std::string text = "services: {a: {image: a, labels: {gone: a, back: a}}}\n";
+  for (int i = 0; i < 12'000; ++i) text += std::format("--- {{services: {{a: {{dns_opt: [o{}, same]}}}}}}\n", i);
+  text += "--- {services: {a: {labels: {gone: !reset null, back: !reset null}}}}\n";
+  text += "--- {services: {a: {labels: {back: b}}}}\n";
+
+  const std::string job = all_of(translate_pasted({.compose = text}));
+  EXPECT_THAT(job, HasSubstr(R"("o0", "same", "o1", "o2")"));
+  EXPECT_THAT(job, HasSubstr(R"("o11999", ])"));
+  EXPECT_THAT(job, HasSubstr(R"(labels = { "back" = "b" })"));
+}
+
+TEST(PastedFile, HasTheLimitOfAnyFile) {
+  const std::string small = "services: {a: {image: a}}\n", comment(kMaxFileSize.count, '#');
+  EXPECT_EQ(all_of(translate_pasted({.compose = small + comment})), "compose.yaml is larger than 1 MiB");
+  EXPECT_EQ(all_of(translate_pasted({.compose = small, .env = comment + "#"})), ".env is larger than 1 MiB");
 }
 
 }  // namespace

@@ -15,7 +15,7 @@
 namespace steppe::compose {
 namespace {
 
-constexpr int kMaxYamlDepth = 40;
+constexpr int kMaxYamlDepth = 40, kMaxTagDirectives = 100;
 constexpr size_t kMaxTreeBytes = 32 << 20, kMaxKeyBytes = 1024, kMaxPathShown = 120;
 
 class YamlEvent {
@@ -181,6 +181,7 @@ class YamlReader {
       return out.error("a value is missing");
     }
 
+    STEPPE_TRY_VOID(spend(out, tag.size(), depth));
     if (tag == "!reset") out.merging = Node::Merging::kReset;
     else if (tag == "!override") out.merging = Node::Merging::kOverride;
     else if (tag.starts_with('!') && tag != "!")
@@ -298,6 +299,13 @@ Result<> CopyBudget::spend(const Node& at, size_t bytes) {
 }
 
 Result<std::vector<Node>> parse_yaml(const std::string& file_name, std::string_view text) {
+  // libyaml compares each of these directives with all before it.
+  int directives = 0;
+  for (const std::string_view word : {"%TAG ", "%TAG\t"}) {
+    for (size_t at = text.find(word); at != std::string_view::npos; at = text.find(word, at + 1)) ++directives;
+  }
+  if (directives > kMaxTagDirectives) return {Code::kInvalid, file_name + ": it has too many %TAG directives"};
+
   return YamlReader(file_name, text).documents();
 }
 
