@@ -1,4 +1,4 @@
 # The command compose.
 steppe_room(agent/cli/compose
   ROOMS agent/cli/content agent/cli/core agent/cli/data agent/cli/ingress agent/cli/job agent/compose agent/jobspec
-        agent/schema init/base init/io init/sys/kernel)
+        agent/model agent/model/advice agent/model/groups agent/model/settings agent/schema init/base init/io init/sys/kernel)

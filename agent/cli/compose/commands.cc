@@ -9,6 +9,7 @@
 #include "agent/cli/core/shared_flags.h"
 #include "agent/cli/core/show.h"
 #include "agent/cli/data/commands.h"
+#include "agent/model/advice/command_line.h"
 #include "agent/schema/compose.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/schema/services.pb.h"
@@ -40,8 +41,9 @@ io::Task<int> compose_convert(Context& context, const Flags& flags) {
   if (flags.on("variables")) co_return print_json(context, reply, "variables");
 
   for (const compose::Build& build : translation->builds)
-    context.ui().warn(
-        std::format("The job needs the image {}: build it, and run `container image push {}`", build.name, build.name));
+    context.ui().warn(std::format(
+        "The job needs the image {}: build it, and run {}", build.name,
+        CommandLine("container image push").in(flags.text("namespace")).operand(build.name).quoted(context.program())));
   context.ui().document(translation->job_text);
   co_return 0;
 }
@@ -194,8 +196,10 @@ void add_compose_commands(std::vector<Command>& all) {
                                        {"since", kText, "from a duration ago, such as 15m, or from an RFC 3339 time"},
                                        {"tail", kText, "how many lines from the end (default 200)"}},
                                       finding);
-  const std::vector<Spec> down =
-      with({{"v", kSwitch, "also delete its volumes"}, {"volumes", kSwitch, "the same as -v"}}, project);
+  const std::vector<Spec> down = with({{"v", kSwitch, "also delete its volumes"},
+                                       {"volumes", kSwitch, "the same as -v"},
+                                       {"yes", kSwitch, "go on although the job may be another project's"}},
+                                      project);
   const std::vector<Spec> convert =
       with({{"variables", kSwitch, "print the job's variables instead, with their secrets"}}, placing);
 

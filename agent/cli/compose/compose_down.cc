@@ -4,9 +4,10 @@
 
 #include "agent/cli/compose/commands.h"
 #include "agent/cli/compose/local_project.h"
+#include "agent/cli/compose/namesakes.h"
 #include "agent/cli/compose/project_history.h"
+#include "agent/cli/compose/project_volumes.h"
 #include "agent/cli/ingress/commands.h"
-#include "agent/schema/containers.pb.h"
 #include "agent/schema/homes.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "init/io/wait.h"
@@ -15,8 +16,6 @@ namespace steppe::cli {
 namespace {
 
 constexpr Duration kStopLimit = std::chrono::minutes(2), kStopPoll = std::chrono::milliseconds(250);
-
-using NodeNames = std::map<std::string, std::string>;  // by id
 
 // Returns the nodes that the project has run on.
 io::Task<Result<NodeNames>> stop_project(Context& context, std::string name) {
@@ -41,14 +40,6 @@ io::Task<Result<NodeNames>> stop_project(Context& context, std::string name) {
   }
 }
 
-io::Task<Result<>> delete_unless_missing(Context& context, std::string path, http::Query query, std::string what) {
-  STEPPE_CO_TRY(const http::Response answer, co_await context.exchange("DELETE", std::move(path), std::move(query)));
-  if (answer.status == 404) co_return Result<>();
-  if (answer.status / 100 != 2) co_return refusal(answer).wrap(what);
-  context.ui().line("Removed " + printable(what));
-  co_return Result<>();
-}
-
 // Those of services that the file no longer has go too.
 io::Task<Result<>> delete_variables(Context& context, std::string name) {
   STEPPE_CO_TRY(const auto use, co_await item_use_of_project(context, name));
@@ -61,95 +52,137 @@ io::Task<Result<>> delete_variables(Context& context, std::string name) {
   co_return Result<>();
 }
 
-// A volume that the file does not list may be external or another project's, so it is only named.
-io::Task<void> tell_left_volumes(Context& context, const schema::Job& job, std::string node_id, std::string node) {
-  http::Query query;
-  query.add("node_id", node_id);
-  schema::ContainerVolumesReply reply;
-  if (!(co_await context.get_into("/v1/client/containers/volumes", std::move(query), &reply)).ok()) co_return;
-
-  for (const schema::ContainerVolume& volume : reply.volumes()) {
-    if (volume.space() != job.namespace_() || !volume.name().starts_with(job.id() + "_") || !volume.alloc_ids().empty())
-      continue;
-    context.ui().warn(printable(
-        std::format("The volume {0} stays on node {1}, since the file does not have it as its own. To delete it: {2} "
-                    "container volume remove -namespace {3} -node-id {4} {0}",
-                    volume.name(), node, context.program(), volume.space(), node_id)));
-  }
-}
-
-io::Task<Result<>> delete_volumes(Context& context, std::string name, std::set<std::string> volumes, NodeNames nodes) {
-  schema::HomeListReply homes;
-  STEPPE_CO_TRY_VOID(co_await context.get_into(project_path(name) + "/homes", {}, &homes));
-  for (const schema::Home& home : homes.homes()) {
-    for (const schema::HomeCopy& copy : home.copies()) {
-      if (copy.status() != "removed") nodes[copy.node_id()] = copy.node_name();
-    }
-  }
-
-  // A node that is away must not keep the others' volumes.
-  Result<> out;
-  for (const auto& [id, node] : nodes) {
+// No variable has the index 1, so these deletions end with a conflict if they are allowed.
+io::Task<Result<>> check_right_to_variables(Context& context, std::string name) {
+  STEPPE_CO_TRY(const auto use, co_await item_use_of_project(context, name));
+  for (const auto& [path, items] : use) {
     http::Query query;
-    query.add("node_id", id);
-    for (const std::string& volume : volumes) {
-      Result<> removed =
-          co_await delete_unless_missing(context, "/v1/client/containers/volume/" + http::percent_encode(volume), query,
-                                         std::format("the volume {} on node {}", volume, node));
-      if (out.ok()) out = std::move(removed);
-    }
+    query.add("cas", "1");
+    STEPPE_CO_TRY(const http::Response answer,
+                  co_await context.exchange("DELETE", "/v1/var/" + path, std::move(query)));
+    if (answer.status == 403) co_return refusal(answer).wrap("the variable " + path);
   }
-  co_return out;
+  co_return Result<>();
 }
 
-// Only the file says which volumes are external.
-Result<std::set<std::string>> volumes_of_project(const Context& context, const Flags& flags) {
-  STEPPE_TRY(const compose::Project project, read_project(context, flags));
-  ProjectFiles files;
-  STEPPE_TRY(const compose::Translation translation, compose::translate(project, {}, files));
-  return translation.volumes;
+Error may_be_a_namesake(const std::string& name, const std::string& doubt) {
+  return {Code::kExists, std::format("the cluster's project {} may be another one of that name: {}. Nothing was "
+                                     "changed. If you do mean it, add -yes",
+                                     name, printable(doubt))};
 }
+
+class ProjectRemoval {
+ public:
+  ProjectRemoval(Context& context, const Flags& flags)
+      : context_(context), flags_(flags), with_volumes_(flags.on("v") || flags.on("volumes")) {}
+
+  // With -p, a file is needed only to say which volumes are external.
+  Result<> read_files() {
+    name_ = flags_.text("p", flags_.text("project-name"));
+    if (!name_.empty() && !with_volumes_) return {};
+
+    STEPPE_TRY(compose::Project project, read_project(context_, flags_));
+    name_ = project.name;
+    if (with_volumes_) {
+      ProjectFiles files;
+      STEPPE_TRY(const compose::Translation translation, compose::translate(project, {}, files));
+      volumes_ = {.project = name_, .own = translation.volumes, .external = translation.external_volumes};
+      for (const compose::Node& service : project.root.find("services")->items)
+        volumes_.services.insert(compose::task_name(service.key));
+    }
+    project_ = std::move(project);
+    return {};
+  }
+
+  // Changes nothing.
+  io::Task<Result<>> check() {
+    STEPPE_CO_TRY(job_, co_await find_project_job(context_, name_));
+    if (job_ && project_ && !flags_.on("yes")) {
+      STEPPE_CO_TRY(const Likeness likeness, co_await compare_with_job(context_, *project_, *job_));
+      const std::string doubt =
+          namesake_doubt(likeness, with_volumes_ ? ProjectChange::kDeleteVolumes : ProjectChange::kStop);
+      if (!doubt.empty()) co_return may_be_a_namesake(name_, doubt);
+    }
+    if (!with_volumes_) co_return Result<>();
+
+    STEPPE_CO_TRY_VOID(co_await find_volumes());
+    Result<> allowed = co_await check_right_to_delete(context_, volumes_);
+    if (allowed.ok() && job_) allowed = co_await check_right_to_variables(context_, name_);
+    co_return std::move(allowed).wrap("nothing was stopped");
+  }
+
+  io::Task<int> carry_out() {
+    if (job_) {
+      co_await warn_of_waiting_namespaces(context_, *job_);
+      const Result<NodeNames> nodes = co_await stop_project(context_, name_);
+      if (!nodes.ok()) co_return fail(context_, "stopping the project", nodes.error());
+      volumes_.nodes.insert(nodes->begin(), nodes->end());
+
+      const Result<> deleted = co_await delete_variables(context_, name_);
+      if (!deleted.ok()) co_return fail(context_, "deleting the project's variables", deleted.error());
+    }
+
+    if (with_volumes_) {
+      const Result<> deleted = co_await delete_volumes(context_, volumes_);
+      if (!deleted.ok()) co_return fail(context_, "deleting the project's volumes", deleted.error());
+    }
+    if (with_volumes_ && job_) {
+      http::Query purge;
+      purge.add("purge", "true");
+      const Result<http::Response> purged = co_await context_.request("DELETE", project_path(name_), std::move(purge));
+      if (!purged.ok()) co_return fail(context_, "purging the project's job", purged.error());
+    }
+
+    const char* outcome = with_volumes_ ? "is down" : "is down. Its volumes stay";
+    context_.ui().line(std::format("The project {} {}", printable(name_), job_ ? outcome : "does not run"));
+    co_return 0;
+  }
+
+ private:
+  io::Task<Result<>> find_volumes() {
+    schema::HomeListReply homes;
+    STEPPE_CO_TRY_VOID(co_await context_.get_into(project_path(name_) + "/homes", {}, &homes));
+    for (const schema::Home& home : homes.homes()) volumes_.add_home(home);
+    if (!job_) co_return flags_.on("yes") ? Result<>() : check_writers(homes);
+
+    schema::JobAllocationsReply reply;
+    STEPPE_CO_TRY_VOID(co_await context_.get_into(project_path(name_) + "/allocations", {}, &reply, "Allocations"));
+    for (const schema::AllocListStub& alloc : reply.allocations()) volumes_.nodes[alloc.node_id()] = alloc.node_name();
+    volumes_.space = job_->namespace_();
+    co_return Result<>();
+  }
+
+  // After a stopped job is collected, only the homes say whose the volumes are.
+  Result<> check_writers(const schema::HomeListReply& homes) const {
+    const auto is_doomed = [&](const schema::HomeData& data) { return volumes_.own.contains(data.name()); };
+    for (const schema::Home& home : homes.homes()) {
+      if (home.copies().empty() || volumes_.services.contains(home.task_group())) continue;
+      if (std::ranges::any_of(home.copies(0).data(), is_doomed))
+        return may_be_a_namesake(
+            name_, std::format("its data is from the service {}, which this file lacks", home.task_group()));
+    }
+    return {};
+  }
+
+  Context& context_;
+  const Flags& flags_;
+  const bool with_volumes_;
+  std::string name_;
+  std::optional<compose::Project> project_;
+  std::optional<schema::Job> job_;
+  ProjectVolumes volumes_;
+};
 
 }  // namespace
 
 io::Task<int> compose_down(Context& context, const Flags& flags) {
   if (!flags.words().empty()) co_return misused(context, kNoArguments);
-  const bool with_volumes = flags.on("v") || flags.on("volumes");
-  const Result<std::string> name = project_name(context, flags);
-  if (!name.ok()) co_return refuse_project(context, name.error());
-  const Result<std::set<std::string>> volumes =
-      with_volumes ? volumes_of_project(context, flags) : std::set<std::string>();
-  if (!volumes.ok()) co_return refuse_project(context, volumes.error());
 
-  const Result<std::optional<schema::Job>> job = co_await find_project_job(context, *name);
-  if (!job.ok()) co_return fail(context, "looking for the project's job", job.error());
-  Result<NodeNames> nodes = NodeNames();
-  if (*job) {
-    co_await warn_of_waiting_namespaces(context, **job);
-    nodes = co_await stop_project(context, *name);
-    if (!nodes.ok()) co_return fail(context, "stopping the project", nodes.error());
-    const Result<> deleted = co_await delete_variables(context, *name);
-    if (!deleted.ok()) co_return fail(context, "deleting the project's variables", deleted.error());
-  }
-
-  if (with_volumes) {
-    const Result<> deleted = co_await delete_volumes(context, *name, *volumes, *nodes);
-    if (!deleted.ok()) co_return fail(context, "deleting the project's volumes", deleted.error());
-  }
-  if (with_volumes && *job) {
-    for (const auto& [id, node] : *nodes) co_await tell_left_volumes(context, **job, id, node);
-
-    http::Query purge;
-    purge.add("purge", "true");
-    const Result<http::Response> purged = co_await context.request("DELETE", project_path(*name), std::move(purge));
-    if (!purged.ok()) co_return fail(context, "purging the project's job", purged.error());
-  }
-
-  if (!*job) context.ui().line(std::format("The project {} does not run", printable(*name)));
-  else
-    context.ui().line(
-        std::format("The project {} is down{}", printable(*name), with_volumes ? "" : ". Its volumes stay"));
-  co_return 0;
+  ProjectRemoval removal(context, flags);
+  if (const Result<> read = removal.read_files(); !read.ok()) co_return refuse_project(context, read.error());
+  const Result<> checked = co_await removal.check();
+  if (!checked.ok()) co_return fail(context, "checking the project", checked.error());
+  co_return co_await removal.carry_out();
 }
 
 }  // namespace steppe::cli

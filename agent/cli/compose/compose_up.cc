@@ -7,12 +7,14 @@
 
 #include "agent/cli/compose/commands.h"
 #include "agent/cli/compose/local_project.h"
+#include "agent/cli/compose/namesakes.h"
 #include "agent/cli/compose/project_history.h"
 #include "agent/cli/content/commands.h"
 #include "agent/cli/content/local_artifacts.h"
 #include "agent/cli/ingress/commands.h"
 #include "agent/cli/job/job_ties.h"
 #include "agent/jobspec/parse.h"
+#include "agent/model/advice/command_line.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/schema/tenancy.pb.h"
 #include "init/base/text.h"
@@ -83,17 +85,23 @@ std::set<std::string> services_of_job(const schema::Job& job) {
   return out;
 }
 
-// Returns the services that `wanted` removes. If that is all of them, it is likely another project of the same name.
-Result<std::vector<std::string>> removed_services(const schema::Job& running, const schema::Job& wanted) {
-  const std::set<std::string> before = services_of_job(running);
+std::vector<std::string> removed_services(const schema::Job& running, const schema::Job& wanted) {
   std::vector<std::string> out;
-  std::ranges::set_difference(before, services_of_job(wanted), std::back_inserter(out));
-  if (out.size() < before.size()) return out;
+  std::ranges::set_difference(services_of_job(running), services_of_job(wanted), std::back_inserter(out));
+  return out;
+}
 
-  return {Code::kExists,
-          std::format("a project named {0} runs already, and this file has none of its services ({1}). Give this one "
-                      "another name with -p, or run `compose down -p {0}` first",
-                      running.id(), printable(join(out, ", ")))};
+io::Task<Result<>> refuse_namesake(Context& context, const compose::Project& project, const schema::Job& running) {
+  STEPPE_CO_TRY(const Likeness likeness, co_await compare_with_job(context, project, running));
+  const std::string doubt = namesake_doubt(likeness, ProjectChange::kReplace);
+  if (doubt.empty()) co_return Result<>();
+
+  CommandLine command(likeness.shared.empty() ? "compose down" : "compose up");
+  command.in(running.namespace_()).option("-p", running.id());
+  co_return Error(Code::kExists, std::format("a project named {} runs already, and {}. Give this one another name with "
+                                             "-p. If both are the same project, run {}{}",
+                                             running.id(), printable(doubt), command.quoted(context.program()),
+                                             likeness.shared.empty() ? " first" : ""));
 }
 
 // Refuses a project that no node allows. Other reasons why it is not placed may pass, and the monitor tells of them.
@@ -128,7 +136,7 @@ class ProjectLaunch {
     STEPPE_TRY(*request_.mutable_job(), jobspec::parse(project_.name + ".nomad.hcl", translation_.job_text, {}));
     STEPPE_TRY(artifacts_, read_local_artifacts(context_.environment(), flags_, project_.directory + "/compose",
                                                 *request_.mutable_job()));
-    request_.mutable_submission()->set_source(translation_.job_text);
+    request_.mutable_submission()->set_source(folder_comment(project_) + translation_.job_text);
     request_.mutable_submission()->set_format("hcl2");
     return {};
   }
@@ -137,15 +145,18 @@ class ProjectLaunch {
     tell_notes(context_, translation_);
     STEPPE_CO_TRY(const std::optional<schema::Job> running, co_await find_project_job(context_, project_.name));
     if (running && running->type() != (request_.job().type().empty() ? "service" : request_.job().type())) {
-      co_return Error(
-          Code::kExists,
-          std::format("a project cannot change between -every-node and instances: run `job stop -purge {}` first",
-                      project_.name));
+      co_return Error(Code::kExists,
+                      std::format("a project cannot change between -every-node and instances: run {} first",
+                                  CommandLine("job stop -purge")
+                                      .in(running->namespace_())
+                                      .operand(project_.name)
+                                      .quoted(context_.program())));
     }
 
     std::vector<std::string> removed;
     if (running && !running->stop()) {
-      STEPPE_CO_TRY(removed, removed_services(*running, request_.job()));
+      STEPPE_CO_TRY_VOID(co_await refuse_namesake(context_, project_, *running));
+      removed = removed_services(*running, request_.job());
       STEPPE_CO_TRY_VOID(co_await retry_if_failed(*running));
     }
 

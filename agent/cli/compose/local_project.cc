@@ -4,13 +4,14 @@
 #include <format>
 
 #include "agent/cli/core/input_file.h"
+#include "agent/model/settings/job_settings.h"
 #include "init/base/text.h"
 #include "init/io/path_file.h"
 
 namespace steppe::cli {
 
 Result<std::string> ProjectFiles::read(const std::string& path) {
-  return read_input_file(path, Bytes::mib(1), Input::kBytes);
+  return read_input_file(path, compose::kMaxFileSize, Input::kBytes);
 }
 
 compose::Files::Kind ProjectFiles::kind(const std::string& path) {
@@ -71,7 +72,7 @@ io::Task<Result<std::optional<schema::Job>>> find_project_job(Context& context, 
 
   schema::Job job;
   STEPPE_CO_TRY_VOID(read_answer(answer.body, &job));
-  if (!job.meta().contains(std::string(compose::kComposeMark))) {
+  if (!job.meta().contains(job_settings::kCompose.key)) {
     co_return Error(Code::kExists, std::format("the job \"{}\" was not made from a Compose file: give the project "
                                                "another name with -p, or purge that job",
                                                name));
