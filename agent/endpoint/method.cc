@@ -62,6 +62,9 @@ constexpr std::array<Row, static_cast<size_t>(Method::kCount)> kRows = {{
 
 // A namespace to ask in and capabilities that hold in one belong together.
 constexpr bool consistent(const Row& row) {
+  // A right on nodes or one in a namespace admits to named volumes. The handlers ask data_lacks() about each volume.
+  if (row.method == Method::kContainersVolumes || row.method == Method::kContainersRemoveVolume) return true;
+
   for (unsigned i = 0; i < static_cast<unsigned>(Capability::kCount); ++i) {
     const auto capability = static_cast<Capability>(i);
     if (row.any_of.has(capability) && namespaced(capability) != (row.source != NamespaceSource::kNone)) return false;

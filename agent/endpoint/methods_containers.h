@@ -8,12 +8,12 @@
   X(ContainersPull, "Containers.Pull", kWrite, kNode, ContainerPullRequest, ContainerImageReply, kNone, kClient, kSmall, kNodeWrite) \
   X(ContainersPrune, "Containers.Prune", kWrite, kNode, ContainerPruneRequest, ContainerPruneReply, kNone, kClient, kSmall, kNodeWrite) \
   X(ClientVolumeUsage, "ClientVolume.Usage", kRead, kNode, ContainerListRequest, VolumeUsageReply, kNone, kClient, kSmall, kNodeRead) \
-  X(ContainersVolumes, "Containers.Volumes", kRead, kNode, ContainerListRequest, ContainerVolumesReply, kNone, kClient, kSmall, kNodeRead) \
+  X(ContainersVolumes, "Containers.Volumes", kRead, kNode, ContainerListRequest, ContainerVolumesReply, kNone, kClient, kSmall, kNodeRead, kHostVolumeRead, kHostVolumeDelete) \
   X(ClientContainersVolumes, "ClientContainers.Volumes", kRead, kNode, ContainerListRequest, ContainerVolumesReply, kNone, kServer, kSmall, kManagement) \
   X(ClientContainersLookUpTag, "ClientContainers.LookUpTag", kRead, kNode, TagLookupRequest, TagLookupReply, kNone, kServer, kSmall, kManagement) \
   X(ContainersGetSettings, "Containers.GetSettings", kRead, kFresh, EmptyRequest, ContainerSettingsReply, kNone, kClient, kSmall, kOperatorRead) \
   X(ContainersSetSettings, "Containers.SetSettings", kWrite, kLeader, ContainerSettingsRequest, ContainerSettingsReply, kNone, kClient, kSmall, kOperatorWrite) \
-  X(ContainersRemoveVolume, "Containers.RemoveVolume", kWrite, kNode, ContainerVolumeRemoveRequest, GenericReply, kNone, kClient, kSmall, kNodeWrite) \
+  X(ContainersRemoveVolume, "Containers.RemoveVolume", kWrite, kNode, ContainerVolumeRemoveRequest, GenericReply, kRequest, kClient, kSmall, kHostVolumeDelete, kNodeWrite) \
   X(AllocationsImages, "Allocations.Images", kRead, kNode, AllocImagesRequest, AllocImagesReply, kObject, kClient, kSmall, kReadJob) \
   X(AllocationsPullTag, "Allocations.PullTag", kWrite, kNode, AllocPullTagRequest, ContainerImageReply, kObject, kClient, kSmall, kSubmitJob) \
   X(AllocationsExecAs, "Allocations.ExecAs", kStream, kNode, AllocSessionRequest, StreamReply, kObject, kClient, kSmall, kAllocExec) \

@@ -223,6 +223,10 @@ std::vector<schema::HomeData> data_at_stake(const state::Snapshot& snapshot, con
   return data;
 }
 
+bool task_may_have_emptied(const schema::HomeData& known, uint64_t inode) {
+  return known.in_use() && known.fault() != kPathEmpty && inode != 0 && inode == known.inode();
+}
+
 Loss loss_of(const state::Snapshot& snapshot, const schema::Home& home) {
   if (home.copies().empty()) return Loss::kNone;
   const schema::HomeCopy& newest = home.copies(0);

@@ -53,6 +53,9 @@ bool has_same_content(const schema::HomeData& data, const schema::HomeCopy& othe
 
 // ---- Loss ----
 
+// Whether a task may have emptied the path, which has this inode now. A task cannot replace the directory that it mounts.
+bool task_may_have_emptied(const schema::HomeData& known, uint64_t inode);
+
 enum class Loss : uint8_t {
   kNone,
   kMissing,  // A path at its home is empty or on another file system.

@@ -24,6 +24,7 @@ bool system_job_writes(const state::Snapshot& snapshot, const schema::VolumeMove
 
     const schema::Job job = alloc.job().decode();
     const schema::TaskGroup* group = model::find_group(job, alloc.task_group());
+    if (group != nullptr && model::image_volume_data(job, *group, volume.name())) return true;
     return group != nullptr && std::ranges::any_of(model::group_data(*group), [&](const model::GroupData& data) {
              return data.writable && data.kind == moved_kind(volume) && data.name == volume.name();
            });
@@ -168,7 +169,8 @@ bool has_data_to_move(const state::Snapshot& snapshot, const schema::Node& node)
   const auto leaves = [&](const auto& move) {
     return move.status() == kMoveRunning && move.source_node_id() == node.id();
   };
-  return std::ranges::any_of(tables::kVolumeMoves.list(snapshot), leaves) || !node_data(snapshot, node).groups.empty();
+  return std::ranges::any_of(tables::kVolumeMoves.list(snapshot), leaves) ||
+         !data_of_drain(snapshot, node).groups.empty();
 }
 
 bool is_moved_data(const schema::VolumeMove& move, const schema::Home& home, const schema::HomeData& data) {
@@ -210,6 +212,18 @@ NodeData node_data(const state::Snapshot& snapshot, const schema::Node& node) {
     return true;
   });
   return out;
+}
+
+NodeData data_of_drain(const state::Snapshot& snapshot, const schema::Node& node) {
+  const auto stays = [&](const schema::VolumeMove& volume) {
+    const auto move = tables::kVolumeMoves.find(snapshot, volume.source_id());
+    return move && move->left_behind() && move->drain_time() >= node.last_drain().started_at();
+  };
+
+  NodeData data = node_data(snapshot, node);
+  for (VolumeGroup& group : data.groups) std::erase_if(group.volumes, stays);
+  std::erase_if(data.groups, [](const VolumeGroup& group) { return group.volumes.empty(); });
+  return data;
 }
 
 }  // namespace steppe::volumes

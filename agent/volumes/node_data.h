@@ -29,6 +29,8 @@ struct NodeData {
 
 // Takes all dynamic volumes, and the other volumes and host paths of homes. It leaves those of system jobs.
 NodeData node_data(const state::Snapshot& snapshot, const schema::Node& node);
+// The same without the paths of stopped jobs that the node's last drain has failed to move.
+NodeData data_of_drain(const state::Snapshot& snapshot, const schema::Node& node);
 
 // Returns a move with the fields about its source. A volume without an id is a named one.
 schema::VolumeMove move_from(const std::string& node_id, const std::string& space, const std::string& name,

@@ -21,6 +21,10 @@ function finish() {
   if (path ~ /\.h$/ && !pragma) report(1, "pragma-once", "a header starts with #pragma once")
 }
 
+BEGIN {
+  namespaced = "((job|alloc|volume|var|deployment|eval|container volume) |backup (restore|list)|compose (down|logs|ps)|content upload|health -job)"
+}
+
 FNR == 1 {
   finish()
   path = FILENAME; lines = 0; depth = 0; pragma = 0; in_comment = 0; function_start = 0; pending = ""; raw_string = ""; first_include = ""
@@ -69,6 +73,10 @@ FNR == 1 {
   }
   if (!test && path ~ /^agent\// && path !~ /^agent\/state\/tables\// && text ~ /ParseFromString\([a-z_]+(\.|->)value\(\)\)/)
     report(FNR, "hand-decoded", "rows are decoded by their table (agent/state/tables/tables.h)")
+  # A whole command, or one with a value, will be pasted. Its bare name in backticks is only a mention.
+  if (!test && path ~ /^agent\// && $0 ~ ("\"[^\"]*`(steppe [{]|(steppe|[{][0-9]?[}]) " namespaced "|" namespaced "[^`\"]*[{])") &&
+      $0 !~ /job (init|run|plan)|restore -all/)
+    report(FNR, "advised-command", "build it with CommandLine (agent/model/advice), which adds the namespace and quotes")
   if (!test && path ~ /^agent\/cli\//) {
     if (path !~ /\/core\/input_file\.cc$/ && text ~ /(read_path|read_host_file)\(/)
       report(FNR, "command-input", "commands read files by agent/cli/core/input_file.h")

@@ -1,3 +1,3 @@
 # The commands backup *.
 steppe_room(agent/cli/backup
-  ROOMS agent/cli/core agent/cli/secure agent/http agent/schema agent/volumes/restic init/base init/io)
+  ROOMS agent/model/advice agent/cli/core agent/cli/secure agent/http agent/schema agent/volumes/restic init/base init/io)

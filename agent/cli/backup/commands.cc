@@ -29,6 +29,7 @@ void add_backup_commands(std::vector<Command>& all) {
       {"keep-daily", kText, "and the last one of this many days (default 7)"},
       {"keep-weekly", kText, "of this many weeks (default 4)"},
       {"keep-monthly", kText, "and of this many months (default 6)"},
+      {"yes", kSwitch, "do not ask before a change that removes backups"},
       kBackupDetach,
   });
   const std::vector<Spec> restore{
@@ -62,7 +63,8 @@ void add_backup_commands(std::vector<Command>& all) {
        {"backup restore", "<job>", "bring a job's data back from a backup", restore, backup_restore},
        {"backup resume", "", "write backups again, after a pause or a restore of the cluster", {}, backup_resume},
        {"backup run", "[job]", "back up a job, or everything, now", {kBackupDetach}, backup_run},
-       {"backup setup", "<target>", "back up to a directory or s3://BUCKET/PREFIX", setup, backup_setup},
+       {"backup setup", "[target]", "back up to a directory or s3://BUCKET/PREFIX, or change the given settings", setup,
+        backup_setup},
        {"backup status", "[job]", "show the latest backups, and what has failed", {kJson}, backup_show_status}});
 }
 
@@ -92,16 +94,22 @@ Result<Secret> read_backup_secret(const Flags& flags) {
   return restic::parse_secret(text).wrap("-secret");
 }
 
-Result<schema::BackupSetupRequest> backup_target_of(Environment environment, const Flags& flags) {
-  if (flags.words().size() != 1)
+Result<schema::BackupSetupRequest> backup_target_of(Environment environment, const Flags& flags,
+                                                    const schema::BackupSettings& before) {
+  if (flags.words().size() > 1 || (flags.words().empty() && before.target().empty()))
     return {Code::kInvalid, "This command takes one argument: a directory or s3://BUCKET/PREFIX"};
 
   schema::BackupSetupRequest request;
   schema::BackupSettings& settings = *request.mutable_settings();
-  settings.set_target(flags.words()[0]);
-  settings.set_endpoint(flags.text("s3-endpoint"));
-  settings.set_region(flags.text("s3-region"));
-  if (flags.given("s3-ca-file")) {
+  settings.set_target(flags.words().empty() ? before.target() : flags.words()[0]);
+  const std::string trimmed = settings.target().substr(0, settings.target().find_last_not_of('/') + 1);
+  const bool is_same_target = !trimmed.empty() && trimmed == before.target();
+  if (is_same_target) settings = before;
+
+  if (flags.given("s3-endpoint")) settings.set_endpoint(flags.text("s3-endpoint"));
+  if (flags.given("s3-region")) settings.set_region(flags.text("s3-region"));
+  if (flags.given("s3-ca-file")) settings.clear_ca_certificate();
+  if (!flags.text("s3-ca-file").empty()) {
     STEPPE_TRY(*settings.mutable_ca_certificate(),
                read_input_file(flags.text("s3-ca-file"), Bytes::kib(40), Input::kLooseText));
   }
@@ -116,6 +124,8 @@ Result<schema::BackupSetupRequest> backup_target_of(Environment environment, con
   keys.set_access_key_id(environment["AWS_ACCESS_KEY_ID"]);
   keys.set_secret_access_key(environment["AWS_SECRET_ACCESS_KEY"]);
   keys.set_session_token(environment["AWS_SESSION_TOKEN"]);
+  const bool keeps_key = is_same_target && settings.endpoint() == before.endpoint();
+  if (keeps_key && keys.access_key_id().empty() && keys.secret_access_key().empty()) return request;
   if (keys.access_key_id().empty() || keys.secret_access_key().empty())
     return {Code::kInvalid, "S3 needs an access key: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"};
   return request;

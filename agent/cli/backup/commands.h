@@ -6,6 +6,7 @@
 #include "init/base/secret.h"
 
 namespace steppe::schema {
+class BackupSettings;
 class BackupSetupRequest;
 class BackupStatusReply;
 }  // namespace steppe::schema
@@ -43,8 +44,10 @@ struct BackupScope {
 io::Task<Result<schema::BackupStatusReply>> await_backups(Context& context, BackupScope scope,
                                                           std::function<bool(const schema::BackupStatusReply&)> done);
 
-// Reads the target from the first word, the -s3-* flags, the AWS_* variables and -secret.
-Result<schema::BackupSetupRequest> backup_target_of(Environment environment, const Flags& flags);
+// Reads the target from the first word, the -s3-* flags, the AWS_* variables and -secret. What is not given stays as in
+// `before`, which is empty for a first setup.
+Result<schema::BackupSetupRequest> backup_target_of(Environment environment, const Flags& flags,
+                                                    const schema::BackupSettings& before);
 // The error never quotes -secret, whose value may be the secret itself by mistake.
 Result<Secret> read_backup_secret(const Flags& flags);
 

@@ -7,6 +7,7 @@
 #include "agent/volumes/restic/program.h"
 #include "agent/volumes/restic/repository.h"
 #include "agent/volumes/restic/scratch.h"
+#include "agent/volumes/restic/version.h"
 #include "init/base/text.h"
 
 namespace steppe::cli {
@@ -45,6 +46,7 @@ Result<restic::Run> run_on_state(const Environment& environment, const Flags& fl
 }
 
 Step fetch_state(Context& context, const Flags& flags, const schema::BackupSetupRequest& target, std::string scratch) {
+  STEPPE_CO_TRY_VOID(co_await restic::check_installed(context.loop(), {}));
   STEPPE_CO_TRY(restic::Run list, run_on_state(context.environment(), flags, target, {"snapshots", "--json"}));
   list.scratch = scratch;
   STEPPE_CO_TRY(const std::string json, co_await restic::run_program(context.loop(), std::move(list),
@@ -100,7 +102,7 @@ io::Task<int> backup_password(Context& context, const Flags& flags) {
 }
 
 io::Task<int> backup_rebuild(Context& context, const Flags& flags) {
-  const Result<schema::BackupSetupRequest> target = backup_target_of(context.environment(), flags);
+  const Result<schema::BackupSetupRequest> target = backup_target_of(context.environment(), flags, {});
   if (!target.ok()) co_return misused(context, target.error().message());
   if (!flags.given("secret")) co_return misused(context, "-secret must name the file with the secret of the backups");
   if (flags.on("drill") == flags.on("old-cluster-is-gone")) {

@@ -60,6 +60,10 @@ io::Task<int> restore_job(Context& context, const Flags& flags, BackupScope scop
                                             row.restore().node_name(), short_id(backup.id(), false),
                                             date(backup.time()), age(backup.time(), context.now_ns(), false))) +
                       "\n");
+    if (backup.former_namespace()) context.ui().warn("That backup is of a former namespace of this name");
+    for (const std::string& data : row.restore().foreign_data())
+      context.ui().warn(
+          printable(std::format("Any files in {} on that node are not this instance's, and are deleted", data)));
   }
   if (flags.on("detach")) co_return 0;
 

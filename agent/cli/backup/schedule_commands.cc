@@ -1,8 +1,12 @@
 // The commands that set up, start and show backups.
+#include <unistd.h>
+
 #include <algorithm>
 #include <format>
 
 #include "agent/cli/backup/commands.h"
+#include "agent/cli/core/terminal.h"
+#include "agent/model/advice/command_line.h"
 #include "agent/schema/backup_repositories.pb.h"
 #include "init/base/text.h"
 
@@ -13,13 +17,31 @@ using Repository = schema::BackupRepository;
 
 constexpr std::string_view kAtMostOneJob = "This command takes no argument, or a job";
 
-Result<> read_schedule_flags(const Flags& flags, schema::BackupSettings& settings) {
-  STEPPE_TRY(const Duration interval, parse_duration(flags.text("interval", "6h")).wrap("-interval"));
-  STEPPE_TRY(const Duration prune, parse_duration(flags.text("prune-interval", "24h")).wrap("-prune-interval"));
-  STEPPE_TRY(const int64_t last, flags.count("keep-last", 8));
-  STEPPE_TRY(const int64_t daily, flags.count("keep-daily", 7));
-  STEPPE_TRY(const int64_t weekly, flags.count("keep-weekly", 4));
-  STEPPE_TRY(const int64_t monthly, flags.count("keep-monthly", 6));
+schema::BackupSettings default_backup_settings() {
+  schema::BackupSettings settings;
+  settings.set_interval(Duration(std::chrono::hours(6)).count());
+  settings.set_prune_interval(Duration(std::chrono::hours(24)).count());
+  settings.set_keep_last(8);
+  settings.set_keep_daily(7);
+  settings.set_keep_weekly(4);
+  settings.set_keep_monthly(6);
+  return settings;
+}
+
+Result<Duration> interval_flag(const Flags& flags, const std::string& name, int64_t before) {
+  if (!flags.given(name)) return Duration(before);
+  return parse_duration(flags.text(name)).wrap("-" + name);
+}
+
+// The request has every setting, because a leader of an earlier release would reset the others.
+Result<> read_schedule_flags(const Flags& flags, const schema::BackupSettings& before,
+                             schema::BackupSettings& settings) {
+  STEPPE_TRY(const Duration interval, interval_flag(flags, "interval", before.interval()));
+  STEPPE_TRY(const Duration prune, interval_flag(flags, "prune-interval", before.prune_interval()));
+  STEPPE_TRY(const int64_t last, flags.count("keep-last", std::max<int64_t>(1, before.keep_last())));
+  STEPPE_TRY(const int64_t daily, flags.count("keep-daily", before.keep_daily()));
+  STEPPE_TRY(const int64_t weekly, flags.count("keep-weekly", before.keep_weekly()));
+  STEPPE_TRY(const int64_t monthly, flags.count("keep-monthly", before.keep_monthly()));
   // The API takes 0 for a default.
   if (interval == Duration::zero() || prune == Duration::zero())
     return {Code::kInvalid, "an interval must be from 5s to a year"};
@@ -32,6 +54,27 @@ Result<> read_schedule_flags(const Flags& flags, schema::BackupSettings& setting
   settings.set_keep_weekly(weekly);
   settings.set_keep_monthly(monthly);
   return {};
+}
+
+std::string retention_text(const schema::BackupSettings& settings) {
+  return std::format("the last {}, {} daily, {} weekly, {} monthly", settings.keep_last(), settings.keep_daily(),
+                     settings.keep_weekly(), settings.keep_monthly());
+}
+
+io::Task<Result<schema::BackupSetupReply>> send_setup(Context& context, const Flags& flags,
+                                                      schema::BackupSetupRequest request) {
+  request.set_unless_removing(!flags.on("yes") && is_terminal(STDIN_FILENO));
+  schema::BackupSetupReply reply;
+  STEPPE_CO_TRY_VOID(co_await context.put_into(kBackupRoute, {}, request, &reply));
+  if (!reply.removal().empty()) context.ui().warn(printable(reply.removal()));
+  if (!reply.unchanged()) co_return reply;
+
+  STEPPE_CO_TRY(const bool agreed, co_await confirm(context, "Use this retention? [y/N]"));
+  if (!agreed) co_return Error(Code::kCancelled, "backups are unchanged");
+  request.clear_unless_removing();
+  reply.Clear();
+  STEPPE_CO_TRY_VOID(co_await context.put_into(kBackupRoute, {}, request, &reply));
+  co_return reply;
 }
 
 std::string state_of_repository(const Repository& row) {
@@ -102,19 +145,28 @@ io::Task<int> set_backups_paused(Context& context, const Flags& flags, schema::B
 }  // namespace
 
 io::Task<int> backup_setup(Context& context, const Flags& flags) {
-  Result<schema::BackupSetupRequest> request = backup_target_of(context.environment(), flags);
+  if (flags.words().size() > 1)
+    co_return misused(context, "This command takes one argument: a directory or s3://BUCKET/PREFIX");
+  schema::BackupStatusReply status;
+  const Result<> got = co_await context.get_into(kBackupRoute, {}, &status);
+  if (!got.ok()) co_return fail(context, "setting up backups", got.error());
+  const schema::BackupSettings before = status.has_settings() ? status.settings() : default_backup_settings();
+
+  Result<schema::BackupSetupRequest> request = backup_target_of(context.environment(), flags, before);
   if (!request.ok()) co_return misused(context, request.error().message());
-  if (const Result<> read = read_schedule_flags(flags, *request->mutable_settings()); !read.ok())
+  if (const Result<> read = read_schedule_flags(flags, before, *request->mutable_settings()); !read.ok())
     co_return misused(context, read.error().message());
 
-  schema::BackupSetupReply reply;
-  const Result<> set = co_await context.put_into(kBackupRoute, {}, *request, &reply);
-  if (!set.ok()) co_return fail(context, "setting up backups", set.error());
+  const Result<schema::BackupSetupReply> reply = co_await send_setup(context, flags, *request);
+  if (!reply.ok()) co_return fail(context, "setting up backups", reply.error());
 
-  context.ui().text(std::format(
-      "Backups go to {} every {}. Keep this secret outside the cluster.\n"
-      "It opens all backups, and without it none can be read:\n\n    {}\n\n",
-      printable(reply.settings().target()), format_duration(Duration(reply.settings().interval())), reply.secret()));
+  const schema::BackupSettings& settings = reply->settings();
+  context.ui().text(
+      std::format("Backups go to {} every {}. Keep this secret outside the cluster.\n"
+                  "It opens all backups, and without it none can be read:\n\n    {}\n\nKept: {}\n\n",
+                  printable(settings.target()), format_duration(Duration(settings.interval())), reply->secret(),
+                  retention_text(settings)));
+  for (const std::string& warning : reply->warnings()) context.ui().warn(printable("Warning: " + warning));
   if (flags.on("detach")) co_return 0;
   co_return co_await follow_backups(context, BackupScope());
 }
@@ -143,7 +195,9 @@ io::Task<int> backup_run(Context& context, const Flags& flags) {
   if (!asked.ok()) co_return fail(context, "starting backups", asked.error());
 
   if (!flags.on("detach")) co_return co_await follow_backups(context, scope);
-  context.ui().line(std::format("The backups have begun: see `{} backup status`", context.program()));
+  CommandLine status("backup status");
+  if (!flags.words().empty()) status.in(context.options().space).operand(flags.words()[0]);
+  context.ui().line("The backups have begun: see " + status.quoted(context.program()));
   co_return 0;
 }
 
@@ -157,11 +211,9 @@ io::Task<int> backup_show_status(Context& context, const Flags& flags) {
 
   if (status.has_settings()) {
     const schema::BackupSettings& settings = status.settings();
-    const std::string kept = std::format("the last {}, {} daily, {} weekly, {} monthly", settings.keep_last(),
-                                         settings.keep_daily(), settings.keep_weekly(), settings.keep_monthly());
     context.ui().line(key_values({{"Target", settings.target()},
                                   {"Interval", format_duration(Duration(settings.interval()))},
-                                  {"Kept", kept}}) +
+                                  {"Kept", retention_text(settings)}}) +
                       "\n");
   }
   if (!status.repositories().empty()) show_repositories(context, status);
@@ -182,7 +234,8 @@ io::Task<int> backup_list(Context& context, const Flags& flags) {
   std::vector<Row> rows{{"ID", "Repository", "Time", "Node", "Size", "Content"}};
   for (const Repository& row : status.repositories()) {
     for (const schema::Backup& backup : row.backups()) {
-      const char* content = row.job_id().empty() ? "state" : backup.dump() ? "dump" : "files";
+      std::string content = row.job_id().empty() ? "state" : backup.dump() ? "dump" : "files";
+      if (backup.former_namespace()) content += " of a former namespace";
       rows.push_back({short_id(backup.id(), false), row.path(), date(backup.time()), backup.node_name(),
                       backup.bytes() != 0 ? size_text(backup.bytes()) : "-", content});
     }

@@ -5,6 +5,7 @@
 #include <set>
 
 #include "agent/cli/core/node_lookup.h"
+#include "agent/model/advice/command_line.h"
 #include "agent/schema/containers.pb.h"
 #include "agent/schema/homes.pb.h"
 #include "agent/schema/node.pb.h"
@@ -96,8 +97,12 @@ io::Task<Result<VolumePlace>> find_volume_place(Context& context, const Flags& f
   std::vector<VolumePlace> found = dynamic.value_or(std::vector<VolumePlace>());
   if (found.size() > 1) {
     co_return Error(Code::kInvalid, std::format("several nodes have a volume {}: choose one with -node, or forget a "
-                                                "lost one with `volume delete -type host -force ID`",
-                                                word));
+                                                "lost one with {}",
+                                                word,
+                                                CommandLine("volume delete -type host -force")
+                                                    .in(context.options().space)
+                                                    .placeholder("ID")
+                                                    .quoted(context.program())));
   }
 
   if (found.empty() && !node_id.empty()) {

@@ -4,6 +4,7 @@
 #include "agent/cli/data/commands.h"
 #include "agent/cli/data/lookup.h"
 #include "agent/cli/data/transfer.h"
+#include "agent/model/advice/command_line.h"
 #include "agent/schema/backups.pb.h"
 
 namespace steppe::cli {
@@ -14,12 +15,16 @@ std::string id_in_requests(const VolumePlace& volume) {
   return std::format("{}:{}{}", volume.node_id, volume.kind == model::kHostVolume ? "host-volume/" : "", volume.name);
 }
 
-std::string command_that_deletes_source(const schema::VolumeMove& move) {
+CommandLine command_that_deletes_source(const schema::VolumeMove& move) {
   const std::string source = short_id(move.source_node_id(), false);
-  if (!move.named()) return "volume delete -type host " + move.source_id();
-  if (move.kind().empty()) return std::format("container volume remove -node-id {} {}", source, move.name());
-  return std::format("volume move -delete-source -node {} {} {}", source, move.name(),
-                     short_id(move.target_node_id(), false));
+  if (!move.named()) return CommandLine("volume delete -type host").in(move.space()).operand(move.source_id());
+  if (move.kind().empty())
+    return CommandLine("container volume remove").in(move.space()).option("-node-id", source).operand(move.name());
+  return CommandLine("volume move -delete-source")
+      .in(move.space())
+      .option("-node", source)
+      .operand(move.name())
+      .operand(short_id(move.target_node_id(), false));
 }
 
 io::Task<Result<>> follow_move(Context& context, std::string route) {
@@ -47,9 +52,7 @@ io::Task<Result<>> follow_move(Context& context, std::string route) {
                                 move.named() ? "" : ". Its ID is now " + move.target_id()));
 
   if (move.delete_source()) context.ui().line("The old copy is deleted");
-  else
-    context.ui().line(
-        std::format("The old copy is kept until: {} {}", context.program(), command_that_deletes_source(move)));
+  else context.ui().line("The old copy is kept until: " + command_that_deletes_source(move).text(context.program()));
   co_return Result<>();
 }
 

@@ -6,6 +6,7 @@
 
 #include "agent/cli/core/node_selector.h"
 #include "agent/cli/core/shared_flags.h"
+#include "agent/model/advice/command_line.h"
 #include "init/base/text.h"
 
 namespace steppe::cli {
@@ -134,8 +135,8 @@ void show_fleet(Context& context, const schema::JobDevices& devices) {
                     (parts.empty() ? "None runs the job" : join(parts, ", ")));
   if (!rows.empty()) context.ui().line(device_table(std::move(rows)));
   if (troubled > kMostDevicesShown)
-    context.ui().line(
-        std::format("and {} more: see `{} job devices`", troubled - kMostDevicesShown, context.program()));
+    context.ui().line(std::format("and {} more: see {}", troubled - kMostDevicesShown,
+                                  CommandLine("job devices").in(context.options().space).quoted(context.program())));
   show_version_rules(context, devices);
 }
 

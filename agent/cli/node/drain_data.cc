@@ -13,6 +13,7 @@ namespace steppe::cli {
 namespace {
 
 std::string news_of_move(const schema::VolumeMove& move) {
+  if (move.left_behind()) return "left behind, since its job is stopped and it cannot move: " + move.error();
   if (move.status() == "failed") return "not moved: " + move.error();
   if (!move.waiting().empty()) return "waiting: " + move.waiting();
   if (move.status() == "running") return move.step();
@@ -73,7 +74,7 @@ io::Task<Result<>> follow_data_moves(Context& context, std::string node_id) {
       const bool is_starting = !move.starting().empty() && move.start_error().empty();
       busy = busy || move.status() == "running" || (move.status() == "complete" && move.unsettled()) || is_starting;
       // If a job was stopped in vain, the leader is about to cancel the drain.
-      if (move.status() == "failed" && move.given_up() && move.instances().empty()) ++given_up;
+      if (move.status() == "failed" && move.given_up() && move.instances().empty() && !move.left_behind()) ++given_up;
     }
 
     if (!busy && data.volumes_left() == 0) {

@@ -8,6 +8,7 @@
 #include "agent/cli/core/show.h"
 #include "agent/cli/core/terminal.h"
 #include "agent/cli/node/drain_data.h"
+#include "agent/model/advice/command_line.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/homes.pb.h"
@@ -131,10 +132,11 @@ io::Task<void> warn_of_volumes(Context& context, std::string node_id) {
 
   for (const gotemplate::Value& volume : *listed->list()) {
     if (text_in(volume, "State") != "ready") continue;
-    const std::string space = text_in(volume, "Namespace");
-    context.ui().warn(printable(std::format(
-        "Volume {0} stays on this node, and jobs that need it wait. To move it: {1} volume move {2}-node {3} {0} NODE",
-        text_in(volume, "Name"), context.program(), space == "default" ? "" : "-namespace " + space + " ", short_id(node_id, false))));
+    const std::string name = text_in(volume, "Name");
+    CommandLine move("volume move");
+    move.in(text_in(volume, "Namespace")).option("-node", short_id(node_id, false)).operand(name).placeholder("NODE");
+    context.ui().warn(printable(std::format("Volume {} stays on this node, and jobs that need it wait. To move it: {}",
+                                            name, move.text(context.program()))));
   }
 }
 

@@ -6,6 +6,7 @@
 
 #include "agent/cli/core/input_file.h"
 #include "agent/cli/core/terminal.h"
+#include "agent/model/advice/command_line.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/power.pb.h"
 #include "agent/schema/rpc.pb.h"
@@ -147,8 +148,9 @@ io::Task<int> follow_power_job(Context& context, schema::PowerReply reply) {
     break;
   }
 
-  context.ui().error(std::format("The job {}: see `{} job status -namespace {} {}`", outcome, context.program(),
-                                 reply.namespace_(), reply.dispatched_job_id()));
+  context.ui().error(std::format(
+      "The job {}: see {}", outcome,
+      CommandLine("job status").in(reply.namespace_()).operand(reply.dispatched_job_id()).quoted(context.program())));
   co_return 2;
 }
 

@@ -7,6 +7,7 @@
 #include "agent/cli/core/show.h"
 #include "agent/cli/core/spec_file.h"
 #include "agent/cli/tenancy/commands.h"
+#include "agent/schema/backup_repositories.pb.h"
 #include "agent/schema/services.pb.h"
 #include "init/io/path_file.h"
 #include "init/json/writer.h"
@@ -142,6 +143,15 @@ io::Task<int> namespace_delete(Context& context, const Flags& flags) {
       co_await context.request("DELETE", "/v1/namespace/" + http::percent_encode(name), {});
   if (!done.ok()) co_return fail(context, "deleting namespace", done.error());
   context.ui().line(std::format("Successfully deleted namespace \"{}\"!", name));
+
+  // Servers without backups have no such route.
+  schema::BackupStatusReply backups;
+  (void)co_await context.get_into("/v1/operator/backup", {}, &backups);
+  for (const schema::BackupRepository& row : backups.repositories()) {
+    if (row.namespace_() != name || !row.has_latest()) continue;
+    context.ui().warn(
+        printable(std::format("The backups in {} stay. Only a management token can restore them", row.path())));
+  }
   co_return 0;
 }
 

@@ -9,6 +9,7 @@
 #include "agent/volumes/restic/gateway.h"
 #include "agent/volumes/restic/repository.h"
 #include "agent/volumes/restic/scratch.h"
+#include "agent/volumes/restic/version.h"
 #include "agent/volumes/standby.h"
 #include "init/base/text.h"
 
@@ -48,7 +49,8 @@ io::Task<endpoint::Outcome<>> NodeBackups::take_order(const schema::BackupOrder&
     if (const auto run = runs_.find(order.ticket()); run != runs_.end()) run->second->stop.request_stop();
     co_return endpoint::Outcome<>();
   }
-  STEPPE_CO_TRY_VOID(restic::find_program());
+  if (!order.poll()) STEPPE_CO_TRY_VOID(co_await restic_.check(call.deadline().stop));
+  if (node_.client->stop.stop_requested()) co_return Error(Code::kUnavailable, "the agent is stopping");
   if (order.action() == schema::BackupOrder::PROBE) co_return endpoint::Outcome<>();
 
   if (!runs_.contains(order.ticket())) {
@@ -122,8 +124,9 @@ NodeBackups::Done NodeBackups::save_files(const schema::BackupOrder& order, sche
 NodeBackups::Done NodeBackups::fetch_files(const schema::BackupOrder& order, schema::InstanceName instance,
                                            std::stop_token stop) {
   STEPPE_CO_TRY(HomeCopies::Filling filling, co_await copies_.begin_fill(instance, HomeCopies::Base::kEmpty, stop));
-  restic::Run run{
-      .arguments = {"restore", "--quiet", "--no-lock", "--sparse", "--target", filling.directory, order.backup().id()}};
+  restic::Run run{.arguments = {"restore", "--quiet", "--no-lock", "--target", filling.directory, order.backup().id()}};
+  STEPPE_CO_TRY(const restic::Version version, co_await restic::installed_version(node_.loop, stop));
+  if (version >= restic::kFirstWithSparseRestore) run.arguments.emplace_back("--sparse");
   STEPPE_CO_TRY_VOID(co_await run_restic(order, std::move(run), stop));
 
   STEPPE_CO_TRY(const schema::MomentManifest manifest, co_await copies_.complete_fill(std::move(filling), stop));

@@ -4,6 +4,7 @@
 #include <memory>
 #include <optional>
 
+#include "agent/client/backups/restic_watch.h"
 #include "agent/client/standby/home_copies.h"
 #include "agent/endpoint/dispatcher.h"
 #include "agent/volumes/restic/program.h"
@@ -14,7 +15,7 @@ namespace steppe::client {
 // for as long as the order's ticket is open. What is handed in outlives it. Loop thread of the client.
 class NodeBackups {
  public:
-  NodeBackups(NodeLink& node, HomeCopies& copies) : node_(node), copies_(copies) {}
+  NodeBackups(VolumeHost& host, HomeCopies& copies) : node_(host.link()), copies_(copies) { host.add_part(restic_); }
 
   void serve(endpoint::Dispatcher& dispatcher);
 
@@ -46,6 +47,7 @@ class NodeBackups {
 
   NodeLink& node_;
   HomeCopies& copies_;
+  ResticWatch restic_{node_};
   bool has_removed_leftovers_ = false;
   io::Permits removing_{node_.loop, 1};
   std::map<std::string, std::shared_ptr<Run>> runs_;  // by ticket

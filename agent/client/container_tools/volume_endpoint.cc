@@ -5,7 +5,7 @@
 
 #include "agent/client/container_tools/container_tools.h"
 #include "agent/client/context/task_group.h"
-#include "agent/endpoint/denial.h"
+#include "agent/endpoint/data_rights.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/conditions.pb.h"
 #include "agent/schema/containers.pb.h"
@@ -54,6 +54,8 @@ void add_uses(const std::string& root, const TaskInput& input, std::vector<Use>&
   const auto add = [&](const std::string& name) {
     uses.push_back({input.alloc->id(), input.alloc->namespace_(), name});
   };
+  for (const auto& [path, name] : input.hook_env.image_volumes) add(name);
+
   const auto config = drivers::ContainerConfig::parse(input.env().config(*input.task), input.task->driver());
   if (!config.ok()) return add("*");
 
@@ -115,7 +117,8 @@ io::Task<Outcome<>> list_volumes(ContainerTools& tools, const schema::ContainerL
 
   const std::vector<Use> uses = all_uses(tools);
   for (schema::ContainerVolume& volume : volumes) {
-    if (!call.identity().sees_namespace(volume.space())) continue;
+    const endpoint::DataPiece piece{endpoint::DataKind::kNamedVolume, volume.space(), volume.name()};
+    if (!endpoint::data_lacks(call.identity(), endpoint::DataUse::kList, piece).empty()) continue;
     for (const std::string& id : users_of(uses, volume.space(), volume.name())) volume.add_alloc_ids(id);
     *reply.add_volumes() = std::move(volume);
   }
@@ -173,8 +176,8 @@ io::Task<Outcome<>> remove_volume(ContainerTools& tools, const schema::Container
                                   const Call& call, schema::GenericReply&) {
   const std::string& name = request.name();
   STEPPE_CO_TRY(const std::string space, namespace_of(request.write().namespace_(), call));
-  if (!call.identity().allows(endpoint::Capability::kSubmitJob, space))
-    co_return endpoint::denied(call.identity(), endpoint::lack_of({endpoint::Capability::kSubmitJob}, space));
+  const endpoint::DataPiece piece{endpoint::DataKind::kNamedVolume, space, name};
+  STEPPE_CO_TRY_VOID(endpoint::authorise_data(call.identity(), endpoint::DataUse::kDelete, piece));
   if (name.empty() || name.starts_with('.') || name.contains('/') || name.contains('\0'))
     co_return endpoint::bad_request(std::format("\"{}\" is not the name of a volume", name));
   STEPPE_CO_TRY_VOID(require_unused(tools, space, name));

@@ -32,6 +32,7 @@ std::string fault_of(const schema::HomeData& known, const TaskData& now, DataSta
   if (elsewhere) return known.held_files() || !now.shared ? volumes::kOtherFileSystem : "";
   if (now.shared) return "";
   if (!known.fault().empty() && known.mount_point().empty()) return known.fault();
+  if (volumes::task_may_have_emptied(known, now.place.inode())) return "";
 
   const bool removed = known.kind() == model::kNamedVolume && start == DataStart::kFirst && now.place.inode() == 0 &&
                        now.has_parent && known.fault().empty();
@@ -53,6 +54,22 @@ schema::HomeData observed_data(const schema::HomeData& known, const TaskData& no
 
   schema::HomeData data = continued_data(known, now);
   data.set_path(known.path());
+  data.set_in_use(known.in_use());
+  return data;
+}
+
+schema::HomeData rested_data(const schema::HomeData& known, const TaskData& now) {
+  if (!now.probed || is_on_other_file_system(known, now.place)) return known;
+  if (!now.has_files && known.held_files() && !volumes::task_may_have_emptied(known, now.place.inode())) return known;
+
+  schema::HomeData data = known;
+  data.clear_in_use();
+  data.set_held_files(now.has_files);
+  if (now.place.inode() != 0) {
+    data.set_inode(now.place.inode());
+    data.set_mount_point(now.place.mount_point());
+    data.set_file_system(now.place.file_system());
+  }
   return data;
 }
 

@@ -10,6 +10,7 @@
 //   any              empty, on another file system         other-file-system: its disk is probably not mounted
 //   held files       has files, on another file system     other-file-system, unless it has become a share
 //   held files       empty                                 empty
+//   in use           empty, and the same directory         none: its task has emptied it
 //   held files       a named volume that was removed       none: the owner has asked for that
 //   another volume   any                                   none
 namespace steppe::client {
@@ -25,6 +26,9 @@ schema::HomeData continued_data(const schema::HomeData& known, const TaskData& n
 
 // Returns the record with what a later look has found. It never forgets that there were files.
 schema::HomeData observed_data(const schema::HomeData& known, const TaskData& now);
+
+// Returns the record of a path on which no task runs any more. It stays in use while its directory is not there.
+schema::HomeData rested_data(const schema::HomeData& known, const TaskData& now);
 
 // Whether a look could still change the record.
 bool is_worth_a_look(const schema::HomeData& known);

@@ -54,6 +54,7 @@ class GateHook final : public TaskHook {
   ~GateHook() override { gate_.forget_written(alloc_id_); }
 
   io::Task<Result<HookOutput>> prepare(const TaskInput& input, std::stop_token stop) override {
+    task_ = {alloc_id_, input.task->name()};
     const StartGate::Report report = std::bind_front(&GateHook::show_wait, this);
     const std::vector<TaskData> data = co_await probe(task_data(input, gate_.node().roots), stop);
     const std::vector<std::string> paths = writable_paths(data);
@@ -71,6 +72,8 @@ class GateHook final : public TaskHook {
       emptied_.clear();
       const StartGate::Look look = [&] { return enter_home(input, stop); };
       STEPPE_CO_TRY_VOID(co_await gate_.until_free(alloc_id_, look, report, stop));
+    } else {
+      co_await gate_.records().begin_writing(task_, data);
     }
 
     STEPPE_CO_TRY_VOID(co_await gate_.await_stopping(alloc_id_, paths, report, stop));
@@ -88,8 +91,21 @@ class GateHook final : public TaskHook {
 
     std::vector<TaskData> data = task_data(running, gate_.node().roots);
     gate_.add_written(alloc_id_, writable_paths(data));
+    task_ = {alloc_id_, input.task->name()};
     context_.scope.spawn(record_running(std::move(running), std::move(data)));
     co_return HookEnv();
+  }
+
+  // When the agent leaves, the scope is stopped too, and the task goes on.
+  io::Task<void> watch(const TaskInput&, std::stop_token stop) override {
+    io::Event never(context_.loop);
+    (void)co_await never.wait({.stop = std::move(stop)});
+    if (!context_.scope.token().stop_requested()) release();
+  }
+
+  void release() override {
+    has_ended_ = true;
+    gate_.records().end_writing(task_);
   }
 
  private:
@@ -128,6 +144,7 @@ class GateHook final : public TaskHook {
     HomeRecords::Use faulty{input.alloc, records.faults(*input.alloc, data, emptied_)};
     data_missing_ = !faulty.data.empty();
     if (data_missing_) {
+      records.end_writing(task_);
       for (const schema::HomeData& one : faulty.data) {
         if (one.fault() == volumes::kPathEmpty) emptied_.insert(one.path());
       }
@@ -139,6 +156,7 @@ class GateHook final : public TaskHook {
     records.ask_for_digests(*input.alloc, data);
     if (std::ranges::any_of(data, &TaskData::digested)) data = co_await probe(std::move(data), stop);
 
+    co_await records.begin_writing(task_, data);
     HomeRecords::Use use = use_of(input, data);
     if (!use.shares.empty()) context_.scope.spawn(records.note_shares(use, context_.scope.token()));
     if (use.data.empty()) co_return std::string();
@@ -160,10 +178,12 @@ class GateHook final : public TaskHook {
 
   io::Task<void> record_running(TaskInput input, std::vector<TaskData> data) {
     const std::stop_token stop = context_.scope.token();
+    if (!has_ended_) co_await gate_.records().begin_writing(task_, data);
     const std::vector<TaskData> probed = co_await probe(std::move(data), stop);
     if (stop.stop_requested()) co_return;
 
     gate_.add_written(alloc_id_, writable_paths(probed));
+    if (!has_ended_) co_await gate_.records().begin_writing(task_, probed);
     if (!has_home(input)) co_return;
     HomeRecords::Use use = use_of(input, probed);
     gate_.records().keep_findings(use);
@@ -176,6 +196,8 @@ class GateHook final : public TaskHook {
   StartGate& gate_;
   const drivers::Driver* driver_;
   io::HangGuard disks_;
+  HomeRecords::TaskName task_;
+  bool has_ended_ = false;  // an attempt has ended under this agent
   bool data_missing_ = false;
   std::set<std::string> emptied_;  // the paths that this start has found empty
 };

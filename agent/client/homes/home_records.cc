@@ -124,6 +124,13 @@ io::Task<void> HomeRecords::load() {
   saved_ = *bytes;
   shares_.assign(file->shares().begin(), file->shares().end());
   for (const schema::Home& record : file->homes()) records_[volumes::home_key(record)] = record;
+  if (file->tracks_use()) co_return;
+
+  // An earlier release has not looked at a path when its task ended.
+  for (auto& [key, record] : records_) {
+    for (schema::HomeData& data : *record.mutable_copies(0)->mutable_data())
+      data.set_in_use(data.kind() != model::kStickyDisk && !data.path().empty());
+  }
 }
 
 io::Task<void> HomeRecords::adopt_named_volumes() {
@@ -136,7 +143,12 @@ io::Task<void> HomeRecords::adopt_named_volumes() {
 
 // A full disk keeps no task from starting: the servers have the row, and the next change writes the file again.
 io::Task<void> HomeRecords::save() {
+  // A record may have come from the servers, which do not know what runs.
+  mark_used_data();
+  const Result<io::Permits::Held> saving = co_await saving_.take();
+
   schema::HomeFile file;
+  file.set_tracks_use(true);
   for (const auto& [key, record] : records_) *file.add_homes() = record;
   file.mutable_shares()->Assign(shares_.begin(), shares_.end());
   std::string bytes = encode_home_file(file);
@@ -231,6 +243,7 @@ HomeRecords::Use HomeRecords::use_of(std::shared_ptr<const schema::Allocation> a
     const schema::HomeData* known = known_data(*use.alloc, now.place);
     const bool anew = known == nullptr || (was_idle && now.probed && volumes::is_unchanged(*known));
     use.data.push_back(anew ? now.place : continued_data(*known, now));
+    use.data.back().set_in_use(now.writable || has_writer(use.data.back()));
     has_files = has_files || now.has_files;
   }
   use.blank = !use.data.empty() && !has_files;
@@ -322,6 +335,7 @@ io::Task<void> HomeRecords::keep(const schema::Home& record) {
   }
 
   co_await save();
+  may_rest_.set();
   changed_.set();
   watching_.request_stop();
 }
@@ -447,12 +461,14 @@ io::Task<Result<>> HomeRecords::report(std::stop_token stop) {
     if (record.copies_size() == 1) records_[volumes::home_key(record)] = record;
   }
   co_await save();
+  may_rest_.set();
   co_return Result<>();
 }
 
 io::Task<void> HomeRecords::run(std::stop_token stop) {
   io::Scope looking(loop_);
   looking.spawn(keep_looking(stop));
+  looking.spawn(keep_noting_rests(stop));
   co_await keep_in_step(stop);
   co_await looking.join();
 }

@@ -2,6 +2,7 @@
 
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <stop_token>
 #include <string>
@@ -53,6 +54,13 @@ class HomeRecords {
   // Remembers the use's shares, and takes them out of its instance's record.
   io::Task<void> note_shares(Use use, std::stop_token stop);
 
+  // A task of any job can write to these paths from now on. The records that they touch are in use, also on disk, by the
+  // time this returns, so that a power cut cannot make the task's own deletions look like a loss. It asks no server.
+  using TaskName = std::pair<std::string, std::string>;  // the allocation's id, and the task
+  io::Task<void> begin_writing(TaskName task, std::vector<TaskData> all);
+  // The task's process has ended.
+  void end_writing(const TaskName& task);
+
   // Whether the owner has given up this node's copy of the allocation's instance.
   bool is_released(const schema::Allocation& alloc) const;
   // Whether its copy here was released, or another allocation has started on it since.
@@ -82,6 +90,14 @@ class HomeRecords {
   io::Task<void> look_at(std::string key, std::stop_token stop);
   io::Task<void> keep_looking(std::stop_token stop);
 
+  // home_writers.cc
+  bool has_writer(const schema::HomeData& data) const;
+  bool awaits_rest(const schema::HomeData& data) const;
+  // Returns whether that has changed a record.
+  bool mark_used_data();
+  io::Task<void> note_rest(std::string key, std::stop_token stop);
+  io::Task<void> keep_noting_rests(std::stop_token stop);
+
   const HomeNode& node_;
   io::Loop& loop_;
   std::map<std::string, schema::Home> records_;  // by home_key(); a copy without data has yet to be reported as gone
@@ -94,6 +110,12 @@ class HomeRecords {
   io::Event changed_, started_;
   std::stop_source watching_;
   io::HangGuard disks_, looks_;
+
+  std::map<TaskName, std::vector<TaskData>> writers_;
+  std::optional<std::set<std::string>> written_during_look_;  // set while note_rest() looks
+  io::Permits saving_{loop_, 1};
+  io::Event may_rest_{loop_};
+  io::HangGuard rests_{loop_};
 };
 
 }  // namespace steppe::client

@@ -145,10 +145,16 @@ TEST(DataCheck, Faults) {
   const Change hangs = [](schema::HomeData&, TaskData& now) { now.probed = false; };
   const Change new_volume = [](schema::HomeData& known, TaskData&) { known.set_volume_id("old"); };
   const Change no_parent = [](schema::HomeData&, TaskData& now) { now.has_parent = false; };
+  const Change in_use = [](schema::HomeData& known, TaskData&) { known.set_in_use(true); };
+  const Change replaced = [](schema::HomeData&, TaskData& now) { now.place.set_inode(13); };
 
   const std::vector<std::pair<std::vector<Change>, std::string>> cases{
       {{}, ""},
       {{empty}, volumes::kPathEmpty},
+      {{empty, in_use}, ""},
+      {{empty, in_use, replaced}, volumes::kPathEmpty},
+      {{empty, in_use, other_disk}, volumes::kOtherFileSystem},
+      {{unmount, in_use}, volumes::kOtherFileSystem},
       {{empty, unseen}, ""},
       {{unmount}, volumes::kOtherFileSystem},
       {{unmount, unseen}, volumes::kOtherFileSystem},
@@ -191,6 +197,21 @@ TEST(DataCheck, ALookForgetsNeitherFilesNorAChange) {
   now.has_files = false;
   now.place.clear_held_files();
   EXPECT_TRUE(observed_data(known, now).held_files());
+}
+
+TEST(DataCheck, APathRestsWithWhatItsTaskHasLeft) {
+  schema::HomeData known = recorded_path();
+  known.set_in_use(true);
+  const TaskData full{.place = known, .probed = true};
+  const TaskData empty{.place = known, .has_files = false, .probed = true};
+  EXPECT_EQ(fault_of(rested_data(known, full), empty, DataStart::kRestart), volumes::kPathEmpty);
+  EXPECT_EQ(fault_of(rested_data(known, empty), empty, DataStart::kRestart), "");
+
+  // Its disk is mounted late after a power cut.
+  TaskData unmounted = empty;
+  unmounted.place.set_file_system("bb");
+  EXPECT_EQ(fault_of(rested_data(known, unmounted), unmounted, DataStart::kRestart), volumes::kOtherFileSystem);
+  EXPECT_EQ(fault_of(rested_data(known, unmounted), empty, DataStart::kRestart), "");
 }
 
 TEST(HomeFile, WhatPathsHeldAndSharesOpen) {

@@ -1,5 +1,7 @@
 #include "agent/client/volumes/move_orders.h"
 
+#include <sys/stat.h>
+
 #include <fcntl.h>
 #include <linux/magic.h>
 #include <sys/vfs.h>
@@ -102,6 +104,7 @@ Result<schema::MoveAnswer> MoveOrders::Pass::step(const schema::MoveOrder& order
     answer.set_content_bytes(source->listing().content_bytes);
     answer.set_disk_bytes(source->listing().disk_bytes);
     answer.set_files(source->listing().files.size());
+    if (struct stat root{}; ::stat(path.c_str(), &root) == 0) answer.set_root_inode(root.st_ino);
   } else if (verb == verbs::kDescribe && source) {
     STEPPE_TRY(*answer.mutable_batch(), source->describe());
   } else if (verb == verbs::kRead && source) {

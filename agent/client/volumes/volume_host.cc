@@ -54,7 +54,7 @@ class WholeVolumeHost final : public VolumeHost {
     node_.client = std::make_unique<Owner>(std::move(owner));
     co_await copies_.load();
     co_await transfers_.recover();
-    if (extension_ != nullptr) co_await extension_->start();
+    for (Part* part : parts_) co_await part->start();
     spawn(moves_.run(stop));
     spawn(full_.run(stop));
     spawn(disks_.run(stop));
@@ -77,7 +77,7 @@ class WholeVolumeHost final : public VolumeHost {
     copies_.describe(node);
     full_.describe(node);
     disks_.describe(node);
-    if (extension_ != nullptr) extension_->describe(node);
+    for (const Part* part : parts_) part->describe(node);
   }
 
   io::Task<Result<Opened>> open(Request request, std::stop_token stop) override {
@@ -122,9 +122,10 @@ class WholeVolumeHost final : public VolumeHost {
   PathUses& uses() override { return uses_; }
   CopyRecords& copy_records() override { return copies_; }
   Result<> check_no_import(const std::string& path) const override { return transfers_.check_no_import(path); }
+  void add_part(Part& part) override { parts_.push_back(&part); }
   void extend(Extension& extension) override {
-    extension_ = &extension;
-    moves_.seed_with(std::bind_front(&Extension::seed, extension_));
+    add_part(extension);
+    moves_.seed_with(std::bind_front(&Extension::seed, &extension));
   }
 
   io::Task<Result<>> renew_lease(std::string alloc_id, io::Deadline deadline) override {
@@ -305,7 +306,7 @@ class WholeVolumeHost final : public VolumeHost {
   CsiMounts csi_mounts_{node_, plugins_};
   io::Event mounted_{node_.loop}, restored_{node_.loop};
   std::stop_token stop_;
-  Extension* extension_ = nullptr;
+  std::vector<Part*> parts_;
 };
 
 }  // namespace

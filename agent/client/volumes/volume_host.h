@@ -18,13 +18,18 @@ class CopyRecords;
 // The parts of this room as one.
 class VolumeHost : public NodeVolumes {
  public:
-  // What a room above this one keeps of volumes. Loop thread.
-  class Extension {
+  // What a room above this one adds to the node. Loop thread.
+  class Part {
    public:
-    virtual ~Extension() = default;
+    virtual ~Part() = default;
     // link() has its client by then, and no task has started.
     virtual io::Task<void> start() = 0;
     virtual void describe(schema::Node& node) const = 0;
+  };
+
+  // The part that keeps copies of volumes.
+  class Extension : public Part {
+   public:
     // May put an earlier state of a volume into `path`, which a move is about to fill.
     virtual io::Task<Result<>> seed(std::string space, schema::HomeData data, std::string path,
                                     std::stop_token stop) = 0;
@@ -36,7 +41,8 @@ class VolumeHost : public NodeVolumes {
   // Answers the leader's calls while the client runs.
   virtual void serve(endpoint::Dispatcher& dispatcher) = 0;
 
-  // Before start(). The extension lives for as long as the client runs.
+  // Before start(). Each lives for as long as the client runs.
+  virtual void add_part(Part& part) = 0;
   virtual void extend(Extension& extension) = 0;
   virtual NodeLink& link() = 0;
   virtual PathUses& uses() = 0;

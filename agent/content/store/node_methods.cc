@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/lib/content_names/content_names.h"
+#include "agent/model/advice/command_line.h"
 #include "agent/server/content/manifests.h"
 #include "agent/server/core/led.h"
 #include "agent/server/nodes/node_endpoint.h"
@@ -61,8 +62,8 @@ Outcome<> NodeMethods::resolve_tag(const schema::ContentReadRequest& request, sc
   const auto manifest = find_blob(snapshot, request.namespace_(), request.repository(), request.tag());
   if (!manifest) {
     return Failure(404, Code::kNotFound,
-                   std::format("namespace {} has no such image: push it with `steppe container image push`",
-                               request.namespace_()));
+                   std::format("namespace {} has no such image: push it with {}", request.namespace_(),
+                               CommandLine("container image push").in(request.namespace_()).quoted()));
   }
   reply.set_digest(manifest->digest());
   return {};

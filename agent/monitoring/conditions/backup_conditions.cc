@@ -6,10 +6,12 @@
 #include "agent/model/standby/standby_policy.h"
 #include "agent/model/update_kind.h"
 #include "agent/monitoring/conditions/steps.h"
+#include "agent/schema/node.pb.h"
 #include "agent/server/repositories/backup_rules.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/restic/repository.h"
+#include "agent/volumes/restic/version.h"
 #include "agent/volumes/standby.h"
 #include "agent/volumes/together_homes.h"
 
@@ -59,6 +61,13 @@ void examine_job_backups(const state::Snapshot& snapshot, const schema::Job& job
                       : "set up backups with " + steps::set_up_backups() +
                             ", or set the meta key steppe_backup to \"off\" if the data may be lost"});
   }
+}
+
+void examine_restic(const state::Snapshot& snapshot, const schema::Node& node, Findings& out) {
+  const auto too_old = node.attributes().find(restic::kTooOldAttribute);
+  if (too_old == node.attributes().end() || !snapshot.item(tables::kBackupSettings, server::kBackupSettingsRow)) return;
+  out.add(kResticTooOld, "",
+          {"its " + one_line(too_old->second, 200), "install a newer restic, which the node finds within a minute"});
 }
 
 void examine_cluster_backups(const state::Snapshot& snapshot, Findings& out) {

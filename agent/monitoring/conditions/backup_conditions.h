@@ -8,6 +8,8 @@ namespace steppe::conditions {
 
 // Adds each instance whose backups fail, or whose data has neither a recent standby copy nor a recent backup.
 void examine_job_backups(const state::Snapshot& snapshot, const schema::Job& job, WallTime now, Findings& out);
+// Adds a restic that is too old, once backups are set up.
+void examine_restic(const state::Snapshot& snapshot, const schema::Node& node, Findings& out);
 // Adds a pause, and a failure of the backups of the cluster's state.
 void examine_cluster_backups(const state::Snapshot& snapshot, Findings& out);
 

@@ -3,6 +3,7 @@
 #include <format>
 
 #include "agent/acl/auth_method.h"
+#include "agent/endpoint/data_rights.h"
 #include "agent/endpoint/denial.h"
 #include "agent/endpoint/router.h"
 #include "agent/model/validate.h"
@@ -47,7 +48,6 @@ Outcome<> refuse_faults(std::string_view what, const std::vector<std::string>& f
 }
 
 Outcome<> authorise_volumes(const endpoint::Call& call, const schema::Job& job) {
-  using enum endpoint::VolumeAccess;
   constexpr size_t kMaxLacksNamed = 10;
   const endpoint::Identity& who = call.identity();
   std::vector<endpoint::Lack> lacks;
@@ -59,13 +59,11 @@ Outcome<> authorise_volumes(const endpoint::Call& call, const schema::Job& job) 
     if (std::ranges::any_of(group.tasks(), &schema::Task::has_csi_plugin_config))
       need(endpoint::Capability::kCsiRegisterPlugin);
     for (const auto& [name, volume] : group.volumes()) {
-      const auto access = volume.read_only() ? kReadOnly : kReadWrite;
-      if (volume.type() == "csi") {
-        need(endpoint::Capability::kCsiMountVolume);
-        need(endpoint::Capability::kPluginRead);
-      } else if (!who.allows_host_volume(access, volume.source())) {
-        lacks.push_back(endpoint::lack_of_host_volume(access, volume.source()));
-      }
+      // Dynamic and configured volumes are mounted by the same rule. Each node decides about host paths.
+      const auto kind = volume.type() == "csi" ? endpoint::DataKind::kCsiVolume : endpoint::DataKind::kDynamicVolume;
+      const auto use = volume.read_only() ? endpoint::DataUse::kMountReadOnly : endpoint::DataUse::kMount;
+      std::ranges::move(endpoint::data_lacks(who, use, {kind, std::string(call.space()), volume.source()}),
+                        std::back_inserter(lacks));
     }
   }
   if (lacks.empty()) return {};

@@ -5,6 +5,7 @@
 #include <set>
 
 #include "agent/lib/content_names/content_names.h"
+#include "agent/model/advice/command_line.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/server/content/needs.h"
@@ -17,18 +18,19 @@ namespace {
 Result<> check_source(const state::Snapshot& snapshot, std::string_view space, const std::string& source) {
   if (is_local_path(source)) {
     return {Code::kInvalid,
-            std::format("artifact \"{}\" is a file on your machine: `steppe job run` uploads it with the job. Other "
-                        "tools need the source that `steppe content upload` or the page Content gives",
-                        source)};
+            std::format("artifact \"{}\" is a file on your machine: `job run` uploads it with the job. Other "
+                        "tools need the source that {} or the page Content gives",
+                        source, CommandLine("content upload").in(space).quoted())};
   }
   if (!is_artifact_source(source) || source.contains("${")) return {};
 
   STEPPE_TRY(const ArtifactName name, ArtifactName::parse(source));
   const auto blob = find_blob(snapshot, space, "", name.digest);
   if (blob && !blob->missing()) return {};
-  return {Code::kInvalid, std::format("namespace {} has no upload of artifact {} with the digest {}: upload it with "
-                                      "`steppe content upload`",
-                                      space, name.file_name, name.digest)};
+  return {Code::kInvalid,
+          std::format("namespace {} has no upload of artifact {} with the digest {}: upload it with "
+                      "{}",
+                      space, name.file_name, name.digest, CommandLine("content upload").in(space).quoted())};
 }
 
 Result<> check_architecture(const state::Snapshot& snapshot, const schema::Job& job, const std::string& wanted) {

@@ -4,6 +4,7 @@
 #include <format>
 #include <set>
 
+#include "agent/model/advice/command_line.h"
 #include "agent/model/alloc_status.h"
 #include "agent/model/node_names/node_names.h"
 #include "agent/model/update_kind.h"
@@ -75,14 +76,15 @@ void note_forgotten_moves(schema::Home& home, const HomeCopy& target) {
   }
 }
 
-Result<> check_not_moved(const state::Snapshot& snapshot, const HomeCopy& copy) {
+Result<> check_not_moved(const state::Snapshot& snapshot, std::string_view space, const HomeCopy& copy) {
   for (const schema::HomeData& data : copy.data()) {
     const auto node = volumes::find_node(snapshot, data.moved_to());
     if (!node) continue;
-    return {Code::kInvalid,
-            std::format("{} {} was moved from node {} to node {}: `steppe volume move` takes it back. To use the copy "
-                        "that the move left, delete the newer ones and run `steppe volume move -cancel`",
-                        data.kind(), data.name(), copy.node_name(), node->name())};
+    return {Code::kInvalid, std::format("{} {} was moved from node {} to node {}: {} takes it back. To use the copy "
+                                        "that the move left, delete the newer ones and run {}",
+                                        data.kind(), data.name(), copy.node_name(), node->name(),
+                                        CommandLine("volume move").in(space).quoted(),
+                                        CommandLine("volume move -cancel").in(space).quoted())};
   }
   return {};
 }
@@ -225,8 +227,13 @@ Result<std::vector<schema::Home>> accept_losses(const state::Snapshot& snapshot,
   }
   if (!accepted.empty()) return accepted;
   return Error(Code::kInvalid, std::format("job {} has lost no data. To start it without a node that is down, run "
-                                           "`steppe job home release` first",
-                                           request.job_id()));
+                                           "{} first",
+                                           request.job_id(),
+                                           CommandLine("job home release")
+                                               .in(homes.front().namespace_())
+                                               .operand(request.job_id())
+                                               .placeholder("NODE")
+                                               .quoted()));
 }
 
 // Whoever gives up the last other copy has chosen the newest.
@@ -381,7 +388,7 @@ Result<std::vector<schema::Home>> owners_choice(const state::Snapshot& snapshot,
       release_copy(snapshot, home, node_id);
       continue;
     }
-    STEPPE_TRY_VOID(check_not_moved(snapshot, *volumes::copy_on(home, node_id)));
+    STEPPE_TRY_VOID(check_not_moved(snapshot, space, *volumes::copy_on(home, node_id)));
     for (HomeCopy& copy : *home.mutable_copies()) copy.set_released(true);
     take_as_it_is(snapshot, home, node_id);
   }

@@ -1,4 +1,5 @@
 // The methods of Homes that the HTTP API has.
+#include "agent/endpoint/data_rights.h"
 #include "agent/model/alloc_status.h"
 #include "agent/model/update_kind.h"
 #include "agent/scheduler/home_rule.h"
@@ -63,7 +64,7 @@ Homes::Done Homes::list_of_node(const schema::HomeListRequest& request, const Ca
                                 schema::HomeListReply& reply) {
   STEPPE_CO_TRY(const Uuid id, parse_id("node", request.node_id()));
   const auto may_read = [&](std::string_view space) {
-    return call.identity().allows(endpoint::Capability::kReadJob, space);
+    return endpoint::data_lacks(call.identity(), endpoint::DataUse::kList, {.space = std::string(space)}).empty();
   };
 
   auto look = [&](const state::Snapshot& snapshot, std::vector<state::WatchKey>& keys) -> Outcome<uint64_t> {
@@ -86,6 +87,8 @@ Homes::Done Homes::list_of_node(const schema::HomeListRequest& request, const Ca
 }
 
 Homes::Done Homes::change(const schema::HomeChangeRequest& request, const Call& call, schema::HomeListReply& reply) {
+  STEPPE_CO_TRY_VOID(
+      endpoint::authorise_data(call.identity(), endpoint::DataUse::kManage, {.space = std::string(call.space())}));
   const state::Snapshot snapshot = core_.store.snapshot();
   const Result<std::vector<schema::Home>> homes = owners_choice(snapshot, call.space(), request);
   if (!homes.ok()) co_return endpoint::bad_request(homes.error().message());

@@ -3,6 +3,7 @@
 #include <format>
 
 #include "agent/endpoint/denial.h"
+#include "agent/model/advice/command_line.h"
 #include "agent/schema/rights.pb.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/core/off_loop.h"
@@ -78,9 +79,10 @@ JobEndpoint::Done JobEndpoint::grant(const schema::JobRightsRequest& request, co
     made.set_create_time(core_.loop.wall().unix_ns);
   }
   if (stored.row.ByteSizeLong() > kMaxGrantsOfJob.count) {
-    co_return endpoint::too_large(
-        "the job's grants would exceed 256 KiB: `steppe job grant -revoke` ends them all, and `steppe job grant` then "
-        "makes those that it still needs");
+    co_return endpoint::too_large(std::format(
+        "the job's grants would exceed 256 KiB: {} ends them all, and {} then makes those that it still needs",
+        CommandLine("job grant -revoke").in(call.space()).quoted(),
+        CommandLine("job grant").in(call.space()).quoted()));
   }
 
   STEPPE_CO_TRY_VOID(co_await ItemBatch().update(stored).commit(core_, *reply.mutable_meta()));

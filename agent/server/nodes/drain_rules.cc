@@ -5,6 +5,7 @@
 #include <map>
 #include <set>
 
+#include "agent/model/advice/command_line.h"
 #include "agent/model/group_data.h"
 #include "agent/model/update_kind.h"
 #include "agent/scheduler/leaving/leaving.h"
@@ -260,7 +261,8 @@ std::string volume_move_hint(const schema::Node& node, const AllocView& alloc) {
     if (!volumes::requests_for(*group, alloc.name(), volumes::Type::kHost, name).empty()) names.insert(name);
   }
   if (names.empty()) return {};
-  return std::format("; its volume stays on this node until `steppe volume move {} NODE`", *names.begin());
+  return "; its volume stays on this node until " +
+         CommandLine("volume move").in(alloc.ns()).operand(*names.begin()).placeholder("NODE").quoted();
 }
 
 }  // namespace

@@ -9,6 +9,7 @@
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/restic/gateway.h"
 #include "agent/volumes/restic/repository.h"
+#include "agent/volumes/restic/version.h"
 
 namespace steppe::server {
 namespace {
@@ -75,6 +76,11 @@ io::Task<void> BackupContext::close(std::shared_ptr<RepositoryAccess> access) {
   if (!closed.ok()) core.log.warn("a lock of restic stays until it is stale", {{"error", closed.error()}});
 }
 
+io::Task<Result<>> BackupContext::check_restic(std::stop_token stop) const {
+  Result<> usable = co_await restic::check_installed(core.loop, std::move(stop));
+  co_return std::move(usable).wrap("server " + core.settings.name);
+}
+
 io::Task<Result<std::string>> BackupContext::run_here(const BackupTarget& target, std::string path, Rights rights,
                                                       restic::Run run, std::stop_token stop) {
   STEPPE_CO_TRY_VOID(restic::find_program().wrap("server " + core.settings.name));
@@ -86,6 +92,8 @@ io::Task<Result<std::string>> BackupContext::run_here(const BackupTarget& target
       co_await restic::run_on(core.loop, core.rng, std::bind_front(&RepositoryAccess::handle, access), std::move(run),
                               io::Deadline::in(core.loop, kResticLimit, std::move(stop)));
   co_await close(access);
+  // A server that has become the leader since the setup may have an older restic.
+  if (!output.ok() && output.error().code() == Code::kIo) STEPPE_CO_TRY_VOID(co_await check_restic({}));
   co_return output;
 }
 

@@ -34,6 +34,8 @@ class BackupContext {
   std::shared_ptr<RepositoryAccess> open(const BackupTarget& target, std::string path, Rights rights);
   io::Task<Result<bool>> has_repository(const BackupTarget& target, std::string path, std::stop_token stop);
 
+  // Checks that this server has a restic that is new enough.
+  io::Task<Result<>> check_restic(std::stop_token stop) const;
   // Runs restic on this server, and removes the locks that it leaves.
   io::Task<Result<std::string>> run_here(const BackupTarget& target, std::string path, Rights rights, restic::Run run,
                                          std::stop_token stop);

@@ -6,8 +6,8 @@
 #include "agent/server/core/duty_list.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/repositories/backup_rules.h"
+#include "agent/server/volumes/data_pieces.h"
 #include "agent/state/tables/tables.h"
-#include "agent/volumes/restic/repository.h"
 #include "agent/volumes/restic/scratch.h"
 
 namespace steppe::server {
@@ -16,17 +16,6 @@ namespace {
 // Each run holds up to two objects in the leader's memory, and a check runs restic there.
 constexpr ptrdiff_t kMaxSaves = 2, kMaxChecks = 1, kMaxRestores = 4;
 constexpr int kMaxRowChanges = 500;
-
-std::map<std::string, schema::BackupRepository> wanted_repositories(const state::Snapshot& snapshot) {
-  std::map<std::string, schema::BackupRepository> wanted;
-  wanted[restic::kClusterRepository].set_path(restic::kClusterRepository);
-  for (const schema::Home& home : tables::kHomes.list(snapshot)) {
-    if (!wants_backups(snapshot, home)) continue;
-    const schema::BackupRepository repository = repository_of(home);
-    wanted[repository.path()] = repository;
-  }
-  return wanted;
-}
 
 }  // namespace
 
@@ -42,6 +31,15 @@ io::Task<endpoint::Outcome<>> BackupDuty::update_rows() {
 
   ItemBatch batch;
   tables::kBackupRepositories.each(snapshot, "", [&](const state::ItemView& item, const schema::BackupRepository& row) {
+    // The row of a deleted namespace is made anew once a namesake has that instance.
+    const bool is_taken_over = missing.contains(row.path()) && row.restore().status() != kRestoreRunning &&
+                               is_of_former_namespace(snapshot, row);
+    if (is_taken_over) {
+      if (row.has_restore() && !predates_namespace(snapshot, row.namespace_(), row.restore().started_at()))
+        *missing[row.path()].mutable_restore() = row.restore();
+      return;
+    }
+
     const bool is_used = missing.erase(row.path()) != 0 || row.has_latest() || row.has_restore();
     if ((!is_set_up || !is_used) && batch.size() < kMaxRowChanges)
       batch.erase(tables::kBackupRepositories, item.id()).if_index(item.modify_index());
@@ -82,9 +80,9 @@ std::optional<BackupDuty::Kind> BackupDuty::work_due(const schema::BackupSetting
   const bool is_outdated = repository.error().empty() && is_of_rejected_copy(core_.store.snapshot(), repository);
   const WallTime due = is_outdated ? now : backup_due_at(settings, repository, now);
   if (due > now) pass.again_in(due - now);
-  // A repository that gets no new backups is not pruned either.
+  // A repository that gets no new backups is pruned only after a setup, which may have shortened the retention.
   const bool checks = repository.requested_at() == 0 && check_is_due(settings, repository, now) &&
-                      repository.checked_at() < repository.latest().time();
+                      repository.checked_at() < std::max(repository.latest().time(), settings.configured_at());
   if ((due > now && !checks) || !why_no_backup(core_.store.snapshot(), repository).empty()) return std::nullopt;
   return checks && (due > now || has_room_for(Kind::kCheck)) ? Kind::kCheck : Kind::kSave;
 }

@@ -2,15 +2,19 @@
 
 #include <format>
 
+#include "agent/endpoint/data_rights.h"
+#include "agent/schema/node.pb.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
 #include "agent/server/keyring/keyring.h"
 #include "agent/server/nodes/node_endpoint.h"
 #include "agent/server/repositories/backup_rules.h"
 #include "agent/server/repositories/restore_plan.h"
+#include "agent/server/repositories/retention.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/restic/repository.h"
+#include "agent/volumes/restic/version.h"
 
 namespace steppe::server {
 namespace {
@@ -18,15 +22,25 @@ namespace {
 using endpoint::Outcome;
 using Repositories = std::vector<schema::BackupRepository>;
 
-Repositories repositories_of_job(const state::Snapshot& snapshot, std::string_view space, std::string_view job) {
+bool may_use_repository(const state::Snapshot& snapshot, const endpoint::Call& call, endpoint::DataUse use,
+                        const schema::BackupRepository& row) {
+  const endpoint::DataPiece piece{.space = row.namespace_(),
+                                  .of_former_namespace = is_of_former_namespace(snapshot, row)};
+  return endpoint::data_lacks(call.identity(), use, piece).empty();
+}
+
+Repositories repositories_of_job(const state::Snapshot& snapshot, const endpoint::Call& call, std::string_view job) {
   Repositories rows = tables::kBackupRepositories.list(snapshot, "homes/");
-  std::erase_if(rows, [&](const auto& row) { return row.namespace_() != space || row.job_id() != job; });
+  const auto use = call.row().kind == endpoint::Kind::kRead ? endpoint::DataUse::kList : endpoint::DataUse::kManage;
+  std::erase_if(rows, [&](const auto& row) {
+    return row.namespace_() != call.space() || row.job_id() != job || !may_use_repository(snapshot, call, use, row);
+  });
   return rows;
 }
 
-Outcome<Repositories> some_repositories_of_job(const state::Snapshot& snapshot, std::string_view space,
+Outcome<Repositories> some_repositories_of_job(const state::Snapshot& snapshot, const endpoint::Call& call,
                                                std::string_view job, const std::string& instance = {}) {
-  Repositories rows = repositories_of_job(snapshot, space, job);
+  Repositories rows = repositories_of_job(snapshot, call, job);
   std::erase_if(rows, [&](const schema::BackupRepository& row) {
     return !instance.empty() && instance != row.task_group() && instance != row.instance() &&
            row.job_id() + "." + instance != row.instance();
@@ -38,6 +52,39 @@ Outcome<Repositories> some_repositories_of_job(const state::Snapshot& snapshot, 
 
 bool is_same_place(const schema::BackupSettings& one, const schema::BackupSettings& other) {
   return one.target() == other.target() && one.endpoint() == other.endpoint();
+}
+
+// What the request leaves out stays as it is.
+Result<BackupTarget> wanted_target(const schema::BackupSetupRequest& request, const Result<BackupTarget>& before,
+                                   Rng& rng) {
+  BackupTarget target{request.settings(), request.keys()};
+  if (before.ok()) keep_backup_settings(before->settings, target.settings);
+  STEPPE_TRY_VOID(complete_backup_settings(target.settings));
+
+  const bool has_key = !target.keys.access_key_id().empty() || !target.keys.secret_access_key().empty();
+  if (!has_key && before.ok() && is_same_place(before->settings, target.settings)) target.keys = before->keys;
+
+  if (!request.keys().secret().empty()) {
+    STEPPE_TRY(const Secret given, restic::parse_secret(request.keys().secret()));
+    target.keys.set_secret(given.reveal());
+  } else if (before.ok()) {
+    target.keys.set_secret(before->keys.secret());
+  } else if (before.error().code() == Code::kNotFound) {
+    target.keys.set_secret(restic::new_secret(rng).reveal());
+  } else {
+    return before.error();
+  }
+  return target;
+}
+
+void warn_of_old_restics(const state::Snapshot& snapshot, schema::BackupSetupReply& reply) {
+  constexpr int kMaxNodesNamed = 20;
+  snapshot.each_node({}, state::Order::kForward, [&](const state::NodeView& view) {
+    const schema::Node node = view.decode();
+    if (const auto too_old = node.attributes().find(restic::kTooOldAttribute); too_old != node.attributes().end())
+      reply.add_warnings(std::format("node {}: {}", node.name(), too_old->second));
+    return reply.warnings_size() < kMaxNodesNamed;
+  });
 }
 
 }  // namespace
@@ -83,15 +130,15 @@ void BackupEndpoint::show_all(const Call& call, Status& reply) const {
     rows = tables::kBackupRepositories.list(snapshot);
   }
   std::erase_if(rows, [&](const schema::BackupRepository& row) {
-    return !row.job_id().empty() && !call.identity().allows(endpoint::Capability::kReadJob, row.namespace_());
+    return !row.job_id().empty() && !may_use_repository(snapshot, call, endpoint::DataUse::kList, row);
   });
   show(rows, reply);
 }
 
-BackupEndpoint::Done BackupEndpoint::add_backups(schema::BackupRepository& row, std::stop_token stop) {
+BackupEndpoint::Done BackupEndpoint::add_backups(schema::BackupRepository& row, const Call& call) {
   STEPPE_CO_TRY(const BackupTarget target, context_.stored_target());
-  STEPPE_CO_TRY(const auto turn, co_await listings_.take({.stop = stop}));
-  STEPPE_CO_TRY(const std::vector<schema::Backup> backups, co_await context_.list(target, row.path(), stop));
+  STEPPE_CO_TRY(const auto turn, co_await listings_.take({.stop = call.deadline().stop}));
+  STEPPE_CO_TRY(const std::vector<schema::Backup> backups, co_await visible_backups(context_, target, row, call));
   row.mutable_backups()->Add(backups.begin(), backups.end());
   co_return Outcome<>();
 }
@@ -100,7 +147,7 @@ BackupEndpoint::Done BackupEndpoint::status(const schema::BackupReadRequest& req
   show_all(call, reply);
   std::map<std::string, bool> is_silent;  // by node id
   for (schema::BackupRepository& row : *reply.mutable_repositories()) {
-    if (request.list() && row.job_id().empty()) STEPPE_CO_TRY_VOID(co_await add_backups(row, call.deadline().stop));
+    if (request.list() && row.job_id().empty()) STEPPE_CO_TRY_VOID(co_await add_backups(row, call));
     if (!request.probe() || row.job_id().empty()) continue;
 
     const schema::Home home = home_of(core_.store.snapshot(), row);
@@ -120,15 +167,15 @@ BackupEndpoint::Done BackupEndpoint::status(const schema::BackupReadRequest& req
 
 BackupEndpoint::Done BackupEndpoint::status_of_job(const schema::BackupReadRequest& request, const Call& call,
                                                    Status& reply) {
-  show(repositories_of_job(core_.store.snapshot(), call.space(), request.job_id()), reply);
+  show(repositories_of_job(core_.store.snapshot(), call, request.job_id()), reply);
   for (schema::BackupRepository& row : *reply.mutable_repositories()) {
-    if (request.list()) STEPPE_CO_TRY_VOID(co_await add_backups(row, call.deadline().stop));
+    if (request.list()) STEPPE_CO_TRY_VOID(co_await add_backups(row, call));
   }
   co_return Outcome<>();
 }
 
 io::Task<Result<bool>> BackupEndpoint::open_target(const BackupTarget& target, std::stop_token stop) {
-  STEPPE_CO_TRY_VOID(restic::find_program().wrap("server " + core_.settings.name));
+  STEPPE_CO_TRY_VOID(co_await context_.check_restic(stop));
   STEPPE_CO_TRY(const bool exists, co_await context_.has_repository(target, restic::kClusterRepository, stop));
   if (exists) {
     const auto listed = co_await context_.list(target, restic::kClusterRepository, stop);
@@ -145,27 +192,21 @@ io::Task<Result<bool>> BackupEndpoint::open_target(const BackupTarget& target, s
 
 BackupEndpoint::Done BackupEndpoint::setup(const schema::BackupSetupRequest& request, const Call& call,
                                            schema::BackupSetupReply& reply) {
-  BackupTarget target{request.settings(), request.keys()};
-  STEPPE_CO_TRY_VOID(complete_backup_settings(target.settings));
   STEPPE_CO_TRY(const auto turn, co_await setups_.take(call.deadline()));
-
   const Result<BackupTarget> before = context_.stored_target();
-  if (!target.keys.secret().empty()) {
-    STEPPE_CO_TRY(const Secret given, restic::parse_secret(target.keys.secret()));
-    target.keys.set_secret(given.reveal());
-  } else if (before.ok()) {
-    target.keys.set_secret(before->keys.secret());
-  } else if (before.error().code() == Code::kNotFound) {
-    target.keys.set_secret(restic::new_secret(core_.rng).reveal());
-  } else {
-    co_return before.error();
-  }
+  STEPPE_CO_TRY(BackupTarget target, wanted_target(request, before, core_.rng));
 
   const Result<bool> existed = co_await open_target(target, call.deadline().stop);
   if (!existed.ok()) {
     co_return endpoint::bad_request(
         std::format("backups are unchanged: {}: {}", target.settings.target(), existed.error().message()));
   }
+
+  const bool is_known = *existed && before.ok() && is_same_place(before->settings, target.settings);
+  if (is_known ? keeps_fewer_backups(before->settings, target.settings) : *existed)
+    reply.set_removal(co_await describe_removal(context_, target, call.deadline().stop));
+  reply.set_unchanged(request.unless_removing() && !reply.removal().empty());
+  if (reply.unchanged()) co_return Outcome<>();
 
   target.settings.set_configured_at(core_.loop.wall().unix_ns);
   STEPPE_CO_TRY(schema::ItemWrite sealed,
@@ -175,7 +216,6 @@ BackupEndpoint::Done BackupEndpoint::setup(const schema::BackupSetupRequest& req
   batch.add(std::move(sealed));
 
   // Backups that were there may be another cluster's, which still runs or whose data is yet to be restored.
-  const bool is_known = *existed && before.ok() && is_same_place(before->settings, target.settings);
   if (!*existed) batch.put(tables::kBackupWriter, kBackupSettingsRow, "");
   else if (!is_known) batch.erase(tables::kBackupWriter, kBackupSettingsRow);
 
@@ -191,6 +231,7 @@ BackupEndpoint::Done BackupEndpoint::setup(const schema::BackupSetupRequest& req
   core_.log.info("backups are set up", {{"target", target.settings.target()}});
   *reply.mutable_settings() = target.settings;
   reply.set_secret(target.keys.secret());
+  warn_of_old_restics(core_.store.snapshot(), reply);
   // The duty adds the rows if this fails, and the secret must reach the caller.
   (void)co_await duty_.update_rows();
   co_return Outcome<>();
@@ -242,9 +283,9 @@ BackupEndpoint::Done BackupEndpoint::run(const Change&, const Call& call, Status
 BackupEndpoint::Done BackupEndpoint::run_of_job(const Change& request, const Call& call, Status& reply) {
   STEPPE_CO_TRY_VOID(context_.stored_target());
   STEPPE_CO_TRY_VOID(co_await duty_.update_rows());
-  STEPPE_CO_TRY(Repositories rows, some_repositories_of_job(core_.store.snapshot(), call.space(), request.job_id()));
+  STEPPE_CO_TRY(Repositories rows, some_repositories_of_job(core_.store.snapshot(), call, request.job_id()));
   STEPPE_CO_TRY_VOID(co_await request_backups(std::move(rows)));
-  show(repositories_of_job(core_.store.snapshot(), call.space(), request.job_id()), reply);
+  show(repositories_of_job(core_.store.snapshot(), call, request.job_id()), reply);
   co_return Outcome<>();
 }
 
@@ -255,13 +296,14 @@ BackupEndpoint::Done BackupEndpoint::restore(const schema::BackupRestoreRequest&
     co_return Error(Code::kNotFound, "job not found: run the job first, and then restore it with -overwrite");
   STEPPE_CO_TRY_VOID(co_await duty_.update_rows());
   STEPPE_CO_TRY(Repositories rows,
-                some_repositories_of_job(core_.store.snapshot(), call.space(), request.job_id(), request.instance()));
+                some_repositories_of_job(core_.store.snapshot(), call, request.job_id(), request.instance()));
   if (rows.size() > 1 && !request.backup_id().empty())
     co_return endpoint::bad_request("each instance has backups of its own: name one with -instance");
 
   STEPPE_CO_TRY(const auto turn, co_await listings_.take(call.deadline()));
   for (schema::BackupRepository& row : rows) {
-    auto planned = co_await plan_restore(context_, target, row, request, call.deadline().stop);
+    auto planned = co_await plan_restore(context_, target, row, request, call);
+    if (!planned.ok() && planned.error().http_status() == 403) co_return planned.error();
     if (!planned.ok()) co_return endpoint::bad_request(row.instance() + ": " + planned.error().message());
     *row.mutable_restore() = *std::move(planned);
   }
@@ -283,7 +325,7 @@ BackupEndpoint::Done BackupEndpoint::restore(const schema::BackupRestoreRequest&
 }
 
 BackupEndpoint::Done BackupEndpoint::cancel_restore(const Change& request, const Call& call, Status& reply) {
-  Repositories rows = repositories_of_job(core_.store.snapshot(), call.space(), request.job_id());
+  Repositories rows = repositories_of_job(core_.store.snapshot(), call, request.job_id());
   std::erase_if(rows, [](const auto& row) { return row.restore().status() != kRestoreRunning; });
   if (rows.empty()) co_return endpoint::bad_request("the job is not being restored");
 
@@ -302,7 +344,7 @@ BackupEndpoint::Done BackupEndpoint::cancel_restore(const Change& request, const
     if (!cancelled.ok()) all = cancelled;
   }
   STEPPE_CO_TRY_VOID(all);
-  show(repositories_of_job(core_.store.snapshot(), call.space(), request.job_id()), reply);
+  show(repositories_of_job(core_.store.snapshot(), call, request.job_id()), reply);
   co_return Outcome<>();
 }
 

@@ -32,7 +32,7 @@ class BackupEndpoint {
   // Returns whether the target had the cluster's repository already.
   io::Task<Result<bool>> open_target(const BackupTarget& target, std::stop_token stop);
   Done request_backups(std::vector<schema::BackupRepository> rows);
-  Done add_backups(schema::BackupRepository& row, std::stop_token stop);
+  Done add_backups(schema::BackupRepository& row, const Call& call);
   void show(const std::vector<schema::BackupRepository>& rows, Status& reply) const;
   void show_all(const Call& call, Status& reply) const;
 

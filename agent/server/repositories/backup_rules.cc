@@ -5,6 +5,7 @@
 
 #include "agent/model/settings/job_settings.h"
 #include "agent/model/update_kind.h"
+#include "agent/server/volumes/data_pieces.h"
 #include "agent/server/volumes/move_targets.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
@@ -25,7 +26,40 @@ WallTime due_after(int64_t last_ns, Duration wait, WallTime now) {
   return WallTime{last_ns} - now > wait ? now : WallTime{last_ns} + wait;
 }
 
+void trim_target(schema::BackupSettings& settings) {
+  while (settings.target().size() > 1 && settings.target().ends_with('/') && !settings.target().ends_with("://"))
+    settings.mutable_target()->pop_back();
+}
+
+std::array<int64_t, 4> kept_counts(const schema::BackupSettings& settings) {
+  return {settings.keep_last(), settings.keep_daily(), settings.keep_weekly(), settings.keep_monthly()};
+}
+
 }  // namespace
+
+void keep_backup_settings(const schema::BackupSettings& before, schema::BackupSettings& settings) {
+  trim_target(settings);
+  schema::BackupSettings merged = before;
+  if (!settings.target().empty() && settings.target() != before.target()) {
+    merged.clear_endpoint();
+    merged.clear_region();
+    merged.clear_ca_certificate();
+  }
+  merged.MergeFrom(settings);
+
+  // Four zeros are no retention: a program that knows of none sends them.
+  if (kept_counts(merged) == kept_counts({})) {
+    merged.set_keep_last(before.keep_last());
+    merged.set_keep_daily(before.keep_daily());
+    merged.set_keep_weekly(before.keep_weekly());
+    merged.set_keep_monthly(before.keep_monthly());
+  }
+  settings = std::move(merged);
+}
+
+bool keeps_fewer_backups(const schema::BackupSettings& before, const schema::BackupSettings& settings) {
+  return !std::ranges::equal(kept_counts(before), kept_counts(settings), std::less_equal<>());
+}
 
 Result<> complete_backup_settings(schema::BackupSettings& settings) {
   if (settings.interval() == 0) settings.set_interval(Duration(6h).count());
@@ -35,7 +69,7 @@ Result<> complete_backup_settings(schema::BackupSettings& settings) {
       return {Code::kInvalid, "an interval must be from 5s to a year"};
   }
 
-  const std::array kept{settings.keep_last(), settings.keep_daily(), settings.keep_weekly(), settings.keep_monthly()};
+  const std::array kept = kept_counts(settings);
   if (std::ranges::count(kept, 0) == std::ssize(kept)) {
     settings.set_keep_last(8);
     settings.set_keep_daily(7);
@@ -45,8 +79,7 @@ Result<> complete_backup_settings(schema::BackupSettings& settings) {
   if (std::ranges::min(kept) < 0 || std::ranges::max(kept) > kMaxKeptBackups)
     return {Code::kInvalid, std::format("each number of backups to keep must be from 0 to {}", kMaxKeptBackups)};
 
-  while (settings.target().size() > 1 && settings.target().ends_with('/') && !settings.target().ends_with("://"))
-    settings.mutable_target()->pop_back();
+  trim_target(settings);
   if (settings.target().starts_with("s3://")) return {};
   if (!settings.target().starts_with('/'))
     return {Code::kInvalid, "the target must be an absolute directory or s3://BUCKET/PREFIX"};
@@ -67,6 +100,22 @@ schema::BackupRepository repository_of(const schema::Home& home) {
   repository.set_task_group(home.task_group());
   repository.set_instance(home.name());
   return repository;
+}
+
+std::map<std::string, schema::BackupRepository> wanted_repositories(const state::Snapshot& snapshot) {
+  std::map<std::string, schema::BackupRepository> wanted;
+  wanted[restic::kClusterRepository].set_path(restic::kClusterRepository);
+  for (const schema::Home& home : tables::kHomes.list(snapshot)) {
+    if (!wants_backups(snapshot, home)) continue;
+    const schema::BackupRepository repository = repository_of(home);
+    wanted[repository.path()] = repository;
+  }
+  return wanted;
+}
+
+bool is_of_former_namespace(const state::Snapshot& snapshot, const schema::BackupRepository& repository) {
+  const int64_t time = repository.has_latest() ? repository.latest().time() : repository.created_at();
+  return predates_namespace(snapshot, repository.namespace_(), time);
 }
 
 schema::Home home_of(const state::Snapshot& snapshot, const schema::BackupRepository& repository) {
@@ -155,7 +204,6 @@ std::vector<std::string> forget_arguments(const schema::BackupSettings& settings
   // By default restic would keep that many for each node that has been the home.
   return {"forget",
           "--quiet",
-          "--prune",
           "--group-by=",
           std::format("--keep-last={}", std::max<int64_t>(1, settings.keep_last())),
           std::format("--keep-daily={}", settings.keep_daily()),

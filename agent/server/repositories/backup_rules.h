@@ -1,5 +1,6 @@
 #pragma once
 
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -16,6 +17,9 @@ namespace steppe::server {
 inline constexpr std::string_view kBackupSettingsRow = "backups";
 inline constexpr const char *kRestoreRunning = "running", *kRestoreComplete = "complete", *kRestoreFailed = "failed";
 
+// Fills in what a repeated setup leaves out. The S3 settings are kept only for the same target.
+void keep_backup_settings(const schema::BackupSettings& before, schema::BackupSettings& settings);
+bool keeps_fewer_backups(const schema::BackupSettings& before, const schema::BackupSettings& settings);
 // Fills in the default intervals and retention, and checks the rest.
 Result<> complete_backup_settings(schema::BackupSettings& settings);
 // Tells whether the cluster may neither write to the target nor prune it.
@@ -23,6 +27,10 @@ bool backups_are_paused(const state::Snapshot& snapshot);
 
 // Returns the fields that name the home's repository.
 schema::BackupRepository repository_of(const schema::Home& home);
+// Returns the cluster's own repository, and that of each home which wants backups, by their paths.
+std::map<std::string, schema::BackupRepository> wanted_repositories(const state::Snapshot& snapshot);
+// Tells whether the row describes the backups of a deleted namespace.
+bool is_of_former_namespace(const state::Snapshot& snapshot, const schema::BackupRepository& repository);
 // Returns the repository's home. Without a row, it has the instance's name and no copies.
 schema::Home home_of(const state::Snapshot& snapshot, const schema::BackupRepository& repository);
 model::BackupPolicy backup_policy_of(const state::Snapshot& snapshot, const schema::Home& home);
@@ -46,7 +54,7 @@ bool check_is_due(const schema::BackupSettings& settings, const schema::BackupRe
 // Returns when two backups in a row will have been missed.
 WallTime backup_stale_at(const schema::BackupSettings& settings, const schema::BackupRepository& repository);
 
-// Returns the arguments with which restic removes the backups that are no longer kept, and their data.
+// Returns the arguments with which restic removes the backups that are no longer kept. Their data stays.
 std::vector<std::string> forget_arguments(const schema::BackupSettings& settings);
 
 }  // namespace steppe::server

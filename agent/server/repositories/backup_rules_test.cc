@@ -31,6 +31,26 @@ TEST(BackupRules, SettingsGetDefaultsAndAreChecked) {
   EXPECT_TRUE(complete_backup_settings(settings).error().message().contains("needs an s3:// target"));
 }
 
+TEST(BackupRules, ARepeatedSetupKeepsWhatItIsNotGiven) {
+  schema::BackupSettings before = settings_for("s3://bucket/home");
+  ASSERT_TRUE(complete_backup_settings(before).ok());
+  before.set_endpoint("https://s3.example.org");
+  before.set_keep_monthly(36);
+
+  schema::BackupSettings settings = settings_for("s3://bucket/home/");
+  keep_backup_settings(before, settings);
+  EXPECT_EQ(settings.SerializeAsString(), before.SerializeAsString());
+  EXPECT_FALSE(keeps_fewer_backups(before, settings));
+
+  settings = settings_for("/mnt");
+  settings.set_keep_daily(0);
+  keep_backup_settings(before, settings);
+  EXPECT_EQ(settings.endpoint(), "");
+  EXPECT_EQ(settings.keep_daily(), 0);
+  EXPECT_EQ(settings.keep_monthly(), 36);
+  EXPECT_TRUE(keeps_fewer_backups(before, settings));
+}
+
 TEST(BackupRules, ABackupIsDueByIntervalFailureRequestOrAWrongClock) {
   schema::BackupSettings settings = settings_for("/mnt");
   ASSERT_TRUE(complete_backup_settings(settings).ok());

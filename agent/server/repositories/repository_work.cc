@@ -9,6 +9,7 @@
 #include "agent/server/keyring/keyring.h"
 #include "agent/server/repositories/backup_rules.h"
 #include "agent/server/repositories/content_files.h"
+#include "agent/server/repositories/retention.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/restic/repository.h"
 #include "agent/volumes/restic/scratch.h"
@@ -193,11 +194,11 @@ RepositoryWork::Done RepositoryWork::prune_and_check() {
   // The check takes no lock: that of a leader which dies would keep backups out until it is stale.
   const std::vector<std::string> check{"check", "--quiet", "--no-lock", "--read-data-subset=5%"};
   // The check comes first, so that nothing is removed from a damaged repository.
-  for (const std::vector<std::string>& arguments : {check, forget_arguments(target.settings)}) {
-    if (!done.ok()) break;
-    const Result<std::string> ran = co_await run_as_owner(arguments);
-    if (!ran.ok()) done = ran.error();
+  if (done.ok()) {
+    const Result<std::string> checked = co_await run_as_owner(check);
+    if (!checked.ok()) done = checked.error();
   }
+  if (done.ok()) done = co_await prune_repository(context, target, repository, stop);
   if (stop.stop_requested()) co_return Error(Code::kCancelled, "the check was stopped");
   if (!done.ok()) context.core.log.warn("a check failed", {{"repository", repository.path()}, {"error", done.error()}});
 

@@ -2,11 +2,15 @@
 
 #include <format>
 
+#include "agent/model/advice/command_line.h"
 #include "agent/model/group_data.h"
 #include "agent/model/settings/job_settings.h"
+#include "agent/schema/codec.h"
 #include "agent/server/repositories/backup_rules.h"
+#include "agent/server/volumes/data_pieces.h"
 #include "agent/server/volumes/move_targets.h"
 #include "agent/volumes/homes.h"
+#include "agent/volumes/moment/manifest_file.h"
 #include "agent/volumes/standby.h"
 #include "agent/volumes/together_homes.h"
 #include "init/base/ids.h"
@@ -82,13 +86,45 @@ Result<std::string> node_for_dump(const state::Snapshot& snapshot, const schema:
     return {Code::kInvalid,
             std::format("the backup is a dump, and no task has meta {}", job_settings::kBackupLoad.key)};
   if (alloc_at_home(snapshot, home).empty()) {
-    return {Code::kInvalid,
-            "the backup is a dump, which only a running task can load: start the instance empty, with "
-            "`steppe job home release` if its home is lost"};
+    return {
+        Code::kInvalid,
+        std::format(
+            "the backup is a dump, which only a running task can load: start the instance empty, with {} if its home "
+            "is lost",
+            CommandLine("job home release").in(home.namespace_()).operand(home.job_id()).placeholder("NODE").quoted())};
   }
   if (!named.empty() && named != home.copies(0).node_id())
     return {Code::kInvalid, "the backup is a dump, which is loaded on the node where the instance runs"};
   return home.copies(0).node_id();
+}
+
+// A backup may hold other volumes than its job has now. A dump is loaded into those of the running task.
+io::Task<Result<schema::MomentManifest>> restored_volumes(BackupContext& context, const BackupTarget& target,
+                                                          const schema::BackupRepository& repository,
+                                                          std::stop_token stop) {
+  const schema::Backup& backup = repository.restore().backup();
+  schema::MomentManifest manifest;
+  if (backup.dump()) {
+    const state::Snapshot snapshot = context.core.store.snapshot();
+    *manifest.mutable_volumes() = volumes::moment_request(snapshot, home_of(snapshot, repository)).volumes();
+    co_return manifest;
+  }
+
+  restic::Run run{.arguments = {"dump", "--quiet", "--no-lock", backup.id(), std::string(volumes::kManifestFile)}};
+  STEPPE_CO_TRY(const std::string json, co_await context.run_here(target, repository.path(),
+                                                                  BackupContext::Rights::kRead, std::move(run), stop));
+  STEPPE_CO_TRY_VOID(schema::read_json(json, &manifest).wrap("the backup's manifest"));
+  co_return manifest;
+}
+
+void name_foreign_data(const schema::Home& home, const schema::MomentManifest& manifest,
+                       schema::BackupRestore& restore) {
+  const schema::HomeCopy* own = volumes::copy_on(home, restore.node_id());
+  for (const schema::MomentVolume& volume : manifest.volumes()) {
+    const schema::HomeData& data = volume.data();
+    if (own == nullptr || !std::ranges::contains(own->data(), data.name(), &schema::HomeData::name))
+      restore.add_foreign_data(data.kind() + " " + data.name());
+  }
 }
 
 }  // namespace
@@ -103,16 +139,34 @@ Result<> check_nothing_is_replaced(const state::Snapshot& snapshot, const schema
 
   const auto standby = volumes::usable_standby(snapshot, volumes::home_key(home));
   if (!standby || standby->copied_at() <= repository.restore().backup().time()) return {};
-  return {Code::kExists, std::format("its standby copy on node {} is newer than the backup: run `steppe job home "
-                                     "failover`, or add -overwrite to restore all the same",
-                                     standby->node_name())};
+  return {Code::kExists,
+          std::format(
+              "its standby copy on node {} is newer than the backup: run {}, or add -overwrite to restore all the same",
+              standby->node_name(),
+              CommandLine("job home failover").in(home.namespace_()).operand(home.job_id()).quoted())};
 }
 
-io::Task<Result<schema::BackupRestore>> plan_restore(BackupContext& context, const BackupTarget& target,
-                                                     schema::BackupRepository repository,
-                                                     const schema::BackupRestoreRequest& request,
-                                                     std::stop_token stop) {
-  STEPPE_CO_TRY(const std::vector<schema::Backup> backups, co_await context.list(target, repository.path(), stop));
+io::Task<Result<std::vector<schema::Backup>>> visible_backups(BackupContext& context, const BackupTarget& target,
+                                                              const schema::BackupRepository& repository,
+                                                              const endpoint::Call& call) {
+  STEPPE_CO_TRY(std::vector<schema::Backup> backups,
+                co_await context.list(target, repository.path(), call.deadline().stop));
+  const state::Snapshot snapshot = context.core.store.snapshot();
+  for (schema::Backup& backup : backups)
+    backup.set_former_namespace(predates_namespace(snapshot, repository.namespace_(), backup.time()));
+
+  const endpoint::DataPiece former{.space = repository.namespace_(), .of_former_namespace = true};
+  if (!endpoint::data_lacks(call.identity(), endpoint::DataUse::kList, former).empty())
+    std::erase_if(backups, [](const schema::Backup& backup) { return backup.former_namespace(); });
+  co_return backups;
+}
+
+io::Task<endpoint::Outcome<schema::BackupRestore>> plan_restore(BackupContext& context, const BackupTarget& target,
+                                                                schema::BackupRepository repository,
+                                                                const schema::BackupRestoreRequest& request,
+                                                                const endpoint::Call& call) {
+  const std::stop_token stop = call.deadline().stop;
+  STEPPE_CO_TRY(const std::vector<schema::Backup> backups, co_await visible_backups(context, target, repository, call));
   schema::BackupRestore& restore = *repository.mutable_restore();
   restore.Clear();
   STEPPE_CO_TRY(*restore.mutable_backup(), restic::choose_backup(backups, request.backup_id()));
@@ -126,6 +180,11 @@ io::Task<Result<schema::BackupRestore>> plan_restore(BackupContext& context, con
   if (!restore.backup().dump()) {
     STEPPE_CO_TRY(*restore.mutable_node_id(), co_await choose_restore_node(context, home, request.node_id(), stop));
   }
+
+  STEPPE_CO_TRY(const schema::MomentManifest manifest, co_await restored_volumes(context, target, repository, stop));
+  STEPPE_CO_TRY_VOID(authorise_installation(context.core.store.snapshot(), call.identity(), repository.namespace_(),
+                                            manifest, restore.node_id()));
+  if (request.overwrite()) name_foreign_data(home, manifest, restore);
 
   const auto node = volumes::find_node(snapshot, restore.node_id());
   restore.set_node_name(node ? std::string(node->name()) : restore.node_id());

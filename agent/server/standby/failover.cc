@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/model/advice/command_line.h"
 #include "agent/schema/node.pb.h"
 #include "agent/schema/plan.pb.h"
 #include "agent/server/homes/home_changes.h"
@@ -83,9 +84,11 @@ StandbyLink::Done make_dynamic_volume(const StandbyLink& link, const std::string
     STEPPE_CO_TRY_VOID(check_node_takes(core.store.snapshot(), volume));
     STEPPE_CO_TRY_VOID(co_await link.context.commit(tables::kHostVolumes.put(volume.id(), volume, 0)));
   } else if (volumes::is_fenced(namesake->state())) {
-    co_return Error(Code::kDenied, std::format("the node has another volume {}: `steppe volume delete -type host {}` "
-                                               "deletes it",
-                                               volume.name(), namesake->id()));
+    co_return Error(
+        Code::kDenied,
+        std::format(
+            "the node has another volume {}: {} deletes it", volume.name(),
+            CommandLine("volume delete -type host").in(namesake->namespace_()).operand(namesake->id()).quoted()));
   } else {
     volume = *namesake;
   }

@@ -3,12 +3,14 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/model/advice/command_line.h"
 #include "agent/model/settings/job_settings.h"
 #include "agent/server/core/duty_list.h"
 #include "agent/server/core/led.h"
 #include "agent/server/core/query.h"
 #include "agent/server/nodes/node_endpoint.h"
 #include "agent/server/standby/failover.h"
+#include "agent/server/volumes/data_pieces.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/together_homes.h"
@@ -47,10 +49,10 @@ Outcome<std::vector<schema::Standby>> choose_for_failover(const state::Snapshot&
            (as_one ? volumes::standby_key(snapshot, key) != key : !is_named_by(standby.instance(), request.instance()));
   });
   if (chosen.empty()) {
-    return bad_request(
-        std::format("{} has no standby copy: `steppe job home list` says why, and `steppe backup restore` "
-                    "uses a backup",
-                    describe_request(request)));
+    return bad_request(std::format("{} has no standby copy: {} says why, and {} uses a backup",
+                                   describe_request(request),
+                                   CommandLine("job home list").in(space).operand(request.job_id()).quoted(),
+                                   CommandLine("backup restore").in(space).operand(request.job_id()).quoted()));
   }
 
   if (chosen.size() > 1) {
@@ -68,6 +70,15 @@ Outcome<std::vector<schema::Standby>> choose_for_failover(const state::Snapshot&
                                    standby.node_name()));
   }
   return chosen;
+}
+
+Outcome<> authorise_failover(const state::Snapshot& snapshot, const endpoint::Call& call,
+                             const schema::Standby& standby) {
+  const endpoint::DataPiece copy{
+      .space = std::string(call.space()),
+      .of_former_namespace = predates_namespace(snapshot, call.space(), standby.copied_at())};
+  STEPPE_TRY_VOID(endpoint::authorise_data(call.identity(), endpoint::DataUse::kRead, copy));
+  return authorise_installation(snapshot, call.identity(), call.space(), standby.moment(), standby.node_id());
 }
 
 }  // namespace
@@ -98,6 +109,8 @@ Standbys::Done Standbys::list(const schema::StandbyListRequest& request, const C
 
 Standbys::Done Standbys::refresh(const schema::StandbyChangeRequest& request, const Call& call,
                                  schema::StandbyReply& reply) {
+  STEPPE_CO_TRY_VOID(
+      endpoint::authorise_data(call.identity(), endpoint::DataUse::kManage, {.space = std::string(call.space())}));
   const state::Snapshot snapshot = core_.store.snapshot();
   const bool as_one = volumes::keeps_groups_together(snapshot, call.space(), request.job_id());
   bool has_home = false;
@@ -136,6 +149,7 @@ Standbys::Done Standbys::fail_over(const schema::StandbyChangeRequest& request, 
     reply.clear_standbys();
     std::vector<schema::ItemWrite> writes;
     for (const schema::Standby& standby : chosen) {
+      STEPPE_CO_TRY_VOID(authorise_failover(snapshot, call, standby));
       schema::Failover failover;
       failover.set_node_id(standby.node_id());
       const auto home = tables::kHomes.find(snapshot, volumes::instance_key(standby.instance()));

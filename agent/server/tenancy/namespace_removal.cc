@@ -4,6 +4,7 @@
 #include <format>
 #include <set>
 
+#include "agent/model/advice/command_line.h"
 #include "agent/model/group_data.h"
 #include "agent/schema/containers.pb.h"
 #include "agent/server/core/item_batch.h"
@@ -66,10 +67,13 @@ io::Task<endpoint::Outcome<>> add_listed_volumes(VolumeSearch& search, state::No
 
   for (const schema::ContainerVolume& volume : reply->volumes()) {
     if (volume.space() != search.space || volume.name().starts_with('.')) continue;
-    search.reasons.insert(
-        std::format("namespace \"{0}\" has the named volume {1} on node {2}: "
-                    "`steppe container volume remove -namespace {0} -node-id {3} {1}` deletes it",
-                    search.space, volume.name(), node.name(), node.id().short_text()));
+    search.reasons.insert(std::format("namespace \"{0}\" has the named volume {1} on node {2}: {3} deletes it",
+                                      search.space, volume.name(), node.name(),
+                                      CommandLine("container volume remove")
+                                          .in(search.space)
+                                          .option("-node-id", node.id().short_text())
+                                          .operand(volume.name())
+                                          .quoted()));
   }
   co_return endpoint::Outcome<>();
 }

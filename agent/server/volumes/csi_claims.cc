@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/model/advice/command_line.h"
 #include "agent/server/core/duty_list.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/access.h"
@@ -38,10 +39,8 @@ std::vector<CSIClaim> claims_at(const state::Snapshot& snapshot, const CsiClaims
   return claims;
 }
 
-std::string detach_command(const CsiClaims::Place& place, std::string_view flag) {
-  return std::format("`steppe volume detach {}{}{} {}`", flag,
-                     place.space == "default" ? "" : std::format("-namespace {} ", place.space), place.volume,
-                     place.node.substr(0, 8));
+std::string detach_command(const CsiClaims::Place& place, std::string_view name = "volume detach") {
+  return CommandLine(name).in(place.space).operand(place.volume).operand(place.node.substr(0, 8)).quoted();
 }
 
 std::string turn_of(const CsiClaims::Place& place) { return volumes::key_of({place.space, place.volume, place.node}); }
@@ -58,7 +57,7 @@ std::string claim_waits_for(const state::Snapshot& snapshot, const CSIVolume& vo
     return alloc->terminal() ? "its allocation is stopping" : "";
   return std::format("node {} is silent and may still be writing. Once it is powered off, {}run {}", node,
                      alloc->terminal() ? "" : "stop the allocation and ",
-                     detach_command({volume.namespace_(), volume.id(), claim.node_id()}, ""));
+                     detach_command({volume.namespace_(), volume.id(), claim.node_id()}));
 }
 
 Outcome<> CsiClaims::admit(CSIVolume& volume, const Place& place, const std::string& alloc_id,
@@ -193,7 +192,7 @@ io::Task<Outcome<>> CsiClaims::unmount(Place place, Word word, std::stop_token s
     result = not_yet(std::format(
         "node {} has not unmounted the volume and may still be writing ({}). Once it is "
         "powered off or the volume is unmounted there, run {}",
-        node_for_people(core_.store.snapshot(), place.node), done.error().message(), detach_command(place, "")));
+        node_for_people(core_.store.snapshot(), place.node), done.error().message(), detach_command(place)));
   }
   const auto mark = [&](CSIVolume& volume) -> Outcome<> {
     for (const auto& [alloc_id, generation] : unmounted) {
@@ -226,7 +225,7 @@ io::Task<Outcome<>> CsiClaims::detach(Place place, Word word, std::stop_token st
           std::format("the controller has not detached the volume from node {} ({}). Once it is detached "
                       "in the storage system, run {}",
                       node_for_people(core_.store.snapshot(), place.node), done.error().message(),
-                      detach_command(place, "-force ")));
+                      detach_command(place, "volume detach -force")));
     }
   }
   const auto remove = [&](CSIVolume& now) -> Outcome<> {

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/endpoint/data_rights.h"
 #include "agent/model/update_kind.h"
 #include "agent/schema/tenancy.pb.h"
 #include "agent/server/core/namespace_rules.h"
@@ -301,6 +302,8 @@ io::Task<Outcome<>> VolumeEndpoint::delete_external(CSIVolume volume, const Remo
 }
 
 io::Task<Outcome<>> VolumeEndpoint::remove_csi(const Remove& request, const Call& call, schema::GenericReply& reply) {
+  const endpoint::DataPiece piece{endpoint::DataKind::kCsiVolume, std::string(call.space()), request.id()};
+  STEPPE_CO_TRY_VOID(endpoint::authorise_data(call.identity(), endpoint::DataUse::kDelete, piece));
   const bool deletes = call.row().method == endpoint::Method::kCSIVolumeDelete;
   if (deletes) STEPPE_CO_TRY_VOID(authorise_plugins(call));
   const auto find = [&] { return volumes::find_csi_volume(core_.store.snapshot(), call.space(), request.id()); };

@@ -36,9 +36,19 @@ struct GroupPlan {
     return move && move->status() == volumes::kMoveFailed && move->drain_time() == drain_time ? move : std::nullopt;
   }
 
+  // Stopped jobs hold no drain up. Their host paths and configured volumes stay if they cannot move to a node where the
+  // jobs can run. Their other volumes go to any node.
+  bool may_leave_paths() const {
+    return std::ranges::none_of(group.homes, std::bind_front(is_to_run, std::cref(snapshot))) &&
+           std::ranges::any_of(group.volumes, [](const auto& volume) { return !volume.kind().empty(); });
+  }
+
   endpoint::Outcome<MoveWrites> begin_on(const MoveTarget& target) const {
-    const std::string refusal =
-        target.refusal.empty() ? target_refusal(snapshot, group, target.node_id) : target.refusal;
+    std::string refusal = target.refusal;
+    if (refusal.empty()) {
+      refusal = may_leave_paths() ? target_refusal(snapshot, group, target.node_id)
+                                  : refusal_without_stopped_jobs(snapshot, group, target.node_id);
+    }
     if (!refusal.empty()) return endpoint::bad_request(refusal);
 
     MoveWrites all;
@@ -57,15 +67,21 @@ struct GroupPlan {
 
   // A volume whose move has failed keeps that error.
   MoveWrites give_up(const std::string& why) const {
+    const bool leaves_paths = may_leave_paths();
     MoveWrites all;
     for (schema::VolumeMove move : group.volumes) {
+      const bool tries_alone = leaves_paths && move.kind().empty();
       if (auto failed = failed_move(move)) {
-        if (failed->given_up()) continue;
-        failed->set_given_up(true);
+        if (failed->given_up() && (!leaves_paths || tries_alone)) continue;
+        if (tries_alone) failed->clear_drain_time();
+        failed->set_given_up(!tries_alone);
+        failed->set_left_behind(leaves_paths && !tries_alone);
         all.push_back(put_move(*failed));
         continue;
       }
+      if (tries_alone) continue;
 
+      move.set_left_behind(leaves_paths);
       move.set_status(volumes::kMoveFailed);
       move.set_error(why);
       move.set_end_time(now.unix_ns);
@@ -95,6 +111,10 @@ struct GroupPlan {
     // A node with a standby copy needs only what has changed since.
     std::vector<MoveTarget> targets = move_targets(snapshot, group);
     std::ranges::stable_partition(targets, [&](const MoveTarget& target) { return has_standby_on(target.node_id); });
+    if (!std::ranges::all_of(group.homes, std::bind_front(is_to_run, std::cref(snapshot)))) {
+      std::ranges::stable_partition(
+          targets, [&](const MoveTarget& target) { return target_refusal(snapshot, group, target.node_id).empty(); });
+    }
 
     std::vector<std::string> refusals;
     for (const MoveTarget& target : targets) {
@@ -119,7 +139,7 @@ bool group_is_moving(const state::Snapshot& snapshot, const volumes::VolumeGroup
 }
 
 MoveWrites next_drain_writes(const state::Snapshot& snapshot, const schema::Node& node, Rng& rng, WallTime now) {
-  std::vector<volumes::VolumeGroup> groups = volumes::node_data(snapshot, node).groups;
+  std::vector<volumes::VolumeGroup> groups = volumes::data_of_drain(snapshot, node).groups;
   if (std::erase_if(groups, std::bind_front(group_is_moving, std::cref(snapshot))) >= kMostGroupsMoving) return {};
 
   for (const volumes::VolumeGroup& group : groups) {
@@ -133,7 +153,7 @@ MoveWrites next_drain_writes(const state::Snapshot& snapshot, const schema::Node
 bool drain_strands_job(const state::Snapshot& snapshot, const schema::Node& node) {
   bool stopped = false;
   for (const auto& move : tables::kVolumeMoves.list(snapshot)) {
-    if (move.source_node_id() != node.id() || move.superseded()) continue;
+    if (move.source_node_id() != node.id() || move.superseded() || move.left_behind()) continue;
     if (move.status() == volumes::kMoveRunning && move.stopping()) return false;
 
     const bool in_vain = move.status() == volumes::kMoveFailed && move.given_up() && !move.instances().empty();

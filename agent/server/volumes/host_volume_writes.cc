@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/endpoint/data_rights.h"
+#include "agent/model/advice/command_line.h"
 #include "agent/model/constraint.h"
 #include "agent/model/update_kind.h"
 #include "agent/schema/node.pb.h"
@@ -231,10 +233,10 @@ io::Task<Outcome<>> VolumeEndpoint::put_host(const schema::HostVolumeRequest& re
     faults.push_back(
         std::format("node {}: {}", node_for_people(core_.store.snapshot(), node_id), made.error().message()));
     if (!nothing_was_made(made.error())) {
-      co_return endpoint::rpc_error(
-          std::format("{}. Volume {} stays pending: `volume create -id {}` tries again, and "
-                      "`volume delete -type host {}` removes it",
-                      faults.back(), volume.name(), volume.id(), volume.id()));
+      co_return endpoint::rpc_error(std::format(
+          "{}. Volume {} stays pending: {} tries again, and {} removes it", faults.back(), volume.name(),
+          CommandLine("volume create").option("-id", volume.id()).in(volume.namespace_()).placeholder("FILE").quoted(),
+          CommandLine("volume delete -type host").in(volume.namespace_()).operand(volume.id()).quoted()));
     }
     STEPPE_CO_TRY_VOID(co_await context_.commit(tables::kHostVolumes.erase(volume.id())));
     if (made.error().code() == Code::kInvalid) co_return bad_request(faults.back());
@@ -245,12 +247,17 @@ io::Task<Outcome<>> VolumeEndpoint::put_host(const schema::HostVolumeRequest& re
 io::Task<Outcome<>> VolumeEndpoint::delete_host(const Remove& request, const Call& call, schema::GenericReply& reply) {
   const auto found = tables::kHostVolumes.find(core_.store.snapshot(), request.id());
   if (!found || found->namespace_() != call.space()) co_return endpoint::not_found("volume");
+  const endpoint::DataPiece piece{endpoint::DataKind::kDynamicVolume, found->namespace_(), found->name()};
+  STEPPE_CO_TRY_VOID(endpoint::authorise_data(call.identity(), endpoint::DataUse::kDelete, piece));
+
   schema::HostVolumeRequest order;
   const schema::HostVolume& volume = *order.mutable_volume() = *found;
   order.set_node_id(volume.node_id());
   STEPPE_CO_TRY(const auto turn, co_await context_.turns.take("host " + volume.name(), call.deadline()));
   if (!request.force() && is_in_running_move(core_.store.snapshot(), volume.id()))
-    co_return bad_request(std::format("volume {0} is being moved: `volume move -cancel {0}` ends that", volume.name()));
+    co_return bad_request(
+        std::format("volume {} is being moved: {} ends that", volume.name(),
+                    CommandLine("volume move -cancel").in(volume.namespace_()).operand(volume.name()).quoted()));
   if (const auto users = host_volume_users(core_.store.snapshot(), volume); !users.empty())
     co_return bad_request(std::format("volume {} in use by allocation {}", volume.name(), users[0].id().short_text()));
 

@@ -12,7 +12,7 @@ class MirrorPass {
   // Fails before anything is sent if a file cannot move, or the target lacks room.
   MoveLink::Done run(const char* step);
   uint64_t sent_bytes() const { return sent_bytes_; }
-  uint64_t listed_files() const { return listed_.files(); }
+  const schema::MoveAnswer& listed() const { return listed_; }
 
  private:
   MoveLink::Done order(MoveLink::End end, const char* verb, schema::MoveAnswer& answer,

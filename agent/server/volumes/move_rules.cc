@@ -2,6 +2,7 @@
 
 #include <format>
 
+#include "agent/model/advice/command_line.h"
 #include "agent/model/group_data.h"
 
 namespace steppe::server {
@@ -39,9 +40,12 @@ std::string why_move_fails(const schema::VolumeMove& move, const MoveFacts& fact
   if (facts.target == kDown) return "the new node is down";
   if (facts.target != kLive && facts.target != kArrived && facts.target != kOutdated) return {};
   if (move.kind().empty()) {
-    const char* command = move.named() ? "container volume remove" : "volume delete";
-    return std::format("the new node, {:.8}, has a volume of this name: delete that one first, with `steppe {}`",
-                       move.target_node_id(), command);
+    CommandLine command(move.named() ? "container volume remove" : "volume delete -type host");
+    command.in(move.space());
+    if (move.named()) command.option("-node-id", move.target_node_id().substr(0, 8)).operand(move.name());
+    else command.placeholder("ID");
+    return std::format("the new node, {:.8}, has a volume of this name: delete that one first, with {}",
+                       move.target_node_id(), command.quoted());
   }
   return "the new node has files there: delete them first, or mount it read-only if the job does not write to it";
 }

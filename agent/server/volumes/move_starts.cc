@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/model/advice/command_line.h"
 #include "agent/server/volumes/move_targets.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/moves.h"
@@ -48,9 +49,10 @@ void add_starts(const state::Snapshot& snapshot, WallTime now, schema::VolumeMov
     if (start == MoveStart::kStarted) continue;
     move.add_starting(home.name());
     if (start == MoveStart::kPending && since_end < kMoveStartPatience) continue;
-    move.set_start_error(std::format("instance {} has {} on the new node: `steppe health -job {}` says why",
-                                     home.name(), start == MoveStart::kFailed ? "failed" : "not started",
-                                     home.job_id()));
+    move.set_start_error(
+        std::format("instance {} has {} on the new node: {} says why", home.name(),
+                    start == MoveStart::kFailed ? "failed" : "not started",
+                    CommandLine("health").in(home.namespace_()).option("-job", home.job_id()).quoted()));
   }
 }
 

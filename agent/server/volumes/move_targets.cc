@@ -140,7 +140,7 @@ std::string clash_with_jobs(const state::Snapshot& snapshot, const volumes::Volu
     std::string why = scheduler::check_node(checker, ask, node).reason;
     if (!scheduler::job_admits(*instance.job, view->datacenter(), view->pool()))
       why = "it is in another datacenter or pool";
-    if (why.empty()) why = clash_with_neighbours(snapshot, view->id(), ask);
+    if (why.empty() && !instance.job->stop()) why = clash_with_neighbours(snapshot, view->id(), ask);
     if (!why.empty()) return std::format("job {} cannot run there: {}", instance.job->id(), why);
   }
   return {};
@@ -156,6 +156,13 @@ bool node_is_up(const state::Snapshot& snapshot, std::string_view node_id) {
 std::string target_refusal(const state::Snapshot& snapshot, const volumes::VolumeGroup& group,
                            const std::string& node_id) {
   const std::string why = clash_with_data(snapshot, volumes::find_node(snapshot, node_id)->decode(), group);
+  return why.empty() ? clash_with_jobs(snapshot, group, node_id) : why;
+}
+
+std::string refusal_without_stopped_jobs(const state::Snapshot& snapshot, volumes::VolumeGroup group,
+                                         const std::string& node_id) {
+  const std::string why = clash_with_data(snapshot, volumes::find_node(snapshot, node_id)->decode(), group);
+  std::erase_if(group.homes, [&](const schema::Home& home) { return !is_to_run(snapshot, home); });
   return why.empty() ? clash_with_jobs(snapshot, group, node_id) : why;
 }
 

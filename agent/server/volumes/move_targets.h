@@ -21,6 +21,9 @@ std::vector<MoveTarget> move_targets(const state::Snapshot& snapshot, const volu
 // Says why one of those is no home for the group: a constraint, a driver, a static port or its own data. Else empty.
 std::string target_refusal(const state::Snapshot& snapshot, const volumes::VolumeGroup& group,
                            const std::string& node_id);
+// The same, but a job that is stopped or scaled to 0 need not be able to run there.
+std::string refusal_without_stopped_jobs(const state::Snapshot& snapshot, volumes::VolumeGroup group,
+                                         const std::string& node_id);
 // The same for a node that the owner has chosen. Only the instances that are to run count.
 std::string why_jobs_cannot_follow(const state::Snapshot& snapshot, volumes::VolumeGroup group,
                                    const std::string& node_id);

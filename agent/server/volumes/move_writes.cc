@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/model/advice/command_line.h"
 #include "agent/schema/node.pb.h"
 #include "agent/server/volumes/volume_endpoint.h"
 #include "agent/state/tables/item_index.h"
@@ -37,8 +38,8 @@ Outcome<schema::HostVolume> move_target(const state::Snapshot& snapshot, const s
 
     if (other.name() == source.name() && other.namespace_() == source.namespace_())
       return bad_request(std::format(
-          "node {0} has a volume of this name: {1}, which is {2}. `steppe volume delete -type host {1}` deletes it",
-          node->name(), other.id(), other.state()));
+          "node {0} has a volume of this name: {1}, which is {2}. {3} deletes it", node->name(), other.id(),
+          other.state(), CommandLine("volume delete -type host").in(other.namespace_()).operand(other.id()).quoted()));
   }
 
   schema::HostVolume target = source;
@@ -199,9 +200,9 @@ Outcome<MoveWrites> begin_writes(const Snapshot& snapshot, schema::VolumeMove& m
     return bad_request(
         std::format("the volume is being moved to node {}", node_for_people(snapshot, earlier.target_node_id())));
   if (host_volume_row(snapshot, earlier.leftover_id()))
-    return bad_request(
-        std::format("an earlier move's copy is not deleted yet: `volume delete -type host -force {}` forgets it",
-                    earlier.leftover_id()));
+    return bad_request(std::format(
+        "an earlier move's copy is not deleted yet: {} forgets it",
+        CommandLine("volume delete -type host -force").in(move.space()).operand(earlier.leftover_id()).quoted()));
 
   const bool recorded = node_has_attribute(snapshot, move.source_node_id(), volumes::kRecordsMovesAttribute) &&
                         node_has_attribute(snapshot, move.target_node_id(), volumes::kRecordsMovesAttribute);

@@ -279,7 +279,7 @@ Mover::Done Mover::copy(const MoveLink& link) {
     for (uint64_t before = UINT64_MAX;;) {
       MirrorPass pass(link);
       STEPPE_CO_TRY_VOID(co_await pass.run(before == UINT64_MAX ? "copying while its jobs run" : "catching up"));
-      STEPPE_CO_TRY_VOID(check_source_is_not_emptied(core_.store.snapshot(), link.move, pass.listed_files()));
+      STEPPE_CO_TRY_VOID(check_source_is_not_emptied(core_.store.snapshot(), link.move, pass.listed()));
       core_.log.info("a volume was copied while its jobs ran",
                      {{"volume", link.move.name()}, {"sent_bytes", pass.sent_bytes()}});
       if (pass.sent_bytes() <= kSmallPass || pass.sent_bytes() > before / 2) break;
@@ -350,7 +350,7 @@ Mover::Done Mover::hand_over(const MoveLink& link) {
 
   MirrorPass pass(link);
   STEPPE_CO_TRY_VOID(co_await pass.run("sending what has changed, and verifying"));
-  STEPPE_CO_TRY_VOID(check_source_is_not_emptied(core_.store.snapshot(), link.move, pass.listed_files()));
+  STEPPE_CO_TRY_VOID(check_source_is_not_emptied(core_.store.snapshot(), link.move, pass.listed()));
   core_.log.info("a volume's copy is verified", {{"volume", link.move.name()}, {"changed_bytes", pass.sent_bytes()}});
 
   STEPPE_CO_TRY_VOID(co_await wait_for_group(link, Stage::kVerified));

@@ -5,9 +5,11 @@
 #include <ranges>
 
 #include "agent/endpoint/denial.h"
+#include "agent/model/advice/command_line.h"
 #include "agent/model/group_data.h"
 #include "agent/schema/node.pb.h"
 #include "agent/server/core/led.h"
+#include "agent/server/volumes/data_pieces.h"
 #include "agent/server/volumes/move_targets.h"
 #include "agent/server/volumes/move_writes.h"
 #include "agent/state/tables/tables.h"
@@ -29,23 +31,17 @@ bool is_being_filled(const state::Snapshot& snapshot, const schema::HostVolume& 
   return volume.state() == volumes::kIncoming && is_in_running_move(snapshot, volume.id());
 }
 
-Outcome<> authorise_mount(const endpoint::Call& call, VolumeAccess access, const std::string& name) {
-  if (call.identity().allows_host_volume(access, name)) return {};
-  return endpoint::denied(call.identity(), endpoint::lack_of_host_volume(access, name));
-}
-
-// The same rules as for a job that mounts the volume.
-Outcome<> authorise_transfer(const state::Snapshot& snapshot, const endpoint::Call& call, VolumeAccess access,
-                             const std::string& node_id, const std::string& name) {
-  STEPPE_TRY_VOID(authorise_mount(call, access, name));
+Outcome<> check_offered(const state::Snapshot& snapshot, const endpoint::Call& call, VolumeAccess access,
+                        const std::string& node_id, const std::string& name) {
   const auto view = volumes::find_node(snapshot, node_id);
   if (!view) return endpoint::not_found("node");
 
   const schema::Node node = view->decode();
   const auto* offered = volumes::find_offer(node, call.space(), name);
   if (offered == nullptr) {
-    const char* advice = access == VolumeAccess::kReadWrite ? "`steppe volume create` makes one"
-                                                            : "`steppe volume status` lists the volumes";
+    const std::string advice = access == VolumeAccess::kReadWrite
+                                   ? CommandLine("volume create").in(call.space()).quoted() + " makes one"
+                                   : CommandLine("volume status").in(call.space()).quoted() + " lists the volumes";
     return Error(Code::kNotFound, std::format("node {} offers no volume {}: {}", node.name(), name, advice));
   }
   if (access == VolumeAccess::kReadWrite && offered->read_only()) return bad_request("the volume is read-only");
@@ -56,15 +52,6 @@ Outcome<> authorise_transfer(const state::Snapshot& snapshot, const endpoint::Ca
   if (access == VolumeAccess::kReadWrite ? volumes::is_fenced(volume->state()) : is_being_filled(snapshot, *volume))
     return bad_request(std::format("the volume is part of a move: its state is {}", volume->state()));
   return {};
-}
-
-Outcome<> authorise_node_data(const endpoint::Call& call) {
-  std::vector<endpoint::Lack> lacks;
-  for (const auto needed : {endpoint::Capability::kSubmitJob, endpoint::Capability::kNodeWrite}) {
-    if (!call.identity().allows(needed, call.space())) lacks.push_back(endpoint::lack_of({needed}, call.space()));
-  }
-  if (lacks.empty()) return {};
-  return endpoint::denied(call.identity(), lacks);
 }
 
 Outcome<> check_rowless_name(std::string_view kind, std::string_view name) {
@@ -78,20 +65,21 @@ Outcome<> check_rowless_name(std::string_view kind, std::string_view name) {
   return {};
 }
 
-// A named volume belongs to its namespace, whose jobs can read it. Making one, or touching a host path, is the business
-// of those who run the node.
 template <class Request>
 Outcome<> authorise_archive(const state::Snapshot& snapshot, const endpoint::Call& call, VolumeAccess access,
                             const Request& request) {
-  const std::string& kind = request.kind();
-  if (kind.empty() || kind == model::kHostVolume) {
-    if (request.name().contains('\0')) return bad_request("a volume's name has no zero byte");
-    return authorise_transfer(snapshot, call, access, request.node_id(), request.name());
-  }
-
-  if (kind != model::kNamedVolume && kind != model::kHostPath)
+  const std::string kind = request.kind().empty() ? model::kHostVolume : request.kind();
+  if (kind != model::kHostVolume && kind != model::kNamedVolume && kind != model::kHostPath)
     return bad_request("kind must be \"host volume\", \"named volume\" or \"host path\"");
-  if (kind == model::kHostPath || access == VolumeAccess::kReadWrite) STEPPE_TRY_VOID(authorise_node_data(call));
+
+  const auto use = access == VolumeAccess::kReadWrite ? endpoint::DataUse::kWrite : endpoint::DataUse::kRead;
+  STEPPE_TRY_VOID(endpoint::authorise_data(
+      call.identity(), use, data_piece(snapshot, call.space(), request.node_id(), kind, request.name())));
+
+  if (kind == model::kHostVolume) {
+    if (request.name().contains('\0')) return bad_request("a volume's name has no zero byte");
+    return check_offered(snapshot, call, access, request.node_id(), request.name());
+  }
   STEPPE_TRY_VOID(check_rowless_name(kind, request.name()));
 
   if (!volumes::find_node(snapshot, request.node_id())) return endpoint::not_found("node");
@@ -121,14 +109,18 @@ std::optional<schema::VolumeMove> rowless_of_request(std::string_view space, std
   return volumes::rowless_move_from(std::string(id.substr(0, colon)), std::string(space), kind, std::string(name));
 }
 
-// Moving data without a row needs the same rights as removing a named volume.
-Outcome<> authorise_move(const endpoint::Call& call, const schema::VolumeMove& move) {
+Outcome<> authorise_move(const state::Snapshot& snapshot, const endpoint::Call& call, const schema::VolumeMove& move) {
   const std::string kind = volumes::moved_kind(move);
   if (move.space() != call.space())
     return endpoint::denied_because(call.identity(), "the move involves a volume of another namespace");
-  if (move.named()) STEPPE_TRY_VOID(authorise_node_data(call));
-  if (kind != model::kHostVolume) return check_rowless_name(kind, move.name());
-  return authorise_mount(call, VolumeAccess::kReadWrite, move.name());
+
+  endpoint::DataPiece piece = data_piece(snapshot, move.space(), move.target_node_id(), kind, move.name());
+  if (kind == model::kHostVolume)
+    piece.kind = move.named() ? endpoint::DataKind::kConfiguredVolume : endpoint::DataKind::kDynamicVolume;
+  STEPPE_TRY_VOID(endpoint::authorise_data(call.identity(), endpoint::DataUse::kMove, piece));
+  if (move.delete_source())
+    STEPPE_TRY_VOID(endpoint::authorise_data(call.identity(), endpoint::DataUse::kDelete, piece));
+  return kind == model::kHostVolume ? Outcome<>() : check_rowless_name(kind, move.name());
 }
 
 // Returns the volumes that the instances of this one use, with their homes.
@@ -160,8 +152,8 @@ Outcome<MoveWrites> begin_with_group(const state::Snapshot& snapshot, const endp
 
   for (schema::VolumeMove other : group.volumes) {
     if (move.group_id().empty() || other.source_id() == move.source_id()) continue;
-    STEPPE_TRY_VOID(authorise_move(call, other));
     other.set_target_node_id(move.target_node_id());
+    STEPPE_TRY_VOID(authorise_move(snapshot, call, other));
     other.set_group_id(move.group_id());
     STEPPE_TRY(MoveWrites writes, begin_writes(snapshot, other, core.rng, core.loop.wall()));
     std::ranges::move(writes, std::back_inserter(all));
@@ -170,16 +162,18 @@ Outcome<MoveWrites> begin_with_group(const state::Snapshot& snapshot, const endp
 }
 
 Outcome<schema::VolumeMove> volume_to_move(const state::Snapshot& snapshot, const endpoint::Call& call,
-                                           const std::string& id) {
-  if (auto rowless = rowless_of_request(call.space(), id)) {
-    STEPPE_TRY_VOID(authorise_move(call, *rowless));
-    return *std::move(rowless);
+                                           const schema::VolumeMoveRequest& request) {
+  std::optional<schema::VolumeMove> move = rowless_of_request(call.space(), request.id());
+  if (!move) {
+    const auto volume = host_volume_row(snapshot, request.id());
+    if (!volume || volume->namespace_() != call.space()) return endpoint::not_found("volume");
+    move = volumes::move_from(volume->node_id(), volume->namespace_(), volume->name(), request.id());
   }
 
-  const auto volume = host_volume_row(snapshot, id);
-  if (!volume || volume->namespace_() != call.space()) return endpoint::not_found("volume");
-  STEPPE_TRY_VOID(authorise_mount(call, VolumeAccess::kReadWrite, volume->name()));
-  return volumes::move_from(volume->node_id(), volume->namespace_(), volume->name(), id);
+  move->set_target_node_id(request.target_node_id());
+  move->set_delete_source(request.delete_source());
+  STEPPE_TRY_VOID(authorise_move(snapshot, call, *move));
+  return *std::move(move);
 }
 
 }  // namespace
@@ -233,10 +227,7 @@ TransferEndpoint::Done TransferEndpoint::import_range(const schema::VolumeImport
 TransferEndpoint::Done TransferEndpoint::begin_move(const schema::VolumeMoveRequest& request, const Call& call,
                                                     schema::VolumeMoveReply& reply) {
   schema::VolumeMove& move = *reply.mutable_move();
-  STEPPE_CO_TRY(move, volume_to_move(core_.store.snapshot(), call, request.id()));
-  if (request.delete_source() && !call.identity().allows(endpoint::Capability::kHostVolumeDelete, call.space()))
-    co_return endpoint::denied(call.identity(),
-                               endpoint::lack_of({endpoint::Capability::kHostVolumeDelete}, call.space()));
+  STEPPE_CO_TRY(move, volume_to_move(core_.store.snapshot(), call, request));
   STEPPE_CO_TRY(const auto turn, co_await context_.turns.take("host " + move.name(), call.deadline()));
 
   const state::Snapshot snapshot = core_.store.snapshot();
@@ -264,8 +255,6 @@ TransferEndpoint::Done TransferEndpoint::begin_move(const schema::VolumeMoveRequ
       node && volumes::has_spare_copy(node->decode(), move))
     co_return bad_request("this copy of the volume is outdated or unfinished: move the one on the other node");
 
-  move.set_target_node_id(request.target_node_id());
-  move.set_delete_source(request.delete_source());
   STEPPE_CO_TRY(MoveWrites writes, begin_with_group(snapshot, call, move, core_));
   STEPPE_CO_TRY_VOID(co_await context_.commit(std::move(writes)));
   co_return Outcome<>();
@@ -294,7 +283,7 @@ TransferEndpoint::Done TransferEndpoint::check_revertible(const schema::VolumeMo
 
 TransferEndpoint::Done TransferEndpoint::cancel_move(const schema::VolumeMoveRequest& request, const Call& call,
                                                      schema::VolumeMoveReply&) {
-  STEPPE_CO_TRY(const schema::VolumeMove volume, volume_to_move(core_.store.snapshot(), call, request.id()));
+  STEPPE_CO_TRY(const schema::VolumeMove volume, volume_to_move(core_.store.snapshot(), call, request));
   auto move = move_row(core_.store.snapshot(), volume.source_id());
   if (!move || move->status() == volumes::kMoveFailed) co_return bad_request("the volume is not being moved");
 
@@ -313,7 +302,7 @@ Outcome<> TransferEndpoint::show_node_data(const std::string& node_id, const Cal
   if (!view) return endpoint::not_found("node");
 
   const schema::Node node = view->decode();
-  const volumes::NodeData data = volumes::node_data(snapshot, node);
+  const volumes::NodeData data = volumes::data_of_drain(snapshot, node);
   for (const volumes::VolumeGroup& group : data.groups)
     reply.set_volumes_left(reply.volumes_left() + group.volumes.size());
   if (!node.attributes().contains(volumes::kRecordsMovesAttribute))

@@ -35,6 +35,10 @@ const [request] = await Promise.all([page.waitForRequest("**/restore?*"), button
 assert.equal(request.postDataJSON().NodeID, (await call("GET", "/v1/nodes"))[0].ID);
 await until("it is restored", async () => (await repository()).Restore?.Status === "complete", 120);
 
+await confirm("Change", { "Keep monthly": "36" });
+await see("8 last, 7 daily, 4 weekly, 36 monthly");
+await see(/^6 h$/);
+
 await confirm("Pause");
 await see("this cluster only reads the target");
 assert.deepEqual(await accessibilityFindings(page), []);

@@ -146,6 +146,18 @@ Result<std::vector<schema::Backup>> parse_backups(std::string_view json) {
   return backups;
 }
 
+Result<std::vector<int64_t>> parse_expired(std::string_view json) {
+  std::vector<int64_t> times;
+  if (trim(json).empty()) return times;
+
+  STEPPE_TRY(const auto list, document::Document::parse(std::format(R"({{"list":{}}})", json)).wrap("restic's list"));
+  for (const document::Document* one : list.all("list/remove")) {
+    STEPPE_TRY(const WallTime time, parse_rfc3339(one->first("time")).wrap("restic's list"));
+    times.push_back(time.unix_ns);
+  }
+  return times;
+}
+
 Result<schema::Backup> choose_backup(const std::vector<schema::Backup>& backups, std::string_view id) {
   if (backups.empty()) return {Code::kNotFound, "the repository has no backup"};
   if (id.empty()) return backups.front();

@@ -35,6 +35,8 @@ std::vector<std::string> backup_arguments(const schema::Backup& backup);
 
 // Reads the output of `snapshots --json`. The newest is first.
 Result<std::vector<schema::Backup>> parse_backups(std::string_view json);
+// Reads the times of the backups to remove from `forget --dry-run --json`.
+Result<std::vector<int64_t>> parse_expired(std::string_view json);
 // `id` may be the first digits of one, or empty for the newest.
 Result<schema::Backup> choose_backup(const std::vector<schema::Backup>& backups, std::string_view id);
 

@@ -4,9 +4,20 @@
 
 #include <gtest/gtest.h>
 #include "agent/volumes/restic/program.h"
+#include "agent/volumes/restic/version.h"
 
 namespace steppe::restic {
 namespace {
+
+TEST(Version, AnyFromTheOldestOnIsTaken) {
+  EXPECT_EQ(parse_version("restic 0.14.0 compiled with go1.19.8 on linux/amd64\n"), kOldestVersion);
+  EXPECT_EQ(parse_version("restic 0.18.1-dev (compiled manually)"), (Version{0, 18}));
+  EXPECT_EQ(parse_version("restic unknown"), std::nullopt);
+
+  EXPECT_TRUE(check_version(kOldestVersion).ok());
+  EXPECT_TRUE(check_version({1, 0}).ok());
+  EXPECT_TRUE(check_version({0, 9}).error().message().starts_with("restic 0.9 is too old"));
+}
 
 TEST(Repository, APlainInstanceHasAReadablePath) {
   EXPECT_EQ(home_repository("default", "db", "db.main[0]"), "homes/default/db.main.0");

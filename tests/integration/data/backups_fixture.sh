@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # A blank host gets a cluster and its data back from tests/data/backups-1, which the first release with backups wrote.
+export oldest_restic=yes
 . "$(dirname "$0")/../lib/restic.sh"
 fixture=/src/tests/data/backups-1
 server_settings=$short_heartbeats add_host s2

@@ -31,10 +31,23 @@ expect_text "the second has stored only what changed" '^1[0-9]$' sh -c "du -sm t
 expect_text "a restore overwrites nothing unasked" 'it has data on node c1: add -overwrite' steppe backup restore notes
 expect_text "an unknown id is refused" 'no backup has the id "x"' steppe backup restore -overwrite -backup x notes
 
+must steppe backup setup -detach -keep-monthly 36 -keep-weekly 0 "$restic_target"
+expect_text "a repeated setup keeps what it is not given" 'the last 8, 7 daily, 0 weekly, 36 monthly' steppe backup setup -detach -interval 5h
+kept_after() { api operator/backup -X PUT -d "$1" | jq -c '.Settings | [.Interval / 3600e9, .KeepLast, .KeepDaily, .KeepMonthly]'; }
+expect_text "also by the API" '^\[5,8,0,36\]$' kept_after '{"Settings": {"KeepDaily": 0}}'
+expect_text "a shorter retention says first what it removes" 'removes [1-9] backup.*backups are unchanged' \
+  sh -c "echo n | script -qc '$bin/steppe backup setup -keep-last 1 -keep-monthly 0' /dev/null | tr -d '\n'"
+expect_text "and a no changes nothing" 'the last 8, 0 daily, 0 weekly, 36 monthly' steppe backup status
+
 mkdir other
 must on c1 mount --bind other /usr/local/bin
 expect_text "a node without restic says so" 'c1.*install the package restic' steppe backup restore -overwrite -node c1 notes
-printf '#!/bin/sh\nexec /bin/sleep 777\n' | install /dev/stdin other/restic
+printf '#!/bin/sh\necho restic 0.12.1 compiled with go1.18.1 on linux/amd64\n' | install /dev/stdin other/restic
+expect_text "so does one whose restic is too old" 'c1.*restic 0.12 is too old' steppe backup restore -overwrite -node c1 notes
+old_restics() { query 'conditions?pending=true' '[.Conditions[] | select(.Kind == "restic-too-old").Subject] | join(",")'; }
+until_text "health names it" '^node c1$' old_restics
+expect_text "and so does setup" 'Warning: node c1: restic 0.12 is too old' steppe backup setup -detach
+printf '#!/bin/sh\n[ $1 = version ] || exec /bin/sleep 777\n' | install /dev/stdin other/restic
 alloc=$(live notes ID)
 steppe backup restore -overwrite notes >restore.out 2>&1 &
 following=$!
@@ -50,6 +63,7 @@ await on c1 pgrep -xf '/bin/sleep 777'
 must steppe backup restore -cancel notes
 await not on c1 pgrep -xf '/bin/sleep 777'
 must on c1 umount /usr/local/bin
+until_text "the condition ends with that restic" '^$' old_restics
 
 must steppe job home copy copied
 

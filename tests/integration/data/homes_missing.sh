@@ -15,8 +15,27 @@ keeper notes "$(named_volume notes)"
 await recorded db
 await recorded notes
 
+# A new allocation records at once that the queue has files.
+for job in spool inbox; do
+  keeper $job "$(named_volume $job /queue)"
+  await in_task $job 'echo message >/queue/1; sync -f /queue'
+  alloc=$(live $job ID)
+  version=2 keeper $job "$(named_volume $job /queue)"
+  await replaced $job "$alloc"
+  must recorded $job
+done
+must in_task inbox 'rm /queue/1'
+alloc=$(live inbox ID)
+version=3 keeper inbox "$(named_volume inbox /queue)"
+expect "a task that has emptied its volume is updated" await replaced inbox "$alloc"
+
+# The agent is away, so it cannot have seen the queue empty.
+queue=/var/lib/steppe/containers/volumes/default/spool
+stop_agent_on s1
+must on s1 sh -c "rm $queue/1; sync -f $queue"
 power_off s1
 power_on s1
+until_text "a volume that was emptied under its task is not missing after a power cut" 'start$' rows_of spool
 until_text "after a reboot without its disk, a task waits" \
   'data-missing: .*host path /srv/disk/db on node s1 is not on the file system that was mounted at /srv/disk' conditions_of db
 expect_text "that is critical" '"critical"' condition data-missing 'job db'
@@ -31,6 +50,7 @@ until_text "and the condition ends" '^$' conditions_of db
 expect_text "there is nothing to accept then" 'job db has lost no data' steppe job home accept db
 must steppe job stop -detach db
 until_text "it stops" '^true$' query job/db/allocations 'all(.ClientStatus == "complete")'
+await is_at_rest db
 mv disk/db/rows rows.saved
 must steppe job start -detach db
 until_text "an emptied directory holds the task back" 'data-missing: .* is empty, although it had files' conditions_of db
@@ -43,6 +63,7 @@ until_text "the next allocation starts on the restored files" '^start start end 
 
 must steppe job stop -detach notes
 until_text "another job stops" '^true$' query job/notes/allocations 'all(.ClientStatus == "complete")'
+await is_at_rest notes
 must on s1 rm /var/lib/steppe/containers/volumes/default/notes/rows
 must steppe job start -detach notes
 ends_when pasted data-missing 'job notes' 'job home accept'

@@ -27,6 +27,8 @@ HCL
 # named_volume NAME [TARGET]: prints the block that mounts it.
 named_volume() { printf 'mount {\nsource = "%s"\ntarget = "%s"\n}\n' "$1" "${2:-/data}"; }
 rows_of() { in_task "$1" 'cat /data/rows' | xargs; }
+# is_at_rest JOB: its node has looked at its volumes since its tasks ended.
+is_at_rest() { [ "$(query "job/$1/homes" 'any(.Homes[].Copies[0].Data[]; .InUse)')" = false ]; }
 
 close_node() { must steppe node eligibility -disable "$(node_id "$1")"; }
 open_node() { must steppe node eligibility -enable "$(node_id "$1")"; }

@@ -1,7 +1,11 @@
 # Sourced in place of lib/site.sh: its hosts, with Debian's restic on each. $with_s3 asks for the packages of start_s3.
+# $oldest_restic asks for Debian 12's 0.14, which is the oldest that Steppe works with.
 # shellcheck disable=SC2154 # lib/agent.sh sets work, and lib/site.sh gateway
 if [ $$ != 1 ]; then
   /src/tools/stand_ins/debian.py /cache/stand-ins/restic restic || exit 1
+  if [ -n "${oldest_restic:-}" ] && ! /src/tools/stand_ins/debian.py --suite bookworm /cache/stand-ins/restic-bookworm restic; then
+    echo "SKIPPED ${0##*/} with restic 0.14: Debian 12's package cannot be downloaded"
+  fi
   [ -z "${with_s3:-}" ] || /src/tools/stand_ins/debian.py /cache/stand-ins/moto python3-moto python3-flask python3-flask-cors || exit 1
 fi
 . /src/tests/integration/lib/site.sh
@@ -9,6 +13,10 @@ fi
 . /src/tests/integration/lib/host_life.sh
 use_cgroups
 mount --bind /cache/stand-ins/restic/usr/bin /usr/local/bin
+if [ -n "${oldest_restic:-}" ] && [ -x /cache/stand-ins/restic-bookworm/usr/bin/restic ]; then
+  mount --bind /cache/stand-ins/restic-bookworm/usr/bin /usr/local/bin
+  expect_text "the hosts have the oldest restic" '^restic 0\.14\.' restic version
+fi
 
 # On a loaded host, a pause may take longer than the default allows.
 # shellcheck disable=SC2034 # scripts use it

@@ -16,6 +16,7 @@ interface Backup {
   Time: string;
   NodeName: string;
   Bytes: number;
+  FormerNamespace?: boolean;
 }
 
 interface Repository {
@@ -35,8 +36,11 @@ interface Repository {
   Backups?: Backup[];
 }
 
+const KEPT = ["Last", "Daily", "Weekly", "Monthly"] as const;
+type BackupSettings = { Target: string; Interval: number } & Record<`Keep${(typeof KEPT)[number]}`, number>;
+
 interface Overview {
-  Settings: { Target: string; Interval: number } | null;
+  Settings: BackupSettings | null;
   Paused: boolean;
   Repositories: Repository[];
 }
@@ -69,6 +73,40 @@ async function setUp({ target, endpoint, region, key, secret, interval }: Values
   return (await put<{ Secret: string }>(ROUTE, { Settings, Keys: { AccessKeyID: key, SecretAccessKey: secret } }))
     .Secret;
 }
+
+function changeFields(settings: BackupSettings): Field[] {
+  const hasKey = () => isS3({ target: settings.Target });
+  const kept = (rule: (typeof KEPT)[number]): Field => ({
+    name: rule,
+    label: `Keep ${rule.toLowerCase()}`,
+    type: "number",
+    required: true,
+    value: settings[`Keep${rule}`],
+  });
+  return [
+    { name: "interval", label: "Interval", hint: "Such as 15m. Leave it empty to keep it." },
+    ...KEPT.map(kept),
+    { name: "key", label: "Access key id", hint: "Leave both empty to keep the key.", when: hasKey },
+    { name: "secret", label: "Secret access key", when: hasKey },
+    { name: "remove", label: "Remove the backups that are no longer kept", type: "checkbox" },
+  ];
+}
+
+async function change(values: Values) {
+  const kept = Object.fromEntries(KEPT.map((rule) => [`Keep${rule}`, Number(values[rule])]));
+  const { Unchanged, Removal } = await put<{ Unchanged?: boolean; Removal?: string }>(ROUTE, {
+    Settings: values.interval ? { ...kept, Interval: values.interval } : kept,
+    Keys: { AccessKeyID: values.key, SecretAccessKey: values.secret },
+    UnlessRemoving: values.remove !== "on",
+  });
+  if (Unchanged) throw new Error(`${Removal}. Nothing has changed: tick the box to go on.`);
+}
+
+const factsOf = (settings: BackupSettings) => ({
+  Target: settings.Target,
+  Interval: intervalText(settings.Interval / 1e9),
+  Kept: KEPT.map((rule) => `${settings[`Keep${rule}`]} ${rule.toLowerCase()}`).join(", "),
+});
 
 function statusOf(row: Repository): string {
   if (row.Activity) return "in progress";
@@ -130,7 +168,7 @@ function BackupList({ of }: { of: Repository }) {
             rowKey={(b) => b.ID}
             empty={<Empty title="No backups yet" />}
             columns={[
-              { name: "Backup", cell: (b) => shortId(b.ID) },
+              { name: "Backup", cell: (b) => shortId(b.ID) + (b.FormerNamespace ? " (former namespace)" : "") },
               { name: "Made", cell: (b) => <Ago time={b.Time} /> },
               { name: "Node", cell: (b) => b.NodeName, wide: true },
               { name: "Size", cell: (b) => bytes(b.Bytes), wide: true },
@@ -184,6 +222,13 @@ function Schedule({ of: { Settings, Paused, Repositories } }: { of: Overview }) 
         done="The backups have begun"
       />
       <Action
+        label="Change"
+        allowed={rights.has("management")}
+        ask="Change backups"
+        fields={Settings ? changeFields(Settings) : []}
+        run={change}
+      />
+      <Action
         label={Paused ? "Resume" : "Pause"}
         allowed={rights.has("management")}
         ask={Paused ? "Write to the target and prune it?" : "Pause backups?"}
@@ -204,7 +249,7 @@ function Schedule({ of: { Settings, Paused, Repositories } }: { of: Overview }) 
     <>
       {Paused && <Notice tone="warn">Backups are paused: this cluster only reads the target.</Notice>}
       <Card title="Schedule" actions={actions}>
-        <Facts of={{ Target: Settings?.Target, Interval: Settings && intervalText(Settings.Interval / 1e9) }} />
+        {Settings && <Facts of={factsOf(Settings)} />}
       </Card>
       <Card title="Repositories">
         <RepositoryTable rows={Repositories} />

@@ -133,7 +133,7 @@ function Removal({ row: { name, nodeId, dynamic, usage } }: { row: Row }) {
     <DeleteVolume
       name={name}
       path={api`/v1/client/containers/volume/${name}?namespace=${space}&node_id=${nodeId}`}
-      allowed={rights.has("node:write") && rights.has("submit-job")}
+      allowed={rights.has("host-volume-delete") || (rights.has("node:write") && rights.has("submit-job"))}
     />
   );
 }

@@ -71,7 +71,7 @@ function useMoves(nodeId: string, space: string) {
 /** A volume without an id is a container's named one. */
 export function MoveVolume({ volume: { name, nodeId, space }, id }: { volume: Volume; id?: string }) {
   const rights = useRights(space);
-  const allowed = rights.has("host-volume-create") && (!!id || rights.has("node:write"));
+  const allowed = rights.has("host-volume-create") && (!!id || rights.has("submit-job"));
   const others = (useNodes().data ?? []).filter((node) => node.Status === "ready" && node.ID !== nodeId);
   const places = new Map(others.map((node) => [`${node.Name} (${shortId(node.ID)})`, node.ID]));
   const path = api`/v1/volume/host/${id ?? `${nodeId}:${name}`}/move?namespace=${space}`;
