@@ -22,19 +22,13 @@
 #include "agent/main/portable.h"
 #include "agent/server/files/server_files.h"
 #include "agent/main/settings.h"
+#include "agent/main/variant.h"
 #include "agent/maintenance/maintenance_command.h"
 #include "agent/os/netboot/ask_command.h"
-#include "agent/services/proxy/launch/carried_program.h"
 #include "agent/services/proxy/sidecar_command.h"
 #include "init/io/epoll_loop.h"
 #include "init/io/posix_net.h"
 #include "init/io/scope.h"
-
-#ifdef STEPPE_PORTABLE
-// steppe-executor, put there by the linker: this program is whole without a file beside it.
-extern const char executor_begin[] __asm__("_binary_bin_steppe_executor_start");
-extern const char executor_end[] __asm__("_binary_bin_steppe_executor_end");
-#endif
 
 namespace {
 
@@ -99,16 +93,14 @@ int run_agent(const std::string& program, const std::vector<std::string>& words,
     std::fprintf(stderr, "==> %s\n", steppe::cli::for_terminal(settings.error().message()).c_str());
     return 1;
   }
-#ifdef STEPPE_PORTABLE
-  if (settings->executor.empty()) {
-    auto own = steppe::agent::readable_at("steppe-executor", {executor_begin, executor_end});
+  if (settings->executor.empty() && !steppe::agent::carried_executor().empty()) {
+    auto own = steppe::agent::readable_at("steppe-executor", steppe::agent::carried_executor());
     if (!own.ok()) {
       std::fprintf(stderr, "==> %s\n", steppe::cli::for_terminal(own.error().message()).c_str());
       return 1;
     }
     settings->executor = *std::move(own);
   }
-#endif
   if (settings->executor.empty()) settings->executor = steppe::agent::directory_of_program() + "/steppe-executor";
   auto code = steppe::agent::run_agent(std::move(*settings));
   if (!code.ok()) {
@@ -118,23 +110,15 @@ int run_agent(const std::string& program, const std::vector<std::string>& words,
   return *code;
 }
 
-// The portable program carries no steppe-proxy, which would hold OpenSSL a second time.
-int run_sidecar([[maybe_unused]] const std::vector<std::string>& words) {
-#ifndef STEPPE_PORTABLE
-  if (words.size() > 1) {
-    const steppe::Error why = steppe::proxy::execute_carried_program(words[1]).error();
-    std::fprintf(stderr, "This sidecar runs in the agent's program, with 1 MiB more memory: %s\n", why.message().c_str());
-  }
-#endif
+int run_sidecar(const std::vector<std::string>& words) {
+  if (words.size() > 1) steppe::agent::try_carried_proxy(words[1]);
   return steppe::proxy::run_sidecar_command();
 }
 
 }  // namespace
 
 int main(int argc, char** argv) {
-#ifdef STEPPE_PORTABLE
-  steppe::agent::keep_libraries_alone();
-#endif
+  steppe::agent::prepare_libraries();
   std::string program = argc > 0 ? argv[0] : "steppe";
   program.erase(0, program.rfind('/') + 1);
   std::vector<std::string> words(argv + (argc > 0 ? 1 : 0), argv + argc);

@@ -15,7 +15,17 @@ foreach(proto IN LISTS schema_protos)
     DEPENDS ${proto} ${schema_dir}/options.proto
     COMMENT "protoc agent/schema/${stem}.proto"
     VERBATIM)
-  list(APPEND schema_sources ${base}.cc ${base}.h)
+
+  # Every generated file defines the same two static names, which would collide in a unity build.
+  file(CONFIGURE OUTPUT ${base}.unit.cc CONTENT [[
+#include "agent/schema/@stem@.pb.h"
+#define schemas schemas_@stem@
+#define file_default_instances file_default_instances_@stem@
+#include "agent/schema/@stem@.pb.cc"
+#undef schemas
+#undef file_default_instances
+]])
+  list(APPEND schema_sources ${base}.unit.cc ${base}.h)
 endforeach()
 
 if(STEPPE_PLAIN_TREE)
@@ -24,10 +34,11 @@ if(STEPPE_PLAIN_TREE)
   target_link_libraries(agent_schema_messages PUBLIC ${STEPPE_PLAIN_TREE}/agent/schema/libagent_schema_messages.a)
 else()
   add_library(agent_schema_messages STATIC ${schema_sources})
+  set_target_properties(agent_schema_messages PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 10)
   steppe_precompile_own(agent_schema_messages <google/protobuf/descriptor.pb.h> <google/protobuf/map_entry.h>
                         <google/protobuf/map_field_inl.h> <google/protobuf/wire_format.h>)
 endif()
-target_compile_options(agent_schema_messages PRIVATE -w $<$<STREQUAL:${STEPPE_TREE},release>:-O1>
+target_compile_options(agent_schema_messages PRIVATE -w $<$<CONFIG:Release,RelWithDebInfo>:-O1>
                        $<$<STREQUAL:${STEPPE_TREE},asan>:-fno-sanitize=all>)
 target_include_directories(agent_schema_messages PUBLIC ${CMAKE_SOURCE_DIR} ${CMAKE_BINARY_DIR})
 steppe_system(protobuf_library protobuf)

@@ -1,5 +1,5 @@
 # Programs for arm64, made in the build root: its compiler and linker, libraries and headers of what tools/sdk/arm64 unpacks.
-#   cmake -S /src -B /src/build/arm64 -G Ninja -DCMAKE_TOOLCHAIN_FILE=/src/tools/sdk/arm64.cmake
+#   cmake -S /src --preset arm64
 set(CMAKE_SYSTEM_NAME Linux)
 set(CMAKE_SYSTEM_PROCESSOR aarch64)
 set(STEPPE_TRIPLE aarch64-linux-gnu)

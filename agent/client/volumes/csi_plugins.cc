@@ -24,7 +24,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr Duration kCsiCallLimit = 2min, kProbeLimit = 10s, kProbePeriod = 10s;
+constexpr Duration kCsiCallLimit = 2min, kCsiProbeLimit = 10s, kProbePeriod = 10s;
 constexpr Duration kFirstProbePause = 50ms, kLongestProbePause = 2s, kUsualHealthTimeout = 30s;
 constexpr Duration kReportAgain = 1min;  // the servers may have been restored from a snapshot
 constexpr Duration kReportRetry = 1s, kReportLimit = 30s;
@@ -138,13 +138,13 @@ io::Task<Result<>> CsiPlugins::probe(Plugin plugin, std::stop_token stop) {
   const csi::Empty nothing;
   csi::ProbeReply reply;
   STEPPE_CO_TRY_VOID(
-      co_await call(plugin, "Identity/Probe", nothing, reply, io::Deadline::in(node_.loop, kProbeLimit, stop)));
+      co_await call(plugin, "Identity/Probe", nothing, reply, io::Deadline::in(node_.loop, kCsiProbeLimit, stop)));
   if (!reply.has_ready() || reply.ready().value() != 0) co_return Result<>();
   co_return Error(Code::kUnavailable, std::format("CSI plugin {} says that it is not ready", plugin.id));
 }
 
 io::Task<Result<>> CsiPlugins::interview(Plugin& plugin, std::stop_token stop) {
-  const io::Deadline deadline = io::Deadline::in(node_.loop, kProbeLimit, stop);
+  const io::Deadline deadline = io::Deadline::in(node_.loop, kCsiProbeLimit, stop);
   const csi::Empty nothing;
   csi::PluginInfo info;
   csi::Capabilities of_plugin, of_role;
