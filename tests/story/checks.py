@@ -1,0 +1,202 @@
+"""What must hold after every step. No check knows which step that was."""
+
+import os
+import re
+import subprocess
+import tempfile
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from datetime import datetime
+from pathlib import Path
+from typing import Any
+
+from owner import ADMINISTRATOR, Failure, retry
+from project import Project
+from world import World
+
+NOTICE_SECONDS = 75  # for health to name a problem
+PATIENCE_SECONDS = 15  # before the owner follows advice
+SETTLE_SECONDS = 180
+# These silence health by giving up data or a job. No story makes that necessary.
+SURRENDERS = ("job home accept", "job home release", "job stop")
+# These lose the latest rows, which is right only if a disk is gone.
+RECOVERIES = ("job home failover", "backup restore")
+
+
+@dataclass
+class Before:
+    """The state when the step began."""
+
+    time: float
+    tasks: dict[str, set[str]]  # by project
+    hosts: list[str]
+
+    @staticmethod
+    def of(world: World) -> "Before":
+        tasks = {name: tasks_of(world, project) for name, project in world.projects.items()}
+        return Before(time.time(), tasks, list(world.hosts))
+
+
+def tasks_of(world: World, project: Project) -> set[str]:
+    return {
+        f"{name} of {allocation['ID'][:8]} after {state['Restarts']} restarts"
+        for allocation in world.allocations(project)
+        for name, state in allocation["TaskStates"].items()
+    }
+
+
+def problems(world: World) -> list[Any]:
+    return [one for one in world.owner.query("health", accept=(0, 2)) if one["Severity"] != "info"]
+
+
+def describe(conditions: list[Any]) -> str:
+    return "".join(f"\n  {one['Subject']} ({one['Kind']}): {one['Cause']} {one['NextStep']}" for one in conditions)
+
+
+def require_service(world: World, project: Project) -> None:
+    for name in project.names * project.replicas:
+        version = world.ingress.get(name, "version")
+        if version != f"{project.name} {project.version}":
+            raise Failure(f"green: https://{name} answers from {version}, not from version {project.version}")
+
+    running = [one["TaskGroup"] for one in world.allocations(project)]
+    if running.count("web") != project.replicas or set(running) != set(project.services()):
+        raise Failure(f"green: {project.name} should run all services and {project.replicas} of web, not {running}")
+
+    now = time.time()
+    if project.ledger.rows_before(now) == project.ledger.rows_before(now - 2):
+        raise Failure(f"green: {project.name} takes no rows: {project.failed_writes[-1:]}")
+
+
+def next_advice(world: World, before: Before, conditions: list[Any], tried: list[Any]) -> Any:
+    """The manual says to recover jobs before removing their node. Only a destroyed host is removed."""
+    refused = SURRENDERS + RECOVERIES if world.hosts == before.hosts else SURRENDERS
+    of_jobs = [one for one in conditions if one["JobID"]]
+    for condition in of_jobs + conditions:
+        for command in (part.get("Command") for part in condition["Advice"]):
+            if not command or command["Incomplete"] or command["Args"] in tried:
+                continue
+            line = " ".join(command["Args"])
+            if line.startswith("cluster member remove") and command["Args"][-1] not in world.lost_hosts:
+                continue
+            if not line.startswith(refused):
+                return command
+    return None
+
+
+def fault_is_named(world: World, _: Before) -> None:
+    """Health names the fault that a step has left in place. The owner then undoes it."""
+    fault = world.fault
+    if fault is None:
+        return
+
+    def require_name() -> None:
+        found = problems(world)
+        if all(one["Subject"] != fault.subject for one in found):
+            raise Failure(f"green: health does not name {fault.subject}{describe(found)}")
+
+    retry(require_name, NOTICE_SECONDS)
+    world.fault = None
+    fault.undo()
+
+
+def settles(world: World, before: Before) -> None:
+    """Green is true, and advice works: returns when health is clean and all projects serve."""
+    deadline = time.monotonic() + SETTLE_SECONDS
+    last_problem = time.monotonic()
+    first_seen: dict[str, float] = {}
+    tried: list[Any] = []
+    while True:
+        found = problems(world)
+        now = time.monotonic()
+        if found and now > deadline:
+            raise Failure(f"advice: health is not clean after {SETTLE_SECONDS} s:{describe(found)}")
+
+        if found:
+            last_problem = now
+            for one in found:
+                if one["ID"] not in first_seen:
+                    world.owner.note(f"# health: {one['Subject']} ({one['Kind']}): {one['Cause']}")
+                    first_seen[one["ID"]] = now
+            lasting = [one for one in found if now - first_seen[one["ID"]] > PATIENCE_SECONDS]
+            if command := next_advice(world, before, lasting, tried):
+                tried.append(command["Args"])
+                world.record_losses(world.owner.run(*command["Args"], given=command["Input"] or "y", accept=(0, 1, 2)))
+        elif all_serve(world, last_problem + NOTICE_SECONDS):
+            return
+        time.sleep(1)
+
+
+def all_serve(world: World, deadline: float) -> bool:
+    """After the deadline, it fails instead of returning false."""
+    try:
+        world.find_ingress()
+        for project in world.projects.values():
+            require_service(world, project)
+    except Failure as failure:
+        if time.monotonic() > deadline:
+            raise Failure(f"{failure}\nHealth has been clean for {NOTICE_SECONDS} s.") from failure
+        return False
+    return True
+
+
+def stored_rows(project: Project) -> set[str]:
+    return set(retry(lambda: project.get("rows"), 20).split())
+
+
+def no_unstated_loss(world: World, _: Before) -> None:
+    for project in world.projects.values():
+        asked_at = time.time()
+        if lost := project.ledger.reconcile(stored_rows(project), asked_at):
+            raise Failure(f"loss: {project.name} lacks {len(lost)} acknowledged rows, from {lost[0]} to {lost[-1]}")
+
+
+def rows_in_backup(world: World, repository: str, backup: str) -> set[str]:
+    """Each row has its name twice, so that the end of a page of PostgreSQL's log cannot hide it."""
+    password = world.owner.read("backup", "password", "-secret", "secret", repository).strip()
+    with tempfile.TemporaryDirectory() as folder:
+        command = ["restic", "--no-cache", "--no-lock", "-r", f"{world.backup_target}/{repository}"]
+        command += ["restore", backup, "--target", folder]
+        done = subprocess.run(command, env=os.environ | {"RESTIC_PASSWORD": password}, capture_output=True, text=True)
+        if done.returncode != 0:
+            raise Failure(f"green: backup {backup} of {repository} does not restore: {done.stderr}")
+
+        files = (file for file in Path(folder).rglob("*") if file.is_file())
+        return {row.decode() for file in files for row in re.findall(rb"row-[a-z]+-\d{6}", file.read_bytes())}
+
+
+def backups_restore(world: World, _: Before) -> None:
+    repositories = world.owner.query("backup", "status")["Repositories"]
+    for project in world.projects.values():
+        latest = {one["Path"]: one.get("Latest") for one in repositories if one["JobID"] == project.name}
+        if not all(latest.values()) or all(backup["ID"] in world.verified_backups for backup in latest.values()):
+            continue
+
+        made_at = min(datetime.fromisoformat(backup["Time"]) for backup in latest.values())
+        wanted = project.ledger.rows_before(made_at.timestamp())
+        if lost := wanted.difference(*(rows_in_backup(world, path, backup["ID"]) for path, backup in latest.items())):
+            raise Failure(f"green: the backup of {project.name} of {made_at} lacks {len(lost)} earlier rows")
+        world.owner.note(f"# the backup of {project.name} has all {len(wanted)} earlier rows")
+        world.verified_backups.update(backup["ID"] for backup in latest.values())
+
+
+def teams_are_apart(world: World, before: Before) -> None:
+    for name, tasks in before.tasks.items():
+        project = world.projects[name]
+        if world.owner.actors & {ADMINISTRATOR, project.team}:
+            continue
+
+        if failed := [error for sent_at, error in project.failed_writes if sent_at > before.time]:
+            raise Failure(f"teams: {len(failed)} writes to {name} failed during another team's step: {failed[0]}")
+        if changed := tasks ^ tasks_of(world, project):
+            raise Failure(f"teams: another team's step changed the tasks of {name}: {sorted(changed)}")
+
+
+CHECKS: list[Callable[[World, Before], None]] = [
+    fault_is_named,
+    settles,
+    no_unstated_loss,
+    backups_restore,
+    teams_are_apart,
+]

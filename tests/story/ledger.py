@@ -1,0 +1,34 @@
+"""The rows that a project has acknowledged, and the losses that commands have announced."""
+
+import threading
+
+
+class Ledger:
+    """Times are seconds since the epoch. All hosts share one clock. Any thread may call any method."""
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._acknowledged: dict[str, float] = {}
+        self._lost_since = float("inf")
+
+    def acknowledge(self, row: str, at: float) -> None:
+        with self._lock:
+            self._acknowledged[row] = at
+
+    def announce_loss(self, since: float) -> None:
+        with self._lock:
+            self._lost_since = min(self._lost_since, since)
+
+    def rows_before(self, moment: float) -> set[str]:
+        with self._lock:
+            return {row for row, at in self._acknowledged.items() if at < moment}
+
+    def reconcile(self, stored: set[str], asked_at: float) -> list[str]:
+        """Returns the missing rows that no announcement covers. Forgets the others, and the announcement."""
+        missing = self.rows_before(asked_at) - stored
+        with self._lock:
+            excused = {row for row in missing if self._acknowledged[row] >= self._lost_since}
+            for row in excused:
+                del self._acknowledged[row]
+            self._lost_since = float("inf")
+        return sorted(missing - excused)

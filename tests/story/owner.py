@@ -1,0 +1,84 @@
+"""The owner's shell: runs commands, acts on hosts, and keeps a transcript of both."""
+
+import json
+import os
+import shlex
+import subprocess
+import time
+from collections.abc import Callable
+from typing import Any
+
+COMMAND_SECONDS = 240
+ADMINISTRATOR = "administrator"
+
+
+class Failure(Exception):
+    """The cluster has broken a promise. The message begins with the name of the check."""
+
+
+def retry[T](action: Callable[[], T], seconds: float = 90) -> T:
+    deadline = time.monotonic() + seconds
+    while True:
+        try:
+            return action()
+        except Failure:
+            if time.monotonic() > deadline:
+                raise
+        time.sleep(1)
+
+
+class Owner:
+    def __init__(self) -> None:
+        self.transcript: list[str] = []
+        self.tokens: dict[str, str] = {}  # by team, whose namespace has the same name
+        self.actors: set[str] = set()  # who has changed something in this step
+        self._environment = dict(os.environ)
+        self._requests = os.fdopen(3, "w", buffering=1)
+        self._answers = os.fdopen(4)
+        self._began = time.monotonic()
+
+    def note(self, line: str) -> None:
+        self.transcript.append(line)
+        print(f"{time.monotonic() - self._began:5.0f} s {line}")
+
+    def site(self, *words: str) -> None:
+        """Calls a function of tests/integration/lib/site.sh or of `run`."""
+        self.note(shlex.join(words))
+        self.actors.add(ADMINISTRATOR)
+        print(shlex.join(words), file=self._requests)
+
+        answer = json.loads(self._answers.readline())
+        self._environment = answer["environment"]
+        if answer["status"] != 0:
+            raise Failure(f"command: `{shlex.join(words)}` exited with {answer['status']}")
+
+    def run(self, *words: str, team: str = ADMINISTRATOR, given: str = "", accept: tuple[int, ...] = (0,)) -> str:
+        """Runs a `steppe` command that changes something, and returns all that it printed."""
+        pipe = f"echo {shlex.quote(given)} | " if given else ""
+        login = "" if team == ADMINISTRATOR else f"NOMAD_NAMESPACE={team} NOMAD_TOKEN=${team} "
+        self.note(f"{pipe}{login}steppe {shlex.join(words)}")
+        self.actors.add(team)
+
+        done = self._execute(words, team, given, accept)
+        return done.stdout + done.stderr
+
+    def read(self, *words: str, team: str = ADMINISTRATOR, accept: tuple[int, ...] = (0,)) -> str:
+        """Runs a `steppe` command that only reads. It is repeated if it fails, as during an election."""
+        return retry(lambda: self._execute(words, team, "", accept).stdout, 60)
+
+    def query(self, *words: str, team: str = ADMINISTRATOR, accept: tuple[int, ...] = (0,)) -> Any:
+        return json.loads(self.read(*words, "-json", team=team, accept=accept))
+
+    def _execute(
+        self, words: tuple[str, ...], team: str, given: str, accept: tuple[int, ...]
+    ) -> subprocess.CompletedProcess[str]:
+        environment = dict(self._environment)
+        if team != ADMINISTRATOR:
+            environment |= {"NOMAD_NAMESPACE": team, "NOMAD_TOKEN": self.tokens[team]}
+
+        command = ["timeout", str(COMMAND_SECONDS), "steppe", *words]
+        done = subprocess.run(command, env=environment, input=given + "\n", capture_output=True, text=True)
+        if done.returncode not in accept:
+            output = done.stdout + done.stderr
+            raise Failure(f"command: `steppe {shlex.join(words)}` exited with {done.returncode}:\n{output}")
+        return done

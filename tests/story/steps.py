@@ -1,0 +1,204 @@
+"""What can happen to a project or its host. Steps only act: checks.py judges all of them in the same way."""
+
+import time
+from collections.abc import Callable
+
+from owner import retry
+from project import Project, Storage
+from world import Fault, World
+
+# A node looks at its volumes every 30 s.
+QUEUE_SECONDS = 35
+
+
+def deploy(world: World, project: Project) -> None:
+    project.version += 1
+    world.up(project)
+
+
+def way_back(world: World, project: Project) -> Callable[[], None]:
+    version = project.version
+    job = world.owner.query("job", "history", project.name, team=project.team)[0]
+
+    def go_back() -> None:
+        project.version = version
+        project.crashes = False
+        world.owner.run("job", "revert", project.name, str(job["Version"]), team=project.team)
+
+    return go_back
+
+
+def revert(world: World, project: Project) -> None:
+    go_back = way_back(world, project)
+    deploy(world, project)
+    go_back()
+
+
+def break_release(world: World, project: Project) -> None:
+    world.fault = Fault(f"job {project.name} in {project.team}", way_back(world, project))
+    project.crashes = True
+    world.up(project, "-detach")
+
+
+def scale(world: World, project: Project) -> None:
+    project.replicas = 2 if project.replicas == 1 else 1
+    world.up(project)
+
+
+def restart(world: World, project: Project) -> None:
+    world.owner.run("job", "restart", "-yes", "-on-error=fail", "-batch-size=100%", project.name, team=project.team)
+
+
+def add_name(world: World, project: Project) -> None:
+    project.names.append(f"{project.name}-{len(project.names)}.internal")
+    world.up(project)
+
+
+def odd_name(world: World, project: Project) -> None:
+    """One team asks for names that are words of Caddy's, and the other then for an ordinary one."""
+    project.odd_names = ["import", "metrics"]
+    world.up(project, "-detach")
+    add_name(world, next(other for other in world.projects.values() if other.team != project.team))
+
+
+def image_volume(world: World, project: Project) -> None:
+    """The team adds a project whose database has only its image's VOLUME, and restarts it."""
+    if "wiki" not in world.projects:
+        world.add_project("wiki", project.team, Storage.POSTGRES_IN_IMAGE_VOLUME)
+
+    wiki = world.projects["wiki"]
+    retry(lambda: wiki.get("add=row-wiki-999999"))
+    wiki.ledger.acknowledge("row-wiki-999999", time.time())
+    restart(world, wiki)
+
+
+def empty_queue(world: World, _: Project) -> None:
+    """One service leaves a file in the shared volume, and the other later removes it."""
+    project = world.projects["notes"]
+    world.owner.note(f"curl 'https://{project.names[0]}/cgi-bin/app?enqueue'; sleep {QUEUE_SECONDS}")
+    project.get("enqueue")
+    time.sleep(QUEUE_SECONDS)
+
+    worker = world.allocation(project, "worker")["ID"]
+    script = "rm /queue/letter && sync /queue"
+    world.owner.run("alloc", "exec", "-i=false", worker, "sh", "-c", script, team=project.team)
+
+
+def copy(world: World, project: Project) -> None:
+    world.owner.run("job", "home", "copy", project.name, team=project.team)
+
+
+def back_up(world: World, project: Project) -> None:
+    world.owner.run("backup", "run", project.name, team=project.team)
+
+
+def restore(world: World, project: Project) -> None:
+    back_up(world, project)
+    world.record_losses(world.owner.run("backup", "restore", "-overwrite", project.name, team=project.team))
+
+
+def drain(world: World, project: Project) -> None:
+    node = world.allocation(project, "web")["NodeID"]
+    world.owner.run("node", "drain", "-enable", "-yes", "-move-data", node)
+    world.owner.run("node", "eligibility", "-enable", node)
+
+
+def reboot(world: World, project: Project) -> None:
+    host = world.home_of(project)
+    world.owner.site("stop_agent_on", host)
+    world.owner.site("on", host, "sync", "-f", "/var/lib")
+    world.owner.site("power_off", host)
+    world.owner.site("power_on", host)
+
+
+def cut_power(world: World, project: Project) -> None:
+    host = world.home_of(project)
+    world.owner.site("power_off", host)
+    world.fault = Fault(f"node {host}", lambda: world.owner.site("power_on", host))
+
+
+def partition(world: World, project: Project) -> None:
+    host = world.home_of(project)
+    world.owner.site("cut_link", host)
+    world.fault = Fault(f"node {host}", lambda: world.owner.site("restore_link", host))
+
+
+def stall_disk(world: World, project: Project) -> None:
+    world.owner.site("on", world.home_of(project), "sh", "-c", "fsfreeze -f /var/lib; sleep 8; fsfreeze -u /var/lib")
+
+
+def fill_disk(world: World, project: Project) -> None:
+    """The agent restarts on the full disk. When there is room again, the team scales its project."""
+    host = world.home_of(project)
+    world.owner.site("on", host, "sh", "-c", "fallocate -l $(df --output=avail -B1 /srv | tail -n 1) /srv/ballast")
+    world.owner.site("stop_agent_on", host)
+    world.owner.site("start_agent_on", host)
+
+    def make_room() -> None:
+        world.owner.site("on", host, "rm", "/srv/ballast")
+        project.replicas += 1
+        world.up(project, "-detach")
+
+    world.fault = Fault(f"node {host}", make_room)
+
+
+def destroy(world: World, project: Project) -> None:
+    """A blank host replaces the project's. Only health's advice brings the data back."""
+    for one in world.projects.values():
+        copy(world, one)
+    world.owner.run("job", "home", "copy", "-namespace", "steppe", "ingress")
+
+    host = world.home_of(project)
+    world.owner.site("power_off", host)
+    world.owner.site("rm", f"{host}/disk")
+    world.fault = Fault(f"node {host}", lambda: world.owner.site("join_hosts", world.replace_host(host)))
+
+
+def rebuild(world: World, _: Project) -> None:
+    owner = world.owner
+    owner.run("backup", "run")
+    owner.site("power_off", *world.hosts)
+    owner.site("rm", *(f"{host}/disk" for host in world.hosts))
+
+    first, *others = [world.replace_host(host) for host in sorted(world.hosts, reverse=True)]
+    owner.site("add_host", first)
+    owner.site("must", "rebuild_on", first, "-secret", "secret", "-old-cluster-is-gone", world.backup_target)
+    owner.site("use_context_of", first)
+    owner.site("join_hosts", *others)
+    world.record_losses(owner.run("backup", "restore", "-all"))
+    owner.run("backup", "resume")
+
+
+def upgrade(world: World, _: Project) -> None:
+    """A story that has this step begins on the previous release."""
+    world.owner.site("use_tested_release")
+    for host in sorted(world.hosts, reverse=True):
+        world.owner.site("stop_agent_on", host)
+        world.owner.site("start_agent_on", host)
+        world.owner.site("await", "answers", host)
+    retry(lambda: world.owner.run("operator", "cluster", "finalize", given="y"))
+
+
+STEPS: dict[str, Callable[[World, Project], None]] = {
+    "deploy": deploy,
+    "revert": revert,
+    "break": break_release,
+    "scale": scale,
+    "restart": restart,
+    "add-name": add_name,
+    "odd-name": odd_name,
+    "image-volume": image_volume,
+    "empty-queue": empty_queue,
+    "copy": copy,
+    "back-up": back_up,
+    "restore": restore,
+    "drain": drain,
+    "reboot": reboot,
+    "cut-power": cut_power,
+    "partition": partition,
+    "stall-disk": stall_disk,
+    "fill-disk": fill_disk,
+    "destroy": destroy,
+    "rebuild": rebuild,
+    "upgrade": upgrade,
+}
