@@ -5,7 +5,6 @@
 #include <set>
 
 #include "agent/model/fit.h"
-#include "agent/os/netboot/dhcp.h"
 #include "agent/os/netboot/rows.h"
 #include "init/base/text.h"
 
@@ -15,9 +14,9 @@ namespace {
 std::set<uint16_t> ports_of_agent(const Settings& settings) {
   std::set<uint16_t> ports{settings.http_port};
 
-  // A member can be promoted to a server at any time. The ports of DHCP and TFTP stay free for jobs that serve those.
+  // A member can be promoted to a server at any time. The ports of DHCP, TFTP and PXE stay free for boot servers.
   if (settings.server || settings.cluster.enabled)
-    ports.insert({settings.rpc_port, settings.serf_port, netboot::kDefaultPort, netboot::kBootServerPort});
+    ports.insert({settings.rpc_port, settings.serf_port, netboot::kDefaultPort});
 
   // Without ACLs no token goes to the catalogue, which then gives its ports to a job that runs Consul.
   if (settings.acl.enabled && settings.services.catalog != client::ServiceSettings::Catalog::kConsul)

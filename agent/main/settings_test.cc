@@ -101,10 +101,10 @@ TEST_F(SettingsTest, TheAgentsPortsAreReservedUnlessAllowed) {
     return read(acls + "client {\noptions = { \"port.allowlist\" = \"" + ports + "\" }\n}");
   };
 
-  EXPECT_EQ(read("ports { http = 5000 }").value().agent_ports, "4011,4647,4648,4650,5000");
+  EXPECT_EQ(read("ports { http = 5000 }").value().agent_ports, "4647,4648,4650,5000");
   EXPECT_FALSE(read("").value().network.coverable_ports);
-  EXPECT_EQ(read(acls).value().agent_ports, "4011,4646,4647,4648,4650,8500,8600");
-  EXPECT_EQ(read(acls + "service_catalog { mode = \"consul\" }").value().agent_ports, "4011,4646,4647,4648,4650");
+  EXPECT_EQ(read(acls).value().agent_ports, "4646,4647,4648,4650,8500,8600");
+  EXPECT_EQ(read(acls + "service_catalog { mode = \"consul\" }").value().agent_ports, "4646,4647,4648,4650");
 
   EXPECT_EQ(allowing("4011,4650-8500").value().agent_ports, "4646,4647,4648,8600");
   EXPECT_EQ(allowing("22").value().network.coverable_ports, std::vector<uint32_t>{22});

@@ -42,6 +42,7 @@ struct HeldPort {
   uint32_t port;
   bool shared;
   std::string_view label;
+  bool is_new = true;
   auto key() const { return std::tie(address, port); }
 };
 
@@ -77,25 +78,41 @@ std::string port_collision(const schema::Node& node, std::vector<HeldPort> held)
   std::ranges::copy_if(held, std::back_inserter(elsewhere), std::not_fn(has_address));
   std::ranges::sort(elsewhere, {}, &HeldPort::port);
   std::ranges::stable_sort(held, {}, &HeldPort::key);
+  const HeldPort* exclusive = nullptr;
   for (size_t i = 0; i < held.size(); ++i) {
     const HeldPort& port = held[i];
     bool taken = port.port >= kPorts || std::ranges::binary_search(everywhere, port.port);
     for (const auto& [address, reserved] : by_address) {
       taken = taken || (address == port.address && std::ranges::binary_search(reserved, port.port));
     }
-    if (i > 0 && held[i - 1].key() == port.key()) taken = taken || !port.shared || !held[i - 1].shared;
-    if (!elsewhere.empty() && has_address(port)) {
-      const auto same = std::ranges::equal_range(elsewhere, port.port, {}, &HeldPort::port);
-      taken = taken || std::ranges::any_of(same, [&](const HeldPort& other) { return !port.shared || !other.shared; });
-    }
+    taken = taken && port.is_new;
+
+    const auto collides = [&](const HeldPort& other) {
+      return (port.is_new || other.is_new) && (!port.shared || !other.shared);
+    };
+    // Among the holders of one port, the settled ones come first.
+    if (i == 0 || held[i - 1].key() != port.key()) exclusive = nullptr;
+    else taken = taken || collides(exclusive == nullptr ? held[i - 1] : *exclusive);
+    if (!port.shared) exclusive = &port;
+
+    if (!elsewhere.empty() && has_address(port))
+      taken = taken || std::ranges::any_of(std::ranges::equal_range(elsewhere, port.port, {}, &HeldPort::port), collides);
     if (taken) return std::format("reserved port collision {}={}", port.label, port.port);
   }
   return {};
 }
 
-bool device_held_twice(std::span<const schema::Allocation* const> allocs) {
-  using Instance = std::array<std::string_view, 4>;
-  std::vector<Instance> held;
+// Whether an entry of `added` is there twice, or is in `settled`. Both are sorted.
+template <class Entry>
+bool adds_duplicate(const std::vector<Entry>& settled, const std::vector<Entry>& added) {
+  const auto is_held = [&](const Entry& entry) { return std::ranges::binary_search(settled, entry); };
+  return std::ranges::adjacent_find(added) != added.end() || std::ranges::any_of(added, is_held);
+}
+
+using DeviceInstance = std::array<std::string_view, 4>;
+
+std::vector<DeviceInstance> held_devices(std::span<const schema::Allocation* const> allocs) {
+  std::vector<DeviceInstance> held;
   for (const schema::Allocation* alloc : allocs) {
     if (client_terminal(*alloc)) continue;
     for (const auto& [name, task] : alloc->allocated_resources().tasks()) {
@@ -105,7 +122,17 @@ bool device_held_twice(std::span<const schema::Allocation* const> allocs) {
     }
   }
   std::ranges::sort(held);
-  return std::ranges::adjacent_find(held) != held.end();
+  return held;
+}
+
+FlatResources held_resources(std::span<const schema::Allocation* const> allocs, std::vector<HeldPort>* ports) {
+  FlatResources used;
+  for (const schema::Allocation* alloc : allocs) {
+    if (client_terminal(*alloc)) continue;
+    used.add(alloc_resources(alloc->allocated_resources()));
+    add_ports(alloc->allocated_resources(), ports);
+  }
+  return used;
 }
 
 // A sum that does not fit stays at the largest number: too much is never taken for little.
@@ -178,21 +205,20 @@ FlatResources node_resources(const schema::Node& node) {
   return flat;
 }
 
-FitResult allocs_fit(const schema::Node& node, std::span<const schema::Allocation* const> allocs) {
-  FitResult result;
+FitResult allocs_fit(const schema::Node& node, std::span<const schema::Allocation* const> allocs, size_t settled) {
   std::vector<HeldPort> ports;
-  for (const schema::Allocation* alloc : allocs) {
-    if (client_terminal(*alloc)) continue;
-    result.used.add(alloc_resources(alloc->allocated_resources()));
-    add_ports(alloc->allocated_resources(), &ports);
-  }
+  const FlatResources before = held_resources(allocs.first(settled), &ports);
+  for (HeldPort& port : ports) port.is_new = false;
+  const FlatResources added = held_resources(allocs.subspan(settled), &ports);
+
+  FitResult result{.used = before};
+  result.used.add(added);
   const FlatResources capacity = node_resources(node);
-  const bool cores_overlap = std::ranges::adjacent_find(result.used.cores) != result.used.cores.end();
-  if (cores_overlap || !std::ranges::includes(capacity.cores, result.used.cores)) {
+  if (adds_duplicate(before.cores, added.cores) || !std::ranges::includes(capacity.cores, added.cores)) {
     result.dimension = "cores";
   } else if (result.dimension = capacity.exceeded_by(result.used); !result.dimension.empty()) {
   } else if (result.dimension = port_collision(node, std::move(ports)); !result.dimension.empty()) {
-  } else if (device_held_twice(allocs)) {
+  } else if (adds_duplicate(held_devices(allocs.first(settled)), held_devices(allocs.subspan(settled)))) {
     result.dimension = "device oversubscribed";
   }
   result.fits = result.dimension.empty();

@@ -48,7 +48,10 @@ struct FitResult {
 // core twice, all on the node), host ports (no port twice on one address, reserved host ports excluded; a port whose
 // every holder has ignore_collision is shared; one whose address the node has lost is held on all that it has) and device
 // instances (none held twice). O(n log n).
-FitResult allocs_fit(const schema::Node& node, std::span<const schema::Allocation* const> allocs);
+//
+// The first `settled` allocs are on the node already. Their cores, ports and devices count only against the others, since
+// the node may have reserved or lost those after it took them.
+FitResult allocs_fit(const schema::Node& node, std::span<const schema::Allocation* const> allocs, size_t settled = 0);
 
 // Bin packing: 20 - (10^free_cpu + 10^free_memory), 0..18; spread is its mirror image. `used` includes what is judged.
 double score_binpack(const FlatResources& capacity, const FlatResources& used);

@@ -36,10 +36,10 @@ schema::Allocation alloc(std::string_view resources, std::string_view client_sta
   return made;
 }
 
-std::string exhausted(const std::vector<schema::Allocation>& allocs) {
+std::string exhausted(const std::vector<schema::Allocation>& allocs, size_t settled = 0) {
   std::vector<const schema::Allocation*> pointers;
   for (const auto& alloc : allocs) pointers.push_back(&alloc);
-  const FitResult result = allocs_fit(node(), pointers);
+  const FitResult result = allocs_fit(node(), pointers, settled);
   EXPECT_EQ(result.fits, result.dimension.empty());
   return result.dimension;
 }
@@ -52,6 +52,24 @@ std::string task(int cpu, int memory, std::string_view cores = "null") {
 std::string port(std::string_view ip, int value, bool ignore = false) {
   return R"({"Shared":{"Ports":[{"Label":"http","Value":)" + std::to_string(value) + R"(,"HostIP":")" + std::string(ip) +
          R"(","IgnoreCollision":)" + (ignore ? "true" : "false") + "}]}}";
+}
+
+TEST(Fit, OnlyWhatIsAddedIsJudged) {
+  const schema::Allocation reserved = alloc(port("10.0.0.1", 22)), web = alloc(port("10.0.0.1", 80));
+  const schema::Allocation shared = alloc(port("10.0.0.1", 80, true)), other = alloc(port("10.0.0.1", 81));
+  EXPECT_EQ(exhausted({reserved, web, web, other}, 3), "");
+  EXPECT_EQ(exhausted({web, reserved}, 1), "reserved port collision http=22");
+  EXPECT_EQ(exhausted({reserved, web, web}, 2), "reserved port collision http=80");
+  EXPECT_EQ(exhausted({web, shared, shared}, 2), "reserved port collision http=80");
+  EXPECT_EQ(exhausted({alloc(port("10.9.9.9", 80)), web}, 1), "reserved port collision http=80");
+
+  const schema::Allocation on_hosts_core = alloc(task(1, 1, "[0,1]"));
+  EXPECT_EQ(exhausted({on_hosts_core, alloc(task(1, 1, "[2]"))}, 1), "");
+  EXPECT_EQ(exhausted({on_hosts_core, alloc(task(1, 1, "[1]"))}, 1), "cores");
+
+  const schema::Allocation card = alloc(R"({"Tasks":{"t":{"Devices":[{"Type":"gpu","DeviceIDs":["a"]}]}}})");
+  EXPECT_EQ(exhausted({card, card, web}, 2), "");
+  EXPECT_EQ(exhausted({card, card}, 1), "device oversubscribed");
 }
 
 TEST(Fit, Dimensions) {

@@ -164,6 +164,12 @@ class PlanCheck {
     }
   }
 
+  bool keeps_its_resources(const schema::Allocation& alloc) const {
+    const auto known = snapshot_.alloc(AllocId::parse(alloc.id()).value_or(AllocId()));
+    return known && !known->terminal() && known->node_id().text() == alloc.node_id() &&
+           same_resources(known->decode_resources(), alloc.allocated_resources());
+  }
+
   std::string misfit(const std::string& node_text, const schema::Node& node, const schema::AllocationList& placed,
                      const std::vector<state::AllocView>& existing) {
     std::set<std::string> leaving;
@@ -177,8 +183,10 @@ class PlanCheck {
       *kept.emplace_back().mutable_allocated_resources() = view.decode_resources();
       (view.terminal() ? stopping : staying).push_back(&kept.back());
     }
+    std::vector<const schema::Allocation*> added;
+    for (const auto& alloc : placed.items()) (keeps_its_resources(alloc) ? staying : added).push_back(&alloc);
     const auto with_placed = [&](std::vector<const schema::Allocation*> allocs) {
-      for (const auto& alloc : placed.items()) allocs.push_back(&alloc);
+      allocs.insert(allocs.end(), added.begin(), added.end());
       return allocs;
     };
     std::vector<const schema::Allocation*> all = staying;
@@ -186,15 +194,15 @@ class PlanCheck {
     const auto together = with_placed(all);
     const auto live = std::ranges::count_if(together, [](const auto* a) { return !model::client_terminal(*a); });
     if (node.node_max_allocs() > 0 && live > node.node_max_allocs()) return "max allocs";
-    model::FitResult fit = model::allocs_fit(node, together);
+    model::FitResult fit = model::allocs_fit(node, together, all.size());
     if (fit.fits || stopping.empty()) return fit.dimension;
     // What a stopping alloc holds may have been handed to its successor by an earlier plan; the two do not fit together,
     // and that is no fault of this plan. Only stopping allocs that fit with those that stay still count.
     for (const schema::Allocation* alloc : stopping) {
       staying.push_back(alloc);
-      if (!model::allocs_fit(node, staying).fits) staying.pop_back();
+      if (!model::allocs_fit(node, staying, staying.size() - 1).fits) staying.pop_back();
     }
-    fit = model::allocs_fit(node, with_placed(staying));
+    fit = model::allocs_fit(node, with_placed(staying), staying.size());
     return fit.fits ? std::string() : fit.dimension;
   }
 

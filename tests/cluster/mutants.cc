@@ -19,7 +19,7 @@
 // same ones (--wrap). A member function takes its object as the first argument.
 #define STEPPE_EVALUATE_PLAN "_ZN6steppe9scheduler13evaluate_planERKNS_5state8SnapshotERKNS_6schema4PlanE"
 #define STEPPE_ALLOCS_FIT \
-  "_ZN6steppe5model10allocs_fitERKNS_6schema4NodeESt4spanIKPKNS1_10AllocationELm18446744073709551615EE"
+  "_ZN6steppe5model10allocs_fitERKNS_6schema4NodeESt4spanIKPKNS1_10AllocationELm18446744073709551615EEm"
 #define STEPPE_STORE_APPLY "_ZN6steppe5state5Store5applyEmjSt4spanIKSt4byteLm18446744073709551615EE"
 #define STEPPE_CHECK_INDEX "_ZN6steppe5model18check_modify_indexESt8optionalImEm"
 
@@ -39,8 +39,8 @@ const state::Store* skips_entries = nullptr;  // the first that came to one that
 
 schema::PlanResult real_evaluate_plan(const state::Snapshot& snapshot,
                                       const schema::Plan& plan) asm("__real_" STEPPE_EVALUATE_PLAN);
-model::FitResult real_allocs_fit(const schema::Node& node,
-                                 std::span<const schema::Allocation* const> allocs) asm("__real_" STEPPE_ALLOCS_FIT);
+model::FitResult real_allocs_fit(const schema::Node& node, std::span<const schema::Allocation* const> allocs,
+                                 size_t settled) asm("__real_" STEPPE_ALLOCS_FIT);
 Result<state::Outcome> real_apply(state::Store* store, uint64_t index, uint32_t log_type,
                                   ByteView command) asm("__real_" STEPPE_STORE_APPLY);
 Result<> real_check_index(std::optional<uint64_t> have, uint64_t want) asm("__real_" STEPPE_CHECK_INDEX);
@@ -58,11 +58,12 @@ schema::PlanResult linked_evaluate_plan(const state::Snapshot& snapshot, const s
   return all;
 }
 
-model::FitResult linked_allocs_fit(const schema::Node& node,
-                                   std::span<const schema::Allocation* const> allocs) asm("__wrap_" STEPPE_ALLOCS_FIT);
-model::FitResult linked_allocs_fit(const schema::Node& node, std::span<const schema::Allocation* const> allocs) {
+model::FitResult linked_allocs_fit(const schema::Node& node, std::span<const schema::Allocation* const> allocs,
+                                   size_t settled) asm("__wrap_" STEPPE_ALLOCS_FIT);
+model::FitResult linked_allocs_fit(const schema::Node& node, std::span<const schema::Allocation* const> allocs,
+                                   size_t settled) {
   if (linked == Mutant::kFitIsNotChecked) return {.fits = true};
-  return real_allocs_fit(node, allocs);
+  return real_allocs_fit(node, allocs, settled);
 }
 
 Result<state::Outcome> linked_apply(state::Store* store, uint64_t index, uint32_t log_type,
