@@ -127,7 +127,7 @@ io::Task<int> acl_policy_info(Context& context, const Flags& flags) {
 io::Task<int> acl_policy_apply(Context& context, const Flags& flags) {
   if (flags.words().size() != 2) co_return misused(context, "This command takes two arguments: <name> and <path>");
   const std::string& name = flags.words()[0];
-  const Result<std::string> rules = read_input_file(flags.words()[1], kLongestPolicy, Input::kText);
+  const Result<std::string> rules = read_input_file(flags.words()[1], kLongestPolicy, Input::kPolicy);
   if (!rules.ok()) co_return usage(context, "Failed to read file: " + rules.error().message());
   if (flags.given("job") && context.options().space.empty())
     co_return usage(context, "-namespace is required if -job is set");

@@ -21,6 +21,43 @@ Result<> require_text(std::string_view name, std::string_view text, std::string_
   return {};
 }
 
+// The length of the HCL comment at the start of `text`, or 0.
+size_t comment_length(std::string_view text) {
+  if (text.starts_with('#') || text.starts_with("//")) return std::min(text.find('\n'), text.size());
+  return text.starts_with("/*") ? std::min(text.find("*/", 2), text.size() - 2) + 2 : 0;
+}
+
+// The length of the quoted string at the start of `text`, or 1.
+size_t quoted_length(std::string_view text) {
+  if (!text.starts_with('"')) return 1;
+
+  size_t end = 1;
+  while (end < text.size() && text[end] != '"') end += text[end] == '\\' ? 2 : 1;
+  return std::min(end + 1, text.size());
+}
+
+std::string latin1_as_utf8(std::string_view text) {
+  std::string out;
+  for (const unsigned char byte : text) {
+    if (byte < 0x80) out += static_cast<char>(byte);
+    else out += {static_cast<char>(0xc0 | byte >> 6), static_cast<char>(0x80 | (byte & 0x3f))};
+  }
+  return out;
+}
+
+// A wrong guess at the encoding of a comment changes no rule.
+std::string with_utf8_comments(std::string_view text) {
+  std::string out;
+  while (!text.empty()) {
+    const size_t comment = comment_length(text);
+    const std::string_view piece = text.substr(0, comment > 0 ? comment : quoted_length(text));
+    if (comment > 0 && !is_utf8(piece)) out += latin1_as_utf8(piece);
+    else out += piece;
+    text.remove_prefix(piece.size());
+  }
+  return out;
+}
+
 }  // namespace
 
 Result<std::string> decode_input(std::string_view name, std::string bytes, Input kind) {
@@ -34,6 +71,7 @@ Result<std::string> decode_input(std::string_view name, std::string bytes, Input
 
   std::string text = is_wide || kind != Input::kSource ? as_plain_utf8(bytes) : std::move(bytes);
   if (kind == Input::kLooseText) return text;
+  if (kind == Input::kPolicy) text = with_utf8_comments(text);
 
   const bool is_value = kind == Input::kValue;
   const char* advice = is_value ? "save it as UTF-8, or encode binary data as base64"

@@ -15,6 +15,7 @@ namespace steppe::cli {
 enum class Input : uint8_t {
   kText,  // refused, with its line, unless all of it is text
   kSource,  // the same, but a UTF-8 byte order mark stays: for HCL that is signed or written back
+  kPolicy,  // like kText, but comments may be in Latin-1
   kValue,  // like kText, but UTF-8 may hold NUL
   kLooseText,  // not checked: for readers that skip what they do not need, as in PEM
   kToken,  // without the white space and quotes around it

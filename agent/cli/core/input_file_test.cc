@@ -21,6 +21,14 @@ TEST(InputFile, TakesWhatWindowsSaves) {
   EXPECT_EQ(decoded_as(Input::kToken, "\xff\xfe \0k\0\r\0\n\0"s), "k");
 }
 
+TEST(InputFile, OnlyTheCommentsOfAPolicyMayBeInLatin1) {
+  EXPECT_EQ(decoded_as(Input::kPolicy, "# gr\xfcn\r\na = \"é\" // \"\xe9\n/* \xe9\n\xe9 */ # é"),
+            "# grün\r\na = \"é\" // \"é\n/* é\né */ # é");
+  for (const char* policy : {"\npath \"a/*\xfc\" {}", "/**/\na = \"\\\"# \xfc\""})
+    EXPECT_THAT(decoded_as(Input::kPolicy, policy), HasSubstr("line 2 is not text in UTF-8"));
+  for (const char* cut : {"/*", "/*/", "\"\\", "#"}) EXPECT_EQ(decoded_as(Input::kPolicy, cut), cut);
+}
+
 TEST(InputFile, KeepsWhatIsSignedOrBinary) {
   EXPECT_EQ(decoded_as(Input::kSource, "\xef\xbb\xbfk"), "\xef\xbb\xbfk");
   EXPECT_EQ(decoded_as(Input::kSource, "\xff\xfek\0"s), "k");
