@@ -8,6 +8,8 @@
 namespace steppe::cli {
 namespace {
 
+enum class Granting : uint8_t { kShow, kAllOrNothing, kAllThatItCan };
+
 std::string grant_line(const schema::JobGrant& grant) {
   return std::format("{} for task \"{}\", by the token \"{}\" ({:.8}) on {}", grant.policy().name(),
                      printable(grant.policy().job().task()), printable(grant.maker_name()), grant.maker_accessor_id(),
@@ -28,8 +30,7 @@ void show_rights(Ui& ui, const schema::JobRightsReply& rights) {
     ui.line(std::format("{} {} => {} (allow)", ui.bold("Intention:"), intention.source(), intention.destination()));
 
   for (const std::string& clause : rights.withheld()) ui.warn("Not granted: " + printable(clause));
-  if (!rights.wide().empty())
-    ui.warn("An administrator can grant what reaches beyond the namespace with `steppe job grant -wide`");
+  if (!rights.wide().empty()) ui.warn("An administrator can grant what reaches beyond the namespace by adding -wide");
   if (rights.missing().empty()) ui.line("The job has all the rights that its text shows");
 }
 
@@ -97,23 +98,39 @@ io::Task<Result<>> grant_by(Context& context, const schema::JobRightsRequest& re
     co_return Result<>();
   }
 
-  if (rights.by_team()) co_return co_await create_for_team(context, request, space, rights);
-  STEPPE_CO_TRY_VOID(co_await create_policies(context, rights));
-  co_return co_await create_intentions(context, rights);
+  if (granting == Granting::kAllOrNothing && !rights.withheld().empty()) {
+    co_return Error(Code::kInvalid,
+                    "the job would lack the rights above, so nothing was granted or submitted. To run it without them, "
+                    "leave out -grant");
+  }
+
+  if (rights.by_team()) {
+    STEPPE_CO_TRY_VOID(co_await create_for_team(context, request, space, rights));
+  } else {
+    STEPPE_CO_TRY_VOID(co_await create_policies(context, rights));
+    STEPPE_CO_TRY_VOID(co_await create_intentions(context, rights));
+  }
+  if (rights.withheld().empty()) co_return Result<>();
+  co_return Error(Code::kInvalid, "the job still lacks the rights that were not granted");
 }
 
-}  // namespace
-
-io::Task<Result<>> grant_rights(Context& context, const schema::Job& job, Granting granting) {
+io::Task<Result<>> grant_rights(Context& context, const Flags& flags, const schema::Job& job, Granting granting) {
   schema::JobRightsRequest request;
   request.set_job_id(job.id());
+  request.set_wide(flags.on("wide"));
   *request.mutable_job() = job;
 
   if (context.options().region.empty()) context.go_to_region(job.region());
   co_return co_await grant_by(context, request, job.namespace_(), granting);
 }
 
-io::Task<Result<>> grant_for_run(Context& context, const schema::JobRegisterRequest& request) {
+}  // namespace
+
+io::Task<Result<>> show_grants(Context& context, const Flags& flags, const schema::Job& job) {
+  return grant_rights(context, flags, job, Granting::kShow);
+}
+
+io::Task<Result<>> grant_for_run(Context& context, const Flags& flags, const schema::JobRegisterRequest& request) {
   const schema::Job& job = request.job();
   if (request.enforce_index()) {
     if (context.options().region.empty()) context.go_to_region(job.region());
@@ -126,7 +143,7 @@ io::Task<Result<>> grant_for_run(Context& context, const schema::JobRegisterRequ
     else if (answer.status != 404) co_return refusal(answer);
     if (current.job_modify_index() != request.job_modify_index()) co_return Result<>();
   }
-  co_return co_await grant_rights(context, job, Granting::kCreate);
+  co_return co_await grant_rights(context, flags, job, Granting::kAllOrNothing);
 }
 
 io::Task<int> job_grant(Context& context, const Flags& flags) {
@@ -145,7 +162,7 @@ io::Task<int> job_grant(Context& context, const Flags& flags) {
   request.set_job_id(name->id);
   request.set_wide(flags.on("wide"));
   const Result<> done =
-      co_await grant_by(context, request, name->space, flags.on("dry-run") ? Granting::kShow : Granting::kCreate);
+      co_await grant_by(context, request, name->space, flags.on("dry-run") ? Granting::kShow : Granting::kAllThatItCan);
   co_return done.ok() ? 0 : fail(context, "granting rights", done.error());
 }
 

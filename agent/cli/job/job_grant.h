@@ -6,14 +6,13 @@
 
 namespace steppe::cli {
 
-enum class Granting : uint8_t { kShow, kCreate };
-
-// Prints the policies and intentions that the job's text needs within its namespace, and creates them.
-io::Task<Result<>> grant_rights(Context& context, const schema::Job& job, Granting granting);
+// Prints the policies and intentions that the job's text needs. Reads the flag -wide.
+io::Task<Result<>> show_grants(Context& context, const Flags& flags, const schema::Job& job);
 
 io::Task<int> job_grant(Context& context, const Flags& flags);
 
-// Creates the rights, unless the request's check of the index is going to fail.
-io::Task<Result<>> grant_for_run(Context& context, const schema::JobRegisterRequest& request);
+// Creates the rights, unless the request's check of the index is going to fail. If one would be left out, it creates
+// none and fails.
+io::Task<Result<>> grant_for_run(Context& context, const Flags& flags, const schema::JobRegisterRequest& request);
 
 }  // namespace steppe::cli

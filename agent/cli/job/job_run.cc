@@ -120,8 +120,8 @@ io::Task<int> job_run(Context& context, const Flags& flags) {
   request.set_preserve_resources(flags.on("preserve-resources"));
   const Result<> uploaded = co_await upload_artifacts(context, request.job(), *artifacts);
   if (!uploaded.ok()) co_return fail(context, "uploading an artifact", uploaded.error());
-  if (flags.on("grant")) {
-    const Result<> granted = co_await grant_for_run(context, request);
+  if (flags.on("grant") || flags.on("wide")) {
+    const Result<> granted = co_await grant_for_run(context, flags, request);
     if (!granted.ok()) co_return fail(context, "granting rights", granted.error());
   }
   schema::JobRegisterReply reply;
@@ -184,7 +184,8 @@ std::string variable_flags(const Flags& flags) {
   for (const std::string_view name : {"var", "var-file", "namespace", "region", "hcl2-strict"}) {
     for (const std::string& value : flags.list(name)) out += std::format(" -{}={}", name, shell_quoted(value));
   }
-  return out + (flags.on("json") ? " -json" : "") + (flags.on("grant") ? " -grant" : "") + (flags.on("upload-outside") ? " -upload-outside" : "");
+  return out + (flags.on("json") ? " -json" : "") + (flags.on("grant") ? " -grant" : "") +
+         (flags.on("wide") ? " -wide" : "") + (flags.on("upload-outside") ? " -upload-outside" : "");
 }
 
 std::string dry_run(const schema::JobPlanReply& reply, bool system, int64_t now_ns, const Ui& ui) {
@@ -262,14 +263,15 @@ io::Task<int> job_plan(Context& context, const Flags& flags) {
     co_return kPlanError;
   }
   if (flags.on("json-output")) co_return print_data(context, answer->body, "JobPlanResponse") == 0 ? plan_exit(reply) : kPlanError;
-  if (flags.on("grant")) {
-    const Result<> shown = co_await grant_rights(context, request.job(), Granting::kShow);
+  if (flags.on("grant") || flags.on("wide")) {
+    const Result<> shown = co_await show_grants(context, flags, request.job());
     if (!shown.ok()) {
       fail(context, "during plan", shown.error());
       co_return kPlanError;
     }
   }
-  show_plan(context, reply, request.job(), variable_flags(flags) + " " + shell_quoted(flags.words()[0]), flags);
+  const std::string space = flags.given("namespace") ? " -namespace " + shell_word(flags.text("namespace")) : "";
+  show_plan(context, reply, request.job(), space + variable_flags(flags) + " " + shell_quoted(flags.words()[0]), flags);
   co_return plan_exit(reply);
 }
 

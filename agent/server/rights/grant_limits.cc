@@ -33,6 +33,10 @@ bool is_wide(const endpoint::Right& right, std::string_view space) {
   return name.starts_with("nomad/nodes/") || includes("nomad/nodes/") || (space == "default" && includes("kv:"));
 }
 
+bool is_single_key(const endpoint::Right& right) {
+  return right.kind == endpoint::Right::Kind::kVariable && right.space == "default" && right.name.starts_with("kv:");
+}
+
 TeamRules::TeamRules(std::vector<acl::Rule> rules) : rules_(std::move(rules)), set_(rules_) {}
 
 TeamRules TeamRules::of_token(const state::Snapshot& snapshot, std::string_view accessor) {

@@ -14,6 +14,8 @@ namespace steppe::rights {
 // Says whether the right reaches beyond a job's namespace: into another, to the nodes or the cluster, or to all keys.
 // Reading the state of the cluster does not count.
 bool is_wide(const endpoint::Right& right, std::string_view space);
+// Keys have no namespace of their own, so a management token grants one to any job, although that is wide.
+bool is_single_key(const endpoint::Right& right);
 
 // The rules of a token that is no management token.
 class TeamRules {

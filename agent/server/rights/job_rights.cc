@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "agent/endpoint/denial.h"
+#include "agent/model/advice/command_line.h"
 #include "agent/server/rights/task_reads.h"
 #include "agent/server/services/connect_names.h"
 #include "agent/server/services/service_rows.h"
@@ -38,7 +39,7 @@ void add_reads(const TaskRules& rules, const endpoint::Workload& task, const std
     if (standing == Standing::kHeld || filtered_on_purpose) continue;
 
     std::string clause = std::format("task \"{}\" may not {}", task.task, describe(right));
-    const bool wide = is_wide(right, task.space);
+    const bool wide = is_wide(right, task.space) && (scope.team || !is_single_key(right));
     if (standing == Standing::kMissing && wide && !scope.wide) {
       withhold_wide(clause + ": that reaches beyond the job's namespace", out);
       continue;
@@ -139,7 +140,7 @@ schema::JobRightsReply missing_rights(const state::Snapshot& snapshot, const sch
   return out;
 }
 
-std::vector<std::string> warnings_of(const schema::JobRightsReply& rights) {
+std::vector<std::string> warnings_of(const schema::Job& job, const schema::JobRightsReply& rights) {
   const int shown = std::min(rights.missing_size(), kMostWarnings);
   std::vector<std::string> warnings(rights.missing().begin(), rights.missing().begin() + shown);
   if (rights.missing_size() > shown)
@@ -150,7 +151,8 @@ std::vector<std::string> warnings_of(const schema::JobRightsReply& rights) {
         "`steppe job run -grant` creates each missing ACL policy and intention, and `steppe job plan -grant` shows "
         "them");
   if (!rights.wide().empty())
-    warnings.emplace_back("an administrator can grant what reaches beyond the namespace with `steppe job grant -wide`");
+    warnings.emplace_back("an administrator can grant what reaches beyond the namespace with " +
+                          CommandLine("job grant -wide").in(job.namespace_()).operand(job.id()).quoted());
   return warnings;
 }
 

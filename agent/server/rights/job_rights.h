@@ -33,6 +33,6 @@ struct GrantScope {
 schema::JobRightsReply missing_rights(const state::Snapshot& snapshot, const schema::Job& job, Acls acls,
                                       const GrantScope& scope = {});
 // Returns the same as warnings of `job plan` and `job run`.
-std::vector<std::string> warnings_of(const schema::JobRightsReply& rights);
+std::vector<std::string> warnings_of(const schema::Job& job, const schema::JobRightsReply& rights);
 
 }  // namespace steppe::rights

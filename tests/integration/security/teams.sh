@@ -88,10 +88,15 @@ expect_text "red's allocation is closed, without naming its namespace" 'lacks th
 
 # Grants
 until_text "health gives no ready command for another team's variable" 'access-denied: .*beyond the job.s namespace; if its owner agrees' health_of blue
-expect_text "an administrator's grant leaves it out" 'Not granted: .*nomad/jobs/shop in namespace red' steppe job grant -namespace blue greedy
+refused "an administrator's grant leaves it out" 'Not granted: .*nomad/jobs/shop in namespace red' steppe job grant -namespace blue greedy
 expect_text "a team cannot ask for it" 'only a management token can' as blue steppe job grant -wide greedy
 expect_text "so there is no policy yet" '^2$' query acl/policies length
 expect "an administrator can" steppe job grant -namespace blue -wide greedy
+job_file borrower docker "$idle" "$(template '{{ nomadVar "nomad/jobs/shop@red" }}')"
+refused "a run whose grant would be left out fails" 'by adding -wide' steppe job run -namespace blue -detach -grant borrower.hcl
+refused "before the submission" 'No job' steppe job status -namespace blue borrower
+expect_text "it takes -wide itself" 'Created the policy' steppe job run -namespace blue -detach -grant -wide borrower.hcl
+must steppe job stop -namespace blue -detach -purge borrower
 job_file locked docker "$idle" "$(template '{{ (nomadVar "locked/db").password }}')"
 expect_text "a team grants only what it reads itself" 'Permission denied: .*may not read the variable locked/db' as blue steppe job run -grant locked.hcl
 job_file site docker "$idle" "$(template '{{ (nomadVar "site/db").password }}')"
