@@ -40,6 +40,7 @@ struct NodeFeatures {
   drivers::DeviceHost* devices = nullptr;
   docker::NodeContainers* docker_sockets = nullptr;
   LogKeeper* logs = nullptr;
+  std::vector<std::string> withheld_env = {};
 };
 
 // The hooks of each allocation and each task, in their order.

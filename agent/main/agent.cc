@@ -12,7 +12,9 @@
 #include "agent/acl/resolver.h"
 #include "agent/content/registry/registry_api.h"
 #include "agent/lib/content_names/content_names.h"
+#include "agent/main/early_defaults.h"
 #include "agent/main/task_environment.h"
+#include "agent/monitoring/conditions/monitor.h"
 #include "agent/server/files/server_files.h"
 #include "agent/cluster/connections/shared_port.h"
 #include "agent/fetch/artifact_fetcher.h"
@@ -80,13 +82,13 @@ Result<> make_directories(const std::string& path, mode_t mode = 0700) {
 
 bool loopback(const std::string& address) { return address.starts_with("127.") || address == "::1"; }
 
-client::EnvMap host_environment(const Settings& settings, const log::Logger& logger) {
+TaskEnvironment host_environment(const Settings& settings, const log::Logger& logger) {
   TaskEnvironment environment = task_environment(settings);
   if (!environment.withheld.empty()) {
     logger.info("tasks do not get these variables, or the passwords in them; the client option env.allowlist allows that",
                 {{"names", join(environment.withheld, ",")}});
   }
-  return std::move(environment.variables);
+  return environment;
 }
 
 // A key keeps out other servers, but not clients and their calls.
@@ -243,10 +245,10 @@ Result<> Agent::prepare() {
   if (Result<> raised = kernel::raise_open_files(); !raised.ok()) logger_.warn("the open file limit allows few tasks and connections", {{"error", raised.error()}});
   STEPPE_TRY_VOID(make_places().wrap("data directory"));
   name_addresses();
+  if (settings_.client) keep_early_defaults(settings_, logger_);
   if (settings_.client) STEPPE_TRY_VOID(find_introduction(settings_.join, settings_.state_dir));
   const auto failed = [this](const Error& error) { fail(error); };
   STEPPE_TRY(cluster_, ClusterRole::create(settings_, {*loop_, *network_, logger_, metrics_, dispatcher_, router_, routes_}, failed));
-  if (cluster_->server() != nullptr) cluster_->server()->reach_nodes_by(router_);
   if (cluster_->server() != nullptr) acl_records_.emplace(cluster_->server()->core(), [this] { return routes_.serves(); });
   tokens_.attach(router_, acl_records_ ? &*acl_records_ : nullptr);
   if (settings_.machine_open) dispatcher_.open_machine_verbs();

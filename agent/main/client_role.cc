@@ -97,6 +97,7 @@ void place_data(const Settings& settings, const std::string& container_root, cli
   volumes.own_dirs = {real_path(settings.server_dir), config.state_dir, real_path(config.alloc_dir),
                       real_path(container_root), real_path(volumes.volumes_dir)};
 
+  config.offer_follows_disk = settings.node.disk_free_mb <= 0;
   config.named_volume_dir = volumes.named_dir;
   config.host_path_root = volumes.host_path_root;
   config.disk_health =
@@ -232,7 +233,7 @@ void ClientRole::open_endpoints(const Settings& settings, const Places& places) 
   region_ = settings.region;
   machine_debug_ = settings.acl.enabled || settings.machine_debug;
   meta_ = std::make_unique<client::NodeMeta>(*client_);
-  backups_ = std::make_unique<client::NodeBackups>(volumes_->link(), standby_->copies());
+  backups_ = std::make_unique<client::NodeBackups>(*volumes_, standby_->copies());
   disks_ = std::make_unique<client::DiskGiver>(*client_, server::disk_token);
 
   const client::UserRules users{settings.options.denied_users, settings.options.checked_drivers};
@@ -240,7 +241,7 @@ void ClientRole::open_endpoints(const Settings& settings, const Places& places) 
       client::ContainerTools{*client_, *containers_, settings.program, users, settings.remote_exec, settings.gc_interval});
 }
 
-Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings, const Places& places, client::EnvMap host_env, log::Logger logger, endpoint::Caller& servers) {
+Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings, const Places& places, TaskEnvironment environment, log::Logger logger, endpoint::Caller& servers) {
   auto role = std::unique_ptr<ClientRole>(new ClientRole());
   role->logger_ = std::move(logger);
   STEPPE_TRY(role->loop_, io::EpollLoop::create(kClientPoolThreads));
@@ -273,7 +274,8 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
   config.state_reader = {settings.program, {std::string(client::kStateReadCommand)}};
   config.alloc_dir = places.alloc_dir;
   config.region = settings.region;
-  config.host_env = std::move(host_env);
+  config.host_env = std::move(environment.variables);
+  config.withheld_env = std::move(environment.withheld);
   config.max_kill_timeout = settings.max_kill_timeout;
   config.reboot_wait = settings.reboot_wait;
   config.boot_id = trim(kernel::read_host_file("/proc/sys/kernel/random/boot_id").value_or(""));

@@ -14,6 +14,7 @@
 #include "agent/endpoint/dispatcher.h"
 #include "agent/fetch/cluster_content.h"
 #include "agent/main/settings.h"
+#include "agent/main/task_environment.h"
 #include "drivers/executor/host.h"
 #include "init/base/log.h"
 #include "init/io/epoll_loop.h"
@@ -48,7 +49,7 @@ class ClientRole {
   };
 
   // (blocks) Opens the drivers and fingerprints the machine. Everything handed in outlives the role.
-  static Result<std::unique_ptr<ClientRole>> create(const Settings& settings, const Places& places, client::EnvMap host_env, log::Logger logger, endpoint::Caller& servers);
+  static Result<std::unique_ptr<ClientRole>> create(const Settings& settings, const Places& places, TaskEnvironment environment, log::Logger logger, endpoint::Caller& servers);
   ~ClientRole();
 
   void add_methods(endpoint::Dispatcher& dispatcher);

@@ -13,10 +13,7 @@
 #include "agent/cluster/enrollment/server_search.h"
 #include "agent/lib/content_names/content_names.h"
 #include "agent/main/server_settings.h"
-#include "agent/os/profiles/keeper.h"
-#include "agent/server/enrollment/enrollment_endpoint.h"
 #include "agent/server/enrollment/peer_check.h"
-#include "agent/server/hosts/host_methods.h"
 #include "agent/server/keyring/introduction.h"
 #include "agent/server/membership/federation.h"
 #include "agent/services/providers/provider_link.h"
@@ -137,10 +134,6 @@ Result<std::unique_ptr<ClusterRole>> ClusterRole::create(const Settings& setting
   role->conn_pool_ = std::make_unique<connections::Pool>(with.loop, with.network, io::system_rng(), with.logger,
                                                          with.router, std::move(connections));
   if (settings.server) STEPPE_TRY_VOID(role->open_server(std::move(failed)));
-  if (settings.server) {
-    role->power_ = power::serve_power(role->server_->core(), with.dispatcher, with.router, with.network,
-                                      role->rollouts_->conductor());
-  }
   with.ways.attach(*role->conn_pool_, role->server_.get());
   return role;
 }
@@ -195,31 +188,19 @@ Result<> ClusterRole::open_server(std::function<void(const Error&)> failed) {
   server_ = std::make_unique<server::Replica>(std::move(parts), std::move(server), std::move(own), joining_of(join));
   server_->core().find_service = find_service;
   server_->on_failure = std::move(failed);
-  server_->add_methods(parts_.dispatcher);
-  operators_ = std::make_unique<server::RaftEndpoint>(*server_, loop);
-  operators_->add_methods(parts_.dispatcher);
-  server::serve_enrollment(server_->core(), parts_.dispatcher);
-  members_ = std::make_unique<server::MemberDuties>(*server_, *conn_pool_, parts_.dispatcher);
-  server::serve_hosts(*server_, parts_.dispatcher);
-  health_ = std::make_unique<HealthDuties>(*server_, parts_.router, parts_.network);
-  health_->add_methods(parts_.dispatcher);
+  whole_server_ = assemble_server({*server_, *conn_pool_, parts_.dispatcher, parts_.router, parts_.ways, parts_.network,
+                                   settings_.server_dir, settings_.data_dir + "/images"});
   open_machine_services(find_service);
-  data_ =
-      std::make_unique<ServerData>(*server_, parts_.dispatcher, parts_.router, parts_.network, settings_.server_dir);
-  content_ = std::make_unique<content::Service>(server_->core(), parts_.ways, parts_.dispatcher);
   return {};
 }
 
 void ClusterRole::open_machine_services(const resolver::CatalogLookup& find_service) {
   io::Loop& loop = parts_.loop;
   const JoinSettings& join = settings_.join;
-  rollouts_ =
-      std::make_unique<rollout::Service>(*server_, parts_.ways, settings_.data_dir + "/images", profiles::make_keeper);
-  rollouts_->add_methods(parts_.dispatcher);
   auto downloads = settings_.artifact;
   downloads.catalog = find_service;
-  rollouts_->download_with(client::make_artifact_fetcher(loop, settings_.program, downloads),
-                           settings_.data_dir + "/channel");
+  whole_server_->rollouts().download_with(client::make_artifact_fetcher(loop, settings_.program, downloads),
+                                          settings_.data_dir + "/channel");
 
   netboot::Service::Options netboot{.images = settings_.data_dir + "/images",
                                     .bind = join.rpc_bind,
@@ -239,13 +220,8 @@ io::Task<Result<>> ClusterRole::start() {
     conn_pool_->hold_one(settings_.join.client_servers);
     co_return Result<>();
   }
-  STEPPE_CO_TRY_VOID(co_await server_->start());
-  members_->start();
-  health_->start();
-  rollouts_->start();
+  STEPPE_CO_TRY_VOID(co_await whole_server_->start());
   netboot_->start();
-  data_->start();
-  content_->start();
   // Where the cluster has servers enough, this agent works for them.
   if (server_->works_for_others()) conn_pool_->hold_one(settings_.join.servers);
   co_return listen();
@@ -452,20 +428,9 @@ io::Task<void> ClusterRole::follow_moved_servers(enrollment::Renewer& renewer, s
 
 io::Task<void> ClusterRole::stop() {
   if (server_ != nullptr) {
-    members_->request_stop();
-    health_->request_stop();
-    rollouts_->request_stop();
     netboot_->request_stop();
-    power_->request_stop();
-    data_->request_stop();
-    content_->request_stop();
-    co_await server_->stop();
-    co_await members_->join();
-    co_await health_->join();
-    co_await rollouts_->join();
+    co_await whole_server_->stop();
     co_await netboot_->join();
-    co_await data_->join();
-    co_await content_->join();
   }
   co_await conn_pool_->stop();
 }

@@ -6,18 +6,12 @@
 #include <vector>
 
 #include "agent/cluster/connections/pool.h"
-#include "agent/content/store/service.h"
 #include "agent/endpoint/dispatcher.h"
 #include "agent/endpoint/router.h"
 #include "agent/main/client_role.h"
-#include "agent/main/health_duties.h"
-#include "agent/main/server_data.h"
 #include "agent/main/settings.h"
+#include "agent/main/whole_server/whole_server.h"
 #include "agent/os/netboot/service.h"
-#include "agent/os/power/power_endpoint.h"
-#include "agent/os/rollout/service.h"
-#include "agent/server/enrollment/member_duties.h"
-#include "agent/server/membership/raft_endpoint.h"
 #include "agent/server/membership/replica.h"
 #include "agent/server/membership/routes.h"
 #include "agent/telemetry/registry.h"
@@ -52,7 +46,7 @@ class ClusterRole {
   static Result<std::unique_ptr<ClusterRole>> create(const Settings& settings, Parts parts,
                                                      std::function<void(const Error&)> failed);
 
-  const conditions::Monitor* conditions() const { return health_ ? &health_->monitor() : nullptr; }
+  const conditions::Monitor* conditions() const { return whole_server_ ? &whole_server_->monitor() : nullptr; }
   server::Replica* server() { return server_.get(); }  // null: this agent is none
   // Recovers the server, then listens for other agents, or goes to the servers.
   io::Task<Result<>> start();
@@ -101,14 +95,8 @@ class ClusterRole {
   std::unique_ptr<io::Directory> directory_, raft_directory_;
   std::unique_ptr<connections::Pool> conn_pool_;
   std::unique_ptr<server::Replica> server_;
-  std::unique_ptr<server::RaftEndpoint> operators_;
-  std::unique_ptr<ServerData> data_;
-  std::unique_ptr<content::Service> content_;
-  std::unique_ptr<HealthDuties> health_;
-  std::unique_ptr<rollout::Service> rollouts_;
+  std::unique_ptr<WholeServer> whole_server_;
   std::unique_ptr<netboot::Service> netboot_;
-  std::unique_ptr<power::PowerEndpoint> power_;
-  std::unique_ptr<server::MemberDuties> members_;
   bool restart_planned_ = false;
   std::vector<std::string> heard_servers_, found_servers_;  // by the last heartbeat, and by the last search
   bool rpc_listens_ = false;

@@ -26,6 +26,7 @@ struct TaskCause {
     kJobFault,  // only a change of the job can cure it
     kPortSilent,  // nothing listens behind the port with the label `subject`; `reason` is the likely `to`, if any
     kPortListens,  // ends kPortSilent
+    kVariableWithheld,  // `subject` lists variables of the agent's environment that the task uses and does not get
   };
 
   Kind kind = Kind::kNone;
@@ -66,7 +67,8 @@ struct TaskCause {
                                                 "host_notice",
                                                 "job_fault",
                                                 "port_silent",
-                                                "port_listens"};
+                                                "port_listens",
+                                                "variable_withheld"};
 };
 
 // Separates what the agent observed from the body in an HTTP check's output.

@@ -1,6 +1,6 @@
 # Whole clusters on simulated disks and a simulated network.
 steppe_room(tests/cluster
-  ROOMS agent/model/settings agent/fetch agent/fleets agent/model/updates agent/server/fleets
+  ROOMS agent/main/whole_server agent/model/settings agent/fetch agent/fleets agent/model/updates agent/server/fleets
         agent/services/catalog agent/client/containers agent/client/services agent/services/proxy init/sys/kernel
         init/base init/io agent/schema agent/model agent/state agent/scheduler agent/raft agent/endpoint agent/tls
         agent/cluster/connections agent/acl agent/server agent/server/access agent/server/core agent/server/keyring
@@ -13,7 +13,7 @@ foreach(symbol
     _ZN6steppe6kernel11mount_tmpfsERKNS0_7BeneathESt17basic_string_viewIcSt11char_traitsIcEENS_5BytesEj
     _ZN6steppe2io20make_posix_processesERNS0_4LoopE
     _ZN6steppe9scheduler13evaluate_planERKNS_5state8SnapshotERKNS_6schema4PlanE
-    _ZN6steppe5model10allocs_fitERKNS_6schema4NodeESt4spanIKPKNS1_10AllocationELm18446744073709551615EE
+    _ZN6steppe5model10allocs_fitERKNS_6schema4NodeESt4spanIKPKNS1_10AllocationELm18446744073709551615EEm
     _ZN6steppe5state5Store5applyEmjSt4spanIKSt4byteLm18446744073709551615EE
     _ZN6steppe5model18check_modify_indexESt8optionalImEm
     _ZN6steppe6client16take_update_lockERKNS_6kernel7BeneathE

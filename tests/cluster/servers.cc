@@ -4,12 +4,11 @@
 
 #include <cstdio>
 #include <cstdlib>
+#include <filesystem>
 #include <format>
 
-#include "agent/os/profiles/keeper.h"
 #include "agent/schema/cluster.pb.h"
 #include "agent/server/access/acl_records.h"
-#include "agent/server/enrollment/enrollment_endpoint.h"
 #include "agent/server/enrollment/peer_check.h"
 #include "agent/server/membership/federation.h"
 #include "agent/state/table.h"
@@ -61,18 +60,10 @@ connections::Pool::Settings pool_settings(SimServer::Program& program, const Sim
   return settings;
 }
 
-void add_server_methods(SimServer::Program& program, const std::string& images) {
-  program.replica->add_methods(*program.dispatcher);
-  program.replica->reach_nodes_by(*program.router);
-  program.operators = std::make_unique<server::RaftEndpoint>(*program.replica, program.loop);
-  program.operators->add_methods(*program.dispatcher);
-  if (!program.replica->own().member_id.empty()) {
-    server::serve_enrollment(program.replica->core(), *program.dispatcher);
-    program.members = std::make_unique<server::MemberDuties>(*program.replica, *program.conn_pool, *program.dispatcher);
-  }
-  if (images.empty()) return;
-  program.rollouts = std::make_unique<rollout::Service>(*program.replica, program.ways, images, profiles::make_keeper);
-  program.rollouts->add_methods(*program.dispatcher);
+std::string temporary_directory() {
+  std::string path = std::filesystem::temp_directory_path() / "steppe-sim-XXXXXX";
+  STEPPE_ASSERT(::mkdtemp(path.data()) != nullptr);
+  return path;
 }
 
 endpoint::CallContext context_of(io::Loop& loop) {
@@ -125,6 +116,7 @@ SimServer::SimServer(sim::SimLoop& loop, Rng& rng, sim::SimNetwork& network, std
       rng_(rng),
       network_(network),
       ip_(std::move(ip)),
+      files_(temporary_directory()),
       disk_(loop, rng),
       raft_disk_(loop, rng) {}
 
@@ -132,6 +124,8 @@ SimServer::~SimServer() {
   disk_.on_operation = raft_disk_.on_operation = {};
   stop();
   wait_for_the_dead();
+  std::error_code ignored;
+  std::filesystem::remove_all(files_, ignored);
 }
 
 server::Replica& SimServer::replica() { return *program_->replica; }
@@ -166,6 +160,7 @@ void SimServer::boot(const Options& options) {
   settings.rpc_address = ip_ + ":4647";
   settings.node_address = ip_;
   settings.acl = options.acl;
+  settings.content_directory = files_ + "/content";
   if (options.seams.settings) options.seams.settings(settings);
   const server::ServerInfo own{.name = name,
                                .region = options.region,
@@ -191,7 +186,9 @@ void SimServer::boot(const Options& options) {
   program->replica->on_failure = [this, own = program.get()](const Error& error) {
     if (program_.get() == own) failure = error.message();
   };
-  add_server_methods(*program, options.images);
+  program->whole = agent::assemble_server({*program->replica, *program->conn_pool, *program->dispatcher,
+                                           *program->router, program->ways, *program->network, files_ + "/server",
+                                           options.images.empty() ? files_ + "/images" : options.images});
   program->ways.attach(*program->conn_pool, program->replica.get());
   if (options.acl.enabled) {
     program->acl_records = std::make_unique<server::AclRecords>(program->replica->core());
@@ -202,10 +199,8 @@ void SimServer::boot(const Options& options) {
 }
 
 io::Task<void> SimServer::bring_up(std::shared_ptr<Program> program) {
-  Result<> started = co_await program->replica->start();
+  Result<> started = co_await program->whole->start();
   if (started.ok()) {
-    if (program->rollouts != nullptr) program->rollouts->start();
-    if (program->members != nullptr) program->members->start();
     const auto listens = program->conn_pool->listen({.ip = ip_, .port = 4647});
     if (!listens.ok()) started = listens.error();
     else
@@ -223,11 +218,7 @@ bool SimServer::start(const Options& options) {
 
 io::Task<void> SimServer::bury(std::shared_ptr<Program> program) {
   while (!program->begun) (void)co_await io::sleep_for(loop_, std::chrono::milliseconds(10), {});
-  if (program->rollouts != nullptr) program->rollouts->request_stop();
-  if (program->members != nullptr) program->members->request_stop();
-  co_await program->replica->stop();
-  if (program->members != nullptr) co_await program->members->join();
-  if (program->rollouts != nullptr) co_await program->rollouts->join();
+  co_await program->whole->stop();
   co_await program->conn_pool->stop();
   while (program->dispatcher->busy()) (void)co_await io::sleep_for(loop_, std::chrono::milliseconds(10), {});
   // What its streams still had under way.

@@ -10,8 +10,7 @@
 #include "agent/cluster/connections/pool.h"
 #include "agent/endpoint/dispatcher.h"
 #include "agent/endpoint/router.h"
-#include "agent/os/rollout/service.h"
-#include "agent/server/enrollment/member_duties.h"
+#include "agent/main/whole_server/whole_server.h"
 #include "agent/server/membership/raft_endpoint.h"
 #include "agent/server/membership/replica.h"
 #include "agent/server/membership/routes.h"
@@ -53,7 +52,7 @@ class SimServer {
     bool trace = false;
     acl::Settings acl = {};
     Seams seams = {};
-    std::string images = {};  // a real directory for their files; empty: this server knows no rollouts
+    std::string images = {};  // a real directory for their files; empty: a temporary one
     server::AutopilotRules autopilot = {};
     std::optional<tls::Credentials> issued = {};  // by the cluster's authority, to the member `member_id`
     std::string member_id = {};
@@ -119,6 +118,7 @@ class SimServer {
   Rng& rng_;
   sim::SimNetwork& network_;
   std::string ip_;
+  std::string files_;  // a temporary directory for content and images, which are real files
   sim::SimDisk disk_, raft_disk_;
   std::shared_ptr<Program> program_;
   size_t dying_ = 0;
@@ -141,9 +141,7 @@ struct SimServer::Program {
   std::unique_ptr<connections::Pool> conn_pool;
   std::unique_ptr<server::Replica> replica;
   std::unique_ptr<acl::Records> acl_records;  // with ACLs
-  std::unique_ptr<server::RaftEndpoint> operators;
-  std::unique_ptr<rollout::Service> rollouts;
-  std::unique_ptr<server::MemberDuties> members;  // with issued certificates
+  std::unique_ptr<agent::WholeServer> whole;
   bool begun = false;  // start() has returned
 };
 

@@ -10,6 +10,7 @@
 #include "agent/schema/cluster.pb.h"
 #include "agent/schema/log.pb.h"
 #include "agent/schema/rpc.pb.h"
+#include "agent/server/core/duty_list.h"
 #include "agent/state/table.h"
 #include "agent/state/tables/tables.h"
 
@@ -29,6 +30,20 @@ bool all_know(SimServers& servers, size_t count) {
     if (servers[i].up() && servers[i].replica().servers().size() != count) return false;
   }
   return true;
+}
+
+TEST(SimulatedServer, RunsEveryDutyThatNeedsNoHost) {
+  SimServers servers(1, 1);
+  ASSERT_TRUE(servers[0].start({.expects = 1, .acl = {.enabled = true}}));
+  servers.loop.run_for(61min);
+
+  const server::Core& core = servers[0].replica().core();
+  std::set<std::string_view> idle;
+  for (const server::LeaderDuty& duty : server::duty_list(core.settings)) idle.insert(duty.name);
+  for (const server::LeaderDuties::Totals& totals : core.duties.totals()) idle.erase(totals.name);
+
+  // Only a region that is not the authoritative one replicates ACLs.
+  EXPECT_EQ(idle, (std::set<std::string_view>{"acl-replication", "authority"}));
 }
 
 TEST(Servers, ThreeFoundAClusterTogether) {

@@ -6,6 +6,7 @@
 
 #include "agent/cli/core/command.h"
 #include "agent/cli/core/input_file.h"
+#include "agent/cli/operator/cluster_settings.h"
 #include "agent/cli/rollout/rollout_settings.h"
 #include "agent/cli/rollout/rollout_view.h"
 #include "agent/schema/codec.h"
@@ -80,10 +81,12 @@ io::Task<int> follow_rollout(Context& context, std::string id) {
       if (rollout.awaits_edge() && (rollout.turning_back() || rollout.nodes().contains("done"))) {
         context.ui().line("\n" + show_rollout(reply, context.now_ns(), Detail::kShort));
         context.ui().line("\nThe rollout stays open. The remaining edge nodes take their turn when they can.");
+        if (!rollout.turning_back()) co_await tell_of_finalize(context);
         co_return rollout.turning_back() ? 2 : 0;
       }
       if (rollout.status() != "running" && !anybody_has_a_turn(reply)) {
         context.ui().line("\n" + show_rollout(reply, context.now_ns(), Detail::kShort));
+        if (rollout.status() == "complete") co_await tell_of_finalize(context);
         co_return rollout.status() == "complete" ? 0 : 2;
       }
     }
@@ -129,6 +132,7 @@ io::Task<int> rollout_status(Context& context, const Flags& flags) {
   if (flags.on("json")) co_return print_json(context, reply);
   if (flags.on("monitor")) co_return co_await follow_rollout(context, reply.rollout().id());
   context.ui().line(show_rollout(reply, context.now_ns(), flags.on("verbose") ? Detail::kAll : Detail::kShort));
+  if (reply.rollout().status() == "complete") co_await tell_of_finalize(context);
   co_return 0;
 }
 

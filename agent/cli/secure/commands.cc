@@ -1,6 +1,7 @@
 #include "agent/cli/secure/commands.h"
 
 #include "agent/cli/core/shared_flags.h"
+#include "agent/cli/operator/cluster_settings.h"
 
 namespace steppe::cli {
 namespace {
@@ -27,6 +28,11 @@ constexpr Spec kCertificateTtl{"certificate-ttl", kText, "the lifetime of agents
 std::vector<Command> membership_rows() {
   return {
       {"cluster", "", "create and join a secure cluster"},
+      {"cluster settings",
+       "[<name>=<value>...]",
+       "list the cluster's settings, or change some",
+       {kJson},
+       cluster_settings_command},
       {"cluster init",
        "",
        "create a cluster with TLS and ACLs on this host, and start its agent",

@@ -16,6 +16,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace steppe;
   std::vector<std::string_view> lines = split({reinterpret_cast<const char*>(data), size}, '\n');
   lines.resize(5);
+  for (const job_settings::Setting* setting : job_settings::kAll) (void)setting->parse(lines[0]);
+  (void)job_settings::nearest(lines[0]);
 
   schema::Job job;
   job.set_type("service");

@@ -5,6 +5,7 @@
 #include <map>
 
 #include "agent/model/dns_fault.h"
+#include "agent/monitoring/conditions/backup_conditions.h"
 #include "agent/monitoring/conditions/disk_conditions.h"
 #include "agent/monitoring/conditions/edge_fleet.h"
 #include "agent/monitoring/conditions/hardware_conditions.h"
@@ -17,8 +18,10 @@
 #include "agent/schema/rollout.pb.h"
 #include "agent/server/backups/backup_state.h"
 #include "agent/server/core/refusals.h"
+#include "agent/server/core/servers.h"
 #include "agent/server/keyring/members.h"
 #include "agent/server/nodes/absent_nodes.h"
+#include "agent/state/settings/cluster_versions.h"
 #include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 
@@ -219,6 +222,15 @@ void examine_backups(const state::Snapshot& snapshot, WallTime now, Findings& ou
   out.add(kBackupStale, "", {cause, "see " + steps::backup_status()});
 }
 
+void examine_upgrade(const state::Snapshot& snapshot, Findings& out) {
+  if (!server::awaits_finalize(snapshot)) return;
+
+  out.add(kUpgradeNotFinal, "",
+          {"all servers are upgraded, and these wait until the upgrade is final: " +
+               join(cluster_settings::lacking_at(snapshot.cluster_version()), "; "),
+           "if you will not go back to the earlier release, run " + Advice(CommandLine("operator cluster finalize"))});
+}
+
 }  // namespace
 
 Findings examine_node(const state::Snapshot& snapshot, const Subject& subject, const std::optional<NodeMember>& owner,
@@ -255,6 +267,7 @@ Findings examine_node(const state::Snapshot& snapshot, const Subject& subject, c
   examine_log_receivers(node, out);
   examine_dns_process(node, out);
   examine_idle_pings(node, out);
+  examine_restic(snapshot, node, out);
   return out;
 }
 
@@ -263,6 +276,7 @@ Findings examine_cluster(const state::Snapshot& snapshot, const std::vector<serv
   Findings out{{}, "cluster"};
   examine_servers(snapshot, members, out);
   examine_server_pair(members, out);
+  examine_upgrade(snapshot, out);
   examine_server_logs(snapshot, now, out);
   examine_refusals(snapshot, now, out);
   examine_certificates(certificates, now, out);

@@ -11,6 +11,7 @@
 #include "agent/monitoring/conditions/check_diagnosis.h"
 #include "agent/monitoring/conditions/device_conditions.h"
 #include "agent/monitoring/conditions/home_conditions.h"
+#include "agent/monitoring/conditions/instance_conditions.h"
 #include "agent/monitoring/conditions/name_conditions.h"
 #include "agent/monitoring/conditions/placement_diagnosis.h"
 #include "agent/monitoring/conditions/right_conditions.h"
@@ -86,6 +87,7 @@ class JobExamination {
     examine_copies(snapshot_, spec_, now_, out_);
     examine_standbys(snapshot_, spec_, out_);
     examine_job_backups(snapshot_, spec_, now_, out_);
+    examine_instances();
     return std::move(suspects_);
   }
 
@@ -201,6 +203,7 @@ class JobExamination {
       if (examine_task_data(alloc, task, out_)) any = true;
       if (!has_services(group_named(alloc.task_group()), task) && examine_own_check(alloc, task, out_)) any = true;
       if (examine_refused_calls(snapshot_, state, history_.acls, now_, out_)) any = true;
+      if (examine_withheld_variables(alloc, task, out_)) any = true;
       if (examine_prestart(alloc, task, state)) any = true;
       for (auto& [label, diagnosis] : silent_ports(alloc, task)) {
         silent_ports_.emplace_back(std::format("{}/{}", alloc.task_group(), label), std::move(diagnosis));
@@ -338,6 +341,7 @@ class JobExamination {
   }
 
   void add_unplaced(const schema::TaskGroup& group, const schema::AllocMetric& metric, int64_t count) {
+    unplaced_groups_.insert(group.name());
     const std::optional<HomeWait> wait = why_waits_for_home(snapshot_, spec_, group);
     if (wait || metric.nodes_exhausted() == 0) out_.before(now_, later_by(now_.unix_ns, kUnplacedLook));
 
@@ -382,6 +386,15 @@ class JobExamination {
           {std::format("group \"{}\" waits for a node that suits it", group),
            steps::evaluate_job({job_.ns(), job_.id()}) + " gives the reasons"});
     }
+  }
+
+  // It comes last, and speaks only if the others have found no cause.
+  void examine_instances() {
+    const JobInstances instances{snapshot_, job_, spec_, allocs_};
+    const auto is_critical = [](const auto& entry) { return entry.second.condition.severity() == kCritical; };
+    if (!first_cause_ && std::ranges::none_of(out_.found, is_critical))
+      examine_missing_instances(instances, unplaced_groups_, now_, out_);
+    examine_reserved_ports(instances, out_);
   }
 
   std::optional<Diagnosis> why_deployment_failed(const DeploymentId& id) const {
@@ -463,6 +476,7 @@ class JobExamination {
 
   std::set<AllocId> suspects_;
   std::set<std::string> failing_allocs_;
+  std::set<std::string> unplaced_groups_;
   std::map<std::string, std::set<std::string>> devices_;  // the names of nodes, by the id of a condition
   std::map<std::string, int64_t> serving_;  // running allocations with services, by group
   std::map<std::string, FailingService> failing_;  // by name

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "agent/model/agent_ports.h"
 #include "agent/monitoring/conditions/backup_conditions.h"
 #include "agent/monitoring/conditions/cluster_conditions.h"
 #include "agent/monitoring/conditions/content_conditions.h"
@@ -21,6 +22,7 @@
 #include "agent/server/restarts/restart_rules.h"
 #include "agent/server/rights/denial_rows.h"
 #include "agent/server/services/service_rows.h"
+#include "agent/state/edge/edge_nodes.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "init/base/text.h"
@@ -52,6 +54,11 @@ std::optional<NodeMember> owner_of_silent_node(server::Core& core, const Subject
   const auto& nodes = member->row.node_ids();
   const bool is_newest = nodes.empty() || *nodes.rbegin() == subject.id;
   return NodeMember{{member->row.id(), member->row.name()}, is_newest ? "" : *nodes.rbegin()};
+}
+
+std::string_view agent_ports_of(const state::Snapshot& snapshot, const NodeId& id) {
+  const auto node = snapshot.node(id);
+  return node ? state::node_attribute(*node, model::kAgentPortsAttribute) : std::string_view();
 }
 
 std::vector<Examined> examine_batch(const state::Snapshot& snapshot, std::vector<Examined> batch, WallTime now) {
@@ -105,6 +112,11 @@ void Monitor::mark(const state::Snapshot& snapshot, const state::Change& change)
         if (const Result<AllocId> id = AllocId::parse(tail); id.ok()) mark_owner(snapshot.alloc(*id));
       } else if ((head == tables::kAbsentNodes || head == tables::kMachines) && !tail.empty()) {
         marked_.insert(Subject::node(std::string(tail)));
+      } else if (head == tables::kBackupSettings) {
+        snapshot.each_node({}, state::Order::kForward, [&](const state::NodeView& node) {
+          marked_.insert(Subject::node(node.id().text()));
+          return true;
+        });
       } else if (head == tables::kBackupRepositories) {
         const auto row = tables::kBackupRepositories.find(snapshot, tail);
         if (row && !row->job_id().empty()) mark_job(snapshot, row->namespace_(), row->job_id());
@@ -142,8 +154,14 @@ void Monitor::applied(const state::Snapshot& before, const state::Snapshot& afte
   if (!following_) return;
 
   last_job_ = {};
-  for (const state::Change& change : outcome.changes)
+  for (const state::Change& change : outcome.changes) {
     mark(change.kind == state::Change::Kind::kDelete ? before : after, change);
+    if (change.table != state::Table::kNodes) continue;
+
+    const NodeId node(change.id);
+    if (agent_ports_of(before, node) == agent_ports_of(after, node)) continue;
+    for (const state::AllocView& alloc : after.allocs_by_node(node)) mark_job(after, alloc.ns(), alloc.job_id());
+  }
   if (marked_.empty()) return;
 
   marked_index_ = after.index();

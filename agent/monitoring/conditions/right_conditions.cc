@@ -32,6 +32,8 @@ Advice how_to_allow(const schema::Job& job, const rights::TaskRules& rules, cons
 
   // A task chooses what it asks for, so there is no ready command that would give it what belongs to others.
   if (rights::is_wide(denial.right, job.namespace_())) {
+    if (rights::is_single_key(denial.right) && is_in_job_text(job, denial))
+      return "an administrator allows it with " + steps::grant_job(name);
     return "that reaches beyond the job's namespace; if its owner agrees, write a policy and attach it with " +
            steps::attach_policy(name);
   }
@@ -108,6 +110,23 @@ bool examine_refused_calls(const state::Snapshot& snapshot, const schema::TaskSt
     if (out.before(now, {event.time() + rights::kDenialLife.count()})) any = examine_call(snapshot, call, acls, out);
   }
   return any;
+}
+
+bool examine_withheld_variables(const schema::Allocation& alloc, const std::string& task, Findings& out) {
+  const auto& events = alloc.task_states().at(task).events();
+  for (auto event = events.rbegin(); event != events.rend() && event->type() != "Restarting"; ++event) {
+    const schema::TaskCause cause = cause_of(*event);
+    if (cause.kind != schema::TaskCause::Kind::kVariableWithheld) continue;
+
+    out.add(kVariableWithheld, std::format("{}/{}", alloc.task_group(), task),
+            {std::format("task \"{}\" uses {} of the agent's environment, which node {} does not pass to tasks", task,
+                         cause.subject, alloc.node_name()),
+             "set it in the job. Or add it to the node's client option `env.allowlist`, and restart the agent and then "
+             "the task",
+             alloc.id()});
+    return true;
+  }
+  return false;
 }
 
 // The kernel refuses the file, so only the task can tell of it.

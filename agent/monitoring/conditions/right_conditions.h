@@ -1,6 +1,7 @@
 #pragma once
 
 #include "agent/monitoring/conditions/findings.h"
+#include "agent/schema/alloc.pb.h"
 #include "agent/server/rights/job_rights.h"
 
 namespace steppe::conditions {
@@ -17,5 +18,8 @@ bool examine_refused_calls(const state::Snapshot& snapshot, const schema::TaskSt
 
 // Adds the node's setting to the next step, if the task's output shows that it was refused a file of the host.
 void explain_refused_file(const state::Snapshot& snapshot, rights::Acls acls, schema::Condition& condition);
+
+// Returns whether the task uses a variable of the agent's environment that its node withholds.
+bool examine_withheld_variables(const schema::Allocation& alloc, const std::string& task, Findings& out);
 
 }  // namespace steppe::conditions

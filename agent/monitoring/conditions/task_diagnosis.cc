@@ -83,9 +83,7 @@ std::optional<Diagnosis> waiting_diagnosis(const schema::Allocation& alloc, cons
                                                         : "create it, or correct the template");
     case EventCause::kDenied:
       return diagnosis(std::format("waits for the right to read {}", cause.subject),
-                       "allow it with " + steps::grant_job({alloc.namespace_(), alloc.job_id()}) +
-                           ", or with the policy that its `access-denied` condition "
-                           "gives; it then starts by itself");
+                       "allow it as the job's `access-denied` condition says; it then starts by itself");
     case EventCause::kWaiting:
       return diagnosis(
           (cause.subject.empty() ? "cannot start yet" : "waits for " + cause.subject) + ": " + cause.reason,

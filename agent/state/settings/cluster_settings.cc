@@ -1,9 +1,7 @@
 #include "agent/state/settings/cluster_settings.h"
 
-#include <google/protobuf/unknown_field_set.h>
-
-#include <algorithm>
 #include <format>
+#include <map>
 
 #include "agent/schema/content.pb.h"
 #include "agent/schema/homes.pb.h"
@@ -14,32 +12,47 @@
 #include "init/base/text.h"
 
 namespace steppe::cluster_settings {
+namespace {
+
+using google::protobuf::FieldDescriptor;
+using google::protobuf::Message;
+
+template <const auto& kTable>
+constexpr StoredField field_of(std::string_view row, int number) {
+  const auto load = [](const state::Snapshot& snapshot, std::string_view id) -> std::unique_ptr<Message> {
+    auto stored = kTable.find_or_new(snapshot, id);
+    return std::make_unique<decltype(stored.row)>(std::move(stored.row));
+  };
+  return {kTable.name(), row, number, load};
+}
+
+}  // namespace
 
 constexpr Setting kWaitForHomes{
     .name = "wait-for-homes",
     .cluster_version = 2,
-    .field = {tables::kHomeSettings, "scheduler", schema::HomeSettings::kWaitForHomesFieldNumber},
+    .field = field_of<tables::kHomeSettings>("scheduler", schema::HomeSettings::kWaitForHomesFieldNumber),
     .help = "a group of one instance waits for the node that has its data",
 };
 
 constexpr Setting kStandbyCopies{
     .name = "standby-copies",
     .cluster_version = 2,
-    .field = {tables::kStandbySettings, "standby", schema::StandbySettings::kStandbyCopiesFieldNumber},
+    .field = field_of<tables::kStandbySettings>("standby", schema::StandbySettings::kStandbyCopiesFieldNumber),
     .help = "named and dynamic volumes get a copy on another node",
 };
 
 constexpr Setting kOwnNamesFirst{
     .name = "own-names-first",
     .cluster_version = 2,
-    .field = {tables::kCatalogSettings, "names", schema::CatalogSettings::kOwnNamesFirstFieldNumber},
+    .field = field_of<tables::kCatalogSettings>("names", schema::CatalogSettings::kOwnNamesFirstFieldNumber),
     .help = "a task finds its own namespace's service before one of the same name",
 };
 
 constexpr Setting kPinImages{
     .name = "pin-images",
     .cluster_version = 2,
-    .field = {tables::kContentSettings, "settings", schema::ContentSettings::kPinImagesFieldNumber},
+    .field = field_of<tables::kContentSettings>("settings", schema::ContentSettings::kPinImagesFieldNumber),
     .help = "a job's version records the digests of its images",
 };
 
@@ -48,28 +61,19 @@ constexpr Setting kKeptPulls{
     .unit = Unit::kMebibytes,
     .in_new_clusters = 5120,
     .cluster_version = 2,
-    .field = {tables::kContentSettings, "settings", schema::ContentSettings::kKeptPullsMbFieldNumber},
+    .field = field_of<tables::kContentSettings>("settings", schema::ContentSettings::kKeptPullsMbFieldNumber),
     .help = "room on the servers for images that nodes have pulled",
 };
 
 namespace {
 
-using google::protobuf::UnknownField;
-using google::protobuf::UnknownFieldSet;
-
 constexpr const Setting* kAllSettings[] = {&kWaitForHomes, &kStandbyCopies, &kOwnNamesFirst, &kPinImages, &kKeptPulls};
 constexpr uint64_t kMaxMebibytes = uint64_t{1} << 30;
 
-// Rows are read by field number, so one that a later release has added to keeps those fields.
-std::string with_field(const std::string& row, const Choice& choice) {
-  UnknownFieldSet fields;
-  if (!fields.ParseFromString(row)) fields.Clear();
-  fields.DeleteByNumber(choice.setting->field.number);
-  if (choice.value != 0) fields.AddVarint(choice.setting->field.number, choice.value);
-
-  std::string changed;
-  fields.SerializeToString(&changed);
-  return changed;
+void store_in(Message& row, const Choice& choice) {
+  const FieldDescriptor* field = row.GetDescriptor()->FindFieldByNumber(choice.setting->field.number);
+  if (choice.setting->unit == Unit::kSwitch) row.GetReflection()->SetBool(&row, field, choice.value != 0);
+  else row.GetReflection()->SetUInt64(&row, field, choice.value);
 }
 
 }  // namespace
@@ -77,15 +81,12 @@ std::string with_field(const std::string& row, const Choice& choice) {
 std::span<const Setting* const> all() { return kAllSettings; }
 
 std::optional<uint64_t> Setting::stored(const state::Snapshot& snapshot) const {
-  const std::optional<state::ItemView> item = snapshot.item(field.table, field.row);
-  UnknownFieldSet fields;
-  if (!item || !fields.ParseFromString(item->value())) return std::nullopt;
+  if (!snapshot.item(field.table, field.row)) return std::nullopt;
 
-  for (int i = 0; i < fields.field_count(); ++i) {
-    const UnknownField& one = fields.field(i);
-    if (one.number() == field.number && one.type() == UnknownField::TYPE_VARINT) return one.varint();
-  }
-  return 0;
+  const std::unique_ptr<Message> row = field.load(snapshot, field.row);
+  const FieldDescriptor* described = row->GetDescriptor()->FindFieldByNumber(field.number);
+  if (unit == Unit::kSwitch) return row->GetReflection()->GetBool(*row, described) ? 1 : 0;
+  return row->GetReflection()->GetUInt64(*row, described);
 }
 
 Result<uint64_t> Setting::parse(std::string_view text) const {
@@ -123,18 +124,19 @@ Result<> check(const state::Snapshot& snapshot, const Choice& choice) {
 }
 
 std::vector<schema::ItemWrite> writes_for(const state::Snapshot& snapshot, const std::vector<Choice>& choices) {
-  std::vector<schema::ItemWrite> writes;
+  std::map<std::pair<std::string_view, std::string_view>, std::unique_ptr<Message>> rows;
   for (const Choice& choice : choices) {
     const StoredField& field = choice.setting->field;
-    auto write = std::ranges::find_if(
-        writes, [&](const schema::ItemWrite& one) { return one.kind() == field.table && one.id() == field.row; });
+    std::unique_ptr<Message>& row = rows[{field.table, field.row}];
+    if (!row) row = field.load(snapshot, field.row);
+    store_in(*row, choice);
+  }
 
-    if (write == writes.end()) {
-      const std::optional<state::ItemView> item = snapshot.item(field.table, field.row);
-      write = writes.insert(write, state::encoded_put(field.table, field.row, item ? item->value() : std::string(),
-                                                      item ? item->modify_index() : 0));
-    }
-    write->set_value(with_field(write->value(), choice));
+  std::vector<schema::ItemWrite> writes;
+  for (const auto& [key, row] : rows) {
+    const auto& [table, id] = key;
+    const std::optional<state::ItemView> item = snapshot.item(table, id);
+    writes.push_back(state::encoded_put(table, id, row->SerializeAsString(), item ? item->modify_index() : 0));
   }
   return writes;
 }

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -21,6 +22,8 @@ enum class Unit : uint8_t { kSwitch, kMebibytes };  // A switch is 0 or 1.
 struct StoredField {
   std::string_view table, row;
   int number = 0;
+  // Returns a blank message if the row is absent or damaged.
+  std::unique_ptr<google::protobuf::Message> (*load)(const state::Snapshot&, std::string_view row) = nullptr;
 };
 
 struct Setting {

@@ -1,5 +1,7 @@
 #!/usr/bin/env bash
-# A device with the previous release's agent takes updates from new servers: it downloads first and honours its lock.
+# A device whose agent has the former update protocol takes updates from new servers: it downloads first and honours its lock.
+# shellcheck disable=SC2034 # lib/previous_release.sh reads it
+from_release=bc8899df
 . "$(dirname "$0")/../lib/site.sh"
 . /src/tests/integration/lib/keepers.sh
 . /src/tests/integration/lib/previous_release.sh

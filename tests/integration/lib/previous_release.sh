@@ -1,5 +1,6 @@
 # Finds the previous release: its package in $STEPPE_RELEASES, or else what tools/previous/build has made.
-previous_commit=$(head -c 8 /src/tools/previous/commit)
+# $from_release can name the commit of an earlier one.
+previous_commit=${from_release:-$(head -c 8 /src/tools/previous/commit)}
 previous_build=/src/build/previous/$previous_commit
 previous_package=${STEPPE_RELEASES:-$previous_build}/steppe-$previous_commit.deb
 [ -f "$previous_package" ] || previous_package=$previous_build/steppe-$previous_commit.deb

@@ -23,6 +23,7 @@ example migrating-from-nomad 'config validate' '' /etc/nomad.d "$work/s1/config"
 example profiles 'profile plan' ''
 example nodes 'server members' 's1.global.*alive'
 example upgrading 'finalize' ''
+example upgrading 'cluster settings' 'pin-images +on'
 example nodes 'rack.hcl' 'valid' /etc/steppe.d "$work/s1/config" 'sudo systemctl' :
 
 example access 'policy apply' 'Secret ID'

@@ -1,0 +1,29 @@
+#pragma once
+
+#include <set>
+#include <span>
+#include <string>
+
+#include "agent/monitoring/conditions/findings.h"
+#include "agent/schema/job.pb.h"
+#include "agent/state/snapshot.h"
+
+// Instances that a job lacks, or could not get again. Pure.
+namespace steppe::conditions {
+
+struct JobInstances {
+  const state::Snapshot& snapshot;
+  const state::JobView& job;
+  const schema::Job& spec;
+  std::span<const state::AllocView> allocs;
+};
+
+// Counts each group's allocations, and so finds a lack whose cause no other examination knows. It leaves out the groups
+// in `explained`.
+void examine_missing_instances(const JobInstances& instances, const std::set<std::string>& explained, WallTime now,
+                               Findings& out);
+
+// Finds allocations on a static port that their node's agent has reserved since.
+void examine_reserved_ports(const JobInstances& instances, Findings& out);
+
+}  // namespace steppe::conditions
