@@ -97,6 +97,7 @@ expect_text "the job runs on its old copies" '^c1 end c1$' rows
 power_on c2
 until_text "the unfinished copies are deleted" '^ready$' states pg
 await on c2 test ! -e $named
+until_text "and the servers know that" '^false$' query "node/$(node_id c2)" '.Attributes | has("unique.storage.copy.default/files")'
 
 must steppe operator snapshot save before.snap
 drain_until_stopping c1
@@ -143,7 +144,7 @@ await up_on c2
 expect_text "and the job starts on them" 'after( end c2)+ c2$' rows
 
 until_text "a full volume is a condition" 'Volume small has used 90%' steppe health
-expect "and no move is one any more" not grep -q volume-mov <(api conditions)
+lacks "and no move is one any more" volume-mov api conditions -f
 expect_text "and shows its use" '^Used += [0-9.]+ MiB' steppe volume status -type host small
 sum=$(on s1 cat "$(volume_field small s1 HostPath)/filler" | cksum)
 expect_text "a volume moves and its source is deleted" 'old copy is deleted' steppe volume move -delete-source small c1
