@@ -5,6 +5,7 @@
 #include "agent/jobspec/not_acted_on.h"
 #include "agent/fleets/fleet.h"
 #include "agent/fleets/rules.h"
+#include "agent/model/advice/command_line.h"
 #include "agent/model/alloc_status.h"
 #include "agent/model/canonicalize.h"
 #include "agent/model/connect.h"
@@ -188,7 +189,7 @@ Outcome<Admission> admit_job(const Core& core, const state::Snapshot& snapshot, 
   for (std::string& warning : scheduler::stranding_warnings(snapshot, *job)) verdict.warnings.push_back(std::move(warning));
   for (std::string& warning : name_warnings(snapshot, core.services, *job)) verdict.warnings.push_back(std::move(warning));
   const rights::Acls acls = core.settings.acl.enabled ? rights::Acls::kOn : rights::Acls::kOff;
-  for (std::string& warning : rights::warnings_of(rights::missing_rights(snapshot, *job, acls))) verdict.warnings.push_back(std::move(warning));
+  for (std::string& warning : rights::warnings_of(*job, rights::missing_rights(snapshot, *job, acls))) verdict.warnings.push_back(std::move(warning));
   model::canonicalize_as_stored(job);
   return Admission{std::move(verdict)};
 }
@@ -242,7 +243,7 @@ Outcome<> finish_registration(const state::Snapshot& snapshot, schema::Job& job,
   }
   if (out.changed && !job.stop() && fleets::is_gated(fleets::stored_releases(snapshot, *existing))) {
     out.verdict.warnings.emplace_back(
-        "the job's devices are held, so this version waits for `steppe job release`; `-follow` also ends the hold");
+        std::format("the job's devices are held, so this version waits for {}; `-follow` also ends the hold", CommandLine("job release").in(job.namespace_()).operand(job.id()).quoted()));
   }
   out.unchanged_index = existing->job_modify_index();
   return {};
