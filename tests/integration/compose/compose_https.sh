@@ -25,7 +25,8 @@ expect_text "the page has a trusted certificate, the migration's row and a count
 expect_text "HTTP is redirected" '^Location: https://default.example.org/' curl -sI http://default.example.org
 expect_text "ps shows the migration as done" '^migrate .* completed' shop default ps
 expect_text "logs has one service's output" 'ready to accept connections' shop default logs db
-expect "the password is not in the job" not grep sesame <(api job/shop; api 'job/shop/submission?version=0')
+lacks "the password is not in the job" sesame api job/shop -f
+lacks "nor in its source" sesame api 'job/shop/submission?version=0' -f
 
 expect_text "the same file runs in a second namespace" '^https://staging.example.org$' shop staging up
 expect_text "with a database and a cache of its own" '^version=one notes=staging visits=1$' visit staging.example.org

@@ -87,13 +87,13 @@ expect "and the other has kept running" test "$worker" = "$(ids worker)"
 
 expect_text "down keeps the volumes" 'Its volumes stay' steppe compose down
 expect_text "and no variable" '^0$' query vars length
-expect "a second down removes nothing" not grep Removed <(steppe compose down)
+lacks "a second down removes nothing" Removed steppe compose down
 must steppe job stop -purge app
 expect "the project comes up again after its job is gone" steppe compose up
 expect_text "with its data" '^kept$' inside web 'cat /data/note'
 node=$(live app NodeName | cut -d' ' -f1)
 expect_text "down -v deletes them" "Removed the volume app_dir_data on node $node" steppe compose down -v
-expect "from the node" not grep app_ <(steppe container volume list -node "$node")
+lacks "from the node" app_ steppe container volume list -node "$node"
 
 cd ../plain || exit 1
 plain() { printf 'services:\n  a:\n    image: busybox:1\n    command: sleep 9999\n    stop_signal: SIGKILL\n%b' "${1:-}" >compose.yaml; }

@@ -99,7 +99,7 @@ services:
 YAML
 PORT=81 must steppe compose up -p blog -detach
 until_text "status says that a wrong port leaves no instance" 'blog.internal .* served .*no healthy instance' steppe ingress status
-expect "and not of a route that has one" not grep 'fabio.*no healthy' <(steppe ingress status)
+lacks "and not of a route that has one" 'fabio.*no healthy' steppe ingress status
 expect "up fails if another namespace has its name" not steppe compose up -p blog -namespace other
 cp "$work/out" taken.out
 expect "and says so" grep -q 'blog.internal is not served: the namespace default has' taken.out
@@ -119,7 +119,7 @@ expect "the web UI keeps it too" on_https_page edited
 issued=$(certificates_issued)
 expect_text "disable prints the command with the settings" \
   'ingress enable -image steppe.internal/caddy.* -acme-directory https://.* -acme-ca acme-ca.pem' steppe ingress disable
-expect "no name is served then" not grep ' served ' <(steppe ingress status)
+lacks "no name is served then" ' served ' steppe ingress status
 until_text "its conditions end" '^0$' query 'conditions?pending=true' '[.. | objects | select(.JobID == "lost")] | length'
 expect "and enabled again" steppe ingress enable
 until_text "with the owner's change" 'Nobody home' curl -s "http://${address[s1]}"

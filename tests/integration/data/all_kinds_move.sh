@@ -87,7 +87,7 @@ expect_text "its artifact was fetched there once, beforehand" '^1$' grep -c '^10
 expect_text "Samba's attributes have arrived" '^79$' attribute s1 $named/rows security.NTACL
 expect_text "and those of overlayfs" '^79$' attribute s1 $named/rows trusted.overlay.opaque
 expect_text "a sparse file has its size and its end" '^214748364804 end$' in_task db 'echo $(stat -c %s /named/disk) $(tail -c 4 /named/disk)'
-expect "no data is left behind" not grep -q data-split <(api 'conditions?pending=true')
+lacks "no data is left behind" data-split api 'conditions?pending=true' -f
 
 put two
 expect_text "a volume does not move to where its job cannot run" 'not ready and eligible' steppe volume move /srv/db c1

@@ -25,5 +25,5 @@ await runs_on db c1
 until_text "the job has all its rows" '^start end start' rows_of db
 until_text "and no condition" '^$' conditions_of db
 until_text "the move counts as complete" '^complete$' query "volume/host/$source/move" .Status
-expect "nothing is called a leftover" not grep -E 'data-split|data-lost|move-failed' <(api 'conditions?pending=true')
+lacks "nothing is called a leftover" 'data-split|data-lost|move-failed' api 'conditions?pending=true' -f
 end_test

@@ -85,4 +85,9 @@ exits() {
 }
 # no_match NAME GREP-ARGUMENT...: grep reads all its files and selects no line. An error, such as a missing file, is status 2.
 no_match() { exits "$1" 1 grep "${@:2}"; }
+# lacks NAME PATTERN COMMAND...: the command succeeds, and its output does not match.
+lacks() {
+  if "${@:3}" >"$work/lacks.out" 2>&1; then no_match "$1" -E -- "$2" "$work/lacks.out"
+  else bad "$1: it failed: ${*:3}"; cat "$work/lacks.out"; fi
+}
 running_alloc() { steppe operator api "/v1/job/$1/allocations" | jq -r 'map(select(.ClientStatus == "running" and .DesiredStatus == "run")) | .[0].ID // empty'; }

@@ -6,9 +6,15 @@ failures=0
 verdict_given=0
 verdict_cleanup=:
 verdict_missing=$(mktemp -u /tmp/steppe-missing-XXXXXX)
+verdict_failed=$verdict_missing.failed
 
 ok() { printf 'ok      %s\n' "$1"; }
-bad() { printf 'FAILED  %s\n' "$1"; failures=$((failures + 1)); }
+# A subshell, such as a part of a pipeline, cannot change the script's $failures. So a file keeps the line too.
+bad() {
+  printf '%s\n' "$1" >>"$verdict_failed"
+  printf 'FAILED  %s\n' "$1"
+  failures=$((failures + 1))
+}
 
 # on_exit COMMANDS: replaces the clean-up, which can read $failures.
 on_exit() { verdict_cleanup=$1; }
@@ -28,11 +34,12 @@ give_verdict() {
   local status=$?
   set +eu # The clean-up may name variables that the script has not set yet.
 
+  [ "$failures" != 0 ] || [ ! -e "$verdict_failed" ] || bad "in a subshell: $(head -n 1 "$verdict_failed")"
   [ "$verdict_given" = 1 ] || bad "${0##*/} stopped before its end, with status $status"
   [ ! -e "$verdict_missing" ] || bad "commands were not found: $(sort -u "$verdict_missing" | paste -sd' ')"
 
   eval "$verdict_cleanup"
-  rm -f "$verdict_missing"
+  rm -f "$verdict_missing" "$verdict_failed"
   exit $((failures > 0))
 }
 trap give_verdict EXIT

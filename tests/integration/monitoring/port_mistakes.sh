@@ -44,7 +44,7 @@ until_text "and a program on the loopback address" 'port-silent: .*only on 127.0
 until_text "and one that does not listen yet" port-silent conditions_of late
 must steppe alloc exec -job late touch /local/go
 await not eval 'conditions_of late | grep port-silent'
-expect "a port with a listener has no note" not grep port-silent <(conditions_of right)
+lacks "a port with a listener has no note" port-silent conditions_of right
 
 until_text "a notice about the host is no part of a task's failure" 'exited with code 3\.' conditions_of exits
 end_test

@@ -50,7 +50,7 @@ until_text "after a power cut it is back in its allocation" '^start start$' in_d
 expect_text "its prestart task has prepared the new network" '^ran ran$' in_db 'cat /alloc/data/first'
 expect "what was replaced or purged has not run again" test "$(starts moved) $(starts purged)" = "1 1"
 expect_text "the node has one notice" '^1$' query "node/$(node_id c1)" '.Events | map(select(.Message == "Node rebooted")) | length'
-expect "and the job is not called failing" not grep task-failing <(conditions_of db)
+lacks "and the job is not called failing" task-failing conditions_of db
 
 echo 'client { reboot_wait = "1s" }' >c1/config/wait.hcl
 power_off s1 c1

@@ -12,12 +12,17 @@ status_with() {
 
 for library in agent image_guest; do
   for line in 'exit 1' 'exit 0' 'exit' 'echo "$misspelt"' 'if then' 'kill $$' 'expcet name true' 'bad name' \
-    'skip_test' 'bad name; skip_test reason' 'on_exit true; exit 0'; do
+    'skip_test' 'bad name; skip_test reason' 'on_exit true; exit 0' 'echo x | bad name' 'text=$(bad name)' 'bad name & wait'; do
     expect_text "$library: [$line] fails" '^1$' status_with $library "$line"
   done
   for line in 'false' 'skip_test reason; bad name' 'on_exit false'; do
     expect_text "$library: [$line] passes" '^0$' status_with $library "$line"
   done
+done
+
+expect_text "lacks passes if the output has no match" '^0$' status_with agent 'lacks name word echo other'
+for line in 'lacks name word echo word' 'lacks name word false' 'lacks name "(" echo other'; do
+  expect_text "[$line] fails" '^1$' status_with agent "$line"
 done
 
 # This covers the long scripts too, which the quick suite does not run.
