@@ -5,12 +5,16 @@
 # build [TARGET...]
 build() {
   local log=$state/build.log
-  [ -e "$tree/build.ninja" ] || say "the first time takes about 40 minutes on 2 cores, downloads about 1 GB and needs 8 GB of disk"
+  rm -rf "$site_tree"
+  tree=$built_tree
+  export STEPPE_SDK_PART=all
+
+  [ -e "$tree/build.ninja" ] || say "the first time takes up to 40 minutes on 2 cores, downloads about 1 GB and needs 8 GB of disk"
   say "build root"
   tools/sdk/sdk make || die "the build root could not be made"
 
   say "build (log: $log)"
-  sdk cmake -S /src -B "/src/$tree" -G Ninja >"$log" 2>&1 || { tail -n 30 "$log"; die "cmake failed"; }
+  sdk cmake --preset release -B "/src/$tree" >"$log" 2>&1 || { tail -n 30 "$log"; die "cmake failed"; }
   sdk ninja -C "$tree" -j "${STEPPE_JOBS:-$(nproc)}" steppe{,-executor,-portable} hello-service "$@" 2>&1 |
     show_progress "$log" || { tail -n 60 "$log"; die "the build failed"; }
 }

@@ -175,6 +175,7 @@ next_version() {
 # roll_out [FLAG-OF-ROLLOUT-START...]: this checkout's programs, as the next version of the image.
 roll_out() {
   local version image start=$SECONDS
+  [ "$tree" != "$site_tree" ] || die "machines from a site take only images that its publisher has signed: see docs/channels.md"
   need_machines
   speaker >/dev/null || die "no machine answers with a leader: tools/run starts them"
   version=$(next_version) || exit

@@ -6,6 +6,11 @@ state=${STEPPE_RUN_STATE:-build/run}
 tree=${STEPPE_RUN_TREE:-build/release}
 port=${STEPPE_HTTP_PORT:-4646}
 
+# After `--from SITE` all commands use the site's programs, until a start without it.
+built_tree=$tree
+site_tree=$state/site/programs
+[ ! -d "$site_tree" ] || { tree=$site_tree; export STEPPE_SDK_PART=run; }
+
 sdk() { tools/sdk/sdk run "$@"; }
 die() { printf 'run: %s\n' "$*" >&2; exit 1; }
 say() { printf '== %s\n' "$*"; }
