@@ -136,6 +136,8 @@ while read -r line; do
     tools/image) ok "documents: $line (machine_setup)" ;;
     tools/run) ok "documents: $line (machine_run)" ;;
     tools/test | "tools/test --long" | "tools/test --machines") ok "documents: $line (runs this)" ;;
+    "tools/test --shard NAME") ok "documents: $line (shards)" ;;
+    tools/release | "tools/sdk/sdk run cmake --preset release -D"*) ok "documents: $line (compiles for minutes: not run)" ;;
     "tools/test --list") says "documents: $line" '^unit-asan$' $line ;;
     "tools/test release unit") says "documents: $line" '^release$' bash -c 'tools/test --list' ;;
     "tools/sdk/sdk run COMMAND") says "documents: $line" '^/src$' tools/sdk/sdk run pwd ;;
@@ -148,7 +150,7 @@ while read -r line; do
     tools/reference/update) ok "documents: $line (manual)" ;;
     tools/tidy/lint) ok "documents: $line (a stage of tools/test)" ;;
     "tools/tidy/tidy") says "documents: $line" 'nothing found' $line ;;
-    tools/channel/publish | tools/threaded-rooms | tools/tidy/lint-base | tools/sdk/packages | tools/sdk/ | tools/tidy/exceptions | tools/tidy/unformatted | tools/decisions/ | tools/ | tools/sdk | tools/tidy) [ -e "$line" ] && ok "documents: $line is there" || bad "documents: $line is not there" ;;
+    tools/channel/publish | tools/room-groups | tools/threaded-rooms | tools/tidy/lint-base | tools/sdk/packages | tools/sdk/ | tools/tidy/exceptions | tools/tidy/unformatted | tools/decisions/ | tools/ | tools/sdk | tools/tidy) [ -e "$line" ] && ok "documents: $line is there" || bad "documents: $line is not there" ;;
     *) bad "documents: nothing runs \"$line\"" ;;
   esac
 done <"$work/commands"
