@@ -14,21 +14,21 @@ TEST(DataCluster, RecordsOutliveEverything) {
   }
 }
 
-std::string first_broken_rule(Mutant mutant) {
+// A fault may break another rule first, depending on the seed.
+bool breaks_rule(Mutant mutant, const std::string& rule) {
   for (uint64_t seed = 1; seed <= 10; ++seed) {
-    const std::string violation = run_data_seed({.seed = seed, .mutant = mutant}).violation;
-    if (!violation.empty()) return violation.substr(0, violation.find(':'));
+    if (run_data_seed({.seed = seed, .mutant = mutant}).violation.starts_with(rule + ":")) return true;
   }
-  return "";
+  return false;
 }
 
 TEST(DataCluster, EachRuleFindsItsPlantedFault) {
-  EXPECT_EQ(first_broken_rule(Mutant::kEndedTaskStillWrites), "two writers");
-  EXPECT_EQ(first_broken_rule(Mutant::kVolumeIsDeletedWithItsTask), "lost");
-  EXPECT_EQ(first_broken_rule(Mutant::kHomesAreNotStored), "stale start");
-  EXPECT_EQ(first_broken_rule(Mutant::kLeaseIsNotEnforced), "two leases");
-  EXPECT_EQ(first_broken_rule(Mutant::kTaskWritesToItsMoment), "torn copy");
-  EXPECT_EQ(first_broken_rule(Mutant::kEndOfPredecessorWakesNobody), "stuck");
+  EXPECT_TRUE(breaks_rule(Mutant::kEndedTaskStillWrites, "two writers"));
+  EXPECT_TRUE(breaks_rule(Mutant::kVolumeIsDeletedWithItsTask, "lost"));
+  EXPECT_TRUE(breaks_rule(Mutant::kHomesAreNotStored, "stale start"));
+  EXPECT_TRUE(breaks_rule(Mutant::kLeaseIsNotEnforced, "two leases"));
+  EXPECT_TRUE(breaks_rule(Mutant::kTaskWritesToItsMoment, "torn copy"));
+  EXPECT_TRUE(breaks_rule(Mutant::kEndOfPredecessorWakesNobody, "stuck"));
 }
 
 }  // namespace

@@ -155,7 +155,9 @@ class Lives {
     for (const state::ItemKind& kind : tables::all()) {
       size_t rows = 0;
       state().each_item(kind.name, "", state::Order::kForward, [&](const state::ItemView&) { return ++rows != 0; });
-      const size_t most = kind.name == tables::kMembers ? members_.size() + removals_ : kMachines;
+      size_t most = kind.name == tables::kMembers ? members_.size() + removals_ : kMachines;
+      // A machine's node may be down while its former member is refused, and the cluster may have two servers.
+      if (kind.name == tables::kConditions) most = 2 * kMachines + 1;
       if (rows > most) return std::format("the table {} has {} rows", kind.name, rows);
     }
     return "";

@@ -101,6 +101,7 @@ TEST(Joining, AServerThatIsAloneAcceptsAnInvitationUnlessItHoldsData) {
   SimServers servers(2, 3);
   for (size_t i = 0; i < 3; ++i) ASSERT_TRUE(servers[i].start({.expects = 1}));
   for (const size_t i : {0, 2}) ASSERT_TRUE(servers[i].call<Method::kJobRegister>(small_job("own")).ok());
+  ASSERT_TRUE(servers.run_until([&] { return servers[1].replica().leading(); }, 10s));
   EXPECT_EQ(joins(servers[0], "10.0.0.3"), 0);
   EXPECT_EQ(joins(servers[0], "10.0.0.2"), 1);
   ASSERT_TRUE(rejoins(servers, servers[1], {.expects = 1}));

@@ -74,7 +74,12 @@ bool TwinVolumes::lose_disk(const std::string& node) {
   if (writers_.size() != 1 || last_node_ != node || disk_is_lost_) return false;
 
   Writer& writer = writers_.begin()->second;
-  for (const char* file : {"left/pages", "right/pages"}) std::filesystem::remove(writer.volumes / file);
+  // A new disk has other directories. The same ones without their files would count as emptied by the task.
+  for (const char* volume : {"left", "right"}) {
+    std::filesystem::create_directory(writer.volumes / "blank");
+    std::filesystem::remove_all(writer.volumes / volume);
+    std::filesystem::rename(writer.volumes / "blank", writer.volumes / volume);
+  }
   writer.has_disk = false;
   disk_is_lost_ = true;
   return true;
