@@ -10,7 +10,6 @@
 #include "agent/monitoring/conditions/edge_fleet.h"
 #include "agent/monitoring/conditions/hardware_conditions.h"
 #include "agent/monitoring/conditions/link_conditions.h"
-#include "agent/monitoring/conditions/receiver_conditions.h"
 #include "agent/monitoring/conditions/volume_conditions.h"
 #include "agent/os/rollout/profile_rows.h"
 #include "agent/os/rollout/rows.h"

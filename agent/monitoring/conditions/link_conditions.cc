@@ -3,6 +3,8 @@
 #include <format>
 
 #include "agent/model/node_class.h"
+#include "agent/monitoring/conditions/steps.h"
+#include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 
 namespace steppe::conditions {
@@ -29,6 +31,23 @@ void examine_idle_pings(const schema::Node& node, Findings& out) {
                        "which costs about {:.1f} MB a day",
                        format_duration(interval), daily_mb),
            "raise that idle timeout above the node's `edge_ping_interval`, then restart the node's agent"});
+}
+
+void examine_notification_targets(const state::Snapshot& snapshot, Findings& cluster) {
+  snapshot.each_item(tables::kFailingTargets, "", state::Order::kForward, [&](const state::ItemView& row) {
+    cluster.add(kNotificationFailing, row.id(),
+                {std::format("notifications do not reach the target \"{}\": {}", row.id(), row.value()),
+                 "correct the receiver or the target, then run " + steps::test_target(row.id())});
+    return true;
+  });
+}
+
+void examine_log_receivers(const schema::Node& node, Findings& out) {
+  const auto trouble = node.attributes().find(model::kLogTroubleAttribute);
+  if (trouble == node.attributes().end()) return;
+
+  out.add(kLogsFailing, "",
+          {trouble->second, "correct the receiver, the agent's `logs` block or the task's `logging` block"});
 }
 
 }  // namespace steppe::conditions

@@ -1,7 +1,6 @@
 #include "agent/monitoring/notifications/courier.h"
 
 #include "agent/monitoring/conditions/end_reason.h"
-#include "agent/monitoring/conditions/receiver_conditions.h"
 #include "agent/monitoring/notifications/presets.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/state/tables/tables.h"

@@ -2,7 +2,6 @@
 
 #include <format>
 
-#include "agent/monitoring/conditions/receiver_conditions.h"
 #include "agent/monitoring/conditions/stored_set.h"
 #include "agent/monitoring/notifications/presets.h"
 #include "agent/schema/agent.pb.h"
