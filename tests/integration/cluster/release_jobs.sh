@@ -100,6 +100,7 @@ if is_early; then
   until_text "and the allocation on a reserved port" 'port-reserved squatter: .*port 4650' health
   until_text "and what waits for finalize" 'upgrade-not-final .*a verdict for each edge device.*cluster finalize' health
   expect_text "the recommended settings that are off are named" 'cluster settings standby-copies=on own-names-first=on' steppe cluster settings
+  expect_text "with what waits" '^All servers are upgraded.*cluster finalize' steppe cluster settings
 else
   until_text "a node of 0.2.0 exposes no more than it did" 'variable-withheld site: .* SITE ' health
   expect_text "the cluster keeps its settings" 'kept-pulls +5GiB' steppe cluster settings
