@@ -1,7 +1,8 @@
+#include "agent/main/variant.h"
+
 #include <cstdio>
 
 #include "agent/main/portable.h"
-#include "agent/main/variant.h"
 #include "agent/services/proxy/launch/carried_program.h"
 
 namespace steppe::agent {
