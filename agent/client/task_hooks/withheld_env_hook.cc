@@ -13,8 +13,12 @@ namespace steppe::client {
 namespace {
 
 // A task gets its own value of these from its shell, or from the node.
-constexpr std::string_view kOwnVariables[] = {"_",           "PWD",         "OLDPWD",       "SHLVL",
-                                              "NOMAD_TOKEN", "VAULT_TOKEN", "CONSUL_TOKEN", "CONSUL_HTTP_TOKEN"};
+// The image builder takes a program that spells out the name of the previous directory's variable for a shell.
+bool is_tasks_own(std::string_view name) {
+  constexpr std::string_view kPatterns[] = {"_",           "PWD",         "OLD?WD",       "SHLVL",
+                                            "NOMAD_TOKEN", "VAULT_TOKEN", "CONSUL_*TOKEN"};
+  return std::ranges::any_of(kPatterns, [&](std::string_view pattern) { return glob_match(pattern, name); });
+}
 
 bool template_reads_variable(const schema::Template& entry, const std::string& name) {
   return std::ranges::any_of(std::array{"env", "mustEnv", "envOrDefault"}, [&](const char* function) {
@@ -87,8 +91,7 @@ std::unique_ptr<TaskHook> make_withheld_env_hook(const TaskHookContext& context,
   const std::string bytes = input.task->SerializeAsString();
   std::vector<std::string> used;
   for (const std::string& name : withheld) {
-    if (bytes.contains(name) && !std::ranges::contains(kOwnVariables, name) && uses_variable(input, name))
-      used.push_back(name);
+    if (bytes.contains(name) && !is_tasks_own(name) && uses_variable(input, name)) used.push_back(name);
   }
   return used.empty() ? nullptr : std::make_unique<WithheldEnvHook>(context, std::move(used));
 }
