@@ -51,5 +51,5 @@ survives "a long reboot" c1
 expect "the node is drained with its data" timeout 200 "$bin/steppe" node drain -enable -yes -move-data "$(node_id c1)"
 survives "drain -move-data" s1
 expect_text "its home has moved" 's1 +home +named volume pgdata' steppe job home list db
-expect "no start has failed" not grep -E 'Driver Failure|Setup Failure' <(events_of db)
+lacks "no start has failed" 'Driver Failure|Setup Failure' events_of db
 end_test

@@ -13,7 +13,7 @@ submit boxed docker "$(container 'cat /local/out; exec sleep 600')" \
 for job in plain boxed; do
   until_text "$job gets the proxy's address" "HTTPS_PROXY=http://$gateway:3128" output_of $job
   expect_text "and what the node allows" allowed output_of $job
-  expect "but no other credential" not grep private-words <(output_of $job)
+  lacks "but no other credential" private-words output_of $job
 done
 expect_text "the log names what is withheld" 'env.allowlist.*BACKUP.*HTTPS_PROXY' cat s1/agent.log
 

@@ -44,7 +44,8 @@ until_text "a call through a transparent proxy is one" 'call-denied: .*intention
 expect_text "what a task only asked for is not granted" 'has all the rights' steppe job grant asks
 
 for job in list asks clear; do expect "the command in the condition of $job works" follow_advice $job; done
-expect "a run with a stale index grants nothing" not grep Created <(steppe job run -check-index 1 -grant waits.hcl 2>&1)
+refused "a run with a stale index is refused" 'modify index' steppe job run -check-index 1 -grant waits.hcl
+lacks "and grants nothing" Created cat "$work/out"
 expect "a registered job is granted its rights" steppe job grant waits
 expect "so is one that is run" steppe job run -detach -grant web.hcl
 job_file planned exec "$show" "$(template '{{ key "app/level" }}')"
