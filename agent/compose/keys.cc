@@ -28,7 +28,19 @@ Keys::Keys(const Node* map, Report& report) : map_(map != nullptr && map->is_map
     report.refuse(*map, "this must be a mapping of keys and values");
 }
 
+bool resembles_own_extension(std::string_view key) {
+  constexpr std::string_view kSpellings[] = {"x-steppe",  "x-stepe",  "x-stepp", "x-steppes",
+                                             "x-stepppe", "x-steepe", "x-setppe"};
+  return std::ranges::contains(kSpellings, lower(key));
+}
+
 Keys::~Keys() {
+  for (size_t i = 0; map_ != nullptr && asked_.contains("x-steppe") && i < map_->items.size(); ++i) {
+    const Node& entry = map_->items[i];
+    if (entry.key != "x-steppe" && resembles_own_extension(entry.key))
+      report_.no_effect(entry, "did you mean x-steppe?");
+  }
+
   for (const Node* entry : unasked()) {
     if (report_.refusals.size() >= kMaxSaid) return;
 

@@ -22,6 +22,9 @@ struct Report {
   void refuse(const Node& at, std::string_view what_to_do);
 };
 
+// Whether the key is "x-steppe" or a usual slip for it. An edit distance would also match users' own, such as "x-setup".
+bool resembles_own_extension(std::string_view key);
+
 // Reads the keys of one mapping. A key that nobody has asked for is refused when this ends, so none is dropped in
 // silence. A value of the wrong form is refused, and read as absent.
 class Keys {

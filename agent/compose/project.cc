@@ -7,6 +7,7 @@
 #include <map>
 #include <set>
 
+#include "agent/compose/keys.h"
 #include "agent/compose/long_forms.h"
 #include "agent/compose/merging.h"
 #include "init/base/saved_text.h"
@@ -217,7 +218,7 @@ class Loader {
       if (!document.is_map()) return document.error("a Compose file is a mapping with the key \"services\"");
       STEPPE_TRY_VOID(parsed_.spend(document, document));
       std::erase_if(document.items,
-                    [](const Node& item) { return item.key.starts_with("x-") && item.key != "x-steppe"; });
+                    [](const Node& item) { return item.key.starts_with("x-") && !resembles_own_extension(item.key); });
       STEPPE_TRY_VOID(interpolate_tree(document, variables));
 
       for (Node& section : document.items) {

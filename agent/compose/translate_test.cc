@@ -303,6 +303,8 @@ TEST(OwnSettings, ComeFromTheTableOfJobSettings) {
               HasSubstr(R"(steppe_cache = "/c, shop_dir_b, shop_tmp")"));
 
   EXPECT_THAT(of_service("x-steppe: {cache: tmp}"), HasSubstr("no volume \"tmp\" is mounted"));
+  for (const char* slip : {"x-stepe: {backup: off}", "\nx-Steppe: {backup: off}"})
+    EXPECT_THAT(of_service(slip), HasSubstr("did you mean x-steppe?"));
   EXPECT_THAT(of_service("x-steppe: {dump: a}"), HasSubstr("did you mean backup_dump?"));
   EXPECT_THAT(of_service("\nx-steppe: {stanby: 1m}"), HasSubstr("did you mean standby?"));
   EXPECT_THAT(of_service("\nx-steppe: {standby: often}"), HasSubstr("compose.yaml:5: x-steppe.standby: write"));

@@ -94,6 +94,10 @@ std::vector<std::string> removed_services(const schema::Job& running, const sche
 io::Task<Result<>> refuse_namesake(Context& context, const compose::Project& project, const schema::Job& running) {
   STEPPE_CO_TRY(const Likeness likeness, co_await compare_with_job(context, project, running));
   const std::string doubt = namesake_doubt(likeness, ProjectChange::kReplace);
+  if (doubt.empty() && likeness.is_named_by_folder && likeness.folder == Likeness::Folder::kOther) {
+    context.ui().warn(printable(
+        std::format("This updates the project {} that was deployed from {}", running.id(), likeness.job_folder)));
+  }
   if (doubt.empty()) co_return Result<>();
 
   CommandLine command(likeness.shared.empty() ? "compose down" : "compose up");

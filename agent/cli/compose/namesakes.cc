@@ -73,7 +73,8 @@ std::string namesake_doubt(const Likeness& likeness, ProjectChange change) {
 
   // A colleague's checkout is another folder too, and may add or remove services.
   const bool is_elsewhere = likeness.folder == Likeness::Folder::kOther;
-  const bool has_own_services = !missing.empty() && !likeness.only_in_file.empty();
+  const bool has_own_services =
+      !missing.empty() && (!likeness.only_in_file.empty() || !likeness.with_other_image.empty());
   std::string origin = "it was deployed from " + likeness.job_folder;
   if (change == ProjectChange::kReplace)
     return is_elsewhere && has_own_services ? std::format("{}, with other services ({})", origin, missing) : "";

@@ -18,6 +18,9 @@ TEST(Namesakes, TheMoreACommandDestroysTheMoreMustMatch) {
   EXPECT_EQ(doubted_commands(likeness), "-v");
   likeness.only_in_job = {"shop"};
   EXPECT_EQ(doubted_commands(likeness), "down -v");
+  likeness.with_other_image = {"db"};
+  EXPECT_EQ(doubted_commands(likeness), "up down -v");
+  likeness.with_other_image.clear();
   likeness.only_in_file = {"blog"};
   EXPECT_EQ(doubted_commands(likeness), "up down -v");
 

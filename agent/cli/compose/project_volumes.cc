@@ -25,14 +25,21 @@ http::Query query_for_node(const std::string& node_id) {
 
 struct VolumesOnNode {
   std::set<std::string> doomed, left;
+  bool is_silent = false;
 };
 
 // Homes do not list caches and the volumes of a system job, so the node is asked too.
 io::Task<VolumesOnNode> volumes_on_node(Context& context, const ProjectVolumes& volumes, std::string node_id) {
   VolumesOnNode out{.doomed = volumes.own};
   schema::ContainerVolumesReply reply;
-  const Result<> listed = co_await context.get_into("/v1/client/containers/volumes", query_for_node(node_id), &reply);
-  if (!listed.ok()) co_return out;
+  const Result<http::Response> listed =
+      co_await context.exchange("GET", "/v1/client/containers/volumes", query_for_node(node_id));
+  // The servers answer 404 for a node that they cannot reach, as a node does for a volume that is gone.
+  if (listed.ok() && listed->status == 404) {
+    const Result<http::Response> node = co_await context.exchange("GET", "/v1/node/" + node_id, {});
+    out.is_silent = !node.ok() || node->status != 404;
+  }
+  if (!listed.ok() || listed->status != 200 || !read_answer(listed->body, &reply).ok()) co_return out;
 
   for (const schema::ContainerVolume& volume : reply.volumes()) {
     if (volume.space() != volumes.space || volumes.own.contains(volume.name())) continue;
@@ -67,7 +74,7 @@ void ProjectVolumes::add_home(const schema::Home& home) {
 io::Task<Result<>> check_right_to_delete(Context& context, const ProjectVolumes& volumes) {
   for (const auto& [id, node] : volumes.nodes) {
     const VolumesOnNode found = co_await volumes_on_node(context, volumes, id);
-    if (found.doomed.empty()) continue;
+    if (found.doomed.empty() || found.is_silent) continue;
 
     STEPPE_CO_TRY(const http::Response answer,
                   co_await context.exchange("DELETE", named_volume_path(kImpossibleVolume), query_for_node(id)));
@@ -82,6 +89,14 @@ io::Task<Result<>> delete_volumes(Context& context, const ProjectVolumes& volume
   Result<> out;
   for (const auto& [id, node] : volumes.nodes) {
     const VolumesOnNode found = co_await volumes_on_node(context, volumes, id);
+    if (found.is_silent && !found.doomed.empty()) {
+      out = Error(
+          Code::kUnavailable,
+          std::format("node {} does not answer, so its volumes stay: run the command again when it is back or removed",
+                      node));
+      continue;
+    }
+
     for (const std::string& name : found.doomed) {
       Result<> removed = co_await delete_unless_missing(context, named_volume_path(name), query_for_node(id),
                                                         std::format("the volume {} on node {}", name, node));

@@ -141,7 +141,8 @@ Result<> check_nothing_is_replaced(const state::Snapshot& snapshot, const schema
   if (!standby || standby->copied_at() <= repository.restore().backup().time()) return {};
   return {Code::kExists,
           std::format(
-              "its standby copy on node {} is newer than the backup: run {}, or add -overwrite to restore all the same",
+              "its standby copy on node {} is newer than the backup: run {}, or add -overwrite to give that copy up, "
+              "with all the volumes that it holds",
               standby->node_name(),
               CommandLine("job home failover").in(home.namespace_()).operand(home.job_id()).quoted())};
 }

@@ -62,7 +62,12 @@ expect_text "it says that it lacks a right" 'nothing was stopped.*403' not stepp
 keeps_rows "none of these has touched the project"
 
 must steppe acl policy apply team - <<<$'namespace "default" {\npolicy = "write"\ncapabilities = ["host-volume-delete"]\n}'
-expect_text "with the right it deletes the volumes" 'Removed the volume deploy_db.1_at_var.lib.db on node s1' \
-  steppe compose down -v -yes -token "$token"
+stop_agent_on c1
+refused "it fails while a node with volumes is away" 'node c1 does not answer' steppe compose down -v -yes -token "$token"
+cp "$work/out" removal
+expect_text "with the right it has deleted the others" 'Removed the volume deploy_db.1_at_var.lib.db on node s1' cat removal
+start_agent_on c1
+until_text "and ends when the node is back" 'The project deploy is down' steppe compose down -v -yes -token "$token"
+lacks "which has none left" deploy_ steppe container volume list -node c1
 lacks "also the caches" deploy_ steppe container volume list -node s1
 end_test

@@ -49,7 +49,7 @@ ends_when pasted task-waiting "$(about variable)" 'var put' KEY=VALUE password=x
 await step runs-skipped "$(about hangs)" 'job stop'
 run=$(jq -r '.Command.Args[-1]' await.out)
 expect "runs-skipped: job stop is pasted" pasted runs-skipped "$(about hangs)" 'job stop'
-lacks "and that run's condition ends" "$run" query 'conditions?pending=true' '.Conditions[] | select(.Kind == "runs-skipped").Cause'
+lacks "and that run's condition ends" "$run" query 'conditions?namespace=*&pending=true' '.Conditions[] | select(.Kind == "runs-skipped").Cause'
 
 for way in pasted pressed; do
   await steppe job restart -namespace red -rolling -detach -- "$odd-once-$way"
