@@ -270,8 +270,7 @@ io::Task<int> job_plan(Context& context, const Flags& flags) {
       co_return kPlanError;
     }
   }
-  const std::string space = flags.given("namespace") ? " -namespace " + shell_word(flags.text("namespace")) : "";
-  show_plan(context, reply, request.job(), space + variable_flags(flags) + " " + shell_quoted(flags.words()[0]), flags);
+  show_plan(context, reply, request.job(), variable_flags(flags) + " " + shell_quoted(flags.words()[0]), flags);
   co_return plan_exit(reply);
 }
 
