@@ -55,7 +55,7 @@ store_jobs() {
   note_stored "job/$1/homes" 'del(.Index)'
   note_stored "service/$1"
   note_stored "evaluation/$(live "$1" EvalID)"
-  note_stored "allocation/$(live "$1" ID)" 'del(.ModifyIndex, .ModifyTime)'
+  note_stored "allocation/$(live "$1" ID)" 'del(.ModifyIndex, .ModifyTime, .DeploymentStatus)'
   note_stored "volume/host/$(query 'volumes?type=host' ".[] | select(.Name == \"$1\").ID")"
 }
 
