@@ -48,7 +48,7 @@ done
 on c1 sh -c "mkdir /srv/aside; mv $volume/* /srv/aside"
 expect_text "an emptied volume is not copied" 'had files, and is empty now|has lost its data' not copy
 expect "the last copy stays" in_copy c2 'test -s pages'
-on c1 sh -c "mv /srv/aside/* $volume"
+on c1 sh -c "mv /srv/aside/* $volume; sync -f $volume" # The power is cut below.
 await copy
 
 must in_copy c2 'truncate -s 100 pages'
