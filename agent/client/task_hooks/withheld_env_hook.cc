@@ -13,7 +13,7 @@ namespace steppe::client {
 namespace {
 
 // A task gets its own value of these from its shell, or from the node.
-// The image builder takes a program that spells out the name of the previous directory's variable for a shell.
+// OLDPWD is written as a pattern, because image/rootfs/scan.cc refuses a program with that string as a shell.
 bool is_tasks_own(std::string_view name) {
   constexpr std::string_view kPatterns[] = {"_",           "PWD",         "OLD?WD",       "SHLVL",
                                             "NOMAD_TOKEN", "VAULT_TOKEN", "CONSUL_*TOKEN"};
