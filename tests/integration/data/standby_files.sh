@@ -22,8 +22,9 @@ open_node c2
 must in_task db 'head -c 8000000 /dev/urandom >/data/pages'
 expect_text "the first copy sends all" 'to node c2: sent 7\.[67] MiB' copy
 must steppe operator snapshot save early.snap
-must in_task db 'printf x | dd of=/data/pages bs=1k seek=700 conv=notrunc'
+must in_task db 'printf changed | dd of=/data/pages bs=1k seek=700 conv=notrunc' # A single byte may be there by chance.
 expect_text "the next sends the block that has changed" 'sent 1[67] KiB' copy
+expect "and the copy has it" in_copy c2 'grep -q changed pages'
 sleep 1.2 # Younger stamps prove nothing.
 must copy
 expect_text "an unchanged volume costs no pause" 'sent 0 B .*paused for 0 ms' copy
