@@ -93,7 +93,8 @@ expect_text "full again" 'no space for the raft log' cat "$work/answer"
 kill -KILL "$agent_pid"; wait "$agent_pid" 2>/dev/null; agent_pid=
 "$bin/steppe" agent -http-port "$port" "${config[@]}" >>"$work/agent2.log" 2>&1 </dev/null &
 agent_pid=$!
-for _ in $(seq 100); do steppe server members >/dev/null 2>&1 && break; [ -d "/proc/$agent_pid" ] || break; sleep 0.1; done
+# An agent that fails to start may still answer a request.
+while [ -d "/proc/$agent_pid" ] && ! grep -qs 'Steppe agent started' "$work/agent2.log"; do sleep 0.1; done
 if [ -d "/proc/$agent_pid" ]; then
   ok "an agent starts on the full disk"
 else
