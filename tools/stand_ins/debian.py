@@ -15,6 +15,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 CACHE = Path("/cache/stand-ins")
+ONLINE = "/src/tests/integration/online"
 
 
 @contextmanager
@@ -35,7 +36,7 @@ def download(packages: list[str], installed: str = "/dev/null", suite: str = "")
                 "Debug::NoLocking=1"]
     if suite:
         settings.append(f"Dir::Etc::sourcelist={state}/sources.list")
-    apt = ["apt-get", "-qq", "-y", *(f"-o{setting}" for setting in settings)]
+    apt = [ONLINE, "apt-get", "-qq", "-y", *(f"-o{setting}" for setting in settings)]
     with locked("apt"):
         resolved: dict[str, list[str]] = json.loads(known.read_text()) if known.exists() else {}
         if key not in resolved:

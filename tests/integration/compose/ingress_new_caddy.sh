@@ -9,7 +9,7 @@ if ! is_new $peer/bin/caddy; then
   if is_new caddy; then
     install -D "$(command -v caddy)" $peer/bin/caddy
   elif command -v micromamba >/dev/null; then
-    micromamba create -qy -p "$PWD/$peer" -c conda-forge 'caddy>=2.10'
+    tests/integration/online micromamba create -qy -p "$PWD/$peer" -c conda-forge 'caddy>=2.10'
   fi
 fi
 

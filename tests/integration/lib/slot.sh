@@ -13,6 +13,7 @@ take_slot() {
   } 9<"$slots"
   return 1
 }
-slot=$(take_slot) || { echo "none of the 250 test slots in /dev/shm could be taken"; exit 1; }
+slot=${STEPPE_TEST_SLOT:-$(take_slot)} || { echo "none of the 250 test slots in /dev/shm could be taken"; exit 1; }
+unset STEPPE_TEST_SLOT
 # shellcheck disable=SC2034 # for the script that sources this
 port=$((21000 + 40 * slot))  # below those that the kernel gives to connections

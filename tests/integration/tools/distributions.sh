@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# (long) (host) What tools/package makes, on distributions: the archive runs jobs, the package lives beside another one's `nomad`.
+# (long) (host) (online) What tools/package makes, on distributions: the archive runs jobs, the package lives beside another one's `nomad`.
 #
 # Debian 12 and 11 are fetched. Others are taken from STEPPE_DISTRIBUTIONS, a folder with a root file system each, unpacked (NAME/) or as
 # its makers publish it (NAME.tar.gz, .tar.xz): Ubuntu's "base", Alpine's "minirootfs", Rocky's "Container-Minimal".
@@ -135,7 +135,7 @@ exec /busybox switch_root /new /sbin/init
 IN
   chmod 755 "$machine/root/init" "$machine/root/check"
   tools/sdk/sdk run sh -c 'cd build/test/machine && (cd root && find . -path ./proc -prune -o -print | cpio -o -H newc --quiet) | gzip -1 >initrd &&
-    exec timeout 600 qemu-system-x86_64 -accel tcg -cpu max,erms=off,fsrm=off -m 3500 -nodefaults -no-reboot -display none -serial stdio -kernel vmlinuz -initrd initrd -append "console=ttyS0 quiet panic=-1 systemd.show_status=0"' </dev/null 2>&1 | tr -d '\r' >"$work/said"
+    exec timeout 600 /src/tests/vm/qemu -m 3500 -nodefaults -no-reboot -display none -serial stdio -kernel vmlinuz -initrd initrd -append "console=ttyS0 quiet panic=-1 systemd.show_status=0"' </dev/null 2>&1 | tr -d '\r' >"$work/said"
   rm -rf "$machine"
 }
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# (long) (host) tools/run --host as a user types it: start, again, status, stop; the package; every command that the documents name.
+# (long) (host) (online) tools/run --host as a user types it: start, again, status, stop; the package; every command that the documents name.
 set -uo pipefail
 . "$(dirname "$0")/../lib/verdict.sh"
 repo=$(cd "$(dirname "$0")/../../.." && pwd)
