@@ -11,6 +11,9 @@ variable "version" {
 variable "bin" {
   default = "../build/release/bin" # where the programs were built
 }
+variable "compression" {
+  default = "best" # or "fast", for trials: the image is built much sooner, and is larger
+}
 
 variable "drivers" {
   default = "full" # or "minimal": for virtual machines and mini PCs, without the drivers of servers and old PCs, firmware and microcode
@@ -700,7 +703,12 @@ hardening {
   }
 }
 
+compression {
+  level = { best = 19, fast = 3 }[var.compression]
+  block = { best = "1MiB", fast = "128KiB" }[var.compression]
+}
+
 limits {
-  image     = var.board == "pi5" ? "96MiB" : var.arch == "arm64" ? "64MiB" : var.intel_microcode != "none" ? "72MiB" : var.drivers == "minimal" ? "42MiB" : "52MiB" # Debian does not compress the kernel of arm64
-  task_root = "8MiB"
+  image     = var.compression == "fast" ? "128MiB" : var.board == "pi5" ? "96MiB" : var.arch == "arm64" ? "64MiB" : var.intel_microcode != "none" ? "72MiB" : var.drivers == "minimal" ? "42MiB" : "52MiB" # Debian does not compress the kernel of arm64
+  task_root = { best = "8MiB", fast = "24MiB" }[var.compression]
 }

@@ -2,7 +2,6 @@
 
 import hashlib
 import os
-import re
 import shutil
 import subprocess
 from pathlib import Path
@@ -34,33 +33,31 @@ agent {
 """
 
 
-def build_image(version: str, spec: str) -> Path:
+def build_image(version: str, compression: str) -> Path:
     """Returns the stem of its files. They are kept until the spec or a program changes."""
     directory = OUT / version
     programs = [BIN / f"steppe{name}" for name in ("", "-init", "-node", "-executor", "-image")]
-    parts = [spec.encode(), *map(Path.read_bytes, [SPEC.with_suffix(".lock"), *programs])]
+    parts = [compression.encode(), *map(Path.read_bytes, [SPEC, SPEC.with_suffix(".lock"), *programs])]
     done = directory / hashlib.sha256(b"".join(parts)).hexdigest()
     if not (OUT / "key.key").exists():
         subprocess.run([BIN / "steppe-image", "keygen", OUT / "key"], check=True, stdout=subprocess.DEVNULL)
     if not done.exists():
         shutil.rmtree(directory, ignore_errors=True)
-        (OUT / SPEC.name).write_text(spec)
-        shutil.copy(SPEC.with_suffix(".lock"), OUT)
-        subprocess.run([BIN / "steppe-image", "build", OUT / SPEC.name, "-var", f"bin={BIN}", "-var",
-                        f"version={version}", "-sign", OUT / "key", "-o", directory, "-disk", "1GiB", "-netboot"],
+        subprocess.run([BIN / "steppe-image", "build", SPEC, "-var", f"bin={BIN}", "-var", f"version={version}",
+                        "-var", f"compression={compression}", "-sign", OUT / "key", "-o", directory,
+                        "-disk", "1GiB", "-netboot"],
                        check=True, stdout=subprocess.DEVNULL)
         done.touch()
     return directory / f"steppe-{version}-amd64"
 
 
 def shipped_image() -> Path:
-    return build_image("0.1.1", SPEC.read_text())
+    return build_image("0.1.1", "best")
 
 
 def earlier_image() -> Path:
     """What a rollout starts from. Nothing of it is measured, so it is compressed in a hurry."""
-    spec = re.sub(r"(?m)^limits \{[^}]*\}", 'limits {\nimage = "96MiB"\ntask_root = "24MiB"\n}', SPEC.read_text())
-    return build_image("0.1.0", spec + "compression { level = 1 }\n")
+    return build_image("0.1.0", "fast")
 
 
 class SteppeGuest(Guest):

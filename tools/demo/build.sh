@@ -27,8 +27,8 @@ build_image() {
 
   rm -rf "$1"
   mkdir "$1"
-  sdk "$tree/bin/steppe-image" build image/steppe.hcl -var "bin=/src/$tree/bin" -sign "$key" -o "$@" >"$1/log" 2>&1 ||
-    { tail -n 30 "$1/log"; die "the image could not be built"; }
+  sdk "$tree/bin/steppe-image" build image/steppe.hcl -var "bin=/src/$tree/bin" -var compression=fast -sign "$key" \
+    -o "$@" >"$1/log" 2>&1 || { tail -n 30 "$1/log"; die "the image could not be built"; }
 }
 
 image_inputs() {
