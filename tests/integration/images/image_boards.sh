@@ -21,7 +21,7 @@ boards() {
     sed -n "s/^package kernel $3/package root $3/p; /^package boot systemd/p" "$lock"
   } >"$work/boards.$2.lock"
 
-  "$bin/steppe-image" build "$work/boards.hcl" -var arch=arm64 -var "board=$1" -netboot -o "$work/$1" >"$work/out" 2>&1 ||
+  with_package_store "$bin/steppe-image" build "$work/boards.hcl" -var arch=arm64 -var "board=$1" -netboot -o "$work/$1" >"$work/out" 2>&1 ||
     { bad "the image for $1 is built"; cat "$work/out"; return; }
   grep '^note: this kernel' "$work/out"
   python3 "$(dirname "$0")/../programs/image_drivers.py" pi "$work/$1"/*.initrd "$work/$1"/*.vmlinuz "${@:4}" &&
@@ -31,14 +31,12 @@ boards() {
 # extensions BOARD: each extension names only modules and files that the board's kernel and packages have.
 extensions() {
   local variable words=()
-  for variable in arch=arm64 "board=$1" gpu=all wifi=all \
+  for variable in compression=fast arch=arm64 "board=$1" gpu=all wifi=all \
     {shares,tools,java,qemu,kvm,raid,zram,binfmt,ceph,filesystems,bluetooth,video,restic,guest_agent,pi_power}=true; do
     words+=(-var "$variable")
   done
-  cp /src/image/steppe.arm64*.lock "$work/"
-  cat /src/image/steppe.hcl - <<<'compression { level = 1 }' >"$work/steppe.hcl"
 
-  "$bin/steppe-image" build "$work/steppe.hcl" "${words[@]}" -only-extensions -o "$work/extensions" >"$work/out" 2>&1 &&
+  with_package_store "$bin/steppe-image" build /src/image/steppe.hcl "${words[@]}" -only-extensions -o "$work/extensions" >"$work/out" 2>&1 &&
     ok "the extensions for $1 are built" || { bad "the extensions for $1 are built"; tail "$work/out"; }
   rm -rf "$work/extensions"
 }

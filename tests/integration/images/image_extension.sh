@@ -2,7 +2,9 @@
 # Extensions by the builder: two builds are equal, the hash tree is the one that sha256sum finds, the image names what was built, and
 # nothing that was changed afterwards is taken.
 . "$(dirname "$0")/../lib/agent.sh"
+. /src/tests/vm/image_cache.sh
 image() { "$bin/steppe-image" "$@"; }
+build_online() { with_package_store "$bin/steppe-image" build "$@"; }
 made=steppe-0.0.7-amd64.extensions
 
 # spec FILE EXTENSIONS: an image of next to nothing, signed.
@@ -159,7 +161,7 @@ extension "e100" {
 }'
 printf 'steppe-lock 1\nasked extension firmware-intel-misc\npackage extension firmware-intel-misc 20250410-2 all %s\n' "$firmware" >"$work/firmware.lock"
 store=${XDG_CACHE_HOME:-$HOME/.cache}/steppe-image/debs
-if ! image build "$work/firmware.hcl" -only-extensions -unpinned -o "$work/firmware" >"$work/out" 2>&1 && [ ! -e "$store/$firmware.deb" ] && grep -q 'package lists (network' "$work/out"; then
+if ! build_online "$work/firmware.hcl" -only-extensions -unpinned -o "$work/firmware" >"$work/out" 2>&1 && [ ! -e "$store/$firmware.deb" ] && grep -q 'package lists (network' "$work/out"; then
   tail -n 3 "$work/out"
   skip_test "the package firmware-intel-misc is neither in $store nor can it be had from the archive"
 fi
@@ -175,13 +177,13 @@ expect "its files are the package's" sh -c "cd '$work' && dpkg-deb -x '$package'
 # --- Nobody signs other packages than the locked ones without saying so. An archive that cannot be reached says nothing about them.
 sed "s/$(sed -n 's/^package .* //p' "$work/firmware.lock")/$(printf 0%.0s $(seq 64))/; s/ firmware-intel-misc 2[^ ]* / firmware-intel-misc 20000101-1 /" "$work/firmware.lock" >"$work/old.lock"
 cp "$work/firmware.hcl" "$work/old.hcl"
-refused "without the archive" 'package lists [(]network' unshare -n "$bin/steppe-image" build "$work/old.hcl" -only-extensions -unpinned -o "$work/old"
-if ! image build "$work/old.hcl" -o "$work/old" >"$work/out" 2>&1 && grep -q 'package lists (network' "$work/out"; then
+refused "without the archive" 'package lists [(]network' with_package_store unshare -n "$bin/steppe-image" build "$work/old.hcl" -only-extensions -unpinned -o "$work/old"
+if ! build_online "$work/old.hcl" -o "$work/old" >"$work/out" 2>&1 && grep -q 'package lists (network' "$work/out"; then
   printf 'SKIPPED image_extension: the archive cannot be reached\n'
 else
-  refused "a version that the archive has no more" 'has no more firmware-intel-misc 20000101-1: .*-unpinned' image build "$work/old.hcl" -o "$work/old"
+  refused "a version that the archive has no more" 'has no more firmware-intel-misc 20000101-1: .*-unpinned' build_online "$work/old.hcl" -o "$work/old"
   [ -z "$(ls -A "$work/old" 2>/dev/null)" ] && ok "nothing is made" || bad "made: $(ls -A "$work/old")"
-  expect "unless one says so" sh -c "'$bin/steppe-image' build '$work/old.hcl' -unpinned -json -o '$work/old' | jq -e '.pinned == false'"
+  expect "unless one says so" with_package_store sh -c "'$bin/steppe-image' build '$work/old.hcl' -unpinned -json -o '$work/old' | jq -e '.pinned == false'"
   expect "and the lock of it is there" grep -q '^package extension firmware-intel-misc ' "$work/old/steppe-0.0.7-amd64.lock"
 fi
 

@@ -28,7 +28,7 @@ HCL
   local wanted='^steppe-lock|^[a-z]+ (kernel|headers) '
   [[ $2 != package* ]] || wanted+='| nvidia-kernel-dkms'
   grep -E "$wanted" /src/image/steppe.lock >"$work/$1.lock"
-  "$bin/steppe-image" build "$work/$1.hcl" -only-extensions -o "$work/$1" >"$work/out" 2>&1
+  with_package_store "$bin/steppe-image" build "$work/$1.hcl" -only-extensions -o "$work/$1" >"$work/out" 2>&1
 }
 modules unsigned 'package = "nvidia-kernel-dkms"'
 expect "modules that no kernel would load are refused" grep -q 'would be unsigned.*-sign KEYS' "$work/out"
@@ -54,8 +54,7 @@ rm -rf "$work"/{first,second,first.sqfs,tree,deb}
 # QEMU has no card of NVIDIA's. The extension "rig" is the sysfs of one, for the agent.
 card=/sys/bus/pci/devices/0000:01:00.0
 cp /src/image/steppe.lock "$work/"
-sed 's/"42MiB"/"64MiB"/' /src/image/steppe.hcl - >"$work/steppe.hcl" <<HCL
-compression { level = 1 }
+cat /src/image/steppe.hcl - >"$work/steppe.hcl" <<HCL
 extension "rig" {
   file "$card/class" { content = "0x030000" }
   file "$card/vendor" { content = "0x10de" }

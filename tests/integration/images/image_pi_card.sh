@@ -3,7 +3,7 @@
 . "$(dirname "$0")/../lib/image_guest.sh"
 . "$(dirname "$0")/../lib/pi.sh"
 
-"$bin/steppe-image" build /src/image/steppe.hcl -var "bin=$bin" -raspberry-pi -o "$work/wrong" 2>&1 | grep 'needs an arm64 image' >"$work/out"
+with_package_store "$bin/steppe-image" build /src/image/steppe.hcl -var "bin=$bin" -var compression=fast -raspberry-pi -o "$work/wrong" 2>&1 | grep 'needs an arm64 image' >"$work/out"
 [ -s "$work/out" ] && ok "an amd64 image gets no card" || bad "an amd64 image gets no card"
 
 pi_image one -raspberry-pi -join 10.0.0.1 -join-key "$work/join.key"

@@ -2,11 +2,13 @@
 # bridge that leads nowhere. STEPPE_GENERIC names a folder that has such an image already, with its keys as key.*.
 # shellcheck disable=SC2154 # variables of the script that sources this, and of the libraries
 if [ -z "${STEPPE_GENERIC:-}" ]; then
+  . /src/tests/vm/image_cache.sh
   export STEPPE_BIN=${STEPPE_BIN:-/src/build/release/bin} STEPPE_GENERIC
   STEPPE_GENERIC=$(mktemp -d /src/build/generic-XXXXXX)
   trap 'rm -rf "$STEPPE_GENERIC"' EXIT
   "$STEPPE_BIN/steppe-image" keygen "$STEPPE_GENERIC/key" >/dev/null &&
-    /src/tools/image -sign "$STEPPE_GENERIC/key" -o "$STEPPE_GENERIC" -var version=0.1.0 "${image_words[@]}" && "$0" "$@"
+    with_package_store /src/tools/image -sign "$STEPPE_GENERIC/key" -o "$STEPPE_GENERIC" -var version=0.1.0 "${image_words[@]}" &&
+    "$0" "$@"
   exit
 fi
 . /src/tests/integration/lib/container.sh
@@ -31,7 +33,7 @@ boot() {
   cp /usr/share/OVMF/OVMF_VARS_4M.fd "$work/vars-$1"
   ip tuntap add "tap$1" mode tap
   ip link set "tap$1" master lan up
-  qemu-system-x86_64 -machine q35 -accel tcg -cpu max,erms=off,fsrm=off -smp 1 -m 1024 -nodefaults -display none -device virtio-rng-pci -serial stdio \
+  /src/tests/vm/qemu -machine q35 -smp 1 -m 1024 -nodefaults -display none -device virtio-rng-pci -serial stdio \
     -drive if=pflash,format=raw,readonly=on,file=/usr/share/OVMF/OVMF_CODE_4M.fd -drive "if=pflash,format=raw,file=$work/vars-$1" \
     -netdev "tap,id=net,ifname=tap$1,script=no,downscript=no" -device "virtio-net-pci,netdev=net,romfile=,mac=02:00:00:00:00:0$1" \
     -drive "if=none,id=stick,format=raw,cache=unsafe,file=$work/stick-$1" -device qemu-xhci -device usb-storage,drive=stick,bootindex=1 \

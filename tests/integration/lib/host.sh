@@ -1,11 +1,6 @@
 # Sourced after lib/product.sh: jobs and shell commands on a running machine.
 # shellcheck disable=SC2154 # variables are shared with image_guest.sh
 
-# The product's spec, compressed quickly.
-quick_spec=$work/quick.hcl
-{ sed '/^limits {/,/^}/d' /src/image/steppe.hcl; printf 'compression {\n  level = 1\n  block = "128KiB"\n}\nlimits { image = "96MiB" }\n'; } >"$quick_spec"
-cp /src/image/steppe.lock "$work/quick.lock"
-
 # submit NAME DRIVER CONFIG [TASK [GROUP]]: a job of one task, which runs once.
 submit() {
   cat >"$work/$1.hcl" <<HCL

@@ -2,6 +2,7 @@
 # shellcheck disable=SC2034 # variables are shared with the script that sources this
 set -uo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/verdict.sh"
+. /src/tests/vm/image_cache.sh
 bin=${STEPPE_BIN:-/src/build/release/bin}
 work=$(mktemp -d /tmp/steppe-boot-XXXXXX)
 guest_pid=
@@ -54,14 +55,13 @@ HCL
 }
 
 # Guests have one processor: of two, QEMU's emulation loses the second one's timer for good now and then, on a busy host, and what waits there waits for ever.
-# Without erms and fsrm, a guest does not copy memory byte by byte, which is slow to emulate.
 
 # guest LOG QEMU-WORDS...: starts one in the background; its serial line goes to LOG.
 guest() {
   local log=$1; shift
   end_guest
   : >"$log"
-  qemu-system-x86_64 -accel tcg -cpu max,erms=off,fsrm=off -smp 1 -m 1024 -nodefaults -display none -no-reboot -serial "file:$log" -device virtio-rng-pci "$@" </dev/null >>"$work/qemu.out" 2>&1 &
+  /src/tests/vm/qemu -smp 1 -m 1024 -nodefaults -display none -no-reboot -serial "file:$log" -device virtio-rng-pci "$@" </dev/null >>"$work/qemu.out" 2>&1 &
   guest_pid=$!
 }
 # The firmware's words; $1: its variables, $2: a disk.
@@ -92,7 +92,7 @@ steppe() { STEPPE_ADDR=http://127.0.0.1:$api_port "$bin/steppe" "$@"; }
 machine() {
   local disk=$1; shift
   end_guest
-  qemu-system-x86_64 -machine q35 -accel tcg -cpu max,erms=off,fsrm=off -smp 1 -m 1024 -nodefaults -display none -chardev "file,id=console,path=$console,append=on" -serial chardev:console \
+  /src/tests/vm/qemu -machine q35 -smp 1 -m 1024 -nodefaults -display none -chardev "file,id=console,path=$console,append=on" -serial chardev:console \
     -drive if=pflash,format=raw,readonly=on,file=/usr/share/OVMF/OVMF_CODE_4M.fd -drive "if=pflash,format=raw,file=$work/vars" -device virtio-rng-pci \
     -drive "if=none,id=disk,format=raw,file=$disk" -device "virtio-blk-pci,drive=disk${disk_order-,bootindex=0}" \
     -netdev "user,id=net,hostfwd=tcp:127.0.0.1:$api_port-:4646" -device virtio-net-pci,netdev=net,romfile= "$@" </dev/null >>"$work/qemu.out" 2>&1 &

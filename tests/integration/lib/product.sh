@@ -1,23 +1,22 @@
 # Sourced after image_guest.sh by the tests that boot the product's image on emulated hardware.
 # shellcheck disable=SC2154,SC2034 # variables are shared with image_guest.sh and the script that sources this
-images=$bin/../product-images
-key=$images/key
-mkdir -p "$images"
-[ -e "$key.key" ] || "$bin/steppe-image" keygen "$key" >/dev/null
+images=$work/products
+key=$image_key
+mkdir "$images"
+make_image_key
 
-# product NAME SPEC BUILD-WORDS...: builds it into $images/NAME, signed, unless the same inputs have built it there before.
-# Its version is 0.1.0 unless the words name another.
+# product NAME SPEC BUILD-WORDS...: provides $images/NAME, signed. Unless the words say otherwise, its version is 0.1.0
+# and its compression is fast.
 product() {
-  set -- "$1" "$2" -var version=0.1.0 "${@:3}"
-  local out=$images/$1 inputs
-  inputs=$( (echo "${@:3}"; cat "$2" /src/image/steppe.lock "$key.crt"; cd "$bin" && sha256sum steppe{,-init,-node,-executor,-image}) | sha256sum)
-  [ "$(cat "$out/inputs" 2>/dev/null)" != "$inputs" ] || return 0
-  rm -rf "$out"
-  "$bin/steppe-image" build "$2" -var "bin=$bin" -sign "$key" -o "$out" "${@:3}" >"$work/out" 2>&1 || { bad "the image $1 is built"; cat "$work/out"; exit 1; }
-  grep -E ' MiB|^note' "$work/out"
-  echo "$inputs" >"$out/inputs"
+  cached_image "$images/$1" "$2" -var "bin=$bin" -var version=0.1.0 -var compression=fast -sign "$key" "${@:3}" ||
+    { bad "the image $1 is built"; exit 1; }
 }
-default_product() { product default /src/image/steppe.hcl -disk 1GiB -iso -netboot; default=$images/default/steppe-0.1.0-amd64; }
+# default_product [BUILD-WORDS...]
+# shellcheck disable=SC2120 # the words are optional
+default_product() {
+  product default /src/image/steppe.hcl -disk 1GiB -iso -netboot "$@"
+  default=$images/default/steppe-0.1.0-amd64
+}
 # new_disk FILE CONFIGURATION: a copy of the default image's disk.
 new_disk() {
   cp --sparse=always "$default.raw" "$1"; truncate -s 4G "$1"
@@ -31,7 +30,7 @@ pc() {
   end_guest
   cp /usr/share/OVMF/OVMF_VARS_4M.fd "$work/vars"
   readies=$(said '^steppe: ready$')
-  qemu-system-x86_64 -machine q35 -accel tcg -cpu max,erms=off,fsrm=off -smp 1 -m "$1" -nodefaults -display none -device virtio-rng-pci \
+  /src/tests/vm/qemu -machine q35 -smp 1 -m "$1" -nodefaults -display none -device virtio-rng-pci \
     -chardev "file,id=console,path=$console,append=on" -serial chardev:console -monitor "unix:$work/monitor,server,nowait" \
     -netdev "user,id=net,hostfwd=tcp:127.0.0.1:$api_port-:4646${dhcp:-}" -device virtio-net-pci,netdev=net,romfile= "${@:2}" </dev/null >>"$work/qemu.out" 2>&1 &
   guest_pid=$!

@@ -3,9 +3,10 @@
 # shellcheck disable=SC2154 # lib/site.sh sets the variables
 sushy_tools=/cache/stand-ins/sushy-tools-2.2.0
 if [ $$ != 1 ] && [ ! -d $sushy_tools ]; then
-  PIP_CERT=${CARGO_HTTP_CAINFO:-} pip install --quiet --root-user-action=ignore --disable-pip-version-check \
-    --only-binary :all: --target "$sushy_tools.$$" sushy-tools==2.2.0 || exit 1
-  mv -T "$sushy_tools.$$" $sushy_tools || rm -rf "$sushy_tools.$$"
+  unfinished=$(mktemp -du "$sushy_tools.XXXXXX")
+  PIP_CERT=${CARGO_HTTP_CAINFO:-} /src/tests/integration/online pip install --quiet --root-user-action=ignore \
+    --disable-pip-version-check --only-binary :all: --target "$unfinished" sushy-tools==2.2.0 || exit 1
+  mv -T "$unfinished" $sushy_tools || rm -rf "$unfinished"
 fi
 
 # start_controller DIR: serves $controller with a new certificate. programs/redfish_controller.py describes DIR.

@@ -2,12 +2,6 @@
 # shellcheck disable=SC2154 # the libraries set the variables
 . /src/tests/integration/lib/advice.sh
 
-# add_flashed MACHINE IMAGE: its disk has the image, and no configuration.
-add_flashed() {
-  add_machine "$1"
-  dd if="$(echo "$site_images/$2"/*.raw)" of="$work/$1/disk" bs=1M conv=sparse,notrunc status=none
-}
-
 configure_flashed() {
   reaches "$1 waits for its configuration" 'maintenance: pin ' console "$1"
   printf 'version = 1\nidentity { hostname = "%s" }\njoin { token = "%s" }\n' "$1" "$(join_token client)" >steppe.hcl

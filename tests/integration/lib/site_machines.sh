@@ -41,9 +41,9 @@ reaches() {
   ok "$1 (at $SECONDS s)"
 }
 
-# Prints QEMU and its words for a machine's board. Without erms and fsrm, memory is not copied byte by byte.
+# Prints QEMU and its words for a machine's board.
 board_of() {
-  local pc=(qemu-system-x86_64 -machine q35 -cpu "max,erms=off,fsrm=off") flash=if=pflash,format=raw arm64
+  local pc=(/src/tests/vm/qemu -machine q35) flash=if=pflash,format=raw arm64
   local code=$flash,readonly=on,file=/usr/share/OVMF/OVMF_CODE_4M variables=$flash,file=$work/$1/vars
   case ${firmware[$1]:-uefi} in
     bios) printf '%s\n' "${pc[@]}" ;;
@@ -53,7 +53,7 @@ board_of() {
         -drive "$code.secboot.fd" -drive "$variables" ;;
     arm64)
       arm64=$(/src/tools/sdk/arm64 path)
-      printf '%s\n' "$arm64/usr/bin/qemu-system-aarch64" -machine virt -cpu max,pauth-impdef=on \
+      printf '%s\n' "$arm64/usr/bin/qemu-system-aarch64" -machine virt -accel tcg -cpu max,pauth-impdef=on \
         -bios "$arm64/usr/share/qemu-efi-aarch64/QEMU_EFI.fd" ;;
   esac
 }
@@ -69,11 +69,19 @@ add_machine() {
   ip link set "to-$1" master lan up
 }
 
+# add_flashed MACHINE IMAGE: its disk has the image, so it needs no installation.
+add_flashed() {
+  add_machine "$1"
+  must dd if="$(echo "$site_images/$2"/*.raw)" of="$work/$1/disk" bs=1M conv=sparse,notrunc
+}
+
 # start_machine MACHINE [QEMU-WORDS...]: $card has more options for its network card.
 start_machine() {
   local board
   mapfile -t board < <(board_of "$1")
-  "${board[@]}" -accel tcg -smp 1 -m 1024 -nodefaults -display none -serial stdio -device virtio-rng-pci \
+
+  # Linux shares the processors among sessions first (autogroups, sched(7)), and each agent of each script has its own.
+  setsid "${board[@]}" -smp 1 -m 1024 -nodefaults -display none -serial stdio -device virtio-rng-pci \
     -netdev "tap,id=net,ifname=to-$1,script=no,downscript=no" \
     -device "virtio-net-pci,netdev=net,mac=02:00:00:00:01:0${1#m},romfile=${card:-}" \
     -drive "if=none,id=disk,format=raw,file=$work/$1/disk" -device virtio-blk-pci,drive=disk,bootindex=1 \
@@ -167,11 +175,11 @@ offer_image() (
   tar -cf "../www/$1.image" -- *
 )
 
-# add_guest MACHINE: installs the image `first` as a client, and starts it.
+# add_guest MACHINE: starts a client from a disk with the image `first` and a join token.
 add_guest() {
-  add_machine "$1"
-  start_from_stick "$1" first
-  install_machine "$1" client
+  add_flashed "$1" first
+  printf 'version = 1\nidentity { hostname = "%s" }\njoin { token = "%s" }\n' "$1" "$(join_token client)" >"$work/$1/steppe.hcl"
+  must mcopy -i "$work/$1/disk@@1M" "$work/$1/steppe.hcl" ::
   start_machine "$1"
 }
 

@@ -14,8 +14,7 @@ swappiness_of() { steppe machine debug -node "$(node_id "$1")" cat /proc/sys/vm/
 
 # start_flashed MACHINE: starts one whose disk has the image and a steppe.hcl, as a flashed card does.
 start_flashed() {
-  add_machine "$1"
-  dd if="$site_images/shares-first/steppe-0.1.0-amd64.raw" of="$1/disk" bs=1M conv=sparse,notrunc status=none
+  add_flashed "$1" shares-first
   cat >steppe.hcl <<HCL
 version = 1
 identity {

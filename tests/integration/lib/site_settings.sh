@@ -15,8 +15,7 @@ own_arguments() { inside "$1" 'cat /proc/cmdline' | sed 's/.*vsyscall=none *//; 
 
 # flash MACHINE: gives it a disk with the image and a steppe.hcl.
 flash() {
-  add_machine "$1"
-  dd if="$site_images/tuned/steppe-0.1.0-amd64.raw" of="$1/disk" bs=1M conv=sparse,notrunc status=none
+  add_flashed "$1" tuned
   printf 'version = 1\nidentity { hostname = "%s" }\njoin { token = "%s" }\n%s\n' \
     "$1" "$(join_token client)" "$medium_block" >"$1/steppe.hcl"
   must mcopy -o -i "$1/disk@@1M" "$1/steppe.hcl" ::

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # (long) (machines) An arm64 machine with this checkout's programs installs itself, joins by a token, and runs a job.
 . /src/tests/integration/lib/site_images.sh
-[ $$ = 1 ] || /src/tools/sdk/arm64 build || exit 1
+[ $$ = 1 ] || /src/tests/integration/online /src/tools/sdk/arm64 build || exit 1
 programs=/src/build/arm64/bin site_image arm64 -var version=0.1.0 -var arch=arm64 -disk 1GiB
 . /src/tests/integration/lib/site_machines.sh
 export STEPPE_VM_DEADLINE=${STEPPE_VM_DEADLINE:-1800}

@@ -2,7 +2,7 @@
 # (long) The builder job of docs/channels.md runs on a host, against a mirror that gets one newer package. A guest, which
 # has joined by a file as Windows saves it, follows the builder's channel and upgrades itself.
 # shellcheck disable=SC2034 # for lib/generic.sh
-image_words=(-plain -var drivers=minimal)
+image_words=(-plain -var compression=fast -var drivers=minimal)
 . "$(dirname "$0")/../lib/generic.sh"
 cd "$work" || exit
 PATH=$bin:$PATH
@@ -14,7 +14,7 @@ for part in key crt; do cp "$STEPPE_GENERIC/key.$part" keys/image.$part; done
 # The manual's files, for a smaller image and a mirror that is not signed.
 cp /src/docs/examples/{builder,channel}.*.hcl .
 echo 'Acquire::AllowInsecureRepositories "true"; APT::Get::AllowUnauthenticated "true";' >unsigned
-sed -i "s|\"gpu=all.*|\"drivers=minimal shares=true\"|; s|^ *load .*|&\nvolumes = [\"$work/unsigned:/etc/apt/apt.conf.d/unsigned\"]|" builder.nomad.hcl
+sed -i "s|\"gpu=all.*|\"compression=fast drivers=minimal shares=true\"|; s|^ *load .*|&\nvolumes = [\"$work/unsigned:/etc/apt/apt.conf.d/unsigned\"]|" builder.nomad.hcl
 sed -i 's/"steppe-builder:.*"/"steppe-builder:0.1.0"/' builder.nomad.hcl
 export url=$files/steppe-builder.tar.gz debian=$files/debian sha256
 sha256=$(sha256sum <www/steppe-builder.tar.gz | cut -c1-64)

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# (long) (host) The three machines of tools/run: services by name, a cut link, a rollout in the browser, and blank disks.
+# (long) (host) (online) The three machines of tools/run: services by name, a cut link, a rollout in the browser, and blank disks.
 set -uo pipefail
 . "$(dirname "$0")/../lib/verdict.sh"
 cd "$(dirname "$0")/../../.." || exit 1
-export STEPPE_HTTP_PORT=$((21000 + RANDOM % 8000)) STEPPE_RUN_STATE=build/test/cluster-$$
+export STEPPE_HTTP_PORT=$((21000 + RANDOM % 8000)) STEPPE_RUN_STATE=build/test/cluster-$RANDOM
 on_exit 'tools/run --stop >/dev/null 2>&1; [ "$failures" != 0 ] || rm -rf "$STEPPE_RUN_STATE"'
 bin=/src/${STEPPE_RUN_TREE:-build/release}/bin
 sdk() { tools/sdk/sdk run env STEPPE_ADDR="http://127.0.0.1:$STEPPE_HTTP_PORT" "$@"; }
@@ -49,7 +49,7 @@ says "the plug is back" '^== whole' tools/run --heal
 soon "the job is stopped" '[0-9a-f]{8}-' steppe job stop -detach caller
 
 next=$STEPPE_RUN_STATE/next
-says "the next image is built" . sdk "$bin/steppe-image" build image/steppe.hcl -var "bin=$bin" -var version=99.0.0 -sign "$STEPPE_RUN_STATE/keys/image" -o "$next"
+says "the next image is built" . sdk "$bin/steppe-image" build image/steppe.hcl -var "bin=$bin" -var compression=fast -var version=99.0.0 -sign "$STEPPE_RUN_STATE/keys/image" -o "$next"
 says "and published" 'of 3 servers' steppe image publish "$next/steppe-99.0.0-amd64.efi"
 says "its rollout is planned, started and followed in the browser" 'followed to its end' sdk timeout 1500 node agent/ui/tests/rollout.js 99.0.0
 

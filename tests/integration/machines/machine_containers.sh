@@ -3,15 +3,15 @@
 export PYTHONDONTWRITEBYTECODE=1
 storage=$(/src/tools/stand_ins/images.py busybox postgres) || exit 1
 . "$(dirname "$0")/../lib/image_guest.sh"
+. "$(dirname "$0")/../lib/product.sh"
 registry_port=$((api_port + 1))
 printf 'version: 0.1\nstorage: {filesystem: {rootdirectory: %s}}\nhttp: {addr: "127.0.0.1:%s"}\n' "$storage" $registry_port >"$work/registry.yml"
 docker-registry serve "$work/registry.yml" >"$work/registry.log" 2>&1 &
 registry_pid=$!
 on_exit 'end_guest; kill $registry_pid 2>/dev/null; rm -rf "$work"'
 
-"$bin/steppe-image" build /src/image/steppe.hcl -var "bin=$bin" -o "$work/image" -disk 1GiB >"$work/image.log" 2>&1 || { bad "the image is built"; cat "$work/image.log"; exit; }
-grep 'MiB,' "$work/image.log"
-mv "$work"/image/*.raw "$work/disk.raw"; truncate -s 4G "$work/disk.raw"; cp /usr/share/OVMF/OVMF_VARS_4M.fd "$work/vars"
+default_product
+cp --sparse=always "$default.raw" "$work/disk.raw"; truncate -s 4G "$work/disk.raw"; cp /usr/share/OVMF/OVMF_VARS_4M.fd "$work/vars"
 cat >"$work/machine.hcl" <<HCL
 version = 1
 agent {

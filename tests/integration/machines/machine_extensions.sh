@@ -45,11 +45,9 @@ written() { monitor "info blockstats" | sed -n 's/^disk:.* wr_bytes=\([0-9]*\).*
 idle=${STEPPE_TEST_IDLE_SECONDS:-600}
 sleep $((idle / 4)); before=$(written); began=$SECONDS
 
-{ sed 's/^  image  *= .*/  image = "96MiB"/; s/^  task_root  *= "[0-9]*MiB"/  task_root = "24MiB"/' /src/image/steppe.hcl; echo 'compression { level = 1 }'; } >"$work/quick.hcl"
-cp /src/image/steppe.lock "$work/quick.lock"
-product gpu "$work/quick.hcl" -var gpu=all -var version=0.2.0 -netboot
+product gpu /src/image/steppe.hcl -var gpu=all -var version=0.2.0 -netboot
 gpu=$images/gpu/steppe-0.2.0-amd64
-"$bin/steppe-image" build "$work/quick.hcl" -var gpu=all -var version=0.2.0 -sign "$key" -only-extensions -o "$work/again" >"$work/out" 2>&1
+"$bin/steppe-image" build /src/image/steppe.hcl -var compression=fast -var gpu=all -var version=0.2.0 -sign "$key" -only-extensions -o "$work/again" >"$work/out" 2>&1
 diff -r "$gpu.extensions" "$work/again/steppe-0.2.0-amd64.extensions" && ok "two builds of the extensions are the same" || { bad "two builds of the extensions are the same"; cat "$work/out"; }
 
 sleep $((began + idle > SECONDS ? began + idle - SECONDS : 0))

@@ -5,14 +5,11 @@
 export STEPPE_ADDR=http://127.0.0.1:$port
 steppe() { "$bin/steppe" "$@"; }
 
-# The product's own spec, compressed in a hurry.
+# The expected rows about Meltdown are those of the emulated processor.
+export STEPPE_VM_ACCEL=tcg
+
 cp image/steppe.lock "$work/steppe.lock"
-sed 's/^  image  *= .*/  image = "96MiB"/; s/^  task_root  *= "[0-9]*MiB"/  task_root = "24MiB"/' image/steppe.hcl >"$work/steppe.hcl"
-cat >>"$work/steppe.hcl" <<'HCL'
-compression {
-  level = 1
-  block = "128KiB"
-}
+cat image/steppe.hcl - >"$work/steppe.hcl" <<'HCL'
 extension "small" {
   file "/usr/bin/busybox" {
     source = "/usr/bin/busybox"
@@ -21,7 +18,7 @@ extension "small" {
   link "/etc/resolv.conf" { target = "../run/resolv.conf.d/resolv.conf" }
 }
 HCL
-"$bin/steppe-image" build "$work/steppe.hcl" -var "bin=$bin" -o "$work/image" -disk 514MiB -netboot >"$work/out" 2>&1 || { bad "the image"; cat "$work/out"; exit 1; }
+cached_image "$work/image" "$work/steppe.hcl" -var "bin=$bin" -var compression=fast -disk 514MiB -netboot >"$work/out" 2>&1 || { bad "the image"; cat "$work/out"; exit 1; }
 image=$(ls "$work"/image/*.efi); set_=${image%.efi}
 "$bin/steppe-image" inspect -hardening "$image" >"$work/table" || bad "inspect -hardening"
 [ "$(grep -c 'enforced' "$work/table")" -gt 200 ] && ok "the table has its rows" || bad "the table has its rows"
@@ -161,9 +158,10 @@ kernel_is() {
 }
 
 # From a disk under UEFI firmware, so that there is all that the table has rows for.
-truncate -s 3G "$set_.raw"
+cp --sparse=always "$set_.raw" "$work/disk"
+truncate -s 3G "$work/disk"
 cp /usr/share/OVMF/OVMF_VARS_4M.fd "$work/vars"
-mapfile -t words < <(firmware "$work/vars" "$set_.raw")
+mapfile -t words < <(firmware "$work/vars" "$work/disk")
 boot "as built" "$work/good.log" -device intel-iommu "${words[@]}" && read_back
 kernel_is standard 'iommu DMA-FQ' 'pti 0, meltdown Not affected' 'heap free:off' 'warn_limit 0' 'lockdown [integrity]' 'tracing works'
 for place in /efi /sys/firmware/efi/efivars /state /data; do
@@ -198,7 +196,7 @@ done
 [ "$(wc -l <"$work/host.err")" = 2 ] && ok "and nothing else" || { bad "and nothing else"; cat "$work/host.err"; }
 cmp -s "$work/table" "$work/host" && bad "its table differs" || ok "its table differs"
 
-"$bin/steppe-image" build "$work/steppe.hcl" -var "bin=$bin" -var hardening=strict -o "$work/strict" -netboot >"$work/out" 2>&1 || { bad "the strict image"; cat "$work/out"; exit 1; }
+cached_image "$work/strict" "$work/steppe.hcl" -var "bin=$bin" -var compression=fast -var hardening=strict -netboot >"$work/out" 2>&1 || { bad "the strict image"; cat "$work/out"; exit 1; }
 image=$(ls "$work"/strict/*.efi); set_=${image%.efi}
 arguments=$("$bin/steppe-image" inspect "$image" | sed -n 's/^arguments  *//p')
 boot "strict" "$work/strict.log" -machine q35 -device intel-iommu -kernel "$set_.vmlinuz" -initrd "$set_.initrd" -append "$arguments no_timer_check" && read_back

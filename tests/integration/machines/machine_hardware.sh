@@ -2,7 +2,7 @@
 # (long) The product's image on emulated PCs: its drivers and budgets, a BIOS and UEFI, disks and sticks, trials under GRUB, a serial adapter.
 . "$(dirname "$0")/../lib/image_guest.sh"
 . "$(dirname "$0")/../lib/product.sh"
-default_product
+default_product -var compression=best # The size limits are those of a release.
 python3 "$(dirname "$0")/../programs/image_drivers.py" pc "$default.initrd" && ok "common PCs have their drivers and firmware" || bad "common PCs have their drivers and firmware"
 
 printf 'int main(void) { return 1; }\n' | clang-19 -x c -static -o "$work/useless" -
@@ -96,7 +96,7 @@ comes_up "a BIOS starts the same disk as a stick"
 has_state "BIOS, stick"
 refuses "what failed is not staged again" '403 .*was tried here and failed' stage "$work/panics/steppe-0.9.0-amd64.efi"
 
-product minimal /src/image/steppe.hcl -var drivers=minimal -var version=0.10.0
+product minimal /src/image/steppe.hcl -var compression=best -var drivers=minimal -var version=0.10.0
 answers "the minimal image is staged" '^version 0\.10\.0 staged' stage "$images/minimal/steppe-0.10.0-amd64.efi"
 power_off "the machine powers off" || exit 1
 truncate -s 4G "$work/own"

@@ -9,7 +9,7 @@ formatters=/cache/stand-ins/formatters
 . "$here/../lib/image_guest.sh"
 . "$here/../lib/product.sh"
 . "$here/../lib/host.sh"
-product host "$quick_spec" -var tools=true -disk 1GiB
+product host /src/image/steppe.hcl -var tools=true -disk 1GiB
 
 registry_port=$((api_port + 1)) git_port=$((api_port + 2))
 printf 'version: 0.1\nstorage: {filesystem: {rootdirectory: %s}}\nhttp: {addr: "127.0.0.1:%s"}\n' "$storage" $registry_port >"$work/registry.yml"

@@ -3,15 +3,14 @@
 . "$(dirname "$0")/../lib/image_guest.sh"
 . "$(dirname "$0")/../lib/product.sh"
 tools=/cache/stand-ins/ntfs
-/src/tools/stand_ins/debian.py $tools ntfs-3g && /src/tools/sdk/arm64 build || exit 1
+/src/tools/stand_ins/debian.py $tools ntfs-3g && /src/tests/integration/online /src/tools/sdk/arm64 build || exit 1
 tool() { LD_LIBRARY_PATH=$tools/usr/lib/x86_64-linux-gnu "$tools/usr/$1" "${@:2}"; }
 export STEPPE_VM_DEADLINE=${STEPPE_VM_DEADLINE:-900}
 
 # QEMU has no Pi 5, and its board has the console on another port.
 cp /src/image/steppe.arm64.backports.lock "$work/"
-sed 's/ttyAMA10/ttyAMA0/' /src/image/steppe.hcl - <<<'compression { level = 1 }' >"$work/steppe.hcl"
-"$bin/steppe-image" build "$work/steppe.hcl" -var version=0.1.0 -var arch=arm64 -var board=pi5 -var filesystems=true \
-  -var bin=/src/build/arm64/bin -sign "$key" -disk 1GiB -o "$work" || exit 1
+sed 's/ttyAMA10/ttyAMA0/' /src/image/steppe.hcl >"$work/steppe.hcl"
+product pi5 "$work/steppe.hcl" -var arch=arm64 -var board=pi5 -var filesystems=true -var bin=/src/build/arm64/bin -disk 1GiB
 
 cat >"$work/machine.hcl" <<'HCL'
 version = 1
@@ -48,7 +47,7 @@ job "write" {
   }
 }
 HCL
-default=$work/steppe-0.1.0-arm64 new_disk "$work/disk" "$work/machine.hcl"
+default=$images/pi5/steppe-0.1.0-arm64 new_disk "$work/disk" "$work/machine.hcl"
 truncate -s 64M "$work/ntfs"
 tool sbin/mkntfs -FQq -L photos "$work/ntfs" || exit 1
 

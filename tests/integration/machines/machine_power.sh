@@ -22,7 +22,7 @@ sorted_arguments() { own_arguments m1 | xargs -n 1 | LC_ALL=C sort | xargs; }
 
 # sign FILE: adds the owner's signature to it.
 sign() {
-  "$bin/steppe-image" sign-arguments "$1" -sign "$site_images/key" >signature || bad "the arguments are signed"
+  "$bin/steppe-image" sign-arguments "$1" -sign "$image_key" >signature || bad "the arguments are signed"
   sed -i '/^boot {/r signature' "$1"
 }
 

@@ -8,7 +8,7 @@ here=$(dirname "$0")
 manual=/src/docs/reference/tasks-on-machines.md
 variables=()
 for variable in $(grep -oE '[a-z]+=true' $manual | sort -u) guest_agent=true; do variables+=(-var "$variable"); done
-product programs "$quick_spec" "${variables[@]}" -disk 2GiB
+product programs /src/image/steppe.hcl "${variables[@]}" -disk 2GiB
 default=$images/programs/steppe-0.1.0-amd64
 
 rows=0

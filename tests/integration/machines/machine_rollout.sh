@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# (long) (host) Rollouts over the five machines of tools/run, under a service that is probed all the time.
+# (long) (host) (online) Rollouts over the five machines of tools/run, under a service that is probed all the time.
 #
 #   machine_rollout.sh [PART...]   doors, refusals, good, panics, unhealthy, kills; all of them by default: up to two hours
 #
@@ -10,7 +10,7 @@ repo=$(cd "$(dirname "$0")/../../.." && pwd)
 cd "$repo" || exit 1
 prober='' nodes=${STEPPE_ROLLOUT_NODES:-5}
 if [ -z "${STEPPE_RUN_STATE:-}" ]; then
-  export STEPPE_HTTP_PORT=$((21000 + RANDOM % 8000)) STEPPE_RUN_STATE=build/test/rollout-$$
+  export STEPPE_HTTP_PORT=$((21000 + RANDOM % 8000)) STEPPE_RUN_STATE=build/test/rollout-$RANDOM
   on_exit '[ -z "$prober" ] || kill "$prober"; tools/run --stop >/dev/null 2>&1; rm -rf "$state"'
 else
   on_exit '[ -z "$prober" ] || kill "$prober"'

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# (long) (host) tools/run --nodes 1 as a user types it: the product's image, from its disk under UEFI firmware to the example jobs' lines.
+# (long) (host) (online) tools/run --nodes 1 as a user types it: the product's image, from its disk under UEFI firmware to the example jobs' lines.
 set -uo pipefail
 . "$(dirname "$0")/../lib/verdict.sh"
 repo=$(cd "$(dirname "$0")/../../.." && pwd)
@@ -8,7 +8,7 @@ work=$(mktemp -d /tmp/steppe-machine-XXXXXX)
 says() { local name=$1 pattern=$2; shift 2; "$@" >"$work/out" 2>&1; code=$?; if grep -aEq -- "$pattern" "$work/out"; then ok "$name"; else bad "$name: no \"$pattern\" (exit code $code)"; tail -n 40 "$work/out"; fi; }
 ends() { local name=$1 want=$2; [ "$code" = "$want" ] && ok "$name ends with $want" || { bad "$name ends with $want, not $code"; tail -n 40 "$work/out"; }; }
 
-export STEPPE_HTTP_PORT=$((21000 + RANDOM % 8000)) STEPPE_RUN_STATE=build/test/machine-$$
+export STEPPE_HTTP_PORT=$((21000 + RANDOM % 8000)) STEPPE_RUN_STATE=build/test/machine-$RANDOM
 state=$repo/$STEPPE_RUN_STATE
 on_exit 'tools/run --stop >/dev/null 2>&1; rm -rf "$work" "$state"'
 

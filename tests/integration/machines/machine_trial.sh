@@ -5,14 +5,14 @@ here=$(dirname "$0")
 . "$here/../lib/image_guest.sh"
 . "$here/../lib/product.sh"
 . "$here/../lib/host.sh"
-product quick "$quick_spec" -disk 1GiB
+default_product
 
 # document FILE [BLOCKS [OF-THE-AGENT]]
 document() { printf 'version = 1\ntime { servers = ["127.0.0.1"] }\n%s\nagent {\nbind_addr = "0.0.0.0"\n%s\n}\n' "${2:-}" "${3:-}" >"$work/$1"; }
 configuration() { timeout 5 "$bin/steppe" machine info -address "http://127.0.0.1:$api_port" -json | jq -r '"state: " + .Configuration'; }
 debug='machine_debug = true'
 document first '' "$debug"
-default=$images/quick/steppe-0.1.0-amd64 new_disk "$work/disk" "$work/first"
+new_disk "$work/disk" "$work/first"
 truncate -s 4G "$work/inner"
 mkfs.fat -C -n CIDATA "$work/cidata" 1024 >/dev/null
 echo '#cloud-config' | mcopy -i "$work/cidata" - ::/user-data
@@ -89,7 +89,7 @@ refuses "without consent there is no shell" 'machine_debug = true' debug -i=fals
 
 power_off "it powers off"
 truncate -s 0 "$work/disk"
-default=$images/quick/steppe-0.1.0-amd64 new_disk "$work/disk" "$work/client"
+new_disk "$work/disk" "$work/client"
 pc 512 "${uefi[@]}" -rtc base=2001-01-01 -drive "if=virtio,format=raw,file=$work/disk"
 comes_up "a client with a dead clock starts"
 eventually "and takes its cluster's time" "$(date -u +%Y-%m-%d)" steppe machine time

@@ -4,6 +4,7 @@
 export PYTHONDONTWRITEBYTECODE=1
 storage=$(/src/tools/stand_ins/images.py postgres nginx wireguard) && /src/tools/stand_ins/debian.py /cache/stand-ins/nfs nfs-ganesha nfs-ganesha-vfs || exit 1
 . "$(dirname "$0")/../lib/image_guest.sh"
+. "$(dirname "$0")/../lib/product.sh"
 registry_port=$((api_port + 1))
 printf 'version: 0.1\nstorage: {filesystem: {rootdirectory: %s}}\nhttp: {addr: "127.0.0.1:%s"}\n' "$storage" $registry_port >"$work/registry.yml"
 docker-registry serve "$work/registry.yml" >"$work/registry.log" 2>&1 &
@@ -11,13 +12,9 @@ docker-registry serve "$work/registry.yml" >"$work/registry.log" 2>&1 &
 registry_pid=$!
 on_exit 'end_guest; kill $registry_pid ${nfs_pid:-} 2>/dev/null; rm -rf "$work"'
 
-# The standard image, compressed in less time.
-cp -r /src/image "$work/spec"; printf 'compression {\n  level = 1\n}\n' >>"$work/spec/steppe.hcl"
-sed -i 's/^  image  *= .*/  image = "96MiB"/; s/^  task_root  *= "[0-9]*MiB"/  task_root = "24MiB"/' "$work/spec/steppe.hcl"
-"$bin/steppe-image" keygen "$work/key" >/dev/null
-build() { "$bin/steppe-image" build "$work/spec/steppe.hcl" -var "bin=$bin" -var "version=$1" -var drivers=minimal -var shares=true -sign "$work/key" -o "$work/$1" "${@:2}" >"$work/out" 2>&1 || { bad "image $1 is built"; cat "$work/out"; exit; }; }
-build 0.1.0 -disk 1GiB; build 0.1.1
-mv "$work"/0.1.0/*.raw "$work/disk.raw"; truncate -s 4G "$work/disk.raw"; truncate -s 64M "$work/further.raw"; cp /usr/share/OVMF/OVMF_VARS_4M.fd "$work/vars"
+product first /src/image/steppe.hcl -var drivers=minimal -var shares=true -disk 1GiB
+product next /src/image/steppe.hcl -var drivers=minimal -var shares=true -var version=0.1.1
+cp --sparse=always "$images"/first/*.raw "$work/disk.raw"; truncate -s 4G "$work/disk.raw"; truncate -s 64M "$work/further.raw"; cp /usr/share/OVMF/OVMF_VARS_4M.fd "$work/vars"
 cat >"$work/machine.hcl" <<HCL
 version = 1
 agent {
@@ -102,7 +99,7 @@ eventually "the row is there after that" '^kept$' sql 'select * from notes'
 steppe machine reboot >/dev/null
 seen "the machine starts again" 2 '^steppe: ready'
 eventually "the row is there after the reboot" '^kept$' sql 'select * from notes'
-once "the next image is published" 'is on 1 of 1' steppe image publish "$work/0.1.1/steppe-0.1.1-amd64.efi"
+once "the next image is published" 'is on 1 of 1' steppe image publish "$images/next/steppe-0.1.1-amd64.efi"
 once "its rollout begins" 'has begun' steppe rollout start -detach -soak 1s -healthy-deadline 20m 0.1.1
 eventually "and completes" '^Status += complete' steppe rollout status
 once "the machine runs the new image" '0\.1\.1' steppe machine info
@@ -191,7 +188,7 @@ on_machine sharer 'volume "share" {
     destination = "/share"
   }'
 eventually "a job waits for a share that is away" 'host volume' steppe job status sharer
-nfs=/cache/stand-ins/nfs share=$bin/../nfs-share-$$
+nfs=/cache/stand-ins/nfs share=$bin/../nfs-share-$RANDOM
 mkdir "$share"; echo by NFS >"$share/note"
 cat >"$work/ganesha.conf" <<CONF
 NFS_CORE_PARAM { Bind_addr = 127.0.0.1; NFS_Port = $((api_port + 2)); Protocols = 4; Enable_NLM = false; Enable_RQUOTA = false;

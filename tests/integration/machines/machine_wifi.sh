@@ -66,9 +66,8 @@ int main(int argc, char** argv) {
 C
 program() { printf '  file "%s" {\n    source = "%s"\n    mode   = "0755"\n  }\n' "$1" "$2"; }
 {
-  sed 's/^  image  *= .*/  image = "96MiB"/; s/^  task_root  *= "[0-9]*MiB"/  task_root = "24MiB"/; s|file "/usr/bin/steppe"|file "/usr/bin/steppe.real"|' /src/image/steppe.hcl |
+  sed 's|file "/usr/bin/steppe"|file "/usr/bin/steppe.real"|' /src/image/steppe.hcl |
     sed "/^root {/r "<(program /usr/bin/steppe "$work/steppe")
-  echo 'compression { level = 1 }'
   printf 'extension "lab" {\n  modules = ["mac80211_hwsim"]\n'
   for file in /bin/busybox $tools/usr/sbin/{hostapd,iw} "$work/lab"; do program "/opt/${file##*/}" "$file"; done
   echo '}'

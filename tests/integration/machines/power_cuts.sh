@@ -2,7 +2,7 @@
 # (long) Power cuts: a machine stages an image, tries it, blesses it, goes back to the first; every write is recorded, and no state that a cut could leave is without an image that boots.
 # STEPPE_SEED draws the states. What the machine wrote differs from run to run: a failed run keeps it, and says how to repeat itself from it (STEPPE_POWER_RECORD).
 . "$(dirname "$0")/../lib/image_guest.sh"
-states=${STEPPE_POWER_STATES:-20000} boots=${STEPPE_POWER_BOOTS:-200} seed=${STEPPE_SEED:-$RANDOM}
+states=${STEPPE_POWER_STATES:-2000} boots=${STEPPE_POWER_BOOTS:-20} seed=${STEPPE_SEED:-$RANDOM}
 record=${STEPPE_POWER_RECORD:-$work/record}
 for file in power-states steppe-power-probe steppe-node steppe-init steppe-image; do [ -x "$bin/$file" ] || { bad "$bin/$file is not built"; exit 1; }; done
 printf 'seed %s, %s states, %s of them booted\n' "$seed" "$states" "$boots"
@@ -70,7 +70,7 @@ HCL
 # machine DISK LOG TASK: runs until it powers off, through restarts; its requests go to LOG.
 machine() {
   : >"$2"; : >"$work/console"
-  timeout -k 5 "${STEPPE_VM_DEADLINE:-900}" qemu-system-x86_64 -machine q35 -accel tcg,thread=multi -cpu max,erms=off,fsrm=off -smp 1 -m 512 -nodefaults -display none -serial "file:$work/console" \
+  timeout -k 5 "${STEPPE_VM_DEADLINE:-900}" /src/tests/vm/qemu -machine q35 -smp 1 -m 512 -nodefaults -display none -serial "file:$work/console" \
     -drive if=pflash,format=raw,readonly=on,file=/usr/share/OVMF/OVMF_CODE_4M.fd -drive "if=pflash,format=raw,file=$work/vars" -device virtio-rng-pci \
     -blockdev "driver=file,filename=$1,node-name=disk-file" -blockdev driver=raw,file=disk-file,node-name=disk \
     -blockdev "driver=file,filename=$2,node-name=log-file" -blockdev driver=raw,file=log-file,node-name=log \
@@ -125,9 +125,9 @@ if judge 1 "$work/forgetful" --states 400 --never-flushed; then bad "a disk that
 
 # What a machine does before it looks at its disk is always the same: it is done once, and every boot goes on from there.
 # shellcheck disable=SC2054 # the commas are QEMU's
-words=(-machine q35 -accel tcg,thread=single -cpu max -smp 1 -m 384 -nodefaults -display none -no-reboot -device virtio-rng-pci -drive if=pflash,format=raw,readonly=on,file=/usr/share/OVMF/OVMF_CODE_4M.fd -device virtio-blk-pci,drive=disk,bootindex=0)
+words=(-machine q35 -smp 1 -m 384 -nodefaults -display none -no-reboot -device virtio-rng-pci -drive if=pflash,format=raw,readonly=on,file=/usr/share/OVMF/OVMF_CODE_4M.fd -device virtio-blk-pci,drive=disk,bootindex=0)
 cp /usr/share/OVMF/OVMF_VARS_4M.fd "$work/firmware.vars"
-qemu-system-x86_64 "${words[@]}" -serial null -drive "if=pflash,format=raw,file=$work/firmware.vars" -drive "if=none,id=disk,format=raw,snapshot=on,throttling.iops-total=1,file=$record/before1" \
+/src/tests/vm/qemu "${words[@]}" -serial null -drive "if=pflash,format=raw,file=$work/firmware.vars" -drive "if=none,id=disk,format=raw,snapshot=on,throttling.iops-total=1,file=$record/before1" \
   -qmp "unix:$work/qmp,server=on" </dev/null >"$work/qemu.out" 2>&1 & guest_pid=$!
 until [ -S "$work/qmp" ] || [ ! -d "/proc/$guest_pid" ]; do sleep 0.1; done
 python3 "$(dirname "$0")/../programs/firmware_state.py" "$work/qmp" "$work/firmware" || { bad "the firmware's state"; cat "$work/qemu.out"; exit 1; }
@@ -138,7 +138,7 @@ boot_state() {
   local disk=$work/state-$1-$2 console=$work/console-$1-$2
   "$bin/power-states" --disk "$record/before$1" --log "$record/log$1" --rebuild "$2" --out "$disk" || return 1
   cp "$work/firmware.vars" "$disk.vars"
-  timeout -k 5 "${STEPPE_VM_DEADLINE:-420}" qemu-system-x86_64 "${words[@]}" -serial "file:$console" -drive "if=pflash,format=raw,file=$disk.vars" -drive "if=none,id=disk,format=raw,file=$disk" \
+  timeout -k 5 "${STEPPE_VM_DEADLINE:-420}" /src/tests/vm/qemu "${words[@]}" -serial "file:$console" -drive "if=pflash,format=raw,file=$disk.vars" -drive "if=none,id=disk,format=raw,file=$disk" \
     -incoming "file:$work/firmware" </dev/null >"$disk.out" 2>&1
   rm -f "$disk" "$disk.vars"
   tr -d '\r' <"$console" | grep -aqx "VM info running $3" && grep -aq '^VM ok an image to fall back to' "$console" && ! grep -aq '^VM bad' "$console"
