@@ -2,7 +2,7 @@
 job "app" {
   constraint {
     attribute = "${node.unique.name}"
-    value     = "two"
+    value     = "c2"
   }
   update { min_healthy_time = "100ms" }
 

@@ -2,7 +2,7 @@
 job "db" {
   constraint {
     attribute = "${node.unique.name}"
-    value     = "one"
+    value     = "c1"
   }
   update { min_healthy_time = "100ms" }
 

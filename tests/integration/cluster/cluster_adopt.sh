@@ -3,23 +3,23 @@
 #
 #   cluster_adopt.sh [own]     own: it has certificates of its own at first; without the word, both cases run
 [ $# -gt 0 ] || { "$0" none && exec "$0" own; exit; }
-. "$(dirname "$0")/../lib/secure.sh"
-example() { sed -n "/^Configure $1/,/^[A-Z]/{s/10\.0\.0\./10.98.0./g; s/…/$(printf %032d 0 | base64)/; s/^    //p}" /src/docs/reference/manual-setup.md; }
-for n in 1 2 3 4; do add_host $n; example 'three servers' >"$work/$n/etc/steppe.d/steppe.hcl"; done
-example 'each client' >"$work/4/etc/steppe.d/steppe.hcl"
-printf 'plugin "raw_exec" {\n config { enabled = true }\n}\n' >"$work/4/etc/steppe.d/driver.hcl"
+. "$(dirname "$0")/../lib/site_packaged.sh"
+example() { sed -n "/^Configure $1/,/^[A-Z]/{s/10\.0\.0\./10.96.0./g; s/…/$(printf %032d 0 | base64)/; s/^    //p}" /src/docs/reference/manual-setup.md; }
+for host in s1 s2 s3 c1; do add_packaged_hosts $host; example 'three servers' >"$work/$host/etc/steppe.d/steppe.hcl"; done
+example 'each client' >"$work/c1/etc/steppe.d/steppe.hcl"
+printf 'plugin "raw_exec" {\n config { enabled = true }\n}\n' >"$work/c1/etc/steppe.d/driver.hcl"
 
 if [ "$1" = own ]; then
-  expect "the manual's certificates are made" on 1 sh -ec "$(sed -n 's/10\.0\.0\./10.98.0./; /^    steppe tls /p' /src/docs/reference/manual-setup.md)"
-  for n in 1 2 3 4; do
+  expect "the manual's certificates are made" on s1 env -C s1 sh -ec "$(sed -n 's/10\.0\.0\./10.96.0./; /^    steppe tls /p' /src/docs/reference/manual-setup.md)"
+  for host in s1 s2 s3 c1; do
     printf 'tls {\n rpc = true\n http = true\n rpc_upgrade_mode = true\n ca_file = "%s"\n cert_file = "%s"\n key_file = "%s"\n}\n' \
-      "$work"/1/{nomad-agent-ca,global-server-nomad,global-server-nomad-key}.pem >"$work/$n/etc/steppe.d/tls.hcl"
-    on $n steppe context add -address https://127.0.0.1:4646 -ca-cert "$work/1/nomad-agent-ca.pem" old >/dev/null
+      "$work"/s1/{nomad-agent-ca,global-server-nomad,global-server-nomad-key}.pem >"$work/$host/etc/steppe.d/tls.hcl"
+    on $host steppe context add -address https://127.0.0.1:4646 -ca-cert "$work/s1/nomad-agent-ca.pem" old >/dev/null
   done
 fi
-for n in 1 2 3 4; do start_host $n; done
-until_text "the client is ready" '^host-4$' ready_nodes || exit
-[ "$1" != own ] || expect "another host accepts the certificate" steppe node status -address https://10.98.0.1:4646 -ca-cert "$work/1/nomad-agent-ca.pem"
+for host in s1 s2 s3 c1; do start_agent_on $host; done
+until_text "the client is ready" '^c1$' ready_nodes || exit
+[ "$1" != own ] || expect "another host accepts the certificate" steppe node status -address https://10.96.0.1:4646 -ca-cert "$work/s1/nomad-agent-ca.pem"
 
 expect "a job is accepted" admin job run -detach - <<'HCL'
 job "stay" {
@@ -37,21 +37,21 @@ until_text "and runs" running task
 before=$(task)
 
 for step in '' -finish; do
-  for n in 1 2 3 4; do
-    until_text "host $n: adopt $step" 'Restart the agent' on $n steppe cluster adopt $step
-    stop_host $n; start_host $n
-    until_text "host $n is healthy over HTTPS" '"ok":true' on $n steppe operator api /v1/agent/health </dev/null || exit
+  for host in s1 s2 s3 c1; do
+    until_text "$host: adopt $step" 'Restart the agent' on $host steppe cluster adopt $step
+    stop_agent_on $host; start_agent_on $host
+    until_text "$host is healthy over HTTPS" '"ok":true' on $host steppe operator api /v1/agent/health </dev/null || exit
   done
 done
 
 expect_text "a token is needed" 403 admin job status
 until_text "ACLs are bootstrapped" SecretID admin acl bootstrap -json
 NOMAD_TOKEN=$(jq -r .SecretID "$work/out"); export NOMAD_TOKEN
-until_text "the client is connected" '^reached$' reached 4
+until_text "the client is connected" '^reached$' reached c1
 expect_text "its task has never stopped" "^$before\$" task
 
-add_host 5
-expect "a new server joins by a token" on 5 steppe cluster join "$(admin cluster token create -role server)"
+add_packaged_hosts s4
+expect "a new server joins by a token" on s4 steppe cluster join "$(admin cluster token create -role server)"
 expect "the job is stopped" admin job stop -detach stay
 until_text "and ends" complete task
 end_test

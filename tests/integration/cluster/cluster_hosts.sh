@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
-# Five hosts (network namespaces on a bridge of their own) with the configuration files that Nomad's own documents show: three servers
+# Five hosts with the configuration files that Nomad's own documents show: three servers
 # that share a key, two clients without any. Then the same with certificates made by openssl. What was said between the hosts is captured:
 # none of it can be read.
-. "$(dirname "$0")/../lib/agent.sh"
-. "$(dirname "$0")/../lib/cluster.sh"
-make_hosts 5 "10.207.$slot"
+. "$(dirname "$0")/../lib/site_plain.sh"
+hosts=(s1 s2 s3 c1 c2)
+for host in "${hosts[@]}"; do add_host "$host"; done
 
 # Every frame that enters or leaves a host, as it is.
-python3 -u - "$work/frames" "$tag"-{1,2,3,4,5} <<'PY' &
+python3 -u - "$work/frames" "${hosts[@]/#/to-}" <<'PY' &
 import selectors, socket, sys
 with open(sys.argv[1], "wb") as out, selectors.DefaultSelector() as ports:
     for name in sys.argv[2:]:
@@ -21,7 +21,18 @@ with open(sys.argv[1], "wb") as out, selectors.DefaultSelector() as ports:
 PY
 writer=$!
 
-stop_all() { local name; for name in "${!pids[@]}"; do kill -TERM "${pids[$name]}"; done; for name in "${!pids[@]}"; do wait "${pids[$name]}"; done; pids=(); }
+# start_with FILE HOST...: that is the whole configuration of a new agent.
+start_with() {
+  local host
+  for host in "${@:2}"; do
+    rm "$host"/config/*
+    sed "s|/var/lib/nomad|&-$1|" "$1.hcl" >"$host/config/agent.hcl"
+    start_agent_on "$host"
+  done
+}
+stop_all() { local host; for host in c1 c2 s1 s2 s3; do stop_agent_on $host; done; }
+# These agents serve the API only to their own host.
+query_on() { steppe_on "$1" operator api "/v1/$2" | jq -r "$3"; }
 plugin='plugin "raw_exec" {
   config {
     enabled = true
@@ -29,13 +40,13 @@ plugin='plugin "raw_exec" {
 }'
 cat >"$work/server.hcl" <<HCL
 datacenter = "dc1"
-data_dir   = "/opt/nomad/data"
+data_dir   = "/var/lib/nomad"
 server {
   enabled          = true
   bootstrap_expect = 3
   encrypt          = "$cluster_key"
   server_join {
-    retry_join     = ["$net.1", "$net.2", "$net.3"]
+    retry_join     = ["${address[s1]}", "${address[s2]}", "${address[s3]}"]
     retry_max      = 3
     retry_interval = "15s"
   }
@@ -43,11 +54,11 @@ server {
 HCL
 cat >"$work/client.hcl" <<HCL
 datacenter = "dc1"
-data_dir   = "/opt/nomad/data"
+data_dir   = "/var/lib/nomad"
 client {
   enabled = true
   server_join {
-    retry_join = ["$net.1", "$net.2:4647"]
+    retry_join = ["${address[s1]}", "${address[s2]}:4647"]
   }
   meta {
     note = "marked-metadata-31337"
@@ -77,21 +88,21 @@ job "marked-job-31337" {
 }
 HCL
 works() {  # WHAT
-  until_text "$1: a leader" "^\"$net\.[123]:4647\"$" on 1 steppe operator api /v1/status/leader
-  until_text "$1: both clients are ready" '^2$' sh -c "ip netns exec $tag-2 env STEPPE_ADDR=http://127.0.0.1:4646 $bin/steppe node status | grep -c ready"
-  expect "$1: a client takes a job" on 4 steppe job run -detach "$work/job.hcl"
-  until_text "$1: it runs on both" '^2$' sh -c "ip netns exec $tag-3 env STEPPE_ADDR=http://127.0.0.1:4646 $bin/steppe operator api /v1/job/marked-job-31337/allocations | jq '[.[] | select(.ClientStatus == \"running\")] | length'"
-  until_text "$1: its log is read from another client" '^marked-log-31337$' on 4 steppe alloc logs "$(on 1 steppe operator api /v1/job/marked-job-31337/allocations | jq -r '.[] | select(.NodeName == "host-5") | .ID')"
-  expect_text "$1: a command runs inside" '^marked-exec-31337$' on 5 steppe alloc exec -t=false -i=false -job marked-job-31337 /bin/echo marked-exec-31337
+  until_text "$1: a leader" "^\"10\.96\.0\.[123]:4647\"$" steppe_on s1 operator api /v1/status/leader
+  until_text "$1: both clients are ready" '^2$' query_on s2 nodes 'map(select(.Status == "ready")) | length'
+  expect "$1: a client takes a job" steppe_on c1 job run -detach "$work/job.hcl"
+  until_text "$1: it runs on both" '^2$' query_on s3 job/marked-job-31337/allocations 'map(select(.ClientStatus == "running")) | length'
+  until_text "$1: its log is read from another client" '^marked-log-31337$' steppe_on c1 alloc logs "$(steppe_on s1 operator api /v1/job/marked-job-31337/allocations | jq -r '.[] | select(.NodeName == "c2") | .ID')"
+  expect_text "$1: a command runs inside" '^marked-exec-31337$' steppe_on c2 alloc exec -t=false -i=false -job marked-job-31337 /bin/echo marked-exec-31337
 }
 
-for n in 1 2 3; do start_on_host $n server; done; for n in 4 5; do start_on_host $n client; done
+start_with server s1 s2 s3; start_with client c1 c2
 works "with a key"
 sed "s|$cluster_key|$(openssl rand -base64 32)|; s/bootstrap_expect.*//" "$work/server.hcl" >"$work/stranger.hcl"
-ip netns exec "$tag-5" "$bin/steppe" agent -config "$work/stranger.hcl" -node stranger -data-dir "$work/data-stranger" -http-port 14646 >"$work/stranger.log" 2>&1 </dev/null &
-pids[stranger]=$!
-until_text "a server with another key is refused, and told why" 'the servers of this cluster share a key' cat "$work/stranger.log" "$work/host-1.log"
-on 1 steppe job stop -detach -purge marked-job-31337 >/dev/null
+steppe_on c2 agent -config "$work/stranger.hcl" -node stranger -data-dir "$work/data-stranger" -http-port 14646 >"$work/stranger.log" 2>&1 </dev/null &
+until_text "a server with another key is refused, and told why" 'the servers of this cluster share a key' cat "$work/stranger.log" s1/agent.log
+kill "$(pgrep -nf "agent -config $work/stranger.hcl")"
+steppe_on s1 job stop -detach -purge marked-job-31337 >/dev/null
 stop_all
 
 # Certificates as Nomad's documents have them made, with names for roles.
@@ -110,13 +121,13 @@ tls {
 }
 HCL
 done
-for n in 1 2 3; do start_on_host $n server-tls; done; for n in 4 5; do start_on_host $n client-tls; done
+start_with server-tls s1 s2 s3; start_with client-tls c1 c2
 works "with certificates"
-kill "${pids[host-5]}"; wait "${pids[host-5]}"; start_on_host 5 client
-until_text "a client without a certificate is refused" 'no connection with another agent' tail -n 5 "$work/host-5.log"
+stop_agent_on c2; start_with client c2
+until_text "a client without a certificate is refused" 'no connection with another agent' tail -n 5 c2/agent.log
 stop_all
 
-kill "$writer"; wait "$writer" 2>/dev/null; writer=
+kill "$writer"; wait "$writer" 2>/dev/null
 size=$(stat -c %s "$work/frames")
 [ "$size" -gt 100000 ] && ok "the capture has what was said ($size bytes)" || bad "the capture has what was said: $size bytes"
 expect_text "none of the marked words is in it" '^0$' grep -a -c 'marked-' "$work/frames"

@@ -2,8 +2,8 @@
 # Three hosts form a secure cluster by the manual's commands, and refuse what they must.
 #
 #   cluster_secure.sh [PROMETHEUS]     with that program, it also scrapes them by the manual's example
-. "$(dirname "$0")/../lib/secure.sh"
-for n in 1 2 3 4; do add_host $n; done
+. "$(dirname "$0")/../lib/site_packaged.sh"
+add_packaged_hosts s1 s2 s3 c1
 
 began=${EPOCHREALTIME/./}
 elapsed() { echo "        after $(((${EPOCHREALTIME/./} - began) / 1000)) ms"; }
@@ -12,30 +12,30 @@ elapsed() { echo "        after $(((${EPOCHREALTIME/./} - began) / 1000)) ms"; }
 while read -r -u 8 line; do
   case $line in
     "steppe cluster init")
-      expect "$line" on 1 sh -c "$line"
+      expect "$line" on s1 sh -c "$line"
       server_token=$(grep -o 'steppe1-server-.*' "$work/out") && client_token=$(grep -o 'steppe1-client-.*' "$work/out") || exit ;;
     "steppe cluster join TOKEN")
-      for n in 2 3; do expect_text "$line" 'has joined the cluster as a server' on $n sh -c "${line/TOKEN/$server_token}"; done
-      until_text "three nodes are ready" '^host-1 host-2 host-3$' ready_nodes || exit
+      for host in s2 s3; do expect_text "$line" 'has joined the cluster as a server' on $host sh -c "${line/TOKEN/$server_token}"; done
+      until_text "three nodes are ready" '^s1 s2 s3$' ready_nodes || exit
       elapsed ;;
-    "steppe ui "*) expect_text "$line" 'https://10.98.0.1:4646.*ott=' on 1 sh -c "$line" ;;
+    "steppe ui "*) expect_text "$line" 'https://10.96.0.1:4646.*ott=' on s1 sh -c "$line" ;;
     *) bad "this test does not know \"$line\"" ;;
   esac
 done 8< <(sed -n 's/ *#.*//; s/^    [$] sudo //p' /src/docs/getting-started.md | awk '!seen[$0]++')
-expect_text "all three are servers" 'host-3.*alive' on 1 steppe server members
-on 1 sh -c 'steppe job init web.nomad.hcl && steppe job run web.nomad.hcl' >"$work/job.out" 2>&1 & job_run=$!
+expect_text "all three are servers" 's3.*alive' on s1 steppe server members
+on s1 sh -c 'steppe job init web.nomad.hcl && steppe job run web.nomad.hcl' >"$work/job.out" 2>&1 & job_run=$!
 
 admin cluster ca show >"$work/steppe-ca.pem"
-https() { curl -sS -m 20 --cacert "$work/steppe-ca.pem" "https://10.98.0.$1:4646/v1/$2" "${@:3}"; }
-for n in 1 2 3; do
-  expect_text "host $n refuses a request without a token" '^Permission denied' https $n jobs
-  expect_text "and one without TLS" 'HTTPS only' curl -sS "http://10.98.0.$n:4646/v1/jobs"
+https() { curl -sS -m 20 --cacert "$work/steppe-ca.pem" "https://${address[$1]}:4646/v1/$2" "${@:3}"; }
+for host in s1 s2 s3; do
+  expect_text "$host refuses a request without a token" '^Permission denied' https $host jobs
+  expect_text "and one without TLS" 'HTTPS only' curl -sS "http://${address[$host]}:4646/v1/jobs"
 done
-expect_text "the first token is taken" 'already done' https 2 acl/bootstrap -X PUT
+expect_text "the first token is taken" 'already done' https s2 acl/bootstrap -X PUT
 expect_text "gossip has a key" '=' admin operator gossip keyring list
 expect_text "Connect binds names" '^true$' query connect/status .BindsNames
-expect_text "secrets are in private files" '^600 600 $' stat --printf '%a ' "$work"/1/{.config/steppe/contexts,lib/steppe/enrollment}.json
-until_text "the certificate's end is a metric" '^nomad_agent_tls_cert_expiration_seconds.* 7' https 3 'metrics?format=prometheus'
+expect_text "secrets are in private files" '^600 600 $' stat --printf '%a ' "$work"/s1/{.config/steppe/contexts,lib/steppe/enrollment}.json
+until_text "the certificate's end is a metric" '^nomad_agent_tls_cert_expiration_seconds.* 7' https s3 'metrics?format=prometheus'
 
 # refused NAME PATTERN HOST WORDS...: with one line, and no file has changed.
 files_of() { find "$work/$1"/{etc,.config,lib/steppe/enrollment.json} -type f -exec cksum {} + 2>/dev/null; }
@@ -45,37 +45,40 @@ refused() {
   if [ "$(wc -l <"$work/out")" != 1 ] || [ "$before" != "$(files_of "$3")" ]; then bad "$1: one line, and no change"; fi
 }
 expiring=$(admin cluster token create -ttl 1s)
-refused "a second init" 'in a cluster already' 1 init
-refused "no token" 'not a join token' 4 join hello
-refused "half a token" 'incomplete' 4 join "${client_token:0:80}"
-refused "a token of another cluster at this address" 'not a server of the cluster that made' 4 join "$(cat /src/tests/data/enrollment-1/token)"
+refused "a second init" 'in a cluster already' s1 init
+refused "no token" 'not a join token' c1 join hello
+refused "half a token" 'incomplete' c1 join "${client_token:0:80}"
+must on s1 ip address add 10.98.0.1/32 dev eth0 # The stored token names this address.
+must on c1 ip route add 10.98.0.1 dev eth0
+refused "a token of another cluster at this address" 'not a server of the cluster that made' c1 join "$(cat /src/tests/data/enrollment-1/token)"
+must on s1 ip address del 10.98.0.1/32 dev eth0
 expect "a token is revoked" admin cluster token revoke "$server_token"
-refused "a revoked token" 'was revoked' 4 join "$server_token"
+refused "a revoked token" 'was revoked' c1 join "$server_token"
 until_text "the list shows an expired token" 'client +expired' admin cluster token list
-refused "an expired token" 'expired at' 4 join "$expiring"
-mkdir -p "$work/4/lib/steppe/server/raft"
-refused "a host with data" 'holds an agent.s data' 4 join "$client_token"
-rm -r "$work/4/lib/steppe"
+refused "an expired token" 'expired at' c1 join "$expiring"
+mkdir -p "$work/c1/lib/steppe/server/raft"
+refused "a host with data" 'holds an agent.s data' c1 join "$client_token"
+rm -r "$work/c1/lib/steppe"
 
-enroll() { https 1 cluster/enroll -X PUT -d "{\"Role\": \"$1\", \"MemberSecret\": \"$2\", \"JoinToken\": \"${3:-}\"}"; }
+enroll() { https s1 cluster/enroll -X PUT -d "{\"Role\": \"$1\", \"MemberSecret\": \"$2\", \"JoinToken\": \"${3:-}\"}"; }
 expect_text "a client's token makes no server" 'is for a client' enroll server "$(printf %064d 1)" "$client_token"
 expect_text "a stranger gets no certificate" 'purged or removed' enroll client "$(printf %064d 1)"
 
 expect "the authority is rotated" admin cluster ca rotate
 until_text "and the old one retired" 'only the newest' admin cluster ca retire
-expect_text "a token from before still joins" 'as a client' on 4 steppe cluster join - <<<"$client_token"
-expect_text "the client's API needs a token too" '^Permission denied' https 4 agent/self
-expect_text "it has no server's keys" '^0$' enrolled 4 '.Grant | .AuthorityKey + .GossipKey | length'
-expect_text "and cannot renew as a server" 'Permission denied' enroll server "$(enrolled 4 .MemberSecret)"
-expect_text "it is listed" '^host-4 +client .* current' admin cluster member list
-expect "it is purged" admin operator api -X PUT "/v1/node/$(node_id 4)/purge" </dev/null
-expect_text "and renews no more" 'purged or removed' enroll client "$(enrolled 4 .MemberSecret)"
+expect_text "a token from before still joins" 'as a client' on c1 steppe cluster join - <<<"$client_token"
+expect_text "the client's API needs a token too" '^Permission denied' https c1 agent/self
+expect_text "it has no server's keys" '^0$' enrolled c1 '.Grant | .AuthorityKey + .GossipKey | length'
+expect_text "and cannot renew as a server" 'Permission denied' enroll server "$(enrolled c1 .MemberSecret)"
+expect_text "it is listed" '^c1 +client .* current' admin cluster member list
+expect "it is purged" admin operator api -X PUT "/v1/node/$(node_id c1)/purge" </dev/null
+expect_text "and renews no more" 'purged or removed' enroll client "$(enrolled c1 .MemberSecret)"
 
 elsewhere() { (eval "$(admin context env)" && steppe "$@"); }
-expect_text "context env works on another computer" 'host-2' elsewhere node status
+expect_text "context env works on another computer" 's2' elsewhere node status
 expect "which saves a context" elsewhere context add home
-expect_text "and uses it" 'host-2' steppe node status
-expect_text "its token goes to no other address" '403' steppe node status -address https://10.98.0.2:4646 -ca-cert "$work/steppe-ca.pem"
+expect_text "and uses it" 's2' steppe node status
+expect_text "its token goes to no other address" '403' steppe node status -address https://10.96.0.2:4646 -ca-cert "$work/steppe-ca.pem"
 NOMAD_ADDR=http://127.0.0.1:9 expect_text "a variable wins" '127.0.0.1:9' steppe node status
 STEPPE_CONTEXT=gone expect_text "an unknown context is named" 'no context "gone"' steppe node status
 expect "a context is removed" steppe context remove home
@@ -88,9 +91,8 @@ elapsed
 if [ $# -gt 0 ]; then
   cp /src/docs/monitoring/alerts.yml "$work/"
   echo 'global: { scrape_interval: 1s }' >"$work/prometheus.yml"
-  sed -n '/^Scrape every agent/,/^Load /{s/10\.0\.0\./10.98.0./g; s/^    //p}' /src/docs/health.md >>"$work/prometheus.yml"
+  sed -n '/^Scrape every agent/,/^Load /{s/10\.0\.0\./10.96.0./g; s/^    //p}' /src/docs/health.md >>"$work/prometheus.yml"
   "$1" --config.file "$work/prometheus.yml" --storage.tsdb.path "$work/tsdb" --web.listen-address 127.0.0.1:9090 2>"$work/prometheus.log" &
-  started+=($!)
   until_text "Prometheus scrapes both targets" ',"2"]' curl -s 'http://127.0.0.1:9090/api/v1/query?query=count(steppe_agent_tls_cert_expiring==0)'
 fi
 

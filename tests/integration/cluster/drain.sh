@@ -1,21 +1,9 @@
 #!/usr/bin/env bash
 # A node's comings and goings: a drain takes its disk along, a signal drains it, a copy is refused.
-source "$(dirname "${BASH_SOURCE[0]}")/../lib/agent.sh"
-source "$(dirname "${BASH_SOURCE[0]}")/../lib/cluster.sh"
-export STEPPE_ADDR=http://$net.1:4646
-cat >"$work/server1.hcl" <<HCL
-data_dir  = "$work/server1"
-bind_addr = "$net.1"
-server {
-  enabled           = true
-  bootstrap_expect  = 1
-  min_heartbeat_ttl = "1s"
-}
-HCL
-for n in 4 5 6; do
-  client_config $n
-  sed -i "s/servers = .*/servers = [\"$net.1\"]\n  drain_on_shutdown {}/; 1i leave_on_terminate = true" "$work/client$n.hcl"
-done
+. "$(dirname "$0")/../lib/site_plain.sh"
+with_acls=yes
+server_settings='min_heartbeat_ttl = "1s"' add_plain_hosts s1
+client_settings='drain_on_shutdown {}' agent_settings='leave_on_terminate = true' add_plain_hosts c1 c2 c3
 cat >"$work/keeper.hcl" <<'HCL'
 job "keeper" {
   group "g" {
@@ -32,34 +20,29 @@ job "keeper" {
   }
 }
 HCL
-node_of() { steppe operator api /v1/nodes | jq -r --arg name "client-$1" '.[] | select(.Name == $name) | .ID'; }
-state_of() { steppe operator api /v1/nodes | jq -r --arg name "client-$1" '.[] | select(.Name == $name) | .Status + " " + .SchedulingEligibility'; }
+state_of() { query nodes ".[] | select(.Name == \"$1\") | .Status + \" \" + .SchedulingEligibility"; }
 # How often the task has seen each sum.
 sums() { steppe alloc fs "$(running_alloc keeper)" alloc/data/sums | uniq -c; }
 
-for config in "$work"/{server,client}*.hcl; do echo 'acl { enabled = true }' >>"$config"; done
-start server1; start client4
-bootstrap_acls
-until_text "a node" 'ready eligible' state_of 4
+form_plain_cluster s1 c1
+until_text "a node" 'ready eligible' state_of c1
 steppe job run -detach "$work/keeper.hcl" >/dev/null
 until_text "a task has written its disk" '^ *1 ' sums
-start client5
-until_text "another node" 'ready eligible' state_of 5
-expect_text "a drain ends" 'Drain complete' steppe node drain -enable -yes "$(node_of 4)"
+start_agent_on c2
+until_text "another node" 'ready eligible' state_of c2
+expect_text "a drain ends" 'Drain complete' steppe node drain -enable -yes "$(node_id c1)"
 until_text "the disk has come along" '^ *2 ' sums
-steppe node drain -disable "$(node_of 4)" >/dev/null
+steppe node drain -disable "$(node_id c1)" >/dev/null
 
-end TERM client5
-expect_text "a signal drains the node before its agent ends" 'this node is drained' cat "$work/client5.log"
+stop_agent_on c2
+expect_text "a signal drains the node before its agent ends" 'this node is drained' cat c2/agent.log
 until_text "the disk has come back" '^ *3 ' sums
-start client5
-until_text "the node is eligible again with its agent" 'ready eligible' state_of 5
+start_agent_on c2
+until_text "the node is eligible again with its agent" 'ready eligible' state_of c2
 
-mkdir "$work/client6" && cp -a "$work/client4/client" "$work/client6/"
-start client6
-until_text "a copy of a node's state is refused" "this disk is a copy: node $(node_of 4) runs elsewhere" cat "$work/client6.log"
-expect "it has started nothing" test -z "$(ls "$work/client6/alloc")"
+mkdir "$work/c3/data" && cp -a "$work/c1/data/client" "$work/c3/data/"
+start_agent_on c3
+until_text "a copy of a node's state is refused" "this disk is a copy: node $(node_id c1) runs elsewhere" cat c3/agent.log
+expect "it has started nothing" test -z "$(ls "$work/c3/data/alloc")"
 until_text "the node itself goes on" '^ *3 ' sums
-end TERM client6
-for n in 4 5; do end KILL client$n; done
 end_test

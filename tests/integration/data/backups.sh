@@ -1,23 +1,22 @@
 #!/usr/bin/env bash
 # Snapshots on a schedule into a directory, and the export, import and move of host volumes.
-[ "$(id -u)" = 0 ] || { echo "SKIPPED ${0##*/}: volumes need root"; exit 0; }
 . "$(dirname "$0")/../lib/data.sh"
 mkdir saved declared unpacked
-more_config() { [ "$1" != 3 ] || printf 'client {\n host_volume "declared" { path = "%s" }\n}\n' "$work/declared"; }
+client_settings="host_volume \"declared\" { path = \"$work/declared\" }" add_plain_hosts c2
 schedule() { steppe operator snapshot schedule "$@"; }
 described() { (cd "$1" && find . -printf '%p %y %m %U:%G %T@ %l\n' -type f -printf '%p %n\n' -exec cksum {} + | sort); }
 same_files() { described "$1" | diff - original; }
-start_cluster
+form_plain_cluster s1 c1 c2
 
 expect_text "a missing directory is refused" 'schedule is unchanged.*No such file' schedule set "$work/nowhere"
-expect_text "so is the one with the recovery key" 'holds the recovery key' schedule set "$work/server1"
+expect_text "so is the one with the recovery key" 'holds the recovery key' schedule set "$work/s1/data"
 expect_text "and too short an interval" 'interval must be from 5s' schedule set -interval 1s "$work/saved"
 expect_text "nothing is scheduled then" 'no snapshots are scheduled' schedule status
 expect_text "a schedule begins with a snapshot" 'Last Snapshot += steppe-.*read back' schedule set -interval 5s -retain 2 "$work/saved"
 first=$(ls saved)
 
-expect "a volume is created" create_volume data 2
-data=$(volume_path data 2)
+expect "a volume is created" create_volume data c1
+data=$(volume_path data c1)
 [ -d "$data" ] || exit
 mkdir -m 700 "$data/private"; head -c 20M /dev/urandom >"$data/private/rows"; ln "$data/private/rows" "$data/second"; ln -s private/rows "$data/link"
 chown -hR 70:71 "$data"
@@ -31,14 +30,14 @@ head -c 18M data.tar >again.tar.part
 expect_text "an export resumes" 'Resumed: 16 MiB' steppe volume export data again.tar
 expect "to the same archive" cmp data.tar again.tar
 
-import() { steppe volume import -node client-3 "$@"; }
+import() { steppe volume import -node c2 "$@"; }
 head -c 1M data.tar >cut.tar
 expect_text "an import is begun" '"Received":1048576' curl -s -T cut.tar -H "X-Nomad-Token: $NOMAD_TOKEN" \
-  "$STEPPE_ADDR/v1/node/$(node_id 3)/volume/declared/archive?sha256=$(cut -c1-64 data.tar.sha256)&size=$(stat -c %s data.tar)"
+  "$NOMAD_ADDR/v1/node/$(node_id c2)/volume/declared/archive?sha256=$(cut -c1-64 data.tar.sha256)&size=$(stat -c %s data.tar)"
 expect_text "it resumes" 'Resumed: 1.* MiB' import declared data.tar
 expect "and gives the same files" same_files declared
 expect_text "an import says how to make a missing volume" 'no volume absent: .steppe volume create' import absent data.tar
-expect_text "an export says how to find one" 'no volume absent: .steppe volume status' steppe volume export -node client-3 absent absent.tar
+expect_text "an export says how to find one" 'no volume absent: .steppe volume status' steppe volume export -node c2 absent absent.tar
 expect_text "files are not replaced unasked" 'not empty: -replace' import declared data.tar
 expect_text "a cut archive is refused" 'its end is missing' import -replace declared cut.tar
 printf damage | dd of=again.tar bs=1M seek=5 conv=notrunc status=none
@@ -51,10 +50,10 @@ expect "all of them" test "$(ls -A declared)" = original
 reader=$(token_with 'namespace "default" { capabilities = ["submit-job", "host-volume-write"] }
 node { policy = "read" }
 host_volume "declared" { policy = "read" }')
-expect "who may mount a volume may export it" as "$reader" volume export -node client-3 declared read.tar
+expect "who may mount a volume may export it" as "$reader" volume export -node c2 declared read.tar
 expect_text "but no other" 'Permission denied' as "$reader" volume export data denied.tar
-expect_text "an import needs the right to write" 'Permission denied' as "$reader" volume import -replace -node client-3 declared read.tar
-expect_text "so does a move" 'Permission denied' as "$reader" volume move data client-3
+expect_text "an import needs the right to write" 'Permission denied' as "$reader" volume import -replace -node c2 declared read.tar
+expect_text "so does a move" 'Permission denied' as "$reader" volume move data c2
 
 cat >user.hcl <<'HCL'
 job "user" {
@@ -75,36 +74,36 @@ job "user" {
 }
 HCL
 expect "a job uses the volume" steppe job run -detach user.hcl
-until_text "on its node" '^client-2$' running_on user
+until_text "on its node" '^c1$' running_on user
 expect_text "nothing is imported under it" 'uses the volume: stop its job' steppe volume import -replace data small.tgz
-expect_text "a move needs another node" 'on that node already' steppe volume move data client-2
+expect_text "a move needs another node" 'on that node already' steppe volume move data c1
 
 mknod "$data/private/null" c 1 3
-expect_text "a move fails" 'null is a device file.*stays on its node' steppe volume move data client-3
+expect_text "a move fails" 'null is a device file.*stays on its node' steppe volume move data c2
 until_text "its copy is deleted" '^ready$' volume_states data
-until_text "and the job runs where it did" '^client-2$' running_on user
+until_text "and the job runs where it did" '^c1$' running_on user
 rm "$data/private/null"; described "$data" >original
 
-kill -STOP "${pids[client3]}"
-expect "a move to a node that hangs begins" steppe volume move -detach data client-3
+kill -STOP "$(agent_on c2)"
+expect "a move to a node that hangs begins" steppe volume move -detach data c2
 expect "it is cancelled" steppe volume move -cancel data
-kill -CONT "${pids[client3]}"
+kill -CONT "$(agent_on c2)"
 until_text "which leaves the one volume" '^ready$' volume_states data
 
-expect_text "a volume moves" 'The old copy is kept' steppe volume move data client-3
-until_text "its job follows, with its sticky claim" '^client-3$' running_on user
-expect "the files are the same" same_files "$(volume_path data 3)"
+expect_text "a volume moves" 'The old copy is kept' steppe volume move data c2
+until_text "its job follows, with its sticky claim" '^c2$' running_on user
+expect "the files are the same" same_files "$(volume_path data c2)"
 expect "the source is whole" same_files "$data"
 until_text "but out of use" '^moved ready$' volume_states data
-expect "it is deleted on request" steppe volume delete -type host "$(volume_id data 2)"
+expect "it is deleted on request" steppe volume delete -type host "$(volume_id data c1)"
 
-expect_text "a drain names the command" 'steppe volume move -node [0-9a-f]{8} data NODE' steppe node drain -enable -yes -detach "$(node_id 3)"
-data=$(volume_path data 3)
-expect_text "the volume leaves the drained node" 'The old copy is deleted' steppe volume move -delete-source data client-2
+expect_text "a drain names the command" 'steppe volume move -node [0-9a-f]{8} data NODE' steppe node drain -enable -yes -detach "$(node_id c2)"
+data=$(volume_path data c2)
+expect_text "the volume leaves the drained node" 'The old copy is deleted' steppe volume move -delete-source data c1
 expect "nothing of it stays there" test ! -e "$data"
-until_text "the job runs again" '^client-2$' running_on user
+until_text "the job runs again" '^c1$' running_on user
 
-end KILL server1; start server1
+stop_agent_on s1 KILL; start_agent_on s1
 retained() { [ ! -e "saved/$first" ] && find saved -type f | wc -l; }
 until_text "the schedule goes on, and retains two" '^2$' retained
 mv saved away

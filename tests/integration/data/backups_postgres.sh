@@ -1,14 +1,17 @@
 #!/usr/bin/env bash
-# (long) (host) PostgreSQL's volume moves to another node and keeps every row, though each agent is killed on the way.
-peers=postgres
-. "$(dirname "$0")/../lib/data_peers.sh"
+# (long) PostgreSQL's volume moves to another node and keeps every row, though each agent is killed on the way.
+peer=/cache/stand-ins/postgresql
+[ $$ = 1 ] || /src/tools/stand_ins/debian.py $peer postgresql-17 || exit 1
+. "$(dirname "$0")/../lib/data.sh"
+mount --bind $peer/usr /usr/local # The exec driver's tasks see /usr.
+libraries=$(echo /usr/local/lib/*-linux-gnu)
 export STEPPE_TEST_TRIES=${STEPPE_TEST_TRIES:-900}
-postgres_bin=$(dirname "$(realpath "$(command -v postgres)")")
-sql() { "$postgres_bin/psql" -h 127.0.0.1 -U postgres -qAtc "$1"; }
+postgres_bin=/usr/local/lib/postgresql/17/bin
+sql() { LD_LIBRARY_PATH=$libraries "$postgres_bin/psql" -h "${address[c1]},${address[c2]}" -U postgres -qAtc "$1"; }
 digest() { sql "select count(*), md5(string_agg(md5(body), '' order by id)) from rows"; }
 
-start_cluster
-expect "a volume is created" create_volume pg 2
+form_plain_cluster s1 c1 c2
+expect "a volume is created" create_volume pg c1
 cat >db.hcl <<HCL
 job "db" {
   group "g" {
@@ -21,7 +24,12 @@ job "db" {
       kill_timeout = "30s"
       config {
         command = "/bin/sh"
-        args    = ["-c", "cd $postgres_bin; [ -d /pg/base ] || ./initdb -k -U postgres --no-locale /pg; exec ./postgres -D /pg -h 127.0.0.1 -k /tmp"]
+        args    = ["-c", "cd $postgres_bin; [ -d /pg/base ] || ./initdb -k -U postgres --no-locale /pg; exec ./postgres -D /pg -c hba_file=/local/hba -c jit=off -h 0.0.0.0 -k /tmp"]
+      }
+      env { LD_LIBRARY_PATH = "$libraries" }
+      template {
+        data        = "host all all $gateway/32 trust"
+        destination = "local/hba"
       }
       volume_mount {
         volume      = "pg"
@@ -42,36 +50,36 @@ for ((id = 1; ; id++)); do sql "insert into acks values ($id) returning id" || b
 until_text "a client is writing" '^5$' cat acknowledged
 expect_text "an export notices the writer" 'changed while it was read' steppe volume export pg live.tar
 
-size=$(du -sb "$(volume_path pg 2)" | cut -f1)
-"$bin/steppe" volume move pg client-3 >move.log 2>&1 &
+size=$(du -sb "$(volume_path pg c1)" | cut -f1)
+"$bin/steppe" volume move pg c2 >move.log 2>&1 &
 mover=$!
-arrived() { du -sB1 client3/host_volumes 2>/dev/null | cut -f1 | grep . || echo 0; }
+arrived() { du -sB1 c2/data/host_volumes 2>/dev/null | cut -f1 | grep . || echo 0; }
 past() { [ "$(arrived)" -gt $((size * $1 / 100)) ]; }
 stopped() { ! sql 'select 1' >/dev/null 2>&1; }
-# kill_when NAME CONDITION...
+# kill_when HOST CONDITION...
 kill_when() {
   until "${@:2}"; do
     kill -0 $mover || { bad "the move ended before: ${*:2}"; exit; }
     sleep 0.01
   done
-  end KILL "$1"
+  stop_agent_on "$1" KILL
   ok "$1 is killed with $(($(arrived) >> 20)) of $((size >> 20)) MiB copied (${*:2})"
-  start "$1"
+  start_agent_on "$1"
 }
-kill_when client2 past 25
-kill_when client3 past 50
-kill_when server1 past 75
-kill_when client3 stopped
+kill_when c1 past 25
+kill_when c2 past 50
+kill_when s1 past 75
+kill_when c2 stopped
 
 expect "the command follows the move to its end" wait $mover
 [ "$failures" = 0 ] || { cat move.log; exit; }
-until_text "the job runs on the other node" '^client-3$' running_on db
+until_text "the job runs on the other node" '^c2$' running_on db
 until_text "with every row" "^500000.${before#*|}\$" digest
 last=$(tail -n 1 acknowledged)
 expect_text "and all $last writes that were acknowledged" "^$last\$" sql "select count(*) from acks where id <= $last"
-expect "the source is kept" test -s "$(volume_path pg 2)/PG_VERSION"
+expect "the source is kept" test -s "$(volume_path pg c1)/PG_VERSION"
 
 steppe job stop -detach db >/dev/null
 until_text "the database stops" '^complete$' job_states db
-expect "its pages have their checksums" "$postgres_bin/pg_checksums" -D "$(volume_path pg 3)"
+expect "its pages have their checksums" "$postgres_bin/pg_checksums" -D "$(volume_path pg c2)"
 end_test

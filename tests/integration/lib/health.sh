@@ -1,8 +1,7 @@
-# Sourced after lib/cluster.sh by the tests of conditions: a receiver of notifications, and a service that can be broken.
+# Sourced after lib/site_plain.sh by the tests of conditions: a receiver of notifications, and a service that can be broken.
 # shellcheck disable=SC2154,SC2034 # variables are shared with the script that sources this
-receiver=http://127.0.0.1:$port
-python3 /src/tests/integration/programs/post_receiver.py "$port" >"$work/posts" 2>"$work/receiver.log" &
-pids["receiver"]=$!
+receiver=http://$gateway:8080
+python3 /src/tests/integration/programs/post_receiver.py "$gateway" 8080 >"$work/posts" 2>"$work/receiver.log" &
 
 # posts PATH FILTER: jq on the list of what has arrived there.
 posts() { jq -cs --arg path "$1" "map(select(.path == \$path)) | $2" "$work/posts"; }

@@ -1,8 +1,8 @@
-# Sourced after lib/agent.sh by the tests of the web UI and of metrics: a server that is also a client (node-1) and a client
-# with two stand-in GPUs (rig-2), on loopback addresses of their own, with ACLs and all metrics.
-# shellcheck disable=SC2154 # lib/agent.sh sets work and bin
-. "$(dirname "${BASH_SOURCE[0]}")/cluster.sh"
-export STEPPE_ADDR=http://$net.1:4646
+# Sourced in place of lib/site_plain.sh by the tests of the web UI and of metrics. s1 is a server and the node node-1,
+# and c1 is the node rig-2, with two stand-in GPUs. They have ACLs and all metrics.
+# shellcheck disable=SC2034,SC2154 # variables are shared with the libraries
+. /src/tests/integration/lib/site_plain.sh
+with_acls=yes
 
 # The files that the amdgpu driver has in sysfs. stand_in_gpu ADDRESS MILLIDEGREES MICROWATTS RPM PERCENT
 stand_in_gpu() {
@@ -16,23 +16,16 @@ stand_in_gpu() {
   echo "$4" >"$device/hwmon/hwmon3/fan1_input"; echo "$5" >"$device/gpu_busy_percent"
 }
 
-# observed_config NAME NUMBER TELEMETRY
-observed_config() {
+# add_observed_host HOST NAME TELEMETRY
+add_observed_host() {
   mkdir -p "$work/uploads"
-  cat >"$work/$1.hcl" <<HCL
-name      = "$1"
-data_dir  = "$work/$1"
-bind_addr = "$net.$2"
-acl { enabled = true }
+  add_plain_hosts "$1"
+  cat >"$work/$1/config/observed.hcl" <<HCL
+name = "$2"
 client {
   enabled = true
-  servers = ["$net.1"]
-  meta    = { rack = "r$2" }
-  network_interface = "lo"
+  meta    = { rack = "r${2#*-}" }
   host_volume "uploads" { path = "$work/uploads" }
-}
-plugin "raw_exec" {
-  config { enabled = true }
 }
 ui {
   label {
@@ -52,19 +45,14 @@ HCL
 
 # $1: more lines for the telemetry block of node-1
 start_observed_cluster() {
-  observed_config node-1 1 "${1:-}"
-  printf 'server {\n  enabled = true\n  bootstrap_expect = 1\n}\n' >>"$work/node-1.hcl"
-  observed_config rig-2 2 ""
+  add_observed_host s1 node-1 "${1:-}"
+  add_observed_host c1 rig-2 ""
   stand_in_gpu 0000:03:00.0 61000 182000000 1450 97
   stand_in_gpu 0000:06:00.0 83000 240000000 2900 100
-  start node-1
-  # The stand-ins replace /sys/bus in a mount namespace that only this agent has.
-  # shellcheck disable=SC2016 # the inner shell expands them
-  SYSTEMD_DEVICE_VERIFY_SYSFS=0 unshare --mount --propagation private sh -c 'mount --bind "$0" /sys/bus && exec "$@"' \
-    "$work/bus" "$bin/steppe" agent -config "$work/rig-2.hcl" >>"$work/rig-2.log" 2>&1 </dev/null &
-  # shellcheck disable=SC2034 # lib/cluster.sh ends them
-  pids["rig-2"]=$!
-  bootstrap_acls
-  until_text "two nodes are ready" '^2$' ready_nodes || exit 1
+  must on c1 mount --bind "$work/bus" /sys/bus
+
+  SYSTEMD_DEVICE_VERIFY_SYSFS=0 start_agent_on c1
+  form_plain_cluster s1
+  await node_is node-1 ready
+  await node_is rig-2 ready
 }
-ready_nodes() { steppe operator api /v1/nodes | jq 'map(select(.Status == "ready")) | length'; }

@@ -7,16 +7,19 @@
 # Each host has its own namespaces and an ext4 disk, which holds /var/lib/steppe and /srv. A power cut loses what was
 # not synced. $work is visible on all hosts and never loses anything; $work/HOST/config is the agent's configuration.
 # With disk_type=xfs the disk has XFS. After use_cgroups, hosts have a cgroup v2 tree, by which tasks can be paused.
+# With disk_type=folder, /var/lib is $work/HOST/lib, and power cannot be cut. With images=none there is no registry.
+# site_plain.sh and site_packaged.sh form clusters of these hosts in other ways.
 # shellcheck disable=SC2154 # lib/agent.sh sets work and bin
 if [ $$ != 1 ]; then
   [ "$(id -u)" = 0 ] || { printf 'SKIPPED %s: hosts in namespaces need root\n' "${0##*/}"; exit 0; }
-  losetup -f >/dev/null || { printf 'SKIPPED %s: the disks of hosts need loop devices\n' "${0##*/}"; exit 0; }
+  [ "${disk_type:-}" = folder ] || losetup -f >/dev/null ||
+    { printf 'SKIPPED %s: the disks of hosts need loop devices\n' "${0##*/}"; exit 0; }
   if [ "${disk_type:-ext4}" = xfs ]; then
     PYTHONDONTWRITEBYTECODE=1 /src/tools/stand_ins/debian.py /tmp/xfsprogs xfsprogs || exit 1
   fi
   # shellcheck disable=SC2086 # it is a list of words
-  STAND_INS=$(PYTHONDONTWRITEBYTECODE=1 /src/tools/stand_ins/images.py ${images:-busybox}) || exit 1
-  STAND_INS=$STAND_INS exec unshare --net --mount --pid --fork --kill-child --mount-proc "$0" "$@"
+  [ "${images:-}" = none ] || STAND_INS=$(PYTHONDONTWRITEBYTECODE=1 /src/tools/stand_ins/images.py ${images:-busybox}) || exit 1
+  STAND_INS=${STAND_INS:-} exec unshare --net --mount --pid --fork --kill-child --mount-proc "$0" "$@"
 fi
 mount -t tmpfs tmpfs /dev/shm # Slots go by process id, and a private network needs none.
 . /src/tests/integration/lib/agent.sh
@@ -32,9 +35,11 @@ ip link add lan address 02:00:00:00:00:fe up type bridge
 ip addr add $gateway/24 dev lan
 echo "nameserver $gateway" >resolv.conf
 mount --bind resolv.conf /etc/resolv.conf
-printf 'version: 0.1\nstorage: {filesystem: {rootdirectory: %s}}\nhttp: {addr: "%s:5000"}\n' "$STAND_INS" $gateway >registry.yml
-docker-registry serve registry.yml >registry.log 2>&1 &
-disown
+if [ "${images:-}" != none ]; then
+  printf 'version: 0.1\nstorage: {filesystem: {rootdirectory: %s}}\nhttp: {addr: "%s:5000"}\n' "$STAND_INS" $gateway >registry.yml
+  docker-registry serve registry.yml >registry.log 2>&1 &
+  disown
+fi
 
 # must COMMAND...: a step of the set-up, without which the script cannot go on.
 must() { "$@" >"$work/must.out" 2>&1 || { bad "$*"; cat "$work/must.out"; exit 1; }; }
@@ -43,7 +48,7 @@ await() {
   local end=$((SECONDS + 120))
   until "$@" >"$work/await.out" 2>&1; do
     [ $SECONDS -lt $end ] || { bad "never: $*"; cat "$work/await.out"; exit 1; }
-    sleep 0.2
+    sleep "${await_interval:-0.2}"
   done
 }
 not() { ! "$@"; }
@@ -76,8 +81,12 @@ make_disk() {
 }
 
 boot_host() {
-  local home=$work/$1 parent options=loop,noinit_itable
-  [ "$(blkid -po value -s TYPE "$home/disk")" = ext4 ] || options=loop
+  local home=$work/$1 parent disk=disk options=loop
+  if [ "${disk_type:-}" = folder ]; then
+    disk=lib options=bind
+  elif [ "$(blkid -po value -s TYPE "$home/disk")" = ext4 ]; then
+    options=loop,noinit_itable
+  fi
   [ -z "$site_cgroup" ] || mkdir -p "$site_cgroup/$1" "$home/cgroup"
   rm -f "$home/up"
   cat /proc/sys/kernel/random/uuid >"$home/boot_id"
@@ -88,7 +97,7 @@ boot_host() {
     ${site_cgroup:+mount --move $home/cgroup /sys/fs/cgroup}
     mount -t tmpfs tmpfs /run
     mount --bind $home/boot_id /proc/sys/kernel/random/boot_id
-    mount -o $options $home/disk /var/lib
+    mount -o $options $home/$disk /var/lib
     mkdir -p /var/lib/srv /var/lib/steppe ${host_directories:-}
     mount --bind /var/lib/srv /srv
     ln -sf $home/agent.log /var/lib/steppe/agent.log
@@ -96,7 +105,7 @@ boot_host() {
     while :; do sleep 1000 & wait; done" >>"$home/agent.log" 2>&1 </dev/null &
   parent=$!
   disown
-  await test -e "$home/up"
+  await_interval=0.02 await test -e "$home/up"
   host_init[$1]=$(pgrep -P $parent)
 
   ip link add "to-$1" master lan up type veth peer name eth0 address "02:00:00:00:00:${1/s/a}" netns "${host_init[$1]}"
@@ -110,7 +119,7 @@ add_host() {
   local number=${1/c/1}
   address[$1]=10.96.0.${number#s}
   mkdir -p "$work/$1/config"
-  make_disk "$work/$1/disk"
+  if [ "${disk_type:-}" = folder ]; then mkdir -p "$work/$1/lib"; else make_disk "$work/$1/disk"; fi
   cat >"$work/$1/config/site.hcl" <<HCL
 server {
   ${server_settings:-}
@@ -134,12 +143,24 @@ HCL
   boot_host "$1"
 }
 
-agent_on() { pgrep -of "steppe agent -config $work/$1/config"; }
+# agent_on HOST: prints the agent's process id. $config_directory is one path for the configuration on all hosts.
+agent_on() {
+  pgrep ${config_directory:+--ns "${host_init[$1]}" --nslist pid} -of "steppe(-next)? agent -config ${config_directory:-$work/$1/config}"
+}
 start_agent_on() {
-  on "$1" setsid -f "${program[$1]:-$bin/steppe}" agent -config "$work/$1/config" >>"$work/$1/agent.log" 2>&1 </dev/null
+  on "$1" setsid -f "${program[$1]:-$bin/steppe}" agent -config "${config_directory:-$work/$1/config}" \
+    >>"$work/$1/agent.log" 2>&1 </dev/null
 }
 # stop_agent_on HOST [SIGNAL]
-stop_agent_on() { kill "-${2:-TERM}" "$(agent_on "$1")"; await not agent_on "$1"; }
+stop_agent_on() {
+  local pid
+  pid=$(agent_on "$1") || return 0
+  kill "-${2:-TERM}" "$pid"
+  await_exit "$pid"
+  await not agent_on "$1"
+}
+# await_exit PID...: a dying process loses its command line before it releases its locks and ports.
+await_exit() { local pid; for pid; do await_interval=0.02 await test ! -e "/proc/$pid"; done; }
 
 cut_link() { ip link set "to-$1" nomaster; }
 restore_link() { ip link set "to-$1" master lan; }
@@ -170,7 +191,7 @@ power_on() { local host; for host; do boot_host "$host"; start_agent_on "$host";
 enroll() {
   must steppe_on "$1" cluster "$2" -config-dir "$work/$1/config" -data-dir /var/lib/steppe -name "$1" "${@:3}"
 }
-talk_to() { export NOMAD_ADDR=https://${address[$1]}:4646; }
+talk_to() { export NOMAD_ADDR=${api_scheme:-https}://${address[$1]}:4646; }
 join_token() { steppe cluster token create -role "$1" 2>/dev/null | grep -oE '[^ "]{60,}' | head -n 1; }
 join_hosts() {
   local host role
@@ -195,7 +216,9 @@ form_cluster() {
 short_heartbeats=$'min_heartbeat_ttl = "2s"\nheartbeat_grace = "3s"'
 
 # api PATH [CURL-ARGUMENT...]; query PATH JQ-FILTER
-api() { curl -sS -m 20 --cacert "$NOMAD_CACERT" -H "X-Nomad-Token: $NOMAD_TOKEN" "$NOMAD_ADDR/v1/$1" "${@:2}"; }
+api() {
+  curl -sS -m 20 ${NOMAD_CACERT:+--cacert "$NOMAD_CACERT"} -H "X-Nomad-Token: ${NOMAD_TOKEN:-}" "$NOMAD_ADDR/v1/$1" "${@:2}"
+}
 query() { api "$1" | jq -r "$2"; }
 node_id() { query nodes "map(select(.Name == \"$1\")) | max_by(.CreateIndex).ID"; }
 node_is() { [ "$(query nodes "any(.Name == \"$1\" and .Status == \"$2\")")" = true ]; }

@@ -1,8 +1,7 @@
 #!/usr/bin/env bash
 # Conditions under ACLs, hints after a 403, notifications over HTTP, and a rolling restart on a real node.
-. "$(dirname "$0")/../lib/agent.sh"
 . "$(dirname "$0")/../lib/observed.sh"
-. "$(dirname "$0")/../lib/health.sh"
+. /src/tests/integration/lib/health.sh
 start_observed_cluster
 
 # token_for NAME RULES
@@ -45,7 +44,7 @@ expect_text "node:read shows no job" '^Nothing needs attention' with "$nodes" he
 expect_text "the output is in no message" '^0$' grep -c private-42 "$work/posts"
 until_text "the list names a failing target" 'old .*answers 404' steppe notify list
 expect_text "no secret is stored or logged in the clear" '^0$' \
-  wc -l < <(grep -rl s3cret "$work/node-1/server" "$work/node-1.log" <(steppe notify list -json))
+  wc -l < <(grep -rl s3cret s1/data/server s1/agent.log <(steppe notify list -json))
 
 expect_text "a 403 names the capability" 'Permission denied: the token lacks .*alloc-lifecycle in namespace "default"' with "$reader" job restart -rolling shop
 expect_text "also for a variable" 'lacks the capability read for the variable a/b' with "$reader" var get a/b
@@ -56,7 +55,7 @@ expect_text "no token" 'Hint: this needs a token' with "" health
 expect_text "a scale without a group" 'missing task group' steppe operator api -X PUT /v1/job/none/scale <<<'{"Target":{"Group":""}}'
 expect_text "a pool with a slash" 'node pool not found' steppe operator api /v1/node/pool/a%2Fb
 printf 'plugin "docker" {\n config { allow_cap = [] }\n}\n' >"$work/typo.hcl"
-expect_text "a mistyped key of the docker plugin" 'unknown key.*allow_cap' steppe config validate "$work/node-1.hcl" "$work/typo.hcl"
+expect_text "a mistyped key of the docker plugin" 'unknown key.*allow_cap' steppe config validate s1/config/agent.hcl "$work/typo.hcl"
 
 head -c 1M /dev/urandom >"$work/uploads/file"
 expect_text "a node tells the size of a volume" '"uploads".*"UsedBytes":10[0-9]{5},' steppe operator api /v1/client/volumes/usage

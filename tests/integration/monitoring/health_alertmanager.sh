@@ -1,10 +1,9 @@
 #!/usr/bin/env bash
 # (long) Across changes of leader, a real Alertmanager is told of a failure and its end once each, and a rolling restart goes on.
 peer=/cache/stand-ins/alertmanager
-/src/tools/stand_ins/debian.py $peer prometheus-alertmanager || { echo "SKIPPED: no package prometheus-alertmanager"; exit 0; }
-. "$(dirname "$0")/../lib/agent.sh"
-. "$(dirname "$0")/../lib/cluster.sh"
-. "$(dirname "$0")/../lib/health.sh"
+[ $$ = 1 ] || /src/tools/stand_ins/debian.py $peer prometheus-alertmanager || { echo "SKIPPED: no package prometheus-alertmanager"; exit 0; }
+. "$(dirname "$0")/../lib/site_plain.sh"
+. /src/tests/integration/lib/health.sh
 
 cat >"$work/alertmanager.yml" <<YAML
 route: {receiver: test, group_by: [alertname], group_wait: 0s, group_interval: 1s}
@@ -14,29 +13,24 @@ YAML
 # shellcheck disable=SC2016 # the inner shell expands them
 unshare --mount sh -c 'mount --bind "$0/usr/share" /usr/share && exec "$0/usr/bin/prometheus-alertmanager" "$@"' $peer \
   --config.file="$work/alertmanager.yml" --storage.path="$work/alertmanager" --cluster.listen-address= \
-  --web.listen-address="$net.9:9093" >"$work/alertmanager.log" 2>&1 &
-pids["alertmanager"]=$!
+  --web.listen-address="$gateway:9093" >"$work/alertmanager.log" 2>&1 &
 
-for i in 1 2 3; do server_config $i; start "server$i"; done
-client_config 4
-sed -i 's/^client {/&\n  network_interface = "lo"/' "$work/client4.hcl"
-start client4
-export STEPPE_ADDR=http://$net.4:4646
-until_text "a node is ready" ready steppe node status || exit 1
+servers=(s1 s2 s3)
+form_plain_cluster c1 s1 s2 s3
 run_shop
 
 # The old leader comes back as a follower.
 kill_leader() {
   local old
   until_text "the cluster can lose a server" '"FailureTolerance":1' steppe operator api /v1/operator/autopilot/health
-  old=$(steppe operator api /v1/status/leader | sed -E 's/.*\.([0-9]+):.*/\1/')
-  end KILL "server$old"
-  until_text "another server leads" "\.[^$old]:4647" steppe operator api /v1/status/leader
-  start "server$old"
+  old=$(leader)
+  stop_agent_on "$old" KILL
+  until_text "another server leads" "^s[^${old#s}]$" leader
+  start_agent_on "$old"
 }
 began() { steppe health -job shop -json | jq -r '.[0].Since'; }
 
-expect "Alertmanager is a target" steppe notify set -type alertmanager -job shop alerts "http://$net.9:9093"
+expect "Alertmanager is a target" steppe notify set -type alertmanager -job shop alerts "http://$gateway:9093"
 # Alertmanager would hide a repeat.
 expect "so is a webhook" steppe notify set -type webhook -job shop direct "$receiver/direct"
 
@@ -62,8 +56,8 @@ expect_text "Alertmanager has sent two messages" '^\["firing","resolved"\]$' pos
 expect_text "and so have the servers" '^\[\[1,0\],\[0,1\]\]$' posts /direct 'map(.body | fromjson | [.Begun, .Ended | length])'
 expect_text "the command follows a restart to its end" 'Job restarted' steppe job restart -rolling shop
 expect_text "a server without a client knows no such allocation" 'Unknown allocation' \
-  curl -s "http://$net.1:4646/v1/client/allocation/11111111-2222-4333-8444-555555555555/stats"
+  curl -s "http://${address[s1]}:4646/v1/client/allocation/11111111-2222-4333-8444-555555555555/stats"
 
-end KILL server3
-until_text "a lost server puts the quorum at risk" 'server-3.*stops if one more fails' steppe health
+stop_agent_on s3 KILL
+until_text "a lost server puts the quorum at risk" 's3.*stops if one more fails' steppe health
 end_test

@@ -6,16 +6,14 @@
 #   steady.sh ROW...   these rows
 . "$(dirname "$0")/../lib/steady.sh"
 
-short_table=(node_changes clients_in_turn leader_lost all_killed client_restart_without_servers dns_killed keys_rotated)
-long_table=(servers_in_turn all_terminated servers_away link_cut snapshot_restored tasks_killed_without_servers
-  clock_stepped)
+short_table=(leader_lost all_killed client_restart_without_servers)
+long_table=(node_changes clients_in_turn dns_killed keys_rotated servers_in_turn all_terminated servers_away link_cut
+  snapshot_restored tasks_killed_without_servers clock_stepped)
 
 # restart SIGNAL NAME...: requests go on while they are down.
-restart() { end "$@"; await_probes 5; start "${@:2}"; }
+restart() { end "$@"; await_probes 5; start_agents "${@:2}"; }
 tolerance() { api operator/autopilot/health | jq .FailureTolerance; }
 await_servers() { until_text "three servers vote" '^1$' tolerance || exit; }
-# own_processes NAME: those of this test, in any network namespace.
-own_processes() { pgrep --ns $$ --nslist uts -x "$1"; }
 
 row_node_changes() {
   for name in "${clients[@]}"; do expect "a volume is created on $name" create_volume "more-$name" "$name"; done
@@ -46,16 +44,16 @@ row_leader_lost() {
   lost=$(leader)
   end KILL "$lost"
   undisturbed "the leader is lost"
-  start "$lost"
+  start_agents "$lost"
 }
 
-row_all_killed() { restart KILL "${!ip_of[@]}"; undisturbed "SIGKILL to all at once"; }
-row_all_terminated() { restart TERM "${!ip_of[@]}"; undisturbed "SIGTERM to all at once"; }
+row_all_killed() { restart KILL "${!address[@]}"; undisturbed "SIGKILL to all at once"; }
+row_all_terminated() { restart TERM "${!address[@]}"; undisturbed "SIGTERM to all at once"; }
 
 row_servers_away() {
   end KILL "${servers[@]}"
   sleep 45  # longer than a heartbeat and a cached token last
-  start "${servers[@]}"
+  start_agents "${servers[@]}"
   undisturbed "all servers are away"
 }
 
@@ -63,32 +61,34 @@ row_client_restart_without_servers() {
   end KILL "${servers[@]}"
   restart KILL "${clients[@]}"
   await_probes 60
-  expect_text "a restarted client resolves services" "^$node_ip\$" resolved_on_two db
-  start "${servers[@]}"
+  expect_text "a restarted client resolves services" "^${address[c1]}\$" resolved_on_c2 db
+  start_agents "${servers[@]}"
   undisturbed "the clients restart while the servers are away" 50
 }
 
 # A query that a process has read when it is killed is lost, and the C library repeats it.
-dns_count() { own_processes steppe-dns | xargs -r ps -o stat= -p | grep -vc Z; }
+dns_count() { pgrep -x steppe-dns | xargs -r ps -o stat= -p | grep -vc Z; }
 row_dns_killed() {
   until_text "each node has one DNS process" '^2$' dns_count
-  own_processes steppe-dns | xargs kill -KILL
+  pgrep -x steppe-dns | xargs kill -KILL
   undisturbed "the DNS processes are killed"
 }
 
 # For each sidecar, how many roots it trusts.
 trusted_roots() {
-  jq '[.Authority | scan("BEGIN")] | length' "$work"/{one,two}/alloc/*/connect-proxy-*/secrets/identity.json | xargs
+  local name
+  for name in "${clients[@]}"; do on "$name" sh -c "cat $name/data/alloc/*/connect-proxy-*/secrets/identity.json"; done |
+    jq '[.Authority | scan("BEGIN")] | length' | xargs
 }
 row_keys_rotated() {
   expect "the root key is rotated" steppe operator root keyring rotate -full -now
   undisturbed "the root key is rotated"
 
-  end KILL two
+  end KILL c2
   for _ in 1 2; do until_text "Connect's authority is rotated" 'is rotated' steppe connect ca rotate; done
   until_text "only one side knows the new roots" '^3 1$' trusted_roots
   await_probes 10
-  start two
+  start_agents c2
   until_text "both sides know them" '^3 3$' trusted_roots
   expect "the former roots are retired" steppe connect ca retire
   until_text "neither side trusts those" '^1 1$' trusted_roots
@@ -96,16 +96,16 @@ row_keys_rotated() {
 }
 
 row_link_cut() {
-  outside nft -f - <<'RULES'
+  on c2 nft -f - <<'RULES'
 table ip cut {
-  chain in { type filter hook input priority 0; ip saddr 10.99.0.11-10.99.0.13 drop; }
-  chain out { type filter hook output priority 0; ip daddr 10.99.0.11-10.99.0.13 drop; }
+  chain in { type filter hook input priority 0; ip saddr 10.96.0.1-10.96.0.3 drop; }
+  chain out { type filter hook output priority 0; ip daddr 10.96.0.1-10.96.0.3 drop; }
 }
 RULES
-  STEPPE_TEST_TRIES=2000 until_text "the node is cut off" '^disconnected$' node_field two Status
+  STEPPE_TEST_TRIES=2000 until_text "the node is cut off" '^disconnected$' node_field c2 Status
   await_probes 20
-  outside nft delete table ip cut
-  until_text "the node is back" '^ready$' node_field two Status
+  on c2 nft delete table ip cut
+  until_text "the node is back" '^ready$' node_field c2 Status
   undisturbed "a cut link returns" 100
 }
 
@@ -119,15 +119,15 @@ row_snapshot_restored() {
 # This row kills tasks, so requests fail until they are back.
 row_tasks_killed_without_servers() {
   end KILL "${servers[@]}"
-  restart KILL two
+  restart KILL c2
   app=$(for one in $(pgrep -x httpd); do
-    [ "/proc/$one/root/local/cgi-bin/page" -ef "$(echo "$work"/two/alloc/*/t/local/cgi-bin/page)" ] && echo "$one"
+    [ "/proc/$one/root/local/cgi-bin/page" -ef "$(echo "$work"/c2/data/alloc/*/t/local/cgi-bin/page)" ] && echo "$one"
   done | head -n 1)
   expect "the app and its sidecar are killed" kill -KILL "$app" "$(pgrep --ns "$app" --nslist net -x steppe-proxy)"
   until_text "requests fail" . cat "$work/failed"
   until_text "both restart from what their node has kept" "^$right_page\$" page
 
-  start "${servers[@]}"
+  start_agents "${servers[@]}"
   await_nodes "the servers are back"
   settle "the stack answers"
 }
@@ -136,7 +136,7 @@ row_tasks_killed_without_servers() {
 step_clocks() {
   # shellcheck disable=SC2046 # a list of numbers
   expect "the clocks are $1 hours ahead" python3 /src/tests/integration/programs/step_clock.py $(($1 * 3600)) \
-    $(own_processes steppe-proxy) "${pid_of[@]}"
+    $(pgrep -x steppe-proxy) $(agents_on "${!address[@]}")
 }
 row_clock_stepped() {
   [ "$(uname -m)" = x86_64 ] || { echo "SKIPPED clocks are stepped on x86-64 only"; return; }
@@ -157,6 +157,7 @@ case ${1:-} in
   *) table=("$@") ;;
 esac
 
+form_plain_cluster "${clients[@]}" "${servers[@]}"
 start_stack
 for row in "${table[@]}"; do
   if declare -F "row_$row" >/dev/null; then "row_$row"; else bad "there is no row $row"; fi

@@ -1,4 +1,4 @@
-"""post_receiver.py PORT: prints each POST to loopback as a line of JSON. Paths below /gone are answered with 404."""
+"""post_receiver.py ADDRESS PORT: prints each POST as a line of JSON. Paths below /gone are answered with 404."""
 
 import json
 import sys
@@ -17,4 +17,4 @@ class Receiver(BaseHTTPRequestHandler):
         self.end_headers()
 
 
-HTTPServer(("127.0.0.1", int(sys.argv[1])), Receiver).serve_forever()
+HTTPServer((sys.argv[1], int(sys.argv[2])), Receiver).serve_forever()
