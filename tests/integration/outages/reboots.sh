@@ -36,11 +36,16 @@ until_text "its service is listed again" '^1$' query 'service/db?provider=all' l
 await node_is c1 ready
 expect_text "its task was not restarted" '^start$' in_db 'cat /data/rows'
 
+boot_id=$(on c1 cat /proc/sys/kernel/random/boot_id)
+on c1 sh -c 'echo kept >/srv/synced; sync -f /srv; echo lost >/srv/unsynced'
 power_off c1
 open_node s1
 must steppe job stop -detach -purge purged
 await runs_on moved s1
 boot_host c1
+expect_text "a power cut keeps what was synced" '^kept$' on c1 cat /srv/synced
+exits "and loses the rest" 1 on c1 test -s /srv/unsynced
+lacks "the host has a new boot id" "$boot_id" on c1 cat /proc/sys/kernel/random/boot_id
 cut_link c1
 start_agent_on c1
 await grep -q 'restored allocations' c1/agent.log
