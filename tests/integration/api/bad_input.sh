@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Hostile and broken input through the real API: a clear answer with its place, nothing hangs, nothing stays behind.
+# (long) Hostile and broken input through the real API: a clear answer with its place, nothing hangs, nothing stays behind.
 # An agent opens a default port late when another test has it, which would count as a leaked descriptor.
 [ -n "${OWN_NETWORK:-}" ] || OWN_NETWORK=1 exec unshare --net "$0" "$@"
 ip link set lo up

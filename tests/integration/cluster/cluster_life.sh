@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Under a probe, a cluster grows to three servers, moves to new addresses, replaces each of them, and is restored.
+# (long) Under a probe, a cluster grows to three servers, moves to new addresses, replaces each of them, and is restored.
 . "$(dirname "$0")/../lib/site.sh"
 . /src/tests/integration/lib/keepers.sh
 . /src/tests/integration/lib/host_life.sh

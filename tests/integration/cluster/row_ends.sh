@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# After a cluster's jobs, nodes, members and namespaces are removed, only what belongs to the cluster is stored.
+# (long) After a cluster's jobs, nodes, members and namespaces are removed, only what belongs to the cluster is stored.
 . "$(dirname "$0")/../lib/site.sh"
 . /src/tests/integration/lib/keepers.sh
 . /src/tests/integration/lib/members.sh

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# A Compose project with a built image, a migration, PostgreSQL and Redis answers by HTTPS, in two namespaces.
+# (long) A Compose project with a built image, a migration, PostgreSQL and Redis answers by HTTPS, in two namespaces.
 [ $$ = 1 ] || /src/tools/stand_ins/debian.py /tmp/acme caddy pebble || exit 1
 images='busybox postgres redis'
 . "$(dirname "$0")/../lib/site.sh"

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# After a failed `up` the old services keep their secrets, and the next `up` tries again.
+# (long) After a failed `up` the old services keep their secrets, and the next `up` tries again.
 . "$(dirname "$0")/../lib/site.sh"
 . /src/tests/integration/lib/keepers.sh
 form_cluster s1

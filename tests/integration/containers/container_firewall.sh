@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Containers on a host that has a firewall and listeners of its own.
+# (long) Containers on a host that has a firewall and listeners of its own.
 . "$(dirname "$0")/../lib/container.sh"
 nft -f - <<'NFT'
 table inet host {

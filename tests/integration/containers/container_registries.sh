@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# What Docker does with registries and images: HEAD, tokens, certs.d, mirrors, unusual layers and archives.
+# (long) What Docker does with registries and images: HEAD, tokens, certs.d, mirrors, unusual layers and archives.
 . "$(dirname "$0")/../lib/container.sh"
 python3 /src/tests/integration/programs/unusual_images.py "$storage" || exit 1
 echo one >"$storage/current"

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Only the registry's own refusal keeps a task from the node's copy. Portals, limits and silent mirrors are events.
+# (long) Only the registry's own refusal keeps a task from the node's copy. Portals, limits and silent mirrors are events.
 . "$(dirname "$0")/../lib/container.sh"
 . /src/tests/integration/lib/moody_sources.sh
 plain=$node_ip:5010; secure=$node_ip:5011

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# One changed file in a layer, a folder or an archive of 50 MB costs an edge node less than 1 MB.
+# (long) One changed file in a layer, a folder or an archive of 50 MB costs an edge node less than 1 MB.
 . "$(dirname "$0")/../lib/site.sh"
 . /src/tests/integration/lib/content.sh
 form_cluster s1

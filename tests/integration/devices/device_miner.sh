@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The manual's mining job on a stand-in rig, with a stand-in for XMRig's API: its check restarts a miner whose hash rate falls.
+# (long) The manual's mining job on a stand-in rig, with a stand-in for XMRig's API: its check restarts a miner whose hash rate falls.
 . "$(dirname "$0")/../lib/container.sh"
 . "$(dirname "$0")/../lib/rig.sh"
 nvidia_card 1 "RTX 3080" 10240

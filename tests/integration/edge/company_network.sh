@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Commands, `cluster join` and the agent take the proxy when a firewall or a captive portal answers on the direct way.
+# (long) Commands, `cluster join` and the agent take the proxy when a firewall or a captive portal answers on the direct way.
 . "$(dirname "$0")/../lib/mobile.sh"
 agent_settings='cluster { mdns = false }'
 form_cluster s1

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# A service with an instance on each device is a fleet too: a device that fails goes back alone, and a bad version stops.
+# (long) A service with an instance on each device is a fleet too: a device that fails goes back alone, and a bad version stops.
 . "$(dirname "$0")/../lib/site.sh"
 . /src/tests/integration/lib/keepers.sh
 . /src/tests/integration/lib/releases.sh

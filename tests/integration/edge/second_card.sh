@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# A second card of one image, with its host name and join token, does not take the place of a device that is switched off.
+# (long) A second card of one image, with its host name and join token, does not take the place of a device that is switched off.
 . /src/tests/integration/lib/site.sh
 server_settings=$short_heartbeats
 form_cluster s1

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# On an edge node, every stop that a version or a setting causes waits for the download and the update lock. `job stop`
+# (long) On an edge node, every stop that a version or a setting causes waits for the download and the update lock. `job stop`
 # does not, and a new address stops nothing.
 . "$(dirname "$0")/../lib/site.sh"
 . /src/tests/integration/lib/keepers.sh

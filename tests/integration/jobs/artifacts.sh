@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Artifacts from servers that mean ill, or are not who they should be: each gives an event that says why, nothing appears
+# (long) Artifacts from servers that mean ill, or are not who they should be: each gives an event that says why, nothing appears
 # outside the task's directory, and nothing half unpacked stays in it.
 . "$(dirname "$0")/../lib/agent.sh"
 www=$work/www in=$work/in tls_pids=

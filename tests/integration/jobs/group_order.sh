@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Groups wait for each other across nodes, and stay together in system jobs and in several instances.
+# (long) Groups wait for each other across nodes, and stay together in system jobs and in several instances.
 . "$(dirname "$0")/../lib/site.sh"
 . /src/tests/integration/lib/keepers.sh
 form_cluster s1 c1

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The manual's commands about members, access and the UI's proxy work as written on a secure cluster.
+# (long) The manual's commands about members, access and the UI's proxy work as written on a secure cluster.
 images="busybox nginx"
 . "$(dirname "$0")/../lib/site.sh"
 . /src/tests/integration/lib/manual.sh

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# By the manual's commands, a database runs, moves to another host, and outlasts the restore of its cluster.
+# (long) By the manual's commands, a database runs, moves to another host, and outlasts the restore of its cluster.
 images="busybox postgres"
 . "$(dirname "$0")/../lib/site.sh"
 . /src/tests/integration/lib/manual.sh

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# By the manual's commands, a job's volume is copied, and the job fails over when its host has died.
+# (long) By the manual's commands, a job's volume is copied, and the job fails over when its host has died.
 . "$(dirname "$0")/../lib/site.sh"
 . /src/tests/integration/lib/manual.sh
 use_cgroups

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The advice about nodes, servers and data ends its condition, and a replaced host's name means the new node.
+# (long) The advice about nodes, servers and data ends its condition, and a replaced host's name means the new node.
 . "$(dirname "$0")/../lib/site.sh"
 . /src/tests/integration/lib/keepers.sh
 . /src/tests/integration/lib/advice.sh

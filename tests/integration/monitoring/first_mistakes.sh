@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The mistakes of a first day on a secure cluster are each answered with their cause.
+# (long) The mistakes of a first day on a secure cluster are each answered with their cause.
 # shellcheck disable=SC2016,SC2034 # jobs expand their own variables, and lib/site.sh reads the settings
 . "$(dirname "$0")/../lib/site.sh"
 . /src/tests/integration/lib/site_jobs.sh

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Mistakes with ports are refused with their line or named by health, and `job run` does not wait in silence.
+# (long) Mistakes with ports are refused with their line or named by health, and `job run` does not wait in silence.
 # shellcheck disable=SC2016 # jobs expand their own variables
 . "$(dirname "$0")/../lib/site.sh"
 . /src/tests/integration/lib/site_jobs.sh

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Power cuts at some steps of an allocation's start, on a disk that loses unsynced writes, end in a right start.
+# (long) Power cuts at all steps of an allocation's start, on a disk that loses unsynced writes, end in a right start.
 . "$(dirname "$0")/../lib/site.sh"
 . /src/tests/integration/lib/keepers.sh
-stride=${1:-17} # The power is cut at every so many files that the start opens.
+stride=${1:-1} # The power is cut at every so many files that the start opens.
 server_settings='heartbeat_grace = "10m"'
 form_cluster s1 c1
 close_node s1

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The disk of the allocations runs full while the servers have room: starts, rotation, artifacts and templates say so, the
+# (long) The disk of the allocations runs full while the servers have room: starts, rotation, artifacts and templates say so, the
 # agent and the running tasks live on, and all go on once there is room.
 . "$(dirname "$0")/../lib/agent.sh"
 allocs_dir=$work/data/alloc

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# An artifact and an image's layer go on where a power cut has broken them off.
+# (long) An artifact and an image's layer go on where a power cut has broken them off.
 . "$(dirname "$0")/../lib/site.sh"
 . /src/tests/integration/lib/keepers.sh
 server_settings='heartbeat_grace = "10m"'

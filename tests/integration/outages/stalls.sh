@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# A share that hangs and a name server that is silent cost only the tasks that use them. A node's own disk stops new work.
+# (long) A share that hangs and a name server that is silent cost only the tasks that use them. A node's own disk stops new work.
 [ -c /dev/fuse ] || { echo "SKIPPED: there is no /dev/fuse"; exit 0; }
 # shellcheck source=tests/integration/lib/container.sh
 . /src/tests/integration/lib/container.sh

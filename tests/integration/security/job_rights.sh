@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# On a secure cluster a job learns which rights it lacks, is granted them, and goes on without being submitted again.
+# (long) On a secure cluster a job learns which rights it lacks, is granted them, and goes on without being submitted again.
 # shellcheck disable=SC2016,SC2034 # jobs expand their own variables, and lib/site.sh reads the settings
 . "$(dirname "$0")/../lib/site.sh"
 . /src/tests/integration/lib/site_jobs.sh

@@ -1,3 +1,3 @@
 #!/usr/bin/env bash
-# (long) consul_locks.sh with ten leaders killed and five frozen.
+# (soak) consul_locks.sh with ten leaders killed and five frozen.
 exec "$(dirname "$0")/consul_locks.sh" 15

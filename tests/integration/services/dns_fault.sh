@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The DNS process on awkward hosts: under a filter of system calls, and behind a router with only a link-local address.
+# (long) The DNS process on awkward hosts: under a filter of system calls, and behind a router with only a link-local address.
 # One that cannot start, or keeps crashing, is named by the log, a condition and the task's events.
 # shellcheck disable=SC2034 # lib/site.sh reads the settings
 . "$(dirname "$0")/../lib/site.sh"

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks that are redirected, restarts of listed tasks, a watch that hangs up, and a name server that fails.
+# (long) Checks that are redirected, restarts of listed tasks, a watch that hangs up, and a name server that fails.
 # shellcheck disable=SC2016 # tasks expand these
 . "$(dirname "$0")/../lib/service.sh"
 # name_server ADDRESS RCODE

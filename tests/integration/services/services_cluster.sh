@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# A client's copy of the catalogue while its server is gone or blank; listening on all addresses.
+# (long) A client's copy of the catalogue while its server is gone or blank; listening on all addresses.
 # shellcheck disable=SC2016 # templates expand these
 . "$(dirname "$0")/../lib/service.sh"
 ip addr add 10.99.0.3/24 dev up0

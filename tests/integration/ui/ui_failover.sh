@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Frequent elections are reported, and put off no first standby copy. A browser alone then recovers from a dead server.
+# (long) Frequent elections are reported, and put off no first standby copy. A browser alone then recovers from a dead server.
 . "$(dirname "$0")/../lib/site.sh"
 . /src/tests/integration/lib/keepers.sh
 use_cgroups
