@@ -66,7 +66,9 @@ expect_text "a stranger gets no certificate" 'purged or removed' enroll client "
 
 expect "the authority is rotated" admin cluster ca rotate
 until_text "and the old one retired" 'only the newest' admin cluster ca retire
-expect_text "a token from before still joins" 'as a client' on c1 steppe cluster join - <<<"$client_token"
+# An election can follow the retirement, and fails a join that is being committed.
+join_by_input() { steppe_on c1 cluster join - <<<"$client_token"; }
+until_text "a token from before still joins" 'as a client' join_by_input
 expect_text "the client's API needs a token too" '^Permission denied' https c1 agent/self
 expect_text "it has no server's keys" '^0$' enrolled c1 '.Grant | .AuthorityKey + .GossipKey | length'
 expect_text "and cannot renew as a server" 'Permission denied' enroll server "$(enrolled c1 .MemberSecret)"
