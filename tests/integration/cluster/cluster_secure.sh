@@ -3,7 +3,7 @@
 #
 #   cluster_secure.sh [PROMETHEUS]     with that program, it also scrapes them by the manual's example
 . "$(dirname "$0")/../lib/site_packaged.sh"
-add_packaged_hosts s1 s2 s3 c1
+add_packaged_hosts s1 s2 s3 c1 c2
 
 began=${EPOCHREALTIME/./}
 elapsed() { echo "        after $(((${EPOCHREALTIME/./} - began) / 1000)) ms"; }
@@ -64,11 +64,7 @@ enroll() { https s1 cluster/enroll -X PUT -d "{\"Role\": \"$1\", \"MemberSecret\
 expect_text "a client's token makes no server" 'is for a client' enroll server "$(printf %064d 1)" "$client_token"
 expect_text "a stranger gets no certificate" 'purged or removed' enroll client "$(printf %064d 1)"
 
-expect "the authority is rotated" admin cluster ca rotate
-until_text "and the old one retired" 'only the newest' admin cluster ca retire
-# An election can follow the retirement, and fails a join that is being committed.
-join_by_input() { steppe_on c1 cluster join - <<<"$client_token"; }
-until_text "a token from before still joins" 'as a client' join_by_input
+expect_text "a client joins" 'as a client' on c1 steppe cluster join - <<<"$client_token"
 expect_text "the client's API needs a token too" '^Permission denied' https c1 agent/self
 expect_text "it has no server's keys" '^0$' enrolled c1 '.Grant | .AuthorityKey + .GossipKey | length'
 expect_text "and cannot renew as a server" 'Permission denied' enroll server "$(enrolled c1 .MemberSecret)"
@@ -101,4 +97,9 @@ fi
 if wait "$job_run"; then ok "the example job is healthy"; else bad "the example job is healthy"; cat "$work/job.out"; fi
 expect "it is stopped" admin job stop -detach example
 until_text "and ends" '^complete$' query job/example/allocations 'map(.ClientStatus) | unique | join(" ")'
+
+# An election can follow the retirement and fail the requests of that moment, so this comes last.
+expect "the authority is rotated" admin cluster ca rotate
+until_text "and the old one retired" 'only the newest' admin cluster ca retire
+until_text "a token from before still joins" 'as a client' steppe_on c2 cluster join "$client_token"
 end_test
