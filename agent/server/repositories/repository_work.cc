@@ -50,6 +50,30 @@ Result<Secret> recovery_key_lines(const Keyring& keyring) {
   return Secret(std::move(lines));
 }
 
+// `restic init` writes a key and then the config, and refuses a repository that has a key. So an interrupted one would
+// block all later ones. A repository that has only lost its config keeps its keys, since they open its data.
+io::Task<Result<>> remove_unused_keys(std::shared_ptr<RepositoryAccess> access, io::Deadline deadline) {
+  schema::BackupObjectRequest step;
+  step.set_verb(schema::BackupObjectRequest::LIST);
+  step.set_type("keys");
+  STEPPE_CO_TRY(const auto keys, co_await access->handle(step, deadline));
+  if (keys.objects().empty()) co_return Result<>();
+
+  for (const char* type : {"snapshots", "index", "data"}) {
+    step.set_type(type);
+    STEPPE_CO_TRY(const auto listed, co_await access->handle(step, deadline));
+    if (!listed.objects().empty()) co_return Result<>();
+  }
+
+  step.set_verb(schema::BackupObjectRequest::REMOVE);
+  step.set_type("keys");
+  for (const schema::BackupObject& key : keys.objects()) {
+    step.set_name(key.name());
+    STEPPE_CO_TRY_VOID(co_await access->handle(step, deadline));
+  }
+  co_return Result<>();
+}
+
 }  // namespace
 
 io::Task<Result<std::string>> RepositoryWork::run_as_owner(std::vector<std::string> arguments, std::string directory) {
@@ -68,6 +92,8 @@ RepositoryWork::Done RepositoryWork::prepare_to_write() {
 
   STEPPE_CO_TRY(const bool exists, co_await context.has_repository(target, repository.path(), stop));
   if (!exists) {
+    const auto own = context.open(target, repository.path(), BackupContext::Rights::kOwn);
+    STEPPE_CO_TRY_VOID(co_await remove_unused_keys(own, io::Deadline::in(context.core.loop, kTargetStepLimit, stop)));
     STEPPE_CO_TRY_VOID(co_await run_as_owner({"init", "--quiet"}));
     co_return Result<>();
   }
