@@ -2,16 +2,16 @@
 # The page of each project. It keeps rows in PostgreSQL if PGHOST is set, and otherwise in SQLite.
 sql() {
   if [ -n "$PGHOST" ]; then
-    psql -qAtc "create table if not exists t (name text, again text); $1"
+    psql -qAtc "create table if not exists t (name text); $1"
   else
-    sqlite3 -cmd '.timeout 10000' /data/app.db "pragma synchronous = extra; create table if not exists t (name, again); $1"
+    sqlite3 -cmd '.timeout 10000' /data/app.db "pragma synchronous = extra; create table if not exists t (name text); $1"
   fi
 }
 
 answer() {
   case $1 in
     version) cat /version ;;
-    add) sql "insert into t values ('$2', '$2')" ;;
+    add) sql "insert into t values ('$2')" ;;
     rows) sql 'select name from t' ;;
     enqueue) echo letter >/queue/letter && sync /queue/letter /queue ;;
     *) return 1 ;;

@@ -1,23 +1,23 @@
 """What must hold after every step. No check knows which step that was."""
 
-import os
-import re
-import subprocess
-import tempfile
+import json
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import datetime
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 from owner import ADMINISTRATOR, Failure, retry
 from project import Project
+from saved_data import CopyIsGone, restored_backup, restored_copy, rows_in_volumes
 from world import World
 
 NOTICE_SECONDS = 75  # for health to name a problem
 PATIENCE_SECONDS = 15  # before the owner follows advice
 SETTLE_SECONDS = 180
+REFRESH_SECONDS = 75  # for the servers to list the copy that replaces one
 # These silence health by giving up data or a job. No story makes that necessary.
 SURRENDERS = ("job home accept", "job home release", "job stop")
 # These lose the latest rows, which is right only if a disk is gone.
@@ -70,7 +70,7 @@ def require_service(world: World, project: Project) -> None:
 
 
 def next_advice(world: World, before: Before, conditions: list[Any], tried: list[Any]) -> Any:
-    """The manual says to recover jobs before removing their node. Only a destroyed host is removed."""
+    """The manual says to recover jobs before removing their node. Only a destroyed host is removed, and never kept."""
     refused = SURRENDERS + RECOVERIES if world.hosts == before.hosts else SURRENDERS
     of_jobs = [one for one in conditions if one["JobID"]]
     for condition in of_jobs + conditions:
@@ -80,9 +80,18 @@ def next_advice(world: World, before: Before, conditions: list[Any], tried: list
             line = " ".join(command["Args"])
             if line.startswith("cluster member remove") and command["Args"][-1] not in world.lost_hosts:
                 continue
+            if line.startswith("job home keep") and command["Args"][-1] in world.lost_hosts:
+                continue
             if not line.startswith(refused):
                 return command
     return None
+
+
+def follow(world: World, command: Any) -> None:
+    """Advice is judged by health, and not by its exit status."""
+    output = world.owner.run(*command["Args"], given=command["Input"] or "y", accept=(0, 1, 2))
+    world.owner.note("# " + output.strip().rpartition("\n")[2])
+    world.record_losses(output)
 
 
 def fault_is_named(world: World, _: Before) -> None:
@@ -122,7 +131,7 @@ def settles(world: World, before: Before) -> None:
             lasting = [one for one in found if now - first_seen[one["ID"]] > PATIENCE_SECONDS]
             if command := next_advice(world, before, lasting, tried):
                 tried.append(command["Args"])
-                world.record_losses(world.owner.run(*command["Args"], given=command["Input"] or "y", accept=(0, 1, 2)))
+                follow(world, command)
         elif all_serve(world, last_problem + NOTICE_SECONDS):
             return
         time.sleep(1)
@@ -152,33 +161,44 @@ def no_unstated_loss(world: World, _: Before) -> None:
             raise Failure(f"loss: {project.name} lacks {len(lost)} acknowledged rows, from {lost[0]} to {lost[-1]}")
 
 
-def rows_in_backup(world: World, repository: str, backup: str) -> set[str]:
-    """Each row has its name twice, so that the end of a page of PostgreSQL's log cannot hide it."""
-    password = world.owner.read("backup", "password", "-secret", "secret", repository).strip()
-    with tempfile.TemporaryDirectory() as folder:
-        command = ["restic", "--no-cache", "--no-lock", "-r", f"{world.backup_target}/{repository}"]
-        command += ["restore", backup, "--target", folder]
-        done = subprocess.run(command, env=os.environ | {"RESTIC_PASSWORD": password}, capture_output=True, text=True)
-        if done.returncode != 0:
-            raise Failure(f"green: backup {backup} of {repository} does not restore: {done.stderr}")
+def require_earlier_rows(world: World, project: Project, what: str, stated_time: str, folder: Path) -> None:
+    wanted = project.ledger.rows_before(datetime.fromisoformat(stated_time).timestamp())
+    if not wanted:
+        return  # A new project's first backup may be from the middle of initdb, before there is a database.
 
-        files = (file for file in Path(folder).rglob("*") if file.is_file())
-        return {row.decode() for file in files for row in re.findall(rb"row-[a-z]+-\d{6}", file.read_bytes())}
+    if lost := wanted - rows_in_volumes(what, folder):
+        raise Failure(f"green: {what} lacks {len(lost)} rows from before {stated_time}, such as {min(lost)}")
+    world.owner.note(f"# {what} has all {len(wanted)} rows from before {stated_time}")
+
+
+def require_copies(world: World, project: Project) -> None:
+    route = f"/v1/job/{project.name}/standby?namespace={project.team}"
+    for copy in json.loads(world.owner.read("operator", "api", route))["Standbys"]:
+        if copy["NodeName"]:
+            what = f"the copy of {project.name} on {copy['NodeName']}"
+            with restored_copy(what, world.owner.root_of(copy["NodeName"]), copy["Moment"]["ID"]) as folder:
+                require_earlier_rows(world, project, what, copy["CopiedAt"], folder)
+
+
+def copies_restore(world: World, _: Before) -> None:
+    """A copy is read again after each step, which may have harmed its host's disk."""
+    for project in world.projects.values():
+        retry(partial(require_copies, world, project), REFRESH_SECONDS, on=CopyIsGone)
 
 
 def backups_restore(world: World, _: Before) -> None:
-    repositories = world.owner.query("backup", "status")["Repositories"]
-    for project in world.projects.values():
-        latest = {one["Path"]: one.get("Latest") for one in repositories if one["JobID"] == project.name}
-        if not all(latest.values()) or all(backup["ID"] in world.verified_backups for backup in latest.values()):
+    for repository in world.owner.query("backup", "status")["Repositories"]:
+        project = world.projects.get(repository["JobID"])
+        path, backup = repository["Path"], repository.get("Latest")
+        if not project or not backup or backup["ID"] in world.verified_backups:
             continue
 
-        made_at = min(datetime.fromisoformat(backup["Time"]) for backup in latest.values())
-        wanted = project.ledger.rows_before(made_at.timestamp())
-        if lost := wanted.difference(*(rows_in_backup(world, path, backup["ID"]) for path, backup in latest.items())):
-            raise Failure(f"green: the backup of {project.name} of {made_at} lacks {len(lost)} earlier rows")
-        world.owner.note(f"# the backup of {project.name} has all {len(wanted)} earlier rows")
-        world.verified_backups.update(backup["ID"] for backup in latest.values())
+        what = f"the backup of {repository['Instance']}"
+        password = world.owner.read("backup", "password", "-secret", "secret", path)
+        with restored_backup(what, f"{world.backup_target}/{path}", password, backup["ID"]) as folder:
+            if repository["TaskGroup"] == project.database_service():
+                require_earlier_rows(world, project, what, backup["Time"], folder)
+        world.verified_backups.add(backup["ID"])
 
 
 def teams_are_apart(world: World, before: Before) -> None:
@@ -197,6 +217,7 @@ CHECKS: list[Callable[[World, Before], None]] = [
     fault_is_named,
     settles,
     no_unstated_loss,
+    copies_restore,
     backups_restore,
     teams_are_apart,
 ]

@@ -9,26 +9,28 @@ class Ledger:
     def __init__(self) -> None:
         self._lock = threading.Lock()
         self._acknowledged: dict[str, float] = {}
-        self._lost_since = float("inf")
+        self._losses: list[tuple[float, float]] = []
 
     def acknowledge(self, row: str, at: float) -> None:
         with self._lock:
             self._acknowledged[row] = at
 
-    def announce_loss(self, since: float) -> None:
+    def announce_loss(self, since: float, until: float) -> None:
         with self._lock:
-            self._lost_since = min(self._lost_since, since)
+            self._losses.append((since, until))
 
     def rows_before(self, moment: float) -> set[str]:
         with self._lock:
             return {row for row, at in self._acknowledged.items() if at < moment}
 
     def reconcile(self, stored: set[str], asked_at: float) -> list[str]:
-        """Returns the missing rows that no announcement covers. Forgets the others, and the announcement."""
+        """Returns the missing rows that no announcement covers. Forgets the others, and the announcements."""
         missing = self.rows_before(asked_at) - stored
         with self._lock:
-            excused = {row for row in missing if self._acknowledged[row] >= self._lost_since}
+            excused = {
+                row for row in missing for since, until in self._losses if since <= self._acknowledged[row] <= until
+            }
             for row in excused:
                 del self._acknowledged[row]
-            self._lost_since = float("inf")
+            self._losses.clear()
         return sorted(missing - excused)

@@ -6,6 +6,7 @@ import shlex
 import subprocess
 import time
 from collections.abc import Callable
+from pathlib import Path
 from typing import Any
 
 COMMAND_SECONDS = 240
@@ -16,15 +17,25 @@ class Failure(Exception):
     """The cluster has broken a promise. The message begins with the name of the check."""
 
 
-def retry[T](action: Callable[[], T], seconds: float = 90) -> T:
+def retry[T](action: Callable[[], T], seconds: float = 90, on: type[Failure] = Failure) -> T:
     deadline = time.monotonic() + seconds
     while True:
         try:
             return action()
-        except Failure:
+        except on:
             if time.monotonic() > deadline:
                 raise
         time.sleep(1)
+
+
+def describe_exit(done: subprocess.CompletedProcess[str]) -> str:
+    return f"command: `{shlex.join(done.args)}` exited with {done.returncode}:\n{done.stdout}{done.stderr}"
+
+
+def require_exit(done: subprocess.CompletedProcess[str], accept: tuple[int, ...]) -> subprocess.CompletedProcess[str]:
+    if done.returncode not in accept:
+        raise Failure(describe_exit(done))
+    return done
 
 
 class Owner:
@@ -32,6 +43,7 @@ class Owner:
         self.transcript: list[str] = []
         self.tokens: dict[str, str] = {}  # by team, whose namespace has the same name
         self.actors: set[str] = set()  # who has changed something in this step
+        self.work_around: Callable[[str], bool] = lambda _: False  # given a command's failure; true repeats the command
         self._environment = dict(os.environ)
         self._requests = os.fdopen(3, "w", buffering=1)
         self._answers = os.fdopen(4)
@@ -45,6 +57,14 @@ class Owner:
         """Calls a function of tests/integration/lib/site.sh or of `run`."""
         self.note(shlex.join(words))
         self.actors.add(ADMINISTRATOR)
+        self._call(*words)
+
+    def root_of(self, host: str) -> Path:
+        """Returns the path at which a check sees the host's files."""
+        self._call("export_root_of", host)
+        return Path(self._environment["HOST_ROOT"])
+
+    def _call(self, *words: str) -> None:
         print(shlex.join(words), file=self._requests)
 
         answer = json.loads(self._answers.readline())
@@ -56,29 +76,35 @@ class Owner:
         """Runs a `steppe` command that changes something, and returns all that it printed."""
         pipe = f"echo {shlex.quote(given)} | " if given else ""
         login = "" if team == ADMINISTRATOR else f"NOMAD_NAMESPACE={team} NOMAD_TOKEN=${team} "
-        self.note(f"{pipe}{login}steppe {shlex.join(words)}")
+        line = f"{pipe}{login}steppe {shlex.join(words)}"
+        self.note(line)
         self.actors.add(team)
 
-        done = self._execute(words, team, given, accept)
-        return done.stdout + done.stderr
+        tries = [self._execute(words, team, given)]
+        if tries[0].returncode != 0 and self.work_around(describe_exit(tries[0])):
+            self.note(line)
+            tries.append(self._execute(words, team, given))
+
+        require_exit(tries[-1], accept)
+        return "".join(done.stdout + done.stderr for done in tries)
 
     def read(self, *words: str, team: str = ADMINISTRATOR, accept: tuple[int, ...] = (0,)) -> str:
         """Runs a `steppe` command that only reads. It is repeated if it fails, as during an election."""
-        return retry(lambda: self._execute(words, team, "", accept).stdout, 60)
+        return retry(lambda: require_exit(self._execute(words, team, ""), accept).stdout, 60)
 
     def query(self, *words: str, team: str = ADMINISTRATOR, accept: tuple[int, ...] = (0,)) -> Any:
         return json.loads(self.read(*words, "-json", team=team, accept=accept))
 
-    def _execute(
-        self, words: tuple[str, ...], team: str, given: str, accept: tuple[int, ...]
-    ) -> subprocess.CompletedProcess[str]:
+    def _execute(self, words: tuple[str, ...], team: str, given: str) -> subprocess.CompletedProcess[str]:
         environment = dict(self._environment)
         if team != ADMINISTRATOR:
             environment |= {"NOMAD_NAMESPACE": team, "NOMAD_TOKEN": self.tokens[team]}
 
-        command = ["timeout", str(COMMAND_SECONDS), "steppe", *words]
-        done = subprocess.run(command, env=environment, input=given + "\n", capture_output=True, text=True)
-        if done.returncode not in accept:
-            output = done.stdout + done.stderr
-            raise Failure(f"command: `steppe {shlex.join(words)}` exited with {done.returncode}:\n{output}")
-        return done
+        command = ["steppe", *words]
+        try:
+            return subprocess.run(
+                command, env=environment, input=given + "\n", capture_output=True, text=True, timeout=COMMAND_SECONDS
+            )
+        except subprocess.TimeoutExpired as late:
+            output = ((late.stdout or b"") + (late.stderr or b"")).decode()
+            raise Failure(f"command: `{shlex.join(command)}` took over {COMMAND_SECONDS} s:\n{output}") from late

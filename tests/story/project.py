@@ -63,6 +63,9 @@ class Project:
     ledger: Ledger = field(default_factory=Ledger)
     failed_writes: list[tuple[float, str]] = field(default_factory=list)  # when it was sent, and the error
 
+    def database_service(self) -> str:
+        return "web" if self.storage is Storage.SQLITE else "db"
+
     def get(self, query: str) -> str:
         return self.ingress.get(self.names[0], query)
 

@@ -75,8 +75,8 @@ def image_volume(world: World, project: Project) -> None:
 def empty_queue(world: World, _: Project) -> None:
     """One service leaves a file in the shared volume, and the other later removes it."""
     project = world.projects["notes"]
-    world.owner.note(f"curl 'https://{project.names[0]}/cgi-bin/app?enqueue'; sleep {QUEUE_SECONDS}")
-    project.get("enqueue")
+    world.fill_queue()
+    world.owner.note(f"sleep {QUEUE_SECONDS}")
     time.sleep(QUEUE_SECONDS)
 
     worker = world.allocation(project, "worker")["ID"]
@@ -105,9 +105,7 @@ def drain(world: World, project: Project) -> None:
 
 def reboot(world: World, project: Project) -> None:
     host = world.home_of(project)
-    world.owner.site("stop_agent_on", host)
-    world.owner.site("on", host, "sync", "-f", "/var/lib")
-    world.owner.site("power_off", host)
+    world.owner.site("shut_down", host)
     world.owner.site("power_on", host)
 
 
@@ -125,6 +123,19 @@ def partition(world: World, project: Project) -> None:
 
 def stall_disk(world: World, project: Project) -> None:
     world.owner.site("on", world.home_of(project), "sh", "-c", "fsfreeze -f /var/lib; sleep 8; fsfreeze -u /var/lib")
+
+
+def slow_disk(world: World, project: Project) -> None:
+    """The host reboots onto a slow disk, on which the project recovers, is deployed and is copied."""
+    host = world.home_of(project)
+    world.owner.site("shut_down", host)
+    world.owner.site("slow_down_disk", host)
+    world.owner.site("power_on", host)
+    world.owner.site("await", "answers", host)
+
+    deploy(world, project)
+    copy(world, project)
+    world.owner.site("speed_up_disk", host)
 
 
 def fill_disk(world: World, project: Project) -> None:
@@ -171,12 +182,14 @@ def rebuild(world: World, _: Project) -> None:
 
 def upgrade(world: World, _: Project) -> None:
     """A story that has this step begins on the previous release."""
+    world.await_voters()
     world.owner.site("use_tested_release")
     for host in sorted(world.hosts, reverse=True):
         world.owner.site("stop_agent_on", host)
         world.owner.site("start_agent_on", host)
         world.owner.site("await", "answers", host)
     retry(lambda: world.owner.run("operator", "cluster", "finalize", given="y"))
+    world.owner.run("ingress", "enable")
 
 
 STEPS: dict[str, Callable[[World, Project], None]] = {
@@ -197,6 +210,7 @@ STEPS: dict[str, Callable[[World, Project], None]] = {
     "cut-power": cut_power,
     "partition": partition,
     "stall-disk": stall_disk,
+    "slow-disk": slow_disk,
     "fill-disk": fill_disk,
     "destroy": destroy,
     "rebuild": rebuild,

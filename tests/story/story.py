@@ -2,28 +2,15 @@
 
 import argparse
 import random
-import re
 import sys
-from typing import NamedTuple
 
 from checks import CHECKS, Before
+from expected_failures import ends_story, work_around
 from owner import Failure, Owner
 from steps import STEPS
 from world import World
 
 PROJECTS = ("shop", "notes")
-
-
-class ExpectedFailure(NamedTuple):
-    after: str  # a step that the story has played
-    pattern: str  # of the failure's message
-    fault: str
-
-
-# Known faults of the product. A drawn story that meets one ends there, and counts as skipped. A release has none.
-EXPECTED_FAILURES = [
-    ExpectedFailure("rebuild", r"notes\.\w+\[0\]: it has data", "services that share a volume are restored apart"),
-]
 
 
 def draw(seed: int, length: int) -> list[str]:
@@ -54,6 +41,7 @@ def parse_arguments() -> argparse.Namespace:
 
 def play(world: World, step: str) -> None:
     name, _, project = step.partition(":")
+    world.played.append(name)
     before = Before.of(world)
     world.owner.actors.clear()
     world.owner.note(f"# {step}")
@@ -67,14 +55,6 @@ def play(world: World, step: str) -> None:
     print(f"ok      {step}")
 
 
-def known_fault(played: list[str], failure: Failure) -> str | None:
-    names = [step.partition(":")[0] for step in played]
-    for expected in EXPECTED_FAILURES:
-        if expected.after in names and re.search(expected.pattern, str(failure), re.DOTALL):
-            return expected.fault
-    return None
-
-
 def main() -> int:
     arguments = parse_arguments()
     steps = arguments.steps or draw(arguments.seed, arguments.length)
@@ -84,15 +64,17 @@ def main() -> int:
         return 0
 
     world = World(Owner())
+    world.owner.work_around = lambda message: work_around(world, message)
     if any(step.startswith("upgrade:") for step in steps):
         world.owner.site("use_previous_release")
+    if any(step.startswith("slow-disk:") for step in steps):
+        world.owner.site("need_fuse")
 
-    for count, step in enumerate(["set-up", *steps]):
+    for step in ["set-up", *steps]:
         try:
             play(world, step)
         except Failure as failure:
-            if arguments.seed is not None and (fault := known_fault(steps[:count], failure)):
-                print(f"SKIPPED the {title} from {step} on, for a known fault: {fault}")
+            if ends_story(world, str(failure)):
                 return 0
 
             print("Its commands were:", *world.owner.transcript, sep="\n    ")

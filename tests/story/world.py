@@ -4,6 +4,7 @@ import json
 import re
 import ssl
 import threading
+import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import datetime
@@ -34,6 +35,7 @@ class World:
         self.lost_hosts: list[str] = []
         self.ingress = Ingress()
         self.projects: dict[str, Project] = {}
+        self.played: list[str] = []  # the names of the steps, with the current one
         self.fault: Fault | None = None
         self.backup_target = str(Path("backups").resolve())
         self.verified_backups: set[str] = set()
@@ -41,7 +43,6 @@ class World:
     def found(self) -> None:
         owner = self.owner
         owner.site("form_cluster", *self.hosts)
-        owner.site("await", "voters_are", *self.hosts[:3])
         for team in ("red", "blue"):
             owner.run("namespace", "apply", team)
             owner.run("acl", "policy", "apply", team, "-", given=POLICY % team)
@@ -69,11 +70,20 @@ class World:
         self.projects[name] = project
         threading.Thread(target=project.write_forever, daemon=True).start()
 
-    def up(self, project: Project, *flags: str, accept: tuple[int, ...] = (0,)) -> None:
+    def up(self, project: Project, *flags: str) -> None:
         state = "crashing " if project.crashes else ""
         names = " ".join(project.names + project.odd_names)
         self.owner.note(f"# {project.name}: {project.replicas} of {state}version {project.version} at {names}")
-        self.owner.run("compose", "up", "-f", str(project.save()), *flags, team=project.team, accept=accept)
+        self.owner.run("compose", "up", "-f", str(project.save()), *flags, team=project.team)
+
+    def fill_queue(self) -> None:
+        notes = self.projects["notes"]
+        self.owner.note(f"curl 'https://{notes.names[0]}/cgi-bin/app?enqueue'")
+        retry(lambda: notes.get("enqueue"))
+
+    def await_voters(self) -> None:
+        """A new server votes only after a while. Until then, the loss of another may cost the quorum."""
+        self.owner.site("await", "voters_are", *sorted(host for host in self.hosts if host.startswith("s")))
 
     def trust_ingress(self) -> None:
         command = ("cat", "/data/caddy/pki/authorities/local/root.crt")
@@ -99,6 +109,7 @@ class World:
 
     def home_of(self, project: Project) -> str:
         """Returns the project's host, and turns to another server, since that host is about to suffer."""
+        self.await_voters()
         home: str = self.allocation(project, "web")["NodeName"]
         self.owner.site("talk_to", next(host for host in self.hosts if host != home and host.startswith("s")))
         return home
@@ -112,7 +123,8 @@ class World:
         return self.hosts[-1]
 
     def record_losses(self, output: str) -> None:
+        """Takes the output of a command that has just ended. Rows from now on are not excused."""
         for job, since in ANNOUNCED_LOSS.findall(output):
             if job in self.projects:
                 self.owner.note(f"# {job} goes back to {since}")
-                self.projects[job].ledger.announce_loss(datetime.fromisoformat(since).timestamp())
+                self.projects[job].ledger.announce_loss(datetime.fromisoformat(since).timestamp(), time.time())

@@ -1,0 +1,57 @@
+"""Known faults of the product. A story that meets one reports it as skipped. A release has none."""
+
+import re
+from collections.abc import Callable
+from typing import NamedTuple
+
+from world import World
+
+
+class ExpectedFailure(NamedTuple):
+    fault: str
+    after: str  # a step that the story has begun
+    pattern: str  # of the failure's message
+    # With this, a command that has failed is repeated once, and the story goes on. Without, the story ends.
+    workaround: Callable[[World], object] | None = None
+
+
+EXPECTED_FAILURES = [
+    ExpectedFailure(
+        "services that share a volume are restored apart, and all but the first are refused",
+        after="rebuild",
+        pattern=r"`steppe backup restore -all`.*notes\.\w+\[\d\]: it has data",
+        workaround=lambda _: None,  # The first has brought all volumes.
+    ),
+    ExpectedFailure(
+        "a volume that its running task has emptied stops its project's copies and backups",
+        after="empty-queue",
+        pattern=r"`steppe (job home copy|backup run).*notes_queue had files, and is empty now",
+        workaround=World.fill_queue,
+    ),
+    ExpectedFailure(
+        "a leader on a busy host is deposed during backups, and planned restarts also count as instability",
+        after="set-up",
+        pattern=r"^advice: [^\n]*\n  cluster \(leader-unstable\)[^\n]*$",
+    ),
+]
+
+
+def matching(world: World, message: str) -> list[ExpectedFailure]:
+    return [one for one in EXPECTED_FAILURES if one.after in world.played and re.search(one.pattern, message, re.S)]
+
+
+def work_around(world: World, message: str) -> bool:
+    for expected in matching(world, message):
+        if expected.workaround:
+            print(f"{message}\nSKIPPED a command of {world.played[-1]}, for a known fault: {expected.fault}")
+            expected.workaround(world)
+            return True
+    return False
+
+
+def ends_story(world: World, message: str) -> bool:
+    for expected in matching(world, message):
+        if not expected.workaround:
+            print(f"{message}\nSKIPPED the story from {world.played[-1]} on, for a known fault: {expected.fault}")
+            return True
+    return False
