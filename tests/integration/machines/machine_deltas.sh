@@ -54,6 +54,7 @@ before=$(received)
 roll_out with-zram 0.2.1 'complete: 1 done'
 bytes=$(($(received) - before))
 expect "the whole rollout sends it $bytes bytes" test $bytes -lt 1000000
+expect_text "as a delta" 'fetched as a delta.*bytes=[0-9]{1,6}$' steppe machine logs -node m1 -n 2000
 expect_text "without the extension that it does not use" '^shares:mounted zram:unused$' extensions
 journal_grows m1 "its container has kept its data"
 

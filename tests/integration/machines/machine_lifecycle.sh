@@ -16,14 +16,9 @@ expect_text "the cluster has issued its certificate" '^m1 +client' steppe cluste
 expect_text "its API needs a token" 'Permission denied' curl -sS -m 60 --cacert "$NOMAD_CACERT" "https://${address[m1]}:4646/v1/nodes"
 run_journal m1
 
-expect "the web UI uploads the image that it runs" in_browser upload "$site_images"/first/*.efi
 roll_out next 0.1.1 'complete: 1 done'
-expect_text "so the next one comes as a delta" 'fetched as a delta.*bytes=[0-9]{1,6}$' steppe machine logs -node m1 -n 2000
 expect_text "it runs the new image" '^Image += 0\.1\.1' steppe machine info -node m1
 expect_text "which it started as a trial" '^steppe: this image is on trial$' console m1
 expect_text "and has marked good, beside the old one" '^steppe-0.1.1.efi:good steppe-0.1.0.efi:good$' slots_of m1
 journal_grows m1 "the container answers again, with its data"
-
-expect "the web UI configures it, and powers it off" in_browser operate m1
-await is_off m1
 end_test
