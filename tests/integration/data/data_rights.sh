@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# (long) Every command on data asks the same question of each kind of storage, and a deleted namespace's backups stay closed.
+# Every command on data asks the same question of each kind of storage, and a deleted namespace's backups stay closed.
 export oldest_restic=yes
 . "$(dirname "$0")/../lib/restic.sh"
 . /src/tests/integration/lib/site_jobs.sh
