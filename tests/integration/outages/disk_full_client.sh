@@ -21,7 +21,7 @@ head -c 9000000 /dev/urandom >"$work/www/large"
 start_agent "${config[@]}"
 api=$STEPPE_ADDR
 
-# job ID TYPE BODY: a group with one task t; it tries again every second.
+# job ID TYPE BODY: a group with one task t; it tries again every second. $gate can add a task.
 job() {
   cat >"$work/$1.hcl" <<HCL
 job "$1" {
@@ -43,6 +43,7 @@ job "$1" {
       delay_function = "constant"
       unlimited      = true
     }
+    ${gate:-}
     task "t" {
       logs {
         max_files     = 2
@@ -85,10 +86,19 @@ rotated() { ls "$logs" | sed -n 's/^t.stdout.//p' | sort -n | tail -n 1; }
 until_text "its log rotates" '^([2-9]|[1-9][0-9]+)$' rotated
 writer_pid=$(pgrep -f "^/bin/sh -c i=0; while .*$work" | head -n 1)
 
-# ---- Full. The writer holds still meanwhile: each turn of its log makes room for a moment.
-kill -STOP "$writer_pid"
-fill
-expect_text "the disk of the allocations is full" '100%' df --output=pcent "$allocs_dir"
+# A node that has noticed its full disk takes no work, so these jobs are placed first, and wait.
+gate='task "gate" {
+      driver = "raw_exec"
+      lifecycle { hook = "prestart" }
+      logs {
+        max_files     = 1
+        max_file_size = 1
+      }
+      config {
+        command = "/bin/sh"
+        args    = ["-c", "cd '$work'; touch $NOMAD_JOB_NAME.waits; until [ -e full ]; do sleep 0.2; done"]
+      }
+    }'
 job artifact batch "driver = \"raw_exec\"
       artifact {
         source = \"http://127.0.0.1:$((port + 1))/large\"
@@ -116,6 +126,14 @@ EOT
         command = "/bin/cat"
         args    = ["local/rendered"]
       }'
+gate=
+for name in artifact archive template; do until_text "$name is placed" . find "$work" -maxdepth 1 -name $name.waits; done
+
+# ---- Full. The writer holds still meanwhile: each turn of its log makes room for a moment.
+kill -STOP "$writer_pid"
+fill
+expect_text "the disk of the allocations is full" '100%' df --output=pcent "$allocs_dir"
+touch "$work/full"
 until_text "the artifact's event says why" 'Failed Artifact Download: .*No space left on device' events artifact
 until_text "the archive's too" 'Failed Artifact Download: .*No space left on device' events archive
 until_text "the template's too" 'Task hook failed: template local/rendered: .*No space left on device' events template
@@ -152,10 +170,10 @@ until_text "the archive comes" '^complete$' states archive
 until_text "the template is rendered" '^complete$' states template
 until_text "the one that could not be set up runs in a new allocation" '^complete failed' states setup
 one() { allocs "$1" | jq -r 'map(select(.ClientStatus == "complete")) | .[0].ID'; }
-expect_text "whole" '^9000000$' steppe alloc logs "$(one artifact)"
-expect_text "all of it" '^40$' steppe alloc logs "$(one archive)"
-expect_text "with its value" '^template is rendered$' steppe alloc logs "$(one template)"
-expect_text "and says what it should" '^at last$' steppe alloc logs "$(one setup)"
+expect_text "whole" '^9000000$' steppe alloc logs -task t "$(one artifact)"
+expect_text "all of it" '^40$' steppe alloc logs -task t "$(one archive)"
+expect_text "with its value" '^template is rendered$' steppe alloc logs -task t "$(one template)"
+expect_text "and says what it should" '^at last$' steppe alloc logs -task t "$(one setup)"
 until_text "the running task's log goes on" '^yes$' logged_beyond "$before"
 expect_text "and keeps its limit" '^[12]$' sh -c "ls '$logs' | grep -c '^t.stdout.'"
 expect_text "it is the same task" "^$writer_pid\$" pgrep -f "^/bin/sh -c i=0; while .*$work"
