@@ -9,7 +9,7 @@ build() {
   tree=$built_tree
   export STEPPE_SDK_PART=all
 
-  [ -e "$tree/build.ninja" ] || say "the first time takes up to 40 minutes on 2 cores, downloads about 1 GB and needs 8 GB of disk"
+  [ -e "$tree/build.ninja" ] || say "the first time takes about half an hour on 2 cores, downloads about 1 GB and needs 8 GB of disk"
   say "build root"
   tools/sdk/sdk make || die "the build root could not be made"
 
