@@ -143,7 +143,7 @@ make_extension_machine() {
 
 boot_extension() {
   local work=$1
-  timeout -k 5 "$deadline" qemu-system-x86_64 -accel tcg -smp 1 -cpu max,erms=off,fsrm=off -m 512 -nodefaults -display none -no-reboot -serial stdio \
+  timeout -k 5 "$deadline" /src/tests/vm/qemu -smp 1 -m 512 -nodefaults -display none -no-reboot -serial stdio \
     -kernel "$work/kernel.program" -initrd "$work/initrd" -rtc base=1970-01-02T00:00:00,clock=vm \
     -netdev user,id=net -device virtio-net-pci,netdev=net,romfile= -device virtio-rng-pci -device i6300esb \
     -append "console=ttyS0 quiet panic=-1 no_timer_check cryptomgr.notests steppe.standalone" </dev/null 2>&1 | tr -d '\r' >"$work/console"

@@ -225,7 +225,7 @@ while True:
 # Boots WORK/initrd until the machine ends. Nothing inside is judged by the clock; with virtual time a machine that waits is one whose
 # clock runs on. One processor: of two, the emulation loses the second one's timer for good now and then, on a busy host.
 boot_machine() {
-  local work=$1 kernel=$2 time=$3 variant=$4 port=$5 settings arguments accel=(-accel tcg -smp 1) told=() network
+  local work=$1 kernel=$2 time=$3 variant=$4 port=$5 settings arguments qemu=(/src/tests/vm/qemu) told=() network
   tell_machine "$variant"
   [ -z "$settings" ] || told=(-fw_cfg "name=opt/steppe/config,string=$settings")
   case $variant in
@@ -235,8 +235,8 @@ boot_machine() {
     broken-config) network=(-netdev "user,id=net,hostfwd=tcp:127.0.0.1:$port-10.0.2.77:4646") ;;
     *) network=(-netdev "user,id=net,hostfwd=tcp:127.0.0.1:$port-:4646") ;;
   esac
-  [ "$time" = virtual ] && accel=(-accel tcg,thread=single -smp 1 -icount shift=4,sleep=off)
-  timeout -k 5 "$deadline" qemu-system-x86_64 "${accel[@]}" -cpu max -m 512 -nodefaults -display none -no-reboot -serial stdio -monitor "unix:$work/monitor,server=on,wait=off" \
+  [ "$time" = virtual ] && qemu=(qemu-system-x86_64 -accel tcg,thread=single -cpu max -icount shift=4,sleep=off)
+  timeout -k 5 "$deadline" "${qemu[@]}" -smp 1 -m 512 -nodefaults -display none -no-reboot -serial stdio -monitor "unix:$work/monitor,server=on,wait=off" \
     -kernel "$kernel" -initrd "$work/initrd" -rtc base=1970-01-02T00:00:00,clock=vm \
     "${told[@]}" "${network[@]}" -device virtio-net-pci,netdev=net,romfile= -device virtio-rng-pci -device i6300esb \
     -append "console=ttyS0 quiet panic=-1 no_timer_check cryptomgr.notests $arguments" <>"$work/keys" 2>&1 | stdbuf -o0 tr -d '\r' >"$work/console"

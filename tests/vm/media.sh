@@ -1,8 +1,8 @@
 # Sourced by tests/vm/run: the ways in which a machine gets its image (stick, disc, network), and surroundings in which it has to come up
 # (no network, exchanged network cards).
 #
-# The images are those of the image builder over the build root's small kernel, made once and kept in the build directory until a program
-# changes. Firmware and kernel speak on one serial line, which is the console that is judged.
+# The images are those of the image builder over the build root's small kernel.
+# Firmware and kernel speak on one serial line, which is the console that is judged.
 # shellcheck disable=SC2034,SC2154 # variables are shared with the script that sources this
 
 # name | tags | mutant, under which it fails | what it shows
@@ -54,21 +54,12 @@ media_spec() {
   printf 'hardening {\n  waive "kernel CONFIG_AMD_IOMMU" { reason = "a kernel for guests" }\n  waive "kernel CONFIG_HW_RANDOM_TPM" { reason = "a kernel for guests" }\n}\n'
 }
 
-# Makes the images of a kind when a program of theirs has changed; says where they are.
+# media_images KIND [BUILD-WORDS...]: prints the path of the images, without its ending.
 media_images() {
-  local kind=$1 directory=$build/vm-images/$1 key program
-  for program in steppe steppe-init steppe-node steppe-executor steppe-image; do [ -x "$build/bin/$program" ] || die "$build/bin/$program is not built"; done
-  mkdir -p "$directory"
-  exec 9>"$directory/lock"; flock 9  # until this subshell ends
-  media_spec "$kind" >"$directory/new.hcl"
-  key=$( (cat "$directory/new.hcl" && cd "$build/bin" && sha256sum steppe steppe-init steppe-node steppe-executor steppe-image) | sha256sum | cut -d' ' -f1)
-  if [ "$(cat "$directory/key" 2>/dev/null)" != "$key" ]; then
-    rm -f "$directory/key"
-    mv "$directory/new.hcl" "$directory/spec.hcl"
-    "$build/bin/steppe-image" build "$directory/spec.hcl" -o "$directory" -disk 192MiB -iso -netboot >"$directory/log" 2>&1 || { cat "$directory/log"; die "the $kind images cannot be built"; }
-    printf '%s' "$key" >"$directory/key"
-  fi
-  printf '%s/steppe-0.0.7-amd64' "$directory"
+  media_spec "$1" >"$work/$1.hcl"
+  builder=$build/bin/steppe-image cached_image "$work/$1-images" "$work/$1.hcl" -disk 192MiB -iso -netboot "${@:2}" ||
+    die "the $1 images cannot be built"
+  printf '%s/steppe-0.0.7-amd64' "$(readlink "$work/$1-images")"
 }
 
 # The image cut after two thirds, as FILE.
@@ -189,7 +180,7 @@ boot_media() {
   media_words "$variant" "$work" >"$work/words"
   mapfile -t words <"$work/words"
   : >"$work/serial"
-  qemu-system-x86_64 -accel tcg -cpu max,erms=off,fsrm=off -smp 1 -m 1024 -nodefaults -display none -no-reboot -serial "file:$work/serial" -device virtio-rng-pci "${words[@]}" </dev/null >"$work/qemu.log" 2>&1 &
+  /src/tests/vm/qemu -smp 1 -m 1024 -nodefaults -display none -no-reboot -serial "file:$work/serial" -device virtio-rng-pci "${words[@]}" </dev/null >"$work/qemu.log" 2>&1 &
   guest=$!
   wrong='nothing was looked at'
   for _ in $(seq $((deadline * 2))); do

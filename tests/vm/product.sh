@@ -1,6 +1,6 @@
 # Sourced by tests/vm/run: the product's own image, from its disk under UEFI firmware to a job's line.
 #
-# The image is that of image/steppe.hcl over its own kernel, made once and kept in the build directory until a program or the spec changes.
+# The image is that of image/steppe.hcl over its own kernel, with a release's compression and size limits.
 # The programs for arm64 are those of `tools/sdk/arm64 build`, which is called first; the builder and the command line are this machine's.
 # shellcheck disable=SC2034,SC2154 # variables are shared with the script that sources this
 
@@ -11,23 +11,14 @@ memory|long|memory-less|the product on a disk under UEFI firmware with 256 MiB o
 arm64|long|arm64-foreign|the product for arm64 on a disk under UEFI firmware, on a board of QEMU: ready, and a job runs in the task root
 '
 
-# The product's disk image for ARCHITECTURE, made when it is not the one of these programs. Says where it is.
+# Prints the path of the product's disk image for ARCHITECTURE.
 product_disk() {
-  local architecture=$1 directory=$build/vm-images/product-$1 programs=$build/bin lock=$repo/image/steppe.lock key program disk
-  if [ "$architecture" = arm64 ]; then programs=$repo/build/arm64/bin lock=$repo/image/steppe.arm64.lock; fi
-  for program in "$programs"/steppe{,-init,-node,-executor} "$build/bin/steppe-image"; do [ -x "$program" ] || die "$program is not built"; done
-  mkdir -p "$directory"
-  exec 9>"$directory/lock"; flock 9  # until this subshell ends
-  disk=$directory/disk.raw
-  key=$( (cat "$repo/image/steppe.hcl" "$lock" && sha256sum "$programs"/steppe{,-init,-node,-executor} "$build/bin/steppe-image") | sha256sum | cut -d' ' -f1)
-  if [ "$(cat "$directory/key" 2>/dev/null)" != "$key" ]; then
-    rm -rf "$directory/key" "$directory/new"
-    "$build/bin/steppe-image" build "$repo/image/steppe.hcl" -var "arch=$architecture" -var "bin=$programs" -o "$directory/new" -disk 1GiB >"$directory/log" 2>&1 ||
-      { cat "$directory/log" >&2; die "the product's image for $architecture cannot be built"; }
-    mv "$directory"/new/*.raw "$disk"
-    printf '%s' "$key" >"$directory/key"
-  fi
-  printf '%s' "$disk"
+  local programs=$build/bin
+  [ "$1" = amd64 ] || programs=$repo/build/arm64/bin
+
+  builder=$build/bin/steppe-image cached_image "$work/$1" "$repo/image/steppe.hcl" -var "arch=$1" -var "bin=$programs" \
+    -disk 1GiB || die "the product's image for $1 cannot be built"
+  printf '%s' "$work/$1"/*.raw
 }
 
 # The processor, firmware and board of VARIANT, one word a line. $2: its directory.
@@ -35,10 +26,10 @@ product_board() {
   case $1 in
     arm64*)
       # max: with what keeps jumps and returns in their place (BTI, PAC); QEMU's own signatures of addresses are the quick ones to emulate.
-      printf '%s\n' -machine virt -cpu max,pauth-impdef=on -smp 2 -m 1024 -bios "$arm64/usr/share/qemu-efi-aarch64/QEMU_EFI.fd" ;;
+      printf '%s\n' -machine virt -accel tcg -cpu max,pauth-impdef=on -smp 2 -m 1024 -bios "$arm64/usr/share/qemu-efi-aarch64/QEMU_EFI.fd" ;;
     *)
       cp /usr/share/OVMF/OVMF_VARS_4M.fd "$2/vars"
-      printf '%s\n' -machine q35 -cpu max,erms=off,fsrm=off -smp 1 -m "$(case $1 in memory) echo 256 ;; memory-less) echo 128 ;; *) echo 1024 ;; esac)" -device i6300esb \
+      printf '%s\n' -machine q35 -smp 1 -m "$(case $1 in memory) echo 256 ;; memory-less) echo 128 ;; *) echo 1024 ;; esac)" -device i6300esb \
         -drive if=pflash,format=raw,readonly=on,file=/usr/share/OVMF/OVMF_CODE_4M.fd -drive "if=pflash,format=raw,file=$2/vars" ;;
   esac
 }
@@ -68,14 +59,14 @@ fill_stick() {
 
 # Boots WORK/disk. Its console is WORK/console, PORT of 127.0.0.1 leads to its API; sets guest.
 boot_product() {
-  local variant=$1 work=$2 port=$3 qemu=qemu-system-x86_64 board
+  local variant=$1 work=$2 port=$3 qemu=/src/tests/vm/qemu board
   printf 'version = 1\nidentity {\n  hostname = "vm-7"\n}\nagent {\n  bind_addr = "0.0.0.0"\n  server {\n    enabled          = true\n    bootstrap_expect = 1\n  }\n}\n' >"$work/machine.hcl"
   case $variant in arm64*) qemu=$arm64/usr/bin/qemu-system-aarch64 ;; esac
   case $variant in stick*) fill_stick "$work" ;; esac
   { product_board "$variant" "$work"; product_disks "$variant" "$work"; } >"$work/board"
   mapfile -t board <"$work/board"
   : >"$work/serial"
-  "$qemu" "${board[@]}" -accel tcg -nodefaults -display none -no-reboot -serial "file:$work/serial" \
+  "$qemu" "${board[@]}" -nodefaults -display none -no-reboot -serial "file:$work/serial" \
     -device virtio-rng-pci -netdev "user,id=net,hostfwd=tcp:127.0.0.1:$port-:4646" -device virtio-net-pci,netdev=net,romfile= \
     </dev/null >"$work/qemu.log" 2>&1 &
   guest=$!

@@ -12,24 +12,6 @@ rack|long|blank machines start from another one and join: UEFI PXE and approval 
 '
 rack_net=10.88.0
 
-# A signed image of media_spec's, made when a program has changed. Says where it is.
-rack_image() {
-  local directory=$build/vm-images/rack key program
-  for program in steppe steppe-init steppe-node steppe-executor steppe-image; do [ -x "$build/bin/$program" ] || die "$build/bin/$program is not built"; done
-  mkdir -p "$directory"
-  exec 9>"$directory/lock"; flock 9  # until this subshell ends
-  media_spec node >"$directory/spec.hcl"
-  key=$( (cat "$directory/spec.hcl" && cd "$build/bin" && sha256sum steppe steppe-init steppe-node steppe-executor steppe-image) | sha256sum | cut -d' ' -f1)
-  if [ "$(cat "$directory/key" 2>/dev/null)" != "$key" ]; then
-    rm -f "$directory/key"
-    { { [ -e "$directory/signer.crt" ] || "$build/bin/steppe-image" keygen "$directory/signer"; } &&
-      "$build/bin/steppe-image" build "$directory/spec.hcl" -sign "$directory/signer" -o "$directory" -disk 192MiB; } >"$directory/log" 2>&1 ||
-      { cat "$directory/log" >&2; die "the rack's image cannot be built"; }
-    printf '%s' "$key" >"$directory/key"
-  fi
-  printf '%s/steppe-0.0.7-amd64' "$directory"
-}
-
 rack_steppe() { timeout "$deadline" env STEPPE_ADDR="http://$rack_net.1:4646" "$build/bin/steppe" "$@"; }
 rack_console() { tr -d '\r' <"$work/$1/serial" | sed 's/\x1b\[[0-9;=]*[A-Za-z]//g'; }
 rack_shows() { rack_console "$1" | grep -aE -- "$2" >/dev/null; }
@@ -76,7 +58,7 @@ rack_power_on() {
   mapfile -t firmware < <(media_firmware "$work/$name")
   ip tuntap add "tap$number" mode tap
   ip link set "tap$number" master rack up
-  qemu-system-x86_64 -accel tcg -cpu max,erms=off,fsrm=off -smp 1 -m 1024 -nodefaults -display none -no-reboot -serial "file:$work/$name/serial" -device virtio-rng-pci \
+  /src/tests/vm/qemu -smp 1 -m 1024 -nodefaults -display none -no-reboot -serial "file:$work/$name/serial" -device virtio-rng-pci \
     "${firmware[@]}" -uuid "5ea7c0de-0000-4000-8000-00000000000$number" -fw_cfg name=opt/org.tianocore/IPv6PXESupport,string=n \
     -netdev "tap,id=net,ifname=tap$number,script=no,downscript=no" -device "virtio-net-pci,netdev=net,mac=52:54:00:88:00:0$number,romfile=$card" \
     "${@:4}" </dev/null >"$work/$name/qemu.log" 2>&1 &
@@ -158,9 +140,10 @@ rack_ipxe() {
 }
 
 rack_inside() {
-  image=$(rack_image)
   work=$(mktemp -d) started=() blank=
   trap 'kill "${started[@]}" 2>/dev/null || true; wait; rm -rf "$work"' EXIT
+  builder=$build/bin/steppe-image make_image_key
+  image=$(media_images node -sign "$image_key")
   rack_network
   rack_first
   for blank in ${STEPPE_VM_WAYS:-pxe http ipxe}; do
@@ -172,5 +155,5 @@ rack_inside() {
 
 run_rack() {
   unshare --net env build="$build" deadline="$deadline" bash -euo pipefail -c \
-    "$(declare -f die); . '$repo/tests/vm/media.sh'; . '$repo/tests/vm/rack.sh'; rack_inside" </dev/null
+    "$(declare -f die); . '$repo/tests/vm/image_cache.sh'; . '$repo/tests/vm/media.sh'; . '$repo/tests/vm/rack.sh'; rack_inside" </dev/null
 }
