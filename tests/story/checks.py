@@ -9,6 +9,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from expected_failures import work_around
 from owner import ADMINISTRATOR, Failure, retry
 from project import Project
 from saved_data import CopyIsGone, restored_backup, restored_copy, rows_in_volumes
@@ -70,7 +71,7 @@ def require_service(world: World, project: Project) -> None:
 
 
 def next_advice(world: World, before: Before, conditions: list[Any], tried: list[Any]) -> Any:
-    """The manual says to recover jobs before removing their node. Only a destroyed host is removed, and never kept."""
+    """The manual says to recover jobs before removing their node. Only a destroyed host is removed."""
     refused = SURRENDERS + RECOVERIES if world.hosts == before.hosts else SURRENDERS
     of_jobs = [one for one in conditions if one["JobID"]]
     for condition in of_jobs + conditions:
@@ -80,7 +81,8 @@ def next_advice(world: World, before: Before, conditions: list[Any], tried: list
             line = " ".join(command["Args"])
             if line.startswith("cluster member remove") and command["Args"][-1] not in world.lost_hosts:
                 continue
-            if line.startswith("job home keep") and command["Args"][-1] in world.lost_hosts:
+            keeps_lost_copy = line.startswith("job home keep") and command["Args"][-1] in world.lost_hosts
+            if keeps_lost_copy and work_around(world, f"advice for a destroyed host: {line}"):
                 continue
             if not line.startswith(refused):
                 return command
@@ -163,10 +165,14 @@ def no_unstated_loss(world: World, _: Before) -> None:
 
 def require_earlier_rows(world: World, project: Project, what: str, stated_time: str, folder: Path) -> None:
     wanted = project.ledger.rows_before(datetime.fromisoformat(stated_time).timestamp())
-    if not wanted:
-        return  # A new project's first backup may be from the middle of initdb, before there is a database.
+    try:
+        rows = rows_in_volumes(what, folder)
+    except Failure as failure:
+        if wanted or not work_around(world, f"before the first row: {failure}"):
+            raise
+        return
 
-    if lost := wanted - rows_in_volumes(what, folder):
+    if lost := wanted - rows:
         raise Failure(f"green: {what} lacks {len(lost)} rows from before {stated_time}, such as {min(lost)}")
     world.owner.note(f"# {what} has all {len(wanted)} rows from before {stated_time}")
 

@@ -11,7 +11,7 @@ class ExpectedFailure(NamedTuple):
     fault: str
     after: str  # a step that the story has begun
     pattern: str  # of the failure's message
-    # With this, a command that has failed is repeated once, and the story goes on. Without, the story ends.
+    # With this, the story goes on, and repeats a failed command once. Without, it ends.
     workaround: Callable[[World], object] | None = None
 
 
@@ -29,6 +29,18 @@ EXPECTED_FAILURES = [
         workaround=World.fill_queue,
     ),
     ExpectedFailure(
+        "a new project's first copy or backup is called good, though it is from before its database was made",
+        after="set-up",
+        pattern=r"^before the first row: ",
+        workaround=lambda _: None,
+    ),
+    ExpectedFailure(
+        "of two copies of a job's data, health first offers to keep the one on a dead node",
+        after="set-up",
+        pattern=r"^advice for a destroyed host: job home keep",
+        workaround=lambda _: None,
+    ),
+    ExpectedFailure(
         "a leader on a busy host is deposed during backups, and planned restarts also count as instability",
         after="set-up",
         pattern=r"^advice: [^\n]*\n  cluster \(leader-unstable\)[^\n]*$",
@@ -43,7 +55,7 @@ def matching(world: World, message: str) -> list[ExpectedFailure]:
 def work_around(world: World, message: str) -> bool:
     for expected in matching(world, message):
         if expected.workaround:
-            print(f"{message}\nSKIPPED a command of {world.played[-1]}, for a known fault: {expected.fault}")
+            print(f"{message}\nSKIPPED a part of {world.played[-1]}, for a known fault: {expected.fault}")
             expected.workaround(world)
             return True
     return False

@@ -31,7 +31,7 @@ stop_agent() {
   return $code
 }
 kill_agent() { kill -KILL "$agent_pid"; wait "$agent_pid" 2>/dev/null; agent_pid=; }
-# task_pid ALLOCATION TASK: the task's oldest process. Other scripts run tasks of the same names on this host.
+# task_pid ALLOCATION TASK: the task's oldest process.
 task_pid() {
   grep -lszx "NOMAD_ALLOC_ID=$1" /proc/[0-9]*/environ | xargs -r grep -lszx "NOMAD_TASK_NAME=$2" | cut -d/ -f3 |
     xargs -r ps -o pid= --sort=start_time -p | awk 'NR == 1 { print $1 }'
