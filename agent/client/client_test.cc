@@ -868,6 +868,11 @@ class DiskLimit : public World {
     };
     disk_usage_ = [this](const kernel::Fd&) { return kernel::FileSystemUsage{.total = Bytes::gib(100).count, .available = room_.load()}; };
   }
+  // In whole MiB: except on a tmpfs, its folders take blocks too.
+  bool is_over_by(const schema::Allocation& alloc, uint64_t mib) {
+    AllocRunner* found = client_->find(alloc.id());
+    return found != nullptr && found->disk().over() / Bytes::mib(1).count == mib;
+  }
   std::map<std::string, int64_t> sizes_;
   std::atomic<uint64_t> room_ = Bytes::gib(50).count;
 };
@@ -878,7 +883,7 @@ TEST_F(DiskLimit, MoreThanTheJobSaysIsToldAndGoesOn) {
     server_->put(alloc);
     co_await until([&] { return std::ranges::contains(events(alloc.id(), "work"), "Disk Resources Exceeded"); }, "told");
     // It may be told while the task still starts and writes.
-    co_await until([&] { return client_->find(alloc.id())->disk().over() == Bytes::mib(2).count; }, "all is counted");
+    co_await until([&] { return is_over_by(alloc, 2); }, "all is counted");
     co_await until([&] { return server_->status(alloc.id()) == "running"; }, "goes on");
     EXPECT_TRUE(driver_.stopped().empty());
   };
@@ -889,8 +894,7 @@ TEST_F(DiskLimit, WhenTheDiskRunsShortTheFurthestOverEnds) {
   const schema::Allocation inside = writer(81, 9), over = writer(82, 14), further = writer(83, 20);
   auto body = [&]() -> io::Task<void> {
     for (const schema::Allocation* alloc : {&inside, &over, &further}) server_->put(*alloc);
-    const auto seen = [&](const schema::Allocation& alloc, int mib) { return client_->find(alloc.id()) != nullptr && client_->find(alloc.id())->disk().over() == Bytes::mib(mib).count; };
-    co_await until([&] { return seen(over, 4) && seen(further, 10); }, "both are over");
+    co_await until([&] { return is_over_by(over, 4) && is_over_by(further, 10); }, "both are over");
     room_ = Bytes::mib(500).count;
     co_await until([&] { return server_->status(over.id()) == "failed" && server_->status(further.id()) == "failed"; }, "both end");
     EXPECT_TRUE(driver_.stopped().front().starts_with(further.id())) << "the furthest over first";

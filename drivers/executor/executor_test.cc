@@ -21,6 +21,7 @@
 #include "drivers/executor/limits.h"
 #include "drivers/executor/program/log_file.h"
 #include "init/base/rng.h"
+#include "init/base/test_needs.h"
 #include "init/sys/kernel/unix_socket.h"
 
 namespace steppe::executor {
@@ -172,6 +173,9 @@ TEST(ProfileRecord, round_trip_and_safe_defaults) {
 
 class Running : public Directory {
  protected:
+  void SetUp() override {
+    if (!has_clone3()) GTEST_SKIP() << "needs clone3";
+  }
   void open(Duration answer_limit = Connection::kAnswerLimit) {
     std::string program = (fs::read_symlink("/proc/self/exe").parent_path() / "steppe-executor").string();
     auto host = Host::open({base_ + "/run", program, "", false, answer_limit, 3 * answer_limit}, clock_);

@@ -16,6 +16,7 @@
 #include <fstream>
 
 #include "init/base/rng.h"
+#include "init/base/test_needs.h"
 #include "init/sys/kernel/host_file.h"
 
 namespace steppe::raw_exec {
@@ -40,6 +41,7 @@ Fd path_fd(const std::string& path) { return Fd(::open(path.c_str(), O_PATH | O_
 class RawExec : public ::testing::TestWithParam<bool> {
  protected:
   void SetUp() override {
+    if (!has_clone3()) GTEST_SKIP() << "needs clone3";
     char name[] = "/tmp/steppe-raw-XXXXXX";
     base_ = ::mkdtemp(name);
     open();

@@ -15,6 +15,7 @@
 #include <thread>
 #include <utility>
 
+#include "init/base/test_needs.h"
 #include "init/control/ask.h"
 #include "init/sys/kernel/host_file.h"
 
@@ -54,6 +55,9 @@ class FakeMachine : public Machine {
 
 class ShellTest : public testing::Test {
  protected:
+  void SetUp() override {
+    if (!has_clone3()) GTEST_SKIP() << "needs clone3";
+  }
   ShellTest() {
     char name[] = "/tmp/steppe-shell-XXXXXX";
     directory_ = ::mkdtemp(name);
@@ -304,6 +308,7 @@ TEST_F(ShellTest, orphans_are_reaped) {
 }
 
 TEST(ProcessStart, what_cannot_be_executed_is_a_child_that_exits_with_127) {
+  if (!has_clone3()) GTEST_SKIP() << "needs clone3";
   ProcessStart start;
   start.argv = {"/nonexistent/program"};
   auto started = start_process(start);

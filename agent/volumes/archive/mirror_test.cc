@@ -122,6 +122,7 @@ TEST_F(Mirror, SendsOnlyTheBlockThatChangedWithoutANewSizeOrTime) {
 }
 
 TEST_F(Mirror, TheLastPassMendsWhateverAWriterDidToTheFirst) {
+  if (::geteuid() != 0) GTEST_SKIP() << "entering a folder of any mode needs root";
   SeededRng rng(3);
   const auto write = [&] {
     for (int change = 0; change < 8; ++change) change_at_random(rng);

@@ -7,6 +7,7 @@
 #include <fstream>
 #include <sstream>
 
+#include "init/base/test_needs.h"
 #include "init/machine/nocloud/iso9660.h"
 #include "init/machine/nocloud/user_data.h"
 
@@ -43,6 +44,7 @@ Memory made_by(const std::string& commands) {
 
 // As cloud-localds, virt-install, Proxmox and people make them.
 TEST(NoCloud, UserDataOfAllTheirVolumes) {
+  if (!is_on_path("xorriso") || !is_on_path("mkfs.fat")) GTEST_SKIP() << "needs xorriso and mkfs.fat";
   for (const char* commands : {
            "xorriso -as mkisofs -quiet -o volume -V cidata -J -r files",
            "xorriso -as mkisofs -quiet -o volume -V cidata -r files",
@@ -59,6 +61,7 @@ TEST(NoCloud, UserDataOfAllTheirVolumes) {
 }
 
 TEST(NoCloud, UserDataMayBePacked) {
+  if (!is_on_path("xorriso")) GTEST_SKIP() << "needs xorriso";
   const char* disc = " && xorriso -as mkisofs -quiet -o volume -V cidata -r files";
   Memory packed = made_by(std::string("gzip files/user-data && mv files/user-data.gz files/user-data") + disc);
   Result<std::string> read = read_user_data(packed, Bytes(70'000));
@@ -70,6 +73,7 @@ TEST(NoCloud, UserDataMayBePacked) {
 }
 
 TEST(NoCloud, WhatIsNoneOrDamaged) {
+  if (!is_on_path("xorriso")) GTEST_SKIP() << "needs xorriso";
   Memory empty(std::string(1 << 20, '\0')), nothing("");
   EXPECT_EQ(read_user_data(empty, Bytes(100)).error().code(), Code::kNotFound);
   EXPECT_EQ(read_user_data(nothing, Bytes(100)).error().code(), Code::kNotFound);

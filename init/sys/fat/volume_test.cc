@@ -1,3 +1,4 @@
+#include "init/base/test_needs.h"
 #include "init/sys/fat/volume.h"
 
 #include <gtest/gtest.h>
@@ -32,6 +33,7 @@ class Memory final : public Device {
 class Fat : public testing::Test {
  protected:
   void SetUp() override {
+    if (!is_on_path("mkfs.fat")) GTEST_SKIP() << "needs mkfs.fat";
     path_ = std::filesystem::path(testing::TempDir()) / ("vol" + std::to_string(getpid()));
     std::filesystem::create_directories(path_);
   }

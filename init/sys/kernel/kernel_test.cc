@@ -16,6 +16,7 @@
 #include <format>
 #include <thread>
 
+#include "init/base/test_needs.h"
 #include "init/sys/kernel/beneath.h"
 #include "init/sys/kernel/capabilities.h"
 #include "init/sys/kernel/cgroup.h"
@@ -259,6 +260,7 @@ TEST(Capabilities, names) {
 }
 
 TEST(Process, spawn_and_reap) {
+  if (!has_clone3()) GTEST_SKIP() << "needs clone3";
   auto shell = open_host("/bin/sh", O_RDONLY);
   ASSERT_TRUE(shell.ok());
   SpawnRequest request{shell->get(), {"sh", "-c", "exit $CODE"}, {"CODE=7"}, {}};
@@ -274,6 +276,7 @@ TEST(Process, spawn_and_reap) {
 
 // An agent needs more than the 1,024 files that service managers begin with; its tasks may rely on them.
 TEST(Process, more_open_files_for_this_process_alone) {
+  if (!has_clone3()) GTEST_SKIP() << "needs clone3";
   rlimit before = {};
   ASSERT_EQ(::getrlimit(RLIMIT_NOFILE, &before), 0);
   rlimit low = {200, before.rlim_max};
@@ -292,6 +295,7 @@ TEST(Process, more_open_files_for_this_process_alone) {
 }
 
 TEST(Process, spawn_says_why) {
+  if (!has_clone3()) GTEST_SKIP() << "needs clone3";
   auto directory = open_host("/etc/passwd", O_RDONLY);
   auto child = spawn({directory->get(), {"x"}, {}, {}});
   ASSERT_FALSE(child.ok());

@@ -23,6 +23,7 @@ uint64_t flags_of(const Fd& at, const char* below) {
 
 // As on Linux 5.10 and 5.11; this kernel takes it as well.
 TEST(SetAttributesByRemount, OfAMountWithoutAPlace) {
+  if (::geteuid() != 0) GTEST_SKIP() << "mounting needs root";
   Result<DetachedMount> made = DetachedMount::make("tmpfs", {{"mode", "755"}}, MOUNT_ATTR_NOEXEC);
   ASSERT_TRUE(made.ok()) << made.error().message();
   Fd mount = made->release();
@@ -38,6 +39,7 @@ TEST(SetAttributesByRemount, OfAMountWithoutAPlace) {
 }
 
 TEST(SetAttributesByRemount, OfAllBelowItAndNotTheHosts) {
+  if (::geteuid() != 0) GTEST_SKIP() << "mounting needs root";
   const Fd dev(::open("/dev", O_PATH | O_CLOEXEC));
   const uint64_t host = flags_of(dev, "pts");
   Result<DetachedMount> view = DetachedMount::clone(dev.get(), "/dev", Depth::kRecursive);
@@ -52,6 +54,7 @@ TEST(SetAttributesByRemount, OfAllBelowItAndNotTheHosts) {
 }
 
 TEST(SetAttributesByRemount, OfAFile) {
+  if (::geteuid() != 0) GTEST_SKIP() << "mounting needs root";
   const Fd file(::open("/etc/passwd", O_PATH | O_CLOEXEC));
   Result<DetachedMount> view = DetachedMount::clone(file.get(), "/etc/passwd", Depth::kOne);
   ASSERT_TRUE(view.ok()) << view.error().message();

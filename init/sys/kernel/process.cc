@@ -121,6 +121,7 @@ Result<Process> spawn(const SpawnRequest& request) {
   long pid = raw::clone3(&clone, spawn_child, &arguments);
   ::pthread_sigmask(SIG_SETMASK, &before, nullptr);
   ::munmap(stack, kSpawnStack);
+  if (pid == -ENOSYS) return Error::from_errno(ENOSYS, "clone a child (a container's seccomp filter must allow clone3)");
   if (pid < 0) return Error::from_errno(static_cast<int>(-pid), "clone a child");
   Process child(Fd(pidfd), static_cast<int>(pid));
   if (arguments.error != 0) {

@@ -5,6 +5,7 @@
 #include <fstream>
 #include <sstream>
 
+#include "init/base/test_needs.h"
 #include "init/upgrade/verify/fitness.h"
 
 namespace steppe::verify {
@@ -84,6 +85,9 @@ std::string image_of(const Manifest& manifest) { return make_pe(sections_of(mani
 // Keys and a signed image, made once by the tools that people use.
 class Signed : public testing::Test {
  protected:
+  void SetUp() override {
+    if (!is_on_path("sbsign")) GTEST_SKIP() << "needs sbsign";
+  }
   static void SetUpTestSuite() {
     directory_ = std::filesystem::path(testing::TempDir()) / ("verify" + std::to_string(getpid()));
     std::filesystem::create_directories(directory_);
@@ -218,6 +222,7 @@ TEST_F(Signed, NoLengthButItsOwnIsFit) {
 
 // A real unified kernel image by ukify, signed by sbsign: the gaps, alignments and sections that they make are the ones we take.
 TEST_F(Signed, TakesWhatUkifyMakes) {
+  if (!is_on_path("ukify")) GTEST_SKIP() << "needs ukify";
   std::ofstream(path("steppe.bin"), std::ios::binary) << *upgrade::encode_manifest(manifest_of("1.2"));
   std::ofstream(path("linux"), std::ios::binary) << std::string(5000, 'k');
   std::ofstream(path("initrd"), std::ios::binary) << std::string(700, 'i');
