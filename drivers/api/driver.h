@@ -136,6 +136,7 @@ struct ExitResult {
   bool oom_killed = false;
   WallTime at;
   std::string error;  // not empty when the true result is unknown ("executor died without a record")
+  bool lease_ended = false;  // it was killed at TaskConfig::lease_end
   bool success() const { return code == 0 && signal == 0 && error.empty(); }
 };
 

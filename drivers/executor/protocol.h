@@ -49,6 +49,7 @@ enum RecordTag : uint16_t {
   kMaxRssKib = 7,
   kLogBytesLost = 8,  // the log directory was full or gone
   kLeftRunning = 9,   // 1: something could not be killed within the limit
+  kLeaseEnded = 10,   // 1: the task was killed at the end of its lease
 };
 inline constexpr uint32_t kMaxRecord = 512;
 

@@ -314,6 +314,7 @@ Result<ExitResult> decode_exit_record(ByteView bytes) {
   out.signal = static_cast<int>(message.integer(kExitSignal));
   out.code = out.signal != 0 ? 128 + out.signal : static_cast<int>(message.integer(kExitCode));
   out.oom_killed = message.integer(kOomKilled) != 0;
+  out.lease_ended = message.integer(kLeaseEnded) != 0;
   out.at = WallTime{message.integer(kEndedAtNs)};
   return out;
 }

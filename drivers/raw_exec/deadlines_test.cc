@@ -76,7 +76,9 @@ TEST_F(ExecutorDeadlines, APauseEndsWithoutTheAgent) {
 TEST_F(ExecutorDeadlines, ATaskIsKilledAtTheEndOfItsLease) {
   start("trap '' TERM; sleep 1000", in(200ms));
   ASSERT_TRUE(ends_within(60s));
-  EXPECT_EQ(task_->reap().value().signal, SIGKILL);
+  const auto exit = task_->reap();
+  EXPECT_EQ(exit.value().signal, SIGKILL);
+  EXPECT_TRUE(exit->lease_ended);
   EXPECT_EQ(task_->extend_lease(in(1h)).error().code(), Code::kNotFound);
 }
 

@@ -15,8 +15,8 @@ constexpr size_t kShortestSecret = 4, kShortestInsideWord = 8;
 constexpr size_t kTellingPart = 12;  // This many bytes of a longer value count as that value.
 
 // Programs read these details, and no hook or driver writes text into them.
-constexpr std::string_view kDetailsWithoutText[] = {"cause",      "exit_code",    "signal",     "oom_killed",
-                                                    "disk_limit", "kill_timeout", "start_delay"};
+constexpr std::string_view kDetailsWithoutText[] = {"cause",       "exit_code",  "signal",       "oom_killed",
+                                                    "lease_ended", "disk_limit", "kill_timeout", "start_delay"};
 
 bool is_word_byte(char c) { return std::isalnum(static_cast<unsigned char>(c)) != 0; }
 

@@ -200,6 +200,12 @@ TaskEvent terminated(int exit_code, int signal, bool oom_killed, std::string_vie
   return out;
 }
 
+TaskEvent lease_ended(int exit_code, int signal) {
+  TaskEvent out = terminated(exit_code, signal, false, "Its lease ended before a server renewed it");
+  out.details["lease_ended"] = "true";
+  return out;
+}
+
 TaskEvent restarting(Duration delay, std::string_view reason) {
   TaskEvent out = with_detail(kRestarting, "start_delay", std::to_string(delay.count()));
   if (!reason.empty()) out.details["restart_reason"] = reason;

@@ -75,6 +75,7 @@ TaskEvent waiting(std::string_view type, const std::string& subject, const std::
 // Adds the cause of a driver's error: kDenied that does not come from the kernel is the node's policy.
 TaskEvent with_driver_cause(TaskEvent event, const Error& error);
 TaskEvent terminated(int exit_code, int signal, bool oom_killed, std::string_view error);
+TaskEvent lease_ended(int exit_code, int signal);
 TaskEvent restarting(Duration delay, std::string_view reason);
 TaskEvent not_restarting(std::string_view reason);  // fails the task
 TaskEvent killing(Duration kill_timeout);

@@ -179,7 +179,8 @@ TaskEffects TaskMachine::exited(const TaskExit& exit, Moment now) {
                 now_.phase == TaskPhase::kStopping);
   TaskEffects out;
   out.push_back({TaskEffect::Kind::kCancelTimer});
-  note(event::terminated(exit.code, exit.signal, exit.oom_killed, exit.error), now);
+  note(exit.lease_ended ? event::lease_ended(exit.code, exit.signal)
+                        : event::terminated(exit.code, exit.signal, exit.oom_killed, exit.error), now);
   out.push_back({TaskEffect::Kind::kRelease});
   const bool unhealthy = std::exchange(unhealthy_, false);
   if (now_.asked.kill) {

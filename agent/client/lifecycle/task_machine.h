@@ -53,6 +53,7 @@ struct TaskExit {
   int signal = 0;
   bool oom_killed = false;
   std::string error;
+  bool lease_ended = false;
   bool success() const { return code == 0 && signal == 0 && error.empty(); }
 };
 

@@ -71,7 +71,7 @@ io::Task<Result<TaskExit>> TaskProcess::wait(std::stop_token stop) {
 
   const Result<drivers::ExitResult> exit = task->reap();
   if (!exit.ok()) co_return TaskExit{.code = 1, .error = exit.error().message()};
-  co_return TaskExit{exit->code, exit->signal, exit->oom_killed, exit->error};
+  co_return TaskExit{exit->code, exit->signal, exit->oom_killed, exit->error, exit->lease_ended};
 }
 
 io::Task<Result<>> TaskProcess::stop(int signal, Duration grace) {

@@ -35,6 +35,10 @@ Diagnosis exit_diagnosis(const schema::Allocation& alloc, const std::string& tas
     out.cause = std::format("task \"{}\" was killed for using more than its {} MiB of memory", task,
                             std::max(memory.memory_mb(), memory.memory_max_mb()));
     out.next_step = "raise `memory` in the task's `resources` block";
+  } else if (event_detail(exit, "lease_ended") == "true") {
+    out.cause = std::format("task \"{}\" was killed because no server renewed its lease in time", task);
+    out.next_step = "check the node's agent and link, and the servers with " + steps::server_health() +
+                    ", or lengthen the lease by `steppe_failover` in the job's `meta`";
   } else if (exit.signal() != 0) {
     out.cause = std::format("task \"{}\" was killed by signal {}", task, exit.signal());
   } else if (exit.exit_code() != 0) {

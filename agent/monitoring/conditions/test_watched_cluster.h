@@ -64,7 +64,8 @@ class WatchedCluster : public testing::Test {
   }
 
   // The task "main" runs again after these events.
-  void report_restart(const std::string& id, const std::vector<std::string>& events) {
+  void report_restart(const std::string& id, const std::vector<std::string>& events,
+                      const std::string& true_detail = "") {
     schema::AllocUpdateRequest update;
     update.set_node_id(node);
     update.set_secret_id("secret-" + node);
@@ -81,6 +82,7 @@ class WatchedCluster : public testing::Test {
       schema::TaskEvent& event = *task.add_events();
       event.set_type(type);
       event.set_exit_code(type == "Terminated" ? 3 : 0);
+      if (!true_detail.empty()) (*event.mutable_details())[true_detail] = "true";
     }
     cluster.call<Method::kNodeUpdateAlloc>(update);
   }

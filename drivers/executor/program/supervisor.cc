@@ -52,7 +52,7 @@ struct Supervisor {
   int proc = -1;          // the host's /proc: the mount namespace that a task's plan has us enter has none
   int task_pidfd = -1;
   int task_pid = 0;
-  bool main_ended = false, oom = false, left_running = false, kill_asked = false;
+  bool main_ended = false, oom = false, left_running = false, kill_asked = false, lease_ended = false;
   int exit_code = 0, exit_signal = 0;
   Rusage usage = {};
   int64_t kill_at = 0;    // CLOCK_BOOTTIME; 0: no deadline
@@ -327,6 +327,7 @@ void write_record() {
   record.add_integer(kExitCode, g.exit_code);
   record.add_integer(kExitSignal, g.exit_signal);
   record.add_integer(kOomKilled, g.oom ? 1 : 0);
+  if (g.lease_ended) record.add_integer(kLeaseEnded, 1);
   record.add_integer(kEndedAtNs, clock_ns(kRealtime));
   record.add_integer(kUserNs, g.usage.user[0] * 1'000'000'000 + g.usage.user[1] * 1000);
   record.add_integer(kSystemNs, g.usage.system[0] * 1'000'000'000 + g.usage.system[1] * 1000);
@@ -390,6 +391,7 @@ int64_t next_look_at_lease(int64_t now) {
 
 void keep_pause_and_lease(int64_t now) {
   if (!g.main_ended && !g.kill_asked && g.plan.lease_end_ns != 0 && now >= g.plan.lease_end_ns) {
+    g.lease_ended = true;
     g.kill_asked = true;
     kill_everything();
   }
