@@ -63,6 +63,11 @@ Result<CgroupTree> CgroupTree::make(MemoryFloors floors) {
   // Without the memory controller there is nothing to protect with; the machine runs all the same.
   (void)write_file(init.get(), "memory.min", std::to_string(floors.init_bytes));
   (void)write_file(tree.services_.get(), "memory.min", std::to_string(floors.services_bytes));
+
+  STEPPE_TRY(kernel::Fd bulk, make_directory(tree.root_.get(), "steppe.bulk"));
+  (void)write_file(tree.services_.get(), "cpu.weight", "1000");
+  (void)write_file(init.get(), "cpu.weight", "1000");
+  (void)write_file(bulk.get(), "cpu.weight", "50");
   return tree;
 }
 
@@ -71,7 +76,8 @@ Result<kernel::Fd> CgroupTree::service(std::string_view name) const {
 }
 
 void CgroupTree::kill_all() const {
-  for (const char* file : {"steppe.slice/cgroup.kill", "services/cgroup.kill"}) (void)write_file(root_.get(), file, "1");
+  for (const char* file : {"steppe.slice/cgroup.kill", "steppe.bulk/cgroup.kill", "services/cgroup.kill"})
+    (void)write_file(root_.get(), file, "1");
 }
 
 void CgroupTree::kill_service(std::string_view name) const {

@@ -14,9 +14,10 @@ namespace steppe::boot {
 //   services/NAME/   what PID 1 supervises, one leaf each; the agent's executors stay in the agent's, so nothing here is
 //                    killed as a whole before the machine goes down
 //   steppe.slice/    delegated: the agent makes one cgroup a task in it
+//   steppe.bulk/     the agent moves its children there that pull, unpack and back up
 //
-// Every controller that the kernel has is handed down to all three. memory.min keeps `init` and `services` in memory
-// whatever tasks use.
+// Every controller that the kernel has is handed down to all four. memory.min keeps `init` and `services` in memory
+// whatever tasks use. They have ten times the processor weight of all tasks, and bulk work has half of it.
 struct MemoryFloors {
   uint64_t init_bytes = 8ull << 20;
   uint64_t services_bytes = 64ull << 20;
@@ -30,7 +31,7 @@ class CgroupTree {
 
   // The leaf of a service, made when it is not there. `name`: letters, digits and '-'.
   Result<kernel::Fd> service(std::string_view name) const;
-  // Kills every process of services/ and steppe.slice/ (cgroup.kill); returns before they are gone. What cannot be written
+  // Kills every process outside init/ (cgroup.kill); returns before they are gone. What cannot be written
   // is left: the caller also signals every process.
   void kill_all() const;
   // Kills every process of one service and what it left there.
