@@ -3,7 +3,7 @@
 // Rows of methods.h: the content that the servers keep for jobs.
 // clang-format off
 #define STEPPE_CONTENT_METHODS(X) \
-  X(ContentList, "Content.List", kRead, kFresh, ContentListRequest, ContentListReply, kRequest, kClient, kScarceJob, kReadJob) \
+  X(ContentList, "Content.List", kRead, kLeader, ContentListRequest, ContentListReply, kRequest, kClient, kScarceJob, kReadJob) \
   X(ContentFind, "Content.Find", kRead, kFresh, ContentFindRequest, ContentFindReply, kRequest, kClient, kSmall, kReadJob, kSubmitJob, kRegisterJob) \
   X(ContentRead, "Content.Read", kRead, kFresh, ContentReadRequest, ContentReadReply, kRequest, kClient, kJob, kReadFs, kSubmitJob, kRegisterJob) \
   X(ContentWrite, "Content.Write", kWrite, kLeader, ContentWriteRequest, ContentWriteReply, kRequest, kClient, kJob, kSubmitJob, kRegisterJob) \

@@ -1,6 +1,6 @@
 # Bytes by URL: downloaded, verified and unpacked in a confined child process.
 steppe_room(agent/fetch
-  ROOMS agent/lib/content_names agent/lib/sigv4 agent/lib/resolver agent/tls init/base init/frame init/io init/sys/kernel
+  ROOMS agent/lib/content_names agent/lib/sigv4 agent/lib/resolver agent/tls init/base init/frame init/io init/sys/bulk init/sys/kernel
   SYSTEM crypto lzma ssl z zstd
   TEST_ROOMS tests/sim)
 if(TARGET agent_fetch_test)

@@ -10,6 +10,7 @@
 
 #include "agent/fetch/sparse_map.h"
 #include "init/base/text.h"
+#include "init/sys/bulk/pacer.h"
 #include "init/sys/kernel/file_access.h"
 #include "init/sys/kernel/tree_edit.h"
 
@@ -472,10 +473,10 @@ Result<> DirectorySink::begin_file(const std::string& path, uint32_t mode) {
 Result<> DirectorySink::data(ByteView bytes) {
   if (bytes.size() > left_.count) return Error(Code::kExhausted, "what the archive unpacks to is larger than the artifact's limit");
   left_.count -= bytes.size();
-  return kernel::write_all(file_, "artifact", bytes);
+  return bulk::write(file_, "artifact", bytes);
 }
 
-Result<> DirectorySink::end_file() { return file_.close(); }
+Result<> DirectorySink::end_file() { return bulk::close(file_, "artifact"); }
 
 Result<> DirectorySink::symlink(const std::string& path, const std::string& target) {
   STEPPE_TRY_VOID(make_parents(path));

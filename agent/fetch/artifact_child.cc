@@ -26,6 +26,7 @@
 #include "init/io/epoll_loop.h"
 #include "init/io/posix_net.h"
 #include "init/io/scope.h"
+#include "init/sys/bulk/pacer.h"
 #include "init/sys/kernel/file_access.h"
 #include "init/sys/kernel/host_file.h"
 #include "init/sys/kernel/tree_edit.h"
@@ -244,7 +245,7 @@ Result<kernel::Fd> decode_body(kernel::Fd came, std::string_view encoding, const
     if (first && gzip && plan.url.names_gzip() && detect_compression(as_text({buffer.data(), n})) != Compression::kGzip) return came;
     if (n == 0) return out;
     if ((total += n) > limit.count) return Error(Code::kExhausted, std::format("larger than {} bytes", limit.count));
-    STEPPE_TRY_VOID(kernel::write_all(out, "artifact", {buffer.data(), n}));
+    STEPPE_TRY_VOID(bulk::write(out, "artifact", {buffer.data(), n}));
   }
 }
 

@@ -15,6 +15,8 @@
 #include "init/base/text.h"
 #include "init/io/posix_child.h"
 #include "init/io/scope.h"
+#include "init/sys/bulk/pacer.h"
+#include "init/sys/bulk/priority.h"
 #include "init/sys/kernel/descriptor_io.h"
 #include "init/sys/kernel/process.h"
 
@@ -159,7 +161,9 @@ io::Task<Result<ArtifactFetcher::Notes>> ChildArtifactFetcher::run_child(const k
   STEPPE_CO_TRY_VOID(names.offer_to(options));
   const Result<PartialDownload> partial = co_await io::run_blocking(loop_, [&] { return claim_partial(plan, order); });
   if (partial.ok()) partial->offer_to(options);
+  bulk::offer_to(options);
   STEPPE_CO_TRY(std::unique_ptr<io::Child> child, processes_.spawn(options));
+  co_await bulk::lower_priority(loop_, child->pid());
   STEPPE_CO_TRY_VOID(answer.write.close());
   io::Scope progress(loop_);
   if (partial.ok() && order.request.on_progress) progress.spawn(report_arrived(loop_, *partial, order.request, progress.token()));
@@ -195,7 +199,10 @@ class OwnProcessFetcher final : public ArtifactFetcher {
 
 }  // namespace
 
-int run_artifact_command(const std::vector<std::string>&) { return artifact_fetch_main(3, 4, 5); }
+int run_artifact_command(const std::vector<std::string>&) {
+  bulk::follow_parent();
+  return artifact_fetch_main(3, 4, 5);
+}
 
 std::unique_ptr<ArtifactFetcher> make_artifact_fetcher(io::Loop& loop, const std::string& program, ArtifactSettings settings) {
   return std::make_unique<OwnProcessFetcher>(loop, program, std::move(settings));

@@ -5,7 +5,7 @@
 
 #include "init/io/task.h"
 #include "init/io/wait.h"
-#include "init/sys/kernel/fd.h"
+#include "init/sys/kernel/beneath.h"
 
 namespace steppe::client {
 
@@ -39,6 +39,9 @@ class ClusterContent {
   // Returns a file whose digest is checked. If the servers lack it, one node calls its `download` and gives them the
   // file, while other nodes wait. `download` is empty for what was pushed.
   virtual io::Task<Result<File>> fetch(Wanted wanted, Download download, io::Deadline deadline) = 0;
+  // (blocks, any thread) Spares a server on this host the transfer of a file that a Download is about to return.
+  virtual void share_with_server(const kernel::Beneath& directory, const char* name,
+                                 const std::string& digest) const = 0;
   // Gives the servers a file that this node has no need for, if they lack it and take it.
   virtual io::Task<Result<>> offer(Wanted wanted, Download download, io::Deadline deadline) = 0;
 };

@@ -6,6 +6,7 @@
 #include <format>
 
 #include "init/base/text.h"
+#include "init/sys/bulk/pacer.h"
 #include "init/sys/kernel/beneath.h"
 #include "init/sys/kernel/file_access.h"
 
@@ -64,7 +65,9 @@ Result<> PartialFile::start_over(std::string version) {
 }
 
 Result<> PartialFile::append(ByteView bytes) {
-  STEPPE_TRY_VOID(kernel::write_all(data_, "the download", bytes));
+  // A slow download is synced in each period. The first period of a fast one may be dropped before it is written.
+  const auto write = fast_ ? bulk::write : kernel::write_all;
+  STEPPE_TRY_VOID(untimed([&] { return write(data_, "the download", bytes); }));
   size_ += bytes.size();
   period_bytes_ += bytes.size();
   if (period_bytes_ < kFastPeriod.count && clock_->now() - period_began_ < kSavePeriod) return {};
@@ -75,10 +78,23 @@ Result<> PartialFile::append(ByteView bytes) {
   return saved;
 }
 
+Result<> PartialFile::untimed(const std::function<Result<>()>& work) {
+  const MonoTime began = clock_->now();
+  Result<> done = work();
+  period_began_ = period_began_ + (clock_->now() - began);
+  return done;
+}
+
+Result<> PartialFile::drop_unsaved() {
+  size_ = saved_;
+  return cut_to_size();
+}
+
 Result<> PartialFile::save() {
   if (!mark_ || version_.empty() || size_ == saved_) return {};
 
   const std::string text = std::format("{}\n{}\n{}\n", kMarkHead, size_, version_);
+  STEPPE_TRY_VOID(bulk::write_out(data_, "the download", saved_, size_ - saved_));
   saved_ = size_;
   if (::fdatasync(data_.get()) != 0 || ::pwrite(mark_.get(), text.data(), text.size(), 0) != std::ssize(text) ||
       ::fsync(mark_.get()) != 0)

@@ -37,6 +37,9 @@ class PartialFile final : public DownloadTarget {
   // Also saves, once a period, unless the download is fast.
   Result<> append(ByteView bytes) override;
   Result<> save() override;
+  Result<> drop_unsaved();
+  // Leaves a wait for the disk out of the period, so that a fast link does not pass for a slow one.
+  Result<> untimed(const std::function<Result<>()>& work);
   Result<> replay(const std::function<Result<>(ByteView)>& take) const;
 
  private:

@@ -7,6 +7,8 @@
 
 #include "agent/fetch/artifact_child.h"
 #include "agent/lib/sigv4/signer.h"
+#include "init/sys/bulk/priority.h"
+#include "init/sys/bulk/tree_sync.h"
 
 namespace steppe::client {
 namespace {
@@ -33,12 +35,6 @@ Result<> merge_staged(const kernel::Beneath& from, const kernel::Beneath& to) {
       STEPPE_TRY_VOID(from.move(path, to, path));
     }
   }
-  return {};
-}
-
-Result<> sync_staged(const kernel::Beneath& root) {
-  STEPPE_TRY(const kernel::Fd directory, root.open(".", O_RDONLY | O_DIRECTORY));
-  if (::syncfs(directory.get()) != 0) return Error::from_errno(errno, "sync an artifact");
   return {};
 }
 
@@ -73,11 +69,11 @@ io::Task<Result<>> StagedArtifacts::fetch(io::Loop& loop, ArtifactFetcher& fetch
 
   const auto finish = [&]() -> Result<> {
     if (!fetched.ok()) return root.remove_tree(part);
-    STEPPE_TRY_VOID(sync_staged(root));
+    STEPPE_TRY_VOID(bulk::sync_tree(directory));
     STEPPE_TRY_VOID(root.move(part, root, whole));
-    return sync_staged(root);
+    return bulk::sync_names(root);
   };
-  const Result<> finished = co_await io::run_blocking(loop, finish);
+  const Result<> finished = co_await bulk::run(loop, finish);
   co_return fetched.ok() ? finished : fetched;
 }
 

@@ -4,6 +4,7 @@
 #include <format>
 
 #include "init/io/wait.h"
+#include "init/sys/bulk/priority.h"
 
 namespace steppe::machine_api {
 namespace {
@@ -84,7 +85,7 @@ io::Task<void> ImageFetch::follow_share(std::string ip) {
 // Gives how much is here. A wrong digest may be a neighbour's fault, or a power cut's, so the servers are asked once more.
 io::Task<Outcome<uint64_t>> ImageFetch::keep(const File& file, uint64_t offset, std::string piece) {
   auto work = [&] { return parts_.machine.downloads().write(file, offset, as_bytes(piece)); };
-  const Outcome<uint64_t> have = co_await io::run_blocking(parts_.loop, work);
+  const Outcome<uint64_t> have = co_await bulk::run(parts_.loop, work);
   if (have.ok() || have.error().http_status() != 400 || std::exchange(transfer_.began_again, true)) co_return have;
 
   parts_.logger.warn("a download begins again, from the servers", {{"error", have.error().message()}});
@@ -199,7 +200,7 @@ Receiver::Done ImageFetch::apply_delta(const File& delta) {
   STEPPE_CO_TRY_VOID(co_await parts_.machine.rebuild(paths, Bytes{transfer_.file.size}, parts_.stop));
 
   auto verify = [&] { return downloads.finish_rebuild(transfer_.file); };
-  co_return co_await io::run_blocking(parts_.loop, verify);
+  co_return co_await bulk::run(parts_.loop, verify);
 }
 
 ImageFetch::Progress ImageFetch::fetch_by_delta() {

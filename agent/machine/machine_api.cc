@@ -22,6 +22,7 @@
 #include "init/machine/machine_config.h"
 #include "init/machine/repair/records.h"
 #include "init/machine/secret_settings.h"
+#include "init/sys/bulk/priority.h"
 #include "init/sys/kernel/beneath.h"
 #include "init/sys/kernel/host_file.h"
 #include "init/sys/kernel/process.h"
@@ -221,7 +222,7 @@ io::Task<endpoint::Outcome<>> MachineApi::upload(const schema::MachineUploadRequ
   STEPPE_CO_TRY_VOID(guard());
   if (!request.url().empty()) co_return co_await fetch(request, std::move(stop), reply);
   auto work = [this, &request] { return uploads_.write(request.digest(), request.offset(), request.size(), as_bytes(request.data()), request.keep()); };
-  STEPPE_CO_TRY(const uint64_t have, co_await io::run_blocking(loop_, work));
+  STEPPE_CO_TRY(const uint64_t have, co_await bulk::run(loop_, work));
   reply.set_offset(have);
   co_return Outcome<>();
 }
@@ -240,7 +241,7 @@ io::Task<endpoint::Outcome<>> MachineApi::fetch(const schema::MachineUploadReque
     if (!fetched.ok()) co_return Failure(std::move(fetched).error());
   }
   auto finish = [this, &digest, fetched = place.has_value()]() -> Outcome<uint64_t> { return fetched ? uploads_.finish(digest) : uint64_t{0}; };
-  STEPPE_CO_TRY(const uint64_t size, co_await io::run_blocking(loop_, finish));
+  STEPPE_CO_TRY(const uint64_t size, co_await bulk::run(loop_, finish));
   reply.set_offset(size);
   co_return Outcome<>();
 }

@@ -5,7 +5,7 @@ steppe_room(agent/main
         agent/server/joining agent/telemetry/logging agent/routes agent/server/files agent/services/proxy agent/services/proxy/launch drivers/sidecar
         agent/cluster/enrollment agent/server/enrollment agent/client/network init/machine
         agent/client/dns agent/client/services agent/services/providers agent/lib/resolver
-        init/base init/io init/json init/sys/kernel init/sys/device agent/schema agent/model agent/endpoint agent/tls
+        init/base init/io init/json init/sys/bulk init/sys/kernel init/sys/device agent/schema agent/model agent/endpoint agent/tls
         agent/rpc agent/cluster/discover agent/cluster/connections agent/http agent/machine agent/raft agent/acl agent/cluster/gossip
         agent/lib/filter agent/state agent/server agent/server/access agent/server/core agent/server/keyring
         agent/server/membership agent/server/nodes agent/os/netboot agent/client agent/client/alloc

@@ -13,6 +13,7 @@
 #include "agent/content/node/uploaded_artifacts.h"
 #include "agent/fetch/registry/image_puller.h"
 #include "agent/client/hardware/hardware_watch.h"
+#include "agent/lib/content_names/content_names.h"
 #include "agent/main/observed_caller.h"
 #include "agent/client/node_logs/node_logs.h"
 #include "agent/client/container_tools/container_tools.h"
@@ -216,7 +217,8 @@ void ClientRole::open_downloads(const Settings& settings, const Places& places, 
   const auto identity = [this] { return content::NodeContent::Identity{client_->node().id(), Secret(client_->node().secret_id())}; };
   content_ = std::make_unique<content::NodeContent>(
       *loop_, io::system_rng(), logger_, servers,
-      content::NodeContent::Settings{containers_->data_root() + "/content", settings.region, settings.edge.enabled, identity});
+      content::NodeContent::Settings{containers_->data_root() + "/content", settings.region, settings.edge.enabled, identity,
+                                     settings.server ? content::files_directory(content::store_directory(settings.data_dir)) : ""});
   containers_->image_puller().use_cluster(*content_);
 
   client::ArtifactSettings artifact = settings.artifact;

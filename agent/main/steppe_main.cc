@@ -29,6 +29,7 @@
 #include "init/io/epoll_loop.h"
 #include "init/io/posix_net.h"
 #include "init/io/scope.h"
+#include "init/sys/bulk/pacer.h"
 
 namespace {
 
@@ -102,6 +103,8 @@ int run_agent(const std::string& program, const std::vector<std::string>& words,
     settings->executor = *std::move(own);
   }
   if (settings->executor.empty()) settings->executor = steppe::agent::directory_of_program() + "/steppe-executor";
+  if (const auto paced = steppe::bulk::follow_log_syncs(); !paced.ok())
+    std::fprintf(stderr, "==> Bulk writes will not rest for Raft's log: %s\n", paced.error().message().c_str());
   auto code = steppe::agent::run_agent(std::move(*settings));
   if (!code.ok()) {
     std::fprintf(stderr, "==> Error starting agent: %s\n", steppe::cli::for_terminal(code.error().message()).c_str());

@@ -17,6 +17,7 @@
 #include "drivers/oci/root_view.h"
 #include "init/base/or_default.h"
 #include "init/base/text.h"
+#include "init/sys/bulk/tree_sync.h"
 #include "init/sys/kernel/host_file.h"
 #include "init/sys/kernel/host_path.h"
 #include "init/sys/kernel/mount_syntax/options.h"
@@ -128,7 +129,8 @@ Result<> fill_durably(const kernel::Fd& image, const Beneath& parent, const std:
   STEPPE_TRY(const kernel::Fd copy, parent.open(staged, O_RDONLY | O_DIRECTORY));
   STEPPE_TRY_VOID(copy_directory(image, copy));
   STEPPE_TRY(const auto entries, parent.list(staged));
-  if (!entries.empty() && ::syncfs(copy.get()) != 0) return Error::from_errno(errno, "sync the volume");
+  STEPPE_TRY(const Beneath filled, parent.sub(staged));
+  if (!entries.empty()) STEPPE_TRY_VOID(bulk::sync_tree(filled));
 
   STEPPE_TRY(const kernel::FileInfo top, parent.stat(staged));
   STEPPE_TRY(const kernel::Fd volume, parent.open(path, O_RDONLY | O_DIRECTORY));

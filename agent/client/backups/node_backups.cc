@@ -95,20 +95,22 @@ io::Task<void> NodeBackups::carry_out(const schema::BackupOrder& order, Run& run
   run.ended.set();
 }
 
-io::Task<Result<schema::BackupObjectReply>> NodeBackups::ask_leader(std::string ticket,
+io::Task<Result<schema::BackupObjectReply>> NodeBackups::ask_leader(std::string ticket, RestorePace* pace,
                                                                     schema::BackupObjectRequest step,
                                                                     io::Deadline deadline) {
   step.set_ticket(std::move(ticket));
   const auto reply = co_await node_.call<endpoint::Method::kBackupObject>(step, deadline);
   if (!reply.ok()) co_return Error(reply.error());
+  if (pace != nullptr) STEPPE_CO_TRY_VOID(co_await pace->admit((*reply)->ByteSizeLong(), deadline.stop));
   co_return std::move(**reply);
 }
 
-NodeBackups::Done NodeBackups::run_restic(const schema::BackupOrder& order, restic::Run run, std::stop_token stop) {
+NodeBackups::Done NodeBackups::run_restic(const schema::BackupOrder& order, restic::Run run, std::stop_token stop,
+                                          RestorePace* pace) {
   run.password = Secret(order.password());
   run.scratch = scratch();
   STEPPE_CO_TRY_VOID(co_await restic::run_on(node_.loop, node_.client->context.rng,
-                                             std::bind_front(&NodeBackups::ask_leader, this, order.ticket()),
+                                             std::bind_front(&NodeBackups::ask_leader, this, order.ticket(), pace),
                                              std::move(run), {.stop = std::move(stop)}));
   co_return Result<>();
 }
@@ -127,7 +129,9 @@ NodeBackups::Done NodeBackups::fetch_files(const schema::BackupOrder& order, sch
   restic::Run run{.arguments = {"restore", "--quiet", "--no-lock", "--target", filling.directory, order.backup().id()}};
   STEPPE_CO_TRY(const restic::Version version, co_await restic::installed_version(node_.loop, stop));
   if (version >= restic::kFirstWithSparseRestore) run.arguments.emplace_back("--sparse");
-  STEPPE_CO_TRY_VOID(co_await run_restic(order, std::move(run), stop));
+  RestorePace pace(node_.loop, filling.directory);
+  STEPPE_CO_TRY_VOID(co_await run_restic(order, std::move(run), stop, &pace));
+  STEPPE_CO_TRY_VOID(Result<>(pace.written()));
 
   STEPPE_CO_TRY(const schema::MomentManifest manifest, co_await copies_.complete_fill(std::move(filling), stop));
   if (volumes::instance_key(manifest.instance()) != volumes::instance_key(instance))

@@ -5,6 +5,7 @@
 #include <optional>
 
 #include "agent/client/backups/restic_watch.h"
+#include "agent/client/backups/restore_pace.h"
 #include "agent/client/standby/home_copies.h"
 #include "agent/endpoint/dispatcher.h"
 #include "agent/volumes/restic/program.h"
@@ -40,9 +41,9 @@ class NodeBackups {
   Done run_in_task(const schema::BackupOrder& order, std::stop_token stop);
   Done pipe_dump(const schema::BackupOrder& order, drivers::ExecSession& session, std::stop_token stop);
 
-  Done run_restic(const schema::BackupOrder& order, restic::Run run, std::stop_token stop);
-  io::Task<Result<schema::BackupObjectReply>> ask_leader(std::string ticket, schema::BackupObjectRequest step,
-                                                         io::Deadline deadline);
+  Done run_restic(const schema::BackupOrder& order, restic::Run run, std::stop_token stop, RestorePace* pace = nullptr);
+  io::Task<Result<schema::BackupObjectReply>> ask_leader(std::string ticket, RestorePace* pace,
+                                                         schema::BackupObjectRequest step, io::Deadline deadline);
   std::string scratch() const { return node_.settings.volumes_dir + "/.restic"; }
 
   NodeLink& node_;

@@ -6,12 +6,15 @@
 #include "init/sys/kernel/beneath.h"
 
 namespace steppe::client {
+namespace {
 
 Result<> sync_file_system_of(const std::string& directory) {
   STEPPE_TRY(const kernel::Beneath tree, kernel::Beneath::at(directory));
   STEPPE_TRY(const kernel::Fd opened, tree.open(".", O_RDONLY | O_DIRECTORY));
   return ::syncfs(opened.get()) == 0 ? Result<>() : Error::from_errno(errno, "sync " + directory);
 }
+
+}  // namespace
 
 io::Task<Result<>> DiskSync::await_synced(std::stop_token stop) {
   const MonoTime asked = loop_.now();

@@ -26,7 +26,4 @@ class DiskSync {
   MonoTime synced_until_;
 };
 
-// Blocks until the file system that holds `directory` has no unwritten data.
-Result<> sync_file_system_of(const std::string& directory);
-
 }  // namespace steppe::client

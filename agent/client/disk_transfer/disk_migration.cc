@@ -11,6 +11,8 @@
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/schema/nodes.pb.h"
+#include "init/sys/bulk/priority.h"
+#include "init/sys/bulk/tree_sync.h"
 #include "init/sys/kernel/file_access.h"
 
 namespace steppe::client {
@@ -114,7 +116,7 @@ struct DiskMirror {
         co_return Error(Code::kExhausted, std::format("it is larger than {} MiB", limit.count >> 20));
 
       auto write = [&] { return target.write(read.batch()); };
-      STEPPE_CO_TRY_VOID(co_await io::run_blocking(context.loop, std::move(write)));
+      STEPPE_CO_TRY_VOID(co_await bulk::run(context.loop, std::move(write)));
     }
     co_return Result<>();
   }
@@ -138,7 +140,7 @@ struct DiskMirror {
       STEPPE_CO_TRY(schema::DiskMirrorAnswer described, co_await ask(step, schema::DiskMirrorStep::DESCRIBE));
       drop_privileges(*described.mutable_batch());
       auto compare = [&] { return target.compare(described.batch()); };
-      Result<schema::MirrorBatch> wanted = co_await io::run_blocking(context.loop, std::move(compare));
+      Result<schema::MirrorBatch> wanted = co_await bulk::run(context.loop, std::move(compare));
 
       // Pieces carry less, so this file system may keep them.
       if (!wanted.ok() && described.batch().attributes()) co_return Error(Code::kUnsupported, wanted.error().message());
@@ -177,7 +179,7 @@ io::Task<Result<Bytes>> copy_pieces(ClientContext& context, const DiskFetch& wha
     STEPPE_CO_TRY(const schema::DiskPieceReply piece, co_await asker.ask(std::move(request)));
 
     auto add = [&copy, &piece] { return copy.add(piece); };
-    STEPPE_CO_TRY_VOID(co_await io::run_blocking(context.loop, std::move(add)));
+    STEPPE_CO_TRY_VOID(co_await bulk::run(context.loop, std::move(add)));
     last = piece.last();
   }
   co_return copy.written();
@@ -195,8 +197,11 @@ io::Task<Result<Bytes>> copy_disk(ClientContext& context, const DiskFetch& what,
   if (!copied.ok()) co_return copied;
 
   // The copy gets its name only when it is on the disk.
-  auto sync = [&context] { return sync_file_system_of(context.alloc_root_path); };
-  STEPPE_CO_TRY_VOID(co_await io::run_blocking(context.loop, std::move(sync)));
+  auto sync = [&context, &what]() -> Result<> {
+    STEPPE_TRY(const kernel::Beneath copy, context.alloc_root.sub(what.previous));
+    return bulk::sync_tree(copy);
+  };
+  STEPPE_CO_TRY_VOID(co_await bulk::run(context.loop, std::move(sync)));
 
   auto end = [&context, &what] { return end_disk_copy(context.alloc_root, what.previous); };
   STEPPE_CO_TRY_VOID(co_await io::run_blocking(context.loop, std::move(end)));

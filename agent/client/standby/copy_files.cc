@@ -15,6 +15,7 @@
 #include "agent/volumes/moment/manifest_file.h"
 #include "agent/volumes/moment/tree_clone.h"
 #include "agent/volumes/standby.h"
+#include "init/sys/bulk/tree_sync.h"
 
 namespace steppe::client::copy_files {
 namespace {
@@ -101,7 +102,7 @@ Result<> remove_instance(const std::string& directory) {
   const Result<Beneath> complete = Beneath::at(directory + "/" + kComplete);
   if (complete.ok()) {
     STEPPE_TRY_VOID(complete->remove_tree(volumes::kManifestFile));
-    STEPPE_TRY_VOID(volumes::sync_volume(*complete));
+    STEPPE_TRY_VOID(bulk::sync_names(*complete));
   }
   return remove_path(directory);
 }
@@ -139,14 +140,14 @@ Result<schema::MomentManifest> promote_spare(const std::string& directory, const
 
   STEPPE_TRY(const std::string tally, tally_of(spare, manifest));
   STEPPE_TRY_VOID(spare.write(kTallyFile, as_bytes(tally), 0600));
-  STEPPE_TRY_VOID(volumes::sync_volume(tree));
+  STEPPE_TRY_VOID(bulk::sync_tree(spare));
 
   const unsigned how = tree.stat(kComplete).ok() ? RENAME_EXCHANGE : 0;
   if (::renameat2(tree.fd(), kSpare, tree.fd(), kComplete, how) != 0)
     return Error::from_errno(errno, "complete the copy in " + directory);
 
   // Until this is on disk, a power cut could give the name back to files that the next refresh overwrites.
-  STEPPE_TRY_VOID(volumes::sync_volume(tree));
+  STEPPE_TRY_VOID(bulk::sync_names(tree));
   return manifest;
 }
 

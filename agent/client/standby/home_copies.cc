@@ -10,6 +10,7 @@
 #include "agent/model/group_data.h"
 #include "agent/volumes/offers.h"
 #include "agent/volumes/standby.h"
+#include "init/sys/bulk/priority.h"
 #include "init/sys/kernel/file_access.h"
 #include "init/upgrade/sha256.h"
 
@@ -167,7 +168,7 @@ io::Task<Result<HomeCopies::Filling>> HomeCopies::begin_fill(schema::InstanceNam
     STEPPE_TRY(const volumes::CloneLimits limits, copy_files::limits_for_copy(directory, stop));
     return copy_files::clone_directory(clock, directory + "/" + copy_files::kComplete, spare, limits);
   };
-  STEPPE_CO_TRY_VOID(co_await disk_of(directory).run(std::move(arrange), {.stop = stop}));
+  STEPPE_CO_TRY_VOID(co_await disk_of(directory).run(bulk::at_low_priority(std::move(arrange)), {.stop = stop}));
   co_return filling;
 }
 
@@ -242,7 +243,7 @@ io::Task<Result<>> HomeCopies::seed(std::string space, schema::HomeData data, st
       };
 
       // The move writes there next, so this waits for the clone to notice `stop`.
-      co_return co_await disk_of(directory).run(std::move(clone), {.stop = node_.client->stop});
+      co_return co_await disk_of(directory).run(bulk::at_low_priority(std::move(clone)), {.stop = node_.client->stop});
     }
   }
   co_return Result<>();

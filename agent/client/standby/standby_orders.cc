@@ -4,6 +4,7 @@
 #include "agent/volumes/moment/disk_encryption.h"
 #include "agent/volumes/standby.h"
 #include "init/base/text.h"
+#include "init/sys/bulk/priority.h"
 
 namespace steppe::client {
 namespace {
@@ -117,7 +118,8 @@ StandbyOrders::Done StandbyOrders::step_pass(Errand& errand, const schema::Stand
   const auto state = errand.moment ? volumes::CopyState::kFrozen : volumes::CopyState::kIncoming;
   auto work = std::bind_front(&MoveOrders::Pass::step, errand.pass, std::move(step), path, state);
   STEPPE_CO_TRY(*answer.mutable_pass(),
-                co_await copies_.disk_of(order.instance()).run(std::move(work), {.stop = errand.stop.get_token()}));
+                co_await copies_.disk_of(order.instance())
+                    .run(bulk::at_low_priority(std::move(work)), {.stop = errand.stop.get_token()}));
   co_return Result<>();
 }
 

@@ -2,4 +2,4 @@
 steppe_room(agent/client/volumes
   ROOMS agent/model/disks agent/lib/grpc agent/volumes/archive drivers/api init/upgrade
         agent/client/alloc agent/client/context agent/endpoint agent/lib/resolver agent/model agent/schema agent/volumes init/base init/io
-        init/machine/storage init/sys/device init/sys/kernel init/sys/tree)
+        init/machine/storage init/sys/device init/sys/bulk init/sys/kernel init/sys/tree)

@@ -18,6 +18,8 @@
 #include "agent/volumes/archive/replacement.h"
 #include "agent/volumes/offers.h"
 #include "agent/volumes/rows.h"
+#include "init/sys/bulk/priority.h"
+#include "init/sys/bulk/tree_sync.h"
 #include "init/sys/kernel/file_access.h"
 #include "init/sys/kernel/host_file.h"
 
@@ -68,7 +70,7 @@ Result<> remove_rowless_copy(const std::string& kind, const std::string& path) {
   STEPPE_TRY(const kernel::Beneath parent, kernel::Beneath::at(parent_of_copy(path)));
   if (kind == model::kNamedVolume) {
     STEPPE_TRY_VOID(parent.remove_tree(path.substr(path.rfind('/') + 1)));
-    return volumes::sync_volume(parent);
+    return bulk::sync_names(parent);
   }
 
   STEPPE_TRY(const kernel::Beneath volume, kernel::Beneath::at(path));
@@ -76,7 +78,7 @@ Result<> remove_rowless_copy(const std::string& kind, const std::string& path) {
   for (const kernel::DirectoryEntry& entry : entries) {
     if (volumes::is_volume_data(entry.name)) STEPPE_TRY_VOID(volume.remove_tree(entry.name));
   }
-  STEPPE_TRY_VOID(volumes::sync_volume(volume));
+  STEPPE_TRY_VOID(bulk::sync_names(volume));
   if (kind == model::kHostPath) (void)::rmdir(path.c_str());
   return {};
 }
@@ -280,8 +282,8 @@ io::Task<Result<schema::MoveAnswer>> MoveOrders::mirror(const Copy& copy, const 
   if (!work.pass || work.pass->id != order.pass_id()) co_return Error(Code::kUnavailable, "the copy was interrupted");
 
   work.used = node_.loop.now();
-  co_return co_await work.disk.run(std::bind_front(&Pass::step, work.pass, std::move(step), copy.path, copy.state),
-                                   std::move(deadline));
+  auto take_step = std::bind_front(&Pass::step, work.pass, std::move(step), copy.path, copy.state);
+  co_return co_await work.disk.run(bulk::at_low_priority(std::move(take_step)), std::move(deadline));
 }
 
 Result<> MoveOrders::download(const schema::MoveOrder& order, schema::MoveAnswer& answer) const {

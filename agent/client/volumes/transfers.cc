@@ -13,6 +13,7 @@
 #include "init/base/text.h"
 #include "init/io/backoff.h"
 #include "init/io/path_file.h"
+#include "init/sys/bulk/priority.h"
 #include "init/upgrade/sha256.h"
 
 namespace steppe::client {
@@ -265,7 +266,7 @@ io::Task<void> VolumeTransfers::unpack(schema::VolumeImportRequest request, volu
 
   const std::stop_token stop = node_.client->stop;
   io::HangGuard guard(node_.loop);
-  Result<> staged = co_await guard.run(std::move(stage), {.stop = stop});
+  Result<> staged = co_await guard.run(bulk::at_low_priority(std::move(stage)), {.stop = stop});
   if (stop.stop_requested()) co_return;
 
   co_await discard_upload(name, stop);

@@ -6,6 +6,7 @@
 
 #include "agent/fetch/registry/layer_unpack.h"
 #include "agent/fetch/registry/saved_image.h"
+#include "init/sys/bulk/pacer.h"
 #include "init/sys/kernel/file_access.h"
 #include "init/upgrade/sha256.h"
 
@@ -32,7 +33,7 @@ Result<Form> write_decompressed(const kernel::Fd& file, const kernel::Fd& into, 
     if (form.size > limit.count)
       return {Code::kExhausted, std::format("it decompresses to more than {} bytes", limit.count)};
     hash.add(bytes.first(count));
-    STEPPE_TRY_VOID(kernel::write_all(into, "the decompressed file", bytes.first(count)));
+    STEPPE_TRY_VOID(bulk::write(into, "the decompressed file", bytes.first(count)));
   }
 
   STEPPE_TRY(const upgrade::Digest digest, hash.finish());

@@ -91,6 +91,7 @@ io::Task<Result<NodeContent::File>> NodeContent::download_and_upload(const Wante
   // The next node need not wait for the turn to end by itself.
   if (!is_kept)
     (void)co_await tell(wanted, keep_step(KeepRequest::RELEASE, 0), io::Deadline::in(loop_, std::chrono::seconds(2)));
+  if (file.ok()) co_await end_sharing(wanted, *file, is_kept, deadline);
   co_return file;
 }
 

@@ -6,6 +6,7 @@
 #include "agent/lib/content_names/content_names.h"
 #include "agent/os/images/store_files.h"
 #include "init/io/backoff.h"
+#include "init/sys/bulk/priority.h"
 #include "init/sys/kernel/process.h"
 #include "init/upgrade/sha256.h"
 
@@ -94,7 +95,7 @@ io::Task<Result<>> NodeContent::transfer(const Wanted& wanted, schema::ContentRe
       }
       return files.write(digest, request.offset(), size, as_bytes(piece.data()));
     };
-    STEPPE_CO_TRY(const uint64_t arrived, co_await io::run_blocking(loop_, write));
+    STEPPE_CO_TRY(const uint64_t arrived, co_await bulk::run(loop_, write));
     if (wanted.on_progress) wanted.on_progress(arrived);
     if (arrived == size) co_return Result<>();
 
@@ -131,7 +132,7 @@ io::Task<Result<>> NodeContent::fetch_by_delta(const Wanted& wanted, io::Deadlin
   request.clear_bases();
   request.add_bases(delta.base());
   STEPPE_CO_TRY_VOID(co_await transfer(wanted, std::move(request), std::move(first), deadline));
-  STEPPE_CO_TRY_VOID(co_await io::run_blocking(loop_, [&] { return files.apply(delta, wanted.digest); }));
+  STEPPE_CO_TRY_VOID(co_await bulk::run(loop_, [&] { return files.apply(delta, wanted.digest); }));
   logger_.info("a file came as a delta",
                {{"digest", wanted.digest}, {"bytes", delta.size()}, {"of", delta.result_size()}});
   co_return Result<>();
@@ -159,6 +160,10 @@ io::Task<Result<NodeContent::File>> NodeContent::fetch_in_turn(const Wanted& wan
   if (first.size() == 0 && digits_of(wanted.digest) == hex(upgrade::sha256({}))) {
     STEPPE_CO_TRY(kernel::Fd empty, kernel::memory_file("empty"));
     co_return File{std::move(empty)};
+  }
+  if (!settings_.server_files.empty() && !wanted.repository.empty() && first.size() > first.data().size()) {
+    Result<File> shared = co_await open_in_place(wanted, deadline);
+    if (shared.ok() || deadline.stop.stop_requested()) co_return shared;
   }
   STEPPE_CO_TRY_VOID(co_await transfer(wanted, request, std::move(first), deadline));
 

@@ -26,6 +26,7 @@ class NodeContent final : public client::ClusterContent {
     std::string directory, region;
     bool is_edge = false;
     std::function<Identity()> identity;
+    std::string server_files = {};  // the directory of this agent's server; empty without one
   };
 
   // `loop`, `rng` and `servers` outlive it.
@@ -40,6 +41,7 @@ class NodeContent final : public client::ClusterContent {
   io::Task<Result<std::string>> resolve_tag(Wanted repository, std::string tag, io::Deadline deadline) override;
   io::Task<Result<File>> fetch(Wanted wanted, Download download, io::Deadline deadline) override;
   io::Task<Result<>> offer(Wanted wanted, Download download, io::Deadline deadline) override;
+  void share_with_server(const kernel::Beneath& directory, const char* name, const std::string& digest) const override;
 
  private:
   using Piece = io::Task<Result<schema::ContentReadReply>>;
@@ -57,6 +59,10 @@ class NodeContent final : public client::ClusterContent {
   io::Task<Result<File>> fetch_in_turn(const Wanted& wanted, Duration patience, io::Deadline deadline);
   io::Task<Result<File>> fetch_from_servers(const Wanted& wanted, Duration patience, io::Deadline deadline);
   io::Task<void> trim();
+
+  // These are in own_server.cc, and share a layer with the server of the same agent.
+  io::Task<Result<File>> open_in_place(const Wanted& wanted, io::Deadline deadline);
+  io::Task<void> end_sharing(const Wanted& wanted, const File& file, bool is_kept, io::Deadline deadline);
 
   // These are in kept_pulls.cc, and give the servers a file of an outside registry.
   io::Task<schema::ContentKeepReply> tell(const Wanted& wanted, schema::ContentKeepRequest request,

@@ -182,6 +182,8 @@ io::Task<http::Response> put_manifest(const RegistryExchange& exchange) {
   if (reference != digest) request.set_tag(reference);
   if (text.size() <= kMaxManifestInCommit.count) {
     request.set_manifest(text);
+  } else if (request.media_type().empty()) {
+    co_return exchange.refuse(kManifestInvalid, "a manifest of this size needs a Content-Type");
   } else {
     const Outcome<std::string> id = co_await upload_text(exchange, text);
     if (!id.ok()) co_return exchange.refuse(id.error(), kNameUnknown, kManifestInvalid);
@@ -189,6 +191,11 @@ io::Task<http::Response> put_manifest(const RegistryExchange& exchange) {
   }
 
   const auto stored = co_await exchange.call<Method::kContentCommit>(request);
+  if (!stored.ok() && !request.upload_id().empty()) {
+    schema::ContentWriteRequest end = piece_of(exchange, request.upload_id());
+    end.set_cancel(true);
+    (void)co_await exchange.call<Method::kContentWrite>(end);
+  }
   if (!stored.ok()) co_return exchange.refuse(stored.error(), kNameUnknown, kManifestInvalid);
   http::Response response = created(exchange, "manifests", digest);
   if (!(*stored)->blob().subject().empty()) response.headers.emplace_back("OCI-Subject", (*stored)->blob().subject());

@@ -2,4 +2,4 @@
 steppe_room(agent/content/store
   ROOMS agent/model/advice agent/state/settings
         agent/content/forms agent/endpoint agent/lib/content_names agent/os/images agent/schema agent/server/content
-        agent/server/core agent/server/nodes agent/server/tenancy agent/state init/base init/io init/sys/kernel init/upgrade)
+        agent/server/core agent/server/nodes agent/server/tenancy agent/state init/base init/io init/sys/bulk init/sys/kernel init/upgrade)

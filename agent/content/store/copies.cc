@@ -7,6 +7,7 @@
 #include "agent/server/content/collection.h"
 #include "agent/state/tables/tables.h"
 #include "init/base/text.h"
+#include "init/sys/bulk/priority.h"
 
 namespace steppe::content {
 namespace {
@@ -110,7 +111,7 @@ io::Task<void> Copies::expect_row(std::string digest) {
 io::Task<Outcome<std::string>> Copies::read_here(std::string digest, uint64_t offset, size_t most) {
   if (!is_digest(digest)) co_return endpoint::bad_request("a file is named by its SHA-256 digest");
   const auto read = [&] { return files_.store().read(digits_of(digest), offset, std::min(most, kPieceBytes)); };
-  co_return co_await io::run_blocking(core_.loop, read);
+  co_return co_await bulk::run(core_.loop, read);
 }
 
 io::Task<Outcome<std::string>> Copies::read_elsewhere(std::string digest, uint64_t offset, size_t most,
@@ -189,7 +190,7 @@ Copies::Done Copies::fetch_in_turn(const schema::ContentBlob& blob, std::stop_to
     const auto write = [&] {
       return files_.store().write(digits_of(blob.digest()), offset, blob.size(), as_bytes(piece));
     };
-    STEPPE_CO_TRY(offset, co_await io::run_blocking(core_.loop, write));
+    STEPPE_CO_TRY(offset, co_await bulk::run(core_.loop, write));
     if (offset == blob.size()) co_return Outcome<>();
 
     STEPPE_CO_TRY(piece, co_await read_elsewhere(blob.digest(), offset, kPieceBytes, stop));
@@ -203,6 +204,19 @@ Copies::Done Copies::fetch(schema::ContentBlob blob, std::stop_token stop) {
   fetching_.erase(blob.digest());
   turn_ended_.pulse();
   co_return fetched;
+}
+
+io::Task<bool> Copies::fetch_for_a_while(schema::ContentBlob blob, std::stop_token stop) {
+  const bool is_in_memory = co_await io::run_blocking(core_.loop, [this] { return files_.is_in_memory(); });
+  if (is_in_memory && !blob.pushed()) co_return false;
+
+  std::stop_source enough;
+  const std::stop_callback forward(stop, [&enough] { enough.request_stop(); });
+  const auto timer =
+      core_.loop.start_timer(core_.loop.now() + kPieceLimit, [enough]() mutable { enough.request_stop(); });
+  const Outcome<> fetched = co_await fetch(std::move(blob), enough.get_token());
+  core_.loop.cancel_timer(timer);
+  co_return !fetched.ok() && enough.stop_requested();
 }
 
 Copies::Done Copies::hold(const schema::ContentHoldRequest& request, std::stop_token stop,
@@ -309,7 +323,7 @@ io::Task<void> Copies::remove_unlisted(std::stop_token stop) {
     for (const std::string& digits : going) files_.store().remove(digits);
     return true;
   };
-  (void)co_await io::run_blocking(core_.loop, remove);
+  (void)co_await bulk::run(core_.loop, remove);
 }
 
 // Returns whether this server has all pushed files.
@@ -346,7 +360,7 @@ io::Task<void> Copies::run(std::stop_token stop) {
                                                   [&](uint64_t) { changed.set(); });
     co_await remove_unlisted(stop);
     const auto expire = [this, now = core_.loop.wall()] { return files_.remove_old_uploads(now), true; };
-    (void)co_await io::run_blocking(core_.loop, expire);
+    (void)co_await bulk::run(core_.loop, expire);
     const bool has_all = co_await fetch_lacking(stop);
 
     (void)co_await changed.wait(

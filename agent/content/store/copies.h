@@ -33,6 +33,9 @@ class Copies {
   // Returns once a majority of the servers has the file on disk.
   io::Task<endpoint::Outcome<>> store_on_majority(schema::ContentBlob blob, io::Deadline deadline);
 
+  // Gets the file of a row ahead of its turn, unless this server does not keep it. True: it is still on its way.
+  io::Task<bool> fetch_for_a_while(schema::ContentBlob blob, std::stop_token stop);
+
   // Reads a piece here, or else on another server. 404 if none that is reached has the file.
   io::Task<endpoint::Outcome<std::string>> read(std::string digest, uint64_t offset, size_t most, std::stop_token stop);
 

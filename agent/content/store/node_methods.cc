@@ -10,6 +10,7 @@
 #include "agent/server/nodes/node_endpoint.h"
 #include "agent/state/settings/cluster_settings.h"
 #include "agent/state/tables/tables.h"
+#include "init/sys/bulk/priority.h"
 
 namespace steppe::content {
 namespace {
@@ -92,9 +93,14 @@ NodeMethods::Done NodeMethods::fetch(const schema::ContentReadRequest& request, 
   reply.set_digest(blob->digest());
   reply.set_size(blob->size());
 
+  if (request.in_place()) {
+    reply.set_preparing(co_await parts_.copies.fetch_for_a_while(*blob, call.deadline().stop));
+    co_return Outcome<>();
+  }
+
   // Without a delta the node asks again, for the whole file.
   if (!request.bases().empty()) {
-    if (base) (void)co_await io::run_blocking(core_.loop, [&] { return deltas_.read(*base, *blob, request, reply); });
+    if (base) (void)co_await bulk::run(core_.loop, [&] { return deltas_.read(*base, *blob, request, reply); });
     co_return Outcome<>();
   }
 
@@ -102,7 +108,7 @@ NodeMethods::Done NodeMethods::fetch(const schema::ContentReadRequest& request, 
                 co_await parts_.copies.read(blob->digest(), request.offset(), request.most(), call.deadline().stop));
   if (!request.compress()) co_return Outcome<>();
 
-  auto frame = co_await io::run_blocking(core_.loop, [&] { return compressed_piece(reply.data()); });
+  auto frame = co_await bulk::run(core_.loop, [&] { return compressed_piece(reply.data()); });
   reply.set_compressed(frame.has_value());
   if (frame) reply.set_data(*std::move(frame));
   co_return Outcome<>();
@@ -197,14 +203,14 @@ NodeMethods::Done NodeMethods::take_piece(const schema::ContentKeepRequest& requ
   const auto append = [&] {
     return parts_.files.append(upload, request.offset(), as_bytes(request.data()), ServerFiles::Unknown::kBegin);
   };
-  STEPPE_CO_TRY(const uint64_t arrived, co_await io::run_blocking(core_.loop, append));
+  STEPPE_CO_TRY(const uint64_t arrived, co_await bulk::run(core_.loop, append));
   reply.set_offset(arrived);
   reply.set_turn(KeepReply::YOURS);
   if (arrived < request.size()) co_return Outcome<>();
 
   co_await parts_.copies.expect_row(request.digest());
   STEPPE_CO_TRY(const Form form,
-                co_await io::run_blocking(core_.loop, [&] { return parts_.files.finish(upload, request.digest()); }));
+                co_await bulk::run(core_.loop, [&] { return parts_.files.finish(upload, request.digest()); }));
   STEPPE_CO_TRY_VOID(co_await write_row(request, form.size, {}));
   turns_.erase(key);
   reply.set_turn(KeepReply::KEPT);

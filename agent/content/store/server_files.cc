@@ -9,6 +9,7 @@
 
 #include "agent/lib/content_names/content_names.h"
 #include "agent/os/images/store_files.h"
+#include "init/sys/bulk/pacer.h"
 
 namespace steppe::content {
 namespace {
@@ -71,7 +72,7 @@ Outcome<uint64_t> ServerFiles::append(const Upload& upload, uint64_t offset, Byt
     if (unknown == Unknown::kRefuse) return unknown_upload();
     if (uploads_of(directory, upload.owner).size() >= kMaxUploadsOfOwner)
       return endpoint::too_many(
-          std::format("{} uploads are unfinished, and each is kept for a day", kMaxUploadsOfOwner));
+          std::format("{} uploads are under way: try again when one has ended", kMaxUploadsOfOwner));
   }
 
   const std::shared_ptr<Hashed> state = hashed(name);
@@ -81,9 +82,7 @@ Outcome<uint64_t> ServerFiles::append(const Upload& upload, uint64_t offset, Byt
   STEPPE_TRY_VOID(hash_rest(file, state->hash, state->size));
   if (offset != state->size || piece.empty()) return state->size;
 
-  STEPPE_TRY_VOID(kernel::write_all(file, "the upload", piece));
-  // The disk works while the next piece arrives, so that little is left for the sync at the end.
-  (void)::sync_file_range(file.get(), static_cast<off_t>(offset), 0, SYNC_FILE_RANGE_WRITE);
+  STEPPE_TRY_VOID(bulk::write(file, "the upload", piece));
   state->hash.add(piece);
   state->size += piece.size();
   return state->size;
@@ -150,15 +149,22 @@ Outcome<Form> ServerFiles::put(ByteView bytes) {
   return finish(nothing, form.digest);
 }
 
-uint64_t ServerFiles::other_uploads_bytes(const Upload& upload) {
-  const Result<kernel::Beneath> directory = uploads();
-  if (!directory.ok()) return 0;
+std::vector<ServerFiles::Unfinished> ServerFiles::unfinished(const std::vector<std::string>& owners) {
+  const Result<kernel::Beneath> directory = kernel::Beneath::at(directory_ + "/uploads");
+  if (!directory.ok()) return {};
+  std::map<std::string, std::string> by_prefix;
+  for (const std::string& owner : owners) by_prefix[prefix_of_owner(owner)] = owner;
 
-  uint64_t bytes = 0;
-  for (const kernel::DirectoryEntry& entry : uploads_of(*directory, upload.owner)) {
-    if (entry.name != name_of(upload)) bytes += images::size_of(*directory, entry.name).value_or(0);
+  std::vector<Unfinished> all;
+  for (const auto& entry : directory->list("").value_or(std::vector<kernel::DirectoryEntry>())) {
+    const size_t id = entry.name.find('.') + 1;
+    const auto owner = by_prefix.find(entry.name.substr(0, id));
+    if (owner == by_prefix.end()) continue;
+    if (const Result<kernel::FileInfo> info = directory->stat(entry.name); info.ok())
+      all.push_back({{owner->second, entry.name.substr(id)}, info->size.count, WallTime{info->modified_ns}});
   }
-  return bytes;
+  std::ranges::stable_sort(all, {}, [](const Unfinished& one) { return one.written.unix_ns; });
+  return all;
 }
 
 void ServerFiles::remove_old_uploads(WallTime now) {

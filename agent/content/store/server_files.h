@@ -4,6 +4,7 @@
 #include <memory>
 #include <mutex>
 #include <string>
+#include <vector>
 
 #include "agent/content/forms/forms.h"
 #include "agent/os/images/store.h"
@@ -20,11 +21,14 @@ namespace steppe::content {
 class ServerFiles {
  public:
   static constexpr Duration kUploadKept = std::chrono::days(1);  // after its last piece
+  static constexpr Duration kAbandonedAfter =
+      std::chrono::seconds(30);  // It then gives way to one that needs its place.
   static constexpr size_t kMaxUploadsOfOwner = 256;
 
   struct Upload {
     std::string owner;  // a namespace, or "" for the files that nodes offer
     std::string id;  // hexadecimal digits
+    bool operator==(const Upload&) const = default;
   };
   enum class Unknown : uint8_t { kRefuse, kBegin };
 
@@ -41,8 +45,14 @@ class ServerFiles {
   endpoint::Outcome<std::string> take(const Upload& upload, Bytes limit);
   // Stores a small file at once.
   endpoint::Outcome<Form> put(ByteView bytes);
-  // Returns the bytes of the owner's unfinished uploads other than this one.
-  uint64_t other_uploads_bytes(const Upload& upload);
+
+  struct Unfinished {
+    Upload upload;
+    uint64_t size = 0;
+    WallTime written;
+  };
+  // Returns the uploads of these owners, the longest idle first.
+  std::vector<Unfinished> unfinished(const std::vector<std::string>& owners);
   void remove_old_uploads(WallTime now);
 
   // Returns how many bytes may be written before the reserve is reached. Raft's log may share the file system.

@@ -29,7 +29,8 @@ TEST_F(ServerFilesTest, AnUploadGoesOnAfterARestart) {
   ServerFiles files(directory());
   EXPECT_EQ(*files.append(kUpload, 0, as_bytes("hel"), Unknown::kRefuse), 3U) << "a repeated piece is not written";
   EXPECT_EQ(files.append({"team", kUpload.id}, 3, as_bytes("lo\n"), Unknown::kRefuse).error().http_status(), 404);
-  EXPECT_EQ(files.other_uploads_bytes({"default", "b"}), 3U);
+  EXPECT_EQ(files.unfinished({"default"}).at(0).size, 3U);
+  EXPECT_TRUE(files.unfinished({"team"}).empty());
   EXPECT_EQ(*files.append(kUpload, 3, as_bytes("lo\n"), Unknown::kRefuse), 6U);
   EXPECT_EQ(files.finish(kUpload, "")->digest, kHello);
   EXPECT_EQ(*files.store().read(digits_of(kHello), 0, 99), "hello\n");

@@ -12,6 +12,7 @@
 #include "agent/server/core/query.h"
 #include "agent/server/tenancy/quota_rules.h"
 #include "agent/state/tables/tables.h"
+#include "init/sys/bulk/priority.h"
 
 namespace steppe::content {
 namespace {
@@ -21,6 +22,7 @@ using endpoint::Failure;
 using endpoint::Outcome;
 
 constexpr int kMaxRepositoriesOfFile = 1024;
+constexpr std::string_view kUploadPrefix = "upload://";
 
 Outcome<> check_namespace(const state::Snapshot& snapshot, const std::string& space) {
   if (server::find_namespace(snapshot, space)) return {};
@@ -81,6 +83,16 @@ void find_repositories(const state::Snapshot& snapshot, const endpoint::Call& ca
   reply.mutable_names()->Add(names.begin(), names.end());
 }
 
+schema::ContentItem item_of(const ServerFiles::Unfinished& one) {
+  schema::ContentItem item;
+  item.set_namespace_(one.upload.owner);
+  item.set_kind("upload");
+  item.set_name(std::string(kUploadPrefix) + one.upload.id);
+  item.set_size(one.size);
+  item.set_stored_at(one.written.unix_ns);
+  return item;
+}
+
 std::string name_for_jobs(const schema::ContentBlob& blob, const schema::ContentCommitRequest& request) {
   if (!request.artifact().empty()) return ArtifactName{blob.digest(), request.artifact()}.text();
   if (!is_of_manifest(request)) return "";
@@ -113,15 +125,19 @@ UserMethods::Done UserMethods::list(const schema::ContentListRequest& request, c
   STEPPE_CO_TRY_VOID(co_await server::answer(core_, request.query(), call, reply.mutable_meta(), wait));
 
   const state::Snapshot snapshot = core_.store.snapshot();
-  std::vector<std::string> spaces = namespaces_with_content(snapshot);
-  std::erase_if(spaces,
-                [&](const auto& space) { return call.space() == "*" ? !call.allows(space) : space != call.space(); });
+  const auto is_hidden = [&](const auto& space) {
+    return call.space() == "*" ? !call.allows(space) : space != call.space();
+  };
+  std::vector<std::string> spaces = namespaces_with_content(snapshot), owners = server::namespace_names(snapshot);
+  std::erase_if(spaces, is_hidden);
+  std::erase_if(owners, is_hidden);
 
   STEPPE_CO_TRY(const io::Permits::Held turn, co_await core_.long_lists.take(call.deadline()));
   const auto gather = [&] {
     for (const std::string& space : spaces) {
       for (schema::ContentItem& item : items_of(snapshot, space)) *reply.add_items() = std::move(item);
     }
+    for (const ServerFiles::Unfinished& one : parts_.files.unfinished(owners)) *reply.add_items() = item_of(one);
     return true;
   };
   (void)co_await io::run_blocking(core_.loop, gather);
@@ -172,18 +188,6 @@ Outcome<> UserMethods::check_quota(const std::string& space, uint64_t more_bytes
   return Failure(507, Code::kExhausted, room.error().message());
 }
 
-UserMethods::Done UserMethods::admit_upload(ServerFiles::Upload upload, uint64_t size, uint64_t arrived) {
-  if (size > kMaxFile.count)
-    co_return endpoint::too_large(std::format("a layer or an artifact may have {} GiB at most", kMaxFile.count >> 30));
-
-  if (!server::quota_name_of(core_.store.snapshot(), upload.owner).empty()) {
-    const uint64_t others =
-        co_await io::run_blocking(core_.loop, [&] { return parts_.files.other_uploads_bytes(upload); });
-    STEPPE_CO_TRY_VOID(check_quota(upload.owner, others + size));
-  }
-  co_return co_await parts_.copies.make_room(size - std::min(size, arrived), Copies::For::kPush);
-}
-
 UserMethods::Done UserMethods::write(const schema::ContentWriteRequest& request, const Call& call,
                                      schema::ContentWriteReply& reply) {
   if (!core_.leader) STEPPE_CO_TRY_VOID(co_await server::wait_to_lead(core_, call.deadline()));
@@ -191,21 +195,21 @@ UserMethods::Done UserMethods::write(const schema::ContentWriteRequest& request,
   STEPPE_CO_TRY_VOID(check_namespace(core_.store.snapshot(), call.space()));
 
   const ServerFiles::Upload upload{call.space(), request.upload_id()};
-  const auto cancel = [&] { return parts_.files.cancel(upload), true; };
+  if (request.begin() && request.offset() == 0) co_await free_a_place(upload);
   const auto unknown = request.begin() ? ServerFiles::Unknown::kBegin : ServerFiles::Unknown::kRefuse;
   const auto append = [&](ByteView piece) { return parts_.files.append(upload, request.offset(), piece, unknown); };
-  STEPPE_CO_TRY(uint64_t arrived, co_await io::run_blocking(core_.loop, [&] { return append({}); }));
+  STEPPE_CO_TRY(uint64_t arrived, co_await bulk::run(core_.loop, [&] { return append({}); }));
 
   Outcome<> admitted;
   if (!request.cancel())
     admitted = co_await admit_upload(upload, std::max(request.size(), arrived + request.data().size()), arrived);
   if (request.cancel() || !admitted.ok()) {
-    (void)co_await io::run_blocking(core_.loop, cancel);
+    co_await drop_upload(upload);
     co_return admitted;
   }
 
   if (!request.data().empty()) {
-    STEPPE_CO_TRY(arrived, co_await io::run_blocking(core_.loop, [&] { return append(as_bytes(request.data())); }));
+    STEPPE_CO_TRY(arrived, co_await bulk::run(core_.loop, [&] { return append(as_bytes(request.data())); }));
   }
   reply.set_offset(arrived);
   co_return Outcome<>();
@@ -229,7 +233,7 @@ UserMethods::Blob UserMethods::take_manifest(const schema::ContentCommitRequest&
 
   STEPPE_CO_TRY_VOID(co_await parts_.copies.make_room(manifest.row.size(), Copies::For::kPush));
   co_await parts_.copies.expect_row(manifest.row.digest());
-  STEPPE_CO_TRY_VOID(co_await io::run_blocking(core_.loop, [&] { return parts_.files.put(as_bytes(text)); }));
+  STEPPE_CO_TRY_VOID(co_await bulk::run(core_.loop, [&] { return parts_.files.put(as_bytes(text)); }));
   co_return std::move(manifest.row);
 }
 
@@ -244,7 +248,7 @@ UserMethods::Blob UserMethods::take_file(const schema::ContentCommitRequest& req
     STEPPE_CO_TRY_VOID(check_upload_id(request.upload_id()));
     if (!request.digest().empty()) co_await parts_.copies.expect_row(request.digest());
     const auto finish = [&] { return parts_.files.finish({space, request.upload_id()}, request.digest()); };
-    STEPPE_CO_TRY(form, co_await io::run_blocking(core_.loop, finish));
+    STEPPE_CO_TRY(form, co_await bulk::run(core_.loop, finish));
   }
 
   schema::ContentBlob blob;
@@ -310,8 +314,20 @@ UserMethods::Done UserMethods::commit(const schema::ContentCommitRequest& reques
   co_return Outcome<>();
 }
 
+UserMethods::Done UserMethods::remove_upload(ServerFiles::Upload upload) {
+  const auto all = co_await io::run_blocking(core_.loop, [&] { return parts_.files.unfinished({upload.owner}); });
+  if (!std::ranges::contains(all, upload, &ServerFiles::Unfinished::upload)) co_return endpoint::not_found("upload");
+  co_await drop_upload(std::move(upload));
+  co_return Outcome<>();
+}
+
 UserMethods::Done UserMethods::remove(const schema::ContentRemoveRequest& request, const Call& call,
                                       schema::GenericReply& reply) {
+  if (request.name().starts_with(kUploadPrefix)) {
+    ServerFiles::Upload upload{call.space(), request.name().substr(kUploadPrefix.size())};
+    co_return co_await remove_upload(std::move(upload));
+  }
+
   STEPPE_CO_TRY(const io::Permits::Held turn, co_await parts_.row_changes.take(call.deadline()));
   const auto plan = [&, snapshot = core_.store.snapshot()] { return removal_writes(snapshot, call.space(), request); };
   STEPPE_CO_TRY(Writes writes, co_await io::run_blocking(core_.loop, plan));

@@ -23,7 +23,16 @@ class UserMethods {
   Done commit(const schema::ContentCommitRequest& request, const Call& call, schema::ContentCommitReply& reply);
   Done remove(const schema::ContentRemoveRequest& request, const Call& call, schema::GenericReply& reply);
 
+  // These are in upload_room.cc.
+  io::Task<std::vector<ServerFiles::Unfinished>> uploads_beside(ServerFiles::Upload own,
+                                                                std::vector<std::string> owners);
+  io::Task<void> drop_upload(ServerFiles::Upload upload);
+  io::Task<void> free_a_place(ServerFiles::Upload upload);
+  Done free_quota(ServerFiles::Upload upload, uint64_t size);
+  Done free_disk(ServerFiles::Upload upload, uint64_t bytes);
   Done admit_upload(ServerFiles::Upload upload, uint64_t size, uint64_t arrived);
+
+  Done remove_upload(ServerFiles::Upload upload);
   endpoint::Outcome<> check_quota(const std::string& space, uint64_t more_bytes) const;
   Blob take_manifest(const schema::ContentCommitRequest& request, std::string space);
   Blob take_file(const schema::ContentCommitRequest& request, std::string space);

@@ -46,12 +46,16 @@ io::Task<Result<kernel::Fd>> ImagePuller::download_document(Pull& pull, std::str
 io::Task<Result<kernel::Fd>> ImagePuller::download_layer(Pull& pull, Layer layer, io::Deadline deadline) {
   STEPPE_CO_TRY_VOID(co_await reach_registry(pull, deadline));
   STEPPE_CO_TRY(ImageStore::Staging staging, co_await io::run_blocking(loop_, [&] { return store_.stage(); }));
-  PullOrder order{.step = PullOrder::Step::kDownload, .endpoint = pull.endpoint, .layer = std::move(layer)};
+  PullOrder order{.step = PullOrder::Step::kDownload, .endpoint = pull.endpoint, .layer = layer};
   const Result<PullAnswer> answer =
       co_await run_resuming(pull, std::move(order), pull.request.space, staging, std::move(deadline));
 
   Result<kernel::Fd> file = answer.ok() ? Result<kernel::Fd>() : answer.error();
-  if (answer.ok()) file = kernel::Beneath(std::move(staging.root), "the layer").open_file(kSavedImageFile);
+  const kernel::Beneath directory(std::move(staging.root), "the layer");
+  if (answer.ok()) file = directory.open_file(kSavedImageFile);
+
+  const auto share = [&] { return content_->share_with_server(directory, kSavedImageFile, layer.digest), true; };
+  if (file.ok()) (void)co_await io::run_blocking(loop_, share);
   co_await discard(std::move(staging));
   co_return file;
 }

@@ -13,6 +13,8 @@
 #include "init/base/text.h"
 #include "init/io/posix_child.h"
 #include "init/io/scope.h"
+#include "init/sys/bulk/pacer.h"
+#include "init/sys/bulk/priority.h"
 #include "init/sys/kernel/file_access.h"
 #include "init/sys/kernel/process.h"
 
@@ -96,7 +98,9 @@ io::Task<Result<PullAnswer>> ImagePuller::run_child(Pull& pull, PullOrder order,
   STEPPE_CO_TRY_VOID(names.offer_to(options));
 
   if (partial != nullptr) partial->offer_to(options);
+  bulk::offer_to(options);
   STEPPE_CO_TRY(const auto child, processes_->spawn(options));
+  if (order.step != Step::kResolve && order.step != Step::kLookUp) co_await bulk::lower_priority(loop_, child->pid());
   pull.running.insert(&answer);
   io::Scope watcher(loop_);
   watcher.spawn(report_wait(pull, notice, watcher.token()));
@@ -155,7 +159,7 @@ io::Task<Result<>> ImagePuller::unpack_one(Pull& pull, Layer layer, std::string 
       for (const LayerDevice& device : answer->unpacked.devices) STEPPE_TRY_VOID(make_device(staging.root, device));
       return store_.commit(staging, layer.diff_id, scope, answer->unpacked.opaque);
     };
-    done = co_await io::run_blocking(loop_, commit);
+    done = co_await bulk::run(loop_, commit);
   }
   co_await discard(std::move(staging));
   co_return done;

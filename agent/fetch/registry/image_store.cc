@@ -14,6 +14,7 @@
 #include "agent/fetch/registry/layer_unpack.h"
 #include "agent/fetch/registry/reference.h"
 #include "init/base/or_default.h"
+#include "init/sys/bulk/tree_sync.h"
 #include "init/sys/kernel/file_access.h"
 
 namespace steppe::registry {
@@ -325,6 +326,8 @@ Result<> ImageStore::commit(const Staging& staging, const std::string& diff_id, 
   // Another namespace may have brought the same layer: then this copy was only the proof.
   if (!root.stat(directory).ok()) {
     for (const std::string& path : opaque) STEPPE_TRY_VOID(mark_opaque(staging.root, path));
+    STEPPE_TRY(const Beneath staged, root.sub(staging.name));
+    STEPPE_TRY_VOID(bulk::sync_tree(staged));
     STEPPE_TRY_VOID(root.move(staging.name, root, directory));
     STEPPE_TRY_VOID(sync_directory(root, "layers"));
   }

@@ -13,6 +13,7 @@
 
 #include "agent/fetch/posix_acl.h"
 #include "init/base/text.h"
+#include "init/sys/bulk/pacer.h"
 #include "init/sys/kernel/file_access.h"
 #include "init/upgrade/sha256.h"
 
@@ -118,7 +119,7 @@ class LayerSink final : public client::TarSink {
   Result<> data(ByteView bytes) override {
     if (!file_) return {};
     STEPPE_TRY_VOID(count(bytes.size()));
-    return kernel::write_all(file_, "the layer", bytes);
+    return bulk::write(file_, "the layer", bytes);
   }
 
   Result<> hole(uint64_t size) override {
@@ -131,7 +132,7 @@ class LayerSink final : public client::TarSink {
   Result<> end(const TarEntry& entry) override {
     if (!file_) return {};
     STEPPE_TRY_VOID(set_attributes(file_, entry).wrap(to_utf8(entry.name.substr(0, 200))));
-    return file_.close();
+    return bulk::close(file_, "the layer");
   }
 
   // Making entries has changed the directories' times.

@@ -20,6 +20,7 @@
 #include "init/io/epoll_loop.h"
 #include "init/io/posix_net.h"
 #include "init/io/scope.h"
+#include "init/sys/bulk/pacer.h"
 #include "init/sys/kernel/capabilities.h"
 #include "init/sys/kernel/descriptor_io.h"
 #include "init/sys/kernel/file_access.h"
@@ -126,7 +127,7 @@ Result<> write_leaving_room(const Fd& file, ByteView bytes) {
   STEPPE_TRY(const kernel::FileSystemUsage disk, kernel::file_system_usage(file));
   if (disk.available < std::min(LayerLimits().keep_free.count, disk.total / 10))
     return {Code::kExhausted, "the disk is full"};
-  return kernel::write_all(file, "the image", bytes);
+  return bulk::write(file, "the image", bytes);
 }
 
 io::Task<Result<PullAnswer>> download_blob(const Clock& clock, RegistryClient& registry, const PullOrder& order,
@@ -252,20 +253,17 @@ io::Task<void> keep_answer(io::Task<Result<PullAnswer>> work, Result<PullAnswer>
 Result<PullAnswer> pull() {
   ::signal(SIGPIPE, SIG_IGN);
   ::umask(0);
+  bulk::follow_parent();
   // The next agent clears away what this one was unpacking, so nobody may still write there.
   (void)::prctl(PR_SET_PDEATHSIG, SIGKILL);
   STEPPE_TRY(const std::string text, kernel::read_all(Fd(kOrderFd), "order", Bytes::mib(4)));
   STEPPE_TRY(PullOrder order, PullOrder::decode(text));
   STEPPE_TRY_VOID(confine(order));
   const Fd directory(kDirectoryFd);
-  const bool unpacks = order.step == Step::kUnpack;
   STEPPE_TRY(const auto loop, io::EpollLoop::create(1));
   Result<PullAnswer> answer;
   io::start_root(*loop, keep_answer(carry_out(*loop, std::move(order), directory), answer), [&] { loop->stop(); });
   loop->run();
-  // The layer is on the disk before the agent gives it its name.
-  if (answer.ok() && unpacks && ::syncfs(directory.get()) != 0)
-    return Error::from_errno(errno, "write the layer to disk");
   return answer;
 }
 

@@ -87,8 +87,13 @@ class BlobStream final : public client::DownloadTarget {
     if (known == bytes.size()) return {};
 
     // The copy is only a saving, so it ends where the link is fast or the disk is full.
-    if (kept_ != nullptr && (kept_->is_fast() || !kept_->append(bytes.subspan(known)).ok())) kept_ = nullptr;
-    taken_ = take_(bytes.subspan(known));
+    if (kept_ != nullptr && (kept_->is_fast() || !kept_->append(bytes.subspan(known)).ok())) {
+      (void)kept_->drop_unsaved();
+      kept_ = nullptr;
+    }
+
+    const auto pass_on = [&] { return take_(bytes.subspan(known)); };
+    taken_ = kept_ != nullptr ? kept_->untimed(pass_on) : pass_on();
     return taken_;
   }
 

@@ -8,6 +8,7 @@
 
 #include "agent/os/images/store_files.h"
 #include "init/base/assert.h"
+#include "init/sys/bulk/pacer.h"
 #include "init/sys/kernel/host_file.h"
 
 namespace steppe::images {
@@ -31,9 +32,22 @@ Result<> remove_others(const Beneath& directory, std::string_view digest, std::s
 // A file under its digest is never checked again: its bytes are on the disk before its name is.
 Result<> give_name(const Beneath& from, const std::string& part, const Beneath& directory, const std::string& digest) {
   STEPPE_TRY(const kernel::Fd file, from.open_file(part));
+  STEPPE_TRY(const uint64_t size, size_of(from, part));
+  STEPPE_TRY_VOID(bulk::write_out(file, part, 0, size));
   if (fdatasync(file.get()) != 0) return Error::from_errno(errno, "fdatasync " + part);
   STEPPE_TRY_VOID(from.move(part, directory, digest));
   return sync_directory(directory);
+}
+
+// It does not append, since a node may just have linked its whole download here.
+Outcome<> write_piece(const Beneath& directory, const std::string& part, uint64_t offset, ByteView data,
+                      Store::Keeps keeps) {
+  STEPPE_TRY(kernel::Fd file, directory.open(part, O_WRONLY | O_CREAT, 0600));
+  if (lseek(file.get(), static_cast<off_t>(offset), SEEK_SET) < 0) return Error::from_errno(errno, "write " + part);
+  STEPPE_TRY_VOID(bulk::write(file, part, data));
+  if (keeps == Store::Keeps::kAll && fdatasync(file.get()) != 0) return Error::from_errno(errno, "fdatasync " + part);
+  STEPPE_TRY_VOID(file.close());
+  return {};
 }
 
 Outcome<> verify_and_name(const Beneath& directory, const std::string& part, const std::string& digest) {
@@ -75,25 +89,21 @@ Outcome<uint64_t> Store::write(const std::string& digest, uint64_t offset, uint6
     have = 0;
   }
   // One that is whole already was cut off before it had its name.
-  if (have < size) {
-    if (offset != have || data.empty()) return have;
-    if (have == 0) STEPPE_TRY_VOID(check_room(directory_, size));
-    const int durable = keeps_ == Keeps::kAll ? O_DSYNC : 0;
-    STEPPE_TRY(kernel::Fd file, directory.open(part, O_WRONLY | O_CREAT | O_APPEND | durable, 0600));
-    STEPPE_TRY_VOID(kernel::write_all(file, part, data));
-    STEPPE_TRY_VOID(file.close());
-    have += data.size();
-    if (have < size) return have;
-  }
+  if (have == size) data = {};
+  else if (offset != have || data.empty()) return have;
+  if (have == 0) STEPPE_TRY_VOID(check_room(directory_, size));
+  have += data.size();
 
   // A store of all files goes on serving the others. One that keeps the last could lose this file meanwhile.
   checking_.insert(digest);
   if (keeps_ != Keeps::kLast) lock.unlock();
-  const Outcome<> named = verify_and_name(directory, part, digest);
+  Outcome<> written = write_piece(directory, part, offset, data, keeps_);
+  if (written.ok() && have == size) written = verify_and_name(directory, part, digest);
   if (!lock.owns_lock()) lock.lock();
   checking_.erase(digest);
   checked_.notify_all();
-  STEPPE_TRY_VOID(named);
+
+  STEPPE_TRY_VOID(written);
   return have;
 }
 

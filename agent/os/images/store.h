@@ -76,7 +76,7 @@ class Store {
   const std::string directory_;
   const Keeps keeps_;
   const uint64_t max_file_;
-  std::set<std::string> checking_;  // files that are being read for their digests, without the mutex
+  std::set<std::string> checking_;  // files that are being written, or read for their digests, without the mutex
 };
 
 }  // namespace steppe::images

@@ -6,6 +6,6 @@ steppe_room(agent/os/rollout
         agent/server/keyring agent/server/services agent/volumes
         init/base init/io init/upgrade init/upgrade/verify agent/schema agent/model agent/state agent/scheduler
         agent/endpoint agent/raft agent/os/images agent/server agent/server/core agent/server/membership agent/server/nodes
-        agent/server/scheduling agent/fetch agent/tls init/machine init/sys/kernel
+        agent/server/scheduling agent/fetch agent/tls init/machine init/sys/bulk init/sys/kernel
   SYSTEM crypto)
 steppe_fuzz(fuzz_channel SOURCES channel_fuzz.cc ROOMS agent/os/rollout)

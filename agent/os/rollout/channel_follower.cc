@@ -15,6 +15,7 @@
 #include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 #include "init/machine/signed_document.h"
+#include "init/sys/bulk/priority.h"
 
 namespace steppe::rollout {
 namespace {
@@ -149,7 +150,7 @@ io::Task<Outcome<>> ChannelFollower::download(std::string url, schema::ChannelFi
       co_await fetcher_->fetch_file(place->directory, request, io::Deadline::in(core_.loop, kImageDownload, stop)));
 
   auto finish = [&] { return images_.store().finish(file.sha256()); };
-  STEPPE_CO_TRY_VOID(co_await io::run_blocking(core_.loop, finish));
+  STEPPE_CO_TRY_VOID(co_await bulk::run(core_.loop, finish));
   co_return Outcome<>();
 }
 

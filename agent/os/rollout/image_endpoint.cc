@@ -12,6 +12,7 @@
 #include "agent/server/core/query.h"
 #include "agent/server/nodes/node_endpoint.h"
 #include "agent/state/tables/tables.h"
+#include "init/sys/bulk/priority.h"
 
 namespace steppe::rollout {
 namespace {
@@ -74,7 +75,7 @@ io::Task<Outcome<>> ImageEndpoint::upload(const schema::ImageUploadRequest& requ
   auto work = [&] {
     return store_.write(request.digest(), request.offset(), request.size(), as_bytes(request.data()));
   };
-  STEPPE_CO_TRY(const uint64_t have, co_await io::run_blocking(core_.loop, work));
+  STEPPE_CO_TRY(const uint64_t have, co_await bulk::run(core_.loop, work));
   strays_[request.digest()] = core_.loop.now();
   reply.set_offset(have);
   co_return Outcome<>();
@@ -99,7 +100,7 @@ io::Task<Outcome<schema::Image>> ImageEndpoint::judge(std::string digest) {
     image->set_signer(*signer);
     return *std::move(image);
   };
-  co_return co_await io::run_blocking(core_.loop, std::move(work));
+  co_return co_await bulk::run(core_.loop, std::move(work));
 }
 
 // The servers that have all of the image's files.
@@ -201,7 +202,7 @@ io::Task<Outcome<>> ImageEndpoint::read_delta(schema::ImageReadRequest request, 
 
   request.set_most(std::min(request.most(), kLargestPiece));
   auto work = [&] { return deltas_.read(*base, request); };
-  STEPPE_CO_TRY(reply, co_await io::run_blocking(core_.loop, work));
+  STEPPE_CO_TRY(reply, co_await bulk::run(core_.loop, work));
   co_return Outcome<>();
 }
 
@@ -209,7 +210,7 @@ io::Task<Outcome<>> ImageEndpoint::read_here(const schema::ImageReadRequest& req
   if (!request.bases().empty()) co_return co_await read_delta(request, reply);
 
   auto work = [&] { return store_.read(request.digest(), request.offset(), std::min(request.most(), kLargestPiece)); };
-  STEPPE_CO_TRY(*reply.mutable_data(), co_await io::run_blocking(core_.loop, work));
+  STEPPE_CO_TRY(*reply.mutable_data(), co_await bulk::run(core_.loop, work));
   co_return Outcome<>();
 }
 
@@ -259,7 +260,7 @@ io::Task<Outcome<>> ImageEndpoint::copy(images::Store::File file, std::stop_toke
   schema::ImageReadReply piece;
   while (!stop.stop_requested()) {
     auto work = [&] { return store_.write(file.digest, request.offset(), file.size, as_bytes(piece.data())); };
-    STEPPE_CO_TRY(const uint64_t have, co_await io::run_blocking(core_.loop, work));
+    STEPPE_CO_TRY(const uint64_t have, co_await bulk::run(core_.loop, work));
     if (have == file.size) break;
     request.set_offset(have);
     STEPPE_CO_TRY_VOID(co_await read_elsewhere(request, {.stop = stop}, piece));

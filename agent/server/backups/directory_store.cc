@@ -7,6 +7,7 @@
 #include <filesystem>
 #include <format>
 
+#include "init/sys/bulk/pacer.h"
 #include "init/sys/kernel/file_access.h"
 #include "init/upgrade/sha256.h"
 
@@ -163,7 +164,7 @@ class DirectoryStore final : public SnapshotStore {
         if (flags != O_APPEND && name.contains('/'))
           STEPPE_TRY_VOID(directory.make_directories(name.substr(0, name.rfind('/')), 0700));
         STEPPE_TRY(kernel::Fd file, directory.open(name, O_WRONLY | flags, flags == O_APPEND ? 0 : 0600));
-        STEPPE_TRY_VOID(kernel::write_all(file, name, as_bytes(piece)));
+        STEPPE_TRY_VOID(bulk::write(file, name, as_bytes(piece)));
         return file.close();
       };
       STEPPE_CO_TRY_VOID(co_await in_directory<void>(std::move(append)));

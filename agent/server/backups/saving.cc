@@ -6,6 +6,7 @@
 #include <format>
 
 #include "init/base/text.h"
+#include "init/sys/bulk/priority.h"
 #include "init/upgrade/sha256.h"
 
 namespace steppe::server {
@@ -35,9 +36,8 @@ class Md5Sum {
 }  // namespace
 
 http::BodySource pieces_on_pool(io::Loop& loop, const SnapshotContent& content) {
-  return [&loop, next = content.from_start()] {
-    return io::run_blocking(loop, [&next] { return Result<std::string>(next()); });
-  };
+  return
+      [&loop, next = content.from_start()] { return bulk::run(loop, [&next] { return Result<std::string>(next()); }); };
 }
 
 io::Task<Result<SnapshotStore::File>> describe_file(std::string name, http::BodySource content) {

@@ -15,6 +15,8 @@
 #include "agent/volumes/restic/scratch.h"
 #include "agent/volumes/standby.h"
 #include "init/base/text.h"
+#include "init/sys/bulk/pacer.h"
+#include "init/sys/bulk/priority.h"
 #include "init/sys/kernel/beneath.h"
 
 namespace steppe::server {
@@ -30,7 +32,7 @@ Result<> write_state_files(const std::string& path, const SnapshotContent& state
   STEPPE_TRY(kernel::Fd file, directory.open(restic::kStateFile, O_WRONLY | O_CREAT | O_EXCL, 0600));
   const SnapshotContent::Pieces next = state.from_start();
   for (std::string piece = next(); !piece.empty(); piece = next())
-    STEPPE_TRY_VOID(kernel::write_all(file, restic::kStateFile, as_bytes(piece)));
+    STEPPE_TRY_VOID(bulk::write(file, restic::kStateFile, as_bytes(piece)));
   return file.close();
 }
 
@@ -115,7 +117,7 @@ RepositoryWork::Done RepositoryWork::save_state(const schema::Backup& backup) {
   const SnapshotContent state = context.capture_state();
   STEPPE_CO_TRY(const std::string directory, co_await restic::make_scratch(core.loop, core.rng, context.scratch()));
 
-  Result<> saved = co_await io::run_blocking(core.loop, [&] { return write_state_files(directory, state, keys); });
+  Result<> saved = co_await bulk::run(core.loop, [&] { return write_state_files(directory, state, keys); });
   const auto list_content = [&, snapshot = core.store.snapshot()] {
     return content_to_save(snapshot, core.settings.content_directory, directory + "/left-out");
   };

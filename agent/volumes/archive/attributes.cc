@@ -120,10 +120,4 @@ Result<> make_fifo(const kernel::Beneath& tree, const std::string& path) {
   return Error::from_errno(errno, "make the FIFO " + path);
 }
 
-Result<> sync_volume(const kernel::Beneath& volume) {
-  STEPPE_TRY(const kernel::Fd top, volume.open(".", O_RDONLY | O_DIRECTORY));
-  if (::syncfs(top.get()) != 0) return Error::from_errno(errno, "sync the volume");
-  return {};
-}
-
 }  // namespace steppe::volumes

@@ -28,6 +28,5 @@ Result<> write_attributes(const kernel::Beneath& tree, const std::string& path, 
 // These block too.
 Result<> make_hard_link(const kernel::Beneath& tree, const std::string& existing, const std::string& path);
 Result<> make_fifo(const kernel::Beneath& tree, const std::string& path);
-Result<> sync_volume(const kernel::Beneath& volume);
 
 }  // namespace steppe::volumes

@@ -9,6 +9,7 @@
 
 #include "agent/volumes/archive/attributes.h"
 #include "agent/volumes/archive/mirror.h"
+#include "init/sys/bulk/tree_sync.h"
 #include "init/sys/tree/file_content.h"
 #include "init/sys/tree/tree_walk.h"
 
@@ -168,7 +169,7 @@ Result<> MirrorTarget::finish_entries(const kernel::Beneath& tree, const schema:
     if (file.path() != ".") STEPPE_TRY_VOID(check_mirrored(file));
     STEPPE_TRY_VOID(mirror_attributes(tree, file));
   }
-  return described.last() ? sync_volume(tree) : Result<>();
+  return described.last() ? bulk::sync_tree(tree) : Result<>();
 }
 
 Result<schema::MirrorBatch> MirrorTarget::compare(const schema::MirrorBatch& described) {

@@ -12,6 +12,8 @@
 #include "agent/fetch/posix_acl.h"
 #include "agent/volumes/archive/attributes.h"
 #include "init/base/text.h"
+#include "init/sys/bulk/pacer.h"
+#include "init/sys/bulk/tree_sync.h"
 #include "init/sys/kernel/tree_edit.h"
 
 namespace steppe::volumes {
@@ -94,7 +96,7 @@ class VolumeSink final : public client::TarSink {
   // Runs of zeros become holes, so that a sparse file stays one.
   Result<> data(ByteView bytes) override {
     if (as_text(bytes).find_first_not_of('\0') == std::string_view::npos) return hole(bytes.size());
-    return kernel::write_all(file_, name_, bytes);
+    return bulk::write(file_, name_, bytes);
   }
 
   Result<> hole(uint64_t size) override {
@@ -104,7 +106,7 @@ class VolumeSink final : public client::TarSink {
   }
 
   Result<> end(const TarEntry& entry) override {
-    if (file_) STEPPE_TRY_VOID(file_.close());
+    if (file_) STEPPE_TRY_VOID(bulk::close(file_, name_));
     if (entry.type == '5' || entry.type == '1') return {};
     STEPPE_TRY(const Attributes attributes, attributes_of(entry));
     return write_attributes(tree_, entry.name, attributes);
@@ -131,7 +133,7 @@ Result<> move_data(const Beneath& from, const Beneath& to) {
   for (const kernel::DirectoryEntry& entry : entries) {
     if (is_volume_data(entry.name)) STEPPE_TRY_VOID(from.move(entry.name, to, entry.name));
   }
-  return sync_volume(to);
+  return bulk::sync_names(to);
 }
 
 // What cannot be removed, such as an immutable file, must not keep the volume from its tasks. The next import names it.
@@ -172,14 +174,14 @@ Result<> stage_replacement(const Beneath& volume, const std::function<Result<>(c
   STEPPE_TRY(const Attributes top, read_attributes(volume, "."));  // for an archive without an entry for its top
   STEPPE_TRY_VOID(write_attributes(unpacking, ".", top));
   STEPPE_TRY_VOID(fill(unpacking));
-  STEPPE_TRY_VOID(sync_volume(volume));
+  STEPPE_TRY_VOID(bulk::sync_tree(volume));
 
   STEPPE_TRY_VOID(volume.make_directories(staged("old"), 0700));
   STEPPE_TRY(const Beneath old, volume.sub(staged("old")));
   STEPPE_TRY_VOID(move_data(volume, old));
 
   STEPPE_TRY_VOID(volume.move(staged("unpacking"), volume, staged("new")));
-  return sync_volume(volume);
+  return bulk::sync_names(volume);
 }
 
 Result<> settle_replacement(const Beneath& volume) {
@@ -201,7 +203,7 @@ Result<> settle_replacement(const Beneath& volume) {
   remove_staging(volume);
 
   STEPPE_TRY_VOID(write_attributes(volume, ".", top));  // again for its time
-  return sync_volume(volume);
+  return bulk::sync_names(volume);
 }
 
 }  // namespace steppe::volumes

@@ -6,6 +6,7 @@
 #include <format>
 
 #include "agent/volumes/archive/replacement.h"
+#include "init/sys/bulk/pacer.h"
 #include "init/sys/kernel/file_access.h"
 #include "init/upgrade/sha256.h"
 
@@ -64,7 +65,7 @@ Result<uint64_t> Upload::append(uint64_t offset, std::string_view data) const {
 
   if (offset != info.size.count) return info.size.count;
   if (data.size() > size - offset) return Error(Code::kInvalid, "the data goes beyond the archive's size");
-  STEPPE_TRY_VOID(kernel::write_all(file, "the archive", as_bytes(data)));
+  STEPPE_TRY_VOID(bulk::write(file, "the archive", as_bytes(data)));
   return offset + data.size();
 }
 

@@ -59,6 +59,7 @@ struct BlockCopier {
     while (!data.empty()) {
       const ssize_t written = ::pwrite(target.get(), data.data(), data.size(), static_cast<off_t>(offset));
       if (written < 0) return Error::from_errno(errno, "write the copy of " + name);
+      if (limits.pace) STEPPE_TRY_VOID(limits.pace(target, name, offset, static_cast<uint64_t>(written)));
       offset += static_cast<uint64_t>(written);
       data = data.subspan(static_cast<size_t>(written));
     }

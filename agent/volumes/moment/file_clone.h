@@ -3,6 +3,7 @@
 #include <functional>
 #include <string>
 
+#include "init/sys/bulk/pacer.h"
 #include "init/sys/kernel/beneath.h"
 
 // Makes one file's content equal to another's. The calls block.
@@ -11,6 +12,7 @@ namespace steppe::volumes {
 struct CloneLimits {
   uint64_t keep_free = 0;  // on the target's disk, or the clone fails with kExhausted
   std::function<Result<>()> may_go_on = [] { return Result<>(); };  // is asked between small steps
+  std::function<decltype(bulk::write_out)> pace = bulk::write_out;  // follows each write; empty while tasks are paused
 };
 
 // What a node keeps free on a disk, and evicts tasks for.

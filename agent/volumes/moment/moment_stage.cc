@@ -138,9 +138,11 @@ Result<MomentStage::Next> MomentStage::prepare(const schema::MomentRequest& requ
   }
 
   const Duration limit(request.max_pause());
+  const CloneLimits unpaced{.keep_free = limits.keep_free, .may_go_on = limits.may_go_on, .pace = nullptr};
   Duration shortest = Duration::max();
   for (int round = 0; round < kMaxRoundsBeforePause && match != TreeClone::Match::kSameContent; ++round) {
-    STEPPE_TRY(const Round done, clone_all(all, Writers::kRunning, limits));
+    // The first round has the bulk. The later ones must be as quick as the pause, whose length they foretell.
+    STEPPE_TRY(const Round done, clone_all(all, Writers::kRunning, round == 0 ? limits : unpaced));
     STEPPE_TRY(match, scan_all(all));
     shortest = std::min(shortest, done.took - done.flushing);
 
@@ -154,6 +156,7 @@ Result<MomentStage::Next> MomentStage::prepare(const schema::MomentRequest& requ
 }
 
 Result<> MomentStage::finish(MonoTime until, CloneLimits limits) {
+  limits.pace = nullptr;
   limits.may_go_on = [this, until]() -> Result<> {
     return clock_.now() < until ? Result<>() : Error(Code::kTimeout, "the pause is over");
   };

@@ -12,6 +12,7 @@
 #include "init/io/path_file.h"
 #include "init/io/posix_child_in.h"
 #include "init/io/scope.h"
+#include "init/sys/bulk/priority.h"
 #include "init/sys/kernel/descriptor_io.h"
 #include "init/sys/kernel/host_file.h"
 
@@ -94,6 +95,7 @@ io::Task<Result<std::string>> run_program(io::Loop& loop, Run run, io::Deadline 
                                  .descriptors = {{run.input.get(), 0}, {out.write.get(), 1}, {err.write.get(), 2}}};
   STEPPE_CO_TRY(const std::unique_ptr<io::Child> child, processes->spawn(options));
   for (kernel::Fd* given : {&run.input, &out.write, &err.write}) given->reset();
+  co_await bulk::lower_priority(loop, child->pid());
 
   std::string output, errors;
   io::Scope readers(loop);

@@ -16,6 +16,7 @@
 #include <memory>
 
 #include "init/base/text.h"
+#include "init/sys/bulk/pacer.h"
 #include "init/sys/kernel/mount_syntax/options.h"
 #include "init/sys/kernel/mounts.h"
 #include "init/upgrade/slots.h"
@@ -52,11 +53,11 @@ uint64_t first_block(int fd) {
 
 Result<> write_all(int fd, ByteView bytes, off_t at) {
   while (!bytes.empty()) {
-    ssize_t done = at < 0 ? ::write(fd, bytes.data(), bytes.size()) : ::pwrite(fd, bytes.data(), bytes.size(), at);
+    ssize_t done = ::pwrite(fd, bytes.data(), bytes.size(), at);
     if (done < 0 && errno == EINTR) continue;
     if (done < 0) return Error::from_errno(errno, "write");
     bytes = bytes.subspan(static_cast<size_t>(done));
-    if (at >= 0) at += done;
+    at += done;
   }
   return {};
 }
@@ -119,7 +120,7 @@ Result<> MountedDirectory::create(const std::string& name) {
 
 Result<> MountedDirectory::append(const std::string& name, ByteView bytes) {
   STEPPE_TRY(kernel::Fd fd, open_file(name, O_WRONLY | O_APPEND));
-  return write_all(fd.get(), bytes, -1).wrap(path_ + "/" + name);
+  return bulk::write(fd, path_ + "/" + name, bytes);
 }
 
 Result<> MountedDirectory::overwrite(const std::string& name, uint64_t offset, ByteView bytes) {

@@ -6,6 +6,7 @@
 
 #include <cerrno>
 
+#include "init/sys/bulk/pacer.h"
 #include "init/sys/kernel/file_access.h"
 
 namespace steppe::kernel {
@@ -37,6 +38,7 @@ Result<uint64_t> write_range(const Fd& file, const std::string& name, uint64_t o
 
   if (::lseek(file.get(), static_cast<off_t>(offset), SEEK_SET) < 0) return Error::from_errno(errno, "write " + name);
   STEPPE_TRY_VOID(write_all(file, name, as_bytes(data)));
+  STEPPE_TRY_VOID(bulk::write_out(file, name, offset, data.size()));
   return data.size();
 }
 

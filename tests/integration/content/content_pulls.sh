@@ -12,10 +12,10 @@ registry=$!
 disown
 form_cluster s1 c1 c2
 
-# publish VERSION: moves the tag `live` of the outside registry.
+# publish VERSION [MEGABYTES]: moves the tag `live` of the outside registry.
 publish() {
   local top digest
-  make_image "image-$1" "$1" 1
+  make_image "image-$1" "$1" "${2:-1}"
   top=$(jq -r '.manifests[0].digest' "image-$1/index.json")
   for digest in $(jq -r '.config.digest, .layers[].digest' "image-$1/blobs/${top/://}"); do
     must curl -fsS -T "image-$1/blobs/${digest/://}" \
@@ -37,6 +37,24 @@ expect_text "the cluster keeps the image" "^$outside/web@sha256:.* pull .* web +
 publish 2
 must steppe job run web.hcl
 await prints web "version 2"
+
+# The second server is a follower. It runs one image that it downloads, and one that another node brings.
+received() { ip -s -j link show to-s2 | jq '.[0].stats64.tx.bytes'; }
+join_hosts s2
+await has_files_of s2 s1
+for pulled in 20:s2 21:c1; do
+  before=$(received) size=${pulled%:*}
+  publish "$size" "$size"
+  for host in "${pulled#*:}" s2; do
+    image_job once "$outside/web:live" '' "$(pinned_to "$host")"
+    must steppe job run once.hcl
+  done
+  await has_files_of s2 s1
+  layer=$(stat -c %s "image-$size"/blobs/sha256/* | sort -n | tail -n 1)
+  expect "a host that is server and node receives a layer once ($pulled)" test $((($(received) - before) / layer)) = 1
+done
+must steppe job stop -purge once
+must steppe node eligibility -disable "$(node_id s2)"
 
 kill $registry
 drained=$(live web NodeName | cut -d' ' -f1)
