@@ -18,6 +18,7 @@
 #include "agent/server/core/namespace_rules.h"
 #include "agent/server/core/off_loop.h"
 #include "agent/server/jobs/port_admission.h"
+#include "agent/server/names/name_clashes.h"
 #include "agent/server/tenancy/quota_rules.h"
 #include "agent/state/row_facts.h"
 
@@ -112,6 +113,7 @@ io::Task<Outcome<>> JobEndpoint::plan(const schema::JobPlanRequest& request, con
   const size_t bytes = request.job().ByteSizeLong() + state::job_bytes(run.snapshot, call.space(), request.job().id());
   auto prepare = [&] { return prepare_plan(core_, request, call.space(), run); };
   STEPPE_CO_TRY_VOID(co_await run_by_size(core_, bytes, prepare));
+  std::ranges::move(name_warnings(run.snapshot, core_.services, job), std::back_inserter(run.verdict.warnings));
   if (const Outcome<> mounts = authorise_volumes(call, request.job()); !mounts.ok())
     run.verdict.warnings.push_back("this token cannot run the job. " + mounts.error().message());
   if (!run.pinning.questions().empty()) co_await ask_about_tags(core_, nodes_, run.pinning.questions(), call.deadline().stop);

@@ -187,7 +187,6 @@ Outcome<Admission> admit_job(const Core& core, const state::Snapshot& snapshot, 
   }
   warn_of_waiting(*job, &verdict);
   for (std::string& warning : scheduler::stranding_warnings(snapshot, *job)) verdict.warnings.push_back(std::move(warning));
-  for (std::string& warning : name_warnings(snapshot, core.services, *job)) verdict.warnings.push_back(std::move(warning));
   const rights::Acls acls = core.settings.acl.enabled ? rights::Acls::kOn : rights::Acls::kOff;
   for (std::string& warning : rights::warnings_of(*job, rights::missing_rights(snapshot, *job, acls))) verdict.warnings.push_back(std::move(warning));
   model::canonicalize_as_stored(job);
@@ -283,6 +282,9 @@ io::Task<Outcome<Registration>> JobEndpoint::prepare_version(schema::Job& job, c
     return prepared;
   };
   STEPPE_CO_TRY(Registration registration, co_await run_by_size(core_, bytes, std::move(prepare)));
+  // Only the loop may read the catalogue.
+  for (std::string& warning : name_warnings(core_.store.snapshot(), core_.services, job))
+    registration.verdict.warnings.push_back(std::move(warning));
 
   const bool asks_nodes = !registration.pinning.questions().empty();
   if (asks_nodes) {
