@@ -57,11 +57,8 @@ struct Server::Parts {
       services.applied(before, after, outcome);
       volumes.applied(before, after, outcome);
       homes.applied(before, after, outcome);
-      fleets.applied(before, after, outcome);
-      sweeper.applied(outcome);
-      core.duties.applied(before, after);
+      core.duties.applied(before, after, outcome);
       events.log().applied(before, after, outcome);
-      if (core.observer) core.observer(before, after, outcome);
     });
   }
 

@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "agent/schema/rows_read.h"
 #include "agent/state/dictionary.h"
 #include "agent/state/digest.h"
 #include "agent/state/job_key.h"
@@ -42,7 +43,10 @@ struct Rows {
   Tree<Key, uint32_t> keys;
   Trie rows;
 
-  const Row* at(uint32_t ordinal) const { return static_cast<const Row*>(rows.get(ordinal)); }
+  const Row* at(uint32_t ordinal) const {
+    ++schema::rows_read;
+    return static_cast<const Row*>(rows.get(ordinal));
+  }
   const Row* find(const Key& key) const {
     const uint32_t* ordinal = keys.find(key);
     return ordinal == nullptr ? nullptr : at(*ordinal);
@@ -69,6 +73,7 @@ struct Root {
 
   Rows<JobRow, std::string> jobs;  // by job_key()
   Postings jobs_by_parent;
+  Postings jobs_by_type;  // owner is the JobType
 
   Rows<EvalRow, Uuid> evals;
   Postings evals_by_job;
@@ -90,7 +95,7 @@ struct Root {
   void each_handle(F f) {
     f(nodes.keys), f(nodes.rows), f(node_facts), f(node_usage);
     for (Dictionary* d : {&datacenters, &pools, &classes, &traits}) f(d->ids()), f(d->names());
-    f(jobs.keys), f(jobs.rows), f(jobs_by_parent);
+    f(jobs.keys), f(jobs.rows), f(jobs_by_parent), f(jobs_by_type);
     f(evals.keys), f(evals.rows), f(evals_by_job), f(evals_by_index);
     f(allocs.keys), f(allocs.rows);
     f(allocs_by_node), f(allocs_by_job), f(allocs_by_eval), f(allocs_by_deployment);

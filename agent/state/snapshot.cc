@@ -171,6 +171,14 @@ std::vector<JobView> Snapshot::jobs_by_parent(std::string_view ns, std::string_v
   return views;
 }
 
+std::vector<JobView> Snapshot::jobs_by_type(JobType type) const {
+  std::vector<JobView> views;
+  each_of_owner(
+      root_->jobs_by_type, root_->jobs, static_cast<uint64_t>(type), [](const JobRow&) { return true; },
+      [&](const JobRow& row, uint32_t) { views.emplace_back(row); });
+  return views;
+}
+
 std::optional<schema::NodePool> Snapshot::node_pool(std::string_view name) const {
   const PlainRow* row = root_->node_pools.find(std::string(name));
   if (row == nullptr) return std::nullopt;

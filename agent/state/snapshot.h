@@ -73,6 +73,8 @@ class Snapshot {
                                                       uint64_t version) const;
   // Jobs whose parent is this one (periodic and dispatched children).
   std::vector<JobView> jobs_by_parent(std::string_view ns, std::string_view parent_id) const;
+  // In an order that differs between servers.
+  std::vector<JobView> jobs_by_type(JobType type) const;
 
   std::optional<schema::NodePool> node_pool(std::string_view name) const;
   // Empty until an operator stored one: the defaults are the server's.

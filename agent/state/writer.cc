@@ -17,6 +17,8 @@ void count(int32_t& sum, int32_t by, int sign) {
   sum = static_cast<int32_t>(static_cast<uint32_t>(sum) + static_cast<uint32_t>(by * sign));
 }
 
+Posting by_type(const JobRow& row) { return Posting::of(static_cast<uint64_t>(row.spec().type), row.ordinal); }
+
 void set_unique(NodeFacts& facts, uint32_t row, const schema::Node* node) {
   auto& values = facts.unique[row / UniqueValues::kRows];
   values = UniqueValues::with(values, row % UniqueValues::kRows, node);
@@ -181,6 +183,10 @@ void Writer::put_job(JobRow* row, uint8_t parts) {
   const JobRow* old = root_.jobs.find(key);
   row->ordinal = old != nullptr ? old->ordinal : job_ordinals_.take();
   if (old == nullptr) root_.jobs.keys.insert(reclaimer_, key, row->ordinal);
+  if (old == nullptr || old->spec().type != spec.type) {
+    if (old != nullptr) root_.jobs_by_type.erase(reclaimer_, by_type(*old));
+    root_.jobs_by_type.insert(reclaimer_, by_type(*row));
+  }
   std::string old_parent = old != nullptr ? old->spec().parent_id : std::string();
   if (old_parent != spec.parent_id) {
     if (!old_parent.empty()) {
@@ -216,6 +222,7 @@ void Writer::erase_job(const JobRow& row) {
     touch(table, Change::Kind::kDelete, {}, key);
   }
   if (had_submission) touch(Table::kJobSubmission, Change::Kind::kDelete, {}, key);
+  root_.jobs_by_type.erase(reclaimer_, by_type(row));
   root_.jobs.keys.erase(reclaimer_, key);
   root_.jobs.rows.set(reclaimer_, ordinal, nullptr);
   job_ordinals_.give(ordinal);

@@ -4,4 +4,6 @@ steppe_room(agent/main/whole_server
         agent/monitoring/conditions agent/monitoring/metrics agent/monitoring/notifications
         agent/os/power agent/os/profiles agent/os/rollout
         agent/server/backups agent/server/enrollment agent/server/hosts agent/server/ingress agent/server/logs
-        agent/server/membership agent/server/repositories agent/server/restarts agent/server/rights init/io)
+        agent/server/membership agent/server/repositories agent/server/restarts agent/server/rights init/io
+  TEST_ROOMS agent/model agent/schema agent/server/content agent/server/core agent/server/keyring agent/state
+             agent/state/settings agent/volumes tests/cluster)

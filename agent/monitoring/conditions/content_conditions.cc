@@ -9,15 +9,22 @@
 
 namespace steppe::conditions {
 
-std::map<std::string, std::string> missing_content(const state::Snapshot& snapshot) {
+void MissingContent::update(const state::Snapshot& snapshot, const server::Changes& changes) {
   constexpr size_t kNamesShown = 3;
   std::set<std::string> spaces;
-  tables::kContentBlobs.each(snapshot, "", [&](const state::ItemView&, const schema::ContentBlob& blob) {
-    if (blob.missing()) spaces.insert(blob.namespace_());
-  });
+  for (const std::string& key : changes.keys(tables::kContentTags)) spaces.insert(key.substr(0, key.find('/')));
+  for (const std::string& key : changes.keys(tables::kContentBlobs)) {
+    spaces.insert(key.substr(0, key.find('/')));
+    const auto blob = tables::kContentBlobs.find(snapshot, key);
+    if (blob && blob->missing()) blobs_.insert(key);
+    else blobs_.erase(key);
+  }
 
-  std::map<std::string, std::string> causes;
   for (const std::string& space : spaces) {
+    causes_.erase(space);
+    const auto first = blobs_.lower_bound(space + '/');
+    if (first == blobs_.end() || !first->starts_with(space + '/')) continue;
+
     std::vector<std::string> names;
     for (const schema::ContentItem& item : content::items_of(snapshot, space)) {
       if (item.missing()) names.push_back(one_line(item.name(), 160));
@@ -26,10 +33,9 @@ std::map<std::string, std::string> missing_content(const state::Snapshot& snapsh
 
     const size_t more = names.size() - std::min(names.size(), kNamesShown);
     names.resize(names.size() - more);
-    causes[space] = std::format("no server has the files of {}{} in namespace {}", join(names, ", "),
-                                more == 0 ? "" : std::format(" and {} more", more), space);
+    causes_[space] = std::format("no server has the files of {}{} in namespace {}", join(names, ", "),
+                                 more == 0 ? "" : std::format(" and {} more", more), space);
   }
-  return causes;
 }
 
 void add_missing_content(const std::map<std::string, std::string>& causes, Findings& out) {

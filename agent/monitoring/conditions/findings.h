@@ -46,6 +46,7 @@ struct Findings {
   std::string title;  // of the subject, for people
   std::map<std::string, Finding> found;  // by id
   std::optional<Duration> valid_for;  // absent: until the state changes
+  bool depends_on_others = false;  // on nodes or volumes whose changes are not the subject's
 
   // `part` tells conditions of one kind and subject apart. A repeat only raises the count of the first.
   Finding& add(const Kind& kind, std::string_view part, const Diagnosis& diagnosis);

@@ -6,6 +6,7 @@
 
 #include "agent/fleets/fleet.h"
 #include "agent/model/cron.h"
+#include "agent/model/group_index.h"
 #include "agent/model/updates/protocol.h"
 #include "agent/monitoring/conditions/backup_conditions.h"
 #include "agent/monitoring/conditions/check_diagnosis.h"
@@ -36,8 +37,6 @@ using state::ClientStatus;
 // A task that has failed has recovered when it has run this long, and a new task has this long to pass its checks.
 constexpr Duration kSettleTime = std::chrono::minutes(1);
 constexpr Duration kRollbackShownFor = std::chrono::hours(1);
-// Some reasons name a node or a volume, whose changes do not mark the job.
-constexpr Duration kUnplacedLook = std::chrono::seconds(15);
 constexpr int kSkipsThatCount = 3;
 constexpr size_t kLongestNames = 400;
 constexpr size_t kMostRunsExamined = 20, kMostEvalsExamined = 20;
@@ -117,8 +116,8 @@ class JobExamination {
   }
 
   const schema::TaskGroup& group_named(std::string_view name) const {
-    const auto found = std::ranges::find(spec_.task_groups(), name, &schema::TaskGroup::name);
-    return found == spec_.task_groups().end() ? schema::TaskGroup::default_instance() : *found;
+    const schema::TaskGroup* group = groups_.find(name);
+    return group == nullptr ? schema::TaskGroup::default_instance() : *group;
   }
 
   void examine_live(const AllocView& view) {
@@ -343,7 +342,7 @@ class JobExamination {
   void add_unplaced(const schema::TaskGroup& group, const schema::AllocMetric& metric, int64_t count) {
     unplaced_groups_.insert(group.name());
     const std::optional<HomeWait> wait = why_waits_for_home(snapshot_, spec_, group);
-    if (wait || metric.nodes_exhausted() == 0) out_.before(now_, later_by(now_.unix_ns, kUnplacedLook));
+    if (wait || metric.nodes_exhausted() == 0) out_.depends_on_others = true;
 
     if (wait && wait->has_own_condition) return;
 
@@ -369,7 +368,7 @@ class JobExamination {
     std::vector<state::EvalView> evals = snapshot_.evals_by_job(job_.ns(), job_.id());
     std::ranges::sort(evals, std::greater(), &state::EvalView::modify_index);
     for (const state::EvalView& view : evals | std::views::take(kMostEvalsExamined)) {
-      if (view.modify_index() < job_.create_index()) break;
+      if (queued.empty() || view.modify_index() < job_.create_index()) break;
 
       const schema::Evaluation eval = view.decode();
       for (const auto& [group, metric] : eval.failed_tg_allocs()) {
@@ -473,6 +472,7 @@ class JobExamination {
   const JobHistory& history_;
   Findings& out_;
   const std::vector<AllocView> allocs_;
+  const model::GroupIndex groups_{spec_};
 
   std::set<AllocId> suspects_;
   std::set<std::string> failing_allocs_;

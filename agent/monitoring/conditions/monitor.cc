@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "agent/model/agent_ports.h"
 #include "agent/monitoring/conditions/backup_conditions.h"
 #include "agent/monitoring/conditions/cluster_conditions.h"
 #include "agent/monitoring/conditions/content_conditions.h"
@@ -13,16 +12,10 @@
 #include "agent/monitoring/conditions/stored_set.h"
 #include "agent/os/rollout/channel_state.h"
 #include "agent/os/rollout/rows.h"
-#include "agent/schema/backup_repositories.pb.h"
-#include "agent/schema/log.pb.h"
-#include "agent/server/access/acl_records.h"
+#include "agent/schema/enrollment.pb.h"
 #include "agent/server/core/duty_list.h"
-#include "agent/server/nodes/absent_nodes.h"
 #include "agent/server/nodes/member_nodes.h"
-#include "agent/server/restarts/restart_rules.h"
-#include "agent/server/rights/denial_rows.h"
-#include "agent/server/services/service_rows.h"
-#include "agent/state/edge/edge_nodes.h"
+#include "agent/services/catalog/catalog.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "init/base/text.h"
@@ -34,6 +27,7 @@ namespace {
 constexpr Duration kMaxRest = std::chrono::seconds(1);
 constexpr int kRestPerWork = 10;  // a busy cluster gives a tenth of a thread to conditions
 constexpr size_t kSubjectsPerBatch = 128;
+constexpr Duration kDependantsPeriod = std::chrono::seconds(15);
 
 struct Examined {
   Findings findings;
@@ -56,11 +50,6 @@ std::optional<NodeMember> owner_of_silent_node(server::Core& core, const Subject
   return NodeMember{{member->row.id(), member->row.name()}, is_newest ? "" : *nodes.rbegin()};
 }
 
-std::string_view agent_ports_of(const state::Snapshot& snapshot, const NodeId& id) {
-  const auto node = snapshot.node(id);
-  return node ? state::node_attribute(*node, model::kAgentPortsAttribute) : std::string_view();
-}
-
 std::vector<Examined> examine_batch(const state::Snapshot& snapshot, std::vector<Examined> batch, WallTime now) {
   for (Examined& one : batch) {
     const Subject subject = one.findings.subject;
@@ -72,134 +61,83 @@ std::vector<Examined> examine_batch(const state::Snapshot& snapshot, std::vector
 
 }  // namespace
 
-Monitor::Monitor(server::Core& core, Members members) : core_(core), members_(std::move(members)) {
-  core_.observer = std::bind_front(&Monitor::applied, this);
-}
-
-Monitor::~Monitor() { core_.observer = nullptr; }
+Monitor::Monitor(server::Core& core, Members members) : core_(core), members_(std::move(members)) {}
 
 void Monitor::mark_job(const state::Snapshot& snapshot, std::string_view space, std::string_view id) {
-  if (last_job_.id == id && last_job_.space == space) return;
-  last_job_ = Subject::job(space, id);
-
+  const Subject subject = Subject::job(space, id);
   const auto job = snapshot.job(space, id);
   const bool is_run = job && !job->parent_id().empty() && !job->periodic() && snapshot.job(space, job->parent_id());
   if (is_run) marked_.insert(Subject::job(space, job->parent_id()));
   // A run has conditions of its own from the time when its parent was purged.
-  if (!is_run || !tracker_.active_of(last_job_).empty()) marked_.insert(last_job_);
+  if (!is_run || !tracker_.active_of(subject).empty()) marked_.insert(subject);
 }
 
-void Monitor::mark(const state::Snapshot& snapshot, const state::Change& change) {
-  const auto mark_owner = [&](const auto& row) {
-    if (row) mark_job(snapshot, row->ns(), row->job_id());
-  };
-  const std::string_view key = change.key;
-  const std::string_view head = key.substr(0, key.find('\0')), tail = key.substr(key.find('\0') + 1);
-
-  switch (change.table) {
-    case state::Table::kNodes:
-      marked_.insert(Subject::node(change.id.text()));
-      for (const schema::Home& home : volumes::homes_on(snapshot, change.id.text())) {
-        if (!home.job_id().empty()) mark_job(snapshot, home.namespace_(), home.job_id());
-      }
-      break;
-    case state::Table::kJobs: mark_job(snapshot, head, tail); break;
-    case state::Table::kAllocs: mark_owner(snapshot.alloc(AllocId(change.id))); break;
-    case state::Table::kEvals: mark_owner(snapshot.eval(EvalId(change.id))); break;
-    case state::Table::kDeployments: mark_owner(snapshot.deployment(DeploymentId(change.id))); break;
-    case state::Table::kItems:
-      if (head == tables::kServices) {
-        if (const Result<AllocId> id = AllocId::parse(tail); id.ok()) mark_owner(snapshot.alloc(*id));
-      } else if ((head == tables::kAbsentNodes || head == tables::kMachines) && !tail.empty()) {
-        marked_.insert(Subject::node(std::string(tail)));
-      } else if (head == tables::kBackupSettings) {
-        snapshot.each_node({}, state::Order::kForward, [&](const state::NodeView& node) {
-          marked_.insert(Subject::node(node.id().text()));
-          return true;
-        });
-      } else if (head == tables::kBackupRepositories) {
-        const auto row = tables::kBackupRepositories.find(snapshot, tail);
-        if (row && !row->job_id().empty()) mark_job(snapshot, row->namespace_(), row->job_id());
-      } else if (head == tables::kHomes || head == tables::kStandbys) {
-        const std::vector<std::string_view> parts = split(tail, '\0');
-        if (parts.size() == 3 && !parts[1].empty()) mark_job(snapshot, parts[0], parts[1]);
-      } else if (head == tables::kJobDevices || head == tables::kJobReleases) {
-        const std::vector<std::string_view> parts = split(tail, '\0');
-        if (parts.size() >= 2) mark_job(snapshot, parts[0], parts[1]);
-      } else if (head == tables::kAclPolicies || head == tables::kJobGrants) {
-        snapshot.each_item(tables::kJobDenials, {}, state::Order::kForward, [&](const state::ItemView& item) {
-          const std::string id(item.id());
-          mark_job(snapshot, id.substr(0, id.find('/')), id.substr(id.find('/') + 1));
-          return true;
-        });
-      } else if (head == tables::kMembers) {
-        const server::StoredMember member = server::find_member(snapshot, tail);
-        for (const std::string& id : member.row.node_ids()) marked_.insert(Subject::node(id));
-      } else if (head == tables::kIntentions) {
-        snapshot.each_job({}, state::Order::kForward, [&](const state::JobView& job) {
-          if (job.status() != state::JobStatus::kDead) mark_job(snapshot, job.ns(), job.id());
-          return true;
-        });
-      } else if ((head == tables::kJobRestarts || head == tables::kJobDenials || head == tables::kIngressRoutes) &&
-                 tail.contains('/')) {
-        mark_job(snapshot, tail.substr(0, tail.find('/')), tail.substr(tail.find('/') + 1));
-      }
-      break;
-    default: break;
+void Monitor::mark_node(const state::Snapshot& snapshot, const NodeId& id, const server::Changes& changes) {
+  marked_.insert(Subject::node(id.text()));
+  for (const schema::Home& home : volumes::homes_on(snapshot, id.text())) {
+    if (!home.job_id().empty()) mark_job(snapshot, home.namespace_(), home.job_id());
   }
+
+  const bool has_new_agent_ports = changes.keys(state::Table::kNodes).contains(id.text());
+  if (!has_new_agent_ports) return;
+  for (const state::AllocView& alloc : snapshot.allocs_by_node(id)) mark_job(snapshot, alloc.ns(), alloc.job_id());
 }
 
-void Monitor::applied(const state::Snapshot& before, const state::Snapshot& after, const state::Outcome& outcome) {
-  if (!core_.leader || before.restored_index() != after.restored_index()) following_ = false;
-  if (!following_) return;
+io::Task<Result<>> Monitor::mark_changes(server::DutyPass& pass) {
+  const server::Changes& changes = pass.changes;
+  if (changes.has_keys(tables::kBackupSettings)) co_await pass.add_all(server::watch::nodes_of(state::Table::kNodes));
+  if (changes.has_keys(tables::kIntentions)) co_await pass.add_all(server::watch::jobs_of(state::Table::kJobs));
+  if (changes.has_keys(tables::kAclPolicies) || changes.has_keys(tables::kJobGrants))
+    co_await pass.add_all(server::watch::jobs_of(tables::kJobDenials));
 
-  last_job_ = {};
-  for (const state::Change& change : outcome.changes) {
-    mark(change.kind == state::Change::Kind::kDelete ? before : after, change);
-    if (change.table != state::Table::kNodes) continue;
-
-    const NodeId node(change.id);
-    if (agent_ports_of(before, node) == agent_ports_of(after, node)) continue;
-    for (const state::AllocView& alloc : after.allocs_by_node(node)) mark_job(after, alloc.ns(), alloc.job_id());
+  for (const state::JobName& job : changes.jobs) {
+    STEPPE_CO_TRY_VOID(co_await pass.yield());
+    if (!job.id.empty()) mark_job(core_.store.snapshot(), job.space, job.id);
   }
-  if (marked_.empty()) return;
+  for (const NodeId& node : changes.nodes) {
+    STEPPE_CO_TRY_VOID(co_await pass.yield());
+    mark_node(core_.store.snapshot(), node, changes);
+  }
+  co_return Result<>();
+}
 
-  marked_index_ = after.index();
-  core_.duties.wake(server::Duty::kConditions);
+// The reason why a job waits may name any node or volume. Such jobs cost nothing while those tables stay the same.
+void Monitor::mark_dependants() {
+  if (core_.loop.now() < dependants_due_) return;
+  dependants_due_ = core_.loop.now() + kDependantsPeriod;
+
+  const state::Snapshot snapshot = core_.store.snapshot();
+  const uint64_t changed_at =
+      std::max({snapshot.table_index(state::Table::kNodes), snapshot.table_index(state::Table::kAllocs),
+                snapshot.table_index(state::Table::kItems)});
+  for (const auto& [subject, examined_at] : dependants_) {
+    if (examined_at < changed_at) marked_.insert(subject);
+  }
 }
 
 void Monitor::begin_epoch() {
   const state::Snapshot snapshot = core_.store.snapshot();
   tracker_ = Tracker(load_set(snapshot, {tables::kConditions}));
-  histories_.clear();
-  last_job_ = {};
-
   for (const auto& [id, condition] : tracker_.active()) marked_.insert(Subject::of(condition));
-  snapshot.each_job({}, state::Order::kForward, [&](const state::JobView& job) {
-    mark_job(snapshot, job.ns(), job.id());
-    return true;
-  });
-  snapshot.each_node({}, state::Order::kForward, [&](const state::NodeView& node) {
-    marked_.insert(Subject::node(node.id().text()));
-    return true;
-  });
 
-  marked_index_ = snapshot.index();
-  examined_index_ = 0;
+  histories_.clear();
+  dependants_.clear();
+  survey_ = Survey();
+  name_clashes_.clear();
+  examined_index_.reset();
   read_again_at_ = core_.loop.now();
-  following_ = true;
+  following_ = snapshot.restored_index();
   ++epoch_;
 }
 
-io::Task<void> Monitor::examine_marked(std::stop_token stop) {
-  const uint64_t index = marked_index_;
+io::Task<Result<>> Monitor::examine_marked(std::stop_token stop) {
   std::set<Subject> subjects = std::exchange(marked_, {});
   for (Subject& due : tracker_.take_due(core_.loop.now())) subjects.insert(std::move(due));
   subjects.erase(Subject());
 
-  while (!subjects.empty() && ready()) {
-    const Result<io::Permits::Held> thread = co_await core_.long_lists.take({.stop = stop});
-    if (!thread.ok() || stop.stop_requested()) co_return;
+  while (!subjects.empty()) {
+    STEPPE_CO_TRY([[maybe_unused]] const io::Permits::Held thread, co_await core_.long_lists.take({.stop = stop}));
+    if (!ready() || stop.stop_requested()) co_return Error(Code::kCancelled, "the term has ended");
 
     std::vector<Examined> batch;
     while (!subjects.empty() && batch.size() < kSubjectsPerBatch) {
@@ -219,12 +157,48 @@ io::Task<void> Monitor::examine_marked(std::stop_token stop) {
     examinations_ += results.size();
     for (Examined& one : results) {
       if (one.history.index != 0) histories_[one.findings.subject] = std::move(one.history);
+      if (one.findings.depends_on_others) dependants_[one.findings.subject] = snapshot.index();
+      else dependants_.erase(one.findings.subject);
       tracker_.update(std::move(one.findings), core_.loop.now(), wall);
     }
   }
+  co_return Result<>();
+}
 
-  if (subjects.empty()) examined_index_ = index;
-  else following_ = false;
+void Monitor::Survey::update(const state::Snapshot& snapshot, const server::Changes& changes, WallTime now) {
+  content.update(snapshot, changes);
+
+  if (changes.has_keys(tables::kCatalogSettings)) names_index.reset();
+  for (const std::string& key : changes.keys(state::Table::kJobs)) {
+    if (on_host.update(snapshot, state::JobName::of_key(key))) names_index.reset();
+  }
+
+  const auto may_matter = [&](const std::string& id) {
+    const auto row = tables::kCertificateExpiries.find(snapshot, id);
+    return !certificates.empty() || (row && row->warn_from() <= now.unix_ns);
+  };
+  if (std::ranges::any_of(changes.keys(tables::kCertificateExpiries), may_matter))
+    certificates = server::expiring_certificates(snapshot, now);
+}
+
+void Monitor::Survey::refresh(const state::Snapshot& snapshot, WallTime now) {
+  certificates = server::expiring_certificates(snapshot, now);
+  channel_problem = rollout::describe_channel(snapshot, now).problem();
+  has_unpinned_tags = conditions::has_unpinned_tags(snapshot);
+}
+
+io::Task<Result<>> Monitor::update_survey(server::DutyPass& pass) {
+  const bool is_due = core_.loop.now() >= read_again_at_;
+  if (is_due) read_again_at_ = core_.loop.now() + std::chrono::minutes(1);
+  if (!is_due && pass.changes.keys_by_table.empty()) co_return Result<>();
+
+  STEPPE_CO_TRY([[maybe_unused]] const io::Permits::Held thread, co_await core_.long_lists.take({.stop = pass.stop}));
+  auto work = [&, snapshot = core_.store.snapshot(), now = core_.loop.wall()] {
+    survey_.update(snapshot, pass.changes, now);
+    if (is_due) survey_.refresh(snapshot, now);
+    return Result<>();
+  };
+  co_return co_await io::run_blocking(core_.loop, std::move(work));
 }
 
 void Monitor::update_cluster() {
@@ -232,54 +206,46 @@ void Monitor::update_cluster() {
   const MonoTime now = core_.loop.now();
   const WallTime wall = core_.loop.wall();
 
-  // These read a row for each agent or job, which is too much for every pass.
-  const bool due = now >= read_again_at_;
-  const uint64_t index = snapshot.item_index(tables::kCertificateExpiries);
-  if (std::exchange(certificates_index_, index) != index || due)
-    certificates_ = server::expiring_certificates(snapshot, wall);
-  if (due) {
-    channel_problem_ = rollout::describe_channel(snapshot, wall).problem();
-    has_unpinned_tags_ = has_unpinned_tags(snapshot);
-    read_again_at_ = now + std::chrono::minutes(1);
+  if (snapshot.item_index(tables::kServices) != 0 && survey_.names_index != core_.services().shared_index()) {
+    survey_.names_index = core_.services().shared_index();
+    name_clashes_ = server::name_clashes(snapshot, core_.services(), survey_.on_host);
   }
-  const uint64_t content_index =
-      std::max(snapshot.item_index(tables::kContentBlobs), snapshot.item_index(tables::kContentTags));
-  if (std::exchange(content_index_, content_index) != content_index) missing_content_ = missing_content(snapshot);
-  const uint64_t names_index =
-      std::max({snapshot.item_index(tables::kServices), snapshot.item_index(tables::kCatalogSettings),
-                snapshot.table_index(state::Table::kJobs)});
-  if (snapshot.item_index(tables::kServices) != 0 && (std::exchange(names_index_, names_index) != names_index || due))
-    name_clashes_ = server::name_clashes(snapshot, core_.services());
 
-  Findings findings = examine_cluster(snapshot, members_(), certificates_, wall);
+  Findings findings = examine_cluster(snapshot, members_(), survey_.certificates, wall);
   examine_elections(elections_, now, findings);
   examine_home_settings(snapshot, findings);
-  if (has_unpinned_tags_) examine_image_settings(snapshot, findings);
+  if (survey_.has_unpinned_tags) examine_image_settings(snapshot, findings);
   examine_standby_settings(snapshot, findings);
   add_name_clashes(name_clashes_, findings);
   examine_cluster_backups(snapshot, findings);
-  add_missing_content(missing_content_, findings);
-  if (!channel_problem_.empty())
+  add_missing_content(survey_.content.causes(), findings);
+  if (!survey_.channel_problem.empty())
     findings.add(kChannelFailing, "",
-                 {"machines get no updates: " + channel_problem_, "see " + steps::channel_status()});
+                 {"machines get no updates: " + survey_.channel_problem, "see " + steps::channel_status()});
   tracker_.update(std::move(findings), now, wall);
 }
 
 io::Task<void> Monitor::run(std::stop_token stop) {
   io::Scope duties(core_.loop);
   duties.spawn(core_.duties.run(server::Duty::kConditions, std::bind_front(&Monitor::examine, this), stop,
-                                [this] { following_ = false; }));
+                                [this] { following_.reset(); }));
   duties.spawn(
       core_.duties.run(server::Duty::kStoredConditions, std::bind_front(&Monitor::store_conditions, this), stop));
   co_await duties.join();
 }
 
 io::Task<endpoint::Outcome<>> Monitor::examine(server::DutyPass& pass) {
-  if (!following_) begin_epoch();
+  if (pass.changes.is_full) begin_epoch();
 
+  // These steps fail only at the end of a term, and the next begins with a full pass.
   const MonoTime began = core_.loop.now();
+  const uint64_t index = core_.duties.changed_at(server::Duty::kConditions);
+  STEPPE_CO_TRY_VOID(co_await update_survey(pass));
   update_cluster();
-  co_await examine_marked(pass.stop);
+  STEPPE_CO_TRY_VOID(co_await mark_changes(pass));
+  mark_dependants();
+  STEPPE_CO_TRY_VOID(co_await examine_marked(pass.stop));
+  examined_index_ = index;
 
   examined_.pulse();
   core_.duties.wake(server::Duty::kStoredConditions);
@@ -291,17 +257,22 @@ io::Task<endpoint::Outcome<>> Monitor::examine(server::DutyPass& pass) {
 }
 
 io::Task<endpoint::Outcome<>> Monitor::store_conditions(server::DutyPass&) {
-  const std::pair wanted{epoch_, tracker_.version()};
-  if (!ready() || stored_ == wanted) co_return endpoint::Outcome<>();
+  if (!ready()) co_return endpoint::Outcome<>();
 
-  STEPPE_CO_TRY_VOID(co_await store_set(core_, {tables::kConditions}, tracker_.active()));
-  stored_ = wanted;
+  // After a failure it is unknown what was written, so all rows are compared.
+  const uint64_t epoch = epoch_;
+  const bool is_in_step = std::exchange(stored_epoch_, 0) == epoch;
+  const std::set<std::string> changed = tracker_.take_changed();
+  if (is_in_step) STEPPE_CO_TRY_VOID(co_await store_some(core_, {tables::kConditions}, tracker_.active(), changed));
+  else STEPPE_CO_TRY_VOID(co_await store_set(core_, {tables::kConditions}, tracker_.active()));
+
+  stored_epoch_ = epoch;
   co_return endpoint::Outcome<>();
 }
 
 io::Task<void> Monitor::catch_up(io::Deadline deadline) {
-  const uint64_t wanted = marked_index_;
-  while (core_.leader && (!following_ || examined_index_ < wanted)) {
+  const uint64_t wanted = core_.duties.changed_at(server::Duty::kConditions);
+  while (core_.leader && (!ready() || examined_index_ < wanted)) {
     core_.duties.hurry(server::Duty::kConditions);
     if (!(co_await examined_.wait(deadline)).ok()) co_return;
   }

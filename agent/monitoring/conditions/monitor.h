@@ -2,9 +2,11 @@
 
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <vector>
 
+#include "agent/monitoring/conditions/content_conditions.h"
 #include "agent/monitoring/conditions/job_conditions.h"
 #include "agent/monitoring/conditions/tracker.h"
 #include "agent/server/core/certificate_expiry.h"
@@ -16,7 +18,7 @@
 
 namespace steppe::conditions {
 
-// Keeps the cluster's conditions, on the leader. Each log entry marks the jobs and nodes that it touches, and those are
+// Keeps the cluster's conditions, on the leader. The jobs and nodes whose rows have changed (duty_list.cc) are
 // examined on the thread pool. Everything is examined once after an election; an idle cluster costs one look at its
 // servers a second. Conditions live in memory, so they are reported even when the log cannot be written. Loop thread only.
 class Monitor {
@@ -25,13 +27,12 @@ class Monitor {
 
   Monitor(server::Core& core, Members members);
   Monitor(const Monitor&) = delete;
-  ~Monitor();
 
   io::Task<void> run(std::stop_token stop);
   void note_leader(uint64_t term) { elections_.note_leader(term, core_.loop.now()); }
 
   // Whether this server leads and has loaded what the last leader knew.
-  bool ready() const { return core_.leader && following_; }
+  bool ready() const { return core_.leader && following_ == core_.store.snapshot().restored_index(); }
   // Rises each time that it becomes ready. What was kept in memory before is then out of date.
   uint64_t epoch() const { return epoch_; }
   const Tracker& tracker() const { return tracker_; }
@@ -45,12 +46,28 @@ class Monitor {
   void report(const telemetry::LabelPairs& labels, telemetry::Report& out) const;
 
  private:
-  void applied(const state::Snapshot& before, const state::Snapshot& after, const state::Outcome& outcome);
-  void mark(const state::Snapshot& snapshot, const state::Change& change);
+  // What the cluster's own conditions need of large tables. It is updated on the thread pool.
+  struct Survey {
+    void update(const state::Snapshot& snapshot, const server::Changes& changes, WallTime now);
+    // For what changes with time. It reads a row for each agent or job.
+    void refresh(const state::Snapshot& snapshot, WallTime now);
+
+    std::vector<server::ExpiringCertificate> certificates;
+    std::string channel_problem;
+    bool has_unpinned_tags = false;
+    MissingContent content;
+    server::HostNetworkJobs on_host;
+    std::optional<uint64_t> names_index;  // the catalogue's shared_index(), while the name clashes are current
+  };
+
+  io::Task<Result<>> mark_changes(server::DutyPass& pass);
+  void mark_node(const state::Snapshot& snapshot, const NodeId& id, const server::Changes& changes);
+  void mark_dependants();
+  io::Task<Result<>> update_survey(server::DutyPass& pass);
   void mark_job(const state::Snapshot& snapshot, std::string_view space, std::string_view id);
   void begin_epoch();
   void update_cluster();
-  io::Task<void> examine_marked(std::stop_token stop);
+  io::Task<Result<>> examine_marked(std::stop_token stop);
   io::Task<endpoint::Outcome<>> examine(server::DutyPass& pass);
   io::Task<endpoint::Outcome<>> store_conditions(server::DutyPass& pass);
 
@@ -60,22 +77,17 @@ class Monitor {
   server::ElectionHistory elections_;
   std::map<Subject, JobHistory> histories_;
   std::set<Subject> marked_;
-  Subject last_job_;  // that this entry has marked: a plan holds many allocations of one job
+  std::map<Subject, uint64_t> dependants_;  // whose findings depend on others, with the index that they were made at
+  MonoTime dependants_due_;
 
-  std::vector<server::ExpiringCertificate> certificates_;
-  uint64_t certificates_index_ = 0;
-  std::string channel_problem_;
-  uint64_t content_index_ = 0;
-  std::map<std::string, std::string> missing_content_;  // as of that index
+  Survey survey_;
   std::vector<server::NameClash> name_clashes_;
-  uint64_t names_index_ = 0;
-  bool has_unpinned_tags_ = false;
   MonoTime read_again_at_;
 
-  bool following_ = false;  // every entry since begin_epoch() was seen as the leader
+  std::optional<uint64_t> following_;  // the state's restored_index() at begin_epoch(), until the term ends
   uint64_t epoch_ = 0, examinations_ = 0;
-  uint64_t marked_index_ = 0, examined_index_ = 0;
-  std::pair<uint64_t, uint64_t> stored_;  // the epoch, and the tracker's version
+  std::optional<uint64_t> examined_index_;
+  uint64_t stored_epoch_ = 0;  // in which the table has had all but the tracker's latest changes
   io::Event examined_{core_.loop};
 };
 

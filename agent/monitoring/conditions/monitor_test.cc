@@ -57,6 +57,12 @@ TEST_F(Conditions, CrashesAreOneConditionThatEndsWhenTheTasksHaveSettled) {
   EXPECT_EQ(account(), "");
 }
 
+TEST_F(Conditions, ATaskThatItsLeaseHasEndedIsNotBlamed) {
+  report_restart(deploy("shop", 1)[0], {"Started", "Terminated", "Restarting", "Started"}, "lease_ended");
+  pass(50s);
+  EXPECT_EQ(account(), "task-failing: Task \"main\" was killed because no server renewed its lease in time.\n");
+}
+
 TEST_F(Conditions, ARequestedRestartIsNoFault) {
   const std::string alloc = deploy("shop", 1)[0];
   report_restart(alloc, {"Started", "Restart Signaled", "Terminated", "Restarting", "Started"});
@@ -242,6 +248,22 @@ TEST_F(Conditions, AnIdleClusterIsNeitherExaminedNorWrittenTo) {
   report_check(alloc, "passing");
   pass(2s);
   EXPECT_EQ(monitor.examinations(), examined + 1);
+}
+
+TEST_F(Conditions, AWaitingJobIsExaminedAgainOnlyAfterAChange) {
+  schema::Job job = server::test_job("lost", 1, "batch");
+  job.set_datacenters(0, "nowhere");
+  submit(job);
+  pass(120s);
+  ASSERT_TRUE(account().contains("cannot be placed")) << account();
+
+  const uint64_t examined = monitor.examinations();
+  pass(120s);
+  EXPECT_EQ(monitor.examinations(), examined);
+
+  cluster.add_node("other");
+  pass(17s);
+  EXPECT_GE(monitor.examinations(), examined + 2);
 }
 
 TEST(OneLine, AnyBytesBecomeOneBoundedLineOfText) {

@@ -44,6 +44,22 @@ io::Task<endpoint::Outcome<>> store_set(server::Core& core, StoredSet set, const
   }
 }
 
+io::Task<endpoint::Outcome<>> store_some(server::Core& core, StoredSet set, const ConditionMap& wanted,
+                                         const std::set<std::string>& ids) {
+  server::ItemBatch batch;
+  for (const std::string& id : ids) {
+    const auto condition = wanted.find(id);
+    const bool is_stored = core.store.snapshot().item(set.table, set.prefix + id).has_value();
+    if (condition == wanted.end() && is_stored) batch.erase(set.table, set.prefix + id);
+    if (condition != wanted.end() && !is_stored)
+      batch.put(set.table, set.prefix + id, without_output(condition->second));
+    if (batch.size() == kRowsPerEntry) STEPPE_CO_TRY_VOID(co_await batch.commit(core));
+  }
+
+  if (!batch.empty()) STEPPE_CO_TRY_VOID(co_await batch.commit(core));
+  co_return endpoint::Outcome<>();
+}
+
 schema::Condition without_output(schema::Condition condition) {
   condition.clear_check_output();
   condition.clear_task_output();

@@ -22,6 +22,7 @@ void Tracker::update(Findings findings, MonoTime now, WallTime wall) {
       watched.first_found[id] = first;
     } else {
       pending_.erase(id);
+      if (active_.contains(id)) changed_.insert(id);
       version_ += active_.erase(id);
     }
   }
@@ -39,6 +40,7 @@ void Tracker::update(Findings findings, MonoTime now, WallTime wall) {
       again = std::min(left, again.value_or(left));
     } else {
       active_.insert(pending_.extract(id));
+      changed_.insert(id);
       ++version_;
     }
   }

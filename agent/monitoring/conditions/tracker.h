@@ -3,6 +3,7 @@
 #include <map>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "agent/monitoring/conditions/findings.h"
@@ -31,6 +32,8 @@ class Tracker {
   std::vector<const schema::Condition*> all_of(const Subject& subject) const;
   // Rises when a condition begins or ends.
   uint64_t version() const { return version_; }
+  // Returns the ids of the conditions that have begun or ended since the last call.
+  std::set<std::string> take_changed() { return std::exchange(changed_, {}); }
 
  private:
   struct Watched {
@@ -41,6 +44,7 @@ class Tracker {
   ConditionMap active_, pending_;
   std::map<Subject, Watched> subjects_;  // only those with findings or a due time
   std::set<std::pair<MonoTime, Subject>> due_;
+  std::set<std::string> changed_;
   uint64_t version_ = 0;
 };
 

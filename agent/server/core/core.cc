@@ -22,7 +22,7 @@ Core::Core(io::Loop& loop, Rng& rng, log::Logger log, telemetry::Registry& metri
       broker(settings.broker, rng),
       heartbeats(settings.heartbeats, rng),
       suspects(settings.suspects),
-      duties(loop, rng, this->log, duty_list(settings)),
+      duties(loop, rng, store, this->log, duty_list(settings)),
       leads(loop),
       evals_ready(loop) {
   servers.push_back({.name = settings.name, .region = settings.region, .datacenter = settings.datacenter, .rpc_address = settings.rpc_address, .serf_port = settings.serf_port});

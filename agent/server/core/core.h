@@ -148,7 +148,6 @@ struct Core {
   size_t workers = settings.workers;  // as last set through the API, with the job types that they take
   std::vector<std::string> enabled_schedulers = settings.enabled_schedulers;
   size_t blocking_queries = 0;
-  Commands::Applied observer;  // sees each entry after the server's own parts; may be empty
   std::shared_ptr<const std::vector<NodeId>> leaving;  // nodes that wait for their turn in a rollout; null: none
   bool broker_overflowed = false;  // an enqueue was refused: scan the state when there is room
 

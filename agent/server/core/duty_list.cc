@@ -1,15 +1,116 @@
 #include "agent/server/core/duty_list.h"
 
+#include "agent/model/agent_ports.h"
 #include "agent/server/core/core.h"
+#include "agent/state/edge/edge_nodes.h"
 #include "agent/state/tables/tables.h"
 
 namespace steppe::server {
 namespace {
 
 using namespace std::chrono_literals;
+using namespace watch;
+using state::Snapshot;
+using state::Table;
 
 constexpr auto kLasting = LeaderDuty::Warns::kLasting;
 constexpr io::Backoff::Steps kEachSecond{1s, 1s};
+
+bool erases_row(const Snapshot&, const Snapshot&, const state::Change& change) {
+  return change.kind == state::Change::Kind::kDelete;
+}
+
+bool changes_job_spec(const Snapshot& before, const Snapshot& after, const state::Change& change) {
+  const state::JobName name = state::JobName::of_key(change.key);
+  const auto was = before.job(name.space, name.id), now = after.job(name.space, name.id);
+  return !was || !now || was->job_modify_index() != now->job_modify_index();
+}
+
+bool places_on_edge(const Snapshot&, const Snapshot& after, const state::Change& change) {
+  const auto alloc = after.alloc(AllocId(change.id));
+  if (!alloc || alloc->create_index() != alloc->modify_index()) return false;
+
+  const state::JobType type = alloc->job().type();
+  return (type == state::JobType::kService || type == state::JobType::kSystem) && state::is_on_edge(after, *alloc);
+}
+
+bool turns_node_to_edge(const Snapshot& before, const Snapshot& after, const state::Change& change) {
+  const auto was = before.node(NodeId(change.id)), now = after.node(NodeId(change.id));
+  return now && state::is_edge(*now) && !(was && state::is_edge(*was));
+}
+
+bool changes_agent_ports(const Snapshot& before, const Snapshot& after, const state::Change& change) {
+  const auto ports_in = [&](const Snapshot& snapshot) {
+    const auto node = snapshot.node(NodeId(change.id));
+    return node ? state::node_attribute(*node, model::kAgentPortsAttribute) : std::string_view();
+  };
+  return ports_in(before) != ports_in(after);
+}
+
+bool is_set_of_node(const Snapshot&, const Snapshot&, const state::Change& change) {
+  return change.key.contains(state::keyed_by::ServiceSet::kOfNode);
+}
+
+// Keys name what may turn a job into a fleet. Jobs and nodes matter only to the fleets that are known.
+std::vector<TableWatch> watches_of_fleets() {
+  return {
+      keys_of(Table::kJobs).only_if(changes_job_spec),
+      keys_of(tables::kJobReleases),
+      keys_of(Table::kAllocs).only_if(places_on_edge).changes_only(),
+      keys_of(Table::kNodes).only_if(turns_node_to_edge).changes_only(),
+      keys_of(Table::kClusterMeta),
+
+      jobs_of(Table::kJobs).changes_only(),
+      jobs_of(Table::kAllocs).changes_only(),
+      jobs_of(Table::kDeployments).changes_only(),
+      jobs_of(tables::kJobDevices),
+      jobs_of(tables::kDeviceVersions),
+      nodes_of(Table::kNodes).changes_only(),
+      nodes_of(tables::kMachines).changes_only(),
+  };
+}
+
+std::vector<TableWatch> watches_of_conditions() {
+  std::vector<TableWatch> all{
+      jobs_of(Table::kJobs),
+      keys_of(Table::kJobs),
+      nodes_of(Table::kNodes),
+      nodes_of(tables::kAbsentNodes).changes_only(),
+      nodes_of(tables::kMachines).changes_only(),
+      nodes_of(tables::kMembers).changes_only(),
+      keys_of(Table::kNodes).only_if(changes_agent_ports).changes_only(),
+      keys_of(tables::kContentBlobs),
+  };
+
+  const std::vector<TableName> of_jobs{Table::kAllocs,
+                                       Table::kEvals,
+                                       Table::kDeployments,
+                                       tables::kServices,
+                                       tables::kBackupRepositories,
+                                       tables::kHomes,
+                                       tables::kStandbys,
+                                       tables::kJobDevices,
+                                       tables::kJobReleases,
+                                       tables::kJobRestarts,
+                                       tables::kJobDenials,
+                                       tables::kIngressRoutes};
+  for (const TableName& table : of_jobs) all.push_back(jobs_of(table).changes_only());
+
+  const std::vector<TableName> others{tables::kBackupSettings, tables::kAclPolicies, tables::kJobGrants,
+                                      tables::kIntentions,     tables::kContentTags, tables::kCertificateExpiries,
+                                      tables::kCatalogSettings};
+  for (const TableName& table : others) all.push_back(keys_of(table).changes_only());
+  return all;
+}
+
+// The duty lists the jobs itself, and only in a cluster that has an ingress.
+std::vector<TableWatch> sources_of_routes() {
+  return {
+      jobs_of(Table::kJobs).changes_only(),      jobs_of(Table::kAllocs).changes_only(),
+      jobs_of(tables::kServices).changes_only(), jobs_of(tables::kWithdrawnServices).changes_only(),
+      nodes_of(Table::kNodes).changes_only(),    nodes_of(tables::kServices).only_if(is_set_of_node).changes_only(),
+  };
+}
 
 std::vector<LeaderDuty> scheduling_duties(const Settings& settings) {
   return {
@@ -29,7 +130,7 @@ std::vector<LeaderDuty> scheduling_duties(const Settings& settings) {
       {.id = Duty::kFleets,
        .name = "fleets",
        .failure = "the verdicts of devices are not stored yet",
-       .period = 10min,
+       .watches = watches_of_fleets(),
        .gather = 250ms,
        .retry = kEachSecond},
       {.id = Duty::kDrains, .name = "drains", .failure = "drain step failed, tried again", .retry = kEachSecond},
@@ -45,8 +146,12 @@ std::vector<LeaderDuty> scheduling_duties(const Settings& settings) {
        .delay = settings.gc.interval,
        .period = settings.gc.interval,
        .retry = {1min, 5min}},
-      {.id = Duty::kSweeper, .name = "sweeper", .failure = "rows that have ended are not erased yet", .gather = 20ms},
-      {.id = Duty::kRollingRestarts, .name = "rolling-restarts", .watches = {tables::kJobRestarts}},
+      {.id = Duty::kSweeper,
+       .name = "sweeper",
+       .failure = "rows that have ended are not erased yet",
+       .watches = {jobs_of(Table::kJobs).only_if(erases_row).changes_only()},
+       .gather = 20ms},
+      {.id = Duty::kRollingRestarts, .name = "rolling-restarts", .watches = {keys_of(tables::kJobRestarts)}},
   };
 }
 
@@ -70,7 +175,9 @@ std::vector<LeaderDuty> member_duties() {
        .period = 2s,
        .retry = {200ms, 2s}},
       {.id = Duty::kSuspects, .name = "suspects", .delay = 250ms, .period = 250ms},
-      {.id = Duty::kQueuedMeta, .name = "queued-meta", .watches = {tables::kQueuedMeta}},
+      {.id = Duty::kQueuedMeta,
+       .name = "queued-meta",
+       .watches = {nodes_of(tables::kQueuedMeta), nodes_of(Table::kNodes).changes_only()}},
       {.id = Duty::kAclTokens,
        .name = "acl-tokens",
        .failure = "expired tokens were not removed",
@@ -100,12 +207,14 @@ std::vector<LeaderDuty> data_duties() {
        .delay = 250ms,
        .period = 250ms,
        .retry = {250ms, 250ms}},
-// A pass looks at all sessions, so a busy cluster must not cause one for each entry.
+// A pass looks at each session's clock, so a busy cluster must not cause one for each entry.
       {.id = Duty::kSessions,
        .name = "sessions",
        .failure = "sessions or lock delays are not ended yet",
        .warns = kLasting,
-       .watches = {tables::kSessions, tables::kLockDelays},
+       .watches = {keys_of(tables::kSessions), keys_of(tables::kLockDelays), nodes_of(Table::kNodes).changes_only(),
+                   nodes_of(tables::kServices).changes_only()},
+       .follows = {nodes_of(Table::kAllocs).changes_only(), nodes_of(tables::kWithdrawnServices).changes_only()},
        .rest = 100ms,
        .retry = {100ms, 1s}},
       {.id = Duty::kVariableLocks,
@@ -115,6 +224,7 @@ std::vector<LeaderDuty> data_duties() {
       {.id = Duty::kVolumes,
        .name = "volumes",
        .failure = "the states and claims of volumes are not stored yet",
+       .follows = {keys_of(tables::kCsiVolumes)},
        .rest = 20ms,
        .retry = kEachSecond},
       {.id = Duty::kVolumeAdoption,
@@ -130,11 +240,15 @@ std::vector<LeaderDuty> data_duties() {
       {.id = Duty::kHomes,
        .name = "homes",
        .failure = "the copies of removed nodes are not forgotten yet",
+       .watches = {nodes_of(Table::kNodes).only_if(erases_row).changes_only(),
+                   jobs_of(Table::kJobs).only_if(erases_row).changes_only()},
+       .follows = {jobs_of(tables::kHomes)},
        .delay = 1s,
        .gather = 1s},
       {.id = Duty::kStandby,
        .name = "standby",
-       .watches = {tables::kHomes, tables::kStandbys, tables::kHomeSettings},
+       .watches = {keys_of(tables::kHomes), keys_of(tables::kStandbys), keys_of(tables::kHomeSettings).changes_only()},
+       .follows = {nodes_of(Table::kNodes)},
        .rest = 50ms},
   };
 }
@@ -150,13 +264,17 @@ std::vector<LeaderDuty> storage_duties() {
       {.id = Duty::kBackups,
        .name = "backups",
        .failure = "the list of backups is not saved yet",
-       .watches = {tables::kBackupSettings, tables::kBackupWriter, tables::kBackupRepositories},
+       .watches = {keys_of(tables::kBackupSettings), keys_of(tables::kBackupWriter),
+                   jobs_of(tables::kBackupRepositories)},
+       .follows = {jobs_of(tables::kHomes).changes_only(), jobs_of(tables::kStandbys).changes_only(),
+                   jobs_of(Table::kJobs).changes_only(), jobs_of(Table::kAllocs).changes_only(),
+                   nodes_of(Table::kNodes).changes_only()},
        .period = 5s,
        .retry = kEachSecond},
       {.id = Duty::kContent,
        .name = "content",
        .failure = "content is not collected yet",
-       .watches = {tables::kContentSettings, tables::kContentCollection, tables::kServers},
+       .watches = {keys_of(tables::kContentSettings), keys_of(tables::kContentCollection), keys_of(tables::kServers)},
        .delay = 2s,
        .period = 1min,
        .gather = 250ms},
@@ -165,7 +283,12 @@ std::vector<LeaderDuty> storage_duties() {
 
 std::vector<LeaderDuty> monitoring_duties() {
   return {
-      {.id = Duty::kConditions, .name = "conditions", .period = 1s, .gather = 250ms},
+      {.id = Duty::kConditions,
+       .name = "conditions",
+       .warns = kLasting,
+       .watches = watches_of_conditions(),
+       .period = 1s,
+       .gather = 250ms},
       {.id = Duty::kStoredConditions,
        .name = "stored-conditions",
        .failure = "conditions were not stored",
@@ -175,6 +298,7 @@ std::vector<LeaderDuty> monitoring_duties() {
        .name = "ingress",
        .failure = "the ingress's routes are not stored yet",
        .warns = kLasting,
+       .follows = sources_of_routes(),
        .period = 500ms,
        .retry = {500ms, 5s}},
       {.id = Duty::kNotifications, .name = "notifications"},
@@ -191,7 +315,7 @@ std::vector<LeaderDuty> machine_duties() {
        .retry = {500ms, 500ms}},
       {.id = Duty::kRolloutLeftovers, .name = "rollout-leftovers", .delay = 1min, .period = 1min},
 // Windows open and machines join without a write of the channel.
-      {.id = Duty::kChannel, .name = "channel", .watches = {tables::kChannel}, .period = 20s},
+      {.id = Duty::kChannel, .name = "channel", .watches = {keys_of(tables::kChannel)}, .period = 20s},
       {.id = Duty::kProfiles,
        .name = "profiles",
        .failure = "a step towards the profiles is tried again",

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <stop_token>
@@ -9,7 +10,7 @@
 #include <vector>
 
 #include "agent/endpoint/failure.h"
-#include "agent/state/snapshot.h"
+#include "agent/server/core/changes.h"
 #include "init/base/log.h"
 #include "init/io/backoff.h"
 #include "init/io/scope.h"
@@ -27,6 +28,9 @@
 //   any        the term ends                                       ended, once the pass and its tasks have returned
 //
 // The passes of one duty never overlap. A wake during a pass causes another, so none is lost.
+//
+// A pass is told what has changed in the duty's tables since the last pass began. The first pass of a term is told of
+// all their rows in the same way, so a duty needs no separate code to recover.
 namespace steppe::server {
 
 enum class Duty : uint8_t;  // duty_list.h
@@ -39,7 +43,8 @@ struct LeaderDuty {
   std::string_view name;
   std::string_view failure = "a leader duty failed, and is tried again";
   Warns warns = Warns::kAtOnce;
-  std::vector<std::string_view> watches = {};  // item tables
+  std::vector<TableWatch> watches = {};
+  std::vector<TableWatch> follows = {};  // like `watches`, but a change waits for the next pass
   Duration delay = {};  // from the start of a term to the first pass, unless something wakes it
   std::optional<Duration> period = {};  // the longest wait between passes
   Duration gather = {};
@@ -50,14 +55,23 @@ struct LeaderDuty {
 // What one pass of a duty is given, and what it asks of the next.
 struct DutyPass {
   void again_at(MonoTime at) { next = std::min(next, at); }
-  void again_in(Duration wait) { again_at(clock.now() + wait); }
+  void again_in(Duration wait) { again_at(loop.now() + wait); }
 
-  const Clock& clock;
+  // Call it before each key. Now and then it lets the loop do other work, so take snapshots after it. kCancelled: the
+  // term has ended.
+  io::Task<Result<>> yield();
+  // Adds all rows of a table to `changes`, as after the change of a setting that concerns them all. It yields.
+  io::Task<void> add_all(TableWatch rows);
+
+  io::Loop& loop;
+  state::Store& store;
   const std::stop_token stop;
   io::Scope& tasks;  // for work that outlasts the pass; stopped and joined when the term ends
   const bool is_first;  // of this term
   Duration rest;
   MonoTime next = io::Deadline().at;
+  Changes changes = {};  // If the pass fails, the next one gets what is left here.
+  uint64_t steps = 0;  // calls of yield()
 };
 
 // Loop thread only.
@@ -70,10 +84,11 @@ class LeaderDuties {
     uint64_t passes = 0;
     uint64_t failures = 0;
     Duration time = {};
+    uint64_t rows_read = 0;  // on this thread during its passes, so also by others while a pass waited
   };
 
-  // `list` has each duty at the position of its id. `loop` and `rng` outlive this.
-  LeaderDuties(io::Loop& loop, Rng& rng, log::Logger log, std::vector<LeaderDuty> list);
+  // `list` has each duty at the position of its id. The references outlive this.
+  LeaderDuties(io::Loop& loop, Rng& rng, state::Store& store, log::Logger log, std::vector<LeaderDuty> list);
   ~LeaderDuties();
 
   void begin_term();
@@ -88,24 +103,37 @@ class LeaderDuties {
   void wake(Duty id);
   // Skips the gathering before the next pass.
   void hurry(Duty id);
-  // Wakes the duties whose tables an entry has changed.
-  void applied(const state::Snapshot& before, const state::Snapshot& after);
+  // Notes an entry's changes for the duties that watch them.
+  void applied(const state::Snapshot& before, const state::Snapshot& after, const state::Outcome& outcome);
+  // The index of the last entry that has changed something for the duty.
+  uint64_t changed_at(Duty id);
+  // For a pass that has yielded and needs a consistent view: takes what the next pass would have been told.
+  Changes take_changes(Duty id);
 
   // Counts since this server started, of the duties that have made a pass.
   std::vector<Totals> totals() const;
 
  private:
   struct Slot;
+  struct Watcher {
+    Slot* slot;
+    TableWatch watched;
+    bool wakes;
+  };
 
   Slot& slot(Duty id);
   io::Task<void> serve_term(Slot& slot, Work work, std::stop_token term, std::stop_token owner);
   io::Task<void> wait_for_turn(Slot& slot, io::Deadline due);
+  io::Task<void> collect_changes(Slot& slot, DutyPass& pass);
+  void note(const state::Snapshot& before, const state::Snapshot& after, const state::Change& change);
   void log_failure(const LeaderDuty& duty, const Error& error, const io::Backoff& backoff);
 
   io::Loop& loop_;
   Rng& rng_;
+  state::Store& store_;
   log::Logger log_;
   std::vector<std::unique_ptr<Slot>> slots_;
+  std::map<TableName, std::vector<Watcher>> watchers_;
   std::stop_source term_;
   io::Event in_term_{loop_};
   io::Scope started_{loop_};

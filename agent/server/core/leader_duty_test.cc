@@ -18,7 +18,8 @@ class OneDuty : public testing::Test {
   static constexpr Duty kId{};
 
   void declare(LeaderDuty duty) {
-    duties_.emplace(cluster_.loop, cluster_.rng, cluster_.server->core().log, std::vector{std::move(duty)});
+    duties_.emplace(cluster_.loop, cluster_.rng, cluster_.server->store(), cluster_.server->core().log,
+                    std::vector{std::move(duty)});
   }
 
   void lead(LeaderDuty duty) {
@@ -32,6 +33,7 @@ class OneDuty : public testing::Test {
 
   io::Task<endpoint::Outcome<>> pass(DutyPass& pass) {
     ++passes_;
+    told_ = pass.changes;
     first_passes_ += pass.is_first ? 1 : 0;
     if (in_pass_) in_pass_(pass);
     if (failing_) co_return Error(Code::kUnavailable, "the disk is full");
@@ -43,17 +45,23 @@ class OneDuty : public testing::Test {
     ++stopped_tasks_;
   }
 
-  io::Task<void> write(schema::ItemWrite row) {
+  template <class Command>
+  io::Task<void> commit(uint32_t type, Command command) {
     const state::Snapshot before = cluster_.snapshot();
-    const auto done = co_await ItemBatch().add(std::move(row)).commit(cluster_.server->core());
+    const auto done = co_await cluster_.server->core().commands.propose(type, command);
     EXPECT_TRUE(done.ok());
-    duties_->applied(before, cluster_.snapshot());
+    if (duties_) duties_->applied(before, cluster_.snapshot(), *done);
+  }
+
+  io::Task<void> write(schema::ItemWrite row) {
+    return commit(schema::LOG_ITEMS, ItemBatch().add(std::move(row)).command());
   }
 
   TestCluster cluster_;
   std::optional<LeaderDuties> duties_;
   const LeaderDuties::Work work_ = std::bind_front(&OneDuty::pass, this);
   std::function<void(DutyPass&)> in_pass_;
+  Changes told_;
   bool failing_ = false;
   int passes_ = 0;
   int first_passes_ = 0;
@@ -110,7 +118,7 @@ TEST_F(OneDuty, BacksOffEvenIfAFailedPassAsksForAnother) {
 
 TEST_F(OneDuty, WakesOnlyForTheTablesThatItWatches) {
   cluster_.make_keys();
-  lead({.id = kId, .watches = {tables::kKeyFence}});
+  lead({.id = kId, .watches = {watch::keys_of(tables::kKeyFence)}});
   cluster_.run(write(tables::kClaimMark.put("a", "1")));
   cluster_.run_for(1s);
   EXPECT_EQ(passes_, 1);
@@ -118,6 +126,62 @@ TEST_F(OneDuty, WakesOnlyForTheTablesThatItWatches) {
   cluster_.run(write(tables::kKeyFence.put("a", "")));
   cluster_.run_for(1s);
   EXPECT_EQ(passes_, 2);
+}
+
+TEST_F(OneDuty, IsToldOfAllRowsFirstAndYieldsMeanwhile) {
+  cluster_.make_keys();
+  ItemBatch rows;
+  for (int i = 0; i < 2000; ++i) rows.put(tables::kKeyFence, std::to_string(i), "");
+  cluster_.run(commit(schema::LOG_ITEMS, rows.command()));
+
+  int turns = 0;
+  const std::function<void()> other_work = [&] {
+    ++turns;
+    if (passes_ == 0) cluster_.loop.post(other_work);
+  };
+  other_work();
+  lead({.id = kId, .watches = {watch::keys_of(tables::kKeyFence)}});
+  EXPECT_TRUE(told_.is_full);
+  EXPECT_EQ(told_.keys(tables::kKeyFence).size(), 2000U);
+  EXPECT_GE(turns, 8);
+
+  cluster_.run(write(tables::kKeyFence.erase("7")));
+  cluster_.run_for(1s);
+  EXPECT_FALSE(told_.is_full);
+  EXPECT_EQ(told_.keys(tables::kKeyFence), std::set<std::string>{"7"});
+}
+
+TEST_F(OneDuty, IsToldAgainWhatAFailedPassWasTold) {
+  cluster_.make_keys();
+  lead({.id = kId, .watches = {watch::keys_of(tables::kKeyFence)}, .retry = {1min, 1min}});
+  failing_ = true;
+  cluster_.run(write(tables::kKeyFence.put("a", "")));
+  cluster_.run_for(1s);
+
+  failing_ = false;
+  cluster_.run(write(tables::kKeyFence.put("b", "")));
+  cluster_.run_for(1s);
+  EXPECT_EQ(told_.keys(tables::kKeyFence), (std::set<std::string>{"a", "b"}));
+}
+
+TEST_F(OneDuty, LearnsTheJobAndNodeOfErasedRowsAtItsNextPass) {
+  cluster_.make_keys();
+  const std::string node = cluster_.add_node();
+  cluster_.call<endpoint::Method::kJobRegister>(registration(test_job("shop/web")));
+  cluster_.settle();
+  lead({.id = kId, .follows = {watch::jobs_of(state::Table::kAllocs), watch::nodes_of(state::Table::kAllocs)}});
+
+  schema::LogEvalDelete erasure;
+  erasure.add_alloc_ids(cluster_.allocs("shop/web").at(0).id());
+  cluster_.run(commit(schema::LOG_EVAL_DELETE, erasure));
+  cluster_.run_for(1s);
+  EXPECT_EQ(passes_, 1);
+
+  duties_->wake(kId);
+  cluster_.run_for(1s);
+  EXPECT_FALSE(told_.is_full);
+  EXPECT_EQ(told_.jobs, (std::set{state::JobName{"default", "shop/web"}}));
+  EXPECT_EQ(told_.nodes, std::set{*NodeId::parse(node)});
 }
 
 TEST_F(OneDuty, RunsInEachTermAndEndsItsTasksInBetween) {
@@ -141,6 +205,16 @@ TEST_F(OneDuty, RunsInEachTermAndEndsItsTasksInBetween) {
   cluster_.run(owner.join());
   EXPECT_EQ(stopped_tasks_, 2);
   EXPECT_EQ(ended_terms, 2);
+}
+
+TEST(DutyList, AsksForOwnersOnlyOfKeyedTables) {
+  for (LeaderDuty& duty : duty_list({})) {
+    duty.watches.insert(duty.watches.end(), duty.follows.begin(), duty.follows.end());
+    for (const TableWatch& one : duty.watches) {
+      if (one.table.table != state::Table::kItems || one.tells == TableWatch::Tells::kKeys) continue;
+      EXPECT_NE(tables::find(one.table.items)->owners, nullptr) << duty.name << " " << one.table.items;
+    }
+  }
 }
 
 TEST(DutyList, HasEachDutyThatATableNames) {

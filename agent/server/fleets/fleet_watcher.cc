@@ -1,6 +1,7 @@
 #include "agent/server/fleets/fleet_watcher.h"
 
 #include <algorithm>
+#include <ranges>
 
 #include "agent/fleets/judgement.h"
 #include "agent/schema/plan.pb.h"
@@ -8,7 +9,6 @@
 #include "agent/server/core/eval_writes.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/jobs/deployment_watcher.h"
-#include "agent/state/edge/edge_nodes.h"
 #include "agent/state/job_key.h"
 #include "agent/state/tables/tables.h"
 #include "init/base/text.h"
@@ -20,11 +20,10 @@ using endpoint::Outcome;
 using state::Snapshot;
 
 constexpr int kMostFleetWrites = 100;  // in one entry
+constexpr Duration kShortestRetryWait = std::chrono::seconds(1);
+constexpr Duration kLongestRetryWait = std::chrono::minutes(10);  // The wall clock may jump.
 
 bool may_be_fleet(state::JobType type) { return type == state::JobType::kSystem || type == state::JobType::kService; }
-
-// Takes the id of a device's or a version's row.
-std::string job_key_of_row(std::string_view id) { return std::string(id.substr(0, id.rfind('\0'))); }
 
 uint64_t digest_of_verdicts(const fleets::Fleet& fleet) {
   uint64_t digest = 0;
@@ -102,72 +101,62 @@ ItemBatch writes_for(const Snapshot& snapshot, const schema::Job& job, const fle
 
 void FleetWatcher::lead() { core_.duties.start(Duty::kFleets, std::bind_front(&FleetWatcher::pass, this)); }
 
-void FleetWatcher::note(std::string key) {
-  noted_.insert(std::move(key));
-  core_.duties.wake(Duty::kFleets);
+void FleetWatcher::set_devices(const std::string& key, std::vector<NodeId> devices) {
+  std::vector<NodeId>& known = fleets_[key].devices;
+  if (known == devices) return;
+
+  for (const NodeId& node : known) fleets_by_device_.erase({node, key});
+  known = std::move(devices);
+  for (const NodeId& node : known) fleets_by_device_.emplace(node, key);
 }
 
-void FleetWatcher::note_all(const Snapshot& snapshot) {
-  snapshot.each_job({}, state::Order::kForward, [&](const state::JobView& job) {
-    if (may_be_fleet(job.type())) noted_.insert(state::job_key(job.ns(), job.id()));
-    return true;
-  });
-  for (const std::string_view table : {tables::kJobDevices.name(), tables::kDeviceVersions.name()}) {
-    state::each_item_below(snapshot, table, "", [&](const state::ItemView& item) {
-      noted_.insert(job_key_of_row(item.id()));
-      return true;
-    });
+io::Task<void> FleetWatcher::note_changes(DutyPass& pass) {
+  // Fleets begin with a cluster version.
+  if (pass.changes.has_keys(state::Table::kClusterMeta)) co_await pass.add_all(watch::keys_of(state::Table::kJobs));
+
+  const Changes changes = std::exchange(pass.changes, {});
+  if (changes.is_full) {
+    fleets_.clear();
+    fleets_by_device_.clear();
   }
-}
 
-void FleetWatcher::applied(const Snapshot& before, const Snapshot& after, const state::Outcome& outcome) {
-  if (!core_.leader) return;
+  // These may have become fleets.
+  const Snapshot snapshot = core_.store.snapshot();
+  const auto note_job_of = [&](const state::AllocView& alloc) {
+    noted_.insert(state::job_key(alloc.ns(), alloc.job_id()));
+  };
+  for (const std::string& key : changes.keys(state::Table::kJobs)) noted_.insert(key);
+  for (const std::string& key : changes.keys(tables::kJobReleases)) noted_.insert(key);
+  for (const std::string& id : changes.keys(state::Table::kAllocs)) {
+    if (const auto alloc = snapshot.alloc(*AllocId::parse(id))) note_job_of(*alloc);
+  }
+  for (const std::string& id : changes.keys(state::Table::kNodes))
+    std::ranges::for_each(snapshot.allocs_by_node(*NodeId::parse(id)), note_job_of);
 
-  const std::string of_releases = state::item_key(tables::kJobReleases, "");
-  for (const state::Change& change : outcome.changes) {
-    if (change.table == state::Table::kJobs) {
-      const size_t zero = change.key.find('\0');
-      const std::string space = change.key.substr(0, zero), id = change.key.substr(zero + 1);
-      const auto was = before.job(space, id), now = after.job(space, id);
-      const bool is_new = !was || !now || was->job_modify_index() != now->job_modify_index();
-      if (is_new && may_be_fleet(now ? now->type() : state::JobType::kService)) note(change.key);
-    } else if (change.table == state::Table::kItems && change.key.starts_with(of_releases)) {
-      if (change.key.size() > of_releases.size()) note(change.key.substr(of_releases.size()));
-    } else if (change.table == state::Table::kNodes || change.table == state::Table::kDeployments) {
-      for (const auto& [key, watched] : fleets_) note(key);
-    } else if (const auto alloc =
-                   change.table == state::Table::kAllocs ? after.alloc(AllocId(change.id)) : std::nullopt) {
-      const bool is_new = alloc->create_index() == alloc->modify_index();
-      const bool makes_fleet = is_new && may_be_fleet(alloc->job().type()) && state::is_on_edge(after, *alloc);
-      if (fleets_.empty() && !makes_fleet) continue;
-
-      std::string key = state::job_key(alloc->ns(), alloc->job_id());
-      if (makes_fleet || fleets_.contains(key)) note(std::move(key));
-    }
+  // A job that has gone may have left rows.
+  for (const state::JobName& job : changes.jobs) {
+    if (fleets_.contains(job.key()) || !snapshot.job(job.space, job.id)) noted_.insert(job.key());
+  }
+  for (const NodeId& node : changes.nodes) {
+    auto at = fleets_by_device_.lower_bound({node, ""});
+    for (; at != fleets_by_device_.end() && at->first == node; ++at) noted_.insert(at->second);
   }
 }
 
 FleetWatcher::Done FleetWatcher::pass(DutyPass& pass) {
-  if (pass.is_first) {
-    fleets_.clear();
-    note_all(core_.store.snapshot());
-  }
-  for (const auto& [key, watched] : fleets_) {
-    if (watched.next_retry && *watched.next_retry <= core_.loop.wall()) noted_.insert(key);
-  }
+  co_await note_changes(pass);
+  noted_.merge(retries_.take_due(core_.loop.now()));
 
   Outcome<> result;
   for (const std::string& key : std::exchange(noted_, {})) {
-    Outcome<> done = pass.stop.stop_requested() ? Outcome<>() : co_await look_at(key);
+    STEPPE_CO_TRY_VOID(co_await pass.yield());
+    Outcome<> done = co_await look_at(key);
     if (done.ok()) continue;
     noted_.insert(key);
     result = std::move(done);
   }
 
-  for (const auto& [key, watched] : fleets_) {
-    if (watched.next_retry)
-      pass.again_in(std::max<Duration>(*watched.next_retry - core_.loop.wall(), std::chrono::seconds(1)));
-  }
+  pass.again_at(retries_.next());
   co_return result;
 }
 
@@ -184,9 +173,15 @@ FleetWatcher::Done FleetWatcher::look_at(std::string key) {
       const fleets::Judgement judgement = fleets::judge_fleet(snapshot, *fleet, core_.loop.wall());
       batch = writes_for(snapshot, job, *fleet, judgement);
       verdicts = digest_of_verdicts(*fleet);
-      fleets_[key].next_retry = judgement.next_retry;
+      const auto devices = fleet->allocs() | std::views::keys;
+      set_devices(key, {devices.begin(), devices.end()});
+      if (judgement.next_retry) {
+        const Duration wait = *judgement.next_retry - core_.loop.wall();
+        retries_.set(key, core_.loop.now() + std::clamp(wait, kShortestRetryWait, kLongestRetryWait));
+      }
       eval = new_eval(core_, space, id, job.type(), job.priority(), "rolling-update");
     } else {
+      set_devices(key, {});
       fleets_.erase(key);
       // A stopped job may be started again with its holds.
       for (const std::string_view table : {tables::kJobDevices.name(), tables::kDeviceVersions.name()})
@@ -197,7 +192,8 @@ FleetWatcher::Done FleetWatcher::look_at(std::string key) {
   if (!batch.empty()) {
     if (eval) fleets_[key].verdicts.reset();
     STEPPE_CO_TRY_VOID(co_await batch.commit(core_));
-    note(std::move(key));
+    noted_.insert(std::move(key));
+    core_.duties.wake(Duty::kFleets);
     core_.duties.hurry(Duty::kFleets);
     co_return Outcome<>();
   }

@@ -4,8 +4,10 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "agent/server/core/core.h"
+#include "agent/server/core/due_keys.h"
 
 namespace steppe::server {
 
@@ -17,17 +19,16 @@ class FleetWatcher {
   explicit FleetWatcher(Core& core) : core_(core) {}
 
   void lead();
-  void applied(const state::Snapshot& before, const state::Snapshot& after, const state::Outcome& outcome);
 
  private:
   using Done = io::Task<endpoint::Outcome<>>;
   struct Watched {
     std::optional<uint64_t> verdicts;  // a digest of those that the scheduler was told of
-    std::optional<WallTime> next_retry;
+    std::vector<NodeId> devices;
   };
 
-  void note(std::string key);
-  void note_all(const state::Snapshot& snapshot);
+  io::Task<void> note_changes(DutyPass& pass);
+  void set_devices(const std::string& key, std::vector<NodeId> devices);
   Done pass(DutyPass& pass);
   Done look_at(std::string key);
   Done carry_out_stops(std::string space, std::string id);
@@ -35,6 +36,8 @@ class FleetWatcher {
   Core& core_;
   std::set<std::string> noted_;  // by job_key(), as the next
   std::map<std::string, Watched> fleets_;
+  std::set<std::pair<NodeId, std::string>> fleets_by_device_;
+  DueKeys retries_;
 };
 
 }  // namespace steppe::server

@@ -65,7 +65,6 @@ void Homes::applied(const state::Snapshot& before, const state::Snapshot& after,
     return !volumes::homes_of_job(after, key.substr(0, cut), key.substr(cut + 1)).empty();
   };
   const bool ended = removed || std::ranges::any_of(outcome.changes, ends_job_with_homes);
-  if (ended) core_.duties.wake(Duty::kHomes);
 
   const auto frees = [&](const state::Change& change) {
     if (change.table == state::Table::kItems) return frees_placements(before, after, change.key);
@@ -114,13 +113,25 @@ Homes::Done Homes::send_home(AllocId id) {
   co_return endpoint::Outcome<>();
 }
 
-Homes::Done Homes::forget_removed_nodes(DutyPass&) {
+Homes::Done Homes::forget_removed_nodes(DutyPass& pass) {
   const state::Snapshot snapshot = core_.store.snapshot();
-  std::vector<schema::Home> homes = tables::kHomes.list(snapshot);
-  if (homes.empty()) co_return endpoint::Outcome<>();
+  for (const NodeId& node : pass.changes.nodes) {
+    for (const schema::Home& home : volumes::homes_on(snapshot, node.text()))
+      pass.changes.jobs.insert({home.namespace_(), home.job_id()});
+  }
 
-  for (schema::Home& home : homes) drop_removed_nodes(snapshot, home);
-  co_return co_await store(snapshot, homes);
+  std::vector<schema::Home> changed;
+  for (const state::JobName& job : pass.changes.jobs) {
+    STEPPE_CO_TRY_VOID(co_await pass.yield());
+    for (schema::Home& home : volumes::homes_of_job(snapshot, job.space, job.id)) {
+      const int copies = home.copies_size();
+      drop_removed_nodes(snapshot, home);
+      if (home.copies_size() != copies) changed.push_back(std::move(home));
+    }
+  }
+
+  if (changed.empty()) co_return endpoint::Outcome<>();
+  co_return co_await store(snapshot, changed);
 }
 
 }  // namespace steppe::server

@@ -31,6 +31,24 @@ Rows stored_rows(const state::Snapshot& snapshot) {
   return out;
 }
 
+uint64_t index_of_sites(const state::Snapshot& snapshot) {
+  return tables::kVariables.row_index(snapshot, server::variable_id(kNamespace, kVariablePath));
+}
+
+// Also holds while something is left of an ingress that was removed.
+bool has_ingress(const state::Snapshot& snapshot) {
+  return snapshot.job(kNamespace, kJob) || index_of_sites(snapshot) != 0 ||
+         !server::rows_as_changes(snapshot, tables::kIngressRoutes, {}, 1).empty();
+}
+
+void add_jobs_on_nodes(const state::Snapshot& snapshot, server::Changes& changes) {
+  for (const NodeId& node : changes.nodes) {
+    for (const state::AllocView& alloc : snapshot.allocs_by_node(node)) {
+      if (!alloc.terminal()) changes.jobs.insert({std::string(alloc.ns()), std::string(alloc.job_id())});
+    }
+  }
+}
+
 // The variable may be larger than a user's. Other items in it are the owner's, and stay.
 Result<> write_sites(server::Core& core, const state::Snapshot& snapshot, const std::string& sites,
                      server::ItemBatch& batch) {
@@ -87,34 +105,30 @@ RouteKeeper::Done RouteKeeper::status(const schema::IngressStatusRequest& reques
   co_return endpoint::Outcome<>();
 }
 
-std::vector<AskingJob> RouteKeeper::asking_jobs(const state::Snapshot& snapshot, InstanceCounts& counts) {
-  std::map<std::pair<std::string, std::string>, std::vector<Instance>> instances;
-  core_.services().each_endpoint([&](const catalog::Endpoint& one) {
-    ++counts[lookup_name(one.set->namespace_(), one.service->name())];
-    if (one.from_outside() || std::ranges::none_of(one.service->tags(), is_route_tag)) return;
+RouteKeeper::Done RouteKeeper::follow_changes(server::DutyPass& pass) {
+  const uint64_t restored = core_.store.snapshot().restored_index();
+  if (!asking_) {
+    asking_.emplace();
+    stored_for_ = {};
+    co_await pass.add_all(server::watch::jobs_of(state::Table::kJobs));
+  }
 
-    instances[{one.set->namespace_(), one.set->job_id()}].push_back(
-        {one.service->name(), routes_of({one.service->tags().begin(), one.service->tags().end()}), one.address(),
-         static_cast<uint16_t>(one.service->port()), one.status() != catalog::kCritical});
-  });
+  server::Changes changes = std::exchange(pass.changes, {});
+  add_jobs_on_nodes(core_.store.snapshot(), changes);
+  for (const state::JobName& job : changes.jobs) {
+    STEPPE_CO_TRY_VOID(co_await pass.yield());
+    asking_->update(core_.store.snapshot(), core_.services(), job);
+  }
 
-  const bool enabled = is_enabled(snapshot);
-  auto known = std::exchange(declared_, {});
-  std::vector<AskingJob> out;
-  snapshot.each_job({}, state::Order::kForward, [&](const state::JobView& job) {
-    const std::string id = std::format("{}/{}", job.ns(), job.id());
-    const auto old = known.find(id);
-    const bool is_current = old != known.end() && old->second.first == job.job_modify_index();
-    AskingJob one{std::string(job.ns()), std::string(job.id()), job.create_index(), job.job_modify_index()};
-    one.declared = is_current ? std::move(old->second.second) : Declared::of(job.decode());
-    declared_[id] = {job.job_modify_index(), one.declared};
+  // Instances and counts of different moments could change a route for one pass, and Caddy would reload twice.
+  const state::Snapshot snapshot = core_.store.snapshot();
+  if (snapshot.restored_index() != restored) co_return Error(Code::kCancelled, "a snapshot was restored");
+  changes = core_.duties.take_changes(server::Duty::kIngress);
+  add_jobs_on_nodes(snapshot, changes);
+  for (const state::JobName& job : changes.jobs) asking_->update(snapshot, core_.services(), job);
 
-    one.is_stopped = !enabled || job.stop() || job.status() == state::JobStatus::kDead;
-    if (auto own = instances.extract({one.space, one.id})) one.instances = std::move(own.mapped());
-    if (!one.declared.services.empty() || !one.instances.empty()) out.push_back(std::move(one));
-    return true;
-  });
-  return out;
+  asking_->count_instances(core_.services());
+  co_return endpoint::Outcome<>();
 }
 
 void RouteKeeper::add_probes(Rows& rows, const Rows& before) {
@@ -139,30 +153,32 @@ void RouteKeeper::add_probes(Rows& rows, const Rows& before) {
 }
 
 RouteKeeper::Done RouteKeeper::pass(server::DutyPass& pass) {
-  if (pass.is_first) {
+  if (pass.changes.is_full) {
     prober_.forget();
     loads_.forget();
-    declared_.clear();
-    stored_for_ = {};
+    asking_.reset();
+  }
+  if (!has_ingress(core_.store.snapshot())) {
+    asking_.reset();
+    co_return endpoint::Outcome<>();
   }
 
+  STEPPE_CO_TRY_VOID(co_await follow_changes(pass));
   const state::Snapshot snapshot = core_.store.snapshot();
-  const uint64_t variable_index =
-      tables::kVariables.row_index(snapshot, server::variable_id(kNamespace, kVariablePath));
-  const bool has_job = snapshot.job(kNamespace, kJob).has_value();
-  if (!has_job && variable_index == 0 && stored_rows(snapshot).empty()) co_return endpoint::Outcome<>();
+  const uint64_t variable_index = index_of_sites(snapshot);
+  const auto own_job = snapshot.job(kNamespace, kJob);
 
   if (const std::optional<Place> place = place_of_ingress(core_.services())) prober_.start_round(*place, pass.tasks);
   loads_.look_if_due(snapshot, pass.tasks);
-  const std::array<uint64_t, 5> sources{snapshot.table_index(state::Table::kJobs), core_.services().index(),
-                                        variable_index, prober_.version(), loads_.version()};
+  const std::array<uint64_t, 5> sources{own_job ? own_job->job_modify_index() : 0, asking_->version(), variable_index,
+                                        prober_.version(), loads_.version()};
   if (sources == stored_for_) co_return endpoint::Outcome<>();
 
   const MonoTime began = core_.loop.now();
   const Rows before = stored_rows(snapshot);
-  InstanceCounts counts;
-  std::vector<AskingJob> jobs = asking_jobs(snapshot, counts);
-  RouteTable table = make_route_table(std::move(jobs), counts, before);
+  std::vector<AskingJob> jobs = asking_->jobs();
+  for (AskingJob& job : jobs) job.is_stopped = job.is_stopped || !own_job || own_job->stop();
+  RouteTable table = make_route_table(std::move(jobs), asking_->counts(), before);
   add_probes(table.rows, before);
 
   // One entry has the rows and the sites, so no name is served that is not held.

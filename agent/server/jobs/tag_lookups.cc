@@ -57,13 +57,21 @@ LookupNodes::LookupNodes(const state::Snapshot& snapshot, const schema::Job& job
     return std::pair(alloc.client_status() == state::ClientStatus::kRunning, alloc.create_index());
   };
   for (auto& [group, allocs] : allocs_) std::ranges::stable_sort(allocs, std::greater(), rank);
+}
 
-  snapshot.each_node(NodeId(), state::Order::kForward, [&](const state::NodeView& node) {
-    if (node.status() == state::NodeStatus::kReady && scheduler::job_admits(job, node.datacenter(), node.pool()))
-      admitted_.push_back(node);
-    return true;
-  });
-  std::ranges::stable_partition(admitted_, [](const state::NodeView& node) { return !state::is_edge(node); });
+std::optional<state::NodeView> LookupNodes::admitted(size_t position) {
+  if (position >= admitted_.size() && unread_) {
+    const NodeId first = *std::exchange(unread_, std::nullopt);
+    snapshot_.each_node(first, state::Order::kForward, [&](const state::NodeView& node) {
+      if (position < admitted_.size()) unread_ = node.id();
+      else if (node.status() == state::NodeStatus::kReady &&
+               scheduler::job_admits(job_, node.datacenter(), node.pool()))
+        (state::is_edge(node) ? admitted_edge_ : admitted_).push_back(node);
+      return !unread_;
+    });
+    if (!unread_) admitted_.insert(admitted_.end(), admitted_edge_.begin(), admitted_edge_.end());
+  }
+  return position < admitted_.size() ? std::optional(admitted_[position]) : std::nullopt;
 }
 
 // Past the limit every node counts as fitting, since nodes mostly reach the same registries.
@@ -96,9 +104,10 @@ std::vector<std::pair<std::string, std::string>> LookupNodes::for_task(const sch
 
   const std::string driver = "driver." + task.driver();
   for (const bool must_fit : {true, false}) {
-    for (const state::NodeView& node : admitted_) {
-      if (chosen.size() == kNodesForOneTag) return chosen;
-      if (!state::node_attribute(node, driver).empty() && (!must_fit || fits(node, group, task))) choose(node, "");
+    for (size_t position = 0; chosen.size() < kNodesForOneTag; ++position) {
+      const std::optional<state::NodeView> node = admitted(position);
+      if (!node) break;
+      if (!state::node_attribute(*node, driver).empty() && (!must_fit || fits(*node, group, task))) choose(*node, "");
     }
   }
   return chosen;

@@ -36,10 +36,14 @@ bool DeclaredNames::read_job(const state::Snapshot& snapshot, const std::string&
 
   const JobNames before =
       std::exchange(known, counts ? JobNames{job->job_modify_index(), declared_names(job->decode())} : JobNames());
-  for (const std::string& name : known.names) ++declarations_[name][space];
+  for (const std::string& name : known.names) {
+    ++declarations_[name][space];
+    if (declarations_[name].size() > 1) shared_.insert(name);
+  }
   for (const std::string& name : before.names) {
     std::map<std::string, size_t>& spaces = declarations_.at(name);
     if (--spaces.at(space) == 0) spaces.erase(space);
+    if (spaces.size() < 2) shared_.erase(name);
     if (spaces.empty()) declarations_.erase(name);
   }
 
@@ -53,11 +57,10 @@ void DeclaredNames::write_rules(const state::Snapshot& snapshot) {
   if (!cluster_settings::kOwnNamesFirst.is_on(snapshot)) return;
 
   rules_.set_own_names_first(true);
-  for (const auto& [name, spaces] : declarations_) {
-    if (spaces.size() < 2) continue;
+  for (const std::string& name : shared_) {
     schema::SharedName& shared = *rules_.add_shared();
     shared.set_name(name);
-    for (const auto& [space, count] : spaces) shared.add_namespaces(space);
+    for (const auto& [space, count] : declarations_.at(name)) shared.add_namespaces(space);
   }
   rules_.set_digest(std::hash<std::string>()(rules_.SerializeAsString()) | 1U);
 }
@@ -67,6 +70,7 @@ const schema::NameRules& DeclaredNames::at(const state::Snapshot& snapshot) {
 
   jobs_.clear();
   declarations_.clear();
+  shared_.clear();
   snapshot.each_job({}, state::Order::kForward, [&](const state::JobView& job) {
     read_job(snapshot, std::string(job.ns()), std::string(job.id()));
     return true;

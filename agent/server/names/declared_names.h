@@ -41,6 +41,7 @@ class DeclaredNames {
   std::optional<Sources> sources_;
   std::map<std::pair<std::string, std::string>, JobNames> jobs_;  // by namespace and id
   std::map<std::string, std::map<std::string, size_t>> declarations_;  // by name and namespace
+  std::set<std::string> shared_;  // the names that several namespaces declare
   schema::NameRules rules_;
 };
 

@@ -34,34 +34,12 @@ bool has_task_on_host_network(const schema::Job& job) {
   });
 }
 
-// Remembers, for each namespace, a job that runs on the host's network.
-class HostNetworkJobs {
- public:
-  explicit HostNetworkJobs(const state::Snapshot& snapshot) : snapshot_(snapshot) {}
-
-  std::string in_any(const std::set<std::string>& spaces) {
-    for (const std::string& space : spaces) {
-      const auto [known, is_new] = jobs_.try_emplace(space);
-      if (is_new) known->second = find_in(space);
-      if (!known->second.empty()) return known->second;
-    }
-    return "";
-  }
-
- private:
-  std::string find_in(const std::string& space) const {
-    std::string found;
-    snapshot_.each_job(space + '\0', state::Order::kForward, [&](const state::JobView& job) {
-      if (job.ns() != space) return false;
-      if (job.status() != state::JobStatus::kDead && has_task_on_host_network(job.decode())) found = job.id();
-      return found.empty();
-    });
-    return found;
-  }
-
-  const state::Snapshot& snapshot_;
-  std::map<std::string, std::string> jobs_;
-};
+// Reads the namespace's jobs until one is on the host's network.
+void search_namespace(const state::Snapshot& snapshot, const std::string& space, HostNetworkJobs& on_host) {
+  snapshot.each_job(space + '\0', state::Order::kForward, [&](const state::JobView& job) {
+    return job.ns() == space && !on_host.update(snapshot, {space, std::string(job.id())});
+  });
+}
 
 // A name without a namespace finds Consul's services of all namespaces, and Nomad's of `default`.
 struct Offers {
@@ -72,10 +50,10 @@ struct Offers {
     namespaces.insert(space);
     found_by_all = found_by_all || provider != "nomad" || space == "default";
   }
-  void add(const catalog::Endpoint& one) {
-    const bool is_sidecar =
-        !one.service->connect_service().empty() && one.service->connect_service() != one.service->name();
-    if (!one.from_outside() && !is_sidecar) add(one.set->namespace_(), one.service->provider());
+  void add(const catalog::OffersByNamespace& running) {
+    for (const auto& [space, offer] : running) {
+      if (offer.direct > 0) add(space, offer.of_consul > 0 ? "consul" : "nomad");
+    }
   }
   bool clash() const { return found_by_all && namespaces.size() > 1; }
 };
@@ -117,17 +95,34 @@ std::string NameClash::cause() const {
                      unknown_asker);
 }
 
-std::vector<NameClash> name_clashes(const state::Snapshot& snapshot, const catalog::Catalog& catalog) {
+bool HostNetworkJobs::update(const state::Snapshot& snapshot, const state::JobName& name) {
+  const std::string first = in_any({name.space});
+  const auto job = snapshot.job(name.space, name.id);
+  if (job && job->status() != state::JobStatus::kDead && has_task_on_host_network(job->decode())) jobs_.insert(name);
+  else jobs_.erase(name);
+  return in_any({name.space}) != first;
+}
+
+std::string HostNetworkJobs::in_any(const std::set<std::string>& spaces) const {
+  for (const std::string& space : spaces) {
+    const auto first = jobs_.lower_bound({space, ""});
+    if (first != jobs_.end() && first->space == space) return first->id;
+  }
+  return "";
+}
+
+std::vector<NameClash> name_clashes(const state::Snapshot& snapshot, const catalog::Catalog& catalog,
+                                    const HostNetworkJobs& on_host) {
   const std::optional<uint64_t> own_first = cluster_settings::kOwnNamesFirst.stored(snapshot);
   if (!own_first.value_or(true)) return {};
 
-  std::map<std::string, Offers> offers;
-  catalog.each_endpoint([&](const catalog::Endpoint& one) { offers[lower(one.service->name())].add(one); });
-
-  HostNetworkJobs on_host(snapshot);
   std::vector<NameClash> clashes;
-  for (const auto& [name, its] : offers) {
-    if (!its.clash() || clashes.size() == kMaxClashes) continue;
+  for (const std::string& name : catalog.shared_names()) {
+    if (clashes.size() == kMaxClashes) break;
+    Offers its;
+    its.add(catalog.offers(name));
+    if (!its.clash()) continue;
+
     std::string asker = own_first ? on_host.in_any(its.namespaces) : "";
     if (!own_first || !asker.empty()) clashes.push_back({name, its.namespaces, std::move(asker)});
   }
@@ -146,13 +141,21 @@ std::vector<std::string> name_warnings(const state::Snapshot& snapshot,
     offers[lower(service.name())].add(job.namespace_(), service.provider());
   });
 
-  HostNetworkJobs on_host(snapshot);
+  HostNetworkJobs on_host;
+  std::set<std::string> searched;
+  const auto asker_in = [&](const std::set<std::string>& spaces) {
+    for (const std::string& space : spaces) {
+      if (searched.insert(space).second) search_namespace(snapshot, space, on_host);
+    }
+    return on_host.in_any(spaces);
+  };
+
   for (auto& [name, its] : offers) {
-    for (const catalog::Endpoint& one : catalog().named(name)) its.add(one);
+    its.add(catalog().offers(name));
     if (!its.clash()) continue;
 
     NameClash clash{name, its.namespaces, ""};
-    if (own_first) clash.unknown_asker = has_task_on_host_network(job) ? job.id() : on_host.in_any(its.namespaces);
+    if (own_first) clash.unknown_asker = has_task_on_host_network(job) ? job.id() : asker_in(its.namespaces);
     if (own_first && clash.unknown_asker.empty()) continue;
     warnings.push_back(std::format("{}. Ask for {}{}", clash.cause(), clash.full_name(),
                                    own_first ? "" : ", or run `steppe service settings -own-names-first`"));

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "agent/state/snapshot.h"
+#include "agent/state/tables/row_keys.h"
 
 namespace steppe::catalog {
 class Catalog;
@@ -28,8 +29,22 @@ struct NameClash {
   std::string full_name() const { return name + ".service.NAMESPACE.ns.consul"; }
 };
 
+// The jobs that are not dead and have a task on the host's network.
+class HostNetworkJobs {
+ public:
+  // Reads a job that has changed. Returns whether that may change what in_any() finds.
+  bool update(const state::Snapshot& snapshot, const state::JobName& name);
+  // Returns the id of the first one in these namespaces, or "".
+  std::string in_any(const std::set<std::string>& spaces) const;
+
+ private:
+  std::set<state::JobName> jobs_;
+};
+
+// Reads only the names that several namespaces offer.
 // There are none if the owner has turned the setting off, and so shares names on purpose.
-std::vector<NameClash> name_clashes(const state::Snapshot& snapshot, const catalog::Catalog& catalog);
+std::vector<NameClash> name_clashes(const state::Snapshot& snapshot, const catalog::Catalog& catalog,
+                                    const HostNetworkJobs& on_host);
 
 // Warns of the clashes that the job would be part of, and of its services whose address only their own node reaches.
 // `catalog` is called only for a job with services.

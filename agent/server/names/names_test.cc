@@ -71,12 +71,12 @@ TEST_F(NamesTest, AnExistingClusterIsToldUntilItsOwnerChooses) {
   EXPECT_THAT(warnings(db_in("default")), ElementsAre());
   EXPECT_THAT(warnings(db_in("staging")), ElementsAre(HasSubstr("default and staging offer the service \"db\"")));
   offer_in("staging");
-  EXPECT_EQ(name_clashes(cluster_.snapshot(), catalog_).size(), 1U);
+  EXPECT_EQ(name_clashes(cluster_.snapshot(), catalog_, {}).size(), 1U);
 
   choose(true);
   EXPECT_THAT(warnings(db_in("staging")), ElementsAre());
   EXPECT_THAT(warnings(db_in("staging", "host")), ElementsAre(HasSubstr("on the host's network")));
-  EXPECT_TRUE(name_clashes(cluster_.snapshot(), catalog_).empty());
+  EXPECT_TRUE(name_clashes(cluster_.snapshot(), catalog_, {}).empty());
 
   choose(false);
   EXPECT_THAT(warnings(db_in("staging", "host")), ElementsAre());

@@ -17,14 +17,13 @@ namespace steppe::server {
 namespace {
 
 constexpr size_t kLargestQueuedMeta = 32 << 10, kMetaBatchBytes = 64 << 10;
-constexpr Duration kLookForReturns = std::chrono::seconds(1);
 constexpr Duration kMetaDeliveryLimit = std::chrono::seconds(30);
 constexpr Duration kMetaPatience = std::chrono::seconds(10), kMetaLook = std::chrono::milliseconds(50);
 constexpr io::Backoff::Steps kMetaRetry{std::chrono::seconds(1), std::chrono::minutes(5)};
 
 bool queued_meta_is_due(const state::Snapshot& snapshot, std::string_view node_id) {
   const auto node = volumes::find_node(snapshot, node_id);
-  return node && node->status() == state::NodeStatus::kReady;
+  return node && node->status() == state::NodeStatus::kReady && snapshot.item(tables::kQueuedMeta, node_id);
 }
 
 endpoint::Outcome<> show_queued_meta(const state::Snapshot& snapshot, std::string_view node_id,
@@ -163,7 +162,7 @@ io::Task<void> MetaQueue::deliver(std::string node_id, std::stop_token stop) {
   io::Backoff backoff(core_.loop, core_.rng, kMetaRetry);
   while (!stop.stop_requested() && queued_meta_is_due(core_.store.snapshot(), node_id)) {
     const endpoint::Outcome<> done = co_await deliver_once(node_id, stop);
-    if (done.ok()) break;
+    if (done.ok()) continue;  // More may have been queued since.
 
     // A node that cannot be reached costs no traffic, and is tried again soon.
     if (done.error().code() == Code::kNotHere || done.error().code() == Code::kTimeout) backoff.reset();
@@ -175,13 +174,12 @@ io::Task<void> MetaQueue::deliver(std::string node_id, std::stop_token stop) {
 }
 
 MetaQueue::Done MetaQueue::start_deliveries(DutyPass& pass) {
-  const state::Snapshot snapshot = core_.store.snapshot();
-  state::each_item_below(snapshot, tables::kQueuedMeta, "", [&](const state::ItemView& row) {
-    pass.again_in(kLookForReturns);
-    if (nodes_ != nullptr && queued_meta_is_due(snapshot, row.id()) && delivering_.emplace(row.id()).second)
-      pass.tasks.spawn(deliver(std::string(row.id()), pass.stop));
-    return true;
-  });
+  for (const NodeId& node : pass.changes.nodes) {
+    STEPPE_CO_TRY_VOID(co_await pass.yield());
+    const std::string id = node.text();
+    if (nodes_ != nullptr && queued_meta_is_due(core_.store.snapshot(), id) && delivering_.insert(id).second)
+      pass.tasks.spawn(deliver(id, pass.stop));
+  }
   co_return endpoint::Outcome<>();
 }
 

@@ -59,12 +59,12 @@ std::vector<schema::Evaluation> node_evals(Core& core, const state::Snapshot& sn
     const state::JobSpecView job = alloc.job();
     jobs.try_emplace(state::job_key(job.ns(), job.id()), Affected{std::string(job.ns()), std::string(job.id()), job.type(), job.priority(), job.job_modify_index()});
   }
-  snapshot.each_job({}, state::Order::kForward, [&](const state::JobView& job) {
-    if (everywhere(job) || waits_for_node(snapshot, job, node, core.loop.wall())) {
+  for (const JobType type : {JobType::kSystem, JobType::kSysBatch}) {
+    for (const state::JobView& job : snapshot.jobs_by_type(type)) {
+      if (!everywhere(job) && !waits_for_node(snapshot, job, node, core.loop.wall())) continue;
       jobs.try_emplace(state::job_key(job.ns(), job.id()), Affected{std::string(job.ns()), std::string(job.id()), job.type(), job.priority(), job.job_modify_index()});
     }
-    return true;
-  });
+  }
   std::vector<schema::Evaluation> evals;
   for (const auto& [key, job] : jobs) {
     schema::Evaluation eval = new_eval(core, job.ns, job.id, state::text(job.type), job.priority, "node-update");

@@ -7,7 +7,10 @@
 #include "agent/server/core/item_batch.h"
 #include "agent/server/repositories/backup_rules.h"
 #include "agent/server/volumes/data_pieces.h"
+#include "agent/state/tables/item_index.h"
 #include "agent/state/tables/tables.h"
+#include "agent/volumes/homes.h"
+#include "agent/volumes/restic/repository.h"
 #include "agent/volumes/restic/scratch.h"
 
 namespace steppe::server {
@@ -15,50 +18,102 @@ namespace {
 
 // Each run holds up to two objects in the leader's memory, and a check runs restic there.
 constexpr ptrdiff_t kMaxSaves = 2, kMaxChecks = 1, kMaxRestores = 4;
-constexpr int kMaxRowChanges = 500;
+constexpr int kMaxRowChanges = 500, kMaxRowAttempts = 5, kJobsPerTurn = 32;
+constexpr Duration kLongestBackupLook = std::chrono::minutes(1);  // The wall clock may jump.
 
-}  // namespace
+// The job without a name has the cluster's own repository.
+std::map<std::string, schema::BackupRepository> wanted_by_job(const state::Snapshot& snapshot,
+                                                              const state::JobName& job) {
+  std::map<std::string, schema::BackupRepository> wanted;
+  if (job == state::JobName()) wanted[restic::kClusterRepository].set_path(restic::kClusterRepository);
+  for (const schema::Home& home : volumes::homes_of_job(snapshot, job.space, job.id)) {
+    if (!wants_backups(snapshot, home)) continue;
+    const schema::BackupRepository repository = repository_of(home);
+    wanted[repository.path()] = repository;
+  }
+  return wanted;
+}
 
-io::Task<endpoint::Outcome<>> BackupDuty::update_rows() {
-  const state::Snapshot snapshot = core_.store.snapshot();
-  const std::array indexes{snapshot.item_index(tables::kBackupSettings), snapshot.item_index(tables::kHomes),
-                           snapshot.table_index(state::Table::kJobs), snapshot.restored_index()};
-  if (indexes == rows_updated_at_) co_return endpoint::Outcome<>();
-
+std::vector<schema::ItemWrite> repository_writes(const state::Snapshot& snapshot, const state::JobName& job,
+                                                 WallTime now) {
+  const auto& table = tables::kBackupRepositories;
   const bool is_set_up = snapshot.item(tables::kBackupSettings, kBackupSettingsRow).has_value();
   std::map<std::string, schema::BackupRepository> missing;
-  if (is_set_up) missing = wanted_repositories(snapshot);
+  if (is_set_up) missing = wanted_by_job(snapshot, job);
 
-  ItemBatch batch;
-  tables::kBackupRepositories.each(snapshot, "", [&](const state::ItemView& item, const schema::BackupRepository& row) {
-    // The row of a deleted namespace is made anew once a namesake has that instance.
+  std::vector<schema::ItemWrite> writes;
+  for (const schema::BackupRepository& row : tables::kBackupRepositoriesByJob.list(snapshot, job.key())) {
+    // The row of a deleted namespace is made anew once a namesake has that instance. While this server's clock is
+    // behind the namesake's start, the new row would be taken over again and again.
     const bool is_taken_over = missing.contains(row.path()) && row.restore().status() != kRestoreRunning &&
-                               is_of_former_namespace(snapshot, row);
+                               is_of_former_namespace(snapshot, row) &&
+                               (row.has_latest() || !predates_namespace(snapshot, job.space, now.unix_ns));
     if (is_taken_over) {
-      if (row.has_restore() && !predates_namespace(snapshot, row.namespace_(), row.restore().started_at()))
+      if (row.has_restore() && !predates_namespace(snapshot, job.space, row.restore().started_at()))
         *missing[row.path()].mutable_restore() = row.restore();
-      return;
+      continue;
     }
 
     const bool is_used = missing.erase(row.path()) != 0 || row.has_latest() || row.has_restore();
-    if ((!is_set_up || !is_used) && batch.size() < kMaxRowChanges)
-      batch.erase(tables::kBackupRepositories, item.id()).if_index(item.modify_index());
-  });
-  for (auto& [path, row] : missing) {
-    if (batch.size() >= kMaxRowChanges) break;
-    row.set_created_at(core_.loop.wall().unix_ns);
-    batch.put(tables::kBackupRepositories, path, row).if_index(tables::kBackupRepositories.row_index(snapshot, path));
+    if (!is_set_up || !is_used) writes.push_back(table.erase(row.path(), table.row_index(snapshot, row.path())));
   }
 
-  const bool is_all = batch.size() < kMaxRowChanges;
-  if (!batch.empty()) {
-    const endpoint::Outcome<uint64_t> done = co_await batch.commit(core_);
-    // The writer that came first wakes the duty.
-    if (!done.ok() && done.error().code() == Code::kExists) co_return endpoint::Outcome<>();
-    if (!done.ok()) co_return done.error();
+  for (auto& [path, row] : missing) {
+    row.set_created_at(now.unix_ns);
+    writes.push_back(table.put(path, row, table.row_index(snapshot, path)));
   }
-  if (is_all) rows_updated_at_ = indexes;
+  return writes;
+}
+
+// A repository that gets no new backups is pruned only after a setup, which may have shortened the retention.
+bool needs_check(const schema::BackupSettings& settings, const schema::BackupRepository& repository, WallTime now) {
+  return repository.requested_at() == 0 && check_is_due(settings, repository, now) &&
+         repository.checked_at() < std::max(repository.latest().time(), settings.configured_at());
+}
+
+}  // namespace
+
+io::Task<endpoint::Outcome<>> BackupDuty::try_update_rows(const std::set<state::JobName>& jobs) {
+  ItemBatch batch;
+  int read = 0;
+  for (const state::JobName& job : jobs) {
+    if (++read % kJobsPerTurn == 0) co_await io::yield(core_.loop);
+
+    std::vector<schema::ItemWrite> writes = repository_writes(core_.store.snapshot(), job, core_.loop.wall());
+    for (schema::ItemWrite& write : writes) {
+      batch.add(std::move(write));
+      if (batch.size() == kMaxRowChanges) STEPPE_CO_TRY_VOID(co_await batch.commit(core_));
+    }
+  }
+
+  if (!batch.empty()) STEPPE_CO_TRY_VOID(co_await batch.commit(core_));
   co_return endpoint::Outcome<>();
+}
+
+// The duty and a request may write the same rows at once.
+io::Task<endpoint::Outcome<>> BackupDuty::update_rows(std::set<state::JobName> jobs) {
+  jobs.emplace();
+  for (int attempt = 1;; ++attempt) {
+    endpoint::Outcome<> done = co_await try_update_rows(jobs);
+    if (done.ok() || done.error().code() != Code::kExists || attempt == kMaxRowAttempts) co_return done;
+  }
+}
+
+io::Task<endpoint::Outcome<>> BackupDuty::update_rows_of(std::string_view space, std::string_view job_id) {
+  return update_rows({state::JobName{std::string(space), std::string(job_id)}});
+}
+
+io::Task<endpoint::Outcome<>> BackupDuty::update_all_rows() {
+  const state::Snapshot snapshot = core_.store.snapshot();
+  std::set<state::JobName> jobs;
+  for (const state::ItemKind& table : {tables::kHomes.kind(), tables::kBackupRepositories.kind()}) {
+    state::each_item_below(snapshot, table.name, "", [&](const state::ItemView& item) {
+      const state::RowOwners owners = table.owners(snapshot, item);
+      jobs.insert(owners.jobs.begin(), owners.jobs.end());
+      return true;
+    });
+  }
+  return update_rows(std::move(jobs));
 }
 
 void BackupDuty::stop_outdated(const state::Snapshot& snapshot) {
@@ -72,19 +127,57 @@ void BackupDuty::stop_outdated(const state::Snapshot& snapshot) {
   }
 }
 
+std::optional<schema::BackupRepository> BackupDuty::idle_repository(const std::string& path) {
+  std::optional<schema::BackupRepository> row = tables::kBackupRepositories.find(core_.store.snapshot(), path);
+  if (!row || workers_.contains(path)) return std::nullopt;
+
+  // A rebuild finds a home's backups only if the saved state has its job.
+  const int64_t now = core_.loop.wall().unix_ns;
+  if (row->created_at() <= now) newest_row_ = std::max(newest_row_, row->created_at());
+  if (row->job_id().empty() && row->attempted_at() < newest_row_ && newest_row_ <= now) row->clear_attempted_at();
+  return row;
+}
+
 std::optional<BackupDuty::Kind> BackupDuty::work_due(const schema::BackupSettings& settings,
-                                                     const schema::BackupRepository& repository, DutyPass& pass) const {
+                                                     const schema::BackupRepository& repository) const {
   if (repository.restore().status() == kRestoreRunning) return Kind::kRestore;
 
+  const state::Snapshot snapshot = core_.store.snapshot();
   const WallTime now = core_.loop.wall();
-  const bool is_outdated = repository.error().empty() && is_of_rejected_copy(core_.store.snapshot(), repository);
-  const WallTime due = is_outdated ? now : backup_due_at(settings, repository, now);
-  if (due > now) pass.again_in(due - now);
-  // A repository that gets no new backups is pruned only after a setup, which may have shortened the retention.
-  const bool checks = repository.requested_at() == 0 && check_is_due(settings, repository, now) &&
-                      repository.checked_at() < std::max(repository.latest().time(), settings.configured_at());
-  if ((due > now && !checks) || !why_no_backup(core_.store.snapshot(), repository).empty()) return std::nullopt;
-  return checks && (due > now || has_room_for(Kind::kCheck)) ? Kind::kCheck : Kind::kSave;
+  const bool is_outdated = repository.error().empty() && is_of_rejected_copy(snapshot, repository);
+  const bool saves = is_outdated || backup_due_at(settings, repository, now) <= now;
+  if ((!saves && !needs_check(settings, repository, now)) || !why_no_backup(snapshot, repository).empty())
+    return std::nullopt;
+  return saves ? Kind::kSave : Kind::kCheck;
+}
+
+void BackupDuty::look_at(const schema::BackupSettings& settings, const std::string& path) {
+  const std::optional<schema::BackupRepository> row = idle_repository(path);
+  if (!row) return;
+
+  const WallTime now = core_.loop.wall();
+  Duration wait = kLongestBackupLook;
+  for (const WallTime due : {backup_due_at(settings, *row, now), check_due_at(settings, *row, now)}) {
+    if (due > now) wait = std::min(wait, due - now);
+  }
+  looks_.set(path, core_.loop.now() + wait);
+
+  if (const std::optional<Kind> kind = work_due(settings, *row)) waiting_[*kind].emplace(row->attempted_at(), path);
+}
+
+void BackupDuty::start_waiting(const BackupTarget& target, Kind kind, DutyPass& pass) {
+  auto& queue = waiting_[kind];
+  while (!queue.empty() && has_room_for(kind)) {
+    const std::string path = queue.extract(queue.begin()).value().second;
+    std::optional<schema::BackupRepository> row = idle_repository(path);
+    // Whatever has changed its work also causes another look.
+    if (!row || work_due(target.settings, *row) != kind) continue;
+
+    const bool checks_first =
+        kind == Kind::kSave && has_room_for(Kind::kCheck) && needs_check(target.settings, *row, core_.loop.wall());
+    workers_[path] = {checks_first ? Kind::kCheck : kind, target.settings.configured_at(), row->restore().id()};
+    pass.tasks.spawn(work(target, *std::move(row), pass.tasks.token()));
+  }
 }
 
 bool BackupDuty::has_room_for(Kind kind) const {
@@ -110,33 +203,47 @@ io::Task<void> BackupDuty::work(BackupTarget target, schema::BackupRepository re
     (void)co_await io::sleep_for(core_.loop, std::chrono::seconds(5), stop.get_token());
   }
   workers_.erase(path);
+  looks_.set(path, core_.loop.now());
   core_.duties.wake(Duty::kBackups);
+}
+
+io::Task<void> BackupDuty::find_changed_jobs(DutyPass& pass) {
+  Changes& changes = pass.changes;
+  if (changes.has_keys(tables::kBackupSettings) || changes.has_keys(tables::kBackupWriter)) {
+    waiting_.clear();
+    newest_row_ = 0;
+    co_await pass.add_all(watch::jobs_of(tables::kHomes));
+    co_await pass.add_all(watch::jobs_of(tables::kBackupRepositories));
+  }
+
+  for (const NodeId& node : changes.nodes) {
+    if (!(co_await pass.yield()).ok()) break;
+    for (const schema::Home& home : volumes::homes_on(core_.store.snapshot(), node.text()))
+      changes.jobs.insert({home.namespace_(), home.job_id()});
+  }
 }
 
 io::Task<endpoint::Outcome<>> BackupDuty::pass(DutyPass& pass) {
   stop_outdated(core_.store.snapshot());
-  STEPPE_CO_TRY_VOID(co_await update_rows());
-  const state::Snapshot snapshot = core_.store.snapshot();
-  if (!snapshot.item(tables::kBackupSettings, kBackupSettingsRow)) co_return endpoint::Outcome<>();
-  STEPPE_CO_TRY(const BackupTarget target, context_.stored_target());
+  co_await find_changed_jobs(pass);
+  STEPPE_CO_TRY_VOID(co_await update_rows(pass.changes.jobs));
+  const auto settings = tables::kBackupSettings.find(core_.store.snapshot(), kBackupSettingsRow);
+  if (!settings) co_return endpoint::Outcome<>();
 
-  // The one that has waited longest is first.
-  std::vector<schema::BackupRepository> rows = tables::kBackupRepositories.list(snapshot);
-  std::ranges::stable_sort(rows, {}, &schema::BackupRepository::attempted_at);
-  int64_t newest_row = 0;
-  for (const schema::BackupRepository& row : rows) newest_row = std::max(newest_row, row.created_at());
-
-  for (schema::BackupRepository& row : rows) {
-    if (workers_.contains(row.path())) continue;
-    // A rebuild finds a home's backups only if the saved state has its job.
-    if (row.job_id().empty() && row.attempted_at() < newest_row && newest_row <= core_.loop.wall().unix_ns)
-      row.clear_attempted_at();
-
-    const std::optional<Kind> kind = work_due(target.settings, row, pass);
-    if (!kind || !has_room_for(*kind)) continue;
-    workers_[row.path()] = {*kind, target.settings.configured_at(), row.restore().id()};
-    pass.tasks.spawn(work(target, std::move(row), pass.tasks.token()));
+  for (const state::JobName& job : pass.changes.jobs) {
+    STEPPE_CO_TRY_VOID(co_await pass.yield());
+    for (const auto& row : tables::kBackupRepositoriesByJob.list(core_.store.snapshot(), job.key()))
+      looks_.set(row.path(), core_.loop.now());
   }
+  for (const std::string& path : looks_.take_due(core_.loop.now())) {
+    STEPPE_CO_TRY_VOID(co_await pass.yield());
+    look_at(*settings, path);
+  }
+  look_at(*settings, restic::kClusterRepository);
+
+  STEPPE_CO_TRY(const BackupTarget target, context_.stored_target());
+  for (const Kind kind : {Kind::kRestore, Kind::kCheck, Kind::kSave}) start_waiting(target, kind, pass);
+  pass.again_at(looks_.next());
   co_return endpoint::Outcome<>();
 }
 

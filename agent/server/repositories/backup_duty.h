@@ -1,7 +1,9 @@
 #pragma once
 
 #include <map>
+#include <set>
 
+#include "agent/server/core/due_keys.h"
 #include "agent/server/repositories/repository_work.h"
 
 namespace steppe::server {
@@ -14,7 +16,8 @@ class BackupDuty {
 
   io::Task<void> run(std::stop_token stop);
   // Adds a row for the cluster and for each home that lacks one, and erases those that have neither data nor backups.
-  io::Task<endpoint::Outcome<>> update_rows();
+  io::Task<endpoint::Outcome<>> update_all_rows();
+  io::Task<endpoint::Outcome<>> update_rows_of(std::string_view space, std::string_view job_id);
   // Returns what is being done to the repository, for people, or "".
   std::string activity(const std::string& path) const;
 
@@ -29,15 +32,25 @@ class BackupDuty {
 
   io::Task<endpoint::Outcome<>> pass(DutyPass& pass);
   void stop_outdated(const state::Snapshot& snapshot);
-  std::optional<Kind> work_due(const schema::BackupSettings& settings, const schema::BackupRepository& repository,
-                               DutyPass& pass) const;
+  io::Task<endpoint::Outcome<>> update_rows(std::set<state::JobName> jobs);
+  io::Task<endpoint::Outcome<>> try_update_rows(const std::set<state::JobName>& jobs);
+  io::Task<void> find_changed_jobs(DutyPass& pass);
+  // Returns nothing for a repository that has gone or has a worker.
+  std::optional<schema::BackupRepository> idle_repository(const std::string& path);
+  std::optional<Kind> work_due(const schema::BackupSettings& settings,
+                               const schema::BackupRepository& repository) const;
+  void look_at(const schema::BackupSettings& settings, const std::string& path);
+  void start_waiting(const BackupTarget& target, Kind kind, DutyPass& pass);
   bool has_room_for(Kind kind) const;
   io::Task<void> work(BackupTarget target, schema::BackupRepository repository, std::stop_token term);
 
   BackupContext& context_;
   Core& core_;
   std::map<std::string, Worker> workers_;  // by the repository's path
-  std::array<uint64_t, 4> rows_updated_at_{};  // the indexes of the tables from which update_rows() derives
+  DueKeys looks_;  // likewise
+  // Paths whose work was due at their last look, by their last attempt: the one that has waited longest is first.
+  std::map<Kind, std::set<std::pair<int64_t, std::string>>> waiting_;
+  int64_t newest_row_ = 0;  // when it was created
 };
 
 }  // namespace steppe::server

@@ -233,7 +233,7 @@ BackupEndpoint::Done BackupEndpoint::setup(const schema::BackupSetupRequest& req
   reply.set_secret(target.keys.secret());
   warn_of_old_restics(core_.store.snapshot(), reply);
   // The duty adds the rows if this fails, and the secret must reach the caller.
-  (void)co_await duty_.update_rows();
+  (void)co_await duty_.update_all_rows();
   co_return Outcome<>();
 }
 
@@ -274,7 +274,7 @@ BackupEndpoint::Done BackupEndpoint::request_backups(Repositories rows) {
 
 BackupEndpoint::Done BackupEndpoint::run(const Change&, const Call& call, Status& reply) {
   STEPPE_CO_TRY_VOID(context_.stored_target());
-  STEPPE_CO_TRY_VOID(co_await duty_.update_rows());
+  STEPPE_CO_TRY_VOID(co_await duty_.update_all_rows());
   STEPPE_CO_TRY_VOID(co_await request_backups(tables::kBackupRepositories.list(core_.store.snapshot())));
   show_all(call, reply);
   co_return Outcome<>();
@@ -282,7 +282,7 @@ BackupEndpoint::Done BackupEndpoint::run(const Change&, const Call& call, Status
 
 BackupEndpoint::Done BackupEndpoint::run_of_job(const Change& request, const Call& call, Status& reply) {
   STEPPE_CO_TRY_VOID(context_.stored_target());
-  STEPPE_CO_TRY_VOID(co_await duty_.update_rows());
+  STEPPE_CO_TRY_VOID(co_await duty_.update_rows_of(call.space(), request.job_id()));
   STEPPE_CO_TRY(Repositories rows, some_repositories_of_job(core_.store.snapshot(), call, request.job_id()));
   STEPPE_CO_TRY_VOID(co_await request_backups(std::move(rows)));
   show(repositories_of_job(core_.store.snapshot(), call, request.job_id()), reply);
@@ -294,7 +294,7 @@ BackupEndpoint::Done BackupEndpoint::restore(const schema::BackupRestoreRequest&
   STEPPE_CO_TRY(const BackupTarget target, context_.stored_target());
   if (!core_.store.snapshot().job(call.space(), request.job_id()))
     co_return Error(Code::kNotFound, "job not found: run the job first, and then restore it with -overwrite");
-  STEPPE_CO_TRY_VOID(co_await duty_.update_rows());
+  STEPPE_CO_TRY_VOID(co_await duty_.update_rows_of(call.space(), request.job_id()));
   STEPPE_CO_TRY(Repositories rows,
                 some_repositories_of_job(core_.store.snapshot(), call, request.job_id(), request.instance()));
   if (rows.size() > 1 && !request.backup_id().empty())

@@ -189,10 +189,15 @@ WallTime backup_due_at(const schema::BackupSettings& settings, const schema::Bac
                    now);
 }
 
-bool check_is_due(const schema::BackupSettings& settings, const schema::BackupRepository& repository, WallTime now) {
+WallTime check_due_at(const schema::BackupSettings& settings, const schema::BackupRepository& repository,
+                      WallTime now) {
   Duration wait(settings.prune_interval());
   if (!repository.check_error().empty()) wait = std::min(wait, kCheckRetry);
-  return repository.has_latest() && due_after(repository.checked_at(), wait, now) <= now;
+  return due_after(repository.checked_at(), wait, now);
+}
+
+bool check_is_due(const schema::BackupSettings& settings, const schema::BackupRepository& repository, WallTime now) {
+  return repository.has_latest() && check_due_at(settings, repository, now) <= now;
 }
 
 WallTime backup_stale_at(const schema::BackupSettings& settings, const schema::BackupRepository& repository) {

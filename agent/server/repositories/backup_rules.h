@@ -50,6 +50,7 @@ bool is_of_rejected_copy(const state::Snapshot& snapshot, const schema::BackupRe
 // Returns when the next backup is due, which may be in the past. A failed one is tried again after five minutes.
 WallTime backup_due_at(const schema::BackupSettings& settings, const schema::BackupRepository& repository,
                        WallTime now);
+WallTime check_due_at(const schema::BackupSettings& settings, const schema::BackupRepository& repository, WallTime now);
 bool check_is_due(const schema::BackupSettings& settings, const schema::BackupRepository& repository, WallTime now);
 // Returns when two backups in a row will have been missed.
 WallTime backup_stale_at(const schema::BackupSettings& settings, const schema::BackupRepository& repository);

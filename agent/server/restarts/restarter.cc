@@ -151,16 +151,20 @@ io::Task<void> Restarter::take_turn(schema::RollingRestart restart, uint64_t ind
     }
   }
 
-  busy_.erase(restart_key(restart.namespace_(), restart.job_id()));
+  turns_over_.insert(busy_.extract(restart_key(restart.namespace_(), restart.job_id())));
   core_.duties.wake(server::Duty::kRollingRestarts);
 }
 
 Restarter::Done Restarter::begin_turns(server::DutyPass& pass) {
-  tables::kJobRestarts.each(core_.store.snapshot(), "",
-                            [&](const state::ItemView& item, schema::RollingRestart& restart) {
-                              if (restart.status() == kRunning && busy_.emplace(item.id()).second)
-                                pass.tasks.spawn(take_turn(std::move(restart), item.modify_index(), pass.stop));
-                            });
+  std::set<std::string> keys = pass.changes.keys(tables::kJobRestarts);
+  keys.merge(std::exchange(turns_over_, {}));
+
+  for (const std::string& key : keys) {
+    STEPPE_CO_TRY_VOID(co_await pass.yield());
+    state::Stored<schema::RollingRestart> restart = tables::kJobRestarts.find_or_new(core_.store.snapshot(), key);
+    if (restart.row.status() == kRunning && busy_.insert(key).second)
+      pass.tasks.spawn(take_turn(std::move(restart.row), restart.index, pass.stop));
+  }
   co_return Outcome<>();
 }
 

@@ -36,6 +36,7 @@ class Restarter {
   server::Core& core_;
   endpoint::Caller& nodes_;
   std::set<std::string> busy_;  // keys of the restarts with a turn under way
+  std::set<std::string> turns_over_;  // since the last pass
 };
 
 }  // namespace steppe::restarts

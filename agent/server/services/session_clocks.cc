@@ -47,10 +47,6 @@ void SessionClocks::applied(const state::Snapshot& after, const state::Outcome& 
     const std::string_view kind = change.table == state::Table::kItems ? state::kind_of_item(change.key) : "";
     if ((kind == tables::kSessions || kind == tables::kLockDelays) && change.key.size() > kind.size() + 1)
       follow(after, kind, change.key.substr(kind.size() + 1));
-
-    // The row of an allocation's services is erased when it ends.
-    if (!sessions_.empty() && (change.table == state::Table::kNodes || kind == tables::kServices))
-      core_.duties.wake(Duty::kSessions);
   }
 }
 
@@ -67,14 +63,18 @@ bool SessionClocks::in_lock_delay(const std::string& key) const {
   return found != lock_delays_.end() && found->second > core_.loop.now();
 }
 
-void SessionClocks::find_unhealthy() {
+void SessionClocks::find_unhealthy(const Changes& changes) {
   if (sessions_.empty()) return;
 
   const state::Snapshot snapshot = core_.store.snapshot();
   const catalog::Catalog& catalog = catalog_.at(snapshot);
   const MonoTime now = core_.loop.now();
   for (auto& [id, timed] : sessions_) {
-    if (timed.end <= now) continue;
+    // A session's checks are all on its node.
+    const NodeId node = NodeId::parse(timed.session.node_id()).value_or(NodeId());
+    const bool has_changed = changes.nodes.contains(node) || changes.keys(tables::kSessions).contains(id);
+    if (timed.end <= now || !has_changed) continue;
+
     const Result<> health = check_session_health(timed.session, snapshot, catalog);
     if (health.ok()) continue;
 
@@ -120,7 +120,7 @@ io::Task<endpoint::Outcome<>> SessionClocks::end_lock_delays(std::stop_token sto
 }
 
 io::Task<endpoint::Outcome<>> SessionClocks::end_due(DutyPass& pass) {
-  find_unhealthy();
+  find_unhealthy(pass.changes);
   const endpoint::Outcome<> sessions_ended = co_await end_sessions(pass.stop);
   STEPPE_CO_TRY_VOID(co_await end_lock_delays(pass.stop));
 

@@ -36,7 +36,7 @@ class SessionClocks {
 
   MonoTime end_of(const schema::KvSession& session) const;
   void follow(const state::Snapshot& snapshot, std::string_view kind, const std::string& id);
-  void find_unhealthy();
+  void find_unhealthy(const Changes& changes);
   io::Task<endpoint::Outcome<>> end_sessions(std::stop_token stop);
   io::Task<endpoint::Outcome<>> end_lock_delays(std::stop_token stop);
 

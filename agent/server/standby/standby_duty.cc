@@ -9,6 +9,7 @@
 #include "agent/server/standby/failover.h"
 #include "agent/server/standby/refresh.h"
 #include "agent/server/volumes/move_targets.h"
+#include "agent/state/tables/item_index.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/together_homes.h"
 
@@ -23,22 +24,9 @@ constexpr Duration kFirstCopyDelay = 1min;  // also after a refresh that was int
 constexpr Duration kFailoverPoll = 200ms, kFailedWorkRetry = 30s;
 constexpr Duration kAdoptionPeriod = 2s;
 
-std::set<std::string> watched_keys(const state::Snapshot& snapshot) {
-  std::set<std::string> keys;
-  for (const std::string_view table : {tables::kHomes.name(), tables::kStandbys.name()}) {
-    state::each_item_below(snapshot, table, "", [&](const state::ItemView& item) {
-      keys.emplace(item.id());
-      return true;
-    });
-  }
-  return keys;
-}
-
 // The restore of a backup reads the result of its failover from the row.
 bool is_read_by_restore(const state::Snapshot& snapshot, const schema::Failover& failover) {
-  return std::ranges::any_of(tables::kBackupRepositories.list(snapshot), [&](const schema::BackupRepository& row) {
-    return row.restore().ended_at() == 0 && !failover.id().empty() && row.restore().failover_id() == failover.id();
-  });
+  return !tables::kBackupRepositoriesByFailover.list(snapshot, failover.id()).empty();
 }
 
 }  // namespace
@@ -107,8 +95,9 @@ io::Task<void> StandbyDuty::run(std::string key, std::function<StandbyLink::Done
     watch.refreshed_at.reset();
     watch.inherited = false;
   }
+  if (watch.work == Work::kRefresh) --refreshes_;
   watch.work = Work::kNone;
-  watch.look_at = {};
+  looks_.set(key, core_.loop.now());
   if (!term.stop_requested()) core_.duties.wake(Duty::kStandby);
 }
 
@@ -117,6 +106,7 @@ void StandbyDuty::start(DutyPass& pass, const std::string& key, Work work,
   Watch& watch = watches_.at(key);
   STEPPE_ASSERT(watch.work == Work::kNone);
   watch.work = work;
+  if (work == Work::kRefresh) ++refreshes_;
   watch.cancel = std::stop_source();
   pass.tasks.spawn(run(key, std::move(make_task), pass.stop));
 }
@@ -166,11 +156,10 @@ void StandbyDuty::look(DutyPass& pass, const state::Snapshot& snapshot, const st
                    [this, begun = *write](const std::stop_token&) { return commit(begun); });
   }
 
-  const auto is_refresh = [](const auto& entry) { return entry.second.work == Work::kRefresh; };
   if (plan.need == StandbyPlan::Need::kRefresh) {
     // A refresh that ends wakes the duty.
     if (!refresh_is_due(snapshot, plan, standby, watch)) return;
-    if (std::cmp_greater_equal(std::ranges::count_if(watches_, is_refresh), kMaxRefreshes)) watch.look_at = now + 1s;
+    if (refreshes_ >= kMaxRefreshes) watch.look_at = now + 1s;
     else start(pass, key, Work::kRefresh, std::bind_front(&StandbyDuty::refresh, this, plan));
   } else if (standby.requests() > standby.served_requests() ||
              (row && !plan.unfit.empty() && standby.error() != plan.unfit)) {
@@ -182,57 +171,75 @@ void StandbyDuty::look(DutyPass& pass, const state::Snapshot& snapshot, const st
   }
 }
 
-io::Task<void> StandbyDuty::adopt(std::string node_id, std::stop_token stop) {
-  const endpoint::Outcome<> adopted = co_await adopt_standbys(context_, node_id, std::move(stop));
-  if (!adopted.ok()) adopted_.erase(node_id);
+io::Task<void> StandbyDuty::adopt(NodeId node, std::stop_token stop) {
+  const endpoint::Outcome<> adopted = co_await adopt_standbys(context_, node.text(), std::move(stop));
+  if (!adopted.ok()) to_adopt_.insert(adopted_.extract(node));
 }
 
-void StandbyDuty::adopt_after_restore(DutyPass& pass, const state::Snapshot& snapshot) {
-  if (snapshot.restored_index() == 0) return;
-  if (core_.loop.now() >= next_adoption_) {
-    next_adoption_ = core_.loop.now() + kAdoptionPeriod;
-    std::vector<std::string> holders;
-    snapshot.each_node({}, state::Order::kForward, [&](const state::NodeView& node) {
-      uint64_t& seen = adopted_[node.id().text()];
-      if (seen >= node.modify_index() || node.status() != state::NodeStatus::kReady) return true;
-
-      const bool has_copies = node.decode().attributes().contains(volumes::kHasStandbyAttribute);
-      seen = has_copies ? UINT64_MAX : node.modify_index();
-      if (has_copies) holders.push_back(node.id().text());
-      return true;
-    });
-    for (std::string& node_id : holders) pass.tasks.spawn(adopt(std::move(node_id), pass.stop));
-  }
+io::Task<Result<>> StandbyDuty::adopt_after_restore(DutyPass& pass) {
+  to_adopt_.merge(pass.changes.nodes);
+  const bool is_due = core_.loop.now() >= next_adoption_;
+  if (is_due) next_adoption_ = core_.loop.now() + kAdoptionPeriod;
   pass.again_at(next_adoption_);
+  if (!is_due) co_return Result<>();
+
+  for (const NodeId& id : std::exchange(to_adopt_, {})) {
+    STEPPE_CO_TRY_VOID(co_await pass.yield());
+    const state::Snapshot snapshot = core_.store.snapshot();
+    const auto node = snapshot.node(id);
+    if (!node || node->status() != state::NodeStatus::kReady || adopted_.contains(id)) continue;
+    if (!node->decode().attributes().contains(volumes::kHasStandbyAttribute)) continue;
+
+    adopted_.insert(id);
+    pass.tasks.spawn(adopt(id, pass.stop));
+  }
+  co_return Result<>();
+}
+
+void StandbyDuty::attend(DutyPass& pass, const std::string& key) {
+  const state::Snapshot snapshot = core_.store.snapshot();
+  Watch& watch = watches_[key];
+  if (pass.is_first) watch.inherited = true;
+  looks_.erase(key);
+
+  if (watch.work == Work::kNone && !snapshot.item(tables::kHomes, key) && !snapshot.item(tables::kStandbys, key)) {
+    watches_.erase(key);
+    return;
+  }
+  if (watch.work == Work::kNone) look(pass, snapshot, key, watch);
+  if (watch.work == Work::kNone) looks_.set(key, watch.look_at);
+
+  // A refresh whose home has gone down would hold up the failover until its call times out.
+  if (watch.work != Work::kRefresh && watch.work != Work::kDelete) return;
+  const bool has_changed =
+      pass.changes.keys(tables::kStandbys).contains(key) || pass.changes.keys(tables::kHomes).contains(key);
+  if (has_changed && volumes::is_failing_over(snapshot, key)) watch.cancel.request_stop();
 }
 
 io::Task<endpoint::Outcome<>> StandbyDuty::pass(DutyPass& pass) {
+  const MonoTime now = core_.loop.now();
   if (pass.is_first) {
     watches_.clear();
     adopted_.clear();
-    term_began_ = core_.loop.now();
+    term_began_ = now;
   }
-  const state::Snapshot snapshot = core_.store.snapshot();
-  adopt_after_restore(pass, snapshot);
+  if (now >= prune_renewals_at_) {
+    std::erase_if(renewals_, [&](const auto& one) { return now - one.second > 2h; });
+    prune_renewals_at_ = now + 1h;
+  }
+  if (core_.store.snapshot().restored_index() != 0) STEPPE_CO_TRY_VOID(co_await adopt_after_restore(pass));
 
-  const std::set<std::string> keys = watched_keys(snapshot);
-  std::erase_if(watches_, [&](const auto& one) { return one.second.work == Work::kNone && !keys.contains(one.first); });
-  std::erase_if(renewals_, [&](const auto& one) { return core_.loop.now() - one.second > 2h; });
+  std::set<std::string> keys = looks_.take_due(now);
+  for (const TableName table : {TableName(tables::kHomes), TableName(tables::kStandbys)}) {
+    if (pass.changes.has_keys(tables::kHomeSettings)) co_await pass.add_all(watch::keys_of(table));
+    keys.insert(pass.changes.keys(table).begin(), pass.changes.keys(table).end());
+  }
 
   for (const std::string& key : keys) {
-    Watch& watch = watches_[key];
-    if (pass.is_first) watch.inherited = true;
-    const std::array indexes{tables::kHomes.row_index(snapshot, key), tables::kStandbys.row_index(snapshot, key),
-                             snapshot.item_index(tables::kHomeSettings)};
-    const bool changed = std::exchange(watch.indexes, indexes) != indexes;
-
-    if (watch.work == Work::kNone && (changed || core_.loop.now() >= watch.look_at)) look(pass, snapshot, key, watch);
-    if (watch.work == Work::kNone) pass.again_at(watch.look_at);
-
-    // A refresh whose home has gone down would hold up the failover until its call times out.
-    if (watch.work != Work::kRefresh && watch.work != Work::kDelete) continue;
-    if (changed && volumes::is_failing_over(snapshot, key)) watch.cancel.request_stop();
+    STEPPE_CO_TRY_VOID(co_await pass.yield());
+    attend(pass, key);
   }
+  pass.again_at(looks_.next());
   co_return endpoint::Outcome<>();
 }
 

@@ -1,8 +1,10 @@
 #pragma once
 
 #include <map>
+#include <set>
 #include <string>
 
+#include "agent/server/core/due_keys.h"
 #include "agent/server/standby/standby_link.h"
 #include "agent/server/standby/standby_rules.h"
 
@@ -26,7 +28,6 @@ class StandbyDuty {
   struct Watch {
     Work work = Work::kNone;
     std::stop_source cancel{std::nostopstate};
-    std::array<uint64_t, 3> indexes = {};  // of the home, the row and the settings at the last look
     MonoTime look_at = {};
     std::optional<MonoTime> refreshed_at = {};  // when the last refresh ended, or the first wait began
     bool retries_soon = true;
@@ -35,6 +36,7 @@ class StandbyDuty {
     MonoTime retry_at = {};  // for all other work that has failed
   };
 
+  void attend(DutyPass& pass, const std::string& key);
   void look(DutyPass& pass, const state::Snapshot& snapshot, const std::string& key, Watch& watch);
   bool refresh_is_due(const state::Snapshot& snapshot, const StandbyPlan& plan, const schema::Standby& standby,
                       Watch& watch) const;
@@ -48,15 +50,17 @@ class StandbyDuty {
   StandbyLink::Done refuse_requests(schema::InstanceName instance, std::string why, std::stop_token stop);
   StandbyLink::Done remove(schema::InstanceName instance, std::stop_token stop);
   StandbyLink::Done commit(schema::ItemWrite write);
-  void adopt_after_restore(DutyPass& pass, const state::Snapshot& snapshot);
-  io::Task<void> adopt(std::string node_id, std::stop_token stop);
+  io::Task<Result<>> adopt_after_restore(DutyPass& pass);
+  io::Task<void> adopt(NodeId node, std::stop_token stop);
 
   VolumeContext& context_;
   Core& core_;
   std::map<std::string, Watch> watches_;  // by the key of the home
   std::map<std::string, MonoTime> renewals_;  // likewise
-  MonoTime term_began_, next_adoption_;
-  std::map<std::string, uint64_t> adopted_;  // by node: its modify index when it was looked at; UINT64_MAX: done
+  DueKeys looks_;  // of the watches without work
+  size_t refreshes_ = 0;  // under way
+  MonoTime term_began_, next_adoption_, prune_renewals_at_;
+  std::set<NodeId> adopted_, to_adopt_;  // after a restore
 };
 
 }  // namespace steppe::server

@@ -14,23 +14,16 @@ using state::ItemKind;
 using state::ItemView;
 using state::Snapshot;
 
-bool node_exists(const Snapshot& snapshot, std::string_view id) {
-  const Result<NodeId> node = NodeId::parse(id);
-  return node.ok() && snapshot.node(*node);
-}
-
 bool member_exists(const Snapshot& snapshot, std::string_view id) {
   const auto member = tables::kMembers.find(snapshot, id);
   return member && !member->removed();
 }
 
-// A namespace has neither a slash nor a NUL in its name. A job's id may have slashes.
-bool job_exists(const Snapshot& snapshot, std::string_view row_id) {
-  const size_t separator = std::min(row_id.find('/'), row_id.find('\0'));
-  if (separator == std::string_view::npos) return false;
-
-  const std::string_view rest = row_id.substr(separator + 1);
-  return snapshot.job(row_id.substr(0, separator), rest.substr(0, rest.find('\0'))).has_value();
+bool owner_exists(const Snapshot& snapshot, const ItemKind& table, const ItemView& item) {
+  const state::RowOwners owners = table.owners(snapshot, item);
+  const auto job_exists = [&](const state::JobName& job) { return snapshot.job(job.space, job.id).has_value(); };
+  const auto node_exists = [&](const NodeId& node) { return snapshot.node(node).has_value(); };
+  return std::ranges::any_of(owners.jobs, job_exists) || std::ranges::any_of(owners.nodes, node_exists);
 }
 
 bool may_precede_owner(const ItemKind& table) {
@@ -51,10 +44,10 @@ bool has_ended(const Snapshot& snapshot, const ItemKind& table, const ItemView& 
     case Cause::kCluster:
     case Cause::kOwner:
     case Cause::kDuty: return false;
-    case Cause::kNode: return !node_exists(snapshot, item.id());
-    case Cause::kAgent: return !node_exists(snapshot, item.id()) && !snapshot.item(tables::kServers, item.id());
+    case Cause::kJob:
+    case Cause::kNode: return !owner_exists(snapshot, table, item);
+    case Cause::kAgent: return !owner_exists(snapshot, table, item) && !snapshot.item(tables::kServers, item.id());
     case Cause::kMember: return !member_exists(snapshot, item.id());
-    case Cause::kJob: return !job_exists(snapshot, item.id());
     case Cause::kNamespace: {
       const std::string space = end.owner(item);
       return !space.empty() && space != "default" && !snapshot.item(tables::kNamespaces, space);

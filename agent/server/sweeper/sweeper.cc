@@ -55,33 +55,18 @@ io::Task<Outcome<>> sweep_now(Core& core) {
 }
 
 void Sweeper::lead() {
-  removed_jobs_.clear();
   scan_at_ = core_.loop.now();
   scanned_index_ = 0;
   core_.duties.start(Duty::kSweeper, std::bind_front(&Sweeper::sweep, this));
 }
 
-void Sweeper::applied(const state::Outcome& outcome) {
-  if (!core_.leader) return;
-
-  for (const state::Change& change : outcome.changes) {
-    if (change.table != state::Table::kJobs || change.kind != state::Change::Kind::kDelete) continue;
-    removed_jobs_.insert(change.key);
-    core_.duties.wake(Duty::kSweeper);
-  }
-}
-
 io::Task<Outcome<>> Sweeper::sweep(DutyPass& pass) {
-  std::set<std::string> jobs = std::exchange(removed_jobs_, {});
   std::vector<FoundRow> rows;
-  for (const std::string& job : jobs)
-    std::ranges::move(rows_of_job(core_.store.snapshot(), job), std::back_inserter(rows));
-
-  const Outcome<> erased = co_await erase_ended(core_, std::move(rows));
-  if (!erased.ok()) {
-    removed_jobs_.merge(jobs);
-    co_return erased;
+  for (const state::JobName& job : pass.changes.jobs) {
+    STEPPE_CO_TRY_VOID(co_await pass.yield());
+    std::ranges::move(rows_of_job(core_.store.snapshot(), job.key()), std::back_inserter(rows));
   }
+  STEPPE_CO_TRY_VOID(co_await erase_ended(core_, std::move(rows)));
 
   if (scan_at_ <= core_.loop.now()) {
     STEPPE_CO_TRY_VOID(co_await scan());

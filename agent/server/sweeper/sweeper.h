@@ -1,6 +1,5 @@
 #pragma once
 
-#include <set>
 #include <string>
 #include <vector>
 
@@ -16,14 +15,12 @@ class Sweeper {
   explicit Sweeper(Core& core) : core_(core) {}
 
   void lead();
-  void applied(const state::Outcome& outcome);
 
  private:
   io::Task<endpoint::Outcome<>> sweep(DutyPass& pass);
   io::Task<endpoint::Outcome<>> scan();
 
   Core& core_;
-  std::set<std::string> removed_jobs_;  // by job_key()
   MonoTime scan_at_;
   uint64_t scanned_index_ = 0;  // of this term's last scan
 };

@@ -5,6 +5,7 @@
 
 #include "agent/model/advice/command_line.h"
 #include "agent/server/core/duty_list.h"
+#include "agent/state/tables/item_index.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/access.h"
 #include "agent/volumes/csi_messages.h"
@@ -285,25 +286,42 @@ void CsiClaims::retry_now() {
   note_change();
 }
 
-void CsiClaims::release_due(DutyPass& pass) {
-  if (!pass.is_first && core_.loop.now() < look_at_) return pass.again_at(look_at_);
+void CsiClaims::note_ended_alloc(const state::Snapshot& snapshot, const std::string& alloc_id) {
+  for (const auto& volume : tables::kCsiVolumesByClaimingAlloc.list(snapshot, alloc_id)) {
+    noted_.insert(volumes::key_of({volume.namespace_(), volume.id()}));
+    note_change();
+  }
+}
 
-  const state::Snapshot snapshot = core_.store.snapshot();
+io::Task<Result<>> CsiClaims::release_due(DutyPass& pass) {
+  std::set<std::string> keys = pass.changes.keys(tables::kCsiVolumes);
+  if (keys.empty() && core_.loop.now() < look_at_) {
+    pass.again_at(look_at_);
+    co_return Result<>();
+  }
+  keys.merge(std::exchange(noted_, {}));
+  look_at_ = io::Deadline().at;
+
   std::set<Place> due;
-  for (const auto& volume : tables::kCsiVolumes.list(snapshot)) {
+  for (const std::string& key : keys) {
+    STEPPE_CO_TRY_VOID(co_await pass.yield());
+    const state::Snapshot snapshot = core_.store.snapshot();
+    const schema::CSIVolume volume = tables::kCsiVolumes.find_or_new(snapshot, key).row;
     for (const CSIClaim& claim : volume.claims()) {
-      if (claim.state() == kDetaching || volumes::alloc_ended(snapshot, claim.alloc_id()))
-        due.insert({volume.namespace_(), volume.id(), claim.node_id()});
+      if (claim.state() != kDetaching && !volumes::alloc_ended(snapshot, claim.alloc_id())) continue;
+      due.insert({volume.namespace_(), volume.id(), claim.node_id()});
+      noted_.insert(key);
     }
   }
+
   std::erase_if(retries_, [&](const auto& retry) { return !due.contains(retry.first); });
-  look_at_ = io::Deadline().at;
   for (const Place& place : due) {
     const auto retry = retries_.find(place);
     if (retry != retries_.end() && retry->second.at > core_.loop.now()) look_at_ = std::min(look_at_, retry->second.at);
     else if (releasing_.insert(place).second) pass.tasks.spawn(try_release(place, pass.stop));
   }
   pass.again_at(look_at_);
+  co_return Result<>();
 }
 
 }  // namespace steppe::server

@@ -46,10 +46,11 @@ class CsiClaims {
   // Releases the claims of allocations that have ended. An error says for what one of them waits.
   io::Task<endpoint::Outcome<>> release(Place place, Word word, io::Deadline deadline);
 
-  // For the leader: starts release() for what is due. It reads the volumes only after note_change(), or for a retry.
-  void release_due(DutyPass& pass);
-  // A volume has changed, or an allocation with a claim has ended.
+  // For the leader: starts release() for what is due. It reads the volumes that have changed or have such a claim.
+  io::Task<Result<>> release_due(DutyPass& pass);
+  // A volume has changed.
   void note_change();
+  void note_ended_alloc(const state::Snapshot& snapshot, const std::string& alloc_id);
   // What failed may work now: a node or a plugin has changed.
   void retry_now();
 
@@ -69,6 +70,7 @@ class CsiClaims {
   Core& core_;
   std::set<Place> releasing_;
   std::map<Place, Retry> retries_;
+  std::set<std::string> noted_;  // keys of the volumes that may have a claim to release
   MonoTime look_at_;  // when release_due() next reads the volumes
 };
 

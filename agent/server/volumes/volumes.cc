@@ -100,13 +100,14 @@ void Volumes::note_all_nodes(const state::Snapshot& snapshot) {
 }
 
 io::Task<endpoint::Outcome<>> Volumes::keep_up(DutyPass& pass) {
+  STEPPE_CO_TRY_VOID(co_await parts_->claims.release_due(pass));
+
   const state::Snapshot snapshot = core_.store.snapshot();
   Touched touched = std::exchange(parts_->touched, {});
 
   const uint64_t moves_index = snapshot.item_index(tables::kVolumeMoves);
   if (touched.everything || moves_index != parts_->moves_index) parts_->mover.resume(pass.tasks, pass.stop);
   parts_->moves_index = moves_index;
-  parts_->claims.release_due(pass);
 
   std::vector<schema::ItemWrite> writes = host_volume_upkeep(snapshot, touched, core_.rng);
   std::ranges::move(plugin_upkeep(snapshot, touched), std::back_inserter(writes));
@@ -132,7 +133,7 @@ void Volumes::note_alloc(const state::Snapshot& before, const state::Snapshot& a
   if (!has_ended) return;
 
   const std::string key = id.text();
-  if (tables::kCsiVolumesByClaimingAlloc.may_have(after, key)) parts_->claims.note_change();
+  parts_->claims.note_ended_alloc(after, key);
   if (tables::kCsiPluginsByAlloc.may_have(after, key)) {
     parts_->touched.plugin_allocs.insert(key);
     core_.duties.wake(Duty::kVolumes);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "agent/schema/rows_read.h"
 #include "init/base/bytes.h"
 #include "init/base/rng.h"
 #include "init/base/text.h"
@@ -44,6 +45,33 @@ bool Standpoint::reaches(const Endpoint& endpoint) const {
          std::ranges::none_of(bridge_subnets, [&](const kernel::IpPrefix& own) { return own.contains(*address); });
 }
 
+void Catalog::count_offers(const schema::ServiceSet& set, int64_t sign) {
+  for (const schema::ServiceInstance& service : set.services()) {
+    const std::string name = lower(service.name());
+    OffersByNamespace& all = names_.at(name).offers;
+    const bool was_shared = all.size() > 1;
+
+    Offer& offer = all[set.namespace_()];
+    const bool is_of_job = !set.job_id().empty();
+    const bool is_direct =
+        is_of_job && (service.connect_service().empty() || service.connect_service() == service.name());
+    (is_of_job ? offer.of_jobs : offer.from_outside) += sign;
+    if (is_direct) offer.direct += sign;
+    if (is_direct && service.provider() != "nomad") offer.of_consul += sign;
+    if (offer.of_jobs + offer.from_outside == 0) all.erase(set.namespace_());
+
+    if (was_shared || all.size() > 1) shared_index_ = index_;
+    if (all.size() > 1) shared_names_.insert(name);
+    else shared_names_.erase(name);
+  }
+}
+
+const OffersByNamespace& Catalog::offers(std::string_view name) const {
+  static const OffersByNamespace kNone;
+  const auto found = names_.find(lower(name));
+  return found == names_.end() ? kNone : found->second.offers;
+}
+
 void Catalog::put(schema::ServiceSet set, uint64_t index) {
   const uint64_t emptied = emptied_index_;
   const std::string id = set.id();
@@ -66,6 +94,7 @@ void Catalog::put(schema::ServiceSet set, uint64_t index) {
     ++mesh_services_[lower(service.connect_service())];
     mesh_index_ = index;
   }
+  count_offers(stored, +1);
 }
 
 void Catalog::remove(std::string_view id, uint64_t index) {
@@ -73,6 +102,7 @@ void Catalog::remove(std::string_view id, uint64_t index) {
   if (found == sets_.end()) return;
   const schema::ServiceSet& set = found->second;
   index_ = index;
+  count_offers(set, -1);
   for (auto [at, end] = nodes_.equal_range(lower(set.node_name())); at != end;) {
     at = at->second == &set ? nodes_.erase(at) : std::next(at);
   }
@@ -113,6 +143,7 @@ std::vector<Endpoint> Catalog::named(std::string_view name) const {
   std::vector<Endpoint> out;
   const auto found = names_.find(lower(name));
   if (found == names_.end()) return out;
+  schema::rows_read += found->second.sets.size();
   out.reserve(found->second.sets.size());
   for (const schema::ServiceSet* set : found->second.sets) {
     for (const schema::ServiceInstance& service : set->services()) {

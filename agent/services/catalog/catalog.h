@@ -38,6 +38,15 @@ struct Standpoint {
   bool reaches(const Endpoint& endpoint) const;
 };
 
+// How many instances one namespace has under one name.
+struct Offer {
+  int64_t from_outside = 0;
+  int64_t of_jobs = 0;
+  int64_t direct = 0;  // those of jobs, without sidecars
+  int64_t of_consul = 0;  // the direct ones whose provider is not "nomad"
+};
+using OffersByNamespace = std::map<std::string, Offer>;
+
 // Sets of services, indexed by the services' names. A change costs what it touches. Pure.
 class Catalog {
  public:
@@ -55,6 +64,11 @@ class Catalog {
   // namespace declares the name, they are only that namespace's. `asker` is empty if it is unknown.
   std::vector<Endpoint> named_for(std::string_view name, std::string_view asker) const;
   void each_endpoint(const std::function<void(const Endpoint&)>& visit) const;
+  // Visits no instance. Is valid until the catalogue next changes.
+  const OffersByNamespace& offers(std::string_view name) const;
+  // The names that several namespaces offer, in lower case, and the index of the last change to any of them.
+  const std::set<std::string>& shared_names() const { return shared_names_; }
+  uint64_t shared_index() const { return shared_index_; }
   std::vector<const schema::ServiceSet*> nodes() const;
   const schema::ServiceSet* node_named(std::string_view name) const;
 
@@ -80,13 +94,17 @@ class Catalog {
   struct Name {
     std::set<const schema::ServiceSet*, bool (*)(const schema::ServiceSet*, const schema::ServiceSet*)> sets{by_id};
     uint64_t index = 0;
+    OffersByNamespace offers;
   };
+  void count_offers(const schema::ServiceSet& set, int64_t sign);
   static bool by_id(const schema::ServiceSet* a, const schema::ServiceSet* b) { return a->id() < b->id(); }
 
   Sets sets_;
   std::map<std::string, Name, std::less<>> names_;  // in lower case
   std::multimap<std::string, const schema::ServiceSet*, std::less<>> nodes_;  // by name, in lower case
   std::map<std::string, size_t> mesh_services_;
+  std::set<std::string> shared_names_;
+  uint64_t shared_index_ = 0;
   uint64_t index_ = 0, emptied_index_ = 0, mesh_index_ = 0, intentions_index_ = 0;
 };
 

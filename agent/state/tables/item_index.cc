@@ -1,5 +1,6 @@
 #include "agent/state/tables/item_index.h"
 
+#include "agent/schema/backup_repositories.pb.h"
 #include "agent/schema/rollout.pb.h"
 #include "agent/schema/volumes.pb.h"
 #include "agent/state/root.h"
@@ -25,6 +26,15 @@ std::vector<std::string> reported_cards(const schema::MachineReport& report) {
   return macs;
 }
 
+std::vector<std::string> job_of_repository(const schema::BackupRepository& row) {
+  return {state::job_key(row.namespace_(), row.job_id())};
+}
+
+std::vector<std::string> awaited_failover(const schema::BackupRepository& row) {
+  if (row.restore().ended_at() != 0 || row.restore().failover_id().empty()) return {};
+  return {row.restore().failover_id()};
+}
+
 }  // namespace
 
 constexpr state::ItemIndex<schema::HostVolume> kHostVolumesByNode{
@@ -37,6 +47,10 @@ constexpr state::ItemIndex<schema::CSIVolume> kCsiVolumesByClaimingNode{kCsiVolu
 constexpr state::ItemIndex<schema::CSIVolume> kCsiVolumesByClaimingAlloc{kCsiVolumes, "alloc", claiming_allocs};
 constexpr state::ItemIndex<schema::CSIPluginInstance> kCsiPluginsByAlloc{
     kCsiPlugins, "alloc", [](const schema::CSIPluginInstance& plugin) { return std::vector{plugin.alloc_id()}; }};
+constexpr state::ItemIndex<schema::BackupRepository> kBackupRepositoriesByJob{kBackupRepositories, "job",
+                                                                              job_of_repository};
+constexpr state::ItemIndex<schema::BackupRepository> kBackupRepositoriesByFailover{kBackupRepositories, "failover",
+                                                                                   awaited_failover};
 constexpr state::ItemIndex<schema::MachineReport> kMachinesByCard{kMachines, "card", reported_cards};
 
 }  // namespace steppe::tables
@@ -73,6 +87,7 @@ std::vector<uint64_t> index_hashes(std::string_view kind, const ItemView& item) 
   if (kind == kStickyClaims) return hashes_in(item, {kStickyClaimsByVolume});
   if (kind == kCsiVolumes) return hashes_in(item, {kCsiVolumesByClaimingNode, kCsiVolumesByClaimingAlloc});
   if (kind == kCsiPlugins) return hashes_in(item, {kCsiPluginsByAlloc});
+  if (kind == kBackupRepositories) return hashes_in(item, {kBackupRepositoriesByJob, kBackupRepositoriesByFailover});
   if (kind == kMachines) return hashes_in(item, {kMachinesByCard});
   return {};
 }

@@ -51,6 +51,8 @@ extern const state::ItemIndex<schema::StickyClaim> kStickyClaimsByVolume;
 extern const state::ItemIndex<schema::CSIVolume> kCsiVolumesByClaimingNode;
 extern const state::ItemIndex<schema::CSIVolume> kCsiVolumesByClaimingAlloc;
 extern const state::ItemIndex<schema::CSIPluginInstance> kCsiPluginsByAlloc;
+extern const state::ItemIndex<schema::BackupRepository> kBackupRepositoriesByJob;  // job_key()
+extern const state::ItemIndex<schema::BackupRepository> kBackupRepositoriesByFailover;  // of an unfinished restore
 extern const state::ItemIndex<schema::MachineReport> kMachinesByCard;  // "02:00:5e:10:00:01"
 
 }  // namespace steppe::tables

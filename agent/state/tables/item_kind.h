@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "agent/state/items.h"
+#include "agent/state/tables/row_keys.h"
 #include "init/base/clock.h"
 
 // What a table of items declares about its rows, apart from their type. tables.h has the declarations.
@@ -22,7 +23,7 @@ struct RowEnd {
     kNode,  // Its node is removed.
     kAgent,  // Neither a node nor a server has its id.
     kMember,  // Its member is removed.
-    kJob,  // Its job is purged or collected. Ids are "NAMESPACE/JOB", or begin with job_key().
+    kJob,  // Its job is purged or collected.
     kNamespace,  // Its namespace is deleted.
     kParentRow,  // Its row of the table `name` is erased.
     kExpiry,  // Its time is over.
@@ -88,6 +89,7 @@ struct ItemKind {
   RowEnd end;
   OnRestore restore;
   Storage storage;
+  RowOwners (*owners)(const Snapshot& snapshot, const ItemView& item) = nullptr;  // set for a KeyedTable
   bool (*is_intact)(const ItemView& item) = nullptr;  // set in tables::all()
 };
 

@@ -54,7 +54,7 @@ class ItemTable {
 
   constexpr const ItemKind& kind() const { return kind_; }
   constexpr std::string_view name() const { return kind_.name; }
-  // Watches, indexes and erasures need only the name.
+  // Blocking queries, indexes and erasures need only the name.
   constexpr operator std::string_view() const { return kind_.name; }
 
   // For a table in which the id decides a row's type.
@@ -123,6 +123,9 @@ class ItemTable {
 
   schema::ItemWrite erase(std::string_view id, ReadAt read_at = {}) const { return item_erase(name(), id, read_at); }
 
+ protected:
+  constexpr explicit ItemTable(const ItemKind& kind) : kind_(kind) {}
+
  private:
   static bool parse(const std::string& bytes, Row& row) {
     if constexpr (std::is_same_v<Row, std::string>) {
@@ -153,6 +156,14 @@ class ItemTable {
   }
 
   ItemKind kind_;
+};
+
+// A table whose rows belong to jobs or nodes. `Key` is one of the types of row_keys.h.
+template <class Key, class Row>
+class KeyedTable : public ItemTable<Row> {
+ public:
+  constexpr KeyedTable(std::string_view name, std::string_view title, Holds holds, RowEnd end, OnRestore restore)
+      : ItemTable<Row>(ItemKind{name, title, holds, end, restore, Storage::kPlain, &Key::owners}) {}
 };
 
 template <class Row>

@@ -70,6 +70,12 @@ constexpr bool is_well_ordered() {
 }
 static_assert(is_well_ordered());
 
+constexpr bool names_its_owner(const state::ItemKind& kind) {
+  using enum state::RowEnd::Cause;
+  return (kind.end.cause != kJob && kind.end.cause != kNode && kind.end.cause != kAgent) || kind.owners != nullptr;
+}
+static_assert(std::ranges::all_of(kAll, names_its_owner), "rows that end with a job or node need a KeyedTable");
+
 // The sweeper cannot know whether data exists, or whether a person still wants what they wrote.
 static_assert(!kHomes.kind().end.is_swept() && !kHostVolumes.kind().end.is_swept());
 static_assert(!kAclPolicies.kind().end.is_swept() && !kVariables.kind().end.is_swept());

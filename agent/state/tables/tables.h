@@ -7,11 +7,14 @@
 #include "agent/state/tables/row_types.h"
 
 // Every table of items: its type, its name on disk, its title, how its rows end, and what a restore does to them. A new
-// table is declared here and listed in tables.cc. It needs no log command or snapshot format of its own.
+// table is declared here and listed in tables.cc. It needs no log command or snapshot format of its own. A table whose
+// rows belong to jobs or nodes also declares the type of its key.
 namespace steppe::tables {
 
 namespace ends = state::ends;
+namespace keyed_by = state::keyed_by;
 using state::ItemTable;
+using state::KeyedTable;
 using state::SealedTable;
 using enum state::Holds;
 using enum state::OnRestore;
@@ -45,8 +48,8 @@ inline constexpr SealedTable<schema::ClusterAuthority> kClusterAuthority{
 // One row, with only public_http. Devices would lose their way to the servers if a restore took an address back.
 inline constexpr ItemTable<schema::ClusterServers> kPublicAddresses{
     "public_addresses", "ClusterMetadata", kUserData, ends::kByOwner, kKeptInOwnCluster};
-// By member id. A removed member keeps its row until its certificate has expired.
-inline constexpr ItemTable<schema::ClusterMember> kMembers{
+// A removed member keeps its row until its certificate has expired.
+inline constexpr KeyedTable<keyed_by::Member, schema::ClusterMember> kMembers{
     "member", "ClusterMember", kBookkeeping, ends::by_duty("members"), kKeptInOwnCluster};
 // An empty row for each member whose agent is to fetch its grant again.
 inline constexpr ItemTable<std::string> kMemberNotices{
@@ -59,30 +62,30 @@ inline constexpr ItemTable<schema::AgentRefusal> kAgentRefusals{
 inline constexpr ItemTable<schema::JoinTokenRecord> kJoinTokens{
     "join_token", "JoinToken", kUserData, ends::at(join_token_expiry), kKeptInOwnCluster};
 // By node id, or by server id for an agent without a client.
-inline constexpr ItemTable<schema::CertificateExpiry> kCertificateExpiries{
+inline constexpr KeyedTable<keyed_by::Node, schema::CertificateExpiry> kCertificateExpiries{
     "certificate", "NodeMetadata", kBookkeeping, ends::kWithAgent, kRestored};
 
 // ---- Nodes, by node id ----
 
 // A collected node may come back, so the row stays until the node is purged or its member removed.
-inline constexpr ItemTable<schema::IntroducedNodeRecord> kIntroducedNodes{
+inline constexpr KeyedTable<keyed_by::Node, schema::IntroducedNodeRecord> kIntroducedNodes{
     "introduced_node", "NodeMetadata", kBookkeeping, ends::kByOwner, kRestored};
-inline constexpr ItemTable<schema::NodeHolderRecord> kNodeHolders{
+inline constexpr KeyedTable<keyed_by::Node, schema::NodeHolderRecord> kNodeHolders{
     "node_holder", "NodeMetadata", kBookkeeping, ends::kWithNode, kRestored};
 // By the node's name instead.
 inline constexpr ItemTable<schema::NodeReplacementRecord> kNodeReplacements{
     "node_replacement", "NodeMetadata", kBookkeeping, ends::at(replacement_expiry), kRestored};
 // The name of a node that was collected while it was down. Its return also ends the row.
-inline constexpr ItemTable<std::string> kAbsentNodes{
+inline constexpr KeyedTable<keyed_by::Node, std::string> kAbsentNodes{
     "absent_node", "NodeMetadata", kBookkeeping, ends::kByOwner, kRestored};
-inline constexpr ItemTable<schema::NodeHold> kNodeHolds{
+inline constexpr KeyedTable<keyed_by::Node, schema::NodeHold> kNodeHolds{
     "node-hold", "NodeMetadata", kBookkeeping, ends::kWithNode, kRestored};
-inline constexpr ItemTable<schema::NodeStay> kNodeStays{
+inline constexpr KeyedTable<keyed_by::Node, schema::NodeStay> kNodeStays{
     "node-stay", "NodeMetadata", kBookkeeping, ends::kWithNode, kRestored};
 // An empty row says that the node was eligible when it drained itself, and is so again when its agent is back.
-inline constexpr ItemTable<std::string> kShutdownDrains{
+inline constexpr KeyedTable<keyed_by::Node, std::string> kShutdownDrains{
     "shutdown_drain", "NodeMetadata", kBookkeeping, ends::kWithNode, kRestored};
-inline constexpr ItemTable<schema::QueuedMeta> kQueuedMeta{
+inline constexpr KeyedTable<keyed_by::Node, schema::QueuedMeta> kQueuedMeta{
     "queued_meta", "NodeMetadata", kBookkeeping, ends::kWithNode, kRestored};
 
 // ---- Namespaces and jobs ----
@@ -97,24 +100,24 @@ inline constexpr ItemTable<schema::QuotaSpec> kQuotas{
 // By variable_id().
 inline constexpr SealedTable<schema::VariableRecord> kVariables{
     "variable", "Variable", kUserData, ends::kByOwner, kRestored};
-inline constexpr ItemTable<schema::JobScalingEvents> kJobScalingEvents{
+inline constexpr KeyedTable<keyed_by::Job, schema::JobScalingEvents> kJobScalingEvents{
     "job_scaling", "JobMetadata", kBookkeeping, ends::kWithJob, kRestored};
-inline constexpr ItemTable<schema::JobTags> kJobTags{
+inline constexpr KeyedTable<keyed_by::Job, schema::JobTags> kJobTags{
     "job_tags", "JobMetadata", kBookkeeping, ends::kWithJob, kRestored};
-inline constexpr ItemTable<schema::RollingRestart> kJobRestarts{
+inline constexpr KeyedTable<keyed_by::JobPath, schema::RollingRestart> kJobRestarts{
     "job_restart", "JobMetadata", kBookkeeping, ends::kWithJob, kRestored};
-inline constexpr ItemTable<schema::JobDenials> kJobDenials{
+inline constexpr KeyedTable<keyed_by::JobPath, schema::JobDenials> kJobDenials{
     "job_denials", "JobMetadata", kBookkeeping, ends::kWithJob, kRestored};
-// By "NAMESPACE/JOB". `job run -grant` writes a row just before its job.
-inline constexpr ItemTable<schema::JobGrants> kJobGrants{
+// `job run -grant` writes a row just before its job.
+inline constexpr KeyedTable<keyed_by::JobPath, schema::JobGrants> kJobGrants{
     "job_grants", "JobGrant", kUserData, ends::kWithJob, kRestored};
-inline constexpr ItemTable<schema::JobReleases> kJobReleases{
+inline constexpr KeyedTable<keyed_by::Job, schema::JobReleases> kJobReleases{
     "job_releases", "JobRelease", kUserData, ends::kWithJob, kRestored};
 // By fleets::device_key().
-inline constexpr ItemTable<schema::DeviceRecord> kJobDevices{
+inline constexpr KeyedTable<keyed_by::Job, schema::DeviceRecord> kJobDevices{
     "job_device", "JobMetadata", kBookkeeping, ends::by_duty("fleets"), kRestored};
 // By fleets::version_key(): a version that a device runs, may go back to, or waits for.
-inline constexpr ItemTable<schema::Job> kDeviceVersions{
+inline constexpr KeyedTable<keyed_by::Job, schema::Job> kDeviceVersions{
     "job_device_version", "JobMetadata", kBookkeeping, ends::by_duty("fleets"), kRestored};
 // By "ALLOC/TASK". The rows outlast their jobs, and the duty "task-failures" limits their age and number.
 inline constexpr SealedTable<schema::TaskFailure> kTaskFailures{
@@ -143,8 +146,7 @@ inline constexpr SealedTable<schema::BackupSettings> kBackupSettings{
 // One empty row. Without it the cluster neither writes to the target nor prunes it.
 inline constexpr ItemTable<std::string> kBackupWriter{
     "backup_writer", "BackupSettings", kBookkeeping, ends::with_row(kBackupSettings, whole_id), kDropped};
-// By the repository's path.
-inline constexpr ItemTable<schema::BackupRepository> kBackupRepositories{
+inline constexpr KeyedTable<keyed_by::Repository, schema::BackupRepository> kBackupRepositories{
     "backup_repository", "BackupRepository", kBookkeeping, ends::by_duty("backups"), kRestored};
 
 // ---- Access ----
@@ -176,11 +178,10 @@ inline constexpr ItemTable<std::string> kOneTimeOwners{
 
 // ---- Services and keys ----
 
-// By allocation id, or by catalog::node_set_id().
-inline constexpr ItemTable<schema::ServiceSet> kServices{
+inline constexpr KeyedTable<keyed_by::ServiceSet, schema::ServiceSet> kServices{
     "services", "ServiceRegistration", kUserData, ends::by_duty("services"), kRestored};
 // By the id of a set of services: the ids of the withdrawn ones, each followed by a NUL.
-inline constexpr ItemTable<std::string> kWithdrawnServices{
+inline constexpr KeyedTable<keyed_by::ServiceSet, std::string> kWithdrawnServices{
     "withdrawn_services", "ServiceRegistration", kBookkeeping, ends::by_duty("dead-hosts"), kRestored};
 inline constexpr ItemTable<schema::CatalogSettings> kCatalogSettings{
     "catalog_settings", "CatalogMetadata", kBookkeeping, ends::kWithCluster, kRestored};
@@ -204,8 +205,8 @@ inline constexpr SealedTable<schema::ConnectAuthority> kConnectAuthority{
 // The namespace that owns a service name. The row kBindingSwitch turns that rule on.
 inline constexpr ItemTable<std::string> kConnectNames{
     "connect_name", "ConnectName", kUserData, ends::with_namespace(namespace_of_connect_name), kRestored};
-// By "NAMESPACE/JOB". The duty "ingress" also erases the row of a job that asks for no name any more.
-inline constexpr ItemTable<schema::IngressRoutes> kIngressRoutes{
+// The duty "ingress" also erases the row of a job that asks for no name any more.
+inline constexpr KeyedTable<keyed_by::JobPath, schema::IngressRoutes> kIngressRoutes{
     "ingress_routes", "JobMetadata", kBookkeeping, ends::kWithJob, kRestored};
 
 // ---- Volumes and homes. Ids of several parts are made by volumes::key_of() ----
@@ -213,7 +214,7 @@ inline constexpr ItemTable<schema::IngressRoutes> kIngressRoutes{
 inline constexpr ItemTable<schema::HostVolume> kHostVolumes{
     "host_volume", "HostVolume", kUserData, ends::kByOwner, kRestored};
 // By sticky_key().
-inline constexpr ItemTable<schema::StickyClaim> kStickyClaims{
+inline constexpr KeyedTable<keyed_by::Job, schema::StickyClaim> kStickyClaims{
     "host_volume_claim", "HostVolumeClaim", kUserData, ends::kWithJob, kRestored};
 // The index up to which all allocations have got their claims. It is written with the claims.
 inline constexpr ItemTable<std::string> kClaimMark{
@@ -222,7 +223,7 @@ inline constexpr ItemTable<std::string> kClaimMark{
 inline constexpr ItemTable<schema::VolumeMove> kVolumeMoves{
     "volume_move", "HostVolumeMove", kBookkeeping, ends::with_namespace(namespace_of_move), kRestored};
 // By home_key(). Only a node can say that its data is gone, and only the owner can remove that node.
-inline constexpr ItemTable<schema::Home> kHomes{
+inline constexpr KeyedTable<keyed_by::Job, schema::Home> kHomes{
     "home", "Home", kBookkeeping, ends::by_duty("homes"), kRestored};
 // Finds homes by node and by data. The value is a home's key.
 inline constexpr ItemTable<std::string> kHomeIndex{
@@ -231,7 +232,7 @@ inline constexpr ItemTable<schema::HomeSettings> kHomeSettings{
     "home_settings", "HomeMetadata", kBookkeeping, ends::kWithCluster, kRestored};
 inline constexpr auto kStandbySettings = kHomeSettings.as<schema::StandbySettings>();  // "standby"
 // By home_key(). A row ends when the nodes that it names have deleted their copies, or are removed.
-inline constexpr ItemTable<schema::Standby> kStandbys{
+inline constexpr KeyedTable<keyed_by::Job, schema::Standby> kStandbys{
     "standby", "Standby", kBookkeeping, ends::by_duty("standby"), kRestored};
 // By {namespace, id}.
 inline constexpr ItemTable<schema::CSIVolume> kCsiVolumes{
@@ -265,7 +266,7 @@ inline constexpr ItemTable<std::string> kImageCertificates{
     "image-key", "ImageMetadata", kBookkeeping, ends::by_duty("rollout-leftovers"), kRestored};
 inline constexpr ItemTable<schema::ImageShare> kImageShares{
     "image-share", "ImageMetadata", kBookkeeping, ends::by_duty("rollout-leftovers"), kRestored};
-inline constexpr ItemTable<schema::MachineReport> kMachines{
+inline constexpr KeyedTable<keyed_by::Node, schema::MachineReport> kMachines{
     "machine", "Machine", kBookkeeping, ends::kWithNode, kRestored};
 inline constexpr ItemTable<schema::ChannelRecord> kChannel{
     "channel", "Channel", kUserData, ends::kByOwner, kNotInDrill};
@@ -274,8 +275,7 @@ inline constexpr ItemTable<schema::Rollout> kRollouts{
 // By "ROLLOUT/NODE".
 inline constexpr ItemTable<schema::RolloutNode> kRolloutNodes{
     "rollout-node", "RolloutNode", kBookkeeping, ends::by_duty("rollout-leftovers"), kRestored};
-// By node id.
-inline constexpr ItemTable<schema::Lease> kLeases{
+inline constexpr KeyedTable<keyed_by::Node, schema::Lease> kLeases{
     "lease", "RolloutNode", kBookkeeping, ends::by_duty("rollout-leftovers"), kRestored};
 inline constexpr ItemTable<schema::Profile> kProfiles{
     "profile", "MachineProfile", kUserData, ends::kByOwner, kRestored};
@@ -295,7 +295,7 @@ inline constexpr ItemTable<std::string> kOfferedImages{
 inline constexpr ItemTable<std::string> kNetbootPins{
     "netboot-pin", "NetbootImage", kBookkeeping, ends::by_duty("rollout-leftovers"), kRestored};
 // By the node id of an installed machine: its boot id when it was offered the network. Its next start ends the offer.
-inline constexpr ItemTable<std::string> kNetbootOffers{
+inline constexpr KeyedTable<keyed_by::Node, std::string> kNetbootOffers{
     "netboot-offer", "NetbootOffer", kBookkeeping, ends::kWithNode, kRestored};
 inline constexpr SealedTable<std::string> kNetbootSecrets{
     "netboot-secret", "NetbootSecret", kUserData, ends::kByOwner, kRestored};

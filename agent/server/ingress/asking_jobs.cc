@@ -1,0 +1,90 @@
+#include "agent/server/ingress/asking_jobs.h"
+
+#include <algorithm>
+#include <ranges>
+
+#include "agent/schema/job.pb.h"
+#include "init/base/text.h"
+
+namespace steppe::ingress {
+namespace {
+
+// They are ordered by name and allocation, so that every leader derives the same rows.
+std::vector<Instance> routed_instances(const state::Snapshot& snapshot, const catalog::Catalog& catalog,
+                                       const state::JobName& job) {
+  std::vector<catalog::Endpoint> routed;
+  for (const state::AllocView& alloc : snapshot.allocs_by_job(job.space, job.id, state::Incarnation::kAny)) {
+    const schema::ServiceSet* set = alloc.terminal() ? nullptr : catalog.find(alloc.id().text());
+    if (set == nullptr) continue;
+
+    for (const schema::ServiceInstance& service : set->services()) {
+      if (std::ranges::any_of(service.tags(), is_route_tag)) routed.push_back({set, &service});
+    }
+  }
+  std::ranges::stable_sort(routed, {}, [](const catalog::Endpoint& one) {
+    return std::pair(lower(one.service->name()), std::string_view(one.set->id()));
+  });
+
+  std::vector<Instance> instances;
+  instances.reserve(routed.size());
+  for (const catalog::Endpoint& one : routed) {
+    instances.push_back({one.service->name(), routes_of({one.service->tags().begin(), one.service->tags().end()}),
+                         one.address(), static_cast<uint16_t>(one.service->port()),
+                         one.status() != catalog::kCritical});
+  }
+  return instances;
+}
+
+}  // namespace
+
+void AskingJobs::update(const state::Snapshot& snapshot, const catalog::Catalog& catalog, const state::JobName& name) {
+  version_ += jobs_.erase(name);
+  const auto job = snapshot.job(name.space, name.id);
+  if (!job) {
+    declared_.erase(name);
+    return;
+  }
+
+  auto& [read_at, declared] = declared_[name];
+  if (read_at != job->job_modify_index()) declared = Declared::of(job->decode());
+  read_at = job->job_modify_index();
+
+  std::vector<Instance> instances = routed_instances(snapshot, catalog, name);
+  if (declared.services.empty() && instances.empty()) return;
+
+  const bool is_stopped = job->stop() || job->status() == state::JobStatus::kDead;
+  jobs_[name] = {name.space, name.id, job->create_index(), read_at, is_stopped, declared, std::move(instances)};
+  ++version_;
+}
+
+void AskingJobs::count_instances(const catalog::Catalog& catalog) {
+  if (counted_version_ == version_ && counted_index_ == catalog.index()) return;
+  if (counted_version_ != version_) {
+    routed_names_.clear();
+    for (const auto& [name, job] : jobs_) {
+      for (const Declared::Service& service : job.declared.services) routed_names_.insert(lower(service.name));
+      for (const Instance& instance : job.instances) routed_names_.insert(lower(instance.service));
+    }
+  }
+
+  InstanceCounts counts;
+  for (const std::string& name : routed_names_) {
+    // Services from outside are hidden while a job has one of that name.
+    const catalog::OffersByNamespace& offers = catalog.offers(name);
+    const bool has_job = std::ranges::any_of(offers, [](const auto& entry) { return entry.second.of_jobs > 0; });
+    for (const auto& [space, offer] : offers)
+      counts[lookup_name(space, name)] += static_cast<size_t>(has_job ? offer.of_jobs : offer.from_outside);
+  }
+
+  if (counts != counts_) ++version_;
+  counts_ = std::move(counts);
+  counted_version_ = version_;
+  counted_index_ = catalog.index();
+}
+
+std::vector<AskingJob> AskingJobs::jobs() const {
+  const auto all = jobs_ | std::views::values;
+  return {all.begin(), all.end()};
+}
+
+}  // namespace steppe::ingress
