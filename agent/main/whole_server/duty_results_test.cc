@@ -17,11 +17,8 @@ std::string derived_facts(PlayedCluster& cluster) {
   found.insert(tracker.pending().begin(), tracker.pending().end());
   std::string facts;
   for (const auto& [id, condition] : found) {
-    // The scheduler's reasons are those of the last evaluation, which a new leader repeats.
-    std::string cause = condition.cause();
-    if (condition.kind() == conditions::kUnplaced.name)
-      cause = cause.contains("suits it") ? cause.substr(0, cause.find(';')) : "";
-    facts += std::format("{} {}\n", id, cause);
+    // That one tells of the evaluations which a new leader adds.
+    if (condition.kind() != conditions::kInstancesMissing.name) facts += std::format("{} {}\n", id, condition.cause());
   }
 
   const state::Snapshot snapshot = cluster.snapshot();
@@ -85,6 +82,21 @@ void change_settings(PlayedCluster& cluster, Rng& rng) {
   }
 }
 
+void ask_for_backup_while_down(PlayedCluster& cluster, int site) {
+  cluster.set_node_status(site, "down");
+  cluster.ask_for_backup(site);
+  cluster.run_for(6s);
+  cluster.set_node_status(site, "ready");
+}
+
+// The duty also looks at each home every ten seconds, which would hide a missed change.
+void expect_standby_request_served(PlayedCluster& cluster, int site) {
+  cluster.ask_for_standby(site);
+  cluster.run_for(1s);
+  for (const schema::Standby& row : tables::kStandbys.list(cluster.snapshot()))
+    EXPECT_EQ(row.served_requests(), row.requests());
+}
+
 void make_random_change(PlayedCluster& cluster, Rng& rng) {
   const auto one_of = [&](std::vector<std::string> texts) { return texts[rng.below(texts.size())]; };
   const int site = static_cast<int>(rng.below(kSites));
@@ -102,8 +114,8 @@ void make_random_change(PlayedCluster& cluster, Rng& rng) {
     case 6: return cluster.set_node_status(site, "ready");
     case 7: return cluster.put_home(site);
     case 8: return cluster.erase_home(site);
-    case 9: return cluster.ask_for_backup(site);
-    case 10: return cluster.ask_for_standby(site);
+    case 9: return ask_for_backup_while_down(cluster, site);
+    case 10: return expect_standby_request_served(cluster, site);
     case 11: return cluster.put_session(site);
     case 12: return change_content(cluster, site, rng);
     case 13: return change_settings(cluster, rng);
@@ -124,21 +136,17 @@ void let_duties_finish(PlayedCluster& cluster) {
   cluster.run_for(30s);
 }
 
-// A new leader also evaluates jobs again. Its full passes would then have another state to go by.
-std::array<uint64_t, 3> scheduled_state(const state::Snapshot& snapshot) {
-  return {snapshot.table_index(state::Table::kAllocs), snapshot.table_index(state::Table::kJobs),
-          snapshot.table_index(state::Table::kDeployments)};
-}
-
 TEST(DutyResults, AFullPassFindsNothingThatTheChangesHaveMissed) {
   constexpr int kSeeds = 6, kRounds = 10, kChangesPerRound = 4;
-  int compared = 0;
   std::string seen;
 
   for (int seed = 1; seed <= kSeeds; ++seed) {
     SeededRng rng(seed);
     PlayedCluster cluster(seed);
-    for (int site = 0; site < kSites; ++site) cluster.add_site(site);
+    for (int site = 0; site < kSites; ++site) {
+      cluster.add_site(site);
+      cluster.report_service(site, std::format("web{}", site), std::format("urlprefix-{}.test/", site % 2), "passing");
+    }
 
     for (int round = 0; round < kRounds; ++round) {
       SCOPED_TRACE(std::format("seed {}, round {}", seed, round));
@@ -150,19 +158,19 @@ TEST(DutyResults, AFullPassFindsNothingThatTheChangesHaveMissed) {
       expect_all_backups_tried(cluster.snapshot());
       expect_conditions_stored(cluster);
 
+      // The full passes must find the same allocations.
       const std::string incremental = derived_facts(cluster);
-      const auto state = scheduled_state(cluster.snapshot());
+      cluster.pause_scheduler();
       cluster.restart();
       cluster.run_for(3s);
-      if (scheduled_state(cluster.snapshot()) != state) continue;
-
       EXPECT_EQ(incremental, derived_facts(cluster));
-      ++compared;
+
+      cluster.resume_scheduler();
+      cluster.run_for(6s);
       seen += incremental;
     }
   }
 
-  EXPECT_GT(compared, kSeeds * kRounds * 2 / 3);
   for (const char* fact :
        {"ingress_routes ", "job_device ", "standby ", "repository homes/", "offer the service", "content-missing"})
     EXPECT_TRUE(seen.contains(fact)) << fact;

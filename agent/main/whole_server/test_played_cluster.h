@@ -102,11 +102,8 @@ class PlayedCluster {
     commit(schema::LOG_NODE_DEREGISTER, command);
   }
 
-  void pause_scheduler() {
-    schema::LogSchedulerConfig command;
-    command.mutable_config()->set_pause_eval_broker(true);
-    commit(schema::LOG_SCHEDULER_CONFIG, command);
-  }
+  void pause_scheduler() { configure_scheduler(true); }
+  void resume_scheduler() { configure_scheduler(false); }
 
   void fail_alloc(int site) {
     schema::LogAllocClientUpdate command;
@@ -189,6 +186,10 @@ class PlayedCluster {
     data.set_kind(model::kHostVolume);
     data.set_name(home.job_id());
     data.set_path("/data");
+
+    // The previous site has an older copy.
+    if (site > 0 && snapshot().node(*NodeId::parse(node_id(site - 1))))
+      home.add_copies()->set_node_id(node_id(site - 1));
     write(volumes::home_writes(snapshot(), home));
   }
 
@@ -241,6 +242,12 @@ class PlayedCluster {
     };
     EXPECT_TRUE(servers_[0].start(options)) << servers_[0].failure;
     EXPECT_NE(servers_.wait_for_leader(), nullptr);
+  }
+
+  void configure_scheduler(bool is_paused) {
+    schema::LogSchedulerConfig command;
+    command.mutable_config()->set_pause_eval_broker(is_paused);
+    commit(schema::LOG_SCHEDULER_CONFIG, command);
   }
 
   static schema::JobRegisterRequest plain_job(const state::JobName& name, int64_t count) {
