@@ -166,6 +166,7 @@ constexpr auto kActedOn = std::to_array<std::string_view>({
     "server.node_gc_threshold",
     "server.num_schedulers",
     "server.oidc_issuer",
+    "server.raft_multiplier",
     "server.raft_snapshot_threshold",
     "server.raft_trailing_logs",
     "server.redundancy_zone",

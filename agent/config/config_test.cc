@@ -319,7 +319,7 @@ TEST(Config, OlderSyntax) {
 }
 
 TEST(Config, KeysWithoutAMeaningCauseNoWarning) {
-  EXPECT_EQ(load_texts({"disable_update_check = true\nenable_debug = true\nserver { raft_protocol = 3, raft_multiplier = 2 }"}).warnings, TextList{"server.raft_multiplier"});
+  EXPECT_EQ(load_texts({"disable_update_check = true\nenable_debug = true\nserver { raft_protocol = 3, raft_multiplier = 2, raft_snapshot_interval = \"1m\" }"}).warnings, TextList{"server.raft_snapshot_interval"});
 }
 
 TEST(Config, JoinsGoOnWithoutAnUnknownProvider) {

@@ -39,8 +39,7 @@ constexpr IgnoredKeys kIgnored[] = {
     {"keyring server.root_key_*",
      "root keys are encrypted by the recovery key, not by a KMS. They rotate every 30 days, and stay until they are "
      "removed"},
-    {"server.raft_multiplier server.raft_snapshot_interval",
-     "election timing is fixed, and a snapshot is taken when the log has grown enough"},
+    {"server.raft_snapshot_interval", "a snapshot is taken when the log has grown enough"},
     {"server.job_tracked_versions",
      "six versions are kept: servers with different values would store different states"},
     {"server.plan_rejection_tracker.*", "rejected plans do not make a node ineligible"},

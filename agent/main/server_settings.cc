@@ -54,6 +54,7 @@ void apply_server_config(const config::Server& config, server::Settings& setting
   settings.max_priority = config.job_max_priority;
   settings.max_job_count = config.job_max_count;
   settings.max_job_source = parse_byte_size(config.job_max_source_size).value();
+  settings.raft.multiplier = config.raft_multiplier;
   settings.raft.snapshot_entries = static_cast<uint64_t>(config.raft_snapshot_threshold);
   settings.raft.keep_entries = static_cast<uint64_t>(config.raft_trailing_logs);
   settings.oidc_issuer = config.oidc_issuer;

@@ -84,6 +84,7 @@ Result<std::unique_ptr<Engine>> Engine::create(const EngineSettings& settings, c
 Engine::~Engine() { steppe_raft_free(core_); }
 
 void Engine::tick() { steppe_raft_tick(core_); }
+void Engine::tick_heartbeat() { steppe_raft_tick_heartbeat(core_); }
 
 Result<> Engine::set_election_timeout(uint64_t ticks) {
   return check(steppe_raft_set_election_timeout(core_, ticks), "set election timeout");

@@ -109,6 +109,8 @@ class Engine {
   Engine(const Engine&) = delete;
 
   void tick();
+  // A tick that counts towards a leader's next heartbeat, and towards no timeout.
+  void tick_heartbeat();
   // How many ticks without a leader start an election: in [election_ticks, 2 * election_ticks). To be
   // drawn anew from the shell's Rng whenever status() shows another term or role; holds until then.
   Result<> set_election_timeout(uint64_t ticks);

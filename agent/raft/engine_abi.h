@@ -40,6 +40,7 @@ SteppeRaftCode steppe_raft_new(const SteppeRaftSettings*, const void* saved, siz
 void steppe_raft_free(SteppeRaftCore*);
 void steppe_raft_free_bytes(SteppeRaftBytes);
 void steppe_raft_tick(SteppeRaftCore*);
+void steppe_raft_tick_heartbeat(SteppeRaftCore*);
 SteppeRaftCode steppe_raft_set_election_timeout(SteppeRaftCore*, uint64_t ticks);
 SteppeRaftCode steppe_raft_campaign(SteppeRaftCore*);
 SteppeRaftCode steppe_raft_step(SteppeRaftCore*, const void*, size_t);

@@ -5,6 +5,8 @@
 
 #include "agent/raft/node_transfer.h"
 #include "init/base/assert.h"
+#include "init/base/text.h"
+#include "init/sys/bulk/pacer.h"
 
 namespace steppe::raft {
 namespace {
@@ -36,8 +38,12 @@ constexpr Bytes kSmallLog = Bytes::kib(512), kSmallState = Bytes::mib(4);
 constexpr uint64_t kLogToState = 2, kStateToLog = 3;
 constexpr Duration kBetweenEarlySnapshots = std::chrono::seconds(10);
 // A server that may have lost an entry lets the others elect a leader, which has it. They may need its vote, though.
-constexpr uint64_t kAbstainedElections = 10;
+constexpr int64_t kAbstainedElections = 10;
 constexpr const char* kSnapshotPart = "snapshot.part";
+
+Duration usual_timeout(const NodeSettings& settings) {
+  return settings.tick * static_cast<int64_t>(settings.election_ticks);
+}
 
 // Counts no further than just past `limit`.
 io::Task<Result<uint64_t>> size_up_to(std::unique_ptr<SnapshotSource> image, Bytes limit) {
@@ -61,7 +67,14 @@ struct Node::Pending {
 };
 
 Node::Node(Parts parts, NodeSettings settings)
-    : parts_(std::move(parts)), settings_(std::move(settings)), scope_(parts_.loop), work_(parts_.loop) {}
+    : parts_(std::move(parts)),
+      settings_(std::move(settings)),
+      pace_(parts_.pace != nullptr ? *parts_.pace : own_pace_),
+      timing_(pace_, usual_timeout(settings_)),
+      scope_(parts_.loop),
+      work_(parts_.loop) {
+  pace_.set_min_margin(usual_timeout(settings_) * (settings_.multiplier - 1));
+}
 
 Node::~Node() { STEPPE_ASSERT(state_ != State::kRunning); }
 
@@ -100,8 +113,7 @@ io::Task<Result<>> Node::start() {
   note_state();
   const ConfState members = engine_->conf_state();
   if (members.voters == std::vector<PeerId>{settings_.id} && members.voters_outgoing.empty()) (void)engine_->campaign();
-  else if (log_was_damaged_)
-    abstains_until_ = parts_.loop.now() + settings_.tick * static_cast<int64_t>(kAbstainedElections * settings_.election_ticks);
+  else if (log_was_damaged_) abstains_since_ = parts_.loop.now();
   incoming_ = std::make_unique<Incoming>(parts_.loop);
   scope_.spawn(run());
   scope_.spawn(tick_loop());
@@ -161,17 +173,61 @@ io::Task<void> Node::run() {
 
 io::Task<void> Node::tick_loop() {
   while (!scope_.token().stop_requested() && !failed_) {
-    (void)co_await io::sleep_for(parts_.loop, settings_.tick, scope_.token());
+    const MonoTime due = parts_.loop.now() + settings_.tick;
+    (void)co_await io::sleep_until(parts_.loop, due, scope_.token());
     if (scope_.token().stop_requested() || failed_) break;
-    if (abstains_until_ && parts_.loop.now() >= *abstains_until_) abstains_until_.reset();
-    if (!diverged_ && !abstains_until_) engine_->tick();
-    if (on_disk_since_ && parts_.loop.now() - *on_disk_since_ > kStalledAfter && !std::exchange(stalled_, true))
+
+    const MonoTime now = parts_.loop.now();
+    pace_.note(pace::Delay::kLateness, now - due, now);
+    report_pace();
+    if (abstains_since_ && now - *abstains_since_ >= kAbstainedElections * timing_.election_timeout(now))
+      abstains_since_.reset();
+
+    // A late loop has not listened meanwhile, so it makes up only for the lateness that its timeout allows for. If it made
+    // up for none, a starved follower would take minutes to miss its leader.
+    const bool makes_up = leadership_.role != Role::kLeader && !settings_.fixed_timeout;
+    const int64_t missed = makes_up ? std::min(now - due, pace_.margin(now) / 4) / settings_.tick : 0;
+    for (int64_t tick = 0; tick <= missed && !diverged_ && !abstains_since_; ++tick) tick_engine();
+
+    if (on_disk_since_ && now - *on_disk_since_ > pace_.extend(kStalledAfter, now) && !std::exchange(stalled_, true))
       parts_.logger.error("the disk of the raft log does not answer: writes wait for it, or for another leader");
     if (disk_is_slow()) repeat_heartbeats();
     if (starved_ || stalled_) note_state();  // run() waits for the disk, while the others may have elected another leader
     mark_due_ = true;
     kick();
   }
+}
+
+void Node::tick_engine() {
+  if (settings_.fixed_timeout) return engine_->tick();
+
+  // A vote leaves only when it is on disk, so nobody can have answered it yet.
+  const Role role = engine_->status().role;
+  if (role != Role::kLeader && disk_is_slow()) return;
+  if (!timing_.tick_counts(parts_.loop.now())) return engine_->tick_heartbeat();
+
+  engine_->tick();
+  // A failed pre-vote does not count: its peers may be down, and the election should be quick when they return.
+  const bool timed_out = (role == Role::kCandidate || role == Role::kLeader) && engine_->status().role != role;
+  if (timed_out) timing_.back_off(parts_.loop.now());
+}
+
+void Node::report_pace() {
+  const MonoTime now = parts_.loop.now();
+  if (const std::optional<std::string> probe = timing_.take_probe(now)) broadcast(*probe);
+  if (!timing_.take_news(now)) return;
+
+  const auto text = [](Duration time) { return format_duration(std::chrono::round<std::chrono::milliseconds>(time)); };
+  const pace::Readings readings = pace_.readings(now);
+  parts_.logger.info("timeouts follow the pace", {{"election_timeout", text(timing_.election_timeout(now))},
+                                                  {"sync", text(readings.sync)},
+                                                  {"round_trip", text(readings.round_trip)},
+                                                  {"lateness", text(readings.lateness)}});
+}
+
+pace::Readings Node::readings_of(PeerId member) const {
+  const MonoTime now = parts_.loop.now();
+  return member == settings_.id ? pace_.readings(now) : timing_.readings_of(member, now);
 }
 
 io::Task<Result<>> Node::handle(Ready ready) {
@@ -261,7 +317,12 @@ io::Task<Result<>> Node::on_disk(io::Task<Result<>> operation) {
 
 io::Task<Result<>> Node::write_log(LogBatch batch) {
   while (!batch.empty()) {
+    const MonoTime began = parts_.loop.now();
     const Result<> written = co_await on_disk(log_->write(batch));
+    const MonoTime now = parts_.loop.now();
+    pace_.note(pace::Delay::kSync, now - began, now);
+    bulk::note_log_sync(now - began);
+
     if (written.ok()) break;
     if (written.error().code() != Code::kExhausted) co_return Error(written.error());
     starve(written.error());
@@ -563,6 +624,8 @@ NodeMetrics Node::metrics() const {
   metrics.refused_messages = refused_messages_;
   metrics.snapshots_taken = snapshots_taken_;
   metrics.snapshots_installed = snapshots_installed_;
+  metrics.election_timeout = timing_.election_timeout(parts_.loop.now());
+  metrics.planned_term = metrics.engine.term == planned_term_;
   return metrics;
 }
 

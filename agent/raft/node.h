@@ -13,6 +13,7 @@
 #include "agent/raft/log.h"
 #include "agent/raft/snapshot.h"
 #include "agent/raft/state_machine.h"
+#include "agent/raft/timing.h"
 #include "agent/raft/transport.h"
 #include "init/base/log.h"
 #include "init/base/result.h"
@@ -33,7 +34,8 @@ struct NodeSettings {
   // leads at once. Empty: waits until a leader adds it.
   std::vector<PeerId> boot;
   Duration tick = std::chrono::milliseconds(100);
-  uint64_t election_ticks = 10;
+  uint64_t election_ticks = 10;            // on quick hardware (timing.h)
+  int64_t multiplier = 1;                  // the election timeout is at least so many times that
   uint64_t heartbeat_ticks = 2;
   Bytes segment = Bytes::mib(8);
   Bytes max_entry = Bytes::mib(4);         // of a proposal: kInvalid beyond it
@@ -46,6 +48,7 @@ struct NodeSettings {
   Bytes large_state = Bytes::mib(16);      // snapshot_entries counts once for each so much of the last snapshot
   Duration snapshot_chunk_timeout = std::chrono::seconds(2);
   SealFn seal = &position_seal;            // tests plant weaker ones
+  bool fixed_timeout = false;              // tests plant it
 };
 
 struct Leadership {
@@ -67,6 +70,8 @@ struct NodeMetrics {
   uint64_t refused_messages = 0;
   uint64_t snapshots_taken = 0;
   uint64_t snapshots_installed = 0;
+  Duration election_timeout{};
+  bool planned_term = false;  // the leader before this term handed over, or was stopped in order
 };
 
 // A member of a Raft group: the engine, its log, its snapshots and its peers, on one loop.
@@ -99,6 +104,8 @@ class Node {
     // Called once, when the leader's messages prove that this disk went back in time, or that the group lacks entries that
     // were applied here. This log can never follow that leader. Empty: such messages are only refused.
     std::function<void(const Error&)> on_diverged = {};
+    // The agent's pace, which outlives the node. Null: the node keeps one of its own.
+    pace::Pace* pace = nullptr;
   };
 
   Node(Parts parts, NodeSettings settings);
@@ -126,6 +133,8 @@ class Node {
   // from it then is linearizable. Leaders only.
   io::Task<Result<Index>> barrier(io::Deadline deadline = {});
   Result<> transfer_leader(PeerId to);
+  // Before stop(): a leader tells its peers that the coming election is planned.
+  void announce_stop();
   // Bytes from the transport. Any content is allowed.
   void receive(PeerId from, std::string bytes);
   void peer_unreachable(PeerId peer);
@@ -150,6 +159,8 @@ class Node {
   std::optional<Duration> overdue(PeerId peer) const;
   // On a follower: how long ago it heard of a committed entry that it has still not applied.
   Duration lag() const;
+  // What this member has measured, or what a peer has reported.
+  pace::Readings readings_of(PeerId member) const;
 
  private:
   struct Pending;
@@ -159,6 +170,9 @@ class Node {
 
   io::Task<void> run();
   io::Task<void> tick_loop();
+  void tick_engine();
+  void report_pace();
+  void broadcast(const std::string& frame);
   io::Task<Result<>> handle(Ready ready);
   io::Task<Result<>> persist(Ready& ready, io::Meanwhile meanwhile);
   io::Task<Result<>> write_log(LogBatch batch);
@@ -199,6 +213,10 @@ class Node {
 
   Parts parts_;
   NodeSettings settings_;
+  pace::Pace own_pace_;
+  pace::Pace& pace_;
+  Timing timing_;
+  Term planned_term_ = 0;
   State state_ = State::kNew;
   std::unique_ptr<Engine> engine_;
   std::unique_ptr<LogStore> log_;
@@ -227,7 +245,7 @@ class Node {
   bool leader_gone_ = false;             // its connection closed, and it was not heard since
   bool diverged_ = false;
   bool log_was_damaged_ = false;
-  std::optional<MonoTime> abstains_until_;  // after such damage it takes no part in elections, unless a leader is heard
+  std::optional<MonoTime> abstains_since_;  // after such damage it takes no part in elections, unless a leader is heard
   Index snapshot_index_ = 0;
   uint64_t bytes_since_snapshot_ = 0;
   uint64_t snapshot_size_ = 0;  // of the last one that this process has taken or restored

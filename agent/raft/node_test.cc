@@ -333,7 +333,7 @@ TEST(Node, BytesFromPeersMayBeAnything) {
   for (int i = 0; i < 3000; ++i) {
     std::string noise(solo.rng.below(80), '\0');
     for (char& c : noise) c = static_cast<char>(solo.rng.next());
-    if (!noise.empty()) noise[0] = static_cast<char>(solo.rng.below(4));
+    if (!noise.empty()) noise[0] = static_cast<char>(solo.rng.below(7));
     solo.node->receive(solo.rng.below(4), noise);
     if (i % 50 == 0) solo.loop.run_for(std::chrono::milliseconds(10));
   }

@@ -10,6 +10,7 @@ namespace steppe::raft {
 namespace {
 
 constexpr Duration kStagedFor = std::chrono::seconds(30);  // without a new piece
+constexpr std::string_view kHandoverContext = "CampaignTransfer";  // The engine marks such a request for votes.
 
 // What a slow machine takes to check or install a snapshot: 4 MB a second.
 Duration time_to_read(uint64_t bytes) { return std::chrono::microseconds(bytes / 4); }
@@ -75,6 +76,21 @@ void Node::transmit(std::vector<OutgoingMessage> messages) {
   }
 }
 
+void Node::broadcast(const std::string& frame) {
+  for (const PeerProgress& member : engine_->progress()) {
+    if (member.peer != settings_.id) parts_.transport.send(member.peer, frame);
+  }
+}
+
+void Node::announce_stop() {
+  if (!check_running().ok() || leadership_.role != Role::kLeader) return;
+
+  WireWriter writer;
+  writer.put_u8(std::to_underlying(FrameKind::kStopping));
+  writer.put_u64(leadership_.term);
+  broadcast(writer.take());
+}
+
 // To Raft these are duplicates, which any network may deliver.
 void Node::repeat_heartbeats() {
   const EngineStatus status = engine_->status();
@@ -82,6 +98,17 @@ void Node::repeat_heartbeats() {
     const auto message = decode_message(as_bytes(last.second.bytes));
     return status.role != Role::kLeader || !message.ok() || message->term != status.term;
   });
+
+  // A new leader's first sync comes before its first heartbeat.
+  for (const PeerProgress& member : engine_->progress()) {
+    if (status.role != Role::kLeader || member.peer == settings_.id || last_heartbeats_.contains(member.peer)) continue;
+    const Message first{.type = MessageType::kHeartbeat,
+                        .to = member.peer,
+                        .from = settings_.id,
+                        .term = status.term,
+                        .commit = std::min(member.match, status.commit)};
+    last_heartbeats_[first.to] = {.to = first.to, .type = std::to_underlying(first.type), .bytes = encode_message(first)};
+  }
 
   std::vector<OutgoingMessage> again;
   again.reserve(last_heartbeats_.size());
@@ -197,6 +224,11 @@ void Node::receive(PeerId from, std::string bytes) {
       found->second->changed.set();
       return;
     }
+    case FrameKind::kProbe:
+    case FrameKind::kProbeAnswer:
+      if (auto answer = timing_.receive(from, bytes, parts_.loop.now())) parts_.transport.send(from, *std::move(answer));
+      return;
+    case FrameKind::kStopping: planned_term_ = WireReader(std::string_view(bytes).substr(1)).u64() + 1; return;
   }
   ++refused_messages_;
 }
@@ -221,11 +253,14 @@ void Node::diverge(const Error& error) {
 }
 
 void Node::note_message(const Message& message) {
+  if (message.type == MessageType::kTimeoutNow) planned_term_ = message.term + 1;
+  if (message.type == MessageType::kRequestVote && message.context == kHandoverContext) planned_term_ = message.term;
+
   const bool answer = message.type == MessageType::kHeartbeatResponse || message.type == MessageType::kAppendResponse;
   if (answer && !message.reject) answered_[message.from] = parts_.loop.now();
   if (message.type != MessageType::kAppend && message.type != MessageType::kHeartbeat) return;
   leader_gone_ = false;
-  if (abstains_until_ && engine_->status().last_index >= message.commit) abstains_until_.reset();
+  if (abstains_since_ && engine_->status().last_index >= message.commit) abstains_since_.reset();
   note_commit(message.commit);
 }
 
@@ -236,7 +271,7 @@ void Node::receive_message(std::string_view bytes) {
   }
   const bool asks_for_vote =
       message.ok() && (message->type == MessageType::kRequestVote || message->type == MessageType::kRequestPreVote);
-  if (asks_for_vote && abstains_until_) return;
+  if (asks_for_vote && abstains_since_) return;
   if (message.ok() && message->type == MessageType::kSnapshot) {
     // Its content comes first; a message without it is late, the leader will send another.
     const auto& whole = incoming_->whole;

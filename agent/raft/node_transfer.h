@@ -10,8 +10,8 @@
 namespace steppe::raft {
 
 // What members send each other, in the first byte: an engine message; a piece of a snapshot file; the
-// answer to a piece. Append-only.
-enum class FrameKind : uint8_t { kMessage = 0, kChunk = 1, kChunkAck = 2 };
+// answer to a piece; a probe and its answer (timing.h); the term of a leader that is being stopped. Append-only.
+enum class FrameKind : uint8_t { kMessage = 0, kChunk = 1, kChunkAck = 2, kProbe = 3, kProbeAnswer = 4, kStopping = 5 };
 
 // A piece of the file of the snapshot at `index`, sent until it is acknowledged. `transfer` tells one
 // attempt from another.

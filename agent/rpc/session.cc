@@ -14,6 +14,7 @@ io::Task<Result<std::unique_ptr<Channel>>> Session::open(std::string name, io::D
 }
 void Session::close(Duration grace) { core_->close(grace); }
 bool Session::open_for_use() const { return core_->open_for_use(); }
+bool Session::closed_in_order() const { return core_->closed_in_order(); }
 size_t Session::channels() const { return core_->channels(); }
 MonoTime Session::last_heard() const { return core_->last_heard(); }
 void Session::on_heard(Heard heard) { core_->on_heard(std::move(heard)); }

@@ -15,6 +15,10 @@
 #include "init/io/loop.h"
 #include "init/io/stream.h"
 
+namespace steppe::pace {
+class Pace;
+}
+
 // Many conversations on one connection between agents. Inside it is HTTP/2 (RFC 9113): a channel is a request whose path is
 // the channel's name, and each message is its length (4 bytes, little-endian) and its bytes. Which end dialled and which
 // end opens channels are independent, so a node behind NAT dials twice and is served on one connection, asked on the other.
@@ -57,6 +61,10 @@ struct SessionLimits {
   size_t channels = 4096;  // that the peer may have open at once, with those still being served
   Duration keepalive = std::chrono::seconds(10);  // silence of the peer after which it is asked for a word
   Duration silence = std::chrono::seconds(30);  // and after which the session ends
+  // With a pace, `silence` grows with it and with this session's round trips. It is used until run() returns.
+  pace::Pace* pace = nullptr;
+  bool round_trips_set_pace = false;
+  Duration first_round_trip{};  // an estimate, until a ping is answered
 };
 
 struct SessionCounters {
@@ -98,6 +106,8 @@ class Session {
 
   // Whether open() may succeed: neither end closes the session, and the connection stands.
   bool open_for_use() const;
+  // Whether either end has told the other that it closes the session, as close() with a grace does.
+  bool closed_in_order() const;
   size_t channels() const;  // that are open now
   MonoTime last_heard() const;  // when the peer last said anything
   // Called with each new value of last_heard().

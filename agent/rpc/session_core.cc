@@ -8,6 +8,7 @@
 #include <cstdlib>
 #include <format>
 
+#include "agent/lib/pace/pace.h"
 #include "init/base/assert.h"
 
 namespace steppe::rpc {
@@ -465,7 +466,20 @@ bool Session::Core::send_while_idle(std::string_view frame) {
 }
 
 void Session::Core::ping_answered() {
-  if (ping_sent_) counters_.round_trip = heard_ - *std::exchange(ping_sent_, std::nullopt);
+  if (!ping_sent_) return;
+
+  counters_.round_trip = heard_ - *std::exchange(ping_sent_, std::nullopt);
+  if (limits_.pace != nullptr && limits_.round_trips_set_pace)
+    limits_.pace->note(pace::Delay::kRoundTrip, counters_.round_trip, heard_);
+}
+
+Duration Session::Core::allowed_silence() const {
+  if (limits_.pace == nullptr) return limits_.silence;
+
+  constexpr int64_t kRoundTrips = 4;
+  const Duration last = counters_.round_trip != Duration::zero() ? counters_.round_trip : limits_.first_round_trip;
+  return std::max(limits_.pace->extend(limits_.silence, loop_.now()),
+                  limits_.keepalive + kRoundTrips * std::min(last, pace::Pace::kSlowest));
 }
 
 io::Task<void> Session::Core::write_all() {
@@ -483,7 +497,7 @@ io::Task<void> Session::Core::write_all() {
       continue;
     }
     // An agent reads whatever else it does: one that takes nothing is as good as silent, though it may talk.
-    io::Deadline until = io::Deadline::in(loop_, limits_.silence, stop_.get_token());
+    io::Deadline until = io::Deadline::in(loop_, allowed_silence(), stop_.get_token());
     const Result<> written = co_await connection_->write(as_bytes(out_), std::move(until));
     if (!written.ok()) {
       const bool late = written.error().code() == Code::kTimeout;
@@ -529,7 +543,7 @@ void Session::Core::watch_silence() {
     }
   }
   if (ping_sent_ && heard_ <= *ping_sent_) {
-    next = *ping_sent_ + std::max(limits_.silence - limits_.keepalive, Duration(1));
+    next = *ping_sent_ + std::max(allowed_silence() - limits_.keepalive, Duration(1));
     // What came while this loop was busy is not read yet: it gets its turn before it is missed.
     if (next <= now && !std::exchange(doubted_, true)) next = now + kLastLook;
     if (next <= now) {
@@ -546,7 +560,11 @@ void Session::Core::watch_silence() {
 void Session::Core::watch_silence_at(MonoTime at) {
   loop_.cancel_timer(silence_timer_);
   silence_at_ = at;
-  silence_timer_ = loop_.start_timer(at, [this] { watch_silence(); });
+  silence_timer_ = loop_.start_timer(at, [this] {
+    const MonoTime now = loop_.now();
+    if (limits_.pace != nullptr) limits_.pace->note(pace::Delay::kLateness, now - silence_at_, now);
+    watch_silence();
+  });
 }
 
 // ---- Ending ----
@@ -577,6 +595,7 @@ void Session::Core::close(Duration grace) {
     end(*why_);
     return;
   }
+  closed_in_order_ = true;
   const int32_t last = side_ == Side::kServes ? nghttp2_session_get_last_proc_stream_id(http_.get()) : 0;
   STEPPE_ASSERT(nghttp2_submit_goaway(http_.get(), NGHTTP2_FLAG_NONE, last, NGHTTP2_NO_ERROR, nullptr, 0) == 0);
   end_after(grace);
@@ -591,6 +610,7 @@ void Session::Core::broken(std::string_view what) {
 
 void Session::Core::told_to_go(const nghttp2_goaway& said) {
   if (said.error_code == NGHTTP2_NO_ERROR) {
+    closed_in_order_ = true;
     note(Error(Code::kUnavailable, peer_ + " closes the session"));
   } else {
     const std::string_view text(reinterpret_cast<const char*>(said.opaque_data), said.opaque_data_len);

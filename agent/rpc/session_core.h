@@ -36,6 +36,7 @@ class Session::Core {
   io::Task<Result<std::unique_ptr<Channel>>> open(std::string name, io::Deadline deadline);
   void close(Duration grace);
   bool open_for_use() const;
+  bool closed_in_order() const { return closed_in_order_; }
   size_t channels() const { return live_.size(); }
   MonoTime last_heard() const { return heard_; }
   void on_heard(Heard heard) { on_heard_ = std::move(heard); }
@@ -57,6 +58,7 @@ class Session::Core {
   void ping_answered();
   void collect();  // what HTTP/2 has to say, into out_
   void wake_writer();
+  Duration allowed_silence() const;
   void watch_silence();
   void watch_silence_at(MonoTime at);
 
@@ -127,6 +129,7 @@ class Session::Core {
   bool running_ = false;
   bool peer_known_ = false;  // its settings came
   bool closing_ = false;
+  bool closed_in_order_ = false;
   bool broken_ = false;  // by the peer, which is not listened to any more
   bool ended_ = false;
   io::Loop::TimerId silence_timer_ = 0;

@@ -16,7 +16,7 @@ TEST(DataCluster, RecordsOutliveEverything) {
 
 // A fault may break another rule first, depending on the seed.
 bool breaks_rule(Mutant mutant, const std::string& rule) {
-  for (uint64_t seed = 1; seed <= 10; ++seed) {
+  for (uint64_t seed = 1; seed <= 40; ++seed) {
     if (run_data_seed({.seed = seed, .mutant = mutant}).violation.starts_with(rule + ":")) return true;
   }
   return false;

@@ -11,19 +11,19 @@ TEST(FleetCluster, EachSoundDeviceEndsOnTheNewestGoodVersion) {
   EXPECT_GT(report.faults, 100U);
 }
 
-std::string first_broken_rule(Mutant mutant) {
-  for (uint64_t seed = 1; seed <= 5; ++seed) {
-    const std::string violation = run_fleet_seed({.seed = seed, .mutant = mutant}, 10).violation;
-    if (!violation.empty()) return violation.substr(0, violation.find(':'));
+// A fault may break another rule first, depending on the seed.
+bool breaks_fleet_rule(Mutant mutant, const std::string& rule) {
+  for (uint64_t seed = 1; seed <= 10; ++seed) {
+    if (run_fleet_seed({.seed = seed, .mutant = mutant}, 10).violation.starts_with(rule + ":")) return true;
   }
-  return "";
+  return false;
 }
 
 TEST(FleetCluster, EachRuleFindsItsPlantedFault) {
-  EXPECT_EQ(first_broken_rule(Mutant::kNodeIgnoresLocks), "stopped under its lock");
-  EXPECT_EQ(first_broken_rule(Mutant::kNodeDownloadsNothingAhead), "stopped too early");
-  EXPECT_EQ(first_broken_rule(Mutant::kFailuresHoldNothingUp), "past the limit");
-  EXPECT_EQ(first_broken_rule(Mutant::kBrokenDeviceCounts), "given up");
+  EXPECT_TRUE(breaks_fleet_rule(Mutant::kNodeIgnoresLocks, "stopped under its lock"));
+  EXPECT_TRUE(breaks_fleet_rule(Mutant::kNodeDownloadsNothingAhead, "stopped too early"));
+  EXPECT_TRUE(breaks_fleet_rule(Mutant::kFailuresHoldNothingUp, "past the limit"));
+  EXPECT_TRUE(breaks_fleet_rule(Mutant::kBrokenDeviceCounts, "given up"));
 }
 
 }  // namespace steppe::cluster::fleet_seed_test

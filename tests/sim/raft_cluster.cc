@@ -6,6 +6,7 @@
 
 #include "agent/raft/wire.h"
 #include "init/io/scope.h"
+#include "tests/sim/pausing_loop.h"
 
 namespace steppe::sim {
 
@@ -78,11 +79,12 @@ class TraceSink final : public log::Sink {
 };
 
 struct Member final : raft::Transport {
-  Member(Cluster& cluster, PeerId id, SimLoop& loop, Rng& rng) : cluster(cluster), id(id), disk(loop, rng) {}
+  Member(Cluster& cluster, PeerId id, SimLoop& loop, Rng& rng) : cluster(cluster), id(id), own_loop(loop), disk(loop, rng) {}
   void send(PeerId to, std::string bytes) override;
 
   Cluster& cluster;
   const PeerId id;
+  PausingLoop own_loop;
   SimDisk disk;
   uint64_t life = 0;       // rises at every power cut
   bool up = false;         // started and not crashed
@@ -101,6 +103,7 @@ class Cluster {
     for (PeerId id = 1; id <= options.members; ++id) members_.push_back(std::make_unique<Member>(*this, id, loop_, rng_));
   }
   ClusterReport run();
+  ClusterReport run_slow();
   void transmit(Member& from, PeerId to, std::string bytes);
 
  private:
@@ -132,6 +135,10 @@ class Cluster {
   void one_fault();
   void flip_old_bit(Member& member);
   void heal();
+  Duration slow_down();
+  void expect_commit(Duration bound, std::string_view when);
+  void begin();
+  ClusterReport finish();
   bool converged();
   std::string describe() const;
   std::set<PeerId> final_members();
@@ -154,6 +161,9 @@ class Cluster {
   uint64_t loss_percent_ = 0;
   uint64_t next_write_ = 1;
   bool storm_ = true;                           // faults happen, clients write
+  bool slow_ = false;                           // run_slow()
+  Duration link_delay_{};
+  Duration client_patience_ = std::chrono::milliseconds(600);
 };
 
 void Member::send(PeerId to, std::string bytes) { cluster.transmit(*this, to, std::move(bytes)); }
@@ -165,7 +175,8 @@ void Cluster::transmit(Member& from, PeerId to, std::string bytes) {
   for (int i = 0; i < copies; ++i) {
     const uint64_t most = storm_ && rng_.chance(1, 30) ? 400'000 : 3000;
     const Duration delay = std::chrono::microseconds(50 + rng_.below(most));
-    loop_.start_timer(loop_.now() + delay, [this, sender = from.id, to, bytes] {
+    const MonoTime arrival = from.own_loop.awake_at(loop_.now()) + link_delay_ + delay;
+    members_[to - 1]->own_loop.start_timer(arrival, [this, sender = from.id, to, bytes] {
       Member& target = *members_[to - 1];
       if (target.up && !cut_.contains({sender, to})) target.node->receive(sender, bytes);
     });
@@ -195,12 +206,15 @@ raft::NodeSettings Cluster::settings(PeerId id) const {
   if (id <= founders) {
     for (PeerId founder = 1; founder <= founders; ++founder) settings.boot.push_back(founder);
   }
-  settings.tick = std::chrono::milliseconds(20);
+  if (!slow_) {
+    settings.tick = std::chrono::milliseconds(20);
+    settings.snapshot_chunk_timeout = std::chrono::milliseconds(100);
+  }
+  settings.fixed_timeout = options_.fixed_timeout;
   settings.segment = {16 << 10};
   settings.max_entry = {8 << 10};
   settings.snapshot_entries = 40;
   settings.keep_entries = 10;
-  settings.snapshot_chunk_timeout = std::chrono::milliseconds(100);
   settings.seal = mutant_seal(options_.mutant);
   return settings;
 }
@@ -211,7 +225,7 @@ io::Task<void> Cluster::start_member(Member& member) {
   member.disk.lies = mutant_lies(options_.mutant, member.lie_now);
   member.directory = member.disk.mount();
   member.machine = std::make_unique<LedgerMachine>([this, &member](const raft::Entry& entry) { observe(member, entry); });
-  raft::Node::Parts parts{.loop = loop_, .rng = rng_, .directory = *member.directory, .transport = member, .machine = *member.machine};
+  raft::Node::Parts parts{.loop = member.own_loop, .rng = rng_, .directory = *member.directory, .transport = member, .machine = *member.machine};
   if (options_.trace) parts.logger = log::Logger(std::make_shared<TraceSink>(), &loop_, log::Level::kDebug).with({{"member", member.id}});
   parts.on_leadership = [this, &member](const raft::Leadership& leadership) { lead(member, leadership); };
   parts.wrap_log = [this, &member](std::unique_ptr<raft::LogStore> log) {
@@ -263,7 +277,7 @@ io::Task<void> Cluster::write_once(Member& member, uint64_t number) {
   store_le(data.data(), id);
   const uint64_t life = member.life;
   raft::Node& node = *member.node;
-  const auto index = co_await node.propose(std::move(data), io::Deadline::in(loop_, std::chrono::milliseconds(600)));
+  const auto index = co_await node.propose(std::move(data), io::Deadline::in(loop_, client_patience_));
   if (!index.ok() || member.life != life) co_return;
   ++report_.acknowledged;
   acknowledged_.insert(id);
@@ -274,7 +288,7 @@ io::Task<void> Cluster::read_once(Member& member) {
   const std::set<uint64_t> before = acknowledged_;
   const uint64_t life = member.life;
   raft::Node& node = *member.node;
-  const auto index = co_await node.barrier(io::Deadline::in(loop_, std::chrono::milliseconds(600)));
+  const auto index = co_await node.barrier(io::Deadline::in(loop_, client_patience_));
   if (!index.ok() || member.life != life) co_return;
   ++report_.reads;
   const std::set<uint64_t>& seen = member.machine->seen();
@@ -283,7 +297,7 @@ io::Task<void> Cluster::read_once(Member& member) {
 
 io::Task<void> Cluster::client(uint64_t number) {
   while (storm_) {
-    (void)co_await io::sleep_for(loop_, std::chrono::microseconds(200 + rng_.below(20'000)), {});
+    (void)co_await io::sleep_for(loop_, std::chrono::microseconds(200 + rng_.below(slow_ ? 2'000'000 : 20'000)), {});
     Member* target = &pick();
     for (const auto& member : members_) {
       if (member->up && !member->starting && member->node->leadership().role == raft::Role::kLeader && rng_.chance(9, 10)) target = member.get();
@@ -399,10 +413,12 @@ io::Task<void> Cluster::nemesis() {
 void Cluster::heal() {
   storm_ = false;
   cut_.clear();
+  link_delay_ = {};
   loss_percent_ = 0;
   for (const auto& member : members_) {
     member->crash_in = 0;
     member->disk.faults = {};
+    member->own_loop.set_cycle({});
   }
 }
 
@@ -474,7 +490,7 @@ std::string Cluster::describe() const {
   return out;
 }
 
-ClusterReport Cluster::run() {
+void Cluster::begin() {
   for (const auto& member : members_) {
     member->disk.on_operation = [this, m = member.get()] {
       if (m->crash_in != 0 && --m->crash_in == 0 && m->up) crash(*m);
@@ -483,11 +499,67 @@ ClusterReport Cluster::run() {
     scope_.spawn(start_member(*member));
   }
   for (int i = 0; i < options_.clients; ++i) scope_.spawn(client(static_cast<uint64_t>(i)));
+}
+
+// Returns how long one commit may take.
+Duration Cluster::slow_down() {
+  const auto up_to = [this](uint64_t ms) { return Duration(std::chrono::milliseconds(rng_.below(ms))); };
+  const auto maybe = [&](uint64_t ms) { return rng_.chance(1, 2) ? up_to(ms) : Duration::zero(); };
+  const Duration sync = maybe(3000), pause = maybe(4000);
+  link_delay_ = maybe(1500);
+
+  for (const auto& member : members_) {
+    if (rng_.chance(1, 5)) continue;
+    member->disk.faults.sync_time = sync;
+    member->own_loop.set_cycle({.runs = std::chrono::milliseconds(50) + up_to(2000), .pauses = pause, .offset = up_to(6000)});
+  }
+
+  if (options_.trace) std::fputs(std::format("sync {}, pause {}, link {}\n", sync, pause, link_delay_).c_str(), stderr);
+  return sync + 2 * (pause + link_delay_);
+}
+
+void Cluster::expect_commit(Duration bound, std::string_view when) {
+  const uint64_t first = next_write_;
+  if (loop_.run_until([&] { return acknowledged_.lower_bound(first) != acknowledged_.end(); }, bound)) return;
+  violate(std::format("no leader commits within {} s {}{}", bound / std::chrono::seconds(1), when, describe()));
+}
+
+ClusterReport Cluster::run_slow() {
+  slow_ = true;
+  client_patience_ = std::chrono::minutes(1);
+  begin();
+  if (rng_.chance(1, 2)) loop_.run_for(std::chrono::seconds(5));
+
+  const Duration bound = std::chrono::seconds(15) + 30 * slow_down();
+  expect_commit(bound, "after the hardware became slow");
+
+  const uint64_t elections = report_.elections;
+  loop_.run_for(std::chrono::minutes(2));
+  if (report_.elections > elections + 2) violate(std::format("{} elections in two minutes", report_.elections - elections));
+
+  if (Member* first = leader()) crash(*first);
+  expect_commit(bound, "after the leader's power cut");
+
+  heal();
+  const auto is_slow = [](const auto& member) {
+    return member->up && member->node->metrics().election_timeout != std::chrono::seconds(1);
+  };
+  for (int second = 0; second < 180 && std::ranges::any_of(members_, is_slow); ++second) loop_.run_for(std::chrono::seconds(1));
+  if (std::ranges::any_of(members_, is_slow)) violate("a member keeps a long timeout on quick hardware");
+  return finish();
+}
+
+ClusterReport Cluster::run() {
+  begin();
   scope_.spawn(nemesis());
   if (options_.founders != 0) scope_.spawn(churn());
   const MonoTime end = loop_.now() + options_.length;
   loop_.run_until([&] { return loop_.now() >= end || !report_.violation.empty(); }, options_.length * 2);
   heal();
+  return finish();
+}
+
+ClusterReport Cluster::finish() {
   // Everybody comes back; a node that had failed is restarted as its supervisor would.
   for (int round = 0; round < 200 && report_.violation.empty() && !converged(); ++round) {
     for (const auto& member : members_) {
@@ -526,5 +598,7 @@ ClusterReport run_cluster(const ClusterOptions& options) {
   Cluster cluster(options);
   return cluster.run();
 }
+
+ClusterReport run_slow_cluster(const ClusterOptions& options) { return Cluster(options).run_slow(); }
 
 }  // namespace steppe::sim

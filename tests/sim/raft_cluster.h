@@ -52,6 +52,7 @@ struct ClusterOptions {
   Duration length = std::chrono::seconds(12);
   int clients = 3;
   bool trace = false;  // the members' logs and the faults to standard error
+  bool fixed_timeout = false;  // plants NodeSettings::fixed_timeout
 };
 
 struct ClusterReport {
@@ -74,5 +75,10 @@ struct ClusterReport {
 // none applied twice; one leader a term; reads see what was acknowledged before them; all members end
 // with equal hashes.
 ClusterReport run_cluster(const ClusterOptions& options);
+
+// The same members, clients and checks on weak hardware: syncs of up to 3 s, pauses of up to 4 s, and round trips of up
+// to 3 s. Further rules: servers that can commit elect within a bound, at their start and after their leader's power
+// cut; they keep a leader; and their timeout is the usual one again once the hardware is quick.
+ClusterReport run_slow_cluster(const ClusterOptions& options);
 
 }  // namespace steppe::sim

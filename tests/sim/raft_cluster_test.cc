@@ -68,6 +68,30 @@ TEST(RaftCluster, SeedsHoldWhileMembersComeAndGo) {
   if (only == 0) EXPECT_GT(changes, seeds);
 }
 
+ClusterReport run_slow_seed(ClusterOptions options) {
+  options.members = options.seed % 4 == 0 ? 5 : 3;
+  options.trace = std::getenv("STEPPE_SIM_TRACE") != nullptr;
+  return run_slow_cluster(options);
+}
+
+TEST(SlowCluster, ServersThatCanCommitElect) {
+  const uint64_t only = number_from("STEPPE_SIM_SEED", 0);
+  const uint64_t last = only != 0 ? only : number_from("STEPPE_SIM_SEEDS", 20);
+  for (uint64_t seed = only != 0 ? only : 1; seed <= last; ++seed)
+    EXPECT_EQ(run_slow_seed({.seed = seed}).violation, "") << "replay: STEPPE_SIM_SEED=" << seed;
+}
+
+TEST(SlowCluster, AFixedTimeoutIsFound) {
+  const uint64_t seeds = number_from("STEPPE_SIM_SEEDS", 10);
+  uint64_t leaderless = 0;
+  for (uint64_t seed = 1; seed <= seeds; ++seed) {
+    if (run_slow_seed({.seed = seed, .fixed_timeout = true}).violation.starts_with("no leader commits")) ++leaderless;
+  }
+
+  std::cout << leaderless << " of " << seeds << " seeds elect nobody in time\n";
+  EXPECT_GT(leaderless, 0U);
+}
+
 TEST(RaftCluster, ASeedReplaysToTheSameTrace) {
   std::set<uint32_t> traces;
   for (uint64_t seed = 1; seed <= 10; ++seed) {

@@ -42,6 +42,7 @@ class SimFile final : public io::File {
   }
   io::Task<Result<>> sync() override {
     const uint64_t end = inode_->gone + inode_->unsynced.size();
+    if (disk_.faults.sync_time > Duration::zero()) (void)co_await io::sleep_for(disk_.loop_, disk_.faults.sync_time, {});
     STEPPE_CO_TRY_VOID(co_await disk_.begin(life_, disk_.faults.sync_error_per_million));
     if (disk_.lies.skip_sync && disk_.lies.skip_sync(disk_.name_of(*inode_))) co_return {};
     ++disk_.syncs_;

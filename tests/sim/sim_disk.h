@@ -35,6 +35,7 @@ struct DiskFaults {
   uint64_t write_error_per_million = 0;
   uint64_t sync_error_per_million = 0;
   uint64_t capacity = UINT64_MAX;  // bytes; beyond it allocate and growing writes are ENOSPC
+  Duration sync_time{};            // what a file's sync takes on top
 };
 
 // One machine's disk: a flat directory. What was not synced may be lost, torn (any subset of 512-byte

@@ -40,11 +40,6 @@ EXPECTED_FAILURES = [
         pattern=r"^advice for a destroyed host: job home keep",
         workaround=lambda _: None,
     ),
-    ExpectedFailure(
-        "a leader on a busy host is deposed during backups, and planned restarts also count as instability",
-        after="set-up",
-        pattern=r"^advice: [^\n]*\n  cluster \(leader-unstable\)[^\n]*$",
-    ),
 ]
 
 

@@ -17,6 +17,7 @@
 #include "agent/schema/answer.h"
 #include "init/base/saved_text.h"
 #include "init/base/text.h"
+#include "init/io/wait.h"
 
 namespace steppe::cli {
 
@@ -55,6 +56,22 @@ void order_lists(Message* into) {
     const FieldDescriptor* field = into->GetDescriptor()->field(i);
     if (field->is_repeated() && !field->is_map() && field->message_type() != nullptr) order_list(into, field);
   }
+}
+
+// Longer than the longest blocking query, which is five minutes and a sixteenth.
+constexpr Duration kCallTimeout = std::chrono::minutes(6);
+constexpr Duration kElectionPatience = std::chrono::seconds(30), kElectionRetry = std::chrono::milliseconds(500);
+
+// Commands and routes that examine a cluster without a leader answer at once.
+bool waits_for_leader(std::string_view command, const http::Request& request) {
+  if (request.method != "GET" || command == "operator debug" || command == "operator api") return false;
+  return !request.path.starts_with("/v1/status/") && !request.path.starts_with("/v1/agent/");
+}
+
+// The API has no code for it. The second text is that of a read which was passed on to a leader that then fell silent.
+bool lacks_leader(const Result<http::Response>& response) {
+  if (!response.ok() || response->status != 500) return false;
+  return response->body.contains("No cluster leader") || response->body.contains("the connection ended");
 }
 
 }  // namespace
@@ -196,9 +213,16 @@ io::Task<Result<http::Response>> Context::exchange(std::string method, std::stri
   http::Request request = make_request(std::move(method), std::move(path), std::move(query), std::move(body));
   STEPPE_CO_TRY(http::Target target, co_await this->target(request));
   http::Client client(loop_, network_, rng_, std::move(target), {.body = Bytes::mib(256)});
-  // Longer than the longest blocking query, which is five minutes and a sixteenth.
-  const io::Deadline deadline = io::Deadline::in(loop_, std::chrono::minutes(6));
-  Result<http::Response> response = co_await client.call(std::move(request), deadline);
+  const std::optional<http::Request> again = waits_for_leader(command_, request) ? std::optional(request) : std::nullopt;
+  Result<http::Response> response = co_await client.call(std::move(request), io::Deadline::in(loop_, kCallTimeout));
+
+  if (again && lacks_leader(response)) ui_.warn("Waiting for the servers to elect a leader.");
+  const MonoTime patience = loop_.now() + kElectionPatience;
+  while (again && lacks_leader(response) && loop_.now() < patience) {
+    STEPPE_CO_TRY_VOID(co_await io::sleep_for(loop_, kElectionRetry, {}));
+    response = co_await client.call(*again, io::Deadline::in(loop_, kCallTimeout));
+  }
+
   const bool unknown = !response.ok() && response.error().code() == Code::kDenied && response.error().message().ends_with("self-signed certificate");
   if (unknown) {
     co_return Error(Code::kDenied, std::format("agent at {}: {}; a machine that waits for its configuration is told one by `{} machine configure {} FILE`",

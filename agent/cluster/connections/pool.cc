@@ -194,13 +194,36 @@ io::Task<void> Pool::receive(std::unique_ptr<io::Stream> stream, std::string div
   if (--from_[ip] == 0) from_.erase(ip);
 }
 
+// A handshake that is cut off starts again from nothing, so the next one gets twice its time. Servers dial each other, so
+// both ends learn it. Incoming handshakes do not count: anybody could drag one out.
+Duration Pool::handshake_timeout() const {
+  return std::max(paced(settings_.handshake), std::min(2 * handshakes_.at(loop_.now()), kSlowHandshake));
+}
+
+// A slow client or another region lengthens the timeout of its own connection only. Edge links have their own rules.
+rpc::SessionLimits Pool::with_pace(rpc::SessionLimits limits, const Peer& peer, MonoTime handshake_began) {
+  if (is_edge(settings_.card) || is_edge(peer.card)) return limits;
+
+  limits.pace = &pace_;
+  limits.round_trips_set_pace = peer.role == endpoint::CertificateRole::kServer && !peer.card.cluster_id.empty();
+  limits.first_round_trip = (loop_.now() - handshake_began) / 2;  // one for TLS, one for the greeting
+  return limits;
+}
+
+bool Pool::closed_in_order(const Peer& peer) const {
+  return std::ranges::any_of(sessions_, [&](const auto& entry) {
+    return &entry.second->peer == &peer && entry.second->session->closed_in_order();
+  });
+}
+
 io::Task<Result<ConnectionPtr>> Pool::let_in(std::unique_ptr<io::Stream> stream, std::string diverted) {
   std::string address = stream->peer().text();
   io::Stream& socket = *stream;
   const bool by_api = !diverted.empty();
   if (by_api) stream = with_first_bytes(std::move(stream), std::move(diverted));
 
-  const io::Deadline soon = io::Deadline::in(loop_, by_api ? kSlowHandshake : settings_.handshake, scope_.token());
+  const MonoTime began = loop_.now();
+  const io::Deadline soon = io::Deadline::in(loop_, by_api ? kSlowHandshake : handshake_timeout(), scope_.token());
   STEPPE_CO_TRY(std::unique_ptr<tls::Link> link, co_await settings_.credentials.accept(std::move(stream), soon));
   // Without certificates, a firewall before the RPC port may be all that keeps strangers out.
   if (by_api && !link->peer_certificate().trusted)
@@ -214,7 +237,7 @@ io::Task<Result<ConnectionPtr>> Pool::let_in(std::unique_ptr<io::Stream> stream,
   if (is_edge(peer.card)) io::stop_keepalive(socket);
 
   const auto side = peer.purpose == Purpose::kCalled ? rpc::Session::Side::kOpens : rpc::Session::Side::kServes;
-  const rpc::SessionLimits limits = limits_between(peer.card, settings_.card, Ours::kCalled);
+  const rpc::SessionLimits limits = with_pace(limits_between(peer.card, settings_.card, Ours::kCalled), peer, began);
   co_return join_up(std::move(link), std::move(peer), std::move(address), side, limits);
 }
 
@@ -282,14 +305,20 @@ io::Task<void> Pool::carry(ConnectionPtr connection) {
                 {{"address", connection->address}, {"peer", connection->peer.card.name}, {"why", end}});
 }
 
-io::Task<Result<ConnectionPtr>> Pool::connect(const ServerAddress& address, Purpose purpose, io::Deadline deadline) {
+io::Task<Result<ConnectionPtr>> Pool::connect(const ServerAddress& address, Purpose purpose, io::Deadline deadline,
+                                              Duration overtime) {
   STEPPE_CO_TRY(std::vector<io::Address> places, co_await look_up(loop_, address, deadline.stop));
   const bool several = places.size() > 1 || address.source != nullptr;
   STEPPE_CO_TRY(std::unique_ptr<io::Stream> stream,
                 co_await io::connect_any(loop_, network_, some_at_random(std::move(places), rng_), deadline));
   const std::string dialled = several ? stream->peer().text() : address.text();
   if (is_edge(settings_.card)) io::stop_keepalive(*stream);
-  co_return co_await shake_hands(std::move(stream), dialled, purpose, std::move(deadline));
+
+  const MonoTime began = loop_.now();
+  deadline.at = deadline.at + overtime;
+  auto made = co_await shake_hands(std::move(stream), dialled, purpose, std::move(deadline));
+  if (!is_edge(settings_.card)) handshakes_.note(std::min(loop_.now() - began, kSlowHandshake), loop_.now());
+  co_return made;
 }
 
 io::Task<Result<ConnectionPtr>> Pool::connect_by_api(Purpose purpose, std::stop_token stop) {
@@ -303,7 +332,7 @@ io::Task<Result<ConnectionPtr>> Pool::connect_by_api(Purpose purpose, std::stop_
     Result<OpenRoute> open = co_await open_first(loop_, network_, routes, edge ? kSlowDial : settings_.handshake, stop);
     if (!open.ok()) co_return fault.value_or(open.error());
 
-    const io::Deadline deadline = io::Deadline::in(loop_, edge ? kSlowHandshake : settings_.handshake, stop);
+    const io::Deadline deadline = io::Deadline::in(loop_, edge ? kSlowHandshake : handshake_timeout(), stop);
     auto made = co_await shake_hands(std::move(open->stream), open->route.address.text(), purpose, deadline);
     if (made.ok()) link_.way = open->route.proxied ? kByProxy : kByApiPort;
     const bool refused = !made.ok() && (made.error().code() == Code::kDenied || was_turned_away_);
@@ -317,6 +346,7 @@ io::Task<Result<ConnectionPtr>> Pool::connect_by_api(Purpose purpose, std::stop_
 
 io::Task<Result<ConnectionPtr>> Pool::shake_hands(std::unique_ptr<io::Stream> stream, std::string dialled,
                                                   Purpose purpose, io::Deadline deadline) {
+  const MonoTime began = loop_.now();
   if (holds_one_) stream = metered(std::move(stream), loop_, link_);
   auto secured = co_await settings_.credentials.connect(std::move(stream), deadline);
   const bool wrong_dates =
@@ -330,7 +360,7 @@ io::Task<Result<ConnectionPtr>> Pool::shake_hands(std::unique_ptr<io::Stream> st
   peer.purpose = purpose;
   met_strict_server_ = met_strict_server_ || (peer.nodes_prove && peer.knows_node);
   const auto side = purpose == Purpose::kCalls ? rpc::Session::Side::kOpens : rpc::Session::Side::kServes;
-  rpc::SessionLimits limits = limits_between(settings_.card, peer.card, Ours::kDialled);
+  rpc::SessionLimits limits = with_pace(limits_between(settings_.card, peer.card, Ours::kDialled), peer, began);
   if (is_edge(settings_.card)) {
     if (purpose == Purpose::kCalls) link_.idle_timeout.note_connected(loop_.now());
     limits = edge_node_limits(settings_.card.edge_pings, link_.idle_timeout.ping_interval());
@@ -340,8 +370,10 @@ io::Task<Result<ConnectionPtr>> Pool::shake_hands(std::unique_ptr<io::Stream> st
 
 io::Task<Result<ConnectionPtr>> Pool::connect_in_region(const ServerAddress& address, Purpose purpose,
                                                         std::stop_token stop) {
-  const io::Deadline soon = io::Deadline::in(loop_, settings_.handshake, std::move(stop));
-  auto connecting = address.host.empty() ? connect_by_api(purpose, soon.stop) : connect(address, purpose, soon);
+  const Duration to_connect = paced(settings_.handshake), overtime = handshake_timeout() - to_connect;
+  const io::Deadline soon = io::Deadline::in(loop_, to_connect, std::move(stop));
+  auto connecting =
+      address.host.empty() ? connect_by_api(purpose, soon.stop) : connect(address, purpose, soon, overtime);
   STEPPE_CO_TRY(ConnectionPtr made, co_await std::move(connecting));
   if (made->peer.role == endpoint::CertificateRole::kServer) co_return made;
   co_return Error(Code::kDenied, std::format("it is of region \"{}\", this agent of region \"{}\"",
@@ -417,8 +449,8 @@ void Pool::hold_one(std::vector<ServerAddress> addresses) {
 void Pool::try_another_server() {
   if (one_ == nullptr || !one_->session->open_for_use() || any_of_.size() < 2) return;
   const Duration age = loop_.now() - one_->since;
-  if (age >= 4 * kStayWithoutLeader) moves_ = 0;
-  if (moves_ >= any_of_.size() && age < kStayWithoutLeader) return;
+  if (age >= 4 * paced(kStayWithoutLeader)) moves_ = 0;
+  if (moves_ >= any_of_.size() && age < paced(kStayWithoutLeader)) return;
   ++moves_;
   logger_.warn("the server has no leader: trying another one", {{"server", one_->peer.card.name}});
   one_->session->close({});

@@ -12,6 +12,7 @@
 #include "agent/cluster/connections/link_record.h"
 #include "agent/cluster/connections/server_address.h"
 #include "agent/endpoint/caller.h"
+#include "agent/lib/pace/pace.h"
 #include "agent/rpc/session.h"
 #include "init/base/ids.h"
 #include "init/base/log.h"
@@ -47,7 +48,7 @@ class Pool {
     Trust trust;
     Card card;
     size_t connections_per_address = 100;  // that others may have here; 0: as many as come
-    Duration handshake = std::chrono::seconds(5);
+    Duration handshake = std::chrono::seconds(5);  // on quick hardware
     std::function<void()> refused = [] {};  // a connection that came in was, or it broke the protocol
     Duration edge_pings{};  // makes the connection of hold_one() an edge node's (edge_link.h)
   };
@@ -108,6 +109,13 @@ class Pool {
   // One that knows this node, and takes only nodes that it knows.
   bool met_strict_server() const { return met_strict_server_; }
 
+  // Of this agent. Its connections and its Raft node measure it.
+  pace::Pace& pace() { return pace_; }
+  // What a timeout of `usual` is at the present pace.
+  Duration paced(Duration usual) const { return pace_.extend(usual, loop_.now()); }
+  // For a Raw handler, with the peer that it was given: Session::closed_in_order() of its connection.
+  bool closed_in_order(const Peer& peer) const;
+
   // Pulses when one of them came or went.
   io::Event& changed() { return changed_; }
   // Pulses when a server has turned this agent away.
@@ -132,13 +140,17 @@ class Pool {
   io::Task<void> keep_one(std::stop_token stop);
   io::Task<void> work_for(ConnectionPtr server, ServerAddress address, std::stop_token stop);
   io::Task<void> be_called(ServerAddress address, std::stop_token stop);
-  io::Task<Result<ConnectionPtr>> connect(const ServerAddress& address, Purpose purpose, io::Deadline deadline);
+  // A host that accepts the connection gets `overtime` beyond the deadline for its handshake.
+  io::Task<Result<ConnectionPtr>> connect(const ServerAddress& address, Purpose purpose, io::Deadline deadline,
+                                          Duration overtime = {});
   io::Task<Result<ConnectionPtr>> connect_by_api(Purpose purpose, std::stop_token stop);
   io::Task<Result<ConnectionPtr>> shake_hands(std::unique_ptr<io::Stream> stream, std::string dialled, Purpose purpose,
                                               io::Deadline deadline);
   // An address without a host stands for the API addresses.
   io::Task<Result<ConnectionPtr>> connect_in_region(const ServerAddress& address, Purpose purpose,
                                                     std::stop_token stop);
+  Duration handshake_timeout() const;
+  rpc::SessionLimits with_pace(rpc::SessionLimits limits, const Peer& peer, MonoTime handshake_began);
   ConnectionPtr join_up(std::unique_ptr<io::Stream> stream, Peer peer, std::string address, rpc::Session::Side side,
                         const rpc::SessionLimits& limits);
   io::Task<void> serve(const Connection& from, std::unique_ptr<rpc::Channel> channel);
@@ -159,6 +171,8 @@ class Pool {
   log::Logger logger_;
   endpoint::Caller& target_;
   Settings settings_;
+  pace::Pace pace_;
+  pace::Peak handshakes_;  // how long those that this agent dialled took, or lasted until they failed
   std::map<std::string, Raw> raw_;
   NodeHeard node_heard_;
   io::Scope scope_;

@@ -97,7 +97,8 @@ class AssembledServer final : public WholeServer {
   io::Task<void> watch_elections() {
     const io::Deadline until_stop{.stop = duties_.token()};
     while (true) {
-      if (replica_.leader() != nullptr) monitor_.note_leader(replica_.metrics().engine.term);
+      const raft::NodeMetrics now = replica_.metrics();
+      if (replica_.leader() != nullptr && !now.planned_term) monitor_.note_leader(now.engine.term);
       const Result<> changed = co_await replica_.changed().wait(until_stop);
       if (!changed.ok()) co_return;
     }

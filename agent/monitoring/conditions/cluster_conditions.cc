@@ -170,6 +170,25 @@ void examine_servers(const state::Snapshot& snapshot, const std::vector<server::
   out.add(at_risk ? kQuorumAtRisk : kServerDown, "", {join(clauses, ", "), advise_on_lost_server(snapshot, members)});
 }
 
+void examine_server_pace(const server::MemberHealth& member, Findings& out) {
+  using Seconds = std::chrono::duration<double>;
+  const Seconds sync = member.delays.sync, lateness = member.delays.lateness;
+  if (lateness > Seconds::zero()) {
+    out.add(kServerStarved, member.server.id,
+            {std::format("server {} runs {:.1f} s late, which slows requests and failover", member.server.name,
+                         lateness.count()),
+             "check its host for busy processors, a CPU limit on the agent, and swapping"});
+  }
+
+  // A starved server also notices late that a sync has ended.
+  if (sync > 2 * lateness) {
+    out.add(kServerDiskSlow, member.server.id,
+            {std::format("server {} takes {:.1f} s to sync its Raft log, which slows writes and failover",
+                         member.server.name, sync.count()),
+             "move tasks that write much to another disk or node, or put its data directory on a faster disk"});
+  }
+}
+
 void examine_server_logs(const state::Snapshot& snapshot, WallTime now, Findings& out) {
   for (const server::ServerInfo& one : server::stored_servers(snapshot)) {
     const WallTime found{one.log_damaged_at};
@@ -275,6 +294,7 @@ Findings examine_cluster(const state::Snapshot& snapshot, const std::vector<serv
   Findings out{{}, "cluster"};
   examine_servers(snapshot, members, out);
   examine_server_pair(members, out);
+  for (const server::MemberHealth& member : members) examine_server_pace(member, out);
   examine_upgrade(snapshot, out);
   examine_server_logs(snapshot, now, out);
   examine_refusals(snapshot, now, out);
@@ -312,8 +332,7 @@ void examine_elections(const server::ElectionHistory& elections, MonoTime now, F
           {std::format("the servers have elected a leader at least {} times in {} minutes, and each election "
                        "interrupts backups, restores and standby copies",
                        server::ElectionHistory::kTooMany, server::ElectionHistory::kWindow.count()),
-           "check the servers for busy processors, slow disks and packet loss: they must answer each other within a "
-           "second"});
+           "check the servers for crashes, busy processors, slow disks and packet loss"});
 }
 
 }  // namespace steppe::conditions

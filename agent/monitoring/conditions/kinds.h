@@ -85,6 +85,8 @@ inline constexpr Kind kMachineCrashed{"machine-crashed", kWarning};
 inline constexpr Kind kServerDown{"server-down", kWarning, std::chrono::seconds(10)};
 inline constexpr Kind kQuorumAtRisk{"quorum-at-risk", kCritical, std::chrono::seconds(10)};
 inline constexpr Kind kLeaderUnstable{"leader-unstable", kWarning};
+inline constexpr Kind kServerDiskSlow{"server-disk-slow", kWarning, std::chrono::seconds(45)};
+inline constexpr Kind kServerStarved{"server-starved", kWarning, std::chrono::seconds(45)};
 inline constexpr Kind kServerLogDamaged{"server-log-damaged", kWarning};
 inline constexpr Kind kTwoServers{"two-servers", kInfo, std::chrono::seconds(5)};
 inline constexpr Kind kAgentRefused{"agent-refused", kWarning};
@@ -128,6 +130,7 @@ inline constexpr Kind kKinds[] = {kServiceDown,      kCheckFailing,        kServ
                                   kBackupsPaused,    kResticTooOld,        kContentMissing,     kRouteRefused,
                                   kRoutePending,     kCaddyfileRefused,    kCertificateMissing, kNameMisdirected,
                                   kDataUnprotected,  kPortSilent,          kDnsFailing,         kLeaderUnstable,
-                                  kInstancesMissing, kPortReserved,        kVariableWithheld,   kUpgradeNotFinal};
+                                  kInstancesMissing, kPortReserved,        kVariableWithheld,   kUpgradeNotFinal,
+                                  kServerDiskSlow,   kServerStarved};
 
 }  // namespace steppe::conditions

@@ -20,12 +20,13 @@ Duration HeartbeatTable::reset(const NodeId& node, MonoTime now, Duration edge_p
   const Duration base = base_ttl(nodes);
   const Duration jitter(static_cast<int64_t>(rng_.below(static_cast<uint64_t>(base.count()))));
   const Duration ttl = std::max(base + jitter, 2 * edge_pings);
-  set(node, now + ttl + settings_.grace);
+  set(node, now + ttl + settings_.grace + extra_grace_);
   return ttl;
 }
 
 void HeartbeatTable::give_time(const NodeId& node, MonoTime now, size_t nodes, Duration edge_pings) {
-  set(node, now + 2 * edge_pings + std::min(settings_.after_election, 2 * base_ttl(nodes) + 2 * settings_.grace));
+  const Duration usual = std::min(settings_.after_election, 2 * base_ttl(nodes) + 2 * settings_.grace);
+  set(node, now + 2 * edge_pings + usual + extra_grace_);
 }
 
 void HeartbeatTable::forget(const NodeId& node) {

@@ -29,6 +29,8 @@ class HeartbeatTable {
   // This server just became leader: the node may have been heard of by the one before, and has until the longest TTL that it
   // can have been given is over, with the grace and time to find its way here. `nodes`: how many there are.
   void give_time(const NodeId& node, MonoTime now, size_t nodes, Duration edge_pings = {});
+  // For slow servers: added to the grace of the times that are given from now on.
+  void set_extra_grace(Duration extra) { extra_grace_ = extra; }
   void set(const NodeId& node, MonoTime at);
   void forget(const NodeId& node);
   void clear();
@@ -44,6 +46,7 @@ class HeartbeatTable {
 
   Settings settings_;
   Rng& rng_;
+  Duration extra_grace_{};
   std::map<NodeId, MonoTime> due_;
   std::set<std::pair<int64_t, NodeId>> order_;
 };

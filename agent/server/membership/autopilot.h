@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/lib/pace/pace.h"
 #include "agent/server/core/servers.h"
 #include "init/base/clock.h"
 
@@ -49,6 +50,7 @@ struct MemberHealth {
   Duration last_contact{};
   std::optional<Duration> unreachable_for;  // nullopt: the leader has a connection to it
   std::optional<Duration> stable_for;  // nullopt: it does not keep up with the log
+  pace::Readings delays = {};
 };
 
 struct AutopilotStep {

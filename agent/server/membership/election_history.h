@@ -14,7 +14,7 @@ class ElectionHistory {
   static constexpr size_t kTooMany = 6;
   static constexpr std::chrono::minutes kWindow{10};
 
-  // Call it whenever a leader is known. Each Raft term counts once.
+  // Call it whenever a leader is known, unless its election was planned. Each Raft term counts once.
   void note_leader(uint64_t term, MonoTime now);
   bool is_unstable(MonoTime now) const;
 

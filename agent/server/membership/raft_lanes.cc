@@ -48,7 +48,7 @@ io::Task<Result<>> RaftLanes::open(Lane& lane) {
   if (member == nullptr) co_return Error(Code::kNotFound, std::format("raft member {} is not known", lane.to));
   const connections::ConnectionPtr connection = conn_pool_.server(member->id);
   if (connection == nullptr) co_return Error(Code::kUnavailable, std::format("no connection to {}", member->name));
-  const io::Deadline soon = io::Deadline::in(loop_, kOpening, scope_.token());
+  const io::Deadline soon = io::Deadline::in(loop_, conn_pool_.paced(kOpening), scope_.token());
   STEPPE_CO_TRY(std::unique_ptr<rpc::Channel> channel, co_await connection->session->open(kChannel, soon));
   schema::ServerRecord own;
   fill_record(members_.own(), own);
@@ -75,14 +75,14 @@ io::Task<void> RaftLanes::drive(std::shared_ptr<Lane> lane) {
 }
 
 io::Task<void> RaftLanes::receive(const connections::Peer& peer, std::unique_ptr<rpc::Channel> channel) {
-  auto cluster = co_await channel->receive(io::Deadline::in(loop_, kOpening, channel->stop()));
+  auto cluster = co_await channel->receive(io::Deadline::in(loop_, conn_pool_.paced(kOpening), channel->stop()));
   if (!cluster.ok() || !*cluster) co_return;
   if (node_ == nullptr || **cluster != cluster_id_) {
     logger_.warn("raft messages of another cluster are refused",
                  {{"server", peer.card.name}, {"cluster", (*cluster)->substr(0, 36)}, {"own", cluster_id_}});
     co_return;
   }
-  auto greeting = co_await channel->receive(io::Deadline::in(loop_, kOpening, channel->stop()));
+  auto greeting = co_await channel->receive(io::Deadline::in(loop_, conn_pool_.paced(kOpening), channel->stop()));
   if (!greeting.ok() || !*greeting) co_return;
   schema::ServerRecord record;
   const bool introduced = record.ParseFromString(**greeting) && record.id() == peer.card.server_id;
@@ -95,6 +95,9 @@ io::Task<void> RaftLanes::receive(const connections::Peer& peer, std::unique_ptr
     if (!message.ok() || !*message) break;
     deliver(peer, **std::move(message));
   }
+
+  // A program that ends cuts its connections. This peer lives and dials again, as after an authority's retirement.
+  if (conn_pool_.closed_in_order(peer)) co_return;
   if (const ServerInfo* from = members_.by_server_id(peer.card.server_id); from != nullptr && node_ != nullptr)
     node_->peer_disconnected(from->raft_id);
 }

@@ -247,7 +247,8 @@ io::Task<Result<>> Replica::begin() {
                                                          .on_leadership = lead_it,
                                                          .on_failure = failed,
                                                          .wrap_log = {},
-                                                         .on_diverged = diverged},
+                                                         .on_diverged = diverged,
+                                                         .pace = &parts_.conn_pool.pace()},
                                        std::move(settings));
   if (const Result<> started = co_await node_->start(); !started.ok()) co_return with_way_back(started.error());
   if (node_->log_was_damaged()) own_.log_damaged_at = parts_.loop.wall().unix_ns;
@@ -353,6 +354,7 @@ void Replica::refuse_without_space() {
 }
 
 io::Task<void> Replica::stop() {
+  if (node_ != nullptr) node_->announce_stop();
   scope_.request_stop();
   enrolled_.set();
   co_await scope_.join();
@@ -407,7 +409,7 @@ io::Task<void> Replica::ask_how_far(std::shared_ptr<HowFar> asked) {
     const ServerInfo* leader = this->leader();
     const connections::ConnectionPtr there = leader == nullptr ? nullptr : parts_.conn_pool.server(leader->id);
     if (there != nullptr) {
-      const io::Deadline soon = io::Deadline::in(parts_.loop, std::chrono::seconds(2), scope_.token());
+      const io::Deadline soon = io::Deadline::in(parts_.loop, paced(std::chrono::seconds(2)), scope_.token());
       const endpoint::CallContext context{.home = &parts_.loop, .deadline = soon};
       auto reply = co_await there->caller->call<endpoint::Method::kServerBarrier>({}, context);
       asked->index = reply.ok() ? Result<uint64_t>((*reply)->index()) : Result<uint64_t>(reply.error());
@@ -441,7 +443,7 @@ io::Task<endpoint::Outcome<>> Replica::still_leads(io::Deadline deadline) {
 io::Task<void> Replica::ask_whether_we_lead() {
   while (next_round_ != nullptr) {
     const std::shared_ptr<Round> round = std::exchange(next_round_, nullptr);
-    const io::Deadline soon = io::Deadline::in(parts_.loop, std::chrono::seconds(5), scope_.token());
+    const io::Deadline soon = io::Deadline::in(parts_.loop, paced(std::chrono::seconds(5)), scope_.token());
     round->leads = (co_await node_->barrier(soon)).ok();
     round->over.set();
   }

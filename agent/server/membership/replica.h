@@ -148,6 +148,8 @@ class Replica {
   using Done = io::Task<endpoint::Outcome<>>;
   using Call = endpoint::Call;
 
+  Duration paced(Duration usual) const { return parts_.conn_pool.paced(usual); }
+
   // replica.cc
   io::Task<Result<>> find_identity();
   io::Task<void> ask_how_far(std::shared_ptr<HowFar> asked);

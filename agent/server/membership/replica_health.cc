@@ -32,7 +32,8 @@ std::string Replica::trouble() const {
   const bool own = leader != nullptr && leader->id == own_.id;
   if (leader == nullptr || yielding_ || (own ? !wanted_ : !reaches(*leader)))
     return endpoint::no_cluster_leader().message();
-  if (!own && (node_->applied() == 0 || node_->lag() > kLongestLag)) return "this server is behind the leader's log";
+  if (!own && (node_->applied() == 0 || node_->lag() > paced(kLongestLag)))
+    return "this server is behind the leader's log";
   return {};
 }
 
@@ -41,12 +42,14 @@ io::Task<void> Replica::watch_trouble() {
   std::optional<MonoTime> since;
   bool released = false;
   while ((co_await io::sleep_for(parts_.loop, kLookForTrouble, scope_.token())).ok()) {
+    core().heartbeats.set_extra_grace(paced(Duration::zero()));
+
     // /v1/status/leader names no leader that cannot commit.
     if (established_ && wanted_) server_->set_leader(node_->starved() ? "" : own_.rpc_address);
     const std::string why = servers().size() > 1 ? trouble() : std::string();
     const std::optional<Duration> lasts = streak_of(since, !why.empty(), parts_.loop.now());
     if (!lasts) released = false;
-    if (!lasts || *lasts < joining_.release_clients_after || std::exchange(released, true)) continue;
+    if (!lasts || *lasts < paced(joining_.release_clients_after) || std::exchange(released, true)) continue;
     if (const size_t count = parts_.conn_pool.release_clients(); count != 0)
       parts_.logger.warn("this server cannot serve: its clients are sent to others",
                          {{"why", why}, {"clients", count}});
@@ -68,6 +71,7 @@ std::vector<MemberHealth> Replica::member_health() {
     // One that has moved may be replaced at its new address before its row has that.
     if (const ServerInfo* met = find_server(servers(), server.id)) member.server.rpc_address = met->rpc_address;
     member.voter = std::ranges::contains(conf.voters, server.raft_id);
+    member.delays = node_->readings_of(server.raft_id);
     bool follows = false;
     if (server.id == own_.id) {
       member.last_index = raft.engine.last_index;
@@ -81,7 +85,7 @@ std::vector<MemberHealth> Replica::member_health() {
       follows = overdue && reaches(server) && peer->match != 0 && trailing <= rules.max_trailing_logs;
     }
     member.healthy = follows && member.last_contact <= rules.last_contact_threshold;
-    const bool keeps_up = follows && member.last_contact <= std::max(rules.last_contact_threshold, kHiccup);
+    const bool keeps_up = follows && member.last_contact <= std::max(rules.last_contact_threshold, paced(kHiccup));
     Streak& streak = streaks_[server.id];
     member.unreachable_for = streak_of(streak.unreachable, !reaches(server), now);
     member.stable_for = streak_of(streak.stable, keeps_up, now);

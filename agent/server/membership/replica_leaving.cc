@@ -15,7 +15,7 @@ constexpr Duration kLeavingLasts = std::chrono::seconds(15);
 
 io::Task<Result<>> Replica::leave() {
   if (node_ == nullptr || left_ || servers().size() <= 1) co_return Result<>();
-  const io::Deadline deadline = io::Deadline::in(parts_.loop, kLeavingLasts, scope_.token());
+  const io::Deadline deadline = io::Deadline::in(parts_.loop, paced(kLeavingLasts), scope_.token());
   const std::vector<raft::PeerId> voters = members().voters;
   std::vector<ServerInfo> staying = servers();
   std::erase_if(staying, [&](const ServerInfo& server) {

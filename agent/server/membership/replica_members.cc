@@ -24,6 +24,7 @@ namespace {
 constexpr Duration kLookSoon = std::chrono::milliseconds(20);
 constexpr Duration kHurry = std::chrono::seconds(1);  // after a change of the servers: the next step often follows
 constexpr Duration kWaitsForPlace = std::chrono::minutes(3);  // a machine that does asks each minute
+constexpr Duration kChangeTimeout = std::chrono::seconds(10);  // of the members, or of the leader
 constexpr Duration kAnnounce = std::chrono::seconds(2);
 
 void put_server(ItemBatch& batch, const ServerInfo& server) {
@@ -171,7 +172,7 @@ io::Task<void> Replica::change_member(raft::ConfChange::Single change, std::stri
   raft::ConfChange one;
   one.changes = {change};
   const Result<raft::Index> done =
-      co_await node_->change_members(std::move(one), io::Deadline::in(parts_.loop, std::chrono::seconds(10)));
+      co_await node_->change_members(std::move(one), io::Deadline::in(parts_.loop, paced(kChangeTimeout)));
   if (done.ok()) parts_.logger.info("the servers change", {{"what", what}});
   else parts_.logger.warn("the servers do not change", {{"what", what}, {"error", done.error()}});
 }
@@ -237,7 +238,7 @@ io::Task<void> Replica::announce() {
     if (row == nullptr || *row == own_ || leader == nullptr) continue;
     schema::ServerJoinRequest request;
     fill_record(own_, *request.mutable_server());
-    const io::Deadline soon = io::Deadline::in(parts_.loop, std::chrono::seconds(10), scope_.token());
+    const io::Deadline soon = io::Deadline::in(parts_.loop, paced(kChangeTimeout), scope_.token());
     if (leader->id == own_.id) {
       ItemBatch batch;
       put_server(batch, own_);
@@ -270,7 +271,7 @@ io::Task<Outcome<>> Replica::strike_out(ServerInfo server) {
 io::Task<Outcome<>> Replica::remove(ServerInfo server) {
   STEPPE_CO_TRY_VOID(co_await strike_out(server));
   // Raft's configuration follows the rows within moments.
-  const MonoTime limit = parts_.loop.now() + std::chrono::seconds(10);
+  const MonoTime limit = parts_.loop.now() + paced(kChangeTimeout);
   const auto gone = [&] {
     return !std::ranges::contains(members().voters, server.raft_id) &&
            !std::ranges::contains(members().learners, server.raft_id);
@@ -292,7 +293,7 @@ io::Task<Outcome<>> Replica::hand_over(ServerInfo to) {
   if (!std::ranges::contains(members().voters, to.raft_id))
     co_return endpoint::rpc_error(std::format("{} has no vote yet", to.name));
   STEPPE_CO_TRY_VOID(node_->transfer_leader(to.raft_id));
-  const MonoTime limit = parts_.loop.now() + std::chrono::seconds(10);
+  const MonoTime limit = parts_.loop.now() + paced(kChangeTimeout);
   while (parts_.loop.now() < limit) {
     if (const ServerInfo* now = leader(); now != nullptr && now->id == to.id) co_return Outcome<>();
     STEPPE_CO_TRY_VOID(co_await io::sleep_for(parts_.loop, std::chrono::milliseconds(20), scope_.token()));

@@ -55,7 +55,7 @@ void FailureDetector::look() {
   const MonoTime now = core_.loop.now();
   if (const std::string& own = conn_pool_.card().node_id; !own.empty())
     heard_.note(NodeId::parse(own).value_or(NodeId()), now);
-  if (!heard_.sweep(now + -after_)) return;
+  if (!heard_.sweep(now + -conn_pool_.paced(after_))) return;
 
   ++version_;
   changed_.pulse();

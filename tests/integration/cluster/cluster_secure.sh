@@ -98,7 +98,7 @@ if wait "$job_run"; then ok "the example job is healthy"; else bad "the example 
 expect "it is stopped" admin job stop -detach example
 until_text "and ends" '^complete$' query job/example/allocations 'map(.ClientStatus) | unique | join(" ")'
 
-# An election can follow the retirement and fail the requests of that moment, so this comes last.
+# The retirement closes connections and can fail the requests of that moment, so this comes last.
 expect "the authority is rotated" admin cluster ca rotate
 until_text "and the old one retired" 'only the newest' admin cluster ca retire
 until_text "a token from before still joins" 'as a client' steppe_on c2 cluster join "$client_token"

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# (long) Frequent elections are reported, and put off no first standby copy. A browser alone then recovers from a dead server.
+# (long) Frequent handovers are no fault, and put off no first standby copy. A browser alone then recovers from a dead server.
 . "$(dirname "$0")/../lib/site.sh"
 . /src/tests/integration/lib/keepers.sh
 use_cgroups
@@ -24,7 +24,7 @@ for round in {1..15}; do
   if [ "$round" -ge 3 ] && has_copy; then break; fi
 done
 expect "the first copy is made between elections" has_copy
-until_text "health names the elections" 'leader-unstable' steppe health
+expect_text "handovers are no instability" '^false$' query conditions 'tostring | contains("leader-unstable")'
 
 power_off s3
 expect "the Health page fails over, and removes the server" env STEPPE_ADDR="$NOMAD_ADDR" \

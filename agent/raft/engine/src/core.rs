@@ -157,6 +157,15 @@ impl Core {
         }
     }
 
+    /// A tick that counts towards a leader's next heartbeat, and towards no timeout.
+    pub fn tick_heartbeat(&mut self) {
+        if self.node.raft.state == StateRole::Leader {
+            let elapsed = std::mem::take(&mut self.node.raft.election_elapsed);
+            self.tick();
+            self.node.raft.election_elapsed = elapsed;
+        }
+    }
+
     pub fn set_election_timeout(&mut self, ticks: u64) -> Outcome {
         let low = self.node.raft.election_timeout() as u64;
         if ticks < low || ticks >= 2 * low {
@@ -180,12 +189,25 @@ impl Core {
         let mut message = Message::decode(bytes).map_err(|_| Code::BadMessage)?;
         guard::check(&mut self.node.raft, &mut message)?;
         let (from, probe) = (message.from, guard::wants_probe(&self.node.raft, &message));
+        let queued = self.node.raft.msgs.len();
         let done = self.node.step(message).map_err(code_of);
+        self.yield_to_rival(queued);
         if probe {
             self.node.raft.send_append(from);
         }
         self.settle();
         done
+    }
+
+    /// Two pre-candidates whose requests cross would grant each other's, and then split the vote. On a slow link that is
+    /// common, so the one with the higher id waits for its next timeout. `queued` messages are older than this step.
+    fn yield_to_rival(&mut self, queued: usize) {
+        let raft = &mut self.node.raft;
+        let granted = |m: &Message| m.get_msg_type() == MessageType::MsgRequestPreVoteResponse && !m.reject;
+        if raft.state == StateRole::PreCandidate && raft.msgs.iter().skip(queued).any(|m| granted(m) && m.to < raft.id) {
+            let term = raft.term;
+            raft.become_follower(term, INVALID_ID);
+        }
     }
 
     fn check_leader(&self) -> Outcome {

@@ -135,6 +135,11 @@ pub unsafe extern "C" fn steppe_raft_tick(core: &mut Core) {
 }
 
 #[no_mangle]
+pub unsafe extern "C" fn steppe_raft_tick_heartbeat(core: &mut Core) {
+    core.tick_heartbeat();
+}
+
+#[no_mangle]
 pub unsafe extern "C" fn steppe_raft_set_election_timeout(core: &mut Core, ticks: u64) -> Code {
     code(core.set_election_timeout(ticks))
 }
