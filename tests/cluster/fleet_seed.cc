@@ -180,6 +180,14 @@ class FleetRun {
   }
 
   void try_bad_release() {
+    // A revert goes to the last stable version, and the last device may have only just started this one.
+    wait_until("the good version is stable", [&] {
+      if (world_.leader() == nullptr) return false;
+      const state::Snapshot snapshot = world_.leader()->replica().snapshot();
+      const auto job = snapshot.job("default", "fleet");
+      return job && job->stable();
+    });
+
     FleetRelease bad{.name = "bad", .max_parallel = static_cast<int64_t>(1 + world_.rng.below(3))};
     if (world_.rng.chance(1, 2)) bad.max_failures = world_.rng.below(3);
     world_.tell("the owner runs a bad version");
