@@ -125,6 +125,13 @@ def stall_disk(world: World, project: Project) -> None:
     world.owner.site("on", world.home_of(project), "sh", "-c", "fsfreeze -f /var/lib; sleep 8; fsfreeze -u /var/lib")
 
 
+def stutter(world: World, project: Project) -> None:
+    """The agent pauses again and again, as on a starved machine, and the team then deploys."""
+    pauses = "for _ in 1 2 3 4 5 6; do kill -STOP $agent; sleep 2.5; kill -CONT $agent; sleep 1; done"
+    world.owner.site("on", world.home_of(project), "sh", "-c", f"agent=$(pgrep -of 'steppe [a]gent'); {pauses}")
+    deploy(world, project)
+
+
 def slow_disk(world: World, project: Project) -> None:
     """The host reboots onto a slow disk, on which the project recovers, is deployed and is copied."""
     host = world.home_of(project)
@@ -210,6 +217,7 @@ STEPS: dict[str, Callable[[World, Project], None]] = {
     "cut-power": cut_power,
     "partition": partition,
     "stall-disk": stall_disk,
+    "stutter": stutter,
     "slow-disk": slow_disk,
     "fill-disk": fill_disk,
     "destroy": destroy,
