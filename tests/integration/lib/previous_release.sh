@@ -9,3 +9,13 @@ need_previous_package() {
   [ -f "$previous_package" ] ||
     skip_test "no upgrade is tested: set STEPPE_RELEASES to a folder with steppe-$previous_commit.deb, or run tools/previous/build"
 }
+
+# Sets $previous_programs to a folder with a machine's programs of that release. Fails if there are none.
+find_previous_programs() {
+  local archive=${STEPPE_RELEASES:-}/programs-$previous_commit.tar.xz
+  previous_programs=$previous_build
+  [ ! -d "$previous_programs" ] || return 0
+
+  previous_programs=/tmp/programs-$previous_commit
+  [ -d "$previous_programs" ] || { [ -f "$archive" ] && mkdir "$previous_programs" && tar -xf "$archive" -C "$previous_programs"; }
+}

@@ -2,14 +2,14 @@
 # (long) (machines) A machine of the previous release, with 512 MiB, upgrades, takes a profile, upgrades by a delta, and panics.
 . /src/tests/integration/lib/site_images.sh
 . /src/tests/integration/lib/previous_release.sh
-old=$previous_build
-[ -d "$old" ] || old=$site_programs
+old=$site_programs
+! find_previous_programs || old=$previous_programs
 programs=$old builder=$old/steppe-image site_image previous -var version=0.1.0 -var shares=true -disk 1GiB
 site_image with-shares -var version=0.2.0 -var shares=true
 site_image with-zram -var version=0.2.1 -var shares=true -var zram=true
 site_image next -var version=0.1.1
 . /src/tests/integration/lib/site_machines.sh
-[ "$old" = "$previous_build" ] || echo "SKIPPED the start from the previous release: run tools/previous/build"
+[ "$old" != "$site_programs" ] || echo "SKIPPED the start from the previous release: run tools/previous/build"
 
 extensions() { steppe machine extension list -node m1 -json | jq -r 'map(select(.NeededBy | index("running")) | .Name + ":" + .State) | join(" ")'; }
 received() { ip -s -j link show to-m1 | jq '.[0].stats64.tx.bytes'; }
