@@ -47,8 +47,9 @@ whole() {
   [ "$(wc -w <<<"$there")" = "$(nodes | wc -l)" ]
 }
 
+# wait_whole [WORDS [SINCE]]
 wait_whole() {
-  local start=$SECONDS
+  local start=${2:-$SECONDS}
   await 900 try "waiting for the cluster to settle" whole ||
     { show_cluster; die "the cluster did not become whole (consoles: $state/node-*/console.log)"; }
   say "whole${1:-} after $((SECONDS - start)) s"
@@ -128,10 +129,6 @@ start_cluster() {
   [ -s "$state/ca.pem" ] || await 900 try "node-1 boots and creates the cluster" save "$state/ca.pem" root_certificate ||
     give_up "node-1 did not create a cluster"
   start_forwarder "$1"
-
-  # Emulated servers take minutes to copy the guestbook's image to each other, and lose their leader meanwhile.
-  [ -e "$state/voters" ] || [ "$(accelerator)" = kvm ] ||
-    await 900 try "waiting for a leader" on_any container settings -kept-pulls=0 || give_up "the cluster has no leader"
 
   for n in $(seq "$1"); do
     has_disk "$n" && continue

@@ -84,7 +84,7 @@ heal_nodes() {
 
   use_connected_node
   await 900 try "the machines return" all_are_up || give_up "the machines did not return"
-  wait_whole " again"
+  wait_whole " again" 0
   show_cluster
 }
 

@@ -144,7 +144,6 @@ fi
 NOMAD_TOKEN=$(cat "$state/admin.token")
 export NOMAD_TOKEN
 first_version=$(basename "$state"/image/*.efi | cut -d- -f2)
-steppe job stop -detach guestbook >/dev/null # Its copies would take the processors from the probes.
 if ! api /v1/jobs | grep -q '"answering"'; then
   sdk ninja -C "$tree" answering-service >/dev/null && cp "$tree/bin/answering-service" "$state/www/" || die "the service's program"
   says "a service of six" 'successful' steppe job run -var "source=http://10.0.2.2:$((port + 10))/answering-service" tests/vm/probed.nomad.hcl
