@@ -29,7 +29,7 @@ mount=$'volume_mount {\nvolume = "v"\ndestination = "/data"\n}'
 idle=$(container 'trap exit TERM; sleep 600 & wait')
 # store TEAM: a job that serves its volume under the name "db".
 store() {
-  as "$1" submit db docker "$(container 'echo $NOMAD_NAMESPACE >>/data/index.html; trap exit TERM; httpd -f -p $NOMAD_PORT_web -h /data & wait')"$'\nnetwork_mode = "host"' \
+  as "$1" submit db docker "$(container 'echo $NOMAD_NAMESPACE >>/data/index.html; sync /data/index.html; trap exit TERM; httpd -f -p $NOMAD_PORT_web -h /data & wait')"$'\nnetwork_mode = "host"' \
     "$mount" "$(volume_block data)"$'\nnetwork {\nport "web" {}\n}\nservice {\nname = "db"\nport = "web"\n}'
 }
 port() { printf 'network {\nport "web" { static = %s }\n}\n' "$1"; }
