@@ -35,6 +35,7 @@ close_node s1
 for machine in m1 m2 m3; do add_guest $machine server; done
 for machine in m1 m2 m3; do joins $machine; done
 await steppe cluster member demote s1
+talk_to m1
 reaches "the machines are the voters" '^m1 m2 m3$' voters
 
 run_database 1 "artifact { source = \"http://$gateway:8000/postgres.image\" }" 'load = "postgres.image"'
