@@ -170,7 +170,10 @@ io::Task<Outcome<Duration>> LeaseFollower::obey() {
     if (!whole || !stages) co_return Duration::zero();
     looked_ = false;
     STEPPE_CO_TRY_VOID(co_await parts_.machine.stage(lease, stop_));
-    co_return Duration::zero();
+    STEPPE_CO_TRY_VOID(co_await look());
+    if (own_.report().next() == lease.digest()) co_return Duration::zero();
+    co_return Error(Code::kUnavailable,
+                    "the image is in a slot, but the loader would start another: see steppe machine slots");
   }
   if (lease.order() == "revert" && !lease.keeps_slots() && runs_it && starts_it) {
     looked_ = false;

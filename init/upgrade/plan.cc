@@ -41,11 +41,25 @@ Result<> check_names(const Planner& planner, const Candidate& candidate) {
   return {};
 }
 
+void drop_pending(Planner& planner) {
+  for (size_t i = planner.files().size(); i-- > 0;) {
+    auto slot = parse_slot_name(planner.files()[i].name);
+    if (slot && slot->tries_left() && !planner.is_protected(i)) planner.drop(i);
+  }
+}
+
 // A file of the same version: nullopt when the plan must go on and write.
 Result<std::optional<Plan>> reuse(Planner& planner, size_t file, const Candidate& candidate, Downgrade downgrade) {
   SlotName slot = planner.name(file);
   if (planner.files()[file].digest == candidate.digest && planner.files()[file].manifest) {
-    if (slot.good()) return std::optional(planner.finish("version " + slot.version + " is here and good"));
+    if (slot.good()) {
+      if (planner.last_good() == file || planner.running().file == file)
+        return std::optional(planner.finish("version " + slot.version + " is here and good"));
+
+      // The loader prefers a newer good image, so this is a downgrade, and gets a trial like any other.
+      drop_pending(planner);
+      file = *planner.find(slot.version);
+    }
     if (!slot.tries_left()) planner.rename(file, {slot.version, Counter{kTries, 0}});
     STEPPE_TRY_VOID(planner.put_first(file, downgrade));
     return std::optional(planner.finish("version " + slot.version + " is staged", Reboot::kFirmware));
@@ -55,13 +69,6 @@ Result<std::optional<Plan>> reuse(Planner& planner, size_t file, const Candidate
                                "): give the new image a version of its own"};
   planner.drop(file);
   return std::optional<Plan>();
-}
-
-void drop_pending(Planner& planner) {
-  for (size_t i = planner.files().size(); i-- > 0;) {
-    auto slot = parse_slot_name(planner.files()[i].name);
-    if (slot && slot->tries_left() && !planner.is_protected(i)) planner.drop(i);
-  }
 }
 
 // After the new image stands: good ones beyond what is worth keeping go.
@@ -94,10 +101,10 @@ Result<> check_evidence(const Facts& facts, const SlotFile& file, const SlotName
                              " is what runs: the loader names no counted entry and the running image's section is not known"};
 }
 
-// The best file to go back to from `from`: a good one; nullopt when there is none.
+// The best file to go back to from `from`: a good one, or else one that a downgrade set aside; nullopt when there is none.
 std::optional<size_t> way_back(const Planner& planner, size_t from) {
   for (size_t i : loader_order(planner.files())) {
-    if (i == from || !planner.name(i).good()) continue;
+    if (i == from || !(planner.name(i).good() || (planner.name(i).set_aside() && planner.name(from).good()))) continue;
     if (planner.facts().record.refuses(planner.files()[i].digest) || !planner.files()[i].barred.empty()) continue;
     if (check_security(planner.facts(), *planner.files()[i].manifest).ok()) return i;
   }
@@ -254,7 +261,7 @@ Result<Plan> revert(const Facts& facts) {
     return planner.finish("version " + slot.version + " is set aside already", Reboot::kFirmware);
   }
   std::string back = planner.name(*target).version;
-  if (compare_versions(back, slot.version) < 0) {
+  if (compare_versions(back, slot.version) < 0 || planner.name(*target).set_aside()) {
     planner.rename(*target, {back, Counter{kTries, 0}});
     STEPPE_TRY_VOID(planner.put_first(*target, Downgrade::kAllow));
   }

@@ -105,6 +105,27 @@ TEST(Stage, AStepBackSetsAsideOnlyAfterwards) {
             "steppe-2+0-0.efi > steppe-2.efi, sync, record 1, write steppe-3.efi.part, steppe-3.efi.part > steppe-3+3.efi, remove steppe-1+0-3.efi, sync");
 }
 
+TEST(Stage, GoesBackToTheImageInTheOtherSlotAndForwardAgain) {
+  Facts facts = facts_of({file("steppe-1.efi", 5), file("steppe-2.efi", 6)}, "2");
+  const std::string back = "steppe-1.efi > steppe-1+3.efi, sync, steppe-2.efi > steppe-2+0-0.efi, sync";
+  EXPECT_EQ(text(stage(facts, candidate("1"), Downgrade::kAllow)), back);
+  EXPECT_TRUE(text(stage(facts, candidate("1"), Downgrade::kRefuse)).starts_with("invalid: version 1 is older than 2"));
+
+  facts.files.insert(facts.files.begin(), file("steppe-3+3.efi", 7));
+  EXPECT_EQ(text(stage(facts, candidate("1"), Downgrade::kAllow)), "remove steppe-3+3.efi, " + back);
+
+  facts = facts_of({file("steppe-1.efi"), file("steppe-2+0-0.efi")}, "1");
+  EXPECT_EQ(text(stage(facts, candidate("2"), Downgrade::kRefuse)), "steppe-2+0-0.efi > steppe-2+3.efi, sync");
+}
+
+TEST(Revert, UndoesADowngradeButNotARevert) {
+  Facts facts = facts_of({file("steppe-1.efi"), file("steppe-2+0-0.efi")}, "1");
+  EXPECT_EQ(text(revert(facts)), "steppe-2+0-0.efi > steppe-2+3.efi, sync, record 1");
+
+  facts.record.refuse(digest_of("2"));
+  EXPECT_NE(text(revert(facts)).find("no other good image"), std::string::npos);
+}
+
 TEST(Recover, AShortNameIsNotLeftToTheLoader) {
   auto said = [](std::vector<SlotFile> files, const std::string& running) { return text(recover(facts_of(std::move(files), running))); };
   EXPECT_EQ(said({file("steppe-1.efi", 5), file("STEPPE~2.EFI", 5, "1")}, "1"), "forget STEPPE~2.EFI, sync");
