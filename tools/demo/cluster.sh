@@ -130,10 +130,6 @@ start_cluster() {
     give_up "node-1 did not create a cluster"
   start_forwarder "$1"
 
-  # Emulated servers take minutes to copy the guestbook's image to each other, and lose their leader meanwhile.
-  [ -e "$state/voters" ] || [ "$(accelerator)" = kvm ] ||
-    await 900 try "waiting for a leader" on_any container settings -kept-pulls=0 || give_up "the cluster has no leader"
-
   for n in $(seq "$1"); do
     has_disk "$n" && continue
     mkdir -p "$(node_dir "$n")"
