@@ -51,6 +51,7 @@ Duration StandbyDuty::since_renewal(const std::string& key) const {
 
 StandbyLink::Done StandbyDuty::refresh(StandbyPlan plan, std::stop_token stop) {
   const StandbyLink link{context_, plan.request.instance(), Uuid::random(core_.rng).text(), std::move(stop)};
+  const std::optional<WallTime> stopped_at = uncopied_stop(core_.store.snapshot(), *plan.home, {});
   const endpoint::Outcome<> done = co_await refresh_standby(link, plan);
 
   const std::string key = volumes::instance_key(link.instance);
@@ -58,6 +59,7 @@ StandbyLink::Done StandbyDuty::refresh(StandbyPlan plan, std::stop_token stop) {
   Watch& watch = watches_.at(key);
   watch.refreshed_at = core_.loop.now();
   watch.last_source = plan.home->copies(0).node_id();
+  watch.last_stop = stopped_at;
   watch.retries_soon = fault == volumes::standby_fault::kInterrupted || fault == volumes::standby_fault::kNoNode;
   if (!done.ok())
     core_.log.debug("no standby copy was made", {{"instance", link.instance.name()}, {"error", done.error()}});
@@ -126,6 +128,11 @@ bool StandbyDuty::refresh_is_due(const state::Snapshot& snapshot, const StandbyP
   // After `job home keep` or a move, the copy is of files that the instance no longer uses.
   const std::string& source = plan.home->copies(0).node_id();
   if (standby.has_moment() && standby.moment().node_id() != source && watch.last_source != source) return true;
+
+  // The node may be shut down next, and then only a copy from after the stop allows a failover.
+  const std::optional<WallTime> stopped_at =
+      plan.policy.lease ? uncopied_stop(snapshot, *plan.home, standby) : std::nullopt;
+  if (stopped_at && stopped_at != watch.last_stop) return true;
 
   const Duration wait = watch.retries_soon ? std::min(plan.policy.interval, kFirstCopyDelay) : plan.policy.interval;
   if (standby.requests() > standby.served_requests() || now >= *watch.refreshed_at + wait) return true;

@@ -33,6 +33,7 @@ class StandbyDuty {
     bool retries_soon = true;
     bool inherited = false;  // from an earlier leader, and without a failover since
     std::string last_source;  // the home at the last refresh
+    std::optional<WallTime> last_stop = {};  // the uncopied_stop() at the last refresh
     MonoTime retry_at = {};  // for all other work that has failed
   };
 

@@ -9,6 +9,7 @@
 #include "agent/model/disks/disk_fault.h"
 #include "agent/model/edge.h"
 #include "agent/model/update_kind.h"
+#include "agent/scheduler/leaving/leaving.h"
 #include "agent/schema/node.pb.h"
 #include "agent/server/volumes/move_targets.h"
 #include "agent/state/settings/cluster_settings.h"
@@ -102,6 +103,12 @@ volumes::VolumeGroup group_for_standby(const StandbyPlan& plan) {
     group.volumes.emplace_back().set_name(volume.data().name());
   }
   return group;
+}
+
+bool waits_out_a_rollout(const state::Snapshot& snapshot, const schema::InstanceName& instance) {
+  return std::ranges::any_of(allocs_of(snapshot, instance), [&](const state::AllocView& alloc) {
+    return !alloc.terminal() && scheduler::staying_on(snapshot, alloc.node_id()).contains(alloc.id());
+  });
 }
 
 }  // namespace
@@ -224,6 +231,24 @@ bool holds_only_released_data(const state::Snapshot& snapshot, const schema::Hom
   });
 }
 
+std::optional<WallTime> uncopied_stop(const state::Snapshot& snapshot, const schema::Home& home,
+                                      const schema::Standby& standby) {
+  const schema::HomeCopy& copy = home.copies(0);
+  const auto writer = volumes::find_alloc(snapshot, copy.alloc_id());
+  if (!writer || writer->client_status() != state::ClientStatus::kComplete) return std::nullopt;
+
+  int64_t ended_at = writer->modify_time();
+  for (const state::AllocView& alloc : allocs_of(snapshot, volumes::instance_of(home))) {
+    if (alloc.node_id().text() != copy.node_id()) continue;
+
+    // The node may have failed under an allocation of another group, or under the next one.
+    const bool was_lost = alloc.client_status() == state::ClientStatus::kLost;
+    if (!alloc.client_terminal() || (was_lost && alloc.modify_index() > writer->modify_index())) return std::nullopt;
+    ended_at = std::max(ended_at, alloc.modify_time());
+  }
+  return standby.copied_at() < ended_at ? std::optional(WallTime{ended_at}) : std::nullopt;
+}
+
 std::optional<schema::Failover> automatic_failover(const state::Snapshot& snapshot, const StandbyPlan& plan,
                                                    std::string_view key) {
   const schema::HomeCopy* copy = plan.home ? volumes::home_copy(snapshot, *plan.home) : nullptr;
@@ -234,6 +259,9 @@ std::optional<schema::Failover> automatic_failover(const state::Snapshot& snapsh
   if (standby->node_id() == copy->node_id() || standby->moment().node_id() != copy->node_id()) return std::nullopt;
   if (snapshot.job(plan.home->namespace_(), plan.home->job_id())->stop() ||
       volumes::data_at_stake(snapshot, *plan.home).empty())
+    return std::nullopt;
+
+  if (uncopied_stop(snapshot, *plan.home, *standby) || waits_out_a_rollout(snapshot, standby->instance()))
     return std::nullopt;
 
   // Only a lease shows that the instance runs no longer. An earlier release takes the job's key for any other.

@@ -52,7 +52,12 @@ Duration lease_with_margin(Duration lease);
 bool holds_only_released_data(const state::Snapshot& snapshot, const schema::Home& home,
                               const schema::Standby& standby);
 
-// The automatic failover that the instance is to get once its leases have run out, if any.
+// If the servers have stopped the instance at its home, and the copy is from before that, returns when it ended.
+std::optional<WallTime> uncopied_stop(const state::Snapshot& snapshot, const schema::Home& home,
+                                      const schema::Standby& standby);
+
+// The automatic failover that the instance is to get once its leases have run out, if any. There is none that would
+// lose what was written before a planned stop.
 std::optional<schema::Failover> automatic_failover(const state::Snapshot& snapshot, const StandbyPlan& plan,
                                                    std::string_view key);
 

@@ -164,6 +164,33 @@ TEST_F(StandbyRules, OnlyALeasedInstanceFailsOverByItself) {
   EXPECT_FALSE(automatic_failover(snapshot(), plan(), key()));
 }
 
+TEST_F(StandbyRules, APlannedStopFailsOverOnlyToACopyFromAfterIt) {
+  begin({{job_settings::kFailover.key, "20s"}});
+  EXPECT_FALSE(uncopied_stop(snapshot(), home_, standby_));
+
+  report(alloc_, "complete");
+  set_status(a_, "down");
+  const std::optional<WallTime> stopped_at = uncopied_stop(snapshot(), home_, standby_);
+  ASSERT_TRUE(stopped_at);
+  EXPECT_FALSE(automatic_failover(snapshot(), plan(), key()));
+
+  standby_.set_copied_at(stopped_at->unix_ns);
+  write({tables::kStandbys.put(key(), standby_)});
+  EXPECT_TRUE(automatic_failover(snapshot(), plan(), key()));
+}
+
+TEST_F(StandbyRules, ARolloutsRebootIsWaitedOutUntilItGivesTheNodeUp) {
+  begin({{job_settings::kFailover.key, "20s"}});
+  auto stay = tables::kNodeStays.find_or_new(snapshot(), a_).row;
+  stay.add_alloc_ids(alloc_);
+  write({tables::kNodeStays.put(a_, stay)});
+  set_status(a_, "down");
+  EXPECT_FALSE(automatic_failover(snapshot(), plan(), key()));
+
+  write({tables::kNodeStays.erase(a_)});
+  EXPECT_TRUE(automatic_failover(snapshot(), plan(), key()));
+}
+
 TEST_F(StandbyRules, AFailoverEndsTheLease) {
   begin({{job_settings::kFailover.key, "20s"}});
   EXPECT_FALSE(automatic_failover(snapshot(), plan(), key()));
