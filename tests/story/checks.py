@@ -81,9 +81,6 @@ def next_advice(world: World, before: Before, conditions: list[Any], tried: list
             line = " ".join(command["Args"])
             if line.startswith("cluster member remove") and command["Args"][-1] not in world.lost_hosts:
                 continue
-            keeps_lost_copy = line.startswith("job home keep") and command["Args"][-1] in world.lost_hosts
-            if keeps_lost_copy and work_around(world, f"advice for a destroyed host: {line}"):
-                continue
             if not line.startswith(refused):
                 return command
     return None

@@ -34,12 +34,6 @@ EXPECTED_FAILURES = [
         pattern=r"^before the first row: ",
         workaround=lambda _: None,
     ),
-    ExpectedFailure(
-        "of two copies of a job's data, health first offers to keep the one on a dead node",
-        after="set-up",
-        pattern=r"^advice for a destroyed host: job home keep",
-        workaround=lambda _: None,
-    ),
 ]
 
 

@@ -1,5 +1,6 @@
 #include "agent/model/settings/job_settings.h"
 #include "agent/monitoring/conditions/recovery_advice.h"
+#include "agent/monitoring/conditions/standby_conditions.h"
 #include "agent/monitoring/conditions/test_watched_cluster.h"
 #include "agent/schema/standby.pb.h"
 #include "agent/server/core/item_batch.h"
@@ -7,6 +8,7 @@
 #include "agent/server/repositories/backup_rules.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
+#include "agent/volumes/standby.h"
 
 namespace steppe::conditions {
 namespace {
@@ -63,6 +65,23 @@ TEST_F(BackupConditions, DataIsUnprotectedWithoutARecentCopy) {
   write(tables::kStandbys.put(volumes::home_key(home), standby));
   pass(5s);
   EXPECT_FALSE(is_reported(kDataUnprotected));
+}
+
+TEST_F(BackupConditions, ACopyIsStaleAfterTwoIntervalsWithoutAnyFault) {
+  schema::Standby standby;
+  *standby.mutable_instance() = volumes::instance_of(home);
+  standby.mutable_moment()->set_node_id(node);
+  const WallTime copied_at = cluster.loop.wall();
+  standby.set_copied_at(copied_at.unix_ns);
+  write(tables::kStandbys.put(volumes::home_key(home), standby));
+
+  const state::Snapshot snapshot = cluster.snapshot();
+  Findings early, late;
+  examine_standbys(snapshot, job, copied_at + 9min, early);
+  examine_standbys(snapshot, job, copied_at + 10min, late);
+  EXPECT_TRUE(early.list.empty());
+  ASSERT_EQ(late.list.size(), 1U);
+  EXPECT_TRUE(late.list[0].condition.cause().contains("is due one every 5m"));
 }
 
 TEST_F(BackupConditions, ABackupProtectsDataForTwoIntervals) {

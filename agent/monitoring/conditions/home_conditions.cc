@@ -154,6 +154,18 @@ void examine_faults(const state::Snapshot& snapshot, const schema::Job& job, con
            first + ". To start it on what the path holds now, run " + accept_step(job, home.name())});
 }
 
+// Going back to a node that is down would stop the instance until that returns.
+Advice how_to_choose(const state::Snapshot& snapshot, const schema::Job& job, const schema::Home& home,
+                     const schema::HomeCopy& older) {
+  const Advice back = steps::keep_copy(copy_of(snapshot, job, home.name(), older.node_id()));
+  const Advice stay = steps::keep_copy(copy_of(snapshot, job, home.name(), home.copies(0).node_id()));
+  if (volumes::find_node(snapshot, older.node_id())->status() == state::NodeStatus::kReady)
+    return "choose one copy: " + back + " goes back, and " + stay + " stays. Neither deletes files";
+
+  return "bring node " + as_prose(older.node_name()) + " back to choose between the copies, or stay with " + stay +
+         ", which deletes no files";
+}
+
 // Returns whether the instance has another copy that the owner can choose.
 bool examine_split(const state::Snapshot& snapshot, const schema::Job& job, const schema::TaskGroup& group,
                    const schema::Home& home, Findings& out) {
@@ -175,10 +187,7 @@ bool examine_split(const state::Snapshot& snapshot, const schema::Job& job, cons
                           newest.node_name(), data, older.node_name())
             : std::format("instance {} has started on node {} without the data that it wrote to its {} on node {}",
                           home.name(), newest.node_name(), data, older.node_name());
-    out.add(kDataSplit, home.name(),
-            {cause, "choose one copy: " + steps::keep_copy(copy_of(snapshot, job, home.name(), older.node_id())) +
-                        " goes back, and " + steps::keep_copy(copy_of(snapshot, job, home.name(), newest.node_id())) +
-                        " stays. Neither deletes files"});
+    out.add(kDataSplit, home.name(), {cause, how_to_choose(snapshot, job, home, older)});
     any = true;
   }
   return any;

@@ -84,7 +84,7 @@ class JobExamination {
     examine_ports();
     if (job_.status() != state::JobStatus::kDead) examine_upstreams(snapshot_, spec_, history_.acls, out_);
     examine_copies(snapshot_, spec_, now_, out_);
-    examine_standbys(snapshot_, spec_, out_);
+    examine_standbys(snapshot_, spec_, now_, out_);
     examine_job_backups(snapshot_, spec_, now_, out_);
     examine_instances();
     return std::move(suspects_);

@@ -16,6 +16,9 @@
 namespace steppe::conditions {
 namespace {
 
+// A refresh has this long to catch up, as after a power cut.
+constexpr Duration kLateCopyHold = std::chrono::minutes(1);
+
 std::string time_of_copy(const schema::Standby& standby) {
   return format_rfc3339({standby.copied_at() / std::nano::den * std::nano::den});
 }
@@ -54,9 +57,22 @@ Advice cure_for(const schema::Standby& standby) {
          std::format(". To do without a copy, set the job's meta {} to \"off\"", job_settings::kStandby.key);
 }
 
+// A refresh that is slow, or waits for its turn, reports no fault.
+void examine_age(const schema::Standby& standby, Duration interval, WallTime now, Findings& out) {
+  if (!standby.has_moment() || out.before(now, WallTime{standby.copied_at()} + 2 * interval)) return;
+
+  const std::string& name = standby.instance().name();
+  const std::string cause = std::format("instance {} has no newer standby copy than that of {}, and is due one every {}",
+                                        name, time_of_copy(standby), format_duration(interval));
+  const std::string step = std::format("check the disks and the link of both nodes, or set the job's meta {} to a "
+                                       "longer interval",
+                                       job_settings::kStandby.key);
+  out.add(kStandbyStale, name, {cause, step}).hold = kLateCopyHold;
+}
+
 }  // namespace
 
-void examine_standbys(const state::Snapshot& snapshot, const schema::Job& job, Findings& out) {
+void examine_standbys(const state::Snapshot& snapshot, const schema::Job& job, WallTime now, Findings& out) {
   if (snapshot.item_index(tables::kStandbys) == 0) return;
 
   for (const auto& standby : tables::kStandbys.list(snapshot, volumes::key_of({job.namespace_(), job.id(), ""}))) {
@@ -71,8 +87,11 @@ void examine_standbys(const state::Snapshot& snapshot, const schema::Job& job, F
                "remove the cause, and run " + steps::fail_over(standby_as_copy(standby), "")});
     }
 
-    const std::optional<bool> wanted = model::standby_policy(job, *group).wanted;
-    if (!wanted.value_or(true) || !is_worth_a_warning(snapshot, standby, wanted.has_value())) continue;
+    const model::StandbyPolicy policy = model::standby_policy(job, *group);
+    if (!policy.wanted.value_or(true)) continue;
+    if (standby.fault().empty()) examine_age(standby, policy.interval, now, out);
+    if (!is_worth_a_warning(snapshot, standby, policy.wanted.has_value())) continue;
+
     const std::string has = standby.has_moment() ? "has no newer standby copy than that of " + time_of_copy(standby)
                                                  : std::string("has no standby copy");
     Finding& found = out.add(kStandbyStale, name,

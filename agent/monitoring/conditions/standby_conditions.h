@@ -6,8 +6,8 @@
 // What is wrong with standby copies, and what they offer when a home fails (agent/volumes/standby.h).
 namespace steppe::conditions {
 
-// Adds each instance whose copy cannot be made, or whose failover has failed.
-void examine_standbys(const state::Snapshot& snapshot, const schema::Job& job, Findings& out);
+// Adds each instance whose copy is late or cannot be made, or whose failover has failed.
+void examine_standbys(const state::Snapshot& snapshot, const schema::Job& job, WallTime now, Findings& out);
 
 // Tells the owner of a cluster from before standby copies of the setting, until it is set either way.
 void examine_standby_settings(const state::Snapshot& snapshot, Findings& out);
