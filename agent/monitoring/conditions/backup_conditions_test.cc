@@ -79,9 +79,9 @@ TEST_F(BackupConditions, ACopyIsStaleAfterTwoIntervalsWithoutAnyFault) {
   Findings early, late;
   examine_standbys(snapshot, job, copied_at + 9min, early);
   examine_standbys(snapshot, job, copied_at + 10min, late);
-  EXPECT_TRUE(early.list.empty());
-  ASSERT_EQ(late.list.size(), 1U);
-  EXPECT_TRUE(late.list[0].condition.cause().contains("is due one every 5m"));
+  EXPECT_TRUE(early.found.empty());
+  ASSERT_EQ(late.found.size(), 1U);
+  EXPECT_TRUE(late.found.begin()->second.condition.cause().contains("is due one every 5m"));
 }
 
 TEST_F(BackupConditions, ABackupProtectsDataForTwoIntervals) {

@@ -188,6 +188,7 @@ bool examine_split(const state::Snapshot& snapshot, const schema::Job& job, cons
             : std::format("instance {} has started on node {} without the data that it wrote to its {} on node {}",
                           home.name(), newest.node_name(), data, older.node_name());
     out.add(kDataSplit, home.name(), {cause, how_to_choose(snapshot, job, home, older)});
+    out.depends_on_others = true;
     any = true;
   }
   return any;

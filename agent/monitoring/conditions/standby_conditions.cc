@@ -62,11 +62,13 @@ void examine_age(const schema::Standby& standby, Duration interval, WallTime now
   if (!standby.has_moment() || out.before(now, WallTime{standby.copied_at()} + 2 * interval)) return;
 
   const std::string& name = standby.instance().name();
-  const std::string cause = std::format("instance {} has no newer standby copy than that of {}, and is due one every {}",
-                                        name, time_of_copy(standby), format_duration(interval));
-  const std::string step = std::format("check the disks and the link of both nodes, or set the job's meta {} to a "
-                                       "longer interval",
-                                       job_settings::kStandby.key);
+  const std::string cause =
+      std::format("instance {} has no newer standby copy than that of {}, and is due one every {}", name,
+                  time_of_copy(standby), format_duration(interval));
+  const std::string step = std::format(
+      "check the disks and the link of both nodes, or set the job's meta {} to a "
+      "longer interval",
+      job_settings::kStandby.key);
   out.add(kStandbyStale, name, {cause, step}).hold = kLateCopyHold;
 }
 

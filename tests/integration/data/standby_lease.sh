@@ -75,9 +75,9 @@ expect "and has never run twice" never_ran_twice
 must steppe job home keep db c1
 await steppe job home copy db
 must in_task db 'echo last >/data/note'
-copied=$(query job/db/standby '.[0].Moment.ID')
+copied=$(query job/db/standby '.Standbys[0].Moment.ID')
 must steppe node drain -enable -yes "$(node_id c1)"
-until_text "a drain: the stopped job is copied at once" '^true$' query job/db/standby ".[0].Moment.ID != \"$copied\""
+until_text "a drain: the stopped job is copied at once" '^true$' query job/db/standby ".Standbys[0].Moment.ID != \"$copied\""
 power_off c1
 await runs_on db c2
 expect_text "and fails over with its last write" '^last' in_task db 'cat /data/note'
