@@ -116,6 +116,7 @@ Result<> check_clone_room(const kernel::Beneath& target, const CloneLimits& limi
 Result<bool> reflink_file(const kernel::Fd& source, const kernel::Fd& target, const std::string& name) {
   if (::ioctl(target.get(), FICLONE, source.get()) == 0) return true;
   if (errno == EOPNOTSUPP || errno == EXDEV || errno == EINVAL || errno == ENOTTY) return false;
+  if (errno == EAGAIN) return false;  // ZFS does not clone freshly written blocks, unless zfs_bclone_wait_dirty is 1.
   return Error::from_errno(errno, "clone " + name);
 }
 

@@ -19,7 +19,7 @@ struct CloneLimits {
 Result<uint64_t> node_reserve(const kernel::Beneath& tree);
 Result<> check_clone_room(const kernel::Beneath& target, const CloneLimits& limits);
 
-// Lets the empty file `target` share the blocks of `source`. False: this pair of file systems cannot do that.
+// Lets the empty file `target` share the blocks of `source`. False: the file systems cannot do that, or not now.
 Result<bool> reflink_file(const kernel::Fd& source, const kernel::Fd& target, const std::string& name);
 
 // Reads both files and writes the blocks that differ. Holes are neither read nor filled. Returns whether anything
