@@ -45,6 +45,13 @@ Result<schema::MomentRequest> with_real_paths(schema::MomentRequest request, con
   return request;
 }
 
+// A task's cgroup has the allocation's id in its name.
+volumes::MomentStage::FindOpenFiles open_files_of(const std::set<RunningTask>& tasks) {
+  std::set<std::string> allocs;
+  for (const RunningTask& task : tasks) allocs.insert(task.alloc_id);
+  return [allocs](size_t max_descriptors) { return volumes::open_files_in_cgroups(allocs, max_descriptors); };
+}
+
 }  // namespace
 
 // A blocking call may outlive its caller, so it shares the ownership of this.
@@ -69,7 +76,7 @@ io::Task<Result<Duration>> HomeCopies::finish_paused(std::shared_ptr<Stage> stag
   PausedTasks paused(node_);
   Result<> done = co_await paused.pause(tasks, until);
   if (done.ok()) {
-    auto finish = [stage, until] { return stage->files.finish(until, stage->limits); };
+    auto finish = [stage, until, tasks] { return stage->files.finish(until, stage->limits, open_files_of(tasks)); };
     done = co_await disk_of(stage->request.instance()).run(std::move(finish), {.stop = stop});
   }
   const Result<> resumed = co_await paused.resume();
@@ -83,6 +90,9 @@ io::Task<Result<Duration>> HomeCopies::finish_paused(std::shared_ptr<Stage> stag
 
   STEPPE_CO_TRY(const std::set<RunningTask> afterwards, writers());
   if (afterwards != tasks) co_return Error(Code::kUnavailable, "a task has started or ended during the copy");
+
+  auto confirm = [stage, tasks] { return stage->files.confirm(open_files_of(tasks)); };
+  STEPPE_CO_TRY_VOID(co_await disk_of(stage->request.instance()).run(std::move(confirm), {.stop = stop}));
   co_return took;
 }
 
@@ -108,6 +118,10 @@ io::Task<Result<HomeCopies::Moment>> HomeCopies::take(schema::MomentRequest requ
     STEPPE_TRY(stage->limits, copy_files::limits_for_copy(directory, stop));
     return stage->files.prepare(stage->request, stage->limits);
   };
+  const auto stop_watching = [stage] {
+    stage->files.stop_watching();
+    return Result<>();
+  };
 
   schema::MomentManifest fresh;
   for (int tries = 1;; ++tries) {
@@ -116,6 +130,7 @@ io::Task<Result<HomeCopies::Moment>> HomeCopies::take(schema::MomentRequest requ
     if (next == volumes::MomentStage::Next::kSeal) break;
 
     const Result<Duration> paused = co_await finish_paused(stage, Duration(request.max_pause()), stop);
+    STEPPE_CO_TRY_VOID(co_await disk_of(directory).run(stop_watching, {.stop = node_.client->stop}));
     moment.paused = paused.value_or(Duration());
     if (paused.ok()) break;
 

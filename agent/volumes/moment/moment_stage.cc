@@ -5,12 +5,15 @@
 
 #include "agent/volumes/moment/disk_encryption.h"
 #include "agent/volumes/moment/manifest_file.h"
+#include "init/base/assert.h"
 #include "init/base/text.h"
 
 namespace steppe::volumes {
 namespace {
 
 constexpr int kMaxRoundsBeforePause = 5;
+constexpr int kLastRoundToNarrowWatch = 2;
+constexpr int kMaxMisses = 2;  // The try after so many looks at all files during the pause.
 
 std::string volume_title(const schema::HomeData& data) { return data.kind() + " " + data.name(); }
 
@@ -69,12 +72,24 @@ Result<std::vector<MomentStage::Volume>> MomentStage::open_volumes() const {
   return all;
 }
 
-Result<TreeClone::Match> MomentStage::scan_all(const std::vector<Volume>& all) {
+Result<TreeScan> MomentStage::scan_volume(const Volume& volume, Extent extent) {
+  const auto watch = watches_.find(volume.described.directory());
+  if (watch == watches_.end()) return scan_tree(volume.source);
+  if (extent == Extent::kChanges) return watch->second.scan_changes(volume.source);
+  return watch->second.scan_everything(volume.source);
+}
+
+Result<TreeClone::Match> MomentStage::scan_all(const std::vector<Volume>& all, Extent extent) {
   auto match = TreeClone::Match::kSameContent;
   scanned_.Clear();
+  unconfirmed_.clear();
   for (const Volume& volume : all) {
-    STEPPE_TRY(const TreeScan scan, scan_tree(volume.source));
-    const bool has_files = scan.files.size() > 1;
+    const std::string& name = volume.described.directory();
+    STEPPE_TRY(const TreeScan scan, scan_volume(volume, extent));
+    if (scan.scope) unconfirmed_.insert(name);
+    else sizes_[name] = {scan.files.size(), scan.disk_bytes};
+
+    const bool has_files = scan.files.size() > 1 || (scan.scope && clones_.at(name).has_files());
     if (volume.described.has_files() && !has_files)
       return Error(Code::kNotFound,
                    std::format("{} had files, and is empty now", volume_title(volume.described.data())));
@@ -82,20 +97,41 @@ Result<TreeClone::Match> MomentStage::scan_all(const std::vector<Volume>& all) {
     schema::MomentVolume& listed = *scanned_.add_volumes();
     listed = volume.described;
     listed.set_has_files(has_files);
-    scanned_.set_disk_bytes(scanned_.disk_bytes() + scan.disk_bytes);
-    match = std::min(match, clones_.at(volume.described.directory()).match(scan));
+    scanned_.set_disk_bytes(scanned_.disk_bytes() + sizes_.at(name).disk_bytes);
+    match = std::min(match, clones_.at(name).match(scan));
   }
   return match;
+}
+
+Result<TreeClone::Update> MomentStage::clone_volume(const Volume& volume, Writers writers, const CloneLimits& limits) {
+  const std::string& name = volume.described.directory();
+  TreeClone& clone = clones_.at(name);
+  const bool begins_watch = writers == Writers::kRunning && may_watch_ && !watches_.contains(name) &&
+                            sizes_.at(name).files > many_files_ && stamps_mapped_writes(volume.source);
+  const auto scan = [&](const kernel::Beneath& source) {
+    return begins_watch ? watches_[name].begin(source) : scan_volume(volume, Extent::kChanges);
+  };
+  STEPPE_TRY(const TreeClone::Update update, clone.update(volume.source, volume.target, writers, limits, scan));
+
+  if (begins_watch) {
+    for (const std::string& path : clone.unsettled_paths()) watches_.at(name).note_path(path);
+  }
+  return update;
 }
 
 Result<MomentStage::Round> MomentStage::clone_all(const std::vector<Volume>& all, Writers writers,
                                                   const CloneLimits& limits) {
   const MonoTime began = clock_.now();
   std::optional<schema::MomentManifest> sealed = std::exchange(sealed_, std::nullopt);  // An error may follow a change.
+  CloneLimits attentive = limits;
+  attentive.may_go_on = [&] {
+    for (auto& [name, watch] : watches_) watch.keep_up();
+    return limits.may_go_on();
+  };
+
   Round round;
   for (const Volume& volume : all) {
-    TreeClone& clone = clones_.at(volume.described.directory());
-    Result<TreeClone::Update> update = clone.update(volume.source, volume.target, writers, limits);
+    Result<TreeClone::Update> update = clone_volume(volume, writers, attentive);
     if (!update.ok()) return std::move(update).error().wrap(volume_title(volume.described.data()));
 
     if (update->changed) sealed.reset();
@@ -120,6 +156,10 @@ Error MomentStage::pause_too_long(Duration limit) const {
 }
 
 Result<MomentStage::Next> MomentStage::prepare(const schema::MomentRequest& request, const CloneLimits& limits) {
+  stop_watching();
+  may_watch_ = misses_ < kMaxMisses;
+  if (!may_watch_) misses_ = 0;
+
   request_ = request;
   for (schema::MomentVolume& volume : *request_.mutable_volumes())
     volume.set_directory(moment_directory_name(volume.data()));
@@ -131,44 +171,106 @@ Result<MomentStage::Next> MomentStage::prepare(const schema::MomentRequest& requ
                                                  volume_title(volume.described.data()), directory_));
   }
 
-  STEPPE_TRY(TreeClone::Match match, scan_all(all));
+  STEPPE_TRY(const TreeClone::Match match, scan_all(all, Extent::kEverything));
   if (request.max_bytes() != 0 && scanned_.disk_bytes() > request.max_bytes()) {
     return Error(Code::kDenied, std::format("its volumes have {} MiB, which is more than {} MiB",
                                             scanned_.disk_bytes() >> 20, request.max_bytes() >> 20));
   }
 
-  const Duration limit(request.max_pause());
+  if (match == TreeClone::Match::kSameContent) return Next::kSeal;
+
+  Result<Next> next = clone_in_rounds(all, limits);
+  if (!next.ok() || *next == Next::kSeal) stop_watching();
+  return next;
+}
+
+Result<MomentStage::Next> MomentStage::clone_in_rounds(const std::vector<Volume>& all, const CloneLimits& limits) {
+  const Duration limit(request_.max_pause());
   const CloneLimits unpaced{.keep_free = limits.keep_free, .may_go_on = limits.may_go_on, .pace = nullptr};
   Duration shortest = Duration::max();
-  for (int round = 0; round < kMaxRoundsBeforePause && match != TreeClone::Match::kSameContent; ++round) {
+  for (int round = 0; round < kMaxRoundsBeforePause; ++round) {
+    // A watch that begins anew leaves out what has been cloned and has settled since.
+    std::erase_if(watches_, [&](const auto& entry) {
+      return entry.second.is_lost() || (round <= kLastRoundToNarrowWatch && entry.second.files_in_scope() > kManyFiles);
+    });
+
     // The first round has the bulk. The later ones must be as quick as the pause, whose length they foretell.
     STEPPE_TRY(const Round done, clone_all(all, Writers::kRunning, round == 0 ? limits : unpaced));
-    STEPPE_TRY(match, scan_all(all));
     shortest = std::min(shortest, done.took - done.flushing);
+
+    STEPPE_TRY(TreeClone::Match match, scan_all(all, Extent::kChanges));
+    if (match == TreeClone::Match::kSameContent && !unconfirmed_.empty()) {
+      STEPPE_TRY(match, scan_all(all, Extent::kEverything));
+    }
+    if (match == TreeClone::Match::kSameContent) return Next::kSeal;
 
     // What is written during a round is left for the next, so the rounds get shorter.
     if (done.took <= limit / 4 || (round > 0 && done.took <= limit / 2)) break;
   }
 
-  if (match == TreeClone::Match::kSameContent) return Next::kSeal;
   if (shortest > 2 * limit) return pause_too_long(limit);
   return Next::kPauseAndFinish;
 }
 
-Result<> MomentStage::finish(MonoTime until, CloneLimits limits) {
+// Returns whether all were found. With more descriptors than files, it is quicker to look at the files.
+bool MomentStage::note_open_files(const FindOpenFiles& find_open) {
+  size_t files = 0;
+  for (const auto& [name, watch] : watches_) files += watch.files_at_start();
+  if (watches_.empty() || !find_open) return false;
+
+  const OpenFiles found = find_open(std::max(files, kManyFiles));
+  for (auto& [name, watch] : watches_) {
+    for (const uint64_t inode : found.inodes) watch.note_inode(inode);
+  }
+  return found.complete;
+}
+
+Result<> MomentStage::finish(MonoTime until, CloneLimits limits, const FindOpenFiles& find_open) {
   limits.pace = nullptr;
   limits.may_go_on = [this, until]() -> Result<> {
     return clock_.now() < until ? Result<>() : Error(Code::kTimeout, "the pause is over");
   };
+  if (!note_open_files(find_open)) {
+    for (auto& [name, watch] : watches_) watch.give_up();
+  }
 
   STEPPE_TRY(const std::vector<Volume> all, open_volumes());
   STEPPE_TRY_VOID(clone_all(all, Writers::kStopped, limits));
-  STEPPE_TRY(const TreeClone::Match match, scan_all(all));
+  STEPPE_TRY(const TreeClone::Match match, scan_all(all, Extent::kChanges));
   STEPPE_TRY_VOID(limits.may_go_on());
   return match == TreeClone::Match::kDiffers ? Result<>(volume_changed()) : Result<>();
 }
 
+// The writers run again, so files may differ from their clones. The watch must know of each that does.
+Result<> MomentStage::confirm(const FindOpenFiles& find_open) {
+  if (unconfirmed_.empty()) return {};
+
+  STEPPE_TRY(const std::vector<Volume> all, open_volumes());
+  for (const Volume& volume : all) {
+    const std::string& name = volume.described.directory();
+    if (!unconfirmed_.contains(name)) continue;
+    ChangeWatch& watch = watches_.at(name);
+    STEPPE_TRY(const TreeScan scan, watch.scan_everything(volume.source));
+
+    // This brings the scope up to date. A write that is under way has moved its stamp, and has no event yet.
+    note_open_files(find_open);
+    STEPPE_TRY_VOID(watch.scan_changes(volume.source));
+
+    for (const std::string& path : clones_.at(name).differences(scan)) {
+      if (watch.scope().covers(path)) continue;
+      ++misses_;
+      return {Code::kUnavailable,
+              std::format("{}: {} has changed without a change event", volume_title(volume.described.data()), path)};
+    }
+  }
+
+  misses_ = 0;
+  unconfirmed_.clear();
+  return {};
+}
+
 Result<schema::MomentManifest> MomentStage::seal(schema::MomentManifest fresh) {
+  STEPPE_ASSERT(unconfirmed_.empty());
   if (sealed_) return *sealed_;
 
   STEPPE_TRY(const std::vector<Volume> all, open_volumes());

@@ -1,11 +1,13 @@
 #include <fcntl.h>
 #include <gmock/gmock.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
 #include <format>
+#include <thread>
 
 #include "agent/volumes/archive/tree_archive.h"
 #include "agent/volumes/moment/disk_encryption.h"
@@ -15,7 +17,7 @@
 #include "init/io/epoll_loop.h"
 #include "tests/support/scratch_directory.h"
 
-// tests/integration/data/standby_files.sh has what needs ext4 or XFS: settled stamps, mappings and reflinks.
+// tests/integration/data/standby_xfs.sh has what needs reflinks.
 namespace steppe::volumes {
 namespace {
 
@@ -28,7 +30,7 @@ std::string digest_of_tree(const std::string& path) {
 }
 
 // Many of these changes fail, such as a link in a directory that is not there.
-void change_tree(const ScratchDirectory& tree, Rng& rng) {
+void change_tree(const fs::path& tree, Rng& rng) {
   const char* names[] = {"a", "a/b", "a/b/c", "a-b", "b", "b/a", "-", "\xff"};
   const std::string path = tree / names[rng.below(8)], other = tree / names[rng.below(8)];
   std::error_code ignored;
@@ -61,12 +63,12 @@ TEST(TreeClone, EqualsItsSourceAfterAnyChangesAndInterruptions) {
     std::optional<TreeClone> clone(io::system_clock());
 
     for (int round = 0; round < 8; ++round) {
-      for (uint64_t changes = rng.below(12); changes > 0; --changes) change_tree(from, rng);
+      for (uint64_t changes = rng.below(12); changes > 0; --changes) change_tree(from.path(), rng);
       if (rng.chance(1, 4)) clone.emplace(io::system_clock());
 
       // The writer goes on during this pass, which may end early.
       const CloneLimits disturbed{.may_go_on = [&]() -> Result<> {
-        if (rng.chance(1, 4)) change_tree(from, rng);
+        if (rng.chance(1, 4)) change_tree(from.path(), rng);
         return rng.chance(1, 20) ? Error(Code::kCancelled, "interrupted") : Result<>();
       }};
       (void)clone->update(tree_at(from.path()), tree_at(to.path()), Writers::kRunning, disturbed);
@@ -159,6 +161,221 @@ TEST_F(Moments, RefuseWhatMustNotReplaceACopy) {
   EXPECT_EQ(take("missing").error().code(), Code::kNotFound);
   fs::create_directory_symlink("two", volumes_ / "one");
   EXPECT_THAT(take("linked").error().message(), HasSubstr("named volume one cannot be opened"));
+}
+
+// Lets a stamp settle with the next tick of the kernel's clock, and not after a second.
+class TickClock : public Clock {
+ public:
+  MonoTime now() const override { return {}; }
+  WallTime wall() const override { return last_tick() + std::chrono::milliseconds(1100); }
+
+  static void await_tick() {
+    const WallTime began = io::system_clock().wall();
+    while (last_tick() <= began) std::this_thread::yield();
+  }
+
+ private:
+  static WallTime last_tick() {
+    timespec time{};
+    ::clock_gettime(CLOCK_REALTIME_COARSE, &time);
+    return {time.tv_sec * std::nano::den + time.tv_nsec};
+  }
+};
+
+// The volume lies beside the test's program, since stamps do not settle on tmpfs. The test is the writer.
+class WatchedMoments : public testing::Test {
+ protected:
+  void SetUp() override {
+    std::string path = fs::read_symlink("/proc/self/exe").parent_path().parent_path() / "watched-XXXXXX";
+    ASSERT_NE(::mkdtemp(path.data()), nullptr);
+    base_ = path;
+    volume_ = base_ / "volume";
+    fs::create_directories(volume_ / "cold");
+    if (!stamps_mapped_writes(tree_at(volume_))) GTEST_SKIP() << "the build directory is not on ext4, XFS or Btrfs";
+
+    for (const char* name : {"cold/pages", "cold/other", "log"}) append(name);
+    request_.set_max_pause(1);
+    schema::HomeData& data = *request_.add_volumes()->mutable_data();
+    data.set_kind("volume");
+    data.set_name("v");
+    data.set_path(volume_.string());
+  }
+  void TearDown() override { fs::remove_all(base_); }
+
+  void append(const std::string& name) const { std::ofstream(volume_ / name, std::ios::app) << "line\n"; }
+  bool is_equal() const { return digest_of_tree(volume_) == digest_of_tree(moment_ / "volume-v"); }
+
+  // All stamps settle, except that of the log.
+  void prepare(const std::function<void()>& meanwhile = [] {}) {
+    append("log");
+    TickClock::await_tick();
+    const CloneLimits busy{.may_go_on = [&] {
+      append("log");
+      meanwhile();
+      return Result<>();
+    }};
+    ASSERT_EQ(stage_.prepare(request_, busy).value(), MomentStage::Next::kPauseAndFinish);
+  }
+
+  static OpenFiles own_files(size_t max_descriptors) {
+    OpenFiles found;
+    add_open_files("/proc/self", max_descriptors, found);
+    return found;
+  }
+  Result<> finish(const MomentStage::FindOpenFiles& find_open = own_files) {
+    STEPPE_TRY_VOID(stage_.finish({INT64_MAX}, {}, find_open));
+    return stage_.confirm(find_open);
+  }
+
+  // Its descriptor is closed.
+  std::shared_ptr<char> map_pages() const {
+    const kernel::Fd file = tree_at(volume_).open("cold/pages", O_RDWR).value();
+    void* address = ::mmap(nullptr, 1, PROT_READ | PROT_WRITE, MAP_SHARED, file.get(), 0);
+    return {static_cast<char*>(address), [](char* mapped) { ::munmap(mapped, 1); }};
+  }
+
+  fs::path base_, volume_;
+  ScratchDirectory moment_;
+  TickClock clock_;
+  schema::MomentRequest request_;
+  MomentStage stage_{clock_, moment_.path(), 0};
+};
+
+TEST_F(WatchedMoments, AWatchScansOnlyWhatHasChanged) {
+  ChangeWatch watch;
+  ASSERT_EQ(watch.begin(tree_at(volume_)).value().files.size(), 5U);
+  append("cold/pages");
+  fs::create_directories(volume_ / "new/below");
+
+  const TreeScan scan = watch.scan_changes(tree_at(volume_)).value();
+  std::string paths;
+  for (const ScannedFile& file : scan.files) paths += file.path + " ";
+  EXPECT_EQ(paths, ". cold/pages new new/below ");
+}
+
+TEST_F(WatchedMoments, HaveWritesThroughAMapping) {
+  std::shared_ptr<char> pages = map_pages();
+  for (const char letter : {'a', 'b', 'c'}) {
+    prepare();
+    *pages = letter;
+    if (letter == 'c') pages.reset();
+    ASSERT_TRUE(finish().ok()) << letter;
+    EXPECT_EQ(moment_.read("volume-v/cold/pages")[0], letter);
+  }
+}
+
+TEST_F(WatchedMoments, HaveWritesThroughOtherNames) {
+  fs::create_hard_link(volume_ / "cold/pages", volume_ / "second");
+  fs::create_hard_link(volume_ / "cold/other", base_ / "outside");
+  append("single");
+  prepare();
+
+  append("second");
+  fs::remove(volume_ / "second");
+  append("../outside");
+  fs::create_hard_link(volume_ / "single", volume_ / "new");
+  append("new");
+  ASSERT_TRUE(finish().ok());
+  EXPECT_TRUE(is_equal());
+}
+
+TEST_F(WatchedMoments, FollowRenamedDirectories) {
+  prepare();
+  fs::rename(volume_ / "cold", volume_ / "moved");
+  append("moved/pages");
+  fs::create_directory(volume_ / "cold");
+  append("cold/new");
+  ASSERT_TRUE(finish().ok());
+  EXPECT_TRUE(is_equal());
+
+  prepare();
+  fs::rename(volume_, base_ / "former");
+  fs::create_directories(volume_ / "another");
+  ASSERT_TRUE(finish().ok());
+  EXPECT_TRUE(is_equal());
+}
+
+TEST_F(WatchedMoments, LookAtEverythingAfterLostEvents) {
+  size_t queue = 0;
+  std::ifstream("/proc/sys/fs/inotify/max_queued_events") >> queue;
+  if (queue > 2'000'000) GTEST_SKIP() << "the kernel's queue of events is too long to fill";
+  prepare();
+
+  // The kernel merges an event only with the one before it.
+  const kernel::Beneath tree = tree_at(volume_);
+  for (size_t event = 0; event <= queue; ++event) (void)tree.open(event % 2 == 0 ? "log" : "cold/other", O_WRONLY);
+  append("cold/pages");
+  ASSERT_TRUE(finish().ok());
+  EXPECT_TRUE(is_equal());
+}
+
+TEST_F(WatchedMoments, LookAtEverythingIfTheOpenFilesAreUnknown) {
+  const std::shared_ptr<char> pages = map_pages();
+  prepare();
+  *pages = 'x';
+  ASSERT_TRUE(finish([](size_t) { return own_files(1); }).ok());
+  EXPECT_TRUE(is_equal());
+}
+
+TEST_F(WatchedMoments, AChangeWithoutAnEventSpoilsThemUntilEverythingIsLookedAt) {
+  for (int tries = 1; tries <= 3; ++tries) {
+    prepare();
+    fs::create_hard_link(volume_ / "cold/pages", base_ / "outside");
+    append("../outside");
+    fs::remove(base_ / "outside");
+
+    const Result<> finished = finish();
+    ASSERT_EQ(finished.ok(), tries == 3);
+    if (finished.ok()) break;
+    EXPECT_THAT(finished.error().message(), HasSubstr("cold/pages has changed without a change event"));
+  }
+  EXPECT_TRUE(is_equal());
+}
+
+TEST_F(WatchedMoments, AreNotSpoiledByWritesAfterThePause) {
+  prepare();
+  ASSERT_TRUE(stage_.finish({INT64_MAX}, {}, own_files).ok());
+  const std::string paused = digest_of_tree(volume_);
+
+  const std::shared_ptr<char> pages = map_pages();
+  *pages = 'x';
+  fs::create_hard_link(volume_ / "cold/other", volume_ / "new");
+  EXPECT_TRUE(stage_.confirm(own_files).ok());
+  EXPECT_EQ(digest_of_tree(moment_ / "volume-v"), paused);
+}
+
+TEST_F(WatchedMoments, EqualTheVolumeOrAreRefusedAfterAnyChanges) {
+  SeededRng rng(1);
+  int refused = 0;
+  for (int round = 0; round < 60; ++round) {
+    prepare([&] {
+      if (rng.chance(1, 8)) change_tree(volume_, rng);
+    });
+    for (uint64_t changes = rng.below(10); changes > 0; --changes) change_tree(volume_, rng);
+
+    const Result<> finished = finish();
+    ASSERT_TRUE(finished.ok() ? is_equal() : finished.error().code() == Code::kUnavailable) << round;
+    if (!finished.ok()) ++refused;
+  }
+  EXPECT_LT(refused, 10);  // Only a link that comes and goes escapes the watch.
+}
+
+TEST(OpenFiles, AreThoseOfTheNamedCgroups) {
+  const ScratchDirectory proc;
+  proc.append("7/cgroup", "0::/steppe/one-task\n");
+  proc.append("7/maps", "1-2 r--s 0 fe:00 100000041   /data/a b\n2-3 rw-p 0 fe:00 100000042   /lib/c\n");
+  proc.append("7/fd/3", "");
+  proc.append("8/cgroup", "0::/steppe/two-task\n");
+  proc.append("8/maps", "");
+  for (const char* name : {"8/fd/3", "8/task/8", "8/task/9"}) proc.append(name, "");
+
+  const OpenFiles found = open_files_in_cgroups({"one"}, 10, proc.path());
+  EXPECT_TRUE(found.complete);
+  EXPECT_EQ(found.inodes, (std::set<uint64_t>{100000041, tree_at(proc.path()).stat("7/fd/3").value().inode}));
+
+  EXPECT_FALSE(open_files_in_cgroups({"two"}, 10, proc.path()).complete);
+  EXPECT_FALSE(open_files_in_cgroups({"one", "absent"}, 10, proc.path()).complete);
+  EXPECT_FALSE(open_files_in_cgroups({}, 10, proc.path()).complete);
 }
 
 TEST(Manifest, OfVersionOneOpens) {

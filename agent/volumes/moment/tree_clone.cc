@@ -25,23 +25,18 @@ constexpr Duration kStampSettles = std::chrono::milliseconds(1100);  // ext4 wit
 constexpr std::array<uint32_t, 4> kStampMappedWrites{EXT4_SUPER_MAGIC, XFS_SUPER_MAGIC, BTRFS_SUPER_MAGIC,
                                                      F2FS_SUPER_MAGIC};
 
-bool stamps_mapped_writes(const kernel::Beneath& tree) {
-  struct statfs found{};
-  return ::fstatfs(tree.fd(), &found) == 0 &&
-         std::ranges::contains(kStampMappedWrites, static_cast<uint32_t>(found.f_type));
-}
-
-std::string directory_of(const std::string& path) {
-  const size_t slash = path.rfind('/');
-  return slash == std::string::npos ? "." : path.substr(0, slash);
-}
-
 bool equal_attributes(const Attributes& a, const Attributes& b) {
   return a.info.uid == b.info.uid && a.info.gid == b.info.gid && a.info.mode == b.info.mode &&
          a.info.modified_ns == b.info.modified_ns && a.extended == b.extended;
 }
 
 }  // namespace
+
+bool stamps_mapped_writes(const kernel::Beneath& tree) {
+  struct statfs found{};
+  return ::fstatfs(tree.fd(), &found) == 0 &&
+         std::ranges::contains(kStampMappedWrites, static_cast<uint32_t>(found.f_type));
+}
 
 struct TreeClone::Pass {
   const kernel::Beneath& source;
@@ -71,20 +66,29 @@ Result<> TreeClone::remove(Pass& pass, const std::string& path) {
   return {};
 }
 
-Result<> TreeClone::remove_vanished(Pass& pass, const TreeScan& scan) {
+std::vector<std::string> TreeClone::vanished_paths(const TreeScan& scan) const {
   std::vector<std::string_view> present;
   present.reserve(scan.files.size());
   for (const ScannedFile& file : scan.files) present.emplace_back(file.path);
   std::ranges::sort(present);
 
   std::vector<std::string> vanished;
-  for (const auto& [path, unused] : cloned_) {
-    if (!std::ranges::binary_search(present, std::string_view(path))) vanished.push_back(path);
+  const auto check = [&](auto entry, auto end) {
+    for (; entry != end; ++entry) {
+      if (!std::ranges::binary_search(present, std::string_view(entry->first))) vanished.push_back(entry->first);
+    }
+  };
+  if (!scan.scope) {
+    check(cloned_.begin(), cloned_.end());
+    return vanished;
   }
-  for (const std::string& path : vanished) {
-    if (cloned_.contains(path)) STEPPE_TRY_VOID(remove(pass, path));
+
+  for (const std::string& path : scan.scope->files) check(cloned_.lower_bound(path), cloned_.upper_bound(path));
+  for (const std::string& path : scan.scope->subtrees) {
+    check(cloned_.lower_bound(path), cloned_.upper_bound(path));
+    check(cloned_.lower_bound(path + "/"), cloned_.lower_bound(path + "0"));
   }
-  return {};
+  return vanished;
 }
 
 Result<> TreeClone::make_entry(Pass& pass, const ScannedFile& file) {
@@ -144,7 +148,7 @@ Result<> TreeClone::clone_entry(Pass& pass, const ScannedFile& file) {
 
   if (const auto known = cloned_.find(file.path); known != cloned_.end()) {
     const Cloned& old = known->second;
-    if (old.settled && old.stamp == file.stamp && old.first_name == file.first_name) return {};
+    if (old.settled && old.is_of(file)) return {};
 
     // Without reflinks a file is patched in place, unless that would change it under another name too.
     bool stays = old.stamp.type == type && S_ISDIR(type);
@@ -174,14 +178,14 @@ Result<> TreeClone::clone_entry(Pass& pass, const ScannedFile& file) {
 }
 
 Result<TreeClone::Update> TreeClone::update(const kernel::Beneath& source, const kernel::Beneath& target,
-                                            Writers writers, const CloneLimits& limits) {
+                                            Writers writers, const CloneLimits& limits, const Scanner& scanner) {
   STEPPE_TRY_VOID(check_clone_room(target, limits));
   if (cloned_.empty()) STEPPE_TRY_VOID(adopt_target(target));
 
   Pass pass{source, target, writers, limits, INT64_MIN};
   if (writers == Writers::kRunning && stamps_mapped_writes(source))
     pass.settled_before_ns = (clock_.wall() + -kStampSettles).unix_ns;
-  STEPPE_TRY(const TreeScan scan, scan_tree(source));
+  STEPPE_TRY(const TreeScan scan, scanner(source));
   pass.device = scan.files.front().stamp.device;
 
   const auto tolerate = [&](const Result<>& done) -> Result<> {
@@ -189,7 +193,9 @@ Result<TreeClone::Update> TreeClone::update(const kernel::Beneath& source, const
     return writers == Writers::kRunning ? Result<>() : volume_changed();
   };
 
-  STEPPE_TRY_VOID(remove_vanished(pass, scan));
+  for (const std::string& path : vanished_paths(scan)) {
+    if (cloned_.contains(path)) STEPPE_TRY_VOID(remove(pass, path));
+  }
   for (const ScannedFile& file : scan.files) {
     STEPPE_TRY_VOID(limits.may_go_on());
     STEPPE_TRY_VOID(tolerate(clone_entry(pass, file)));
@@ -207,16 +213,33 @@ Result<TreeClone::Update> TreeClone::update(const kernel::Beneath& source, const
 }
 
 TreeClone::Match TreeClone::match(const TreeScan& scan) const {
-  if (scan.files.size() != cloned_.size() || !stale_directories_.empty()) return Match::kDiffers;
+  const bool has_other_paths = scan.scope ? !vanished_paths(scan).empty() : scan.files.size() != cloned_.size();
+  if (has_other_paths || !stale_directories_.empty()) return Match::kDiffers;
 
   Match match = Match::kSameContent;
   for (const ScannedFile& file : scan.files) {
     const auto known = cloned_.find(file.path);
-    if (known == cloned_.end() || known->second.stamp != file.stamp || known->second.first_name != file.first_name)
-      return Match::kDiffers;
+    if (known == cloned_.end() || !known->second.is_of(file)) return Match::kDiffers;
     if (!known->second.settled) match = Match::kSameStamps;
   }
   return match;
+}
+
+std::vector<std::string> TreeClone::differences(const TreeScan& scan) const {
+  std::vector<std::string> paths = vanished_paths(scan);
+  for (const ScannedFile& file : scan.files) {
+    const auto known = cloned_.find(file.path);
+    if (known == cloned_.end() || !known->second.is_of(file)) paths.push_back(file.path);
+  }
+  return paths;
+}
+
+std::vector<std::string> TreeClone::unsettled_paths() const {
+  std::vector<std::string> paths;
+  for (const auto& [path, cloned] : cloned_) {
+    if (!cloned.settled) paths.push_back(path);
+  }
+  return paths;
 }
 
 }  // namespace steppe::volumes

@@ -22,8 +22,12 @@
 // The calls block. One thread at a time.
 namespace steppe::volumes {
 
+// Whether stamps can settle on the tree's file system.
+bool stamps_mapped_writes(const kernel::Beneath& tree);
+
 class TreeClone {
  public:
+  using Scanner = std::function<Result<TreeScan>(const kernel::Beneath&)>;
   struct Update {
     bool changed = false;  // the target may differ from what it was
     Duration flushing = {};  // was spent writing out the source's pages
@@ -33,9 +37,10 @@ class TreeClone {
   explicit TreeClone(const Clock& clock) : clock_(clock) {}
 
   // Only this object may have written to `target` since its first call. With Writers::kStopped it does not wait for the
-  // disk, so it settles no stamp. After an error, the next call goes on from what was done.
+  // disk, so it settles no stamp. After an error, the next call goes on from what was done. Files outside the scope
+  // of the scan stay as they are.
   Result<Update> update(const kernel::Beneath& source, const kernel::Beneath& target, Writers writers,
-                        const CloneLimits& limits);
+                        const CloneLimits& limits, const Scanner& scanner = scan_tree);
 
   enum class Match : uint8_t {
     kDiffers,
@@ -44,6 +49,10 @@ class TreeClone {
   };
   // Compares a scan of the source with what the last update has cloned.
   Match match(const TreeScan& scan) const;
+  // Returns the paths that have come, gone or got another stamp since.
+  std::vector<std::string> differences(const TreeScan& scan) const;
+  std::vector<std::string> unsettled_paths() const;
+  bool has_files() const { return cloned_.size() > 1; }
 
   bool uses_reflinks() const { return reflinks_.value_or(false); }
 
@@ -52,12 +61,14 @@ class TreeClone {
     FileStamp stamp;  // has only a type while the file is incomplete
     std::string first_name = {};
     bool settled = false;
+
+    bool is_of(const ScannedFile& file) const { return stamp == file.stamp && first_name == file.first_name; }
   };
   struct Pass;
 
   Result<> adopt_target(const kernel::Beneath& target);
   Result<> remove(Pass& pass, const std::string& path);
-  Result<> remove_vanished(Pass& pass, const TreeScan& scan);
+  std::vector<std::string> vanished_paths(const TreeScan& scan) const;
   Result<> clone_entry(Pass& pass, const ScannedFile& file);
   Result<> make_entry(Pass& pass, const ScannedFile& file);
   Result<> clone_content(Pass& pass, const std::string& path);

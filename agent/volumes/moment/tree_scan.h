@@ -1,5 +1,8 @@
 #pragma once
 
+#include <functional>
+#include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -21,14 +24,33 @@ struct ScannedFile {
   std::string path;
   FileStamp stamp;
   std::string first_name = {};  // of a hard link
+  uint64_t links = 1;  // counts names outside the tree too
+};
+
+// A part of a tree. Its paths need not exist.
+struct ScanScope {
+  std::set<std::string> files = {"."};  // a directory is here without its content
+  std::set<std::string> subtrees = {};  // never has "."
+
+  bool in_subtree(std::string path) const;
+  bool covers(const std::string& path) const { return files.contains(path) || in_subtree(path); }
 };
 
 struct TreeScan {
   std::vector<ScannedFile> files;  // in the order of a kernel::TreeWalk; the first is "."
   uint64_t disk_bytes = 0;
+  std::optional<ScanScope> scope = {};  // absent for the whole tree
 };
+
+// Returns "." for a name in the top directory.
+std::string directory_of(const std::string& path);
 
 // Leaves out sockets, and files that vanish meanwhile. kUnsupported for a device file, or above kMostFiles.
 Result<TreeScan> scan_tree(const kernel::Beneath& tree);
+// The same, and calls `visit` for each file. A directory is stamped and listed after that call.
+using ScanVisitor = std::function<void(const ScannedFile& file, const kernel::Fd& opened)>;
+Result<TreeScan> scan_and_visit(const kernel::Beneath& tree, const ScanVisitor& visit);
+// A hard link gets its right first name only if the scope has all names of that file.
+Result<TreeScan> scan_part(const kernel::Beneath& tree, const ScanScope& scope);
 
 }  // namespace steppe::volumes
