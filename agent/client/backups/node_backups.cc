@@ -118,7 +118,7 @@ NodeBackups::Done NodeBackups::run_restic(const schema::BackupOrder& order, rest
 NodeBackups::Done NodeBackups::save_files(const schema::BackupOrder& order, schema::MomentRequest request,
                                           std::stop_token stop) {
   request.clear_max_bytes();
-  STEPPE_CO_TRY(const HomeCopies::Moment moment, co_await copies_.take(std::move(request), stop));
+  STEPPE_CO_TRY(const HomeCopies::Moment moment, co_await copies_.take_for_backup(std::move(request), stop));
   restic::Run run{.arguments = restic::backup_arguments(order.backup()), .directory = moment.directory};
   co_return co_await run_restic(order, std::move(run), stop);
 }

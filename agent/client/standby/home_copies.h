@@ -53,6 +53,8 @@ class HomeCopies {
   //   kDenied       the volumes are larger than the request allows
   //   kNotFound     a volume is missing, or has been emptied
   io::Task<Result<Moment>> take(schema::MomentRequest request, std::stop_token stop);
+  // The same, but if the request's pause is too short it takes a longer one, and gives the tasks an event for that.
+  io::Task<Result<Moment>> take_for_backup(schema::MomentRequest request, std::stop_token stop);
 
   // Reads the manifest of the complete copy from the disk. kNotFound: there is none. kCorrupt: it is damaged.
   io::Task<Result<schema::MomentManifest>> inspect(schema::InstanceName instance, std::stop_token stop);
@@ -80,6 +82,8 @@ class HomeCopies {
   struct Stage;
 
   std::string directory_of(const schema::InstanceName& instance) const;
+  io::Task<Result<>> take_into(Moment& moment, schema::MomentRequest request, int max_tries, std::stop_token stop);
+  void report_long_pause(const Moment& moment, Duration usual);
   io::Task<Result<Duration>> finish_paused(std::shared_ptr<Stage> stage, Duration limit, std::stop_token stop);
   io::HangGuard& disk_of(const std::string& directory);
   void note_use(const std::string& directory);

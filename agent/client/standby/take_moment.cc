@@ -1,13 +1,16 @@
 // The part of HomeCopies that takes moments.
 #include <algorithm>
 #include <filesystem>
+#include <format>
 
+#include "agent/client/lifecycle/task_event.h"
 #include "agent/client/standby/copy_files.h"
 #include "agent/client/standby/home_copies.h"
 #include "agent/client/standby/paused_tasks.h"
 #include "agent/client/volumes/data_paths.h"
 #include "agent/model/group_data.h"
 #include "agent/volumes/moment/moment_stage.h"
+#include "init/base/text.h"
 #include "init/sys/kernel/host_path.h"
 
 namespace steppe::client {
@@ -15,6 +18,7 @@ namespace {
 
 // A task that starts, or a busy moment of the disk, spoils one try. A volume that is too large spoils no pause at all.
 constexpr int kMomentTries = 3;
+constexpr Duration kLongBackupPause = std::chrono::seconds(10);
 
 std::string real_path_of(const std::string& path) {
   std::error_code failed;
@@ -96,10 +100,10 @@ io::Task<Result<Duration>> HomeCopies::finish_paused(std::shared_ptr<Stage> stag
   co_return took;
 }
 
-io::Task<Result<HomeCopies::Moment>> HomeCopies::take(schema::MomentRequest request, std::stop_token stop) {
+// `moment` has its directory and the turn for it.
+io::Task<Result<>> HomeCopies::take_into(Moment& moment, schema::MomentRequest request, int max_tries,
+                                         std::stop_token stop) {
   const std::string directory = directory_of(request.instance());
-  Moment moment{.directory = directory + "/" + copy_files::kMoment};
-  STEPPE_CO_TRY(moment.turn, co_await moment_turns_.take(directory, {.stop = stop}));
   note_use(directory);
 
   // After a move, no task has told the path yet.
@@ -135,7 +139,7 @@ io::Task<Result<HomeCopies::Moment>> HomeCopies::take(schema::MomentRequest requ
     if (paused.ok()) break;
 
     const bool may_pass = paused.error().code() == Code::kTimeout || paused.error().code() == Code::kUnavailable;
-    if (!may_pass || tries == kMomentTries) co_return paused.error();
+    if (!may_pass || tries == max_tries) co_return paused.error();
     STEPPE_CO_TRY_VOID(co_await io::sleep_for(node_.loop, std::chrono::seconds(1), stop));
   }
 
@@ -144,6 +148,45 @@ io::Task<Result<HomeCopies::Moment>> HomeCopies::take(schema::MomentRequest requ
   fresh.set_node_name(node_.client->context.node->name());
   auto seal = [stage, fresh] { return stage->files.seal(fresh); };
   STEPPE_CO_TRY(moment.manifest, co_await disk_of(directory).run(std::move(seal), {.stop = stop}));
+  co_return Result<>();
+}
+
+io::Task<Result<HomeCopies::Moment>> HomeCopies::take(schema::MomentRequest request, std::stop_token stop) {
+  const std::string directory = directory_of(request.instance());
+  Moment moment{.directory = directory + "/" + copy_files::kMoment};
+  STEPPE_CO_TRY(moment.turn, co_await moment_turns_.take(directory, {.stop = stop}));
+  STEPPE_CO_TRY_VOID(co_await take_into(moment, std::move(request), kMomentTries, stop));
+  co_return moment;
+}
+
+void HomeCopies::report_long_pause(const Moment& moment, Duration usual) {
+  const std::string paused = format_duration(std::chrono::ceil<std::chrono::milliseconds>(moment.paused));
+  node_.logger.warn("a backup has needed a longer pause than steppe_standby_pause",
+                    {{"instance", moment.manifest.instance().name()}, {"paused", paused}});
+
+  std::vector<std::string> paths;
+  for (const schema::MomentVolume& volume : moment.manifest.volumes()) paths.push_back(volume.data().path());
+  const auto tasks = tasks_using(node_, uses_, paths, PathUse::Reach::kAlsoAbove);
+  if (!tasks.ok()) return;
+
+  const TaskEvent note = event::with_message(
+      "Long Pause",
+      std::format("A backup paused the task for {}, since {} was not enough", paused, format_duration(usual)));
+  for (const RunningTask& task : *tasks) node_.client->allocs.at(task.alloc_id)->task(task.name)->emit_event(note);
+}
+
+io::Task<Result<HomeCopies::Moment>> HomeCopies::take_for_backup(schema::MomentRequest request, std::stop_token stop) {
+  Moment moment{.directory = directory_of(request.instance()) + "/" + copy_files::kMoment};
+  STEPPE_CO_TRY(moment.turn, co_await moment_turns_.take(directory_of(request.instance()), {.stop = stop}));
+
+  const Duration usual(request.max_pause());
+  const Result<> taken = co_await take_into(moment, request, kMomentTries, stop);
+  if (taken.ok()) co_return moment;
+  if (taken.error().code() != Code::kTimeout || usual >= kLongBackupPause) co_return taken.error();
+
+  request.set_max_pause(kLongBackupPause.count());
+  STEPPE_CO_TRY_VOID(co_await take_into(moment, std::move(request), 1, stop));
+  if (moment.paused > usual) report_long_pause(moment, usual);
   co_return moment;
 }
 
