@@ -23,6 +23,7 @@ namespace {
 using kernel::Beneath;
 
 constexpr const char *kInstallationFile = "installation", *kTallyFile = "tally";
+constexpr const char* kReceivingFile = "receiving";  // exists while the spare is ahead of the complete copy
 
 // A line for each volume, with the number of its files and their bytes.
 Result<std::string> tally_of(const Beneath& copy, const schema::MomentManifest& manifest) {
@@ -131,6 +132,21 @@ Result<> clone_directory(const Clock& clock, const std::string& from, const std:
   return {};
 }
 
+Result<> prepare_spare(const Clock& clock, const std::string& directory, const std::stop_token& stop) {
+  STEPPE_TRY_VOID(make_subdirectory(directory, kSpare));
+  STEPPE_TRY(const Beneath tree, Beneath::at(directory));
+  if (tree.stat(kReceivingFile).ok() || !complete_manifest(directory).ok()) return {};
+
+  STEPPE_TRY(const volumes::CloneLimits limits, limits_for_copy(directory, stop));
+  STEPPE_TRY_VOID(clone_directory(clock, directory + "/" + kComplete, directory + "/" + kSpare, limits));
+  return tree.write(kReceivingFile, {}, 0600);
+}
+
+Result<> remove_spare(const std::string& directory) {
+  STEPPE_TRY_VOID(remove_path(directory + "/" + kReceivingFile));
+  return remove_path(directory + "/" + kSpare);
+}
+
 Result<schema::MomentManifest> promote_spare(const std::string& directory, const schema::InstanceName& instance) {
   STEPPE_TRY(const Beneath tree, Beneath::at(directory));
   STEPPE_TRY(const Beneath spare, tree.sub(kSpare));
@@ -142,6 +158,7 @@ Result<schema::MomentManifest> promote_spare(const std::string& directory, const
   STEPPE_TRY_VOID(spare.write(kTallyFile, as_bytes(tally), 0600));
   STEPPE_TRY_VOID(bulk::sync_tree(spare));
 
+  STEPPE_TRY_VOID(tree.remove_tree(kReceivingFile));
   const unsigned how = tree.stat(kComplete).ok() ? RENAME_EXCHANGE : 0;
   if (::renameat2(tree.fd(), kSpare, tree.fd(), kComplete, how) != 0)
     return Error::from_errno(errno, "complete the copy in " + directory);

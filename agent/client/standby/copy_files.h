@@ -31,6 +31,10 @@ Result<schema::MomentManifest> checked_manifest(const std::string& directory);
 Result<> clone_directory(const Clock& clock, const std::string& from, const std::string& to,
                          const volumes::CloneLimits& limits);
 
+// Makes the spare the base for a refresh: the complete copy, or what an interrupted refresh has left. That only saves
+// traffic, since the refresh verifies every block.
+Result<> prepare_spare(const Clock& clock, const std::string& directory, const std::stop_token& stop);
+Result<> remove_spare(const std::string& directory);
 // Syncs the spare and exchanges it with the complete copy. A power cut leaves one of the two whole under that name.
 Result<schema::MomentManifest> promote_spare(const std::string& directory, const schema::InstanceName& instance);
 

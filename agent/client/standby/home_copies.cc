@@ -121,7 +121,7 @@ io::Task<void> HomeCopies::remove_work_files(std::string directory, std::stop_to
   stages_.erase(directory);
   auto remove = [directory]() -> Result<> {
     STEPPE_TRY_VOID(copy_files::remove_path(directory + "/" + copy_files::kMoment));
-    STEPPE_TRY_VOID(copy_files::remove_path(directory + "/" + copy_files::kSpare));
+    STEPPE_TRY_VOID(copy_files::remove_spare(directory));
     std::error_code has_more;
     std::filesystem::remove(directory, has_more);
     return {};
@@ -160,13 +160,10 @@ io::Task<Result<HomeCopies::Filling>> HomeCopies::begin_fill(schema::InstanceNam
   STEPPE_CO_TRY(filling.turn, co_await copy_turns_.take(directory, {.stop = stop}));
   note_use(directory);
 
-  auto arrange = [&clock = node_.loop, directory, spare = filling.directory, base, stop]() -> Result<> {
-    if (base == Base::kEmpty) STEPPE_TRY_VOID(copy_files::remove_path(spare));
-    STEPPE_TRY_VOID(copy_files::make_subdirectory(directory, copy_files::kSpare));
-    if (base == Base::kEmpty || !copy_files::complete_manifest(directory).ok()) return {};
-
-    STEPPE_TRY(const volumes::CloneLimits limits, copy_files::limits_for_copy(directory, stop));
-    return copy_files::clone_directory(clock, directory + "/" + copy_files::kComplete, spare, limits);
+  auto arrange = [&clock = node_.loop, directory, base, stop]() -> Result<> {
+    if (base == Base::kCompleteCopy) return copy_files::prepare_spare(clock, directory, stop);
+    STEPPE_TRY_VOID(copy_files::remove_spare(directory));
+    return copy_files::make_subdirectory(directory, copy_files::kSpare);
   };
   STEPPE_CO_TRY_VOID(co_await disk_of(directory).run(bulk::at_low_priority(std::move(arrange)), {.stop = stop}));
   co_return filling;

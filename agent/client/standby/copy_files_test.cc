@@ -1,0 +1,52 @@
+#include "agent/client/standby/copy_files.h"
+
+#include <gtest/gtest.h>
+
+#include "init/io/epoll_loop.h"
+#include "tests/support/scratch_directory.h"
+
+namespace steppe::client::copy_files {
+namespace {
+
+// The complete copy is one that an earlier release has stored.
+class Spare : public testing::Test {
+ protected:
+  Spare() {
+    std::filesystem::create_directories(directory_);
+    std::filesystem::copy("tests/data/standby-1", directory_, std::filesystem::copy_options::recursive);
+  }
+
+  bool prepare() const { return prepare_spare(io::system_clock(), directory_, {}).ok(); }
+  void receive(const std::string& text) const { node_.append("copies/db/spare/named-volume-pg/rows", text); }
+  std::string rows(const std::string& copy) const { return node_.read("copies/db/" + copy + "/named-volume-pg/rows"); }
+
+  const ScratchDirectory node_;
+  const std::string directory_ = node_ / "copies/db";
+};
+
+TEST_F(Spare, KeepsWhatAnInterruptedRefreshHasReceived) {
+  const std::string before = rows(kComplete);
+  ASSERT_TRUE(prepare());
+  receive("more");
+
+  ASSERT_TRUE(prepare());
+  EXPECT_EQ(rows(kSpare), before + "more");
+  EXPECT_EQ(rows(kComplete), before);
+}
+
+TEST_F(Spare, StartsFromTheCompleteCopyAfterARefreshOrItsRemoval) {
+  const std::string after = rows(kComplete) + "more";
+  ASSERT_TRUE(prepare());
+  receive("more");
+  ASSERT_TRUE(promote_spare(directory_, complete_manifest(directory_).value().instance()).ok());
+
+  ASSERT_TRUE(prepare());
+  EXPECT_EQ(rows(kSpare), after);
+
+  ASSERT_TRUE(remove_spare(directory_).ok());
+  ASSERT_TRUE(prepare());
+  EXPECT_EQ(rows(kSpare), after);
+}
+
+}  // namespace
+}  // namespace steppe::client::copy_files
