@@ -11,7 +11,7 @@
 // The files below an instance's directory of copies, which home_copies.h describes. All calls block.
 namespace steppe::client::copy_files {
 
-inline constexpr const char *kMoment = "moment", *kComplete = "complete", *kSpare = "spare";
+inline constexpr const char *kMoment = "moment", *kInterim = "interim", *kComplete = "complete", *kSpare = "spare";
 
 // Copies leave twice the node's reserve free, so that they cause no eviction. Ends with kCancelled at `stop`.
 Result<volumes::CloneLimits> limits_for_copy(const std::string& directory, std::stop_token stop);

@@ -111,16 +111,27 @@ io::Task<void> HomeCopies::load() {
   }
 }
 
+io::Task<Result<>> HomeCopies::remove_interim(std::string directory, io::Deadline turn_deadline) {
+  const std::string path = directory + "/" + copy_files::kInterim;
+  STEPPE_CO_TRY(const auto turn, co_await moment_turns_.take(path, turn_deadline));
+  stages_.erase(path);
+  co_return co_await disk_of(directory).run(std::bind_front(copy_files::remove_path, path),
+                                            {.stop = turn_deadline.stop});
+}
+
 // What is in use is left for the next round.
 io::Task<void> HomeCopies::remove_work_files(std::string directory, std::stop_token stop) {
   const io::Deadline soon = io::Deadline::in(node_.loop, std::chrono::milliseconds(1), stop);
-  const auto moment_turn = co_await moment_turns_.take(directory, soon);
+  if (!(co_await remove_interim(directory, soon)).ok()) co_return;
+
+  const std::string moment = directory + "/" + copy_files::kMoment;
+  const auto moment_turn = co_await moment_turns_.take(moment, soon);
   const auto copy_turn = co_await copy_turns_.take(directory, soon);
   if (!moment_turn.ok() || !copy_turn.ok()) co_return;
 
-  stages_.erase(directory);
-  auto remove = [directory]() -> Result<> {
-    STEPPE_TRY_VOID(copy_files::remove_path(directory + "/" + copy_files::kMoment));
+  stages_.erase(moment);
+  auto remove = [directory, moment]() -> Result<> {
+    STEPPE_TRY_VOID(copy_files::remove_path(moment));
     STEPPE_TRY_VOID(copy_files::remove_spare(directory));
     std::error_code has_more;
     std::filesystem::remove(directory, has_more);
@@ -248,9 +259,12 @@ io::Task<Result<>> HomeCopies::seed(std::string space, schema::HomeData data, st
 
 io::Task<Result<>> HomeCopies::discard(schema::InstanceName instance, std::stop_token stop) {
   const std::string directory = directory_of(instance);
-  STEPPE_CO_TRY(const auto moment_turn, co_await moment_turns_.take(directory, {.stop = stop}));
+  const std::string moment = directory + "/" + copy_files::kMoment, interim = directory + "/" + copy_files::kInterim;
+  STEPPE_CO_TRY(const auto moment_turn, co_await moment_turns_.take(moment, {.stop = stop}));
+  STEPPE_CO_TRY(const auto interim_turn, co_await moment_turns_.take(interim, {.stop = stop}));
   STEPPE_CO_TRY(const auto copy_turn, co_await copy_turns_.take(directory, {.stop = stop}));
-  stages_.erase(directory);
+  stages_.erase(moment);
+  stages_.erase(interim);
   set_complete(volumes::instance_key(instance), std::nullopt);
 
   auto remove = std::bind_front(copy_files::remove_instance, directory);

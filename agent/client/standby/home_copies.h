@@ -15,6 +15,7 @@ namespace steppe::client {
 // (agent/volumes/standby.h). An instance has one directory below root():
 //
 //   moment    the last moment of its volumes here. It stays, so that the next one clones only what has changed
+//   interim   the moment for standby copies while a backup reads that one. It goes with the first copy afterwards
 //   complete  its standby copy, with the manifest. It is only ever replaced whole
 //   spare     the copy before that, which the next refresh or a restore fills
 //
@@ -83,6 +84,7 @@ class HomeCopies {
 
   std::string directory_of(const schema::InstanceName& instance) const;
   io::Task<Result<>> take_into(Moment& moment, schema::MomentRequest request, int max_tries, std::stop_token stop);
+  io::Task<Result<>> remove_interim(std::string directory, io::Deadline turn_deadline);
   void report_long_pause(const Moment& moment, Duration usual);
   io::Task<Result<Duration>> finish_paused(std::shared_ptr<Stage> stage, Duration limit, std::stop_token stop);
   io::HangGuard& disk_of(const std::string& directory);
@@ -93,8 +95,9 @@ class HomeCopies {
   VolumeHost& host_;
   NodeLink& node_;
   PathUses& uses_;
-  volumes::Turns moment_turns_{node_.loop}, copy_turns_{node_.loop};  // by the instance's directory
+  volumes::Turns moment_turns_{node_.loop};  // by the moment's directory
   std::map<std::string, std::shared_ptr<Stage>> stages_;  // likewise
+  volumes::Turns pause_turns_{node_.loop}, copy_turns_{node_.loop};  // by the instance's directory
   std::map<std::string, io::HangGuard> disks_;  // likewise
   std::map<std::string, MonoTime> used_;  // likewise, of those that may have a moment or a spare
   std::map<std::string, schema::MomentManifest> complete_;

@@ -19,6 +19,7 @@ namespace {
 // A task that starts, or a busy moment of the disk, spoils one try. A volume that is too large spoils no pause at all.
 constexpr int kMomentTries = 3;
 constexpr Duration kLongBackupPause = std::chrono::seconds(10);
+constexpr Duration kWaitForBackup = std::chrono::seconds(10);  // A short backup is not worth a second clone.
 
 std::string real_path_of(const std::string& path) {
   std::error_code failed;
@@ -69,6 +70,9 @@ struct HomeCopies::Stage {
 
 io::Task<Result<Duration>> HomeCopies::finish_paused(std::shared_ptr<Stage> stage, Duration limit,
                                                      std::stop_token stop) {
+  // The end of a backup's pause would also end that of a copy.
+  STEPPE_CO_TRY(const auto turn, co_await pause_turns_.take(directory_of(stage->request.instance()), {.stop = stop}));
+
   std::vector<std::string> paths;
   for (const schema::MomentVolume& volume : stage->request.volumes()) paths.push_back(volume.data().path());
   co_await uses_.resolve_links(paths, stop);
@@ -113,12 +117,14 @@ io::Task<Result<>> HomeCopies::take_into(Moment& moment, schema::MomentRequest r
     volume.mutable_data()->set_path(std::move(path));
   }
 
-  if (!stages_.contains(directory)) stages_[directory] = std::make_shared<Stage>(node_.loop, moment.directory);
-  const std::shared_ptr<Stage> stage = stages_.at(directory);
-  const auto prepare = [stage, directory, request, settings = node_.settings,
+  if (!stages_.contains(moment.directory))
+    stages_[moment.directory] = std::make_shared<Stage>(node_.loop, moment.directory);
+  const std::shared_ptr<Stage> stage = stages_.at(moment.directory);
+  const std::string name = std::filesystem::path(moment.directory).filename();
+  const auto prepare = [stage, directory, name, request, settings = node_.settings,
                         stop]() -> Result<volumes::MomentStage::Next> {
     STEPPE_TRY(stage->request, with_real_paths(request, settings));
-    STEPPE_TRY_VOID(copy_files::make_subdirectory(directory, copy_files::kMoment));
+    STEPPE_TRY_VOID(copy_files::make_subdirectory(directory, name.c_str()));
     STEPPE_TRY(stage->limits, copy_files::limits_for_copy(directory, stop));
     return stage->files.prepare(stage->request, stage->limits);
   };
@@ -154,7 +160,19 @@ io::Task<Result<>> HomeCopies::take_into(Moment& moment, schema::MomentRequest r
 io::Task<Result<HomeCopies::Moment>> HomeCopies::take(schema::MomentRequest request, std::stop_token stop) {
   const std::string directory = directory_of(request.instance());
   Moment moment{.directory = directory + "/" + copy_files::kMoment};
-  STEPPE_CO_TRY(moment.turn, co_await moment_turns_.take(directory, {.stop = stop}));
+  const std::string interim = directory + "/" + copy_files::kInterim;
+  const Duration patience = stages_.contains(interim) ? std::chrono::milliseconds(1) : kWaitForBackup;
+
+  auto turn = co_await moment_turns_.take(moment.directory, io::Deadline::in(node_.loop, patience, stop));
+  if (turn.ok()) {
+    moment.turn = *std::move(turn);
+    STEPPE_CO_TRY_VOID(co_await remove_interim(directory, {.stop = stop}));
+  } else {
+    if (turn.error().code() != Code::kTimeout) co_return turn.error();
+    moment.directory = interim;
+    STEPPE_CO_TRY(moment.turn, co_await moment_turns_.take(interim, {.stop = stop}));
+  }
+
   STEPPE_CO_TRY_VOID(co_await take_into(moment, std::move(request), kMomentTries, stop));
   co_return moment;
 }
@@ -177,7 +195,7 @@ void HomeCopies::report_long_pause(const Moment& moment, Duration usual) {
 
 io::Task<Result<HomeCopies::Moment>> HomeCopies::take_for_backup(schema::MomentRequest request, std::stop_token stop) {
   Moment moment{.directory = directory_of(request.instance()) + "/" + copy_files::kMoment};
-  STEPPE_CO_TRY(moment.turn, co_await moment_turns_.take(directory_of(request.instance()), {.stop = stop}));
+  STEPPE_CO_TRY(moment.turn, co_await moment_turns_.take(moment.directory, {.stop = stop}));
 
   const Duration usual(request.max_pause());
   const Result<> taken = co_await take_into(moment, request, kMomentTries, stop);
