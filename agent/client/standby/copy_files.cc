@@ -99,6 +99,11 @@ Result<> remove_path(const std::string& path) {
   return parent->remove_tree(std::filesystem::path(path).filename().string());
 }
 
+Result<> remove_with_digests(const std::string& tree) {
+  STEPPE_TRY_VOID(remove_path(tree + kDigestsSuffix));
+  return remove_path(tree);
+}
+
 Result<> remove_instance(const std::string& directory) {
   const Result<Beneath> complete = Beneath::at(directory + "/" + kComplete);
   if (complete.ok()) {
@@ -138,13 +143,18 @@ Result<> prepare_spare(const Clock& clock, const std::string& directory, const s
   if (tree.stat(kReceivingFile).ok() || !complete_manifest(directory).ok()) return {};
 
   STEPPE_TRY(const volumes::CloneLimits limits, limits_for_copy(directory, stop));
-  STEPPE_TRY_VOID(clone_directory(clock, directory + "/" + kComplete, directory + "/" + kSpare, limits));
+  STEPPE_TRY(const Beneath complete, tree.sub(kComplete));
+  STEPPE_TRY(const Beneath spare, tree.sub(kSpare));
+
+  volumes::TreeClone clone(clock);
+  STEPPE_TRY_VOID(clone.trust_sizes_and_times(complete, spare));
+  STEPPE_TRY_VOID(clone.update(complete, spare, volumes::Writers::kStopped, limits));
   return tree.write(kReceivingFile, {}, 0600);
 }
 
 Result<> remove_spare(const std::string& directory) {
   STEPPE_TRY_VOID(remove_path(directory + "/" + kReceivingFile));
-  return remove_path(directory + "/" + kSpare);
+  return remove_with_digests(directory + "/" + kSpare);
 }
 
 Result<schema::MomentManifest> promote_spare(const std::string& directory, const schema::InstanceName& instance) {

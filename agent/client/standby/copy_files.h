@@ -12,6 +12,7 @@
 namespace steppe::client::copy_files {
 
 inline constexpr const char *kMoment = "moment", *kInterim = "interim", *kComplete = "complete", *kSpare = "spare";
+inline constexpr const char* kDigestsSuffix = ".digests";  // names the file of a tree's volumes::DigestCache
 
 // Copies leave twice the node's reserve free, so that they cause no eviction. Ends with kCancelled at `stop`.
 Result<volumes::CloneLimits> limits_for_copy(const std::string& directory, std::stop_token stop);
@@ -20,6 +21,7 @@ Result<volumes::CloneLimits> limits_for_copy(const std::string& directory, std::
 Result<> make_subdirectory(const std::string& directory, const char* name);
 // Absent is fine.
 Result<> remove_path(const std::string& path);
+Result<> remove_with_digests(const std::string& tree);
 // Removes the instance's directory. No part of its complete copy outlasts a power cut under that name.
 Result<> remove_instance(const std::string& directory);
 // kNotFound if there is no complete copy.

@@ -48,5 +48,15 @@ TEST_F(Spare, StartsFromTheCompleteCopyAfterARefreshOrItsRemoval) {
   EXPECT_EQ(rows(kSpare), after);
 }
 
+TEST_F(Spare, LeavesAFileOfTheSameSizeAndTimeToTheRefresh) {
+  const std::string other(rows(kComplete).size(), '?');
+  receive(other);
+  std::filesystem::last_write_time(directory_ + "/spare/named-volume-pg/rows",
+                                   std::filesystem::last_write_time(directory_ + "/complete/named-volume-pg/rows"));
+
+  ASSERT_TRUE(prepare());
+  EXPECT_EQ(rows(kSpare), other);
+}
+
 }  // namespace
 }  // namespace steppe::client::copy_files

@@ -88,6 +88,17 @@ io::HangGuard& HomeCopies::disk_of(const std::string& directory) {
   return disks_.try_emplace(directory, node_.loop).first->second;
 }
 
+std::shared_ptr<volumes::DigestCache> HomeCopies::digests_of(const std::string& tree) {
+  std::shared_ptr<volumes::DigestCache>& cache = digests_[tree];
+  if (!cache) cache = std::make_shared<volumes::DigestCache>(tree + copy_files::kDigestsSuffix);
+  return cache;
+}
+
+void HomeCopies::forget_tree(const std::string& tree) {
+  stages_.erase(tree);
+  digests_.erase(tree);
+}
+
 void HomeCopies::note_use(const std::string& directory) {
   used_[directory] = node_.loop.now();
   has_files_.set();
@@ -114,8 +125,8 @@ io::Task<void> HomeCopies::load() {
 io::Task<Result<>> HomeCopies::remove_interim(std::string directory, io::Deadline turn_deadline) {
   const std::string path = directory + "/" + copy_files::kInterim;
   STEPPE_CO_TRY(const auto turn, co_await moment_turns_.take(path, turn_deadline));
-  stages_.erase(path);
-  co_return co_await disk_of(directory).run(std::bind_front(copy_files::remove_path, path),
+  forget_tree(path);
+  co_return co_await disk_of(directory).run(std::bind_front(copy_files::remove_with_digests, path),
                                             {.stop = turn_deadline.stop});
 }
 
@@ -129,9 +140,10 @@ io::Task<void> HomeCopies::remove_work_files(std::string directory, std::stop_to
   const auto copy_turn = co_await copy_turns_.take(directory, soon);
   if (!moment_turn.ok() || !copy_turn.ok()) co_return;
 
-  stages_.erase(moment);
+  forget_tree(moment);
+  forget_tree(directory + "/" + copy_files::kSpare);
   auto remove = [directory, moment]() -> Result<> {
-    STEPPE_TRY_VOID(copy_files::remove_path(moment));
+    STEPPE_TRY_VOID(copy_files::remove_with_digests(moment));
     STEPPE_TRY_VOID(copy_files::remove_spare(directory));
     std::error_code has_more;
     std::filesystem::remove(directory, has_more);
@@ -263,8 +275,7 @@ io::Task<Result<>> HomeCopies::discard(schema::InstanceName instance, std::stop_
   STEPPE_CO_TRY(const auto moment_turn, co_await moment_turns_.take(moment, {.stop = stop}));
   STEPPE_CO_TRY(const auto interim_turn, co_await moment_turns_.take(interim, {.stop = stop}));
   STEPPE_CO_TRY(const auto copy_turn, co_await copy_turns_.take(directory, {.stop = stop}));
-  stages_.erase(moment);
-  stages_.erase(interim);
+  for (const std::string& tree : {moment, interim, directory + "/" + copy_files::kSpare}) forget_tree(tree);
   set_complete(volumes::instance_key(instance), std::nullopt);
 
   auto remove = std::bind_front(copy_files::remove_instance, directory);

@@ -7,6 +7,7 @@
 #include "agent/client/volumes/path_uses.h"
 #include "agent/client/volumes/volume_host.h"
 #include "agent/schema/standby.pb.h"
+#include "agent/volumes/archive/digest_cache.h"
 #include "agent/volumes/turns.h"
 
 namespace steppe::client {
@@ -78,6 +79,8 @@ class HomeCopies {
   std::string root() const { return node_.settings.volumes_dir + "/.copies"; }
   // For all blocking calls on the directories of a Moment or a Filling.
   io::HangGuard& disk_of(const schema::InstanceName& instance) { return disk_of(directory_of(instance)); }
+  // For the passes over the directory of a Moment or a Filling.
+  std::shared_ptr<volumes::DigestCache> digests_of(const std::string& tree);
 
  private:
   struct Stage;
@@ -88,6 +91,7 @@ class HomeCopies {
   void report_long_pause(const Moment& moment, Duration usual);
   io::Task<Result<Duration>> finish_paused(std::shared_ptr<Stage> stage, Duration limit, std::stop_token stop);
   io::HangGuard& disk_of(const std::string& directory);
+  void forget_tree(const std::string& tree);
   void note_use(const std::string& directory);
   io::Task<void> remove_work_files(std::string directory, std::stop_token stop);
   void set_complete(const std::string& key, std::optional<schema::MomentManifest> manifest);
@@ -101,6 +105,7 @@ class HomeCopies {
   std::map<std::string, io::HangGuard> disks_;  // likewise
   std::map<std::string, MonoTime> used_;  // likewise, of those that may have a moment or a spare
   std::map<std::string, schema::MomentManifest> complete_;
+  std::map<std::string, std::shared_ptr<volumes::DigestCache>> digests_;  // by the directory of a moment or spare
   io::Event has_files_{node_.loop};
 };
 

@@ -111,10 +111,10 @@ StandbyOrders::Done StandbyOrders::step_pass(Errand& errand, const schema::Stand
 
   schema::MoveOrder step = order.pass();
   step.set_disk_bytes(step.disk_bytes() + errand.keep_free);
-  if (step.verb() == volumes::order::kBeginPass || !errand.pass)
-    errand.pass = std::make_shared<MoveOrders::Pass>(step.pass_id());
-
   const std::string& path = errand.moment ? errand.moment->directory : errand.filling->directory;
+  if (step.verb() == volumes::order::kBeginPass || !errand.pass)
+    errand.pass = std::make_shared<MoveOrders::Pass>(step.pass_id(), copies_.digests_of(path));
+
   const auto state = errand.moment ? volumes::CopyState::kFrozen : volumes::CopyState::kIncoming;
   auto work = std::bind_front(&MoveOrders::Pass::step, errand.pass, std::move(step), path, state);
   STEPPE_CO_TRY(*answer.mutable_pass(),

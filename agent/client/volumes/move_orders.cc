@@ -93,7 +93,7 @@ Result<schema::MoveAnswer> MoveOrders::Pass::step(const schema::MoveOrder& order
   schema::MoveAnswer answer;
 
   if (verb == verbs::kBeginPass && state == CopyState::kIncoming) {
-    STEPPE_TRY(target, volumes::MirrorTarget::begin(path, writers, {order.disk_bytes()}, order.files()));
+    STEPPE_TRY(target, volumes::MirrorTarget::begin(path, writers, {order.disk_bytes()}, order.files(), digests));
   } else if (verb == verbs::kBeginPass) {
     std::error_code ignored;
     if (std::filesystem::is_regular_file(path, ignored)) {
@@ -102,7 +102,7 @@ Result<schema::MoveAnswer> MoveOrders::Pass::step(const schema::MoveOrder& order
     }
 
     const auto holes = order.current_peer() ? volumes::Holes::kSkipped : volumes::Holes::kAsZeros;
-    STEPPE_TRY(source, volumes::MirrorSource::begin(path, writers, holes));
+    STEPPE_TRY(source, volumes::MirrorSource::begin(path, writers, holes, digests));
     answer.set_content_bytes(source->listing().content_bytes);
     answer.set_disk_bytes(source->listing().disk_bytes);
     answer.set_files(source->listing().files.size());

@@ -19,6 +19,7 @@ class MoveOrders {
   // One node's side of a pass of the mirror.
   struct Pass {
     std::string id;
+    std::shared_ptr<volumes::DigestCache> digests = {};
     std::optional<volumes::MirrorSource> source = {};
     std::optional<volumes::MirrorTarget> target = {};
 

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <memory>
 #include <set>
 #include <string>
 #include <vector>
@@ -17,8 +18,9 @@
 //
 // Batches of attributes follow those of content, because writing changes times and clears set-id bits.
 //
-// Sizes and times never excuse a block from being read: a write through a mapping changes neither. With
-// Writers::kStopped the target also reads back all that it writes, so a pass that ends has verified the whole copy.
+// In a volume, sizes and times never excuse a block from being read: a write through a mapping changes neither. A tree
+// that only the agent writes may have a DigestCache, which the other end does not notice. With Writers::kStopped the
+// target also reads back all that it writes, so a pass that ends has verified the whole copy.
 // The target's files are the only progress, and an interrupted pass is followed by a new one. The calls block.
 namespace steppe::volumes {
 
@@ -31,9 +33,12 @@ Result<std::string> block_digests(const kernel::Fd& file, uint64_t offset, uint6
 // Divides the answer of compare() into batches for read().
 std::vector<schema::MirrorBatch> split_into_pieces(const schema::MirrorBatch& wanted);
 
+class DigestCache;
+
 class MirrorSource {
  public:
-  static Result<MirrorSource> begin(const std::string& directory, Writers writers, Holes holes = Holes::kSkipped);
+  static Result<MirrorSource> begin(const std::string& directory, Writers writers, Holes holes = Holes::kSkipped,
+                                    std::shared_ptr<DigestCache> cache = {});
 
   const Listing& listing() const { return listing_; }
   Result<schema::MirrorBatch> describe();
@@ -48,6 +53,7 @@ class MirrorSource {
   std::string directory_;  // No descriptor is kept, because it would keep the volume from being unmounted.
   Writers writers_ = Writers::kStopped;
   Holes holes_ = Holes::kSkipped;
+  std::shared_ptr<DigestCache> cache_;
   Listing listing_;
   size_t next_content_ = 0, next_attributes_ = 0;
   uint64_t offset_ = 0, batches_ = 0;
@@ -57,7 +63,8 @@ class MirrorSource {
 class MirrorTarget {
  public:
   // kExhausted unless the directory has room for a source of so many bytes and files.
-  static Result<MirrorTarget> begin(const std::string& directory, Writers writers, Bytes disk, uint64_t files);
+  static Result<MirrorTarget> begin(const std::string& directory, Writers writers, Bytes disk, uint64_t files,
+                                    std::shared_ptr<DigestCache> cache = {});
 
   // The copy is on disk when this has returned for the last batch.
   Result<schema::MirrorBatch> compare(const schema::MirrorBatch& described);
@@ -71,6 +78,7 @@ class MirrorTarget {
 
   std::string directory_;
   Writers writers_ = Writers::kStopped;
+  std::shared_ptr<DigestCache> cache_;
   std::deque<ListedFile> unvisited_;  // The directory had these when the pass began.
   std::set<uint64_t> kept_inodes_;    // Only files with several names are noted.
   uint64_t batches_ = 0, bytes_owed_ = 0;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "agent/volumes/archive/attributes.h"
+#include "agent/volumes/archive/digest_cache.h"
 #include "agent/volumes/archive/mirror.h"
 #include "init/sys/tree/file_content.h"
 #include "init/upgrade/sha256.h"
@@ -45,9 +46,13 @@ std::vector<schema::MirrorBatch> split_into_pieces(const schema::MirrorBatch& wa
   return pieces;
 }
 
-Result<MirrorSource> MirrorSource::begin(const std::string& directory, Writers writers, Holes holes) {
+Result<MirrorSource> MirrorSource::begin(const std::string& directory, Writers writers, Holes holes,
+                                         std::shared_ptr<DigestCache> cache) {
   STEPPE_TRY(const kernel::Beneath tree, kernel::Beneath::at(directory));
+  if (cache) cache->begin_pass();
+
   MirrorSource source;
+  source.cache_ = std::move(cache);
   source.directory_ = directory;
   source.writers_ = writers;
   source.holes_ = holes;
@@ -73,7 +78,8 @@ Result<> MirrorSource::describe_range(const kernel::Beneath& tree, schema::Mirro
 
   const uint64_t data_end = std::min(out.size(), (data.end + kMirrorBlock - 1) / kMirrorBlock * kMirrorBlock);
   const uint64_t length = std::min(kMirrorPiece, data_end - out.offset());
-  STEPPE_TRY(*out.mutable_digests(), block_digests(opened, out.offset(), length));
+  STEPPE_TRY(*out.mutable_digests(),
+             cache_ ? cache_->digests(opened, out.offset(), length) : block_digests(opened, out.offset(), length));
   out.set_length(length);
   return {};
 }
@@ -136,6 +142,7 @@ Result<schema::MirrorBatch> MirrorSource::describe() {
   }
 
   batch.set_last(next_attributes_ == listing_.files.size());
+  if (batch.last() && cache_) cache_->end_pass();
   return batch;
 }
 

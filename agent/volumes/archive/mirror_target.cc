@@ -8,6 +8,7 @@
 #include <format>
 
 #include "agent/volumes/archive/attributes.h"
+#include "agent/volumes/archive/digest_cache.h"
 #include "agent/volumes/archive/mirror.h"
 #include "init/sys/bulk/tree_sync.h"
 #include "init/sys/tree/file_content.h"
@@ -48,14 +49,15 @@ Result<kernel::Fd> open_to_change(const kernel::Beneath& tree, const std::string
   return tree.open(path, O_RDWR | O_NONBLOCK);
 }
 
-Result<> add_differing_ranges(const kernel::Beneath& tree, const schema::MirroredFile& file,
+Result<> add_differing_ranges(const kernel::Beneath& tree, const schema::MirroredFile& file, DigestCache* cache,
                               schema::MirrorBatch& wanted) {
   STEPPE_TRY(const kernel::Fd opened, open_to_change(tree, file.path()));
   STEPPE_TRY(const kernel::FileInfo info, kernel::stat_fd(opened, file.path()));
   if (info.size.count != file.size() && ::ftruncate(opened.get(), static_cast<off_t>(file.size())) != 0)
     return Error::from_errno(errno, "set the size of " + file.path());
   if (file.hole()) return make_hole(opened, file.path(), {file.offset(), file.offset() + file.length()});
-  STEPPE_TRY(const std::string own, block_digests(opened, file.offset(), file.length()));
+  STEPPE_TRY(const std::string own, cache != nullptr ? cache->digests(opened, file.offset(), file.length())
+                                                     : block_digests(opened, file.offset(), file.length()));
 
   schema::MirroredFile* range = nullptr;
   for (uint64_t at = 0; at < file.length(); at += kMirrorBlock) {
@@ -102,12 +104,15 @@ Result<> mirror_attributes(const kernel::Beneath& tree, const schema::MirroredFi
 
 }  // namespace
 
-Result<MirrorTarget> MirrorTarget::begin(const std::string& directory, Writers writers, Bytes disk, uint64_t files) {
+Result<MirrorTarget> MirrorTarget::begin(const std::string& directory, Writers writers, Bytes disk, uint64_t files,
+                                         std::shared_ptr<DigestCache> cache) {
   STEPPE_TRY(const kernel::Beneath tree, kernel::Beneath::at(directory));
   STEPPE_TRY(Listing present, list_volume(tree, Writers::kStopped));
   STEPPE_TRY_VOID(check_mirror_room(tree, present, disk, files));
+  if (cache) cache->begin_pass();
 
   MirrorTarget target;
+  target.cache_ = std::move(cache);
   target.directory_ = directory;
   target.writers_ = writers;
   target.unvisited_ = std::move(present.files);
@@ -169,6 +174,7 @@ Result<> MirrorTarget::finish_entries(const kernel::Beneath& tree, const schema:
     if (file.path() != ".") STEPPE_TRY_VOID(check_mirrored(file));
     STEPPE_TRY_VOID(mirror_attributes(tree, file));
   }
+  if (described.last() && cache_) cache_->end_pass();
   return described.last() ? bulk::sync_tree(tree) : Result<>();
 }
 
@@ -186,7 +192,8 @@ Result<schema::MirrorBatch> MirrorTarget::compare(const schema::MirrorBatch& des
   for (const schema::MirroredFile& file : described.files()) {
     STEPPE_TRY_VOID(check_mirrored(file));
     if (file.offset() == 0) STEPPE_TRY_VOID(make_entry(tree, file));
-    if (S_ISREG(file.mode()) && !file.hard_link()) STEPPE_TRY_VOID(add_differing_ranges(tree, file, wanted));
+    if (S_ISREG(file.mode()) && !file.hard_link())
+      STEPPE_TRY_VOID(add_differing_ranges(tree, file, cache_.get(), wanted));
   }
   for (const schema::MirroredFile& range : wanted.files()) bytes_owed_ += range.length();
   return wanted;

@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 #include <sys/xattr.h>
 
+#include "agent/volumes/archive/digest_cache.h"
 #include "agent/volumes/archive/tree_archive.h"
 #include "init/base/rng.h"
 #include "tests/support/scratch_directory.h"
@@ -17,9 +18,9 @@ class Mirror : public testing::Test {
  protected:
   // Returns how many bytes were sent.
   Result<uint64_t> pass(Writers writers, const std::function<void()>& between_steps = [] {}) {
-    STEPPE_TRY(MirrorSource source, MirrorSource::begin(from_.path(), writers, holes_));
+    STEPPE_TRY(MirrorSource source, MirrorSource::begin(from_.path(), writers, holes_, source_cache_));
     described_bytes_ = 0;
-    STEPPE_TRY(MirrorTarget target, MirrorTarget::begin(to_.path(), writers, {}, 0));
+    STEPPE_TRY(MirrorTarget target, MirrorTarget::begin(to_.path(), writers, {}, 0, target_cache_));
     for (uint64_t sent = 0;;) {
       between_steps();
       STEPPE_TRY(const auto described, source.describe());
@@ -63,6 +64,7 @@ class Mirror : public testing::Test {
 
   const ScratchDirectory from_, to_;
   Holes holes_ = Holes::kSkipped;
+  std::shared_ptr<DigestCache> source_cache_, target_cache_;
   uint64_t described_bytes_ = 0;
 };
 
@@ -162,6 +164,88 @@ TEST_F(Mirror, TheTargetRefusesTooMuchAGapAndPathsThatLeadOut) {
   EXPECT_EQ(compare("a/../file", 0).error().code(), Code::kCorrupt);
   EXPECT_EQ(compare("link/file", 0).error().code(), Code::kDenied);
   EXPECT_TRUE(fs::is_empty(from_.path()));
+}
+
+class CachedMirror : public Mirror {
+ protected:
+  CachedMirror() {
+    source_cache_ = std::make_shared<DigestCache>(caches_ / "source");
+    target_cache_ = std::make_shared<DigestCache>(caches_ / "target");
+  }
+
+  // Waits until all change times are past.
+  static void await_tick() {
+    timespec began{}, tick{};
+    ::clock_gettime(CLOCK_REALTIME, &began);
+    while (std::pair(tick.tv_sec, tick.tv_nsec) <= std::pair(began.tv_sec, began.tv_nsec))
+      ::clock_gettime(CLOCK_REALTIME_COARSE, &tick);
+  }
+
+  void fill_caches() {
+    from_.append("photo", std::string(kPhoto, 'x'));
+    from_.append("rows", "1");
+    ASSERT_TRUE(pass(Writers::kStopped).ok());
+    await_tick();
+    ASSERT_TRUE(pass(Writers::kStopped).ok());
+  }
+
+  static constexpr uint64_t kPhoto = 2 * kMirrorPiece + 5;
+  const ScratchDirectory caches_;
+};
+
+TEST_F(CachedMirror, ReadsOnlyTheFilesThatHaveChanged) {
+  fill_caches();
+  from_.append("rows", "2");
+  EXPECT_EQ(pass(Writers::kStopped).value(), 2U);
+  EXPECT_EQ(source_cache_->read_bytes(), 2U);
+  EXPECT_EQ(target_cache_->read_bytes(), 2U);
+  EXPECT_TRUE(equal());
+}
+
+TEST_F(CachedMirror, NoticesAWriteThatKeepsSizeAndTimeAtEitherEnd) {
+  fill_caches();
+  for (const std::string& path : {to_ / "photo", from_ / "photo"}) {
+    const auto time = fs::last_write_time(path);
+    std::fstream(path).seekp(2'000'000) << 'y';
+    fs::last_write_time(path, time);
+    await_tick();
+    EXPECT_EQ(pass(Writers::kStopped).value(), kMirrorBlock);
+    EXPECT_TRUE(equal());
+  }
+}
+
+TEST_F(CachedMirror, ADamagedCacheCostsOnlyReads) {
+  fill_caches();
+  std::fstream(caches_ / "source") << "damage";
+  fs::remove(caches_ / "target");
+  EXPECT_EQ(pass(Writers::kStopped).value(), 0U);
+  EXPECT_EQ(source_cache_->read_bytes(), kMirrorPiece);
+  EXPECT_EQ(target_cache_->read_bytes(), kPhoto + 1);
+}
+
+TEST_F(CachedMirror, ReadsEverythingAgainAPartAtATime) {
+  fill_caches();
+  uint64_t read = 0;
+  for (int round = 0; round < 1000; ++round) {
+    ASSERT_TRUE(pass(Writers::kStopped).ok());
+    ASSERT_LE(target_cache_->read_bytes(), kMirrorPiece);
+    read += target_cache_->read_bytes();
+  }
+  EXPECT_EQ(read, kPhoto + 1);
+}
+
+TEST_F(CachedMirror, FollowsAnyChangesAlsoIfOneEndHasNoCache) {
+  if (::geteuid() != 0) GTEST_SKIP() << "entering a folder of any mode needs root";
+  SeededRng rng(5);
+  const std::shared_ptr<DigestCache> source = source_cache_, target = target_cache_;
+  for (int round = 0; round < 200; ++round) {
+    for (uint64_t changes = rng.below(5); changes > 0; --changes) change_at_random(rng);
+    if (rng.chance(1, 3)) await_tick();
+    source_cache_ = rng.chance(1, 5) ? nullptr : source;
+    target_cache_ = rng.chance(1, 5) ? nullptr : target;
+    ASSERT_TRUE(pass(Writers::kStopped).ok()) << round;
+    ASSERT_TRUE(equal()) << round;
+  }
 }
 
 }  // namespace

@@ -54,6 +54,25 @@ Result<> TreeClone::adopt_target(const kernel::Beneath& target) {
   return {};
 }
 
+Result<> TreeClone::trust_sizes_and_times(const kernel::Beneath& source, const kernel::Beneath& target) {
+  STEPPE_ASSERT(cloned_.empty());
+  STEPPE_TRY(const TreeScan wanted, scan_tree(source));
+  STEPPE_TRY(const TreeScan present, scan_tree(target));
+
+  auto other = std::next(wanted.files.begin());
+  for (const ScannedFile& file : present.files) {
+    Cloned& cloned = cloned_[file.path];
+    cloned.stamp.type = file.stamp.type;
+    if (!S_ISREG(file.stamp.type)) continue;
+
+    while (other != wanted.files.end() && kernel::walked_before(other->path, file.path)) ++other;
+    if (other == wanted.files.end() || other->path != file.path || !S_ISREG(other->stamp.type)) continue;
+    if (other->stamp.size == file.stamp.size && other->modified_ns == file.modified_ns)
+      cloned = {other->stamp, file.first_name, true};
+  }
+  return {};
+}
+
 Result<> TreeClone::remove(Pass& pass, const std::string& path) {
   STEPPE_ASSERT(path != ".");
   pass.update.changed = true;

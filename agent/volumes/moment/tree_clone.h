@@ -42,6 +42,10 @@ class TreeClone {
   Result<Update> update(const kernel::Beneath& source, const kernel::Beneath& target, Writers writers,
                         const CloneLimits& limits, const Scanner& scanner = scan_tree);
 
+  // Lets the first update skip the files that have the same size and modification time in both trees. That proves
+  // nothing, so it is only for a target whose content is verified afterwards.
+  Result<> trust_sizes_and_times(const kernel::Beneath& source, const kernel::Beneath& target);
+
   enum class Match : uint8_t {
     kDiffers,
     kSameStamps,  // a writer that has not been paused since the update could have gone unnoticed

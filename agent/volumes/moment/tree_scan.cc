@@ -41,6 +41,7 @@ struct TreeScanner {
       return {Code::kUnsupported, file.path + " is a device file, which cannot be copied: remove it"};
 
     file.stamp = stamp_of(status);
+    file.modified_ns = kernel::file_info(status).modified_ns;
     file.links = status.st_nlink;
     if (visit) visit(file, opened);
 

@@ -24,6 +24,7 @@ struct ScannedFile {
   std::string path;
   FileStamp stamp;
   std::string first_name = {};  // of a hard link
+  int64_t modified_ns = 0;
   uint64_t links = 1;  // counts names outside the tree too
 };
 
