@@ -24,7 +24,8 @@ void show_restore_progress(Context& context, const schema::BackupStatusReply& st
 
     const std::string step = row.restore().failover_id().empty() ? size_text(row.read_bytes()) + " downloaded"
                                                                  : "putting the files in place";
-    context.ui().line(printable(std::format("{}: {}", row.instance(), step)));
+    const std::string delay = row.activity().empty() || row.activity() == "restoring" ? "" : ", " + row.activity();
+    context.ui().line(printable(std::format("{}: {}{}", row.instance(), step, delay)));
   }
 }
 

@@ -23,8 +23,24 @@ std::vector<std::string_view> texts_behind(std::string_view xml, std::string_vie
   return out;
 }
 
+// A refusal is not kDenied or kNotFound, which the API's caller would take to be about its own token or job.
+Code s3_failure_code(int status, std::string_view body) {
+  if (status == 507 || body.contains("QuotaExceeded</Code>")) return Code::kExhausted;
+
+  const bool is_busy = status == 408 || status == 429 || (status >= 500 && status != 501) ||
+                       body.contains("<Code>RequestTimeout<") || body.contains("<Code>OperationAborted<");
+  const bool proxy_lacks_store = status == 404 && !body.contains("<Code>");
+  return is_busy || proxy_lacks_store ? Code::kUnavailable : Code::kInvalid;
+}
+
+// The HTTP parser calls an answer invalid that a dying server has cut short.
+Result<http::Response> s3_answer(Result<http::Response> response) {
+  if (response.ok() || response.error().code() != Code::kInvalid) return response;
+  return Error(Code::kUnavailable, response.error().message());
+}
+
 Result<std::string> s3_body(Result<http::Response> response) {
-  if (!response.ok()) return response.error();
+  if (!response.ok()) return s3_answer(std::move(response)).error();
   if (response->status / 100 == 2) return std::move(response->body);
 
   std::string message = std::format("the S3 server answered {}", response->status);
@@ -32,7 +48,7 @@ Result<std::string> s3_body(Result<http::Response> response) {
     if (const auto texts = texts_behind(response->body, tag); !texts.empty())
       message += ": " + to_utf8(texts[0].substr(0, kLongestS3Reason));
   }
-  return Error(Code::kUnavailable, message);
+  return Error(s3_failure_code(response->status, response->body), message);
 }
 
 io::Task<Result<>> add_to_sum(upgrade::Sha256* sum, std::string_view piece) {
@@ -89,7 +105,7 @@ class S3Store final : public SnapshotStore {
   io::Task<Result<std::optional<Range>>> read(std::string name, uint64_t offset, uint64_t length) override {
     http::Request request = signed_request({}, path_of(name));
     request.headers.emplace_back("Range", std::format("bytes={}-{}", offset, offset + length - 1));
-    STEPPE_CO_TRY(http::Response response, co_await peer_.call(std::move(request), deadline_));
+    STEPPE_CO_TRY(http::Response response, s3_answer(co_await peer_.call(std::move(request), deadline_)));
     if (response.status == 404 && response.body.contains("<Code>NoSuchKey")) co_return std::optional<Range>();
     if (response.status == 416) co_return std::optional(Range());
 

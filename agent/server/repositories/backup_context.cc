@@ -166,11 +166,11 @@ std::shared_ptr<RepositoryAccess> BackupContext::access_for(const std::string& t
   return found != tickets_.end() && found->second.node_id == node_id ? found->second.access : nullptr;
 }
 
-uint64_t BackupContext::read_bytes(const std::string& path) const {
+const RepositoryAccess* BackupContext::node_run(const std::string& path) const {
   for (const auto& [name, ticket] : tickets_) {
-    if (ticket.access->path() == path) return ticket.access->read_bytes();
+    if (ticket.access->path() == path) return ticket.access.get();
   }
-  return 0;
+  return nullptr;
 }
 
 io::Task<Result<>> BackupContext::change(std::string path, Edit edit) {

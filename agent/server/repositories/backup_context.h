@@ -50,8 +50,8 @@ class BackupContext {
   io::Task<Result<>> probe(std::string node_id, std::stop_token stop);
   // Returns null unless this ticket is open for this node.
   std::shared_ptr<RepositoryAccess> access_for(const std::string& ticket, const std::string& node_id) const;
-  // The bytes that a node has read from this repository in its current run; 0 without a run.
-  uint64_t read_bytes(const std::string& path) const;
+  // Returns the access of a node's current run in this repository, or null.
+  const RepositoryAccess* node_run(const std::string& path) const;
   // Closes it, and logs a lock that stays.
   io::Task<void> close(std::shared_ptr<RepositoryAccess> access);
 

@@ -112,7 +112,10 @@ void BackupEndpoint::show(const Repositories& rows, Status& reply) const {
   for (const schema::BackupRepository& row : rows) {
     schema::BackupRepository& shown = *reply.add_repositories() = row;
     shown.set_activity(duty_.activity(row.path()));
-    shown.set_read_bytes(context_.read_bytes(row.path()));
+    if (const RepositoryAccess* access = context_.node_run(row.path())) {
+      shown.set_read_bytes(access->read_bytes());
+      if (access->last_step_failed) shown.set_activity("waiting for the target");
+    }
     shown.set_skipped(why_no_backup(snapshot, row));
     if (row.job_id().empty()) continue;
 
@@ -355,7 +358,9 @@ BackupEndpoint::Done BackupEndpoint::object(const schema::BackupObjectRequest& r
   if (access == nullptr) co_return Error(Code::kDenied, "the leader has no such run of restic for this node");
 
   const io::Deadline deadline = io::Deadline::in(core_.loop, std::chrono::minutes(4), call.deadline().stop);
-  STEPPE_CO_TRY(reply, co_await access->handle(request, deadline));
+  Result<schema::BackupObjectReply> handled = co_await access->handle(request, deadline);
+  access->last_step_failed = !handled.ok();
+  STEPPE_CO_TRY(reply, std::move(handled));
   co_return Outcome<>();
 }
 

@@ -38,6 +38,7 @@ class RepositoryAccess {
 
   const std::string& path() const { return path_; }
   uint64_t read_bytes() const { return read_bytes_; }
+  bool last_step_failed = false;  // of a node, which then waits and repeats it
 
  private:
   using Step = schema::BackupObjectRequest;

@@ -6,6 +6,7 @@
 #include "agent/volumes/restic/repository.h"
 #include "agent/volumes/restic/scratch.h"
 #include "init/base/text.h"
+#include "init/io/backoff.h"
 #include "init/io/posix_net.h"
 
 namespace steppe::restic {
@@ -13,8 +14,8 @@ namespace {
 
 using Step = schema::BackupObjectRequest;
 
-constexpr Duration kStepLimit = std::chrono::minutes(4);  // restic gives a silent request five
-constexpr int kStepTries = 4;
+// restic gives a silent request five minutes.
+constexpr Duration kStepLimit = std::chrono::minutes(4), kOutageLimit = std::chrono::minutes(4);
 
 bool may_pass(const Error& error) {
   const Code code = error.code();
@@ -54,10 +55,15 @@ io::Task<void> serve_request(Gateway* gateway, http::Request& request, http::Res
 }  // namespace
 
 io::Task<Result<schema::BackupObjectReply>> Gateway::call(Step step, std::stop_token stop) {
-  for (int tries = 1;; ++tries) {
+  io::Backoff backoff(loop_, rng_, {.first = std::chrono::milliseconds(500), .max = std::chrono::seconds(10)});
+  for (MonoTime failing_since;;) {
     Result<schema::BackupObjectReply> reply = co_await call_(step, io::Deadline::in(loop_, kStepLimit, stop));
-    if (reply.ok() || tries == kStepTries || !may_pass(reply.error())) co_return reply;
-    STEPPE_CO_TRY_VOID(co_await io::sleep_for(loop_, std::chrono::milliseconds(250) * (1 << tries), stop));
+    if (reply.ok() || !may_pass(reply.error())) co_return reply;
+
+    if (backoff.failures() == 0) failing_since = loop_.now();
+    if (loop_.now() - failing_since >= kOutageLimit)
+      co_return reply.error().wrap("still failing after " + format_duration(kOutageLimit));
+    STEPPE_CO_TRY_VOID(co_await backoff.wait(stop));
   }
 }
 
@@ -154,7 +160,7 @@ io::Task<Result<std::string>> run_on(io::Loop& loop, Rng& rng, ObjectCall call, 
   run.environment.emplace_back(std::format("RESTIC_REPOSITORY=rest:http://{}@{}/", login, listener->local().text()));
   run.arguments.emplace_back("--option=rest.connections=2");
 
-  Gateway gateway(loop, std::move(call), "Basic " + base64(as_bytes(login)));
+  Gateway gateway(loop, rng, std::move(call), "Basic " + base64(as_bytes(login)));
   const http::ServerOptions options{.limits = {.body = kMaxObjectBytes},
                                     .connections = 16,
                                     .bodies = {8 * kMaxObjectBytes.count},

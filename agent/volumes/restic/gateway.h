@@ -16,13 +16,13 @@ using ObjectCall =
 class Gateway {
  public:
   // Only requests with this value in Authorization are served.
-  Gateway(io::Loop& loop, ObjectCall call, std::string authorization)
-      : loop_(loop), call_(std::move(call)), authorization_(std::move(authorization)) {}
+  Gateway(io::Loop& loop, Rng& rng, ObjectCall call, std::string authorization)
+      : loop_(loop), rng_(rng), call_(std::move(call)), authorization_(std::move(authorization)) {}
 
   io::Task<http::Response> answer(http::Request request, std::stop_token stop);
 
-  // restic retries a failed request for a quarter of an hour. The gateway retries briefly instead, and then gives up:
-  // the token is stopped, and failure() has the cause.
+  // restic would retry even a refusal, for a time that depends on its version. So the gateway waits out an outage itself,
+  // and gives up at once on any other error: the token is stopped, and failure() has the cause.
   std::stop_source given_up;
   const std::optional<Error>& failure() const { return failure_; }
 
@@ -36,6 +36,7 @@ class Gateway {
   Answer dispatch(http::Request request, std::stop_token stop);
 
   io::Loop& loop_;
+  Rng& rng_;
   const ObjectCall call_;
   const std::string authorization_;
   std::optional<Error> failure_;
