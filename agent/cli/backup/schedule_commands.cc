@@ -105,6 +105,15 @@ void show_repositories(Context& context, const schema::BackupStatusReply& status
   }
 
   context.ui().line(table(rows));
+  if (std::ranges::any_of(status.repositories(), [](const Repository& row) { return !row.check_error().empty(); })) {
+    notes.push_back(std::format(
+        "A damaged repository also spoils new backups. Repair it with restic 0.17 or later and `{0} backup password`:\n"
+        "  1. `restic check --read-data`, and `restic repair packs ID...` if it names damaged packs\n"
+        "  2. `restic repair index`, and `{0} backup run`, which saves the lost data again\n"
+        "  3. If the check still fails: `restic repair snapshots --forget`, which cuts lost data out of older backups, "
+        "and `{0} backup run`",
+        context.program()));
+  }
   if (status.paused()) {
     notes.push_back(
         std::format("Backups are paused. Unless another cluster writes to this target, restore the data "

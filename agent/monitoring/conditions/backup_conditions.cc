@@ -26,7 +26,10 @@ void examine_repository(const schema::BackupRepository& row, const std::string& 
       row.error().empty()
           ? std::format("the check of the backups of {} has failed: {}", what, one_line(row.check_error(), 400))
           : std::format("the backup of {} has failed: {}", what, one_line(row.error(), 400));
-  out.add(kBackupFailing, row.instance(), {cause, "correct that, and try again with " + steps::run_backups()});
+  Advice advice = "correct that, and try again with " + steps::run_backups();
+  if (!row.check_error().empty())
+    advice += ". A damaged repository also spoils new backups: " + steps::show_backups() + " says how to repair it";
+  out.add(kBackupFailing, row.instance(), {cause, advice});
 }
 
 // Returns when the standby copy is no longer recent. That is in the past without one.

@@ -28,6 +28,7 @@ class BackupContext {
   Core& core;
   const std::function<SnapshotContent()> capture_state;
   std::string scratch() const { return server_dir_ + "/restic"; }
+  std::map<std::string, int64_t> check_turns;  // the next one, by the repository's path
 
   // kNotFound: no backups are set up.
   Result<BackupTarget> stored_target();

@@ -18,8 +18,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr Duration kBackupRetry = 5min, kCheckRetry = 1h;
-constexpr int64_t kMaxKeptBackups = 1000;
+constexpr Duration kBackupRetry = 5min;
+constexpr int64_t kMaxKeptBackups = 1000, kCheckedParts = 20;
 
 // A time that is far in the future means that a clock was wrong.
 WallTime due_after(int64_t last_ns, Duration wait, WallTime now) {
@@ -191,9 +191,7 @@ WallTime backup_due_at(const schema::BackupSettings& settings, const schema::Bac
 
 WallTime check_due_at(const schema::BackupSettings& settings, const schema::BackupRepository& repository,
                       WallTime now) {
-  Duration wait(settings.prune_interval());
-  if (!repository.check_error().empty()) wait = std::min(wait, kCheckRetry);
-  return due_after(repository.checked_at(), wait, now);
+  return due_after(repository.checked_at(), Duration(settings.prune_interval()), now);
 }
 
 bool check_is_due(const schema::BackupSettings& settings, const schema::BackupRepository& repository, WallTime now) {
@@ -203,6 +201,12 @@ bool check_is_due(const schema::BackupSettings& settings, const schema::BackupRe
 WallTime backup_stale_at(const schema::BackupSettings& settings, const schema::BackupRepository& repository) {
   const int64_t since = repository.has_latest() ? repository.latest().time() : repository.created_at();
   return WallTime{since} + 2 * Duration(settings.interval());
+}
+
+// The check takes no lock: that of a leader which dies would keep backups out until it is stale.
+std::vector<std::string> check_arguments(const schema::BackupRepository& repository, int64_t turn) {
+  const std::string sample = std::format("--read-data-subset={}/{}", turn % kCheckedParts + 1, kCheckedParts);
+  return {"check", "--quiet", "--no-lock", repository.check_error().empty() ? sample : "--read-data"};
 }
 
 std::vector<std::string> forget_arguments(const schema::BackupSettings& settings) {

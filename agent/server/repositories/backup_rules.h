@@ -55,6 +55,9 @@ bool check_is_due(const schema::BackupSettings& settings, const schema::BackupRe
 // Returns when two backups in a row will have been missed.
 WallTime backup_stale_at(const schema::BackupSettings& settings, const schema::BackupRepository& repository);
 
+// Returns the arguments with which restic checks this turn's part of the data. After a failure it checks all of it,
+// since another part would pass and clear the error.
+std::vector<std::string> check_arguments(const schema::BackupRepository& repository, int64_t turn);
 // Returns the arguments with which restic removes the backups that are no longer kept. Their data stays.
 std::vector<std::string> forget_arguments(const schema::BackupSettings& settings);
 

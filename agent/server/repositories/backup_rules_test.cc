@@ -67,6 +67,14 @@ TEST(BackupRules, ABackupIsDueByIntervalFailureRequestOrAWrongClock) {
   EXPECT_EQ(backup_due_at(settings, row, now), now);
 }
 
+TEST(BackupRules, SamplesTakeTurnsUntilOneFails) {
+  schema::BackupRepository row;
+  EXPECT_EQ(check_arguments(row, 39).back(), "--read-data-subset=20/20");
+  EXPECT_EQ(check_arguments(row, 40).back(), "--read-data-subset=1/20");
+  row.set_check_error("repository contains errors");
+  EXPECT_EQ(check_arguments(row, 41).back(), "--read-data");
+}
+
 TEST(BackupRules, RetentionAlwaysKeepsTheLatest) {
   schema::BackupSettings settings;
   settings.set_keep_daily(3);

@@ -210,6 +210,8 @@ RepositoryWork::Done RepositoryWork::save() {
     row.set_attempted_at(began.unix_ns);
     row.set_error(saved.ok() ? "" : to_utf8(saved.error().message()));
     if (saved.ok()) *row.mutable_latest() = *saved;
+    // `backup run` follows a repair, so it also repeats a check that has failed.
+    if (saved.ok() && repository.requested_at() != 0 && !row.check_error().empty()) row.clear_checked_at();
     // A request that came during the backup gets another.
     if (row.requested_at() == repository.requested_at()) row.clear_requested_at();
     return {};
@@ -219,11 +221,13 @@ RepositoryWork::Done RepositoryWork::save() {
 
 RepositoryWork::Done RepositoryWork::prune_and_check() {
   Result<> done = co_await prepare_to_write();
-  // The check takes no lock: that of a leader which dies would keep backups out until it is stale.
-  const std::vector<std::string> check{"check", "--quiet", "--no-lock", "--read-data-subset=5%"};
   // The check comes first, so that nothing is removed from a damaged repository.
   if (done.ok()) {
-    const Result<std::string> checked = co_await run_as_owner(check);
+    // A new leader takes its first turn from the clock, so that elections do not favour the first parts.
+    const int64_t period = std::max(target.settings.interval(), target.settings.prune_interval());
+    int64_t& turn =
+        context.check_turns.try_emplace(repository.path(), context.core.loop.wall().unix_ns / period).first->second;
+    const Result<std::string> checked = co_await run_as_owner(check_arguments(repository, turn++));
     if (!checked.ok()) done = checked.error();
   }
   if (done.ok()) done = co_await prune_repository(context, target, repository, stop);
