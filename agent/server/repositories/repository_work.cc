@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/model/backup/dump_command.h"
 #include "agent/server/keyring/keyring.h"
 #include "agent/server/repositories/backup_rules.h"
 #include "agent/server/repositories/content_files.h"
@@ -242,12 +243,10 @@ RepositoryWork::Done RepositoryWork::prune_and_check() {
   co_return co_await context.change(repository.path(), record);
 }
 
-void set_task_command(schema::BackupOrder& order, std::string alloc_id, std::string task, std::string script) {
+void set_task_command(schema::BackupOrder& order, std::string alloc_id, std::string task, const std::string& script) {
   order.set_alloc_id(std::move(alloc_id));
   order.set_task(std::move(task));
-  order.add_command("/bin/sh");
-  order.add_command("-c");
-  order.add_command(std::move(script));
+  for (const std::string& argument : model::dump_command(script)) order.add_command(argument);
 }
 
 }  // namespace steppe::server

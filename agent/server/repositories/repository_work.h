@@ -36,6 +36,6 @@ struct RepositoryWork {
 };
 
 // Makes the order run a dump or load command.
-void set_task_command(schema::BackupOrder& order, std::string alloc_id, std::string task, std::string script);
+void set_task_command(schema::BackupOrder& order, std::string alloc_id, std::string task, const std::string& script);
 
 }  // namespace steppe::server

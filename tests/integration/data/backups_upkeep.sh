@@ -24,7 +24,7 @@ job "dumped" {
 }
 HCL
 }
-dump='steppe_backup_dump = "cat /data/table; test ! -e /data/broken || { echo no database >&2; exit 3; }"'
+dump='steppe_backup_dump = "cat /data/table; test ! -e /data/broken || { echo no database >&2; exit 3; } | cat"'
 expect_text "a dump command needs a load command" 'needs a command in both' dumped_job "$dump"
 must dumped_job "$dump"$'\nsteppe_backup_load = "cat >/data/table"'
 await runs_on dumped s1
@@ -34,7 +34,7 @@ snapshots() { find "target/$repository/snapshots" -type f | wc -l; }
 set_up_backups -prune-interval 5s -keep-last 1 -keep-daily 0 -keep-weekly 0 -keep-monthly 0 "$restic_target"
 expect "the backup holds the dump" cmp <(seq 100000) <(plain_restic $repository dump --no-lock latest dump)
 must in_task dumped 'touch /data/broken; echo half >/data/table'
-expect_text "a dump that fails says why" 'the dump command ended with code 3: no database' steppe backup run dumped
+expect_text "a dump that fails, even within a pipeline, says why" 'the dump command ended with code 3: no database' steppe backup run dumped
 expect_text "and leaves no backup" '^1$' snapshots
 expect "a restore feeds the load command" steppe backup restore -overwrite dumped
 expect_text "which has the whole dump" '^100000$' in_task dumped 'rm /data/broken; wc -l </data/table'
