@@ -189,13 +189,20 @@ WallTime backup_due_at(const schema::BackupSettings& settings, const schema::Bac
                    now);
 }
 
+bool pruning_is_requested(const schema::BackupSettings& settings, const schema::BackupRepository& repository) {
+  const bool fails = !repository.error().empty() || !repository.check_error().empty();
+  return fails && std::max(repository.checked_at(), repository.created_at()) < settings.configured_at();
+}
+
 WallTime check_due_at(const schema::BackupSettings& settings, const schema::BackupRepository& repository,
                       WallTime now) {
-  return due_after(repository.checked_at(), Duration(settings.prune_interval()), now);
+  const WallTime due = due_after(repository.checked_at(), Duration(settings.prune_interval()), now);
+  return pruning_is_requested(settings, repository) ? std::min(due, WallTime{settings.configured_at()}) : due;
 }
 
 bool check_is_due(const schema::BackupSettings& settings, const schema::BackupRepository& repository, WallTime now) {
-  return repository.has_latest() && check_due_at(settings, repository, now) <= now;
+  return (repository.has_latest() || pruning_is_requested(settings, repository)) &&
+         check_due_at(settings, repository, now) <= now;
 }
 
 WallTime backup_stale_at(const schema::BackupSettings& settings, const schema::BackupRepository& repository) {

@@ -50,6 +50,8 @@ bool is_of_rejected_copy(const state::Snapshot& snapshot, const schema::BackupRe
 // Returns when the next backup is due, which may be in the past. A failed one is tried again after five minutes.
 WallTime backup_due_at(const schema::BackupSettings& settings, const schema::BackupRepository& repository,
                        WallTime now);
+// Tells whether a failing repository has not been pruned since the last setup, by which the owner frees a full target.
+bool pruning_is_requested(const schema::BackupSettings& settings, const schema::BackupRepository& repository);
 WallTime check_due_at(const schema::BackupSettings& settings, const schema::BackupRepository& repository, WallTime now);
 bool check_is_due(const schema::BackupSettings& settings, const schema::BackupRepository& repository, WallTime now);
 // Returns when two backups in a row will have been missed.

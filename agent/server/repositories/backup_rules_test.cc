@@ -75,6 +75,21 @@ TEST(BackupRules, SamplesTakeTurnsUntilOneFails) {
   EXPECT_EQ(check_arguments(row, 41).back(), "--read-data");
 }
 
+TEST(BackupRules, ASetupPrunesAFailingRepositoryOnce) {
+  schema::BackupSettings settings = settings_for("/mnt");
+  ASSERT_TRUE(complete_backup_settings(settings).ok());
+  const WallTime now = WallTime() + std::chrono::days(20'000);
+  settings.set_configured_at(now.unix_ns);
+  schema::BackupRepository row;
+  row.set_checked_at(now.unix_ns - 1);
+  EXPECT_GT(check_due_at(settings, row, now), now);
+
+  row.set_error("no room");
+  EXPECT_TRUE(check_is_due(settings, row, now));
+  row.set_checked_at(now.unix_ns);
+  EXPECT_FALSE(check_is_due(settings, row, now));
+}
+
 TEST(BackupRules, RetentionAlwaysKeepsTheLatest) {
   schema::BackupSettings settings;
   settings.set_keep_daily(3);

@@ -29,34 +29,42 @@ io::Task<Result<std::vector<int64_t>>> expired_times(BackupContext& context, con
   co_return times;
 }
 
+io::Task<Result<std::vector<std::string>>> ids_to_forget(BackupContext& context, const BackupTarget& target,
+                                                         const schema::BackupRepository& repository,
+                                                         std::stop_token stop) {
+  std::vector<std::string> ids;
+  STEPPE_CO_TRY(const std::vector<int64_t> expired, co_await expired_times(context, target, repository, stop));
+  if (expired.empty()) co_return ids;
+
+  STEPPE_CO_TRY(const std::vector<schema::Backup> backups, co_await context.list(target, repository.path(), stop));
+  for (const int64_t time : expired) {
+    const auto backup = std::ranges::find(backups, time, &schema::Backup::time);
+    if (backup != backups.end() && ids.size() < kMaxForgetArguments) ids.push_back(backup->id());
+  }
+  co_return ids;
+}
+
 }  // namespace
 
 io::Task<Result<>> prune_repository(BackupContext& context, const BackupTarget& target,
                                     const schema::BackupRepository& repository, std::stop_token stop) {
-  const auto is_former = [&](int64_t time) {
-    return predates_namespace(context.core.store.snapshot(), repository.namespace_(), time);
+  const auto run = [&](std::vector<std::string> arguments) {
+    return context.run_here(target, repository.path(), BackupContext::Rights::kOwn, {.arguments = std::move(arguments)},
+                            stop);
   };
-  std::vector<schema::Backup> backups;
-  if (is_former(0)) {
-    STEPPE_CO_TRY(backups, co_await context.list(target, repository.path(), stop));
-  }
+  STEPPE_CO_TRY(std::vector<std::string> arguments, co_await ids_to_forget(context, target, repository, stop));
+  // A failed backup or pruning leaves data that no backup needs.
+  const bool has_leftovers = !repository.check_error().empty() || pruning_is_requested(target.settings, repository);
+  if (!arguments.empty()) arguments.insert(arguments.begin(), {"forget", "--quiet", "--prune"});
+  else if (has_leftovers) arguments = {"prune", "--quiet"};
+  else co_return Result<>();
 
-  restic::Run run{.arguments = forget_arguments(target.settings)};
-  if (std::ranges::any_of(backups, is_former, &schema::Backup::time)) {
-    STEPPE_CO_TRY(std::vector<int64_t> expired, co_await expired_times(context, target, repository, stop));
-    if (expired.empty()) co_return Result<>();
-    expired.resize(std::min(expired.size(), kMaxForgetArguments));
+  const Result<std::string> pruned = co_await run(std::move(arguments));
+  if (pruned.ok()) co_return Result<>();
+  if (pruned.error().code() != Code::kExhausted) co_return pruned.error();
 
-    run.arguments = {"forget", "--quiet"};
-    for (const int64_t time : expired) {
-      const auto backup = std::ranges::find(backups, time, &schema::Backup::time);
-      if (backup != backups.end()) run.arguments.push_back(backup->id());
-    }
-  }
-
-  run.arguments.emplace_back("--prune");
-  STEPPE_CO_TRY_VOID(
-      co_await context.run_here(target, repository.path(), BackupContext::Rights::kOwn, std::move(run), stop));
+  // restic repacks partly used packs before it deletes any. Without that, it needs room only for an index.
+  STEPPE_CO_TRY_VOID(co_await run({"prune", "--quiet", "--max-repack-size=0"}));
   co_return Result<>();
 }
 
