@@ -7,6 +7,7 @@
 #include "agent/model/update_kind.h"
 #include "agent/monitoring/conditions/steps.h"
 #include "agent/schema/node.pb.h"
+#include "agent/server/backups/backup_state.h"
 #include "agent/server/repositories/backup_rules.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
@@ -73,9 +74,14 @@ void examine_restic(const state::Snapshot& snapshot, const schema::Node& node, F
           {"its " + one_line(too_old->second, 200), "install a newer restic, which the node finds within a minute"});
 }
 
-void examine_cluster_backups(const state::Snapshot& snapshot, Findings& out) {
-  if (!snapshot.item(tables::kBackupSettings, server::kBackupSettingsRow)) return;
-  if (server::backups_are_paused(snapshot)) {
+void examine_cluster_backups(const state::Snapshot& snapshot, size_t servers, Findings& out) {
+  if (!snapshot.item(tables::kBackupSettings, server::kBackupSettingsRow)) {
+    if (servers != 1 || snapshot.job_count() == 0 || server::backup_state(snapshot)) return;
+    out.add(kDataUnprotected, "",
+            {"the cluster has one server and no backup: its jobs, secrets and pushed images would be lost with that "
+             "server, and no standby copy could take over",
+             "set up backups to another host or to S3 with " + steps::set_up_backups()});
+  } else if (server::backups_are_paused(snapshot)) {
     out.add(kBackupsPaused, "",
             {"no backups are made: they were paused, or the cluster was restored",
              "unless another cluster writes to the same target, restore the data that is missing, and run " +

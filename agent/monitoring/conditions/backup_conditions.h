@@ -10,7 +10,7 @@ namespace steppe::conditions {
 void examine_job_backups(const state::Snapshot& snapshot, const schema::Job& job, WallTime now, Findings& out);
 // Adds a restic that is too old, once backups are set up.
 void examine_restic(const state::Snapshot& snapshot, const schema::Node& node, Findings& out);
-// Adds a pause, and a failure of the backups of the cluster's state.
-void examine_cluster_backups(const state::Snapshot& snapshot, Findings& out);
+// Adds a pause, a failure of the backups of the cluster's state, and an only server whose state is saved nowhere.
+void examine_cluster_backups(const state::Snapshot& snapshot, size_t servers, Findings& out);
 
 }  // namespace steppe::conditions

@@ -107,6 +107,22 @@ TEST_F(BackupConditions, ABackupProtectsDataForTwoIntervals) {
   EXPECT_FALSE(is_reported(kDataUnprotected));
 }
 
+TEST_F(BackupConditions, AnOnlyServerNeedsBackups) {
+  const auto is_asked = [&] {
+    pass(3s);
+    const auto& pending = monitor.tracker().pending();
+    return std::ranges::any_of(pending,
+                               [](const auto& one) { return one.second.cause().contains("one server and no backup"); });
+  };
+  members.assign(3, {.voter = true, .stable_for = 1h});
+  EXPECT_FALSE(is_asked());
+  members.resize(1);
+  EXPECT_TRUE(is_asked());
+
+  write(*cluster.server->core().keyring->seal_item(tables::kBackupSettings, server::kBackupSettingsRow, "", ""));
+  EXPECT_FALSE(is_asked());
+}
+
 TEST_F(BackupConditions, ARunningRestoreIsNotAdvisedAgain) {
   schema::BackupRepository row = server::repository_of(home);
   row.mutable_latest()->set_time(cluster.loop.wall().unix_ns);

@@ -211,13 +211,14 @@ void Monitor::update_cluster() {
     name_clashes_ = server::name_clashes(snapshot, core_.services(), survey_.on_host);
   }
 
-  Findings findings = examine_cluster(snapshot, members_(), survey_.certificates, wall);
+  const std::vector<server::MemberHealth> members = members_();
+  Findings findings = examine_cluster(snapshot, members, survey_.certificates, wall);
   examine_elections(elections_, now, findings);
   examine_home_settings(snapshot, findings);
   if (survey_.has_unpinned_tags) examine_image_settings(snapshot, findings);
   examine_standby_settings(snapshot, findings);
   add_name_clashes(name_clashes_, findings);
-  examine_cluster_backups(snapshot, findings);
+  examine_cluster_backups(snapshot, members.size(), findings);
   add_missing_content(survey_.content.causes(), findings);
   if (!survey_.channel_problem.empty())
     findings.add(kChannelFailing, "",
