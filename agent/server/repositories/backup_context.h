@@ -6,6 +6,7 @@
 #include "agent/server/repositories/repository_access.h"
 #include "agent/server/volumes/volume_context.h"
 #include "agent/volumes/restic/program.h"
+#include "agent/volumes/restic/volume_sizes.h"
 #include "init/io/hang_guard.h"
 
 namespace steppe::server {
@@ -29,6 +30,7 @@ class BackupContext {
   const std::function<SnapshotContent()> capture_state;
   std::string scratch() const { return server_dir_ + "/restic"; }
   std::map<std::string, int64_t> check_turns;  // the next one, by the repository's path
+  std::map<std::string, restic::SizesByBackup> known_sizes;  // likewise
 
   // kNotFound: no backups are set up.
   Result<BackupTarget> stored_target();

@@ -39,8 +39,17 @@ io::Task<Result<std::vector<std::string>>> ids_to_forget(BackupContext& context,
   STEPPE_CO_TRY(const std::vector<schema::Backup> backups, co_await context.list(target, repository.path(), stop));
   for (const int64_t time : expired) {
     const auto backup = std::ranges::find(backups, time, &schema::Backup::time);
-    if (backup != backups.end() && ids.size() < kMaxForgetArguments) ids.push_back(backup->id());
+    if (backup != backups.end()) ids.push_back(backup->id());
   }
+
+  if (!repository.job_id().empty()) {
+    const auto read = [&](restic::Run run) {
+      return context.run_here(target, repository.path(), BackupContext::Rights::kRead, std::move(run), stop);
+    };
+    STEPPE_CO_TRY(ids, co_await restic::spare_shrunk(context.core.loop, read, backups, ids,
+                                                     context.known_sizes[repository.path()]));
+  }
+  ids.resize(std::min(ids.size(), kMaxForgetArguments));
   co_return ids;
 }
 

@@ -2,14 +2,15 @@
 
 #include "agent/server/repositories/backup_context.h"
 
-// Applies the retention, which spares the backups of a deleted namespace. Loop thread.
+// Applies the retention, which spares the backups of a deleted namespace, and those around the shrinking of a volume.
+// Loop thread.
 namespace steppe::server {
 
 // Removes the repository's expired backups, and their data.
 io::Task<Result<>> prune_repository(BackupContext& context, const BackupTarget& target,
                                     const schema::BackupRepository& repository, std::stop_token stop);
 
-// Says how many backups these settings would remove, or returns "". It changes nothing.
+// Says how many backups these settings would remove at most, or returns "". It changes nothing.
 io::Task<std::string> describe_removal(BackupContext& context, const BackupTarget& target, std::stop_token stop);
 
 }  // namespace steppe::server

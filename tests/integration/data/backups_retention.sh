@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# (long) A full target is pruned.
+# (long) A full target is pruned, and retention spares the last backup from before a volume has shrunk.
 . "$(dirname "$0")/../lib/restic.sh"
 restic_target=$work/target
 repository=homes/default/notes.g.0
@@ -29,5 +29,23 @@ expect_text "without an error" '^none$' backup_row notes '.CheckError + "none"'
 write /data/more 1000000
 expect "and the next backup has room" steppe backup run notes
 expect "the repository is sound" plain_restic $repository check --no-lock --read-data
+
+rm target/filler
+before=$(backup_row notes .Latest.ID)
+write /small/rows 10
+must steppe backup run notes
+must steppe backup setup -detach -prune-interval 5s
+write /small/rows 200000
+for _ in 1 2; do
+  await is_checked
+  must steppe backup run notes
+done
+await is_checked
+expect "the backup from before a small volume shrank outlasts its refilling" test -e "target/$repository/snapshots/$before"
+expect_text "beside the one after it, and the latest" '^3$' snapshots
+
+must plain_restic $repository forget "$before"
+must steppe backup run notes
+until_text "once the owner forgets it, only the latest stays" '^1$' snapshots
 umount -l target
 end_test

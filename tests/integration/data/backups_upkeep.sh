@@ -47,14 +47,14 @@ on s1 bash -c "RESTIC_PASSWORD=$password restic --no-cache -r $restic_target/$re
   until ls $restic_target/$repository/locks | grep -qxE '[0-9a-f]{64}'; do sleep 0.1; done; kill -KILL \$!; wait" 2>/dev/null
 expect "a restic that was killed has left its lock" test -n "$(ls target/$repository/locks)"
 old_pack=$(find "target/$repository/data" -type f -size +20k)
-must in_task dumped 'echo new >/data/table'
+must in_task dumped 'seq 200000 300000 >/data/table'
 expect "the next backup succeeds" steppe backup run dumped
 until_text "the older one is forgotten" '^1$' snapshots
 await is_idle
 expect "its data is pruned, and no lock is left" test -n "$old_pack" -a ! -e "$old_pack" -a -z "$(ls target/$repository/locks)"
 
 rm "$(find "target/$repository/data" -type f | head -n 1)"
-must in_task dumped 'echo newer >/data/table'
+must in_task dumped 'seq 400000 500000 >/data/table'
 must steppe backup run dumped
 until_text "a check finds the damage" 'the last check failed: restic check' steppe backup status dumped
 expect_text "and nothing is pruned then" '^2$' snapshots
