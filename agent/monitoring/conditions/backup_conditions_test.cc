@@ -76,6 +76,7 @@ TEST_F(BackupConditions, ACopyIsStaleAfterTwoIntervalsWithoutAnyFault) {
   write(tables::kStandbys.put(volumes::home_key(home), standby));
 
   const state::Snapshot snapshot = cluster.snapshot();
+  job.set_namespace_("default");
   Findings early, late;
   examine_standbys(snapshot, job, copied_at + 9min, early);
   examine_standbys(snapshot, job, copied_at + 10min, late);
