@@ -297,6 +297,12 @@ void SlotWalk::stage_something(Store& store, const BootFacts& boot) {
     if (plan.ok()) broken("a refused digest can be staged");
     return;
   }
+  // Every other step back is to an older image that is still in a slot.
+  if (const std::vector<size_t> order = upgrade::loader_order(now->files); back && number % 2 == 0 && order.size() > 1) {
+    for (const auto& [bytes, made] : made_)
+      if (made.candidate.digest == now->files[order.back()].digest) image = made;
+    version = image.candidate.manifest.version;
+  }
   TextSource source(image.bytes);
   Result<Plan> plan = stage(*now, image.candidate, back ? Downgrade::kAllow : Downgrade::kRefuse);
   if (plan.ok() && !plan->steps.empty()) disk_.faults.bad_write_per_million = mutant_.faults.bad_write_per_million;

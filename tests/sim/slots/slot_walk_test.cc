@@ -27,6 +27,7 @@ TEST(SlotWalk, LeavesABootableImageUnlessTheFirmwareLosesTheFallback) {
     reverted += walk.reverted();
     stood += walk.stood_still();
     lost += walk.lost_fallback() ? 1 : 0;
+    if (walk.lost_fallback()) std::fprintf(stderr, "seed %lu loses the fallback\n", seed);
   }
   // The walks go where they should: all of this happens often.
   EXPECT_GT(cuts, seeds(200));
@@ -38,9 +39,9 @@ TEST(SlotWalk, LeavesABootableImageUnlessTheFirmwareLosesTheFallback) {
   std::printf("%lu cuts, %lu staged, %lu blessed, %lu turned back, %lu stood still\n", cuts, staged, blessed, reverted, stood);
 }
 
-// This seed steps back, and then loses its power in the firmware's rename at two starts in a row.
+// This seed steps back, and then loses its power in the firmware's rename. The test above prints such seeds.
 TEST(SlotWalk, TheFirmwareCanLoseTheFallbackOfAStepBack) {
-  SlotWalk walk(3873, {});
+  SlotWalk walk(5065, {});
   EXPECT_EQ(walk.run(30), "");
   EXPECT_TRUE(walk.lost_fallback());
 }
