@@ -379,6 +379,16 @@ TEST(Rollout, GoesOnWithANodeThatWasCutOffBeforeItRestarted) {
   EXPECT_EQ(held_by(rack, 0), "eligible");
 }
 
+TEST(Rollout, NamesALoaderThatWouldNotStartTheStagedImage) {
+  Rack rack(7);
+  rack.machines[0]->ignores_staged = true;
+  ASSERT_TRUE(rack.publish(make_image({})).ok());
+  ASSERT_TRUE(rack.start({}).ok());
+  EXPECT_TRUE(rack.run_until([](const auto& now) {
+    return now.nodes(0).state() == "draining" && now.nodes(0).reason().contains("the loader would start another");
+  }));
+}
+
 TEST(Rollout, TakesANodeAgainThatWasToldToForgive) {
   Rack rack(3);
   RackMachine& first = *rack.machines[0];

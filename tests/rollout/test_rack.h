@@ -68,6 +68,7 @@ class RackMachine final : public machine_api::Replaceable {
   int boots = 0;
   bool locked = false;  // A task holds its update lock.
   machine_api::LeaseFollower* follower = nullptr;  // of the last start
+  bool ignores_staged = false;  // Its loader keeps to the image that runs.
   bool garbles = false;  // what it passes on
   uint64_t received = 0;  // bytes, ever
   bool has_a_file() { return !downloads_.list(images::Downloads::Kind::kImage).empty(); }

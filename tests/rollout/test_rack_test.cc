@@ -199,7 +199,7 @@ io::Task<Outcome<>> RackMachine::stage(const schema::Lease& lease, std::stop_tok
   EXPECT_EQ(digest_of(*io::read_path(path, Bytes::mib(64))), lease.digest());
   std::filesystem::copy_file(path, file_of(lease.digest()), std::filesystem::copy_options::overwrite_existing);
   STEPPE_CO_TRY(const std::vector<Extension> named, co_await extensions_of(lease.digest()));
-  next = {lease.version(), lease.digest(), named};
+  if (!ignores_staged) next = {lease.version(), lease.digest(), named};
   co_return Outcome<>();
 }
 

@@ -181,8 +181,9 @@ void Rules::draining(Fleet& fleet, size_t at, const Sight& sight) {
       member.row.set_failed_start(report->failed_start());
     return let_go(at, Phase::kSkipped, why);
   }
-  if (!overdue(at, spec.lease_deadline())) return;
   const bool said = report != nullptr && !report->error().empty();
+  if (said) note(at, report->error());
+  if (!overdue(at, spec.lease_deadline())) return;
   const std::string why =
       "it did not write its slot in " + span_of(spec.lease_deadline()) + (said ? ": " + report->error() : "");
   if (!said || !sight.ready || member.row.going_back()) return lose(at, why);
