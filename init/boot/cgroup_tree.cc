@@ -65,7 +65,8 @@ Result<CgroupTree> CgroupTree::make(MemoryFloors floors) {
   (void)write_file(tree.services_.get(), "memory.min", std::to_string(floors.services_bytes));
 
   STEPPE_TRY(kernel::Fd bulk, make_directory(tree.root_.get(), "steppe.bulk"));
-  (void)write_file(tree.services_.get(), "cpu.weight", "1000");
+  // Tasks have 100. An agent can be busy for minutes, as when it sends an image, and they must go on serving.
+  (void)write_file(tree.services_.get(), "cpu.weight", "200");
   (void)write_file(init.get(), "cpu.weight", "1000");
   (void)write_file(bulk.get(), "cpu.weight", "50");
   return tree;

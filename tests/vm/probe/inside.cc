@@ -97,7 +97,7 @@ void check_cgroups(int agent) {
   std::string weights;
   for (const char* name : {"services", "steppe.slice", "steppe.bulk"})
     weights += read_file(std::string("/sys/fs/cgroup/") + name + "/cpu.weight");
-  expect(weights == "1000\n100\n50\n", "the agent comes before tasks, and tasks before bulk work", weights);
+  expect(weights == "200\n100\n50\n", "the agent comes before tasks, and tasks before bulk work", weights);
   std::string have = read_file("/sys/fs/cgroup/cgroup.controllers"), down = read_file("/sys/fs/cgroup/steppe.slice/cgroup.subtree_control");
   expect(have == down && have.find("cpu") != std::string::npos && have.find("memory") != std::string::npos, "every controller is handed down", have + "/" + down);
 }
