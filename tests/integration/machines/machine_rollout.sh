@@ -33,13 +33,13 @@ cut_power() { echo "node-$1" >>"$state/cuts"; kill -KILL "$(cat "$(node_dir "$1"
 build() {
   local bin=$tree/bin
   if [ -n "${2:-}" ]; then
-    bin=$state/bin; rm -rf "$bin"; mkdir -p "$bin"; cp "$tree"/bin/steppe-{executor,init,node} "$bin"
+    bin=$state/broken; rm -rf "$bin"; mkdir -p "$bin"; cp "$tree"/bin/steppe-{executor,init,node} "$bin"
     printf '#include <fcntl.h>\n#include <stdio.h>\n#include <unistd.h>\nint main(int n, char** words) {\n if (n < 2 || words[1][0] != 0x61) return 0;\n %s\n}\n' "$2" |
       sdk clang-19 -w -x c -static -o "$bin/steppe" - || die "an agent that is no good"
   fi
   image=$state/next/steppe-$1-amd64.efi
-  sdk "$tree/bin/steppe-image" build image/steppe.hcl -var "bin=/src/$bin" -var "version=$1" -sign "$state/keys/image" -o "$state/next" >"$out" 2>&1 ||
-    { cat "$out"; die "image $1"; }
+  sdk "$tree/bin/steppe-image" build image/steppe.hcl -var "bin=/src/$bin" -var "version=$1" -var compression=fast \
+    -sign "$state/keys/image" -o "$state/next" >"$out" 2>&1 || { cat "$out"; die "image $1"; }
 }
 begin_probes() {
   : >"$state/cuts"
