@@ -17,7 +17,7 @@ namespace steppe::boot {
 //   steppe.bulk/     the agent moves its children there that pull, unpack and back up
 //
 // Every controller that the kernel has is handed down to all four. memory.min keeps `init` and `services` in memory
-// whatever tasks use. They have ten times the processor weight of all tasks, and bulk work has half of it.
+// whatever tasks use. They have twice the processor weight of all tasks, and bulk work has half of it.
 struct MemoryFloors {
   uint64_t init_bytes = 8ull << 20;
   uint64_t services_bytes = 64ull << 20;
