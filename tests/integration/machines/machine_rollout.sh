@@ -111,7 +111,7 @@ falls_back() {
 }
 panics() { falls_back 'sleep(3); write(open("/proc/sysrq-trigger", O_WRONLY), "c", 1); pause();' 'Kernel panic - not syncing'; }
 # Its three tries take five minutes each, unless STEPPE_TRY_SECONDS ends them by the machine's power.
-unhealthy() { falls_back 'fputs("this agent never gets ready\n", stderr); sync(); pause();' 'this agent never gets ready' "${STEPPE_TRY_SECONDS:-}"; }
+unhealthy() { falls_back 'fputs("this agent never gets ready\n", stderr); sleep(5); sync(); pause();' 'this agent never gets ready' "${STEPPE_TRY_SECONDS:-}"; }
 
 kills() {
   local version victim leased cuts=0 start
