@@ -8,6 +8,7 @@
 #include "agent/cli/compose/project_history.h"
 #include "agent/cli/compose/project_volumes.h"
 #include "agent/cli/ingress/commands.h"
+#include "agent/model/settings/job_settings.h"
 #include "agent/schema/homes.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "init/io/wait.h"
@@ -63,6 +64,13 @@ io::Task<Result<>> check_right_to_variables(Context& context, std::string name) 
     if (answer.status == 403) co_return refusal(answer).wrap("the variable " + path);
   }
   co_return Result<>();
+}
+
+bool names_caches(const schema::Job& job) {
+  const auto has_key = [](const auto& owner) { return owner.meta().contains(job_settings::kCache.key); };
+  return has_key(job) || std::ranges::any_of(job.task_groups(), [&](const schema::TaskGroup& group) {
+           return has_key(group) || std::ranges::any_of(group.tasks(), has_key);
+         });
 }
 
 Error may_be_a_namesake(const std::string& name, const std::string& doubt) {
@@ -149,6 +157,7 @@ class ProjectRemoval {
     STEPPE_CO_TRY_VOID(co_await context_.get_into(project_path(name_) + "/allocations", {}, &reply, "Allocations"));
     for (const schema::AllocListStub& alloc : reply.allocations()) volumes_.nodes[alloc.node_id()] = alloc.node_name();
     volumes_.space = job_->namespace_();
+    volumes_.may_have_unlisted = names_caches(*job_);
     co_return Result<>();
   }
 

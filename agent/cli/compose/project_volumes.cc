@@ -39,6 +39,8 @@ io::Task<VolumesOnNode> volumes_on_node(Context& context, const ProjectVolumes& 
     const Result<http::Response> node = co_await context.exchange("GET", "/v1/node/" + node_id, {});
     out.is_silent = !node.ok() || node->status != 404;
   }
+  // A node that has just started refuses to list them.
+  if (!listed.ok() || listed->status >= 500) out.is_silent = true;
   if (!listed.ok() || listed->status != 200 || !read_answer(listed->body, &reply).ok()) co_return out;
 
   for (const schema::ContainerVolume& volume : reply.volumes()) {
@@ -89,7 +91,7 @@ io::Task<Result<>> delete_volumes(Context& context, const ProjectVolumes& volume
   Result<> out;
   for (const auto& [id, node] : volumes.nodes) {
     const VolumesOnNode found = co_await volumes_on_node(context, volumes, id);
-    if (found.is_silent && !found.doomed.empty()) {
+    if (found.is_silent && (!found.doomed.empty() || volumes.may_have_unlisted)) {
       out = Error(
           Code::kUnavailable,
           std::format("node {} does not answer, so its volumes stay: run the command again when it is back or removed",

@@ -18,6 +18,7 @@ struct ProjectVolumes {
   std::set<std::string> own, external;  // as the file has them
   std::set<std::string> services;  // the tasks whose images' volumes belong to it
   NodeNames nodes;
+  bool may_have_unlisted = false;  // volumes that only their node knows of
 
   bool is_of_image(const std::string& volume) const;
   void add_home(const schema::Home& home);

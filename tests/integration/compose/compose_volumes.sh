@@ -66,6 +66,7 @@ stop_agent_on c1
 refused "it fails while a node with volumes is away" 'node c1 does not answer' steppe compose down -v -yes -token "$token"
 cp "$work/out" removal
 expect_text "with the right it has deleted the others" 'Removed the volume deploy_db.1_at_var.lib.db on node s1' cat removal
+refused "and again, though only that node knows of the rest" 'node c1 does not answer' steppe compose down -v -yes -token "$token"
 start_agent_on c1
 until_text "and ends when the node is back" 'The project deploy is down' steppe compose down -v -yes -token "$token"
 lacks "which has none left" deploy_ steppe container volume list -node c1
