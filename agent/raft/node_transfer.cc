@@ -259,6 +259,7 @@ void Node::note_message(const Message& message) {
   const bool answer = message.type == MessageType::kHeartbeatResponse || message.type == MessageType::kAppendResponse;
   if (answer && !message.reject) answered_[message.from] = parts_.loop.now();
   if (message.type != MessageType::kAppend && message.type != MessageType::kHeartbeat) return;
+  answered_[message.from] = parts_.loop.now();  // Its successor then knows for how long it has been silent.
   leader_gone_ = false;
   if (abstains_since_ && engine_->status().last_index >= message.commit) abstains_since_.reset();
   note_commit(message.commit);
