@@ -88,7 +88,7 @@ std::vector<schema::ContentItem> tags_of(const schema::ContentListReply& list, c
 }
 
 io::Task<int> prune_content(Context& context, const Flags& flags) {
-  if (flags.words().size() != 1)
+  if (flags.words().size() != 1 || flags.words()[0].contains(':'))
     co_return misused(context, "This command takes one argument: an image's name without a tag");
   const uint64_t keep = flags.unsigned_number("keep", 0).value_or(0);
   if (keep == 0) co_return misused(context, "-keep must say how many tags stay: 1 or more");
