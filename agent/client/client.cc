@@ -13,6 +13,7 @@
 #include "agent/client/homes/start_gate.h"
 #include "agent/client/hooks/log_keeper.h"
 #include "agent/client/services/service_host.h"
+#include "agent/client/task_hooks/lease_hook.h"
 #include "agent/client/updates/node_updates.h"
 #include "agent/client/updates/way_back.h"
 #include "agent/model/alloc_status.h"
@@ -184,7 +185,8 @@ io::Task<void> Client::start_volumes() {
   if (config_.volumes == nullptr) co_return;
 
   co_await config_.volumes->start({*context_, allocs_, declared_volumes_, [this] { refresh_node(); }, std::bind_front(&io::Scope::spawn, &scope_), scope_.token(),
-                                   std::bind_front(&DownloadsAhead::ask, &updates_->ahead())});
+                                   std::bind_front(&DownloadsAhead::ask, &updates_->ahead()),
+                                   std::bind_front(&HomeRecords::note_import, &gate_->records())});
 }
 
 void Client::disk_health_changed() {
@@ -269,7 +271,12 @@ io::Task<void> Client::stop_tasks(io::Deadline deadline) {
 io::Task<void> Client::end_with_machine(io::Deadline deadline) {
   context_->machine_ends = true;
   io::Scope ends(loop_);
-  for (auto& [id, alloc] : allocs_) ends.spawn(alloc->end_with_machine(deadline));
+  const io::Deadline to_tell = io::Deadline::in(loop_, std::chrono::seconds(10));
+  for (auto& [id, alloc] : allocs_) {
+    if (config_.volumes != nullptr && !alloc->finished())
+      ends.spawn(announce_shutdown(*config_.volumes, alloc->alloc(), to_tell, logger_));
+    ends.spawn(alloc->end_with_machine(deadline));
+  }
   co_await ends.join();
   if (config_.services != nullptr && heartbeat_ok_) co_await config_.services->flush(io::Deadline::in(loop_, std::chrono::seconds(1)));
 }

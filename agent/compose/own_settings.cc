@@ -14,7 +14,8 @@ using job_settings::Setting;
 // The groups of a project are copied as one.
 bool is_for_whole_project(const Setting& setting) {
   return setting.places == job_settings::kJob || &setting == &job_settings::kStandby ||
-         &setting == &job_settings::kStandbyPause || &setting == &job_settings::kFailover;
+         &setting == &job_settings::kStandbyPause || &setting == &job_settings::kFailover ||
+         &setting == &job_settings::kFailoverLoss;
 }
 
 // The file names its volumes without the project's prefix.

@@ -4,6 +4,7 @@
 
 #include "agent/lib/resolver/resolver.h"
 #include "agent/monitoring/metrics/cluster_metrics.h"
+#include "agent/monitoring/metrics/data_metrics.h"
 #include "agent/schema/agent.pb.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/stats.pb.h"
@@ -54,7 +55,11 @@ MetricsEndpoint::Gathered MetricsEndpoint::gather() {
     server::report_raft(replica->metrics(), replica->members().voters.size(), options, out.server);
     server::report_duties(replica->core().duties, options, out.server);
     if (parts_.conditions) parts_.conditions(labels_, out.server);
-    if (replica->leading()) server::report_cluster(replica->core().store.snapshot(), options, out.server);
+    if (replica->leading()) {
+      const state::Snapshot snapshot = replica->core().store.snapshot();
+      server::report_cluster(snapshot, options, out.server);
+      server::report_data_sets(snapshot, parts_.loop.wall(), labels_, out.server);
+    }
   }
   return out;
 }

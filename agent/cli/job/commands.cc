@@ -273,7 +273,9 @@ std::vector<Command> job_home_rows() {
        "<job>",
        "start a job on the standby copy of its data",
        {{"instance", kText, "only this group, or GROUP[INDEX] (default: those whose home has failed)"},
-        {"replace", kSwitch, "delete the files that the copy's node has in volumes of the same names"},
+        {"replace", kSwitch, "give up the files that the copy's node has in volumes of the same names"},
+        {"generation", kText, "start on this kept generation, which `job home list` shows"},
+        {"accept-damage", kSwitch, "use the copy although some of its files are damaged"},
         {"yes", kSwitch, "do not ask"}},
        job_home_failover},
   };

@@ -30,6 +30,50 @@ std::string age_of_copy(const Context& context, int64_t copied_at) {
   return format_duration(std::chrono::duration_cast<std::chrono::seconds>(age));
 }
 
+// An earlier release names no set.
+const std::string& name_of_set(const schema::Standby& standby) {
+  return standby.set_name().empty() ? standby.instance().name() : standby.set_name();
+}
+
+std::string flaws_of_copy(const schema::Standby& standby) {
+  std::vector<std::string> flaws;
+  if (!standby.damage().empty()) flaws.push_back("damaged: " + standby.damage());
+  for (const schema::LeftOutVolume& part : standby.moment().left_out()) {
+    const std::string has = part.copied_at() == 0 ? "is left out" : "is as of " + date(part.copied_at());
+    flaws.push_back(std::format("{} {} {}: {}", part.data().kind(), part.data().name(), has, part.error()));
+  }
+  return join(flaws, "; ");
+}
+
+void print_losses(Context& context, const schema::StandbyReply& reply) {
+  for (const schema::Standby& standby : reply.standbys()) {
+    if (!standby.has_loss()) continue;
+    const auto loss = std::chrono::ceil<std::chrono::seconds>(Duration(standby.loss()));
+    std::string text = standby.loss() == 0 ? "nothing" : std::format("up to {} of writes", format_duration(loss));
+    if (standby.loss() != 0 && standby.unchanged()) text += ". The last refresh found no change";
+    context.ui().line(printable(std::format("A failover of {} would lose {}", name_of_set(standby), text)));
+  }
+}
+
+void print_generations(Context& context, const schema::StandbyReply& reply) {
+  std::vector<std::vector<std::string>> rows{{"ID", "Instance", "Node Name", "Taken", "Kept Until", "Kept For"}};
+  for (const schema::Standby& standby : reply.standbys()) {
+    for (const schema::Generation& kept : standby.generations()) {
+      std::vector<std::string> names;
+      for (const schema::MomentVolume& volume : kept.moment().volumes()) {
+        if (std::ranges::contains(kept.kept_for(), volume.directory())) names.push_back(volume.data().name());
+      }
+      rows.push_back({kept.moment().id().substr(0, 8), name_of_set(standby), kept.node_name(),
+                      date(kept.moment().taken_at()),
+                      kept.kept_until() == 0 ? "it is copied again" : date(kept.kept_until()), join(names, ", ")});
+    }
+  }
+  if (rows.size() == 1) return;
+
+  context.ui().line("\n" + context.ui().bold("Kept Generations"));
+  context.ui().line(table(rows));
+}
+
 // Returns the instance's row once `is_over` says so, or nothing if it has none any more. Elections do not end the wait.
 io::Task<Result<std::optional<schema::Standby>>> follow_standby(Context& context, const Flags& flags, std::string name,
                                                                 std::function<bool(const schema::Standby&)> is_over) {
@@ -60,9 +104,10 @@ io::Task<Result<>> await_copy(Context& context, const Flags& flags, schema::Stan
   if (!row->fault().empty()) co_return Error(Code::kIo, name + ": " + row->error());
 
   const auto paused = std::chrono::ceil<std::chrono::milliseconds>(Duration(row->paused()));
-  context.ui().line(
-      printable(std::format("Copied {} to node {}: sent {} of {}, paused for {} ms", name, row->node_name(),
-                            size_text(row->sent_bytes()), size_text(row->moment().disk_bytes()), paused.count())));
+  context.ui().line(printable(std::format("Copied {} to node {}: sent {} of {}, paused for {} ms", name_of_set(*row),
+                                          row->node_name(), size_text(row->sent_bytes()),
+                                          size_text(row->moment().disk_bytes()), paused.count())));
+  if (const std::string flaws = flaws_of_copy(*row); !flaws.empty()) co_return Error(Code::kIo, flaws);
   co_return Result<>();
 }
 
@@ -82,7 +127,9 @@ io::Task<Result<>> await_failover(Context& context, const Flags& flags, schema::
   if (row->failover().status() != "complete")
     co_return Error(Code::kIo, std::format("{}: {}. Its home is unchanged", name, row->failover().error()));
 
-  context.ui().line(printable(std::format("The home of {} is now node {}", name, row->failover().node_name())));
+  context.ui().line(
+      printable(std::format("The home of {} is now node {}", name_of_set(begun), row->failover().node_name())));
+  for (const std::string& note : row->failover().notes()) context.ui().line(printable(note));
   if (begun.instance().namespace_() == ingress::kNamespace && begun.instance().job_id() == ingress::kJob)
     context.ui().line(
         std::format("Point your names to that node: `{} ingress status` shows its address", context.program()));
@@ -96,12 +143,16 @@ io::Task<Result<bool>> show_and_confirm(Context& context, const Flags& flags, sc
   STEPPE_CO_TRY_VOID(co_await context.put_into(standby_route(flags, "failover"), {}, request, &planned));
 
   for (const schema::Standby& standby : planned.standbys()) {
+    if (!standby.moment().id().starts_with(request.choice().generation()))
+      co_return Error(Code::kUnsupported, "the servers know no generations: upgrade them");
+
     context.ui().line(
         printable(std::format("The copy of {} on node {} is {} old ({}). It has the files of node {}, "
                               "and nothing that was written later",
-                              standby.instance().name(), standby.node_name(), age_of_copy(context, standby.copied_at()),
+                              name_of_set(standby), standby.node_name(), age_of_copy(context, standby.copied_at()),
                               date(standby.copied_at()), standby.moment().node_name())));
-    if (standby.fault() != "source-unfit")
+    if (const std::string flaws = flaws_of_copy(standby); !flaws.empty()) context.ui().warn(printable(flaws));
+    if (standby.fault() != "source-unfit" && request.choice().generation().empty())
       context.ui().warn("Its home still counts as up. If it is, `steppe node drain -enable -move-data` loses nothing");
   }
   if (flags.on("yes")) co_return true;
@@ -123,17 +174,18 @@ void print_standbys(Context& context, const schema::StandbyReply& reply) {
 
   std::vector<std::vector<std::string>> rows{{"Instance", "Node Name", "Age", "Size", "Problem"}};
   for (const schema::Standby& standby : reply.standbys()) {
-    std::string problem = standby.error();
+    std::string problem = standby.error().empty() ? flaws_of_copy(standby) : standby.error();
     if (standby.failover().status() == "running") problem = "failing over to node " + standby.failover().node_name();
     if (standby.failover().status() == "failed") problem = "failover failed: " + standby.failover().error();
 
     const bool exists = standby.has_moment();
-    rows.push_back({standby.instance().name(), standby.node_name(),
-                    exists ? age_of_copy(context, standby.copied_at()) : "",
+    rows.push_back({name_of_set(standby), standby.node_name(), exists ? age_of_copy(context, standby.copied_at()) : "",
                     exists ? size_text(standby.moment().disk_bytes()) : "", problem});
   }
   context.ui().line("\n" + context.ui().bold("Standby Copies"));
   context.ui().line(table(rows));
+  print_losses(context, reply);
+  print_generations(context, reply);
 }
 
 io::Task<int> job_home_copy(Context& context, const Flags& flags) {
@@ -157,6 +209,8 @@ io::Task<int> job_home_failover(Context& context, const Flags& flags) {
 
   schema::StandbyChangeRequest request = standby_request(flags);
   request.set_replace(flags.on("replace"));
+  if (!flags.text("generation").empty()) request.mutable_choice()->set_generation(flags.text("generation"));
+  if (flags.on("accept-damage")) request.mutable_choice()->set_damaged(true);
   const Result<bool> sure = co_await show_and_confirm(context, flags, request);
   if (!sure.ok()) co_return fail(context, "failing over", sure.error());
   if (!*sure) {

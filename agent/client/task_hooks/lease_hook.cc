@@ -76,6 +76,15 @@ class LeaseHook final : public TaskHook {
 
 }  // namespace
 
+io::Task<void> announce_shutdown(TaskVolumes& volumes, const schema::Allocation& alloc, io::Deadline deadline,
+                                 const log::Logger& logger) {
+  const schema::TaskGroup* group = group_of(alloc);
+  if (group == nullptr || !model::standby_policy(alloc.job(), *group).lease) co_return;
+
+  const Result<> told = co_await volumes.renew_lease(alloc.id(), std::move(deadline));
+  if (!told.ok()) logger.warn("the servers may take this shutdown for a failure", {{"error", told.error()}});
+}
+
 std::unique_ptr<TaskHook> make_lease_hook(const TaskHookContext& context, const TaskInput& input,
                                           TaskVolumes& volumes) {
   const schema::TaskGroup* group = group_of(*input.alloc);

@@ -10,4 +10,8 @@ namespace steppe::client {
 // counts from when it answers, so it ends here first. Null for other groups. `volumes` outlives the hook.
 std::unique_ptr<TaskHook> make_lease_hook(const TaskHookContext& context, const TaskInput& input, TaskVolumes& volumes);
 
+// Renews the allocation's lease, if it has one, while the machine shuts down. That keeps the servers from failing over.
+io::Task<void> announce_shutdown(TaskVolumes& volumes, const schema::Allocation& alloc, io::Deadline deadline,
+                                 const log::Logger& logger);
+
 }  // namespace steppe::client

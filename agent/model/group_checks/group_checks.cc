@@ -97,7 +97,8 @@ Result<> check_together(const schema::Job& job, const schema::TaskGroup& group) 
     return {};
   }
 
-  for (const char* key : {job_settings::kStandby.key, job_settings::kStandbyPause.key, job_settings::kFailover.key}) {
+  for (const char* key : {job_settings::kStandby.key, job_settings::kStandbyPause.key, job_settings::kFailover.key,
+                          job_settings::kFailoverLoss.key}) {
     if (group.meta().contains(key))
       return refused("move {} to the meta of the job, whose groups are copied as one", key);
   }

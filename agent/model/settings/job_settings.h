@@ -25,7 +25,7 @@ inline constexpr Setting kStandbyPause{
     .fallback = "250ms",
     .change = Change::kInPlace,
     .author = Author::kJobOrComposeFile,
-    .help = "The longest pause of the tasks for a copy or a backup",
+    .help = "The longest pause of the tasks for a copy, and if it is set also for a backup",
 };
 
 inline constexpr Setting kFailover{
@@ -36,7 +36,17 @@ inline constexpr Setting kFailover{
              .max_duration = std::chrono::hours(1)},
     .fallback = "manual",
     .author = Author::kJobOrComposeFile,
-    .help = "Turns on [automatic failover](standby.md#automatic-failover), with this lease. \"auto\" is 30s",
+    .help = "Turns on [automatic failover](failover.md#automatic-failover), with this lease. \"auto\" is 30s",
+};
+
+inline constexpr Setting kFailoverLoss{
+    .key = "steppe_failover_loss",
+    .places = kJob | kGroup,
+    .type = {.words = {"any"}, .min_duration = std::chrono::seconds(10), .max_duration = std::chrono::hours(720)},
+    .otherwise = "three intervals, and at least 2m",
+    .change = Change::kInPlace,
+    .author = Author::kJobOrComposeFile,
+    .help = "The [most that an automatic failover may lose](failover.md#automatic-failover)",
 };
 
 inline constexpr Setting kBackup{
@@ -215,10 +225,10 @@ inline constexpr Setting kUnpinnedDigest{
 };
 
 inline constexpr const Setting* kAll[] = {
-    &kStandby,    &kStandbyPause, &kFailover,      &kBackup,       &kBackupDump,    &kBackupLoad,
-    &kCache,      &kTogether,     &kInstances,     &kNetworks,     &kAliases,       &kAfter,
-    &kOnce,       &kCheck,        &kCheckInterval, &kCheckTimeout, &kCheckRetries,  &kAwaited,
-    &kAllDevices, &kVerdict,      &kMaxFailures,   &kCompose,      &kUnpinnedDigest};
+    &kStandby,    &kStandbyPause, &kFailover, &kFailoverLoss,  &kBackup,       &kBackupDump,
+    &kBackupLoad, &kCache,        &kTogether, &kInstances,     &kNetworks,     &kAliases,
+    &kAfter,      &kOnce,         &kCheck,    &kCheckInterval, &kCheckTimeout, &kCheckRetries,
+    &kAwaited,    &kAllDevices,   &kVerdict,  &kMaxFailures,   &kCompose,      &kUnpinnedDigest};
 
 // Returns null if the key is no setting.
 const Setting* find(std::string_view key);

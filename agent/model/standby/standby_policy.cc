@@ -1,5 +1,6 @@
 #include "agent/model/standby/standby_policy.h"
 
+#include <algorithm>
 #include <format>
 
 #include "agent/model/settings/job_settings.h"
@@ -9,6 +10,7 @@ namespace steppe::model {
 namespace {
 
 constexpr Duration kDefaultFailoverLease = std::chrono::seconds(30);
+constexpr Duration kLeastDefaultLoss = std::chrono::minutes(2);
 
 Result<> check_group_standby(const schema::Job& job, const schema::TaskGroup& group) {
   STEPPE_TRY(const StandbyPolicy policy, parse_standby_policy(job, group));
@@ -28,6 +30,10 @@ Result<StandbyPolicy> parse_standby_policy(const schema::Job& job, const schema:
   policy.max_pause = job_settings::kStandbyPause.of(job, group).duration.value_or(policy.max_pause);
 
   const job_settings::Value failover = job_settings::kFailover.of(job, group);
+  const job_settings::Value loss = job_settings::kFailoverLoss.of(job, group);
+  if (failover.word == "manual" && !failover.is_given && loss.is_given)
+    return Error(Code::kInvalid, std::format("meta {} limits automatic failovers: set {} too",
+                                             job_settings::kFailoverLoss.key, job_settings::kFailover.key));
   if (failover.word == "manual") return policy;
   if (!policy.wanted.value_or(true))
     return Error(Code::kInvalid, std::format("meta {} needs a standby copy, which {} turns off",
@@ -35,6 +41,12 @@ Result<StandbyPolicy> parse_standby_policy(const schema::Job& job, const schema:
 
   policy.wanted = true;
   policy.lease = failover.duration.value_or(kDefaultFailoverLease);
+  if (loss.word == "any") return policy;
+
+  policy.max_loss = loss.duration.value_or(std::max(3 * policy.interval, kLeastDefaultLoss));
+  if (*policy.max_loss < 2 * policy.interval)
+    return Error(Code::kInvalid, std::format("meta {} must be at least two intervals of {}: raise it, or lower that",
+                                             job_settings::kFailoverLoss.key, job_settings::kStandby.key));
   return policy;
 }
 

@@ -19,6 +19,9 @@ struct StandbyPolicy {
   Duration interval = std::chrono::minutes(5);
   Duration max_pause = std::chrono::milliseconds(250);
   std::optional<Duration> lease = {};  // is set if the group fails over by itself
+  std::optional<Duration> max_loss = {};  // of such a failover; absent: any
+
+  bool operator==(const StandbyPolicy&) const = default;
 };
 
 // kInvalid names the settings that contradict each other.

@@ -59,5 +59,13 @@ TEST(StandbyPolicy, WhatCouldNotBeActedOnIsRefused) {
   }
 }
 
+TEST(StandbyPolicy, TheLimitOnLossFollowsTheInterval) {
+  using job_settings::kFailover, job_settings::kFailoverLoss, job_settings::kStandby;
+  EXPECT_EQ(policy_of(job_with({{kFailover.key, "auto"}})).max_loss, std::chrono::minutes(15));
+  EXPECT_EQ(policy_of(job_with({{kFailover.key, "auto"}, {kStandby.key, "5s"}})).max_loss, std::chrono::minutes(2));
+  EXPECT_FALSE(check_standby_policies(job_with({{kFailover.key, "auto"}, {kFailoverLoss.key, "9m"}})).ok());
+  EXPECT_FALSE(check_standby_policies(job_with({{kFailoverLoss.key, "1h"}})).ok());
+}
+
 }  // namespace
 }  // namespace steppe::model

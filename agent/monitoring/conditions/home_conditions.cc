@@ -10,6 +10,7 @@
 #include "agent/monitoring/conditions/edge_fleet.h"
 #include "agent/monitoring/conditions/hardware_conditions.h"
 #include "agent/monitoring/conditions/recovery_advice.h"
+#include "agent/monitoring/conditions/standby_conditions.h"
 #include "agent/monitoring/conditions/steps.h"
 #include "agent/scheduler/home_rule.h"
 #include "agent/schema/node.pb.h"
@@ -81,9 +82,12 @@ HomeWait wait_for_node(const state::Snapshot& snapshot, const schema::Job& job, 
   Advice step = state.empty() ? "make it fit on that node" : how_to_reopen(node);
   const bool left = has_left(node);
   if (left) step = "run " + steps::join_cluster() + " on that host, which has left the cluster";
-  if (rule.writer.empty()) {
+  if (rule.imported) {
+    step += ", or import the data on another node";
+  } else if (rule.writer.empty()) {
     const auto home = tables::kHomes.find(snapshot, volumes::key_of({job.namespace_(), job.id(), name}));
     const std::optional<Advice> recovery = home ? how_to_recover(snapshot, *home) : std::nullopt;
+    if (recovery) cause += describe_stake(snapshot, volumes::home_key(*home));
     if (node.status() == state::NodeStatus::kReady && !left && can_move_data_off(node.decode()))
       step += ", take the data along with " + steps::drain_with_data(rule.node_id);
     else if (recovery) step += ", " + *recovery;
@@ -226,8 +230,8 @@ void examine_kept_alloc(const state::Snapshot& snapshot, const schema::Job& job,
   const std::optional<Advice> recovery = how_to_recover(snapshot, home);
   if (!recovery || std::ranges::none_of(allocs, is_kept)) return;
 
-  const std::string cause =
-      std::format("instance {} waits for node {}, which has not come back from a reboot", home.name(), node->name());
+  const std::string cause = std::format("instance {} waits for node {}, which has not come back from a reboot{}",
+                                        home.name(), node->name(), describe_stake(snapshot, volumes::home_key(home)));
   out.add(kWaitsForHome, home.name(), {cause, "bring that node back, " + *recovery}).hold = kLongReboot;
 }
 
@@ -310,6 +314,10 @@ std::optional<HomeWait> why_waits_for_home(const state::Snapshot& snapshot, cons
 
     const scheduler::HomeRule rule = scheduler::home_rule(snapshot, checker, job, group, name);
     if (rule.lost) return wait_for_restore(job, name, rule);
+    if (rule.imported && rule.node_id.empty()) {
+      return HomeWait{{std::format("instance {} needs imported volumes that are apart: {}", name, rule.data),
+                       "import them on one node, or move them there"}};
+    }
     if (rule.same_content && rule.node_id.empty()) {
       if (rule.outdated.empty()) continue;
       return wait_for_content(snapshot, job, name, rule);

@@ -8,6 +8,7 @@
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/restic/repository.h"
+#include "agent/volumes/sets/data_set.h"
 #include "agent/volumes/standby.h"
 #include "init/base/text.h"
 
@@ -15,11 +16,14 @@ namespace steppe::conditions {
 
 std::optional<Advice> how_to_recover(const state::Snapshot& snapshot, const schema::Home& home) {
   std::optional<Advice> failover = how_to_fail_over(snapshot, volumes::home_key(home));
-  const auto repository = tables::kBackupRepositories.find(snapshot, server::repository_of(home).path());
+  const auto repository = server::latest_repository(snapshot, home);
   if (!repository || !repository->has_latest()) return failover;
 
-  if (repository->restore().status() == "running")
-    return Advice("wait for the restore that runs on node " + as_prose(repository->restore().node_name()));
+  const volumes::DataSet set = volumes::data_set(snapshot, volumes::home_key(home));
+  for (const schema::BackupRepository& row : set.repositories) {
+    if (row.restore().status() == server::kRestoreRunning && row.restore().beside().empty())
+      return Advice("wait for the restore that runs on node " + as_prose(row.restore().node_name()));
+  }
 
   const int64_t saved_at = repository->latest().time();
   const std::string backup = "its backup of " + format_rfc3339({saved_at / std::nano::den * std::nano::den});
@@ -27,9 +31,8 @@ std::optional<Advice> how_to_recover(const state::Snapshot& snapshot, const sche
   Advice restore =
       "restore " + backup + " with " + steps::restore_backup({home.namespace_(), home.job_id()}, home.name(), question);
 
-  const std::optional<schema::Standby> standby = volumes::usable_standby(snapshot, volumes::home_key(home));
-  if (!failover || !standby) return restore;
-  return saved_at > standby->copied_at() ? restore + ", or " + *failover : *failover + ", or " + restore;
+  if (!failover) return restore;
+  return saved_at > set.standby.copied_at() ? restore + ", or " + *failover : *failover + ", or " + restore;
 }
 
 }  // namespace steppe::conditions

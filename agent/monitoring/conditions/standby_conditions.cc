@@ -10,6 +10,7 @@
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/rows.h"
+#include "agent/volumes/sets/data_loss.h"
 #include "agent/volumes/standby.h"
 #include "init/base/text.h"
 
@@ -57,6 +58,21 @@ Advice cure_for(const schema::Standby& standby) {
          std::format(". To do without a copy, set the job's meta {} to \"off\"", job_settings::kStandby.key);
 }
 
+// Returns whether the copy has one.
+bool examine_flaws(const schema::Standby& standby, Findings& out) {
+  std::vector<std::string> flaws;
+  if (!standby.damage().empty()) flaws.push_back("is damaged: " + standby.damage());
+  for (const schema::LeftOutVolume& part : standby.moment().left_out())
+    flaws.push_back(std::format("lacks {} {}: {}", part.data().kind(), part.data().name(), part.error()));
+  if (flaws.empty()) return false;
+
+  const std::string& name = standby.instance().name();
+  out.add(kStandbyStale, name,
+          {std::format("the standby copy of {} never starts unasked, since it {}", name, join(flaws, "; it ")),
+           cure_for(standby)});
+  return true;
+}
+
 // A refresh that is slow, or waits for its turn, reports no fault.
 void examine_age(const schema::Standby& standby, Duration interval, WallTime now, Findings& out) {
   if (!standby.has_moment() || out.before(now, WallTime{standby.copied_at()} + 2 * interval)) return;
@@ -91,7 +107,7 @@ void examine_standbys(const state::Snapshot& snapshot, const schema::Job& job, W
 
     const model::StandbyPolicy policy = model::standby_policy(job, *group);
     if (!policy.wanted.value_or(true)) continue;
-    if (standby.fault().empty()) examine_age(standby, policy.interval, now, out);
+    if (standby.fault().empty() && !examine_flaws(standby, out)) examine_age(standby, policy.interval, now, out);
     if (!is_worth_a_warning(snapshot, standby, policy.wanted.has_value())) continue;
 
     const std::string has = standby.has_moment() ? "has no newer standby copy than that of " + time_of_copy(standby)
@@ -111,13 +127,28 @@ void examine_standby_settings(const state::Snapshot& snapshot, Findings& out) {
 }
 
 std::optional<Advice> how_to_fail_over(const state::Snapshot& snapshot, std::string_view key) {
-  const std::optional<schema::Standby> standby = volumes::usable_standby(snapshot, key);
-  if (!standby) return std::nullopt;
+  const volumes::DataSet set = volumes::data_set(snapshot, key);
+  if (!volumes::has_usable_copy(snapshot, set)) return std::nullopt;
 
-  const std::string copy = std::format("its copy of {} on node {}", time_of_copy(*standby), standby->node_name());
+  const std::string copy =
+      std::format("its {}copy of {} on node {}", volumes::has_partial_copy(snapshot, set) ? "partial " : "",
+                  time_of_copy(set.standby), set.standby.node_name());
   const std::string question =
-      std::format("Start {} on {}? What it has written since stays on its old node.", standby->instance().name(), copy);
-  return "start it on " + as_prose(copy) + " with " + steps::fail_over(standby_as_copy(*standby), question);
+      std::format("Start {} on {}? What it has written since stays on its old node.", set.name, copy);
+  return "start it on " + as_prose(copy) + " with " + steps::fail_over(standby_as_copy(set.standby), question);
+}
+
+std::string describe_stake(const state::Snapshot& snapshot, std::string_view key) {
+  const volumes::DataSet set = volumes::data_set(snapshot, key);
+  if (set.state != volumes::DataState::kAway) return "";
+
+  // The loss of a home that is away no longer depends on the time.
+  const WallTime any_time{INT64_MAX};
+  const std::optional<Duration> loss = volumes::data_loss(snapshot, set, any_time).least();
+  std::string text = loss ? ". Going on without that node would lose " + volumes::describe_loss(loss) : "";
+  const Result<> agreed = volumes::check_loss_is_agreed(snapshot, set, any_time);
+  if (set.policy.lease && !agreed.ok()) text += ". It does not fail over by itself, since " + agreed.error().message();
+  return text;
 }
 
 }  // namespace steppe::conditions

@@ -15,4 +15,7 @@ void examine_standby_settings(const state::Snapshot& snapshot, Findings& out);
 // "start it on its copy of TIME on node NAME with COMMAND", if the instance has one that can be used.
 std::optional<Advice> how_to_fail_over(const state::Snapshot& snapshot, std::string_view key);
 
+// For a home that is down: what going on without it loses, and why no automatic failover comes. It continues a cause.
+std::string describe_stake(const state::Snapshot& snapshot, std::string_view key);
+
 }  // namespace steppe::conditions

@@ -13,7 +13,9 @@
 #include "agent/server/nodes/node_drains.h"
 #include "agent/server/nodes/node_endpoint.h"
 #include "agent/state/tables/tables.h"
+#include "agent/volumes/imports.h"
 #include "agent/volumes/rows.h"
+#include "agent/volumes/sets/data_set.h"
 #include "agent/volumes/standby.h"
 
 namespace steppe::server {
@@ -136,7 +138,7 @@ Homes::Done Homes::claim(const schema::HomeReportRequest& request, schema::HomeR
     reply.set_waiting_for("the nodes to report their data after a restore");
     co_return Outcome<>();
   }
-  if (volumes::is_failing_over(snapshot, volumes::home_key(request.homes(0)))) {
+  if (!volumes::data_set(snapshot, *alloc).allows(volumes::DataAction::kRun)) {
     reply.set_waiting_for("the end of a failover");
     co_return Outcome<>();
   }
@@ -157,6 +159,7 @@ Homes::Done Homes::claim(const schema::HomeReportRequest& request, schema::HomeR
 
   if (mark_missing_data(homes[0], request)) reply.set_waiting_for("its data, which this node no longer has");
   else grant_claim(snapshot, homes[0], *alloc, request);
+  std::ranges::move(volumes::imports_taken_by(snapshot, homes[0]), std::back_inserter(homes));
   STEPPE_CO_TRY_VOID(co_await store(snapshot, homes));
   *reply.add_homes() = record_for(homes[0], request.node_id());
   co_return Outcome<>();

@@ -23,6 +23,10 @@ using endpoint::Outcome;
 
 Error waits_for(const std::string& what) { return {Code::kUnavailable, "it waits for " + what}; }
 
+volumes::DataSet set_of(const state::Snapshot& snapshot, const schema::InstanceName& instance) {
+  return volumes::data_set(snapshot, volumes::instance_key(instance));
+}
+
 // The scheduler replaces them, as after `alloc stop`.
 StandbyLink::Done replace_allocs(const StandbyLink& link, uint64_t placed_up_to) {
   Core& core = link.context.core;
@@ -30,7 +34,7 @@ StandbyLink::Done replace_allocs(const StandbyLink& link, uint64_t placed_up_to)
   command.set_unix_ns(core.loop.wall().unix_ns);
 
   const state::Snapshot snapshot = core.store.snapshot();
-  for (const state::AllocView& alloc : allocs_of(snapshot, link.instance)) {
+  for (const state::AllocView& alloc : allocs_of(snapshot, set_of(snapshot, link.instance))) {
     if (alloc.terminal() || alloc.migrate() || alloc.create_index() > placed_up_to) continue;
     (*command.mutable_transitions())[alloc.id().text()].set_migrate(true);
     *command.add_evals() = new_eval(core, alloc.ns(), alloc.job_id(), "service", alloc.job().priority(), "alloc-stop");
@@ -43,8 +47,9 @@ StandbyLink::Done replace_allocs(const StandbyLink& link, uint64_t placed_up_to)
 
 // An allocation without a lease on a node that is down counts as ended, since the owner has said so.
 Result<> check_ended(const state::Snapshot& snapshot, const schema::Standby& standby, Duration since_renewal) {
+  const volumes::DataSet set = set_of(snapshot, standby.instance());
   bool may_run = false;
-  for (const state::AllocView& alloc : allocs_of(snapshot, standby.instance())) {
+  for (const state::AllocView& alloc : allocs_of(snapshot, set)) {
     if (alloc.create_index() > standby.failover().start_index()) continue;
     if (alloc.client_terminal() && alloc.client_status() != state::ClientStatus::kLost) continue;
 
@@ -53,7 +58,7 @@ Result<> check_ended(const state::Snapshot& snapshot, const schema::Standby& sta
       return waits_for(std::format("allocation {} to stop", alloc.id().short_text()));
   }
 
-  const Duration lease = open_leases(snapshot, standby.instance()).longest;
+  const Duration lease = open_leases(snapshot, set).longest;
   if (may_run && lease > Duration() && since_renewal < lease_with_margin(lease))
     return waits_for("the old allocation to stop, or its lease to end");
   return {};
@@ -122,27 +127,48 @@ Result<> check_own_volume(const state::Snapshot& snapshot, const schema::Standby
   return own;
 }
 
-// Each home of groups that stay together gets the volumes that it uses.
+// A volume that has stayed behind holds its instance back, until it is restored too or its loss is accepted.
+void move_home(const state::Snapshot& snapshot, schema::Home& home, const schema::HomeCopy& arrived) {
+  std::vector<schema::HomeData> behind = volumes::data_at_stake(snapshot, home);
+  std::erase_if(behind, [&](const schema::HomeData& data) {
+    const bool is_known_empty = !data.held_files() && !data.in_use() && data.inode() != 0 && data.fault().empty();
+    return home.copies(0).node_id() == arrived.node_id() || is_known_empty || data.kind() == model::kHostPath ||
+           volumes::is_unchanged(data) ||
+           std::ranges::any_of(arrived.data(), std::bind_front(volumes::is_same_data, data));
+  });
+
+  volumes::put_restored_copy(snapshot, home, arrived);
+  for (const schema::HomeData& data : behind) {
+    schema::HomeData missing;
+    missing.set_kind(data.kind());
+    missing.set_name(data.name());
+    missing.set_fault(volumes::kPathEmpty);
+    volumes::put_data(*home.mutable_copies(0), missing);
+  }
+}
+
+// Each home of the set gets the volumes that it uses.
 std::vector<schema::Home> homes_with_arrival(const state::Snapshot& snapshot, schema::Home own,
                                              const schema::HomeCopy& arrived) {
+  volumes::DataSet set = volumes::data_set(snapshot, volumes::home_key(own));
+  if (!set.is_whole_job && set.homes.size() == 1) set.homes.clear();
+
   std::vector<schema::Home> homes;
-  for (schema::Home& home : volumes::homes_kept_together(snapshot, own.namespace_(), own.job_id())) {
+  for (schema::Home& home : set.homes) {
     schema::HomeCopy its = arrived;
     its.clear_data();
     for (const schema::HomeData& data : arrived.data()) {
-      const auto is_it = [&](const schema::HomeData& used) {
-        return used.kind() == data.kind() && used.name() == data.name();
-      };
-      if (std::ranges::any_of(home.copies(0).data(), is_it)) *its.add_data() = data;
+      if (std::ranges::any_of(home.copies(0).data(), std::bind_front(volumes::is_same_data, data)))
+        *its.add_data() = data;
     }
     if (its.data().empty()) continue;
 
-    volumes::put_restored_copy(snapshot, home, its);
+    move_home(snapshot, home, its);
     homes.push_back(std::move(home));
   }
   if (std::ranges::contains(homes, own.name(), &schema::Home::name)) return homes;
 
-  volumes::put_restored_copy(snapshot, own, arrived);
+  move_home(snapshot, own, arrived);
   homes.push_back(std::move(own));
   return homes;
 }
@@ -169,6 +195,7 @@ StandbyLink::Done make_home(const StandbyLink& link, const schema::Failover& fai
   schema::Failover& progress = *standby.row.mutable_failover();
   progress.set_installed(true);
   progress.clear_error();
+  *progress.mutable_notes() = installed.notes();
   if (progress.copied_at() == 0) progress.set_copied_at(taken_at);
   if (standby.row.node_id() == failover.node_id()) forget_complete_copy(standby.row);
   standby.row.clear_fault();
@@ -190,9 +217,17 @@ StandbyLink::Done install_copy(const StandbyLink& link, const schema::Standby& s
   if (!node_is_up(snapshot(), failover.node_id()))
     co_return Error(Code::kDenied, std::format("node {} is down", failover.node_name()));
 
+  schema::StandbyOrder details;
+  details.set_replace(failover.replace());
+  *details.mutable_choice() = failover.choice();
+  details.mutable_choice()->set_partial(!failover.automatic());
+
   schema::StandbyAnswer inspected, installed;
-  STEPPE_CO_TRY_VOID(co_await link.order(failover.node_id(), volumes::standby_order::kInspect, inspected));
+  STEPPE_CO_TRY_VOID(co_await link.order(failover.node_id(), volumes::standby_order::kInspect, inspected, details));
   if (inspected.moments_size() != 1) co_return Error(Code::kCorrupt, "the node has answered without a moment");
+  // A restore that has failed may have left its backup in the copy's place.
+  if (failover.automatic() && inspected.moments(0).taken_at() < standby.moment().taken_at())
+    co_return Error(Code::kDenied, "the node has an older copy than the servers know of");
   STEPPE_CO_TRY_VOID(co_await replace_allocs(link, failover.start_index()));
   STEPPE_CO_TRY_VOID(check_ended(snapshot(), standby, since_renewal));
 
@@ -208,8 +243,6 @@ StandbyLink::Done install_copy(const StandbyLink& link, const schema::Standby& s
     STEPPE_CO_TRY_VOID(co_await make_dynamic_volume(link, failover.node_id(), std::move(dynamic)));
   }
 
-  schema::StandbyOrder details;
-  details.set_replace(failover.replace());
   STEPPE_CO_TRY_VOID(
       co_await link.order(failover.node_id(), volumes::standby_order::kInstall, installed, std::move(details)));
   co_return co_await make_home(link, failover, installed, inspected.moments(0).taken_at());

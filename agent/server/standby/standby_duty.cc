@@ -11,6 +11,7 @@
 #include "agent/server/volumes/move_targets.h"
 #include "agent/state/tables/item_index.h"
 #include "agent/state/tables/tables.h"
+#include "agent/volumes/sets/data_loss.h"
 #include "agent/volumes/together_homes.h"
 
 namespace steppe::server {
@@ -29,36 +30,52 @@ bool is_read_by_restore(const state::Snapshot& snapshot, const schema::Failover&
   return !tables::kBackupRepositoriesByFailover.list(snapshot, failover.id()).empty();
 }
 
+bool is_failing_over(const state::Snapshot& snapshot, std::string_view key) {
+  return volumes::data_set(snapshot, key).state == volumes::DataState::kInstalling;
+}
+
+std::string key_of_alloc(const state::AllocView& alloc) {
+  return volumes::key_of({alloc.ns(), alloc.job_id(), alloc.name()});
+}
+
 }  // namespace
 
-Result<> StandbyDuty::renew_lease(const state::Snapshot& snapshot, const state::AllocView& alloc) {
-  const std::string key = volumes::standby_key(snapshot, volumes::key_of({alloc.ns(), alloc.job_id(), alloc.name()}));
-  const auto watch = watches_.find(key);
+Result<> StandbyDuty::renew_lease(const state::Snapshot& snapshot, const volumes::DataSet& set,
+                                  const state::AllocView& alloc) {
+  const auto watch = watches_.find(set.key());
   if (watch != watches_.end() && watch->second.work == Work::kBeginFailover)
     return {Code::kDenied, "the instance is failing over"};
 
-  STEPPE_TRY_VOID(check_lease(snapshot, alloc));
-  renewals_[key] = core_.loop.now();
+  STEPPE_TRY_VOID(check_lease(snapshot, set, alloc));
+  renewals_[key_of_alloc(alloc)] = core_.loop.now();
   return {};
 }
 
 Duration StandbyDuty::since_renewal(const std::string& key) const {
-  const auto renewal = renewals_.find(key);
-  return core_.loop.now() - (renewal == renewals_.end() ? term_began_ : std::max(term_began_, renewal->second));
+  const state::Snapshot snapshot = core_.store.snapshot();
+  std::set keys{key};
+  for (const state::AllocView& alloc : allocs_of(snapshot, volumes::data_set(snapshot, key)))
+    keys.insert(key_of_alloc(alloc));
+
+  MonoTime last = term_began_;
+  for (const std::string& member : keys) {
+    if (renewals_.contains(member)) last = std::max(last, renewals_.at(member));
+  }
+  return core_.loop.now() - last;
 }
 
 // ---- Work ----
 
 StandbyLink::Done StandbyDuty::refresh(StandbyPlan plan, std::stop_token stop) {
   const StandbyLink link{context_, plan.request.instance(), Uuid::random(core_.rng).text(), std::move(stop)};
-  const std::optional<WallTime> stopped_at = uncopied_stop(core_.store.snapshot(), *plan.home, {});
+  const std::optional<WallTime> stopped_at = volumes::stopped_at(core_.store.snapshot(), plan.set);
   const endpoint::Outcome<> done = co_await refresh_standby(link, plan);
 
   const std::string key = volumes::instance_key(link.instance);
   const std::string fault = tables::kStandbys.find_or_new(core_.store.snapshot(), key).row.fault();
   Watch& watch = watches_.at(key);
   watch.refreshed_at = core_.loop.now();
-  watch.last_source = plan.home->copies(0).node_id();
+  watch.last_source = plan.set.node_id();
   watch.last_stop = stopped_at;
   watch.retries_soon = fault == volumes::standby_fault::kInterrupted || fault == volumes::standby_fault::kNoNode;
   if (!done.ok())
@@ -91,7 +108,7 @@ io::Task<void> StandbyDuty::run(std::string key, std::function<StandbyLink::Done
   const std::stop_callback with_term(term, [&watch] { watch.cancel.request_stop(); });
   const endpoint::Outcome<> done = co_await make_task(watch.cancel.get_token());
 
-  const bool goes_on = volumes::is_failing_over(core_.store.snapshot(), key);
+  const bool goes_on = is_failing_over(core_.store.snapshot(), key);
   if (!done.ok()) watch.retry_at = core_.loop.now() + (goes_on ? kFailoverPoll : kFailedWorkRetry);
   if (watch.work == Work::kFailover && done.ok()) {
     watch.refreshed_at.reset();
@@ -116,28 +133,52 @@ void StandbyDuty::start(DutyPass& pass, const std::string& key, Work work,
 // ---- Decisions ----
 
 // A new leader continues the wait of the last one, so that elections put off no refresh for long.
-bool StandbyDuty::refresh_is_due(const state::Snapshot& snapshot, const StandbyPlan& plan,
-                                 const schema::Standby& standby, Watch& watch) const {
+bool StandbyDuty::refresh_is_due(const state::Snapshot& snapshot, const StandbyPlan& plan, Watch& watch) const {
+  const schema::Standby& standby = plan.set.standby;
+  const model::StandbyPolicy& policy = plan.set.policy;
   const MonoTime now = core_.loop.now();
   if (!watch.refreshed_at) {
-    const Duration waited = time_without_copy(snapshot, plan, standby, core_.loop.wall());
+    const Duration waited = time_without_copy(snapshot, plan, core_.loop.wall());
     watch.retries_soon = !standby.has_moment();
     watch.refreshed_at = standby.has_moment() || watch.inherited ? now + -waited : now;
   }
 
   // After `job home keep` or a move, the copy is of files that the instance no longer uses.
-  const std::string& source = plan.home->copies(0).node_id();
+  const std::string source = plan.set.node_id();
   if (standby.has_moment() && standby.moment().node_id() != source && watch.last_source != source) return true;
 
   // The node may be shut down next, and then only a copy from after the stop allows a failover.
-  const std::optional<WallTime> stopped_at =
-      plan.policy.lease ? uncopied_stop(snapshot, *plan.home, standby) : std::nullopt;
-  if (stopped_at && stopped_at != watch.last_stop) return true;
+  const std::optional<WallTime> stopped_at = policy.lease ? volumes::stopped_at(snapshot, plan.set) : std::nullopt;
+  if (stopped_at && stopped_at != watch.last_stop && standby.copied_at() < stopped_at->unix_ns) return true;
+  if (standby.requests() > standby.served_requests()) return true;
 
-  const Duration wait = watch.retries_soon ? std::min(plan.policy.interval, kFirstCopyDelay) : plan.policy.interval;
-  if (standby.requests() > standby.served_requests() || now >= *watch.refreshed_at + wait) return true;
+  const bool has_grown =
+      standby.fault().empty() && standby.moment().left_out().empty() && volumes::has_partial_copy(snapshot, plan.set);
+  const Duration wait = watch.retries_soon || has_grown ? std::min(policy.interval, kFirstCopyDelay) : policy.interval;
+  if (now >= *watch.refreshed_at + wait) return standby.has_moment() || !volumes::is_starting_up(snapshot, plan.set);
+
   watch.look_at = std::min(watch.look_at, *watch.refreshed_at + wait);
   return false;
+}
+
+// A node with a dead disk still renews its leases. It gets as long to recover, and then the failover ends its tasks.
+bool StandbyDuty::begin_automatic_failover(DutyPass& pass, const state::Snapshot& snapshot, const volumes::DataSet& set,
+                                           Watch& watch) {
+  const MonoTime now = core_.loop.now();
+  if (!is_on_dead_disk(snapshot, set)) watch.disk_died_at.reset();
+  else if (!watch.disk_died_at) watch.disk_died_at = now;
+
+  const std::optional<schema::Failover> failover = automatic_failover(snapshot, set, core_.loop.wall());
+  if (!failover || now < watch.retry_at) return false;
+  const Duration lease = std::max(*set.policy.lease, open_leases(snapshot, set).longest);
+  if ((watch.disk_died_at ? now - *watch.disk_died_at : since_renewal(set.key())) < lease_with_margin(lease))
+    return false;
+
+  const auto write = begin_failover(snapshot, set.anchor, *failover, core_.rng);
+  if (write.ok())
+    start(pass, set.key(), Work::kBeginFailover,
+          [this, begun = *write](const std::stop_token&) { return commit(begun); });
+  return write.ok();
 }
 
 void StandbyDuty::look(DutyPass& pass, const state::Snapshot& snapshot, const std::string& key, Watch& watch) {
@@ -153,23 +194,19 @@ void StandbyDuty::look(DutyPass& pass, const state::Snapshot& snapshot, const st
     });
   }
 
-  const StandbyPlan plan = plan_standby(snapshot, key, standby);
-  watch.look_at = now + (plan.policy.lease ? kLeasedLookPeriod : kLookPeriod);
-  if (const std::optional<schema::Failover> failover = automatic_failover(snapshot, plan, key)) {
-    const Duration lease = std::max(*plan.policy.lease, open_leases(snapshot, standby.instance()).longest);
-    const auto write = begin_failover(snapshot, standby.instance(), *failover, core_.rng);
-    if (write.ok() && since_renewal(key) >= lease_with_margin(lease) && now >= watch.retry_at)
-      return start(pass, key, Work::kBeginFailover,
-                   [this, begun = *write](const std::stop_token&) { return commit(begun); });
-  }
+  const StandbyPlan plan = plan_standby(snapshot, key);
+  const bool is_leased = plan.set.policy.lease && plan.set.key() == key;
+  watch.look_at = now + (is_leased ? kLeasedLookPeriod : kLookPeriod);
+  if (is_leased && begin_automatic_failover(pass, snapshot, plan.set, watch)) return;
 
+  const bool has_new_fault =
+      row && !plan.unfit.empty() && standby.error() != plan.unfit && plan.set.state == plan.set.home_state;
   if (plan.need == StandbyPlan::Need::kRefresh) {
     // A refresh that ends wakes the duty.
-    if (!refresh_is_due(snapshot, plan, standby, watch)) return;
+    if (!refresh_is_due(snapshot, plan, watch)) return;
     if (refreshes_ >= kMaxRefreshes) watch.look_at = now + 1s;
     else start(pass, key, Work::kRefresh, std::bind_front(&StandbyDuty::refresh, this, plan));
-  } else if (standby.requests() > standby.served_requests() ||
-             (row && !plan.unfit.empty() && standby.error() != plan.unfit)) {
+  } else if (standby.requests() > standby.served_requests() || has_new_fault) {
     const std::string why = plan.unfit.empty() ? "the instance is to have no copy" : plan.unfit;
     start(pass, key, Work::kRefresh, std::bind_front(&StandbyDuty::refuse_requests, this, standby.instance(), why));
   } else if (plan.need == StandbyPlan::Need::kDelete && row && now >= watch.retry_at &&
@@ -220,7 +257,7 @@ void StandbyDuty::attend(DutyPass& pass, const std::string& key) {
   if (watch.work != Work::kRefresh && watch.work != Work::kDelete) return;
   const bool has_changed =
       pass.changes.keys(tables::kStandbys).contains(key) || pass.changes.keys(tables::kHomes).contains(key);
-  if (has_changed && volumes::is_failing_over(snapshot, key)) watch.cancel.request_stop();
+  if (has_changed && is_failing_over(snapshot, key)) watch.cancel.request_stop();
 }
 
 io::Task<endpoint::Outcome<>> StandbyDuty::pass(DutyPass& pass) {

@@ -21,7 +21,7 @@ class StandbyDuty {
 
   io::Task<endpoint::Outcome<>> pass(DutyPass& pass);
   // Puts off the failover of the allocation's instance. kDenied: it is too late for that.
-  Result<> renew_lease(const state::Snapshot& snapshot, const state::AllocView& alloc);
+  Result<> renew_lease(const state::Snapshot& snapshot, const volumes::DataSet& set, const state::AllocView& alloc);
 
  private:
   enum class Work : uint8_t { kNone, kRefresh, kDelete, kBeginFailover, kFailover };
@@ -33,14 +33,16 @@ class StandbyDuty {
     bool retries_soon = true;
     bool inherited = false;  // from an earlier leader, and without a failover since
     std::string last_source;  // the home at the last refresh
-    std::optional<WallTime> last_stop = {};  // the uncopied_stop() at the last refresh
+    std::optional<WallTime> last_stop = {};  // volumes::stopped_at() at the last refresh
+    std::optional<MonoTime> disk_died_at = {};
     MonoTime retry_at = {};  // for all other work that has failed
   };
 
   void attend(DutyPass& pass, const std::string& key);
   void look(DutyPass& pass, const state::Snapshot& snapshot, const std::string& key, Watch& watch);
-  bool refresh_is_due(const state::Snapshot& snapshot, const StandbyPlan& plan, const schema::Standby& standby,
-                      Watch& watch) const;
+  bool begin_automatic_failover(DutyPass& pass, const state::Snapshot& snapshot, const volumes::DataSet& set,
+                                Watch& watch);
+  bool refresh_is_due(const state::Snapshot& snapshot, const StandbyPlan& plan, Watch& watch) const;
   Duration since_renewal(const std::string& key) const;
   void start(DutyPass& pass, const std::string& key, Work work,
              std::function<StandbyLink::Done(std::stop_token)> make_task);

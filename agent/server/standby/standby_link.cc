@@ -75,6 +75,8 @@ void forget_complete_copy(schema::Standby& standby) {
   standby.clear_copied_at();
   standby.clear_paused();
   standby.clear_sent_bytes();
+  standby.clear_unchanged();
+  standby.clear_damage();
 }
 
 }  // namespace steppe::server

@@ -16,6 +16,7 @@
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/rows.h"
+#include "agent/volumes/sets/data_loss.h"
 #include "agent/volumes/together_homes.h"
 #include "init/base/assert.h"
 
@@ -23,6 +24,7 @@ namespace steppe::server {
 namespace {
 
 constexpr size_t kMaxStandbyCandidates = 3;
+constexpr int kRenewalNotesPerLimit = 6;
 
 bool takes_standby_orders(const schema::Node& node) {
   return node.attributes().contains(volumes::kTakesStandbyAttribute);
@@ -41,63 +43,24 @@ bool keep_default_volumes(schema::MomentRequest& request) {
   return !all.empty() && std::ranges::all_of(all, is_copied_by_default);
 }
 
-// An instance that does not wait for its home starts empty on another node, which must not replace the copy.
-bool has_left_its_data(const schema::Home& home, const schema::Standby& standby) {
-  const schema::HomeCopy* source = volumes::copy_on(home, standby.moment().node_id());
-  return source != nullptr && source != &home.copies(0) && !source->released() && source->moved_to().empty() &&
-         !home.copies(0).restored();
-}
-
-std::string why_unfit(const state::Snapshot& snapshot, const schema::Home& home, const schema::Standby& standby) {
-  const schema::HomeCopy* copy = volumes::home_copy(snapshot, home);
-  if (copy == nullptr) return "the instance has no home";
-  if (!node_is_up(snapshot, copy->node_id())) return std::format("node {} is down", copy->node_name());
-
-  const schema::Node node = volumes::find_node(snapshot, copy->node_id())->decode();
-  if (!takes_standby_orders(node)) return std::format("node {} runs an earlier release", node.name());
-  if (model::has_failing_disk(node)) return std::format("a disk of node {} is failing", node.name());
-  if (volumes::has_lost_data(snapshot, home)) return "the instance has lost its data";
-  if (has_left_its_data(home, standby))
-    return std::format("the instance has started without its data of node {}", standby.moment().node_name());
-  return {};
-}
-
-std::string why_any_is_unfit(const state::Snapshot& snapshot, const schema::Home& home,
-                             const std::vector<schema::Home>& together, const schema::Standby& standby) {
-  if (std::string why = why_unfit(snapshot, home, standby); !why.empty()) return why;
-
-  for (const schema::Home& other : together) {
-    if (std::string why = why_unfit(snapshot, other, standby); !why.empty()) return other.name() + ": " + why;
-    if (other.copies(0).node_id() != home.copies(0).node_id()) return other.name() + " has its data on another node";
-  }
-  return {};
-}
-
-bool is_same_data(const schema::HomeData& one, const schema::HomeData& other) {
-  return one.kind() == other.kind() && one.name() == other.name();
-}
-
-void add_volumes_of(const state::Snapshot& snapshot, const schema::Home& home, schema::MomentRequest& request) {
-  const schema::MomentRequest its = volumes::moment_request(snapshot, home);
-  for (const schema::MomentVolume& volume : its.volumes()) {
-    const auto is_it = [&](const schema::MomentVolume& known) { return is_same_data(known.data(), volume.data()); };
-    if (std::ranges::none_of(request.volumes(), is_it)) *request.add_volumes() = volume;
-  }
+std::string why_unfit(const state::Snapshot& snapshot, const volumes::DataSet& set) {
+  if (!set.allows(volumes::DataAction::kCopy)) return set.cause;
+  const schema::Node node = volumes::find_node(snapshot, set.node_id())->decode();
+  return takes_standby_orders(node) ? "" : std::format("node {} runs an earlier release", node.name());
 }
 
 // A volume that had files in the last copy must still have some.
 void expect_files(const schema::Standby& standby, schema::MomentRequest& request) {
   for (schema::MomentVolume& volume : *request.mutable_volumes()) {
     volume.set_has_files(std::ranges::any_of(standby.moment().volumes(), [&](const schema::MomentVolume& copied) {
-      return copied.has_files() && copied.data().kind() == volume.data().kind() &&
-             copied.data().name() == volume.data().name();
+      return copied.has_files() && volumes::is_same_data(copied.data(), volume.data());
     }));
   }
 }
 
 // What the instance needs of a node, but for its named volumes, which a standby copy does not touch.
 volumes::VolumeGroup group_for_standby(const StandbyPlan& plan) {
-  volumes::VolumeGroup group{.homes = {*plan.home}};
+  volumes::VolumeGroup group{.homes = plan.set.homes};
   for (const schema::MomentVolume& volume : plan.request.volumes()) {
     if (volume.host_volume().empty()) continue;
     group.volumes.emplace_back().set_name(volume.data().name());
@@ -105,70 +68,62 @@ volumes::VolumeGroup group_for_standby(const StandbyPlan& plan) {
   return group;
 }
 
-bool waits_out_a_rollout(const state::Snapshot& snapshot, const schema::InstanceName& instance) {
-  return std::ranges::any_of(allocs_of(snapshot, instance), [&](const state::AllocView& alloc) {
+bool waits_out_a_rollout(const state::Snapshot& snapshot, const volumes::DataSet& set) {
+  return std::ranges::any_of(allocs_of(snapshot, set), [&](const state::AllocView& alloc) {
     return !alloc.terminal() && scheduler::staying_on(snapshot, alloc.node_id()).contains(alloc.id());
   });
 }
 
 }  // namespace
 
-StandbyPlan plan_standby(const state::Snapshot& snapshot, std::string_view key, const schema::Standby& standby) {
-  StandbyPlan plan{.home = tables::kHomes.find(snapshot, key)};
-  const schema::InstanceName instance = plan.home ? volumes::instance_of(*plan.home) : standby.instance();
-  const auto view = snapshot.job(instance.namespace_(), instance.job_id());
-  if (!view && (!plan.home || volumes::home_copy(snapshot, *plan.home) == nullptr)) {
-    plan.need = StandbyPlan::Need::kDelete;
+StandbyPlan plan_standby(const state::Snapshot& snapshot, std::string_view key) {
+  using enum StandbyPlan::Need;
+  StandbyPlan plan{.set = volumes::data_set(snapshot, key)};
+  const volumes::DataSet& set = plan.set;
+  if (set.home_state == volumes::DataState::kHomeless && !snapshot.job(set.anchor.namespace_(), set.anchor.job_id())) {
+    plan.need = kDelete;
     return plan;
   }
 
-  const schema::Job job = view ? view->decode() : schema::Job();
-  const schema::TaskGroup* group = model::find_group(job, instance.task_group());
-  if (group != nullptr) plan.policy = model::standby_policy(job, *group);
-
-  // A copy from before the job kept its groups together goes, since the one of all groups replaces it.
-  const auto together = volumes::homes_kept_together(snapshot, instance.namespace_(), instance.job_id());
-  if (!together.empty() && volumes::standby_key(snapshot, key) != key) {
-    plan.need = StandbyPlan::Need::kDelete;
-    return plan;
-  }
-
-  plan.unfit = plan.home ? why_any_is_unfit(snapshot, *plan.home, together, standby) : "the instance has no home";
-  plan.wanted = plan.policy.wanted.value_or(cluster_settings::kStandbyCopies.is_on(snapshot));
+  plan.unfit = why_unfit(snapshot, set);
+  plan.wanted = set.policy.wanted.value_or(cluster_settings::kStandbyCopies.is_on(snapshot));
   if (!plan.unfit.empty()) return plan;
 
-  plan.request = volumes::moment_request(snapshot, *plan.home);
-  for (const schema::Home& other : together) add_volumes_of(snapshot, other, plan.request);
-  if (plan.wanted && !plan.policy.wanted) {
-    const auto node = volumes::find_node(snapshot, plan.home->copies(0).node_id());
+  plan.request = volumes::moment_request(snapshot, set);
+  if (plan.wanted && !set.policy.wanted) {
+    const auto node = volumes::find_node(snapshot, set.node_id());
     plan.wanted = keep_default_volumes(plan.request) && !model::is_edge(node->decode());
   }
   plan.wanted = plan.wanted && !plan.request.volumes().empty();
-  plan.need = plan.wanted ? StandbyPlan::Need::kRefresh : StandbyPlan::Need::kDelete;
-  expect_files(standby, plan.request);
+  plan.need = plan.wanted ? kRefresh : kDelete;
+  expect_files(set.standby, plan.request);
+
+  // A copy from before the instance joined its set stays until the set's own replaces it.
+  if (plan.wanted && set.key() != key)
+    plan.need = set.standby.has_moment() && !volumes::has_partial_copy(snapshot, set) ? kDelete : kKeep;
   return plan;
 }
 
-Duration time_without_copy(const state::Snapshot& snapshot, const StandbyPlan& plan, const schema::Standby& standby,
-                           WallTime now) {
+Duration time_without_copy(const state::Snapshot& snapshot, const StandbyPlan& plan, WallTime now) {
   STEPPE_ASSERT(plan.need == StandbyPlan::Need::kRefresh);
-  const auto alloc = volumes::find_alloc(snapshot, plan.home->copies(0).alloc_id());
-  if (!standby.has_moment() && !alloc) return plan.policy.interval;
+  const volumes::DataSet& set = plan.set;
+  const auto alloc = volumes::find_alloc(snapshot, set.homes.front().copies(0).alloc_id());
+  if (!set.standby.has_moment() && !alloc) return set.policy.interval;
 
-  const WallTime since{standby.has_moment() ? standby.copied_at() : alloc->create_time()};
-  return std::clamp(now - since, Duration(), plan.policy.interval);
+  const WallTime since{set.standby.has_moment() ? set.standby.copied_at() : alloc->create_time()};
+  return std::clamp(now - since, Duration(), set.policy.interval);
 }
 
 std::vector<std::string> standby_candidates(const state::Snapshot& snapshot, const StandbyPlan& plan,
                                             const schema::Standby& standby) {
   STEPPE_ASSERT(plan.need == StandbyPlan::Need::kRefresh);
-  const auto source = volumes::find_node(snapshot, plan.home->copies(0).node_id());
+  const auto source = volumes::find_node(snapshot, plan.set.node_id());
   const volumes::VolumeGroup group = group_for_standby(plan);
 
   // The last copy's node needs only what has changed. On a node with an older home, a failover would meet its files.
   std::vector<MoveTarget> targets = move_targets(snapshot, group);
   std::ranges::stable_sort(targets, {}, [&](const MoveTarget& target) {
-    return std::tuple(!target.refusal.empty(), volumes::copy_on(*plan.home, target.node_id) != nullptr,
+    return std::tuple(!target.refusal.empty(), volumes::copy_on(plan.set.homes.front(), target.node_id) != nullptr,
                       target.node_id != standby.node_id());
   });
 
@@ -179,25 +134,16 @@ std::vector<std::string> standby_candidates(const state::Snapshot& snapshot, con
 
     const schema::Node node = view->decode();
     if (!takes_standby_orders(node) || model::has_failing_disk(node)) continue;
-    if (model::is_edge(node) && !plan.policy.wanted) continue;
+    if (model::is_edge(node) && !plan.set.policy.wanted) continue;
     if (target_refusal(snapshot, group, target.node_id).empty()) candidates.push_back(target.node_id);
     if (candidates.size() == kMaxStandbyCandidates) break;
   }
   return candidates;
 }
 
-std::vector<state::AllocView> allocs_of(const state::Snapshot& snapshot, const schema::InstanceName& instance) {
-  const bool all = volumes::keeps_groups_together(snapshot, instance.namespace_(), instance.job_id());
-  std::vector<state::AllocView> allocs;
-  for (const auto& alloc : snapshot.allocs_by_job(instance.namespace_(), instance.job_id(), state::Incarnation::kAny)) {
-    if (all || alloc.name() == instance.name()) allocs.push_back(alloc);
-  }
-  return allocs;
-}
-
-Leases open_leases(const state::Snapshot& snapshot, const schema::InstanceName& instance) {
+Leases open_leases(const state::Snapshot& snapshot, const volumes::DataSet& set) {
   Leases leases;
-  for (const state::AllocView& alloc : allocs_of(snapshot, instance)) {
+  for (const state::AllocView& alloc : allocs_of(snapshot, set)) {
     if (alloc.client_terminal() && alloc.client_status() != state::ClientStatus::kLost) continue;
 
     const schema::Job job = alloc.job().decode();
@@ -212,73 +158,66 @@ Leases open_leases(const state::Snapshot& snapshot, const schema::InstanceName& 
 Duration lease_with_margin(Duration lease) { return lease + lease / 10 + std::chrono::seconds(5); }
 
 // A released copy is one that the owner has given up, unless another instance has come to use the same volume.
-bool holds_only_released_data(const state::Snapshot& snapshot, const schema::Home& home,
-                              const schema::Standby& standby) {
-  std::set<std::string> own{volumes::home_key(home)};
-  for (const schema::Home& other : volumes::homes_kept_together(snapshot, home.namespace_(), home.job_id()))
-    own.insert(volumes::home_key(other));
-
+bool holds_only_released_data(const state::Snapshot& snapshot, const volumes::DataSet& set) {
+  const schema::Standby& standby = set.standby;
   const std::vector<schema::Home> there = volumes::homes_on(snapshot, standby.node_id());
   return std::ranges::all_of(standby.moment().volumes(), [&](const schema::MomentVolume& volume) {
     bool released = false;
     for (const schema::Home& other : there) {
       const schema::HomeCopy& copy = *volumes::copy_on(other, standby.node_id());
-      if (std::ranges::none_of(copy.data(), std::bind_front(is_same_data, std::cref(volume.data())))) continue;
-      if (!copy.released() || !own.contains(volumes::home_key(other))) return false;
+      if (std::ranges::none_of(copy.data(), std::bind_front(volumes::is_same_data, std::cref(volume.data())))) continue;
+      if (!copy.released() || !std::ranges::contains(set.homes, volumes::home_key(other), volumes::home_key))
+        return false;
       released = true;
     }
     return released;
   });
 }
 
-std::optional<WallTime> uncopied_stop(const state::Snapshot& snapshot, const schema::Home& home,
-                                      const schema::Standby& standby) {
-  const schema::HomeCopy& copy = home.copies(0);
-  const auto writer = volumes::find_alloc(snapshot, copy.alloc_id());
-  if (!writer || writer->client_status() != state::ClientStatus::kComplete) return std::nullopt;
+bool is_on_dead_disk(const state::Snapshot& snapshot, const volumes::DataSet& set) {
+  if (set.home_state != volumes::DataState::kFailing && set.home_state != volumes::DataState::kLost) return false;
 
-  int64_t ended_at = writer->modify_time();
-  for (const state::AllocView& alloc : allocs_of(snapshot, volumes::instance_of(home))) {
-    if (alloc.node_id().text() != copy.node_id()) continue;
-
-    // The node may have failed under an allocation of another group, or under the next one.
-    const bool was_lost = alloc.client_status() == state::ClientStatus::kLost;
-    if (!alloc.client_terminal() || (was_lost && alloc.modify_index() > writer->modify_index())) return std::nullopt;
-    ended_at = std::max(ended_at, alloc.modify_time());
+  const schema::MomentRequest request = volumes::moment_request(snapshot, set);
+  for (const model::FailingDisk& disk : model::failing_disks(volumes::find_node(snapshot, set.node_id())->decode())) {
+    const auto is_on_it = [&](const schema::MomentVolume& volume) {
+      if (disk.volume.empty()) return is_copied_by_default(volume);
+      return volume.data().kind() == model::kHostVolume && volume.data().name() == disk.volume;
+    };
+    if (std::ranges::any_of(request.volumes(), is_on_it)) return true;
   }
-  return standby.copied_at() < ended_at ? std::optional(WallTime{ended_at}) : std::nullopt;
+  return false;
 }
 
-std::optional<schema::Failover> automatic_failover(const state::Snapshot& snapshot, const StandbyPlan& plan,
-                                                   std::string_view key) {
-  const schema::HomeCopy* copy = plan.home ? volumes::home_copy(snapshot, *plan.home) : nullptr;
-  if (!plan.policy.lease || copy == nullptr || node_is_up(snapshot, copy->node_id())) return std::nullopt;
+std::optional<schema::Failover> automatic_failover(const state::Snapshot& snapshot, const volumes::DataSet& set,
+                                                   WallTime now) {
+  if (!set.policy.lease || !set.allows(volumes::DataAction::kFailOverUnasked)) return std::nullopt;
+  if (node_is_up(snapshot, set.node_id()) && !is_on_dead_disk(snapshot, set)) return std::nullopt;
 
-  const std::optional<schema::Standby> standby = volumes::usable_standby(snapshot, key);
-  if (!standby || volumes::instance_key(standby->instance()) != key) return std::nullopt;
-  if (standby->node_id() == copy->node_id() || standby->moment().node_id() != copy->node_id()) return std::nullopt;
-  if (snapshot.job(plan.home->namespace_(), plan.home->job_id())->stop() ||
-      volumes::data_at_stake(snapshot, *plan.home).empty())
-    return std::nullopt;
-
-  if (uncopied_stop(snapshot, *plan.home, *standby) || waits_out_a_rollout(snapshot, standby->instance()))
-    return std::nullopt;
+  const schema::Home& home = set.homes.front();
+  if (snapshot.job(home.namespace_(), home.job_id())->stop()) return std::nullopt;
+  if (volumes::data_at_stake(snapshot, home).empty() || waits_out_a_rollout(snapshot, set)) return std::nullopt;
+  if (!volumes::check_loss_is_agreed(snapshot, set, now).ok()) return std::nullopt;
 
   // Only a lease shows that the instance runs no longer. An earlier release takes the job's key for any other.
-  const bool enforced = takes_standby_orders(volumes::find_node(snapshot, copy->node_id())->decode());
-  const bool known = copy->alloc_id().empty() || volumes::find_alloc(snapshot, copy->alloc_id());
-  if (!enforced || !known || !open_leases(snapshot, standby->instance()).all_leased) return std::nullopt;
+  const std::string& writer = home.copies(0).alloc_id();
+  const bool enforced = takes_standby_orders(volumes::find_node(snapshot, set.node_id())->decode());
+  const bool known = writer.empty() || volumes::find_alloc(snapshot, writer);
+  if (!enforced || !known || !open_leases(snapshot, set).all_leased) return std::nullopt;
 
   schema::Failover failover;
-  failover.set_node_id(standby->node_id());
+  failover.set_node_id(set.standby.node_id());
   failover.set_automatic(true);
-  failover.set_replace(holds_only_released_data(snapshot, *plan.home, *standby));
+  failover.set_replace(holds_only_released_data(snapshot, set));
   return failover;
 }
 
-Result<> check_lease(const state::Snapshot& snapshot, const state::AllocView& alloc) {
-  if (volumes::is_failing_over(snapshot, volumes::key_of({alloc.ns(), alloc.job_id(), alloc.name()})))
-    return {Code::kDenied, "the instance is failing over"};
+void note_renewal(const model::StandbyPolicy& policy, WallTime now, schema::Standby& row) {
+  const Duration ahead = policy.max_loss.value_or(std::chrono::minutes(15)) / kRenewalNotesPerLimit;
+  if (row.leased_until() < now.unix_ns) row.set_leased_until((now + ahead).unix_ns);
+}
+
+Result<> check_lease(const state::Snapshot& snapshot, const volumes::DataSet& set, const state::AllocView& alloc) {
+  if (!set.allows(volumes::DataAction::kRun)) return {Code::kDenied, "the instance is failing over"};
 
   // An allocation that is being stopped at its home keeps its time to stop.
   const std::optional<schema::Home> home = volumes::find_home(snapshot, alloc);

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "agent/model/standby/standby_policy.h"
+#include "agent/volumes/sets/data_set.h"
 #include "agent/volumes/standby.h"
 
 // What the leader has to do about one instance's standby copy. Pure.
@@ -21,19 +22,17 @@ struct StandbyPlan {
 
   Need need = Need::kKeep;
   bool wanted = false;
-  model::StandbyPolicy policy = {};
-  std::optional<schema::Home> home = {};
+  volumes::DataSet set = {};
   schema::MomentRequest request = {};
   std::string unfit = {};  // why the home must not be copied now
 };
 
-// `standby` is blank if the instance has no row.
-StandbyPlan plan_standby(const state::Snapshot& snapshot, std::string_view key, const schema::Standby& standby);
+// Only the key of a set's anchor gets a refresh.
+StandbyPlan plan_standby(const state::Snapshot& snapshot, std::string_view key);
 
 // The time that the instance has waited for its next copy, up to its interval: since the last copy, or else since its
 // allocation was placed. Requires Need::kRefresh.
-Duration time_without_copy(const state::Snapshot& snapshot, const StandbyPlan& plan, const schema::Standby& standby,
-                           WallTime now);
+Duration time_without_copy(const state::Snapshot& snapshot, const StandbyPlan& plan, WallTime now);
 
 // The nodes that could run the instance on a copy, best first. Requires Need::kRefresh.
 std::vector<std::string> standby_candidates(const state::Snapshot& snapshot, const StandbyPlan& plan,
@@ -44,26 +43,23 @@ struct Leases {
   bool all_leased = true;
 };
 // Of the instance's allocations whose node has not said that they ended.
-Leases open_leases(const state::Snapshot& snapshot, const schema::InstanceName& instance);
+Leases open_leases(const state::Snapshot& snapshot, const volumes::DataSet& set);
 // How long after the last renewal a lease has surely ended, with room for clocks that differ and for the kill.
 Duration lease_with_margin(Duration lease);
 
 // Tells whether the volumes that a failover would meet on the copy's node are ones that the owner has given up.
-bool holds_only_released_data(const state::Snapshot& snapshot, const schema::Home& home,
-                              const schema::Standby& standby);
+bool holds_only_released_data(const state::Snapshot& snapshot, const volumes::DataSet& set);
 
-// If the servers have stopped the instance at its home, and the copy is from before that, returns when it ended.
-std::optional<WallTime> uncopied_stop(const state::Snapshot& snapshot, const schema::Home& home,
-                                      const schema::Standby& standby);
+// Tells whether a disk with one of the set's volumes fails, on a node that is up.
+bool is_on_dead_disk(const state::Snapshot& snapshot, const volumes::DataSet& set);
 
-// The automatic failover that the instance is to get once its leases have run out, if any. There is none that would
-// lose what was written before a planned stop.
-std::optional<schema::Failover> automatic_failover(const state::Snapshot& snapshot, const StandbyPlan& plan,
-                                                   std::string_view key);
+// The automatic failover that the set is to get once its leases have run out, if any.
+std::optional<schema::Failover> automatic_failover(const state::Snapshot& snapshot, const volumes::DataSet& set,
+                                                   WallTime now);
 
-// kDenied unless the allocation may run on.
-Result<> check_lease(const state::Snapshot& snapshot, const state::AllocView& alloc);
-
-std::vector<state::AllocView> allocs_of(const state::Snapshot& snapshot, const schema::InstanceName& instance);
+// kDenied unless the allocation, which is of that set, may run on.
+Result<> check_lease(const state::Snapshot& snapshot, const volumes::DataSet& set, const state::AllocView& alloc);
+// Enters a renewal into the row. It is dated ahead, so that only few renewals change the row.
+void note_renewal(const model::StandbyPolicy& policy, WallTime now, schema::Standby& row);
 
 }  // namespace steppe::server

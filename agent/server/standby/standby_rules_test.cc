@@ -8,9 +8,13 @@
 #include "agent/model/settings/job_settings.h"
 #include "agent/scheduler/test_cluster.h"
 #include "agent/server/standby/failover.h"
+#include "agent/server/volumes/move_writes.h"
 #include "agent/state/settings/cluster_settings.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
+#include "agent/volumes/moves.h"
+#include "agent/volumes/node_data.h"
+#include "agent/volumes/sets/data_loss.h"
 
 namespace steppe::server {
 namespace {
@@ -44,6 +48,7 @@ class StandbyRules : public testing::Test, public scheduler::TestCluster {
     start_on(a_);
     *standby_.mutable_instance() = volumes::instance_of(home_);
     standby_.set_node_id(b_);
+    standby_.set_copied_at((placed() + -10s).unix_ns);
     standby_.mutable_moment()->set_node_id(a_);
     *standby_.mutable_moment()->add_volumes()->mutable_data() = home_.copies(0).data(0);
     standby_.mutable_moment()->mutable_volumes(0)->set_has_files(true);
@@ -76,8 +81,43 @@ class StandbyRules : public testing::Test, public scheduler::TestCluster {
   }
 
   std::string key() const { return volumes::home_key(home_); }
-  StandbyPlan plan() { return plan_standby(snapshot(), key(), standby_); }
-  Result<> lease() { return check_lease(snapshot(), *volumes::find_alloc(snapshot(), alloc_)); }
+  StandbyPlan plan() { return plan_standby(snapshot(), key()); }
+  volumes::DataSet set() { return volumes::data_set(snapshot(), key()); }
+  void store_standby() { write({tables::kStandbys.put(key(), standby_)}); }
+  WallTime placed() { return {volumes::find_alloc(snapshot(), alloc_)->create_time()}; }
+  std::optional<schema::Failover> automatic() { return automatic_failover(snapshot(), set(), placed() + 1min); }
+
+  void go_down_at(WallTime time) {
+    schema::LogNodeStatus command;
+    command.set_node_id(a_);
+    command.set_status("down");
+    command.set_updated_at(time.unix_ns / std::nano::den);
+    apply(schema::LOG_NODE_STATUS, command);
+  }
+
+  // Adds a group that has started on node a with these volumes, and returns the key of its home.
+  std::string add_group(const std::string& name, const std::vector<std::string>& names) {
+    schema::TaskGroup group = db_.task_groups(0);
+    group.set_name(name);
+    schema::Home home = home_;
+    home.set_task_group(name);
+    home.set_name("db." + name + "[0]");
+    group.clear_tasks();
+    home.mutable_copies(0)->clear_data();
+    for (const std::string& volume : names) {
+      schema::Task& task = *group.add_tasks() = db_.task_groups(0).tasks(0);
+      task.set_name(volume);
+      (*task.mutable_config())["volumes"].set_text(volume + ":/data");
+      (*home.mutable_copies(0)->add_data() = home_.copies(0).data(0)).set_name(volume);
+    }
+
+    *db_.add_task_groups() = group;
+    submit(db_);
+    write(volumes::home_writes(snapshot(), home));
+    return volumes::home_key(home);
+  }
+
+  Result<> lease() { return check_lease(snapshot(), set(), *volumes::find_alloc(snapshot(), alloc_)); }
 
   schema::Job db_ = job("db", 1);
   std::string a_, b_, alloc_;
@@ -95,13 +135,14 @@ TEST_F(StandbyRules, TheDefaultCopiesANamedVolumeUpToItsLimit) {
 
 TEST_F(StandbyRules, TheWaitForACopyIsKnownFromTheState) {
   begin({{job_settings::kStandby.key, "2m"}});
-  const WallTime placed{volumes::find_alloc(snapshot(), alloc_)->create_time()};
-  EXPECT_EQ(time_without_copy(snapshot(), plan(), {}, placed + 40s), 40s);
-  EXPECT_EQ(time_without_copy(snapshot(), plan(), {}, placed + -1h), 0s);
+  write({tables::kStandbys.erase(key())});
+  EXPECT_EQ(time_without_copy(snapshot(), plan(), placed() + 40s), 40s);
+  EXPECT_EQ(time_without_copy(snapshot(), plan(), placed() + -1h), 0s);
 
-  standby_.set_copied_at((placed + 30s).unix_ns);
-  EXPECT_EQ(time_without_copy(snapshot(), plan(), standby_, placed + 40s), 10s);
-  EXPECT_EQ(time_without_copy(snapshot(), plan(), standby_, placed + 1h), 2min);
+  standby_.set_copied_at((placed() + 30s).unix_ns);
+  store_standby();
+  EXPECT_EQ(time_without_copy(snapshot(), plan(), placed() + 40s), 10s);
+  EXPECT_EQ(time_without_copy(snapshot(), plan(), placed() + 1h), 2min);
 }
 
 TEST_F(StandbyRules, AnEdgeNodeIsLeftAloneUnlessTheJobAsks) {
@@ -156,27 +197,27 @@ TEST_F(StandbyRules, CopiesGoOnlyWhereTheJobCouldRun) {
 TEST_F(StandbyRules, OnlyALeasedInstanceFailsOverByItself) {
   begin();
   set_status(a_, "down");
-  EXPECT_FALSE(automatic_failover(snapshot(), plan(), key()));
+  EXPECT_FALSE(automatic());
 
   // The allocation on the silent node is still that of the version without a lease.
   (*db_.mutable_meta())[job_settings::kFailover.key] = "auto";
   submit(db_);
-  EXPECT_FALSE(automatic_failover(snapshot(), plan(), key()));
+  EXPECT_FALSE(automatic());
 }
 
 TEST_F(StandbyRules, APlannedStopFailsOverOnlyToACopyFromAfterIt) {
   begin({{job_settings::kFailover.key, "20s"}});
-  EXPECT_FALSE(uncopied_stop(snapshot(), home_, standby_));
+  EXPECT_FALSE(volumes::stopped_at(snapshot(), set()));
 
   report(alloc_, "complete");
   set_status(a_, "down");
-  const std::optional<WallTime> stopped_at = uncopied_stop(snapshot(), home_, standby_);
+  const std::optional<WallTime> stopped_at = volumes::stopped_at(snapshot(), set());
   ASSERT_TRUE(stopped_at);
-  EXPECT_FALSE(automatic_failover(snapshot(), plan(), key()));
+  EXPECT_FALSE(automatic());
 
   standby_.set_copied_at(stopped_at->unix_ns);
   write({tables::kStandbys.put(key(), standby_)});
-  EXPECT_TRUE(automatic_failover(snapshot(), plan(), key()));
+  EXPECT_TRUE(automatic());
 }
 
 TEST_F(StandbyRules, ARolloutsRebootIsWaitedOutUntilItGivesTheNodeUp) {
@@ -185,20 +226,120 @@ TEST_F(StandbyRules, ARolloutsRebootIsWaitedOutUntilItGivesTheNodeUp) {
   stay.add_alloc_ids(alloc_);
   write({tables::kNodeStays.put(a_, stay)});
   set_status(a_, "down");
-  EXPECT_FALSE(automatic_failover(snapshot(), plan(), key()));
+  EXPECT_FALSE(automatic());
 
   write({tables::kNodeStays.erase(a_)});
-  EXPECT_TRUE(automatic_failover(snapshot(), plan(), key()));
+  EXPECT_TRUE(automatic());
+}
+
+TEST_F(StandbyRules, AnOrderlyShutdownIsWaitedOut) {
+  begin({{job_settings::kFailover.key, "20s"}});
+  go_down_at(placed());
+  EXPECT_TRUE(automatic());
+
+  standby_.set_shut_down(true);
+  store_standby();
+  EXPECT_FALSE(automatic());
+}
+
+TEST_F(StandbyRules, TheLimitCountsFromTheCopyToTheLastContact) {
+  begin({{job_settings::kFailover.key, "20s"}});
+  const WallTime later = placed() + 24h;
+  EXPECT_EQ(volumes::data_loss(snapshot(), set(), later).least(), 24h + 10s);
+
+  go_down_at(placed() + 14min);
+  EXPECT_TRUE(automatic_failover(snapshot(), set(), later));
+  go_down_at(placed() + 16min);
+  EXPECT_FALSE(automatic_failover(snapshot(), set(), later));
+
+  (*db_.mutable_meta())[job_settings::kFailoverLoss.key] = "any";
+  submit(db_);
+  EXPECT_TRUE(automatic_failover(snapshot(), set(), later));
+}
+
+TEST_F(StandbyRules, AnOutageOfTheServersIsNoLoss) {
+  begin({{job_settings::kFailover.key, "20s"}});
+  note_renewal(set().policy, placed(), standby_);
+  note_renewal(set().policy, placed() + 1min, standby_);
+  store_standby();
+
+  go_down_at(placed() + 8h);
+  EXPECT_EQ(volumes::data_loss(snapshot(), set(), placed() + 9h).by_failover, 160s);
+}
+
+TEST_F(StandbyRules, APartialOrDamagedCopyNeverStartsUnasked) {
+  begin({{job_settings::kFailover.key, "20s"}});
+  go_down_at(placed());
+  standby_.set_damage("a file differs");
+  store_standby();
+  EXPECT_FALSE(automatic());
+
+  standby_.clear_damage();
+  standby_.mutable_moment()->add_left_out();
+  store_standby();
+  EXPECT_FALSE(automatic());
+  EXPECT_FALSE(volumes::data_loss(snapshot(), set(), placed()).least());
+}
+
+TEST_F(StandbyRules, ADeadDiskUnderALiveAgentFailsOver) {
+  begin({{job_settings::kFailover.key, "20s"}});
+  const auto describe = [&](const auto& change) {
+    schema::LogNodeRegister command;
+    *command.mutable_node() = volumes::find_node(snapshot(), a_)->decode();
+    change(*command.mutable_node());
+    apply(schema::LOG_NODE_REGISTER, command);
+  };
+
+  describe([](schema::Node& node) { model::describe_volume_disks({{model::DiskFault::kHung, "", "other"}}, node); });
+  EXPECT_FALSE(automatic());
+
+  const model::FailingDisk own{model::DiskFault::kUnreadable, "EIO"};
+  describe([&](schema::Node& node) { model::describe_own_disk(&own, node); });
+  EXPECT_TRUE(automatic());
+}
+
+TEST_F(StandbyRules, GroupsThatShareVolumesHaveOneCopyWithEachVolumeOnce) {
+  begin();
+  add_group("api", {"pg", "media"});
+  const std::string by_way_of_api = add_group("cron", {"media"}), apart = add_group("mail", {"spool"});
+
+  EXPECT_EQ(volumes::data_set(snapshot(), by_way_of_api).key(), key());
+  EXPECT_EQ(volumes::data_set(snapshot(), apart).key(), apart);
+  EXPECT_EQ(volumes::data_sets(snapshot(), volumes::homes_on(snapshot(), a_)).size(), 2U);
+  EXPECT_EQ(plan().request.volumes_size(), 2);
+
+  EXPECT_EQ(plan_standby(snapshot(), by_way_of_api).need, Need::kKeep);
+  *standby_.mutable_moment()->mutable_volumes() = plan().request.volumes();
+  store_standby();
+  EXPECT_EQ(plan_standby(snapshot(), by_way_of_api).need, Need::kDelete);
+}
+
+TEST_F(StandbyRules, ARestoreAndAMoveExcludeEachOther) {
+  begin();
+  schema::VolumeMove move = volumes::move_from(a_, "default", "pg", "");
+  move.set_target_node_id(b_);
+  move.set_status(volumes::kMoveRunning);
+  write({put_move(move)});
+  EXPECT_THAT(set().check(volumes::DataAction::kRestore).error().message(), HasSubstr("is being moved"));
+
+  schema::BackupRepository repository;
+  repository.mutable_restore()->set_status("running");
+  write({tables::kVolumeMoves.erase(move.source_id()),
+         tables::kBackupRepositories.put("homes/default/db.web.0", repository)});
+  SeededRng rng(1);
+  EXPECT_THAT(begin_writes(snapshot(), move, rng, placed()).error().message(), HasSubstr("is being restored"));
+  EXPECT_EQ(plan().need, Need::kKeep);
+  EXPECT_TRUE(lease().ok());
 }
 
 TEST_F(StandbyRules, AFailoverEndsTheLease) {
   begin({{job_settings::kFailover.key, "20s"}});
-  EXPECT_FALSE(automatic_failover(snapshot(), plan(), key()));
-  EXPECT_EQ(open_leases(snapshot(), standby_.instance()).longest, 20s);
+  EXPECT_FALSE(automatic());
+  EXPECT_EQ(open_leases(snapshot(), set()).longest, 20s);
   EXPECT_TRUE(lease().ok());
 
   set_status(a_, "down");
-  const std::optional<schema::Failover> failover = automatic_failover(snapshot(), plan(), key());
+  const std::optional<schema::Failover> failover = automatic();
   ASSERT_TRUE(failover);
   EXPECT_EQ(failover->node_id(), b_);
   EXPECT_FALSE(failover->replace());

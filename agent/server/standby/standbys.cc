@@ -13,6 +13,7 @@
 #include "agent/server/volumes/data_pieces.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
+#include "agent/volumes/sets/data_loss.h"
 #include "agent/volumes/together_homes.h"
 #include "init/base/text.h"
 
@@ -22,9 +23,21 @@ namespace {
 using endpoint::bad_request;
 using endpoint::Outcome;
 
-bool is_named_by(const schema::InstanceName& instance, const std::string& word) {
-  return word.empty() || word == instance.task_group() || word == instance.name() ||
-         instance.job_id() + "." + word == instance.name();
+bool is_named_by(const volumes::DataSet& set, const std::string& word) {
+  const auto is_meant = [&](const auto& instance) {
+    return word == instance.task_group() || word == instance.name() ||
+           instance.job_id() + "." + word == instance.name();
+  };
+  return word.empty() || set.is_whole_job || is_meant(set.anchor) || std::ranges::any_of(set.homes, is_meant);
+}
+
+schema::Standby shown_standby(const state::Snapshot& snapshot, const volumes::DataSet& set, WallTime now) {
+  schema::Standby shown = set.standby;
+  *shown.mutable_instance() = set.anchor;
+  shown.set_set_name(set.name);
+  shown.set_state(std::string(name_of(set.state)));
+  if (const auto loss = volumes::data_loss(snapshot, set, now).by_failover) shown.set_loss(loss->count());
+  return shown;
 }
 
 std::string describe_request(const schema::StandbyChangeRequest& request) {
@@ -37,17 +50,39 @@ std::vector<schema::Standby> standbys_of_job(const state::Snapshot& snapshot, st
   return tables::kStandbys.list(snapshot, volumes::key_of({space, job, ""}));
 }
 
+// Returns the set as if the generation with this id were its standby copy.
+Outcome<std::vector<volumes::DataSet>> choose_generation(const state::Snapshot& snapshot, std::string_view space,
+                                                         const schema::StandbyChangeRequest& request) {
+  std::vector<volumes::DataSet> chosen;
+  for (const schema::Standby& row : standbys_of_job(snapshot, space, request.job_id())) {
+    for (const schema::Generation& kept : row.generations()) {
+      if (!kept.moment().id().starts_with(request.choice().generation())) continue;
+      volumes::DataSet& set = chosen.emplace_back(volumes::data_set(snapshot, volumes::instance_key(row.instance())));
+      set.anchor = row.instance();
+      set.standby.set_node_id(kept.node_id());
+      set.standby.set_node_name(kept.node_name());
+      set.standby.set_copied_at(kept.moment().taken_at());
+      *set.standby.mutable_moment() = kept.moment();
+    }
+  }
+  if (chosen.size() == 1) return chosen;
+  return bad_request(std::format("\"{}\" names {} of the job's kept generations: {} shows them",
+                                 request.choice().generation(), chosen.empty() ? "none" : "several",
+                                 CommandLine("job home list").in(space).operand(request.job_id()).quoted()));
+}
+
 // Without -instance only a job's single copy is meant, or those whose home cannot be copied now.
-Outcome<std::vector<schema::Standby>> choose_for_failover(const state::Snapshot& snapshot, std::string_view space,
-                                                          const schema::StandbyChangeRequest& request) {
+Outcome<std::vector<volumes::DataSet>> choose_for_failover(const state::Snapshot& snapshot, std::string_view space,
+                                                           const schema::StandbyChangeRequest& request) {
   if (!snapshot.job(space, request.job_id())) return endpoint::not_found("job");
-  std::vector<schema::Standby> chosen = standbys_of_job(snapshot, space, request.job_id());
-  const bool as_one = volumes::keeps_groups_together(snapshot, space, request.job_id());
-  std::erase_if(chosen, [&](const schema::Standby& standby) {
-    const std::string key = volumes::instance_key(standby.instance());
-    return !standby.has_moment() ||
-           (as_one ? volumes::standby_key(snapshot, key) != key : !is_named_by(standby.instance(), request.instance()));
-  });
+  if (!request.choice().generation().empty()) return choose_generation(snapshot, space, request);
+
+  std::vector<volumes::DataSet> chosen;
+  for (const schema::Standby& row : standbys_of_job(snapshot, space, request.job_id())) {
+    volumes::DataSet set = volumes::data_set(snapshot, volumes::instance_key(row.instance()));
+    if (row.has_moment() && set.anchor.name() == row.instance().name() && is_named_by(set, request.instance()))
+      chosen.push_back(std::move(set));
+  }
   if (chosen.empty()) {
     return bad_request(std::format("{} has no standby copy: {} says why, and {} uses a backup",
                                    describe_request(request),
@@ -55,20 +90,11 @@ Outcome<std::vector<schema::Standby>> choose_for_failover(const state::Snapshot&
                                    CommandLine("backup restore").in(space).operand(request.job_id()).quoted()));
   }
 
-  if (chosen.size() > 1) {
-    std::erase_if(chosen, [&](const schema::Standby& standby) {
-      return plan_standby(snapshot, volumes::instance_key(standby.instance()), standby).unfit.empty();
-    });
-  }
+  if (chosen.size() > 1) std::erase_if(chosen, [](const auto& set) { return set.allows(volumes::DataAction::kCopy); });
   if (chosen.empty())
     return bad_request(
         std::format("all homes of {} are sound: name one by -instance 'GROUP[INDEX]'", describe_request(request)));
 
-  for (const schema::Standby& standby : chosen) {
-    if (volumes::usable_standby(snapshot, volumes::instance_key(standby.instance()))) continue;
-    return bad_request(std::format("the copy of {} is on node {}, which is down or removed", standby.instance().name(),
-                                   standby.node_name()));
-  }
   return chosen;
 }
 
@@ -79,6 +105,23 @@ Outcome<> authorise_failover(const state::Snapshot& snapshot, const endpoint::Ca
       .of_former_namespace = predates_namespace(snapshot, call.space(), standby.copied_at())};
   STEPPE_TRY_VOID(endpoint::authorise_data(call.identity(), endpoint::DataUse::kRead, copy));
   return authorise_installation(snapshot, call.identity(), call.space(), standby.moment(), standby.node_id());
+}
+
+Outcome<schema::Failover> plan_failover(const state::Snapshot& snapshot, const volumes::DataSet& set,
+                                        const schema::StandbyChangeRequest& request) {
+  if (!set.allows(volumes::DataAction::kFailOver)) return bad_request(std::format("{}: {}", set.name, set.cause));
+  if (!volumes::has_usable_copy(snapshot, set)) {
+    return bad_request(
+        std::format("the copy of {} is on node {}, which is down or removed", set.name, set.standby.node_name()));
+  }
+
+  schema::Failover failover;
+  failover.set_node_id(set.standby.node_id());
+  failover.set_copied_at(set.standby.copied_at());
+  failover.set_replace(request.replace() || holds_only_released_data(snapshot, set));
+  if (request.choice().damaged()) failover.mutable_choice()->set_damaged(true);
+  if (!request.choice().generation().empty()) failover.mutable_choice()->set_generation(set.standby.moment().id());
+  return failover;
 }
 
 }  // namespace
@@ -98,9 +141,11 @@ Standbys::Done Standbys::list(const schema::StandbyListRequest& request, const C
                               schema::StandbyReply& reply) {
   auto look = [&](const state::Snapshot& snapshot, std::vector<state::WatchKey>& keys) -> Outcome<uint64_t> {
     reply.clear_standbys();
-    for (schema::Standby& standby : standbys_of_job(snapshot, call.space(), request.job_id()))
-      *reply.add_standbys() = std::move(standby);
-
+    for (const schema::Standby& row : standbys_of_job(snapshot, call.space(), request.job_id())) {
+      const volumes::DataSet set = volumes::data_set(snapshot, volumes::instance_key(row.instance()));
+      const bool is_of_set = set.anchor.name() == row.instance().name();
+      *reply.add_standbys() = is_of_set ? shown_standby(snapshot, set, core_.loop.wall()) : row;
+    }
     keys = {state::WatchKey::item(tables::kStandbys, "")};
     return snapshot.item_index(tables::kStandbys);
   };
@@ -112,16 +157,14 @@ Standbys::Done Standbys::refresh(const schema::StandbyChangeRequest& request, co
   STEPPE_CO_TRY_VOID(
       endpoint::authorise_data(call.identity(), endpoint::DataUse::kManage, {.space = std::string(call.space())}));
   const state::Snapshot snapshot = core_.store.snapshot();
-  const bool as_one = volumes::keeps_groups_together(snapshot, call.space(), request.job_id());
   bool has_home = false;
-  for (const schema::Home& home : volumes::homes_of_job(snapshot, call.space(), request.job_id())) {
-    const StandbyLink link{context_, volumes::instance_of(home), "", call.deadline().stop};
-    if (!as_one && !is_named_by(link.instance, request.instance())) continue;
-
+  for (const auto& set :
+       volumes::data_sets(snapshot, volumes::homes_of_job(snapshot, call.space(), request.job_id()))) {
+    if (!is_named_by(set, request.instance())) continue;
     has_home = true;
-    const std::string key = volumes::home_key(home);
-    if (!plan_standby(snapshot, key, tables::kStandbys.find_or_new(snapshot, key).row).wanted) continue;
+    if (!plan_standby(snapshot, set.key()).wanted) continue;
 
+    const StandbyLink link{context_, set.anchor, "", call.deadline().stop};
     schema::Standby& requested = *reply.add_standbys();
     STEPPE_CO_TRY_VOID(co_await link.change_row([&](schema::Standby& row) {
       row.set_requests(row.requests() + 1);
@@ -144,22 +187,18 @@ Standbys::Done Standbys::fail_over(const schema::StandbyChangeRequest& request, 
   // Each further round follows a commit of the duty.
   while (true) {
     const state::Snapshot snapshot = core_.store.snapshot();
-    STEPPE_CO_TRY(const std::vector<schema::Standby> chosen, choose_for_failover(snapshot, call.space(), request));
+    STEPPE_CO_TRY(const std::vector<volumes::DataSet> chosen, choose_for_failover(snapshot, call.space(), request));
 
     reply.clear_standbys();
     std::vector<schema::ItemWrite> writes;
-    for (const schema::Standby& standby : chosen) {
-      STEPPE_CO_TRY_VOID(authorise_failover(snapshot, call, standby));
-      schema::Failover failover;
-      failover.set_node_id(standby.node_id());
-      const auto home = tables::kHomes.find(snapshot, volumes::instance_key(standby.instance()));
-      failover.set_replace(request.replace() || (home && holds_only_released_data(snapshot, *home, standby)));
-      STEPPE_CO_TRY(schema::ItemWrite write, begin_failover(snapshot, standby.instance(), failover, core_.rng));
+    for (const volumes::DataSet& set : chosen) {
+      STEPPE_CO_TRY_VOID(authorise_failover(snapshot, call, set.standby));
+      STEPPE_CO_TRY(const schema::Failover failover, plan_failover(snapshot, set, request));
+      STEPPE_CO_TRY(schema::ItemWrite write, begin_failover(snapshot, set.anchor, failover, core_.rng));
 
       // The row's fault may be a few seconds old, and the command tells by it whether the home is sound.
-      schema::Standby& shown = *reply.add_standbys() = standby;
-      if (!plan_standby(snapshot, volumes::instance_key(standby.instance()), standby).unfit.empty())
-        shown.set_fault(volumes::standby_fault::kSourceUnfit);
+      schema::Standby& shown = *reply.add_standbys() = shown_standby(snapshot, set, core_.loop.wall());
+      if (!set.allows(volumes::DataAction::kCopy)) shown.set_fault(volumes::standby_fault::kSourceUnfit);
       writes.push_back(std::move(write));
     }
     if (request.dry_run()) co_return Outcome<>();
@@ -178,14 +217,25 @@ Standbys::Done Standbys::fail_over(const schema::StandbyChangeRequest& request, 
 }
 
 // led() confirms afterwards that this server still leads.
-Standbys::Done Standbys::renew_lease(const schema::FailoverLeaseRequest& request, const Call&, schema::GenericReply&) {
+Standbys::Done Standbys::renew_lease(const schema::FailoverLeaseRequest& request, const Call& call,
+                                     schema::GenericReply&) {
   const state::Snapshot snapshot = core_.store.snapshot();
   STEPPE_CO_TRY(const state::NodeView node, node_of_request(snapshot, request.node_id(), request.secret_id()));
   const auto alloc = volumes::find_alloc(snapshot, request.alloc_id());
   if (!alloc || alloc->node_id() != node.id()) co_return endpoint::not_found("alloc");
 
-  const Result<> renewed = duty_.renew_lease(snapshot, *alloc);
-  co_return renewed.ok() ? Outcome<>() : bad_request(renewed.error().message());
+  const volumes::DataSet set = volumes::data_set(snapshot, *alloc);
+  const Result<> renewed = duty_.renew_lease(snapshot, set, *alloc);
+  if (!renewed.ok()) co_return bad_request(renewed.error().message());
+  if (!set.standby.has_instance() || set.node_id() != request.node_id()) co_return Outcome<>();
+
+  // Servers that cannot store this, as with a full disk, must not end the task.
+  const StandbyLink link{context_, set.anchor, "", call.deadline().stop};
+  const Outcome<> noted = co_await link.change_row([&](schema::Standby& row) {
+    note_renewal(set.policy, core_.loop.wall(), row);
+    row.set_shut_down(request.shuts_down());
+  });
+  co_return request.shuts_down() ? noted : Outcome<>();
 }
 
 }  // namespace steppe::server

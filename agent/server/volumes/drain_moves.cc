@@ -11,6 +11,7 @@
 #include "agent/server/volumes/move_writes.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
+#include "agent/volumes/sets/data_set.h"
 #include "agent/volumes/standby.h"
 #include "init/base/text.h"
 
@@ -92,11 +93,11 @@ struct GroupPlan {
     return all;
   }
 
-  bool has_standby_on(const std::string& node_id) const {
-    return std::ranges::any_of(group.homes, [&](const schema::Home& home) {
-      const auto standby = volumes::usable_standby(snapshot, volumes::home_key(home));
-      return standby && standby->node_id() == node_id;
-    });
+  std::set<std::string> nodes_with_standby() const {
+    std::set<std::string> node_ids;
+    for (const volumes::DataSet& set : volumes::data_sets(snapshot, group.homes))
+      node_ids.insert(set.standby.node_id());
+    return node_ids;
   }
 
   MoveWrites writes() {
@@ -110,7 +111,8 @@ struct GroupPlan {
 
     // A node with a standby copy needs only what has changed since.
     std::vector<MoveTarget> targets = move_targets(snapshot, group);
-    std::ranges::stable_partition(targets, [&](const MoveTarget& target) { return has_standby_on(target.node_id); });
+    const std::set<std::string> seeded = nodes_with_standby();
+    std::ranges::stable_partition(targets, [&](const MoveTarget& target) { return seeded.contains(target.node_id); });
     if (!std::ranges::all_of(group.homes, std::bind_front(is_to_run, std::cref(snapshot)))) {
       std::ranges::stable_partition(
           targets, [&](const MoveTarget& target) { return target_refusal(snapshot, group, target.node_id).empty(); });
@@ -143,6 +145,9 @@ MoveWrites next_drain_writes(const state::Snapshot& snapshot, const schema::Node
   if (std::erase_if(groups, std::bind_front(group_is_moving, std::cref(snapshot))) >= kMostGroupsMoving) return {};
 
   for (const volumes::VolumeGroup& group : groups) {
+    const auto may_move = [](const volumes::DataSet& set) { return set.allows(volumes::DataAction::kMove); };
+    if (!std::ranges::all_of(volumes::data_sets(snapshot, group.homes), may_move)) continue;
+
     MoveWrites writes = GroupPlan{snapshot, group, node.last_drain().updated_at(), rng, now}.writes();
     if (!writes.empty()) return writes;
   }

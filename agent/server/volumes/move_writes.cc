@@ -10,6 +10,7 @@
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/node_data.h"
+#include "agent/volumes/sets/data_set.h"
 
 namespace steppe::server {
 
@@ -109,6 +110,18 @@ void bring_homes_back(const Snapshot& snapshot, const schema::VolumeMove& move, 
   }
 }
 
+Outcome<> check_sets_may_move(const Snapshot& snapshot, const schema::VolumeMove& move) {
+  for (const schema::Home& home : volumes::homes_on(snapshot, move.source_node_id())) {
+    const auto is_it = [&](const schema::HomeData& data) { return volumes::is_moved_data(move, home, data); };
+    if (std::ranges::none_of(home.copies(0).data(), is_it)) continue;
+
+    const volumes::DataSet set = volumes::data_set(snapshot, volumes::home_key(home));
+    if (!set.allows(volumes::DataAction::kMove))
+      return bad_request(std::format("the volume belongs to {}, and {}: wait for that to end", set.name, set.cause));
+  }
+  return {};
+}
+
 }  // namespace
 
 std::optional<schema::HostVolume> host_volume_row(const Snapshot& snapshot, const std::string& id) {
@@ -194,6 +207,7 @@ Outcome<MoveWrites> begin_writes(const Snapshot& snapshot, schema::VolumeMove& m
   if (!volumes::find_node(snapshot, move.source_node_id()) || !volumes::find_node(snapshot, move.target_node_id()))
     return endpoint::not_found("node");
   if (move.target_node_id() == move.source_node_id()) return bad_request("the volume is on that node already");
+  STEPPE_TRY_VOID(check_sets_may_move(snapshot, move));
 
   const auto earlier = move_row(snapshot, move.source_id()).value_or(schema::VolumeMove());
   if (earlier.status() == volumes::kMoveRunning)

@@ -78,6 +78,8 @@ must in_task db 'echo last >/data/note'
 copied=$(query job/db/standby '.Standbys[0].Moment.ID')
 must steppe node drain -enable -yes "$(node_id c1)"
 until_text "a drain: the stopped job is copied at once" '^true$' query job/db/standby ".Standbys[0].Moment.ID != \"$copied\""
+until_text "so that nothing would be lost" 'would lose nothing' steppe job home list db
+expect_text "which is a metric too" '^0$' query metrics '.Gauges[] | select(.Name | endswith("data.loss_seconds")) | .Value'
 power_off c1
 await runs_on db c2
 expect_text "and fails over with its last write" '^last' in_task db 'cat /data/note'

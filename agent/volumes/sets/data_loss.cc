@@ -1,0 +1,76 @@
+#include "agent/volumes/sets/data_loss.h"
+
+#include <algorithm>
+#include <format>
+
+#include "agent/volumes/rows.h"
+#include "agent/volumes/sets/backup_unit.h"
+#include "init/base/text.h"
+
+namespace steppe::volumes {
+namespace {
+
+// A home that is away counts until its last contact. A task that is only cut off may write on, at most for its lease.
+WallTime writes_until(const state::Snapshot& snapshot, const DataSet& set, WallTime now) {
+  if (const std::optional<WallTime> stopped = stopped_at(snapshot, set)) return *stopped;
+  const auto node = find_node(snapshot, set.node_id());
+  if (!node || set.home_state != DataState::kAway) return now;
+
+  WallTime until = std::min(now, WallTime{(node->status_updated_at() + 1) * std::nano::den});
+  // After a power cut of all servers, the node is found down much later than it was last heard.
+  if (set.policy.lease && set.standby.leased_until() > set.standby.copied_at())
+    until = std::min(until, WallTime{set.standby.leased_until()});
+  return until;
+}
+
+}  // namespace
+
+std::optional<Duration> DataLoss::least() const {
+  if (by_failover && by_restore) return std::min(*by_failover, *by_restore);
+  return by_failover ? by_failover : by_restore;
+}
+
+DataLoss data_loss(const state::Snapshot& snapshot, const DataSet& set, WallTime now) {
+  const WallTime until = writes_until(snapshot, set, now);
+  const auto since = [until](WallTime saved) { return std::max(Duration(), until - saved); };
+
+  DataLoss loss{.by_restore = backed_up_at(snapshot, set).transform(since)};
+  const bool is_of_home = set.standby.moment().node_id() == set.node_id() && set.standby.node_id() != set.node_id();
+  if (is_of_home && has_usable_copy(snapshot, set) && !has_partial_copy(snapshot, set) && set.standby.damage().empty())
+    loss.by_failover = since(WallTime{set.standby.copied_at()});
+  return loss;
+}
+
+std::optional<WallTime> stopped_at(const state::Snapshot& snapshot, const DataSet& set) {
+  const auto writer = set.homes.empty() ? std::nullopt : find_alloc(snapshot, set.homes.front().copies(0).alloc_id());
+  if (!writer || writer->client_status() != state::ClientStatus::kComplete) return std::nullopt;
+
+  int64_t ended_at = writer->modify_time();
+  for (const state::AllocView& alloc : allocs_of(snapshot, set)) {
+    if (alloc.node_id() != writer->node_id()) continue;
+    // The node may have failed under an allocation of another group, or under the next one.
+    const bool was_lost = alloc.client_status() == state::ClientStatus::kLost;
+    if (!alloc.client_terminal() || (was_lost && alloc.modify_index() > writer->modify_index())) return std::nullopt;
+    ended_at = std::max(ended_at, alloc.modify_time());
+  }
+  return WallTime{ended_at};
+}
+
+Result<> check_loss_is_agreed(const state::Snapshot& snapshot, const DataSet& set, WallTime now) {
+  const std::optional<Duration> loss = data_loss(snapshot, set, now).by_failover;
+  if (!loss) return {Code::kDenied, "no node that is up has a whole and sound copy"};
+  if (*loss > Duration() && (set.standby.shut_down() || stopped_at(snapshot, set)))
+    return {Code::kDenied, "its stop was planned, and the copy is from before that"};
+  if (set.policy.max_loss && *loss > *set.policy.max_loss)
+    return {Code::kDenied,
+            "the copy lacks more than the " + format_duration(*set.policy.max_loss) + " that it may lose"};
+  return {};
+}
+
+std::string describe_loss(std::optional<Duration> loss) {
+  if (!loss) return "everything";
+  if (*loss == Duration()) return "nothing";
+  return std::format("up to {} of writes", format_duration(std::chrono::ceil<std::chrono::seconds>(*loss)));
+}
+
+}  // namespace steppe::volumes

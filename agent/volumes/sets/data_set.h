@@ -1,0 +1,70 @@
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "agent/model/standby/standby_policy.h"
+#include "agent/schema/backup_repositories.pb.h"
+#include "agent/volumes/sets/data_states.h"
+#include "agent/volumes/standby.h"
+
+// The one record of data that belongs together (decision 0450). Pure, and for any thread.
+//
+// A set has the homes of all groups of a job that stay together. In other jobs it has those that share a named or
+// dynamic volume on one node, and ask for the same copies. It is stored in the rows of its homes, standby copy,
+// repositories and moves.
+namespace steppe::volumes {
+
+struct DataSet {
+  // The instance under whose key the standby copy is stored. It keeps that role while it has the copy.
+  schema::InstanceName anchor = {};
+  std::string name = {};  // for people: the job's id if its groups stay together, and else the anchor's name
+  bool is_whole_job = false;
+  model::StandbyPolicy policy = {};
+
+  std::vector<schema::Home> homes = {};  // The anchor's is first. Empty before the first start.
+  schema::Standby standby = {};  // blank without a row
+  std::vector<schema::BackupRepository> repositories = {};  // those of its homes that have a row
+
+  DataState state = DataState::kSound;
+  DataState home_state = DataState::kSound;  // what `state` would be without a restore or failover
+  std::string cause = {};  // of `state`, for people
+
+  std::string key() const { return instance_key(anchor); }
+  // The node with the anchor's newest data. Empty without a home.
+  std::string node_id() const { return homes.empty() ? "" : homes.front().copies(0).node_id(); }
+  bool allows(DataAction action) const { return volumes::allows(state, action); }
+  // kDenied says why it may not begin now.
+  Result<> check(DataAction action) const;
+  // Tells whether no node that is up has all its data.
+  bool lacks_its_data() const { return home_state >= DataState::kLost; }
+};
+
+// `key` is that of any of its instances, which needs neither a home nor a job.
+DataSet data_set(const state::Snapshot& snapshot, std::string_view key);
+DataSet data_set(const state::Snapshot& snapshot, const state::AllocView& alloc);
+// Each set that has one of these homes, once.
+std::vector<DataSet> data_sets(const state::Snapshot& snapshot, const std::vector<schema::Home>& homes);
+
+// DataSet::lacks_its_data() for one home of a set.
+bool lacks_its_data(const state::Snapshot& snapshot, const schema::Home& home);
+
+// Asks for one moment of all its volumes, each once.
+schema::MomentRequest moment_request(const state::Snapshot& snapshot, const DataSet& set);
+// The allocations of its instances, also those that have ended.
+std::vector<state::AllocView> allocs_of(const state::Snapshot& snapshot, const DataSet& set);
+
+// Tells whether a node that is up has a finished standby copy of it.
+bool has_usable_copy(const state::Snapshot& snapshot, const DataSet& set);
+// Tells whether the standby copy lacks a part: one that could not be copied, or a volume that the set has gained since.
+bool has_partial_copy(const state::Snapshot& snapshot, const DataSet& set);
+
+// Tells whether a deployment has yet to judge one of its allocations. Files from before that, as of a database that is
+// being created, may be of no use as its first copy or backup.
+bool is_starting_up(const state::Snapshot& snapshot, const DataSet& set);
+
+bool is_same_data(const schema::HomeData& one, const schema::HomeData& other);
+
+}  // namespace steppe::volumes
