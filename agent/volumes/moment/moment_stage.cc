@@ -15,7 +15,16 @@ constexpr int kMaxRoundsBeforePause = 5;
 constexpr int kLastRoundToNarrowWatch = 2;
 constexpr int kMaxMisses = 2;  // The try after so many looks at all files during the pause.
 
-std::string volume_title(const schema::HomeData& data) { return data.kind() + " " + data.name(); }
+// Decision 0411. A directory that its task has made has no recorded inode until the node has seen files in it.
+bool was_emptied_by_task(const schema::HomeData& known, uint64_t inode) {
+  if (!known.fault().empty()) return false;
+  if (known.inode() == 0) return known.in_use() && !known.held_files();
+  return known.inode() == inode && (known.in_use() || !known.held_files());
+}
+
+bool is_fault_of_volume(const Error& error) {
+  return error.code() == Code::kUnsupported || error.code() == Code::kNotFound || error.code() == Code::kIo;
+}
 
 // No link is followed, since a task may own a directory above the path.
 Result<kernel::Beneath> open_source(const schema::HomeData& data) {
@@ -45,17 +54,14 @@ Result<> MomentStage::arrange_directories() {
   for (const kernel::DirectoryEntry& entry : entries) {
     if (is_wanted(entry.name) || entry.name == kManifestFile) continue;
     sealed_.reset();
-    clones_.erase(entry.name);
     STEPPE_TRY_VOID(moment.remove_tree(entry.name));
   }
 
+  std::erase_if(clones_, [&](const auto& entry) { return !is_wanted(entry.first); });
   for (const schema::MomentVolume& volume : request_.volumes()) {
-    if (!moment.stat(volume.directory()).ok()) {
-      sealed_.reset();
-      clones_.erase(volume.directory());
-      STEPPE_TRY_VOID(moment.make_directories(volume.directory(), 0700));
-    }
-    clones_.try_emplace(volume.directory(), clock_);
+    if (moment.stat(volume.directory()).ok()) continue;
+    sealed_.reset();
+    STEPPE_TRY_VOID(moment.make_directories(volume.directory(), 0700));
   }
   return {};
 }
@@ -79,35 +85,98 @@ Result<TreeScan> MomentStage::scan_volume(const Volume& volume, Extent extent) {
   return watch->second.scan_everything(volume.source);
 }
 
+Result<TreeClone::Match> MomentStage::note_scan(const schema::MomentVolume& volume, const TreeScan& scan) {
+  const std::string& name = volume.directory();
+  if (scan.scope) unconfirmed_.insert(name);
+  else sizes_[name] = {scan.files.size(), scan.disk_bytes};
+
+  const bool has_files = scan.files.size() > 1 || (scan.scope && clones_.at(name).has_files());
+  const bool may_be_empty =
+      request_.allow_emptied() && was_emptied_by_task(volume.data(), scan.files.front().stamp.inode);
+  const bool had_files = volume.has_files() || (request_.allow_partial() && volume.data().held_files());
+  if (had_files && !has_files && !may_be_empty)
+    return Error(Code::kNotFound, std::format("{} had files, and is empty now", volume_title(volume.data())));
+
+  schema::MomentVolume& listed = *scanned_.add_volumes();
+  listed = volume;
+  listed.set_has_files(has_files);
+  scanned_.set_disk_bytes(scanned_.disk_bytes() + sizes_.at(name).disk_bytes);
+  return clones_.at(name).match(scan);
+}
+
 Result<TreeClone::Match> MomentStage::scan_all(const std::vector<Volume>& all, Extent extent) {
+  const MonoTime began = clock_.now();
   auto match = TreeClone::Match::kSameContent;
   scanned_.Clear();
   unconfirmed_.clear();
   for (const Volume& volume : all) {
-    const std::string& name = volume.described.directory();
     STEPPE_TRY(const TreeScan scan, scan_volume(volume, extent));
-    if (scan.scope) unconfirmed_.insert(name);
-    else sizes_[name] = {scan.files.size(), scan.disk_bytes};
-
-    const bool has_files = scan.files.size() > 1 || (scan.scope && clones_.at(name).has_files());
-    if (volume.described.has_files() && !has_files)
-      return Error(Code::kNotFound,
-                   std::format("{} had files, and is empty now", volume_title(volume.described.data())));
-
-    schema::MomentVolume& listed = *scanned_.add_volumes();
-    listed = volume.described;
-    listed.set_has_files(has_files);
-    scanned_.set_disk_bytes(scanned_.disk_bytes() + sizes_.at(name).disk_bytes);
-    match = std::min(match, clones_.at(name).match(scan));
+    STEPPE_TRY(const TreeClone::Match its, note_scan(volume.described, scan));
+    match = std::min(match, its);
   }
+
+  if (unconfirmed_.empty()) listing_time_ = clock_.now() - began;
   return match;
+}
+
+Result<TreeClone::Match> MomentStage::survey_volume(const schema::MomentVolume& volume, const kernel::Beneath& moment) {
+  STEPPE_TRY(const kernel::Beneath source, open_source(volume.data()));
+  if (is_on_encrypted_disk(source) && !is_on_encrypted_disk(moment)) {
+    return Error(Code::kUnsupported, std::format("{} is on an encrypted disk, and {}, where it would be cloned, is not",
+                                                 volume_title(volume.data()), directory_));
+  }
+
+  if (!moment.stat(volume.directory()).ok()) clones_.erase(volume.directory());
+  clones_.try_emplace(volume.directory(), clock_);
+  STEPPE_TRY(const TreeScan scan, scan_tree(source).wrap(volume_title(volume.data())));
+  return note_scan(volume, scan);
+}
+
+// The first scan of a moment, which decides what is left out.
+Result<TreeClone::Match> MomentStage::survey(const schema::MomentRequest& request) {
+  STEPPE_TRY(const kernel::Beneath moment, kernel::Beneath::at(directory_));
+  request_ = request;
+  request_.clear_volumes();
+  left_out_.clear();
+  scanned_.Clear();
+  unconfirmed_.clear();
+
+  const MonoTime began = clock_.now();
+  auto match = TreeClone::Match::kSameContent;
+  for (schema::MomentVolume volume : request.volumes()) {
+    volume.set_directory(moment_directory_name(volume.data()));
+    const Result<TreeClone::Match> its = survey_volume(volume, moment);
+    if (its.ok()) {
+      match = std::min(match, *its);
+      *request_.add_volumes() = std::move(volume);
+      continue;
+    }
+
+    const bool is_the_last = std::ssize(left_out_) + 1 == request.volumes_size();
+    if (!request.allow_partial() || !is_fault_of_volume(its.error()) || is_the_last) return its.error();
+    schema::LeftOutVolume& part = left_out_.emplace_back();
+    *part.mutable_data() = volume.data();
+    part.set_error(to_utf8(its.error().message()));
+  }
+
+  listing_time_ = clock_.now() - began;
+  const auto why = [](const schema::LeftOutVolume& part) { return part.error(); };
+  if (sealed_ && !std::ranges::equal(sealed_->left_out(), left_out_, {}, why, why)) sealed_.reset();
+  return match;
+}
+
+// A pause lists the files twice, and needs its other half for cloning.
+bool MomentStage::needs_watch(const Volume& volume) const {
+  if (!may_watch_ || !stamps_mapped_writes(volume.source)) return false;
+  if (watching_ == Watching::kAlways) return true;
+  return sizes_.at(volume.described.directory()).files > kManyFiles &&
+         4 * listing_time_ > Duration(request_.max_pause());
 }
 
 Result<TreeClone::Update> MomentStage::clone_volume(const Volume& volume, Writers writers, const CloneLimits& limits) {
   const std::string& name = volume.described.directory();
   TreeClone& clone = clones_.at(name);
-  const bool begins_watch = writers == Writers::kRunning && may_watch_ && !watches_.contains(name) &&
-                            sizes_.at(name).files > many_files_ && stamps_mapped_writes(volume.source);
+  const bool begins_watch = writers == Writers::kRunning && !watches_.contains(name) && needs_watch(volume);
   const auto scan = [&](const kernel::Beneath& source) {
     return begins_watch ? watches_[name].begin(source) : scan_volume(volume, Extent::kChanges);
   };
@@ -160,18 +229,8 @@ Result<MomentStage::Next> MomentStage::prepare(const schema::MomentRequest& requ
   may_watch_ = misses_ < kMaxMisses;
   if (!may_watch_) misses_ = 0;
 
-  request_ = request;
-  for (schema::MomentVolume& volume : *request_.mutable_volumes())
-    volume.set_directory(moment_directory_name(volume.data()));
+  STEPPE_TRY(const TreeClone::Match match, survey(request));
   STEPPE_TRY_VOID(arrange_directories());
-  STEPPE_TRY(const std::vector<Volume> all, open_volumes());
-  for (const Volume& volume : all) {
-    if (!is_on_encrypted_disk(volume.source) || is_on_encrypted_disk(volume.target)) continue;
-    return Error(Code::kUnsupported, std::format("{} is on an encrypted disk, and {}, where it would be cloned, is not",
-                                                 volume_title(volume.described.data()), directory_));
-  }
-
-  STEPPE_TRY(const TreeClone::Match match, scan_all(all, Extent::kEverything));
   if (request.max_bytes() != 0 && scanned_.disk_bytes() > request.max_bytes()) {
     return Error(Code::kDenied, std::format("its volumes have {} MiB, which is more than {} MiB",
                                             scanned_.disk_bytes() >> 20, request.max_bytes() >> 20));
@@ -179,6 +238,7 @@ Result<MomentStage::Next> MomentStage::prepare(const schema::MomentRequest& requ
 
   if (match == TreeClone::Match::kSameContent) return Next::kSeal;
 
+  STEPPE_TRY(const std::vector<Volume> all, open_volumes());
   Result<Next> next = clone_in_rounds(all, limits);
   if (!next.ok() || *next == Next::kSeal) stop_watching();
   return next;
@@ -276,6 +336,7 @@ Result<schema::MomentManifest> MomentStage::seal(schema::MomentManifest fresh) {
   STEPPE_TRY(const std::vector<Volume> all, open_volumes());
   *fresh.mutable_instance() = request_.instance();
   *fresh.mutable_volumes() = scanned_.volumes();
+  fresh.mutable_left_out()->Assign(left_out_.begin(), left_out_.end());
   fresh.set_disk_bytes(scanned_.disk_bytes());
   fresh.set_encrypted(std::ranges::any_of(all, [](const Volume& one) { return is_on_encrypted_disk(one.source); }));
 

@@ -163,6 +163,55 @@ TEST_F(Moments, RefuseWhatMustNotReplaceACopy) {
   EXPECT_THAT(take("linked").error().message(), HasSubstr("named volume one cannot be opened"));
 }
 
+TEST_F(Moments, TakeAnEmptyVolumeOnlyIfItsTaskHasEmptiedIt) {
+  fs::remove(volumes_ / "one/rows");
+  request_.mutable_volumes(0)->set_has_files(true);
+  request_.set_allow_emptied(true);
+  const uint64_t same = tree_at(volumes_.path()).stat("one").value().inode;
+
+  const struct {
+    uint64_t inode;
+    bool in_use, held_files, is_taken;
+  } rows[] = {{same, true, true, true},      {same, false, false, true}, {same, false, true, false},
+              {same + 1, true, true, false}, {0, false, false, false},   {0, true, false, true}};
+  for (const auto& row : rows) {
+    schema::HomeData& data = *request_.mutable_volumes(0)->mutable_data();
+    data.set_inode(row.inode);
+    data.set_in_use(row.in_use);
+    data.set_held_files(row.held_files);
+    EXPECT_EQ(take("emptied").ok(), row.is_taken) << &row - rows;
+  }
+
+  request_.clear_allow_emptied();
+  EXPECT_EQ(take("for an earlier leader").error().code(), Code::kNotFound);
+}
+
+TEST_F(Moments, NameAVolumeThatTheyLeaveOut) {
+  request_.set_allow_partial(true);
+  EXPECT_EQ(take("whole").value(), "whole");
+  fs::rename(volumes_ / "one", volumes_ / "away");
+  EXPECT_EQ(take("partial").value(), "partial");
+  EXPECT_EQ(take("unchanged").value(), "partial");
+
+  const schema::MomentManifest partial = read_manifest(tree_at(moment_.path())).value();
+  ASSERT_EQ(partial.left_out_size(), 1);
+  EXPECT_THAT(partial.left_out(0).error(), HasSubstr("named volume one cannot be opened"));
+  EXPECT_FALSE(fs::exists(moment_ / "named-volume-one"));
+
+  // The last copy no longer tells that it had files.
+  fs::create_directory(volumes_ / "one");
+  request_.mutable_volumes(0)->mutable_data()->set_held_files(true);
+  EXPECT_EQ(take("lost").value(), "lost");
+  EXPECT_FALSE(fs::exists(moment_ / "named-volume-one"));
+
+  fs::rename(volumes_ / "away", volumes_ / "one");
+  EXPECT_EQ(take("whole again").value(), "whole again");
+  EXPECT_EQ(moment_.read("named-volume-one/rows"), "one");
+
+  for (const char* name : {"one", "two"}) fs::remove_all(volumes_ / name);
+  EXPECT_EQ(take("nothing").error().code(), Code::kNotFound);
+}
+
 // Lets a stamp settle with the next tick of the kernel's clock, and not after a second.
 class TickClock : public Clock {
  public:
@@ -238,7 +287,7 @@ class WatchedMoments : public testing::Test {
   ScratchDirectory moment_;
   TickClock clock_;
   schema::MomentRequest request_;
-  MomentStage stage_{clock_, moment_.path(), 0};
+  MomentStage stage_{clock_, moment_.path(), MomentStage::Watching::kAlways};
 };
 
 TEST_F(WatchedMoments, AWatchScansOnlyWhatHasChanged) {
@@ -330,6 +379,26 @@ TEST_F(WatchedMoments, AChangeWithoutAnEventSpoilsThemUntilEverythingIsLookedAt)
     EXPECT_THAT(finished.error().message(), HasSubstr("cold/pages has changed without a change event"));
   }
   EXPECT_TRUE(is_equal());
+}
+
+// A watch would take the event after the pause for the cause of the change.
+TEST_F(WatchedMoments, UseNoWatchIfAListingFitsThePause) {
+  for (size_t file = 0; file < MomentStage::kManyFiles; ++file) std::ofstream(volume_ / std::to_string(file)).close();
+  TickClock::await_tick();
+  MomentStage stage(clock_, moment_.path());
+  const CloneLimits busy{.may_go_on = [&] {
+    append("log");
+    return Result<>();
+  }};
+  ASSERT_EQ(stage.prepare(request_, busy).value(), MomentStage::Next::kPauseAndFinish);
+
+  fs::create_hard_link(volume_ / "cold/pages", base_ / "outside");
+  append("../outside");
+  fs::remove(base_ / "outside");
+  ASSERT_TRUE(stage.finish({INT64_MAX}, {}, own_files).ok());
+  append("cold/pages");
+  ASSERT_TRUE(stage.confirm(own_files).ok());
+  EXPECT_EQ(moment_.read("volume-v/cold/pages"), "line\nline\n");
 }
 
 TEST_F(WatchedMoments, AreNotSpoiledByWritesAfterThePause) {
