@@ -179,7 +179,7 @@ io::Task<Result<HomeCopies::Moment>> HomeCopies::take(schema::MomentRequest requ
 
 void HomeCopies::report_long_pause(const Moment& moment, Duration usual) {
   const std::string paused = format_duration(std::chrono::ceil<std::chrono::milliseconds>(moment.paused));
-  node_.logger.warn("a backup has needed a longer pause than steppe_standby_pause",
+  node_.logger.warn("a backup has needed a longer pause than the default",
                     {{"instance", moment.manifest.instance().name()}, {"paused", paused}});
 
   std::vector<std::string> paths;
@@ -200,7 +200,8 @@ io::Task<Result<HomeCopies::Moment>> HomeCopies::take_for_backup(schema::MomentR
   const Duration usual(request.max_pause());
   const Result<> taken = co_await take_into(moment, request, kMomentTries, stop);
   if (taken.ok()) co_return moment;
-  if (taken.error().code() != Code::kTimeout || usual >= kLongBackupPause) co_return taken.error();
+  if (taken.error().code() != Code::kTimeout || request.pause_is_explicit() || usual >= kLongBackupPause)
+    co_return taken.error();
 
   request.set_max_pause(kLongBackupPause.count());
   STEPPE_CO_TRY_VOID(co_await take_into(moment, std::move(request), 1, stop));

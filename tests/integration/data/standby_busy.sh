@@ -1,9 +1,11 @@
 #!/usr/bin/env bash
 # A volume with many files is copied as one moment under a writer, also during a backup, which may pause longer. (long)
 #
-#   standby_busy.sh [FILES [ext4|xfs]]
-# shellcheck disable=SC2034 # lib/site.sh reads it
-files=${1:-5000} disk_type=${2:-ext4}
+#   standby_busy.sh [FILES [ext4|xfs [PAUSE]]]
+#
+# The node uses inotify only if a listing does not fit the pause, as with `200000 xfs 250ms`.
+# shellcheck disable=SC2034 # lib/site.sh reads them
+files=${1:-5000} disk_type=${2:-ext4} disk_size=12G
 . "$(dirname "$0")/../lib/restic.sh"
 copies=/var/lib/steppe/host_volumes/.copies
 
@@ -19,7 +21,7 @@ mount --bind wrapper /usr/local/bin
 
 form_cluster s1 c1
 close_node s1
-keeper db "$(named_volume pg)" "$(meta standby=24h standby_pause=30s)"
+keeper db "$(named_volume pg)" "$(meta standby=24h "standby_pause=${3:-30s}")"
 await runs_on db c1
 open_node s1
 must in_task db "mkdir /data/f; cd /data/f; seq 0 $((files / 100)) | xargs mkdir
@@ -71,7 +73,11 @@ if [ "$disk_type" = ext4 ]; then
   await in_task big 'test -e /data/begun'
 
   expect_text "a copy keeps to its pause" 'would pause the job for more than 10ms' not steppe job home copy big
-  expect "a backup takes a longer one" steppe backup run big
-  until_text "and says so" 'Long Pause: A backup paused the task for .*, since 10ms was not enough' events_of big
+  expect_text "and so does a backup" 'would pause the job for more than 10ms' not steppe backup run big
+
+  must in_task big 'dd if=/dev/zero of=/data/pages bs=1M count=3000 conv=notrunc'
+  keeper big "$(named_volume big)" "$(meta standby=off)"
+  expect "without the setting, a backup takes a longer one" steppe backup run big
+  until_text "and says so" 'Long Pause: A backup paused the task for .*, since 250ms was not enough' events_of big
 fi
 end_test
