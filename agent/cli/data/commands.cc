@@ -52,7 +52,7 @@ std::vector<Command> transfer_rows() {
   const Spec node{"node", kText, "the node that has the volume, by name or id"};
   const Spec kind{"kind", kText,
                   "host or named, where the name does not tell; import makes a new named volume only so"};
-  const Spec replace{"replace", kSwitch, "delete the files that the volume has"};
+  const Spec replace{"replace", kSwitch, "replace the volume's files, which stay for a week if the node has room"};
   const std::vector<Spec> move{
       node,
       kind,

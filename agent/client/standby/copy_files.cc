@@ -3,15 +3,16 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdio>
 #include <filesystem>
 #include <format>
+#include <ranges>
 
+#include "agent/client/standby/generation_files.h"
+#include "agent/client/standby/stored_copy.h"
 #include "agent/client/volumes/host_tools.h"
-#include "agent/volumes/archive/attributes.h"
-#include "agent/volumes/archive/listing.h"
-#include "agent/volumes/archive/replacement.h"
 #include "agent/volumes/moment/manifest_file.h"
 #include "agent/volumes/moment/tree_clone.h"
 #include "agent/volumes/standby.h"
@@ -22,63 +23,64 @@ namespace {
 
 using kernel::Beneath;
 
-constexpr const char *kInstallationFile = "installation", *kTallyFile = "tally";
 constexpr const char* kReceivingFile = "receiving";  // exists while the spare is ahead of the complete copy
 
-// A line for each volume, with the number of its files and their bytes.
-Result<std::string> tally_of(const Beneath& copy, const schema::MomentManifest& manifest) {
-  std::string tally;
-  for (const schema::MomentVolume& volume : manifest.volumes()) {
-    STEPPE_TRY(const Beneath files, copy.sub(volume.directory()));
-    STEPPE_TRY(const volumes::Listing listing, volumes::list_volume(files, volumes::Writers::kStopped));
-    tally += std::format("{} {} {}\n", listing.files.size(), listing.content_bytes, volume.directory());
-  }
-  return tally;
+bool has_mark(const Beneath& instance, const char* tree, const char* mark) {
+  return instance.stat(std::format("{}/{}", tree, mark)).ok();
 }
+
+struct Handover {
+  Generations kept;
+  std::string path = {};  // is free for the complete copy, if that becomes a generation
+};
+
+Result<Handover> prepare_handover(const std::string& directory, const schema::MomentManifest& next, Succession why,
+                                  WallTime now) {
+  STEPPE_TRY(const Beneath tree, Beneath::at(directory));
+  STEPPE_TRY(Generations before, read_generations(tree));
+
+  // A restored backup is still in its repository.
+  schema::MomentManifest previous = read_copy(directory + "/" + kComplete).value_or(schema::MomentManifest());
+  const auto is_previous = [&](const schema::Generation& one) { return one.moment().id() == previous.id(); };
+  if (has_mark(tree, kComplete, kRestoredFile) || previous.id() == next.id() ||
+      std::ranges::any_of(before, is_previous))
+    previous.Clear();
+
+  Handover handover{generations_after(std::move(before), previous, next, why, now)};
+  if (handover.kept.empty() || !is_previous(handover.kept.back())) return handover;
+
+  handover.path = generation_path(previous.id());
+  STEPPE_TRY_VOID(tree.remove_tree(handover.path));
+  STEPPE_TRY_VOID(record_generation(tree, handover.kept.back()));
+  return handover;
+}
+
+Result<> seal_spare(const Beneath& tree, const schema::InstanceName& instance, Origin origin) {
+  STEPPE_TRY(const Beneath spare, tree.sub(kSpare));
+  STEPPE_TRY(const schema::MomentManifest manifest, volumes::read_manifest(spare));
+  if (volumes::instance_key(manifest.instance()) != volumes::instance_key(instance))
+    return {Code::kCorrupt, "the copy is of another instance, " + manifest.instance().name()};
+
+  STEPPE_TRY_VOID(write_tally(spare, manifest));
+  if (origin == Origin::kBackup) STEPPE_TRY_VOID(spare.write(kRestoredFile, {}, 0600));
+  if (tree.stat(kSpareChecksums).ok()) STEPPE_TRY_VOID(tree.move(kSpareChecksums, spare, kChecksumsFile));
+  return bulk::sync_tree(spare);
+}
+
+Result<> invalidate_complete(const std::string& directory) {
+  const Result<Beneath> complete = Beneath::at(directory + "/" + kComplete);
+  if (!complete.ok()) return {};
+  STEPPE_TRY_VOID(complete->remove_tree(volumes::kManifestFile));
+  return bulk::sync_names(*complete);
+}
+
+}  // namespace
 
 volumes::CloneLimits stoppable_limits(uint64_t keep_free, std::stop_token stop) {
   return {keep_free, [stop = std::move(stop)]() -> Result<> {
             return stop.stop_requested() ? Error(Code::kCancelled, "the copy was interrupted") : Result<>();
           }};
 }
-
-// No link is followed, since a task may own a directory above the path.
-Result<Beneath> make_volume_directory(const std::string& path) {
-  STEPPE_TRY(const Beneath root, Beneath::at("/"));
-  const std::string below = std::filesystem::path(path).relative_path();
-  STEPPE_TRY_VOID(root.make_directories(below, 0755));
-  return root.sub(below);
-}
-
-Result<> check_all_empty(const schema::MomentManifest& manifest) {
-  for (const schema::MomentVolume& volume : manifest.volumes()) {
-    const Result<Beneath> present = Beneath::at(volume.data().path());
-    if (!present.ok() && present.error().code() == Code::kNotFound) continue;
-    if (!present.ok()) return present.error();
-
-    STEPPE_TRY(const bool has_files, volumes::has_volume_data(*present));
-    if (!has_files) continue;
-    return {Code::kExists, std::format("it has files in {} {} already: -replace deletes them", volume.data().kind(),
-                                       volume.data().name())};
-  }
-  return {};
-}
-
-Result<> install_volume(const Clock& clock, const Beneath& copy, const std::string& path, const std::stop_token& stop) {
-  STEPPE_TRY(const Beneath volume, make_volume_directory(path));
-  STEPPE_TRY_VOID(volumes::settle_replacement(volume));
-  STEPPE_TRY(const uint64_t reserve, volumes::node_reserve(volume));
-
-  const Result<> staged = volumes::stage_replacement(volume, [&](const Beneath& into) -> Result<> {
-    volumes::TreeClone clone(clock);
-    STEPPE_TRY_VOID(clone.update(copy, into, volumes::Writers::kStopped, stoppable_limits(reserve, stop)));
-    return {};
-  });
-  const Result<> settled = volumes::settle_replacement(volume);
-  return staged.ok() ? settled : staged;
-}
-
-}  // namespace
 
 Result<volumes::CloneLimits> limits_for_copy(const std::string& directory, std::stop_token stop) {
   STEPPE_TRY(const Beneath tree, Beneath::at(directory));
@@ -105,27 +107,61 @@ Result<> remove_with_digests(const std::string& tree) {
 }
 
 Result<> remove_instance(const std::string& directory) {
-  const Result<Beneath> complete = Beneath::at(directory + "/" + kComplete);
-  if (complete.ok()) {
-    STEPPE_TRY_VOID(complete->remove_tree(volumes::kManifestFile));
-    STEPPE_TRY_VOID(bulk::sync_names(*complete));
-  }
+  STEPPE_TRY_VOID(invalidate_complete(directory));
+  if (const Result<Beneath> tree = Beneath::at(directory); tree.ok()) STEPPE_TRY_VOID(keep_only(*tree, {}));
   return remove_path(directory);
 }
 
-Result<schema::MomentManifest> complete_manifest(const std::string& directory) {
-  STEPPE_TRY(const Beneath complete, Beneath::at(directory + "/" + kComplete));
-  return volumes::read_manifest(complete);
+Result<> retire_instance(const std::string& directory, const schema::MomentManifest& next, Succession why,
+                         WallTime now) {
+  const Result<Beneath> tree = Beneath::at(directory);
+  if (!tree.ok()) return tree.error().code() == Code::kNotFound ? Result<>() : tree.error();
+  STEPPE_TRY(const Handover handover, prepare_handover(directory, next, why, now));
+  if (handover.kept.empty()) return remove_instance(directory);
+
+  // This node may never hear that a volume is no longer left out. While it is, each refresh renews the week.
+  if (!handover.path.empty()) STEPPE_TRY_VOID(tree->move(kComplete, *tree, handover.path));
+  STEPPE_TRY_VOID(keep_only(*tree, generations_after(handover.kept, {}, {}, why, now)));
+
+  STEPPE_TRY_VOID(invalidate_complete(directory));
+  STEPPE_TRY(const auto entries, tree->list(""));
+  for (const kernel::DirectoryEntry& entry : entries) {
+    if (entry.name != kGenerations) STEPPE_TRY_VOID(tree->remove_tree(entry.name));
+  }
+  return bulk::sync_names(*tree);
 }
 
-Result<schema::MomentManifest> checked_manifest(const std::string& directory) {
-  STEPPE_TRY(const Beneath complete, Beneath::at(directory + "/" + kComplete));
-  STEPPE_TRY(schema::MomentManifest manifest, volumes::read_manifest(complete));
+Result<> expire_generations(const std::string& directory, WallTime now) {
+  STEPPE_TRY(const Beneath tree, Beneath::at(directory));
+  STEPPE_TRY(Generations kept, read_generations(tree));
+  std::erase_if(kept, [&](const schema::Generation& one) { return has_expired(one, now); });
+  return keep_only(tree, kept);
+}
 
-  const Result<std::string> tally = tally_of(complete, manifest);
-  if (tally.ok() && *tally == complete.read(kTallyFile, Bytes::mib(1)).value_or("")) return manifest;
-  const std::string why = tally.ok() ? "files were removed, added or cut short" : tally.error().message();
-  return Error(Code::kCorrupt, std::format("its copy of {} is damaged: {}", manifest.instance().name(), why));
+Result<Copy> find_copy(const std::string& directory, const std::string& generation) {
+  const std::string path = generation.empty() ? kComplete : generation_path(generation);
+  Copy copy;
+  STEPPE_TRY(copy.manifest, read_copy(directory + "/" + path));
+  copy.trees.assign(static_cast<size_t>(copy.manifest.volumes_size()), path);
+  if (!generation.empty() && copy.manifest.id() != generation) return Error(Code::kNotFound, "the generation is gone");
+
+  // The right to restore a backup covers only the volumes in it.
+  STEPPE_TRY(const Beneath tree, Beneath::at(directory));
+  if (!generation.empty() || copy.manifest.left_out().empty() || has_mark(tree, kComplete, kRestoredFile)) return copy;
+
+  STEPPE_TRY(const Generations kept, read_generations(tree));
+  for (schema::LeftOutVolume& part : *copy.manifest.mutable_left_out()) {
+    for (const schema::Generation& older : kept | std::views::reverse) {
+      const schema::MomentVolume* volume = volume_in(older.moment(), volumes::moment_directory_name(part.data()));
+      if (volume == nullptr) continue;
+
+      part.set_copied_at(older.moment().taken_at());
+      *copy.manifest.add_volumes() = *volume;
+      copy.trees.push_back(generation_path(older.moment().id()));
+      break;
+    }
+  }
+  return copy;
 }
 
 Result<> clone_directory(const Clock& clock, const std::string& from, const std::string& to,
@@ -140,7 +176,14 @@ Result<> clone_directory(const Clock& clock, const std::string& from, const std:
 Result<> prepare_spare(const Clock& clock, const std::string& directory, const std::stop_token& stop) {
   STEPPE_TRY_VOID(make_subdirectory(directory, kSpare));
   STEPPE_TRY(const Beneath tree, Beneath::at(directory));
-  if (tree.stat(kReceivingFile).ok() || !complete_manifest(directory).ok()) return {};
+  if (tree.stat(kReceivingFile).ok() || !read_copy(directory + "/" + kComplete).ok()) return {};
+
+  // With reflinks, the spare shares the blocks that cannot be read.
+  if (has_mark(tree, kComplete, kUnreadableFile)) {
+    STEPPE_TRY_VOID(remove_spare(directory));
+    STEPPE_TRY_VOID(make_subdirectory(directory, kSpare));
+    return tree.write(kReceivingFile, {}, 0600);
+  }
 
   STEPPE_TRY(const volumes::CloneLimits limits, limits_for_copy(directory, stop));
   STEPPE_TRY(const Beneath complete, tree.sub(kComplete));
@@ -154,49 +197,33 @@ Result<> prepare_spare(const Clock& clock, const std::string& directory, const s
 
 Result<> remove_spare(const std::string& directory) {
   STEPPE_TRY_VOID(remove_path(directory + "/" + kReceivingFile));
+  STEPPE_TRY_VOID(remove_path(directory + "/" + kSpareChecksums));
   return remove_with_digests(directory + "/" + kSpare);
 }
 
-Result<schema::MomentManifest> promote_spare(const std::string& directory, const schema::InstanceName& instance) {
+Result<schema::MomentManifest> promote_spare(const std::string& directory, const schema::InstanceName& instance,
+                                             Origin origin, WallTime now) {
   STEPPE_TRY(const Beneath tree, Beneath::at(directory));
-  STEPPE_TRY(const Beneath spare, tree.sub(kSpare));
-  STEPPE_TRY(schema::MomentManifest manifest, volumes::read_manifest(spare));
-  if (volumes::instance_key(manifest.instance()) != volumes::instance_key(instance))
-    return Error(Code::kCorrupt, "the copy is of another instance, " + manifest.instance().name());
-
-  STEPPE_TRY(const std::string tally, tally_of(spare, manifest));
-  STEPPE_TRY_VOID(spare.write(kTallyFile, as_bytes(tally), 0600));
-  STEPPE_TRY_VOID(bulk::sync_tree(spare));
-
+  STEPPE_TRY_VOID(seal_spare(tree, instance, origin));
+  STEPPE_TRY(const schema::MomentManifest next, read_copy(directory + "/" + kSpare));
+  const Succession why = origin == Origin::kBackup ? Succession::kGivenUp : Succession::kRefreshed;
+  STEPPE_TRY(const Handover handover, prepare_handover(directory, next, why, now));
   STEPPE_TRY_VOID(tree.remove_tree(kReceivingFile));
+
+  // The spare first takes the generation's name, so that one exchange both completes the copy and keeps the former.
+  const std::string from = handover.path.empty() ? kSpare : handover.path;
+  if (from != kSpare) STEPPE_TRY_VOID(tree.move(kSpare, tree, from));
   const unsigned how = tree.stat(kComplete).ok() ? RENAME_EXCHANGE : 0;
-  if (::renameat2(tree.fd(), kSpare, tree.fd(), kComplete, how) != 0)
+  if (::renameat2(tree.fd(), from.c_str(), tree.fd(), kComplete, how) != 0)
     return Error::from_errno(errno, "complete the copy in " + directory);
 
   // Until this is on disk, a power cut could give the name back to files that the next refresh overwrites.
   STEPPE_TRY_VOID(bulk::sync_names(tree));
-  return manifest;
-}
+  STEPPE_TRY_VOID(keep_only(tree, handover.kept, kSpare));
+  if (has_mark(tree, kSpare, kDamagedFile)) STEPPE_TRY_VOID(tree.remove_tree(kSpare));
 
-Result<> install(const Clock& clock, const std::string& directory, const Installation& installation,
-                 const std::stop_token& stop) {
-  STEPPE_TRY(const Beneath tree, Beneath::at(directory));
-  const std::string begun = "begun " + installation.id, done = "done " + installation.id;
-  const std::string recorded = tree.read(kInstallationFile, Bytes::kib(1)).value_or("");
-  if (recorded == done) return {};
-
-  if (recorded != begun) {
-    if (!installation.replace) STEPPE_TRY_VOID(check_all_empty(installation.manifest));
-    STEPPE_TRY_VOID(tree.write(kInstallationFile, as_bytes(begun), 0600, Beneath::Sync::kYes));
-  }
-
-  STEPPE_TRY(const Beneath complete, tree.sub(kComplete));
-  for (const schema::MomentVolume& volume : installation.manifest.volumes()) {
-    STEPPE_TRY(const Beneath copy, complete.sub(volume.directory()));
-    STEPPE_TRY_VOID(install_volume(clock, copy, volume.data().path(), stop)
-                        .wrap(volume.data().kind() + " " + volume.data().name()));
-  }
-  return tree.write(kInstallationFile, as_bytes(done), 0600, Beneath::Sync::kYes);
+  STEPPE_TRY(Copy copy, find_copy(directory));
+  return std::move(copy.manifest);
 }
 
 }  // namespace steppe::client::copy_files

@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/client/standby/generation_rules.h"
 #include "agent/schema/standby.pb.h"
 #include "agent/volumes/moment/file_clone.h"
 #include "init/base/clock.h"
@@ -13,7 +14,9 @@ namespace steppe::client::copy_files {
 
 inline constexpr const char *kMoment = "moment", *kInterim = "interim", *kComplete = "complete", *kSpare = "spare";
 inline constexpr const char* kDigestsSuffix = ".digests";  // names the file of a tree's volumes::DigestCache
+inline constexpr const char* kSpareChecksums = "spare.checksums";  // A pass would remove it from the spare itself.
 
+volumes::CloneLimits stoppable_limits(uint64_t keep_free, std::stop_token stop);
 // Copies leave twice the node's reserve free, so that they cause no eviction. Ends with kCancelled at `stop`.
 Result<volumes::CloneLimits> limits_for_copy(const std::string& directory, std::stop_token stop);
 
@@ -24,10 +27,19 @@ Result<> remove_path(const std::string& path);
 Result<> remove_with_digests(const std::string& tree);
 // Removes the instance's directory. No part of its complete copy outlasts a power cut under that name.
 Result<> remove_instance(const std::string& directory);
-// kNotFound if there is no complete copy.
-Result<schema::MomentManifest> complete_manifest(const std::string& directory);
-// The same, but kCorrupt unless each volume has as many files and bytes as when the copy was completed.
-Result<schema::MomentManifest> checked_manifest(const std::string& directory);
+// Removes all but the generations, which then have an end. The complete copy may become one: `next` is the copy that
+// another node has in its place, or empty.
+Result<> retire_instance(const std::string& directory, const schema::MomentManifest& next, Succession why,
+                         WallTime now);
+Result<> expire_generations(const std::string& directory, WallTime now);
+
+struct Copy {
+  schema::MomentManifest manifest;
+  std::vector<std::string> trees = {};  // which has each of its volumes, relative to the instance's directory
+};
+// Returns that generation, or for "" the complete copy. That takes the volumes that it has left out from the generations.
+// kNotFound if there is none.
+Result<Copy> find_copy(const std::string& directory, const std::string& generation = "");
 
 // Makes `to` equal to `from`, which nothing writes to.
 Result<> clone_directory(const Clock& clock, const std::string& from, const std::string& to,
@@ -38,16 +50,9 @@ Result<> clone_directory(const Clock& clock, const std::string& from, const std:
 Result<> prepare_spare(const Clock& clock, const std::string& directory, const std::stop_token& stop);
 Result<> remove_spare(const std::string& directory);
 // Syncs the spare and exchanges it with the complete copy. A power cut leaves one of the two whole under that name.
-Result<schema::MomentManifest> promote_spare(const std::string& directory, const schema::InstanceName& instance);
-
-struct Installation {
-  std::string id;
-  bool replace = false;
-  schema::MomentManifest manifest;  // each volume's data has the path to install it at
-};
-// Changes no volume before all are known to be empty or replaceable. The file "installation" records how far the
-// installation with this id has come, so that a repeat neither refuses its own files nor overwrites a task's.
-Result<> install(const Clock& clock, const std::string& directory, const Installation& installation,
-                 const std::stop_token& stop);
+// The former copy may become a generation. Returns the manifest that find_copy() would.
+enum class Origin : uint8_t { kRefresh, kBackup };
+Result<schema::MomentManifest> promote_spare(const std::string& directory, const schema::InstanceName& instance,
+                                             Origin origin, WallTime now);
 
 }  // namespace steppe::client::copy_files

@@ -38,7 +38,7 @@ TEST_F(Spare, StartsFromTheCompleteCopyAfterARefreshOrItsRemoval) {
   const std::string after = rows(kComplete) + "more";
   ASSERT_TRUE(prepare());
   receive("more");
-  ASSERT_TRUE(promote_spare(directory_, complete_manifest(directory_).value().instance()).ok());
+  ASSERT_TRUE(promote_spare(directory_, find_copy(directory_).value().manifest.instance(), Origin::kRefresh, {}).ok());
 
   ASSERT_TRUE(prepare());
   EXPECT_EQ(rows(kSpare), after);

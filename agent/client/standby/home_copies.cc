@@ -3,12 +3,10 @@
 #include <filesystem>
 #include <format>
 
-#include "agent/client/standby/copy_files.h"
-#include "agent/client/standby/paused_tasks.h"
+#include "agent/client/standby/generation_files.h"
+#include "agent/client/standby/installation.h"
+#include "agent/client/standby/stored_copy.h"
 #include "agent/client/volumes/copy_records.h"
-#include "agent/client/volumes/data_paths.h"
-#include "agent/model/group_data.h"
-#include "agent/volumes/offers.h"
 #include "agent/volumes/standby.h"
 #include "init/sys/bulk/priority.h"
 #include "init/sys/kernel/file_access.h"
@@ -19,24 +17,7 @@ namespace {
 
 constexpr Duration kCopyRoomPeriod = std::chrono::seconds(5), kCopyLookLimit = std::chrono::seconds(5);
 constexpr Duration kUnusedMomentLifetime = std::chrono::hours(25);  // Copies and backups are made at least daily.
-
-using FoundCopies = std::map<std::string, std::optional<schema::MomentManifest>>;  // by directory
-
-// (blocks)
-Result<FoundCopies> find_copies(const std::string& root) {
-  const Result<kernel::Beneath> all = kernel::Beneath::at(root);
-  if (!all.ok() && all.error().code() == Code::kNotFound) return FoundCopies();
-  if (!all.ok()) return all.error();
-
-  FoundCopies found;
-  STEPPE_TRY(const auto entries, all->list(""));
-  for (const kernel::DirectoryEntry& entry : entries) {
-    const std::string directory = root + "/" + entry.name;
-    Result<schema::MomentManifest> manifest = copy_files::complete_manifest(directory);
-    found[directory] = manifest.ok() ? std::optional(*std::move(manifest)) : std::nullopt;
-  }
-  return found;
-}
+constexpr Duration kScrubStepPeriod = std::chrono::minutes(1), kScrubRest = std::chrono::hours(24);
 
 // (blocks) Holds halfway between the room that copies leave and the reserve for which tasks are evicted.
 Result<bool> copies_crowd_the_disk(const std::string& root) {
@@ -45,39 +26,53 @@ Result<bool> copies_crowd_the_disk(const std::string& root) {
   return !volumes::check_clone_room(tree, {.keep_free = reserve / 2 * 3}).ok();
 }
 
-// (blocks)
-Result<schema::MomentManifest> with_real_targets(schema::MomentManifest manifest, const VolumeSettings& settings) {
-  for (schema::MomentVolume& volume : *manifest.mutable_volumes()) {
-    schema::HomeData& data = *volume.mutable_data();
-    if (data.kind() == model::kHostPath || !volume.bound_path().empty()) {
-      STEPPE_TRY(*data.mutable_path(), resolve_host_path(settings, data.path()));
-      continue;
-    }
+// (blocks) A failover to a generation has given up the complete copy.
+Result<> discard_files(const std::string& directory, const schema::StandbyOrder& order, WallTime now) {
+  if (order.with_generations()) return copy_files::remove_instance(directory);
 
-    std::error_code failed;
-    const std::string real = std::filesystem::weakly_canonical(data.path(), failed);
-    if (failed) return Error::from_errno(failed.value(), "resolve " + data.path());
-    data.set_path(real);
-  }
-  return manifest;
-}
-
-// Only the kind and the name of the data count here. The rest was true on the node that the copy is from.
-Result<schema::HomeData> place_on_node(const NodeLink& node, std::string_view space,
-                                       const schema::MomentVolume& volume) {
-  schema::HomeData data, asked;
-  data.set_kind(volume.data().kind());
-  data.set_name(volume.data().name());
-  asked.set_kind(volume.bound_path().empty() ? data.kind() : model::kHostPath);
-  asked.set_name(volume.bound_path().empty() ? data.name() : volume.bound_path());
-  STEPPE_TRY(*data.mutable_path(), data_path(node, space, asked));
-
-  const auto* offer = volumes::find_own_offer(*node.client->context.node, space, data.name());
-  if (data.kind() == model::kHostVolume && offer != nullptr) data.set_volume_id(offer->id());
-  return data;
+  STEPPE_TRY(const schema::CopyInstallation record, copy_files::read_installation(directory));
+  const bool went_back = record.id() == order.id() && record.targets_size() > 0 &&
+                         record.targets(0).directory().starts_with(copy_files::kGenerations);
+  return copy_files::retire_instance(directory, order.moment(),
+                                     went_back ? Succession::kGivenUp : Succession::kRefreshed, now);
 }
 
 }  // namespace
+
+// What an instance's directory holds. The calls block.
+struct HomeCopies::Found {
+  std::optional<schema::MomentManifest> complete;
+  Generations generations;
+  std::string damage;
+  schema::CopyInstallation installation;
+
+  static Result<Found> in(const std::string& directory) {
+    Found found;
+    const Result<kernel::Beneath> tree = kernel::Beneath::at(directory);
+    if (!tree.ok() && tree.error().code() == Code::kNotFound) return found;
+    if (!tree.ok()) return tree.error();
+
+    if (const auto copy = copy_files::find_copy(directory); copy.ok()) found.complete = copy->manifest;
+    found.damage = copy_files::damage_of(directory + "/" + copy_files::kComplete);
+    found.generations = copy_files::read_generations(*tree).value_or(Generations());
+    found.installation = copy_files::read_installation(directory).value_or(schema::CopyInstallation());
+    return found;
+  }
+
+  static Result<std::map<std::string, Found>> below(const std::string& root) {
+    std::map<std::string, Found> found;
+    const Result<kernel::Beneath> all = kernel::Beneath::at(root);
+    if (!all.ok() && all.error().code() == Code::kNotFound) return found;
+    if (!all.ok()) return all.error();
+
+    STEPPE_TRY(const auto entries, all->list(""));
+    for (const kernel::DirectoryEntry& entry : entries) {
+      const std::string directory = root + "/" + entry.name;
+      found[directory] = in(directory).value_or(Found());
+    }
+    return found;
+  }
+};
 
 std::string HomeCopies::directory_of(const schema::InstanceName& instance) const {
   return std::format("{}/{:.32}", root(), hex(upgrade::sha256(as_bytes(volumes::instance_key(instance)))));
@@ -104,21 +99,56 @@ void HomeCopies::note_use(const std::string& directory) {
   has_files_.set();
 }
 
-void HomeCopies::set_complete(const std::string& key, std::optional<schema::MomentManifest> manifest) {
+void HomeCopies::note_found(const std::string& directory, const Found& found) {
   const bool had_none = complete_.empty();
-  if (manifest) complete_[key] = *std::move(manifest);
-  else complete_.erase(key);
+  std::erase_if(complete_, [&](const auto& entry) { return directory_of(entry.second.instance()) == directory; });
+  if (found.complete) complete_[volumes::instance_key(found.complete->instance())] = *found.complete;
   if (had_none != complete_.empty()) node_.client->refresh_node();
+
+  Kept& kept = kept_[directory];
+  if (!found.damage.empty() && found.damage != kept.damage)
+    node_.logger.warn("a standby copy is damaged", {{"directory", directory}, {"damage", found.damage}});
+  kept.damage = found.damage;
+  kept.generations = found.generations;
+  if (kept.scrub_at == MonoTime()) kept.scrub_at = node_.loop.now() + kScrubStepPeriod;
+  if (!found.complete && found.generations.empty() && found.damage.empty()) kept_.erase(directory);
+}
+
+io::Task<void> HomeCopies::reload(std::string directory) {
+  const Result<Found> found =
+      co_await disk_of(directory).run(std::bind_front(Found::in, directory), {.stop = node_.client->stop});
+  if (found.ok()) note_found(directory, *found);
 }
 
 io::Task<void> HomeCopies::load() {
-  const Result<FoundCopies> found =
-      co_await disk_of(root()).run(std::bind_front(find_copies, root()), io::Deadline::in(node_.loop, kCopyLookLimit));
-  if (!found.ok()) co_return node_.logger.error("the standby copies cannot be listed", {{"error", found.error()}});
+  const auto all =
+      co_await disk_of(root()).run(std::bind_front(Found::below, root()), io::Deadline::in(node_.loop, kCopyLookLimit));
+  if (!all.ok()) co_return node_.logger.error("the standby copies cannot be listed", {{"error", all.error()}});
 
-  for (const auto& [directory, manifest] : *found) {
+  for (const auto& [directory, found] : *all) {
     note_use(directory);
-    if (manifest) set_complete(volumes::instance_key(manifest->instance()), manifest);
+    note_found(directory, found);
+    if (!copy_files::is_unsettled(found.installation)) continue;
+
+    node_.logger.warn("tasks wait until an interrupted restore or failover is finished or undone",
+                      {{"directory", directory}});
+    Reservations& reserved = unsettled_[directory];
+    for (const schema::MomentVolume& target : found.installation.targets()) {
+      auto one = host_.copy_records().reserve_to_replace(target.data().name(), target.data().path());
+      if (one.ok()) reserved.push_back(*std::move(one));  // Otherwise a move keeps tasks off.
+    }
+  }
+}
+
+void HomeCopies::describe(const schema::InstanceName& instance, schema::StandbyAnswer& answer) const {
+  const auto kept = kept_.find(directory_of(instance));
+  if (kept == kept_.end()) return;
+
+  answer.set_damage(kept->second.damage);
+  for (const schema::Generation& generation : kept->second.generations) {
+    schema::Generation& listed = *answer.add_generations() = generation;
+    listed.set_node_id(node_.client->context.node->id());
+    listed.set_node_name(node_.client->context.node->name());
   }
 }
 
@@ -153,9 +183,34 @@ io::Task<void> HomeCopies::remove_work_files(std::string directory, std::stop_to
   if (removed.ok()) used_.erase(directory);
 }
 
+io::Task<void> HomeCopies::scrub_and_expire(std::string directory, std::stop_token stop) {
+  if (!kept_.contains(directory) || node_.loop.now() < kept_.at(directory).scrub_at) co_return;
+
+  auto work = [directory, part = kept_.at(directory).scrub_part, now = node_.loop.wall()] {
+    (void)copy_files::expire_generations(directory, now);  // The next step tries again.
+    return copy_files::scrub_copy(directory + "/" + copy_files::kComplete, part);
+  };
+  const Result<uint64_t> next = co_await disk_of(directory).run(bulk::at_low_priority(std::move(work)), {.stop = stop});
+
+  Kept& kept = kept_[directory];
+  kept.scrub_part = next.value_or(0);
+  kept.scrub_at = node_.loop.now() + (kept.scrub_part == 0 ? kScrubRest : kScrubStepPeriod);
+  co_await reload(directory);
+}
+
+// What is in use, or fails, is left for the next round.
+io::Task<void> HomeCopies::attend(std::string directory, std::stop_token stop) {
+  const auto turn =
+      co_await copy_turns_.take(directory, io::Deadline::in(node_.loop, std::chrono::milliseconds(1), stop));
+  if (!turn.ok() || !(co_await settle(directory)).ok()) co_return;
+  co_await scrub_and_expire(directory, stop);
+}
+
 io::Task<void> HomeCopies::run(std::stop_token stop) {
   while ((co_await has_files_.wait({.stop = stop})).ok()) {
     if (!(co_await io::sleep_for(node_.loop, kCopyRoomPeriod, stop)).ok()) break;
+    auto sweep = std::bind_front(&ReplacedFiles::sweep, ReplacedFiles{node_.loop, node_.settings.volumes_dir});
+    const Result<bool> keeps_replaced = co_await disk_of(root()).run(std::move(sweep), {.stop = stop});
     const Result<bool> crowded = co_await disk_of(root()).run(std::bind_front(copies_crowd_the_disk, root()),
                                                               io::Deadline::in(node_.loop, kCopyLookLimit, stop));
 
@@ -163,17 +218,13 @@ io::Task<void> HomeCopies::run(std::stop_token stop) {
       if (crowded.value_or(false) || node_.loop.now() - used > kUnusedMomentLifetime)
         co_await remove_work_files(directory, stop);
     }
-    if (used_.empty()) has_files_.reset();
-  }
-}
 
-io::Task<Result<schema::MomentManifest>> HomeCopies::inspect(schema::InstanceName instance, std::stop_token stop) {
-  const std::string directory = directory_of(instance);
-  Result<schema::MomentManifest> manifest =
-      co_await disk_of(directory).run(std::bind_front(copy_files::checked_manifest, directory), {.stop = stop});
-  if (!manifest.ok() && manifest.error().code() == Code::kNotFound)
-    co_return Error(Code::kNotFound, std::format("it has no copy of {}", instance.name()));
-  co_return manifest;
+    std::set<std::string> directories;
+    for (const auto& [directory, kept] : kept_) directories.insert(directory);
+    for (const auto& [directory, reserved] : unsettled_) directories.insert(directory);
+    for (const std::string& directory : directories) co_await attend(directory, stop);
+    if (used_.empty() && directories.empty() && !keeps_replaced.value_or(false)) has_files_.reset();
+  }
 }
 
 io::Task<Result<HomeCopies::Filling>> HomeCopies::begin_fill(schema::InstanceName instance, Base base,
@@ -181,7 +232,11 @@ io::Task<Result<HomeCopies::Filling>> HomeCopies::begin_fill(schema::InstanceNam
   const std::string directory = directory_of(instance);
   Filling filling{.directory = directory + "/" + copy_files::kSpare, .instance = std::move(instance)};
   STEPPE_CO_TRY(filling.turn, co_await copy_turns_.take(directory, {.stop = stop}));
+  if (base == Base::kEmpty) filling.origin = copy_files::Origin::kBackup;
   note_use(directory);
+
+  // Damage moves no change time, so the cached digests would hide it from the refresh.
+  if (kept_.contains(directory) && !kept_.at(directory).damage.empty()) forget_tree(filling.directory);
 
   auto arrange = [&clock = node_.loop, directory, base, stop]() -> Result<> {
     if (base == Base::kCompleteCopy) return copy_files::prepare_spare(clock, directory, stop);
@@ -194,57 +249,13 @@ io::Task<Result<HomeCopies::Filling>> HomeCopies::begin_fill(schema::InstanceNam
 
 io::Task<Result<schema::MomentManifest>> HomeCopies::complete_fill(Filling filling, std::stop_token stop) {
   const std::string directory = directory_of(filling.instance);
-  auto promote = std::bind_front(copy_files::promote_spare, directory, filling.instance);
-  STEPPE_CO_TRY(schema::MomentManifest manifest, co_await disk_of(directory).run(std::move(promote), {.stop = stop}));
+  auto promote =
+      std::bind_front(copy_files::promote_spare, directory, filling.instance, filling.origin, node_.loop.wall());
+  Result<schema::MomentManifest> manifest = co_await disk_of(directory).run(std::move(promote), {.stop = stop});
 
   note_use(directory);
-  set_complete(volumes::instance_key(filling.instance), manifest);
+  co_await reload(directory);
   co_return manifest;
-}
-
-io::Task<Result<std::vector<schema::HomeData>>> HomeCopies::install(schema::InstanceName instance, std::string id,
-                                                                    Files files, std::stop_token stop) {
-  const std::string directory = directory_of(instance);
-  STEPPE_CO_TRY(const auto turn, co_await copy_turns_.take(directory, {.stop = stop}));
-  STEPPE_CO_TRY(schema::MomentManifest manifest, co_await inspect(instance, stop));
-  for (schema::MomentVolume& volume : *manifest.mutable_volumes()) {
-    STEPPE_CO_TRY(*volume.mutable_data(), place_on_node(node_, instance.namespace_(), volume));
-  }
-
-  auto resolve = std::bind_front(with_real_targets, std::move(manifest), node_.settings);
-  copy_files::Installation installation{.id = std::move(id), .replace = files == Files::kReplace};
-  STEPPE_CO_TRY(installation.manifest, co_await disk_of(directory).run(std::move(resolve), {.stop = stop}));
-
-  std::vector<schema::HomeData> installed;
-  std::vector<std::string> paths;
-  for (const schema::MomentVolume& volume : installation.manifest.volumes()) {
-    installed.push_back(volume.data());
-    paths.push_back(volume.data().path());
-  }
-  co_await uses_.resolve_links(paths, stop);
-  STEPPE_CO_TRY(const std::set<RunningTask> users, tasks_using(node_, uses_, paths, PathUse::Reach::kInside));
-  if (!users.empty()) {
-    co_return Error(Code::kExists,
-                    std::format("allocation {:.8} uses the volumes: stop its job first", users.begin()->alloc_id));
-  }
-
-  CopyRecords& records = host_.copy_records();
-  std::vector<CopyRecords::Reservation> reserved;
-  std::vector<std::string> retired;
-  for (const schema::HomeData& data : installed) {
-    STEPPE_CO_TRY_VOID(host_.check_no_import(data.path()));
-    STEPPE_CO_TRY(reserved.emplace_back(), records.reserve_to_replace(data.name(), data.path()));
-    if (auto key = records.retired_copy_at(data.path())) retired.push_back(*std::move(key));
-  }
-
-  // What a move has left behind is known to be outdated.
-  installation.replace = installation.replace || retired.size() == installed.size();
-  auto work = [&clock = node_.loop, directory, installation, reserved, stop] {
-    return copy_files::install(clock, directory, installation, stop);
-  };
-  STEPPE_CO_TRY_VOID(co_await disk_of(directory).run(std::move(work), {.stop = stop}));
-  for (std::string& key : retired) STEPPE_CO_TRY_VOID(co_await records.forget(std::move(key)));
-  co_return installed;
 }
 
 io::Task<Result<>> HomeCopies::seed(std::string space, schema::HomeData data, std::string path, std::stop_token stop) {
@@ -269,19 +280,20 @@ io::Task<Result<>> HomeCopies::seed(std::string space, schema::HomeData data, st
   co_return Result<>();
 }
 
-io::Task<Result<>> HomeCopies::discard(schema::InstanceName instance, std::stop_token stop) {
-  const std::string directory = directory_of(instance);
+io::Task<Result<>> HomeCopies::discard(schema::StandbyOrder order, std::stop_token stop) {
+  const std::string directory = directory_of(order.instance());
   const std::string moment = directory + "/" + copy_files::kMoment, interim = directory + "/" + copy_files::kInterim;
   STEPPE_CO_TRY(const auto moment_turn, co_await moment_turns_.take(moment, {.stop = stop}));
   STEPPE_CO_TRY(const auto interim_turn, co_await moment_turns_.take(interim, {.stop = stop}));
   STEPPE_CO_TRY(const auto copy_turn, co_await copy_turns_.take(directory, {.stop = stop}));
   for (const std::string& tree : {moment, interim, directory + "/" + copy_files::kSpare}) forget_tree(tree);
-  set_complete(volumes::instance_key(instance), std::nullopt);
+  STEPPE_CO_TRY_VOID(co_await settle(directory));
 
-  auto remove = std::bind_front(copy_files::remove_instance, directory);
-  STEPPE_CO_TRY_VOID(co_await disk_of(directory).run(std::move(remove), {.stop = stop}));
-  used_.erase(directory);
-  co_return Result<>();
+  auto remove = std::bind_front(discard_files, directory, std::move(order), node_.loop.wall());
+  const Result<> removed = co_await disk_of(directory).run(std::move(remove), {.stop = stop});
+  if (removed.ok()) used_.erase(directory);
+  co_await reload(directory);
+  co_return removed;
 }
 
 }  // namespace steppe::client

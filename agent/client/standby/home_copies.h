@@ -4,8 +4,10 @@
 #include <memory>
 #include <string>
 
+#include "agent/client/standby/copy_files.h"
 #include "agent/client/volumes/path_uses.h"
 #include "agent/client/volumes/volume_host.h"
+#include "agent/schema/backups.pb.h"
 #include "agent/schema/standby.pb.h"
 #include "agent/volumes/archive/digest_cache.h"
 #include "agent/volumes/turns.h"
@@ -19,6 +21,7 @@ namespace steppe::client {
 //   interim   the moment for standby copies while a backup reads that one. It goes with the first copy afterwards
 //   complete  its standby copy, with the manifest. It is only ever replaced whole
 //   spare     the copy before that, which the next refresh or a restore fills
+//   generations/NAME  earlier copies that are kept (generation_rules.h)
 //
 // Each has a subdirectory for each volume and a manifest (agent/volumes/moment/manifest_file.h).
 // Loop thread of the client. The calls may take minutes, and end with kCancelled at `stop`.
@@ -36,45 +39,51 @@ class HomeCopies {
     volumes::Turns::Turn turn;
     std::string directory;
     schema::InstanceName instance;
+    copy_files::Origin origin = copy_files::Origin::kRefresh;
+  };
+  struct Installed {
+    std::vector<schema::HomeData> places;
+    std::vector<std::string> notes;
   };
   enum class Base : uint8_t { kEmpty, kCompleteCopy };
-  enum class Files : uint8_t { kKeep, kReplace };
 
   explicit HomeCopies(VolumeHost& host) : host_(host), node_(host.link()), uses_(host.uses()) {}
 
-  // Finds the copies that an earlier agent left.
+  // Finds the copies that an earlier agent left, and keeps tasks off the volumes that it has half installed.
   io::Task<void> load();
-  // Deletes moments and spares that are no longer used, or when the disk runs short, until `stop`.
+  // Scrubs the copies, and deletes what has expired, is no longer used or crowds the disk, until `stop`.
   io::Task<void> run(std::stop_token stop);
   // The complete copies, by volumes::instance_key().
   const std::map<std::string, schema::MomentManifest>& complete_copies() const { return complete_; }
+  // Adds the generations and the damage that the node has of the instance.
+  void describe(const schema::InstanceName& instance, schema::StandbyAnswer& answer) const;
 
   // volumes::moment_request() makes the request. The error's code tells the cause:
   //   kTimeout      the pause would be too long
   //   kExhausted    the disk has no room for the moment
   //   kDenied       the volumes are larger than the request allows
-  //   kNotFound     a volume is missing, or has been emptied
+  //   kNotFound     a volume is missing, or has lost its files
   io::Task<Result<Moment>> take(schema::MomentRequest request, std::stop_token stop);
-  // The same, but if the request's pause is too short it takes a longer one, and gives the tasks an event for that.
+  // The same, but if the default pause is too short it takes a longer one, and gives the tasks an event for that.
   io::Task<Result<Moment>> take_for_backup(schema::MomentRequest request, std::stop_token stop);
 
-  // Reads the manifest of the complete copy from the disk. kNotFound: there is none. kCorrupt: it is damaged.
-  io::Task<Result<schema::MomentManifest>> inspect(schema::InstanceName instance, std::stop_token stop);
+  // Checks the copy that the order means. kNotFound: there is none. kCorrupt: it is damaged. kDenied: it is partial, and
+  // the order is of a failover that does not accept that.
+  io::Task<Result<schema::MomentManifest>> inspect(schema::StandbyOrder order, std::stop_token stop);
 
   // Gives a directory in which the caller puts a moment's files, with its manifest.
   io::Task<Result<Filling>> begin_fill(schema::InstanceName instance, Base base, std::stop_token stop);
   // Syncs that directory and makes it the instance's complete copy. Returns its manifest.
   io::Task<Result<schema::MomentManifest>> complete_fill(Filling filling, std::stop_token stop);
 
-  // Copies the complete copy into the node's own volumes, and returns where they are. Dynamic and
-  // configured volumes must exist. kExists: one has other files and `files` is kKeep, or a task runs on it. It may be
-  // repeated under the same `id`, also after a crash.
-  io::Task<Result<std::vector<schema::HomeData>>> install(schema::InstanceName instance, std::string id, Files files,
-                                                          std::stop_token stop);
+  // Checks that copy, and puts it into the node's own volumes (installation.h). Dynamic and configured volumes must exist.
+  // kExists: one has files that the order does not replace, or a task runs on it. The order may be repeated, also after
+  // a crash.
+  io::Task<Result<Installed>> install(schema::StandbyOrder order, std::stop_token stop);
   // Makes `path`, which a move is about to fill, equal to this node's standby copy of that volume, if it has one.
   io::Task<Result<>> seed(std::string space, schema::HomeData data, std::string path, std::stop_token stop);
-  // Deletes all that the node has of the instance, except its volumes.
-  io::Task<Result<>> discard(schema::InstanceName instance, std::stop_token stop);
+  // Deletes all that the node has of the instance, except its volumes and, unless the order says so, its generations.
+  io::Task<Result<>> discard(schema::StandbyOrder order, std::stop_token stop);
 
   std::string root() const { return node_.settings.volumes_dir + "/.copies"; }
   // For all blocking calls on the directories of a Moment or a Filling.
@@ -84,6 +93,15 @@ class HomeCopies {
 
  private:
   struct Stage;
+  struct Found;
+  struct Kept {
+    Generations generations;
+    std::string damage;  // of the complete copy
+    std::string checked_for;  // the id of the failover for which all checksums were compared
+    uint64_t scrub_part = 0;
+    MonoTime scrub_at = {};
+  };
+  using Reservations = std::vector<std::shared_ptr<const schema::CopyRecord>>;
 
   std::string directory_of(const schema::InstanceName& instance) const;
   io::Task<Result<>> take_into(Moment& moment, schema::MomentRequest request, int max_tries, std::stop_token stop);
@@ -94,7 +112,14 @@ class HomeCopies {
   void forget_tree(const std::string& tree);
   void note_use(const std::string& directory);
   io::Task<void> remove_work_files(std::string directory, std::stop_token stop);
-  void set_complete(const std::string& key, std::optional<schema::MomentManifest> manifest);
+  io::Task<void> attend(std::string directory, std::stop_token stop);
+  void note_found(const std::string& directory, const Found& found);
+
+  // The caller has the directory's turn for copies.
+  io::Task<void> reload(std::string directory);
+  io::Task<void> scrub_and_expire(std::string directory, std::stop_token stop);
+  io::Task<Result<>> settle(std::string directory);
+  io::Task<Result<copy_files::Copy>> checked_copy(schema::StandbyOrder order, std::stop_token stop);
 
   VolumeHost& host_;
   NodeLink& node_;
@@ -106,6 +131,8 @@ class HomeCopies {
   std::map<std::string, MonoTime> used_;  // likewise, of those that may have a moment or a spare
   std::map<std::string, schema::MomentManifest> complete_;
   std::map<std::string, std::shared_ptr<volumes::DigestCache>> digests_;  // by the directory of a moment or spare
+  std::map<std::string, Kept> kept_;  // by the instance's directory, of those with a copy or a generation
+  std::map<std::string, Reservations> unsettled_;  // likewise: the volumes of an installation
   io::Event has_files_{node_.loop};
 };
 

@@ -1,6 +1,9 @@
 #include "agent/client/standby/standby_orders.h"
 
+#include <filesystem>
+
 #include "agent/client/standby/copy_files.h"
+#include "agent/volumes/archive/checksums.h"
 #include "agent/volumes/moment/disk_encryption.h"
 #include "agent/volumes/standby.h"
 #include "init/base/text.h"
@@ -56,6 +59,7 @@ io::Task<void> StandbyOrders::start() {
 
 void StandbyOrders::describe(schema::Node& node) const {
   (*node.mutable_attributes())[volumes::kTakesStandbyAttribute] = "true";
+  (*node.mutable_attributes())[volumes::kKeepsGenerationsAttribute] = "true";
   if (copies_.complete_copies().empty()) node.mutable_attributes()->erase(volumes::kHasStandbyAttribute);
   else (*node.mutable_attributes())[volumes::kHasStandbyAttribute] = "true";
 }
@@ -116,7 +120,14 @@ StandbyOrders::Done StandbyOrders::step_pass(Errand& errand, const schema::Stand
     errand.pass = std::make_shared<MoveOrders::Pass>(step.pass_id(), copies_.digests_of(path));
 
   const auto state = errand.moment ? volumes::CopyState::kFrozen : volumes::CopyState::kIncoming;
-  auto work = std::bind_front(&MoveOrders::Pass::step, errand.pass, std::move(step), path, state);
+  auto work = [pass = errand.pass, step = std::move(step), path, state]() -> Result<schema::MoveAnswer> {
+    STEPPE_TRY(schema::MoveAnswer done, pass->step(step, path, state));
+    if (step.verb() == volumes::order::kCompare) {
+      const std::string checksums = std::filesystem::path(path).replace_filename(copy_files::kSpareChecksums);
+      STEPPE_TRY_VOID(volumes::append_checksums(checksums, step.batch()));
+    }
+    return done;
+  };
   STEPPE_CO_TRY(*answer.mutable_pass(),
                 co_await copies_.disk_of(order.instance())
                     .run(bulk::at_low_priority(std::move(work)), {.stop = errand.stop.get_token()}));
@@ -129,22 +140,22 @@ StandbyOrders::Done StandbyOrders::work(Errand& errand, const schema::StandbyOrd
   const std::string& verb = order.verb();
   if (verb == verbs::kPass) co_return co_await step_pass(errand, order, answer);
   if (verb == verbs::kReceive) co_return co_await receive(errand, order);
-  if (verb == verbs::kDiscard) co_return co_await copies_.discard(order.instance(), stop);
+  if (verb == verbs::kDiscard) co_return co_await copies_.discard(order, stop);
 
   if (verb == verbs::kTake) {
     STEPPE_CO_TRY(errand.moment, co_await copies_.take(order.take(), stop));
     *answer.add_moments() = errand.moment->manifest;
     answer.set_paused(errand.moment->paused.count());
   } else if (verb == verbs::kInspect) {
-    STEPPE_CO_TRY(*answer.add_moments(), co_await copies_.inspect(order.instance(), stop));
+    STEPPE_CO_TRY(*answer.add_moments(), co_await copies_.inspect(order, stop));
   } else if (verb == verbs::kComplete) {
     if (!errand.filling) co_return Error(Code::kUnavailable, "the copy was interrupted");
     HomeCopies::Filling filling = *std::exchange(errand.filling, std::nullopt);
     STEPPE_CO_TRY(*answer.add_moments(), co_await copies_.complete_fill(std::move(filling), stop));
   } else if (verb == verbs::kInstall) {
-    const auto files = order.replace() ? HomeCopies::Files::kReplace : HomeCopies::Files::kKeep;
-    STEPPE_CO_TRY(const auto installed, co_await copies_.install(order.instance(), order.id(), files, stop));
-    answer.mutable_installed()->Add(installed.begin(), installed.end());
+    STEPPE_CO_TRY(const HomeCopies::Installed installed, co_await copies_.install(order, stop));
+    answer.mutable_installed()->Add(installed.places.begin(), installed.places.end());
+    answer.mutable_notes()->Add(installed.notes.begin(), installed.notes.end());
   } else {
     co_return Error(Code::kUnsupported, "the agent does not know the order " + verb);
   }
@@ -160,6 +171,7 @@ io::Task<void> StandbyOrders::carry_out(std::shared_ptr<Errand> errand, schema::
     answer.set_error(to_utf8(done.error().message()));
   }
 
+  if (order.verb() != verbs::kPass) copies_.describe(order.instance(), answer);
   errand->answers[order.verb()] = std::move(answer);
   errand->answered.pulse();
 }

@@ -6,6 +6,7 @@
 
 #include "agent/client/volumes/data_paths.h"
 #include "agent/client/volumes/host_tools.h"
+#include "agent/client/volumes/replaced_files.h"
 #include "agent/model/group_data.h"
 #include "agent/volumes/archive/attributes.h"
 #include "agent/volumes/archive/replacement.h"
@@ -61,7 +62,7 @@ Result<kernel::Beneath> open_for_import(const std::string& path, const schema::V
 
   STEPPE_TRY(const bool has_data, volumes::has_volume_data(volume));
   if (has_data)
-    return Error(Code::kExists, "the volume is not empty: -replace deletes its files once the archive is unpacked");
+    return Error(Code::kExists, "the volume is not empty: -replace replaces its files once the archive is unpacked");
   return volume;
 }
 
@@ -134,7 +135,9 @@ io::Task<void> VolumeTransfers::run(std::stop_token stop) {
 
     auto sweep = std::bind_front(volumes::discard_uploads_before, uploads_dir(), node_.loop.wall() + -kUploadLifetime);
     const Result<bool> left = co_await on_volume_disk(node_.loop, std::move(sweep), stop);
-    if (!left.value_or(false) && listings_.empty()) (void)co_await used_.wait({.stop = stop});
+    auto sweep_replaced = std::bind_front(&ReplacedFiles::sweep, ReplacedFiles{node_.loop, node_.settings.volumes_dir});
+    const Result<bool> kept = co_await on_volume_disk(node_.loop, std::move(sweep_replaced), stop);
+    if (!left.value_or(false) && !kept.value_or(false) && listings_.empty()) (void)co_await used_.wait({.stop = stop});
   }
 }
 
@@ -278,17 +281,24 @@ io::Task<void> VolumeTransfers::settle(std::string name, Result<> result) {
   const std::stop_token stop = node_.client->stop;
   io::HangGuard guard(node_.loop);
   io::Backoff backoff(node_.loop, node_.client->context.rng, {std::chrono::milliseconds(200), kListingLifetime});
+  const ReplacedFiles replaced{node_.loop, node_.settings.volumes_dir};
+  schema::HomeData data;
+  data.set_kind(TransferKey::of(name).kind);
+  data.set_name(TransferKey::of(name).name);
 
   while (!stop.stop_requested()) {
-    auto work = [real_path = real_path_of(name), records = records_dir(),
-                 record = transfer_file_name(name)]() -> Result<> {
+    auto work = [real_path = real_path_of(name), records = records_dir(), record = transfer_file_name(name), replaced,
+                 data]() -> Result<std::string> {
       STEPPE_TRY(const std::string path, real_path());
       STEPPE_TRY(const kernel::Beneath volume, kernel::Beneath::at(path));
-      STEPPE_TRY_VOID(volumes::settle_replacement(volume));
-      return remove_record(records, record);
+      STEPPE_TRY(std::string note, replaced.settle(volume, data));
+      STEPPE_TRY_VOID(remove_record(records, record));
+      return note;
     };
-    const Result<> settled = co_await guard.run(std::move(work), {.stop = stop});
+    const Result<std::string> settled = co_await guard.run(std::move(work), {.stop = stop});
     if (settled.ok()) {
+      if (!settled->empty()) node_.logger.info("an import has replaced files", {{"note", *settled}});
+      used_.set();
       imports_[name].result = std::move(result);
       ended_.pulse();
       co_return;

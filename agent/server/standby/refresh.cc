@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/schema/node.pb.h"
 #include "agent/server/volumes/mirror_pass.h"
 #include "agent/server/volumes/move_targets.h"
 #include "agent/state/tables/tables.h"
-#include "agent/volumes/together_homes.h"
 #include "init/base/text.h"
 
 namespace steppe::server {
@@ -28,8 +28,25 @@ std::string name_of_node(const state::Snapshot& snapshot, const std::string& nod
   return node ? std::string(node->name()) : node_id.substr(0, 8);
 }
 
-// A node that was removed has nothing to delete, and one that is down is asked again later.
-StandbyLink::Done discard_on(const StandbyLink& link, std::string node_id) {
+// Replaces what the row says of that node's generations.
+void note_generations(schema::Standby& row, const std::string& node_id, const schema::StandbyAnswer& answer) {
+  auto& all = *row.mutable_generations();
+  const auto is_its = [&](const schema::Generation& one) { return one.node_id() == node_id; };
+  all.erase(std::remove_if(all.begin(), all.end(), is_its), all.end());
+  for (const schema::Generation& one : answer.generations()) {
+    if (is_its(one)) *all.Add() = one;
+  }
+}
+
+bool keeps_generations(const state::Snapshot& snapshot, const std::string& node_id) {
+  const auto node = volumes::find_node(snapshot, node_id);
+  return !node || node->decode().attributes().contains(volumes::kKeepsGenerationsAttribute);
+}
+
+// A node that was removed has nothing to delete, and one that is down is asked again later. So is one that
+// keeps a generation.
+StandbyLink::Done discard_on(const StandbyLink& link, std::string node_id, schema::StandbyOrder details) {
+  schema::StandbyAnswer answer;
   if (volumes::find_node(link.context.core.store.snapshot(), node_id)) {
     if (!node_is_up(link.context.core.store.snapshot(), node_id)) co_return Error(Code::kUnavailable, "a node is down");
 
@@ -39,18 +56,20 @@ StandbyLink::Done discard_on(const StandbyLink& link, std::string node_id) {
     }));
     StandbyLink own = link;
     own.id = Uuid::random(link.context.core.rng).text();
-    schema::StandbyAnswer answer;
-    const Outcome<> discarded = co_await own.order(node_id, standby_verbs::kDiscard, answer);
+    const Outcome<> discarded = co_await own.order(node_id, standby_verbs::kDiscard, answer, std::move(details));
     co_await own.release(node_id);
     STEPPE_CO_TRY_VOID(discarded);
   }
-  co_return co_await link.change_row([&](schema::Standby& row) { drop_holder(row, node_id); });
+  co_return co_await link.change_row([&](schema::Standby& row) {
+    note_generations(row, node_id, answer);
+    if (answer.generations().empty()) drop_holder(row, node_id);
+  });
 }
 
 class Refresh {
  public:
   Refresh(const StandbyLink& link, const StandbyPlan& plan)
-      : link_(link), plan_(plan), core_(link.context.core), source_(plan.home->copies(0).node_id()) {}
+      : link_(link), plan_(plan), core_(link.context.core), source_(plan.set.node_id()) {}
 
   StandbyLink::Done run() {
     const schema::Standby before = row_of(link_);
@@ -62,6 +81,7 @@ class Refresh {
       row.set_served_requests(std::max(row.served_requests(), before.requests()));
       row.set_fault(copied.ok() ? "" : fault_);
       row.set_error(copied.ok() ? "" : to_utf8(copied.error().message()));
+      if (!damage_.empty()) row.set_damage(damage_);
       if (copied.ok()) record_copy(row, began);
     }));
     STEPPE_CO_TRY_VOID(copied);
@@ -77,16 +97,23 @@ class Refresh {
   void record_copy(schema::Standby& row, WallTime began) const {
     row.set_node_id(target_);
     row.set_node_name(name_of_node(core_.store.snapshot(), target_));
-    *row.mutable_moment() = moment();
+    row.set_unchanged(row.moment().id() == moment().id());
+    *row.mutable_moment() = stored_.moments(0);
     row.set_copied_at(began.unix_ns);
     row.set_paused(taken_.paused());
     row.set_sent_bytes(sent_bytes_);
     if (row.failover().status() == volumes::kFailoverFailed) row.clear_failover();
+
+    if (!row.damage().empty()) row.set_repaired_at(began.unix_ns);
+    row.clear_damage();
+    note_generations(row, source_, taken_);
+    note_generations(row, target_, stored_);
   }
 
   StandbyLink::Done order(std::string node_id, const char* verb, schema::StandbyAnswer& answer,
                           schema::StandbyOrder details = {}) {
-    Outcome<> done = co_await link_.order(std::move(node_id), verb, answer, std::move(details));
+    Outcome<> done = co_await link_.order(node_id, verb, answer, std::move(details));
+    if (!answer.damage().empty() && node_id == plan_.set.standby.node_id()) damage_ = answer.damage();
     if (!done.ok()) fault_ = answer.fault().empty() ? standby_faults::kInterrupted : answer.fault();
     co_return done;
   }
@@ -101,6 +128,12 @@ class Refresh {
     STEPPE_CO_TRY_VOID(co_await link_.change_row([&](schema::Standby& row) { add_holder(row, source_); }));
     schema::StandbyOrder take;
     *take.mutable_take() = plan_.request;
+
+    // A node of an earlier release would drop the last copy that has a volume's files.
+    const auto keeps = [this](const std::string& id) { return keeps_generations(core_.store.snapshot(), id); };
+    const bool is_kept = std::ranges::all_of(candidates, keeps) && std::ranges::all_of(before.node_ids(), keeps);
+    take.mutable_take()->set_allow_emptied(is_kept);
+    take.mutable_take()->set_allow_partial(is_kept);
     STEPPE_CO_TRY_VOID(co_await order(source_, standby_verbs::kTake, taken_, std::move(take)));
     if (taken_.moments_size() != 1) co_return Error(Code::kCorrupt, "the home's node has answered without a moment");
 
@@ -115,17 +148,16 @@ class Refresh {
   }
 
   StandbyLink::Done send(const schema::Standby& before) {
-    schema::StandbyAnswer answer;
-    const auto has_the_moment = [&] { return answer.moments_size() == 1 && answer.moments(0).id() == moment().id(); };
+    schema::StandbyOrder details;
+    *details.mutable_moment() = moment();
+    const auto has_the_moment = [&] { return stored_.moments_size() == 1 && stored_.moments(0).id() == moment().id(); };
     if (before.node_id() == target_ && before.moment().id() == moment().id()) {
-      (void)co_await link_.order(target_, standby_verbs::kInspect, answer);  // Without a copy it gets a new one.
+      (void)co_await link_.order(target_, standby_verbs::kInspect, stored_, details);  // A bad copy is made anew.
       if (has_the_moment()) co_return Outcome<>();
     }
 
     STEPPE_CO_TRY_VOID(co_await link_.change_row([&](schema::Standby& row) { add_holder(row, target_); }));
-    schema::StandbyOrder receive;
-    *receive.mutable_moment() = moment();
-    STEPPE_CO_TRY_VOID(co_await order(target_, standby_verbs::kReceive, answer, std::move(receive)));
+    STEPPE_CO_TRY_VOID(co_await order(target_, standby_verbs::kReceive, stored_, std::move(details)));
 
     MoveLink mover = link_between();
     mover.deliver = std::bind_front(&Refresh::deliver_step, this);
@@ -133,7 +165,7 @@ class Refresh {
     STEPPE_CO_TRY_VOID(co_await pass.run("copying"));
     sent_bytes_ = pass.sent_bytes();
 
-    STEPPE_CO_TRY_VOID(co_await order(target_, standby_verbs::kComplete, answer));
+    STEPPE_CO_TRY_VOID(co_await order(target_, standby_verbs::kComplete, stored_));
     if (!has_the_moment()) co_return Error(Code::kCorrupt, "the standby's node has completed another moment");
     co_return Outcome<>();
   }
@@ -159,16 +191,14 @@ class Refresh {
   // The copy counts without the images, which a failover then pulls itself.
   io::Task<void> download_ahead() {
     const state::Snapshot snapshot = core_.store.snapshot();
-    const auto alloc = volumes::find_alloc(snapshot, plan_.home->copies(0).alloc_id());
+    const auto alloc = volumes::find_alloc(snapshot, plan_.set.homes.front().copies(0).alloc_id());
     if (!alloc) co_return;
 
     schema::MoveOrder details;
     details.add_allocs(alloc->decode(state::WithJob::kYes).SerializeAsString());
-    if (volumes::keeps_groups_together(snapshot, alloc->ns(), alloc->job_id())) {
-      for (const state::AllocView& other : allocs_of(snapshot, link_.instance)) {
-        if (!other.terminal() && other.id() != alloc->id())
-          details.add_allocs(other.decode(state::WithJob::kYes).SerializeAsString());
-      }
+    for (const state::AllocView& other : volumes::allocs_of(snapshot, plan_.set)) {
+      if (!other.terminal() && other.name() != alloc->name())
+        details.add_allocs(other.decode(state::WithJob::kYes).SerializeAsString());
     }
     details.set_keep_ms(std::chrono::duration_cast<std::chrono::milliseconds>(kKeepDownloads).count());
     const MoveLink mover = link_between();
@@ -183,9 +213,11 @@ class Refresh {
   // After a move to the standby's node, the home has a complete copy of itself.
   io::Task<void> discard_others(const schema::Standby& before) {
     const schema::Standby row = row_of(link_);
+    schema::StandbyOrder details;
+    *details.mutable_moment() = stored_.moments(0);
     for (const std::string& node_id : row.node_ids()) {
       if (node_id == target_ || (node_id == source_ && before.node_id() != source_)) continue;
-      (void)co_await discard_on(link_, node_id);  // The next refresh tries again.
+      (void)co_await discard_on(link_, node_id, details);  // The next refresh tries again.
     }
   }
 
@@ -193,8 +225,8 @@ class Refresh {
   const StandbyPlan& plan_;
   Core& core_;
   const std::string source_;
-  std::string target_, fault_ = standby_faults::kFailed;
-  schema::StandbyAnswer taken_;
+  std::string target_, damage_, fault_ = standby_faults::kFailed;
+  schema::StandbyAnswer taken_, stored_;  // by the source and the target
   uint64_t sent_bytes_ = 0;
 };
 
@@ -207,9 +239,11 @@ StandbyLink::Done refresh_standby(const StandbyLink& link, const StandbyPlan& pl
 
 StandbyLink::Done delete_standby(const StandbyLink& link) {
   const schema::Standby row = row_of(link);
+  schema::StandbyOrder details;
+  details.set_with_generations(true);
   Outcome<> all;
   for (const std::string& node_id : row.node_ids()) {
-    Outcome<> discarded = co_await discard_on(link, node_id);
+    Outcome<> discarded = co_await discard_on(link, node_id, details);
     if (!discarded.ok()) all = std::move(discarded);
   }
   STEPPE_CO_TRY_VOID(std::move(all));

@@ -165,10 +165,13 @@ Result<bool> has_volume_data(const Beneath& volume) {
 }
 
 Result<> stage_replacement(const Beneath& volume, client::ByteSource& archive) {
-  return stage_replacement(volume, [&](const Beneath& into) { return unpack_whole(into, archive); });
+  STEPPE_TRY_VOID(prepare_replacement(volume, [&](const Beneath& into) { return unpack_whole(into, archive); }));
+  return commit_replacement(volume);
 }
 
-Result<> stage_replacement(const Beneath& volume, const std::function<Result<>(const Beneath&)>& fill) {
+std::string unpacking_path() { return staged("unpacking"); }
+
+Result<> prepare_replacement(const Beneath& volume, const std::function<Result<>(const Beneath&)>& fill) {
   STEPPE_TRY_VOID(volume.make_directories(staged("unpacking"), 0700));
   STEPPE_TRY(const Beneath unpacking, volume.sub(staged("unpacking")));
   STEPPE_TRY(const Attributes top, read_attributes(volume, "."));  // for an archive without an entry for its top
@@ -178,13 +181,19 @@ Result<> stage_replacement(const Beneath& volume, const std::function<Result<>(c
 
   STEPPE_TRY_VOID(volume.make_directories(staged("old"), 0700));
   STEPPE_TRY(const Beneath old, volume.sub(staged("old")));
-  STEPPE_TRY_VOID(move_data(volume, old));
+  STEPPE_TRY_VOID(write_attributes(old, ".", top));
+  return move_data(volume, old);
+}
+
+Result<> commit_replacement(const Beneath& volume) {
+  const Result<kernel::FileInfo> waiting = volume.stat(staged("unpacking"));
+  if (!waiting.ok()) return waiting.error().code() == Code::kNotFound ? Result<>() : waiting.error();
 
   STEPPE_TRY_VOID(volume.move(staged("unpacking"), volume, staged("new")));
   return bulk::sync_names(volume);
 }
 
-Result<> settle_replacement(const Beneath& volume) {
+Result<> settle_replacement(const Beneath& volume, const std::function<void(const std::string&)>& keep) {
   const Result<Beneath> fresh = volume.sub(staged("new"));
   if (!fresh.ok()) {
     if (fresh.error().code() != Code::kNotFound) return fresh.error();
@@ -200,6 +209,11 @@ Result<> settle_replacement(const Beneath& volume) {
   STEPPE_TRY_VOID(write_attributes(volume, ".", top));
   if (volume.stat(staged("old")).ok()) STEPPE_TRY_VOID(volume.move(staged("old"), volume, staged("replaced")));
   STEPPE_TRY_VOID(move_data(*fresh, volume));
+
+  // `new` goes before `replaced`, or a repeat would keep a part of that.
+  const Result<Beneath> replaced = volume.sub(staged("replaced"));
+  if (keep && replaced.ok() && has_volume_data(*replaced).value_or(true)) keep(staged("replaced"));
+  STEPPE_TRY_VOID(volume.remove_tree(staged("new")));
   remove_staging(volume);
 
   STEPPE_TRY_VOID(write_attributes(volume, ".", top));  // again for its time

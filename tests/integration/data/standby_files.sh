@@ -46,10 +46,18 @@ for word in first again; do
   expect_text "a write through a mapping is copied: $word" "^$word" in_copy c2 'head -c 5 pages'
 done
 
+until_text "the node has seen the files" true query job/db/homes '.Homes[0].Copies[0].Data[0].HeldFiles'
 on c1 sh -c "mkdir /srv/aside; mv $volume/* /srv/aside"
-expect_text "an emptied volume is not copied" 'had files, and is empty now|has lost its data' not copy
+full=$(standby_field Moment.ID)
+expect "a volume that is emptied under its task is copied" copy
+expect_text "and the full copy stays as a generation" "^${full:0:8} .* pg" steppe job home list db
+on c1 sh -c "mv /srv/aside/* $volume"
+must copy
+
+on c1 sh -c "mv $volume $volume.lost; mkdir $volume"
+expect_text "a volume that has lost its files is not copied" 'had files, and is empty now|has lost its data' not copy
 expect "the last copy stays" in_copy c2 'test -s pages'
-on c1 sh -c "mv /srv/aside/* $volume; sync -f $volume" # The power is cut below.
+on c1 sh -c "mv -T $volume.lost $volume; sync -f $volume" # The power is cut below.
 await copy
 
 must in_copy c2 'truncate -s 100 pages'
@@ -57,6 +65,12 @@ expect_text "no job starts on a copy that is damaged" 'is damaged: files were re
 expect "and the job goes on at its home" runs_on db c1
 must copy
 expect_text "the next refresh repairs it" '^8000000$' in_copy c2 'stat -c %s pages'
+
+must in_copy c2 'printf rotten | dd of=pages conv=notrunc'
+expect_text "nor on one with other bytes" 'pages differs from its checksum' not steppe job home failover -yes db
+must copy
+expect_text "which is repaired too" '^again' in_copy c2 'head -c 5 pages'
+expect_text "and the row says when" '^2' standby_field RepairedAt
 latest=$(standby_field Moment.ID)
 
 power_off c1
@@ -67,7 +81,8 @@ on c2 sh -c "mkdir -p $volume; echo other >$volume/rows"
 expect_text "a failover overwrites no files unasked" 'has files in named volume pg already: -replace.*home is unchanged' \
   not steppe job home failover -yes db
 until_text "health says so" 'failover-failed: .*has files in named volume pg' conditions_of db
-expect "with -replace it does" steppe job home failover -yes -replace db
+expect_text "with -replace it does" 'pg are kept for a week' steppe job home failover -yes -replace db
+expect_text "and keeps them" '^other$' on c2 sh -c 'cat /var/lib/steppe/host_volumes/.replaced/*/rows'
 await runs_on db c2
 until_text "the job has its copy's files" '^again' in_task db 'head -c 5 /data/pages'
 
@@ -83,7 +98,24 @@ until_text "going back to the old node renews the copy at once" '^c1$' standby_f
 expect "a failover replaces the copy that was given up" steppe job home failover -yes db
 await runs_on db c2
 
+close_node c2
+keeper pair "$(named_volume main; named_volume part /part)" "meta { $patient }"
+await runs_on pair c1
+open_node c2
+must in_task pair 'echo early | tee /data/word /part/word'
+must copy pair
+whole=$(query job/pair/standby '.Standbys[0].Moment.ID')
+must in_task pair 'echo late | tee /data/word /part/word'
+must on c1 mknod "${volume%/*}/part/device" c 0 0
+expect_text "a volume that cannot be copied is named" 'part is as of .*is a device file' not copy pair
+expect_text "a failover takes its last copy" 'part are older than the others' steppe job home failover -yes pair
+await runs_on pair c2
+until_text "beside the newest of the rest" '^late early$' in_task pair 'cat /data/word /part/word | xargs'
+expect "the owner goes back to a generation" steppe job home failover -yes -replace -generation "${whole:0:8}" pair
+until_text "which is one moment" '^early early$' in_task pair 'cat /data/word /part/word | xargs'
+
 must steppe operator scheduler set-config -standby-copies=false
+until_text "generations do not keep a row" '^0$' query job/pair/standby '.Standbys | length'
 until_text "turned off, the row goes" '^0$' query job/db/standby '.Standbys | length'
 for host in c1 c2; do expect "and $host has no files of it" has_no_copies $host; done
 expect_text "a copy is then refused" 'add meta \{ steppe_standby = "on" \}' not copy
