@@ -1,5 +1,5 @@
 // Rows of route.cc: conditions, notifications and rolling restarts.
-    {kGet, "/v1/conditions", kConditionList, kNone, kReply, "", "", "job_id node_id pending"},
+    {kGet, "/v1/conditions", kConditionList, kNone, kReply, "", "", "job_id node_id pending without"},
     {kWrites, "/v1/job/:job_id/rights", kJobRights, kJson},
     {kWrites, "/v1/job/:job_id/grants", kJobGrant, kJson},
     {kDelete, "/v1/job/:job_id/grants", kJobRevokeGrants},

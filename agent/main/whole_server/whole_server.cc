@@ -3,6 +3,7 @@
 #include "agent/content/store/service.h"
 #include "agent/monitoring/conditions/condition_endpoint.h"
 #include "agent/monitoring/metrics/fleet_readings.h"
+#include "agent/monitoring/node_loss/prediction.h"
 #include "agent/monitoring/notifications/notifier.h"
 #include "agent/os/power/power_endpoint.h"
 #include "agent/os/profiles/keeper.h"
@@ -31,6 +32,10 @@ server::SnapshotContent capture_snapshot(server::Replica& replica) {
     return [file = std::make_shared<server::SnapshotFileWriter>(head, snapshot)] { return file->next(); };
   };
   return {head.cluster_id(), head.index(), from_start};
+}
+
+io::Task<Result<schema::NodeLoss>> predict_node_loss(server::Replica& replica, std::string node_id) {
+  return node_loss::predict(replica.core().loop, replica.core().store, replica.member_health(), std::move(node_id));
 }
 
 class AssembledServer final : public WholeServer {
@@ -120,7 +125,7 @@ class AssembledServer final : public WholeServer {
   content::Service content_{core_, parts_.reach, parts_.dispatcher};
 
   conditions::Monitor monitor_{core_, [this] { return replica_.member_health(); }};
-  conditions::ConditionEndpoint conditions_{core_, monitor_};
+  conditions::ConditionEndpoint conditions_{core_, monitor_, std::bind_front(predict_node_loss, std::ref(replica_))};
   notifications::Notifier notifier_{core_, monitor_,
                                     std::bind_front(notifications::send_post, std::ref(core_.loop),
                                                     std::ref(parts_.network), std::ref(core_.rng), core_.find_service)};

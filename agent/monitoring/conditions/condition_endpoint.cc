@@ -22,6 +22,10 @@ using endpoint::Capability;
 constexpr Duration kCatchUpLimit = std::chrono::seconds(2);
 constexpr int kMostOfOneKind = 500;
 
+std::string asked_space(const schema::ConditionListRequest& request) {
+  return request.query().namespace_().empty() ? "default" : request.query().namespace_();
+}
+
 // Who may see nothing is refused, since an empty list would say that all is well.
 endpoint::Lack lack_to_ask(const std::string& space, const schema::ConditionListRequest& request) {
   const bool of_node = request.job_id().empty() && !request.node_id().empty();
@@ -110,7 +114,9 @@ ConditionEndpoint::Done ConditionEndpoint::fleet(const schema::EmptyRequest& req
 
 ConditionEndpoint::Done ConditionEndpoint::list(const schema::ConditionListRequest& request, const endpoint::Call& call,
                                                 schema::ConditionListReply& reply) {
-  const std::string space = request.query().namespace_().empty() ? "default" : request.query().namespace_();
+  if (!request.without().empty()) co_return co_await without(request, call, reply);
+
+  const std::string space = asked_space(request);
   if (!may_ask(call.identity(), space, request))
     co_return endpoint::denied(call.identity(), lack_to_ask(space, request));
 
@@ -147,6 +153,31 @@ ConditionEndpoint::Done ConditionEndpoint::list(const schema::ConditionListReque
     if (!out.task().empty() && call.identity().allows(Capability::kReadLogs, out.namespace_()))
       quote_output(core_, snapshot, out);
   }
+  co_return endpoint::Outcome<>();
+}
+
+ConditionEndpoint::Done ConditionEndpoint::without(const schema::ConditionListRequest& request,
+                                                   const endpoint::Call& call, schema::ConditionListReply& reply) {
+  const std::string space = asked_space(request);
+  const endpoint::Identity& who = call.identity();
+  if (!who.allows(Capability::kNodeRead, {}))
+    co_return endpoint::denied(who, endpoint::lack_of({Capability::kNodeRead}, space));
+  if (!request.job_id().empty() || !request.node_id().empty())
+    co_return endpoint::bad_request("without cannot be combined with job_id or node_id");
+  if (!core_.leader) co_return endpoint::bad_request("without needs the leader, so it cannot be combined with stale");
+
+  STEPPE_CO_TRY([[maybe_unused]] const io::Permits::Held thread, co_await core_.long_lists.take(call.deadline()));
+  server::set_meta(core_, core_.store.snapshot().index(), reply.mutable_meta());
+  schema::NodeLoss& loss = *reply.mutable_without();
+  STEPPE_CO_TRY(loss, co_await predict_loss_(request.without()));
+
+  // Whether anything is hidden would itself tell of other namespaces.
+  loss.set_filtered(space != "*" || !who.allows(Capability::kManagement, {}));
+  const auto is_hidden = [&](const schema::NodeLossEffect& effect) {
+    return !is_asked_for(effect.condition(), request, space) || !is_visible(effect.condition(), who);
+  };
+  auto& effects = *loss.mutable_effects();
+  effects.erase(std::remove_if(effects.begin(), effects.end(), is_hidden), effects.end());
   co_return endpoint::Outcome<>();
 }
 

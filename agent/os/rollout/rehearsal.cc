@@ -52,7 +52,7 @@ io::Task<Result<std::map<std::string, std::string>>> Rehearsal::evaluate(const J
   eval.set_id(Uuid::random(rng_).text());
   eval.set_namespace_(job.first);
   eval.set_job_id(job.second);
-  eval.set_type("service");
+  eval.set_type(std::string(state::text(snapshot.job(job.first, job.second)->type())));
   eval.set_priority(snapshot.job(job.first, job.second)->priority());
   eval.set_triggered_by("node-drain");
   auto work = [&] { return server::schedule_to_stay(scheduler_, eval, snapshot, options_, &leaving); };
@@ -80,6 +80,9 @@ io::Task<Result<std::map<std::string, std::string>>> Rehearsal::evaluate(const J
     for (const auto& [node_id, list] : *ended) {
       for (const schema::Allocation& alloc : list.items()) tell(alloc, node_id, "complete");
     }
+  }
+  for (const auto& [node_id, list] : result.node_preemptions()) {
+    for (const schema::Allocation& alloc : list.items()) preempted_.push_back(alloc.id());
   }
   if (told.allocs().empty()) co_return placed;
   for (const schema::LogPlanApply& command :

@@ -29,13 +29,17 @@ class Rehearsal {
   // have no other place once the drains that are under way have ended.
   io::Task<Result<std::vector<AllocId>>> staying(NodeId node);
 
- private:
+  // The steps of the above, for other rehearsals.
   using JobName = std::pair<std::string, std::string>;  // namespace, id
-
+  state::Snapshot snapshot() { return store_.snapshot(); }
   Result<> apply(uint32_t log_type, const google::protobuf::MessageLite& command);
-  io::Task<Result<>> set_eligibility(const std::vector<NodeId>& nodes, std::string_view eligibility);
   // Gives the names of the nodes on which allocs were placed, by the allocs' names.
   io::Task<Result<std::map<std::string, std::string>>> evaluate(const JobName& job, const std::vector<NodeId>& leaving);
+  // The allocations that the evaluations have evicted.
+  const std::vector<std::string>& preempted() const { return preempted_; }
+
+ private:
+  io::Task<Result<>> set_eligibility(const std::vector<NodeId>& nodes, std::string_view eligibility);
 
   io::Loop& loop_;
   const scheduler::Options options_;
@@ -43,6 +47,7 @@ class Rehearsal {
   scheduler::Scheduler scheduler_;
   SeededRng rng_{1};
   size_t evals_ = 0;
+  std::vector<std::string> preempted_;
 };
 
 }  // namespace steppe::rollout

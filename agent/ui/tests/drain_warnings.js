@@ -1,4 +1,5 @@
 // drain_warnings.js NODE_ID WARNING: the node's Drain dialog shows WARNING, and offers to move the volumes.
+// Its tab Risks says that jobs would wait.
 import assert from "node:assert/strict";
 import { accessibilityFindings, agent, launch, openPage, person, rootToken } from "./browser.js";
 
@@ -9,6 +10,10 @@ const { press, see } = person(page);
 await page.goto(`${agent}/ui/clients/${process.argv[2]}`);
 await page.locator("input[type=password]").fill(rootToken);
 await press("Sign in");
+
+await page.getByRole("link", { name: "Risks" }).click();
+await see("would stop until the data of this node is recovered");
+assert.deepEqual(await accessibilityFindings(page), []);
 
 await press("Drain");
 await see(process.argv[3]);

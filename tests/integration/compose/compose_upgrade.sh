@@ -11,6 +11,7 @@ for host in s1 c1; do program[$host]=$work/previous/usr/bin/steppe; done
 steppe() { "${program[s1]}" "$@"; }
 form_cluster s1 c1
 use_stand_in_docker
+refused "an older server's answer is not taken for a prediction" 'too old for -without' "$bin/steppe" health -without c1
 
 mkdir shop
 cd shop || exit 1

@@ -15,6 +15,17 @@ nodes=$(token_for nodes 'node { policy = "read" }')
 
 run_shop
 expect_text "a healthy cluster" '^Nothing needs attention' steppe health
+# without TOKEN NODE [FLAG...]: prints whether the answer is filtered, and its kinds of effect.
+without() { with "$1" health -json -without "${@:2}" | jq -r '[.Filtered, (.Effects | map(.Kind) | unique[])] | join(" ")'; }
+busy=$(live shop NodeName | cut -d' ' -f1)
+expect_text "a node's loss would move its job" '^false moves ' without "$NOMAD_TOKEN" "$busy"
+expect_text "that of the only server asks for backups" 'Recovery: Set up backups' not steppe health -without node-1
+expect_text "another namespace has no job to lose" '^true (state-ends )?stays-listed$' without "$NOMAD_TOKEN" "$busy" -namespace other
+for node in node-1 rig-2; do
+  expect_text "node:read learns nothing of jobs or servers on $node" '^true stays-listed$' without "$nodes" $node
+done
+expect_text "read-job alone may not ask" 'Permission denied' with "$reader" operator api '/v1/conditions?without=x'
+expect_text "an unknown node is refused" 'node not found' steppe operator api '/v1/conditions?without=x'
 expect "a rolling restart begins" steppe job restart -rolling -detach shop
 
 expect "a target is set" steppe notify set -type ntfy -header 'Authorization: Bearer s3cret' phone "$receiver/s3cret"

@@ -16,6 +16,7 @@ import { EdgeCard } from "../parts/edge";
 import { NodeMoves } from "../parts/volume_transfer";
 import { gpusOf, NodeGpus } from "../parts/gpus";
 import { MachineDetails } from "../parts/machine";
+import { NodeLoss } from "../parts/node_loss";
 import { Table } from "../parts/table";
 import { Usage } from "../parts/usage";
 import { allocationLink, nodeLink } from "../router";
@@ -173,7 +174,7 @@ export default function NodePage({ path: [id = "", tab = ""] }: PageProps) {
     >
       <Tabs
         at={nodeLink(id)}
-        names={["Overview", "Attributes", "Images", "Log", ...(isMachine ? ["Machine"] : [])]}
+        names={["Overview", "Attributes", "Images", "Log", "Risks", ...(isMachine ? ["Machine"] : [])]}
         current={tab}
       />
       <Loaded live={live} what="this node">
@@ -182,6 +183,8 @@ export default function NodePage({ path: [id = "", tab = ""] }: PageProps) {
             <Attributes node={node} />
           ) : tab === "log" ? (
             <AgentLog node={node.ID} />
+          ) : tab === "risks" ? (
+            <NodeLoss node={node} />
           ) : tab === "images" ? (
             <ContainerImages node={node} />
           ) : tab === "machine" ? (

@@ -14,12 +14,12 @@ const Sentence = ({ text }: { text: string }) => (
   <>{text.split(/`([^`]*)`/).map((part, i) => (i % 2 ? <code>{part}</code> : part))}</>
 );
 
-function Advice({ of }: { of: Condition }) {
+export function Advice({ of }: { of: Condition }) {
   if (!of.Advice?.length) return <Sentence text={of.NextStep} />;
   return <>{of.Advice.map((part) => (part.Command ? <code>{part.Text}</code> : <Sentence text={part.Text} />))}</>;
 }
 
-function subjectLink({ JobID, Namespace, NodeID, Kind }: Condition): string {
+export function subjectLink({ JobID, Namespace, NodeID, Kind }: Condition): string {
   if (JobID) return jobLink(JobID, Namespace);
   if (Namespace) return "storage";
   if (NodeID) return nodeLink(NodeID);

@@ -1,0 +1,173 @@
+#include "agent/monitoring/node_loss/cluster_effects.h"
+
+#include <algorithm>
+#include <format>
+#include <set>
+
+#include "agent/ingress/ingress_job.h"
+#include "agent/ingress/route_table.h"
+#include "agent/monitoring/conditions/steps.h"
+#include "agent/schema/alloc.pb.h"
+#include "agent/schema/backup_repositories.pb.h"
+#include "agent/server/backups/backup_state.h"
+#include "agent/server/keyring/members.h"
+#include "agent/server/repositories/backup_rules.h"
+#include "agent/state/tables/tables.h"
+#include "agent/volumes/restic/repository.h"
+#include "agent/volumes/sets/data_loss.h"
+#include "init/base/text.h"
+
+namespace steppe::node_loss {
+namespace {
+
+using conditions::Advice;
+using server::MemberHealth;
+namespace steps = conditions::steps;
+
+conditions::Findings about_cluster() { return {{}, "cluster"}; }
+
+std::optional<schema::ClusterMember> member_of_node(const Death& death) {
+  const std::string id = death.node.id().text();
+  for (server::StoredMember& member : server::present_members(death.before)) {
+    // Older servers did not record the node of a server.
+    const bool is_namesake =
+        member.is_server() && member.row.node_ids().empty() && member.row.name() == death.node.name();
+    if (is_namesake || std::ranges::contains(member.row.node_ids(), id)) return std::move(member.row);
+  }
+  return std::nullopt;
+}
+
+struct SavedState {
+  WallTime time;
+  std::string target;
+  Advice command;
+};
+
+std::optional<SavedState> newest_saved_state(const state::Snapshot& snapshot) {
+  std::optional<SavedState> saved;
+  const auto settings = tables::kBackupSettings.find(snapshot, server::kBackupSettingsRow);
+  const auto repository = tables::kBackupRepositories.find(snapshot, restic::kClusterRepository);
+  if (settings && repository && repository->has_latest()) {
+    CommandLine command("backup rebuild -old-cluster-is-gone");
+    if (!settings->endpoint().empty()) command.option("-s3-endpoint", settings->endpoint());
+    command.option("-secret", "FILE").placeholder(settings->target());
+    saved = {{repository->latest().time()}, settings->target(), command};
+  }
+
+  const std::optional<server::BackupState> scheduled = server::backup_state(snapshot);
+  if (scheduled && scheduled->last_success > (saved ? saved->time : WallTime())) {
+    CommandLine command("cluster restore -old-cluster-is-gone");
+    command.option("-recovery-key", "FILE").placeholder("SNAPSHOT");
+    saved = {scheduled->last_success, scheduled->target, command};
+  }
+  return saved;
+}
+
+void add_loss_of_state(const Death& death) {
+  std::string cause = "this is the only server, so nothing would move or fail over until the cluster is restored. ";
+  const std::optional<SavedState> saved = newest_saved_state(death.before);
+  if (!saved) {
+    death.add(kStateEnds, about_cluster(),
+              {cause + "The cluster knows no backup of its jobs, secrets and pushed images",
+               "set up backups beforehand, with " + steps::set_up_backups()});
+    return;
+  }
+
+  const Duration loss = std::max(Duration(), death.now - saved->time);
+  cause += "Its state would lose " + volumes::describe_loss(loss);
+  if (saved->target.starts_with('/'))
+    cause += std::format(". If {} is on this node's own disks, all backups there would be lost too", saved->target);
+
+  schema::NodeLossEffect& effect =
+      death.add(kStateEnds, about_cluster(), {cause, "run " + saved->command + " on a blank host"});
+  effect.set_saved_at(saved->time.unix_ns);
+  effect.set_loss(loss.count());
+}
+
+void add_quorum(const Death& death, const std::vector<MemberHealth>& servers, const MemberHealth& own) {
+  if (servers.size() == 1) return add_loss_of_state(death);
+
+  const auto voters = std::ranges::count_if(servers, &MemberHealth::voter);
+  const auto left = std::ranges::count_if(
+      servers, [&](const MemberHealth& one) { return &one != &own && one.voter && !one.unreachable_for; });
+  const auto needed = voters / 2 + 1;
+  const std::string count = std::format("{} of {} voting servers would be left", left, voters);
+  if (left < needed) {
+    const Advice recover = CommandLine("operator cluster recover").placeholder("DATA_DIR");
+    death.add(kQuorumEnds, about_cluster(),
+              {count + ", which is no quorum. Tasks would run on, except those with automatic failover. Nothing would "
+                       "move or fail over until the quorum is back",
+               "stop the agent of a surviving server and run " + recover + " there, or use its console"});
+    return;
+  }
+
+  const std::string& address = own.server.http_address;
+  std::string cause = count + (left == needed ? ", which is a quorum with none to spare" : ", which is a quorum");
+  if (!address.empty()) cause += ". The API would no longer answer at " + address;
+  schema::NodeLossEffect& effect = death.add(kQuorumHolds, about_cluster(), {cause, "join another server"});
+  if (!address.empty()) effect.add_addresses(address);
+}
+
+std::vector<std::string> static_addresses(const schema::AllocatedSharedResources& shared) {
+  std::vector<std::string> addresses;
+  for (const schema::AllocatedPortMapping& port : shared.ports()) {
+    const bool is_static = std::ranges::any_of(shared.networks(), [&](const schema::NetworkResource& network) {
+      return std::ranges::contains(network.reserved_ports(), port.label(), &schema::Port::label);
+    });
+    const std::string host = port.host_ip().contains(':') ? "[" + port.host_ip() + "]" : port.host_ip();
+    if (is_static) addresses.push_back(std::format("{}:{}", host, port.value()));
+  }
+  return addresses;
+}
+
+void add_ingress_names(const Death& death) {
+  for (const schema::IngressRoutes& row : tables::kIngressRoutes.list(death.before)) {
+    std::set<std::string> names;
+    for (const schema::IngressRoute& route : row.routes()) {
+      if (route.state() == ingress::route_state::kServed) names.insert("https://" + route.host());
+    }
+    if (names.empty()) continue;
+
+    schema::NodeLossEffect& effect = death.add(
+        kAddressEnds, about_job(row.namespace_(), row.job_id()),
+        {"the ingress runs on this node, so nothing would answer at " + join({names.begin(), names.end()}, ", "),
+         "when the ingress runs again, point DNS at the address that " + steps::ingress_status() + " shows"});
+    effect.mutable_addresses()->Assign(names.begin(), names.end());
+  }
+}
+
+}  // namespace
+
+void add_member_effects(const Death& death, const std::vector<MemberHealth>& servers) {
+  const std::optional<schema::ClusterMember> member = member_of_node(death);
+  const auto own = std::ranges::find_if(servers, [&](const MemberHealth& one) {
+    if (one.server.member_id.empty()) return one.server.name == death.node.name();
+    return member && member->id() == one.server.member_id;
+  });
+  if (own != servers.end()) add_quorum(death, servers, *own);
+
+  const std::string id = death.node.id().text();
+  const Advice removal = member ? steps::remove_member({member->id(), member->name()}, id) : steps::purge_node(id);
+  death.add(kStaysListed, {conditions::Subject::node(id), std::format("node {}", death.node.name())},
+            {"the node would be listed as down", "recover its jobs, and then remove it with " + removal});
+}
+
+void add_address_effects(const Death& death) {
+  bool has_ingress = false;
+  for (const state::AllocView& alloc : death.before.allocs_by_node(death.node.id())) {
+    if (alloc.terminal() || alloc.job().type() != state::JobType::kService) continue;
+    has_ingress = has_ingress || (alloc.ns() == ingress::kNamespace && alloc.job_id() == ingress::kJob);
+
+    const std::vector<std::string> addresses = static_addresses(alloc.decode_resources().shared());
+    if (addresses.empty()) continue;
+    schema::NodeLossEffect& effect =
+        death.add(kAddressEnds, about_job(alloc.ns(), alloc.job_id()),
+                  {std::format("instance {} would no longer answer at {}", alloc.name(), join(addresses, ", ")),
+                   "point its callers at the node that " + steps::job_status({alloc.ns(), alloc.job_id()}) + " shows"});
+    effect.add_instances(alloc.name());
+    effect.mutable_addresses()->Assign(addresses.begin(), addresses.end());
+  }
+  if (has_ingress) add_ingress_names(death);
+}
+
+}  // namespace steppe::node_loss
