@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <format>
+#include <map>
 
 #include "agent/model/alloc_status.h"
 #include "agent/model/groups/image_volumes.h"
@@ -13,7 +14,9 @@
 #include "agent/state/tables/item_index.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
+#include "agent/volumes/imports.h"
 #include "agent/volumes/rows.h"
+#include "init/base/text.h"
 
 namespace steppe::scheduler {
 namespace {
@@ -60,8 +63,9 @@ std::string node_after_forgotten_moves(const HomeSeeker& seeker, const std::stri
   return node_id;
 }
 
-bool waits_for_data(const HomeSeeker& seeker, std::string_view node_id) {
-  return model::has_sticky_volume(seeker.group) || waits_by_default(seeker, node_id);
+bool waits_for_data(const HomeSeeker& seeker, const schema::HomeCopy& copy) {
+  if (copy.status() == volumes::kUnconfirmed && !copy.released()) return true;
+  return model::has_sticky_volume(seeker.group) || waits_by_default(seeker, copy.node_id());
 }
 
 bool may_use_same_content(const HomeSeeker& seeker, const schema::Home& home,
@@ -76,7 +80,7 @@ bool may_use_same_content(const HomeSeeker& seeker, const schema::Home& home,
 
 HomeRule own_rule(const HomeSeeker& seeker, const schema::Home& home, const std::vector<schema::HomeData>& used) {
   const auto is_disk = [](const schema::HomeData& data) { return data.kind() == model::kStickyDisk; };
-  const bool waits = !std::ranges::all_of(used, is_disk) && waits_for_data(seeker, home.copies(0).node_id());
+  const bool waits = !std::ranges::all_of(used, is_disk) && waits_for_data(seeker, home.copies(0));
 
   HomeRule rule{.data = volumes::describe_data(used)};
   rule.same_content = waits && may_use_same_content(seeker, home, used);
@@ -212,11 +216,126 @@ HomeRule visitor_rule(const HomeSeeker& seeker, model::ConstraintChecker& checke
   return for_loss.lost && !found_in_use ? for_loss : rule;
 }
 
+// The nodes of the imported volumes that the group mounts, or the groups that it stays together with, by volume.
+std::map<std::string, std::vector<std::string>> mounted_imports(const HomeSeeker& seeker) {
+  std::map<std::string, std::vector<std::string>> imports;
+  if (seeker.snapshot.item_index(tables::kHomes) == 0) return imports;
+
+  const bool together = model::stays_together(seeker.job);
+  if (together ? model::instance_count(seeker.job) != 1 : seeker.group.count() != 1) return imports;
+
+  for (const schema::TaskGroup& group : seeker.job.task_groups()) {
+    if (!together && group.name() != seeker.group.name()) continue;
+    for (const model::GroupData& data : model::group_data(group)) {
+      if (data.kind != model::kNamedVolume || !model::is_lasting(seeker.job, group, data)) continue;
+      std::vector<std::string> nodes = volumes::nodes_with_import(seeker.snapshot, seeker.job.namespace_(), data.name);
+      if (!nodes.empty()) imports[data.name] = std::move(nodes);
+    }
+  }
+  return imports;
+}
+
+std::string describe_import(const state::Snapshot& snapshot, const std::string& volume, const std::string& node_id) {
+  return std::format("{} on node {}", volume, volumes::find_node(snapshot, node_id)->name());
+}
+
+// An instance goes to a node that has all its imported volumes. An import takes nothing away from data that is in use.
+HomeRule import_rule(const HomeSeeker& seeker, model::ConstraintChecker& checker) {
+  const state::Snapshot& snapshot = seeker.snapshot;
+  const std::string& space = seeker.job.namespace_();
+  const auto is_in_use = [&](const schema::Home& home) {
+    return volumes::home_copy(snapshot, home) != nullptr && has_owner(seeker, home);
+  };
+
+  std::vector<std::string> common, names, places;
+  for (auto& [volume, nodes] : mounted_imports(seeker)) {
+    std::erase_if(nodes, [&](const std::string& id) { return !suits(seeker, checker, id); });
+    const std::vector<schema::Home> homes = volumes::homes_with(snapshot, space, {model::kNamedVolume, volume});
+    if (nodes.empty() || std::ranges::any_of(homes, is_in_use)) continue;
+
+    if (names.empty()) common = nodes;
+    std::erase_if(common, [&](const std::string& id) { return !std::ranges::contains(nodes, id); });
+    names.push_back("imported volume " + volume);
+    places.push_back(describe_import(snapshot, volume, nodes.front()));
+  }
+  if (names.empty()) return {};
+  if (model::stays_together(seeker.job) &&
+      std::ranges::any_of(volumes::homes_of_job(snapshot, space, seeker.job.id()), is_in_use))
+    return {};
+
+  if (common.empty()) {
+    if (!cluster_settings::kWaitForHomes.is_on(snapshot)) return {};
+    return {.binding = true, .data = join(places, ", "), .imported = true};
+  }
+
+  const auto takes_work = [&](const std::string& id) { return volumes::find_node(snapshot, id)->placeable(); };
+  const auto open = std::ranges::find_if(common, takes_work);
+  const std::string& node_id = open == common.end() ? common.front() : *open;
+  return {
+      .node_id = node_id, .binding = waits_by_default(seeker, node_id), .data = join(names, " and "), .imported = true};
+}
+
+// The rule of a single instance that has no data of its own yet.
+HomeRule newcomer_rule(const HomeSeeker& seeker, model::ConstraintChecker& checker,
+                       const std::vector<model::GroupData>& asked, std::string_view alloc_name) {
+  HomeRule chosen;
+  for (const model::GroupData& data : asked) {
+    if (!model::is_lasting(seeker.job, seeker.group, data)) continue;
+
+    const bool may_inherit = seeker.job.type() == "service" && data.writable && data.kind != model::kStickyDisk;
+    HomeRule rule = may_inherit ? heir_rule(seeker, data, alloc_name) : HomeRule();
+    if (rule.node_id.empty() && may_inherit) rule = sharer_rule(seeker, checker, data, alloc_name);
+    if (rule.node_id.empty()) rule = visitor_rule(seeker, checker, data);
+    if (rule.lost) return rule;
+    if (chosen.node_id.empty()) chosen = std::move(rule);
+  }
+  return chosen;
+}
+
+HomeRule unless_imported(const HomeSeeker& seeker, model::ConstraintChecker& checker, HomeRule rule) {
+  if (rule.binding) return rule;
+  HomeRule of_import = import_rule(seeker, checker);
+  return of_import.imported ? std::move(of_import) : std::move(rule);
+}
+
+// Where the group's first instance goes. A group that is bound takes along those that it stays together with.
+HomeRule first_instance_rule(const HomeSeeker& seeker, model::ConstraintChecker& checker) {
+  HomeRule chosen;
+  for (const schema::TaskGroup& group : seeker.job.task_groups()) {
+    if (!model::stays_together(seeker.job) && group.name() != seeker.group.name()) continue;
+
+    const std::string name = model::alloc_name(seeker.job.id(), group.name(), 0);
+    HomeRule rule = home_rule(seeker.snapshot, checker, seeker.job, group, name);
+    if (rule.binding) return rule;
+    if (chosen.node_id.empty()) chosen = std::move(rule);
+  }
+  return chosen;
+}
+
+void add_import_warnings(const HomeSeeker& seeker, model::ConstraintChecker& checker,
+                         std::vector<std::string>& warnings) {
+  const auto imports = mounted_imports(seeker);
+  if (imports.empty()) return;
+
+  const HomeRule rule = first_instance_rule(seeker, checker);
+  if (rule.imported && rule.node_id.empty()) {
+    warnings.push_back("The job waits until its imported volumes are on one node: " + rule.data);
+    return;
+  }
+  for (const auto& [volume, nodes] : imports) {
+    if (std::ranges::contains(nodes, rule.node_id)) continue;
+    warnings.push_back(
+        std::format("The imported volume {} is not used: the job's other data or its constraints keep "
+                    "it from that node",
+                    describe_import(seeker.snapshot, volume, nodes.front())));
+  }
+}
+
 // The node of a home that is up holds the task back itself, and a release is the owner's word to start without it.
 bool waits_for_restore(const HomeSeeker& seeker, const schema::Home& home) {
   const volumes::Loss loss = volumes::loss_of(seeker.snapshot, home);
   return (loss == volumes::Loss::kNodeRemoved || loss == volumes::Loss::kVolumeDeleted) &&
-         waits_for_data(seeker, home.copies(0).node_id());
+         waits_for_data(seeker, home.copies(0));
 }
 
 bool mounts_data(const schema::Job& job, const schema::HomeData& data) {
@@ -246,22 +365,15 @@ HomeRule home_rule(const state::Snapshot& snapshot, model::ConstraintChecker& ch
       return {.binding = true, .data = volumes::describe_data(volumes::data_at_stake(snapshot, *home)), .lost = true};
 
     const std::vector<schema::HomeData> used = volumes::used_data(snapshot, home->copies(0), job, group);
-    if (!used.empty()) return own_or_sharer_rule(seeker, checker, *home, used);
+    if (!used.empty()) {
+      HomeRule own = own_or_sharer_rule(seeker, checker, *home, used);
+      if (!own.node_id.empty()) return own;
+      return unless_imported(seeker, checker, std::move(own));
+    }
   }
 
-  if (group.count() != 1) return {};
-  HomeRule chosen;
-  for (const model::GroupData& data : asked) {
-    if (!model::is_lasting(job, group, data)) continue;
-
-    const bool may_inherit = job.type() == "service" && data.writable && data.kind != model::kStickyDisk;
-    HomeRule rule = may_inherit ? heir_rule(seeker, data, alloc_name) : HomeRule();
-    if (rule.node_id.empty() && may_inherit) rule = sharer_rule(seeker, checker, data, alloc_name);
-    if (rule.node_id.empty()) rule = visitor_rule(seeker, checker, data);
-    if (rule.lost) return rule;
-    if (chosen.node_id.empty()) chosen = std::move(rule);
-  }
-  return chosen;
+  HomeRule rule = group.count() == 1 ? newcomer_rule(seeker, checker, asked, alloc_name) : HomeRule();
+  return unless_imported(seeker, checker, std::move(rule));
 }
 
 std::vector<schema::Home> other_writers(const state::Snapshot& snapshot, const schema::Job& job,
@@ -328,6 +440,12 @@ std::vector<std::string> stranding_warnings(const state::Snapshot& snapshot, con
         "{} has its {} on node {}, which does not meet this version's pool, datacenters or constraints. {}",
         home.name(), rule.data, copy->node_name(),
         rule.binding ? "This version will not start until the data is moved" : "It will start elsewhere without it"));
+  }
+
+  if (job.type() == "system" || job.type() == "sysbatch") return warnings;
+  for (const schema::TaskGroup& group : job.task_groups()) {
+    add_import_warnings({snapshot, job, group}, checker, warnings);
+    if (model::stays_together(job)) break;
   }
   return warnings;
 }

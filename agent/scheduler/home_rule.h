@@ -33,6 +33,7 @@ struct HomeRule {
   bool lost = false;  // the data is lost, so no node will do until the owner has restored it or accepted that
   bool same_content = false;  // it would wait, but any node with the content of its host paths will do
   bool for_others = false;  // it binds the instance to the groups that it stays together with, and not to its own data
+  bool imported = false;  // the data is from an import. Without a node, no node has all the imported volumes
 
   bool allows(std::string_view node) const;
 };

@@ -154,6 +154,11 @@ std::vector<schema::Home> homes_on(const state::Snapshot& snapshot, std::string_
   return indexed_homes(snapshot, node_prefix(node_id));
 }
 
+std::vector<schema::Home> homes_of_job_on(const state::Snapshot& snapshot, std::string_view node_id,
+                                          std::string_view space, std::string_view job) {
+  return indexed_homes(snapshot, node_prefix(node_id) + key_of({space, job, ""}));
+}
+
 std::vector<schema::Home> homes_with(const state::Snapshot& snapshot, std::string_view space,
                                      const model::GroupData& data) {
   return indexed_homes(snapshot, data_prefix(space, data.kind, data.name));
@@ -280,6 +285,7 @@ void make_newest(schema::Home& home, const std::string& node_id, uint64_t floor)
   copy.set_generation(floor);
   copy.clear_released();
   copy.clear_accepted();
+  copy.clear_status();
   copy.clear_moved_to();
   sort_copies(home);
 }

@@ -23,12 +23,17 @@ namespace steppe::volumes {
 inline constexpr const char *kPathEmpty = "empty", *kOtherFileSystem = "other-file-system";
 // The values of Home.tie.
 inline constexpr const char *kTieWaits = "waits", *kTiePrefers = "prefers", *kTieSameContent = "same-content";
+// The only value of HomeCopy.status that is stored: the cluster was rebuilt, and the node has not reported this copy
+// since. Its instance waits for it, whatever its group.
+inline constexpr const char* kUnconfirmed = "unconfirmed";
 
 std::string home_key(const schema::Home& home);
 std::optional<schema::Home> find_home(const state::Snapshot& snapshot, const state::AllocView& alloc);
 std::vector<schema::Home> homes_of_job(const state::Snapshot& snapshot, std::string_view space, std::string_view job);
 // Those with a copy on the node, also an outdated one. copy_on() gives its data.
 std::vector<schema::Home> homes_on(const state::Snapshot& snapshot, std::string_view node_id);
+std::vector<schema::Home> homes_of_job_on(const state::Snapshot& snapshot, std::string_view node_id,
+                                          std::string_view space, std::string_view job);
 // Those whose newest copy has this data.
 std::vector<schema::Home> homes_with(const state::Snapshot& snapshot, std::string_view space,
                                      const model::GroupData& data);

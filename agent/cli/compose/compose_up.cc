@@ -6,6 +6,7 @@
 #include <set>
 
 #include "agent/cli/compose/commands.h"
+#include "agent/cli/compose/external_volumes.h"
 #include "agent/cli/compose/local_project.h"
 #include "agent/cli/compose/namesakes.h"
 #include "agent/cli/compose/project_history.h"
@@ -162,6 +163,12 @@ class ProjectLaunch {
       STEPPE_CO_TRY_VOID(co_await refuse_namesake(context_, project_, *running));
       removed = removed_services(*running, request_.job());
       STEPPE_CO_TRY_VOID(co_await retry_if_failed(*running));
+    }
+
+    // With -every-node, each node has a volume of its own.
+    if (request_.job().type() != "system") {
+      auto external = new_external_volumes(translation_.external_volumes, running.value_or(schema::Job()));
+      STEPPE_CO_TRY_VOID(co_await require_external_volumes(context_, std::move(external)));
     }
 
     const std::vector<compose::Build> builds =

@@ -69,6 +69,23 @@ std::set<std::string> deleted_paths(const std::vector<schema::HomeData>& all) {
   return deleted;
 }
 
+struct UnownedVolume {
+  std::string space, name;
+};
+
+schema::Home unowned_record(const std::string& root, const UnownedVolume& volume, const std::string& node_id) {
+  schema::Home record;
+  record.set_namespace_(volume.space);
+  record.set_name(std::format("{}@{}", volume.name, node_id));
+  record.add_copies()->set_generation(1);
+
+  schema::HomeData& data = *record.mutable_copies(0)->add_data();
+  data.set_kind(model::kNamedVolume);
+  data.set_name(volume.name);
+  data.set_path(std::format("{}/{}/{}", root, volume.space, volume.name));
+  return record;
+}
+
 // (blocks)
 Result<std::vector<schema::Home>> unowned_records(const std::string& root, const std::string& node_id) {
   STEPPE_TRY(const kernel::Beneath volumes, kernel::Beneath::at(root));
@@ -80,16 +97,7 @@ Result<std::vector<schema::Home>> unowned_records(const std::string& root, const
     if (!entries.ok() || space.name.starts_with('.')) continue;
 
     for (const kernel::DirectoryEntry& entry : *entries) {
-      if (entry.name.starts_with('.')) continue;
-      schema::Home& record = records.emplace_back();
-      record.set_namespace_(space.name);
-      record.set_name(std::format("{}@{}", entry.name, node_id));
-      record.add_copies()->set_generation(1);
-
-      schema::HomeData& data = *record.mutable_copies(0)->add_data();
-      data.set_kind(model::kNamedVolume);
-      data.set_name(entry.name);
-      data.set_path(std::format("{}/{}/{}", root, space.name, entry.name));
+      if (!entry.name.starts_with('.')) records.push_back(unowned_record(root, {space.name, entry.name}, node_id));
     }
   }
   return records;
@@ -325,10 +333,11 @@ io::Task<void> HomeRecords::keep(const schema::Home& record) {
   records_[volumes::home_key(record)] = record;
   settled_.erase(volumes::home_key(record));
   for (auto& [key, other] : records_) {
+    if (record.job_id().empty()) break;
     if (!other.job_id().empty() || other.namespace_() != record.namespace_() || other.copies(0).data().empty())
       continue;
 
-    // A named volume from before homes has found its writer.
+    // A named volume from an import, or from before homes, has found its writer.
     const std::string& name = other.copies(0).data(0).name();
     if (std::ranges::contains(record.copies(0).data(), name, &schema::HomeData::name))
       other.mutable_copies(0)->clear_data();
@@ -358,6 +367,28 @@ io::Task<void> HomeRecords::note(Use use, std::stop_token stop) {
   const Result<io::Permits::Held> turn = co_await turn_.take({.stop = std::move(stop)});
   if (turn.ok()) co_await note_with_turn(use);
   started_.set();
+}
+
+io::Task<void> HomeRecords::note_import(std::string space, std::string name, std::stop_token stop) {
+  schema::Home record = unowned_record(node_.roots.named_volumes, {space, name}, node_.context.node->id());
+  schema::HomeCopy& imported = *record.mutable_copies(0);
+  imported.set_restored(true);
+
+  {
+    const Result<io::Permits::Held> turn = co_await turn_.take({.stop = stop});
+    if (!turn.ok()) co_return;
+
+    for (const auto& [key, other] : records_) {
+      const schema::HomeCopy& copy = other.copies(0);
+      if (other.namespace_() != space || find_place(copy, imported.data(0)) == nullptr) continue;
+      if (other.job_id().empty()) imported.set_generation(copy.generation() + 1);
+      else if (!copy.released()) co_return;
+    }
+    co_await keep(record);
+  }
+
+  // keep_in_step() repeats a report that fails.
+  (void)co_await report(stop);
 }
 
 io::Task<Result<std::string>> HomeRecords::claim(Use use, std::stop_token stop) {

@@ -38,6 +38,9 @@ class HomeRecords {
   io::Task<Result<std::string>> claim(Use use, std::stop_token stop);
   // Records an allocation that has started already, without the servers.
   io::Task<void> note(Use use, std::stop_token stop);
+  // Records an imported named volume (agent/volumes/imports.h), unless it is an instance's here. The servers know of it
+  // by the time this returns, if they answer.
+  io::Task<void> note_import(std::string space, std::string name, std::stop_token stop);
 
   // Marks the host paths whose content is worth a digest before this allocation's task starts.
   void ask_for_digests(const schema::Allocation& alloc, std::vector<TaskData>& all) const;

@@ -131,6 +131,7 @@ class WholeVolumeHost final : public VolumeHost {
   io::Task<Result<>> renew_lease(std::string alloc_id, io::Deadline deadline) override {
     schema::FailoverLeaseRequest request;
     request.set_alloc_id(std::move(alloc_id));
+    request.set_shuts_down(node_.client != nullptr && node_.client->context.machine_ends);
     const auto renewed = co_await node_.call<endpoint::Method::kStandbyLease>(request, deadline);
     co_return renewed.ok() ? Result<>() : Error(renewed.error());
   }
@@ -271,6 +272,8 @@ class WholeVolumeHost final : public VolumeHost {
 
     const auto keyed = with_key_as_name(request, request.write().namespace_());
     STEPPE_CO_TRY_VOID(co_await transfers_.write(keyed, reply, errand.deadline));
+    if (reply.done() && !request.moving() && request.kind() == model::kNamedVolume && node_.client->note_import)
+      co_await node_.client->note_import(request.write().namespace_(), request.name(), errand.deadline.stop);
     co_return Outcome<>();
   }
 

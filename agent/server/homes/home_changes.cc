@@ -255,6 +255,7 @@ schema::Home merge_record(const state::Snapshot& snapshot, const state::NodeView
   HomeCopy reported = record.copies(0);
   reported.set_node_id(node_id);
   reported.set_node_name(std::string(node.name()));
+  reported.clear_status();
 
   HomeCopy* own = volumes::copy_on(home, node_id);
   if (reported.data().empty()) {

@@ -16,15 +16,15 @@ namespace {
 constexpr Duration kReportsAfterRestore = std::chrono::seconds(5);
 constexpr size_t kHomeWritesInAnEntry = 512;
 
-// A new home frees no waiting evaluation, and neither does another start at the same home.
+// A new home frees no waiting evaluation unless an import has made it. Neither does another start at the same home.
 bool frees_placements(const state::Snapshot& before, const state::Snapshot& after, std::string_view key) {
   const std::string_view kind = state::kind_of_item(key);
   if (kind != tables::kHomes) return kind == tables::kHomeSettings;
 
   const std::string_view id = key.substr(kind.size() + 1);
   const auto was = tables::kHomes.find(before, id);
-  if (!was) return false;
   const auto now = tables::kHomes.find(after, id);
+  if (!was) return now && now->job_id().empty();
   return !now || now->copies_size() != was->copies_size() || now->copies(0).released() ||
          now->copies(0).node_id() != was->copies(0).node_id() ||
          volumes::has_lost_data(before, *was) != volumes::has_lost_data(after, *now);

@@ -4,11 +4,13 @@
 #include "agent/scheduler/causes/placement_causes.h"
 #include "agent/scheduler/home_rule.h"
 #include "agent/scheduler/test_cluster.h"
+#include "agent/schema/codec.h"
 #include "agent/server/homes/drain_warnings.h"
 #include "agent/server/homes/home_changes.h"
 #include "agent/server/homes/predecessors.h"
 #include "agent/state/settings/cluster_settings.h"
 #include "agent/state/tables/tables.h"
+#include "agent/volumes/imports.h"
 #include "agent/volumes/rows.h"
 
 namespace steppe::server {
@@ -39,6 +41,7 @@ class HomeRules : public testing::Test, public scheduler::TestCluster {
   std::string add_host(const std::string& name, int64_t memory_mb) {
     return add_node([&](schema::Node& node) {
       node.set_name(name);
+      (*node.mutable_drivers())["docker"] = schema::DriverInfo(node.drivers().at("exec"));
       node.mutable_node_resources()->mutable_memory()->set_memory_mb(memory_mb);
       (*node.mutable_host_volumes())["pg"].set_path("/srv/pg");
     });
@@ -501,6 +504,110 @@ TEST_F(HomeRules, ADrainIsToldWhatWaitsOrIsLeft) {
 
   set_waiting(false);
   EXPECT_THAT(warnings(true), HasSubstr("leaves its host volume pg behind"));
+}
+
+// The group would not wait for its home in the old cluster.
+class RebuiltHomes : public HomeRules {
+ protected:
+  RebuiltHomes() {
+    set_waiting(false);
+    schema::Home held = home();
+    held.mutable_copies(0)->set_status(volumes::kUnconfirmed);
+    write(writes_for(snapshot(), held));
+  }
+};
+
+TEST_F(RebuiltHomes, AnInstanceWaitsUntilItsDataIsGivenUp) {
+  set_status(a_, "down");
+  EXPECT_EQ(evaluate(), "");
+  remove_node(a_);
+  EXPECT_EQ(evaluate(), "");
+
+  ASSERT_TRUE(choose("accept", "").ok());
+  EXPECT_EQ(evaluate(), "b");
+}
+
+TEST_F(RebuiltHomes, ANodeThatHasSurvivedEndsTheHold) {
+  report_record(a_, record_for(home(), a_));
+  set_status(a_, "down");
+  EXPECT_EQ(evaluate(), "b");
+}
+
+// The job "shop" mounts the named volumes "rows" and "files".
+class ImportedVolumes : public HomeRules {
+ protected:
+  ImportedVolumes() {
+    const char* mounts = R"({"Driver": "docker", "Config": {"mount": [{"source": "rows"}, {"source": "files"}]}})";
+    schema::Task task;
+    EXPECT_TRUE(schema::read_json(mounts, &task).ok());
+    shop_.mutable_task_groups(0)->mutable_tasks(0)->MergeFrom(task);
+  }
+
+  static schema::Home record_of(const std::string& job_id, const std::string& name, const std::string& volume) {
+    schema::Home record;
+    record.set_namespace_("default");
+    record.set_job_id(job_id);
+    record.set_name(name);
+    if (!job_id.empty()) record.set_task_group("web");
+
+    schema::HomeCopy& copy = *record.add_copies();
+    copy.set_generation(1);
+    copy.set_restored(job_id.empty());
+    copy.add_data()->set_kind(model::kNamedVolume);
+    copy.mutable_data(0)->set_name(volume);
+    return record;
+  }
+
+  void import_on(const std::string& node, const std::string& volume) {
+    report_record(node, record_of("", volume + "@" + node, volume));
+  }
+
+  std::string place() {
+    run(submit(shop_));
+    return nodes_of("shop");
+  }
+
+  std::vector<std::string> warnings() { return scheduler::stranding_warnings(snapshot(), shop_); }
+
+  schema::Job shop_ = job("shop", 1);
+};
+
+TEST_F(ImportedVolumes, AJobWaitsForTheirNode) {
+  import_on(a_, "rows");
+  set_eligible(a_, false);
+  EXPECT_EQ(place(), "");
+  set_eligible(a_, true);
+  EXPECT_EQ(place(), "a");
+  EXPECT_THAT(warnings(), testing::IsEmpty());
+}
+
+TEST_F(ImportedVolumes, TheLatestImportWins) {
+  import_on(b_, "rows");
+  import_on(a_, "rows");
+  EXPECT_EQ(place(), "a");
+}
+
+TEST_F(ImportedVolumes, AllMustBeOnOneNode) {
+  import_on(a_, "rows");
+  import_on(b_, "files");
+  EXPECT_EQ(place(), "");
+  EXPECT_THAT(warnings(), testing::ElementsAre(HasSubstr("files on node b, rows on node a")));
+
+  const volumes::MovedVolume moved[] = {{"default", model::kNamedVolume, "files"}};
+  write(volumes::rehome(snapshot(), moved, b_, a_));
+  EXPECT_EQ(place(), "a");
+
+  schema::Home writer = record_of("shop", "shop.web[0]", "files");
+  writer.mutable_copies(0)->set_node_id(a_);
+  for (const schema::Home& taken : volumes::imports_taken_by(snapshot(), writer)) write(writes_for(snapshot(), taken));
+  EXPECT_THAT(volumes::nodes_with_import(snapshot(), "default", "files"), testing::IsEmpty());
+}
+
+TEST_F(ImportedVolumes, TakeNoJobAwayFromItsHome) {
+  report_record(b_, record_of("shop", "shop.web[0]", "rows"));
+  import_on(a_, "files");
+  EXPECT_EQ(place(), "b");
+  EXPECT_THAT(warnings(), testing::ElementsAre(HasSubstr("files on node a is not used")));
 }
 
 }  // namespace

@@ -6,7 +6,7 @@ form_cluster s1 c1
 use_stand_in_docker
 close_node s1
 mkdir backups
-set_up_backups "$work/backups"
+set_up_backups -no-sample "$work/backups"
 
 mkdir -p {shop,blog,copy}/deploy
 cd shop/deploy || exit 1
@@ -71,4 +71,26 @@ start_agent_on c1
 until_text "and ends when the node is back" 'The project deploy is down' steppe compose down -v -yes -token "$token"
 lacks "which has none left" deploy_ steppe container volume list -node c1
 lacks "also the caches" deploy_ steppe container volume list -node s1
+
+# Bin packing prefers s1, which runs the plain job.
+open_node c1
+for host in s1 c1; do await node_is $host ready; done
+mkdir "$work/moved" && cd "$work/moved" || exit 1
+cat >compose.yaml <<'YAML'
+services:
+  db: {image: busybox:1, command: sleep 9999, stop_signal: SIGKILL, volumes: [rows:/rows]}
+  web: {image: busybox:1, command: sleep 9999, stop_signal: SIGKILL, volumes: [./files:/files]}
+volumes: {rows: {external: true}}
+YAML
+echo order >row
+tar -cf old.tar row
+refused "up refuses an external volume that no node has" 'no node has the external volume rows' steppe compose up
+must steppe volume import -node c1 -kind named rows old.tar
+must steppe volume import -node s1 -kind named moved_dir_files old.tar
+expect_text "imports on two nodes hold the project" 'moved_dir_files on node s1, rows on node c1' steppe compose up -detach
+until_text "and health says so" 'needs imported volumes that are apart' conditions_of moved
+must steppe volume import -node c1 -kind named moved_dir_files old.tar
+until_text "it starts where both are" '^order$' in_group moved db 'cat /rows/row'
+until_text "also the one for a relative bind" '^order$' in_group moved web 'cat /files/row'
+until_text "the imports' records there end" '^0$' query "node/$(node_id c1)/homes" '[.Homes[] | select(.JobID == "")] | length'
 end_test
