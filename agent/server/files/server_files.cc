@@ -273,7 +273,9 @@ io::Task<Result<server_files::ServerFiles::PreparedRestore>> LocalServerFiles::p
   prepared.old_cluster = restored->old_cluster();
   prepared.pushed_files = content::pushed_digests(restored->snapshot());
   const Purpose purpose = order.drill ? Purpose::kDrill : Purpose::kReplacement;
+  if (order.replaces_member) restored->allow_replacing_client();
   STEPPE_CO_TRY(prepared.own, restored->take_over(*order.server, purpose, loop_.wall()));
+  if (order.holds_jobs) STEPPE_CO_TRY_VOID(restored->hold_jobs_with_data());
   if (!order.admin_token.empty())
     STEPPE_CO_TRY_VOID(restored->add_admin_token("restore on " + order.server->name, order.admin_token, loop_.wall()));
   prepared.write = std::bind_front(write_restored, std::ref(loop_), restored);

@@ -15,6 +15,7 @@
 #include "agent/state/table.h"
 #include "agent/state/tables/tables.h"
 #include "agent/state/writer.h"
+#include "agent/volumes/homes.h"
 #include "init/machine/join_token.h"
 
 namespace steppe::server {
@@ -87,8 +88,11 @@ void RestoredServer::erase_all(std::string_view kind, ItemBatch& batch) {
 Result<> RestoredServer::free_name(const std::string& name, WallTime now, ItemBatch& batch) {
   for (StoredMember& member : present_members(snapshot())) {
     if (member.row.name() != name) continue;
-    if (member.row.role() != machine::kServerRole)
-      return {Code::kExists, std::format("the snapshot has a client named {}: give this server another name", name)};
+    if (member.row.role() != machine::kServerRole && !may_replace_client_) {
+      return {Code::kExists, std::format("the snapshot has a client named {}: give this server another name. On a "
+                                         "host, -replace-member takes the name and locks that client out",
+                                         name)};
+    }
 
     member.row.set_removed(true);
     member.row.set_replaced(true);
@@ -152,6 +156,16 @@ Result<schema::Enrollment> RestoredServer::take_over(const enrollment::Applicant
   found_cluster(who.name, purpose, batch);
   STEPPE_TRY_VOID(apply(schema::LOG_ITEMS, batch.command()));
   return own;
+}
+
+Result<> RestoredServer::hold_jobs_with_data() {
+  ItemBatch batch;
+  for (schema::Home& home : tables::kHomes.list(snapshot())) {
+    if (home.job_id().empty()) continue;
+    home.mutable_copies(0)->set_status(volumes::kUnconfirmed);
+    batch.put(tables::kHomes, volumes::home_key(home), home);
+  }
+  return batch.empty() ? Result<>() : apply(schema::LOG_ITEMS, batch.command());
 }
 
 Result<> RestoredServer::add_admin_token(std::string name, const Secret& secret, WallTime now) {

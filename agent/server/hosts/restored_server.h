@@ -30,9 +30,12 @@ class RestoredServer {
   Result<> unlock(const std::vector<Secret>& keys);
   // Returns what a member would need to reach the old servers. It has no authority if the cluster had none.
   schema::Enrollment old_cluster();
+  // Lets take_over() replace a client of the server's name too. That client may be alive, so it needs the owner's word.
+  void allow_replacing_client() { may_replace_client_ = true; }
   // Returns the new server's enrollment. A lost server of the same name is replaced.
   Result<schema::Enrollment> take_over(const enrollment::Applicant& who, Purpose purpose, WallTime now);
-  // It may be called after take_over().
+  // These two may be called after take_over(). The first marks each instance's home as volumes::kUnconfirmed.
+  Result<> hold_jobs_with_data();
   Result<> add_admin_token(std::string name, const Secret& secret, WallTime now);
   io::Task<Result<>> write(io::Loop& loop, io::Directory& directory, io::Directory& raft_directory);
 
@@ -50,6 +53,7 @@ class RestoredServer {
   state::Store store_;
   Keyring keyring_{store_, rng_};
   ServerIdentity identity_;
+  bool may_replace_client_ = false;
 };
 
 }  // namespace steppe::server

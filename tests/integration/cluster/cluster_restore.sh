@@ -104,4 +104,18 @@ until_text "health names a server that is not admitted" 'c4 is refused' steppe h
 expect_text "it takes a server's token" 'as a server' cluster_on c4 join "$(join_token server)"
 await voters_are c3 c4 s5 s6
 expect "and keeps its state aside" has_left_state c4
+power_off s5 s6 s7 c3 c4
+
+unset "${!NOMAD_@}"
+form_cluster s8 c5
+rm backup.snap
+back_up s8
+power_off s8 c5
+add_host s9
+expect_text "a client's name is not taken unasked" 'has a client named c5' restore_on s9 -old-cluster-is-gone -name c5
+expect "the administrator can give it" restore_on s9 -old-cluster-is-gone -name c5 -replace-member
+talk_to s9
+power_on c5
+until_text "which locks that client out" 'removed from the cluster|has taken its place|was replaced' cat c5/agent.log
+expect_text "and leaves one member of that name" '^server$' query cluster/members 'map(select(.Name == "c5").Role) | join(" ")'
 end_test
