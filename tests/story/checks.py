@@ -9,8 +9,8 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from expected_failures import work_around
 from owner import ADMINISTRATOR, Failure, retry
+from prediction import Prediction, commands_of, running_instances
 from project import Project
 from saved_data import CopyIsGone, restored_backup, restored_copy, rows_in_volumes
 from world import World
@@ -91,6 +91,45 @@ def follow(world: World, command: Any) -> None:
     output = world.owner.run(*command["Args"], given=command["Input"] or "y", accept=(0, 1, 2))
     world.owner.note("# " + output.strip().rpartition("\n")[2])
     world.record_losses(output)
+    if world.prediction:
+        world.prediction.followed.append(command["Args"])
+
+
+def answers(world: World, name: str) -> bool:
+    try:
+        world.ingress.get(name, "version")
+    except Failure:
+        return False
+    return True
+
+
+def require_outage(world: World, said: Prediction) -> None:
+    """That the servers have stopped these instances also shows that they have a quorum."""
+    waiting = said.instances("waits-for-data", "no-room")
+    if (stopped := said.placed.keys() - running_instances(world.owner).keys()) != waiting:
+        raise Failure(f"prediction: {sorted(waiting)} were to stop, and {sorted(stopped)} have")
+
+    advised = [command for one in problems(world) for command in commands_of(one)]
+    for effect in said.of_kind("needs-failover", "needs-restore", "stays-listed"):
+        if not any(command in advised for command in commands_of(effect)):
+            raise Failure(f"prediction: health does not advise this: {effect['NextStep']}")
+
+    silent = {address for one in said.of_kind("address-ends") for address in one["Addresses"]}
+    for project in world.projects.values():
+        name = project.names[0]
+        if f"{project.name}.web[0]" not in waiting and answers(world, name) == (f"https://{name}" in silent):
+            raise Failure(f"prediction: it was wrong about https://{name}, and named {sorted(silent)}")
+
+
+def outage_is_as_predicted(world: World, _: Before) -> None:
+    said = world.prediction
+    if said is None:
+        return
+
+    quorum = [one["Kind"] for one in said.effects if one["Subject"] == "cluster"]
+    if quorum != (["quorum-holds"] if said.host.startswith("s") else []):
+        raise Failure(f"prediction: the loss of {said.host} leaves a quorum, but it says {quorum}")
+    retry(partial(require_outage, world, said), SETTLE_SECONDS)
 
 
 def fault_is_named(world: World, _: Before) -> None:
@@ -153,6 +192,26 @@ def stored_rows(project: Project) -> set[str]:
     return set(retry(lambda: project.get("rows"), 20).split())
 
 
+def recovery_is_as_predicted(world: World, _: Before) -> None:
+    said, world.prediction = world.prediction, None
+    if said is None:
+        return
+
+    if wrong := said.of_kind("lost-for-good", "no-room"):
+        raise Failure(f"prediction: all jobs are back, in spite of this:{describe(wrong)}")
+    placed = running_instances(world.owner)
+    for effect in said.of_kind("needs-failover"):
+        hosts = {placed[name] for name in effect["Instances"] if name in placed}
+        if commands_of(effect)[0] in said.followed and hosts != {effect["ToNode"]}:
+            raise Failure(f"prediction: {effect['Subject']} runs on {sorted(hosts)}, and not on {effect['ToNode']}")
+
+    losses = {one["JobID"]: one.get("Loss", 0) / 1e9 for one in said.of_kind("needs-failover", "needs-restore")}
+    for project in world.projects.values():
+        seconds = losses.get(project.name, 0)
+        if lost := project.ledger.rows_before(said.asked_at - seconds) - stored_rows(project):
+            raise Failure(f"prediction: {project.name} was to lose {seconds:.1f} s, and lacks {len(lost)} older rows")
+
+
 def no_unstated_loss(world: World, _: Before) -> None:
     for project in world.projects.values():
         asked_at = time.time()
@@ -162,14 +221,7 @@ def no_unstated_loss(world: World, _: Before) -> None:
 
 def require_earlier_rows(world: World, project: Project, what: str, stated_time: str, folder: Path) -> None:
     wanted = project.ledger.rows_before(datetime.fromisoformat(stated_time).timestamp())
-    try:
-        rows = rows_in_volumes(what, folder)
-    except Failure as failure:
-        if wanted or not work_around(world, f"before the first row: {failure}"):
-            raise
-        return
-
-    if lost := wanted - rows:
+    if lost := wanted - rows_in_volumes(what, folder):
         raise Failure(f"green: {what} lacks {len(lost)} rows from before {stated_time}, such as {min(lost)}")
     world.owner.note(f"# {what} has all {len(wanted)} rows from before {stated_time}")
 
@@ -217,8 +269,10 @@ def teams_are_apart(world: World, before: Before) -> None:
 
 
 CHECKS: list[Callable[[World, Before], None]] = [
+    outage_is_as_predicted,
     fault_is_named,
     settles,
+    recovery_is_as_predicted,
     no_unstated_loss,
     copies_restore,
     backups_restore,

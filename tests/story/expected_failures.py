@@ -15,26 +15,7 @@ class ExpectedFailure(NamedTuple):
     workaround: Callable[[World], object] | None = None
 
 
-EXPECTED_FAILURES = [
-    ExpectedFailure(
-        "services that share a volume are restored apart, and all but the first are refused",
-        after="rebuild",
-        pattern=r"`steppe backup restore -all`.*notes\.\w+\[\d\]: it has data",
-        workaround=lambda _: None,  # The first has brought all volumes.
-    ),
-    ExpectedFailure(
-        "a volume that its running task has emptied stops its project's copies and backups",
-        after="empty-queue",
-        pattern=r"`steppe (job home copy|backup run).*notes_queue had files, and is empty now",
-        workaround=World.fill_queue,
-    ),
-    ExpectedFailure(
-        "a new project's first copy or backup is called good, though it is from before its database was made",
-        after="set-up",
-        pattern=r"^before the first row: ",
-        workaround=lambda _: None,
-    ),
-]
+EXPECTED_FAILURES: list[ExpectedFailure] = []
 
 
 def matching(world: World, message: str) -> list[ExpectedFailure]:

@@ -111,6 +111,9 @@ class Project:
 
         web["environment"] = {"PGHOST": "db", "PGUSER": "postgres", "PGPASSWORD": "sesame"}
         database = {"image": "postgres:17", "environment": {"POSTGRES_PASSWORD": "sesame"}}
+        # The first copy and backup wait for this check. PostgreSQL listens on TCP only once it has made its database.
+        probe = "PGPASSWORD=sesame psql -h 127.0.0.1 -U postgres -c 'select 1'"
+        database["healthcheck"] = {"test": probe, "interval": "2s", "start_period": "4m"}
         if self.storage is Storage.POSTGRES:
             database["volumes"] = ["data:/var/lib/postgresql/data"]
         return {"web": web, "db": database}

@@ -4,6 +4,7 @@ import time
 from collections.abc import Callable
 
 from owner import retry
+from prediction import Prediction
 from project import Project, Storage
 from world import Fault, World
 
@@ -92,6 +93,11 @@ def back_up(world: World, project: Project) -> None:
     world.owner.run("backup", "run", project.name, team=project.team)
 
 
+def verify(world: World, project: Project) -> None:
+    back_up(world, project)
+    world.owner.run("backup", "verify", project.name, team=project.team)
+
+
 def restore(world: World, project: Project) -> None:
     back_up(world, project)
     world.record_losses(world.owner.run("backup", "restore", "-overwrite", project.name, team=project.team))
@@ -167,6 +173,7 @@ def destroy(world: World, project: Project) -> None:
     world.owner.run("job", "home", "copy", "-namespace", "steppe", "ingress")
 
     host = world.home_of(project)
+    world.prediction = Prediction.ask(world.owner, host)
     world.owner.site("power_off", host)
     world.owner.site("rm", f"{host}/disk")
     world.fault = Fault(f"node {host}", lambda: world.owner.site("join_hosts", world.replace_host(host)))
@@ -211,6 +218,7 @@ STEPS: dict[str, Callable[[World, Project], None]] = {
     "empty-queue": empty_queue,
     "copy": copy,
     "back-up": back_up,
+    "verify": verify,
     "restore": restore,
     "drain": drain,
     "reboot": reboot,

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from owner import Failure, Owner, retry
+from prediction import Prediction
 from project import Ingress, Project, Storage
 
 POLICY = (
@@ -37,6 +38,7 @@ class World:
         self.projects: dict[str, Project] = {}
         self.played: list[str] = []  # the names of the steps, with the current one
         self.fault: Fault | None = None
+        self.prediction: Prediction | None = None
         self.backup_target = str(Path("backups").resolve())
         self.verified_backups: set[str] = set()
 
