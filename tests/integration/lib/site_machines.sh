@@ -175,12 +175,12 @@ offer_image() (
   tar -cf "../www/$1.image" -- *
 )
 
-# add_guest MACHINE [ROLE]: starts a client, or that role, from a disk with the image `first` and a join token.
+# add_guest MACHINE [ROLE [QEMU-WORDS...]]: starts a client, or that role, from a disk with the image `first` and a join token.
 add_guest() {
   add_flashed "$1" first
   printf 'version = 1\nidentity { hostname = "%s" }\njoin { token = "%s" }\n' "$1" "$(join_token "${2:-client}")" >"$work/$1/steppe.hcl"
   must mcopy -i "$work/$1/disk@@1M" "$work/$1/steppe.hcl" ::
-  start_machine "$1"
+  start_machine "$1" "${@:3}"
 }
 
 # roll_out IMAGE VERSION STATUS [FLAG...]: publishes the image, and waits until its rollout has stopped with that status.
