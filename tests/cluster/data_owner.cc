@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/client/client.h"
+#include "agent/model/settings/job_settings.h"
 #include "agent/monitoring/conditions/job_conditions.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/standby.pb.h"
@@ -15,6 +16,7 @@
 #include "agent/volumes/standby.h"
 #include "init/base/assert.h"
 #include "tests/cluster/data_rows.h"
+#include "tests/cluster/stated_loss.h"
 
 namespace steppe::cluster {
 namespace {
@@ -48,6 +50,9 @@ constexpr Keeper kTwin{TwinVolumes::kJob, R"("Meta": {"steppe_standby": "5s", "s
                        R"("Driver": "docker",
                           "Config": {"image": "db", "volume_driver": "local", "volumes": ["left:/a", "right:/b"]})"};
 
+constexpr Keeper kTwinSibling{TwinVolumes::kJob, "", R"("Driver": "docker",
+    "Config": {"image": "db", "volume_driver": "local", "volumes": ["right:/b", "side:/c"]})"};
+
 const Keeper& keeper_of(std::string_view job_or_instance) {
   if (job_or_instance.starts_with(kTwin.job)) return kTwin;
   return *std::ranges::find(kKeepers, job_or_instance.substr(0, job_or_instance.find('.')), &Keeper::job);
@@ -64,6 +69,21 @@ schema::JobRegisterRequest keeper_job(const Keeper& keeper, int version, Duratio
   const Result<> read = schema::read_json(text, &request);
   STEPPE_ASSERT(read.ok());
   return request;
+}
+
+void shape_twin(TwinVolumes::Shape shape, int version, schema::Job& job) {
+  job.mutable_meta()->swap(*job.mutable_task_groups(0)->mutable_meta());
+  if (shape == TwinVolumes::Shape::kAlone) return;
+
+  (*job.add_task_groups() = keeper_job(kTwinSibling, version, {}).job().task_groups(0)).set_name(TwinVolumes::kSibling);
+  if (shape != TwinVolumes::Shape::kProject) return;
+
+  (*job.mutable_meta())[job_settings::kTogether.key] = "true";
+  for (schema::TaskGroup& group : *job.mutable_task_groups()) group.add_networks()->set_mode("host");
+}
+
+volumes::DataSet set_of_twin(const state::Snapshot& snapshot) {
+  return volumes::data_set(snapshot, volumes::key_of({"default", kTwin.job, std::format("{}.g[0]", kTwin.job)}));
 }
 
 conditions::Findings conditions_of(SimServer& leader, const char* job) {
@@ -92,7 +112,9 @@ void DataOwner::submit(const std::string& job) {
 
   const int version = versions_[job];
   site_.tell(std::format("job {} is run, version {}", job, version));
-  ask<Method::kJobRegister>(keeper_job(keeper_of(job), version, version % 3 * 3s));
+  schema::JobRegisterRequest request = keeper_job(keeper_of(job), version, version % 3 * 3s);
+  if (job == kTwin.job) shape_twin(site_.ledger.twins.shape, version, *request.mutable_job());
+  ask<Method::kJobRegister>(request);
 }
 
 // A sticky disk belongs to its allocations, so it ends with a stopped job.
@@ -176,6 +198,15 @@ void DataOwner::fail_over() {
   schema::StandbyChangeRequest request;
   request.set_job_id(kTwin.job);
   request.set_replace(true);
+
+  // Once the files are lost, a copy leaves them out, and a generation has them.
+  const schema::Standby standby = set_of_twin(site_.leader()->replica().snapshot()).standby;
+  if (!standby.moment().left_out().empty()) {
+    const auto is_whole = [](const schema::Generation& kept) { return kept.moment().left_out().empty(); };
+    const auto whole = std::ranges::find_if(standby.generations(), is_whole);
+    if (whole == standby.generations().end()) return;
+    request.mutable_choice()->set_generation(whole->moment().id());
+  }
   site_.tell("the twin is failed over");
   ask<Method::kStandbyFailOver>(request);
 }
@@ -183,26 +214,44 @@ void DataOwner::fail_over() {
 // Only a disk whose files have a copy is lost. Earlier snapshots know nothing of that copy, so they are thrown away.
 void DataOwner::lose_disk() {
   const state::Snapshot snapshot = site_.leader()->replica().snapshot();
-  const std::string key = volumes::key_of({"default", kTwin.job, std::format("{}.g[0]", kTwin.job)});
-  const auto standby = volumes::usable_standby(snapshot, key);
-  if (!standby || volumes::is_failing_over(snapshot, key) || was_restored_) return;
+  const volumes::DataSet set = set_of_twin(snapshot);
+  if (!volumes::has_usable_copy(snapshot, set) || set.state != set.home_state || was_restored_) return;
 
   // A node notes a volume's first files only at its next look.
-  const auto home = tables::kHomes.find(snapshot, key);
-  if (!home || !std::ranges::all_of(home->copies(0).data(), &schema::HomeData::held_files)) return;
+  for (const schema::Home& home : set.homes) {
+    if (!std::ranges::all_of(home.copies(0).data(), &schema::HomeData::held_files)) return;
+  }
 
   for (const SimNode* node : site_.nodes) {
-    if (node->node_id() != standby->moment().node_id() || !site_.ledger.twins.lose_disk(node->ip())) continue;
+    if (node->node_id() != set.standby.moment().node_id() || !site_.ledger.twins.lose_disk(node->ip())) continue;
     site_.tell(node->ip() + " loses the twin's files");
     snapshot_.clear();
   }
+}
+
+bool DataOwner::set_up_backups() {
+  schema::BackupSetupRequest request;
+  request.mutable_settings()->set_target(site_.restic->target());
+  request.mutable_settings()->set_interval(Duration(45s).count());
+  return ask<Method::kBackupSetup>(request);
+}
+
+void DataOwner::restore_backup() {
+  if (site_.restic == nullptr) return;
+
+  schema::BackupRestoreRequest request;
+  request.set_job_id(kTwin.job);
+  request.set_overwrite(true);
+  if (site_.rng.chance(1, 2)) request.set_node_id(site_.nodes[site_.rng.below(site_.nodes.size())]->node_id());
+  site_.tell("the twin's backup is restored");
+  ask<Method::kBackupRestore>(request);
 }
 
 void DataOwner::act() {
   const std::string job = kKeepers.at(site_.rng.below(kKeepers.size())).job;
   SimNode& node = *site_.nodes[site_.rng.below(site_.nodes.size())];
 
-  switch (site_.rng.below(15)) {
+  switch (site_.rng.below(16)) {
     case 0: return stop_job(job);
     case 1: return stop_alloc(job);
     case 2: return drain(node);
@@ -217,6 +266,7 @@ void DataOwner::act() {
       return;
     case 9: return fail_over();
     case 11: return lose_disk();
+    case 12: return restore_backup();
     case 10: ++versions_[kTwin.job]; return submit(kTwin.job);
     default: ++versions_[job]; return submit(job);
   }
@@ -227,10 +277,24 @@ void DataOwner::act() {
 void DataOwner::pass(Duration time) {
   site_.loop.run_for(time);
   site_.ledger.write_all();
+  if (SimServer* leader = site_.leader(); leader != nullptr && leader->loop().wall() != site_.loop.wall())
+    saw_wrong_clock_ = true;
+}
+
+// Restored servers know nothing of later failovers until the nodes report. A loss is as exact as the leaders' clocks.
+std::string DataOwner::fault_of_stated_loss() const {
+  if (site_.restic == nullptr || site_.leader() == nullptr || was_restored_ || saw_wrong_clock_) return "";
+
+  const state::Snapshot snapshot = site_.leader()->replica().snapshot();
+  const volumes::DataSet set = set_of_twin(snapshot);
+  const auto holder = std::ranges::find(site_.nodes, set.standby.node_id(), &SimNode::node_id);
+  return understated_loss(snapshot, set, site_.ledger.twins, holder == site_.nodes.end() ? "" : (*holder)->ip(),
+                          *site_.restic);
 }
 
 std::string DataOwner::fault_of_records() const {
   if (std::string fault = site_.ledger.twins.fault(); !fault.empty()) return fault;
+  if (std::string fault = fault_of_stated_loss(); !fault.empty()) return fault;
   if (!site_.ledger.second_writer().empty()) return site_.ledger.second_writer();
 
   for (const Ledger::StaleStart& start : site_.ledger.stale_starts()) {
@@ -259,8 +323,9 @@ std::string DataOwner::await_instances() {
       }
     }
     const bool lacks_disk = site_.ledger.twins.has_lost_its_disk();
-    if (lacks_disk && second % 30 == 0 && site_.leader() != nullptr) fail_over();
-    if (site_.ledger.twins.is_enabled() && (site_.ledger.twins.writers() != 1 || lacks_disk)) {
+    if (lacks_disk && second % 60 == 0 && site_.leader() != nullptr) fail_over();
+    if (lacks_disk && second % 60 == 30) restore_backup();
+    if (site_.ledger.twins.is_enabled() && (!site_.ledger.twins.runs_once() || lacks_disk)) {
       missing = std::format("{}.g[0]", kTwin.job);
       quiet = 0;
     }
@@ -295,6 +360,7 @@ std::string DataOwner::begin() {
   volume.set_plugin_id("mkdir");
   volume.set_node_id(site_.nodes.front()->node_id());
   if (!ask<Method::kHostVolumeCreate>(request)) return "a calm cluster creates no volume";
+  if (site_.restic != nullptr && !set_up_backups()) return "a calm cluster sets up no backups";
 
   for (const Keeper& keeper : kKeepers) submit(keeper.job);
   submit(kTwin.job);

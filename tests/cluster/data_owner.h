@@ -8,6 +8,7 @@
 
 #include "tests/cluster/ledger.h"
 #include "tests/cluster/nodes.h"
+#include "tests/cluster/sim_restic.h"
 
 namespace steppe::cluster {
 
@@ -22,6 +23,7 @@ class DataOwner {
     std::vector<SimNode*> nodes;
     std::function<SimServer*()> leader;  // returns null while there is none
     std::function<void(const std::string&)> tell;
+    const SimRestic* restic = nullptr;  // null: it makes no backups
   };
   explicit DataOwner(Site site) : site_(std::move(site)) {}
 
@@ -46,16 +48,19 @@ class DataOwner {
   void save_or_restore();
   void fail_over();
   void lose_disk();
+  bool set_up_backups();
+  void restore_backup();
 
   void pass(Duration time);
   std::string fault_of_records() const;
+  std::string fault_of_stated_loss() const;
   std::string await_instances();
   std::string unreported_start() const;
 
   Site site_;
   std::map<std::string, int> versions_;  // by job
   std::string snapshot_;
-  bool was_restored_ = false;
+  bool was_restored_ = false, saw_wrong_clock_ = false;
 };
 
 }  // namespace steppe::cluster

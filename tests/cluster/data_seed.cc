@@ -65,11 +65,15 @@ SeedReport run_data_seed(World::Options options) {
   Ledger ledger;
   TwinVolumes& twins = ledger.twins;
   twins.enable(options.seed);
+  twins.shape = static_cast<TwinVolumes::Shape>(options.seed % 3);
+  const SimRestic restic(options.mutant);
   World world(options);
+  twins.clock = [&world] { return world.loop.wall(); };
   Faults faults(world);
   io::Scope scope(world.loop);
 
   DataOwner::Site site{world.loop, world.rng, ledger};
+  site.restic = &restic;
   site.leader = std::bind_front(&World::leader, &world);
   site.tell = ledger.tell = twins.tell = std::bind_front(&World::tell, &world);
   for (const auto& node : world.nodes) {

@@ -10,6 +10,8 @@ namespace steppe::cluster {
 //   - no copy has two writers
 //   - every acknowledged record is on some disk
 //   - a group that waits for its home never starts empty or outdated, and another does so only with a condition
+//   - groups that share a volume start on one node and with all their volumes, also after a failover or a restore
+//   - no copy or backup lacks more than the servers say
 //   - every instance runs again after healing
 SeedReport run_data_seed(World::Options options);
 

@@ -33,6 +33,8 @@ TEST(DataCluster, EachRuleFindsItsPlantedFault) {
   EXPECT_TRUE(breaks_rule(Mutant::kHomesAreNotStored, "stale start"));
   EXPECT_TRUE(breaks_rule(Mutant::kLeaseIsNotEnforced, "two leases", 34));
   EXPECT_TRUE(breaks_rule(Mutant::kTaskWritesToItsMoment, "torn copy"));
+  EXPECT_TRUE(breaks_rule(Mutant::kBackupMissesChanges, "understated loss"));
+  EXPECT_TRUE(breaks_rule(Mutant::kRestoreBlanksAVolume, "partial start"));
   EXPECT_TRUE(breaks_rule(Mutant::kEndOfPredecessorWakesNobody, "stuck"));
 }
 

@@ -436,6 +436,8 @@ std::string_view mutant_name(Mutant mutant) {
     case Mutant::kVolumeIsDeletedWithItsTask: return "a named volume is deleted with its container";
     case Mutant::kHomesAreNotStored: return "the servers do not store the homes that nodes report";
     case Mutant::kLeaseIsNotEnforced: return "a task outlives its lease";
+    case Mutant::kBackupMissesChanges: return "a backup holds the files of the first one";
+    case Mutant::kRestoreBlanksAVolume: return "a restore leaves one volume of a set blank";
     case Mutant::kTaskWritesToItsMoment: return "a moment shares a file with its source";
     case Mutant::kEndOfPredecessorWakesNobody: return "the end of an allocation does not wake its successor";
     case Mutant::kNodeIgnoresLocks: return "a node takes every update lock for free";

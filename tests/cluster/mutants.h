@@ -55,6 +55,8 @@ enum class Mutant : uint8_t {
   kHomesAreNotStored,
   kLeaseIsNotEnforced,
   kTaskWritesToItsMoment,
+  kBackupMissesChanges,
+  kRestoreBlanksAVolume,
   kEndOfPredecessorWakesNobody,
   // Fleets (fleet_seed.h)
   kNodeIgnoresLocks,

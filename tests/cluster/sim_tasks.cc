@@ -197,7 +197,9 @@ std::shared_ptr<SimTasks::Process> SimTasks::begin(const std::string& driver, co
                                         .fd = machine_.loop().new_descriptor()});
   processes_[config.id] = process;
   const bool is_twin = storage.ledger != nullptr && config.job_id == TwinVolumes::kJob;
-  if (is_twin) {
+  if (is_twin && config.group == TwinVolumes::kSibling) {
+    storage.ledger->twins.begin_sibling(config.id, machine_.ip(), storage.named_volumes + "/default");
+  } else if (is_twin) {
     storage.ledger->twins.begin(config.id, machine_.ip(), storage.named_volumes + "/default");
     write_twins(process);
   }

@@ -26,7 +26,43 @@ void TwinVolumes::store(const Writer& writer) {
   if (!writer.has_disk) return;
   std::ofstream(writer.volumes / "left/pages") << writer.state.first;
   std::ofstream(writer.volumes / "right/pages") << writer.state.second;
-  states_.insert(hash_of(writer.state));
+  const size_t state = hash_of(writer.state);
+  states_.insert(state);
+  if (state == current_) return;
+
+  written_at_ = clock();
+  replaced_at_[std::exchange(current_, state)] = written_at_;
+}
+
+void TwinVolumes::begin_sibling(const std::string& task, const std::string& node,
+                                const std::filesystem::path& volumes) {
+  if (tell) tell(std::format("the twin's sibling ({:.8}) starts on {}", task, node));
+  siblings_.insert(task);
+  for (const char* volume : {"right", "side"}) std::filesystem::create_directories(volumes / volume);
+  if (!std::exchange(has_mark_, true)) std::ofstream(volumes / "side/mark") << "mark";
+
+  if (fault_.empty() && std::ifstream(volumes / "side/mark").get() != 'm')
+    fault_ = std::format("partial start: {:.8} starts on {} without its own volume", task, node);
+  if (fault_.empty() && !writers_.empty() && last_node_ != node && !may_overlap_)
+    fault_ = std::format("split start: {:.8} starts on {}, and shares a volume on {}", task, node, last_node_);
+}
+
+TwinVolumes::State TwinVolumes::copy_on(const std::string& node) const {
+  const auto age_of = [&](const State& state) { return writes_after(state).value_or(Duration::max()); };
+  State newest;
+  std::error_code absent;
+  for (const auto& instance : std::filesystem::directory_iterator(disks_.at(node), absent)) {
+    const std::filesystem::path copy = instance.path() / "complete";
+    State state{pages_in(copy / "named-volume-left"), pages_in(copy / "named-volume-right")};
+    if (age_of(state) < age_of(newest)) newest = std::move(state);
+  }
+  return newest;
+}
+
+std::optional<Duration> TwinVolumes::writes_after(const State& state) const {
+  const size_t hash = hash_of(state);
+  if (hash == current_) return Duration();
+  return replaced_at_.contains(hash) ? std::optional(written_at_ - replaced_at_.at(hash)) : std::nullopt;
 }
 
 void TwinVolumes::begin(const std::string& task, const std::string& node, const std::filesystem::path& volumes) {
@@ -40,6 +76,7 @@ void TwinVolumes::begin(const std::string& task, const std::string& node, const 
     fault_ = std::format("torn start: {:.8} starts on {} with volumes that never were together", task, node);
   if (!last_node_.empty() && last_node_ != node) ++changes_of_node_;
   last_node_ = node;
+  last_task_ = task;
   disk_is_lost_ = false;
 
   state.first.resize(kTwinPage * kTwinPages, '.');
@@ -58,6 +95,7 @@ void TwinVolumes::write(const std::string& task) {
 }
 
 void TwinVolumes::end(const std::string& task) {
+  siblings_.erase(task);
   if (writers_.erase(task) > 0 && tell) tell(std::format("the twin ({:.8}) ends", task));
 }
 
@@ -86,7 +124,7 @@ bool TwinVolumes::lose_disk(const std::string& node) {
 }
 
 std::string TwinVolumes::fault() {
-  for (const std::filesystem::path& disk : disks_) {
+  for (const auto& [node, disk] : disks_) {
     std::error_code absent;
     for (const auto& instance : std::filesystem::directory_iterator(disk, absent)) {
       const std::filesystem::path copy = instance.path() / "complete";

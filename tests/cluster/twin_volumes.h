@@ -9,25 +9,35 @@
 #include <utility>
 #include <vector>
 
+#include "init/base/clock.h"
 #include "init/base/rng.h"
 
 namespace steppe::cluster {
 
 // A task that overwrites pages in two volumes, and every state that the pair has been in. Its job has a standby copy
-// and fails over by itself.
+// and backups, and fails over by itself.
 class TwinVolumes {
  public:
   static constexpr const char* kJob = "twin";
+  static constexpr const char *kWriter = "g", *kSibling = "a";  // its groups
+
+  using State = std::pair<std::string, std::string>;
+
+  // The sibling mounts the volume "right" too, and has the volume "side" for itself.
+  enum class Shape : uint8_t { kAlone, kWithSibling, kProject };
+  Shape shape = Shape::kAlone;
+  std::function<WallTime()> clock;
 
   // Without this call the owner does not run the job.
   void enable(uint64_t seed) { rng_.emplace(seed); }
   bool is_enabled() const { return rng_.has_value(); }
 
   // `copies` is a machine's directory of moments and standby copies.
-  void add_disk(std::filesystem::path copies) { disks_.push_back(std::move(copies)); }
+  void add_disk(const std::string& node, std::filesystem::path copies) { disks_[node] = std::move(copies); }
 
   // `volumes` has the directories "left" and "right".
   void begin(const std::string& task, const std::string& node, const std::filesystem::path& volumes);
+  void begin_sibling(const std::string& task, const std::string& node, const std::filesystem::path& volumes);
   void write(const std::string& task);
   void end(const std::string& task);
   // Ends the task, and takes back what it has not synced.
@@ -42,14 +52,19 @@ class TwinVolumes {
 
   // Says what is wrong with the starts so far, or with a complete copy as it is now. Empty: nothing.
   std::string fault();
-  size_t writers() const { return writers_.size(); }
+  // The newest of the node's complete copies.
+  State copy_on(const std::string& node) const;
+  // From the first write that this state lacks to the last. Absent if the pair never was in it.
+  std::optional<Duration> writes_after(const State& state) const;
+
+  const std::string& last_task() const { return last_task_; }
+  bool runs_once() const { return writers_.size() == 1 && siblings_.size() == (shape == Shape::kAlone ? 0U : 1U); }
   uint64_t copies_seen() const { return copied_.size(); }
   uint64_t changes_of_node() const { return changes_of_node_; }
 
   std::function<void(const std::string&)> tell;  // hears of starts and ends, if it is set
 
  private:
-  using State = std::pair<std::string, std::string>;
   struct Writer {
     std::filesystem::path volumes;
     State state, synced;
@@ -59,11 +74,16 @@ class TwinVolumes {
   void store(const Writer& writer);
 
   std::optional<SeededRng> rng_;
-  std::vector<std::filesystem::path> disks_;
+  std::map<std::string, std::filesystem::path> disks_;  // by node
+  std::map<size_t, WallTime> replaced_at_;  // by the hash of a state
+  size_t current_ = 0;
+  WallTime written_at_;
+  std::set<std::string> siblings_;  // the tasks that run
+  bool has_mark_ = false;
   std::map<std::string, Writer> writers_;  // by task
   std::set<size_t> states_, copied_;  // hashes
   uint64_t writes_ = 0, changes_of_node_ = 0;
-  std::string last_node_, fault_;
+  std::string last_task_, last_node_, fault_;
   bool may_overlap_ = false, disk_is_lost_ = false;
 };
 

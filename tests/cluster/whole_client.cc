@@ -3,10 +3,12 @@
 #include <cstdlib>
 #include <fstream>
 
+#include "agent/client/backups/node_backups.h"
 #include "agent/client/services/service_host.h"
 #include "agent/client/standby/standby_orders.h"
 #include "agent/client/volumes/volume_host.h"
 #include "agent/model/edge.h"
+#include "agent/model/groups/together.h"
 #include "agent/model/node_addresses.h"
 #include "agent/schema/node.pb.h"
 #include "init/base/assert.h"
@@ -58,6 +60,7 @@ struct WholeClient::Program {
   std::unique_ptr<client::ServiceHost> services;
   std::unique_ptr<client::VolumeHost> volumes;
   std::unique_ptr<client::StandbyOrders> standby;
+  std::unique_ptr<client::NodeBackups> backups;
   std::unique_ptr<client::Client> client;
 };
 
@@ -97,7 +100,7 @@ void WholeClient::keep_records_in(Ledger& ledger) {
   has_data_ = true;
   for (const char* name : {"alloc", "named", "host/declared"}) fs::create_directories(base_ / name);
   ledger.add_disk(base_);
-  ledger.twins.add_disk(base_ / "dynamic/.copies");
+  ledger.twins.add_disk(machine_.ip(), base_ / "dynamic/.copies");
   tasks_.storage = {&ledger, base_ / "named", base_ / "host"};
 }
 
@@ -108,6 +111,7 @@ void WholeClient::add_volumes(Program& program, endpoint::Caller& caller, const 
   const schema::DriverInfo healthy = node.drivers().at("mock");
   (*node.mutable_drivers())["docker"] = healthy;
   (*node.mutable_attributes())["driver.docker"] = "1";
+  (*node.mutable_attributes())[model::kJobFeaturesAttribute] = model::kTogetherFeature;
 
   config.alloc_dir = base_ / "alloc";
   config.named_volume_dir = tasks_.storage.named_volumes;
@@ -125,6 +129,8 @@ void WholeClient::add_volumes(Program& program, endpoint::Caller& caller, const 
   program.volumes->serve(*machine_.program()->dispatcher);
   program.standby = std::make_unique<client::StandbyOrders>(*program.volumes);
   program.standby->serve(*machine_.program()->dispatcher);
+  program.backups = std::make_unique<client::NodeBackups>(*program.volumes, program.standby->copies());
+  program.backups->serve(*machine_.program()->dispatcher);
   config.volumes = program.volumes.get();
 }
 
