@@ -220,7 +220,6 @@ StandbyLink::Done install_copy(const StandbyLink& link, const schema::Standby& s
   schema::StandbyOrder details;
   details.set_replace(failover.replace());
   *details.mutable_choice() = failover.choice();
-  details.mutable_choice()->set_partial(!failover.automatic());
 
   schema::StandbyAnswer inspected, installed;
   STEPPE_CO_TRY_VOID(co_await link.order(failover.node_id(), volumes::standby_order::kInspect, inspected, details));

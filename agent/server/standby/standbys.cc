@@ -119,6 +119,7 @@ Outcome<schema::Failover> plan_failover(const state::Snapshot& snapshot, const v
   failover.set_node_id(set.standby.node_id());
   failover.set_copied_at(set.standby.copied_at());
   failover.set_replace(request.replace() || holds_only_released_data(snapshot, set));
+  if (!set.standby.moment().left_out().empty()) failover.mutable_choice()->set_partial(true);
   if (request.choice().damaged()) failover.mutable_choice()->set_damaged(true);
   if (!request.choice().generation().empty()) failover.mutable_choice()->set_generation(set.standby.moment().id());
   return failover;
