@@ -25,10 +25,13 @@ void add_backup_commands(std::vector<Command>& all) {
   const std::vector<Spec> setup = with_target_flags({
       {"interval", kText, "time between backups (default 6h)"},
       {"prune-interval", kText, "time between checks and prunings of a repository (default 24h)"},
+      {"verify-interval", kText, "time between trial restores of a repository, or 0 for none (default 24h)"},
+      {"verify-size", kText, "the most that one trial restores (default 1GiB)"},
       {"keep-last", kText, "keep this many of the latest backups (default 8)"},
       {"keep-daily", kText, "and the last one of this many days (default 7)"},
       {"keep-weekly", kText, "of this many weeks (default 4)"},
       {"keep-monthly", kText, "and of this many months (default 6)"},
+      {"no-sample", kSwitch, "do not have each node save and restore a sample"},
       {"yes", kSwitch, "do not ask before a change that removes backups"},
       kBackupDetach,
   });
@@ -38,12 +41,17 @@ void add_backup_commands(std::vector<Command>& all) {
       {"instance", kText, "only this group, or GROUP[INDEX]"},
       {"node", kText, "restore onto this node (default: the home if it is up)"},
       {"overwrite", kSwitch, "replace the data that the job has now"},
+      {"partial", kSwitch, "accept a backup that lacks a volume"},
+      {"beside", kSwitch, "restore into new named volumes, and leave the job as it is"},
+      {"from", kText, "take the backups of this other job"},
+      {"from-namespace", kText, "take the backups of the job in this namespace"},
       {"cancel", kSwitch, "end the job's running restore"},
       kBackupDetach,
   };
   const std::vector<Spec> rebuild = with_target_flags({
       kBackupId,
       {"old-cluster-is-gone", kSwitch, "take the old cluster's place: its members come here"},
+      {"replace-member", kSwitch, "take the name of a lost client, which locks that client out"},
       {"drill", kSwitch, "only try the backup: attract no member, and run no task"},
       {"config-dir", kText, "the agent's configuration, /etc/steppe.d by default"},
       {"data-dir", kText, "the agent's state; by default as configured, or /var/lib/steppe"},
@@ -58,6 +66,7 @@ void add_backup_commands(std::vector<Command>& all) {
        {"backup list", "[job]", "list the backups of a job, or of the cluster's state", {kJson}, backup_list},
        {"backup password", "<repository>", "print a repository's password, offline", {kBackupSecret}, backup_password},
        {"backup pause", "", "neither write to the target nor prune it", {}, backup_pause},
+       {"backup prune", "<job>", "remove the expired backups that stay because a volume shrank", {}, backup_prune},
        {"backup rebuild", "<target>", "make this blank host the first server of a backup's cluster", rebuild,
         backup_rebuild},
        {"backup restore", "<job>", "bring a job's data back from a backup", restore, backup_restore},
@@ -65,7 +74,8 @@ void add_backup_commands(std::vector<Command>& all) {
        {"backup run", "[job]", "back up a job, or everything, now", {kBackupDetach}, backup_run},
        {"backup setup", "[target]", "back up to a directory or s3://BUCKET/PREFIX, or change the given settings", setup,
         backup_setup},
-       {"backup status", "[job]", "show the latest backups, and what has failed", {kJson}, backup_show_status}});
+       {"backup status", "[job]", "show the latest backups, and what has failed", {kJson}, backup_show_status},
+       {"backup verify", "[job]", "restore the latest backups into scratch space, and check them", {}, backup_verify}});
 }
 
 BackupScope BackupScope::of_job(const std::string& space, const std::string& job) {

@@ -20,6 +20,8 @@ io::Task<int> backup_disable(Context& context, const Flags& flags);
 io::Task<int> backup_pause(Context& context, const Flags& flags);
 io::Task<int> backup_resume(Context& context, const Flags& flags);
 io::Task<int> backup_run(Context& context, const Flags& flags);
+io::Task<int> backup_verify(Context& context, const Flags& flags);
+io::Task<int> backup_prune(Context& context, const Flags& flags);
 io::Task<int> backup_show_status(Context& context, const Flags& flags);
 io::Task<int> backup_list(Context& context, const Flags& flags);
 io::Task<int> backup_restore(Context& context, const Flags& flags);
@@ -43,6 +45,9 @@ struct BackupScope {
 // Reads the scope's status until `done` accepts it, also through a change of leader.
 io::Task<Result<schema::BackupStatusReply>> await_backups(Context& context, BackupScope scope,
                                                           std::function<bool(const schema::BackupStatusReply&)> done);
+
+// Has each ready node save and restore a sample, and warns of those that cannot. A paused cluster tries none.
+io::Task<void> try_backup_samples(Context& context);
 
 // Reads the target from the first word, the -s3-* flags, the AWS_* variables and -secret. What is not given stays as in
 // `before`, which is empty for a first setup.

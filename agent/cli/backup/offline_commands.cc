@@ -69,6 +69,8 @@ Step rebuild_from(Context& context, const Flags& flags, const schema::BackupSetu
   std::vector<std::string> words{flags.on("drill") ? "-drill" : "-old-cluster-is-gone",
                                  std::format("-recovery-key={}/state/{}", scratch, restic::kRecoveryKeyFile),
                                  std::format("-content={}/state", scratch)};
+  words.emplace_back("-hold-jobs");
+  if (flags.on("replace-member")) words.emplace_back("-replace-member");
   for (const char* name : {"config-dir", "data-dir", "advertise", "name"}) {
     if (flags.given(name)) words.push_back(std::format("-{}={}", name, flags.text(name)));
   }
@@ -125,10 +127,11 @@ io::Task<int> backup_rebuild(Context& context, const Flags& flags) {
 
   context.ui().line("\nBackups are paused: this cluster only reads the target.");
   if (flags.on("drill")) co_return 0;
-  context.ui().line(
-      std::format("When the other hosts have joined, `{0} backup restore -all` brings the data back,\n"
-                  "and `{0} backup resume` lets this cluster write backups.",
-                  context.program()));
+  context.ui().line(std::format(
+      "When the other hosts have joined, `{0} backup restore -all` brings the data back,\n"
+      "and `{0} backup resume` lets this cluster write backups. Jobs with data wait until they are restored.\n"
+      "A reinstalled host gets its old name with a token of `{0} cluster token create -name NAME`.",
+      context.program()));
   co_return 0;
 }
 

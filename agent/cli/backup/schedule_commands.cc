@@ -8,6 +8,7 @@
 #include "agent/cli/core/terminal.h"
 #include "agent/model/advice/command_line.h"
 #include "agent/schema/backup_repositories.pb.h"
+#include "init/base/byte_size.h"
 #include "init/base/text.h"
 
 namespace steppe::cli {
@@ -21,6 +22,7 @@ schema::BackupSettings default_backup_settings() {
   schema::BackupSettings settings;
   settings.set_interval(Duration(std::chrono::hours(6)).count());
   settings.set_prune_interval(Duration(std::chrono::hours(24)).count());
+  settings.set_verify_interval(Duration(std::chrono::hours(24)).count());
   settings.set_keep_last(8);
   settings.set_keep_daily(7);
   settings.set_keep_weekly(4);
@@ -56,6 +58,28 @@ Result<> read_schedule_flags(const Flags& flags, const schema::BackupSettings& b
   return {};
 }
 
+Result<> read_verify_flags(const Flags& flags, const schema::BackupSettings& before, schema::BackupSettings& settings) {
+  STEPPE_TRY(const Duration interval, interval_flag(flags, "verify-interval", before.verify_interval()));
+  settings.set_verify_interval(interval.count());
+
+  if (flags.given("verify-size")) {
+    STEPPE_TRY(const Bytes size, parse_byte_size(flags.text("verify-size")).wrap("-verify-size"));
+    if (size < Bytes::mib(1)) return {Code::kInvalid, "-verify-size must be at least 1MiB"};
+    settings.set_verify_bytes(size.count);
+  }
+  return {};
+}
+
+std::string trials_text(const schema::BackupSettings& settings) {
+  if (settings.verify_interval() == 0) return "on request only; -verify-interval of setup schedules them";
+  return "every " + format_duration(Duration(settings.verify_interval()));
+}
+
+std::string data_name_of(const Repository& row) {
+  if (row.job_id().empty()) return "-";
+  return row.set_name().empty() ? row.instance() : row.set_name();
+}
+
 std::string retention_text(const schema::BackupSettings& settings) {
   return std::format("the last {}, {} daily, {} weekly, {} monthly", settings.keep_last(), settings.keep_daily(),
                      settings.keep_weekly(), settings.keep_monthly());
@@ -79,21 +103,24 @@ io::Task<Result<schema::BackupSetupReply>> send_setup(Context& context, const Fl
 
 std::string state_of_repository(const Repository& row) {
   if (!row.activity().empty()) return row.activity();
+  if (!row.superseded_by().empty()) return "superseded";
   if (row.needs_restore()) return "needs a restore";
   if (!row.skipped().empty()) return "skipped";
-  if (!row.error().empty() || !row.check_error().empty()) return "failing";
+  if (!row.error().empty() || !row.check_error().empty() || !row.trial().error().empty()) return "failing";
+  if (row.latest().partial()) return "partial";
   return row.has_latest() ? "ok" : "waiting";
 }
 
 void show_repositories(Context& context, const schema::BackupStatusReply& status) {
-  std::vector<Row> rows{{"Repository", "Status", "Latest", "Age", "Size", "Checked"}};
+  std::vector<Row> rows{{"Repository", "Status", "Latest", "Age", "Size", "Checked", "Restored", "Name"}};
   std::vector<std::string> notes;
   for (const Repository& row : status.repositories()) {
     const schema::Backup& latest = row.latest();
     rows.push_back({row.path(), state_of_repository(row), row.has_latest() ? short_id(latest.id(), false) : "none",
                     row.has_latest() ? age(latest.time(), context.now_ns(), false) : "-",
                     latest.bytes() != 0 ? size_text(latest.bytes()) : "-",
-                    row.checked_at() != 0 ? age(row.checked_at(), context.now_ns(), false) : "-"});
+                    row.checked_at() != 0 ? age(row.checked_at(), context.now_ns(), false) : "-",
+                    row.restored_at() != 0 ? age(row.restored_at(), context.now_ns(), false) : "-", data_name_of(row)});
 
     const auto note = [&](std::string_view what, const std::string& why) {
       if (!why.empty()) notes.push_back(printable(std::format("{}: {}: {}", row.path(), what, why)));
@@ -102,6 +129,14 @@ void show_repositories(Context& context, const schema::BackupStatusReply& status
     note("the last backup failed", row.error());
     note("the last check failed", row.check_error());
     note("the last restore failed", row.restore().error());
+    note("the last trial restore failed", row.trial().error());
+    for (const std::string& volume : row.latest().left_out()) note("the latest backup lacks", volume);
+
+    std::vector<std::string> spared;
+    for (const std::string& id : row.spared_ids()) spared.push_back(short_id(id, false));
+    const std::string prune =
+        CommandLine("backup prune").in(row.namespace_()).operand(row.job_id()).quoted(context.program());
+    if (row.superseded_by().empty()) note("kept because a volume shrank, until " + prune, join(spared, " "));
   }
 
   context.ui().line(table(rows));
@@ -136,7 +171,8 @@ io::Task<int> follow_backups(Context& context, BackupScope scope) {
 
   const bool of_all = scope.path == kBackupRoute;
   const auto is_missed = [&](const Repository& row) {
-    return row.skipped().empty() ? !row.error().empty() : !of_all || row.needs_restore();
+    if (!row.superseded_by().empty()) return false;
+    return row.skipped().empty() ? !row.error().empty() || row.latest().partial() : !of_all || row.needs_restore();
   };
   co_return std::ranges::any_of(status->repositories(), is_missed) ? 1 : 0;
 }
@@ -165,18 +201,22 @@ io::Task<int> backup_setup(Context& context, const Flags& flags) {
   if (!request.ok()) co_return misused(context, request.error().message());
   if (const Result<> read = read_schedule_flags(flags, before, *request->mutable_settings()); !read.ok())
     co_return misused(context, read.error().message());
+  if (const Result<> read = read_verify_flags(flags, before, *request->mutable_settings()); !read.ok())
+    co_return misused(context, read.error().message());
 
   const Result<schema::BackupSetupReply> reply = co_await send_setup(context, flags, *request);
   if (!reply.ok()) co_return fail(context, "setting up backups", reply.error());
 
   const schema::BackupSettings& settings = reply->settings();
-  context.ui().text(
-      std::format("Backups go to {} every {}. Keep this secret outside the cluster.\n"
-                  "It opens all backups, and without it none can be read:\n\n    {}\n\nKept: {}\n\n",
-                  printable(settings.target()), format_duration(Duration(settings.interval())), reply->secret(),
-                  retention_text(settings)));
+  context.ui().text(std::format(
+      "Backups go to {} every {}. Keep this secret outside the cluster.\n"
+      "It opens all backups, and without it none can be read:\n\n    {}\n\nKept: {}\nTrial restores: {}\n\n",
+      printable(settings.target()), format_duration(Duration(settings.interval())), reply->secret(),
+      retention_text(settings), trials_text(settings)));
   for (const std::string& warning : reply->warnings()) context.ui().warn(printable("Warning: " + warning));
   if (flags.on("detach")) co_return 0;
+
+  if (!flags.words().empty() && !flags.on("no-sample")) co_await try_backup_samples(context);
   co_return co_await follow_backups(context, BackupScope());
 }
 
@@ -222,7 +262,8 @@ io::Task<int> backup_show_status(Context& context, const Flags& flags) {
     const schema::BackupSettings& settings = status.settings();
     context.ui().line(key_values({{"Target", settings.target()},
                                   {"Interval", format_duration(Duration(settings.interval()))},
-                                  {"Kept", retention_text(settings)}}) +
+                                  {"Kept", retention_text(settings)},
+                                  {"Trial Restores", trials_text(settings)}}) +
                       "\n");
   }
   if (!status.repositories().empty()) show_repositories(context, status);
@@ -240,13 +281,14 @@ io::Task<int> backup_list(Context& context, const Flags& flags) {
   if (!got.ok()) co_return fail(context, "listing backups", got.error());
   if (flags.on("json")) co_return print_json(context, status);
 
-  std::vector<Row> rows{{"ID", "Repository", "Time", "Node", "Size", "Content"}};
+  std::vector<Row> rows{{"ID", "Repository", "Time", "Node", "Size", "Name", "Content"}};
   for (const Repository& row : status.repositories()) {
     for (const schema::Backup& backup : row.backups()) {
       std::string content = row.job_id().empty() ? "state" : backup.dump() ? "dump" : "files";
+      if (backup.partial()) content += ", partial";
       if (backup.former_namespace()) content += " of a former namespace";
       rows.push_back({short_id(backup.id(), false), row.path(), date(backup.time()), backup.node_name(),
-                      backup.bytes() != 0 ? size_text(backup.bytes()) : "-", content});
+                      backup.bytes() != 0 ? size_text(backup.bytes()) : "-", data_name_of(row), content});
     }
   }
   context.ui().line(rows.size() > 1 ? table(rows) : "No backups found");

@@ -12,7 +12,7 @@
 
 namespace steppe::client {
 
-// Answers ClientBackup.Order. The node never has the target's key: its restic reaches one repository through the leader,
+// Answers ClientBackup.Order. The node never has the target's key: its restic reaches the order's repositories through the leader,
 // for as long as the order's ticket is open. What is handed in outlives it. Loop thread of the client.
 class NodeBackups {
  public:
@@ -26,7 +26,7 @@ class NodeBackups {
     explicit Run(io::Loop& loop) : ended(loop) {}
 
     io::Event ended;
-    Result<> result;
+    Result<schema::BackupTrialPart> result;
     MonoTime asked_at;
     std::stop_source stop;
   };
@@ -36,12 +36,18 @@ class NodeBackups {
   io::Task<void> remove_leftovers();
   io::Task<void> supervise(schema::BackupOrder order, std::shared_ptr<Run> run);
   io::Task<void> carry_out(const schema::BackupOrder& order, Run& run, std::stop_token stop);
+  Done save_or_restore(schema::BackupOrder order, std::stop_token stop);
+  io::Task<Result<schema::BackupTrialPart>> try_restore(const schema::BackupOrder& order, std::stop_token stop);
+  Done save_sample(const schema::BackupOrder& order, std::stop_token stop);
+  Done fetch_source(const schema::BackupSource& source, std::string directory, std::stop_token stop);
+  Done fetch_beside(const schema::BackupOrder& order, schema::InstanceName instance, std::stop_token stop);
   Done save_files(const schema::BackupOrder& order, schema::MomentRequest request, std::stop_token stop);
   Done fetch_files(const schema::BackupOrder& order, schema::InstanceName instance, std::stop_token stop);
   Done run_in_task(const schema::BackupOrder& order, std::stop_token stop);
   Done pipe_dump(const schema::BackupOrder& order, drivers::ExecSession& session, std::stop_token stop);
 
-  Done run_restic(const schema::BackupOrder& order, restic::Run run, std::stop_token stop, RestorePace* pace = nullptr);
+  restic::Runner runner(const schema::BackupSource& source, std::stop_token stop, RestorePace* pace = nullptr);
+  Done run_restic(const schema::BackupOrder& order, restic::Run run, std::stop_token stop);
   io::Task<Result<schema::BackupObjectReply>> ask_leader(std::string ticket, RestorePace* pace,
                                                          schema::BackupObjectRequest step, io::Deadline deadline);
   std::string scratch() const { return node_.settings.volumes_dir + "/.restic"; }

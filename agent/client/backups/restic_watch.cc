@@ -23,6 +23,7 @@ io::Task<void> ResticWatch::start() {
 }
 
 void ResticWatch::describe(schema::Node& node) const {
+  (*node.mutable_attributes())[restic::kVerifiesAttribute] = "true";
   if (too_old_.empty()) node.mutable_attributes()->erase(restic::kTooOldAttribute);
   else (*node.mutable_attributes())[restic::kTooOldAttribute] = too_old_;
 }

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <format>
 
-#include "agent/model/standby/standby_policy.h"
-#include "agent/model/update_kind.h"
 #include "agent/monitoring/conditions/steps.h"
 #include "agent/schema/node.pb.h"
 #include "agent/server/backups/backup_state.h"
@@ -13,20 +11,38 @@
 #include "agent/volumes/homes.h"
 #include "agent/volumes/restic/repository.h"
 #include "agent/volumes/restic/version.h"
-#include "agent/volumes/standby.h"
-#include "agent/volumes/together_homes.h"
+#include "init/base/text.h"
 
 namespace steppe::conditions {
 namespace {
 
 constexpr Duration kRecentCopy = std::chrono::hours(1);
 
+std::string last_restore_of(const schema::BackupRepository& row) {
+  if (row.restored_at() == 0) return "none has been restored yet";
+  return "one was last restored at " + format_rfc3339({row.restored_at() / std::nano::den * std::nano::den});
+}
+
+// Returns "" if nothing is wrong.
+std::string fault_of_repository(const schema::BackupRepository& row, const std::string& what) {
+  if (!row.error().empty()) return std::format("the backup of {} has failed: {}", what, one_line(row.error(), 400));
+  if (!row.check_error().empty())
+    return std::format("the check of the backups of {} has failed: {}", what, one_line(row.check_error(), 400));
+  if (!row.latest().left_out().empty())
+    return std::format("the latest backup of {} lacks {}", what, one_line(row.latest().left_out(0), 400));
+  return {};
+}
+
 void examine_repository(const schema::BackupRepository& row, const std::string& what, Findings& out) {
-  if (row.error().empty() && row.check_error().empty()) return;
-  const std::string cause =
-      row.error().empty()
-          ? std::format("the check of the backups of {} has failed: {}", what, one_line(row.check_error(), 400))
-          : std::format("the backup of {} has failed: {}", what, one_line(row.error(), 400));
+  const std::string cause = fault_of_repository(row, what);
+  if (cause.empty() && !row.trial().error().empty()) {
+    out.add(kBackupFailing, row.instance(),
+            {std::format("a backup of {} did not restore in a trial, and {}: {}", what, last_restore_of(row),
+                         one_line(row.trial().error(), 400)),
+             "correct that, and try again with " + steps::verify_backups()});
+  }
+  if (cause.empty()) return;
+
   Advice advice = "correct that, and try again with " + steps::run_backups();
   if (!row.check_error().empty())
     advice += ". A damaged repository also spoils new backups: " + steps::show_backups() + " says how to repair it";
@@ -34,36 +50,49 @@ void examine_repository(const schema::BackupRepository& row, const std::string& 
 }
 
 // Returns when the standby copy is no longer recent. That is in the past without one.
-WallTime copy_stale_at(const state::Snapshot& snapshot, const schema::Job& job, const schema::Home& home) {
-  const auto standby = tables::kStandbys.find(snapshot, volumes::standby_key(snapshot, volumes::home_key(home)));
-  const schema::TaskGroup* group = model::find_group(job, home.task_group());
-  if (!standby || standby->node_id().empty() || group == nullptr) return {};
-  return WallTime{standby->copied_at()} + std::max(kRecentCopy, 2 * model::standby_policy(job, *group).interval);
+WallTime copy_stale_at(const volumes::DataSet& set) {
+  if (set.standby.node_id().empty()) return {};
+  return WallTime{set.standby.copied_at()} + std::max(kRecentCopy, 2 * set.policy.interval);
+}
+
+std::string changed_data_of(const state::Snapshot& snapshot, const volumes::BackupUnit& unit) {
+  std::vector<schema::HomeData> all;
+  for (const schema::Home& home : unit.homes) {
+    for (const schema::HomeData& data : volumes::data_at_stake(snapshot, home)) {
+      if (!volumes::is_unchanged(data) && std::ranges::none_of(all, std::bind_front(volumes::is_same_data, data)))
+        all.push_back(data);
+    }
+  }
+  return volumes::describe_data(all);
 }
 
 }  // namespace
 
 void examine_job_backups(const state::Snapshot& snapshot, const schema::Job& job, WallTime now, Findings& out) {
-  for (const schema::Home& home : volumes::homes_of_job(snapshot, job.namespace_(), job.id())) {
+  for (const volumes::DataSet& set :
+       volumes::data_sets(snapshot, volumes::homes_of_job(snapshot, job.namespace_(), job.id()))) {
     // Other conditions tell of data that is lost or out of reach.
-    if (!server::wants_backups(snapshot, home) || server::lacks_its_data(snapshot, home)) continue;
+    if (set.lacks_its_data()) continue;
     const auto settings = tables::kBackupSettings.find(snapshot, server::kBackupSettingsRow);
-    const auto row = tables::kBackupRepositories.find(snapshot, server::repository_of(home).path());
-    if (settings && row) examine_repository(*row, "instance " + home.name(), out);
 
-    std::vector<schema::HomeData> data = volumes::data_at_stake(snapshot, home);
-    std::erase_if(data, volumes::is_unchanged);
-    WallTime safe_until = copy_stale_at(snapshot, job, home);
-    if (settings && row && row->has_latest())
-      safe_until = std::max(safe_until, server::backup_stale_at(*settings, *row));
-    if (job.stop() || out.before(now, safe_until)) continue;
+    for (const volumes::BackupUnit& unit : volumes::units_to_back_up(snapshot, set)) {
+      const schema::Home& home = unit.homes.front();
+      const std::string what = (unit.name == home.name() ? "instance " : "job ") + unit.name;
+      const auto row = tables::kBackupRepositories.find(snapshot, volumes::repository_of(home).path());
+      if (settings && row) examine_repository(*row, what, out);
 
-    out.add(kDataUnprotected, home.name(),
-            {std::format("instance {} has its {} only on node {}, without a recent standby copy or backup", home.name(),
-                         volumes::describe_data(data), home.copies(0).node_name()),
-             settings ? "see why with " + steps::show_backups()
-                      : "set up backups with " + steps::set_up_backups() +
-                            ", or set the meta key steppe_backup to \"off\" if the data may be lost"});
+      WallTime safe_until = copy_stale_at(set);
+      if (settings && row && row->has_latest())
+        safe_until = std::max(safe_until, server::backup_stale_at(*settings, *row));
+      if (job.stop() || out.before(now, safe_until)) continue;
+
+      out.add(kDataUnprotected, home.name(),
+              {std::format("{} has its {} only on node {}, without a recent standby copy or backup", what,
+                           changed_data_of(snapshot, unit), home.copies(0).node_name()),
+               settings ? "see why with " + steps::show_backups()
+                        : "set up backups with " + steps::set_up_backups() +
+                              ", or set the meta key steppe_backup to \"off\" if the data may be lost"});
+    }
   }
 }
 

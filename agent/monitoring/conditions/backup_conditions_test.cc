@@ -140,5 +140,90 @@ TEST_F(BackupConditions, ARunningRestoreIsNotAdvisedAgain) {
   EXPECT_EQ(advice(), "Wait for the restore that runs on node spare.");
 }
 
+TEST_F(BackupConditions, AFailedTrialAndAPartialBackupAreReported) {
+  write(*cluster.server->core().keyring->seal_item(tables::kBackupSettings, server::kBackupSettingsRow, "", ""));
+  schema::BackupRepository row = server::repository_of(home);
+  row.set_restored_at(Duration(24h).count());
+  row.mutable_trial()->set_error("bad pack");
+  write(tables::kBackupRepositories.put(row.path(), row));
+  pass(7min);
+  EXPECT_TRUE(account().contains("last restored at 1970-01-02T00:00:00Z: bad pack")) << account();
+
+  row.mutable_latest()->add_left_out("host volume pg: a device file");
+  write(tables::kBackupRepositories.put(row.path(), row));
+  pass(7min);
+  EXPECT_TRUE(account().contains("lacks host volume pg")) << account();
+}
+
+// The project "shop" has four services on a node that was removed. "a" has backups off, and "b" a dump command.
+class ProjectBackups : public BackupConditions {
+ protected:
+  ProjectBackups() {
+    schema::Job shop = server::test_job("shop");
+    shop.clear_task_groups();
+    (*shop.mutable_meta())[job_settings::kTogether.key] = "true";
+    for (const std::string name : {"a", "b", "c", "d"}) {
+      schema::TaskGroup& group = *shop.add_task_groups() = job.task_groups(0);
+      group.set_name(name);
+      if (group.networks().empty()) group.add_networks();
+      group.mutable_networks(0)->set_mode("bridge");
+      schema::Home& its = homes.emplace_back(home);
+      its.set_job_id("shop");
+      its.set_task_group(name);
+      its.set_name("shop." + name + "[0]");
+      its.mutable_copies(0)->set_node_id("removed");
+      write(tables::kHomes.put(volumes::home_key(its), its));
+    }
+
+    (*shop.mutable_task_groups(0)->mutable_meta())[job_settings::kBackup.key] = "off";
+    auto& commands = *shop.mutable_task_groups(1)->mutable_tasks(0)->mutable_meta();
+    commands[job_settings::kBackupDump.key] = "dump";
+    commands[job_settings::kBackupLoad.key] = "load";
+    submit(shop);
+  }
+
+  schema::BackupRepository save(const schema::Home& in, int64_t time, const std::vector<std::string>& instances = {}) {
+    schema::BackupRepository row = server::repository_of(in);
+    row.mutable_latest()->set_time(time);
+    row.mutable_latest()->mutable_instances()->Add(instances.begin(), instances.end());
+    write(tables::kBackupRepositories.put(row.path(), row));
+    server::describe_repository(cluster.snapshot(), row);
+    return row;
+  }
+
+  std::optional<WallTime> saved_at() {
+    return volumes::backed_up_at(cluster.snapshot(),
+                                 volumes::data_set(cluster.snapshot(), volumes::home_key(homes[0])));
+  }
+
+  std::vector<schema::Home> homes;
+};
+
+TEST_F(ProjectBackups, FilesShareARepositoryAndADumpHasItsOwn) {
+  std::string paths;
+  for (const auto& [path, row] : server::repositories_for(cluster.snapshot(), homes)) paths += path + " ";
+  EXPECT_EQ(paths, "homes/default/shop.b.0 homes/default/shop.c.0 ");
+
+  const schema::BackupRepository first = save(homes[2], 1), second = save(homes[3], 1);
+  EXPECT_EQ(first.set_name(), "shop");
+  EXPECT_EQ(first.lacking_instances_size(), 2);
+  EXPECT_TRUE(server::has_outdated_backup(cluster.snapshot(), first));
+  EXPECT_EQ(second.superseded_by(), first.path());
+  EXPECT_FALSE(second.needs_restore());
+}
+
+TEST_F(ProjectBackups, TheOldestServiceCountsAlsoInTheRepositoryOfARemovedOne) {
+  save(homes[1], 9);
+  save(homes[2], 2);
+  EXPECT_FALSE(saved_at().has_value());
+  save(homes[3], 3);
+  EXPECT_EQ(saved_at(), WallTime{2});
+
+  schema::Home removed = homes[0];
+  removed.set_name("shop.removed[0]");
+  EXPECT_EQ(save(removed, 5, {homes[2].name(), homes[3].name()}).superseded_by(), "homes/default/shop.c.0");
+  EXPECT_EQ(saved_at(), WallTime{5});
+}
+
 }  // namespace
 }  // namespace steppe::conditions

@@ -137,6 +137,8 @@ Advice restart_ingress() {
 
 Advice run_backups() { return CommandLine("backup run"); }
 
+Advice verify_backups() { return CommandLine("backup verify"); }
+
 Advice resume_backups() { return CommandLine("backup resume"); }
 
 Advice rollout_status() { return CommandLine("rollout status"); }

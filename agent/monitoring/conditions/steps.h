@@ -105,6 +105,7 @@ Advice test_target(std::string_view target);
 Advice remove_member(const Member& member, std::string_view node_id);
 Advice purge_node(std::string_view node_id);
 Advice run_backups();
+Advice verify_backups();
 Advice resume_backups();
 
 // These have a button that first asks `question`, unless that is empty.

@@ -1,12 +1,14 @@
 #include "agent/server/repositories/backup_context.h"
 
 #include "agent/lib/cipher/cipher.h"
+#include "agent/schema/codec.h"
 #include "agent/server/backups/directory_store.h"
 #include "agent/server/backups/s3_store.h"
 #include "agent/server/keyring/keyring.h"
 #include "agent/server/repositories/backup_rules.h"
 #include "agent/server/volumes/move_link.h"
 #include "agent/state/tables/tables.h"
+#include "agent/volumes/moment/manifest_file.h"
 #include "agent/volumes/restic/gateway.h"
 #include "agent/volumes/restic/repository.h"
 #include "agent/volumes/restic/version.h"
@@ -107,13 +109,28 @@ io::Task<Result<std::vector<schema::Backup>>> BackupContext::list(const BackupTa
   co_return restic::parse_backups(json);
 }
 
-io::Task<Result<>> BackupContext::follow(schema::BackupOrder order, std::stop_token stop) {
+restic::Runner BackupContext::reader(const BackupTarget& target, std::string path, std::stop_token stop) {
+  return [this, &target, path = std::move(path), stop = std::move(stop)](restic::Run run) {
+    return run_here(target, path, Rights::kRead, std::move(run), stop);
+  };
+}
+
+io::Task<Result<schema::MomentManifest>> BackupContext::manifest_of(const BackupTarget& target, std::string path,
+                                                                    std::string id, std::stop_token stop) {
+  restic::Run run{.arguments = {"dump", "--quiet", "--no-lock", id, std::string(volumes::kManifestFile)}};
+  STEPPE_CO_TRY(const std::string json, co_await run_here(target, path, Rights::kRead, std::move(run), stop));
+  schema::MomentManifest manifest;
+  STEPPE_CO_TRY_VOID(schema::read_json(json, &manifest).wrap("the backup's manifest"));
+  co_return manifest;
+}
+
+io::Task<Result<schema::BackupProgress>> BackupContext::follow(schema::BackupOrder order, std::stop_token stop) {
   const MonoTime end = core.loop.now() + kResticLimit;
   for (MonoTime heard = core.loop.now(); core.loop.now() < end;) {
     schema::BackupProgress progress;
     const endpoint::Outcome<> asked =
         co_await volumes_.call_node(endpoint::Method::kClientBackupOrder, order, progress, stop, kBriefStepLimit);
-    if (asked.ok() && progress.done()) co_return Result<>();
+    if (asked.ok() && progress.done()) co_return progress;
     if (asked.ok()) {
       order.set_poll(true);
       heard = core.loop.now();
@@ -130,16 +147,24 @@ io::Task<Result<>> BackupContext::follow(schema::BackupOrder order, std::stop_to
   co_return Error(Code::kTimeout, "restic has not ended within a day");
 }
 
-io::Task<Result<>> BackupContext::run_on_node(const BackupTarget& target, std::string path,
-                                              std::shared_ptr<RepositoryAccess> access, schema::BackupOrder order,
-                                              std::stop_token stop) {
-  STEPPE_CO_TRY(const Secret password, restic::password_of(Secret(target.keys.secret()), path));
-  order.set_password(password.reveal());
-  order.set_ticket(hex(as_bytes(cipher::random_key(core.rng).reveal())));
+io::Task<Result<schema::BackupProgress>> BackupContext::run_on_node(const BackupTarget& target,
+                                                                    std::shared_ptr<RepositoryAccess> access,
+                                                                    schema::BackupOrder order, std::stop_token stop) {
+  std::map<std::string, Ticket> issued;
+  const auto issue = [&](auto& holder, const std::shared_ptr<RepositoryAccess>& opened) -> Result<> {
+    STEPPE_TRY(const Secret password, restic::password_of(Secret(target.keys.secret()), opened->path()));
+    holder.set_password(password.reveal());
+    holder.set_ticket(hex(as_bytes(cipher::random_key(core.rng).reveal())));
+    issued[holder.ticket()] = {order.node_id(), opened, access->path()};
+    return {};
+  };
+  STEPPE_CO_TRY_VOID(issue(order, access));
+  for (schema::BackupSource& source : *order.mutable_sources())
+    STEPPE_CO_TRY_VOID(issue(source, open(target, source.path(), Rights::kRead)));
 
-  tickets_[order.ticket()] = {order.node_id(), std::move(access)};
-  Result<> done = co_await follow(order, std::move(stop));
-  tickets_.erase(order.ticket());
+  tickets_.insert(issued.begin(), issued.end());
+  Result<schema::BackupProgress> done = co_await follow(order, std::move(stop));
+  for (const auto& [name, ticket] : issued) tickets_.erase(name);
   if (!done.ok()) {
     // Else the node holds its directories until it misses the leader's calls.
     order.set_action(schema::BackupOrder::STOP);
@@ -166,11 +191,12 @@ std::shared_ptr<RepositoryAccess> BackupContext::access_for(const std::string& t
   return found != tickets_.end() && found->second.node_id == node_id ? found->second.access : nullptr;
 }
 
-const RepositoryAccess* BackupContext::node_run(const std::string& path) const {
+void BackupContext::describe_node_run(schema::BackupRepository& repository) const {
   for (const auto& [name, ticket] : tickets_) {
-    if (ticket.access->path() == path) return ticket.access.get();
+    if (ticket.row_path != repository.path()) continue;
+    repository.set_read_bytes(repository.read_bytes() + ticket.access->read_bytes());
+    if (ticket.access->last_step_failed) repository.set_activity("waiting for the target");
   }
-  return nullptr;
 }
 
 io::Task<Result<>> BackupContext::change(std::string path, Edit edit) {

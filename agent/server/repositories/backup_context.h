@@ -2,6 +2,7 @@
 
 #include <map>
 
+#include "agent/schema/standby.pb.h"
 #include "agent/server/backups/saving.h"
 #include "agent/server/repositories/repository_access.h"
 #include "agent/server/volumes/volume_context.h"
@@ -42,19 +43,25 @@ class BackupContext {
   // Runs restic on this server, and removes the locks that it leaves.
   io::Task<Result<std::string>> run_here(const BackupTarget& target, std::string path, Rights rights, restic::Run run,
                                          std::stop_token stop);
+  // Runs restic here with the right to read. `target` outlives the result.
+  restic::Runner reader(const BackupTarget& target, std::string path, std::stop_token stop);
+  io::Task<Result<schema::MomentManifest>> manifest_of(const BackupTarget& target, std::string path, std::string id,
+                                                       std::stop_token stop);
   // Reads the repository without writing a lock. The newest is first.
   io::Task<Result<std::vector<schema::Backup>>> list(const BackupTarget& target, std::string path,
                                                      std::stop_token stop);
 
-  // Has the order's node run restic, to its end. Only that node gets `access`, and only until then.
-  io::Task<Result<>> run_on_node(const BackupTarget& target, std::string path, std::shared_ptr<RepositoryAccess> access,
-                                 schema::BackupOrder order, std::stop_token stop);
+  // Has the order's node run restic, to its end. Only that node gets `access`, and may read the order's sources, and only
+  // until then.
+  io::Task<Result<schema::BackupProgress>> run_on_node(const BackupTarget& target,
+                                                       std::shared_ptr<RepositoryAccess> access,
+                                                       schema::BackupOrder order, std::stop_token stop);
   // Checks that the node answers, and has restic.
   io::Task<Result<>> probe(std::string node_id, std::stop_token stop);
   // Returns null unless this ticket is open for this node.
   std::shared_ptr<RepositoryAccess> access_for(const std::string& ticket, const std::string& node_id) const;
-  // Returns the access of a node's current run in this repository, or null.
-  const RepositoryAccess* node_run(const std::string& path) const;
+  // Adds the progress of a node's current run for this row to an answer.
+  void describe_node_run(schema::BackupRepository& repository) const;
   // Closes it, and logs a lock that stays.
   io::Task<void> close(std::shared_ptr<RepositoryAccess> access);
 
@@ -67,10 +74,11 @@ class BackupContext {
   struct Ticket {
     std::string node_id;
     std::shared_ptr<RepositoryAccess> access;
+    std::string row_path;
   };
 
   Result<std::unique_ptr<SnapshotStore>> open_store(const BackupTarget& target, io::Deadline deadline);
-  io::Task<Result<>> follow(schema::BackupOrder order, std::stop_token stop);
+  io::Task<Result<schema::BackupProgress>> follow(schema::BackupOrder order, std::stop_token stop);
 
   VolumeContext volumes_;
   io::Network& network_;

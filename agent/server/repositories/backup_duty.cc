@@ -17,20 +17,16 @@ namespace steppe::server {
 namespace {
 
 // Each run holds up to two objects in the leader's memory, and a check runs restic there.
-constexpr ptrdiff_t kMaxSaves = 2, kMaxChecks = 1, kMaxRestores = 4;
+constexpr ptrdiff_t kMaxSaves = 2, kMaxChecks = 1,
+                    kMaxRestores = 4;  // Trials have a limit of their own, as high as checks.
 constexpr int kMaxRowChanges = 500, kMaxRowAttempts = 5, kJobsPerTurn = 32;
 constexpr Duration kLongestBackupLook = std::chrono::minutes(1);  // The wall clock may jump.
 
 // The job without a name has the cluster's own repository.
 std::map<std::string, schema::BackupRepository> wanted_by_job(const state::Snapshot& snapshot,
                                                               const state::JobName& job) {
-  std::map<std::string, schema::BackupRepository> wanted;
+  auto wanted = repositories_for(snapshot, volumes::homes_of_job(snapshot, job.space, job.id));
   if (job == state::JobName()) wanted[restic::kClusterRepository].set_path(restic::kClusterRepository);
-  for (const schema::Home& home : volumes::homes_of_job(snapshot, job.space, job.id)) {
-    if (!wants_backups(snapshot, home)) continue;
-    const schema::BackupRepository repository = repository_of(home);
-    wanted[repository.path()] = repository;
-  }
   return wanted;
 }
 
@@ -69,6 +65,14 @@ std::vector<schema::ItemWrite> repository_writes(const state::Snapshot& snapshot
 bool needs_check(const schema::BackupSettings& settings, const schema::BackupRepository& repository, WallTime now) {
   return repository.requested_at() == 0 && check_is_due(settings, repository, now) &&
          repository.checked_at() < std::max(repository.latest().time(), settings.configured_at());
+}
+
+// A restore of a set's files restarts all its tasks, which would cut the load of a dump short.
+bool waits_for_files(const state::Snapshot& snapshot, const schema::BackupRepository& repository) {
+  return repository.restore().backup().dump() &&
+         std::ranges::any_of(set_of(snapshot, repository).repositories, [](const schema::BackupRepository& other) {
+           return other.restore().status() == kRestoreRunning && !other.restore().backup().dump();
+         });
 }
 
 }  // namespace
@@ -121,8 +125,13 @@ void BackupDuty::stop_outdated(const state::Snapshot& snapshot) {
   for (auto& [path, worker] : workers_) {
     const auto row = tables::kBackupRepositories.find(snapshot, path);
     const bool restores = row && row->restore().status() == kRestoreRunning;
-    const bool goes_on = worker.kind == Kind::kRestore ? restores && row->restore().id() == worker.restore_id
-                                                       : !restores && !backups_are_paused(snapshot);
+    bool goes_on = restores && row->restore().id() == worker.restore_id;
+    if (worker.kind != Kind::kRestore) {
+      // The restore of one service reads the repository of its project. A trial only reads, too.
+      const bool may_write =
+          row && !backups_are_paused(snapshot) && set_of(snapshot, *row).state != volumes::DataState::kRestoring;
+      goes_on = !restores && (may_write || worker.kind == Kind::kTrial);
+    }
     if (!goes_on || !settings || settings->configured_at() != worker.configured_at) worker.stop.request_stop();
   }
 }
@@ -140,15 +149,23 @@ std::optional<schema::BackupRepository> BackupDuty::idle_repository(const std::s
 
 std::optional<BackupDuty::Kind> BackupDuty::work_due(const schema::BackupSettings& settings,
                                                      const schema::BackupRepository& repository) const {
-  if (repository.restore().status() == kRestoreRunning) return Kind::kRestore;
-
   const state::Snapshot snapshot = core_.store.snapshot();
+  if (repository.restore().status() == kRestoreRunning)
+    return waits_for_files(snapshot, repository) ? std::nullopt : std::optional(Kind::kRestore);
+  if (repository.trial().requested_at() != 0) return Kind::kTrial;
+
   const WallTime now = core_.loop.wall();
-  const bool is_outdated = repository.error().empty() && is_of_rejected_copy(snapshot, repository);
-  const bool saves = is_outdated || backup_due_at(settings, repository, now) <= now;
-  if ((!saves && !needs_check(settings, repository, now)) || !why_no_backup(snapshot, repository).empty())
-    return std::nullopt;
-  return saves ? Kind::kSave : Kind::kCheck;
+  const bool is_outdated = repository.error().empty() && has_outdated_backup(snapshot, repository);
+  const bool is_due = is_outdated || backup_due_at(settings, repository, now) <= now;
+  const std::optional<WallTime> trial_at = trial_due_at(settings, repository, now);
+
+  std::optional<Kind> kind;
+  if (is_due && (repository.requested_at() != 0 || !is_initialising(snapshot, settings, repository)))
+    kind = Kind::kSave;
+  else if (needs_check(settings, repository, now)) kind = Kind::kCheck;
+  else if (trial_at && *trial_at <= now && (repository.job_id().empty() || !trial_node(snapshot, repository).empty()))
+    kind = Kind::kTrial;
+  return kind && why_no_backup(snapshot, repository).empty() ? kind : std::nullopt;
 }
 
 void BackupDuty::look_at(const schema::BackupSettings& settings, const std::string& path) {
@@ -157,7 +174,8 @@ void BackupDuty::look_at(const schema::BackupSettings& settings, const std::stri
 
   const WallTime now = core_.loop.wall();
   Duration wait = kLongestBackupLook;
-  for (const WallTime due : {backup_due_at(settings, *row, now), check_due_at(settings, *row, now)}) {
+  for (const WallTime due : {backup_due_at(settings, *row, now), check_due_at(settings, *row, now),
+                             trial_due_at(settings, *row, now).value_or(now)}) {
     if (due > now) wait = std::min(wait, due - now);
   }
   looks_.set(path, core_.loop.now() + wait);
@@ -173,6 +191,15 @@ void BackupDuty::start_waiting(const BackupTarget& target, Kind kind, DutyPass& 
     // Whatever has changed its work also causes another look.
     if (!row || work_due(target.settings, *row) != kind) continue;
 
+    // Two backups of one set would pause the same tasks, which a node refuses.
+    const auto is_being_saved = [&](const schema::BackupRepository& other) {
+      return workers_.contains(other.path()) && workers_.at(other.path()).kind == Kind::kSave;
+    };
+    if (kind == Kind::kSave && std::ranges::any_of(set_of(core_.store.snapshot(), *row).repositories, is_being_saved)) {
+      looks_.set(path, core_.loop.now() + std::chrono::seconds(1));
+      continue;
+    }
+
     const bool checks_first =
         kind == Kind::kSave && has_room_for(Kind::kCheck) && needs_check(target.settings, *row, core_.loop.wall());
     workers_[path] = {checks_first ? Kind::kCheck : kind, target.settings.configured_at(), row->restore().id()};
@@ -181,7 +208,7 @@ void BackupDuty::start_waiting(const BackupTarget& target, Kind kind, DutyPass& 
 }
 
 bool BackupDuty::has_room_for(Kind kind) const {
-  const ptrdiff_t limit = kind == Kind::kSave ? kMaxSaves : kind == Kind::kCheck ? kMaxChecks : kMaxRestores;
+  const ptrdiff_t limit = kind == Kind::kSave ? kMaxSaves : kind == Kind::kRestore ? kMaxRestores : kMaxChecks;
   return std::ranges::count(workers_, kind, [](const auto& entry) { return entry.second.kind; }) < limit;
 }
 
@@ -195,6 +222,7 @@ io::Task<void> BackupDuty::work(BackupTarget target, schema::BackupRepository re
   Result<> recorded;
   if (kind == Kind::kSave) recorded = co_await steps.save();
   else if (kind == Kind::kCheck) recorded = co_await steps.prune_and_check();
+  else if (kind == Kind::kTrial) recorded = co_await steps.verify();
   else recorded = co_await steps.restore();
 
   if (!recorded.ok() && !stop.stop_requested()) {
@@ -242,7 +270,7 @@ io::Task<endpoint::Outcome<>> BackupDuty::pass(DutyPass& pass) {
   look_at(*settings, restic::kClusterRepository);
 
   STEPPE_CO_TRY(const BackupTarget target, context_.stored_target());
-  for (const Kind kind : {Kind::kRestore, Kind::kCheck, Kind::kSave}) start_waiting(target, kind, pass);
+  for (const Kind kind : {Kind::kRestore, Kind::kCheck, Kind::kSave, Kind::kTrial}) start_waiting(target, kind, pass);
   pass.again_at(looks_.next());
   co_return endpoint::Outcome<>();
 }
@@ -250,6 +278,7 @@ io::Task<endpoint::Outcome<>> BackupDuty::pass(DutyPass& pass) {
 std::string BackupDuty::activity(const std::string& path) const {
   const auto worker = workers_.find(path);
   if (worker == workers_.end()) return {};
+  if (worker->second.kind == Kind::kTrial) return "verifying";
   return worker->second.kind == Kind::kSave ? "saving" : worker->second.kind == Kind::kCheck ? "checking" : "restoring";
 }
 

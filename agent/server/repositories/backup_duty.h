@@ -22,7 +22,7 @@ class BackupDuty {
   std::string activity(const std::string& path) const;
 
  private:
-  enum class Kind : uint8_t { kSave, kCheck, kRestore };
+  enum class Kind : uint8_t { kSave, kCheck, kTrial, kRestore };
   struct Worker {
     Kind kind = Kind::kSave;
     int64_t configured_at = 0;

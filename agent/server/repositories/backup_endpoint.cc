@@ -39,15 +39,42 @@ Repositories repositories_of_job(const state::Snapshot& snapshot, const endpoint
 }
 
 Outcome<Repositories> some_repositories_of_job(const state::Snapshot& snapshot, const endpoint::Call& call,
-                                               std::string_view job, const std::string& instance = {}) {
+                                               std::string_view job) {
   Repositories rows = repositories_of_job(snapshot, call, job);
-  std::erase_if(rows, [&](const schema::BackupRepository& row) {
-    return !instance.empty() && instance != row.task_group() && instance != row.instance() &&
-           row.job_id() + "." + instance != row.instance();
-  });
   if (!rows.empty()) return rows;
-  return Error(Code::kNotFound, std::format("job \"{}\" has no instance {}with backups, or with data to back up", job,
-                                            instance.empty() ? "" : instance + " "));
+  return Error(Code::kNotFound, std::format("job \"{}\" has no instance with backups, or with data to back up", job));
+}
+
+Outcome<> check_not_paused(const state::Snapshot& snapshot) {
+  if (!backups_are_paused(snapshot)) return {};
+  return endpoint::bad_request("backups are paused: run `steppe backup resume` unless another cluster writes them");
+}
+
+// Returns the request with the job that it changes in `job_id`.
+Outcome<schema::BackupRestoreRequest> with_restored_job(schema::BackupRestoreRequest request) {
+  const bool goes_elsewhere = request.beside() || !request.from_job().empty() || !request.from_namespace().empty();
+  if (!request.job_id().empty() && (goes_elsewhere || !request.target_job().empty()))
+    return endpoint::bad_request(
+        "Beside, FromJob and FromNamespace need /v1/backups/restore, with TargetJob and no JobID");
+  if (request.beside() && request.overwrite())
+    return endpoint::bad_request("a restore with -beside overwrites nothing");
+
+  if (request.job_id().empty()) request.set_job_id(request.target_job());
+  return request;
+}
+
+// `backup restore -all` restores each row that needs it, and the first of a unit brings the others back.
+void keep_one_need_for_each_unit(const state::Snapshot& snapshot, schema::BackupStatusReply& reply) {
+  std::set<std::string> covered;
+  for (schema::BackupRepository& row : *reply.mutable_repositories()) {
+    if (covered.contains(row.path())) row.clear_needs_restore();
+    if (!row.needs_restore()) continue;
+
+    for (const volumes::BackupUnit& unit : volumes::units_to_restore(snapshot, set_of(snapshot, row))) {
+      if (!std::ranges::contains(unit.homes, row.instance(), &schema::Home::name)) continue;
+      for (const schema::Home& home : unit.homes) covered.insert(repository_of(home).path());
+    }
+  }
 }
 
 bool is_same_place(const schema::BackupSettings& one, const schema::BackupSettings& other) {
@@ -59,6 +86,8 @@ Result<BackupTarget> wanted_target(const schema::BackupSetupRequest& request, co
                                    Rng& rng) {
   BackupTarget target{request.settings(), request.keys()};
   if (before.ok()) keep_backup_settings(before->settings, target.settings);
+  else if (!target.settings.has_verify_interval())
+    target.settings.set_verify_interval(Duration(std::chrono::days(1)).count());
   STEPPE_TRY_VOID(complete_backup_settings(target.settings));
 
   const bool has_key = !target.keys.access_key_id().empty() || !target.keys.secret_access_key().empty();
@@ -108,19 +137,13 @@ void BackupEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
 void BackupEndpoint::show(const Repositories& rows, Status& reply) const {
   const state::Snapshot snapshot = core_.store.snapshot();
   reply.mutable_meta()->set_index(snapshot.index());
+  reply.set_verifies(true);
   reply.set_paused(snapshot.item(tables::kBackupSettings, kBackupSettingsRow) && backups_are_paused(snapshot));
   for (const schema::BackupRepository& row : rows) {
     schema::BackupRepository& shown = *reply.add_repositories() = row;
     shown.set_activity(duty_.activity(row.path()));
-    if (const RepositoryAccess* access = context_.node_run(row.path())) {
-      shown.set_read_bytes(access->read_bytes());
-      if (access->last_step_failed) shown.set_activity("waiting for the target");
-    }
-    shown.set_skipped(why_no_backup(snapshot, row));
-    if (row.job_id().empty()) continue;
-
-    const schema::Home home = home_of(snapshot, row);
-    shown.set_needs_restore(wants_backups(snapshot, home) && lacks_its_data(snapshot, home));
+    context_.describe_node_run(shown);
+    describe_repository(snapshot, shown);
   }
 }
 
@@ -154,8 +177,8 @@ BackupEndpoint::Done BackupEndpoint::status(const schema::BackupReadRequest& req
     if (!request.probe() || row.job_id().empty()) continue;
 
     const schema::Home home = home_of(core_.store.snapshot(), row);
-    if (lacks_its_data(core_.store.snapshot(), home)) {
-      row.set_needs_restore(wants_backups(core_.store.snapshot(), home));
+    if (volumes::lacks_its_data(core_.store.snapshot(), home)) {
+      row.set_needs_restore(row.superseded_by().empty() && wants_backups(core_.store.snapshot(), home));
       continue;
     }
     const std::string& node_id = home.copies(0).node_id();
@@ -165,14 +188,24 @@ BackupEndpoint::Done BackupEndpoint::status(const schema::BackupReadRequest& req
     }
     row.set_home_is_silent(is_silent[node_id]);
   }
+  if (request.probe()) keep_one_need_for_each_unit(core_.store.snapshot(), reply);
   co_return Outcome<>();
 }
 
 BackupEndpoint::Done BackupEndpoint::status_of_job(const schema::BackupReadRequest& request, const Call& call,
                                                    Status& reply) {
-  show(repositories_of_job(core_.store.snapshot(), call, request.job_id()), reply);
-  for (schema::BackupRepository& row : *reply.mutable_repositories()) {
-    if (request.list()) STEPPE_CO_TRY_VOID(co_await add_backups(row, call));
+  const state::Snapshot snapshot = core_.store.snapshot();
+  show(repositories_of_job(snapshot, call, request.job_id()), reply);
+  if (!request.list() || reply.repositories().empty()) co_return Outcome<>();
+  for (schema::BackupRepository& row : *reply.mutable_repositories())
+    STEPPE_CO_TRY_VOID(co_await add_backups(row, call));
+
+  // A setup with a target that had backups already makes no rows for the repositories that get no new ones.
+  for (const schema::Home& home : volumes::homes_of_job(snapshot, call.space(), request.job_id())) {
+    schema::BackupRepository row = repository_of(home);
+    if (snapshot.item(tables::kBackupRepositories, row.path())) continue;
+    STEPPE_CO_TRY_VOID(co_await add_backups(row, call));
+    if (!row.backups().empty()) show({row}, reply);
   }
   co_return Outcome<>();
 }
@@ -259,70 +292,112 @@ BackupEndpoint::Done BackupEndpoint::pause(const Change& request, const Call& ca
   co_return Outcome<>();
 }
 
-BackupEndpoint::Done BackupEndpoint::request_backups(Repositories rows) {
-  if (backups_are_paused(core_.store.snapshot()))
-    co_return endpoint::bad_request(
-        "backups are paused: run `steppe backup resume` unless another cluster writes them");
+BackupEndpoint::Done BackupEndpoint::request_work(const Change& request, Repositories rows) {
+  if (!request.verify()) STEPPE_CO_TRY_VOID(check_not_paused(core_.store.snapshot()));
 
   const auto ask = [&](const state::Snapshot&, schema::BackupRepository& row, BackupContext::Writes&) {
-    row.set_requested_at(std::max(core_.loop.wall().unix_ns, row.requested_at() + 1));
+    const int64_t now = core_.loop.wall().unix_ns;
+    if (request.verify()) {
+      row.mutable_trial()->set_requested_at(std::max(now, row.trial().requested_at() + 1));
+    } else if (request.prune()) {
+      row.set_spare_after(row.latest().time());
+      row.clear_checked_at();
+    } else {
+      row.set_requested_at(std::max(now, row.requested_at() + 1));
+    }
     return Result<>();
   };
-  for (const schema::BackupRepository& row : rows) {
-    if (why_no_backup(core_.store.snapshot(), row).empty())
+  for (schema::BackupRepository& row : rows) {
+    describe_repository(core_.store.snapshot(), row);
+    if (row.superseded_by().empty() && (request.verify() || row.skipped().empty()))
       STEPPE_CO_TRY_VOID(co_await context_.change(row.path(), ask));
   }
   co_return Outcome<>();
 }
 
-BackupEndpoint::Done BackupEndpoint::run(const Change&, const Call& call, Status& reply) {
+BackupEndpoint::Done BackupEndpoint::try_sample(const std::string& node_id, const Call& call) {
+  STEPPE_CO_TRY(const auto turn, co_await setups_.take(call.deadline()));
+  STEPPE_CO_TRY(BackupTarget target, context_.stored_target());
+  STEPPE_CO_TRY_VOID(check_not_paused(core_.store.snapshot()));
+
+  RepositoryWork work{context_, std::move(target), {}, call.deadline().stop};
+  const Result<> tried = co_await work.try_sample(node_id);
+  if (!tried.ok()) co_return endpoint::bad_request(tried.error().message());
+  co_return Outcome<>();
+}
+
+BackupEndpoint::Done BackupEndpoint::run(const Change& request, const Call& call, Status& reply) {
+  if (request.prune()) co_return endpoint::bad_request("pruning needs a job");
+  if (!request.sample_node().empty()) {
+    show({}, reply);
+    co_return co_await try_sample(request.sample_node(), call);
+  }
+
   STEPPE_CO_TRY_VOID(context_.stored_target());
   STEPPE_CO_TRY_VOID(co_await duty_.update_all_rows());
-  STEPPE_CO_TRY_VOID(co_await request_backups(tables::kBackupRepositories.list(core_.store.snapshot())));
+  STEPPE_CO_TRY_VOID(co_await request_work(request, tables::kBackupRepositories.list(core_.store.snapshot())));
   show_all(call, reply);
   co_return Outcome<>();
 }
 
 BackupEndpoint::Done BackupEndpoint::run_of_job(const Change& request, const Call& call, Status& reply) {
+  // Whoever can empty a volume must not also be able to remove its last full backup.
+  if (request.prune() && !call.identity().allows(endpoint::Capability::kManagement, {}))
+    co_return endpoint::denied(call.identity(), endpoint::Lack());
+
   STEPPE_CO_TRY_VOID(context_.stored_target());
   STEPPE_CO_TRY_VOID(co_await duty_.update_rows_of(call.space(), request.job_id()));
   STEPPE_CO_TRY(Repositories rows, some_repositories_of_job(core_.store.snapshot(), call, request.job_id()));
-  STEPPE_CO_TRY_VOID(co_await request_backups(std::move(rows)));
+  STEPPE_CO_TRY_VOID(co_await request_work(request, std::move(rows)));
   show(repositories_of_job(core_.store.snapshot(), call, request.job_id()), reply);
+  co_return Outcome<>();
+}
+
+// All instances are restored, or none.
+BackupEndpoint::Done BackupEndpoint::begin_restores(const Repositories& rows) {
+  const state::Snapshot snapshot = core_.store.snapshot();
+  ItemBatch batch;
+  for (const schema::BackupRepository& row : rows) {
+    auto stored = tables::kBackupRepositories.find_or_new(snapshot, row.path());
+    const volumes::DataSet set = set_of(snapshot, row);
+    if (stored.row.restore().status() == kRestoreRunning)
+      co_return endpoint::bad_request(row.restore().name() + " is being restored: wait, or end that with -cancel");
+    if (row.restore().beside().empty() && !set.allows(volumes::DataAction::kRestore))
+      co_return endpoint::bad_request(std::format("{} cannot be restored now: {}", set.name, set.cause));
+
+    if (stored.index == 0) {
+      stored.row = row;
+      stored.row.set_created_at(row.restore().started_at());
+    }
+    *stored.row.mutable_restore() = row.restore();
+    batch.update(stored);
+  }
+  STEPPE_CO_TRY_VOID(co_await batch.commit(core_));
   co_return Outcome<>();
 }
 
 BackupEndpoint::Done BackupEndpoint::restore(const schema::BackupRestoreRequest& request, const Call& call,
                                              Status& reply) {
+  STEPPE_CO_TRY(const schema::BackupRestoreRequest asked, with_restored_job(request));
   STEPPE_CO_TRY(const BackupTarget target, context_.stored_target());
-  if (!core_.store.snapshot().job(call.space(), request.job_id()))
+  if (!core_.store.snapshot().job(call.space(), asked.job_id()))
     co_return Error(Code::kNotFound, "job not found: run the job first, and then restore it with -overwrite");
-  STEPPE_CO_TRY_VOID(co_await duty_.update_rows_of(call.space(), request.job_id()));
-  STEPPE_CO_TRY(Repositories rows,
-                some_repositories_of_job(core_.store.snapshot(), call, request.job_id(), request.instance()));
-  if (rows.size() > 1 && !request.backup_id().empty())
-    co_return endpoint::bad_request("each instance has backups of its own: name one with -instance");
+  STEPPE_CO_TRY_VOID(co_await duty_.update_rows_of(call.space(), asked.job_id()));
 
   STEPPE_CO_TRY(const auto turn, co_await listings_.take(call.deadline()));
-  for (schema::BackupRepository& row : rows) {
-    auto planned = co_await plan_restore(context_, target, row, request, call);
-    if (!planned.ok() && planned.error().http_status() == 403) co_return planned.error();
-    if (!planned.ok()) co_return endpoint::bad_request(row.instance() + ": " + planned.error().message());
-    *row.mutable_restore() = *std::move(planned);
-  }
+  STEPPE_CO_TRY(Repositories rows,
+                co_await plan_restores(context_, target, asked, call,
+                                       repositories_of_job(core_.store.snapshot(), call, asked.job_id())));
 
-  // All instances are restored, or none.
-  const state::Snapshot snapshot = core_.store.snapshot();
-  ItemBatch batch;
-  for (const schema::BackupRepository& row : rows) {
-    auto stored = tables::kBackupRepositories.find_or_new(snapshot, row.path());
-    if (stored.index == 0) co_return endpoint::bad_request("the settings of backups have changed: try again");
-    if (stored.row.restore().status() == kRestoreRunning)
-      co_return endpoint::bad_request(row.instance() + " is being restored: wait, or end that with -cancel");
-    *stored.row.mutable_restore() = row.restore();
-    batch.update(stored);
-  }
-  STEPPE_CO_TRY_VOID(co_await batch.commit(core_));
+  // Two requests for one set may write different rows, so they take turns.
+  STEPPE_CO_TRY(const auto only_one, co_await restores_.take(call.deadline()));
+  STEPPE_CO_TRY(const BackupTarget present, context_.stored_target());
+  if (!is_same_place(present.settings, target.settings))
+    co_return endpoint::bad_request("the settings of backups have changed: try again");
+  STEPPE_CO_TRY_VOID(co_await begin_restores(rows));
+
+  for (schema::BackupRepository& row : rows)
+    row = tables::kBackupRepositories.find(core_.store.snapshot(), row.path()).value_or(row);
   show(rows, reply);
   co_return Outcome<>();
 }

@@ -31,7 +31,10 @@ class BackupEndpoint {
 
   // Returns whether the target had the cluster's repository already.
   io::Task<Result<bool>> open_target(const BackupTarget& target, std::stop_token stop);
-  Done request_backups(std::vector<schema::BackupRepository> rows);
+  // Asks for backups, or for the trials or the pruning that the request names.
+  Done request_work(const Change& request, std::vector<schema::BackupRepository> rows);
+  Done try_sample(const std::string& node_id, const Call& call);
+  Done begin_restores(const std::vector<schema::BackupRepository>& rows);
   Done add_backups(schema::BackupRepository& row, const Call& call);
   void show(const std::vector<schema::BackupRepository>& rows, Status& reply) const;
   void show_all(const Call& call, Status& reply) const;
@@ -39,7 +42,7 @@ class BackupEndpoint {
   BackupContext& context_;
   Core& core_;
   BackupDuty& duty_;
-  io::Permits setups_{core_.loop, 1};
+  io::Permits setups_{core_.loop, 1}, restores_{core_.loop, 1};
   io::Permits listings_{core_.loop, 2};  // each runs restic, which takes about 70 MiB
 };
 

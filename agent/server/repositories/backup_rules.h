@@ -5,10 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "agent/model/backup/backup_policy.h"
-#include "agent/schema/backup_repositories.pb.h"
-#include "agent/schema/homes.pb.h"
-#include "agent/state/snapshot.h"
+#include "agent/volumes/sets/backup_unit.h"
 
 // Says what is backed up, and when. Pure, and for any thread.
 namespace steppe::server {
@@ -25,27 +22,38 @@ Result<> complete_backup_settings(schema::BackupSettings& settings);
 // Tells whether the cluster may neither write to the target nor prune it.
 bool backups_are_paused(const state::Snapshot& snapshot);
 
-// Returns the fields that name the home's repository.
-schema::BackupRepository repository_of(const schema::Home& home);
-// Returns the cluster's own repository, and that of each home which wants backups, by their paths.
+using volumes::backup_policy_of;
+using volumes::latest_repository;
+using volumes::repository_of;
+using volumes::wants_backups;
+
+// Returns the repositories that get the backups of these homes, by their paths.
+std::map<std::string, schema::BackupRepository> repositories_for(const state::Snapshot& snapshot,
+                                                                 const std::vector<schema::Home>& homes);
+// Returns those of all homes, and the cluster's own.
 std::map<std::string, schema::BackupRepository> wanted_repositories(const state::Snapshot& snapshot);
 // Tells whether the row describes the backups of a deleted namespace.
 bool is_of_former_namespace(const state::Snapshot& snapshot, const schema::BackupRepository& repository);
 // Returns the repository's home. Without a row, it has the instance's name and no copies.
 schema::Home home_of(const state::Snapshot& snapshot, const schema::BackupRepository& repository);
-model::BackupPolicy backup_policy_of(const state::Snapshot& snapshot, const schema::Home& home);
-// Tells whether a job has the instance and wants backups, and it has a volume, or a host path that it has changed.
-bool wants_backups(const state::Snapshot& snapshot, const schema::Home& home);
+volumes::DataSet set_of(const state::Snapshot& snapshot, const schema::BackupRepository& repository);
+// Returns the unit that has the repository's instance. Its backups may go to another repository.
+std::optional<volumes::BackupUnit> unit_of(const state::Snapshot& snapshot, const schema::BackupRepository& repository);
 // Returns the id of the instance's allocation that runs at its home, or "".
 std::string alloc_at_home(const state::Snapshot& snapshot, const schema::Home& home);
-// Tells whether the instance has lost its data, or the node that has them is not up.
-bool lacks_its_data(const state::Snapshot& snapshot, const schema::Home& home);
 
 // Says why no backup may be made now, or returns "".
 std::string why_no_backup(const state::Snapshot& snapshot, const schema::BackupRepository& repository);
 
-// Tells whether the latest backup is of a copy that the owner has rejected for another, by `job home keep`.
-bool is_of_rejected_copy(const state::Snapshot& snapshot, const schema::BackupRepository& repository);
+// Tells whether the latest backup is of other instances than its unit has now, or of a copy that the owner has rejected
+// for another by `job home keep`.
+bool has_outdated_backup(const state::Snapshot& snapshot, const schema::BackupRepository& repository);
+// Tells whether an instance without a backup, placed since the setup, has yet to become healthy. It may be creating its
+// files, and a database does not start on half of them.
+bool is_initialising(const state::Snapshot& snapshot, const schema::BackupSettings& settings,
+                     const schema::BackupRepository& repository);
+// Sets the fields of an answer that follow from the state.
+void describe_repository(const state::Snapshot& snapshot, schema::BackupRepository& repository);
 
 // Returns when the next backup is due, which may be in the past. A failed one is tried again after five minutes.
 WallTime backup_due_at(const schema::BackupSettings& settings, const schema::BackupRepository& repository,
@@ -54,6 +62,11 @@ WallTime backup_due_at(const schema::BackupSettings& settings, const schema::Bac
 bool pruning_is_requested(const schema::BackupSettings& settings, const schema::BackupRepository& repository);
 WallTime check_due_at(const schema::BackupSettings& settings, const schema::BackupRepository& repository, WallTime now);
 bool check_is_due(const schema::BackupSettings& settings, const schema::BackupRepository& repository, WallTime now);
+// Returns when the next scheduled trial restore is due, if there is one. A failed one is repeated after an hour.
+std::optional<WallTime> trial_due_at(const schema::BackupSettings& settings, const schema::BackupRepository& repository,
+                                     WallTime now);
+// Returns the node that has the repository's data and can make a trial restore, or "".
+std::string trial_node(const state::Snapshot& snapshot, const schema::BackupRepository& repository);
 // Returns when two backups in a row will have been missed.
 WallTime backup_stale_at(const schema::BackupSettings& settings, const schema::BackupRepository& repository);
 

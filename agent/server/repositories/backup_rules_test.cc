@@ -1,7 +1,11 @@
 #include "agent/server/repositories/backup_rules.h"
 
 #include <gtest/gtest.h>
+
+#include <fstream>
+
 #include "agent/model/settings/job_settings.h"
+#include "agent/schema/codec.h"
 #include "agent/schema/job.pb.h"
 
 namespace steppe::server {
@@ -73,6 +77,40 @@ TEST(BackupRules, SamplesTakeTurnsUntilOneFails) {
   EXPECT_EQ(check_arguments(row, 40).back(), "--read-data-subset=1/20");
   row.set_check_error("repository contains errors");
   EXPECT_EQ(check_arguments(row, 41).back(), "--read-data");
+}
+
+TEST(BackupRules, TrialsAreScheduledOnlyWithAnInterval) {
+  schema::BackupSettings settings = settings_for("/mnt");
+  ASSERT_TRUE(complete_backup_settings(settings).ok());
+  const WallTime now = WallTime() + std::chrono::days(20'000);
+  schema::BackupRepository row;
+  row.set_created_at(now.unix_ns);
+  row.mutable_latest()->set_time(now.unix_ns);
+  EXPECT_FALSE(trial_due_at(settings, row, now).has_value());
+
+  settings.set_verify_interval(Duration(24h).count());
+  EXPECT_EQ(trial_due_at(settings, row, now), now + 24h);
+  row.mutable_trial()->set_attempted_at((now + 24h).unix_ns);
+  row.mutable_trial()->set_error("no room");
+  EXPECT_EQ(trial_due_at(settings, row, now + 24h), now + 25h);
+
+  settings.set_verify_interval(1);
+  EXPECT_TRUE(complete_backup_settings(settings).error().message().contains("trial restores"));
+}
+
+TEST(BackupRules, StoredRowsOfSetsAndTrialsOpen) {
+  schema::BackupStatusReply stored, expected;
+  std::ifstream bytes("tests/data/backup-rows-2/rows.bin"), text("tests/data/backup-rows-2/rows.json");
+  ASSERT_TRUE(stored.ParseFromIstream(&bytes));
+  std::string json;
+  std::getline(text, json, '\0');
+  ASSERT_TRUE(schema::read_json(json, &expected).ok());
+  EXPECT_EQ(schema::write_json(stored), schema::write_json(expected));
+
+  ASSERT_EQ(stored.repositories_size(), 1);
+  schema::MomentManifest manifest;
+  ASSERT_TRUE(manifest.ParseFromString(stored.repositories(0).restore().manifest()));
+  EXPECT_EQ(manifest.id(), "b1");
 }
 
 TEST(BackupRules, ASetupPrunesAFailingRepositoryOnce) {

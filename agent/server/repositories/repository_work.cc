@@ -1,4 +1,4 @@
-// Backups, pruning and checks. restore_work.cc has the restores.
+// Backups, pruning and checks. restore_work.cc has the restores, and trial_work.cc the trials.
 #include "agent/server/repositories/repository_work.h"
 
 #include <fcntl.h>
@@ -14,7 +14,7 @@
 #include "agent/volumes/homes.h"
 #include "agent/volumes/restic/repository.h"
 #include "agent/volumes/restic/scratch.h"
-#include "agent/volumes/standby.h"
+#include "agent/volumes/sets/restore_sources.h"
 #include "init/base/text.h"
 #include "init/sys/bulk/pacer.h"
 #include "init/sys/bulk/priority.h"
@@ -22,8 +22,6 @@
 
 namespace steppe::server {
 namespace {
-
-constexpr Duration kTargetStepLimit = std::chrono::minutes(1);
 
 // (blocks) Writes the two files that `cluster restore` takes.
 Result<> write_state_files(const std::string& path, const SnapshotContent& state, const Secret& recovery_keys) {
@@ -37,9 +35,12 @@ Result<> write_state_files(const std::string& path, const SnapshotContent& state
   return file.close();
 }
 
-// The node refuses a volume that has been emptied since it last reported files there.
-schema::MomentRequest moment_for_backup(const state::Snapshot& snapshot, const schema::Home& home) {
-  schema::MomentRequest request = volumes::moment_request(snapshot, home);
+// The node leaves out a volume that has lost its files, unless a task may have emptied it. Either way, retention spares
+// the last backup with those files.
+schema::MomentRequest moment_for_backup(const state::Snapshot& snapshot, const volumes::BackupUnit& unit) {
+  schema::MomentRequest request = volumes::moment_request(snapshot, volumes::DataSet{.homes = unit.homes});
+  request.set_allow_emptied(true);
+  request.set_allow_partial(true);
   for (schema::MomentVolume& volume : *request.mutable_volumes()) volume.set_has_files(volume.data().held_files());
   return request;
 }
@@ -146,31 +147,34 @@ RepositoryWork::Done RepositoryWork::save_state(const schema::Backup& backup) {
   co_return saved.ok() ? removed : saved;
 }
 
-io::Task<Result<std::string>> RepositoryWork::save_home(schema::Backup backup) {
+io::Task<Result<std::string>> RepositoryWork::save_home(schema::Backup& backup) {
   schema::BackupOrder order;
   {
     const state::Snapshot snapshot = context.core.store.snapshot();
     if (std::string why = why_no_backup(snapshot, repository); !why.empty()) co_return Error(Code::kUnavailable, why);
 
-    const schema::Home home = home_of(snapshot, repository);
+    const std::optional<volumes::BackupUnit> unit = unit_of(snapshot, repository);
+    STEPPE_ASSERT(unit.has_value());
+    for (const std::string& instance : unit->instances()) backup.add_instances(instance);
+
+    const schema::Home& home = unit->homes.front();
     const model::BackupPolicy policy = backup_policy_of(snapshot, home);
     backup.set_node_name(home.copies(0).node_name());
     backup.set_dump(!policy.task.empty());
     order.set_action(schema::BackupOrder::SAVE);
     order.set_node_id(home.copies(0).node_id());
-    order.set_moment(moment_for_backup(snapshot, home).SerializeAsString());
+    order.set_moment(moment_for_backup(snapshot, *unit).SerializeAsString());
     *order.mutable_backup() = backup;
     if (backup.dump()) set_task_command(order, alloc_at_home(snapshot, home), policy.task, policy.dump);
   }
 
   const auto access = context.open(target, repository.path(), BackupContext::Rights::kAppend);
-  const Result<> ran = co_await context.run_on_node(target, repository.path(), access, order, stop);
+  const auto ran = co_await context.run_on_node(target, access, order, stop);
   co_await context.close(access);
   STEPPE_CO_TRY_VOID(ran);
 
-  const state::Snapshot snapshot = context.core.store.snapshot();
-  const schema::Home home = home_of(snapshot, repository);
-  if (home.copies().empty() || home.copies(0).node_id() != order.node_id() || volumes::has_lost_data(snapshot, home))
+  const volumes::DataSet set = set_of(context.core.store.snapshot(), repository);
+  if (set.node_id() != order.node_id() || !set.allows(volumes::DataAction::kBackUp))
     co_return Error(Code::kUnavailable, "the instance has left its home or lost its data during the backup");
   STEPPE_CO_TRY(const std::string id,
                 co_await access->publish(io::Deadline::in(context.core.loop, kTargetStepLimit, stop)));
@@ -189,9 +193,15 @@ io::Task<Result<schema::Backup>> RepositoryWork::save_and_read_back(WallTime tim
     STEPPE_CO_TRY(published, co_await save_home(wanted));
   }
 
-  STEPPE_CO_TRY(const std::vector<schema::Backup> backups, co_await context.list(target, repository.path(), stop));
-  for (const schema::Backup& backup : backups) {
-    if (backup.time() == wanted.time() && (published.empty() || backup.id() == published)) co_return backup;
+  STEPPE_CO_TRY(std::vector<schema::Backup> backups, co_await context.list(target, repository.path(), stop));
+  for (schema::Backup& backup : backups) {
+    if (backup.time() != wanted.time() || (!published.empty() && backup.id() != published)) continue;
+    *backup.mutable_instances() = wanted.instances();
+    if (!backup.partial()) co_return backup;
+
+    STEPPE_CO_TRY(const auto manifest, co_await context.manifest_of(target, repository.path(), backup.id(), stop));
+    for (const auto& volume : manifest.left_out()) backup.add_left_out(volumes::describe_left_out_volume(volume));
+    co_return backup;
   }
 
   // With a time of its own choice, a node could make retention remove the good backups.
@@ -210,7 +220,12 @@ RepositoryWork::Done RepositoryWork::save() {
   const auto record = [&](const state::Snapshot&, schema::BackupRepository& row, BackupContext::Writes&) -> Result<> {
     row.set_attempted_at(began.unix_ns);
     row.set_error(saved.ok() ? "" : to_utf8(saved.error().message()));
+    if (saved.ok() && !row.has_latest() && row.has_trial()) row.mutable_trial()->clear_error();
     if (saved.ok()) *row.mutable_latest() = *saved;
+    for (const std::string& instance : row.latest().instances()) {
+      if (!std::ranges::contains(row.held_instances(), instance)) row.add_held_instances(instance);
+    }
+
     // `backup run` follows a repair, so it also repeats a check that has failed.
     if (saved.ok() && repository.requested_at() != 0 && !row.check_error().empty()) row.clear_checked_at();
     // A request that came during the backup gets another.
@@ -236,7 +251,9 @@ RepositoryWork::Done RepositoryWork::prune_and_check() {
   if (!done.ok()) context.core.log.warn("a check failed", {{"repository", repository.path()}, {"error", done.error()}});
 
   const auto record = [&](const state::Snapshot&, schema::BackupRepository& row, BackupContext::Writes&) -> Result<> {
-    row.set_checked_at(context.core.loop.wall().unix_ns);
+    // A `backup prune` that came meanwhile gets another pruning.
+    if (row.spare_after() == repository.spare_after()) row.set_checked_at(context.core.loop.wall().unix_ns);
+    if (done.ok()) *row.mutable_spared_ids() = repository.spared_ids();
     row.set_check_error(done.ok() ? "" : to_utf8(done.error().message()));
     return {};
   };

@@ -30,24 +30,26 @@ io::Task<Result<std::vector<int64_t>>> expired_times(BackupContext& context, con
 }
 
 io::Task<Result<std::vector<std::string>>> ids_to_forget(BackupContext& context, const BackupTarget& target,
-                                                         const schema::BackupRepository& repository,
-                                                         std::stop_token stop) {
+                                                         schema::BackupRepository& repository, std::stop_token stop) {
   std::vector<std::string> ids;
   STEPPE_CO_TRY(const std::vector<int64_t> expired, co_await expired_times(context, target, repository, stop));
+  repository.clear_spared_ids();
   if (expired.empty()) co_return ids;
 
-  STEPPE_CO_TRY(const std::vector<schema::Backup> backups, co_await context.list(target, repository.path(), stop));
+  STEPPE_CO_TRY(std::vector<schema::Backup> backups, co_await context.list(target, repository.path(), stop));
   for (const int64_t time : expired) {
     const auto backup = std::ranges::find(backups, time, &schema::Backup::time);
     if (backup != backups.end()) ids.push_back(backup->id());
   }
 
   if (!repository.job_id().empty()) {
-    const auto read = [&](restic::Run run) {
-      return context.run_here(target, repository.path(), BackupContext::Rights::kRead, std::move(run), stop);
-    };
-    STEPPE_CO_TRY(ids, co_await restic::spare_shrunk(context.core.loop, read, backups, ids,
-                                                     context.known_sizes[repository.path()]));
+    std::erase_if(backups, [&](const schema::Backup& backup) { return backup.time() < repository.spare_after(); });
+    restic::SizesByBackup& sizes = context.known_sizes[repository.path()];
+    STEPPE_CO_TRY_VOID(co_await restic::measure_backups(
+        context.core.loop, context.reader(target, repository.path(), stop), backups, sizes));
+    for (const std::string& id : restic::backups_to_spare(backups, sizes)) {
+      if (std::erase(ids, id) != 0) repository.add_spared_ids(id);
+    }
   }
   ids.resize(std::min(ids.size(), kMaxForgetArguments));
   co_return ids;
@@ -56,7 +58,7 @@ io::Task<Result<std::vector<std::string>>> ids_to_forget(BackupContext& context,
 }  // namespace
 
 io::Task<Result<>> prune_repository(BackupContext& context, const BackupTarget& target,
-                                    const schema::BackupRepository& repository, std::stop_token stop) {
+                                    schema::BackupRepository& repository, std::stop_token stop) {
   const auto run = [&](std::vector<std::string> arguments) {
     return context.run_here(target, repository.path(), BackupContext::Rights::kOwn, {.arguments = std::move(arguments)},
                             stop);

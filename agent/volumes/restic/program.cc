@@ -124,6 +124,7 @@ std::vector<std::string> backup_arguments(const schema::Backup& backup) {
 
   // --force reads every file, because a write through a mapping need not change a file's size or times.
   std::vector<std::string> all{"backup", "--quiet", "--force", "--time=" + time, "--host=" + backup.node_name()};
+  if (backup.partial()) all.insert(all.end(), {"--tag", kPartialTag});
   if (backup.dump()) all.insert(all.end(), {"--stdin", "--stdin-filename", kDumpName, "--tag", kDumpName});
   else all.emplace_back(".");
   return all;
@@ -143,6 +144,7 @@ Result<std::vector<schema::Backup>> parse_backups(std::string_view json) {
     backup.set_node_name(to_utf8(one->first("hostname").substr(0, 256)));
     backup.set_bytes(parse_uint(one->first("summary/total_bytes_processed")).value_or(0));
     backup.set_dump(one->has("tags", kDumpName));
+    backup.set_partial(one->has("tags", kPartialTag));
   }
   std::ranges::stable_sort(backups, std::greater(), &schema::Backup::time);
   return backups;

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -21,6 +22,9 @@ struct Run {
   std::vector<Secret> environment = {};  // "KEY=VALUE"
   kernel::Fd input = {}, output = {};  // replace standard input and output, and are closed once restic has them
 };
+
+// Runs restic in one repository.
+using Runner = std::function<io::Task<Result<std::string>>(Run)>;
 
 // Runs restic to its end, and returns its standard output. A failure quotes its last lines of standard error. At the
 // deadline restic is killed, and may leave a lock. Loop thread.

@@ -19,11 +19,15 @@ inline constexpr const char* kRecoveryKeyFile = "recovery.key";
 
 // A backup with this tag has this one file: the output of the job's dump command.
 inline constexpr const char* kDumpName = "dump";
+// The manifest of a backup with this tag names volumes that it lacks.
+inline constexpr const char* kPartialTag = "partial";
 
 // No object of a repository may be larger, since gateways and servers hold one in memory.
 inline constexpr Bytes kMaxObjectBytes = Bytes::mib(64);
 // The part of an object that one call between agents carries.
 inline constexpr Bytes kPieceBytes = Bytes::mib(2);
+// The file that `backup setup` has each node save and restore.
+inline constexpr Bytes kSampleBytes = Bytes::kib(64);
 
 // Returns "homes/NAMESPACE/JOB.GROUP.INDEX". A digest is appended if the job's or the group's name has more than
 // letters, digits, '-' and '_', so that no two instances share a path.

@@ -19,6 +19,8 @@ inline constexpr Version kFirstWithSparseRestore{0, 15};
 
 // A node has this attribute while its restic is too old. The value is check_version()'s message.
 inline constexpr const char* kTooOldAttribute = "unique.storage.restic_too_old";
+// A node with this attribute makes trial restores, and takes a restore's volumes from several backups.
+inline constexpr const char* kVerifiesAttribute = "storage.backup_verify";
 
 // Reads the output of `restic version`.
 std::optional<Version> parse_version(std::string_view output);

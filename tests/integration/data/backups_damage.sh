@@ -23,6 +23,7 @@ for round in 1 2; do
   checked_backup
   expect_text "check $round of bad bytes fails" 'restic check ended' backup_row notes .CheckError
 done
+refused "a trial restore fails" 'verifying notes.*restic restore ended' steppe backup verify notes
 expect_text "the status names the repair" 'restic repair packs' steppe backup status notes
 until_text "and health leads there" 'backup status. says how to repair it' conditions_of notes
 
@@ -31,6 +32,7 @@ must plain_restic $repository repair packs "${pack##*/}"
 must plain_restic $repository repair index
 checked_backup
 expect_text "the repair and a backup end the error" '^true$' backup_row notes '.CheckError == ""'
+expect "a trial passes again" steppe backup verify notes
 must in_task notes 'rm /data/bulk'
 must steppe backup restore -overwrite notes
 until_text "and the backup restores" 'bulk: OK' in_task notes 'md5sum -c /data/sum'

@@ -11,6 +11,9 @@ eval "$(steppe_on s2 context env)"
 talk_to s2
 await node_is s2 ready
 
+must steppe operator scheduler set-config -wait-for-homes=false
+until_text "the job is held, though this cluster's jobs need not wait" 'waits for node' conditions_of notes
+
 expect_text "the data is restored" 'notes.g\[0\] is restored on node s2' steppe backup restore -all
 await runs_on notes s2
 expect_text "with its file" '^precious$' in_task notes 'cat /data/note'

@@ -34,10 +34,19 @@ await runs_on dumped c1
 must in_task dumped 'echo precious >/data/note'
 keeper both "$(named_volume both)" $'meta {\nsteppe_standby = "24h"\nsteppe_standby_pause = "30s"\n}'
 await runs_on both c1
+must steppe job run -detach - <<HCL
+job "shop" {
+  $(meta together=true standby=off standby_pause=30s)
+  $(member web 'sleep 9999' '' '' "$(named_volume media)")
+  $(member worker 'sleep 9999' '' '' "$(named_volume media; named_volume state /state)")
+}
+HCL
+await in_group shop web 'echo photo >/data/a'
+await in_group shop worker 'echo rows >/state/b'
 open_node s1
 await steppe job home copy both
 must in_task both 'echo precious >/data/note'
-set_up_backups "$work/target"
+set_up_backups -no-sample "$work/target"
 
 # comes_back JOB [FLAG]
 comes_back() {
@@ -59,6 +68,9 @@ await node_is c1 down
 until_text "health offers a backup before an older copy" 'restore its backup of 2.*, or start it on its copy of 2' conditions_of both
 expect "its button restores it" pressed waits-for-home 'job both' 'backup restore'
 until_text "with what the copy lacks" '^precious$' in_task both 'cat /data/note'
+
+expect_text "groups with a shared volume are restored as one" '^shop is restored on node s1' steppe backup restore shop
+until_text "and none starts empty" '^photo rows$' in_group shop worker 'cat /data/a /state/b | xargs'
 
 must steppe job home release released c1
 await runs_on released s1

@@ -18,6 +18,10 @@ expect_text "a missing directory is refused" 'backups are unchanged.*No such fil
 expect_text "so is too short an interval" 'interval must be from 5s' steppe backup setup -interval 1s "$restic_target"
 set_up_backups "$restic_target"
 expect_text "setup waits for the first backups" "^$repository +(ok|checking) +[0-9a-f]{8} " cat must.out
+expect_text "each node has tried a sample" '^2$' grep -c 'has saved and restored a sample' must.out
+expect_text "trials are scheduled" 'Trial restores: every 24h' cat must.out
+expect_text "a backup is verified on its node" '^notes.g\[0\]: verified all files .* on c1$' steppe backup verify notes
+expect_text "which the status records" '^true$' backup_row notes '.RestoredAt > .Latest.Time'
 first=$(backup_row notes .Latest.ID)
 expect_text "plain restic reads the repository" '/note$' plain_restic $repository ls --no-lock latest
 expect_text "the state's password does not open it" 'wrong password' \
@@ -30,6 +34,10 @@ expect_text "both backups are listed" '^2$' grep -c ' c1 .* files$' <(steppe bac
 expect_text "the second has stored only what changed" '^1[0-9]$' sh -c "du -sm target/$repository | cut -f1"
 expect_text "a restore overwrites nothing unasked" 'it has data on node c1: add -overwrite' steppe backup restore notes
 expect_text "an unknown id is refused" 'no backup has the id "x"' steppe backup restore -overwrite -backup x notes
+expect_text "a backup is restored beside the data" "New named volume: notes-${first:0:8}" steppe backup restore -beside -backup "$first" notes
+must steppe volume export -node c1 "notes-${first:0:8}" beside.tar
+expect_text "with its files" '^precious$' tar -xOf beside.tar --wildcards '*note'
+expect_text "and the job keeps its own" '^later$' in_task notes 'cat /data/note'
 
 must steppe backup setup -detach -keep-monthly 36 -keep-weekly 0 "$restic_target"
 expect_text "a repeated setup keeps what it is not given" 'the last 8, 7 daily, 0 weekly, 36 monthly' steppe backup setup -detach -interval 5h
@@ -78,7 +86,8 @@ expect_text "and a file of several packs" "^$large\$" in_task notes 'md5sum /dat
 
 alloc=$(live notes ID)
 must in_task notes 'touch /data/stray'
-expect "an earlier backup replaces the data when asked" steppe backup restore -overwrite -backup "${first:0:8}" notes
+expect_text "an earlier backup replaces the data, and says what became of it" 'kept for a week|there is no room' \
+  steppe backup restore -overwrite -backup "${first:0:8}" notes
 await replaced notes "$alloc"
 expect_text "and leaves no other file" '^precious large note rows$' in_task notes 'echo $(cat /data/note; ls /data)'
 expect "backups go on at the new home" steppe backup run notes

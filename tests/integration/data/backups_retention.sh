@@ -44,8 +44,8 @@ await is_checked
 expect "the backup from before a small volume shrank outlasts its refilling" test -e "target/$repository/snapshots/$before"
 expect_text "beside the one after it, and the latest" '^3$' snapshots
 
-must plain_restic $repository forget "$before"
-must steppe backup run notes
-until_text "once the owner forgets it, only the latest stays" '^1$' snapshots
+expect_text "the status names it" "until .steppe backup prune.*${before:0:8}" steppe backup status notes
+expect "the owner gives it up" steppe backup prune notes
+expect_text "and only the latest stays" '^1$' snapshots
 umount -l target
 end_test

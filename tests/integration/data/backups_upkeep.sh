@@ -31,7 +31,7 @@ await runs_on dumped s1
 must in_task dumped 'seq 100000 >/data/table'
 snapshots() { find "target/$repository/snapshots" -type f | wc -l; }
 
-set_up_backups -prune-interval 5s -keep-last 1 -keep-daily 0 -keep-weekly 0 -keep-monthly 0 "$restic_target"
+set_up_backups -no-sample -prune-interval 5s -keep-last 1 -keep-daily 0 -keep-weekly 0 -keep-monthly 0 "$restic_target"
 expect "the backup holds the dump" cmp <(seq 100000) <(plain_restic $repository dump --no-lock latest dump)
 must in_task dumped 'touch /data/broken; echo half >/data/table'
 expect_text "a dump that fails, even within a pipeline, says why" 'the dump command ended with code 3: no database' steppe backup run dumped
@@ -52,6 +52,12 @@ expect "the next backup succeeds" steppe backup run dumped
 until_text "the older one is forgotten" '^1$' snapshots
 await is_idle
 expect "its data is pruned, and no lock is left" test -n "$old_pack" -a ! -e "$old_pack" -a -z "$(ls target/$repository/locks)"
+
+must in_task dumped 'echo little >/data/table'
+must steppe backup run dumped
+until_text "the backup from before a shrinking stays" 'kept because a volume shrank' steppe backup status dumped
+must steppe backup prune dumped
+expect_text "until the owner gives it up" '^1$' snapshots
 
 rm "$(find "target/$repository/data" -type f | head -n 1)"
 must in_task dumped 'seq 400000 500000 >/data/table'

@@ -37,7 +37,7 @@ for job in "${kinds[@]}"; do await in_group "$job" g true; done
 NOMAD_NAMESPACE=trial await in_group db g 'echo former >/data/note'
 open_node s1
 for job in "${kinds[@]}"; do await steppe job home copy "$job"; done
-set_up_backups "$work/target"
+set_up_backups -no-sample "$work/target"
 
 c1=$(node_id c1)
 declare -A id=([named]=$c1:named [configured]=$c1:host-volume/configured [path]=$c1:%2Fsrv%2Fpath
@@ -91,6 +91,15 @@ needs copy Requests team team team team
 needs release 'names none of the nodes' team team team team
 needs failover Moment team ruled ruled nodes
 needs restore 'is restored' team ruled ruled nodes
+
+refused "a team gives up no spared backup" 'management token' as nodes steppe backup prune named
+across() { steppe backup restore -overwrite -from-namespace trial -from db named; }
+token[both]=$(token_with both "$(team red) namespace \"trial\" { policy = \"write\" }")
+token[peeking]=$(token_with peeking "$(team red) namespace \"trial\" { policy = \"read\" }")
+for name in other team peeking; do refused "$name may not restore across namespaces" 'Permission denied' as $name across; done
+expect "a token with rights to both may" as both across
+until_text "and the job has the other's files" '^former$' in_group named g 'cat /data/note'
+refused "a restore beside needs the right to read the volume" 'host volume configured' as team steppe backup restore -beside configured
 
 token[submitter]=$(token_with submitter "namespace \"red\" { capabilities = [\"submit-job\"] } $rule")
 await steppe job home copy dynamic

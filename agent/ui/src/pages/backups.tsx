@@ -17,6 +17,8 @@ interface Backup {
   NodeName: string;
   Bytes: number;
   FormerNamespace?: boolean;
+  Partial?: boolean;
+  LeftOut?: string[];
 }
 
 interface Repository {
@@ -24,6 +26,11 @@ interface Repository {
   Namespace: string;
   JobID: string;
   Instance: string;
+  Set?: string;
+  SupersededBy?: string;
+  HeldInstances?: string[];
+  RestoredAt?: string;
+  Trial?: { Error: string };
   Latest: Backup | null;
   Error: string;
   CheckedAt: string;
@@ -48,7 +55,7 @@ interface Overview {
 const ROUTE = "/v1/operator/backup";
 const jobPath = (of: Repository, verb = "") =>
   api`/v1/job/${of.JobID}/backups` + verb + api`?namespace=${of.Namespace}`;
-const nameOf = (of: Repository) => of.Instance || "Cluster state";
+const nameOf = (of: Repository) => of.Set || of.Instance || "Cluster state";
 
 const intervalText = (seconds: number) =>
   seconds % 60 ? `${seconds} s` : seconds % 3600 ? `${seconds / 60} min` : `${seconds / 3600} h`;
@@ -111,8 +118,9 @@ const factsOf = (settings: BackupSettings) => ({
 function statusOf(row: Repository): string {
   if (row.Activity) return "in progress";
   if (row.NeedsRestore) return "unavailable";
+  if (row.SupersededBy) return "superseded";
   if (row.Skipped) return "paused";
-  if (row.Error || row.CheckError) return "failing";
+  if (row.Error || row.CheckError || row.Trial?.Error || row.Latest?.Partial) return "failing";
   return row.Latest ? "current" : "pending";
 }
 
@@ -123,7 +131,12 @@ function detailOf(row: Repository): string {
   }
 
   const restore = row.Restore?.Error ? `The last restore failed: ${row.Restore.Error}` : "";
-  return [row.Activity, row.Skipped, row.Error, row.CheckError, restore].filter(Boolean).join("; ");
+  const trial = row.Trial?.Error ? `The last trial restore failed: ${row.Trial.Error}` : "";
+  const lacks = (row.Latest?.LeftOut ?? []).map((volume) => `The latest backup lacks ${volume}`);
+  const older = row.SupersededBy ? `Earlier backups, under the name of ${row.Instance}` : "";
+  return [older, row.Activity, row.Skipped, row.Error, row.CheckError, restore, trial, ...lacks]
+    .filter(Boolean)
+    .join("; ");
 }
 
 const nodeLabel = (node: Node) => `${node.Name} (${shortId(node.ID)})`;
@@ -134,7 +147,7 @@ function Restore({ of, backup, nodes }: { of: Repository; backup: Backup; nodes:
       label="Restore"
       kind="danger"
       allowed={useRights(of.Namespace).has("submit-job")}
-      ask={`Restore ${of.Instance}?`}
+      ask={`Restore ${nameOf(of)}?`}
       text={`It gets its data of ${new Date(backup.Time).toLocaleString()}.`}
       fields={[
         { name: "node", label: "Node", options: ["Automatic", ...nodes.map(nodeLabel)] },
@@ -142,7 +155,7 @@ function Restore({ of, backup, nodes }: { of: Repository; backup: Backup; nodes:
       ]}
       run={({ node, overwrite }) =>
         put(jobPath(of, "/restore"), {
-          Instance: of.Instance,
+          Instance: of.HeldInstances ? "" : of.Instance,
           BackupID: backup.ID,
           NodeID: nodes.find((one) => nodeLabel(one) === node)?.ID,
           Overwrite: overwrite === "on",
@@ -171,7 +184,7 @@ function BackupList({ of }: { of: Repository }) {
               { name: "Backup", cell: (b) => shortId(b.ID) + (b.FormerNamespace ? " (former namespace)" : "") },
               { name: "Made", cell: (b) => <Ago time={b.Time} /> },
               { name: "Node", cell: (b) => b.NodeName, wide: true },
-              { name: "Size", cell: (b) => bytes(b.Bytes), wide: true },
+              { name: "Size", cell: (b) => bytes(b.Bytes) + (b.Partial ? " (partial)" : ""), wide: true },
               { name: "Actions", cell: (b) => of.JobID && <Restore of={of} backup={b} nodes={ready} /> },
             ]}
           />
@@ -204,6 +217,7 @@ function RepositoryTable({ rows }: { rows: Repository[] }) {
         { name: "Latest", cell: (row) => <Ago time={row.Latest?.Time} /> },
         { name: "Size", cell: (row) => row.Latest && bytes(row.Latest.Bytes), wide: true },
         { name: "Checked", cell: (row) => <Ago time={row.CheckedAt} />, wide: true },
+        { name: "Restored", cell: (row) => <Ago time={row.RestoredAt} />, wide: true },
       ]}
     />
   );
