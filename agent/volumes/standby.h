@@ -20,7 +20,7 @@
 //   standby  kComplete  exchanges the spare and the complete copy
 //   home     kRelease   lets go of the moment
 //
-// A failover sends kInstall, which copies the complete copy into the standby node's own volumes.
+// A failover sends kInstall, which puts the complete copy or a generation into the standby node's own volumes.
 namespace steppe::volumes {
 
 namespace standby_order {
@@ -36,7 +36,7 @@ inline constexpr const char* kTooLarge = "too-large";  // for a copy that the jo
 inline constexpr const char* kPauseTooLong = "pause-too-long";
 inline constexpr const char* kNoNode = "no-node";  // no other node could run the job
 inline constexpr const char* kNoRoom = "no-room";
-inline constexpr const char* kSourceUnfit = "source-unfit";  // the home is down, failing or emptied
+inline constexpr const char* kSourceUnfit = "source-unfit";  // the home is down, failing or has lost its data
 inline constexpr const char* kUnsupported = "unsupported";  // a task cannot be paused, or a file cannot be copied
 inline constexpr const char* kInterrupted = "interrupted";  // by a restart or a lost link; it is tried again soon
 inline constexpr const char* kFailed = "failed";
@@ -47,17 +47,14 @@ inline constexpr const char *kFailoverRunning = "running", *kFailoverComplete = 
 // A node has the first attribute if it takes these orders and enforces leases, and the second while it has a copy.
 inline constexpr const char* kTakesStandbyAttribute = "storage.standby";
 inline constexpr const char* kHasStandbyAttribute = "unique.storage.has_standby";
+// A node has this one if it keeps generations, and obeys a CopyChoice and all fields of a MomentRequest.
+inline constexpr const char* kKeepsGenerationsAttribute = "storage.generations";
 
 inline constexpr Bytes kLargestDefaultCopy = Bytes::gib(10);
 
 // The same as home_key() of its home.
 std::string instance_key(const schema::InstanceName& instance);
 schema::InstanceName instance_of(const schema::Home& home);
-
-// Returns the row only if it has a complete copy on a node that is up.
-std::optional<schema::Standby> usable_standby(const state::Snapshot& snapshot, std::string_view key);
-// While this holds, no task of the instance may start.
-bool is_failing_over(const state::Snapshot& snapshot, std::string_view key);
 
 // What a node needs in order to take a moment of the home's volumes and host paths that its job uses. It has no volumes
 // if there are none, or if the job or the home's node is gone.
