@@ -104,6 +104,7 @@ RepositoryWork::Done RepositoryWork::fetch_files() {
     failover.set_node_id(row.restore().node_id());
     failover.set_copied_at(row.restore().backup().time());
     failover.set_replace(row.restore().overwrite());
+    failover.mutable_choice()->set_partial(row.restore().backup().partial());  // Its plan has needed -partial.
     STEPPE_TRY(writes.emplace_back(), begin_failover(snapshot, volumes::instance_of(home), failover, context.core.rng));
 
     schema::Standby begun;
