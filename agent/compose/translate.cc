@@ -351,6 +351,7 @@ Placement read_placement(Translator& all, Keys& top, HclBlock& job) {
   if (!pool.empty()) job.set_text("node_pool", pool);
   HclBlock& meta =
       job.add("meta").set_text(job_settings::kCompose.key, "true").set_text(job_settings::kTogether.key, "true");
+  if (!all.is_first_edition()) meta.set_text(job_settings::kEdition.key, std::to_string(all.options.edition));
   if (out.instances > 1) meta.set_text(job_settings::kInstances.key, std::to_string(out.instances));
   read_project_settings(all, keys, meta);
   return {std::clamp<int64_t>(out.instances, 1, 10'000), out.every_node};

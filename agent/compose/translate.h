@@ -11,6 +11,9 @@
 // one node. Pure, but for the files that it is given.
 namespace steppe::compose {
 
+// The rules by which a project is translated. It keeps its edition until `compose upgrade` (decision 0460).
+inline constexpr int64_t kFirstEdition = 1, kCurrentEdition = 2;
+
 struct TranslateOptions {
   // These override the file's `x-steppe`.
   int64_t instances = 0;
@@ -23,6 +26,8 @@ struct TranslateOptions {
 
   // A change of it makes a version that replaces only the services that run once.
   std::string description;
+
+  int64_t edition = kCurrentEdition;
 };
 
 // An image that the user's Docker or podman builds.

@@ -216,6 +216,15 @@ inline constexpr Setting kCompose{
     .help = "Marks the job of a Compose project",
 };
 
+inline constexpr Setting kEdition{
+    .key = "steppe_edition",
+    .places = kJob,
+    .type = {.min_number = 1, .max_number = 1000},
+    .fallback = "1",
+    .author = Author::kSteppe,
+    .help = "The [edition](compose-storage.md#editions) of a Compose project",
+};
+
 inline constexpr Setting kUnpinnedDigest{
     .key = "steppe_unpinned_digest",
     .places = kTask,
@@ -225,10 +234,10 @@ inline constexpr Setting kUnpinnedDigest{
 };
 
 inline constexpr const Setting* kAll[] = {
-    &kStandby,    &kStandbyPause, &kFailover, &kFailoverLoss,  &kBackup,       &kBackupDump,
-    &kBackupLoad, &kCache,        &kTogether, &kInstances,     &kNetworks,     &kAliases,
-    &kAfter,      &kOnce,         &kCheck,    &kCheckInterval, &kCheckTimeout, &kCheckRetries,
-    &kAwaited,    &kAllDevices,   &kVerdict,  &kMaxFailures,   &kCompose,      &kUnpinnedDigest};
+    &kStandby,     &kStandbyPause,  &kFailover,     &kFailoverLoss,  &kBackup,  &kBackupDump, &kBackupLoad,
+    &kCache,       &kTogether,      &kInstances,    &kNetworks,      &kAliases, &kAfter,      &kOnce,
+    &kCheck,       &kCheckInterval, &kCheckTimeout, &kCheckRetries,  &kAwaited, &kAllDevices, &kVerdict,
+    &kMaxFailures, &kCompose,       &kEdition,      &kUnpinnedDigest};
 
 // Returns null if the key is no setting.
 const Setting* find(std::string_view key);
