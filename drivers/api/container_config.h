@@ -86,6 +86,11 @@ struct ContainerConfig {
   int64_t cpu_period_us = 100'000;
   std::string cpuset;
 
+  // These come from the job's settings, and have no key.
+  int64_t cpu_percent = 0;  // of one core; 0: no limit
+  bool keeps_layer = false;  // The task's attempts share one writable layer.
+  bool may_ping = false;
+
   std::vector<std::string> warnings;  // settings that have no effect, and that no confinement depends on
 
   // kInvalid names the key and what is wrong with it. What the node allows is judged by ContainerOptions::permits().

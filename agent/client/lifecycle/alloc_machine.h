@@ -33,6 +33,8 @@ struct TaskRole {
   Hook hook = Hook::kMain;
   bool sidecar = false;
   bool leader = false;
+  bool may_complete = false;  // It is healthy also after it has ended well.
+  bool outlives_main = false;  // As a sidecar, it goes on when only sidecars are left.
 };
 
 // When its turn is to be killed, from 0: the leader, the others, sidecars, poststop tasks.

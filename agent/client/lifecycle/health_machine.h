@@ -15,7 +15,7 @@ namespace steppe::client {
 //              ephemerals may have ended well; poststop tasks do not count. With health_check = "checks", all checks
 //              have passed for that time too
 //              With `by_completion`, all tasks have ended well instead
-//   unhealthy  a task failed, a task that must run ended, or healthy_deadline passed first
+//   unhealthy  a task failed, a task that must run ended, or healthy_deadline or check_deadline passed first
 //   never      health_check = "manual": a person decides through the API
 struct HealthPolicy {
   bool manual = false;
@@ -23,6 +23,7 @@ struct HealthPolicy {
   Duration healthy_deadline = std::chrono::minutes(5);
   bool by_checks = false;
   bool by_completion = false;
+  Duration check_deadline{};  // how long the checks may fail while the tasks run; zero: no limit of its own
 };
 
 class HealthMachine {
@@ -35,6 +36,8 @@ class HealthMachine {
                            Checks checks = Checks::kPass);
   // When to call step() again if nothing changes; absent once the verdict is given or with manual checks.
   std::optional<MonoTime> wake() const;
+  // Of all tasks, since the first step.
+  uint64_t restarts_seen() const { return restarts_seen_; }
 
  private:
   std::optional<bool> decide(bool healthy) {
@@ -45,7 +48,8 @@ class HealthMachine {
   HealthPolicy policy_;
   std::vector<TaskRole> roles_;
   MonoTime deadline_;
-  std::optional<MonoTime> good_since_;
+  std::optional<MonoTime> good_since_, checks_due_;
+  uint64_t restarts_seen_ = 0;
   std::vector<uint64_t> restarts_;
   bool decided_ = false;
 };

@@ -14,10 +14,14 @@ inline constexpr const char* kInterface = "eth0";
 
 enum class Mode : uint8_t { kNone, kGroupBridge, kContainerBridge, kCni };
 
-// For TCP and UDP alike.
 struct PortMap {
   kernel::IpAddress host;  // size 0: every address of the node
   uint16_t port = 0, to = 0;
+  uint8_t protocol = 0;  // IPPROTO_TCP or IPPROTO_UDP; 0: both
+  bool is_local = false;  // `host` is a loopback address that the job has chosen, and only the node gets in.
+  bool is_borrowed = false;  // Another allocation has reserved the port, so this map displaces no other.
+
+  bool carries(uint8_t wanted) const { return protocol == 0 || protocol == wanted; }
 };
 
 // A closed namespace takes connections only from those that share one of its networks, and at its mapped ports.
@@ -26,6 +30,8 @@ struct Membership {
   std::vector<std::string> networks;  // The namespace is open if there is none.
   std::vector<std::string> names;  // each as "NETWORK/NAME"
   std::vector<uint16_t> checked_ports;  // The host reaches these too.
+  bool is_like_docker = false;  // 127.0.0.11 answers, and it reaches its own mapped ports.
+  bool is_internal = false;  // It opens connections only to its peers and to the host.
 
   bool closed() const { return !networks.empty(); }
 };

@@ -184,6 +184,89 @@ inline constexpr Setting kAllDevices{
     .help = "The `device` blocks that get all of a node's healthy [devices](devices.md)",
 };
 
+inline constexpr Setting kPull{
+    .key = "steppe_pull",
+    .places = kTask,
+    .type = {.words = {"always", "missing"}},
+    .otherwise = "\"missing\" with a home, else \"always\"",
+    .change = Change::kInPlace,
+    .help = "Whether a new version of the job follows a tag that has moved",
+};
+
+// ---- As under Docker ----
+
+inline constexpr Setting kLifeCycle{
+    .key = "steppe_life_cycle",
+    .places = kJob,
+    .type = {.words = {"nomad", "docker"}},
+    .fallback = "nomad",
+    .help = "Whose rules hold for [starts, restarts and stops](compose-life-cycle.md)",
+};
+
+inline constexpr Setting kCompletes{
+    .key = "steppe_completes",
+    .places = kTask,
+    .type = {.is_switch = true},
+    .fallback = "off",
+    .help = "Whether it is [completed](compose-life-cycle.md#restarts) when it exits with 0",
+};
+
+inline constexpr Setting kCheckDeadline{
+    .key = "steppe_check_deadline",
+    .places = kGroup,
+    .type = {.min_duration = std::chrono::seconds(1), .max_duration = std::chrono::hours(24)},
+    .otherwise = "only `healthy_deadline` holds",
+    .change = Change::kInPlace,
+    .help = "How long its checks may fail in a deployment while its tasks run",
+};
+
+inline constexpr Setting kRevert{
+    .key = "steppe_revert",
+    .places = kJob | kGroup,
+    .type = {.words = {"stateless", "off"}},
+    .fallback = "off",
+    .change = Change::kInPlace,
+    .help = "Whether a failed version [is reverted](compose-life-cycle.md#a-release-that-fails) if no data is involved",
+};
+
+inline constexpr Setting kCpuPercent{
+    .key = "steppe_cpu_percent",
+    .places = kTask,
+    .type = {.min_number = 1, .max_number = 1'000'000},
+    .otherwise = "no limit",
+    .help = "A container's limit of processor time. 100 is one core",
+};
+
+inline constexpr Setting kNetworking{
+    .key = "steppe_networking",
+    .places = kJob,
+    .type = {.words = {"nomad", "docker"}},
+    .fallback = "nomad",
+    .help = "Whether groups that stay together have [Docker's names, name server and `ping`](compose-networks.md)",
+};
+
+inline constexpr Setting kSharedNetworks{
+    .key = "steppe_shared_networks",
+    .places = kGroup,
+    .type = {.text = "a list of NETWORK:NAME"},
+    .help = "The names by which the namespace's jobs [share](compose-networks.md#shared-networks) its networks",
+};
+
+inline constexpr Setting kInternal{
+    .key = "steppe_internal",
+    .places = kGroup,
+    .type = {.is_switch = true},
+    .fallback = "off",
+    .help = "Whether it reaches [only its peers and its node](compose-networks.md#internal-networks)",
+};
+
+inline constexpr Setting kPorts{
+    .key = "steppe_ports",
+    .places = kGroup,
+    .type = {.text = "a list of [ADDRESS:]LABEL:PORT/PROTOCOL"},
+    .help = "[Forwards ports](compose-networks.md#published-ports) for one protocol, or on a loopback address",
+};
+
 // ---- Fleets ----
 
 inline constexpr Setting kVerdict{
@@ -225,6 +308,23 @@ inline constexpr Setting kEdition{
     .help = "The [edition](compose-storage.md#editions) of a Compose project",
 };
 
+inline constexpr Setting kStopped{
+    .key = "steppe_stopped",
+    .places = kGroup,
+    .type = {.min_number = 1, .max_number = INT32_MAX},
+    .change = Change::kInPlace,
+    .author = Author::kSteppe,
+    .help = "The count that a group had before `compose stop`",
+};
+
+inline constexpr Setting kOneOff{
+    .key = "steppe_one_off",
+    .places = kGroup,
+    .type = {.text = "a service's name"},
+    .author = Author::kSteppe,
+    .help = "Marks the group that `compose run` has added for that service",
+};
+
 inline constexpr Setting kUnpinnedDigest{
     .key = "steppe_unpinned_digest",
     .places = kTask,
@@ -234,10 +334,12 @@ inline constexpr Setting kUnpinnedDigest{
 };
 
 inline constexpr const Setting* kAll[] = {
-    &kStandby,     &kStandbyPause,  &kFailover,     &kFailoverLoss,  &kBackup,  &kBackupDump, &kBackupLoad,
-    &kCache,       &kTogether,      &kInstances,    &kNetworks,      &kAliases, &kAfter,      &kOnce,
-    &kCheck,       &kCheckInterval, &kCheckTimeout, &kCheckRetries,  &kAwaited, &kAllDevices, &kVerdict,
-    &kMaxFailures, &kCompose,       &kEdition,      &kUnpinnedDigest};
+    &kStandby,   &kStandbyPause,  &kFailover,      &kFailoverLoss, &kBackup,     &kBackupDump, &kBackupLoad,
+    &kCache,     &kTogether,      &kInstances,     &kNetworks,     &kAliases,    &kAfter,      &kOnce,
+    &kCheck,     &kCheckInterval, &kCheckTimeout,  &kCheckRetries, &kAwaited,    &kAllDevices, &kPull,
+    &kLifeCycle, &kCompletes,     &kCheckDeadline, &kRevert,       &kCpuPercent, &kNetworking, &kSharedNetworks,
+    &kInternal,  &kPorts,         &kVerdict,       &kMaxFailures,  &kCompose,    &kEdition,    &kStopped,
+    &kOneOff,    &kUnpinnedDigest};
 
 // Returns null if the key is no setting.
 const Setting* find(std::string_view key);
