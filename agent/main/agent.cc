@@ -293,7 +293,8 @@ Result<> Agent::prepare() {
 
 Result<> Agent::listen() {
   api_ = std::make_unique<http::Api>(router_, *loop_, logger_, settings_.region);
-  registry_.emplace(router_, *loop_, io::system_rng());
+  using Acls = content::RegistryApi::Acls;
+  registry_.emplace(router_, *loop_, io::system_rng(), settings_.acl.enabled ? Acls::kOn : Acls::kOff);
   http::ServerOptions options;
   options.extra_headers.assign(settings_.response_headers.begin(), settings_.response_headers.end());
   options.extra_headers.emplace_back("X-Content-Type-Options", "nosniff");  // a task's file is never run as a script

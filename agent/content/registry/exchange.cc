@@ -38,7 +38,7 @@ http::Response RegistryExchange::refuse(const endpoint::Failure& failure, Refusa
   switch (failure.http_status()) {
     case 400: return refuse(invalid, why);
     case 403:
-      if (token.empty()) return refuse(kUnauthorized, "log in with any user name, and an ACL token as the password");
+      if (token.empty()) return refuse(kUnauthorized, kHowToLogIn);
       if (route.name.empty()) return refuse(kUnauthorized, why);
       return refuse(kDenied, why + ": a push needs submit-job in the namespace " + route.space() +
                                  ", and a pull needs that, or read-job and read-fs");

@@ -45,6 +45,8 @@ inline constexpr RegistryExchange::Refusal kBlobUnknown{404, "BLOB_UNKNOWN"}, kM
     kDigestInvalid{400, "DIGEST_INVALID"}, kManifestInvalid{400, "MANIFEST_INVALID"}, kNameInvalid{400, "NAME_INVALID"},
     kUploadInvalid{400, "BLOB_UPLOAD_INVALID"}, kUnauthorized{401, "UNAUTHORIZED"}, kWrongMethod{405, "UNSUPPORTED"};
 
+inline constexpr std::string_view kHowToLogIn = "log in with any user name, and an ACL token as the password";
+
 // These are in pulls.cc. The first sends a long body itself, and then returns nothing.
 io::Task<std::optional<http::Response>> get_file(const RegistryExchange& exchange);
 io::Task<http::Response> list_names(const RegistryExchange& exchange);

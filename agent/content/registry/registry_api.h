@@ -10,8 +10,11 @@ namespace steppe::content {
 // Content methods with the client's token. Loop thread of the HTTP server.
 class RegistryApi {
  public:
-  // All three outlive it.
-  RegistryApi(endpoint::Caller& caller, io::Loop& loop, Rng& rng) : caller_(caller), loop_(loop), rng_(rng) {}
+  enum class Acls : uint8_t { kOff, kOn };
+
+  // The first three outlive it.
+  RegistryApi(endpoint::Caller& caller, io::Loop& loop, Rng& rng, Acls acls)
+      : caller_(caller), loop_(loop), rng_(rng), acls_(acls) {}
 
   io::Task<void> handle(http::Request& request, http::ResponseWriter& writer);
 
@@ -19,6 +22,7 @@ class RegistryApi {
   endpoint::Caller& caller_;
   io::Loop& loop_;
   Rng& rng_;
+  const Acls acls_;
 };
 
 }  // namespace steppe::content
