@@ -3,6 +3,7 @@
 
 #include "agent/compose/long_forms.h"
 #include "agent/compose/service.h"
+#include "agent/model/settings/job_settings.h"
 #include "init/base/text.h"
 
 namespace steppe::compose {
@@ -105,6 +106,27 @@ void read_platform(Translator& all, Service& service, const Node* platform) {
   service.more.emplace_back("constraint").set("attribute", "\"${attr.cpu.arch}\"").set_text("value", runs_on);
 }
 
+void read_pull_policy(Translator& all, Service& service, Keys& keys) {
+  constexpr std::string_view kLookedUp =
+      "each `up` looks the tag up, and a service with a volume keeps its image until `compose pull`";
+  if (all.is_first_edition()) return keys.no_effect({{"pull_policy", kLookedUp}, {"pull_refresh_after", kLookedUp}});
+
+  keys.no_effect({{"pull_refresh_after", "the time of the last pull is not kept"}});
+  const Node* policy = keys.scalar("pull_policy");
+  if (policy == nullptr || policy->text.empty() || policy->text == "build") return;
+
+  const std::string& word = policy->text;
+  const bool has_period = word == "daily" || word == "weekly" || word == "refresh" || word.starts_with("every_");
+  const bool stays = word == "missing" || word == "if_not_present" || word == "never";
+  if (!has_period && !stays && word != "always")
+    return all.report.refuse(*policy, "write always, missing, never, build, daily, weekly or every_DURATION");
+  if (builder_of(all, service.node) != nullptr) return;
+
+  if (has_period) all.report.note(*policy, "the tag is followed at each `up`, as with always");
+  if (word == "never") all.report.note(*policy, "a node that lacks the image pulls it, as with missing");
+  service.meta.set_text(job_settings::kPull.key, stays ? "missing" : "always");
+}
+
 }  // namespace
 
 void read_image(Translator& all, Service& service, Keys& keys) {
@@ -126,10 +148,7 @@ void read_image(Translator& all, Service& service, Keys& keys) {
     all.report.refuse(*service.node.find("image"),
                       std::format("\"{}\" is no image's name; is a variable unset?", image));
   service.config.set("image", hcl_config_text(image));
-
-  constexpr std::string_view kLookedUp =
-      "each `up` looks the tag up, and a service with a volume keeps its image until `job redeploy`";
-  keys.no_effect({{"pull_policy", kLookedUp}, {"pull_refresh_after", kLookedUp}});
+  read_pull_policy(all, service, keys);
 }
 
 }  // namespace steppe::compose

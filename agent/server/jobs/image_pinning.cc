@@ -12,6 +12,7 @@
 #include "agent/model/groups/image_volumes.h"
 #include "agent/model/image_pins.h"
 #include "agent/model/pinned_image.h"
+#include "agent/model/settings/job_settings.h"
 #include "agent/model/update_kind.h"
 #include "agent/schema/job.pb.h"
 #include "agent/server/content/rows.h"
@@ -32,6 +33,9 @@ bool forces_pull(const schema::Task& task) {
   return found != task.config().end() && (found->second.boolean() || found->second.text() == "true");
 }
 
+// In a Compose project, all tasks that name one image have one digest.
+bool shares_digests(const schema::Job& job) { return job_settings::kEdition.of(job).number.value_or(1) >= 2; }
+
 // Goes by the job's text, which also covers a home that is not claimed yet. Only homes tell of an image's volumes.
 bool task_has_home(const state::Snapshot& snapshot, const schema::Job& job, const schema::TaskGroup& group,
                    const schema::Task& task) {
@@ -43,7 +47,7 @@ bool task_has_home(const state::Snapshot& snapshot, const schema::Job& job, cons
   const auto is_home = [&](const model::GroupData& data) {
     return data.writable && model::is_lasting(job, group, data);
   };
-  if (job.type() != "service") return false;
+  if (job.type() != "service" && !shares_digests(job)) return false;
   if (std::ranges::any_of(model::group_data(alone), is_home)) return true;
   if (!model::keeps_image_volumes(job)) return false;
 
@@ -80,6 +84,31 @@ FormerImage former_image(const schema::Job& before, const std::string& group_nam
     if (task.name() == task_name) break;
   }
   return found;
+}
+
+// What the tasks that share a digest ask of it.
+struct ImageUse {
+  FormerImage former = {};
+  bool is_redeployed = false, has_home = false;
+  bool always_pulls = false, never_pulls = false;
+
+  bool is_held() const { return !is_redeployed && !always_pulls && (has_home || never_pulls); }
+
+  // Tasks may come with different digests from a project's first edition. That of one with data wins.
+  void join(const ImageUse& other) {
+    const bool has_run = other.former.pin || other.former.is_unpinned;
+    const bool is_known = former.pin || former.is_unpinned;
+    if (has_run && (!is_known || (other.has_home && !has_home))) former = other.former;
+
+    is_redeployed = is_redeployed || other.is_redeployed;
+    has_home = has_home || other.has_home;
+    always_pulls = always_pulls || other.always_pulls;
+    never_pulls = never_pulls || other.never_pulls;
+  }
+};
+
+std::string image_key(const registry::Reference& name) {
+  return std::format("{}/{}:{}", name.host, name.repository, name.tag);
 }
 
 // Returns whether a variable is left.
@@ -128,6 +157,46 @@ struct ImagePinning::Context {
   std::optional<schema::Job> before = {};  // is decoded for the first container task
   std::optional<LookupNodes> nodes = {};
   std::map<std::string, size_t> asked = {};  // the questions by their text
+  std::optional<std::map<std::string, ImageUse>> shared = {};  // by image_key()
+
+  const schema::Job& version_before(const schema::Job& job) {
+    if (before) return *before;
+    const auto existing = snapshot.job(job.namespace_(), job.id());
+    return before.emplace(existing ? existing->decode() : schema::Job());
+  }
+
+  ImageUse own_use(const schema::Job& job, const schema::TaskGroup& group, const schema::Task& task,
+                   const std::string& image) {
+    const auto is_it = [&](const auto& named) { return named.group() == group.name() && named.task() == task.name(); };
+    const std::string_view policy = job_settings::kPull.of(task).word;
+    return {.former = former_image(version_before(job), group.name(), task.name(), image),
+            .is_redeployed = std::ranges::any_of(request.redeploy(), is_it),
+            .has_home = task_has_home(snapshot, job, group, task),
+            .always_pulls = policy == "always" || forces_pull(task),
+            .never_pulls = policy == "missing"};
+  }
+
+  ImageUse shared_use(const schema::Job& job, const registry::Reference& wanted) {
+    if (shared) return (*shared)[image_key(wanted)];
+
+    std::map<std::string, ImageUse>& uses = shared.emplace();
+    for (const schema::TaskGroup& group : job.task_groups()) {
+      for (const schema::Task& task : group.tasks()) {
+        const std::string image = model::with_fixed_variables(job, group, task, model::image_of(task));
+        const Result<registry::Reference> name = registry::Reference::parse(image);
+        if (name.ok() && name->digest.empty()) uses[image_key(*name)].join(own_use(job, group, task, image));
+      }
+    }
+
+    // A service that was renamed finds its digest under its former name.
+    for (const schema::TaskGroup& group : version_before(job).task_groups()) {
+      for (const schema::Task& task : group.tasks()) {
+        const Result<registry::Reference> name = registry::Reference::parse(task.image_pin().image());
+        if (name.ok()) uses[image_key(*name)].join({.former = {.pin = task.image_pin()}});
+      }
+    }
+    return uses[image_key(wanted)];
+  }
 };
 
 endpoint::Outcome<ImagePinning> ImagePinning::begin(const state::Snapshot& snapshot,
@@ -156,20 +225,17 @@ endpoint::Outcome<> ImagePinning::add(Context& context, schema::Job& job, int gr
   const Result<registry::Reference> name = registry::Reference::parse(image);
   if (has_variable || !name.ok()) return {};
 
-  if (!context.before) {
-    const auto existing = context.snapshot.job(job.namespace_(), job.id());
-    context.before = existing ? existing->decode() : schema::Job();
-  }
-  FormerImage former = former_image(*context.before, group.name(), task.name(), image);
-  const auto is_it = [&](const auto& named) { return named.group() == group.name() && named.task() == task.name(); };
+  const bool is_shared = shares_digests(job) && name->digest.empty();
+  ImageUse use = is_shared ? context.shared_use(job, *name) : context.own_use(job, group, task, image);
+  if (use.former.pin) use.former.pin->set_image(image);
   Subject subject{.group = group_index,
                   .task = task_index,
                   .image = image,
-                  .last = std::move(former.pin),
-                  .ran_unpinned = former.is_unpinned,
-                  .is_redeployed = std::ranges::any_of(context.request.redeploy(), is_it),
+                  .last = use.former.pin,
+                  .ran_unpinned = use.former.is_unpinned,
+                  .is_redeployed = use.is_redeployed,
+                  .is_held = use.is_held(),
                   .follows_tag = forces_pull(task)};
-  subject.is_held = !subject.is_redeployed && !subject.follows_tag && task_has_home(context.snapshot, job, group, task);
 
   const bool is_pushed = name->host == content::kRegistryHost;
   if (is_pushed) subject.answer = look_up_pushed(context.snapshot, job.namespace_(), *name);
@@ -181,9 +247,10 @@ endpoint::Outcome<> ImagePinning::add(Context& context, schema::Job& job, int gr
   }
   if (!name->digest.empty()) return {};
 
-  if (context.request.keep_images() && !subject.is_redeployed && (subject.last || !is_pushed)) {
+  const bool needs_first_pin = !subject.last && (is_pushed || (is_shared && !subject.ran_unpinned));
+  if (context.request.keep_images() && !subject.is_redeployed && !needs_first_pin) {
     if (subject.last) *task.mutable_image_pin() = *subject.last;
-  } else if (is_pushed || context.pins || subject.is_redeployed) {
+  } else if (is_pushed || context.pins || is_shared || subject.is_redeployed) {
     if (!is_pushed) ask_node(context, job, subject);
     subjects_.push_back(std::move(subject));
   } else if (subject.last) {
@@ -266,7 +333,10 @@ endpoint::Outcome<> ImagePinning::settle(const Subject& subject, schema::Job& jo
   moved.set_image(subject.image);
   moved.set_digest(found);
   moved.set_held(stays);
-  if (stays)
+  if (stays && shares_digests(job))
+    warn("has moved, and the project keeps its digest: " +
+         CommandLine("compose pull").in(job.namespace_()).option("-p", job.id()).quoted() + " updates it");
+  else if (stays && job_settings::kPull.of(task).word != "missing")
     warn("has moved, and the task keeps its digest because it has a home: " +
          CommandLine("job redeploy").in(job.namespace_()).operand(job.id()).quoted() + " updates it");
   return {};
