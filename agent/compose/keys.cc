@@ -19,7 +19,16 @@ void add_once(std::vector<std::string>& all, std::string text) {
 
 void Report::note(const Node& at, std::string_view what) { add_once(notes, at.say(what)); }
 
-void Report::no_effect(const Node& at, std::string_view why) { note(at, std::format("no effect: {}", why)); }
+void Report::detail(const Node& at, std::string_view what) {
+  note(at, what);
+  if (details.size() < kMaxSaid) details.try_emplace(at.say(what));
+}
+
+void Report::no_effect(const Node& at, std::string_view why) {
+  const std::string what = std::format("no effect: {}", why);
+  note(at, what);
+  if (details.size() < kMaxSaid && !at.key.empty()) details[at.say(what)] = at.key;
+}
 
 void Report::refuse(const Node& at, std::string_view what_to_do) { add_once(refusals, at.say(what_to_do)); }
 
@@ -38,7 +47,7 @@ Keys::~Keys() {
   for (size_t i = 0; map_ != nullptr && asked_.contains("x-steppe") && i < map_->items.size(); ++i) {
     const Node& entry = map_->items[i];
     if (entry.key != "x-steppe" && resembles_own_extension(entry.key))
-      report_.no_effect(entry, "did you mean x-steppe?");
+      report_.note(entry, "no effect: did you mean x-steppe?");
   }
 
   for (const Node* entry : unasked()) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <map>
 #include <optional>
 #include <set>
 #include <span>
@@ -16,8 +17,11 @@ namespace steppe::compose {
 // What a translation has to say. Each text begins with its place.
 struct Report {
   std::vector<std::string> notes, refusals;
+  // The notes that `up` leaves out. One about a key without effect has that key.
+  std::map<std::string, std::string> details;
 
   void note(const Node& at, std::string_view what);
+  void detail(const Node& at, std::string_view what);
   void no_effect(const Node& at, std::string_view why);
   void refuse(const Node& at, std::string_view what_to_do);
 };

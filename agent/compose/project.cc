@@ -70,6 +70,7 @@ class Loader {
     const std::vector<std::string> env_files = resolved(options_.env_files);
     STEPPE_TRY(out_.variables, variables_of(out_.directory, env_files, options_.environment));
     STEPPE_TRY_VOID(choose_name(paths));
+    out_.files = paths;
 
     STEPPE_TRY(out_.root, load_files(paths, {out_.directory, here_.home}, out_.variables));
     drop_resets(out_.root);
@@ -346,6 +347,10 @@ class Loader {
     const std::string listed = variable_in(out_.variables, "COMPOSE_PROFILES");
     if (active.empty()) {
       for (const std::string_view name : split(listed, ',')) active.emplace(trim(name));
+    }
+    for (const Node& service : services.items) {
+      if (!std::ranges::contains(options_.services, service.key)) continue;
+      for (const std::string& name : texts_in(service.find("profiles"))) active.insert(name);
     }
 
     std::erase_if(services.items, [&](const Node& service) {

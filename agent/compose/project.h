@@ -32,6 +32,7 @@ struct LoadOptions {
   std::string name;
   std::string project_directory;
   Variables environment;
+  std::vector<std::string> services;  // whose profiles are active too
 };
 
 // What `docker compose config` would print: one tree in the long forms, with the services of the active profiles. Each
@@ -43,6 +44,7 @@ struct Project {
   Variables variables;  // of the environment and .env
   std::vector<std::string> notes;
   bool is_named_by_folder = false;
+  std::vector<std::string> files;  // the paths of those that were merged
 };
 
 // kNotFound if there is no Compose file. Other errors begin with a file and a line.

@@ -386,6 +386,7 @@ Result<Translation> translate(const Project& project, const TranslateOptions& op
   if (!all.report.refusals.empty()) return {Code::kInvalid, join(all.report.refusals, "\n")};
 
   all.out.notes = std::move(all.report.notes);
+  all.out.details = std::move(all.report.details);
   return std::move(all.out);
 }
 

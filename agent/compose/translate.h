@@ -52,6 +52,7 @@ struct Translation {
   std::set<std::string> external_volumes;
   std::vector<Need> needs;
   std::vector<std::string> notes;
+  std::map<std::string, std::string> details;  // as Report has them
 };
 
 // kInvalid has a line for each thing that is refused, with its place and what to write instead.

@@ -5,6 +5,7 @@
 
 #include "agent/model/canonicalize.h"
 #include "agent/model/equality.h"
+#include "agent/model/groups/service_state.h"
 #include "agent/model/groups/start_order.h"
 #include "agent/model/settings/job_settings.h"
 #include "agent/schema/job.pb.h"
@@ -120,7 +121,9 @@ UpdateKind update_kind(const schema::Job& old_job, const schema::Job& new_job, s
     }
   }
   if (!spec_changed(old_job, new_job)) return UpdateKind::kNone;
-  return runs_once(new_job, *new_group) ? UpdateKind::kDestructive : UpdateKind::kInPlace;
+  const bool runs_again = runs_once(new_job, *new_group) && !is_one_off(*new_group) &&
+                          spec_changed(as_deployed(old_job), as_deployed(new_job));
+  return runs_again ? UpdateKind::kDestructive : UpdateKind::kInPlace;
 }
 
 }  // namespace steppe::model

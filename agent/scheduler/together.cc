@@ -5,6 +5,7 @@
 #include <set>
 
 #include "agent/model/alloc_status.h"
+#include "agent/model/groups/service_state.h"
 #include "agent/model/groups/start_order.h"
 #include "agent/model/groups/together.h"
 #include "agent/volumes/homes.h"
@@ -99,7 +100,9 @@ const HomeRule& Together::data_rule(uint64_t index) {
   all.emplace().for_others = true;
   const schema::Job& job = *run_.job;
   for (const schema::TaskGroup& group : job.task_groups()) {
-    for (uint64_t i = index; std::cmp_less(i, group.count()); i += model::instance_count(job))
+    // The data of a stopped service still binds the others.
+    const int64_t count = model::is_stopped(group) ? 1 : group.count();
+    for (uint64_t i = index; std::cmp_less(i, count); i += model::instance_count(job))
       join_rule(home_rule(run_.snapshot, run_.checker, job, group, model::alloc_name(job.id(), group.name(), i)), *all);
   }
   return *all;

@@ -2,4 +2,4 @@
 steppe_room(agent/client/container_tools
   ROOMS agent/client agent/client/api agent/client/containers agent/client/context agent/client/docker_socket
         agent/client/task agent/client/updates agent/fetch/copy agent/endpoint agent/fetch/registry agent/model agent/schema drivers/api init/base
-        agent/volumes init/io init/sys/kernel)
+        agent/model/groups agent/volumes init/io init/sys/kernel)

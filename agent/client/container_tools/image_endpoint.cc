@@ -4,7 +4,9 @@
 #include "agent/client/container_tools/container_tools.h"
 #include "agent/client/updates/way_back.h"
 #include "agent/fetch/registry/image_puller.h"
+#include "agent/model/groups/service_state.h"
 #include "agent/model/pinned_image.h"
+#include "agent/model/update_kind.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/containers.pb.h"
 #include "agent/schema/job.pb.h"
@@ -113,11 +115,21 @@ io::Task<Outcome<>> alloc_images(ContainerTools& tools, const schema::AllocImage
   STEPPE_CO_TRY(const AllocRunner* alloc, tools.find_alloc(request.alloc_id(), call));
   std::vector<std::string> tasks;
   for (const auto& task : alloc->tasks()) tasks.push_back(task->name());
+  const schema::TaskGroup* group = model::find_group(alloc->alloc().job(), alloc->alloc().task_group());
+  const bool is_one_off = group != nullptr && model::is_one_off(*group);
 
   for (const std::string& task : tasks) {
     const auto read = [&] { return tools.host.image_store().image_of(request.alloc_id(), task); };
     const Result<registry::Stored> stored = co_await io::run_blocking(tools.client.loop(), read);
-    if (stored.ok()) describe(*stored, (*reply.mutable_tasks())[task]);
+    if (!stored.ok()) continue;
+
+    describe(*stored, (*reply.mutable_tasks())[task]);
+    if (!is_one_off) continue;
+
+    const drivers::ImageProcess& process = stored->image.process;
+    schema::ImageCommand& command = (*reply.mutable_commands())[task];
+    for (const std::string& word : process.entrypoint) command.add_entrypoint(word);
+    for (const std::string& word : process.command) command.add_cmd(word);
   }
   co_return Outcome<>();
 }

@@ -13,6 +13,8 @@
 
 #include "agent/model/alloc_status.h"
 #include "agent/model/groups/image_volumes.h"
+#include "agent/model/groups/service_state.h"
+#include "agent/model/update_kind.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "init/base/text.h"
@@ -51,6 +53,8 @@ std::vector<ImageVolume> image_volumes_of(const schema::Allocation& alloc, const
                                           const drivers::ContainerConfig& config,
                                           const std::vector<std::string>& declared) {
   if (!model::keeps_image_volumes(alloc.job())) return {};
+  const schema::TaskGroup* group = model::find_group(alloc.job(), alloc.task_group());
+  if (group != nullptr && model::is_beside_its_service(*group)) return {};
 
   std::set<std::string> taken{"/", "/alloc", "/local", "/secrets"};
   for (const drivers::ContainerMount& mount : config.mounts) taken.insert(plain_target(mount.target));

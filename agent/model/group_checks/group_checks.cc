@@ -6,6 +6,7 @@
 
 #include "agent/model/constraint.h"
 #include "agent/model/group_data.h"
+#include "agent/model/groups/service_state.h"
 #include "agent/model/groups/start_order.h"
 #include "agent/model/groups/task_check.h"
 #include "agent/model/groups/together.h"
@@ -116,7 +117,7 @@ Result<> check_dependencies(const schema::Job& job, const schema::TaskGroup& gro
   const bool is_batch = job.type() == "batch";
   for (const GroupDependency& dependency : dependencies) {
     const schema::TaskGroup* other = find_group(job, dependency.group);
-    if (other == nullptr || other->count() == 0) {
+    if (other == nullptr || count_when_started(*other) == 0) {
       if (dependency.optional || group.count() == 0) continue;
       return refused("meta {}: the job runs no group \"{}\". Correct the name, or add :optional",
                      job_settings::kAfter.key, dependency.group);

@@ -5,6 +5,7 @@
 #include <format>
 #include <set>
 
+#include "agent/model/groups/service_state.h"
 #include "agent/model/groups/together.h"
 #include "agent/model/settings/job_settings.h"
 #include "agent/schema/job.pb.h"
@@ -41,7 +42,8 @@ Result<GroupDependency> parse_dependency(std::string_view entry) {
 
 bool is_met(const schema::Job& job, const GroupDependency& dependency, std::span<const GroupProgress> allocs) {
   const auto group = std::ranges::find(job.task_groups(), dependency.group, &schema::TaskGroup::name);
-  if (group == job.task_groups().end() || group->count() == 0) return dependency.optional;
+  if (group == job.task_groups().end()) return dependency.optional;
+  if (group->count() == 0) return dependency.optional || is_stopped(*group);
 
   const bool to_complete = dependency.until == Until::kCompleted;
   const Stage needed = to_complete                           ? Stage::kCompleted
