@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/compose/binds.h"
 #include "agent/compose/project.h"
 
 // Translates a Compose project into an ordinary job (decision 0370): a group for each service, and all groups together on
@@ -28,6 +29,7 @@ struct TranslateOptions {
   std::string description;
 
   int64_t edition = kCurrentEdition;
+  StorageOptions storage = {};
 };
 
 // An image that the user's Docker or podman builds.
@@ -50,6 +52,8 @@ struct Translation {
   std::vector<std::string> uploads;  // paths that count from the project's folder
   std::set<std::string> volumes;  // the named ones that are not external
   std::set<std::string> external_volumes;
+  std::vector<Bind> binds;
+  bool has_host_paths = false;  // whose meaning StorageOptions::host_paths decides
   std::vector<Need> needs;
   std::vector<std::string> notes;
   std::map<std::string, std::string> details;  // as Report has them

@@ -32,6 +32,9 @@ struct ContainerMount {
   bool copy_up = false;                        // a tmpfs begins with the image's files
   bool executable = false;                     // of a tmpfs
   bool chown = false;                          // podman's U: all of it becomes the container's user's
+  std::string subpath;  // of a named volume: only this file or directory is mounted
+  std::map<std::string, std::string>
+      seeds;  // the sources of files that the client brings, by their paths in the volume
 };
 
 // The `config` block of a docker or podman task. docs/containers.md describes each key.

@@ -325,6 +325,25 @@ inline constexpr Setting kOneOff{
     .help = "Marks the group that `compose run` has added for that service",
 };
 
+inline constexpr Setting kHostPaths{
+    .key = "steppe_host_paths",
+    .places = kJob,
+    .type = {.words = {"node", "namespace"}},
+    .fallback = "node",
+    .change = Change::kInPlace,
+    .author = Author::kSteppe,
+    .help = "Whose a project's [absolute paths](compose-storage.md#absolute-paths) are",
+};
+
+inline constexpr Setting kBindVolumes{
+    .key = "steppe_bind_volumes",
+    .places = kJob,
+    .type = {.text = "a list of names"},
+    .change = Change::kInPlace,
+    .author = Author::kSteppe,
+    .help = "The volumes that a project's binds have beside its tree",
+};
+
 inline constexpr Setting kUnpinnedDigest{
     .key = "steppe_unpinned_digest",
     .places = kTask,
@@ -334,12 +353,12 @@ inline constexpr Setting kUnpinnedDigest{
 };
 
 inline constexpr const Setting* kAll[] = {
-    &kStandby,   &kStandbyPause,  &kFailover,      &kFailoverLoss, &kBackup,     &kBackupDump, &kBackupLoad,
-    &kCache,     &kTogether,      &kInstances,     &kNetworks,     &kAliases,    &kAfter,      &kOnce,
-    &kCheck,     &kCheckInterval, &kCheckTimeout,  &kCheckRetries, &kAwaited,    &kAllDevices, &kPull,
-    &kLifeCycle, &kCompletes,     &kCheckDeadline, &kRevert,       &kCpuPercent, &kNetworking, &kSharedNetworks,
-    &kInternal,  &kPorts,         &kVerdict,       &kMaxFailures,  &kCompose,    &kEdition,    &kStopped,
-    &kOneOff,    &kUnpinnedDigest};
+    &kStandby,     &kStandbyPause,  &kFailover,      &kFailoverLoss,  &kBackup,     &kBackupDump, &kBackupLoad,
+    &kCache,       &kTogether,      &kInstances,     &kNetworks,      &kAliases,    &kAfter,      &kOnce,
+    &kCheck,       &kCheckInterval, &kCheckTimeout,  &kCheckRetries,  &kAwaited,    &kAllDevices, &kPull,
+    &kLifeCycle,   &kCompletes,     &kCheckDeadline, &kRevert,        &kCpuPercent, &kNetworking, &kSharedNetworks,
+    &kInternal,    &kPorts,         &kVerdict,       &kMaxFailures,   &kCompose,    &kEdition,    &kHostPaths,
+    &kBindVolumes, &kStopped,       &kOneOff,        &kUnpinnedDigest};
 
 // Returns null if the key is no setting.
 const Setting* find(std::string_view key);

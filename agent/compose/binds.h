@@ -1,0 +1,54 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+
+// What the translation of binds is told about a project's past, and what it tells of their places (decision 0460).
+namespace steppe::compose {
+
+struct VolumePath {
+  std::string volume, path;  // Without a path it is the whole volume.
+  auto operator<=>(const VolumePath&) const = default;
+};
+
+// A bound path that lives in a volume.
+struct Bind {
+  enum class Kind : uint8_t {
+    kTree,
+    kFolder,  // an absolute one, which belongs to the namespace
+    kOwnVolume,  // of the first edition, or a cache
+  };
+
+  std::string name;  // as people write it: "./data", "/opt/app", "~/media"
+  std::string local_path;
+  Kind kind = Kind::kTree;
+  VolumePath place = {};
+  bool is_written = false;
+  bool was_upload = false;  // in the project's present job
+};
+
+enum class HostPaths : uint8_t { kUndecided, kNode, kNamespace };
+
+struct StorageOptions {
+  struct Seed {
+    std::string source;
+    uint64_t bytes = 0;
+  };
+  struct Upload {
+    std::string source;
+    bool is_file = false;
+  };
+
+  HostPaths host_paths = HostPaths::kUndecided;  // Undecided ones become the namespace's.
+  std::set<std::string> bind_volumes = {};  // those beside the tree that binds have had
+  // Without a value, the job names local paths, which `job run` sends.
+  std::optional<std::map<VolumePath, Seed>> seeds = {};
+  // Those of the present job, by task and destination. One stays while its files are not here, unless it is `emptied`.
+  std::map<std::pair<std::string, std::string>, Upload> uploads = {};
+  std::set<std::string> emptied = {};  // local paths
+};
+
+}  // namespace steppe::compose
