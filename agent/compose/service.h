@@ -24,6 +24,19 @@ struct PublishedPort {
   const Node* at = nullptr;
   uint16_t host = 0;  // 0: any
   uint16_t target = 0;
+  bool is_udp = false;
+  std::string loopback = {};  // the address, if it is published only there
+};
+
+// What `restart` and `deploy.update_config` ask for.
+struct LifeCycle {
+  std::optional<int64_t> max_restarts;  // absent: no limit
+  const Node* restart_at = nullptr;
+  std::optional<int64_t> parallelism;  // 0: all at once
+  Duration watch_time{};  // between two steps of an update
+  std::string failure_action;
+  const Node* start_first_at = nullptr;
+  Duration time_to_pass{};  // of the check that the file gives; zero without one
 };
 
 // The tags by which the ingress finds one port of a service.
@@ -67,10 +80,24 @@ struct Service {
   std::string hostname;
   int64_t replicas = 1, retries = 0;
   Duration time_to_health{};
+  LifeCycle life;
+  bool is_internal = false;  // all its networks are
   bool is_once = false;
   bool keeps_data = false;
   std::set<Permission> permissions;
 };
+
+// The services that share one network namespace. The first is its owner.
+using Group = std::vector<Service*>;
+
+// How the project is placed.
+struct Placement {
+  int64_t instances = 1;
+  bool every_node = false;
+};
+
+// The ports of the node that the groups so far publish, by their numbers.
+using TakenPorts = std::map<uint16_t, std::vector<std::pair<const Service*, PublishedPort>>>;
 
 struct Translator {
   const Project& project;
@@ -109,6 +136,14 @@ void read_storage(Translator& all, Service& service, Keys& keys);
 // own_settings.cc: the job settings below `x-steppe`. The caller has taken its other keys.
 void read_project_settings(Translator& all, Keys& keys, HclBlock& meta);
 void read_service_settings(Translator& all, Service& service, Keys& keys);
+// service_life_cycle.cc
+void read_life_cycle(Translator& all, Service& service, Keys& keys, Keys& deploy);
+void add_policies(Translator& all, const Group& group, const Placement& placement, HclBlock& block);
+void add_docker_settings(Translator& all, HclBlock& job, HclBlock& meta);
+// service_ports.cc. add_ports() returns the labels by which the ingress can reach the container's ports.
+void read_port(Translator& all, Service& service, const Node& item);
+std::map<uint16_t, std::string> add_ports(Translator& all, const Group& group, TakenPorts& taken, HclBlock& network);
+uint16_t port_number(std::string_view text);  // 0 if it is none
 // service_network.cc
 void read_network(Translator& all, Service& service, Keys& keys);
 

@@ -4,6 +4,7 @@
 
 #include "agent/compose/service.h"
 #include "agent/ingress/tags/route_tags.h"
+#include "agent/model/settings/job_settings.h"
 #include "init/base/text.h"
 #include "init/sys/kernel/ip_prefix.h"
 
@@ -11,11 +12,6 @@ namespace steppe::compose {
 namespace {
 
 constexpr size_t kMaxRoutedPorts = 100, kMaxRouteBytes = 256 << 10;
-
-uint16_t port_number(std::string_view text) {
-  const uint64_t number = parse_uint(text).value_or(0);
-  return number > 65535 ? 0 : static_cast<uint16_t>(number);
-}
 
 bool is_network_name(std::string_view name) {
   return !name.empty() && name.size() <= 253 && std::ranges::all_of(name, [](unsigned char c) {
@@ -29,25 +25,61 @@ void add_alias(Translator& all, Service& service, const Node& at, const std::str
   if (name != service.group) service.aliases.push_back(network.empty() ? name : network + ":" + name);
 }
 
-void read_declared_network(Translator& all, const Node* declared) {
-  if (declared == nullptr || !all.may_copy(*declared, *declared)) return;
+struct DeclaredNetwork {
+  std::string shared_name;  // empty: it is the project's own
+  bool is_internal = false;
+};
+
+DeclaredNetwork read_declared_network(Translator& all, const Node* declared) {
+  if (declared == nullptr || !all.may_copy(*declared, *declared)) return {};
 
   Keys keys(declared, all.report);
-  for (const char* key : {"name", "enable_ipv4"}) keys.take(key);
+  for (const char* key : {"name", "enable_ipv4", "attachable"}) keys.take(key);
   const Node* driver = keys.scalar("driver");
   if (driver != nullptr && driver->text == "overlay") all.report.no_effect(*driver, "the project runs on one node");
   else if (driver != nullptr && driver->text != "bridge")
     all.report.refuse(*driver, "write bridge, or give the service network_mode: host");
 
-  if (keys.flag("internal"))
-    all.report.no_effect(*declared->find("internal"), "its services CAN open connections to the outside");
-  if (const Node* external = keys.take("external"); external != nullptr && external->text != "false")
-    all.report.no_effect(*external, "only this project's services are on it; reach others by their published ports");
-  keys.no_effect({{"attachable", "only this project's services are on it"},
-                  {"driver_opts", "the node configures its bridge"},
+  keys.no_effect({{"driver_opts", "the node configures its bridge"},
                   {"enable_ipv6", "the node configures its bridge"},
                   {"ipam", "the node gives out the addresses"},
                   {"labels", "networks have none"}});
+
+  const bool is_internal = keys.flag("internal");
+  const Node* external = keys.take("external");
+  if (all.is_first_edition()) {
+    if (is_internal)
+      all.report.no_effect(*declared->find("internal"), "its services CAN open connections to the outside");
+    if (external != nullptr && external->text != "false")
+      all.report.no_effect(*external, "only this project's services are on it; reach others by their published ports");
+    return {};
+  }
+
+  std::string name = keys.text("name");
+  if (external != nullptr && (external->is_map() || keys.flag("external"))) {
+    if (name.empty()) name = external->text_at("name").empty() ? declared->key : external->text_at("name");
+    all.report.note(*external,
+                    std::format("it joins the namespace's projects that name the network {}, now or later", name));
+  }
+  if (!name.empty() && !is_network_name(name))
+    all.report.refuse(*declared, "a network's name has letters, digits and -_.");
+  if (name == "host" || name == "none") all.report.refuse(*declared, "give its services network_mode: " + name);
+  return {name, is_internal};
+}
+
+void join_networks(Translator& all, Service& service) {
+  std::vector<std::string> shared;
+  bool is_internal = true;
+  for (const std::string& key : service.networks.empty() ? std::vector<std::string>{"default"} : service.networks) {
+    const DeclaredNetwork network = read_declared_network(all, all.declared("networks", key));
+    if (!network.shared_name.empty()) shared.push_back(std::format("{}:{}", key, network.shared_name));
+    is_internal = is_internal && network.is_internal;
+  }
+  if (service.network_mode != "bridge" || service.name != service.group) return;
+
+  service.is_internal = is_internal && service.node.text_at("network_mode").empty();
+  if (service.is_internal) service.group_settings[job_settings::kInternal.key] = "true";
+  if (!shared.empty()) service.group_settings[job_settings::kSharedNetworks.key] = join(shared, ", ");
 }
 
 void read_networks(Translator& all, Service& service, Keys& service_keys) {
@@ -61,7 +93,6 @@ void read_networks(Translator& all, Service& service, Keys& service_keys) {
       continue;
     }
 
-    read_declared_network(all, declared);
     service.networks.push_back(entry.key);
 
     Keys keys(&entry, all.report);
@@ -74,7 +105,7 @@ void read_networks(Translator& all, Service& service, Keys& service_keys) {
     keys.refuse(
         {{"ipv4_address", kByName}, {"ipv6_address", kByName}, {"link_local_ips", kByName}, {"mac_address", kByName}});
   }
-  if (service.networks.empty()) read_declared_network(all, all.declared("networks", "default"));
+  join_networks(all, service);
   service_keys.refuse({{"mac_address", kByName}});
 }
 
@@ -103,39 +134,14 @@ void read_names(Translator& all, Service& service, Keys& keys) {
   set_list("dns_opt", "dns_options");
 
   const bool is_alone =
+      !service.group_settings.contains(job_settings::kSharedNetworks.key) &&
       std::ranges::all_of(all.services, [&](const Service& other) { return other.group == service.group; });
   if (is_alone || service.network_mode == "host") set_list("dns", "dns_servers");
   else keys.no_effect({{"dns", "the node's name server answers for the other services, and forwards the rest"}});
   keys.no_effect({{"domainname", "write the whole name in hostname"},
-                  {"external_links", "reach other projects by their published ports"}});
-}
-
-void read_port(Translator& all, Service& service, const Node& item) {
-  Keys keys(&item, all.report);
-  for (const char* key : {"name", "mode", "app_protocol"}) keys.take(key);
-  const std::string address = keys.text("host_ip"), protocol = keys.text("protocol"),
-                    published = keys.text("published");
-  const std::string_view first = split(published, '-')[0];
-  const PublishedPort port{&item, port_number(first), port_number(keys.text("target"))};
-
-  if (port.target == 0 || (port.host == 0 && !first.empty() && first != "0")) {
-    all.report.refuse(item, "a port is a number from 1 to 65535");
-  } else if (!protocol.empty() && protocol != "tcp" && protocol != "udp") {
-    all.report.refuse(item, "only tcp and udp are forwarded: use network_mode: host");
-  } else if (service.network_mode != "bridge") {
-    all.report.no_effect(item, "with this network_mode no port is forwarded");
-  } else if (address.starts_with("127.") || address == "::1" || address == "localhost") {
-    all.report.no_effect(item, std::format("port {} is for the host's loopback, so it is not published; use `alloc "
-                                           "port-forward`, or the label steppe.https",
-                                           port.target));
-  } else if (!address.empty() && address != "0.0.0.0" && address != "::") {
-    all.report.refuse(item,
-                      "the project may run on any node: remove the address to publish the port on all of that node's");
-  } else {
-    if (published.contains('-'))
-      all.report.note(item, std::format("it gets port {}, the first of the range", port.host));
-    service.ports.push_back(port);
-  }
+                  {"external_links", all.is_first_edition()
+                                         ? "reach other projects by their published ports"
+                                         : "share a network with the other project, and use its service's name"}});
 }
 
 // Returns the port that a route leads to if none is written, or 0.

@@ -1,8 +1,10 @@
 // A service's process, with its environment, health check, limits and privileges.
 #include <algorithm>
+#include <cmath>
 #include <format>
 
 #include "agent/compose/service.h"
+#include "agent/model/devices/device_files.h"
 #include "agent/model/settings/job_settings.h"
 #include "init/base/text.h"
 
@@ -21,12 +23,9 @@ constexpr Keys::Reason kWithoutEffect[] = {{"annotations", "nothing reads them"}
                                            {"cgroup_parent", "the agent owns the cgroups of its tasks"},
                                            {"cpu_count", kByWeight},
                                            {"cpu_percent", kByWeight},
-                                           {"cpu_period", kByWeight},
-                                           {"cpu_quota", kByWeight},
                                            {"cpu_rt_period", kByWeight},
                                            {"cpu_rt_runtime", kByWeight},
                                            {"cpu_shares", "each service has the same weight"},
-                                           {"cpus", kByWeight},
                                            {"credential_spec", "it is for Windows"},
                                            {"develop", "there is no `watch`: run `up` again"},
                                            {"isolation", "it is for Windows"},
@@ -117,9 +116,10 @@ void read_process(Translator& all, Service& service, Keys& keys) {
   }
 
   const Duration grace = keys.duration("stop_grace_period").value_or(10s);
-  if (grace > 30s)
+  const Duration limit = all.is_first_edition() ? 30s : 10min;
+  if (grace > limit)
     all.report.note(*service.node.find("stop_grace_period"),
-                    "a node waits for its max_kill_timeout at most, by default 30s");
+                    "a node waits for its max_kill_timeout at most, by default " + format_duration(limit));
   service.task.set_text("kill_timeout", format_duration(grace));
   service.time_to_health += grace;
 }
@@ -177,17 +177,20 @@ void read_health(Translator& all, Service& service, Keys& service_keys) {
 
   const Duration interval = keys.duration("interval").value_or(0s), timeout = keys.duration("timeout").value_or(0s);
   const int64_t retries = std::clamp<int64_t>(keys.number("retries").value_or(0), 0, 1000);
-  service.time_to_health +=
-      keys.duration("start_period").value_or(0s) + (retries == 0 ? 3 : retries) * (interval == 0s ? 30s : interval);
+  const int64_t tries = retries == 0 ? 3 : retries;
+  const Duration to_fail = keys.duration("start_period").value_or(0s) + tries * (interval == 0s ? 30s : interval);
+  service.time_to_health += to_fail;
   keys.no_effect({{"start_interval", "a check is tried often until it first passes"}});
   if (command == hcl_text("off")) return;
 
+  if (test != nullptr) service.life.time_to_pass = to_fail + (timeout == 0s ? 30s : timeout);
   if (interval != 0s) service.meta.set_text(job_settings::kCheckInterval.key, format_duration(interval));
   if (timeout != 0s) service.meta.set_text(job_settings::kCheckTimeout.key, format_duration(timeout));
   if (retries != 0) service.meta.set_text(job_settings::kCheckRetries.key, std::to_string(retries));
 }
 
-void read_gpus(Translator& all, const Node& request, HclBlock& resources) {
+// Adds the block's name to `of_all` if it asks for all GPUs.
+void read_gpus(Translator& all, const Node& request, HclBlock& resources, std::set<std::string>& of_all) {
   Keys keys(request.is_scalar() ? nullptr : &request, all.report);
   const std::vector<std::string> capabilities = keys.texts("capabilities"), ids = keys.texts("device_ids");
   const std::string driver = keys.text("driver");
@@ -198,10 +201,54 @@ void read_gpus(Translator& all, const Node& request, HclBlock& resources) {
                       "only GPUs can be reserved: write driver: nvidia or amd, or list the device below devices");
 
   const int64_t wanted = count > 0 ? count : std::max<int64_t>(1, std::ssize(ids));
-  if (count <= 0)
+  const std::string name = driver.empty() ? "gpu" : driver + "/gpu";
+  if (of_all.contains(name)) return;
+
+  if (count <= 0 && ids.empty() && !all.is_first_edition()) of_all.insert(name);
+  else if (count <= 0)
     all.report.note(request,
                     std::format("the scheduler gives it {} of the node's free GPUs; write a count for more", wanted));
-  resources.add("device " + hcl_text(driver.empty() ? "gpu" : driver + "/gpu")).set("count", std::to_string(wanted));
+  resources.add("device " + hcl_text(name)).set("count", std::to_string(wanted));
+}
+
+void read_cpu_limit(Translator& all, Service& service, Keys& keys, Keys& limits) {
+  if (all.is_first_edition()) {
+    keys.no_effect({{"cpu_period", kByWeight}, {"cpu_quota", kByWeight}, {"cpus", kByWeight}});
+    return limits.no_effect({{"cpus", kByWeight}});
+  }
+
+  constexpr double kMaxCores = 10'000, kUsualPeriod = 100'000;
+  const auto period = static_cast<double>(keys.number("cpu_period").value_or(0));
+  double cores = static_cast<double>(keys.number("cpu_quota").value_or(0)) / (period > 0 ? period : kUsualPeriod);
+  for (const Node* given : {keys.scalar("cpus"), limits.scalar("cpus")}) {
+    if (given == nullptr || given->text.empty()) continue;
+
+    cores = parse_double(given->text).value_or(-1);
+    if (!std::isfinite(cores) || cores < 0)
+      return all.report.refuse(*given, "write a number of cores, such as 0.5 or 2");
+  }
+  if (cores <= 0) return;
+
+  const int64_t percent = std::max<int64_t>(1, std::llround(std::min(cores, kMaxCores) * 100));
+  service.meta.set_text(job_settings::kCpuPercent.key, std::to_string(percent));
+}
+
+void require_devices(Translator& all, Service& service) {
+  const Node* devices = service.node.find("devices");
+  if (devices == nullptr || all.is_first_edition()) return;
+
+  std::set<std::string> names;
+  for (const Node& item : devices->items) names.insert(model::listed_device_file(item.text_at("source")));
+  names.erase("");
+
+  const std::string attribute = std::format("${{attr.{}}}", model::kDeviceFilesAttribute);
+  for (const std::string& name : names) {
+    all.out.needs.push_back({attribute, devices->say("needs a node that has /dev/" + name)});
+    service.more.emplace_back("constraint")
+        .set("attribute", std::format("\"{}\"", attribute))
+        .set_text("operator", "set_contains")
+        .set_text("value", name);
+  }
 }
 
 void read_resources(Translator& all, Service& service, Keys& keys, Keys& deploy) {
@@ -219,15 +266,17 @@ void read_resources(Translator& all, Service& service, Keys& keys, Keys& deploy)
   resources.set("memory", std::to_string(memory));
   if (limit != memory) resources.set("memory_max", std::to_string(limit == 0 ? -1 : limit));
 
-  for (const Node& request : reservations.list("devices")) read_gpus(all, request, resources);
+  std::set<std::string> of_all;
+  for (const Node& request : reservations.list("devices")) read_gpus(all, request, resources, of_all);
   if (const Node* gpus = keys.take("gpus")) {
     for (const Node& request : gpus->is_list() ? std::span(gpus->items) : std::span(gpus, 1))
-      read_gpus(all, request, resources);
+      read_gpus(all, request, resources, of_all);
   }
+  if (!of_all.empty()) service.meta.set_text(job_settings::kAllDevices.key, join({of_all.begin(), of_all.end()}, ", "));
 
   const int64_t pids = limits.number("pids").value_or(keys.number("pids_limit").value_or(0));
   if (pids > 0) service.config.set("pids_limit", std::to_string(pids));
-  limits.no_effect({{"cpus", kByWeight}});
+  read_cpu_limit(all, service, keys, limits);
   reservations.no_effect({{"cpus", kByWeight}, {"generic_resources", "it is for Swarm"}});
 }
 
@@ -250,20 +299,7 @@ void read_limits(Translator& all, Service& service, Keys& keys) {
   if (!sysctls.empty()) service.config.set("sysctl", hcl_map(sysctls));
 }
 
-void read_restarts(Translator& all, Service& service, Keys& keys, Keys& deploy) {
-  const Node* restart = keys.scalar("restart");
-  const std::string policy = restart == nullptr ? "" : restart->text;
-  const bool on_failure = policy.starts_with("on-failure");
-  if (on_failure)
-    service.retries = std::clamp<int64_t>(parse_int(policy.substr(policy.find(':') + 1)).value_or(3), 0, 100);
-
-  if (!policy.empty() && !on_failure && policy != "no" && policy != "false" && policy != "always" &&
-      policy != "unless-stopped")
-    all.report.refuse(*restart, "write no, always, on-failure or unless-stopped");
-  else if (!service.is_once && (on_failure || policy == "no" || policy == "false"))
-    all.report.no_effect(
-        *restart, "a service is restarted whenever it ends; write `x-steppe: {once: true}` for one that should end");
-
+void read_replicas(Translator& all, Service& service, Keys& keys, Keys& deploy) {
   service.replicas = deploy.number("replicas").value_or(keys.number("scale").value_or(1));
   if (service.replicas < 0 || service.replicas > 1000)
     all.report.refuse(service.node, "it can have 0 to 1000 replicas");
@@ -274,9 +310,7 @@ void read_restarts(Translator& all, Service& service, Keys& keys, Keys& deploy) 
   deploy.no_effect({{"endpoint_mode", kSwarm},
                     {"labels", kSwarm},
                     {"rollback_config", kSwarm},
-                    {"placement", "the project runs on one node; `up -node-pool` chooses among which"},
-                    {"update_config", "replicas are replaced one at a time"},
-                    {"restart_policy", "a service is restarted whenever it ends"}});
+                    {"placement", "the project runs on one node; `up -node-pool` chooses among which"}});
 }
 
 void read_capabilities(Translator& all, Service& service, Keys& keys, bool is_privileged) {
@@ -374,7 +408,9 @@ void read_task(Translator& all, Service& service, Keys& keys) {
 
   Keys deploy = keys.below("deploy");
   read_resources(all, service, keys, deploy);
-  read_restarts(all, service, keys, deploy);
+  read_life_cycle(all, service, keys, deploy);
+  read_replicas(all, service, keys, deploy);
+  require_devices(all, service);
   read_limits(all, service, keys);
   read_privileges(all, service, keys);
   read_logging(all, service, keys);

@@ -10,19 +10,7 @@
 namespace steppe::compose {
 namespace {
 
-using namespace std::chrono_literals;
-
 constexpr size_t kMaxVariablePath = 128, kMaxServiceName = 63;
-constexpr Duration kUsualHealthyDeadline = 5min;
-
-// How the project is placed.
-struct Placement {
-  int64_t instances = 1;
-  bool every_node = false;
-};
-
-// The services that share one network namespace. The first is its owner.
-using Group = std::vector<Service*>;
 
 // Returns the service whose network this one uses in the end.
 const Node& network_owner(Translator& all, const Node& service) {
@@ -206,30 +194,6 @@ void add_group_meta(Translator& all, const Group& group, HclBlock& meta) {
   for (const auto& [key, value] : owner.group_settings) meta.set_text(key, value);
 }
 
-// TCP and UDP are forwarded alike, so a port that is published for both is one.
-void add_ports(Translator& all, const Group& group, std::map<uint16_t, const Service*>& taken, HclBlock& network,
-               std::map<uint16_t, std::string>& labels) {
-  std::set<std::pair<uint16_t, uint16_t>> seen;
-  for (const Service* service : group) {
-    for (const PublishedPort& port : service->ports) {
-      if (!seen.emplace(port.host, port.target).second) continue;
-      if (port.host != 0 && !taken.emplace(port.host, service).second)
-        all.report.refuse(*port.at, std::format("{} has port {} of the node, for both TCP and UDP: choose another",
-                                                taken[port.host]->node.key, port.host));
-      if (port.host != 0 && group[0]->replicas > 1)
-        all.report.refuse(*port.at,
-                          "replicas cannot share a port of the node: write the container's port alone, or use the "
-                          "label steppe.https");
-
-      const std::string label = port.host == 0 ? std::format("to_{}", port.target) : std::format("port_{}", port.host);
-      HclBlock& block = network.add("port " + hcl_text(label));
-      if (port.host != 0) block.set("static", std::to_string(port.host));
-      block.set("to", std::to_string(port.target));
-      labels.emplace(port.target, label);
-    }
-  }
-}
-
 std::string catalog_name(const Translator& all, const Service& service, const Routed& routed) {
   std::string name = lower(std::format("{}-{}", all.project.name, service.name));
   std::ranges::replace(name, '_', '-');
@@ -240,12 +204,11 @@ std::string catalog_name(const Translator& all, const Service& service, const Ro
 }
 
 // Returns whether the ingress sends requests to the group.
-bool add_network(Translator& all, const Group& group, std::map<uint16_t, const Service*>& taken, HclBlock& block) {
+bool add_network(Translator& all, const Group& group, TakenPorts& taken, HclBlock& block) {
   const Service& owner = *group[0];
   HclBlock& network = block.add("network").set_text("mode", owner.network_mode);
   if (!owner.hostname.empty()) network.set_text("hostname", owner.hostname);
-  std::map<uint16_t, std::string> labels;  // by the container's port
-  add_ports(all, group, taken, network, labels);
+  std::map<uint16_t, std::string> labels = add_ports(all, group, taken, network);
 
   bool is_routed = false;
   for (const Service* service : group) {
@@ -274,35 +237,8 @@ bool add_network(Translator& all, const Group& group, std::map<uint16_t, const S
   return is_routed;
 }
 
-void add_policies(const Group& group, const Placement& placement, HclBlock& block) {
-  const Service& owner = *group[0];
-  if (group.size() == 1 && owner.is_once) {
-    block.add("restart")
-        .set("attempts", std::to_string(owner.retries))
-        .set_text("delay", "3s")
-        .set_text("interval", "24h")
-        .set_text("mode", "fail");
-    if (!placement.every_node) block.add("reschedule").set("attempts", "0").set("unlimited", "false");
-  } else {
-    block.add("restart")
-        .set("attempts", "10")
-        .set_text("delay", "3s")
-        .set_text("interval", "1m")
-        .set_text("mode", "delay");
-  }
-
-  Duration needed{};
-  for (const Service* service : group) needed += service->time_to_health;
-  if (needed + 1min <= kUsualHealthyDeadline) return;
-
-  const Duration deadline = std::chrono::ceil<std::chrono::minutes>(std::min<Duration>(needed, 24h) + 1min);
-  block.add("update")
-      .set_text("healthy_deadline", format_duration(deadline))
-      .set_text("progress_deadline", format_duration(deadline + 5min));
-}
-
 void add_groups(Translator& all, const Placement& placement, HclBlock& job) {
-  std::map<uint16_t, const Service*> taken;
+  TakenPorts taken;
   for (Service& owner : all.services) {
     if (owner.name != owner.group || owner.replicas == 0) continue;
 
@@ -320,10 +256,11 @@ void add_groups(Translator& all, const Placement& placement, HclBlock& job) {
       all.report.refuse(owner.node, "on every node, a service has one replica");
     if (owner.replicas * placement.instances != 1)
       block.set("count", std::to_string(owner.replicas * placement.instances));
-    add_group_meta(all, group, block.add("meta"));
+    HclBlock& meta = block.add("meta");
     // The ingress learns within a second that an instance is leaving.
     if (add_network(all, group, taken, block)) block.set_text("shutdown_delay", "3s");
-    add_policies(group, placement, block);
+    add_policies(all, group, placement, block);
+    add_group_meta(all, group, meta);
     // Each task's logs may take 100 MB of it.
     if (group.size() > 2) block.add("ephemeral_disk").set("size", std::to_string(100 * (group.size() + 1)));
     for (Service* service : group) add_task(all, group, *service, block);
@@ -353,6 +290,7 @@ Placement read_placement(Translator& all, Keys& top, HclBlock& job) {
       job.add("meta").set_text(job_settings::kCompose.key, "true").set_text(job_settings::kTogether.key, "true");
   if (!all.is_first_edition()) meta.set_text(job_settings::kEdition.key, std::to_string(all.options.edition));
   if (out.instances > 1) meta.set_text(job_settings::kInstances.key, std::to_string(out.instances));
+  if (!all.is_first_edition()) add_docker_settings(all, job, meta);
   read_project_settings(all, keys, meta);
   return {std::clamp<int64_t>(out.instances, 1, 10'000), out.every_node};
 }

@@ -9,6 +9,7 @@
 #include "agent/client/api/node_sampler.h"
 #include "agent/client/api/reboot_locks.h"
 #include "agent/client/context/tick.h"
+#include "agent/client/fingerprint/device_listing.h"
 #include "agent/content/node/node_content.h"
 #include "agent/content/node/uploaded_artifacts.h"
 #include "agent/fetch/registry/image_puller.h"
@@ -86,7 +87,8 @@ std::function<bool(schema::Node&)> network_refresher(const client::NodeConfig& a
     const std::vector<std::string> before = std::exchange(layers, kernel::program_layers(extensions));
     if (layers != before) client::fingerprint_drivers(drivers, io::system_clock().wall(), known);
     const bool moved = client::refresh_network(about, client::MachineView::look_at_network(), known, without_ipv4);
-    return containers.note_firewall(known) || moved || layers != before;
+    const bool plugged = client::note_device_files(known);
+    return containers.note_firewall(known) || plugged || moved || layers != before;
   };
 }
 
@@ -117,6 +119,7 @@ std::vector<client::DiskPlaces> disk_places(const client::ContainerHost& contain
 }
 
 void describe_ports(const Settings& settings, schema::Node& node) {
+  client::note_device_files(node);
   (*node.mutable_attributes())["nomad.bridge.hairpin_mode"] = settings.network.hairpin ? "true" : "false";
   if (settings.agent_ports.empty()) return;
 

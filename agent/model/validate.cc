@@ -6,6 +6,7 @@
 
 #include "agent/model/alloc_status.h"
 #include "agent/model/constraint.h"
+#include "agent/model/groups/docker_life_cycle.h"
 #include "agent/model/groups/together.h"
 #include "agent/model/interpolate.h"
 #include "agent/model/cron.h"
@@ -280,7 +281,7 @@ Findings warnings_of(const schema::Job& job, const JobLimits& limits) {
     promoting += group.update().auto_promote();
     updated += group.update().max_parallel() > 0;
   }
-  if (promoting > 0 && promoting < updated) {
+  if (promoting > 0 && promoting < updated && !has_docker_life_cycle(job)) {
     out.add("auto_promote must be true for all groups to enable automatic promotion");
   }
   if (!is_ingress(job)) {

@@ -5,9 +5,11 @@
 #include <set>
 
 #include "agent/model/alloc_status.h"
+#include "agent/model/groups/docker_life_cycle.h"
 #include "agent/model/groups/service_state.h"
 #include "agent/model/groups/start_order.h"
 #include "agent/model/groups/together.h"
+#include "agent/scheduler/shared_networks.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/rows.h"
 #include "agent/volumes/together_homes.h"
@@ -141,6 +143,10 @@ std::optional<Chosen> Together::choose(uint64_t index, schema::AllocMetric& fail
 
   const Instance& instance = instances_[index];
   HomeRule rule = data_rule(index);
+  if (!network_node_.empty() && rule.allows(network_node_)) {
+    rule.node_id = network_node_;
+    rule.binding = true;
+  }
   if (!instance.avoided.empty()) rule.outdated.push_back(instance.avoided);
   const std::string name = model::alloc_name(run_.job->id(), "", index);
   GroupTable::Request request{.alloc_name = name, .home = &rule, .preempt_below = run_.preempt_below()};
@@ -150,6 +156,15 @@ std::optional<Chosen> Together::choose(uint64_t index, schema::AllocMetric& fail
   std::optional<Chosen> chosen = table.select(request, run_.rng);
   if (!chosen) failure = table.failure();
   return chosen;
+}
+
+bool Together::follows_network(uint64_t index) {
+  const std::string& node_id = instances_[index].node_id;
+  if (network_node_.empty() || network_node_ == node_id || !data_rule(index).allows(network_node_)) return false;
+
+  const auto node = volumes::find_node(run_.snapshot, node_id);
+  schema::AllocMetric unused;
+  return node && node->status() == state::NodeStatus::kReady && choose(index, unused).has_value();
 }
 
 bool Together::must_leave(uint64_t index, const std::string& node_id) {
@@ -203,6 +218,7 @@ void Together::take_along(const JobAlloc& item, ReconcileResult& result) {
 void Together::arrange(const AllocSet& allocs, ReconcileResult& result) {
   if (!active_) return;
   allocs_ = allocs;
+  network_node_ = node_of_networks(run_.snapshot, *run_.job);
   find_members(allocs, result);
 
   for (auto& [index, instance] : instances_) {
@@ -214,7 +230,7 @@ void Together::arrange(const AllocSet& allocs, ReconcileResult& result) {
 
   for (auto& [index, instance] : instances_) {
     if (instance.members.empty()) continue;
-    if (instance.asks && must_leave(index, instance.node_id)) instance.node_id.clear();
+    if (follows_network(index) || (instance.asks && must_leave(index, instance.node_id))) instance.node_id.clear();
 
     for (const JobAlloc& item : instance.members) {
       if (item.alloc->node_id() != instance.node_id) take_along(item, result);
@@ -254,7 +270,9 @@ std::optional<schema::AllocMetric> Together::bind(std::string_view alloc_name, H
 
 // A copy that a failover or a restore has filled may be from before the completion.
 void Together::hand_on_completion(const schema::TaskGroup& group, schema::Allocation& alloc) const {
-  if (!active_ || !model::runs_once(*run_.job, group)) return;
+  if (!active_) return;
+  const bool is_once = model::runs_once(*run_.job, group);
+  if (!is_once && !model::may_complete(*run_.job, group)) return;
 
   const std::vector<schema::Home> homes =
       volumes::homes_kept_together(run_.snapshot, run_.job->namespace_(), run_.job->id());
@@ -273,6 +291,7 @@ void Together::hand_on_completion(const schema::TaskGroup& group, schema::Alloca
   if (last == nullptr || last->job->version() != run_.job->version() ||
       last->job->create_index() != run_.job->create_index())
     return;
+  if (!is_once && (!model::has_completed_unasked(*last->alloc) || last->alloc->node_id() == alloc.node_id())) return;
   if (last->alloc->deployment_status().healthy() && model::ran_successfully(*last->alloc))
     *alloc.mutable_task_states() = last->alloc->task_states();
 }

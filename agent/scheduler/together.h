@@ -15,6 +15,7 @@
 //   is drained, or its data is on another node now       to one new node, and the rest are stopped and go along
 //   is on a node that no longer suits or takes it        the same if another node has room for all; else nowhere
 //   has none, and its data binds it to a node            there
+//   has no data, and shares a network with other jobs    to their node; one that runs moves if it has room there
 //   has none                                             to the best node with room for all of it
 //
 // It is pure, and does nothing for other jobs.
@@ -51,6 +52,7 @@ class Together {
   Instance& instance_of(std::string_view alloc_name);
   void find_members(const AllocSet& allocs, const ReconcileResult& result);
   const HomeRule& data_rule(uint64_t index);
+  bool follows_network(uint64_t index);
   bool must_leave(uint64_t index, const std::string& node_id);
   std::optional<Chosen> choose(uint64_t index, schema::AllocMetric& failure);
   void take_along(const JobAlloc& item, ReconcileResult& result);
@@ -58,6 +60,7 @@ class Together {
 
   EvalRun& run_;
   const bool active_;
+  std::string network_node_;  // see node_of_networks()
   AllocSet allocs_;
   std::map<uint64_t, Instance> instances_;
   std::optional<schema::TaskGroup> whole_;

@@ -6,6 +6,7 @@
 #include <cerrno>
 #include <map>
 
+#include "drivers/api/kept_layers.h"
 #include "init/base/or_default.h"
 #include "init/base/text.h"
 #include "init/sys/kernel/file_access.h"
@@ -63,9 +64,9 @@ Result<> keep_failed_layer(const std::string& data_root, const std::string& atte
 Result<FailedLayer> open_failed_layer(const std::string& data_root, std::string_view attempt) {
   STEPPE_TRY(const Beneath root, Beneath::at(data_root));
   const std::map<uint64_t, std::string> layers = layers_of_task(root, attempt);
-  if (layers.empty()) return {Code::kNotFound, "no layer of the task is kept"};
+  const std::string path = layers.empty() ? kept_layer_path(attempt) : layers.rbegin()->second;
+  if (!root.stat(path).ok()) return {Code::kNotFound, "no layer of the task is kept"};
 
-  const std::string& path = layers.rbegin()->second;
   STEPPE_TRY(kernel::Fd lock, lock_directory(root, path, LOCK_SH));
   STEPPE_TRY_VOID(root.stat(path + "/upper"));
   return FailedLayer{data_root + "/" + path + "/upper", std::move(lock)};

@@ -17,7 +17,7 @@ namespace {
 
 // A page in the run directory; version 1.
 constexpr uint16_t kProfileType = frame::kTaskProfile;
-enum ProfileTag : uint16_t { kIsolated = 1, kNamespaces, kUid, kGid, kGroups, kBounding, kAmbient, kFilter, kNoNewPrivileges, kChangeIdentity, kWorkDir, kEnvNames, kAddedEnv, kDeviceCgroup = 20 };
+enum ProfileTag : uint16_t { kIsolated = 1, kNamespaces, kUid, kGid, kGroups, kBounding, kAmbient, kFilter, kNoNewPrivileges, kChangeIdentity, kWorkDir, kEnvNames, kAddedEnv, kDeviceCgroup = 20, kMayPing };
 
 Result<> make_run_dir(const std::string& path) {
   std::string done;
@@ -110,6 +110,7 @@ std::string Profile::encode() const {
   out.text(kEnvNames, join(env_names, "="));
   out.text(kAddedEnv, join(added_env, "\n"));  // passwd(5) has no line breaks in a field
   if (!device_cgroup.empty()) out.text(kDeviceCgroup, device_cgroup);
+  if (may_ping) out.integer(kMayPing, 1);
   return out.finish();
 }
 
@@ -130,6 +131,7 @@ Result<Profile> Profile::decode(ByteView bytes) {
   out.change_identity = in.integer(kChangeIdentity, 1) != 0;
   out.work_dir = in.text(kWorkDir);
   out.device_cgroup = in.text(kDeviceCgroup);
+  out.may_ping = in.integer(kMayPing) != 0;
   for (std::string_view name : split(in.text(kEnvNames), '=')) {
     if (!name.empty()) out.env_names.emplace_back(name);
   }

@@ -83,6 +83,7 @@ struct Profile {
   std::vector<std::string> env_names;   // of the variables that the task was given; values are not for a disk
   std::vector<std::string> added_env;   // "HOME=/var/www": what it has of neither the job nor the host
   std::string device_cgroup = {};       // the directory of its device policy on cgroup v1; empty: none there
+  bool may_ping = false;                // isolate::allow_ping() applies, and `bounding` lacks what that adds
   void set_env(const std::vector<std::string>& whole, const drivers::TaskConfig& config);
   std::string encode() const;
   static Result<Profile> decode(ByteView bytes);

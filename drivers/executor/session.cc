@@ -22,6 +22,7 @@
 
 #include "drivers/api/task_entry.h"
 #include "drivers/executor/tool_root.h"
+#include "drivers/isolate/ping_filter.h"
 #include "drivers/isolate/system_filter.h"
 #include "init/base/text.h"
 #include "init/frame/frame.h"
@@ -236,6 +237,7 @@ Result<> compose(isolate::PlanBuilder& plan, const Host& host, const Profile& pr
     std::vector<sock_filter> filter;
     if (profile.filter) {
       STEPPE_TRY(filter, isolate::build_system_filter(profile.bounding));
+      if (profile.may_ping) isolate::allow_ping(identity.bounding, filter);
     }
     identity.filter = filter;
     plan.step(Op::kOwnPipes, "hand the pipes to the user").a = profile.uid;

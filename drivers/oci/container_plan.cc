@@ -11,6 +11,7 @@
 #include <format>
 #include <map>
 
+#include "drivers/api/kept_layers.h"
 #include "drivers/isolate/script_faults.h"
 #include "drivers/isolate/volume_mounts.h"
 #include "drivers/oci/device_files.h"
@@ -215,6 +216,14 @@ Result<> keep_input_open(executor::Launch& launch) {
   return {};
 }
 
+Result<kernel::DetachedMount> make_container_root(const Start& start) {
+  const std::vector<std::string>& layers = start.task.container->layers;
+  if (!start.config.keeps_layer) return make_overlay(layers, start.scratch, start.nodev);
+
+  STEPPE_TRY(const kernel::Beneath kept, drivers::open_kept_layer(start.data_root, start.task.id, layers));
+  return make_overlay(layers, start.scratch, start.nodev, &kept);
+}
+
 executor::Profile profile_of(const isolate::Identity& identity, uint64_t namespaces) {
   return {.isolated = true,
           .namespaces = namespaces,
@@ -282,7 +291,7 @@ Result<> compose_container(const Start& start, const Runtime& runtime, executor:
 
   isolate::PlanBuilder& plan = launch.plan;
   STEPPE_TRY(const uint64_t namespaces, enter_namespaces(start, runtime, launch));
-  STEPPE_TRY(kernel::DetachedMount root, make_overlay(start.task.container->layers, start.scratch, start.nodev));
+  STEPPE_TRY(kernel::DetachedMount root, make_container_root(start));
   MountTree tree(plan, launch.keep, std::move(root));
   STEPPE_TRY_VOID(announce_gpu_libraries(start, tree).wrap("the GPU's libraries"));
   STEPPE_TRY_VOID(mount_kernel(start, runtime, tree, plan));

@@ -144,8 +144,9 @@ Result<DetachedMount> make_file_system(const std::string& type, const MountOptio
 }
 
 Result<DetachedMount> make_overlay(const std::vector<std::string>& layers, const kernel::Beneath& scratch,
-                                   uint64_t attributes) {
-  STEPPE_TRY_VOID(scratch.make_directories("upper", 0755));
+                                   uint64_t attributes, const kernel::Beneath* kept) {
+  const kernel::Beneath& writable = kept == nullptr ? scratch : *kept;
+  STEPPE_TRY_VOID(writable.make_directories("upper", 0755));
   STEPPE_TRY_VOID(scratch.make_directories("work", 0700));
   // The kernel refuses a layer that occurs twice. Its topmost place decides what is seen.
   std::vector<std::string> top_first;
@@ -157,8 +158,12 @@ Result<DetachedMount> make_overlay(const std::vector<std::string>& layers, const
     STEPPE_TRY_VOID(scratch.make_directories("empty", 0755));
     top_first.push_back(here + "/empty");
   }
-  const MountOptions common = {{"source", "overlay"}, {"upperdir", here + "/upper"}, {"workdir", here + "/work"},
-                               {"index", "off"},      {"redirect_dir", "on"},        {"volatile", ""}};
+  MountOptions common = {{"source", "overlay"},
+                         {"upperdir", std::format("/proc/self/fd/{}/upper", writable.fd())},
+                         {"workdir", here + "/work"},
+                         {"index", "off"},
+                         {"redirect_dir", "on"}};
+  if (kept == nullptr) common.emplace_back("volatile", "");
   MountOptions options = common;
   for (const std::string& layer : top_first) options.emplace_back("lowerdir+", layer);
   Result<DetachedMount> made = make_file_system("overlay", options, attributes);

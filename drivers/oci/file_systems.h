@@ -18,8 +18,9 @@ Result<kernel::DetachedMount> make_file_system(const std::string& type, const Mo
                                                uint64_t attributes);
 
 // An overlay of `layers` (lowest first), with its writable layer in `scratch`. Nothing of it is ever synced.
+// With `kept`, the writable layer is there instead, and fsync(2) works on it.
 Result<kernel::DetachedMount> make_overlay(const std::vector<std::string>& layers, const kernel::Beneath& scratch,
-                                           uint64_t attributes);
+                                           uint64_t attributes, const kernel::Beneath* kept = nullptr);
 
 // A view of a file or directory with all mounts below it.
 Result<kernel::DetachedMount> make_bind(const kernel::Fd& source, uint64_t attributes,

@@ -1,5 +1,6 @@
 #include "drivers/oci/oci_driver.h"
 
+#include <fcntl.h>
 #include <linux/capability.h>
 #include <signal.h>
 #include <string.h>
@@ -14,6 +15,7 @@
 #include <mutex>
 
 #include "drivers/api/failed_layers.h"
+#include "drivers/isolate/ping_filter.h"
 #include "drivers/isolate/system_filter.h"
 #include "drivers/oci/container_plan.h"
 #include "drivers/oci/tool_image.h"
@@ -127,6 +129,22 @@ void apply_limits(const drivers::ContainerConfig& config, const drivers::Contain
     resources.cpu_quota_percent = std::max<int64_t>(1, resources.cpu_mhz * 100 / task.container->mhz_per_core);
     resources.cpu_period_us = config.cpu_period_us;
   }
+  if (config.cpu_percent > 0)
+    resources.cpu_quota_percent = std::min(config.cpu_percent, resources.cpu_quota_percent.value_or(INT64_MAX));
+}
+
+bool has_any_file(const drivers::Container& container, std::initializer_list<const char*> paths) {
+  return std::ranges::any_of(container.layers, [&](const std::string& layer) {
+    const Result<Beneath> top = Beneath::at(layer);
+    return top.ok() &&
+           std::ranges::any_of(paths, [&](const char* path) { return top->open(path, O_PATH | O_NOFOLLOW).ok(); });
+  });
+}
+
+// The C library of 32-bit x86 uses socketcall(2), which isolate::allow_ping() refuses.
+bool is_fit_for_ping(const drivers::Container& container) {
+  return container.process.foreign_architecture.empty() && has_any_file(container, {"bin/ping", "usr/bin/ping"}) &&
+         !has_any_file(container, {"lib/ld-linux.so.2", "usr/lib/ld-linux.so.2"});
 }
 
 Result<> check_selinux(const drivers::ContainerConfig& config) {
@@ -248,6 +266,17 @@ class OciDriver final : public drivers::Driver {
     return wanted & own_capabilities();
   }
 
+  // An owner who has changed allow_caps has decided about net_raw.
+  bool gets_ping(const drivers::TaskConfig& task) const {
+    const drivers::ContainerConfig& config = *task.container->config;
+    if (!config.may_ping || !task.network_namespace || config.privileged || config.unconfined) return false;
+    if (options_.allowed_capabilities != isolate::default_capabilities()) return false;
+
+    const kernel::CapabilitySet raw = kernel::capability_bit(CAP_NET_RAW) & own_capabilities();
+    return isolate::task_capabilities(raw, {}, config.cap_drop, raw).value_or(0) != 0 &&
+           is_fit_for_ping(*task.container);
+  }
+
   Result<> open_once() {
     const std::lock_guard lock(mutex_);
     if (base_) return {};
@@ -296,6 +325,8 @@ class OciDriver final : public drivers::Driver {
     if (!config.privileged && !config.unconfined) {
       STEPPE_TRY(filter, filter_for(runtime.bounding));
     }
+    const bool may_ping = gets_ping(task);
+    if (may_ping) isolate::allow_ping(runtime.bounding, filter);
     runtime.filter = filter;
     // Docker lets the kernel end the process that takes too much, and the container goes on if that is not its first.
     executor::Launch launch{.driver = name_, .config = &task, .standby = &*standby_, .oom_group = false};
@@ -306,6 +337,9 @@ class OciDriver final : public drivers::Driver {
     const uint64_t nodev = config.privileged || devices_->available() ? 0 : MOUNT_ATTR_NODEV;
     const Start start{options_, task, config, *data_root_, scratch, launch.warnings, nodev, systemd};
     STEPPE_TRY_VOID(compose_container(start, runtime, launch));
+    // An earlier release would give `alloc exec` the capability without its filter.
+    launch.profile.may_ping = may_ping;
+    if (may_ping) launch.profile.bounding &= ~kernel::capability_bit(CAP_NET_RAW);
 
     auto started = executor::start(host_, std::move(launch));
     if (started.ok() || foreign.empty()) return started;

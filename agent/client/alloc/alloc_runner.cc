@@ -5,6 +5,7 @@
 
 #include "agent/client/alloc/alloc_job.h"
 #include "agent/client/alloc/reboot_rules.h"
+#include "agent/client/alloc/sibling_rules.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
@@ -357,7 +358,10 @@ void AllocRunner::step_health() {
   const AllocReport report = hook_report();
   const std::optional<std::string>& trouble = report.unhealthy;
   const auto checks = trouble ? HealthMachine::Checks::kFail : HealthMachine::Checks::kPass;
-  const std::optional<bool> verdict = health_->step(views(), restarts, context_.loop.now(), checks);
+  const uint64_t restarts_before = health_->restarts_seen();
+  std::optional<bool> verdict = health_->step(views(), restarts, context_.loop.now(), checks);
+  const uint64_t restarts_now = health_->restarts_seen();
+  if (!verdict && restarts_now != restarts_before && keeps_crashing(context_, *alloc_, restarts_now)) verdict = false;
   if (!verdict) {
     if (const auto wake = health_->wake()) scope_.spawn(wake_health(++health_serial_, *wake));
     return;
@@ -482,7 +486,9 @@ void AllocRunner::request_stop(TaskMachine::KillMode mode) {
 
   const schema::TaskGroup* group = group_of(*alloc_);
   const Duration delay(group != nullptr && mode == TaskMachine::KillMode::kOrderly ? group->shutdown_delay() : 0);
-  if (delay > Duration::zero() && !machine_->stopping() && std::ranges::any_of(views(), &TaskView::running)) {
+  const bool waits =
+      delay > Duration::zero() || (mode == TaskMachine::KillMode::kOrderly && stops_after_others(*alloc_));
+  if (waits && !machine_->stopping() && std::ranges::any_of(views(), &TaskView::running)) {
     if (!std::exchange(stop_delayed_, true)) scope_.spawn(stop_after(delay));
     return;
   }
@@ -499,9 +505,13 @@ void AllocRunner::announce_shutdown_delay(Duration delay) {
 
 // The group's shutdown_delay: its tasks go on serving, and their own delays come after it.
 io::Task<void> AllocRunner::stop_after(Duration delay) {
-  announce_shutdown_delay(delay);
+  if (delay > Duration::zero()) announce_shutdown_delay(delay);
   const Result<> slept = co_await io::sleep_for(context_.loop, delay, scope_.token());
   if (!slept.ok() || detached_) co_return;
+
+  const std::shared_ptr<const schema::Allocation> alloc = alloc_;
+  co_await await_dependents(context_, *alloc, {.stop = scope_.token()});
+  if (detached_ || !stop_asked_) co_return;
   machine_->request_stop(TaskMachine::KillMode::kOrderly);
   schedule_step();
 }
@@ -602,6 +612,9 @@ io::Task<void> AllocRunner::end_with_machine(io::Deadline deadline) {
     announce_shutdown_delay(delay);
     (void)co_await io::sleep_for(context_.loop, delay, deadline.stop);
   }
+
+  const std::shared_ptr<const schema::Allocation> alloc = alloc_;
+  if (std::ranges::any_of(views(), &TaskView::running)) co_await await_dependents(context_, *alloc, deadline);
 
   for (int turn = 0; turn <= kLastKillTurn; ++turn) {
     io::Scope ends(context_.loop);

@@ -7,6 +7,7 @@
 #include "agent/client/context/task_group.h"
 #include "agent/client/services/check_schedule.h"
 #include "agent/client/services/sidecar_routes.h"
+#include "agent/model/groups/docker_life_cycle.h"
 #include "agent/model/groups/start_order.h"
 #include "agent/model/groups/task_check.h"
 #include "agent/schema/alloc.pb.h"
@@ -115,9 +116,15 @@ bool lists_only_running_tasks(const schema::TaskGroup& group) {
   return std::ranges::any_of(group.tasks(), model::asks_for_check) || !model::dependencies_of(group).empty();
 }
 
+bool is_completed(const AllocInput& input, const schema::Task& task) {
+  return progress_of(input, task.name()).phase == TaskPhase::kDead && model::may_complete(input.alloc->job(), task);
+}
+
 bool main_tasks_are_listed(const AllocInput& input, const schema::TaskGroup& group) {
+  const bool one_runs = std::ranges::contains(input.tasks, TaskPhase::kRunning, &TaskProgress::phase);
   return std::ranges::all_of(group.tasks(), [&](const schema::Task& task) {
     const TaskProgress progress = progress_of(input, task.name());
+    if (is_completed(input, task)) return one_runs;
     return task.has_lifecycle() || progress.phase == TaskPhase::kRunning || progress.stays_listed;
   });
 }
@@ -269,7 +276,7 @@ class ServicesHook final : public AllocHook, private AllocChecks {
       const schema::Task* checked = model::asks_for_check(task) ? &task : nullptr;
       if (lives && progress.stays_listed) hold_checks_of(task.name());
       else changed = update_offer(progress, task.services(), lives && runs, checked) || changed;
-      all_run = all_run && (runs || task.has_lifecycle());
+      all_run = all_run && (runs || task.has_lifecycle() || is_completed(input, task));
     }
 
     if (!all_run) hold_checks_of("");

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/client/containers/default_hostname.h"
 #include "agent/client/containers/image_archive.h"
 #include "agent/client/containers/network_specs.h"
 #include "agent/client/containers/port_conflicts.h"
@@ -280,8 +281,7 @@ io::Task<Result<>> ContainerHost::add_names(const NodeNetworks::Request& request
   container.hostname = config.hostname;
   if (container.hostname.empty() && prepared.network_id == request.alloc->id())
     container.hostname = group_hostname(request);
-  if (container.hostname.empty() && own && !config.host_uts)
-    container.hostname = registry::digest_of(prepared.network_id).substr(7, 12);
+  if (container.hostname.empty() && own && !config.host_uts) container.hostname = default_hostname(prepared.network_id);
   DnsSettings wanted = group_dns(request);
   if (!config.dns_servers.empty()) wanted.servers = config.dns_servers;
   if (!config.dns_searches.empty()) wanted.searches = config.dns_searches;

@@ -1,12 +1,19 @@
 #include "agent/client/containers/network_specs.h"
 
+#include <netinet/in.h>
+
 #include <algorithm>
 #include <format>
 #include <map>
+#include <set>
 
+#include "agent/client/containers/default_hostname.h"
 #include "agent/client/context/task_group.h"
 #include "agent/fetch/registry/reference.h"
+#include "agent/model/alloc_status.h"
+#include "agent/model/groups/docker_networks.h"
 #include "agent/model/groups/together.h"
+#include "agent/model/settings/job_settings.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "init/base/or_default.h"
@@ -66,17 +73,67 @@ void add_checked_ports(const google::protobuf::RepeatedPtrField<schema::Service>
 }
 
 // A network's id is a digest, so that it is one word whatever the job is called.
-network::Membership membership_of(const schema::Allocation& alloc, const schema::TaskGroup& group) {
-  const uint64_t instance = model::instance_of_alloc(alloc.job(), alloc.name());
-  const auto id_of = [&](const std::string& network) {
-    return registry::digest_of(std::format("{}/{}/{}/{}", alloc.namespace_(), instance, network, alloc.job_id()))
-        .substr(7, 32);
-  };
+std::string id_of_network(const schema::Allocation& alloc, const schema::TaskGroup& group, const std::string& network) {
+  const schema::Job& job = alloc.job();
+  const bool is_of_namespace = model::has_docker_networking(job) &&
+                               (model::instance_count(job) == 1 || model::shared_networks_of(group).contains(network));
+  const std::string name = is_of_namespace
+                               ? std::format("{}//{}", alloc.namespace_(), model::network_name(job, group, network))
+                               : std::format("{}/{}/{}/{}", alloc.namespace_(),
+                                             model::instance_of_alloc(job, alloc.name()), network, alloc.job_id());
+  return registry::digest_of(name).substr(7, 32);
+}
 
-  network::Membership member{.role = std::format("{}/{}", alloc.namespace_(), alloc.name())};
-  for (const std::string& network : model::networks_of(group)) member.networks.push_back(id_of(network));
-  for (const model::GroupName& name : model::names_of(group))
-    member.names.push_back(id_of(name.network) + "/" + name.name);
+// Docker also answers for a container's name and its host name, and for each name with its network's behind it.
+std::vector<model::GroupName> docker_names_of(const schema::Allocation& alloc, const schema::TaskGroup& group) {
+  const uint64_t replica = model::alloc_index(alloc.name()).value_or(0) / model::instance_count(alloc.job()) + 1;
+  std::vector<model::GroupName> names = model::names_of(group);
+  for (const std::string& network : model::networks_of(group)) {
+    names.push_back({network, lower(std::format("{}-{}-{}", alloc.job_id(), group.name(), replica))});
+    names.push_back({network, default_hostname(alloc.id())});
+  }
+
+  std::set<model::GroupName> all(names.begin(), names.end());
+  for (const auto& [network, name] : names)
+    all.insert({network, std::format("{}.{}", name, model::network_name(alloc.job(), group, network))});
+  // A record has one name a line, and a job's id may be any text.
+  std::erase_if(all, [](const model::GroupName& one) { return one.name.contains('\n'); });
+  return {all.begin(), all.end()};
+}
+
+// Returns the maps of steppe_ports, and takes their ports out of `ports`.
+std::vector<PortMap> take_forwarded(const schema::Allocation& alloc, std::map<std::string, PortMap>& ports) {
+  const schema::TaskGroup& group = *group_of(alloc);
+  const std::vector<model::PortForward> forwards = model::port_forwards_of(group);
+
+  std::vector<PortMap> maps;
+  for (const model::PortForward& forward : forwards) {
+    const std::optional<model::BorrowedPort> borrowed = model::borrowed_port(alloc.job(), group, forward.label);
+    if (!borrowed && !ports.contains(forward.label)) continue;
+
+    PortMap& map =
+        maps.emplace_back(borrowed ? PortMap{.port = borrowed->number, .is_borrowed = true} : ports.at(forward.label));
+    map.to = forward.to;
+    map.protocol = forward.is_udp ? IPPROTO_UDP : IPPROTO_TCP;
+    map.is_local = !forward.address.empty();
+    if (map.is_local) map.host = or_default(kernel::IpAddress::parse(forward.address));
+  }
+  for (const model::PortForward& forward : forwards) ports.erase(forward.label);
+  return maps;
+}
+
+network::Membership membership_of(const schema::Allocation& alloc, const schema::TaskGroup& group) {
+  network::Membership member{.role = std::format("{}/{}", alloc.namespace_(), alloc.name()),
+                             .is_like_docker = model::has_docker_networking(alloc.job()),
+                             .is_internal = job_settings::kInternal.of(group).is_on()};
+
+  // A name is looked up in the job's own networks first.
+  std::vector<std::string> networks = model::networks_of(group);
+  const std::map<std::string, std::string> shared = model::shared_networks_of(group);
+  std::ranges::stable_partition(networks, [&](const std::string& network) { return !shared.contains(network); });
+  for (const std::string& network : networks) member.networks.push_back(id_of_network(alloc, group, network));
+  for (const model::GroupName& name : member.is_like_docker ? docker_names_of(alloc, group) : model::names_of(group))
+    member.names.push_back(id_of_network(alloc, group, name.network) + "/" + name.name);
 
   add_checked_ports(group.services(), member.checked_ports);
   for (const schema::Task& task : group.tasks()) add_checked_ports(task.services(), member.checked_ports);
@@ -102,9 +159,12 @@ std::optional<network::Spec> group_network_spec(const schema::Allocation& alloc,
   } else if (model::stays_together(alloc.job())) {
     out.member = membership_of(alloc, *group_of(alloc));
   }
-  for (auto [label, port] : group_ports(alloc)) {
-    if (any_address) port.host = {};
-    out.ports.push_back(port);
+
+  std::map<std::string, PortMap> ports = group_ports(alloc);
+  if (out.member.is_like_docker) out.ports = take_forwarded(alloc, ports);
+  for (const auto& [label, port] : ports) out.ports.push_back(port);
+  for (PortMap& port : out.ports) {
+    if (any_address && !port.is_local) port.host = {};
   }
   return out;
 }

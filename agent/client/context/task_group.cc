@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "agent/model/alloc_status.h"
+#include "agent/model/groups/docker_life_cycle.h"
 #include "agent/model/groups/start_order.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
@@ -24,7 +25,7 @@ uint64_t disk_limit_mb(const schema::Allocation& alloc) {
 
 bool stays_when_completed(const schema::Allocation& alloc) {
   const schema::TaskGroup* group = group_of(alloc);
-  return group != nullptr && model::runs_once(alloc.job(), *group);
+  return group != nullptr && (model::runs_once(alloc.job(), *group) || model::may_complete(alloc.job(), *group));
 }
 
 bool has_completed(const schema::Allocation& alloc) {

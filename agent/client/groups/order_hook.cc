@@ -5,6 +5,7 @@
 
 #include "agent/client/homes/start_gate.h"
 #include "agent/model/group_data.h"
+#include "agent/model/groups/docker_life_cycle.h"
 #include "agent/model/groups/start_order.h"
 #include "agent/model/groups/task_check.h"
 #include "agent/model/groups/together.h"
@@ -29,9 +30,32 @@ GroupProgress::Stage stage_of(const AllocRunner& runner) {
   for (const schema::Task& task : group_of(runner.alloc())->tasks()) {
     const TaskRunner* running = runner.task(task.name());
     const bool is_main = task.lifecycle().hook().empty();
+    if (running != nullptr && running->snapshot().phase == TaskPhase::kDead &&
+        model::may_complete(runner.alloc().job(), task))
+      continue;
     if (is_main && (running == nullptr || running->snapshot().phase != TaskPhase::kRunning)) return kPending;
   }
   return runner.checks_pass() ? kHealthy : kStarted;
+}
+
+// Under Docker, a container that has exited still counts as started, and not as healthy.
+GroupProgress::Stage docker_stage_of(const AllocRunner& runner) {
+  using enum GroupProgress::Stage;
+  const GroupProgress::Stage stage = stage_of(runner);
+  if (stage == kCompleted && !model::runs_once(runner.alloc().job(), *group_of(runner.alloc()))) return kStarted;
+  if (stage != kPending || runner.recovering() || runner.held() || runner.tasks().empty()) return stage;
+
+  const auto has_started = [](const auto& task) { return task->started_in_this_boot(); };
+  return std::ranges::all_of(runner.tasks(), has_started) ? kStarted : kPending;
+}
+
+// Whether no allocation of the group is going to run on this node.
+bool has_ended_here(const HomeNode& node, const schema::Allocation& own, const std::string& group) {
+  return std::ranges::none_of(node.allocs, [&](const auto& entry) {
+    const schema::Allocation& other = entry.second->alloc();
+    return other.job_id() == own.job_id() && other.namespace_() == own.namespace_() && other.task_group() == group &&
+           !entry.second->finished() && !entry.second->rests();
+  });
 }
 
 std::vector<GroupProgress> progress_beside(const HomeNode& node, const schema::Allocation& own) {
@@ -47,7 +71,9 @@ std::vector<GroupProgress> progress_beside(const HomeNode& node, const schema::A
     const bool failed = has_failed_task(*runner) || !runner->healthy().value_or(true);
     const bool outdated = other.job().version() < job.version();
     if (!runner->desired_to_run() && (!failed || outdated)) continue;
-    found.push_back({other.task_group(), stage_of(*runner), failed, outdated});
+
+    const auto stage = model::has_docker_life_cycle(job) ? docker_stage_of(*runner) : stage_of(*runner);
+    found.push_back({other.task_group(), stage, failed, outdated});
   }
   return found;
 }
@@ -97,6 +123,8 @@ class OrderHook final : public TaskHook {
     std::vector<GroupDependency> dependencies =
         has_run ? model::dependencies_after_reboot(alloc.job(), *group) : model::dependencies_of(*group);
     std::erase_if(dependencies, [&](const GroupDependency& one) {
+      if (has_run && model::has_docker_life_cycle(alloc.job())) return has_ended_here(gate_.node(), alloc, one.group);
+
       const bool is_here =
           model::stays_together(alloc.job()) || std::ranges::contains(beside, one.group, &GroupProgress::group);
       return has_run && !is_here;

@@ -91,7 +91,7 @@ void AllocMachine::find_reason_to_kill(const std::vector<TaskView>& tasks) {
     has_sidecars = has_sidecars || roles_[i].sidecar;
     if (!tasks[i].dead()) {
       alive = true;
-      others_alive = others_alive || !roles_[i].sidecar;
+      others_alive = others_alive || !roles_[i].sidecar || roles_[i].outlives_main;
     } else if (tasks[i].failed) {
       if (failed == nullptr) failed = &roles_[i];
     } else if (roles_[i].leader) {
@@ -116,7 +116,7 @@ bool AllocMachine::gate_is_open(Hook hook, const std::vector<TaskView>& tasks) c
     switch (hook) {
       case Hook::kPrestart: return true;
       case Hook::kMain:
-        if (role.hook != Hook::kPrestart) break;
+        if (role.hook != Hook::kPrestart || (role.may_complete && task.dead() && !task.failed)) break;
         if (role.sidecar ? !task.running() && !task.ever_started : !(task.dead() && !task.failed)) return false;
         break;
       case Hook::kPoststart:

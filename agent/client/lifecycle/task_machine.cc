@@ -192,7 +192,7 @@ TaskEffects TaskMachine::exited(const TaskExit& exit, Moment now) {
     wait_for_restart(out, Duration(0), "", now);
     return out;
   }
-  decide(out, tracker_.after_exit(exit.success() && !unhealthy, now.wall, rng_), now);
+  decide(out, tracker_.after_exit(exit.success() && !unhealthy && !exit.lease_ended, now.wall, rng_), now);
   return out;
 }
 

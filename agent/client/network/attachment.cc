@@ -20,6 +20,8 @@ Membership membership_in(const document::Document& record) {
   Membership member{record.first("role"), lines_in(record, "networks"), lines_in(record, "names"), {}};
   for (const std::string& port : lines_in(record, "checked_ports"))
     member.checked_ports.push_back(static_cast<uint16_t>(parse_uint(port).value_or(0)));
+  member.is_like_docker = record.first("like_docker") == "1";
+  member.is_internal = record.first("internal") == "1";
   return member;
 }
 
@@ -47,6 +49,9 @@ std::string Attachment::encode() const {
     address("host", port.host);
     field("port", port.port);
     field("to", port.to);
+    if (port.protocol != 0) field("protocol", port.protocol);
+    if (port.is_local) field("local", 1U);
+    if (port.is_borrowed) field("borrowed", 1U);
     out.end_object();
   }
   out.end_array();
@@ -61,6 +66,8 @@ std::string Attachment::encode() const {
     field("networks", join(spec.member.networks, "\n"));
     field("names", join(spec.member.names, "\n"));
     field("checked_ports", join(ports, "\n"));
+    if (spec.member.is_like_docker) field("like_docker", 1U);
+    if (spec.member.is_internal) field("internal", 1U);
   }
   field("boot_id", boot_id);
   field("inode", inode);
@@ -99,7 +106,9 @@ Result<Attachment> Attachment::decode(std::string_view text) {
                  .cni_result = in.first("cni_result")};
   for (const document::Document* port : in.all("ports")) {
     out.spec.ports.push_back({address(*port, "host"), static_cast<uint16_t>(number(*port, "port")),
-                              static_cast<uint16_t>(number(*port, "to"))});
+                              static_cast<uint16_t>(number(*port, "to")),
+                              static_cast<uint8_t>(number(*port, "protocol")), number(*port, "local") != 0,
+                              number(*port, "borrowed") != 0});
   }
   return out;
 }

@@ -33,10 +33,15 @@ Result<> configure_inside(const BridgeSettings& bridge, const Attachment& attach
   (void)kernel::set_sysctl(
       std::format("net/ipv6/conf/{}/{}", kInterface, attachment.ipv6.size == 0 ? "disable_ipv6" : "accept_dad"),
       attachment.ipv6.size == 0 ? "1" : "0");
+  // Queries to 127.0.0.11 leave by this link (closed_namespaces.cc).
+  if (attachment.spec.member.is_like_docker)
+    STEPPE_TRY_VOID(kernel::set_sysctl(std::format("net/ipv4/conf/{}/route_localnet", kInterface), "1"));
   STEPPE_TRY_VOID(inside.set_up(link, true));
   for (const auto& [own, subnet] : {std::pair(attachment.ipv4, bridge.ipv4), std::pair(attachment.ipv6, bridge.ipv6)}) {
     if (own.size == 0) continue;
     STEPPE_TRY_VOID(inside.add_address(link, {own, subnet.length}));
+    // Without a route, a connection to the outside fails at once. Answers at a mapped port need one.
+    if (attachment.spec.member.is_internal && attachment.spec.ports.empty()) continue;
     STEPPE_TRY_VOID(
         inside.add_route({.destination = {{.size = own.size}, 0}, .gateway = address_in(subnet, 1), .link = link}));
   }
@@ -164,7 +169,7 @@ Result<> Bridge::connect(kernel::RouteSocket& host, const Attachment& attachment
                                  .peer_name = kInterface,
                                  .peer_namespace = attachment.space.get(),
                                  .peer_address = hardware_address(attachment.ipv4)}));
-  if (settings_.hairpin) STEPPE_TRY_VOID(host.set_hairpin(link_index(name)));
+  if (settings_.hairpin || attachment.spec.member.is_like_docker) STEPPE_TRY_VOID(host.set_hairpin(link_index(name)));
   return kernel::in_network_namespace(attachment.space, [&] { return configure_inside(settings_, attachment); });
 }
 

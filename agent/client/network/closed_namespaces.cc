@@ -22,7 +22,64 @@ netfilter::Rule rule_from(const kernel::IpAddress& source) {
   return rule;
 }
 
+netfilter::Rule rule_to(const kernel::IpAddress& destination) {
+  netfilter::Rule rule;
+  rule.address(netfilter::Side::kDestination, {destination, static_cast<uint8_t>(destination.size * 8)});
+  return rule;
+}
+
+// Sends queries for Docker's name server to the node's. No socket is bound, so a task can still listen on port 53.
+netfilter::Batch name_server_table(const kernel::IpAddress& gateway) {
+  using netfilter::Is, netfilter::Rule, netfilter::Side;
+  constexpr kernel::IpAddress kDockerNameServer{4, {127, 0, 0, 11}};
+  constexpr kernel::IpPrefix kOwnLoopback{{4, {127}}, 8};
+  constexpr uint16_t kNamePort = 53;
+  constexpr int32_t kRawPriority = -300, kDnatPriority = -100, kSnatPriority = 100;
+
+  netfilter::Batch batch(NFPROTO_INET, "steppe-names");
+  batch.replace_table();
+  const netfilter::PortTable server{"server", 4, true};
+  batch.add_port_table(server);
+  for (const uint8_t protocol : {IPPROTO_TCP, IPPROTO_UDP})
+    batch.add_entry(server.name, {kDockerNameServer, protocol, kNamePort, gateway, kNamePort});
+
+  batch.add_base_chain("output", "nat", NF_INET_LOCAL_OUT, kDnatPriority);
+  batch.add_rule("output", Rule().translate_by(server));
+  batch.add_base_chain("postrouting", "nat", NF_INET_POST_ROUTING, kSnatPriority);
+  batch.add_rule(
+      "postrouting",
+      Rule().interface(Side::kDestination, Is::kEqual, kInterface).address(Side::kSource, kOwnLoopback).masquerade());
+
+  // route_localnet would open the task's loopback listeners to its neighbours.
+  batch.add_base_chain("guard", "filter", NF_INET_PRE_ROUTING, kRawPriority);
+  for (const Side side : {Side::kSource, Side::kDestination})
+    batch.add_rule("guard", Rule().interface(Side::kSource, Is::kEqual, kInterface).address(side, kOwnLoopback).drop());
+  return batch;
+}
+
 }  // namespace
+
+void ClosedNamespaces::add_output_filter(const Member& member, netfilter::Batch& batch) const {
+  using netfilter::Rule;
+  constexpr kernel::IpPrefix kLinkLocal{{16, {0xfe, 0x80}}, 10}, kLinkMulticast{{16, {0xff, 0x02}}, 16};
+  batch.add_chain("opened");
+  for (const kernel::IpPrefix& near : {kLinkLocal, kLinkMulticast})
+    batch.add_rule("opened", Rule().address(netfilter::Side::kDestination, near).protocol(IPPROTO_ICMPV6).accept());
+
+  for (const kernel::IpAddress& gateway : gateways_) batch.add_rule("opened", rule_to(gateway).accept());
+  for (const auto& [id, peer] : members_) {
+    for (const kernel::IpAddress& address : {peer.ipv4, peer.ipv6}) {
+      if (address.size != 0 && share_a_network(peer.spec.member, member.spec.member))
+        batch.add_rule("opened", rule_to(address).accept());
+    }
+  }
+  batch.add_rule("opened", Rule().drop());
+
+  batch.add_base_chain("output", "filter", NF_INET_LOCAL_OUT, 0);
+  batch.add_rule(
+      "output",
+      Rule().interface(netfilter::Side::kDestination, netfilter::Is::kEqual, kInterface).unrelated().jump("opened"));
+}
 
 netfilter::Batch ClosedNamespaces::filter_of(const Member& member) const {
   using netfilter::Rule;
@@ -38,8 +95,10 @@ netfilter::Batch ClosedNamespaces::filter_of(const Member& member) const {
     }
   }
   for (const PortMap& port : member.spec.ports) {
-    for (const uint8_t protocol : {IPPROTO_TCP, IPPROTO_UDP})
-      batch.add_rule("unasked", Rule().protocol(protocol).to_port(port.to).accept());
+    for (const uint8_t protocol : {IPPROTO_TCP, IPPROTO_UDP}) {
+      Rule rule = port.is_local ? rule_from(gateways_.front()) : Rule();
+      if (port.carries(protocol)) batch.add_rule("unasked", rule.protocol(protocol).to_port(port.to).accept());
+    }
   }
   for (const uint16_t port : member.spec.member.checked_ports) {
     for (const kernel::IpAddress& gateway : gateways_)
@@ -51,6 +110,7 @@ netfilter::Batch ClosedNamespaces::filter_of(const Member& member) const {
   batch.add_rule(
       "input",
       Rule().interface(netfilter::Side::kSource, netfilter::Is::kEqual, kInterface).unrelated().jump("unasked"));
+  if (member.spec.member.is_internal) add_output_filter(member, batch);
   return batch;
 }
 
@@ -80,6 +140,8 @@ Result<> ClosedNamespaces::rewrite_all() {
 
 Result<> ClosedNamespaces::add(const Attachment& attachment) {
   STEPPE_TRY_VOID(note(attachment));
+  if (attachment.spec.member.is_like_docker)
+    STEPPE_TRY_VOID(members_.at(attachment.spec.id).filter.commit(name_server_table(gateways_.front())));
   return rewrite_peers_of(attachment.spec.member);
 }
 

@@ -37,6 +37,7 @@ class ClosedNamespaces {
   };
 
   netfilter::Batch filter_of(const Member& member) const;
+  void add_output_filter(const Member& member, netfilter::Batch& batch) const;
   Result<> rewrite_peers_of(const Membership& member);
 
   const std::vector<kernel::IpAddress> gateways_;

@@ -30,14 +30,6 @@ PortTable port_table(uint8_t address_size, bool by_address) {
           by_address};
 }
 
-void for_tcp_and_udp(Batch& batch, void (Batch::*change)(const std::string&, const netfilter::PortEntry&),
-                     const std::string& table, netfilter::PortEntry entry) {
-  for (const uint8_t protocol : {IPPROTO_TCP, IPPROTO_UDP}) {
-    entry.protocol = protocol;
-    (batch.*change)(table, entry);
-  }
-}
-
 void add_port_chains(Batch& batch) {
   batch.add_chain("ports");
   for (const bool by_address : {true, false}) {
@@ -87,20 +79,31 @@ void add_bridge_rules(Batch& batch, const BridgeSettings& bridge, const std::vec
 
 }  // namespace
 
+void Firewall::drop_entry(const Key& key, Batch& batch) {
+  if (const auto old = ports_.extract(key)) batch.remove_entry(std::get<0>(key), old.mapped().entry);
+}
+
+void Firewall::put_entry(const Key& key, Mapped mapped, Batch& batch) {
+  drop_entry(key, batch);
+  batch.add_entry(std::get<0>(key), mapped.entry);
+  ports_[key] = std::move(mapped);
+}
+
 void Firewall::change(const Attachment& attachment, bool add, Batch& batch) {
   for (const PortMap& port : attachment.spec.ports) {
     for (const kernel::IpAddress& to : {attachment.ipv4, attachment.ipv6}) {
       if (to.size == 0 || (port.host.size != 0 && port.host.size != to.size)) continue;
       const std::string table = port_table(to.size, port.host.size != 0).name;
-      const Key key{table, port.host.bytes, port.port};
-      if (const auto old = ports_.find(key); old != ports_.end() && (add || old->second.owner == attachment.spec.id)) {
-        for_tcp_and_udp(batch, &Batch::remove_entry, table, old->second.entry);
-        ports_.erase(old);
-      }
       changed_.insert(port.port);
-      if (!add) continue;
-      const Mapped& mapped = ports_[key] = {attachment.spec.id, {port.host, 0, port.port, to, port.to}};
-      for_tcp_and_udp(batch, &Batch::add_entry, table, mapped.entry);
+
+      for (const uint8_t protocol : {IPPROTO_TCP, IPPROTO_UDP}) {
+        const Key key{table, port.host.bytes, port.port, protocol};
+        const bool is_anothers = ports_.contains(key) && ports_.at(key).owner != attachment.spec.id;
+        if (!port.carries(protocol) || (is_anothers && (!add || port.is_borrowed))) continue;
+
+        if (add) put_entry(key, {attachment.spec.id, {port.host, protocol, port.port, to, port.to}}, batch);
+        else drop_entry(key, batch);
+      }
     }
   }
 }
@@ -128,17 +131,14 @@ void Firewall::note_ports(const Attachment& attachment) {
 }
 
 Result<> Firewall::redirect(const PortMap& port) {
-  const Key key{kRedirects, port.host.bytes, port.port};
-  Batch batch(NFPROTO_INET, table_);
-  if (const auto old = ports_.find(key); old != ports_.end()) {
-    if (old->second.entry.to_port == port.to) return {};
-    for_tcp_and_udp(batch, &Batch::remove_entry, kRedirects, old->second.entry);
-    ports_.erase(old);
-  }
+  const auto old = ports_.find({kRedirects, port.host.bytes, port.port, IPPROTO_UDP});
+  if (old != ports_.end() && old->second.entry.to_port == port.to) return {};
 
-  if (port.to != 0) {
-    ports_[key].entry = {port.host, 0, port.port, port.host, port.to};
-    for_tcp_and_udp(batch, &Batch::add_entry, kRedirects, ports_[key].entry);
+  Batch batch(NFPROTO_INET, table_);
+  for (const uint8_t protocol : {IPPROTO_TCP, IPPROTO_UDP}) {
+    const Key key{kRedirects, port.host.bytes, port.port, protocol};
+    if (port.to == 0) drop_entry(key, batch);
+    else put_entry(key, {"", {port.host, protocol, port.port, port.host, port.to}}, batch);
   }
   changed_.insert(port.port);
   return commit_or_rewrite(std::move(batch));
@@ -146,8 +146,8 @@ Result<> Firewall::redirect(const PortMap& port) {
 
 void Firewall::adopt_redirects() {
   for (const netfilter::PortEntry& entry : or_default(socket_.entries(NFPROTO_INET, table_, kRedirects))) {
-    if (entry.protocol != IPPROTO_UDP || kernel::find_listeners({entry.to, entry.to_port}).empty()) continue;
-    ports_[{kRedirects, entry.address.bytes, entry.port}].entry = entry;
+    if (kernel::find_listeners({entry.to, entry.to_port}).empty()) continue;
+    ports_[{kRedirects, entry.address.bytes, entry.port, entry.protocol}].entry = entry;
   }
 }
 
@@ -170,7 +170,7 @@ Result<> Firewall::rewrite() {
   // A redirected query of the host keeps its source, by which the DNS process knows it as local.
   batch.add_rule("postrouting", Rule().interface(Side::kDestination, Is::kEqual, "lo").accept());
   for (const BridgeSettings& bridge : bridges_) add_bridge_rules(batch, bridge, bridges_);
-  for (const auto& [key, mapped] : ports_) for_tcp_and_udp(batch, &Batch::add_entry, std::get<0>(key), mapped.entry);
+  for (const auto& [key, mapped] : ports_) batch.add_entry(std::get<0>(key), mapped.entry);
   STEPPE_TRY_VOID(socket_.commit(std::move(batch)));
 
   STEPPE_TRY(handles_, read_handles());

@@ -48,12 +48,14 @@ class Firewall {
   Result<> forget_stale_flows();
 
  private:
-  using Key = std::tuple<std::string, std::array<uint8_t, 16>, uint16_t>;  // table, address, port
+  using Key = std::tuple<std::string, std::array<uint8_t, 16>, uint16_t, uint8_t>;  // table, address, port, protocol
   struct Mapped {
     std::string owner;
     netfilter::PortEntry entry;
   };
   void change(const Attachment& attachment, bool add, netfilter::Batch& batch);
+  void put_entry(const Key& key, Mapped mapped, netfilter::Batch& batch);
+  void drop_entry(const Key& key, netfilter::Batch& batch);
   Result<> commit_or_rewrite(netfilter::Batch batch);
   Result<std::vector<uint64_t>> read_handles();
 

@@ -15,7 +15,8 @@ io::Task<Result<>> Networks::move_ports(std::string id, std::map<uint16_t, kerne
   bool has_moved = false;
   for (PortMap& port : attachment.spec.ports) {
     const auto now = addresses.find(port.port);
-    if (port.host.size == 0 || now == addresses.end() || now->second.text() == port.host.text()) continue;
+    if (port.host.size == 0 || port.is_local || now == addresses.end() || now->second.text() == port.host.text())
+      continue;
     port.host = now->second;
     has_moved = true;
   }

@@ -9,6 +9,7 @@
 #include "agent/client/services/reporter.h"
 #include "agent/client/services/sidecar_routes.h"
 #include "agent/model/dns_fault.h"
+#include "agent/model/groups/docker_life_cycle.h"
 #include "agent/model/groups/together.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/codec.h"
@@ -227,7 +228,7 @@ io::Task<void> ServiceHost::choose_catalog(std::stop_token stop) {
   attributes_ = {{"steppe.service_catalog", name}};
 
   // Groups that stay together find each other by the built-in name server.
-  std::vector<std::string> features{model::kCheckFeature, model::kOrderFeature};
+  std::vector<std::string> features{model::kDockerFeature, model::kCheckFeature, model::kOrderFeature};
   if (built_in_ && settings_.resolves_for_tasks) features.emplace_back(model::kTogetherFeature);
   attributes_[model::kJobFeaturesAttribute] = join(features, ",");
   if (!built_in_) co_return;

@@ -4,5 +4,5 @@ steppe_room(agent/client/task_hooks
         agent/model/standby agent/client/containers agent/client/context agent/client/devices agent/client/hooks agent/client/lifecycle
         agent/client/link agent/client/services agent/client/task_sources agent/client/templates agent/fetch
         agent/lib/gotemplate agent/model agent/services/providers agent/services/proxy agent/schema drivers/api init/base init/io
-        init/sys/kernel
+        agent/model/groups agent/model/settings init/sys/kernel
   TEST_ROOMS tests/sim)

@@ -2,8 +2,12 @@
 
 #include <algorithm>
 
+#include "agent/model/groups/docker_life_cycle.h"
+#include "agent/model/groups/docker_networks.h"
 #include "agent/model/interpolate.h"
+#include "agent/model/settings/job_settings.h"
 #include "agent/schema/alloc.pb.h"
+#include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
 #include "drivers/api/container_config.h"
 #include "init/base/text.h"
@@ -17,6 +21,14 @@ int64_t mhz_per_core(const schema::Node& node) {
   return node.node_resources().cpu().cpu_shares() / std::max<int64_t>(1, count);
 }
 
+std::shared_ptr<const drivers::ContainerConfig> with_job_settings(drivers::ContainerConfig config,
+                                                                  const TaskInput& input) {
+  config.cpu_percent = static_cast<int64_t>(job_settings::kCpuPercent.of(*input.task).number.value_or(0));
+  config.keeps_layer = model::has_docker_life_cycle(input.alloc->job());
+  config.may_ping = model::has_docker_networking(input.alloc->job());
+  return std::make_shared<const drivers::ContainerConfig>(std::move(config));
+}
+
 class ContainerConfigHook final : public TaskHook {
  public:
   explicit ContainerConfigHook(const drivers::Driver& driver) : driver_(driver) {}
@@ -26,7 +38,7 @@ class ContainerConfigHook final : public TaskHook {
 
     HookOutput output{.container = drivers::Container{.space = input.alloc->namespace_(),
                                                       .mhz_per_core = mhz_per_core(*input.node),
-                                                      .config = config}};
+                                                      .config = with_job_settings(*config, input)}};
     for (const auto& [label, port] : config->port_map)
       output.process_env["NOMAD_PORT_" + model::clean_env_name(label)] = std::to_string(port);
     co_return output;

@@ -2,6 +2,9 @@
 
 #include <algorithm>
 
+#include "agent/model/groups/docker_life_cycle.h"
+#include "agent/schema/alloc.pb.h"
+
 namespace steppe::client {
 namespace {
 
@@ -10,6 +13,17 @@ constexpr Duration kFetchLimit = std::chrono::seconds(10), kFetchWait = std::chr
 io::Task<void> stop_at_change(Lookups& lookups, std::shared_ptr<const KnownVariables> known, io::Scope& waiting) {
   (void)co_await lookups.wait_changed(std::move(known), {.stop = waiting.token()});
   waiting.request_stop();
+}
+
+// A user of Docker expects a service to start from its host's disk alone.
+Error explain_wait_for_secrets(const TaskInput& input, const Error& error) {
+  const bool is_unanswered = error.code() != Code::kDenied && error.code() != Code::kCancelled;
+  if (!is_unanswered || stores_values(input) || !model::has_docker_life_cycle(input.alloc->job())) return error;
+
+  return {error.code(),
+          "the service needs its secrets from a server, and only an edge node (client { edge = true }) "
+          "keeps them over a reboot: " +
+              error.message()};
 }
 
 }  // namespace
@@ -99,7 +113,9 @@ io::Task<Result<>> TaskSources::fetch_patiently(Wait wait, std::stop_token stop)
     const Result<> done = co_await fetch(wait, stop);
     if (done.ok() || !worth_retrying(from_outside(done.error()))) co_return done;
 
-    const Result<> paused = co_await retry.pause(done.error(), stop);
+    const bool needs_secrets = wait == Wait::kNo && !variables_.empty();
+    const Error shown = needs_secrets ? explain_wait_for_secrets(context_.task.input(), done.error()) : done.error();
+    const Result<> paused = co_await retry.pause(shown, stop);
     if (!paused.ok()) co_return from_outside(done.error());
   }
 }

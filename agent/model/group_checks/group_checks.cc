@@ -6,6 +6,7 @@
 
 #include "agent/model/constraint.h"
 #include "agent/model/group_data.h"
+#include "agent/model/groups/docker_networks.h"
 #include "agent/model/groups/service_state.h"
 #include "agent/model/groups/start_order.h"
 #include "agent/model/groups/task_check.h"
@@ -22,7 +23,7 @@ namespace {
 
 // Each allocation's firewall has a rule for each of the others.
 constexpr uint64_t kMaxAllocsTogether = 250;
-constexpr size_t kMaxNamesOfGroup = 256, kMaxNameBytes = 253;
+constexpr size_t kMaxNamesOfGroup = 256, kMaxNameBytes = 253, kMaxPortForwards = 2048;
 
 template <class... Arguments>
 Error refused(std::format_string<Arguments...> text, Arguments&&... arguments) {
@@ -72,6 +73,37 @@ Result<> check_own_network(const schema::TaskGroup& group) {
       return refused("task \"{}\": remove network_mode, which takes it out of the job's network", task.name());
   }
   return {};
+}
+
+Result<> check_port_forwards(const schema::Job& job, const schema::TaskGroup& group) {
+  const char* key = job_settings::kPorts.key;
+  STEPPE_TRY(const std::vector<PortForward> forwards, parse_port_forwards(group));
+  if (forwards.size() > kMaxPortForwards) return refused("meta {} can have {} entries", key, kMaxPortForwards);
+
+  for (const PortForward& forward : forwards) {
+    if (has_port(group, forward.label)) continue;
+    if (!borrowed_port(job, group, forward.label))
+      return refused("meta {}: \"{}\" is no port of the group, and no static port of another", key, forward.label);
+    if (!forward.address.empty())
+      return refused("meta {}: \"{}\" is another group's port, so it cannot have an address", key, forward.label);
+  }
+  return {};
+}
+
+Result<> check_docker_networking(const schema::Job& job, const schema::TaskGroup& group) {
+  const bool is_bridged = !group.networks().empty() && group.networks(0).mode() == "bridge";
+  for (const char* key : {job_settings::kSharedNetworks.key, job_settings::kInternal.key, job_settings::kPorts.key}) {
+    if (group.meta().contains(key) && !(is_bridged && has_docker_networking(job)))
+      return refused("meta {} needs a bridge network, and {} = \"docker\" in the job's meta", key,
+                     job_settings::kNetworking.key);
+  }
+
+  for (const auto& [network, name] : shared_networks_of(group)) {
+    if (std::ranges::contains(networks_of(group), network) && is_network_name(name)) continue;
+    return refused("meta {}: \"{}:{}\" must be one of its {}, and a name of letters, digits, '-', '_' and '.'",
+                   job_settings::kSharedNetworks.key, network, name, job_settings::kNetworks.key);
+  }
+  return check_port_forwards(job, group);
 }
 
 Result<> check_instances(const schema::Job& job, const schema::TaskGroup& group) {
@@ -137,6 +169,9 @@ Result<> check_task(const schema::Task& task) {
     return refused("meta {} = \"image\" needs a container, and the driver is {}", job_settings::kCheck.key,
                    task.driver());
 
+  if (job_settings::kCpuPercent.of(task).is_given && !drivers::is_container_driver(task.driver()))
+    return refused("meta {} needs a container, and the driver is {}", job_settings::kCpuPercent.key, task.driver());
+
   const bool starts_first = task.lifecycle().hook() == "prestart" && task.lifecycle().sidecar();
   if (is_awaited(task) && !starts_first)
     return refused(R"(meta {} needs lifecycle {{ hook = "prestart" sidecar = true }})", job_settings::kAwaited.key);
@@ -151,7 +186,8 @@ Result<> check_group(const schema::Job& job, const schema::TaskGroup& group) {
   for (const schema::Task& task : group.tasks())
     STEPPE_TRY_VOID(check_task(task).wrap(std::format("task \"{}\"", task.name())));
   STEPPE_TRY_VOID(check_dependencies(job, group));
-  return check_together(job, group);
+  STEPPE_TRY_VOID(check_together(job, group));
+  return check_docker_networking(job, group);
 }
 
 // Removes the groups that wait for none of the remaining ones. Each group that is left then waits for another that is
@@ -182,6 +218,8 @@ Result<> check_job_keys(const schema::Job& job) {
       return refused("meta {} needs a service job with {} = \"true\"", job_settings::kInstances.key,
                      job_settings::kTogether.key);
   }
+  if (job_settings::kNetworking.of(job).word == "docker" && !stays_together(job))
+    return refused("meta {} needs {} = \"true\"", job_settings::kNetworking.key, job_settings::kTogether.key);
   if (!stays_together(job)) return {};
 
   for (const schema::Constraint& constraint : job.constraints()) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "agent/model/groups/docker_life_cycle.h"
 #include "agent/model/groups/start_order.h"
 #include "agent/model/groups/task_check.h"
 #include "agent/model/settings/job_settings.h"
@@ -51,6 +52,7 @@ std::vector<GroupName> names_of(const schema::TaskGroup& group) {
 
 std::string needed_features(const schema::Job& job, const schema::TaskGroup& group) {
   std::vector<std::string> features;
+  if (needs_docker_feature(job, group)) features.emplace_back(kDockerFeature);
   if (std::ranges::any_of(group.tasks(), asks_for_check)) features.emplace_back(kCheckFeature);
   if (runs_once(job, group) || !dependencies_of(group).empty() || std::ranges::any_of(group.tasks(), is_awaited))
     features.emplace_back(kOrderFeature);

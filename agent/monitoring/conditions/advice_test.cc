@@ -71,6 +71,7 @@ std::vector<Advice> other_steps(const std::string& name) {
           steps::some_node_details(),
           steps::copy_files("red"),
           steps::revert_job(named),
+          steps::revert_job_to(named, 1, 2),
           steps::put_variable(named),
           steps::put_some_variable("red"),
           steps::attach_policy(named),

@@ -7,6 +7,8 @@
 #include "agent/fleets/fleet.h"
 #include "agent/model/cron.h"
 #include "agent/model/group_index.h"
+#include "agent/model/groups/docker_networks.h"
+#include "agent/model/settings/job_settings.h"
 #include "agent/model/updates/protocol.h"
 #include "agent/monitoring/conditions/backup_conditions.h"
 #include "agent/monitoring/conditions/check_diagnosis.h"
@@ -20,6 +22,7 @@
 #include "agent/monitoring/conditions/standby_conditions.h"
 #include "agent/monitoring/conditions/steps.h"
 #include "agent/monitoring/conditions/task_diagnosis.h"
+#include "agent/scheduler/shared_networks.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/plan.pb.h"
 #include "agent/server/restarts/restart_rules.h"
@@ -82,6 +85,7 @@ class JobExamination {
     examine_deployment();
     examine_restart();
     examine_ports();
+    examine_networks();
     if (job_.status() != state::JobStatus::kDead) examine_upstreams(snapshot_, spec_, history_.acls, out_);
     examine_copies(snapshot_, spec_, now_, out_);
     examine_standbys(snapshot_, spec_, now_, out_);
@@ -433,7 +437,38 @@ class JobExamination {
                                                                       steps::revert_job({job_.ns(), job_.id()})});
     diagnosis.cause = std::format("version {} failed to deploy{}: {}", failed->job_version(),
                                   rolled_back ? " and was rolled back" : "", diagnosis.cause);
+    if (const std::optional<uint64_t> stable = rolled_back ? std::nullopt : stable_project_version()) {
+      diagnosis.next_step = (known ? known->next_step : "correct the project and run it again") + ". To go back, run " +
+                            steps::revert_job_to({job_.ns(), job_.id()}, *stable, job_.version());
+    }
     out_.add(kDeploymentFailed, "", diagnosis);
+  }
+
+  // `compose down` has deleted the secrets of the versions before it.
+  std::optional<uint64_t> stable_project_version() const {
+    if (!job_settings::kCompose.of(spec_).is_on()) return std::nullopt;
+
+    for (const state::JobVersionView& view : snapshot_.job_versions(job_.ns(), job_.id())) {
+      const schema::Job version = view.decode();
+      if (version.stop()) break;
+      if (version.stable() && version.version() != job_.version()) return version.version();
+    }
+    return std::nullopt;
+  }
+
+  void examine_networks() {
+    // Of two jobs on one network, at least one names it.
+    const auto shares = [](const schema::TaskGroup& group) { return !model::shared_networks_of(group).empty(); };
+    if (std::ranges::none_of(spec_.task_groups(), shares)) return;
+
+    // The other jobs' changes cause no look at this one.
+    out_.before(now_, now_ + std::chrono::minutes(1));
+    for (const scheduler::NetworkSplit& split : scheduler::network_splits(snapshot_, spec_)) {
+      const Advice step = split.both_have_data
+                              ? "join them with " + Advice(split.move_command(job_.ns()))
+                              : "put both in one pool, make room for both on one node, and run them again";
+      out_.add(kNetworkSplit, split.network, {split.cause(), step});
+    }
   }
 
   void examine_restart() {

@@ -29,6 +29,7 @@ inline constexpr Kind kServiceStarting{"service-starting", kInfo, std::chrono::s
 inline constexpr Kind kPortUnpublished{"port-unpublished", kInfo};
 inline constexpr Kind kPortSilent{"port-silent", kInfo};
 inline constexpr Kind kItemMissing{"item-missing", kInfo};
+inline constexpr Kind kNetworkSplit{"network-split", kWarning, std::chrono::seconds(30)};
 inline constexpr Kind kNameShared{"name-shared", kWarning};
 inline constexpr Kind kAskerUnknown{"asker-unknown", kInfo};
 inline constexpr Kind kTaskFailing{"task-failing", kCritical};
@@ -110,27 +111,27 @@ inline constexpr Kind kCertificateMissing{"certificate-missing", kCritical, std:
 inline constexpr Kind kNameMisdirected{"name-misdirected", kCritical};
 inline constexpr Kind kDataUnprotected{"data-unprotected", kWarning, std::chrono::minutes(15)};
 
-inline constexpr Kind kKinds[] = {kServiceDown,      kCheckFailing,        kServiceStarting,    kPortUnpublished,
-                                  kItemMissing,      kNameShared,          kAskerUnknown,       kTaskFailing,
-                                  kTaskWaiting,      kAccessDenied,        kCallDenied,         kUnplaced,
-                                  kTaskHeldBack,     kWaitsForHome,        kDataSplit,          kDataLost,
-                                  kDataMissing,      kDataNotShared,       kDataNotKept,        kHomesNotAwaited,
-                                  kImagesNotPinned,  kStandbyStale,        kStandbyOff,         kFailoverFailed,
-                                  kRunsSkipped,      kDownloadFailing,     kDevicesLeftBehind,  kDevicesIdle,
-                                  kVersionStopped,   kUpdateWaits,         kUpdateLocked,       kDeploymentFailed,
-                                  kRunFailed,        kRestartFailed,       kNodeDown,           kNodeDisconnected,
-                                  kNodeFull,         kVolumeFull,          kVolumeMoving,       kVolumeMoveFailed,
-                                  kDiskFailing,      kDriveWorn,           kDriveFailing,       kArrayDegraded,
-                                  kBondDegraded,     kMemoryErrors,        kMemoryFailing,      kOverheating,
-                                  kUndervoltage,     kConnectionsFull,     kPartitionDamaged,   kDiskBypassed,
-                                  kDeviceUnhealthy,  kMachineCrashed,      kServerDown,         kQuorumAtRisk,
-                                  kServerLogDamaged, kTwoServers,          kAgentRefused,       kProfileFailed,
-                                  kRolloutPaused,    kCertificateExpiring, kChannelFailing,     kLogsFailing,
-                                  kLinkCostly,       kNotificationFailing, kBackupStale,        kBackupFailing,
-                                  kBackupsPaused,    kResticTooOld,        kContentMissing,     kRouteRefused,
-                                  kRoutePending,     kCaddyfileRefused,    kCertificateMissing, kNameMisdirected,
-                                  kDataUnprotected,  kPortSilent,          kDnsFailing,         kLeaderUnstable,
-                                  kInstancesMissing, kPortReserved,        kVariableWithheld,   kUpgradeNotFinal,
-                                  kServerDiskSlow,   kServerStarved};
+inline constexpr Kind kKinds[] = {kServiceDown,      kCheckFailing,     kServiceStarting,     kPortUnpublished,
+                                  kItemMissing,      kNameShared,       kNetworkSplit,        kAskerUnknown,
+                                  kTaskFailing,      kTaskWaiting,      kAccessDenied,        kCallDenied,
+                                  kUnplaced,         kTaskHeldBack,     kWaitsForHome,        kDataSplit,
+                                  kDataLost,         kDataMissing,      kDataNotShared,       kDataNotKept,
+                                  kHomesNotAwaited,  kImagesNotPinned,  kStandbyStale,        kStandbyOff,
+                                  kFailoverFailed,   kRunsSkipped,      kDownloadFailing,     kDevicesLeftBehind,
+                                  kDevicesIdle,      kVersionStopped,   kUpdateWaits,         kUpdateLocked,
+                                  kDeploymentFailed, kRunFailed,        kRestartFailed,       kNodeDown,
+                                  kNodeDisconnected, kNodeFull,         kVolumeFull,          kVolumeMoving,
+                                  kVolumeMoveFailed, kDiskFailing,      kDriveWorn,           kDriveFailing,
+                                  kArrayDegraded,    kBondDegraded,     kMemoryErrors,        kMemoryFailing,
+                                  kOverheating,      kUndervoltage,     kConnectionsFull,     kPartitionDamaged,
+                                  kDiskBypassed,     kDeviceUnhealthy,  kMachineCrashed,      kServerDown,
+                                  kQuorumAtRisk,     kServerLogDamaged, kTwoServers,          kAgentRefused,
+                                  kProfileFailed,    kRolloutPaused,    kCertificateExpiring, kChannelFailing,
+                                  kLogsFailing,      kLinkCostly,       kNotificationFailing, kBackupStale,
+                                  kBackupFailing,    kBackupsPaused,    kResticTooOld,        kContentMissing,
+                                  kRouteRefused,     kRoutePending,     kCaddyfileRefused,    kCertificateMissing,
+                                  kNameMisdirected,  kDataUnprotected,  kPortSilent,          kDnsFailing,
+                                  kLeaderUnstable,   kInstancesMissing, kPortReserved,        kVariableWithheld,
+                                  kUpgradeNotFinal,  kServerDiskSlow,   kServerStarved};
 
 }  // namespace steppe::conditions

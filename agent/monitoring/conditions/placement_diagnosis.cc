@@ -4,6 +4,7 @@
 #include <format>
 #include <set>
 
+#include "agent/model/groups/docker_networks.h"
 #include "agent/model/groups/together.h"
 #include "agent/monitoring/conditions/edge_fleet.h"
 #include "agent/monitoring/conditions/home_conditions.h"
@@ -169,8 +170,11 @@ Diagnosis explain(const Unplaced& what, const scheduler::GroupAsk& ask, const sc
       "change the job, or add a node that suits it; " + steps::some_node_details() + " shows what a node has";
 
   if (cause.key == scheduler::kNotTogether) {
-    return {"it stays together with the job's other groups, whose node or whose data's node cannot take it",
-            "bring that node back or make room on it; " + steps::some_node_details() + " shows what a node has"};
+    const char* others = model::has_docker_networking(what.job) ? " and the jobs on its networks" : "";
+    return {
+        std::format("it stays together with the job's other groups{}, whose node or whose data's node cannot take it",
+                    others),
+        "bring that node back or make room on it; " + steps::some_node_details() + " shows what a node has"};
   }
   if (cause.kind == kShortage && model::stays_together(what.job)) {
     return {std::format("the groups that stay together lack {} on {}", cause.key, nodes),

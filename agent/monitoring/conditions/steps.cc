@@ -6,6 +6,7 @@
 #include "agent/http/message.h"
 #include "agent/schema/backup_repositories.pb.h"
 #include "agent/schema/codec.h"
+#include "agent/schema/rpc.pb.h"
 #include "agent/schema/standby.pb.h"
 #include "agent/server/rights/task_rules.h"
 
@@ -154,6 +155,18 @@ Advice copy_files(std::string_view space) {
 }
 
 Advice revert_job(Named job) { return CommandLine("job revert").in(job.space).operand(job.id).placeholder("VERSION"); }
+
+Advice revert_job_to(Named job, uint64_t version, uint64_t current) {
+  schema::JobRevertRequest request;
+  request.set_job_id(std::string(job.id));
+  request.set_job_version(version);
+  request.set_enforce_prior_version(current);
+
+  schema::AdviceCall call =
+      button("Revert", {"PUT", job_path(job, "revert"), schema::write_json(request)}, "submit-job");
+  call.set_question(std::format("Go back to version {}? What the failed version has written stays.", version));
+  return CommandLine("job revert").in(job.space).operand(job.id).operand(std::to_string(version)).call(std::move(call));
+}
 
 Advice put_variable(Named variable) {
 // The command reads these two forms as a file.

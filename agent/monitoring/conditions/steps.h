@@ -56,6 +56,8 @@ Advice some_alloc_status();
 Advice some_node_details();
 Advice copy_files(std::string_view space);
 Advice revert_job(Named job);
+// The button works only while `current` is the job's version.
+Advice revert_job_to(Named job, uint64_t version, uint64_t current);
 Advice put_variable(Named variable);
 Advice put_some_variable(std::string_view space);
 Advice attach_policy(Named job);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/model/groups/docker_life_cycle.h"
 #include "agent/model/groups/start_order.h"
 #include "agent/model/reschedule.h"
 #include "agent/model/pinned_image.h"
@@ -47,7 +48,8 @@ void judge_alloc(const DeploymentLook& look, const schema::Allocation& alloc, De
   }
   if (!unhealthy(alloc) || look.devices_decide) return;
   const schema::DeploymentState& state = group->second;
-  if (state.progress_deadline() == 0) {
+  // With Docker's life cycle the node has tried again already, and a replacement would run on the same node.
+  if (state.progress_deadline() == 0 || (model::has_docker_life_cycle(*look.job) && look.job->type() == "service")) {
     fail(verdict, kDeploymentFailedAllocs, state.auto_revert());
     return;
   }

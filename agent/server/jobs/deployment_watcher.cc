@@ -11,6 +11,7 @@
 #include "agent/server/core/duty_list.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/jobs/deployment_waits.h"
+#include "agent/server/jobs/stateless_revert.h"
 #include "agent/state/job_key.h"
 #include "agent/state/tables/tables.h"
 
@@ -244,7 +245,9 @@ io::Task<void> DeploymentWatcher::look_at(DeploymentId id) {
     case Act::kNone: break;
     case Act::kFail: {
       core_.log.info("deployment failed", {{"deployment", id}, {"job", picture->deployment.job_id()}, {"why", verdict.description}});
-      auto failed = co_await fail_deployment(core_, id, verdict.description, verdict.rollback);
+      const bool rollback = verdict.rollback || reverts_by_itself(core_.store.snapshot(), picture->deployment.namespace_(),
+                                                                  picture->deployment.job_id());
+      auto failed = co_await fail_deployment(core_, id, verdict.description, rollback);
       if (!failed.ok()) done = std::move(failed).error();
       break;
     }

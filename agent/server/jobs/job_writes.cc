@@ -31,6 +31,7 @@
 #include "agent/server/jobs/deployment_waits.h"
 #include "agent/server/jobs/job_endpoint.h"
 #include "agent/server/jobs/job_items.h"
+#include "agent/server/jobs/project_warnings.h"
 #include "agent/server/jobs/tag_lookups.h"
 #include "agent/server/core/namespace_rules.h"
 #include "agent/server/core/off_loop.h"
@@ -187,6 +188,7 @@ Outcome<Admission> admit_job(const Core& core, const state::Snapshot& snapshot, 
   }
   warn_of_waiting(*job, &verdict);
   for (std::string& warning : scheduler::stranding_warnings(snapshot, *job)) verdict.warnings.push_back(std::move(warning));
+  for (std::string& warning : project_warnings(snapshot, *job)) verdict.warnings.push_back(std::move(warning));
   const rights::Acls acls = core.settings.acl.enabled ? rights::Acls::kOn : rights::Acls::kOff;
   for (std::string& warning : rights::warnings_of(*job, rights::missing_rights(snapshot, *job, acls))) verdict.warnings.push_back(std::move(warning));
   model::canonicalize_as_stored(job);

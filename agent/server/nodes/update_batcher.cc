@@ -17,6 +17,7 @@
 #include "agent/schema/log.pb.h"
 #include "agent/schema/plan.pb.h"
 #include "agent/schema/rpc.pb.h"
+#include "agent/server/nodes/network_followers.h"
 #include "agent/state/edge/edge_nodes.h"
 #include "agent/state/job_key.h"
 
@@ -191,6 +192,8 @@ void UpdateBatcher::add_evals(schema::LogAllocClientUpdate* command) {
     eval.set_job_modify_index(job.job_modify_index());
     evals.emplace(key, std::move(eval));
   }
+  for (const schema::Evaluation& eval : evals_of_network_followers(core_, snapshot, *command))
+    evals.emplace(state::job_key(eval.namespace_(), eval.job_id()), eval);
   for (auto& [key, eval] : evals) *command->add_evals() = std::move(eval);
 }
 

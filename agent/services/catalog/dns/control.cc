@@ -40,6 +40,8 @@ enum Field : uint16_t {
   kWanted,
   kNodeLocal,
   kFailureReason,
+  kAsksInTurn,
+  kInternalTask,
 };
 
 frame::Builder frame_of(Verb verb) {
@@ -67,6 +69,8 @@ std::string encode_record(const Record& record) {
       .text(kDatacenter, record.datacenter)
       .text(kTags, record.tags);
   if (record.node_local) frame.integer(kNodeLocal, 1);
+  if (record.asks_networks_in_turn) frame.integer(kAsksInTurn, 1);
+  if (record.is_internal) frame.integer(kInternalTask, 1);
   return frame.finish();
 }
 
@@ -83,7 +87,9 @@ Record record_in(const frame::Message& frame) {
           .space = std::string(frame.text(kSpace)),
           .datacenter = std::string(frame.text(kDatacenter)),
           .tags = std::string(frame.text(kTags)),
-          .node_local = frame.integer(kNodeLocal) != 0};
+          .node_local = frame.integer(kNodeLocal) != 0,
+          .asks_networks_in_turn = frame.integer(kAsksInTurn) != 0,
+          .is_internal = frame.integer(kInternalTask) != 0};
 }
 
 std::vector<std::string> words_in(std::string_view text) {

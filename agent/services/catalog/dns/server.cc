@@ -72,6 +72,7 @@ std::optional<std::string> Server::answer_at_once(std::string_view packet, const
   if (!is_in_zone(*query)) {
     std::string reply = answer_reverse(sources_.table, *query, limit_of(*query, stream));
     if (!reply.empty()) return reply;
+    if (local && is_asker_internal(zone_for(from))) return refusal(*query, Status::kFailure);
     return local ? std::nullopt : std::optional(refusal(*query, Status::kRefused));
   }
   if (sources_.demand != nullptr && !sources_.demand->use(topic_of(*query))) return std::nullopt;

@@ -30,6 +30,8 @@ struct Record {
   std::string datacenter = {};  // empty: any
   std::string tags = {};  // with a line break after each
   bool node_local = false;  // only this node and its tasks reach the address
+  bool asks_networks_in_turn = false;  // kTask: only the first of its networks that has a name answers
+  bool is_internal = false;  // kTask: its queries are not forwarded
 
   bool operator==(const Record&) const = default;
 };

@@ -282,6 +282,7 @@ std::string answer_peer(const Zone& zone, const Query& query, size_t limit, Rng&
   for (const std::string_view network : split(task->tags, '\n')) {
     for (const Record* peer : zone.table.named(Record::Kind::kPeer, concat({network, "/", dotted(query.labels)})))
       targets.push_back(target_of(*peer));
+    if (task->asks_networks_in_turn && !targets.empty()) break;
   }
   if (targets.empty()) return "";
   for (size_t i = targets.size(); i > 1; --i) std::swap(targets[i - 1], targets[rng.below(i)]);
@@ -289,6 +290,11 @@ std::string answer_peer(const Zone& zone, const Query& query, size_t limit, Rng&
   Reply reply(query, Status::kOk, limit);
   add_records(addresses_of(targets, {}).bytes, query.type, Section::kAnswer, kAskedName, reply);
   return std::move(reply).finish();
+}
+
+bool is_asker_internal(const Zone& zone) {
+  const Record* task = asking_task(zone);
+  return task != nullptr && task->is_internal;
 }
 
 std::string answer_reverse(const Table& table, const Query& query, size_t limit) {

@@ -41,6 +41,9 @@ std::string topic_of_host(std::string_view name);
 // The answer to a task that asks for one of the groups that it stays together with. Empty for any other query.
 std::string answer_peer(const Zone& zone, const Query& query, size_t limit, Rng& rng);
 
+// Whether the asker is a task that must not reach the outside, which a forwarded query would.
+bool is_asker_internal(const Zone& zone);
+
 // The answer to a PTR query for the address of a node or an instance. Empty for any other query.
 std::string answer_reverse(const Table& table, const Query& query, size_t limit);
 
