@@ -7,6 +7,7 @@
 #include "agent/cli/backup/commands.h"
 #include "agent/cli/cluster/commands.h"
 #include "agent/cli/compose/commands.h"
+#include "agent/cli/compose/docker_words.h"
 #include "agent/cli/container/commands.h"
 #include "agent/cli/content/commands.h"
 #include "agent/cli/data/commands.h"
@@ -160,7 +161,7 @@ io::Task<int> run_command(Context& context, std::string program, std::vector<std
     aim.assign(words.begin() + 1, end);
     words.erase(words.begin() + 1, end);
   }
-  put_compose_verb_first(words);
+  respell_docker_words(words, commands(), common_flags());
   const Found found = find_command(words);
   if (found.command == nullptr) {
     context.ui().error(words.empty() ? help_of_all(program) : no_such_command(program, "", words[0]));

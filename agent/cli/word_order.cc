@@ -20,6 +20,7 @@ bool takes_next_word(const std::vector<Flags::Spec>& specs, std::string_view opt
 
 std::optional<size_t> names_before_program(std::string_view command) {
   if (command == "alloc debug" || command == "alloc exec" || command == "var lock") return 1;
+  if (command == "compose exec" || command == "compose run") return 1;
   if (command == "machine debug") return 0;
   return std::nullopt;
 }

@@ -51,7 +51,7 @@ void add_unknown_binds(const Node& service, std::vector<std::string>& refusals) 
 
 }  // namespace
 
-Result<Translation> translate_pasted(const PastedFile& pasted) {
+Result<Translation> translate_pasted(const PastedFile& pasted, const TranslateOptions& recorded) {
   if (pasted.name.size() > kMaxFolderName) return {Code::kInvalid, "the project's name is too long"};
 
   std::string name = pasted.name.empty() ? "app" : pasted.name;
@@ -68,7 +68,7 @@ Result<Translation> translate_pasted(const PastedFile& pasted) {
   }
   if (!refusals.empty()) return {Code::kInvalid, join(refusals, "\n")};
 
-  STEPPE_TRY(Translation out, translate(project, {}, files));
+  STEPPE_TRY(Translation out, translate(project, recorded, files));
   if (!out.uploads.empty())
     return {Code::kInvalid, std::format("{} must be uploaded: {}", out.uploads[0], kUseTheCommand)};
   for (const Need& need : out.needs) out.notes.push_back(need.text);

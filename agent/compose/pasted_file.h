@@ -13,6 +13,6 @@ struct PastedFile {
 };
 
 // Reads no file. Refuses what needs the project's folder: builds, and binds that may be uploads. Its needs are notes.
-Result<Translation> translate_pasted(const PastedFile& pasted);
+Result<Translation> translate_pasted(const PastedFile& pasted, const TranslateOptions& recorded = {});
 
 }  // namespace steppe::compose

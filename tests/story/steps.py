@@ -50,6 +50,27 @@ def restart(world: World, project: Project) -> None:
     world.owner.run("job", "restart", "-yes", "-on-error=fail", "-batch-size=100%", project.name, team=project.team)
 
 
+def compose(world: World, project: Project, *words: str) -> None:
+    world.owner.run("compose", "-f", str(project.save()), *words, team=project.team)
+
+
+def run_once(world: World, project: Project) -> None:
+    """A one-off container has the database's volumes for a moment."""
+    compose(world, project, "run", "--rm", "-T", "--entrypoint", "sh", project.database_service(), "-c", ":")
+
+
+def stop_and_start(world: World, project: Project) -> None:
+    compose(world, project, "stop", project.database_service())
+    compose(world, project, "pull")
+    compose(world, project, "start")
+
+
+def deploy_one(world: World, project: Project) -> None:
+    project.version += 1
+    compose(world, project, "up", "-d", "--no-deps", "web")
+    compose(world, project, "restart", "web")
+
+
 def add_name(world: World, project: Project) -> None:
     project.names.append(f"{project.name}-{len(project.names)}.internal")
     world.up(project)
@@ -212,6 +233,9 @@ STEPS: dict[str, Callable[[World, Project], None]] = {
     "break": break_release,
     "scale": scale,
     "restart": restart,
+    "run-once": run_once,
+    "stop-and-start": stop_and_start,
+    "deploy-one": deploy_one,
     "add-name": add_name,
     "odd-name": odd_name,
     "image-volume": image_volume,

@@ -3,43 +3,24 @@
 #include <set>
 
 #include "agent/cli/compose/commands.h"
+#include "agent/cli/compose/consent.h"
+#include "agent/cli/compose/deployed_project.h"
 #include "agent/cli/compose/local_project.h"
 #include "agent/cli/compose/namesakes.h"
 #include "agent/cli/compose/project_history.h"
+#include "agent/cli/compose/project_storage.h"
+#include "agent/cli/compose/project_variables.h"
 #include "agent/cli/compose/project_volumes.h"
 #include "agent/cli/ingress/commands.h"
+#include "agent/compose/changes/plan.h"
+#include "agent/model/groups/together.h"
 #include "agent/model/settings/job_settings.h"
 #include "agent/schema/homes.pb.h"
 #include "agent/schema/rpc.pb.h"
-#include "init/io/wait.h"
+#include "init/base/text.h"
 
 namespace steppe::cli {
 namespace {
-
-constexpr Duration kStopLimit = std::chrono::minutes(2), kStopPoll = std::chrono::milliseconds(250);
-
-// Returns the nodes that the project has run on.
-io::Task<Result<NodeNames>> stop_project(Context& context, std::string name) {
-  STEPPE_CO_TRY_VOID(co_await context.request("DELETE", project_path(name), {}));
-
-  const MonoTime limit = context.loop().now() + kStopLimit;
-  while (true) {
-    schema::JobAllocationsReply reply;
-    STEPPE_CO_TRY_VOID(co_await context.get_into(project_path(name) + "/allocations", {}, &reply, "Allocations"));
-    NodeNames nodes;
-    std::string busy;
-    for (const schema::AllocListStub& alloc : reply.allocations()) {
-      nodes[alloc.node_id()] = alloc.node_name();
-      if (alloc.client_status() == "running" || alloc.client_status() == "pending") busy = alloc.node_name();
-    }
-
-    if (busy.empty()) co_return nodes;
-    if (context.loop().now() > limit)
-      co_return Error(Code::kUnavailable,
-                      std::format("node {} has not stopped it yet: run the command again later", busy));
-    (void)co_await io::sleep_for(context.loop(), kStopPoll, {});
-  }
-}
 
 // Those of services that the file no longer has go too.
 io::Task<Result<>> delete_variables(Context& context, std::string name) {
@@ -66,7 +47,10 @@ io::Task<Result<>> check_right_to_variables(Context& context, std::string name) 
   co_return Result<>();
 }
 
-bool names_caches(const schema::Job& job) {
+// No home lists a cache, or an image's volume in a project with several instances or on every node.
+bool may_have_unlisted_volumes(const schema::Job& job) {
+  if (job.type() == "system" || model::instance_count(job) > 1) return true;
+
   const auto has_key = [](const auto& owner) { return owner.meta().contains(job_settings::kCache.key); };
   return has_key(job) || std::ranges::any_of(job.task_groups(), [&](const schema::TaskGroup& group) {
            return has_key(group) || std::ranges::any_of(group.tasks(), has_key);
@@ -91,19 +75,13 @@ class ProjectRemoval {
 
     STEPPE_TRY(compose::Project project, read_project(context_, flags_));
     name_ = project.name;
-    if (with_volumes_) {
-      ProjectFiles files;
-      STEPPE_TRY(const compose::Translation translation, compose::translate(project, {}, files));
-      volumes_ = {.project = name_, .own = translation.volumes, .external = translation.external_volumes};
-      for (const compose::Node& service : project.root.find("services")->items)
-        volumes_.services.insert(compose::task_name(service.key));
-    }
     project_ = std::move(project);
     return {};
   }
 
   // Changes nothing.
   io::Task<Result<>> check() {
+    STEPPE_CO_TRY(timeout_, kill_timeout_of(flags_));
     STEPPE_CO_TRY(job_, co_await find_project_job(context_, name_));
     if (job_ && project_ && !flags_.on("yes")) {
       STEPPE_CO_TRY(const Likeness likeness, co_await compare_with_job(context_, *project_, *job_));
@@ -111,8 +89,9 @@ class ProjectRemoval {
           namesake_doubt(likeness, with_volumes_ ? ProjectChange::kDeleteVolumes : ProjectChange::kStop);
       if (!doubt.empty()) co_return may_be_a_namesake(name_, doubt);
     }
-    if (!with_volumes_) co_return Result<>();
+    if (!with_volumes_ || !project_) co_return Result<>();
 
+    STEPPE_CO_TRY_VOID(co_await read_volumes(*project_));
     STEPPE_CO_TRY_VOID(co_await find_volumes());
     Result<> allowed = co_await check_right_to_delete(context_, volumes_);
     if (allowed.ok() && job_) allowed = co_await check_right_to_variables(context_, name_);
@@ -120,24 +99,26 @@ class ProjectRemoval {
   }
 
   io::Task<int> carry_out() {
+    const Consent consent = co_await ask_consent(context_, flags_, name_, losses());
+    if (consent == Consent::kDryRun) co_return 0;
+    if (consent == Consent::kRefused) co_return 1;
+
     if (job_) {
       co_await warn_of_waiting_namespaces(context_, *job_);
-      const Result<NodeNames> nodes = co_await stop_project(context_, name_);
-      if (!nodes.ok()) co_return fail(context_, "stopping the project", nodes.error());
-      volumes_.nodes.insert(nodes->begin(), nodes->end());
+      const Result<> stopped = co_await stop(*job_);
+      if (!stopped.ok()) co_return fail(context_, "stopping the project", stopped.error());
 
       const Result<> deleted = co_await delete_variables(context_, name_);
       if (!deleted.ok()) co_return fail(context_, "deleting the project's variables", deleted.error());
     }
+    co_await delete_source(context_, name_);
 
     if (with_volumes_) {
       const Result<> deleted = co_await delete_volumes(context_, volumes_);
       if (!deleted.ok()) co_return fail(context_, "deleting the project's volumes", deleted.error());
     }
     if (with_volumes_ && job_) {
-      http::Query purge;
-      purge.add("purge", "true");
-      const Result<http::Response> purged = co_await context_.request("DELETE", project_path(name_), std::move(purge));
+      const Result<> purged = co_await purge_project(context_, name_);
       if (!purged.ok()) co_return fail(context_, "purging the project's job", purged.error());
     }
 
@@ -147,6 +128,40 @@ class ProjectRemoval {
   }
 
  private:
+  std::vector<std::string> losses() const {
+    const bool deletes = with_volumes_ && !volumes_.nodes.empty();
+    std::vector<std::string> out =
+        compose::losses_of_removal(job_.value_or(schema::Job()), deletes ? volumes_.own : compose::Names());
+    if (deletes && volumes_.may_have_unlisted)
+      out.emplace_back("The volumes that its images declare are deleted on each node");
+    if (deletes && !binds_.empty())
+      out.push_back("Bound paths whose files in the cluster are deleted: " +
+                    join({binds_.begin(), binds_.end()}, ", "));
+    return out;
+  }
+
+  io::Task<Result<>> stop(const schema::Job& job) {
+    STEPPE_CO_TRY_VOID(co_await context_.request("DELETE", project_path(name_), {}));
+    STEPPE_CO_TRY(const schema::JobAllocationsReply ended, co_await await_stop(context_, job, {}, timeout_));
+    for (const schema::AllocListStub& alloc : ended.allocations()) volumes_.nodes[alloc.node_id()] = alloc.node_name();
+    co_return Result<>();
+  }
+
+  io::Task<Result<>> read_volumes(const compose::Project& project) {
+    compose::TranslateOptions options;
+    STEPPE_CO_TRY_VOID(co_await read_recorded_options(context_, name_, job_, options));
+    ProjectFiles files;
+    STEPPE_CO_TRY(const compose::Translation translation, compose::translate(project, options, files));
+
+    volumes_ = {.project = name_, .own = translation.volumes, .external = translation.external_volumes};
+    for (const compose::Node& service : project.root.find("services")->items)
+      volumes_.services.insert(compose::task_name(service.key));
+    for (const compose::Bind& bind : translation.binds) {
+      if (translation.volumes.contains(bind.place.volume)) binds_.insert(bind.name);
+    }
+    co_return Result<>();
+  }
+
   io::Task<Result<>> find_volumes() {
     schema::HomeListReply homes;
     STEPPE_CO_TRY_VOID(co_await context_.get_into(project_path(name_) + "/homes", {}, &homes));
@@ -157,7 +172,7 @@ class ProjectRemoval {
     STEPPE_CO_TRY_VOID(co_await context_.get_into(project_path(name_) + "/allocations", {}, &reply, "Allocations"));
     for (const schema::AllocListStub& alloc : reply.allocations()) volumes_.nodes[alloc.node_id()] = alloc.node_name();
     volumes_.space = job_->namespace_();
-    volumes_.may_have_unlisted = names_caches(*job_);
+    volumes_.may_have_unlisted = may_have_unlisted_volumes(*job_);
     co_return Result<>();
   }
 
@@ -179,7 +194,9 @@ class ProjectRemoval {
   std::string name_;
   std::optional<compose::Project> project_;
   std::optional<schema::Job> job_;
+  std::optional<Duration> timeout_;
   ProjectVolumes volumes_;
+  compose::Names binds_;
 };
 
 }  // namespace

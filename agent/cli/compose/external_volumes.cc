@@ -12,8 +12,14 @@ namespace {
 
 constexpr int kMaxNodesAskedForVolumes = 50;
 
-// Erases the volumes that some node has. Returns whether every node has answered.
-io::Task<bool> erase_existing_volumes(Context& context, std::string space, std::set<std::string>& missing) {
+std::string space_of_volumes(const Context& context) {
+  return context.options().space.empty() ? "default" : context.options().space;
+}
+
+}  // namespace
+
+io::Task<bool> erase_existing_volumes(Context& context, std::set<std::string>& missing) {
+  const std::string space = space_of_volumes(context);
   schema::NodeListReply nodes;
   const Result<> listed = co_await context.get_into("/v1/nodes", {}, &nodes, "Nodes");
   if (!listed.ok() || nodes.nodes_size() > kMaxNodesAskedForVolumes) co_return false;
@@ -36,8 +42,6 @@ io::Task<bool> erase_existing_volumes(Context& context, std::string space, std::
   co_return answers == nodes.nodes_size();
 }
 
-}  // namespace
-
 std::set<std::string> new_external_volumes(std::set<std::string> external, const schema::Job& present) {
   for (const schema::TaskGroup& group : present.task_groups()) {
     for (const model::GroupData& data : model::group_data(group)) {
@@ -50,8 +54,8 @@ std::set<std::string> new_external_volumes(std::set<std::string> external, const
 io::Task<Result<>> require_external_volumes(Context& context, std::set<std::string> missing) {
   if (missing.empty()) co_return Result<>();
 
-  const std::string space = context.options().space.empty() ? "default" : context.options().space;
-  const bool is_certain = co_await erase_existing_volumes(context, space, missing);
+  const std::string space = space_of_volumes(context);
+  const bool is_certain = co_await erase_existing_volumes(context, missing);
   for (const std::string& name : missing) {
     if (!is_certain) {
       context.ui().warn(printable(

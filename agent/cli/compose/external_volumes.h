@@ -13,4 +13,7 @@ std::set<std::string> new_external_volumes(std::set<std::string> external, const
 // Fails with kNotFound if no node has one of these named volumes. It only warns if it cannot ask every node.
 io::Task<Result<>> require_external_volumes(Context& context, std::set<std::string> missing);
 
+// Erases the named volumes that some node has. Returns whether every node has answered.
+io::Task<bool> erase_existing_volumes(Context& context, std::set<std::string>& missing);
+
 }  // namespace steppe::cli

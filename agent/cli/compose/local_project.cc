@@ -25,13 +25,14 @@ compose::Files::Kind ProjectFiles::kind(const std::string& path) {
   return names.ok() && std::ranges::all_of(*names, is_placeholder) ? Kind::kEmptyFolder : Kind::kFolder;
 }
 
-Result<compose::Project> read_project(const Context& context, const Flags& flags) {
+Result<compose::Project> read_project(const Context& context, const Flags& flags, std::vector<std::string> services) {
   compose::LoadOptions options{.files = flags.list("file"),
                                .env_files = flags.list("env-file"),
                                .profiles = flags.list("profile"),
                                .name = flags.text("p", flags.text("project-name")),
                                .project_directory = flags.text("project-directory"),
-                               .environment = context.environment()};
+                               .environment = context.environment(),
+                               .services = std::move(services)};
   STEPPE_TRY(options.working_directory, io::working_directory());
   if (context.command() != "compose logs") std::ranges::copy(flags.list("f"), std::back_inserter(options.files));
 
@@ -47,7 +48,7 @@ Result<compose::TranslateOptions> translate_options(const Flags& flags) {
 
 Result<std::string> project_name(const Context& context, const Flags& flags) {
   if (std::string name = flags.text("p", flags.text("project-name")); !name.empty()) return name;
-  STEPPE_TRY(const compose::Project project, read_project(context, flags));
+  STEPPE_TRY(const compose::Project project, read_project(context, flags, flags.words()));
   return project.name;
 }
 
@@ -61,6 +62,18 @@ int refuse_project(Context& context, const Error& error) {
 void tell_notes(Context& context, const compose::Translation& translation) {
   for (const std::string& note : translation.notes) context.ui().warn(printable(note));
   for (const compose::Need& need : translation.needs) context.ui().warn(printable(need.text));
+}
+
+void tell_main_notes(Context& context, const compose::Translation& translation) {
+  std::set<std::string> idle_keys;
+  for (const std::string& note : translation.notes) {
+    const auto detail = translation.details.find(note);
+    if (detail == translation.details.end()) context.ui().warn(printable(note));
+    else if (!detail->second.empty()) idle_keys.insert(detail->second);
+  }
+  if (!idle_keys.empty())
+    context.ui().warn(printable(std::format("These keys have no effect, and -verbose says why: {}",
+                                            join({idle_keys.begin(), idle_keys.end()}, ", "))));
 }
 
 std::string project_path(const std::string& name) { return "/v1/job/" + http::percent_encode(name); }

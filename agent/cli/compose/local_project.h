@@ -16,8 +16,9 @@ class ProjectFiles final : public compose::Files {
   Kind kind(const std::string& path) override;
 };
 
-// Reads the project that the flags name. Blocks.
-Result<compose::Project> read_project(const Context& context, const Flags& flags);
+// Reads the project that the flags name, with the profiles of `services`. Blocks.
+Result<compose::Project> read_project(const Context& context, const Flags& flags,
+                                      std::vector<std::string> services = {});
 Result<compose::TranslateOptions> translate_options(const Flags& flags);
 // With -p, no file is read.
 Result<std::string> project_name(const Context& context, const Flags& flags);
@@ -26,6 +27,8 @@ Result<std::string> project_name(const Context& context, const Flags& flags);
 int refuse_project(Context& context, const Error& error);
 // To standard error.
 void tell_notes(Context& context, const compose::Translation& translation);
+// Leaves out needs and details, and names the keys without effect in one line.
+void tell_main_notes(Context& context, const compose::Translation& translation);
 
 std::string project_path(const std::string& name);
 // kExists if a job of that name was not made from a Compose file.

@@ -4,6 +4,8 @@
 #include <map>
 
 #include "agent/cli/compose/local_project.h"
+#include "agent/model/advice/command_line.h"
+#include "agent/model/groups/service_state.h"
 #include "agent/model/pinned_image.h"
 #include "agent/schema/rpc.pb.h"
 #include "init/base/text.h"
@@ -53,6 +55,7 @@ io::Task<Result<Likeness>> compare_with_job(Context& context, const compose::Pro
 
   std::map<std::string, std::string> images;  // by task
   for (const schema::TaskGroup& group : job.task_groups()) {
+    if (model::is_one_off(group)) continue;
     for (const schema::Task& task : group.tasks()) images[task.name()] = image_without_tag(model::image_of(task));
   }
 
@@ -68,7 +71,8 @@ io::Task<Result<Likeness>> compare_with_job(Context& context, const compose::Pro
 
 std::string namesake_doubt(const Likeness& likeness, ProjectChange change) {
   const std::string missing = join(likeness.only_in_job, ", ");
-  if (likeness.shared.empty()) return std::format("this file has none of its services ({})", missing);
+  if (likeness.shared.empty() && !missing.empty())
+    return std::format("this file has none of its services ({})", missing);
   if (!likeness.is_named_by_folder || likeness.folder == Likeness::Folder::kSame) return "";
 
   // A colleague's checkout is another folder too, and may add or remove services.
@@ -83,6 +87,36 @@ std::string namesake_doubt(const Likeness& likeness, ProjectChange change) {
   if (!likeness.with_other_image.empty()) return "it has another image for " + join(likeness.with_other_image, ", ");
   if (is_elsewhere && (change == ProjectChange::kDeleteVolumes || !likeness.only_in_file.empty())) return origin;
   return "";
+}
+
+io::Task<Result<>> refuse_namesake(Context& context, const compose::Project& project, const schema::Job& running) {
+  STEPPE_CO_TRY(const Likeness likeness, co_await compare_with_job(context, project, running));
+  const std::string doubt = namesake_doubt(likeness, ProjectChange::kReplace);
+  if (doubt.empty() && likeness.is_named_by_folder && likeness.folder == Likeness::Folder::kOther) {
+    context.ui().warn(printable(
+        std::format("This updates the project {} that was deployed from {}", running.id(), likeness.job_folder)));
+  }
+  if (doubt.empty()) co_return Result<>();
+
+  CommandLine command(likeness.shared.empty() ? "compose down" : "compose up");
+  command.in(running.namespace_()).option("-p", running.id());
+  co_return Error(Code::kExists, std::format("a project named {} runs already, and {}. Give this one another name with "
+                                             "-p. If both are the same project, run {}{}",
+                                             running.id(), printable(doubt), command.quoted(context.program()),
+                                             likeness.shared.empty() ? " first" : ""));
+}
+
+io::Task<Result<>> refuse_other_project(Context& context, const Flags& flags, const schema::Job& job) {
+  if (flags.given("p") || flags.given("project-name")) co_return Result<>();
+
+  STEPPE_CO_TRY(const compose::Project project, read_project(context, flags, flags.words()));
+  STEPPE_CO_TRY(const Likeness likeness, co_await compare_with_job(context, project, job));
+  const std::string doubt = namesake_doubt(likeness, ProjectChange::kStop);
+  if (doubt.empty()) co_return Result<>();
+  co_return Error(Code::kExists,
+                  std::format("the cluster's project {0} may be another one of that name: {1}. If you do "
+                              "mean it, add -p {0}",
+                              job.id(), printable(doubt)));
 }
 
 }  // namespace steppe::cli

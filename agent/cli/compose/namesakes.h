@@ -31,4 +31,9 @@ io::Task<Result<Likeness>> compare_with_job(Context& context, const compose::Pro
 // Returns a clause that says why the job may be another project's, or "".
 std::string namesake_doubt(const Likeness& likeness, ProjectChange change);
 
+// Both fail with kExists if the job may be another project's. The first is for a command that deploys the files. The
+// second is for one that only takes the name from them, and reads none with -p.
+io::Task<Result<>> refuse_namesake(Context& context, const compose::Project& project, const schema::Job& running);
+io::Task<Result<>> refuse_other_project(Context& context, const Flags& flags, const schema::Job& job);
+
 }  // namespace steppe::cli

@@ -5,6 +5,8 @@
 #include <set>
 
 #include "agent/cli/compose/local_project.h"
+#include "agent/model/groups/service_state.h"
+#include "agent/model/update_kind.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/plan.pb.h"
 #include "init/base/text.h"
@@ -72,6 +74,8 @@ io::Task<Result<bool>> has_version_failed(Context& context, const schema::Job& j
 
   STEPPE_CO_TRY(const schema::AllocListReply reply, co_await project_allocations(context, job.id()));
   co_return std::ranges::any_of(reply.allocations(), [&](const schema::AllocListStub& alloc) {
+    const schema::TaskGroup* group = model::find_group(job, alloc.task_group());
+    if (group != nullptr && model::is_one_off(*group)) return false;
     return alloc.job_version() == job.version() && alloc.client_status() == "failed" &&
            alloc.followup_eval_id().empty();
   });

@@ -53,11 +53,39 @@ Result<> constrain_to_program(schema::Task& task, const fs::path& program) {
   return {};
 }
 
+using ConfigBlock = google::protobuf::Map<std::string, schema::Value>;
+
+std::vector<ConfigBlock*> blocks_below(const std::vector<ConfigBlock*>& parents, const char* key) {
+  std::vector<ConfigBlock*> blocks;
+  for (ConfigBlock* parent : parents) {
+    if (!parent->contains(key) || !parent->at(key).has_list()) continue;
+    for (schema::Value& item : *parent->at(key).mutable_list()->mutable_items()) {
+      if (item.has_object()) blocks.push_back(item.mutable_object()->mutable_fields());
+    }
+  }
+  return blocks;
+}
+
 struct JobFolder {
   fs::path path;
   UploadBounds bounds;
   const Environment& environment;
   std::vector<LocalArtifact> artifacts = {};
+
+  Result<> take_seeds(schema::Task& task) {
+    for (ConfigBlock* block :
+         blocks_below(blocks_below(blocks_below({task.mutable_config()}, "mount"), "volume_options"), "seed")) {
+      const std::string written = block->contains("source") ? block->at("source").text() : "";
+      if (written.empty() || !content::is_local_path(written)) continue;
+
+      STEPPE_TRY(const fs::path real, bounds.resolve(path / written));
+      STEPPE_TRY(seeds::LocalSeed local, seeds::LocalSeed::scan({.path = real}, {}));
+      STEPPE_TRY(SeedUpload seed, SeedUpload::of(std::move(local), environment));
+      block->at("source").set_text(seed.source());
+      artifacts.push_back({.written = "the seed " + written, .seed = std::move(seed)});
+    }
+    return {};
+  }
 
   Result<> take(schema::Task& task, schema::TaskArtifact& artifact) {
     const std::string written = artifact.getter_source();
@@ -116,6 +144,7 @@ Result<std::vector<LocalArtifact>> read_local_artifacts(const Environment& envir
 
   for (schema::TaskGroup& group : *job.mutable_task_groups()) {
     for (schema::Task& task : *group.mutable_tasks()) {
+      if (!failed) STEPPE_TRY_VOID(folder.take_seeds(task).wrap(std::format("task \"{}\": seed", task.name())));
       for (schema::TaskArtifact& artifact : *task.mutable_artifacts()) {
         const std::string source = artifact.getter_source();
         if (!content::is_local_path(source)) continue;
@@ -138,11 +167,19 @@ io::Task<Result<>> upload_artifacts(Context& context, const schema::Job& job,
     place.add("region", job.region());
 
   for (const LocalArtifact& artifact : artifacts) {
+    if (artifact.seed) {
+      context.ui().line(
+          std::format("==> Sending {} ({})", printable(artifact.written), size_text(artifact.seed->local.new_bytes)));
+      STEPPE_CO_TRY_VOID((co_await artifact.seed->send(context, place, {})).wrap(artifact.written));
+      continue;
+    }
+
     schema::ContentCommitRequest names;
     names.set_artifact(artifact.file_name);
     const Result<StoredBlob> stored = co_await store_blob(context, place, artifact.blob, names);
     if (!stored.ok()) co_return stored.error().wrap(artifact.written);
 
+    if (!stored->was_sent && context.command().starts_with("compose ")) continue;
     const std::string what = std::format("{} ({}, {:.19})", printable(artifact.written), size_text(artifact.blob.size),
                                          artifact.blob.digest);
     context.ui().line(stored->was_sent ? "==> Uploaded " + what : "==> The cluster has " + what);

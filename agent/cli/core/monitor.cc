@@ -8,6 +8,7 @@
 #include "agent/cli/core/conditions.h"
 #include "agent/cli/core/show.h"
 #include "agent/cli/core/stragglers.h"
+#include "agent/model/advice/command_line.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/plan.pb.h"
 #include "agent/schema/rpc.pb.h"
@@ -27,16 +28,26 @@ std::string group_progress(const schema::DeploymentState& group) {
   return out;
 }
 
+// Compose's commands tell only what goes wrong or takes long, and then list the services themselves.
+bool is_of_compose(const Context& context) { return context.command().starts_with("compose "); }
+
 // What was told already, so that a look tells the news only.
 class Teller {
  public:
   Teller(Context& context, bool verbose) : context_(context), verbose_(verbose) {}
 
-  void head(std::string_view text) { context_.ui().line(context_.ui().bold(std::format("==> {}: {}", stamp(), text))); }
-  void tell(std::string_view text) { context_.ui().line(std::format("    {}: {}", stamp(), text)); }
+  bool is_brief() const { return !verbose_ && is_of_compose(context_); }
+
+  void head(std::string_view text) {
+    if (!is_brief()) context_.ui().line(context_.ui().bold(std::format("==> {}: {}", stamp(), text)));
+  }
+  void tell(std::string_view text) {
+    context_.ui().line(is_brief() ? std::string(text) : std::format("    {}: {}", stamp(), text));
+  }
 
   // A look at an evaluation and its allocations, in the order in which Nomad's commands tell them.
   void eval(const schema::Evaluation& eval, const schema::EvalAllocationsReply& allocs) {
+    if (is_brief()) return;
     if (node_.empty() && !eval.node_id().empty()) tell(std::format("Evaluation triggered by node \"{}\"", short_id(eval.node_id(), verbose_)));
     node_ = eval.node_id();
     if (job_.empty() && !eval.job_id().empty()) tell(std::format("Evaluation triggered by job \"{}\"", eval.job_id()));
@@ -50,6 +61,7 @@ class Teller {
 
   // One line for each change of a deployment that has not ended.
   void progress(const schema::Deployment& deployment, const schema::EvalAllocationsReply& allocs) {
+    if (is_brief()) return name_slow_groups(deployment);
     if (description_ != deployment.status_description()) tell(printable(deployment.status_description()));
     description_ = deployment.status_description();
 
@@ -74,8 +86,12 @@ class Teller {
         const bool failed = event.type() == "Terminated" && (event.exit_code() != 0 || event.signal() != 0);
         if (!failed && !std::ranges::contains(kTroubles, event.type())) continue;
         if (schema::TaskCause::read_from(event.details()).kind == schema::TaskCause::Kind::kPortSilent) continue;  // problems() has it
+        if (is_brief() && is_routine(event)) continue;
+
         const std::string text = std::format("task \"{}\": {}: {}", task, event.type(), event.display_message());
-        if (troubles_.insert(stub.id() + text).second) tell(std::format("Allocation \"{}\" {}", short_id(stub.id(), verbose_), text));
+        if (!troubles_.insert(stub.id() + text).second) continue;
+        tell(is_brief() ? std::format("{}: {}: {}", task, event.type(), event.display_message())
+                        : std::format("Allocation \"{}\" {}", short_id(stub.id(), verbose_), text));
       }
     }
   }
@@ -104,6 +120,24 @@ class Teller {
     }
   }
 
+  // For a Compose project: once after the first problem, and when the deployment has failed.
+  io::Task<void> way_back(const schema::Deployment& deployment) {
+    const bool is_due = deployment.status() == "failed" || (has_problem_ && !told_patience_);
+    if (!is_due || !is_of_compose(context_)) co_return;
+
+    schema::JobVersionsReply reply;  // the newest first
+    const std::string path = "/v1/job/" + http::percent_encode(deployment.job_id()) + "/versions";
+    (void)co_await context_.get_into(path, in_space(deployment.namespace_()), &reply);
+    const auto stable = std::ranges::find_if(reply.versions(), [&](const schema::Job& job) {
+      return job.stable() && !job.stop() && job.version() < deployment.job_version();
+    });
+    if (stable == reply.versions().end()) co_return;
+
+    CommandLine revert("job revert");
+    revert.in(deployment.namespace_()).operand(deployment.job_id()).operand(std::to_string(stable->version()));
+    tell("To go back to the last version that was healthy, on today's data: " + revert.text(context_.program()));
+  }
+
   // Once, after the first problem: how long the command may go on waiting.
   void patience(const schema::Deployment& deployment) {
     if (!has_problem_ || std::exchange(told_patience_, true)) return;
@@ -116,6 +150,23 @@ class Teller {
 
  private:
   std::string stamp() const { return date(context_.now_ns()); }
+
+  bool is_slow() const { return context_.loop().now() - begun_ > std::chrono::seconds(20); }
+
+  // A pull is news only if it takes long. An allocation that was updated in place also has the events of its past.
+  bool is_routine(const schema::TaskEvent& event) const {
+    const Duration age(context_.now_ns() - event.time());
+    if (event.type() == "Driver") return !is_slow() || age > std::chrono::seconds(10);
+    return age > context_.loop().now() - begun_ + std::chrono::seconds(2);
+  }
+
+  void name_slow_groups(const schema::Deployment& deployment) {
+    std::vector<std::string> names;
+    for (const auto& [name, group] : sorted(deployment.task_groups())) {
+      if (group.healthy_allocs() < group.desired_total()) names.push_back(printable(name));
+    }
+    if (is_slow() && !names.empty() && !std::exchange(told_slow_, true)) tell("Waiting for " + join(names, ", "));
+  }
 
   void alloc(const schema::AllocListStub& stub, uint64_t eval_index) {
     const auto [known, fresh] = allocs_.emplace(stub.id(), stub.client_status());
@@ -132,13 +183,14 @@ class Teller {
 
   Context& context_;
   const bool verbose_;
+  const MonoTime begun_ = context_.loop().now();
   std::string node_, job_, deployment_;
   std::string status_ = "pending";  // as each evaluation begins
   std::map<std::string, std::string> allocs_;
   std::string description_;
   std::map<std::string, std::string> groups_;
   std::set<std::string> troubles_;
-  bool has_problem_ = false, told_patience_ = false;
+  bool has_problem_ = false, told_patience_ = false, told_slow_ = false;
 };
 
 void tell_failures(Context& context, const schema::Evaluation& eval, Teller& teller, bool verbose) {
@@ -149,7 +201,7 @@ void tell_failures(Context& context, const schema::Evaluation& eval, Teller& tel
     teller.tell(failed_group(group, metric));
     context.ui().line(show_metric(metric, false, "      "));
   }
-  if (!eval.blocked_eval().empty()) teller.tell(std::format("Evaluation \"{}\" waiting for additional capacity to place remainder", short_id(eval.blocked_eval(), verbose)));
+  if (!eval.blocked_eval().empty() && !teller.is_brief()) teller.tell(std::format("Evaluation \"{}\" waiting for additional capacity to place remainder", short_id(eval.blocked_eval(), verbose)));
 }
 
 // Whether each group that was not placed lacked room alone, which allocations leave as they end. What no node may run waits
@@ -201,6 +253,16 @@ io::Task<std::string> rollback_of(Context& context, const schema::Deployment& fa
   co_return found ? (*latest)->id() : "";
 }
 
+// The servers may revert a Compose project without `auto_revert`.
+io::Task<void> follow_failure(Context& context, Teller& teller, const schema::Deployment& failed, bool verbose) {
+  if (!reverts(failed) && !is_of_compose(context)) co_return;
+  const std::string next = co_await rollback_of(context, failed);
+  if (next.empty()) co_return co_await teller.way_back(failed);
+
+  const int status = co_await watch_deployment(context, next, verbose);
+  if (status == 0 && teller.is_brief()) teller.tell("The project has gone back, and is healthy again");
+}
+
 }  // namespace
 
 io::Task<int> watch_deployment(Context& context, std::string id, bool verbose) {
@@ -231,7 +293,10 @@ io::Task<int> watch_deployment(Context& context, std::string id, bool verbose) {
       got = co_await context.get_into("/v1/deployment/allocations/" + id, {}, &allocs, "Allocations");
       if (!got.ok()) co_return fail(context, "fetching allocations", got.error());
     }
-    if (over || stuck) {
+    if ((over || stuck) && teller.is_brief()) {
+      if (over && status != "successful")
+        teller.tell(std::format("Version {}: {}", deployment.job_version(), printable(deployment.status_description())));
+    } else if (over || stuck) {
       Ui& ui = context.ui();
       ui.line(std::format("    \n{}\n{}", date(context.now_ns()), show_deployment(deployment, verbose, true)));
       if (verbose)
@@ -241,8 +306,7 @@ io::Task<int> watch_deployment(Context& context, std::string id, bool verbose) {
     }
     co_await teller.problems(job, status == "failed" || stuck ? Conditions::kAlsoPending : Conditions::kActive);
     if (over) {
-      const std::string next = status == "failed" && reverts(deployment) ? co_await rollback_of(context, deployment) : "";
-      if (!next.empty()) co_await watch_deployment(context, next, verbose);
+      if (status == "failed") co_await follow_failure(context, teller, deployment, verbose);
       co_return status == "successful" ? 0 : 1;
     }
     if (stuck) {
@@ -255,6 +319,7 @@ io::Task<int> watch_deployment(Context& context, std::string id, bool verbose) {
       teller.tell("A task cannot start as it is written. The job stays registered: correct it and run it again");
       co_return 1;
     }
+    co_await teller.way_back(deployment);
     teller.patience(deployment);
   }
 }

@@ -146,6 +146,48 @@ TEST_F(Pinning, ATaskWithAHomeKeepsWhatItRanUntilItIsRedeployed) {
   EXPECT_EQ(pin().digest(), digest_of("old"));
 }
 
+TEST_F(Pinning, InAProjectATaskWithAHomeHoldsTheImageOfAll) {
+  schema::Job job = job_with("app");
+  (*job.mutable_meta())["steppe_edition"] = "2";
+  schema::TaskGroup worker = job.task_groups(0);
+  worker.set_name("worker");
+  job.mutable_task_groups(0)->mutable_ephemeral_disk()->set_sticky(true);
+  set_pinning(false);
+  run(job);
+
+  const auto both_have = [&](const std::string& build) {
+    EXPECT_THAT(model::images_of(stored()), testing::ElementsAre("app@" + digest_of(build)));
+  };
+  tag_is("two");
+  *job.add_task_groups() = worker;
+  EXPECT_THAT(run(job).warnings(), HasSubstr("compose pull"));
+  both_have("one");
+
+  schema::JobRegisterRequest pull = registration(job);
+  pull.set_keep_images(true);
+  pull.add_redeploy()->set_group("worker");
+  pull.mutable_redeploy(0)->set_task("main");
+  cluster.call<Method::kJobRegister>(pull);
+  both_have("two");
+
+  tag_is("three");
+  job.mutable_task_groups(0)->set_name("renamed");
+  job.mutable_task_groups(1)->set_name("renamed-too");
+  run(job);
+  both_have("two");
+  (*job.mutable_task_groups(1)->mutable_tasks(0)->mutable_meta())["steppe_pull"] = "always";
+  run(job);
+  both_have("three");
+}
+
+TEST_F(Pinning, ThePolicyMissingHoldsATaskWithoutAHome) {
+  schema::Job job = job_with("app");
+  (*task_of(job).mutable_meta())["steppe_pull"] = "missing";
+  run(job);
+  tag_is("two");
+  EXPECT_TRUE(run(job).unchanged());
+}
+
 TEST_F(Pinning, ForcePullFollowsTheTagExceptInARevert) {
   schema::Job job = job_with("app");
   (*task_of(job).mutable_config())["force_pull"].set_boolean(true);

@@ -34,4 +34,40 @@ for (const password of ["changed", "sesame"]) {
   assert.deepEqual((await call("GET", `/v1/var/${Path}`)).Items, { PASSWORD: "sesame", PASSWORD__2: "changed" });
   assert.equal(JSON.stringify(await call("GET", "/v1/job/pasted")).includes("PASSWORD__2"), password === "changed");
 }
+
+// A second file without a name is a second project, and a foreign file does not replace a named one.
+const service = (name) => `  ${name}: {image: "busybox:1", command: sleep 9999, stop_signal: SIGKILL}\n`;
+const open = (...names) =>
+  page.locator("input[type=file]").setInputFiles({
+    name: "compose.yaml",
+    mimeType: "text/yaml",
+    buffer: Buffer.from(`# my own words\nservices:\n${names.map(service).join("")}`),
+  });
+for (const project of ["app", "app-2"]) {
+  await page.goto(`${agent}/ui/jobs/run`);
+  await open("one", "two");
+  await page.getByLabel("Project name").fill("pasted");
+  await press("Plan");
+  await see("this file has none of its services (web)");
+  await page.getByLabel("Project name").fill("");
+  await press("Plan");
+  await press("Run");
+  await page.waitForURL(`**/jobs/${project}@default`);
+}
+
+// The editor has the YAML and its variables, and asks before it removes a service.
+await page.goto(`${agent}/ui/jobs/pasted@default/edit`);
+assert.equal(await page.getByLabel("Variables, as in .env").inputValue(), "PASSWORD=sesame");
+await page.goto(`${agent}/ui/jobs/app@default/edit`);
+await see("# my own words");
+await open("one", "three");
+await see("three:");
+await press("Plan");
+await see("Services that are removed: two");
+await press("Run");
+await page.getByRole("dialog").getByRole("button", { name: "Run" }).click();
+await page.waitForURL("**/jobs/app@default");
+const groups = async (id) => (await call("GET", `/v1/job/${id}`)).TaskGroups.map((group) => group.Name).join();
+assert.deepEqual([await groups("app"), await groups("app-2")], ["one,three", "one,two"]);
+for (const project of ["app", "app-2"]) await call("DELETE", `/v1/job/${project}?purge=true`);
 await browser.close();

@@ -33,7 +33,7 @@ YAML
 expect_text "ps shows a passing check" '^web .* running \(healthy\)' steppe compose up -profile extra
 web=$(ids web)
 must inside web 'touch /data/kept /data/locked'
-expect_text "up names a service that it removes" 'Removing the service extra' not steppe compose up
+expect_text "up names a service that it removes" 'Services that are removed: extra' not steppe compose up
 must inside web 'rm /data/locked'
 expect_text "up runs a failed migration again" '^migrate .* completed' steppe compose up
 expect_text "but not once more" 'Nothing has changed' steppe compose up

@@ -2,19 +2,33 @@
 //
 // All versions of a service read one variable. As with `compose up` (agent/compose/variable_plan.h), an item that a
 // version reads is never overwritten: a changed value gets a new item, such as PASSWORD__2.
-import { api, put } from "../api/http";
+import { api, put, remove } from "../api/http";
 import { find } from "../api/socket";
-import type { Job, Variable } from "../api/types";
+import type { Job, JobName, Variable } from "../api/types";
+import { jobPath } from "./job_actions";
 
 type Items = Record<string, string>;
 
+export interface Source {
+  Compose: string;
+  Env: string;
+}
+
 interface Converted {
+  Name: string;
+  Losses: string[];
   JobHCL: string;
   Variables: { Path: string; Items: Items }[];
   Notes: string[];
 }
 
 export interface Project {
+  name: JobName;
+  source: Source;
+  /** Whether it updates a project that the cluster has. */
+  exists: boolean;
+  /** The plan that `compose up` shows. */
+  Losses: string[];
   JobHCL: string;
   Notes: string[];
   /** The variables that must change before the job runs, each with the index that it had. */
@@ -59,11 +73,45 @@ function planVariable(wanted: Items, stored: Items, isRead: (item: string) => bo
   return { names, items };
 }
 
+const translate = (namespace: string, body: object) =>
+  put<Converted>(api`/v1/compose/convert?namespace=${namespace}`, body);
+
+async function recordsOf(name: JobName) {
+  const Homes = (await find<{ Homes?: unknown[] }>(jobPath(name, "/homes")))?.Homes ?? [];
+  return { Job: await find<Job>(jobPath(name)), Homes };
+}
+
+/** A file without a name must neither replace an earlier one, nor find the volumes that one has left. */
+async function freeName(Namespace: string) {
+  for (let number = 1; ; number++) {
+    const ID = number === 1 ? "app" : `app-${number}`;
+    const { Job, Homes } = await recordsOf({ ID, Namespace });
+    if (!Job && Homes.length === 0) return ID;
+  }
+}
+
+/** Throws for the jobs that `compose up` does not replace either. */
+function refuseOtherProject(job: Job, text: string) {
+  if (!job.Meta?.steppe_compose)
+    throw new Error(`The job ${job.ID} was not made from a Compose file. Give the project another name.`);
+
+  const services = job.TaskGroups.flatMap((group) => group.Tasks.map((task) => task.Name));
+  if (!job.Stop && !services.some((service) => text.includes(`task "${service}"`)))
+    throw new Error(
+      `A project named ${job.ID} runs already, and this file has none of its services (${services.join(", ")}). Give this one another name.`,
+    );
+}
+
 /** Stores nothing. The plan then shows which tasks a changed secret replaces. */
-export async function convert(Compose: string, Env: string, Name: string, namespace: string): Promise<Project> {
-  const converted = await put<Converted>(api`/v1/compose/convert?namespace=${namespace}`, { Compose, Env, Name });
-  const id = converted.Variables[0]?.Path.split("/")[2];
-  const inUse = id ? await itemsInUse(id, namespace) : undefined;
+export async function convert(source: Source, wanted: string, namespace: string): Promise<Project> {
+  const draft = await translate(namespace, { ...source, Name: wanted || (await freeName(namespace)) });
+  const name = { ID: draft.Name, Namespace: namespace };
+  const { Job, Homes } = await recordsOf(name);
+  if (Job) refuseOtherProject(Job, draft.JobHCL);
+
+  const converted = Job || Homes.length ? await translate(namespace, { ...source, Name: name.ID, Job, Homes }) : draft;
+  const { Notes, Losses } = converted;
+  const inUse = converted.Variables.length ? await itemsInUse(name.ID, namespace) : undefined;
   let tasks = converted.JobHCL.split(/^(?= {4}task ")/m);
   const writes: Project["writes"] = [];
 
@@ -78,11 +126,23 @@ export async function convert(Compose: string, Env: string, Name: string, namesp
     const rename = (_: string, before: string, item: string) => before + (names.get(item) ?? item);
     tasks = tasks.map((text) => (text.startsWith(`    task "${task}"`) ? text.replace(ITEM, rename) : text));
   }
-  return { JobHCL: tasks.join(""), Notes: converted.Notes, writes };
+  return { name, source, exists: !!Job, JobHCL: tasks.join(""), Notes, Losses, writes };
 }
 
 /** Fails if a variable has changed since the plan. */
 export async function storeVariables(project: Project) {
   for (const write of project.writes)
     write.index = (await put<Variable>(`${write.route}&cas=${write.index}`, { Items: write.Items })).ModifyIndex;
+}
+
+/** The file may have secrets, so it is kept in a variable that no task reads. `compose up` writes that too. */
+const sourceRoute = (name: JobName) => api`/v1/var/nomad/jobs/${name.ID}/~source?namespace=${name.Namespace}`;
+
+export async function storedSource(name: JobName) {
+  return (await find<{ Items: Source }>(sourceRoute(name)).catch(() => undefined))?.Items;
+}
+
+/** Without the right, or for a file that is too large, the editor later shows the job instead. */
+export async function storeSource({ name, source }: Project) {
+  await put(sourceRoute(name), { Items: source }).catch(() => remove(sourceRoute(name)).catch(() => undefined));
 }

@@ -4,7 +4,7 @@ import { useNamespaceNames } from "../api/lists";
 import { useRights } from "../api/session";
 import { get } from "../api/socket";
 import type { Diff, Job, JobName, PlacementFailure, Submission, Table } from "../api/types";
-import { convert, type Project, isCompose, storeVariables } from "../model/compose_file";
+import { convert, type Project, isCompose, storedSource, storeSource, storeVariables } from "../model/compose_file";
 import { jobPath, sourceOf, variablesOf } from "../model/job_actions";
 import { Action } from "../parts/action";
 import { Card, Choice, Notice, Page } from "../parts/basics";
@@ -55,6 +55,9 @@ const EXAMPLE = `job "example" {
 }
 `;
 
+const NO_COMPOSE_FILE =
+  "This is the job that was made from a Compose project. Its Compose file needs other files, or your token may not read it. The next `compose up` replaces what you change here.";
+
 interface Draft {
   source: string;
   variables: string;
@@ -75,6 +78,10 @@ interface Plan {
 /** A version that was registered through the API has no file. The latest file is offered then. */
 async function draftOf(name: JobName, form: string): Promise<Draft> {
   const { Versions } = await get<{ Versions: Job[] }>(jobPath(name, "/versions"));
+  const ofCompose = form === "file" && !!Versions[0]?.Meta?.steppe_compose;
+  const stored = ofCompose ? await storedSource(name) : undefined;
+  if (stored) return { source: stored.Compose, variables: stored.Env };
+
   for (const version of form === "file" ? Versions : []) {
     const found = await sourceOf(name, version.Version);
     if (!found) continue;
@@ -82,14 +89,14 @@ async function draftOf(name: JobName, form: string): Promise<Draft> {
       version === Versions[0]
         ? undefined
         : `The current version has no file of its own. This is the file of version ${version.Version}; the plan shows what running it would change.`;
-    return { source: found.Source, variables: variablesOf(found), note };
+    return { source: found.Source, variables: variablesOf(found), note: ofCompose ? NO_COMPOSE_FILE : note };
   }
   return { source: JSON.stringify({ Job: Versions[0] }, null, 2), variables: "" };
 }
 
 async function makePlan(draft: Draft, namespace: string): Promise<Plan> {
   const converted = isCompose(draft.source)
-    ? await convert(draft.source, draft.variables, draft.project ?? "", namespace)
+    ? await convert({ Compose: draft.source, Env: draft.variables }, draft.project ?? "", namespace)
     : undefined;
   const { source, variables } = converted ? { source: converted.JobHCL, variables: "" } : draft;
   const isJson = source.trimStart().startsWith("{");
@@ -114,18 +121,23 @@ function Review({ plan, back }: { plan: Plan; back: () => void }) {
   const run = async () => {
     if (converted) await storeVariables(converted);
     await put(jobPath(job), { Job: job, Submission: submission, EnforceIndex: true, JobModifyIndex });
+    if (converted) await storeSource(converted);
     go(jobLink(job.ID, job.Namespace));
   };
+  const losses = converted?.Losses.length ? <span class="lines">{converted.Losses.join("\n")}</span> : undefined;
+  const ask = losses && `Take this away from the project ${job.ID}?`;
   return (
     <Card
       title={`Plan for ${job.ID} in namespace ${job.Namespace}`}
       actions={
         <>
           <button onClick={back}>Back</button>
-          <Action label="Run" kind="primary" allowed={allowed} run={run} />
+          <Action label="Run" kind="primary" allowed={allowed} ask={ask} text={losses} run={run} />
         </>
       }
     >
+      {converted?.exists && <Notice tone="warn">This updates the project {job.ID}.</Notice>}
+      {losses && <Notice tone="bad">{losses}</Notice>}
       {plan.FailedTGAllocs ? (
         <WhyUnplaced job={job} failures={plan.FailedTGAllocs} />
       ) : (
@@ -213,7 +225,7 @@ export default function RunJob({ path: [named = "", tab] }: PageProps) {
             <label class="field">
               <span>Project name</span>
               <input
-                placeholder="app"
+                placeholder="app, or the next free app-N"
                 value={draft.project ?? ""}
                 onInput={(e) => edit({ project: e.currentTarget.value })}
               />

@@ -1,0 +1,240 @@
+#include "agent/cli/compose/deployed_project.h"
+
+#include <algorithm>
+#include <format>
+
+#include "agent/cli/compose/local_project.h"
+#include "agent/cli/core/show.h"
+#include "agent/model/pinned_image.h"
+#include "agent/model/update_kind.h"
+#include "agent/schema/alloc.pb.h"
+#include "agent/schema/plan.pb.h"
+#include "init/base/text.h"
+#include "init/io/wait.h"
+
+namespace steppe::cli {
+namespace {
+
+constexpr Duration kStopLimit = std::chrono::minutes(2), kStartLimit = std::chrono::minutes(10);
+constexpr Duration kServicePoll = std::chrono::milliseconds(250);
+
+// Services stop one after another.
+Duration time_to_stop(const schema::Job& job) {
+  Duration sum = kStopLimit;
+  for (const schema::TaskGroup& group : job.task_groups()) {
+    for (const schema::Task& task : group.tasks())
+      sum += std::min<Duration>(Duration(task.kill_timeout()), std::chrono::hours(1));
+  }
+  return sum;
+}
+
+// Returns "" if all tasks have started or ended.
+std::string why_pending(const schema::AllocListStub& alloc) {
+  if (alloc.desired_status() != "run" || alloc.client_status() != "pending") return "";
+
+  for (const auto& [name, state] : alloc.task_states()) {
+    if (state.started_at() != 0) return "";
+    if (!state.events().empty()) return std::format("{}: {}", name, state.events().rbegin()->display_message());
+  }
+  return std::format("node {} has not taken {} yet", alloc.node_name(), alloc.task_group());
+}
+
+Duration shutdown_delay_of(const schema::Allocation& alloc) {
+  const schema::TaskGroup* group = model::find_group(alloc.job(), alloc.task_group());
+  return Duration(group == nullptr ? 0 : group->shutdown_delay());
+}
+
+// If this fails, the task's own grace period still ends it.
+io::Task<void> kill_tasks(Context& context, std::string alloc_id, std::string task) {
+  schema::AllocSignalRequest request;
+  request.set_signal("SIGKILL");
+  request.set_task(task);
+  (void)co_await context.put_into(std::format("/v1/client/allocation/{}/signal", alloc_id), {}, request, nullptr);
+}
+
+}  // namespace
+
+io::Task<Result<schema::Job>> deployed_job(Context& context, const Flags& flags) {
+  Result<std::string> name = project_name(context, flags);
+  if (!name.ok()) co_return Error(Code::kInvalid, name.error().message());
+
+  STEPPE_CO_TRY(std::optional<schema::Job> job, co_await find_project_job(context, *name));
+  if (!job) co_return Error(Code::kNotFound, std::format("the project {} does not run: `compose up` starts it", *name));
+  co_return *std::move(job);
+}
+
+Result<compose::Names> tasks_named(const schema::Job& job, const std::vector<std::string>& services) {
+  compose::Names all = compose::services_of(job);
+  if (services.empty()) return all;
+
+  compose::Names out;
+  for (const std::string& service : services) {
+    const std::string task = compose::task_name(service);
+    if (compose::group_of_service(job, task) == nullptr) {
+      return Error(Code::kNotFound, std::format("the project {} has no service \"{}\". It has: {}", job.id(),
+                                                printable(service), join({all.begin(), all.end()}, ", ")));
+    }
+    out.insert(task);
+  }
+  return out;
+}
+
+compose::Names groups_with_tasks(const schema::Job& job, const compose::Names& tasks) {
+  compose::Names out;
+  for (const std::string& task : tasks) {
+    if (const schema::TaskGroup* group = compose::group_of_service(job, task)) out.insert(group->name());
+  }
+  return out;
+}
+
+const schema::TaskState& state_of_task(const schema::AllocListStub& alloc, const std::string& task) {
+  const auto found = alloc.task_states().find(task);
+  return found == alloc.task_states().end() ? schema::TaskState::default_instance() : found->second;
+}
+
+bool has_completed(const schema::AllocListStub& alloc, const std::string& task) {
+  const auto has_ended_well = [](const auto& entry) {
+    return entry.second.state() == "dead" && !entry.second.failed();
+  };
+  return alloc.client_status() == "running" && alloc.task_states().contains(task) &&
+         std::ranges::all_of(alloc.task_states(), has_ended_well);
+}
+
+void follow_tag(const schema::TaskGroup& group, const schema::Task& task, schema::JobRegisterRequest& request) {
+  if (model::image_of(task).contains('@')) return;
+
+  schema::TaskOfGroup& named = *request.add_redeploy();
+  named.set_group(group.name());
+  named.set_task(task.name());
+}
+
+io::Task<Result<>> purge_project(Context& context, std::string name) {
+  http::Query query;
+  query.add("purge", "true");
+  STEPPE_CO_TRY_VOID(co_await context.request("DELETE", project_path(name), std::move(query)));
+  co_return Result<>();
+}
+
+io::Task<Result<schema::JobRegisterReply>> resubmit_job(Context& context, schema::JobRegisterRequest request) {
+  schema::Job& job = *request.mutable_job();
+  http::Query query;
+  query.add("version", std::to_string(job.version()));
+  schema::JobSubmission file;
+  const Result<> found = co_await context.get_into(project_path(job.id()) + "/submission", std::move(query), &file);
+  if (found.ok()) *request.mutable_submission() = std::move(file);
+
+  request.set_enforce_index(true);
+  request.set_job_modify_index(job.job_modify_index());
+  request.set_keep_images(true);
+  job.clear_version_tag();
+  job.set_stable(false);
+  job.clear_nomad_token_id();
+
+  schema::JobRegisterReply reply;
+  STEPPE_CO_TRY_VOID(co_await context.put_into("/v1/jobs", {}, request, &reply));
+  co_return reply;
+}
+
+Result<std::optional<Duration>> kill_timeout_of(const Flags& flags) {
+  if (!flags.given("timeout")) return std::optional<Duration>();
+  STEPPE_TRY(const int64_t seconds, flags.count("timeout", 0));
+  return std::optional<Duration>(std::chrono::seconds(seconds));
+}
+
+io::Task<Result<schema::JobAllocationsReply>> await_stop(Context& context, const schema::Job& job,
+                                                         compose::Names groups, std::optional<Duration> timeout) {
+  const MonoTime limit = context.loop().now() + time_to_stop(job);
+  std::map<std::string, MonoTime> signalled;  // by allocation and task
+  while (true) {
+    schema::JobAllocationsReply reply;
+    STEPPE_CO_TRY_VOID(co_await context.get_into(project_path(job.id()) + "/allocations", {}, &reply, "Allocations"));
+    std::string busy;
+    for (const schema::AllocListStub& alloc : reply.allocations()) {
+      if (!groups.empty() && !groups.contains(alloc.task_group())) continue;
+      if (alloc.client_status() != "running" && alloc.client_status() != "pending") continue;
+
+      busy = alloc.node_name();
+      for (const auto& [task, state] : alloc.task_states()) {
+        if (!timeout || state.events().empty() || state.events().rbegin()->type() != "Killing") continue;
+
+        const MonoTime since = signalled.try_emplace(alloc.id() + task, context.loop().now()).first->second;
+        if (context.loop().now() >= since + *timeout) co_await kill_tasks(context, alloc.id(), task);
+      }
+    }
+
+    if (busy.empty()) co_return reply;
+    if (context.loop().now() > limit)
+      co_return Error(Code::kUnavailable,
+                      std::format("node {} has not stopped it yet: run the command again later", busy));
+    (void)co_await io::sleep_for(context.loop(), kServicePoll, {});
+  }
+}
+
+io::Task<Result<>> restart_service(Context& context, const schema::AllocListStub& alloc, std::string task,
+                                   std::optional<Duration> timeout) {
+  const schema::TaskState& before = state_of_task(alloc, task);
+  schema::AllocRestartRequest request;
+  if (before.state() == "dead" || alloc.task_states_size() <= 1) request.set_all_tasks(true);
+  else request.set_task_name(task);
+  STEPPE_CO_TRY_VOID(
+      co_await context.put_into(std::format("/v1/client/allocation/{}/restart", alloc.id()), {}, request, nullptr));
+
+  // The servers hear of a start a moment later, and the new process must not be killed meanwhile.
+  constexpr Duration kReportDelay = std::chrono::seconds(1);
+  const MonoTime begun = context.loop().now();
+  while (context.loop().now() < begun + kStartLimit) {
+    (void)co_await io::sleep_for(context.loop(), kServicePoll, {});
+    schema::Allocation now;
+    STEPPE_CO_TRY_VOID(co_await context.get_into("/v1/allocation/" + alloc.id(), {}, &now));
+    const schema::TaskState& state = (*now.mutable_task_states())[task];
+    if (state.started_at() != before.started_at()) co_return Result<>();
+    if (state.failed() || now.desired_status() != "run") break;
+
+    const Duration delay = kReportDelay + shutdown_delay_of(now);
+    if (timeout && state.state() == "running" && context.loop().now() >= begun + delay + *timeout) {
+      timeout.reset();
+      co_await kill_tasks(context, alloc.id(), task);
+    }
+  }
+  co_return Error(Code::kUnavailable, std::format("{} has not started again", task));
+}
+
+io::Task<Result<>> await_placed(Context& context, std::string eval_id) {
+  const MonoTime limit = context.loop().now() + kStartLimit;
+  while (true) {
+    schema::Evaluation eval;
+    STEPPE_CO_TRY_VOID(co_await context.get_into("/v1/evaluation/" + eval_id, {}, &eval));
+    if (!eval.failed_tg_allocs().empty()) {
+      const auto& [group, metric] = *eval.failed_tg_allocs().begin();
+      co_return Error(Code::kUnavailable,
+                      std::format("{} was not placed:\n{}", group, show_metric(metric, false, "  ")));
+    }
+
+    schema::EvalAllocationsReply placed;
+    STEPPE_CO_TRY_VOID(
+        co_await context.get_into("/v1/evaluation/" + eval_id + "/allocations", {}, &placed, "Allocations"));
+    std::string waiting = eval.status() == "pending" ? "the servers have not placed it yet" : "";
+    for (const schema::AllocListStub& alloc : placed.allocations()) {
+      if (waiting.empty() && alloc.create_index() >= eval.create_index()) waiting = why_pending(alloc);
+    }
+
+    if (waiting.empty()) co_return Result<>();
+    if (context.loop().now() > limit) co_return Error(Code::kUnavailable, printable(waiting));
+    (void)co_await io::sleep_for(context.loop(), kServicePoll, {});
+  }
+}
+
+io::Task<int> delegate(Context& context, Run command, std::vector<std::string> options,
+                       std::vector<std::string> operands) {
+  std::vector<Spec> specs;
+  specs.reserve(options.size());
+  for (const std::string_view option : options) specs.push_back({option.substr(1, option.find('=') - 1)});
+
+  operands.insert(operands.begin(), "--");
+  operands.insert(operands.begin(), options.begin(), options.end());
+  const Result<Flags> flags = Flags::parse(specs, operands);
+  if (!flags.ok()) co_return misused(context, flags.error().message());
+  co_return co_await command(context, *flags);
+}
+
+}  // namespace steppe::cli

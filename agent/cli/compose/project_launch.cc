@@ -1,0 +1,256 @@
+#include "agent/cli/compose/project_launch.h"
+
+#include <algorithm>
+#include <format>
+
+#include "agent/cli/compose/consent.h"
+#include "agent/cli/compose/deployed_project.h"
+#include "agent/cli/compose/external_volumes.h"
+#include "agent/cli/compose/namesakes.h"
+#include "agent/cli/compose/project_history.h"
+#include "agent/cli/compose/project_variables.h"
+#include "agent/cli/compose/trial_plan.h"
+#include "agent/cli/job/commands.h"
+#include "agent/compose/changes/plan.h"
+#include "agent/jobspec/parse.h"
+#include "agent/model/groups/service_state.h"
+#include "agent/model/groups/together.h"
+#include "agent/model/settings/job_settings.h"
+#include "agent/model/update_kind.h"
+#include "agent/schema/tenancy.pb.h"
+#include "init/base/text.h"
+
+namespace steppe::cli {
+namespace {
+
+bool is_at_work(const schema::AllocListReply& allocs, const schema::TaskGroup& one_off) {
+  return std::ranges::any_of(allocs.allocations(), [&](const schema::AllocListStub& alloc) {
+    return alloc.task_group() == one_off.name() && state_of_task(alloc, one_off.name()).state() != "dead";
+  });
+}
+
+// A changed setting of the job may replace all tasks. Those that record where data is must not be lost.
+void keep_job_settings(const schema::Job& running, schema::Job& job) {
+  auto meta = running.meta();
+  for (const auto& [key, value] : job.meta()) {
+    const job_settings::Setting* setting = job_settings::find(key);
+    if (setting != nullptr && setting->author == job_settings::Author::kSteppe) meta[key] = value;
+  }
+  *job.mutable_meta() = std::move(meta);
+}
+
+// Returns "" if the token may not read the namespace.
+io::Task<std::string> default_pool(Context& context, std::string space) {
+  schema::Namespace found;
+  const Result<> got = co_await context.get_into("/v1/namespace/" + http::percent_encode(space), {}, &found);
+  const std::string& pool = found.node_pool_configuration().default_pool();
+  co_return got.ok() && pool.empty() ? "default" : pool;
+}
+
+}  // namespace
+
+ProjectLaunch::ProjectLaunch(Context& context, const Flags& flags, compose::Project project, LaunchScope scope)
+    : context_(context),
+      flags_(flags),
+      project_(std::move(project)),
+      scope_(std::move(scope)),
+      storage_(context, flags, project_) {}
+
+io::Task<Result<>> ProjectLaunch::read_cluster() {
+  STEPPE_CO_TRY(options_, translate_options(flags_));
+  STEPPE_CO_TRY(const std::optional<schema::Job> present, co_await find_project_job(context_, project_.name));
+  if (present) before_ = *present;
+
+  if (was_running()) {
+    STEPPE_CO_TRY_VOID(co_await refuse_namesake(context_, project_, before_));
+    STEPPE_CO_TRY(allocs_, co_await project_allocations(context_, project_.name));
+    STEPPE_CO_TRY(const bool has_failed, co_await has_version_failed(context_, before_));
+
+    // Only a new version is deployed again. Later runs keep its description, or they would make one more version.
+    is_retry_ = has_failed && !scope_.keeps_running;
+    options_.description = is_retry_ ? std::format("Deployed again after version {} failed", before_.version())
+                                     : before_.ui().description();
+  }
+
+  if (present && is_partial()) {
+    if (options_.instances == 0) options_.instances = static_cast<int64_t>(model::instance_count(before_));
+    if (options_.node_pool.empty()) options_.node_pool = before_.node_pool();
+    options_.every_node = options_.every_node || before_.type() == "system";
+  }
+  if (!flags_.on("no-build")) options_.image_digests = built_digests(before_);
+  co_return co_await storage_.plan(present, options_);
+}
+
+Result<> ProjectLaunch::choose_groups(const schema::Job& whole) {
+  STEPPE_TRY(const compose::Names tasks, tasks_named(whole, scope_.services));
+  const compose::Names named = groups_with_tasks(whole, tasks);
+  chosen_ = scope_.part == LaunchScope::Part::kAlone ? named : compose::with_dependencies(whole, named);
+
+  std::erase_if(chosen_, [&](const std::string& name) {
+    const schema::TaskGroup* old = model::find_group(before_, name);
+    const bool runs = was_running() && old != nullptr && !model::is_stopped(*old);
+    return (runs && scope_.keeps_running) ||
+           (scope_.part == LaunchScope::Part::kOnlyDependencies && named.contains(name));
+  });
+  return {};
+}
+
+Result<schema::Job> ProjectLaunch::combine(schema::Job whole) const {
+  const bool is_reshaped = compose::changes_type(before_, whole) ||
+                           (!before_.id().empty() && model::instance_count(before_) != model::instance_count(whole));
+  if (is_reshaped && is_partial())
+    return Error(Code::kInvalid, "the number of instances is that of all services: change it with `compose up` alone");
+
+  schema::Job kept = before_;
+  compose::remove_groups(kept, [&](const schema::TaskGroup& group) {
+    if (!model::is_one_off(group)) return !is_partial();
+    return is_reshaped || flags_.on("remove-orphans") || (!is_partial() && !is_at_work(allocs_, group));
+  });
+  if (scope_.keeps_running && was_running()) keep_job_settings(before_, whole);
+  for (schema::TaskGroup& group : *whole.mutable_task_groups()) {
+    if (scope_.finish_one_off && chosen_.contains(group.name())) scope_.finish_one_off(group);
+  }
+
+  if (!scope_.keeps_running) use_built_digests(new_digests_, kept);
+  return compose::update_groups(std::move(kept), std::move(whole), chosen_);
+}
+
+Result<> ProjectLaunch::translate() {
+  STEPPE_TRY(translation_, compose::translate(project_, options_, files_));
+  STEPPE_TRY(schema::Job whole, jobspec::parse(project_.name + ".nomad.hcl", translation_.job_text, {}));
+  compose::add_type_and_counts(whole);
+  STEPPE_TRY_VOID(choose_groups(whole));
+  STEPPE_TRY(*request_.mutable_job(), combine(std::move(whole)));
+  STEPPE_TRY(artifacts_, read_local_artifacts(context_.environment(), flags_, project_.directory + "/compose",
+                                              *request_.mutable_job()));
+
+  const std::string part =
+      std::format("# This version took only these groups from it: {}\n", join({chosen_.begin(), chosen_.end()}, ", "));
+  request_.mutable_submission()->set_source(folder_comment(project_) + (is_partial() ? part : "") +
+                                            translation_.job_text);
+  request_.mutable_submission()->set_format("hcl2");
+  return {};
+}
+
+std::vector<compose::Build> ProjectLaunch::due_builds() const {
+  std::vector<compose::Build> builds = translation_.builds;
+  std::erase_if(builds, [&](const compose::Build& build) {
+    const bool is_kept = scope_.keeps_running && !flags_.on("build") && options_.image_digests.contains(build.name);
+    return flags_.on("no-build") || is_kept || (is_partial() && !runs_build(job(), chosen_, build));
+  });
+  return builds;
+}
+
+io::Task<Result<>> ProjectLaunch::check() {
+  // With -every-node, each node has a volume of its own.
+  if (job().type() != "system")
+    STEPPE_CO_TRY_VOID(
+        co_await require_external_volumes(context_, new_external_volumes(translation_.external_volumes, before_)));
+
+  // The servers plan no change of a job's type.
+  schema::Job trial = job();
+  if (compose::changes_type(before_, trial)) trial.set_id(trial.id() + "-trial");
+  co_return co_await check_needs(context_, std::move(trial), translation_.needs);
+}
+
+io::Task<std::optional<int>> ProjectLaunch::show_plan() {
+  if (flags_.on("verbose") || flags_.on("dry-run")) tell_notes(context_, translation_);
+  else if (context_.command() != "compose run") tell_main_notes(context_, translation_);
+  for (const std::string& note : storage_.notes()) context_.ui().warn(printable(note));
+  if (flags_.on("dry-run")) co_await show_trial(context_, job(), due_builds());
+
+  schema::Job before = before_, after = job();
+  compose::remove_groups(
+      before, [&](const schema::TaskGroup& group) { return model::is_one_off(group) && !is_at_work(allocs_, group); });
+  if (was_running() && after.node_pool().empty())
+    after.set_node_pool(co_await default_pool(context_, before.namespace_()));
+  std::vector<std::string> losses = compose::losses_of_update(before, after);
+  std::ranges::copy(storage_.losses(), std::back_inserter(losses));
+
+  const Consent consent = co_await ask_consent(context_, flags_, project_.name, std::move(losses));
+  if (consent == Consent::kDryRun) co_return 0;
+  if (consent == Consent::kRefused) co_return 1;
+  if (consent == Consent::kNotAsked && compose::changes_type(before_, job()))
+    co_return usage(context_, "Nothing was changed: a change between -every-node and instances needs -yes");
+  co_return std::nullopt;
+}
+
+io::Task<Result<>> ProjectLaunch::send() {
+  const std::vector<compose::Build> builds = due_builds();
+  for (const compose::Build& build : builds) {
+    STEPPE_CO_TRY(const std::string digest, co_await build_and_push(context_, build));
+    options_.image_digests[build.name] = digest;
+    new_digests_[build.name] = digest;
+  }
+
+  std::map<std::string, compose::ItemUse> use;
+  if (!before_.id().empty() && !translation_.variables.empty()) {
+    STEPPE_CO_TRY(use, co_await item_use_of_project(context_, project_.name));
+  }
+  for (const auto& [path, items] : translation_.variables) {
+    if (!chosen_.contains(std::string(split(path, '/').at(3)))) continue;
+    STEPPE_CO_TRY(options_.item_names[path], (co_await store_variable(context_, path, items, use[path])).wrap(path));
+  }
+
+  if (!builds.empty() || !options_.item_names.empty()) STEPPE_CO_TRY_VOID(translate());
+  STEPPE_CO_TRY_VOID(co_await upload_artifacts(context_, job(), artifacts_));
+  co_return co_await storage_.send(job());
+}
+
+io::Task<Result<>> ProjectLaunch::register_job() {
+  const std::string policy = flags_.text("pull");
+  request_.set_keep_images(is_partial() || policy == "missing" || policy == "never");
+  for (const schema::TaskGroup& group : job().task_groups()) {
+    for (const schema::Task& task : group.tasks()) {
+      const bool by_file = policy.empty() && is_partial() && job_settings::kPull.of(task).word == "always";
+      if (chosen_.contains(group.name()) && !scope_.keeps_running && (policy == "always" || by_file))
+        follow_tag(group, task, request_);
+    }
+  }
+
+  // Groups that were copied from the job must not undo what somebody else has changed since.
+  if (std::cmp_greater(job().task_groups_size(), chosen_.size()) || is_partial()) {
+    request_.set_enforce_index(true);
+    request_.set_job_modify_index(before_.job_modify_index());
+  }
+
+  if (compose::changes_type(before_, job())) {
+    STEPPE_CO_TRY_VOID(co_await context_.request("DELETE", project_path(project_.name), {}));
+    STEPPE_CO_TRY_VOID(co_await await_stop(context_, before_, {}, std::nullopt));
+    STEPPE_CO_TRY_VOID(co_await purge_project(context_, project_.name));
+  }
+  co_return co_await context_.put_into("/v1/jobs", {}, request_, &reply_);
+}
+
+io::Task<std::optional<int>> ProjectLaunch::submit() {
+  const Result<> read = co_await read_cluster();
+  if (!read.ok()) co_return fail(context_, "preparing the project", read.error());
+  if (const Result<> translated = translate(); !translated.ok()) co_return refuse_project(context_, translated.error());
+  if (chosen_.empty()) co_return 0;
+
+  const Result<> checked = co_await check();
+  if (!checked.ok()) co_return fail(context_, "preparing the project", checked.error());
+  const std::optional<int> ended = co_await show_plan();
+  if (ended) co_return ended;
+
+  if (is_retry_)
+    context_.ui().line(std::format("==> Version {} has failed, so the project is deployed again", before_.version()));
+  const Result<> sent = co_await send();
+  if (!sent.ok()) co_return fail(context_, "preparing the project", sent.error());
+  const Result<> registered = co_await register_job();
+  if (!registered.ok()) co_return fail(context_, "submitting the project's job", registered.error());
+  if (scope_.finish_one_off) co_return std::nullopt;
+
+  if (!scope_.keeps_running) co_await store_source(context_, project_, options_, translation_);
+  if (!reply_.warnings().empty()) context_.ui().warn(reply_.warnings());
+  tell_moved_images(context_, reply_);
+  co_return std::nullopt;
+}
+
+io::Task<int> ProjectLaunch::await() {
+  const int status = co_await monitor_eval(context_, reply_.eval_id(), flags_.on("verbose"));
+  const bool has_its_files = co_await storage_.finish(job());
+  co_return status == 0 && !has_its_files ? 1 : status;
+}
+
+}  // namespace steppe::cli

@@ -1,0 +1,83 @@
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "agent/cli/compose/built_images.h"
+#include "agent/cli/compose/local_project.h"
+#include "agent/cli/compose/project_storage.h"
+#include "agent/cli/content/local_artifacts.h"
+#include "agent/compose/changes/services.h"
+#include "agent/schema/rpc.pb.h"
+
+namespace steppe::cli {
+
+// The part of a project that is deployed. Other services go on as they run.
+struct LaunchScope {
+  enum class Part : uint8_t { kWithDependencies, kAlone, kOnlyDependencies };
+
+  std::vector<std::string> services = {};  // none: the whole project, and what its files lack is removed
+  Part part = Part::kWithDependencies;
+  bool keeps_running = false;  // nothing that runs is replaced
+  // If set, the one service is a one-off container, whose group this completes.
+  std::function<void(schema::TaskGroup&)> finish_one_off = {};
+};
+
+// Deploys a project's files. Nothing changes before a node is known to allow it and the user has seen the plan, and
+// nothing that runs changes before the images are pushed. The context and the flags outlive it.
+class ProjectLaunch {
+ public:
+  ProjectLaunch(Context& context, const Flags& flags, compose::Project project, LaunchScope scope);
+
+  // Registers the job. Returns the command's exit code if it ends before that, and has then said why.
+  io::Task<std::optional<int>> submit();
+  // Follows the deployment, and returns the exit code.
+  io::Task<int> await();
+
+  const schema::Job& job() const { return request_.job(); }
+  const schema::JobRegisterReply& reply() const { return reply_; }
+  // The groups that were taken from the files.
+  const compose::Names& chosen() const { return chosen_; }
+  // Empty for a new project.
+  const schema::Job& job_before() const { return before_; }
+  const schema::AllocListReply& allocations_before() const { return allocs_; }
+
+ private:
+  bool is_partial() const { return !scope_.services.empty() || scope_.keeps_running; }
+  bool was_running() const { return !before_.id().empty() && !before_.stop(); }
+
+  io::Task<Result<>> read_cluster();
+  // Translates the project anew, with all that is known by now.
+  Result<> translate();
+  Result<> choose_groups(const schema::Job& whole);
+  Result<schema::Job> combine(schema::Job whole) const;
+  std::vector<compose::Build> due_builds() const;
+
+  io::Task<Result<>> check();
+  io::Task<std::optional<int>> show_plan();
+  io::Task<Result<>> send();
+  io::Task<Result<>> register_job();
+
+  Context& context_;
+  const Flags& flags_;
+  const compose::Project project_;
+  const LaunchScope scope_;
+  ProjectStorage storage_;
+  ProjectFiles files_;
+
+  schema::Job before_;
+  schema::AllocListReply allocs_;
+  bool is_retry_ = false;
+
+  compose::TranslateOptions options_;
+  compose::Translation translation_;
+  compose::Names chosen_;
+  BuiltDigests new_digests_;  // also for the other services that run those images
+  std::vector<LocalArtifact> artifacts_;
+  schema::JobRegisterRequest request_;
+  schema::JobRegisterReply reply_;
+};
+
+}  // namespace steppe::cli

@@ -1,0 +1,85 @@
+#include "agent/cli/compose/project_variables.h"
+
+#include <format>
+
+#include "agent/cli/compose/local_project.h"
+#include "agent/compose/pasted_file.h"
+#include "agent/schema/tenancy.pb.h"
+#include "init/base/text.h"
+
+namespace steppe::cli {
+namespace {
+
+std::string source_route(const std::string& project) { return std::format("/v1/var/nomad/jobs/{}/~source", project); }
+
+std::string lines_used_by(const std::string& file, const std::string& env) {
+  std::string out;
+  for (std::string_view line : split(env, '\n')) {
+    if (line.starts_with("export ")) line.remove_prefix(7);
+    if (line.contains('=') && file.contains(trim(line.substr(0, line.find('='))))) out += std::format("{}\n", line);
+  }
+  return out;
+}
+
+// Returns no items if the project needs more than two texts. It takes as little of .env as will do.
+compose::Items source_items(const compose::Project& project, const compose::TranslateOptions& options,
+                            const compose::Translation& translation) {
+  if (project.files.size() != 1) return {};
+
+  ProjectFiles files;
+  const std::string file = files.read(project.files[0]).value_or(""),
+                    all = files.read(project.directory + "/.env").value_or("");
+  for (const std::string& env : {std::string(), lines_used_by(file, all), all}) {
+    if (!is_utf8(file) || !is_utf8(env)) break;
+
+    const Result<compose::Translation> alone = compose::translate_pasted({file, env, project.name}, options);
+    if (alone.ok() && alone->job_text == translation.job_text && alone->variables == translation.variables)
+      return {{"Compose", file}, {"Env", env}};
+  }
+  return {};
+}
+
+}  // namespace
+
+io::Task<Result<std::map<std::string, std::string>>> store_variable(Context& context, const std::string& path,
+                                                                    const compose::Items& wanted,
+                                                                    const compose::ItemUse& use) {
+  STEPPE_CO_TRY(const http::Response answer, co_await context.exchange("GET", "/v1/var/" + path, {}));
+  if (answer.status != 200 && answer.status != 404) co_return refusal(answer);
+  schema::Variable stored;
+  if (answer.status == 200) STEPPE_CO_TRY_VOID(read_answer(answer.body, &stored));
+
+  const compose::Items items(stored.items().begin(), stored.items().end());
+  STEPPE_CO_TRY(const compose::VariablePlan plan, compose::plan_variable(wanted, items, use));
+  if (plan.items == items) co_return plan.names;
+
+  schema::Variable changed;
+  changed.set_path(path);
+  changed.mutable_items()->insert(plan.items.begin(), plan.items.end());
+  http::Query query;
+  query.add("cas", std::to_string(stored.modify_index()));
+  STEPPE_CO_TRY_VOID(co_await context.put_into("/v1/var/" + path, std::move(query), changed, nullptr));
+  co_return plan.names;
+}
+
+io::Task<void> store_source(Context& context, const compose::Project& project, const compose::TranslateOptions& options,
+                            const compose::Translation& translation) {
+  const compose::Items items = source_items(project, options, translation);
+  schema::Variable variable;
+  (void)co_await context.get_into(source_route(project.name), {}, &variable);
+  if (items == compose::Items(variable.items().begin(), variable.items().end())) co_return;
+
+  if (!items.empty()) {
+    variable.Clear();
+    variable.mutable_items()->insert(items.begin(), items.end());
+    const Result<> stored = co_await context.put_into(source_route(project.name), {}, variable, nullptr);
+    if (stored.ok()) co_return;
+  }
+  co_await delete_source(context, project.name);
+}
+
+io::Task<void> delete_source(Context& context, std::string project) {
+  (void)co_await context.exchange("DELETE", source_route(project), {});
+}
+
+}  // namespace steppe::cli

@@ -1,0 +1,23 @@
+#pragma once
+
+#include <map>
+#include <string>
+
+#include "agent/cli/core/command.h"
+#include "agent/compose/translate.h"
+#include "agent/compose/variable_plan.h"
+
+namespace steppe::cli {
+
+// Writes a service's variable if it differs, and returns the item that has each wanted value.
+io::Task<Result<std::map<std::string, std::string>>> store_variable(Context& context, const std::string& path,
+                                                                    const compose::Items& wanted,
+                                                                    const compose::ItemUse& use);
+
+// The web UI edits the Compose file and the .env that it finds in the variable nomad/jobs/PROJECT/~source, which no task
+// may read. They are stored if these two alone give `translation`. Otherwise, or without the right, the UI shows the job.
+io::Task<void> store_source(Context& context, const compose::Project& project, const compose::TranslateOptions& options,
+                            const compose::Translation& translation);
+io::Task<void> delete_source(Context& context, std::string project);
+
+}  // namespace steppe::cli

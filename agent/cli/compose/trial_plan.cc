@@ -1,0 +1,117 @@
+#include "agent/cli/compose/trial_plan.h"
+
+#include <algorithm>
+#include <format>
+
+#include "agent/cli/compose/built_images.h"
+#include "agent/cli/compose/local_project.h"
+#include "agent/model/groups/service_state.h"
+#include "agent/schema/rpc.pb.h"
+#include "init/base/text.h"
+
+namespace steppe::cli {
+namespace {
+
+// The scheduler's name for this reason, which its metrics have beside the constraints.
+constexpr const char* kMissingDevices = "missing devices";
+
+io::Task<Result<schema::JobPlanReply>> plan_of(Context& context, const schema::Job& job) {
+  schema::JobPlanRequest request;
+  *request.mutable_job() = job;
+  request.set_diff(true);
+  schema::JobPlanReply reply;
+  STEPPE_CO_TRY_VOID(co_await context.put_into(project_path(job.id()) + "/plan", {}, request, &reply));
+  co_return reply;
+}
+
+// An image with a digest is not looked up.
+void drop_content(schema::Task& task) {
+  task.clear_artifacts();
+  (*task.mutable_config())["image"].set_text("trial@sha256:" + std::string(64, '0'));
+}
+
+bool is_filtered_by(const schema::JobPlanReply& plan, const std::string& attribute) {
+  const auto is_its = [&](const auto& filtered) { return filtered.first.contains(attribute); };
+  return std::ranges::any_of(plan.failed_tg_allocs(), [&](const auto& failed) {
+    return failed.second.nodes_exhausted() == 0 && std::ranges::any_of(failed.second.constraint_filtered(), is_its);
+  });
+}
+
+void drop_need(const std::string& attribute, schema::Job& job) {
+  const auto drop_from = [&](auto& owner) {
+    auto& all = *owner.mutable_constraints();
+    const auto is_its = [&](const schema::Constraint& one) { return one.l_target().contains(attribute); };
+    all.erase(std::remove_if(all.begin(), all.end(), is_its), all.end());
+  };
+
+  drop_from(job);
+  for (schema::TaskGroup& group : *job.mutable_task_groups()) {
+    drop_from(group);
+    for (schema::Task& task : *group.mutable_tasks()) drop_from(task);
+  }
+}
+
+std::string action_of(const schema::TaskGroup& group, const schema::DesiredUpdates& updates,
+                      const schema::JobDiff& diff) {
+  if (model::is_stopped(group)) return "leave stopped";
+
+  // A group that waits for another is not replaced in the first step, which is all that `updates` counts.
+  const auto replaces = [](const schema::TaskDiff& task) {
+    return std::ranges::contains(task.annotations(), "forces create/destroy update");
+  };
+  const auto own = std::ranges::find(diff.task_groups(), group.name(), &schema::TaskGroupDiff::name);
+  if (updates.place() > 0 && updates.destructive_update() == 0) return "start";
+  if (updates.destructive_update() + updates.canary() + updates.migrate() > 0) return "replace";
+  return own != diff.task_groups().end() && std::ranges::any_of(own->tasks(), replaces) ? "replace" : "keep";
+}
+
+}  // namespace
+
+io::Task<Result<>> check_needs(Context& context, schema::Job job, std::vector<compose::Need> needs) {
+  for (schema::TaskGroup& group : *job.mutable_task_groups()) {
+    for (schema::Task& task : *group.mutable_tasks()) {
+      drop_content(task);
+      for (const schema::RequestedDevice& device : task.resources().devices())
+        needs.push_back({kMissingDevices,
+                         std::format("services.{}: needs a node with the device \"{}\"", task.name(), device.name())});
+    }
+  }
+
+  // A node is counted under the first constraint that it fails, so the plan is made again without that one.
+  std::vector<std::string> unmet;
+  for (bool has_found = true; has_found;) {
+    STEPPE_CO_TRY(const schema::JobPlanReply plan, co_await plan_of(context, job));
+    has_found = false;
+    for (const compose::Need& need : needs) {
+      if (std::ranges::contains(unmet, need.text) || !is_filtered_by(plan, need.attribute)) continue;
+
+      unmet.push_back(need.text);
+      drop_need(need.attribute, job);
+      has_found = true;
+    }
+  }
+  if (unmet.empty()) co_return Result<>();
+  co_return Error(
+      Code::kDenied,
+      "no node allows it, so nothing was started. Change a node's configuration, or the file:\n" + join(unmet, "\n"));
+}
+
+io::Task<void> show_trial(Context& context, schema::Job job, std::vector<compose::Build> builds) {
+  // The servers refuse to plan with an image or a file that they lack.
+  const Result<schema::JobPlanReply> plan = co_await plan_of(context, job);
+
+  std::vector<Row> rows{{"Service", "Would"}};
+  for (const schema::TaskGroup& group : job.task_groups()) {
+    std::string action = "start, or replace if it differs";
+    if (plan.ok() && plan->annotations().desired_tg_updates().contains(group.name()))
+      action = action_of(group, plan->annotations().desired_tg_updates().at(group.name()), plan->diff());
+
+    const auto is_its = [&](const compose::Build& build) { return runs_build(job, {group.name()}, build); };
+    if (std::ranges::any_of(builds, is_its))
+      action = "build, and " + (action == "keep" ? "replace if the image differs" : action);
+    for (const schema::Task& task : group.tasks()) rows.push_back({task.name(), action});
+  }
+  context.ui().line(table(rows));
+}
+
+}  // namespace steppe::cli

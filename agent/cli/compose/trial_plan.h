@@ -1,0 +1,18 @@
+#pragma once
+
+#include <vector>
+
+#include "agent/cli/core/command.h"
+#include "agent/compose/translate.h"
+#include "agent/schema/job.pb.h"
+
+// Asks the scheduler about a job whose images and files are not in the cluster yet. Changes nothing.
+namespace steppe::cli {
+
+// kDenied names each need and each device that no node meets. Other reasons why the job is not placed may pass.
+io::Task<Result<>> check_needs(Context& context, schema::Job job, std::vector<compose::Need> needs);
+
+// Prints what would happen to each service.
+io::Task<void> show_trial(Context& context, schema::Job job, std::vector<compose::Build> builds);
+
+}  // namespace steppe::cli

@@ -1,0 +1,120 @@
+#include "agent/compose/changes/plan.h"
+
+#include <algorithm>
+#include <format>
+
+#include "agent/compose/changes/services.h"
+#include "agent/ingress/tags/route_tags.h"
+#include "agent/model/group_data.h"
+#include "agent/model/groups/service_state.h"
+#include "agent/model/groups/together.h"
+#include "agent/model/update_kind.h"
+#include "init/base/text.h"
+
+namespace steppe::compose {
+namespace {
+
+// What others can see of a project.
+struct Holdings {
+  Names services, one_offs, addresses, ports, data;
+};
+
+Holdings holdings_of(const schema::Job& job) {
+  Holdings out;
+  for (const schema::TaskGroup& group : job.task_groups()) {
+    if (model::is_one_off(group)) {
+      if (!job.stop()) out.one_offs.insert(group.name());
+      continue;
+    }
+
+    for (const model::GroupData& data : model::group_data(group)) {
+      if (data.writable && model::is_lasting(job, group, data)) out.data.insert(data.name);
+    }
+    if (job.stop()) continue;
+
+    for (const schema::Task& task : group.tasks()) out.services.insert(task.name());
+    for (const schema::NetworkResource& network : group.networks()) {
+      for (const schema::Port& port : network.reserved_ports()) out.ports.insert(std::to_string(port.value()));
+    }
+    for (const schema::Service& service : group.services()) {
+      for (const ingress::Route& route : ingress::routes_of({service.tags().begin(), service.tags().end()})) {
+        if (route.refusal.empty()) out.addresses.insert("https://" + route.host + route.path);
+      }
+    }
+  }
+  return out;
+}
+
+void add_lost(std::string_view title, const Names& before, const Names& after, std::vector<std::string>& losses) {
+  std::vector<std::string> lost;
+  std::ranges::set_difference(before, after, std::back_inserter(lost));
+  if (!lost.empty()) losses.push_back(std::format("{}: {}", title, join(lost, ", ")));
+}
+
+void add_lost_services(const Holdings& before, const Holdings& after, std::vector<std::string>& losses) {
+  add_lost("Services that are removed", before.services, after.services, losses);
+  add_lost("One-off containers that are removed", before.one_offs, after.one_offs, losses);
+  add_lost("Names that are no longer served", before.addresses, after.addresses, losses);
+  add_lost("Ports that are no longer published", before.ports, after.ports, losses);
+}
+
+void add_lost_instances(const schema::Job& before, const schema::Job& after, std::vector<std::string>& losses) {
+  const auto had = static_cast<int64_t>(model::instance_count(before));
+  const auto has = static_cast<int64_t>(model::instance_count(after));
+  if (has < had && after.type() != "system")
+    losses.push_back(
+        std::format("Instances go from {0} to {1}. To keep them, give -instances {0}, or write "
+                    "`instances: {0}` in x-steppe",
+                    had, has));
+
+  // The servers give a job without a pool that of its namespace.
+  if (!after.node_pool().empty() && after.node_pool() != before.node_pool())
+    losses.push_back(
+        std::format("The project leaves the pool {0}. To stay, give -node-pool {0}, or write "
+                    "`node_pool: {0}` in x-steppe",
+                    before.node_pool()));
+
+  for (const schema::TaskGroup& group : before.task_groups()) {
+    const schema::TaskGroup* next = model::find_group(after, group.name());
+    if (next == nullptr) continue;
+
+    const int64_t from = model::count_when_started(group) / had, to = model::count_when_started(*next) / has;
+    if (to < from) losses.push_back(std::format("Replicas of {} go from {} to {}", group.name(), from, to));
+  }
+}
+
+}  // namespace
+
+bool changes_type(const schema::Job& before, const schema::Job& after) {
+  return !before.id().empty() && before.type() != after.type();
+}
+
+std::vector<std::string> losses_of_update(const schema::Job& before, const schema::Job& after) {
+  std::vector<std::string> losses;
+  if (before.id().empty()) return losses;
+
+  const Holdings had = holdings_of(before), has = holdings_of(after);
+  add_lost_services(had, has, losses);
+  if (changes_type(before, after)) {
+    losses.emplace_back(before.type() == "system"
+                            ? "The project no longer runs on every node, and each node's volumes stay behind. To keep "
+                              "it there, give -every-node, or write `every_node: true` in x-steppe"
+                            : "The project stops, and then starts on every node, with separate volumes on each");
+    losses.emplace_back("The job's earlier versions are deleted");
+  }
+  if (!before.stop()) add_lost_instances(before, after, losses);
+  add_lost("Data that no service writes to any more, and that stays on its node", had.data, has.data, losses);
+  return losses;
+}
+
+std::vector<std::string> losses_of_removal(const schema::Job& before, const Names& deleted_volumes) {
+  std::vector<std::string> losses;
+  add_lost_services(holdings_of(before), {}, losses);
+  if (!before.stop() && before.type() == "system") losses.emplace_back("The instances on all nodes stop");
+  if (!before.stop() && model::instance_count(before) > 1)
+    losses.push_back(std::format("All {} instances stop", model::instance_count(before)));
+  add_lost("Volumes that are deleted with their data", deleted_volumes, {}, losses);
+  return losses;
+}
+
+}  // namespace steppe::compose

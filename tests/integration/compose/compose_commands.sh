@@ -1,0 +1,76 @@
+#!/usr/bin/env bash
+# Docker's commands work by a service's name, and leave the other services and a finished migration alone.
+# shellcheck disable=SC2016 # the containers expand the variables
+. "$(dirname "$0")/../lib/site.sh"
+. /src/tests/integration/lib/keepers.sh
+form_cluster s1
+compose() { steppe compose "$@" </dev/null; }
+mkdir shop
+cd shop || exit 1
+echo WORD=first >.env
+cat >compose.yaml <<'YAML'
+x-small: &small {image: "busybox:1", stop_signal: SIGKILL, volumes: [rows:/rows], environment: [WORD]}
+services:
+  db: {<<: *small, command: httpd -f -h /rows, oom_kill_disable: true}
+  migrate: {<<: *small, command: sh -c 'echo ran >>/rows/migrations'}
+  web:
+    <<: *small
+    command: sleep 9999
+    ports: ["8080:80"]
+    depends_on: {db: {condition: service_started}, migrate: {condition: service_completed_successfully}}
+  tool: {<<: *small, entrypoint: [sh, -c], profiles: [tools]}
+volumes: {rows: {}}
+YAML
+
+expect_text "config resolves variables" '^      WORD: first$' compose config
+expect_text "a dry run lists the services" '^web +start' compose --dry-run up
+expect_text "and stores nothing" '^0 0$' echo "$(query jobs length) $(query vars length)"
+exits "run works before the first up, and has the command's status" 3 compose run --rm tool 'echo early >/rows/index.html; exit 3'
+expect_text "up prints the address" '^web .* running .*:8080->80' compose up -d --wait --remove-orphans
+cp "$work/out" said
+no_match "and no evaluation" -i evaluation said
+expect_text "keys without effect share a line" 'no effect.*: oom_kill_disable$' cat said
+expect_text "ls has the project" '^shop +default +running' compose ls
+expect_text "the editor gets the file" 'x-small' steppe var get -item Compose nomad/jobs/shop/~source
+
+web=$(compose ps -q web)
+expect_text "exec takes Docker's flags" '^7 /tmp a b$' compose -p shop exec -it -u7 -w /tmp -e 'A=a b' web sh -c 'echo $(id -u) $PWD $A'
+refused "and names the services" 'It has: db, migrate, web' compose exec wbe true
+must compose exec -d web sh -c 'until [ -e /tmp/sent ]; do sleep 0.1; done; cp /tmp/sent /tmp/seen'
+must compose cp .env web:/tmp/sent
+await compose exec web test -s /tmp/seen
+must compose cp web:/tmp/seen back
+expect "cp and a detached command pass a file on" cmp .env back
+expect "run has the network, the secrets and standard input, and prints nothing else" \
+  diff <(echo early first piped) <(echo piped | steppe compose run -T --rm web sh -c 'echo $(wget -qO- db) $WORD $(cat)')
+lacks "and leaves no variable" web-run steppe var list
+
+must compose stop db
+expect_text "a service that others wait for can stop" '^db .* stopped' compose ps
+refused "exec says so" 'db is not running' compose exec db true
+expect_text "start brings it back" '^db .* running' compose start db
+expect_text "restart waits for the new process" '^db .* running +1 ' compose restart db
+expect_text "pull finds nothing new" 'No tag has moved' compose pull
+expect_text "none of these has run the migration again" '^1$' compose exec web grep -c ran /rows/migrations
+
+echo WORD=second >.env
+must compose up db
+expect_text "up SERVICE updates that service" '^second$' compose exec db sh -c 'echo $WORD'
+expect "and the others have run all along" test "$web" = "$(compose ps -q web)"
+
+answer() { script -qec "$bin/steppe compose ${*:2}" /dev/null <<<"$1"; }
+refused "down asks on a terminal" 'deleted with their data: shop_rows' answer n down -v
+expect_text "a dry run only prints" 'Ports that are no longer published: 8080' compose down -dry-run
+expect "so the project still runs" compose exec web true
+expect_text "y goes on" 'The project shop is down' answer y down -v
+
+echo 'services: {a: {build: ., privileged: true}, b: {image: "busybox:1", cap_add: [NET_ADMIN], gpus: all}}' >compose.yaml
+refused "what no node allows is told before a build" 'nothing was started' compose up
+cp "$work/out" said
+expect_text "with each need" '^3$' grep -cE 'allow_privileged|net_admin in allow_caps|the device "gpu"' said
+
+must steppe acl policy apply anonymous - <<<'namespace "default" { policy = "read" }'
+log_in() { curl -sk -o /dev/null -w '%{http_code} ' "$@" "https://${address[s1]}:4646/v2/"; }
+expect_text "the registry asks for a login beside an anonymous policy" '^401 401 200 $' \
+  echo "$(log_in)$(log_in -u ci:wrong)$(log_in -u "ci:$(steppe acl token self -t '{{.SecretID}}')")"
+end_test
