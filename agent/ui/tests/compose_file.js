@@ -15,7 +15,7 @@ await see(".env:1: the value's quote is never closed");
 
 await page.getByLabel("Variables, as in .env").fill("PASSWORD=sesame");
 await press("Plan");
-await see("compose.yaml:4: services.web.cpus: no effect");
+await see("compose.yaml:4: services.web.attach: no effect");
 assert.deepEqual(await call("GET", "/v1/vars?prefix=nomad/jobs/pasted"), []);
 await press("Run");
 await page.waitForURL("**/jobs/pasted@default");

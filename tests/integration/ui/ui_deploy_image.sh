@@ -24,7 +24,7 @@ cat >"$work/compose.yaml" <<'YAML'
 services:
   web:
     image: nginx:latest
-    cpus: 1
+    attach: false
     ports: ["8081:80"]
     environment: [PASSWORD]
 YAML
