@@ -26,7 +26,6 @@ io::Task<Result<>> choose_edition(Context& context, const Flags& flags, std::str
     co_return Result<>();
   }
   STEPPE_CO_TRY_VOID(co_await read_recorded_options(context, name, *job, options));
-  options.storage.seeds.reset();
   co_return Result<>();
 }
 
