@@ -115,13 +115,6 @@ io::Task<Result<>> Client::open() {
   context_->alloc_dir_users = config_.alloc_dir_users;
   context_->hold_to_disk = config_.hold_to_disk;
   context_->disk_interval = config_.disk_interval;
-  context_->allocs_of_job = [this](std::string_view space, std::string_view job_id) {
-    std::vector<const AllocRunner*> found;
-    for (const auto& [id, runner] : allocs_) {
-      if (runner->alloc().job_id() == job_id && runner->alloc().namespace_() == space) found.push_back(runner.get());
-    }
-    return found;
-  };
   context_->unfinished = [this](std::string_view id) {
     AllocRunner* alloc = find(id);
     return alloc != nullptr && !alloc->finished();

@@ -7,9 +7,12 @@
 #include "agent/client/docker_socket/listing_hook.h"
 #include "agent/client/docker_socket/socket_hook.h"
 #include "agent/client/groups/address_hook.h"
+#include "agent/client/groups/docker_life_hook.h"
 #include "agent/client/groups/image_check_hook.h"
 #include "agent/client/groups/image_volume_hook.h"
 #include "agent/client/groups/order_hook.h"
+#include "agent/client/groups/seed_hook.h"
+#include "agent/client/groups/time_zone_hook.h"
 #include "agent/client/homes/gate_hooks.h"
 #include "agent/client/hooks/log_keeper.h"
 #include "agent/client/hooks/update_lock.h"
@@ -51,6 +54,7 @@ AllocHooks alloc_hooks(const NodeFeatures& node, const std::shared_ptr<ImageChec
   AllocHooks hooks;
   add_hook(hooks, "image_use", make_image_use_hook(input, node.containers));
   add_hook(hooks, "group_ports", make_group_ports_hook(context, input, node.gate));
+  add_hook(hooks, "docker_life", make_docker_life_hook(input, node.gate));
   add_hook(hooks, "address", make_address_hook(context, input, node.gate, node.networks));
   add_hook(hooks, "group_network", make_group_network_hook(input, node.networks));
   add_hook(hooks, "services", make_services_hook(context, input, node.services, node.networks, checks));
@@ -60,7 +64,8 @@ AllocHooks alloc_hooks(const NodeFeatures& node, const std::shared_ptr<ImageChec
 // A hook sees the variables of those before it. So secrets come first, templates after all that they may show, and a
 // container's configuration after the templates.
 TaskHooks task_hooks(const NodeFeatures& node, const std::shared_ptr<ImageChecks>& checks,
-                     const TaskHookContext& context, const TaskInput& input) {
+                     const std::shared_ptr<volumes::Turns>& seeding, const TaskHookContext& context,
+                     const TaskInput& input) {
   const auto named = node.context.drivers.find(input.task->driver());
   const drivers::Driver* driver = named == node.context.drivers.end() ? nullptr : named->second;
   CatalogReader* catalog = node.services == nullptr ? nullptr : &node.services->catalog();
@@ -85,6 +90,7 @@ TaskHooks task_hooks(const NodeFeatures& node, const std::shared_ptr<ImageChecks
   if (node.logs != nullptr) add_hook(hooks, "logs", node.logs->make_hook(context, input));
   add_hook(hooks, "docker_listing", docker::make_listing_hook(context, input, node.docker_sockets, node.containers));
   add_hook(hooks, "docker_socket", docker::make_socket_hook(context, input, node.docker_sockets));
+  add_hook(hooks, "time_zone", make_time_zone_hook(context, input));
   add_hook(hooks, "image", make_image_hook(context, input, node.containers));
   add_hook(hooks, "image_volumes", make_image_volume_hook(context, input, node.containers));
   add_hook(hooks, "image_check", make_image_check_hook(context, input, checks));
@@ -92,6 +98,7 @@ TaskHooks task_hooks(const NodeFeatures& node, const std::shared_ptr<ImageChecks
   add_hook(hooks, "volume", make_volume_hook(context, input, node.volumes));
   add_hook(hooks, "sidecar", make_sidecar_hook(context, input, node.services));
   add_hook(hooks, "gate", make_gate_hook(context, input, node.gate, driver));
+  add_hook(hooks, "seeds", make_seed_hook(context, input, node.containers, node.artifacts, seeding));
   add_hook(hooks, "network", make_network_hook(context, node.networks));
   add_hook(hooks, "ports", make_port_hook(context, input, node.networks));
   add_hook(hooks, "device_grant", make_device_grant_hook(input, node.devices));
@@ -103,7 +110,8 @@ TaskHooks task_hooks(const NodeFeatures& node, const std::shared_ptr<ImageChecks
 
 HookFactories node_hooks(const NodeFeatures& node) {
   const auto checks = std::make_shared<ImageChecks>();
-  return {std::bind_front(alloc_hooks, node, checks), std::bind_front(task_hooks, node, checks)};
+  const auto seeding = std::make_shared<volumes::Turns>(node.context.loop);
+  return {std::bind_front(alloc_hooks, node, checks), std::bind_front(task_hooks, node, checks, seeding)};
 }
 
 }  // namespace steppe::client

@@ -4,7 +4,7 @@ steppe_room(agent/client/alloc
   ROOMS init/sys/access
         agent/model
         agent/client/context agent/client/hooks agent/client/lifecycle agent/client/link agent/client/store
-        agent/client/task agent/schema drivers/api init/base init/io agent/model/groups agent/model/settings init/sys/kernel
+        agent/client/task agent/schema drivers/api init/base init/io init/sys/kernel
   TEST_ROOMS agent/client)
 if(TARGET agent_client_alloc_test)
   add_dependencies(agent_client_alloc_test steppe-client-child)

@@ -8,7 +8,6 @@
 #include "agent/model/group_data.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
-#include "drivers/api/kept_layers.h"
 #include "init/base/text.h"
 #include "init/io/hang_guard.h"
 #include "init/sys/access/directory_users.h"
@@ -177,11 +176,7 @@ io::Task<Result<>> AllocDisk::restore_secrets(Alloc alloc) {
 
 io::Task<Result<>> AllocDisk::remove() {
   STEPPE_CO_TRY(kernel::Beneath allocs, context_.alloc_root.sub("."));
-  auto work = [allocs = std::move(allocs), id = id_,
-               roots = context_.container_roots]() -> Result<std::vector<std::string>> {
-    if (!roots.empty()) STEPPE_TRY_VOID(drivers::remove_kept_layers(roots, id));
-    return AllocDir::remove(allocs, id);
-  };
+  auto work = [allocs = std::move(allocs), id = id_] { return AllocDir::remove(allocs, id); };
 
   io::HangGuard guard(context_.loop);
   const io::Deadline deadline = io::Deadline::in(context_.loop, kRemoveLimit);

@@ -2,10 +2,8 @@
 
 #include <algorithm>
 
+#include "agent/client/context/life_settings.h"
 #include "agent/client/context/task_group.h"
-#include "agent/model/groups/docker_life_cycle.h"
-#include "agent/model/groups/start_order.h"
-#include "agent/model/settings/job_settings.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 
@@ -61,9 +59,8 @@ std::vector<TaskRole> task_roles(const schema::Allocation& alloc) {
   std::vector<TaskRole> roles;
   for (const schema::Task& task : group_or_empty(alloc).tasks()) {
     TaskRole& role = roles.emplace_back(role_of(task));
-    role.may_complete = model::may_complete(alloc.job(), task);
-    role.outlives_main =
-        model::has_docker_life_cycle(alloc.job()) && !model::runs_once(alloc.job(), group_or_empty(alloc));
+    role.may_complete = may_complete(alloc, task);
+    role.outlives_main = sidecars_outlive_main(alloc);
   }
   return roles;
 }
@@ -88,8 +85,8 @@ std::optional<HealthPolicy> health_policy(const schema::Allocation& alloc) {
   if (deployed ? !group.has_update() : !group.has_migrate()) return std::nullopt;
 
   HealthPolicy policy = deployed ? policy_of_strategy(group.update()) : policy_of_strategy(group.migrate());
-  policy.check_deadline = job_settings::kCheckDeadline.of(group).duration.value_or(Duration());
-  if (model::runs_once(alloc.job(), group))
+  policy.check_deadline = check_deadline(alloc);
+  if (must_complete(alloc))
     policy = {.manual = policy.manual,
               .min_healthy_time = {},
               .healthy_deadline = policy.healthy_deadline,

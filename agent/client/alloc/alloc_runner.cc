@@ -5,7 +5,6 @@
 
 #include "agent/client/alloc/alloc_job.h"
 #include "agent/client/alloc/reboot_rules.h"
-#include "agent/client/alloc/sibling_rules.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
@@ -223,6 +222,13 @@ io::Task<void> AllocRunner::release_hooks() {
   for (size_t i = hooks_.size(); i > 0; --i) co_await hooks_[i - 1]->release();
 }
 
+io::Task<void> AllocRunner::await_leave_to_stop(io::Deadline deadline) {
+  if (std::ranges::none_of(views(), &TaskView::running)) co_return;
+
+  const AllocInput input = hook_input();
+  for (const std::unique_ptr<AllocHook>& hook : hooks_) co_await hook->let_stop(input, deadline);
+}
+
 TaskEnv AllocRunner::env_of(const std::string& task) const {
   if (const TaskRunner* runner = this->task(task)) return runner->environment();
 
@@ -361,7 +367,8 @@ void AllocRunner::step_health() {
   const uint64_t restarts_before = health_->restarts_seen();
   std::optional<bool> verdict = health_->step(views(), restarts, context_.loop.now(), checks);
   const uint64_t restarts_now = health_->restarts_seen();
-  if (!verdict && restarts_now != restarts_before && keeps_crashing(context_, *alloc_, restarts_now)) verdict = false;
+  const auto gives_up = [&](const auto& hook) { return hook->has_restarted_too_often(hook_input(), restarts_now); };
+  if (!verdict && restarts_now != restarts_before && std::ranges::any_of(hooks_, gives_up)) verdict = false;
   if (!verdict) {
     if (const auto wake = health_->wake()) scope_.spawn(wake_health(++health_serial_, *wake));
     return;
@@ -486,8 +493,9 @@ void AllocRunner::request_stop(TaskMachine::KillMode mode) {
 
   const schema::TaskGroup* group = group_of(*alloc_);
   const Duration delay(group != nullptr && mode == TaskMachine::KillMode::kOrderly ? group->shutdown_delay() : 0);
+  const auto delays = [input = hook_input()](const auto& hook) { return hook->delays_stop(input); };
   const bool waits =
-      delay > Duration::zero() || (mode == TaskMachine::KillMode::kOrderly && stops_after_others(*alloc_));
+      delay > Duration::zero() || (mode == TaskMachine::KillMode::kOrderly && std::ranges::any_of(hooks_, delays));
   if (waits && !machine_->stopping() && std::ranges::any_of(views(), &TaskView::running)) {
     if (!std::exchange(stop_delayed_, true)) scope_.spawn(stop_after(delay));
     return;
@@ -509,8 +517,7 @@ io::Task<void> AllocRunner::stop_after(Duration delay) {
   const Result<> slept = co_await io::sleep_for(context_.loop, delay, scope_.token());
   if (!slept.ok() || detached_) co_return;
 
-  const std::shared_ptr<const schema::Allocation> alloc = alloc_;
-  co_await await_dependents(context_, *alloc, {.stop = scope_.token()});
+  co_await await_leave_to_stop({.stop = scope_.token()});
   if (detached_ || !stop_asked_) co_return;
   machine_->request_stop(TaskMachine::KillMode::kOrderly);
   schedule_step();
@@ -613,8 +620,7 @@ io::Task<void> AllocRunner::end_with_machine(io::Deadline deadline) {
     (void)co_await io::sleep_for(context_.loop, delay, deadline.stop);
   }
 
-  const std::shared_ptr<const schema::Allocation> alloc = alloc_;
-  if (std::ranges::any_of(views(), &TaskView::running)) co_await await_dependents(context_, *alloc, deadline);
+  co_await await_leave_to_stop(deadline);
 
   for (int turn = 0; turn <= kLastKillTurn; ++turn) {
     io::Scope ends(context_.loop);
@@ -645,6 +651,7 @@ io::Task<Result<>> AllocRunner::destroy(std::stop_token stop) {
   co_await detach();
   for (const std::unique_ptr<TaskRunner>& task : tasks_) co_await task->release();
   co_await release_hooks();
+  for (const std::unique_ptr<AllocHook>& hook : hooks_) co_await hook->discard();
   if (context_.before_removal) co_await context_.before_removal(alloc_->id());
 
   // A disk may be too full to write even this. It is tried again while the agent lives, and what makes room comes next.

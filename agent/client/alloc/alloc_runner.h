@@ -112,6 +112,7 @@ class AllocRunner final : private TaskOwner, private AllocActions {
   AllocReport hook_report() const;
   void notify_hooks();
   io::Task<void> release_hooks();
+  io::Task<void> await_leave_to_stop(io::Deadline deadline);
 
   io::Task<void> run(std::optional<StoredAlloc> stored);
   io::Task<void> recover_tasks(StoredAlloc stored);

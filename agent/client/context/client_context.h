@@ -88,8 +88,6 @@ struct DiskFetch {
   Bytes size;  // of the ephemeral_disk; more is taken while that leaves half of the node's free space
 };
 
-class AllocRunner;
-
 // What every alloc and task of the client shares. Loop thread. Outlives them all.
 struct ClientContext {
   io::Loop& loop;
@@ -127,8 +125,6 @@ struct ClientContext {
   std::vector<uint32_t> alloc_dir_users = {};  // These users of the host may enter every allocation.
   bool hold_to_disk = false;  // an alloc over its ephemeral_disk is ended, however much room the node has
   Duration disk_interval = std::chrono::seconds(30);  // between two looks at what an alloc takes
-  // This node's allocations of a job. Valid until the caller next waits. May be empty.
-  std::function<std::vector<const AllocRunner*>(std::string_view space, std::string_view job_id)> allocs_of_job = {};
 };
 
 }  // namespace steppe::client

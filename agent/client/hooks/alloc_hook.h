@@ -17,7 +17,9 @@
 //             its failure is that attempt's
 //   recover   once, when a new agent has found out which tasks still run
 //   watch     after each change of the allocation or of a task
+//   let_stop  before an orderly stop, and before the machine goes down. The tasks run meanwhile
 //   release   when no task runs any more. It may be repeated, and followed by another prepare
+//   discard   once, when the allocation is removed from the node
 //
 // When the agent leaves, nothing is released. Loop thread only.
 namespace steppe::client {
@@ -81,6 +83,13 @@ class AllocHook : public NamedHook {
   virtual void recover(const AllocInput&) {}
   virtual void watch(const AllocInput&) {}
   virtual io::Task<void> release() { co_return; }
+  virtual io::Task<void> discard() { co_return; }
+
+  // Whether let_stop() may wait. The tasks must have ended by its `deadline`.
+  virtual bool delays_stop(const AllocInput&) const { return false; }
+  virtual io::Task<void> let_stop(const AllocInput&, io::Deadline) { co_return; }
+  // Asked at each restart of a task while the allocation's health is open. True makes it unhealthy.
+  virtual bool has_restarted_too_often(const AllocInput&, uint64_t) const { return false; }
 
   virtual AllocReport report(const AllocInput&) const { return {}; }
 

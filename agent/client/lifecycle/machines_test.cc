@@ -549,6 +549,38 @@ TEST(HealthMachine, HealthyAfterMinTimeAndRestartResets) {
   EXPECT_EQ(h.wake(), std::nullopt);
 }
 
+TEST(HealthMachine, TheCheckDeadlineCountsWhileTheTasksRun) {
+  constexpr auto kFail = HealthMachine::Checks::kFail;
+  HealthMachine h({.by_checks = true, .check_deadline = 1min}, {role("web")}, mono(0s));
+  EXPECT_EQ(h.step({view(Phase::kPreparing)}, {4}, mono(0s), kFail), std::nullopt);
+  EXPECT_EQ(h.step({view(Phase::kRunning)}, {6}, mono(100s), kFail), std::nullopt);
+  EXPECT_EQ(h.restarts_seen(), 2U);
+  EXPECT_EQ(h.wake()->ns, mono(160s).ns);
+  EXPECT_EQ(h.step({view(Phase::kRunning)}, {6}, mono(160s), kFail), false);
+}
+
+TEST(HealthMachine, ATaskThatMayCompleteIsHealthyUnlessItHasFailed) {
+  for (const bool failed : {false, true}) {
+    HealthMachine h({false, 0s, 5min}, {{.name = "seed", .may_complete = true}}, mono(0s));
+    EXPECT_EQ(h.step({view(Phase::kDead, failed)}, {0}, mono(0s)), !failed);
+  }
+}
+
+TEST(Completion, DoesNotEndASidecarThatOutlivesTheMainTasks) {
+  AllocMachine machine({{.name = "db", .hook = Hook::kPrestart, .sidecar = true, .outlives_main = true}, role("seed")});
+  EXPECT_TRUE(machine.step({view(Phase::kRunning), view(Phase::kDead)}).empty());
+}
+
+TEST(Completion, IsNotACleanExitAtTheEndOfALease) {
+  SeededRng rng(1);
+  TaskMachine machine({.restart = {.attempts = 1, .interval = 1min, .delay = 1s}}, rng);
+  machine.open_gate({});
+  machine.prepared({});
+  machine.started({});
+  machine.exited({.lease_ended = true}, {});
+  EXPECT_EQ(machine.phase(), Phase::kBackoff);
+}
+
 TEST(HealthMachine, Table) {
   struct Case {
     const char* name;

@@ -5,9 +5,7 @@
 #include <format>
 #include <utility>
 
-#include "agent/client/context/task_group.h"
-#include "agent/model/groups/docker_life_cycle.h"
-#include "agent/model/groups/start_order.h"
+#include "agent/client/context/life_settings.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "init/base/text.h"
@@ -29,12 +27,6 @@ void merge(RestartPolicy& into, const schema::RestartPolicy& from) {
   if (from.has_mode()) into.delay_mode = from.mode() == "delay";
 }
 
-// Docker waits for any stop_grace_period. A limit that the node's owner has changed still holds.
-Duration kill_timeout_limit(const schema::Job& job, Duration of_node) {
-  constexpr Duration kDefaultLimit = std::chrono::seconds(30), kDockerLimit = std::chrono::minutes(10);
-  return of_node == kDefaultLimit && model::has_docker_life_cycle(job) ? kDockerLimit : of_node;
-}
-
 }  // namespace
 
 TaskPolicy task_policy(const schema::Allocation& alloc, const schema::Task& task, Duration max_kill_timeout) {
@@ -46,18 +38,17 @@ TaskPolicy task_policy(const schema::Allocation& alloc, const schema::Task& task
   const RestartPolicy usual = restart;
   if (const schema::RestartPolicy* group = group_restart(alloc)) merge(restart, *group);
   if (task.has_restart_policy()) merge(restart, task.restart_policy());
-  const schema::TaskGroup* own_group = group_of(alloc);
-  const bool ends = batch || (own_group != nullptr && model::runs_once(alloc.job(), *own_group));
+  const bool ends = batch || must_complete(alloc);
   restart.persists_alone = !ends && restart.attempts == usual.attempts && restart.interval == usual.interval &&
                            restart.delay == usual.delay && task.lifecycle().hook() != "poststop";
   bool hook = task.has_lifecycle() && !task.lifecycle().hook().empty();
   restart.on_success = hook ? task.lifecycle().sidecar() : !ends;
-  if (model::may_complete(alloc.job(), task)) restart.on_success = false;
+  if (may_complete(alloc, task)) restart.on_success = false;
 
   TaskPolicy out;
   out.restart = restart;
   if (task.has_kill_timeout()) out.kill_timeout = Duration(task.kill_timeout());
-  out.kill_timeout = std::min(out.kill_timeout, kill_timeout_limit(alloc.job(), max_kill_timeout));
+  out.kill_timeout = std::min(out.kill_timeout, kill_timeout_limit(alloc, max_kill_timeout));
   out.shutdown_delay = Duration(task.shutdown_delay());
   if (auto number = signal_number(task.kill_signal()); number.ok()) out.kill_signal = *number;
   return out;
