@@ -2,7 +2,6 @@
 
 #include <cstdint>
 #include <map>
-#include <optional>
 #include <set>
 #include <string>
 
@@ -27,6 +26,7 @@ struct Bind {
   Kind kind = Kind::kTree;
   VolumePath place = {};
   bool is_written = false;
+  bool meets_writer = false;  // some service writes to it, or to a path above or in it
   bool was_upload = false;  // in the project's present job
 };
 
@@ -44,8 +44,8 @@ struct StorageOptions {
 
   HostPaths host_paths = HostPaths::kUndecided;  // Undecided ones become the namespace's.
   std::set<std::string> bind_volumes = {};  // those beside the tree that binds have had
-  // Without a value, the job names local paths, which `job run` sends.
-  std::optional<std::map<VolumePath, Seed>> seeds = {};
+  std::map<VolumePath, Seed> seeds = {};
+  bool names_local_files = true;  // as the seeds of the tree, which `job run` then sends
   // Those of the present job, by task and destination. One stays while its files are not here, unless it is `emptied`.
   std::map<std::pair<std::string, std::string>, Upload> uploads = {};
   std::set<std::string> emptied = {};  // local paths

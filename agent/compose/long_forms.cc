@@ -150,8 +150,9 @@ Result<> lengthen_volume(Node& item, const PathBase& base, std::vector<Node>& ou
     target->text = base.resolve(target->text);
   if (Node* source = item.find("source"); source != nullptr && item.text_at("type") == "bind") {
     const bool is_local = !source->text.starts_with('/');
+    const std::string mark = PathBase{"/", "~"}.resolve(source->text);
     source->text = base.resolve(source->text);
-    if (is_local) item.set(std::string(kLocalMark), item.scalar("true"));
+    if (is_local) item.set(std::string(kLocalMark), item.scalar(mark.starts_with('~') ? mark : "true"));
   }
   out.push_back(std::move(item));
   return {};

@@ -15,6 +15,7 @@ struct PathBase {
 };
 
 // A bind has this entry if its source was written as a path on the user's computer.
+// For a path in the home folder, its value is that path: "~/data".
 inline constexpr std::string_view kLocalMark = "x-steppe-local";
 
 // Brings a service into its long form, with absolute paths.

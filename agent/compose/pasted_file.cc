@@ -36,15 +36,24 @@ class PastedFiles final : public Files {
   size_t bytes_read_ = 0;
 };
 
+// Returns the local paths of the binds that the command line has sent files for.
+std::set<std::string> sent_paths(const Translation& translation, const StorageOptions& storage) {
+  std::set<std::string> paths;
+  for (const Bind& bind : translation.binds) {
+    if (bind.meets_writer ? storage.seeds.contains(bind.place) : bind.was_upload) paths.insert(bind.local_path);
+  }
+  return paths;
+}
+
 // Without the folder, only a writable path with no extension can be taken for data.
-void add_unknown_binds(const Node& service, std::vector<std::string>& refusals) {
+void add_unknown_binds(const Node& service, const std::set<std::string>& sent, std::vector<std::string>& refusals) {
   const Node* mounts = service.find("volumes");
   for (size_t i = 0; mounts != nullptr && i < mounts->items.size(); ++i) {
     const Node& mount = mounts->items[i];
     const std::filesystem::path source = mount.text_at("source");
     const bool may_have_files =
         mount.text_at("read_only") == "true" || source.has_extension() || source.filename() == ".env";
-    if (mount.find(kLocalMark) != nullptr && may_have_files)
+    if (mount.find(kLocalMark) != nullptr && may_have_files && !sent.contains(source))
       refusals.push_back(mount.say(std::format("{} must be uploaded: {}", source.filename().string(), kUseTheCommand)));
   }
 }
@@ -60,15 +69,21 @@ Result<Translation> translate_pasted(const PastedFile& pasted, const TranslateOp
   PastedFiles files(pasted, options.working_directory);
   STEPPE_TRY(const Project project, load_project(options, files));
 
+  TranslateOptions without_files = recorded;
+  without_files.storage.names_local_files = false;
+  Result<Translation> translated = translate(project, without_files, files);
+  const std::set<std::string> sent =
+      translated.ok() ? sent_paths(*translated, recorded.storage) : std::set<std::string>();
+
   std::vector<std::string> refusals;
   for (const Node& service : project.root.find("services")->items) {
     if (const Node* build = service.find("build"))
       refusals.push_back(build->say(std::format("a browser cannot build: {}", kUseTheCommand)));
-    add_unknown_binds(service, refusals);
+    add_unknown_binds(service, sent, refusals);
   }
   if (!refusals.empty()) return {Code::kInvalid, join(refusals, "\n")};
 
-  STEPPE_TRY(Translation out, translate(project, recorded, files));
+  STEPPE_TRY(Translation out, std::move(translated));
   if (!out.uploads.empty())
     return {Code::kInvalid, std::format("{} must be uploaded: {}", out.uploads[0], kUseTheCommand)};
   for (const Need& need : out.needs) out.notes.push_back(need.text);

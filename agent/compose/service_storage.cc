@@ -3,9 +3,11 @@
 #include <filesystem>
 #include <format>
 
+#include "agent/compose/bind_places.h"
 #include "agent/compose/long_forms.h"
 #include "agent/compose/service.h"
 #include "agent/model/groups/image_volumes.h"
+#include "agent/model/groups/project_tree.h"
 #include "init/base/text.h"
 
 namespace steppe::compose {
@@ -14,12 +16,14 @@ namespace {
 using model::name_for_path;
 
 constexpr size_t kMaxVolumeName = 200, kMaxVariableBytes = 60 << 10;
+// A deployment gives a node this long for a seed.
+constexpr uint64_t kSeedBytesPerSecond = 2 << 20;
 
 struct Mount {
   const Node& at;
   std::string source, target;
   bool is_read_only = false, is_unfilled = false;
-  std::string propagation;
+  std::string propagation, subpath;
 };
 
 bool lies_in(std::string_view path, std::string_view folder) {
@@ -36,7 +40,8 @@ HclBlock& add_volume(Translator& all, Service& service, const Mount& mount, cons
   HclBlock& block = service.config.add("mount");
   block.set_text("type", "volume").set_text("source", name).set("target", hcl_config_text(mount.target));
   if (mount.is_read_only) block.set("readonly", "true");
-  service.keeps_data = service.keeps_data || !mount.is_read_only;
+  const bool is_per_instance = !all.is_first_edition() && name == model::tree_volume(all.project.name);
+  service.keeps_data = service.keeps_data || (!mount.is_read_only && !is_per_instance);
   return block;
 }
 
@@ -72,6 +77,7 @@ void mount_named_volume(Translator& all, Service& service, const Mount& mount) {
     options.emplace_back(entry.key, service.config_value(entry, "volume_" + entry.key));
   HclBlock& settings = add_volume(all, service, mount, name).add("volume_options");
   if (mount.is_unfilled) settings.set("no_copy", "true");
+  if (!mount.subpath.empty()) settings.set("subpath", hcl_config_text(mount.subpath));
   if (options.empty()) return;
 
   const Node& place = *declared->find("driver_opts");
@@ -91,19 +97,25 @@ void add_bind(Translator& all, Service& service, const Mount& mount, const std::
       hcl_config_text(std::format("{}:{}{}{}", source, mount.target, options.empty() ? "" : ":", join(options, ","))));
 }
 
+std::string upload_place(const Mount& mount) { return "local/binds/" + name_for_path(mount.target); }
+
+void mount_upload(Translator& all, Service& service, const Mount& mount, const StorageOptions::Upload& files) {
+  HclBlock& artifact = service.files.emplace_back("artifact");
+  artifact.set_text("source", files.source).set_text("destination", upload_place(mount));
+  if (files.is_file) artifact.set_text("mode", "file").add("options").set_text("archive", "false");
+  if (!mount.is_read_only && !service.node.text_at("user").empty()) artifact.set("chown", "true");
+  add_bind(all, service, mount, upload_place(mount));
+}
+
 void upload(Translator& all, Service& service, const Mount& mount) {
   const std::string path = all.relative(mount.source);
   if (path.contains('?') || path.contains("${"))
     all.report.refuse(mount.at, "rename it: an uploaded path cannot have ? or ${");
   if (!std::ranges::contains(all.out.uploads, path)) all.out.uploads.push_back(path);
-
-  const std::string place = "local/binds/" + name_for_path(mount.target);
-  HclBlock& artifact = service.files.emplace_back("artifact");
-  artifact.set_text("source", path).set_text("destination", place);
-  if (all.files.is_file(mount.source)) artifact.set_text("mode", "file").add("options").set_text("archive", "false");
-  if (!mount.is_read_only && !service.node.text_at("user").empty()) artifact.set("chown", "true");
-  add_bind(all, service, mount, place);
+  mount_upload(all, service, mount, {path, all.files.is_file(mount.source)});
 }
+
+// ---- Relative binds of the first edition ----
 
 std::set<std::string> paths_written_as_data(const Translator& all) {
   constexpr std::string_view kForConfiguration[] = {
@@ -158,7 +170,7 @@ void mount_local_path(Translator& all, Service& service, const Mount& mount) {
     return upload(all, service, mount);
   }
 
-  const std::string name = std::format("{}_dir_{}", all.project.name, name_for_path(path));
+  const std::string name = own_volume_name(all.project.name, path);
   std::string_view more;
   if (kind == Files::Kind::kFolder)
     more = ", which starts WITHOUT the files that it has here; add :ro to upload them instead";
@@ -169,9 +181,106 @@ void mount_local_path(Translator& all, Service& service, const Mount& mount) {
   add_volume(all, service, mount, name);
 }
 
+// ---- Binds that live in volumes ----
+
+// Returns the source of the bind's seed, or "".
+std::string seed_source(const Translator& all, const Bind& bind) {
+  const StorageOptions& storage = all.options.storage;
+  if (storage.names_local_files && bind.kind == Bind::Kind::kTree &&
+      all.files.kind(bind.local_path) != Files::Kind::kMissing)
+    return bind.name;
+  return storage.seeds.contains(bind.place) ? storage.seeds.at(bind.place).source : "";
+}
+
+void add_seed(const Translator& all, Service& service, const Bind& bind, HclBlock& settings) {
+  const std::string source = seed_source(all, bind);
+  if (source.empty()) return;
+
+  settings.add("seed").set("path", hcl_config_text(bind.place.path)).set("source", hcl_config_text(source));
+  if (const auto seed = all.options.storage.seeds.find(bind.place); seed != all.options.storage.seeds.end())
+    service.time_to_health += std::chrono::minutes(seed->second.bytes / kSeedBytesPerSecond / 60);
+}
+
+// Returns the mount's `volume_options`. As in Docker, a bind does not get the image's files.
+HclBlock& mount_place(Translator& all, Service& service, const Mount& mount, const Bind& bind) {
+  all.volume_names[bind.name] = bind.kind == Bind::Kind::kOwnVolume ? bind.place.volume : mount.target;
+
+  HclBlock& settings = add_volume(all, service, mount, bind.place.volume).add("volume_options");
+  if (!bind.place.path.empty()) settings.set("subpath", hcl_config_text(bind.place.path));
+  add_seed(all, service, bind, settings);
+  return settings;
+}
+
+bool mounts_at(const Service& service, const std::string& target) {
+  const Node* mounts = service.node.find("volumes");
+  const auto is_there = [&](const Node& mount) { return mount.text_at("target") == target; };
+  return mounts != nullptr && std::ranges::any_of(mounts->items, is_there);
+}
+
+// A bind shows the binds that lie in it, also those whose data is in another place.
+void mount_with_inner_binds(Translator& all, Service& service, const Mount& mount, const Bind& bind) {
+  HclBlock& settings = mount_place(all, service, mount, bind);
+  if (bind.kind == Bind::Kind::kOwnVolume) return;
+
+  for (const Bind& inner : binds_below(all, bind)) {
+    if ((inner.kind == Bind::Kind::kFolder) != (bind.kind == Bind::Kind::kFolder)) continue;
+    if (!all.may_copy(mount.at, mount.at)) return;
+
+    const std::string below = inner.local_path.substr(bind.local_path.size());
+    if (inner.place == VolumePath{bind.place.volume, bind.place.path + below}) add_seed(all, service, inner, settings);
+    else if (mount.is_read_only)
+      all.report.note(mount.at, std::format("{} does not show {}: bind that too", bind.name, inner.name));
+    else if (!mounts_at(service, mount.target + below))
+      mount_place(all, service, {mount.at, inner.local_path, mount.target + below}, inner);
+  }
+}
+
+void describe_bind(Translator& all, const Mount& mount, const Bind& bind) {
+  const bool is_new_folder =
+      bind.kind == Bind::Kind::kFolder && !all.options.storage.bind_volumes.contains(bind.place.volume);
+  if (is_new_folder)
+    all.report.note(mount.at,
+                    std::format("{} becomes storage of the namespace: the volume {}", bind.name, bind.place.volume));
+  else all.report.detail(mount.at, std::format("{} is kept in the volume {}", bind.name, bind.place.volume));
+  if (!mount.propagation.empty()) all.report.no_effect(mount.at, "mounts propagate only on paths of the node");
+  if (bind.kind != Bind::Kind::kTree && !is_new_folder) return;
+
+  const bool has_seed = !seed_source(all, bind).empty();
+  if (!bind.meets_writer && (!has_seed || all.files.kind(bind.local_path) == Files::Kind::kEmptyFolder))
+    all.report.note(mount.at, std::format("{} is read-only and gets no files, so it will be empty", bind.name));
+  else if (!has_seed && std::filesystem::path(bind.name).extension().string().size() > 2)
+    all.report.note(mount.at, std::format("{} becomes a folder; if it should be a file, create it first", bind.name));
+}
+
+void mount_bind(Translator& all, Service& service, const Mount& mount, Bind& bind) {
+  const StorageOptions& storage = all.options.storage;
+  const auto uploaded = storage.uploads.find({service.name, upload_place(mount)});
+  if (uploaded != storage.uploads.end()) {
+    bind.was_upload = true;
+    if (!bind.meets_writer && !bind.name.starts_with('/') && !storage.emptied.contains(bind.local_path)) {
+      all.report.note(
+          mount.at,
+          std::format("{0} has no files here, so it keeps its last upload. -delete {0} empties it", bind.name));
+      return mount_upload(all, service, mount, uploaded->second);
+    }
+  }
+
+  describe_bind(all, mount, bind);
+  mount_with_inner_binds(all, service, mount, bind);
+}
+
+// ---- Other mounts ----
+
 void mount_host_path(Translator& all, Service& service, const Mount& mount) {
   add_bind(all, service, mount, mount.source);
   if (mount.source == "/dev/null" || mount.source == "/dev/urandom" || mount.source == "/dev/net/tun") return;
+
+  if (!all.is_first_edition() && all.options.storage.host_paths != HostPaths::kNode) {
+    if (model::is_time_zone_file(mount.source)) return all.report.detail(mount.at, "this is a copy of the node's file");
+    if (model::is_daemon_socket(mount.source))
+      return all.report.note(mount.at,
+                             "this is Steppe's read-only socket, which lists the namespace's services on the node");
+  }
 
   all.need(service, mount.at, Permission::kHostPaths);
   if (mount.propagation.ends_with("shared")) all.need(service, mount.at, Permission::kPrivileged);
@@ -204,12 +313,11 @@ void read_mount(Translator& all, Service& service, const Node& item, bool is_for
                   {"recursive", "binds are recursive"},
                   {"selinux", "containers have no SELinux label"}});
   volume.no_effect({{"labels", "volumes have none"}});
-  volume.refuse({{"subpath", "mount the whole volume, or make a volume for that folder"}});
+  if (!all.is_first_edition() && type == "volume" && !mount.source.empty()) mount.subpath = volume.text("subpath");
+  else volume.refuse({{"subpath", "mount the whole volume, or make a volume for that folder"}});
   if (!mount.target.starts_with('/') || mount.target == "/")
     return all.report.refuse(item, std::format("the target \"{}\" must be an absolute path below /", mount.target));
 
-  const bool is_local = item.find(kLocalMark) != nullptr ||
-                        (all.project.directory != "/" && lies_in(mount.source, all.project.directory));
   if (type == "tmpfs") {
     mount_tmpfs(service, mount, tmpfs);
   } else if (type == "volume" && mount.source.empty()) {
@@ -221,10 +329,15 @@ void read_mount(Translator& all, Service& service, const Node& item, bool is_for
     mount_named_volume(all, service, mount);
   } else if (type != "bind" || mount.source.empty()) {
     all.report.refuse(item, "write type: volume, type: tmpfs, or type: bind with a source");
-  } else if (is_local) {
+  } else if (Bind* kept = find_bind(all, mount.source)) {
+    mount_bind(all, service, mount, *kept);
+  } else if (!is_local_bind(all.project, item)) {
+    mount_host_path(all, service, mount);
+  } else if (all.is_first_edition()) {
     mount_local_path(all, service, mount);
   } else {
-    mount_host_path(all, service, mount);
+    all.report.detail(item, all.relative(mount.source) + " is uploaded");
+    upload(all, service, mount);
   }
 }
 
@@ -332,7 +445,7 @@ void read_secret_or_config(Translator& all, Service& service, const Node& use, c
       return all.report.refuse(*declared, std::format("{} does not exist", all.relative(mount.source)));
     if (mode || uid || gid)
       all.report.no_effect(use, "as with Docker, a config from a file has no owner or mode of its own");
-    all.report.note(use, std::format("{} is uploaded", all.relative(mount.source)));
+    all.report.detail(use, std::format("{} is uploaded", all.relative(mount.source)));
     return upload(all, service, mount);
   }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/compose/bind_places.h"
 #include "agent/compose/service.h"
 #include "agent/model/settings/job_settings.h"
 #include "init/base/text.h"
@@ -291,6 +292,7 @@ Placement read_placement(Translator& all, Keys& top, HclBlock& job) {
   if (!all.is_first_edition()) meta.set_text(job_settings::kEdition.key, std::to_string(all.options.edition));
   if (out.instances > 1) meta.set_text(job_settings::kInstances.key, std::to_string(out.instances));
   if (!all.is_first_edition()) add_docker_settings(all, job, meta);
+  record_binds(all, meta);
   read_project_settings(all, keys, meta);
   return {std::clamp<int64_t>(out.instances, 1, 10'000), out.every_node};
 }
@@ -301,6 +303,7 @@ void write_job(Translator& all) {
   top.refuse({{"models", "run the model's server as a service"}});
 
   all.index_declarations();
+  place_binds(all);
   read_services(all);
   check_dependencies(all);
   for (Service& service : all.services) service.replicas = std::clamp<int64_t>(service.replicas, 0, 1000);

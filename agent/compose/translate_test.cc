@@ -7,7 +7,9 @@
 #include <random>
 
 #include "agent/compose/pasted_file.h"
+#include "agent/compose/recorded_options.h"
 #include "agent/jobspec/parse.h"
+#include "agent/schema/homes.pb.h"
 #include "agent/schema/job.pb.h"
 #include "init/base/text.h"
 
@@ -157,7 +159,7 @@ TEST(Project, ExtendsAndIncludeKeepTheirOwnFoldersAndVariables) {
                   {"base/b.yaml", "services:\n  b: {extends: c, volumes: [./data:/data]}\n  c: {image: base}"},
                   {"db/compose.yaml", "services:\n  db: {image: 'db:${TAG}'}"},
                   {"db/.env", "TAG=7"}}));
-  for (const char* part : {R"("db:7")", R"("base")", "shop_dir_base.data", R"(user = "u")"})
+  for (const char* part : {R"("db:7")", R"("base")", "files/base/data", R"(user = "u")"})
     EXPECT_THAT(job, HasSubstr(part));
 
   EXPECT_THAT(of_service("extends: a"), HasSubstr("in a circle"));
@@ -194,15 +196,74 @@ TEST(Translation, KeepsPrivateValuesOutOfTheJob) {
                                                               {"healthcheck", "ping sesame1"}}));
 }
 
-TEST(Translation, TellsConfigurationFromData) {
+std::string of_binds(const std::string& keys, Texts more, const TranslateOptions& options = {}) {
+  more["compose.yaml"] = "services:\n  a:\n    image: a\n    " + keys + "\n";
+  return all_of(translated(std::move(more), {.environment = {{"HOME", "/home/me"}}}, options));
+}
+
+TEST(FirstEdition, TellsConfigurationFromData) {
+  const TranslateOptions first{.edition = kFirstEdition};
   const Texts files{{"conf/a", ""}, {"site.conf", ""}, {"app.db", ""}};
-  EXPECT_THAT(of_service("volumes: [./conf:/x:ro]", files), HasSubstr("./conf is uploaded"));
-  EXPECT_THAT(of_service("volumes: [./conf:/etc/x]", files), HasSubstr("./conf is uploaded; what the service writes"));
-  EXPECT_THAT(of_service("volumes: [./site.conf:/x]", files), HasSubstr(R"(mode = "file")"));
-  EXPECT_THAT(of_service("volumes: [./conf:/data]", files), HasSubstr("starts WITHOUT the files"));
-  EXPECT_THAT(of_service("volumes: [/shop/new:/data]", files), HasSubstr("./new becomes the volume shop_dir_new"));
-  EXPECT_THAT(of_service("volumes: [./app.db:/app.db]", files), HasSubstr("is a file of data"));
-  EXPECT_THAT(of_service("volumes: [/data]"), HasSubstr("shop_a_at_data"));
+  EXPECT_THAT(of_binds("volumes: [./conf:/x:ro]", files, first), HasSubstr("./conf is uploaded"));
+  EXPECT_THAT(of_binds("volumes: [./conf:/etc/x]", files, first),
+              HasSubstr("./conf is uploaded; what the service writes"));
+  EXPECT_THAT(of_binds("volumes: [./site.conf:/x]", files, first), HasSubstr(R"(mode = "file")"));
+  EXPECT_THAT(of_binds("volumes: [./conf:/data]", files, first), HasSubstr("starts WITHOUT the files"));
+  EXPECT_THAT(of_binds("volumes: [/shop/new:/data]", files, first), HasSubstr("./new becomes the volume shop_dir_new"));
+  EXPECT_THAT(of_binds("volumes: [./app.db:/app.db]", files, first), HasSubstr("is a file of data"));
+  EXPECT_THAT(of_binds("volumes: [/data]", {}, first), HasSubstr("shop_a_at_data"));
+}
+
+TEST(Binds, NoLocalFileMovesAWrittenOne) {
+  for (const Texts& files : {Texts(), Texts{{"conf", ""}}, Texts{{"conf/a", ""}}}) {
+    EXPECT_THAT(of_binds("volumes: [./conf:/etc/x]", files),
+                HasSubstr(R"(source = "shop.files" target = "/etc/x" volume_options { subpath = "files/conf")"));
+  }
+  EXPECT_THAT(of_binds("volumes: [../data:/x]", {}), HasSubstr("above-1/data"));
+}
+
+TEST(Binds, AReaderGetsAnUploadUnlessItMeetsAWriter) {
+  const Texts files{{"site/css/a", ""}};
+  EXPECT_THAT(of_binds("volumes: [./site/css:/x:ro]", files), HasSubstr("artifact"));
+  EXPECT_THAT(of_binds("volumes: [./site/css:/x:ro, ./site:/y]", files), Not(HasSubstr("artifact")));
+  EXPECT_THAT(of_binds("volumes: [./site/css:/x, ./site:/y:ro]", files), Not(HasSubstr("artifact")));
+  EXPECT_THAT(of_binds("volumes: [./none:/x:ro]", files), HasSubstr("./none is read-only and gets no files"));
+  EXPECT_THAT(of_binds("volumes: [/opt/none:/x:ro]", files), HasSubstr("/opt/none is read-only and gets no files"));
+}
+
+TEST(Binds, OnlySystemPathsNeedTheNodesPermission) {
+  for (const char* path : {"/opt/app", "~/app", "/etc/app", "/var/log/app", "/etc/localtime", "/var/run/docker.sock"})
+    EXPECT_THAT(of_binds(std::format("volumes: ['{}:/x']", path), {}), Not(HasSubstr("volumes.enabled"))) << path;
+  for (const char* path : {"/", "/etc", "/opt/../proc", "/var/lib/docker/volumes", "/var/log", "/run/dbus"})
+    EXPECT_THAT(of_binds(std::format("volumes: ['{}:/x']", path), {}), HasSubstr("volumes.enabled")) << path;
+
+  EXPECT_THAT(of_binds("volumes: [/opt/app:/x]", {}, {.storage = {HostPaths::kNode}}), HasSubstr("volumes.enabled"));
+  EXPECT_THAT(of_binds("volumes: [~/my_app:/x]", {}), HasSubstr("folder.home.my_5fapp"));
+}
+
+TranslateOptions recorded_by(const std::string& mounts, const TranslateOptions& options) {
+  const auto done = translated({{"compose.yaml", "services: {a: {image: a, volumes: " + mounts + "}}"}}, {}, options);
+  const Result<schema::Job> job = jobspec::parse("job", done->job_text, {});
+  TranslateOptions recorded;
+  take_recorded_options("shop", &*job, {}, recorded);
+  return recorded;
+}
+
+TEST(Binds, AFolderKeepsItsVolumeWhenOthersAreBoundAroundIt) {
+  const TranslateOptions recorded = recorded_by("[]", recorded_by("[/opt/my_app/data:/x]", {}));
+  EXPECT_EQ(recorded.storage.host_paths, HostPaths::kNamespace);
+  EXPECT_THAT(of_binds("volumes: [/opt/my_app:/x]", {}, recorded),
+              HasSubstr(R"("folder.at.opt.my_5fapp.data" target = "/x/data")"));
+  EXPECT_THAT(of_binds("volumes: [/opt/my_app/data/db:/x]", {}, recorded),
+              HasSubstr(R"("folder.at.opt.my_5fapp.data" target = "/x" volume_options { subpath = "files/db")"));
+}
+
+TEST(Binds, AnUpgradeLeavesDataWhereItIs) {
+  TranslateOptions recorded = recorded_by("[./data:/x, /opt/app:/y]", {.edition = kFirstEdition});
+  EXPECT_EQ(std::exchange(recorded.edition, kCurrentEdition), kFirstEdition);
+  const std::string job = of_binds("volumes: [./data:/x, /opt/app:/y]", {{"data/stale", ""}}, recorded);
+  EXPECT_THAT(job, HasSubstr(R"(source = "shop_dir_data" target = "/x" })"));
+  EXPECT_THAT(job, HasSubstr(R"("/opt/app:/y")"));
 }
 
 TEST(Translation, AddsNoLimitAndNoPort) {

@@ -6,6 +6,7 @@
 #include <set>
 
 #include "agent/model/groups/image_volumes.h"
+#include "agent/model/groups/project_tree.h"
 #include "agent/model/groups/together.h"
 #include "agent/model/settings/job_settings.h"
 #include "agent/schema/alloc.pb.h"
@@ -213,6 +214,7 @@ bool is_lasting(const schema::Job& job, const schema::TaskGroup& group, const Gr
   const bool is_for_sockets =
       kernel::path_lies_in(data.target, "/run") || kernel::path_lies_in(data.target, "/var/run");
   if ((is_for_sockets || instance_count(job) > 1) && image_volume_data(job, group, data.name)) return false;
+  if (instance_count(job) > 1 && is_tree_of(job, data.name)) return false;
 
   return !marks_as_cache(job, data) && !marks_as_cache(group, data) &&
          std::ranges::none_of(group.tasks(), [&](const schema::Task& task) { return marks_as_cache(task, data); });

@@ -229,6 +229,16 @@ ContainerMount read_tmpfs(BlockReader& read, std::string_view text) {
   return out;
 }
 
+std::string path_in_volume(BlockReader& read, const char* key) {
+  std::vector<std::string> names;
+  const std::string path = read.text(key);
+  for (const std::string_view name : split(path, '/')) {
+    if (name == ".." || path.starts_with('/')) read.reject(key, "must be a relative path that stays in the volume");
+    if (!name.empty() && name != ".") names.emplace_back(name);
+  }
+  return join(names, "/");
+}
+
 ContainerMount read_mount(BlockReader& read) {
   ContainerMount out;
   const std::string type = read.choice("type", {"bind", "volume", "tmpfs"}, "volume");
@@ -253,6 +263,13 @@ ContainerMount read_mount(BlockReader& read) {
       (void)driver.choice("name", {"local"}, "local");
       out.options = driver.pairs("options");
     });
+
+    out.subpath = path_in_volume(volume, "subpath");
+    volume.each("seed",
+                [&](BlockReader& seed) { out.seeds[path_in_volume(seed, "path")] = seed.required_text("source"); });
+    if ((!out.subpath.empty() || !out.seeds.empty()) &&
+        (type != "volume" || out.source.empty() || !out.options.empty()))
+      volume.reject(out.seeds.empty() ? "subpath" : "seed", "needs a named volume without driver_config");
   });
   return out;
 }

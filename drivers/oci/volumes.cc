@@ -102,11 +102,14 @@ Result<kernel::Fd> open_host_path(const Start& start, const std::string& path, I
   return kernel::open_host(path, O_PATH);
 }
 
+bool is_file_of_image(const MountTree& tree, const ContainerMount& mount) {
+  const auto target = tree.resolve(mount.target, MountTree::Missing::kFail);
+  return target.ok() && target->fd && or_default(kernel::stat_fd(target->fd, "")).type == kernel::FileType::kFile;
+}
+
 Result<kernel::Fd> open_bind_source(const Start& start, const ContainerMount& mount, const MountTree& tree,
                                     uint64_t& attributes) {
-  const auto target = tree.resolve(mount.target, MountTree::Missing::kFail);
-  const bool on_file =
-      target.ok() && target->fd && or_default(kernel::stat_fd(target->fd, "")).type == kernel::FileType::kFile;
+  const bool on_file = is_file_of_image(tree, mount);
   const IfMissing missing = on_file        ? IfMissing::kTargetIsFile
                             : mount.create ? IfMissing::kMakeDirectory
                                            : IfMissing::kFail;
@@ -175,6 +178,14 @@ Result<kernel::Fd> open_volume(const Start& start, const ContainerMount& mount, 
   if (named) lock.lock();
   STEPPE_TRY_VOID(parent.make_directories(path, 0755));
   const auto image = tree.resolve(mount.target, MountTree::Missing::kFail);
+  if (!mount.subpath.empty()) {
+    // Other tasks can make links in the volume, so none is followed.
+    STEPPE_TRY(kernel::Fd top, parent.open_directory(path));
+    const Beneath volume(std::move(top), mount.source, Beneath::Links::kRefuse);
+    return open_source(volume, mount.subpath,
+                       is_file_of_image(tree, mount) ? IfMissing::kTargetIsFile : IfMissing::kMakeDirectory);
+  }
+
   const bool has_directory =
       image.ok() && image->fd && or_default(kernel::stat_fd(image->fd, "")).type == kernel::FileType::kDirectory;
   const auto entries = parent.list(path, 1);

@@ -66,7 +66,7 @@ Error may_be_a_namesake(const std::string& name, const std::string& doubt) {
 class ProjectRemoval {
  public:
   ProjectRemoval(Context& context, const Flags& flags)
-      : context_(context), flags_(flags), with_volumes_(flags.on("v") || flags.on("volumes")) {}
+      : context_(context), flags_(flags), with_volumes_(flags.on("v") || flags.on("volumes") || flags.on("binds")) {}
 
   // With -p, a file is needed only to say which volumes are external.
   Result<> read_files() {
@@ -117,7 +117,11 @@ class ProjectRemoval {
       const Result<> deleted = co_await delete_volumes(context_, volumes_);
       if (!deleted.ok()) co_return fail(context_, "deleting the project's volumes", deleted.error());
     }
-    if (with_volumes_ && job_) {
+    // The job records where the binds are.
+    if (!binds_.kept.empty())
+      context_.ui().line(printable("These bound paths keep their files: " + join(binds_.kept, ", ") +
+                                   (flags_.on("binds") ? ". Other projects have them too" : ". -binds deletes them")));
+    if (with_volumes_ && job_ && (binds_.kept.empty() || flags_.on("binds"))) {
       const Result<> purged = co_await purge_project(context_, name_);
       if (!purged.ok()) co_return fail(context_, "purging the project's job", purged.error());
     }
@@ -134,9 +138,8 @@ class ProjectRemoval {
         compose::losses_of_removal(job_.value_or(schema::Job()), deletes ? volumes_.own : compose::Names());
     if (deletes && volumes_.may_have_unlisted)
       out.emplace_back("The volumes that its images declare are deleted on each node");
-    if (deletes && !binds_.empty())
-      out.push_back("Bound paths whose files in the cluster are deleted: " +
-                    join({binds_.begin(), binds_.end()}, ", "));
+    if (deletes && !binds_.deleted.empty())
+      out.push_back("Bound paths whose files in the cluster are deleted: " + join(binds_.deleted, ", "));
     return out;
   }
 
@@ -156,9 +159,7 @@ class ProjectRemoval {
     volumes_ = {.project = name_, .own = translation.volumes, .external = translation.external_volumes};
     for (const compose::Node& service : project.root.find("services")->items)
       volumes_.services.insert(compose::task_name(service.key));
-    for (const compose::Bind& bind : translation.binds) {
-      if (translation.volumes.contains(bind.place.volume)) binds_.insert(bind.name);
-    }
+    STEPPE_CO_TRY(binds_, co_await choose_deleted_binds(context_, flags_, options, translation, volumes_));
     co_return Result<>();
   }
 
@@ -196,7 +197,7 @@ class ProjectRemoval {
   std::optional<schema::Job> job_;
   std::optional<Duration> timeout_;
   ProjectVolumes volumes_;
-  compose::Names binds_;
+  BindsAtRemoval binds_;
 };
 
 }  // namespace

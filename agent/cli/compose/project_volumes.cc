@@ -5,6 +5,7 @@
 
 #include "agent/model/advice/command_line.h"
 #include "agent/model/groups/image_volumes.h"
+#include "agent/model/groups/project_tree.h"
 #include "agent/schema/containers.pb.h"
 
 namespace steppe::cli {
@@ -44,10 +45,13 @@ io::Task<VolumesOnNode> volumes_on_node(Context& context, const ProjectVolumes& 
   if (!listed.ok() || listed->status != 200 || !read_answer(listed->body, &reply).ok()) co_return out;
 
   for (const schema::ContainerVolume& volume : reply.volumes()) {
-    if (volume.space() != volumes.space || volumes.own.contains(volume.name())) continue;
+    if (volume.space() != volumes.space || volumes.own.contains(volume.name()) || volumes.kept.contains(volume.name()))
+      continue;
+
+    const bool has_its_name =
+        volume.name().starts_with(volumes.project + "_") || volume.name() == model::tree_volume(volumes.project);
     if (volumes.is_of_image(volume.name())) out.doomed.insert(volume.name());
-    else if (volume.name().starts_with(volumes.project + "_") && volume.alloc_ids().empty())
-      out.left.insert(volume.name());
+    else if (has_its_name && volume.alloc_ids().empty()) out.left.insert(volume.name());
   }
   co_return out;
 }

@@ -16,6 +16,7 @@ struct ProjectVolumes {
   std::string project;
   std::string space;
   std::set<std::string> own, external;  // as the file has them
+  std::set<std::string> kept;  // of binds
   std::set<std::string> services;  // the tasks whose images' volumes belong to it
   NodeNames nodes;
   bool may_have_unlisted = false;  // volumes that only their node knows of

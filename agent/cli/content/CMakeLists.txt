@@ -1,4 +1,5 @@
 # The commands content and `container image push`, and the local artifacts of a job file.
 steppe_room(agent/cli/content
-  ROOMS agent/cli/core agent/fetch agent/fetch/copy agent/fetch/registry agent/lib/content_names agent/schema
+  ROOMS agent/volumes/seeds
+        agent/cli/core agent/fetch agent/fetch/copy agent/fetch/registry agent/lib/content_names agent/schema
         init/base init/io init/json init/sys/kernel init/upgrade)

@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "agent/cli/content/folder_archive.h"
-#include "agent/cli/content/upload.h"
+#include "agent/cli/content/seed_upload.h"
 
 namespace steppe::schema {
 class Job;
@@ -15,13 +15,14 @@ namespace steppe::cli {
 inline constexpr Flags::Spec kUploadOutside{"upload-outside", Flags::Spec::Kind::kSwitch,
                                             "upload files that lie outside the folder, also by a link"};
 
-// A file, or the archive of a folder.
+// A file, the archive of a folder, or the seed of a mount.
 struct LocalArtifact {
   std::string written;  // its path as the user has it
   std::filesystem::path real;
   std::string file_name;
   LocalBlob blob;
   bool is_folder = false;
+  std::optional<SeedUpload> seed = {};
 
   // Blocks.
   static Result<LocalArtifact> read(const std::filesystem::path& path, const UploadBounds& bounds,

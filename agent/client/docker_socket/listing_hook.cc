@@ -8,6 +8,7 @@
 #include "agent/client/task/task_runner.h"
 #include "agent/fetch/registry/image_store.h"
 #include "agent/fetch/registry/reference.h"
+#include "agent/model/settings/job_settings.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
@@ -175,7 +176,9 @@ std::unique_ptr<TaskHook> make_listing_hook(const TaskHookContext& context, cons
   if (containers == nullptr || host == nullptr || !input.is_container()) return nullptr;
 
   const NodeContainers::Settings& node = containers->settings();
-  if (!node.docker.allow_host_paths && !node.podman.allow_host_paths) return nullptr;
+  // Without host paths, only Compose projects have a socket.
+  const bool is_project = job_settings::kCompose.of(input.alloc->job()).is_on();
+  if (!is_project && !node.docker.allow_host_paths && !node.podman.allow_host_paths) return nullptr;
   return std::make_unique<ListingHook>(context, *containers, *host);
 }
 

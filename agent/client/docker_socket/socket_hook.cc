@@ -7,6 +7,7 @@
 
 #include "agent/client/docker_socket/api.h"
 #include "agent/client/task/task_runner.h"
+#include "agent/model/groups/project_tree.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
@@ -30,7 +31,8 @@ Result<HookOutput> replace_binds(const TaskInput& input, const drivers::Containe
   for (ContainerMount& mount : std::exchange(config.mounts, {})) {
     std::error_code absent;
     const bool ours = binds_daemon_socket(mount) &&
-                      (!options.host_path_root.empty() || !std::filesystem::is_socket(mount.source, absent));
+                      (model::has_own_host_files(input.alloc->job()) || !options.host_path_root.empty() ||
+                       !std::filesystem::is_socket(mount.source, absent));
     (ours ? replaced : config.mounts).push_back(std::move(mount));
   }
   if (replaced.empty()) return HookOutput();
@@ -136,8 +138,7 @@ bool binds_daemon_socket(const ContainerMount& mount) {
 
   std::string path = std::filesystem::path(mount.source).lexically_normal();
   if (path.ends_with('/')) path.pop_back();
-  if (!path.starts_with("/run/") && !path.starts_with("/var/run/")) return false;
-  return path.ends_with("/docker.sock") || path.ends_with("/podman.sock");
+  return model::is_daemon_socket(path);
 }
 
 std::unique_ptr<TaskHook> make_socket_hook(const TaskHookContext& context, const TaskInput& input,
@@ -147,7 +148,7 @@ std::unique_ptr<TaskHook> make_socket_hook(const TaskHookContext& context, const
   // Without host paths the driver refuses the bind, and names the setting.
   const NodeContainers::Settings& node = containers->settings();
   const drivers::ContainerOptions& options = input.task->driver() == "podman" ? node.podman : node.docker;
-  if (!options.allow_host_paths) return nullptr;
+  if (!options.allow_host_paths && !model::has_own_host_files(input.alloc->job())) return nullptr;
   return std::make_unique<SocketHook>(context, *containers, options);
 }
 

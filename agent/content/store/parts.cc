@@ -37,6 +37,7 @@ schema::ContentBlob merged_row(std::optional<schema::ContentBlob> stored, const 
     if (!std::ranges::contains(row.repositories(), repository)) row.add_repositories(repository);
   }
   row.set_artifact(added.artifact().empty() ? stored->artifact() : added.artifact());
+  if (!added.artifact().empty() && row.media_type().empty()) *row.mutable_references() = added.references();
   row.set_pushed(stored->pushed() || added.pushed());
   row.set_stored_at(added.stored_at());
   row.clear_missing();

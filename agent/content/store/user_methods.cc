@@ -21,7 +21,7 @@ using endpoint::bad_request;
 using endpoint::Failure;
 using endpoint::Outcome;
 
-constexpr int kMaxRepositoriesOfFile = 1024;
+constexpr int kMaxRepositoriesOfFile = 1024, kMaxReferencesOfArtifact = 4096;
 constexpr std::string_view kUploadPrefix = "upload://";
 
 Outcome<> check_namespace(const state::Snapshot& snapshot, const std::string& space) {
@@ -49,6 +49,10 @@ Outcome<> check_names(const schema::ContentCommitRequest& request) {
     return bad_request("a tag is 1 to 128 letters, digits, '_', '.' and '-', and only a manifest has one");
   if (!request.digest().empty() && !is_digest(request.digest()))
     return bad_request("a digest is sha256: and 64 hexadecimal digits in lower case");
+  if (request.references_size() > (request.artifact().empty() ? 0 : kMaxReferencesOfArtifact) ||
+      !std::ranges::all_of(request.references(), is_digest))
+    return bad_request(
+        std::format("References are for an artifact, and are at most {} digests", kMaxReferencesOfArtifact));
   return {};
 }
 
@@ -254,6 +258,7 @@ UserMethods::Blob UserMethods::take_file(const schema::ContentCommitRequest& req
   schema::ContentBlob blob;
   blob.set_digest(form.digest);
   blob.set_size(form.size);
+  *blob.mutable_references() = request.references();
   co_return blob;
 }
 
@@ -263,7 +268,7 @@ io::Task<Outcome<uint64_t>> UserMethods::write_rows(const schema::ContentBlob& b
   const state::Snapshot snapshot = core_.store.snapshot();
   const std::string& space = blob.namespace_();
   STEPPE_CO_TRY_VOID(check_namespace(snapshot, space));
-  if (!blob.references().empty()) STEPPE_CO_TRY_VOID(check_references(snapshot, space, blob.repositories(0), blob));
+  STEPPE_CO_TRY_VOID(check_references(snapshot, space, blob.repositories().empty() ? "" : blob.repositories(0), blob));
 
   const std::string key = blob_key(space, blob.digest());
   const auto stored = tables::kContentBlobs.find(snapshot, key);

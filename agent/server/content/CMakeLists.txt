@@ -1,6 +1,6 @@
 # The rows of content, and the rules over them: what jobs need, what counts toward a quota, and what is collected.
 steppe_room(agent/server/content
-  ROOMS agent/model/advice agent/state/settings agent/fleets
+  ROOMS agent/model/groups agent/model/advice agent/state/settings agent/fleets
         agent/endpoint agent/fetch/registry agent/lib/content_names agent/model agent/schema agent/state
         agent/volumes init/base
   TEST_ROOMS agent/server agent/server/core agent/server/test_cluster)

@@ -46,14 +46,17 @@ std::vector<schema::ContentItem> items_of(const state::Snapshot& snapshot, std::
     add("image", tag.repository() + ":" + tag.tag(), tag.digest(), tag.pushed_at());
     shown.insert(tag.repository() + "@" + tag.digest());
   }
+  Digests parts;  // of other artifacts
   for (const schema::ContentBlob& blob : blobs) {
+    if (blob.media_type().empty()) parts.insert(blob.references().begin(), blob.references().end());
     for (const std::string& repository : blob.repositories()) {
       for (const std::string& digest : blob.references()) shown.insert(std::format("{}@{}", repository, digest));
     }
   }
 
   for (const schema::ContentBlob& blob : blobs) {
-    if (!blob.artifact().empty())
+    if (!blob.artifact().empty() &&
+        (!parts.contains(blob.digest()) || jobs.contains(blob.digest()) || !blob.references().empty()))
       add("artifact", ArtifactName{blob.digest(), blob.artifact()}.text(), blob.digest(), blob.stored_at());
     if (blob.media_type().empty() || !blob.subject().empty()) continue;
 

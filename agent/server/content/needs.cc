@@ -6,6 +6,7 @@
 #include "agent/fetch/registry/reference.h"
 #include "agent/fleets/fleet.h"
 #include "agent/lib/content_names/content_names.h"
+#include "agent/model/groups/project_tree.h"
 #include "agent/model/image_pins.h"
 #include "agent/schema/backups.pb.h"
 #include "agent/schema/job.pb.h"
@@ -71,6 +72,9 @@ std::set<std::string> jobs_for_node(const state::Snapshot& snapshot, const state
 
 std::vector<std::string> names_in(const schema::Job& job) {
   std::vector<std::string> names = model::images_of(job);
+  for (model::MountedSeed& seed : model::seeds_of(job)) {
+    if (is_artifact_source(seed.source)) names.push_back(std::move(seed.source));
+  }
   for (const schema::TaskGroup& group : job.task_groups()) {
     for (const schema::Task& task : group.tasks()) {
       for (const schema::TaskArtifact& artifact : task.artifacts()) {

@@ -4,7 +4,9 @@
 #include <set>
 #include <string>
 
+#include "agent/model/group_data.h"
 #include "agent/model/reschedule.h"
+#include "agent/model/settings/job_settings.h"
 #include "agent/model/update_kind.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
@@ -163,6 +165,16 @@ class Collector {
     return *batch_deadline_ > Duration::zero() && now_ < WallTime{job.submit_time()} + *batch_deadline_;
   }
 
+  // The job of a Compose project records its edition, where its binds are and what they were sent (decision 0460).
+  bool records_project_data(const state::JobView& view) const {
+    const schema::Job job = view.decode();
+    if (!job_settings::kEdition.of(job).is_given) return false;
+
+    const auto mounts_data = [](const schema::TaskGroup& group) { return !model::group_data(group).empty(); };
+    return std::ranges::any_of(job.task_groups(), mounts_data) ||
+           !volumes::homes_of_job(snapshot_, view.ns(), view.id()).empty();
+  }
+
   void collect_job(const state::JobView& job) {
     if (awaits_edge_nodes(job)) return;
     if (job.status() != state::JobStatus::kDead) return;
@@ -170,6 +182,7 @@ class Collector {
     const bool parent = job.periodic() || job.parameterized();
     if (!job.stop() && (!batch || parent)) return;
     if (!aged(job.submit_time(), thresholds_.job) || has_tags(snapshot_, job)) return;
+    if (!batch && records_project_data(job)) return;
     std::vector<EvalId> evals;
     std::vector<AllocId> allocs;
     for (const state::EvalView& eval : snapshot_.evals_by_job(job.ns(), job.id())) {

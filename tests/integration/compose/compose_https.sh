@@ -17,9 +17,10 @@ expect_text "the ingress starts" "runs on node s1. Point your names to ${address
 close_node s1
 close_node s3
 expect_text "up ends with the address" '^https://default.example.org$' shop default up
-cp "$work/out" up.out
-expect "it says what is uploaded" grep -q 'compose.yaml:22: .*./migrate.sql is uploaded' up.out
-expect "and what becomes a volume" grep -q './cache becomes the volume shop_dir_cache' up.out
+must shop default up -dry-run
+cp "$work/must.out" up.out
+expect "a dry run says what is uploaded" grep -q 'compose.yaml:22: .*./migrate.sql is uploaded' up.out
+expect "and what becomes a volume" grep -q './cache is kept in the volume shop.files' up.out
 expect_text "the page has a trusted certificate, the migration's row and a counter" '^version=one notes=default visits=1$' \
   visit default.example.org
 expect_text "HTTP is redirected" '^Location: https://default.example.org/' curl -sI http://default.example.org

@@ -92,8 +92,8 @@ must steppe job stop -purge app
 expect "the project comes up again after its job is gone" steppe compose up
 expect_text "with its data" '^kept$' inside web 'cat /data/note'
 node=$(live app NodeName | cut -d' ' -f1)
-expect_text "down -v deletes them" "Removed the volume app_dir_data on node $node" steppe compose down -v
-lacks "from the node" app_ steppe container volume list -node "$node"
+expect_text "down -binds deletes them" "Removed the volume app.files on node $node" steppe compose down -binds
+lacks "from the node" 'app[_.]' steppe container volume list -node "$node"
 
 cd ../plain || exit 1
 plain() { printf 'services:\n  a:\n    image: busybox:1\n    command: sleep 9999\n    stop_signal: SIGKILL\n%b' "${1:-}" >compose.yaml; }
@@ -107,7 +107,7 @@ plain '    ports: ["8080:80"]\n'
 expect "a project without volumes has several instances" steppe compose up -instances 2
 expect "which take a node each for their port" runs_on plain c1 s1
 must steppe compose down -v
-plain '    volumes: [./data:/data]\n'
+plain '    volumes: [/data]\n'
 expect_text "one with a volume cannot" 'it has a volume' not steppe compose up -instances 2
 expect "but can run on every node" steppe compose up -every-node
 until_text "as it then does" '^c1 s1$' live plain NodeName

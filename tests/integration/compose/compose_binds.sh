@@ -1,0 +1,61 @@
+#!/usr/bin/env bash
+# Binds outlast other checkouts, conflicts and a collection, and absolute paths need no permission of the node.
+. "$(dirname "$0")/../lib/site.sh"
+add_host s1
+sed -i 's/volumes { enabled = true }/volumes { enabled = false }/' s1/config/site.hcl
+enroll s1 init
+eval "$(steppe_on s1 context env)"
+talk_to s1
+await node_is s1 ready
+up() { steppe compose up "$@" </dev/null; }
+shows() { expect_text "$1" "^$2$" in_task shop "echo \$($3)"; }
+
+mkdir -p shop/{data,conf} pipeline/shop media
+echo first | tee shop/data/{a,gone} shop/conf/c >media/film
+tee pipeline/shop/compose.yaml >shop/compose.yaml <<YAML
+services:
+  app:
+    image: busybox:1
+    command: sleep 9999
+    stop_signal: SIGKILL
+    volumes: [./data:/data, ./conf:/conf:ro, $work/media:/media, /etc/localtime:/zone:ro, /var/run/docker.sock:/docker.sock]
+YAML
+cd shop || exit 1
+refused "the owner must choose whether an absolute folder's files come along" 'give -seed .* or -no-seed' up
+refused "a flag must name a bind" 'takes a bind' up -seed ./typo
+expect_text "up says what the folder becomes" 'media becomes storage of the namespace' up -seed "$work/media"
+shows "all binds have their files" 'first first first TZif' 'cat /data/a /conf/c /media/film; head -c 4 /zone'
+must in_task shop 'echo theirs | tee /data/a >/media/film'
+expect_text "the host's folder is untouched" first cat "$work/media/film"
+docker_api() { on s1 sh -c "cd /var/lib/steppe/alloc/$(live shop ID)/app/private && curl -s --unix-socket docker.sock $*"; }
+until_text "the socket lists the service" '"/app-' docker_api http://localhost/containers/json
+expect_text "and creates nothing" ' 403 ' docker_api -i -XPOST http://localhost/containers/create
+refused "a second project needs a flag for the folder" 'project shop has the folder.*-share-folders' up -p second
+
+first=$(live shop ID)
+expect "a checkout without the files deploys" up -f ../pipeline/shop/compose.yaml
+expect_text "and replaces nothing" "^$first$" live shop ID
+
+echo mine | tee data/a >data/b
+rm data/gone
+refused "a conflict is named" 'data has got none of your changes on node s1: conflict.* a$' up
+shows "and stops the whole bind" 'theirs first' 'cat /data/*'
+refused "the next up names it again" conflict up
+
+expect_text "down -v keeps the binds" 'keep their files' steppe compose down -v -yes
+must steppe system gc
+sed -i 's/enabled = false/enabled = true/' "$work/s1/config/site.hcl"
+stop_agent_on s1
+start_agent_on s1
+until_text "the node now allows host paths" '^true$' eval 'query "node/$(node_id s1)" ".Attributes[\"driver.docker.volumes.enabled\"]"'
+expect "flags settle the conflict" up -overwrite ./data -delete data
+shows "and the folder is still the namespace's" 'mine mine theirs' 'cat /data/* /media/film'
+
+must in_task shop "ln -s $work/media /data/link"
+sed -i 's|volumes: \[|&./data/link:/link, |' compose.yaml
+must up -detach
+until_text "a service's link is not mounted" 'a symlink is in the way' events_of shop
+
+expect "down -binds deletes them" steppe compose down -binds -yes
+lacks "from the node" 'shop.files|folder.at' steppe container volume list -node s1
+end_test
