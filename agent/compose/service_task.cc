@@ -243,7 +243,12 @@ void require_devices(Translator& all, Service& service) {
 
   const std::string attribute = std::format("${{attr.{}}}", model::kDeviceFilesAttribute);
   for (const std::string& name : names) {
-    all.out.needs.push_back({attribute, devices->say("needs a node that has /dev/" + name)});
+    // A plan does not tell which of them is missing, so one need names all.
+    const std::string text = devices->say("needs a node that has /dev/" + name);
+    const auto need = std::ranges::find(all.out.needs, attribute, &Need::attribute);
+    if (need == all.out.needs.end()) all.out.needs.push_back({attribute, text});
+    else need->text += "\n" + text;
+
     service.more.emplace_back("constraint")
         .set("attribute", std::format("\"{}\"", attribute))
         .set_text("operator", "set_contains")

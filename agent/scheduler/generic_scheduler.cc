@@ -3,6 +3,8 @@
 
 #include "agent/model/alloc_status.h"
 #include "agent/model/group_data.h"
+#include "agent/model/groups/docker_life_cycle.h"
+#include "agent/model/groups/service_state.h"
 #include "agent/model/groups/together.h"
 #include "agent/model/reschedule.h"
 #include "agent/model/update_kind.h"
@@ -111,6 +113,13 @@ class GenericRun {
     return found;
   }
 
+  // With Docker's life cycle, a new version starts a group that has stayed failed, also if that group is unchanged.
+  bool is_tried_again(const JobAlloc& item, const schema::TaskGroup& group) const {
+    return item.alloc->client_status() == "failed" && model::has_docker_life_cycle(*run_.job) &&
+           !model::reschedule_enabled(group.reschedule_policy()) &&
+           model::spec_changed(model::as_deployed(*item.job), model::as_deployed(*run_.job));
+  }
+
   // What the alloc needs to come under the new job, its node included.
   model::UpdateKind judge(const JobAlloc& item, const schema::TaskGroup& group) {
     const schema::Job& job = *run_.job;
@@ -125,6 +134,7 @@ class GenericRun {
                                        : kinds_[{item.job, group.name()}] =
                                              model::update_kind(*item.job, job, group.name());
     if (kind == model::UpdateKind::kDestructive) return kind;
+    if (is_tried_again(item, group)) return model::UpdateKind::kDestructive;
     if (model::terminal(*item.alloc)) return model::UpdateKind::kNone;
     // A new version reaches every alloc, even one of a group that did not change.
     const auto node = run_.snapshot.node(run_.view_of(*item.alloc).node_id());

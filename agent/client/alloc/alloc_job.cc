@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "agent/client/context/life_settings.h"
 #include "agent/client/context/task_group.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"

@@ -5,6 +5,7 @@
 #include "agent/model/alloc_status.h"
 #include "agent/model/groups/docker_life_cycle.h"
 #include "agent/model/groups/start_order.h"
+#include "agent/model/settings/job_settings.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 
@@ -30,6 +31,31 @@ bool stays_when_completed(const schema::Allocation& alloc) {
 
 bool has_completed(const schema::Allocation& alloc) {
   return stays_when_completed(alloc) && !alloc.task_states().empty() && model::ran_successfully(alloc);
+}
+
+bool must_complete(const schema::Allocation& alloc) {
+  const schema::TaskGroup* group = group_of(alloc);
+  return group != nullptr && model::runs_once(alloc.job(), *group);
+}
+
+bool may_complete(const schema::Allocation& alloc, const schema::Task& task) {
+  return model::may_complete(alloc.job(), task);
+}
+
+bool sidecars_outlive_main(const schema::Allocation& alloc) {
+  const bool is_batch = alloc.job().type() == "batch" || alloc.job().type() == "sysbatch";
+  return model::has_docker_life_cycle(alloc.job()) && !is_batch && !must_complete(alloc);
+}
+
+Duration check_deadline(const schema::Allocation& alloc) {
+  const schema::TaskGroup* group = group_of(alloc);
+  return group == nullptr ? Duration() : job_settings::kCheckDeadline.of(*group).duration.value_or(Duration());
+}
+
+// Docker waits for any stop_grace_period. A limit that the node's owner has changed still holds.
+Duration kill_timeout_limit(const schema::Allocation& alloc, Duration of_node) {
+  constexpr Duration kDefaultLimit = std::chrono::seconds(30), kDockerLimit = std::chrono::minutes(10);
+  return of_node == kDefaultLimit && model::has_docker_life_cycle(alloc.job()) ? kDockerLimit : of_node;
 }
 
 }  // namespace steppe::client

@@ -2,8 +2,11 @@
 
 #include <cstdint>
 
+#include "init/base/clock.h"
+
 namespace steppe::schema {
 class Allocation;
+class Task;
 class TaskGroup;
 }  // namespace steppe::schema
 
@@ -21,5 +24,15 @@ bool has_completed(const schema::Allocation& alloc);
 
 // The detail of a task's last event while it waits for another group. Its value is for people.
 inline constexpr const char* kWaitsForGroup = "waits_for_group";
+
+// Whether all its tasks are meant to end, although its job goes on.
+bool must_complete(const schema::Allocation& alloc);
+// Whether the task may end well, and is not restarted then.
+bool may_complete(const schema::Allocation& alloc, const schema::Task& task);
+bool sidecars_outlive_main(const schema::Allocation& alloc);
+
+// Zero: none.
+Duration check_deadline(const schema::Allocation& alloc);
+Duration kill_timeout_limit(const schema::Allocation& alloc, Duration of_node);
 
 }  // namespace steppe::client

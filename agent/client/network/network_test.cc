@@ -56,6 +56,15 @@ TEST(Attachment, Version1Opens) {
   EXPECT_EQ(attachment.encode(), text);
 }
 
+TEST(Attachment, OneWithDockersNetworkingOpens) {
+  const std::string text = kernel::read_host_file("tests/data/containers-1/network-docker.json").value();
+  const Attachment attachment = Attachment::decode(text).value();
+  EXPECT_TRUE(attachment.spec.member.is_like_docker && attachment.spec.member.is_internal);
+  EXPECT_TRUE(attachment.spec.ports.at(0).is_local && attachment.spec.ports.at(1).is_borrowed);
+  EXPECT_FALSE(attachment.spec.ports.at(0).carries(IPPROTO_UDP));
+  EXPECT_EQ(attachment.encode(), text);
+}
+
 TEST(Attachment, AClosedOneOpens) {
   const std::string text = kernel::read_host_file("tests/data/containers-1/network-closed.json").value();
   const Attachment attachment = Attachment::decode(text).value();

@@ -5,7 +5,7 @@
 #include <format>
 #include <utility>
 
-#include "agent/client/context/life_settings.h"
+#include "agent/client/context/task_group.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "init/base/text.h"

@@ -38,6 +38,25 @@ schema::Job shop() {
   return job;
 }
 
+TEST(GroupKeys, OnlyAPortThatTheJobReservesIsForwarded) {
+  schema::Job job = shop();
+  schema::Port& port = *job.mutable_task_groups(1)->mutable_networks(0)->add_reserved_ports();
+  port.set_label("dns");
+  port.set_value(53);
+  const auto errors_with = [&](const char* forwards) {
+    (*job.mutable_task_groups(0)->mutable_meta())[job_settings::kPorts.key] = forwards;
+    return join(check_group_keys(job), "\n");
+  };
+  EXPECT_THAT(errors_with("dns:53/udp"), HasSubstr("steppe_networking"));
+
+  (*job.mutable_meta())[job_settings::kNetworking.key] = "docker";
+  EXPECT_EQ(errors_with("dns:53/udp"), "");
+  EXPECT_THAT(errors_with("ssh:22/tcp"), HasSubstr("no static port of another"));
+  EXPECT_THAT(errors_with("127.0.0.1:dns:53/udp"), HasSubstr("cannot have an address"));
+  for (const char* wrong : {"dns:53", "/tcp", "dns:0/tcp", "10.0.0.1:dns:53/tcp"})
+    EXPECT_THAT(errors_with(wrong), HasSubstr("must be LABEL:PORT/tcp"));
+}
+
 TEST(GroupKeys, WhatCannotBeCarriedOutIsRefused) {
   enum class Of : uint8_t { kJob, kGroup, kTask };
   struct Case {

@@ -8,7 +8,7 @@ project() {
   cat - /dev/fd/3 3<&0 >"$1.yaml" <<YAML
 name: $1
 x-web: &web {image: "busybox:1", init: true, command: "sh -c 'echo $1 >/tmp/index.html; exec httpd -f -h /tmp'"}
-networks: {edge: {external: true}}
+networks: {edge: {external: true}, back: {internal: true}}
 services:
 YAML
 }
@@ -25,6 +25,7 @@ YAML
 project wiki <<'YAML'
   app: {<<: *web, networks: [default, edge], ports: ["8053:80", "127.0.0.1:8054:80"]}
   db: {<<: *web, ports: ["8053:53/udp"]}
+  inner: {<<: *web, networks: [back]}
 YAML
 project blog <<'YAML'
   blog: {<<: *web, networks: [edge], volumes: [/posts]}
@@ -46,6 +47,7 @@ expect_text "a container's host name resolves" '^wiki$' fetch wiki app "$(at wik
 NOMAD_NAMESPACE=other expect_text "another namespace stays out" '^0$' \
   at blog blog 'timeout 1 nslookup -type=a data-db-1. | grep -c ^Name:; true'
 expect "127.0.0.11 takes TCP" at wiki app 'nc -w 5 127.0.0.11 53 </dev/null'
+expect_text "and answers on an internal network" '^Name:' at wiki inner 'nslookup -type=a inner. 127.0.0.11'
 expect "ping works" at wiki app 'ping -c1 db'
 expect_text "but no packet socket" 'not permitted|denied' not at wiki app 'arping -c1 -I eth0 db'
 

@@ -31,6 +31,31 @@ expect "but nothing goes back unasked" test "$(query job/shop .Version)" = $((go
 must steppe job revert shop "$good"
 until_text "that command brings the service back" '^row$' at db 'cat /rows/one'
 
+until_text "a service stays failed after its retries" '^db .* failed' eval "at db 'killall -KILL sleep'; steppe compose ps"
+must steppe compose up
+expect "until the next up" at db true
+
+cat >front.yaml <<'YAML'
+name: front
+services:
+  web:
+    image: busybox:1
+    init: true
+    command: sleep 3333
+    deploy: {update_config: {order: start-first}}
+    restart: "no"
+  helper: {image: "busybox:1", command: "true"}
+YAML
+must steppe compose up -f front.yaml
+must steppe compose exec -f front.yaml -T web touch /old
+sed -i 's/sleep 3333/"false"/' front.yaml
+expect "up fails for a release that starts first, and crashes" not steppe compose up -f front.yaml
+expect "and the old one has not stopped" steppe compose exec -f front.yaml -T web test -e /old
+sed -i 's/"false"/sleep 4444/' front.yaml
+must steppe compose up -f front.yaml
+until_text "a good one takes over" 'sleep 4444' steppe compose exec -f front.yaml -T web ps
+must steppe compose down -p front
+
 cat >kiosk.yaml <<'YAML'
 name: kiosk
 services:
