@@ -38,13 +38,16 @@ void take_sent_files(const schema::Job& job, StorageOptions& storage) {
   for (const schema::TaskGroup& group : job.task_groups()) {
     for (const schema::Task& task : group.tasks()) {
       for (const schema::TaskArtifact& artifact : task.artifacts()) {
-        if (!content::is_artifact_source(artifact.getter_source())) continue;
-        storage.uploads[{task.name(), artifact.relative_dest()}] = {artifact.getter_source(),
-                                                                    artifact.getter_mode() == "file"};
+        if (const auto name = content::ArtifactName::parse(artifact.getter_source()); name.ok())
+          storage.uploads[{task.name(), artifact.relative_dest()}] = {name->text(), artifact.getter_mode() == "file"};
       }
     }
   }
-  for (const model::MountedSeed& seed : model::seeds_of(job)) storage.seeds[{seed.volume, seed.path}] = {seed.source};
+
+  for (const model::MountedSeed& seed : model::seeds_of(job)) {
+    if (const auto name = content::ArtifactName::parse(seed.source); name.ok())
+      storage.seeds[{seed.volume, seed.path}] = {name->text()};
+  }
 }
 
 }  // namespace

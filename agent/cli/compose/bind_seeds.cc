@@ -7,6 +7,7 @@
 
 #include "agent/cli/compose/local_project.h"
 #include "agent/cli/content/local_artifacts.h"
+#include "agent/cli/core/input_file.h"
 #include "agent/cli/core/terminal.h"
 #include "agent/cli/data/transfer.h"
 #include "agent/compose/long_forms.h"
@@ -16,7 +17,6 @@
 #include "agent/schema/rpc.pb.h"
 #include "init/base/text.h"
 #include "init/io/path_file.h"
-#include "init/sys/kernel/host_file.h"
 #include "init/upgrade/sha256.h"
 
 namespace steppe::cli {
@@ -27,7 +27,7 @@ using compose::Bind;
 std::string origin_of(const Bind& bind) {
   std::string computer;
   for (const char* path : {"/etc/machine-id", "/proc/sys/kernel/hostname"})
-    computer += kernel::read_host_file(path).value_or(std::string());
+    computer += read_input_file(path, Bytes::kib(1), Input::kBytes).value_or(std::string());
   return hex(upgrade::sha256(as_bytes(computer + bind.local_path))).substr(0, 16);
 }
 
@@ -166,7 +166,7 @@ io::Task<Result<bool>> BindSeeds::wants_files(const Bind& bind, const seeds::See
   const bool was_sent = previous.entries.contains(""), is_empty = kind == compose::Files::Kind::kEmptyFolder;
   if (is_empty && was_sent && previous.entries.at("").type == seeds::Entry::Type::kFile) co_return false;
   if (bind.kind == Bind::Kind::kTree) co_return true;
-  if (bind.kind == Bind::Kind::kOwnVolume) co_return was_sent;
+  if (bind.kind == Bind::Kind::kOwnVolume) co_return was_sent || bind.was_upload;
   if (was_sent) co_return previous.origin == origin_of(bind);
   if (known_volumes_.contains(bind.place.volume) || bind.name == "/tmp" || bind.name == "/var/tmp") co_return false;
   if (is_empty) co_return is_bare_folder(bind);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/cli/compose/cluster_probes.h"
 #include "agent/cli/compose/external_volumes.h"
 #include "agent/cli/compose/local_project.h"
 #include "agent/compose/bind_places.h"
@@ -20,32 +21,9 @@
 namespace steppe::cli {
 namespace {
 
-// A plan needs no right to read nodes. This job is never registered.
-constexpr std::string_view kHostPathProbe = R"(job "compose.host-paths" {
-  group "probe" {
-    constraint {
-      attribute = "${attr.driver.docker.volumes.enabled}"
-      value     = "true"
-    }
-    task "probe" {
-      driver = "docker"
-      config {
-        image = "${node.class}"
-      }
-    }
-  }
-})";
-
-io::Task<Result<bool>> some_node_allows_host_paths(Context& context, std::string pool) {
-  schema::JobPlanRequest request;
-  STEPPE_CO_TRY(*request.mutable_job(), jobspec::parse("probe.nomad.hcl", std::string(kHostPathProbe), {}));
-  if (!pool.empty()) request.mutable_job()->set_node_pool(pool);
-
-  schema::JobPlanReply reply;
-  STEPPE_CO_TRY_VOID(co_await context.put_into(project_path(request.job().id()) + "/plan", {}, request, &reply));
-  co_return std::ranges::all_of(reply.failed_tg_allocs(), [](const auto& entry) {
-    return entry.second.nodes_evaluated() > entry.second.nodes_filtered();
-  });
+std::string pool_of_project(const compose::Project& project, const compose::TranslateOptions& options) {
+  const compose::Node* own = project.root.find("x-steppe");
+  return options.node_pool.empty() && own != nullptr ? own->text_at("node_pool") : options.node_pool;
 }
 
 Result<compose::Translation> draft_of(const compose::Project& project, const compose::TranslateOptions& options) {
@@ -165,6 +143,17 @@ io::Task<Result<>> ProjectStorage::choose_edition(const std::optional<schema::Jo
 
   options.edition = upgrades ? compose::kCurrentEdition : asked;
   is_upgrade_ = options.edition > recorded;
+  if (is_upgrade_ || (!has_past && options.edition != compose::kFirstEdition)) {
+    const std::string why = "the servers, or all nodes for the project, have an earlier release";
+    const bool is_too_old = co_await has_only_first_edition(context_, pool_of_project(project_, options));
+    if (is_too_old && (upgrades || flags_.given(kEditionFlag.name)))
+      co_return Error(Code::kUnsupported, why + ": upgrade them first");
+    if (is_too_old) {
+      options.edition = compose::kFirstEdition;
+      report_.notes.push_back("The project gets edition 1, since " + why);
+    }
+  }
+
   if (options.edition == compose::kFirstEdition)
     report_.notes.push_back(std::format("The project keeps the rules of edition 1. {} gives it Docker's", command));
   co_return Result<>();
@@ -218,7 +207,7 @@ Result<> ProjectStorage::describe_upgrade(const Binds& binds) {
   report_.notes.emplace_back(
       "The project moves to edition 2, which replaces all its services. Its volumes keep their data");
   for (const compose::Bind& bind : binds) {
-    if (bind.kind == compose::Bind::Kind::kOwnVolume)
+    if (bind.kind == compose::Bind::Kind::kOwnVolume && !bind.was_upload)
       report_.notes.push_back(std::format("{0} stays in the volume {1}, and gets your files only with -seed {0}",
                                           bind.name, bind.place.volume));
     if (!bind.was_upload || !bind.is_written) continue;

@@ -30,6 +30,11 @@ must steppe compose down -p collected
 await eval 'steppe system gc; ! steppe job status collected'
 first=$(live shop ID)
 expect "this release's command deploys to the old cluster" "$bin/steppe" compose up
+expect_text "where a new project gets edition 1" 'gets edition 1' "$bin/steppe" compose up -p new
+expect "and runs" runs_on new s1
+must steppe node eligibility -disable "$(node_id s1)"
+refused "the old servers alone stop an upgrade" 'upgrade them first' "$bin/steppe" compose upgrade
+must steppe node eligibility -enable "$(node_id s1)"
 steppe compose convert >"$work/old.hcl" 2>/dev/null
 
 stop_agent_on s1
