@@ -4,6 +4,7 @@
 #include <set>
 
 #include "agent/model/alloc_status.h"
+#include "agent/model/groups/docker_life_cycle.h"
 #include "agent/scheduler/reconciler.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/state/encoding/carried_scores.h"
@@ -68,7 +69,9 @@ void Reconciler::stop_canaries(GroupState& g) {
   if (current_ != nullptr && failed_) unwanted.merge(unpromoted_canaries(*current_, g.name));
   AllocSet stopping;
   for (const JobAlloc& item : by_ids(g.all, unwanted)) {
-    if (!model::terminal(*item.alloc)) stopping.push_back(item);
+    // One that stays failed would count as the newer of two with one name, and displace the one that runs.
+    const bool stays_failed = !model::server_terminal(*item.alloc) && model::has_docker_life_cycle(*in_.job);
+    if (!model::terminal(*item.alloc) || stays_failed) stopping.push_back(item);
   }
   stop_all(stopping, model::kAllocNotNeeded);
   g.desired->set_stop(g.desired->stop() + stopping.size());

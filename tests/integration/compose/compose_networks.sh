@@ -9,6 +9,7 @@ project() {
 name: $1
 x-web: &web {image: "busybox:1", init: true, command: "sh -c 'echo $1 >/tmp/index.html; exec httpd -f -h /tmp'"}
 networks: {edge: {external: true}, back: {internal: true}}
+volumes: {rows: {}}
 services:
 YAML
 }
@@ -19,8 +20,8 @@ nodes_of() { live "$1" NodeName | xargs -n1 | sort -u | xargs; }
 allow() { must steppe node eligibility "-$1" "$(node_id "$2")"; }
 
 project data <<'YAML'
-  db: {<<: *web, networks: [edge], volumes: [/rows]}
-  seed: {<<: *web, command: "sh -c 'echo seeded >>/rows/log'", volumes_from: [db]}
+  db: {<<: *web, networks: [edge], volumes: ["rows:/rows"]}
+  seed: {<<: *web, command: "sh -c 'echo seeded >>/rows/log'", volumes: ["rows:/rows"]}
 YAML
 project wiki <<'YAML'
   app: {<<: *web, networks: [default, edge], ports: ["8053:80", "127.0.0.1:8054:80"]}
@@ -49,7 +50,7 @@ NOMAD_NAMESPACE=other expect_text "another namespace stays out" '^0$' \
 expect "127.0.0.11 takes TCP" at wiki app 'nc -w 5 127.0.0.11 53 </dev/null'
 expect_text "and answers on an internal network" '^Name:' at wiki inner 'nslookup -type=a inner. 127.0.0.11'
 expect "ping works" at wiki app 'ping -c1 db'
-expect_text "but no packet socket" 'not permitted|denied' not at wiki app 'arping -c1 -I eth0 db'
+refused "but no packet socket" 'not permitted|denied' at wiki app 'arping -c1 -I eth0 db'
 
 # Nothing listens for UDP, and the kernel counts such packets.
 gets_udp() {
@@ -68,10 +69,12 @@ until_text "UDP of the same number goes to another" arrived gets_udp
 check_ports " after the agent's restart"
 
 allow disable s1
-must up blog
+sed 's/networks: .edge., //' blog.yaml >apart.yaml
+must up apart
 allow enable s1
 expect_text "projects with two homes are told the move" 'volume move -node [0-9a-f]+ blog_blog_at_posts s1' up blog
-must steppe volume move data_db_at_rows c1
+until_text "which changes nothing by itself" '^c1 s1$' eval 'echo "$(nodes_of blog) $(nodes_of data)"'
+must steppe volume move data_rows c1
 until_text "a project without data follows" '^c1$' nodes_of wiki
 until_text "and reaches the moved one" '^data$' fetch wiki app data-db-1
 until_text "whose seed is still completed" '^seed .* completed' steppe compose ps -f data.yaml

@@ -25,14 +25,14 @@ until_text "the release before it runs again" 'sleep 1111' at web ps
 until_text "and is stable" true query job/shop .Stable
 good=$(query job/shop .Version)
 
-expect_text "with data, up names the way back" "job revert shop $good" not release 'sleep 1111' false
+refused "with data, up names the way back" "job revert shop $good" release 'sleep 1111' false
 until_text "and so does health" "job revert shop $good" eval 'steppe health; true'
 expect "but nothing goes back unasked" test "$(query job/shop .Version)" = $((good + 1))
 must steppe job revert shop "$good"
 until_text "that command brings the service back" '^row$' at db 'cat /rows/one'
 
 until_text "a service stays failed after its retries" '^db .* failed' eval "at db 'killall -KILL sleep'; steppe compose ps"
-must steppe compose up
+must release 'sleep 1111' 'sleep 2222'
 expect "until the next up" at db true
 
 cat >front.yaml <<'YAML'
@@ -73,8 +73,8 @@ until_text "the service starts when a server is back" sesame steppe compose exec
 until_text "and has said what it waited for" 'needs its secrets from a server' events_of kiosk
 
 echo '  radio: {image: "busybox:1", devices: [/dev/ttyUSB77]}' >>kiosk.yaml
-expect_text "a missing device is named before anything starts" 'needs a node that has /dev/ttyUSB77' \
-  not steppe compose up -f kiosk.yaml -p radio
+refused "a missing device is named before anything starts" 'needs a node that has /dev/ttyUSB77' \
+  steppe compose up -f kiosk.yaml -p radio
 
 expect "the node has writable layers" test "$(kept_layers)" -gt 0
 for name in shop kiosk; do must steppe compose down -p $name; done
