@@ -41,7 +41,7 @@ void keep_job_settings(const schema::Job& running, schema::Job& job) {
 
 // Returns "" if the token may not read the namespace.
 io::Task<std::string> default_pool(Context& context, std::string space) {
-  schema::Namespace found;
+  schema::NamespaceView found;
   const Result<> got = co_await context.get_into("/v1/namespace/" + http::percent_encode(space), {}, &found);
   const std::string& pool = found.node_pool_configuration().default_pool();
   co_return got.ok() && pool.empty() ? "default" : pool;
