@@ -148,6 +148,8 @@ class Teller {
     tell(std::format("Waiting {}. Ctrl-C is safe: it ends only this command, and the servers keep trying", limit));
   }
 
+  void end_advice() { told_patience_ = true; }
+
  private:
   std::string stamp() const { return date(context_.now_ns()); }
 
@@ -253,21 +255,26 @@ io::Task<std::string> rollback_of(Context& context, const schema::Deployment& fa
   co_return found ? (*latest)->id() : "";
 }
 
+io::Task<int> follow_deployment(Context& context, Teller& teller, std::string id, bool verbose);
+
 // The servers may revert a Compose project without `auto_revert`.
 io::Task<void> follow_failure(Context& context, Teller& teller, const schema::Deployment& failed, bool verbose) {
   if (!reverts(failed) && !is_of_compose(context)) co_return;
   const std::string next = co_await rollback_of(context, failed);
   if (next.empty()) co_return co_await teller.way_back(failed);
 
-  const int status = co_await watch_deployment(context, next, verbose);
-  if (status == 0 && teller.is_brief()) teller.tell("The project has gone back, and is healthy again");
+  if (!teller.is_brief()) {
+    co_await watch_deployment(context, next, verbose);
+    co_return;
+  }
+
+  teller.end_advice();
+  const int status = co_await follow_deployment(context, teller, next, verbose);
+  if (status == 0) teller.tell("The project has gone back, and is healthy again");
 }
 
-}  // namespace
-
-io::Task<int> watch_deployment(Context& context, std::string id, bool verbose) {
+io::Task<int> follow_deployment(Context& context, Teller& teller, std::string id, bool verbose) {
   static constexpr const char* kWait = "2s";  // what happens to a task is no change of its deployment
-  Teller teller(context, verbose);
   MonoTime begun = context.loop().now();
   uint64_t index = 0;
   while (true) {
@@ -322,6 +329,13 @@ io::Task<int> watch_deployment(Context& context, std::string id, bool verbose) {
     co_await teller.way_back(deployment);
     teller.patience(deployment);
   }
+}
+
+}  // namespace
+
+io::Task<int> watch_deployment(Context& context, std::string id, bool verbose) {
+  Teller teller(context, verbose);
+  co_return co_await follow_deployment(context, teller, std::move(id), verbose);
 }
 
 io::Task<int> monitor_deployment(Context& context, std::string id, bool verbose) {

@@ -1,12 +1,14 @@
 #include "agent/client/task/task_runner.h"
 
 #include <algorithm>
+#include <csignal>
 #include <format>
 
 #include "agent/client/context/leftovers.h"
 #include "agent/client/hooks/retry.h"
 #include "agent/client/task/driver_config.h"
 #include "agent/client/task/task_policy.h"
+#include "agent/model/settings/job_settings.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 
@@ -394,7 +396,10 @@ bool TaskRunner::work_lost_by_reboot() const {
 // ---- The running task ----
 
 io::Task<Result<>> TaskRunner::signal(int number, std::string name, std::string reason) {
-  if (!process_.exists() || machine_.phase() != TaskPhase::kRunning)
+  // `compose stop -t` ends a grace period early.
+  const bool ends_grace =
+      number == SIGKILL && machine_.phase() == TaskPhase::kStopping && job_settings::kCompose.of(alloc_->job()).is_on();
+  if (!process_.exists() || (machine_.phase() != TaskPhase::kRunning && !ends_grace))
     co_return Error(Code::kUnavailable, std::format("Task not running: {}", name_));
 
   TaskEvent signaling = event::with_detail(event::kSignaling, "task_signal", std::move(name));
