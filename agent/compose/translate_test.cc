@@ -145,7 +145,8 @@ TEST(Project, AnOverrideMergesAsInDocker) {
                           " volumes: [/a:/v, /b:/w], dns_search: [a], user: u}"},
                          {"compose.override.yaml",
                           "services:\n  a: {command: z, environment: {B: 2}, ports: ['80:80', '81:81'],"
-                          " volumes: [/c:/v], dns_search: !override [b], user: !reset null}"}}));
+                          " volumes: [/c:/v], dns_search: !override [b], user: !reset null}"}},
+                        {}, {.storage = {HostPaths::kNode}}));
   for (const char* part :
        {R"(args = ["z"])", R"(A = "1" B = "2")", "port_80", "port_81", R"(["/c:/v", "/b:/w"])", R"(domains = ["b"])"})
     EXPECT_THAT(job, HasSubstr(part));
@@ -270,11 +271,11 @@ TEST(Translation, AddsNoLimitAndNoPort) {
   EXPECT_THAT(of_service("expose: [5432]"), testing::AllOf(HasSubstr("memory_max = -1"), Not(HasSubstr("5432"))));
   EXPECT_THAT(of_service("mem_limit: 1.5g"), HasSubstr("memory_max = 1536"));
   EXPECT_THAT(of_service("ports: ['127.0.0.1:5432:5432']"),
-              testing::AllOf(Not(HasSubstr("static")), HasSubstr("not published")));
+              testing::AllOf(HasSubstr("static"), HasSubstr("\"127.0.0.1:port_5432:5432/tcp\"")));
 }
 
 TEST(Translation, NamesEachKeyThatItDoesNotHonour) {
-  EXPECT_THAT(of_service("cpus: 2"), HasSubstr("compose.yaml:4: services.a.cpus: no effect"));
+  EXPECT_THAT(of_service("cpu_shares: 2"), HasSubstr("compose.yaml:4: services.a.cpu_shares: no effect"));
   EXPECT_EQ(of_service("enviroment: {}"),
             "compose.yaml:4: services.a.enviroment: Compose has no such key here: did you mean environment?");
   EXPECT_THAT(of_service("healthcheck: {intervall: 1s}"), HasSubstr("did you mean interval?"));
