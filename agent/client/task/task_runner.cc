@@ -8,7 +8,6 @@
 #include "agent/client/hooks/retry.h"
 #include "agent/client/task/driver_config.h"
 #include "agent/client/task/task_policy.h"
-#include "agent/model/settings/job_settings.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 
@@ -396,9 +395,7 @@ bool TaskRunner::work_lost_by_reboot() const {
 // ---- The running task ----
 
 io::Task<Result<>> TaskRunner::signal(int number, std::string name, std::string reason) {
-  // `compose stop -t` ends a grace period early.
-  const bool ends_grace =
-      number == SIGKILL && machine_.phase() == TaskPhase::kStopping && job_settings::kCompose.of(alloc_->job()).is_on();
+  const bool ends_grace = number == SIGKILL && machine_.phase() == TaskPhase::kStopping;
   if (!process_.exists() || (machine_.phase() != TaskPhase::kRunning && !ends_grace))
     co_return Error(Code::kUnavailable, std::format("Task not running: {}", name_));
 
