@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# (long) One-off containers that outlive their command, forgotten flags, a crashed release, and a node that is away.
+# (long) One-off containers that outlive their command, forgotten flags, a crashed release, a moved tag, and a node that is away.
 . "$(dirname "$0")/../lib/site.sh"
 . /src/tests/integration/lib/keepers.sh
 . /src/tests/integration/lib/content.sh
 form_cluster s1 c1
 use_stand_in_docker
 compose() { steppe compose "$@" </dev/null; }
-mkdir shop fleet
+mkdir shop tags fleet
 cd shop || exit 1
 echo 'FROM busybox:1' >Dockerfile
 cat >compose.yaml <<'YAML'
@@ -45,6 +45,32 @@ sed -i 's/command: sleep 9999/command: "false", restart: "no"/' compose.yaml
 refused "up names the way back after a crash" 'To go back.*: steppe job revert shop [0-9]+$' compose up
 expect "which works" steppe job revert shop "$(awk '/^To go back/ {version = $NF} END {print version}' "$work/out")"
 expect "on the same data" compose exec db ls /rows/a
+must compose down -v
+
+cd ../tags || exit 1
+release() {
+  echo "$1" >version
+  must docker build --tag=app:1 -- .
+  must steppe container image push app:1
+}
+versions() { for service in db worker; do compose exec $service cat /version; done | xargs; }
+printf 'FROM busybox:1\nCOPY version /version\n' >Dockerfile
+cat >compose.yaml <<'YAML'
+services:
+  worker: &app {image: "steppe.internal/app:1", command: sleep 9999, init: true, restart: "no"}
+  db: {<<: *app, volumes: [/rows]}
+YAML
+release one
+must compose up
+release two
+expect_text "up says that a tag has moved" 'compose pull' compose up
+expect_text "and the service with data holds it for both" '^one one$' versions
+must compose pull worker
+expect_text "pull moves both" '^two two$' versions
+expect_text "run has a terminal" 'on-terminal' script -qec "$bin/steppe compose run --rm -it db sh -c 'test -t 1 && echo on-terminal'" /dev/null
+must steppe alloc signal "$(compose ps -q worker)"
+until_text "a service fails" '^worker .* failed' compose ps
+expect_text "and start runs it again" '^worker .* running' compose start worker
 must compose down -v
 
 cd ../fleet || exit 1

@@ -26,7 +26,8 @@ services:
     healthcheck: {test: "test ! -e /tmp/ill", interval: 1s, retries: 1}
     depends_on:
       migrate: {condition: service_completed_successfully}
-  extra: {image: busybox:1, stop_signal: SIGKILL, command: sleep 9999, profiles: [extra], volumes: [./extra:/data]}
+  extra: {image: busybox:1, stop_signal: SIGKILL, command: sleep 9999, profiles: [extra], volumes: [extra:/data]}
+volumes: {extra: {}}
 secrets:
   pw: {environment: PW}
 YAML
@@ -66,5 +67,5 @@ web_has_ended() { query job/retry/allocations '[.[] | select(.ID | startswith("'
 until_text "a restored allocation ends" complete web_has_ended
 states() { steppe compose ps | awk 'NR > 1 {print $1, $4}' | xargs; }
 until_text "and ps has one row for each service" '^migrate completed web running$' states
-expect_text "down -v names the volume of a removed service" 'retry.files stays on node' steppe compose down -v
+expect_text "down -v names the volume of a removed service" 'retry_extra stays on node' steppe compose down -v
 end_test
