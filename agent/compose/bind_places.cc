@@ -57,7 +57,7 @@ void add_bound_path(Translator& all, const Node& mount, const std::set<std::stri
       bind.is_written || (read_only != "true" && read_only != "yes" && read_only != "y" && read_only != "on");
   if (!is_local) {
     all.out.has_host_paths = all.out.has_host_paths || !is_system_path(source) || model::is_time_zone_file(source) ||
-                             model::is_daemon_socket(source);
+                             model::is_daemon_socket(source) || source == "/dev/shm";
     return;
   }
 

@@ -13,8 +13,9 @@ namespace {
 
 // Returns whether only the second edition has such data.
 bool take_data(const std::string& project, const std::string& kind, const std::string& name, StorageOptions& storage) {
-  if (kind == model::kHostPath && (!is_system_path(name) || model::is_daemon_socket(name)))
-    storage.host_paths = HostPaths::kNode;
+  // Some devices can be bound on a node that allows no host paths.
+  const bool is_of_node = kind == model::kHostPath && (!name.starts_with("/dev/") || name == "/dev/shm");
+  if (is_of_node && storage.host_paths == HostPaths::kUndecided) storage.host_paths = HostPaths::kNode;
   if (kind != model::kNamedVolume) return false;
 
   const std::optional<std::string> folder = model::folder_of_volume(name);

@@ -272,10 +272,16 @@ void mount_bind(Translator& all, Service& service, const Mount& mount, Bind& bin
 // ---- Other mounts ----
 
 void mount_host_path(Translator& all, Service& service, const Mount& mount) {
+  const bool is_namespaces = !all.is_first_edition() && all.options.storage.host_paths != HostPaths::kNode;
+  if (is_namespaces && mount.source == "/dev/shm") {
+    service.tmpfs.push_back(hcl_config_text(mount.target + ":notmpcopyup" + (mount.is_read_only ? ",ro" : "")));
+    return all.report.note(mount.at, "/dev/shm is the service's own, with up to half of the node's memory");
+  }
+
   add_bind(all, service, mount, mount.source);
   if (mount.source == "/dev/null" || mount.source == "/dev/urandom" || mount.source == "/dev/net/tun") return;
 
-  if (!all.is_first_edition() && all.options.storage.host_paths != HostPaths::kNode) {
+  if (is_namespaces) {
     if (model::is_time_zone_file(mount.source)) return all.report.detail(mount.at, "this is a copy of the node's file");
     if (model::is_daemon_socket(mount.source))
       return all.report.note(mount.at,
@@ -283,6 +289,7 @@ void mount_host_path(Translator& all, Service& service, const Mount& mount) {
   }
 
   all.need(service, mount.at, Permission::kHostPaths);
+  all.out.needs.back().text += ", for its path " + mount.source;
   if (mount.propagation.ends_with("shared")) all.need(service, mount.at, Permission::kPrivileged);
   if (mount.source.ends_with("/docker.sock"))
     all.report.note(mount.at, "on a node without Docker, this socket only lists containers and their logs");

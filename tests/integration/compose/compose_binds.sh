@@ -18,13 +18,17 @@ services:
     image: busybox:1
     command: sleep 9999
     stop_signal: SIGKILL
-    volumes: [./data:/data, ./conf:/conf:ro, $work/media:/media, /etc/localtime:/zone:ro, /var/run/docker.sock:/docker.sock]
+    volumes: [./data:/data, ./conf:/conf:ro, $work/media:/media, /etc/localtime:/zone:ro, /var/run/docker.sock:/docker.sock,
+      /dev/shm:/dev/shm]
 YAML
 cd shop || exit 1
 refused "the owner must choose whether an absolute folder's files come along" 'give -seed .* or -no-seed' up
+echo 'services: {app: {image: busybox:1, volumes: [/var/log:/logs]}}' >system.yaml
+refused "a system path is refused" 'enabled = true }, for its path /var/log' up -f system.yaml
 refused "a flag must name a bind" 'takes a bind' up -seed ./typo
 expect_text "up says what the folder becomes" 'media becomes storage of the namespace' up -seed "$work/media"
 shows "all binds have their files" 'first first first TZif' 'cat /data/a /conf/c /media/film; head -c 4 /zone'
+expect "/dev/shm is larger than the usual 64 MiB" in_task shop 'head -c 70000000 /dev/zero >/dev/shm/x && rm /dev/shm/x'
 must in_task shop 'echo theirs | tee /data/a >/media/film'
 expect_text "the host's folder is untouched" first cat "$work/media/film"
 docker_api() { on s1 sh -c "cd /var/lib/steppe/alloc/$(live shop ID)/app/private && curl -s --unix-socket docker.sock $*"; }

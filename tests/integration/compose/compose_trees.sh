@@ -38,6 +38,9 @@ expect_text "and the owner can take the edit back" first in_task big 'cat /data/
 
 must steppe compose down -yes
 must steppe container volume remove -node c1 big.files
+# In time, the servers collect the packs and the node drops its own copies.
+for pack in $(query content '.[] | select(.Size > 1e6 and .Kind == "artifact").Name'); do must steppe content remove "$pack"; done
+must on c1 find /var/lib/steppe -path '*content*' -size +20M -delete
 must up -detach
 until_text "a lost tree does not start with a part of its files" 'send them again with -seed' events_of big
 must up -seed data

@@ -6,7 +6,8 @@ if [ $$ != 1 ] && [ "$(id -u)" = 0 ]; then
 fi
 . "$(dirname "$0")/../lib/site_docker.sh"
 . /src/tests/integration/lib/keepers.sh
-ln -s /cache/stand-ins/restic/usr/bin/restic "$bin/steppe" "$work/path"
+mount --bind /cache/stand-ins/restic/usr/bin /usr/local/bin
+ln -s "$bin/steppe" "$work/path"
 mount -t tmpfs tmpfs /var/tmp
 server_settings=$short_heartbeats form_cluster s1 c1 c2
 close_node s1
