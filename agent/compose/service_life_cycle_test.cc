@@ -80,6 +80,7 @@ constexpr KeyOutcome kKeyOutcomes[] = {
     {"networks: [n]\nnetworks: {n: {external: true}}", "steppe_shared_networks = n:n"},
     {"\nnetworks: {default: {external: {name: edge}}}", "steppe_shared_networks = default:edge"},
     {"networks: [n]\n    ports: ['80:80']\nnetworks: {n: {internal: true}}", "steppe_internal = true", "static"},
+    {"networks: [n]\nnetworks: {n: {external: true, name: host}}", "mode = host", "steppe_shared_networks"},
     {"networks: [n, default]\nnetworks: {n: {internal: true}}", "steppe_networks", "steppe_internal"},
 };
 

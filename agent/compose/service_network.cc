@@ -58,12 +58,12 @@ DeclaredNetwork read_declared_network(Translator& all, const Node* declared) {
   std::string name = keys.text("name");
   if (external != nullptr && (external->is_map() || keys.flag("external"))) {
     if (name.empty()) name = external->text_at("name").empty() ? declared->key : external->text_at("name");
-    all.report.note(*external,
-                    std::format("it joins the namespace's projects that name the network {}, now or later", name));
+    if (name != "host" && name != "none")
+      all.report.note(*external,
+                      std::format("it joins the namespace's projects that name the network {}, now or later", name));
   }
   if (!name.empty() && !is_network_name(name))
     all.report.refuse(*declared, "a network's name has letters, digits and -_.");
-  if (name == "host" || name == "none") all.report.refuse(*declared, "give its services network_mode: " + name);
   return {name, is_internal};
 }
 
@@ -73,6 +73,8 @@ void join_networks(Translator& all, Service& service) {
   for (const std::string& key : service.networks.empty() ? std::vector<std::string>{"default"} : service.networks) {
     const DeclaredNetwork network = read_declared_network(all, all.declared("networks", key));
     if (!network.shared_name.empty()) shared.push_back(std::format("{}:{}", key, network.shared_name));
+    if (service.network_mode == "bridge" && (network.shared_name == "host" || network.shared_name == "none"))
+      all.report.refuse(service.node, "replace its networks by network_mode: " + network.shared_name);
     is_internal = is_internal && network.is_internal;
   }
   if (service.network_mode != "bridge" || service.name != service.group) return;

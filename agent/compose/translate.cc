@@ -31,6 +31,22 @@ const Node& network_owner(Translator& all, const Node& service) {
   return *owner;
 }
 
+// Files for Swarm ask for the host's network by joining Docker's own network of that name.
+std::string network_mode_of(const Translator& all, const Node& service) {
+  const Node* networks = service.find("networks");
+  std::string mode = service.text_at("network_mode");
+  if (!mode.empty() || all.is_first_edition() || (networks != nullptr && networks->items.size() != 1)) return mode;
+
+  const Node* declared = all.declared("networks", networks == nullptr ? "default" : networks->items[0].key);
+  const Node* external = declared == nullptr ? nullptr : declared->find("external");
+  if (external == nullptr || external->text == "false") return mode;
+
+  for (const std::string& name : {declared->text_at("name"), external->text_at("name"), declared->key}) {
+    if (!name.empty()) return name == "host" || name == "none" ? name : mode;
+  }
+  return mode;
+}
+
 bool is_awaited_to_complete(const Node& services, const std::string& name) {
   return std::ranges::any_of(services.items, [&](const Node& other) {
     const Node* entry = other.find("depends_on") == nullptr ? nullptr : other.find("depends_on")->find(name);
@@ -54,7 +70,7 @@ void add_service(Translator& all, const Node& services, const Node& node) {
     service.item_names = names->second;
   service.is_once = is_awaited_to_complete(services, node.key);
 
-  const std::string mode = owner.text_at("network_mode");
+  const std::string mode = network_mode_of(all, owner);
   service.network_mode = mode == "host" || mode == "none" ? mode : "bridge";
   if (service.network_mode == "bridge" && !mode.empty() && mode != "bridge" && mode != "default" && !mode.contains(':'))
     all.report.refuse(*owner.find("network_mode"),
