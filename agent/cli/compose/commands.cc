@@ -56,7 +56,8 @@ void add_deploying_commands(std::vector<Command>& all) {
                                     upgrade);
   const std::vector<Spec> down =
       project_flags({{"v", kSwitch, "also delete its volumes"},
-                     {"binds", kSwitch, "as -v, and also delete the files of bound paths"}, {"volumes", kSwitch, "the same as -v"},
+                     {"binds", kSwitch, "as -v, and also delete the files of bound paths"},
+                     {"volumes", kSwitch, "the same as -v"},
                      {"yes", kSwitch, "ask nothing, and go on although the job may be another project's"},
                      {"remove-orphans", kSwitch, "kept for Docker's users: all services are removed"},
                      kComposeDryRun,
