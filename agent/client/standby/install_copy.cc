@@ -103,7 +103,25 @@ io::Task<Result<copy_files::Copy>> HomeCopies::checked_copy(schema::StandbyOrder
 
 io::Task<Result<schema::MomentManifest>> HomeCopies::inspect(schema::StandbyOrder order, std::stop_token stop) {
   STEPPE_CO_TRY(const auto turn, co_await copy_turns_.take(directory_of(order.instance()), {.stop = stop}));
-  STEPPE_CO_TRY(copy_files::Copy copy, co_await checked_copy(std::move(order), stop));
+  STEPPE_CO_TRY(copy_files::Copy copy, co_await checked_copy(order, stop));
+  if (!order.has_choice()) co_return std::move(copy.manifest);
+
+  // The job is stopped next, so files in the way are refused now. Host paths, and volumes that do not exist yet or
+  // belong to a move or import, are left to install().
+  copy_files::Installation installation{.id = order.id(), .replace = order.replace()};
+  for (const schema::MomentVolume& volume : copy.manifest.volumes()) {
+    Result<schema::HomeData> place = place_on_node(node_, order.instance().namespace_(), volume);
+    const bool is_host_path = volume.data().kind() == model::kHostPath || !volume.bound_path().empty();
+    if (!place.ok() || is_host_path) continue;
+
+    const auto is_on_it = [&](const VolumeHold& hold) { return uses_.overlap(place->path(), hold.path); };
+    if (std::ranges::none_of(host_.copy_records().holds(), is_on_it) && host_.check_no_import(place->path()).ok())
+      installation.places.push_back(*std::move(place));
+  }
+
+  const std::string directory = directory_of(order.instance());
+  auto check = std::bind_front(copy_files::check_way_is_free, directory, std::move(installation));
+  STEPPE_CO_TRY_VOID(co_await disk_of(directory).run(std::move(check), {.stop = stop}));
   co_return std::move(copy.manifest);
 }
 

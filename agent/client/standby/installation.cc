@@ -160,6 +160,17 @@ Result<schema::CopyInstallation> read_installation(const std::string& directory)
   return record;
 }
 
+Result<> check_way_is_free(const std::string& directory, const Installation& installation) {
+  STEPPE_TRY(const schema::CopyInstallation record, read_installation(directory));
+  if (installation.replace || (record.id() == installation.id && record.committed())) return {};
+  if (is_unsettled(record))
+    return {Code::kExists, "an earlier copy is half installed, and a volume of it is missing: -replace gives it up"};
+
+  STEPPE_TRY(const Beneath tree, Beneath::at(directory));
+  if (tree.read(kFormerInstallationFile, Bytes::kib(1)).value_or("").ends_with(" " + installation.id)) return {};
+  return check_all_empty(installation.places);
+}
+
 Result<std::vector<std::string>> install(const std::string& directory, const Installation& installation,
                                          const ReplacedFiles& replaced, const std::stop_token& stop) {
   STEPPE_TRY(const Beneath tree, Beneath::at(directory));
@@ -168,12 +179,7 @@ Result<std::vector<std::string>> install(const std::string& directory, const Ins
 
   STEPPE_TRY(schema::CopyInstallation record, read_installation(directory));
   if (record.id() != installation.id || !record.committed()) {
-    if (!installation.replace && is_unsettled(record))
-      return Error(Code::kExists,
-                   "an earlier copy is half installed, and a volume of it is missing: -replace gives it up");
-    if (!installation.replace && former != "begun " + installation.id)
-      STEPPE_TRY_VOID(check_all_empty(installation.places));
-
+    STEPPE_TRY_VOID(check_way_is_free(directory, installation));
     STEPPE_TRY(record, plan_installation(tree, installation));
     STEPPE_TRY_VOID(write_installation(tree, record));
     STEPPE_TRY_VOID(stage_targets(replaced.clock, tree, record, stop));

@@ -29,6 +29,8 @@ struct Installation {
   Copy copy = {};
   std::vector<schema::HomeData> places = {};  // for each volume of the copy, with its real path on this node
 };
+// kExists: install() would have to replace files.
+Result<> check_way_is_free(const std::string& directory, const Installation& installation);
 // Changes no volume before all are known to be empty or replaceable. A repeat under the same id overwrites no task's
 // files. Returns notes for the owner. After an error, settle_installation() must follow.
 Result<std::vector<std::string>> install(const std::string& directory, const Installation& installation,

@@ -8,7 +8,7 @@
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/restic/repository.h"
-#include "agent/volumes/sets/data_set.h"
+#include "agent/volumes/sets/data_loss.h"
 #include "agent/volumes/standby.h"
 #include "init/base/text.h"
 
@@ -31,8 +31,12 @@ std::optional<Advice> how_to_recover(const state::Snapshot& snapshot, const sche
   Advice restore =
       "restore " + backup + " with " + steps::restore_backup({home.namespace_(), home.job_id()}, home.name(), question);
 
+  const bool is_doubtful = !repository->check_error().empty() || !repository->trial().error().empty();
+  if (is_doubtful) restore += " (its last check has failed: see " + steps::show_backups() + ")";
+
   if (!failover) return restore;
-  return saved_at > set.standby.copied_at() ? restore + ", or " + *failover : *failover + ", or " + restore;
+  const bool is_better = saved_at > set.standby.copied_at() || volumes::restored_after_copy(set);
+  return is_better && !is_doubtful ? restore + ", or " + *failover : *failover + ", or " + restore;
 }
 
 }  // namespace steppe::conditions

@@ -6,6 +6,7 @@
 #include "agent/model/standby/standby_policy.h"
 #include "agent/model/update_kind.h"
 #include "agent/monitoring/conditions/steps.h"
+#include "agent/server/standby/standby_rules.h"
 #include "agent/state/settings/cluster_settings.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
@@ -131,8 +132,14 @@ std::optional<Advice> how_to_fail_over(const state::Snapshot& snapshot, std::str
   if (!volumes::has_usable_copy(snapshot, set)) return std::nullopt;
 
   const std::string copy =
-      std::format("its {}copy of {} on node {}", volumes::has_partial_copy(snapshot, set) ? "partial " : "",
-                  time_of_copy(set.standby), set.standby.node_name());
+      std::format("its {}copy of {}{} on node {}", volumes::has_partial_copy(snapshot, set) ? "partial " : "",
+                  time_of_copy(set.standby), volumes::restored_after_copy(set) ? ", from before its restore," : "",
+                  set.standby.node_name());
+  if (volumes::meets_former_home(set)) {
+    return "start it on " + as_prose(copy) + ", in place of its earlier files there, with " +
+           steps::fail_over_replacing(standby_as_copy(set.standby));
+  }
+
   const std::string question =
       std::format("Start {} on {}? What it has written since stays on its old node.", set.name, copy);
   return "start it on " + as_prose(copy) + " with " + steps::fail_over(standby_as_copy(set.standby), question);
@@ -148,6 +155,9 @@ std::string describe_stake(const state::Snapshot& snapshot, std::string_view key
   std::string text = loss ? ". Going on without that node would lose " + volumes::describe_loss(loss) : "";
   const Result<> agreed = volumes::check_loss_is_agreed(snapshot, set, any_time);
   if (set.policy.lease && !agreed.ok()) text += ". It does not fail over by itself, since " + agreed.error().message();
+  if (server::automatic_failover(snapshot, set, any_time) && !volumes::meets_former_home(set) &&
+      set.standby.failover().status() != volumes::kFailoverFailed)
+    text += ". It fails over by itself when its lease has ended";
   return text;
 }
 

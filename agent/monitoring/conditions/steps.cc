@@ -224,6 +224,13 @@ Advice refresh_standby(const Copy& copy) {
   return CommandLine("job home copy").in(copy.job.space).option("-instance", copy.instance).operand(copy.job.id);
 }
 
+Advice fail_over_replacing(const Copy& copy) {
+  return CommandLine("job home failover -replace")
+      .in(copy.job.space)
+      .option("-instance", copy.instance)
+      .operand(copy.job.id);
+}
+
 Advice fail_over(const Copy& copy, const std::string& question) {
   CommandLine command("job home failover");
   command.in(copy.job.space).option("-instance", copy.instance).operand(copy.job.id);

@@ -111,5 +111,6 @@ Advice resume_backups();
 // These have a button that first asks `question`, unless that is empty.
 Advice restore_backup(Named job, std::string_view instance, const std::string& question);
 Advice fail_over(const Copy& copy, const std::string& question);
+Advice fail_over_replacing(const Copy& copy);
 
 }  // namespace steppe::conditions::steps

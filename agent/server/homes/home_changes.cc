@@ -13,6 +13,7 @@
 #include "agent/server/keyring/members.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/rows.h"
+#include "agent/volumes/sets/data_set.h"
 #include "init/base/text.h"
 
 namespace steppe::server {
@@ -247,6 +248,17 @@ void release_copy(const state::Snapshot& snapshot, schema::Home& home, const std
   if (!was_released && is_chosen && newest.emptied()) take_as_it_is(snapshot, home, std::string(newest.node_id()));
 }
 
+void add_rest_of_sets(const state::Snapshot& snapshot, std::vector<schema::Home>& homes) {
+  std::set<std::string> names;
+  for (const schema::Home& home : homes) names.insert(home.name());
+
+  for (const volumes::DataSet& set : volumes::data_sets(snapshot, homes)) {
+    for (const schema::Home& member : set.homes) {
+      if (names.insert(member.name()).second) homes.push_back(member);
+    }
+  }
+}
+
 }  // namespace
 
 schema::Home merge_record(const state::Snapshot& snapshot, const state::NodeView& node, const schema::Home& record) {
@@ -379,6 +391,7 @@ Result<std::vector<schema::Home>> owners_choice(const state::Snapshot& snapshot,
   if (accepts) return accept_losses(snapshot, std::move(homes), request);
 
   STEPPE_TRY(const std::string node_id, named_node(snapshot, homes, request));
+  if (keeps) add_rest_of_sets(snapshot, homes);
   std::erase_if(homes, [&](const schema::Home& home) { return volumes::copy_on(home, node_id) == nullptr; });
   if (keeps && !volumes::find_node(snapshot, node_id))
     return Error(Code::kInvalid, std::format("node {} was removed: keep the copy of another node", request.node()));

@@ -34,6 +34,13 @@ bool is_failing_over(const state::Snapshot& snapshot, std::string_view key) {
   return volumes::data_set(snapshot, key).state == volumes::DataState::kInstalling;
 }
 
+// After a stop or a restore, only a newer copy allows an automatic failover. The node may be shut down next.
+std::optional<WallTime> outdated_at(const state::Snapshot& snapshot, const volumes::DataSet& set) {
+  std::optional<WallTime> stopped_at = set.policy.lease ? volumes::stopped_at(snapshot, set) : std::nullopt;
+  if (stopped_at <= WallTime{set.standby.copied_at()}) stopped_at.reset();
+  return std::max(stopped_at, volumes::restored_after_copy(set));
+}
+
 std::string key_of_alloc(const state::AllocView& alloc) {
   return volumes::key_of({alloc.ns(), alloc.job_id(), alloc.name()});
 }
@@ -68,7 +75,7 @@ Duration StandbyDuty::since_renewal(const std::string& key) const {
 
 StandbyLink::Done StandbyDuty::refresh(StandbyPlan plan, std::stop_token stop) {
   const StandbyLink link{context_, plan.request.instance(), Uuid::random(core_.rng).text(), std::move(stop)};
-  const std::optional<WallTime> stopped_at = volumes::stopped_at(core_.store.snapshot(), plan.set);
+  const std::optional<WallTime> event = outdated_at(core_.store.snapshot(), plan.set);
   const endpoint::Outcome<> done = co_await refresh_standby(link, plan);
 
   const std::string key = volumes::instance_key(link.instance);
@@ -76,7 +83,7 @@ StandbyLink::Done StandbyDuty::refresh(StandbyPlan plan, std::stop_token stop) {
   Watch& watch = watches_.at(key);
   watch.refreshed_at = core_.loop.now();
   watch.last_source = plan.set.node_id();
-  watch.last_stop = stopped_at;
+  watch.last_event = event;
   watch.retries_soon = fault == volumes::standby_fault::kInterrupted || fault == volumes::standby_fault::kNoNode;
   if (!done.ok())
     core_.log.debug("no standby copy was made", {{"instance", link.instance.name()}, {"error", done.error()}});
@@ -147,9 +154,7 @@ bool StandbyDuty::refresh_is_due(const state::Snapshot& snapshot, const StandbyP
   const std::string source = plan.set.node_id();
   if (standby.has_moment() && standby.moment().node_id() != source && watch.last_source != source) return true;
 
-  // The node may be shut down next, and then only a copy from after the stop allows a failover.
-  const std::optional<WallTime> stopped_at = policy.lease ? volumes::stopped_at(snapshot, plan.set) : std::nullopt;
-  if (stopped_at && stopped_at != watch.last_stop && standby.copied_at() < stopped_at->unix_ns) return true;
+  if (const auto event = outdated_at(snapshot, plan.set); event && event != watch.last_event) return true;
   if (standby.requests() > standby.served_requests()) return true;
 
   const bool has_grown =

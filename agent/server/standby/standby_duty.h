@@ -33,7 +33,7 @@ class StandbyDuty {
     bool retries_soon = true;
     bool inherited = false;  // from an earlier leader, and without a failover since
     std::string last_source;  // the home at the last refresh
-    std::optional<WallTime> last_stop = {};  // volumes::stopped_at() at the last refresh
+    std::optional<WallTime> last_event = {};  // the stop or restore that the last refresh has followed
     std::optional<MonoTime> disk_died_at = {};
     MonoTime retry_at = {};  // for all other work that has failed
   };

@@ -1,5 +1,6 @@
 // The rules of standby copies on a real store, with the real scheduler.
 #include "agent/server/standby/standby_rules.h"
+#include "agent/server/homes/home_changes.h"
 
 #include <gmock/gmock.h>
 
@@ -279,6 +280,42 @@ TEST_F(StandbyRules, APartialOrDamagedCopyNeverStartsUnasked) {
   store_standby();
   EXPECT_FALSE(automatic());
   EXPECT_FALSE(volumes::data_loss(snapshot(), set(), placed()).least());
+}
+
+TEST_F(StandbyRules, NoAutomaticFailoverUndoesARestore) {
+  begin({{job_settings::kFailover.key, "20s"}});
+  go_down_at(placed());
+  schema::BackupRepository repository;
+  repository.mutable_restore()->set_status("complete");
+  repository.mutable_restore()->set_ended_at((placed() + -5s).unix_ns);
+  write({tables::kBackupRepositories.put("homes/default/db.web.0", repository)});
+  EXPECT_FALSE(automatic());
+  EXPECT_FALSE(volumes::data_loss(snapshot(), set(), placed()).by_failover);
+
+  standby_.set_copied_at((placed() + -4s).unix_ns);
+  store_standby();
+  EXPECT_TRUE(automatic());
+}
+
+TEST_F(StandbyRules, KeepingOneCopyOfASetReleasesAllItsFormerHomes) {
+  begin();
+  start_on(b_);
+  volumes::make_newest(home_, a_, 2);
+  write(volumes::home_writes(snapshot(), home_));
+  add_group("api", {"pg"});
+  add_group("mail", {"spool"});
+  EXPECT_TRUE(volumes::meets_former_home(set()));
+
+  schema::HomeChangeRequest request;
+  request.set_job_id("db");
+  request.set_instance("api");
+  request.set_action("keep");
+  request.set_node(a_);
+  const std::vector<schema::Home> kept = owners_choice(snapshot(), "default", request).value();
+  EXPECT_EQ(kept.size(), 2U);
+
+  for (const schema::Home& home : kept) write(volumes::home_writes(snapshot(), home));
+  EXPECT_FALSE(volumes::meets_former_home(set()));
 }
 
 TEST_F(StandbyRules, ADeadDiskUnderALiveAgentFailsOver) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/volumes/homes.h"
 #include "agent/volumes/rows.h"
 #include "agent/volumes/sets/backup_unit.h"
 #include "init/base/text.h"
@@ -36,7 +37,8 @@ DataLoss data_loss(const state::Snapshot& snapshot, const DataSet& set, WallTime
 
   DataLoss loss{.by_restore = backed_up_at(snapshot, set).transform(since)};
   const bool is_of_home = set.standby.moment().node_id() == set.node_id() && set.standby.node_id() != set.node_id();
-  if (is_of_home && has_usable_copy(snapshot, set) && !has_partial_copy(snapshot, set) && set.standby.damage().empty())
+  const bool is_sound = !has_partial_copy(snapshot, set) && set.standby.damage().empty() && !restored_after_copy(set);
+  if (is_of_home && is_sound && has_usable_copy(snapshot, set))
     loss.by_failover = since(WallTime{set.standby.copied_at()});
   return loss;
 }
@@ -56,7 +58,29 @@ std::optional<WallTime> stopped_at(const state::Snapshot& snapshot, const DataSe
   return WallTime{ended_at};
 }
 
+std::optional<WallTime> restored_after_copy(const DataSet& set) {
+  int64_t latest = 0;
+  for (const schema::BackupRepository& row : set.repositories) {
+    const schema::BackupRestore& restore = row.restore();
+    if (restore.status() == "complete" && restore.beside().empty()) latest = std::max(latest, restore.ended_at());
+  }
+  if (!set.standby.has_moment() || latest <= set.standby.copied_at()) return std::nullopt;
+  return WallTime{latest};
+}
+
+bool meets_former_home(const DataSet& set) {
+  const auto has_files = [](const schema::HomeData& data) {
+    return data.kind() != model::kStickyDisk && data.moved_to().empty() && data.fault().empty() && !is_unchanged(data);
+  };
+  return std::ranges::any_of(set.homes, [&](const schema::Home& home) {
+    const schema::HomeCopy* former = copy_on(home, set.standby.node_id());
+    return former != nullptr && !former->released() && std::ranges::any_of(former->data(), has_files);
+  });
+}
+
 Result<> check_loss_is_agreed(const state::Snapshot& snapshot, const DataSet& set, WallTime now) {
+  if (restored_after_copy(set)) return {Code::kDenied, "the copy is from before its restore"};
+
   const std::optional<Duration> loss = data_loss(snapshot, set, now).by_failover;
   if (!loss) return {Code::kDenied, "no node that is up has a whole and sound copy"};
   if (*loss > Duration() && (set.standby.shut_down() || stopped_at(snapshot, set)))

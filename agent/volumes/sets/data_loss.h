@@ -22,6 +22,12 @@ DataLoss data_loss(const state::Snapshot& snapshot, const DataSet& set, WallTime
 // If the servers have stopped all its allocations at its home, returns when the last one ended.
 std::optional<WallTime> stopped_at(const state::Snapshot& snapshot, const DataSet& set);
 
+// If a backup has replaced its data since its standby copy was made, returns when. That copy would undo the restore.
+std::optional<WallTime> restored_after_copy(const DataSet& set);
+
+// Tells whether the copy's node has files of a former home, which a failover replaces only if the owner says so.
+bool meets_former_home(const DataSet& set);
+
 // kDenied says why its copy must not be started unasked: it is partial or too old, or the stop was planned.
 Result<> check_loss_is_agreed(const state::Snapshot& snapshot, const DataSet& set, WallTime now);
 

@@ -78,8 +78,10 @@ must steppe operator snapshot restore early.snap
 until_text "after a restore, the servers learn of the newest copy" "$latest" standby_field Moment.ID
 
 on c2 sh -c "mkdir -p $volume; echo other >$volume/rows"
+before=$(live db ID)
 expect_text "a failover overwrites no files unasked" 'has files in named volume pg already: -replace.*home is unchanged' \
   not steppe job home failover -yes db
+expect_text "and has not stopped the job" "^$before$" live db ID
 until_text "health says so" 'failover-failed: .*has files in named volume pg' conditions_of db
 expect_text "with -replace it does" 'pg are kept for a week' steppe job home failover -yes -replace db
 expect_text "and keeps them" '^other$' on c2 sh -c 'cat /var/lib/steppe/host_volumes/.replaced/*/rows'
