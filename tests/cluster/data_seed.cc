@@ -1,5 +1,9 @@
 #include "tests/cluster/data_seed.h"
 
+#include <sched.h>
+#include <sys/mount.h>
+
+#include <filesystem>
 #include <format>
 
 #include "agent/client/client.h"
@@ -11,6 +15,24 @@ namespace steppe::cluster {
 namespace {
 
 using namespace std::chrono_literals;
+
+// Nodes report inode numbers, whose length changes the timing of their messages. So a seed repeats exactly only on a new
+// file system. Without the right to mount one, it runs all the same.
+class NewTemporaryFiles {
+ public:
+  NewTemporaryFiles()
+      : is_mounted_(unshare(CLONE_NEWNS) == 0 && mount(nullptr, "/", nullptr, MS_REC | MS_PRIVATE, nullptr) == 0 &&
+                    mount("seed", path_.c_str(), "tmpfs", 0, nullptr) == 0) {}
+  NewTemporaryFiles(const NewTemporaryFiles&) = delete;
+  NewTemporaryFiles& operator=(const NewTemporaryFiles&) = delete;
+  ~NewTemporaryFiles() {
+    if (is_mounted_) umount2(path_.c_str(), MNT_DETACH);
+  }
+
+ private:
+  const std::filesystem::path path_ = std::filesystem::temp_directory_path();
+  const bool is_mounted_;
+};
 
 // Reboots the node, and checks that it starts nothing that has been replaced while it still waits for servers.
 io::Task<void> reboot(World& world, SimNode& node) {
@@ -62,6 +84,7 @@ io::Task<void> keep_nodes_away(World& world) {
 
 SeedReport run_data_seed(World::Options options) {
   options.founders = options.seed % 4 == 0 ? 3 : 1;
+  const NewTemporaryFiles files;
   Ledger ledger;
   TwinVolumes& twins = ledger.twins;
   twins.enable(options.seed);

@@ -51,7 +51,8 @@ def rows_in_postgres(what: str, data: Path) -> set[str]:
 
     enter = ["unshare", "--ipc", f"--root={postgres_root()}", f"--setuid={POSTGRES_USER}", f"--setgid={POSTGRES_USER}"]
     settings = ["--fsync=off", "--exit_on_error=on", "--dynamic_shared_memory_type=sysv"]
-    script = f"copy t to '{inside}/rows'\n"
+    # A first backup can precede the first row, with which the application makes its table.
+    script = f"create table if not exists t (name text)\ncopy t to '{inside}/rows'\n"
     run(what, *enter, "/usr/lib/postgresql/17/bin/postgres", "--single", "-D", inside, *settings, given=script)
     return set((data / "rows").read_text().split())
 
