@@ -12,6 +12,7 @@
 #include <string_view>
 
 #include "agent/volumes/archive/attributes.h"
+#include "agent/volumes/moment/shared_extents.h"
 #include "init/base/assert.h"
 #include "init/sys/tree/file_content.h"
 #include "init/sys/tree/tree_walk.h"
@@ -19,6 +20,7 @@
 namespace steppe::volumes {
 namespace {
 
+constexpr Bytes kSmallestRelinked = Bytes::mib(1);
 constexpr Duration kStampSettles = std::chrono::milliseconds(1100);  // ext4 with small inodes stamps whole seconds
 
 // These update a file's times in page_mkwrite, which runs at the first write to a mapped page after its writeback.
@@ -137,7 +139,13 @@ Result<> TreeClone::clone_content(Pass& pass, const std::string& path) {
   }
 
   STEPPE_TRY(const kernel::FileInfo present, kernel::stat_fd(target, path));
-  if (present.size.count == 0 && uses_reflinks()) {
+  if (present.size.count != 0 && uses_reflinks()) {
+    pass.update.changed = true;
+    STEPPE_TRY(const std::optional<size_t> relinked, relink_changed_extents(source, target, path, pass.limits));
+    if (relinked) return {};
+    if (::ftruncate(target.get(), 0) != 0) return Error::from_errno(errno, "empty the copy of " + path);
+  }
+  if (uses_reflinks()) {
     STEPPE_TRY(const bool linked, reflink_file(source, target, path));
     if (linked) return {};
   }
@@ -169,11 +177,11 @@ Result<> TreeClone::clone_entry(Pass& pass, const ScannedFile& file) {
     const Cloned& old = known->second;
     if (old.settled && old.is_of(file)) return {};
 
-    // Without reflinks a file is patched in place, unless that would change it under another name too.
+    // A file is patched in place, unless that would change it under another name too, or a new reflink is cheaper.
     bool stays = old.stamp.type == type && S_ISDIR(type);
-    if (old.stamp.type == type && S_ISREG(type) && file.first_name.empty() && !uses_reflinks()) {
+    if (old.stamp.type == type && S_ISREG(type) && file.first_name.empty()) {
       STEPPE_TRY(const kernel::FileInfo present, pass.target.stat(file.path));
-      stays = present.links == 1;
+      stays = present.links == 1 && (!uses_reflinks() || present.size.count >= kSmallestRelinked.count);
     }
     if (!stays) STEPPE_TRY_VOID(remove(pass, file.path));
   }
