@@ -51,8 +51,10 @@ TwinVolumes::State TwinVolumes::copy_on(const std::string& node) const {
   const auto age_of = [&](const State& state) { return writes_after(state).value_or(Duration::max()); };
   State newest;
   std::error_code absent;
-  for (const auto& instance : std::filesystem::directory_iterator(disks_.at(node), absent)) {
-    const std::filesystem::path copy = instance.path() / "complete";
+  for (const auto& entry : std::filesystem::recursive_directory_iterator(disks_.at(node), absent)) {
+    const std::filesystem::path& copy = entry.path();
+    if (copy.filename() != "complete" && copy.parent_path().filename() != "generations") continue;
+
     State state{pages_in(copy / "named-volume-left"), pages_in(copy / "named-volume-right")};
     if (age_of(state) < age_of(newest)) newest = std::move(state);
   }

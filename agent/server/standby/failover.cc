@@ -209,6 +209,21 @@ StandbyLink::Done make_home(const StandbyLink& link, const schema::Failover& fai
   co_return written.ok() ? Outcome<>() : Error(Code::kUnavailable, written.error().message());
 }
 
+// A partial copy may have arrived without being recorded. The copy that the row names is then one of the node's generations,
+// and `details` is changed to choose it.
+StandbyLink::Done inspect_copy(const StandbyLink& link, const schema::Standby& standby, schema::StandbyOrder& details,
+                               schema::StandbyAnswer& answer) {
+  const schema::Failover& failover = standby.failover();
+  Outcome<> inspected = co_await link.order(failover.node_id(), volumes::standby_order::kInspect, answer, details);
+  const auto is_recorded = [&](const schema::Generation& kept) { return kept.moment().id() == standby.moment().id(); };
+  if (inspected.ok() || failover.copied_at() != standby.copied_at() ||
+      std::ranges::none_of(answer.generations(), is_recorded))
+    co_return inspected;
+
+  details.mutable_choice()->set_generation(standby.moment().id());
+  co_return co_await link.order(failover.node_id(), volumes::standby_order::kInspect, answer, details);
+}
+
 StandbyLink::Done install_copy(const StandbyLink& link, const schema::Standby& standby, Duration since_renewal) {
   const schema::Failover& failover = standby.failover();
   const auto snapshot = [&] { return link.context.core.store.snapshot(); };
@@ -222,7 +237,7 @@ StandbyLink::Done install_copy(const StandbyLink& link, const schema::Standby& s
   *details.mutable_choice() = failover.choice();
 
   schema::StandbyAnswer inspected, installed;
-  STEPPE_CO_TRY_VOID(co_await link.order(failover.node_id(), volumes::standby_order::kInspect, inspected, details));
+  STEPPE_CO_TRY_VOID(co_await inspect_copy(link, standby, details, inspected));
   if (inspected.moments_size() != 1) co_return Error(Code::kCorrupt, "the node has answered without a moment");
   // A restore that has failed may have left its backup in the copy's place.
   if (failover.automatic() && inspected.moments(0).taken_at() < standby.moment().taken_at())
