@@ -312,7 +312,7 @@ Result<> Agent::listen() {
   const auto api = [this](http::Request& request, http::ResponseWriter& writer) {
     metrics_.count(telemetry::Metric::kHttpRequest);
     if (machine_->appliance()) machine_->witness().note_caller(request.remote);
-    if (content::is_registry_path(request.path)) return registry_->handle(request, writer);
+    if (content::is_registry_path(request.path)) return registry_->handle(request, writer, identity_.has_value());
     return api_->handle(request, writer);
   };
   http_ = std::make_unique<http::Server>(*loop_, io::system_rng(), logger_, std::move(options), front_door(*loop_, std::move(site), api));

@@ -47,6 +47,12 @@ inline constexpr RegistryExchange::Refusal kBlobUnknown{404, "BLOB_UNKNOWN"}, kM
 
 inline constexpr std::string_view kHowToLogIn = "log in with any user name, and an ACL token as the password";
 
+inline constexpr std::string_view kBearerPath = "/v2/_token", kNoLogin = "no-login";
+
+// These are in logins.cc.
+http::Response ask_for_bearer(const RegistryExchange& exchange, bool has_tls);
+http::Response give_bearer(const RegistryExchange& exchange);
+
 // These are in pulls.cc. The first sends a long body itself, and then returns nothing.
 io::Task<std::optional<http::Response>> get_file(const RegistryExchange& exchange);
 io::Task<http::Response> list_names(const RegistryExchange& exchange);

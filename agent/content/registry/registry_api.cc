@@ -7,17 +7,14 @@
 namespace steppe::content {
 namespace {
 
-io::Task<std::optional<http::Response>> answer_route(const RegistryExchange& exchange, RegistryApi::Acls acls) {
+io::Task<std::optional<http::Response>> answer_route(const RegistryExchange& exchange) {
   using enum RegistryRoute::Kind;
   const RegistryRoute& route = exchange.route;
+  if (exchange.request.path == kBearerPath && exchange.request.method == "GET") co_return give_bearer(exchange);
   if (route.kind == kUnknown) co_return exchange.refuse({404, "UNSUPPORTED"}, "the registry has no such route");
   if (route.kind != kBase && route.kind != kCatalog && (!is_repository(route.name) || !is_utf8(route.reference)))
     co_return exchange.refuse(kNameInvalid,
                               "a name is lower-case letters and digits, with '.', '_', '-' or '/' between");
-
-  // Docker and skopeo send their password only if this route asks for one, whatever the policy `anonymous` allows.
-  if (route.kind == kBase && acls == RegistryApi::Acls::kOn && exchange.token.empty())
-    co_return exchange.refuse(kUnauthorized, kHowToLogIn);
 
   const std::string& method = exchange.request.method;
   const bool reads = method == "GET" || method == "HEAD", is_file = route.kind == kManifest || route.kind == kBlob;
@@ -36,11 +33,17 @@ io::Task<std::optional<http::Response>> answer_route(const RegistryExchange& exc
 
 }  // namespace
 
-io::Task<void> RegistryApi::handle(http::Request& request, http::ResponseWriter& writer) {
-  const RegistryExchange exchange{
-      caller_, loop_, rng_, request, writer, RegistryRoute::parse(request.path), registry_token(request)};
-  std::optional<http::Response> response = co_await answer_route(exchange, acls_);
+io::Task<void> RegistryApi::handle(http::Request& request, http::ResponseWriter& writer, bool has_tls) {
+  Secret token = registry_token(request);
+  const bool lacks_bearer = acls_ == Acls::kOn && token.empty();
+  if (token.reveal() == kNoLogin) token = Secret();
+
+  const RegistryExchange exchange{caller_,         loop_, rng_, request, writer, RegistryRoute::parse(request.path),
+                                  std::move(token)};
+  std::optional<http::Response> response = co_await answer_route(exchange);
   if (!response) co_return;
+  if (lacks_bearer && exchange.route.kind == RegistryRoute::Kind::kBase && response->status == 200)
+    response = ask_for_bearer(exchange, has_tls);
 
   response->headers.emplace_back("Docker-Distribution-Api-Version", "registry/2.0");
   (void)co_await writer.send(*std::move(response));

@@ -16,7 +16,7 @@ class RegistryApi {
   RegistryApi(endpoint::Caller& caller, io::Loop& loop, Rng& rng, Acls acls)
       : caller_(caller), loop_(loop), rng_(rng), acls_(acls) {}
 
-  io::Task<void> handle(http::Request& request, http::ResponseWriter& writer);
+  io::Task<void> handle(http::Request& request, http::ResponseWriter& writer, bool has_tls);
 
  private:
   endpoint::Caller& caller_;

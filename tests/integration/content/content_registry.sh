@@ -49,6 +49,16 @@ image_job app steppe.internal/app:1 '' $'count = 3\nconstraint { distinct_hosts 
 must steppe job run app.hcl
 until_text "a job runs it on every node" '^version 1$' versions_of app
 
+must steppe acl policy apply anonymous - <<<'namespace "default" { capabilities = ["list-jobs", "read-job", "read-fs"] }'
+push_as() { skopeo copy -q --dest-cert-dir certificates "$@" oci:one "docker://$host/default/open:1"; }
+expect "an anonymous policy allows a pull without a login" \
+  skopeo copy -q --src-no-creds --src-cert-dir certificates "docker://$host/default/app:1" oci:open
+expect "but no push" not push_as --dest-no-creds
+expect "a login still pushes" push_as
+expect "and a wrong token still fails" not skopeo login "${trusting[@]}" -u user -p wrong "$host"
+must skopeo delete "${trusting[@]}" "docker://$host/default/open:1"
+must steppe acl policy delete anonymous
+
 expect "podman pulls it" podman pull -q "${trusting[@]}" "$host/default/app:1"
 expect "and pushes it under a name of one word" podman push -q "${trusting[@]}" "$host/default/app:1" "$host/copy:1"
 expect_text "and lists it" 'copy +1' podman search "${trusting[@]}" --list-tags "$host/copy"
