@@ -351,6 +351,19 @@ TEST_F(StandbyRules, GroupsThatShareVolumesHaveOneCopyWithEachVolumeOnce) {
   EXPECT_EQ(plan_standby(snapshot(), by_way_of_api).need, Need::kDelete);
 }
 
+TEST_F(StandbyRules, ASetThatIsHalfMovedIsNotCopied) {
+  begin();
+  const std::string api = add_group("api", {"pg", "media"});
+  schema::Home behind = tables::kHomes.find(snapshot(), api).value();
+  behind.mutable_copies(0)->mutable_data(0)->set_moved_to(b_);
+  write(volumes::home_writes(snapshot(), behind));
+  home_.mutable_copies(0)->mutable_data(0)->set_moved_to(b_);
+  start_on(b_);
+
+  EXPECT_EQ(set().state, volumes::DataState::kSplit);
+  EXPECT_EQ(plan().need, Need::kKeep);
+}
+
 TEST_F(StandbyRules, ARestoreAndAMoveExcludeEachOther) {
   begin();
   schema::VolumeMove move = volumes::move_from(a_, "default", "pg", "");

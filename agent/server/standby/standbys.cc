@@ -31,9 +31,42 @@ bool is_named_by(const volumes::DataSet& set, const std::string& word) {
   return word.empty() || set.is_whole_job || is_meant(set.anchor) || std::ranges::any_of(set.homes, is_meant);
 }
 
+void name_gained_volumes(const state::Snapshot& snapshot, const volumes::DataSet& set, schema::MomentManifest& moment) {
+  const schema::MomentRequest wanted = volumes::moment_request(snapshot, set);
+  for (const schema::MomentVolume& volume : wanted.volumes()) {
+    const auto is_it = [&](const auto& part) { return volumes::is_same_data(part.data(), volume.data()); };
+    if (std::ranges::any_of(moment.volumes(), is_it) || std::ranges::any_of(moment.left_out(), is_it)) continue;
+
+    schema::LeftOutVolume& part = *moment.add_left_out();
+    part.mutable_data()->set_kind(volume.data().kind());
+    part.mutable_data()->set_name(volume.data().name());
+    part.set_error("the copy was made without it");
+  }
+}
+
+// Jobs that share a volume have a copy each, and fail over one by one.
+Outcome<> check_no_sharer_is_there(const state::Snapshot& snapshot, const volumes::DataSet& set) {
+  for (const schema::MomentVolume& volume : set.standby.moment().volumes()) {
+    const schema::HomeData& data = volume.data();
+    for (const schema::Home& other :
+         volumes::homes_with(snapshot, set.anchor.namespace_(), {data.kind(), data.name()})) {
+      const schema::HomeCopy* copy = volumes::home_copy(snapshot, other);
+      if (other.job_id() == set.anchor.job_id() || copy == nullptr || !volume.has_files()) continue;
+      if (!copy->restored() || copy->node_id() != set.standby.node_id()) continue;
+
+      return bad_request(
+          std::format("job {} already uses {} {} on node {}, and -replace would take back what it has written "
+                      "there. Stop that job, export the volume, fail over with -replace, and import it again",
+                      other.job_id(), data.kind(), data.name(), set.standby.node_name()));
+    }
+  }
+  return {};
+}
+
 schema::Standby shown_standby(const state::Snapshot& snapshot, const volumes::DataSet& set, WallTime now) {
   schema::Standby shown = set.standby;
   *shown.mutable_instance() = set.anchor;
+  if (volumes::has_partial_copy(snapshot, set)) name_gained_volumes(snapshot, set, *shown.mutable_moment());
   shown.set_set_name(set.name);
   shown.set_state(std::string(name_of(set.state)));
   if (const auto loss = volumes::data_loss(snapshot, set, now).by_failover) shown.set_loss(loss->count());
@@ -114,6 +147,8 @@ Outcome<schema::Failover> plan_failover(const state::Snapshot& snapshot, const v
     return bad_request(
         std::format("the copy of {} is on node {}, which is down or removed", set.name, set.standby.node_name()));
   }
+
+  if (!request.replace()) STEPPE_TRY_VOID(check_no_sharer_is_there(snapshot, set));
 
   schema::Failover failover;
   failover.set_node_id(set.standby.node_id());

@@ -55,13 +55,29 @@ struct VolumeUser {
   }
 };
 
+// Returns the job's other homes on the same node. A drain moves volumes one by one, so one that has partly followed counts.
+std::vector<schema::Home> neighbours_of(const state::Snapshot& snapshot, const schema::Home& own) {
+  const std::string& node_id = own.copies(0).node_id();
+  const auto has_moved_here = [&](const schema::HomeCopy& copy) {
+    return std::ranges::contains(copy.data(), node_id, &schema::HomeData::moved_to);
+  };
+
+  std::vector<schema::Home> homes;
+  for (const schema::HomeCopy& copy : own.copies()) {
+    if (copy.node_id() != node_id && !has_moved_here(copy)) continue;
+    for (schema::Home& home : homes_of_job_on(snapshot, copy.node_id(), own.namespace_(), own.job_id())) {
+      if (home.name() == own.name() || home.copies(0).node_id() != copy.node_id()) continue;
+      if (copy.node_id() == node_id || has_moved_here(home.copies(0))) homes.push_back(std::move(home));
+    }
+  }
+  return homes;
+}
+
 // Returns the home with all that share a volume with it, also by way of others, sorted by name.
 std::vector<schema::Home> homes_that_share(const state::Snapshot& snapshot, const schema::Job& job,
                                            const schema::Home& own) {
-  const std::string& node_id = own.copies(0).node_id();
   std::vector<VolumeUser> others;
-  for (schema::Home& home : homes_of_job_on(snapshot, node_id, own.namespace_(), own.job_id())) {
-    if (home.name() == own.name() || home.copies(0).node_id() != node_id) continue;
+  for (schema::Home& home : neighbours_of(snapshot, own)) {
     if (policy_of_group(job, home.task_group()) == policy_of_group(job, own.task_group()))
       others.emplace_back(snapshot, std::move(home));
   }
