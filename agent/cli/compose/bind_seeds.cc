@@ -92,6 +92,15 @@ bool makes_home(const schema::Job& job, const std::string& volume) {
 
 std::string count_of_files(uint64_t count) { return std::format("{} file{}", count, count == 1 ? "" : "s"); }
 
+uint64_t count_changed_files(const seeds::Entries& before, const seeds::Entries& after) {
+  return std::ranges::count_if(after, [&](const auto& one) {
+    const auto& [path, entry] = one;
+    if (entry.type != seeds::Entry::Type::kFile && entry.type != seeds::Entry::Type::kLink) return false;
+    const auto old = before.find(path);
+    return old == before.end() || !entry.has_content_of(old->second) || entry.access != old->second.access;
+  });
+}
+
 bool means_bind(const compose::Project& project, const std::string& word, const Bind& bind) {
   return word == bind.name || compose::PathBase{project.directory, "~"}.resolve(word) == bind.local_path;
 }
@@ -206,10 +215,18 @@ Result<seeds::LocalSeed> BindSeeds::scan(const Bind& bind, const seeds::Seed& pr
   return seeds::LocalSeed::scan(options, previous);
 }
 
-void BindSeeds::describe(const Bind& bind, const seeds::LocalSeed& local) {
-  if (local.changed > 0 && flags_.on("dry-run")) {
+void BindSeeds::describe(const Planned& planned, const seeds::LocalSeed& local) {
+  const Bind& bind = planned.bind;
+  if (planned.stored && (is_named("keep", bind) || is_named("seed", bind) || is_named("overwrite", bind))) {
     report_.notes.push_back(
-        std::format("{} has {} to send ({})", bind.name, count_of_files(local.changed), size_text(local.new_bytes)));
+        std::format("{0}: what -keep drops counts as sent, also a new file. To deliver such a file, "
+                    "use `compose cp`, or edit it and give -overwrite {0}",
+                    bind.name));
+  }
+
+  if (planned.changed_files > 0 && flags_.on("dry-run")) {
+    report_.notes.push_back(std::format("{} has {} to send ({})", bind.name, count_of_files(planned.changed_files),
+                                        size_text(local.new_bytes)));
   }
   if (local.missing.empty()) return;
 
@@ -234,6 +251,7 @@ io::Task<Result<>> BindSeeds::plan_bind(Planned& planned) {
   if (is_wanted) {
     // A folder that came from a Docker host may belong to a container's user.
     Result<seeds::LocalSeed> scanned = scan(bind, local.seed);
+    if (scanned.ok()) planned.changed_files = count_changed_files(local.seed.entries, scanned->seed.entries);
     if (scanned.ok()) local = *std::move(scanned);
     else if (scanned.error().code() != Code::kDenied) co_return scanned.error();
     else if (!local.seed.entries.empty())
@@ -243,7 +261,7 @@ io::Task<Result<>> BindSeeds::plan_bind(Planned& planned) {
                       std::format("{}. -no-seed {} starts without its files", scanned.error().message(), bind.name));
   }
 
-  describe(bind, local);
+  describe(planned, local);
   planned.bytes = local.seed.packed_bytes();
   local.seed.previous = stored ? stored->digest() : "";
   local.seed.on_conflict = is_named("overwrite", bind) ? seeds::OnConflict::kOverwrite
@@ -289,8 +307,8 @@ io::Task<Result<>> BindSeeds::send(const schema::Job& job) {
     const std::string name = printable(planned.bind.name);
     const seeds::LocalSeed& local = planned.next->local;
     if (local.new_bytes > 0)
-      context_.ui().line(
-          std::format("==> Sending {}: {} ({})", name, count_of_files(local.changed), size_text(local.new_bytes)));
+      context_.ui().line(std::format("==> Sending {}: {} ({})", name, count_of_files(planned.changed_files),
+                                     size_text(local.new_bytes)));
 
     Transfer transfer(context_);
     const auto progress = [&](uint64_t done) { transfer.progress("sending", done, local.new_bytes); };
@@ -322,6 +340,7 @@ io::Task<bool> BindSeeds::finish(const schema::Job& job) {
 
   bool has_all = true;
   for (const auto& [place, planned] : planned_) {
+    if (!names_seed(job, planned.source())) continue;
     const auto stopped = events->find(seeds::kStoppedDetail + planned.source());
     if (stopped == events->end()) {
       if (events->contains(seeds::kAppliedDetail + planned.source())) co_await release_packs(planned, job);
@@ -332,7 +351,9 @@ io::Task<bool> BindSeeds::finish(const schema::Job& job) {
     const std::string& name = planned.bind.name;
     context_.ui().error(printable(std::format("{} has got none of your changes on node {}", name, stopped->second)));
     context_.ui().error(printable(
-        std::format("    In a conflict, -overwrite {0} takes your files, and -keep {0} drops your changes", name)));
+        std::format("    In a conflict, -overwrite {0} takes your files, and -keep {0} drops all your changes", name)));
+    context_.ui().error("    Do not overwrite a database's files: a mix of two states can ruin it");
+    context_.ui().error("    A file that an earlier -keep has dropped counts as changed by a service");
   }
   co_return has_all;
 }

@@ -33,6 +33,7 @@ class BindSeeds {
     std::optional<schema::ContentBlob> stored = {};  // the last seed
     std::optional<SeedUpload> next = {};
     uint64_t bytes = 0;  // of all packs
+    uint64_t changed_files = 0;
 
     std::string source() const;
   };
@@ -43,7 +44,7 @@ class BindSeeds {
   io::Task<Result<bool>> wants_files(const compose::Bind& bind, const seeds::Seed& previous);
   Result<seeds::LocalSeed> scan(const compose::Bind& bind, const seeds::Seed& previous) const;
   io::Task<Result<>> plan_bind(Planned& planned);
-  void describe(const compose::Bind& bind, const seeds::LocalSeed& local);
+  void describe(const Planned& planned, const seeds::LocalSeed& local);
   io::Task<void> release_packs(const Planned& planned, const schema::Job& job);
 
   Context& context_;

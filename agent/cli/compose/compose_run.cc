@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <csignal>
 #include <format>
+#include <memory>
 
 #include "agent/cli/alloc/commands.h"
 #include "agent/cli/compose/commands.h"
@@ -120,10 +121,10 @@ class OneOffRun {
 
     scope.part = LaunchScope::Part::kAlone;
     scope.finish_one_off = [this](schema::TaskGroup& group) { one_off_.finish(group); };
-    ProjectLaunch launch(context_, flags_, std::move(project), std::move(scope));
-    const std::optional<int> ended = co_await launch.submit();
+    launch_ = std::make_unique<ProjectLaunch>(context_, flags_, std::move(project), std::move(scope));
+    const std::optional<int> ended = co_await launch_->submit();
     if (ended == 0) co_return usage(context_, std::format("Another command has just started {}: try again", task_));
-    eval_id_ = launch.reply().eval_id();
+    eval_id_ = launch_->reply().eval_id();
     co_return ended.value_or(0);
   }
 
@@ -162,6 +163,9 @@ class OneOffRun {
 
   io::Task<Result<int>> enter() {
     STEPPE_CO_TRY(const std::string alloc_id, co_await await_container());
+    const bool has_its_files = co_await launch_->confirm_files();
+    if (!has_its_files) co_return Error(Code::kUnavailable, "the command was not run, since it might see old files");
+
     STEPPE_CO_TRY(OneOff::Words words, co_await arguments(alloc_id));
     if (words.empty()) co_return Error(Code::kInvalid, "neither the service nor its image has a command: give one");
 
@@ -193,6 +197,7 @@ class OneOffRun {
   const Flags& flags_;
   const compose::Project project_;
   OneOff one_off_;
+  std::unique_ptr<ProjectLaunch> launch_;
   std::string task_, eval_id_;
 };
 

@@ -10,6 +10,7 @@
 #include "agent/cli/job/job_ties.h"
 #include "agent/model/group_data.h"
 #include "agent/model/groups/start_order.h"
+#include "agent/model/settings/job_settings.h"
 #include "agent/model/update_kind.h"
 #include "init/base/text.h"
 
@@ -100,8 +101,14 @@ io::Task<int> compose_up(Context& context, const Flags& flags) {
   const Result<> renewed = co_await renew_unchanged(context, flags, launch);
   if (!renewed.ok()) co_return fail(context, "starting a service again", renewed.error());
 
+  // Without a new version, no deployment has looked at the services. Only the stored job has all deadlines.
+  Result<> healthy;
+  if (launch.reply().unchanged() && job_settings::kEdition.of(launch.job()).is_given)
+    healthy = co_await await_healthy(context, launch.job_before(), launch.chosen());
+
   const Result<> shown = co_await show_project(context, launch.job());
   if (!shown.ok()) context.ui().warn(shown.error().message());
+  if (!healthy.ok()) co_return fail(context, "waiting for the services", healthy.error());
   const bool has_its_names = co_await tell_addresses(context, launch.job(), launch.reply().job_modify_index());
   co_return has_its_names ? 0 : 1;
 }

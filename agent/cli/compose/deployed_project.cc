@@ -4,11 +4,13 @@
 #include <format>
 
 #include "agent/cli/compose/local_project.h"
+#include "agent/cli/compose/project_history.h"
 #include "agent/cli/core/show.h"
 #include "agent/model/pinned_image.h"
 #include "agent/model/update_kind.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/plan.pb.h"
+#include "agent/schema/services.pb.h"
 #include "init/base/text.h"
 #include "init/io/wait.h"
 
@@ -50,6 +52,42 @@ io::Task<void> kill_tasks(Context& context, std::string alloc_id, std::string ta
   request.set_signal("SIGKILL");
   request.set_task(task);
   (void)co_await context.put_into(std::format("/v1/client/allocation/{}/signal", alloc_id), {}, request, nullptr);
+}
+
+// A check also fails while its service starts.
+bool may_still_pass(const schema::TaskGroup& group, const schema::AllocListStub& alloc, const schema::TaskState& state,
+                    int64_t now_ns) {
+  const auto& verdict = alloc.deployment_status();
+  const bool has_passed = verdict.healthy() && verdict.timestamp() >= state.started_at();
+  return !has_passed && now_ns - state.started_at() < group.update().healthy_deadline();
+}
+
+// Returns "" if each service is healthy or has completed, and fails if waiting is of no use.
+io::Task<Result<std::string>> why_not_healthy(Context& context, const schema::TaskGroup& group,
+                                              const schema::AllocListStub& alloc) {
+  // A node that does not answer leaves the health of its services open.
+  schema::AllocChecksReply checks;
+  if (alloc.client_status() == "running")
+    (void)co_await context.get_into(std::format("/v1/client/allocation/{}/checks", alloc.id()), {}, &checks, "Results");
+
+  std::string reason;
+  for (const schema::Task& task : group.tasks()) {
+    const schema::TaskState& state = state_of_task(alloc, task.name());
+    if (state.failed()) co_return Error(Code::kUnavailable, task.name() + " has failed");
+    if (state.state() == "dead") continue;
+    if (state.state() != "running") {
+      reason = task.name() + " is pending";
+      continue;
+    }
+
+    for (const auto& [id, check] : checks.results()) {
+      if (check.status() == "success" || (!check.task().empty() && check.task() != task.name())) continue;
+      if (check.status() == "failure" && !may_still_pass(group, alloc, state, context.now_ns()))
+        co_return Error(Code::kUnavailable, task.name() + " is unhealthy");
+      reason = task.name() + " has not passed its check";
+    }
+  }
+  co_return reason;
 }
 
 }  // namespace
@@ -221,6 +259,27 @@ io::Task<Result<>> await_placed(Context& context, std::string eval_id) {
     if (waiting.empty()) co_return Result<>();
     if (context.loop().now() > limit) co_return Error(Code::kUnavailable, printable(waiting));
     (void)co_await io::sleep_for(context.loop(), kServicePoll, {});
+  }
+}
+
+io::Task<Result<>> await_healthy(Context& context, const schema::Job& job, compose::Names groups) {
+  const MonoTime limit = context.loop().now() + kStartLimit;
+  std::set<std::string> told;
+  while (true) {
+    STEPPE_CO_TRY(const schema::AllocListReply reply, co_await project_allocations(context, job.id()));
+    std::string waiting;
+    for (const schema::AllocListStub& alloc : reply.allocations()) {
+      const schema::TaskGroup* group = model::find_group(job, alloc.task_group());
+      if (group == nullptr || !groups.contains(group->name()) || alloc.client_status() == "complete") continue;
+
+      STEPPE_CO_TRY(const std::string reason, co_await why_not_healthy(context, *group, alloc));
+      if (!reason.empty()) waiting = printable(reason);
+    }
+
+    if (waiting.empty()) co_return Result<>();
+    if (context.loop().now() > limit) co_return Error(Code::kUnavailable, waiting);
+    if (told.insert(waiting).second) context.ui().line("Waiting: " + waiting);
+    (void)co_await io::sleep_for(context.loop(), std::chrono::seconds(1), {});
   }
 }
 

@@ -44,6 +44,9 @@ io::Task<Result<>> restart_service(Context& context, const schema::AllocListStub
 // Waits until each task of the allocations that an evaluation places has started or failed.
 io::Task<Result<>> await_placed(Context& context, std::string eval_id);
 
+// Waits for those services of the groups that are starting. Fails with the name of one that is unhealthy or does not start.
+io::Task<Result<>> await_healthy(Context& context, const schema::Job& job, compose::Names groups);
+
 // Runs another command. Each option is -NAME=VALUE.
 io::Task<int> delegate(Context& context, Run command, std::vector<std::string> options,
                        std::vector<std::string> operands);

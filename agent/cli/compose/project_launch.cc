@@ -13,6 +13,7 @@
 #include "agent/cli/job/commands.h"
 #include "agent/compose/changes/plan.h"
 #include "agent/jobspec/parse.h"
+#include "agent/model/groups/project_tree.h"
 #include "agent/model/groups/service_state.h"
 #include "agent/model/groups/together.h"
 #include "agent/model/settings/job_settings.h"
@@ -37,6 +38,13 @@ void keep_job_settings(const schema::Job& running, schema::Job& job) {
     if (setting != nullptr && setting->author == job_settings::Author::kSteppe) meta[key] = value;
   }
   *job.mutable_meta() = std::move(meta);
+}
+
+bool has_new_seeds(const schema::Job& before, const schema::Job& after) {
+  const std::vector<model::MountedSeed> old = model::seeds_of(before);
+  return std::ranges::any_of(model::seeds_of(after), [&](const model::MountedSeed& seed) {
+    return !std::ranges::contains(old, seed.source, &model::MountedSeed::source);
+  });
 }
 
 // Returns "" if the token may not read the namespace.
@@ -247,9 +255,20 @@ io::Task<std::optional<int>> ProjectLaunch::submit() {
   co_return std::nullopt;
 }
 
+io::Task<bool> ProjectLaunch::confirm_files() {
+  schema::Job part = job();
+  compose::remove_groups(part, [&](const schema::TaskGroup& group) { return !chosen_.contains(group.name()); });
+  co_return co_await storage_.finish(part);
+}
+
 io::Task<int> ProjectLaunch::await() {
   const int status = co_await monitor_eval(context_, reply_.eval_id(), flags_.on("verbose"));
   const bool has_its_files = co_await storage_.finish(job());
+  const bool has_sent_files = is_retry_ ? !model::seeds_of(job()).empty() : has_new_seeds(before_, job());
+  if (status == 1 && has_sent_files && !before_.id().empty())
+    context_.ui().warn(
+        "A revert leaves the files that were sent to writable binds. If they are the cause, correct them "
+        "here and send them with `compose up`");
   co_return status == 0 && !has_its_files ? 1 : status;
 }
 

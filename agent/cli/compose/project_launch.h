@@ -35,6 +35,8 @@ class ProjectLaunch {
   io::Task<std::optional<int>> submit();
   // Follows the deployment, and returns the exit code.
   io::Task<int> await();
+  // Once the chosen groups have started: names the conflicts in their binds, and returns false if there are any.
+  io::Task<bool> confirm_files();
 
   const schema::Job& job() const { return request_.job(); }
   const schema::JobRegisterReply& reply() const { return reply_; }

@@ -116,7 +116,8 @@ class Teller {
     for (const schema::Condition& one : found) {
       if (!troubles_.insert(one.cause() + (one.task_output().empty() ? "" : "+")).second) continue;
       tell(std::format("{}: {}", one.severity() == "info" ? "Note" : "Problem", show_condition(one, "      ")));
-      has_problem_ = has_problem_ || one.severity() != "info";
+      // Two copies of the data, as after a failover, hold no release up.
+      has_problem_ = has_problem_ || (one.severity() != "info" && one.kind() != "data-split");
     }
   }
 

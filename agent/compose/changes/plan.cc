@@ -2,10 +2,12 @@
 
 #include <algorithm>
 #include <format>
+#include <map>
 
 #include "agent/compose/changes/services.h"
 #include "agent/ingress/tags/route_tags.h"
 #include "agent/model/group_data.h"
+#include "agent/model/groups/project_tree.h"
 #include "agent/model/groups/service_state.h"
 #include "agent/model/groups/together.h"
 #include "agent/model/update_kind.h"
@@ -83,6 +85,44 @@ void add_lost_instances(const schema::Job& before, const schema::Job& after, std
   }
 }
 
+const schema::Value& field_of(const schema::Value& block, const char* key) {
+  const auto& fields = (block.list().items().empty() ? block : block.list().items(0)).object().fields();
+  return fields.contains(key) ? fields.at(key) : schema::Value::default_instance();
+}
+
+// Returns the mounted paths of the project's tree, and whether a service may write to each.
+std::map<std::string, bool> tree_paths_of(const schema::Job& job) {
+  std::map<std::string, bool> paths;
+  for (const schema::TaskGroup& group : job.task_groups()) {
+    for (const schema::Task& task : group.tasks()) {
+      if (model::is_one_off(group) || !task.config().contains("mount")) continue;
+
+      for (const schema::Value& mount : task.config().at("mount").list().items()) {
+        if (!model::is_tree_of(job, field_of(mount, "source").text())) continue;
+        bool& is_written = paths[field_of(field_of(mount, "volume_options"), "subpath").text()];
+        is_written = is_written || !field_of(mount, "readonly").boolean();
+      }
+    }
+  }
+  return paths;
+}
+
+void add_lost_binds(const schema::Job& before, const schema::Job& after, std::vector<std::string>& losses) {
+  const std::map<std::string, bool> bound = tree_paths_of(after);
+  for (const auto& [path, is_written] : tree_paths_of(before)) {
+    const std::string folder = path + "/";
+    const auto covers_it = [&](const auto& other) { return folder.starts_with(other.first + "/"); };
+    if (!is_written || std::ranges::any_of(bound, covers_it)) continue;
+
+    constexpr std::string_view kProjectFolder = "files";
+    const std::string name = path.starts_with(kProjectFolder) ? "." + path.substr(kProjectFolder.size()) : path;
+    losses.push_back(
+        std::format("What services wrote to {0} is no longer mounted. It stays in the volume {1}, at {2}: "
+                    "bind the path again, or get it with `volume export {1} FILE`",
+                    name, model::tree_volume(before.id()), path));
+  }
+}
+
 }  // namespace
 
 bool changes_type(const schema::Job& before, const schema::Job& after) {
@@ -104,6 +144,7 @@ std::vector<std::string> losses_of_update(const schema::Job& before, const schem
   }
   if (!before.stop()) add_lost_instances(before, after, losses);
   add_lost("Data that no service writes to any more, and that stays on its node", had.data, has.data, losses);
+  add_lost_binds(before, after, losses);
   return losses;
 }
 

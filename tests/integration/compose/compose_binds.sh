@@ -27,6 +27,8 @@ echo 'services: {app: {image: busybox:1, volumes: [/var/log:/logs]}}' >system.ya
 refused "a system path is refused" 'enabled = true }, for its path /var/log' up -f system.yaml
 refused "a flag must name a bind" 'takes a bind' up -seed ./typo
 expect_text "up says what the folder becomes" 'media becomes storage of the namespace' up -seed "$work/media"
+cp "$work/out" said
+expect_text "and counts no folder as a file" 'Sending ./data: 2 files' cat said
 shows "all binds have their files" 'first first first TZif' 'cat /data/a /conf/c /media/film; head -c 4 /zone'
 expect "/dev/shm is larger than the usual 64 MiB" in_task shop 'head -c 70000000 /dev/zero >/dev/shm/x && rm /dev/shm/x'
 must in_task shop 'echo theirs | tee /data/a >/media/film'
@@ -40,11 +42,20 @@ first=$(live shop ID)
 expect "a checkout without the files deploys" up -f ../pipeline/shop/compose.yaml
 expect_text "and replaces nothing" "^$first$" live shop ID
 
+sed 's|\./data:|./store:|' compose.yaml >renamed.yaml
+expect_text "a renamed bind is a loss" 'wrote to ./data is no longer mounted.*volume export shop.files' up -f renamed.yaml -dry-run
+sed 's|\./data:|.:|' compose.yaml >wider.yaml
+expect_text "a wider one is none" 'Nothing would be removed' up -f wider.yaml -dry-run
+
 echo mine | tee data/a >data/b
 rm data/gone
 refused "a conflict is named" 'data has got none of your changes on node s1: conflict.* a$' up
 shows "and stops the whole bind" 'theirs first' 'cat /data/*'
 refused "the next up names it again" conflict up
+refused "run names it too" 'conflict.* a$' steppe compose run -T --rm app touch /data/ran </dev/null
+cp "$work/out" said
+expect_text "with a warning about databases" 'Do not overwrite a database' cat said
+expect "and does not run its command" in_task shop 'test ! -e /data/ran'
 
 expect_text "down -v keeps the binds" 'keep their files' steppe compose down -v -yes
 must steppe system gc
@@ -54,6 +65,13 @@ start_agent_on s1
 until_text "the node now allows host paths" '^true$' eval 'query "node/$(node_id s1)" ".Attributes[\"driver.docker.volumes.enabled\"]"'
 expect "flags settle the conflict" up -overwrite ./data -delete data
 shows "and the folder is still the namespace's" 'mine mine theirs' 'cat /data/* /media/film'
+
+must in_task shop 'echo theirs >/data/a'
+echo dropped | tee data/a >data/new
+expect_text "-keep says how to deliver what it drops" 'edit it and give -overwrite ./data' up -keep data
+echo edited >data/new
+must up -overwrite data
+shows "which leaves the service's file" 'theirs edited' 'cat /data/a /data/new'
 
 must in_task shop "ln -s $work/media /data/link"
 sed -i 's|volumes: \[|&./data/link:/link, |' compose.yaml

@@ -17,6 +17,7 @@ services:
     <<: *small
     command: sleep 9999
     ports: ["8080:80"]
+    healthcheck: {test: "test ! -e /tmp/ill", interval: 1s, retries: 1}
     depends_on: {db: {condition: service_started}, migrate: {condition: service_completed_successfully}}
   tool: {<<: *small, entrypoint: [sh, -c], profiles: [tools]}
 volumes: {rows: {}}
@@ -57,6 +58,12 @@ echo WORD=second >.env
 must compose up db
 expect_text "up SERVICE updates that service" '^second$' compose exec db sh -c 'echo $WORD'
 expect "and the others have run all along" test "$web" = "$(compose ps -q web)"
+
+must compose up
+expect_text "an unchanged up accepts a completed service" 'Nothing has changed' compose up
+must compose exec web touch /tmp/ill
+until_text "a check fails" unhealthy compose ps
+refused "and an unchanged up names its service" 'web is unhealthy' compose up
 
 answer() { script -qec "$bin/steppe compose ${*:2}" /dev/null <<<"$1"; }
 refused "down asks on a terminal" 'deleted with their data: shop_rows' answer n down -v

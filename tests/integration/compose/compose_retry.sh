@@ -67,5 +67,8 @@ web_has_ended() { query job/retry/allocations '[.[] | select(.ID | startswith("'
 until_text "a restored allocation ends" complete web_has_ended
 states() { steppe compose ps | awk 'NR > 1 {print $1, $4}' | xargs; }
 until_text "and ps has one row for each service" '^migrate completed web running$' states
+mkdir -p data
+echo yes >data/locked
+refused "a release that fails by its files says how to mend them" 'A revert leaves the files' steppe compose up
 expect_text "down -v names the volume of a removed service" 'retry_extra stays on node' steppe compose down -v
 end_test

@@ -19,7 +19,7 @@ head -c 150M /dev/urandom >data/rows
 printf 'name = "small"\nlimit {\nregion = "global"\nregion_limit {\nstorage { content = 100 }\n}\n}\n' >quota.hcl
 must steppe quota apply quota.hcl
 must steppe namespace apply -quota small default
-refused "a quota ends the transfer half-way" 'Sending ./data: 3 files \(150 MiB\)' up
+refused "a quota ends the transfer half-way" 'Sending ./data: 2 files \(150 MiB\)' up
 sed -i s/100/1000/ quota.hcl
 must steppe quota apply quota.hcl
 expect_text "the next up resumes" 'Resumed: 64 MiB' up
