@@ -14,7 +14,7 @@
 namespace steppe::cli {
 namespace {
 
-// A deployed project must keep its volumes. Without a cluster that answers, the project is taken for a new one.
+// A deployed project must keep its volumes. Without a cluster that answers, the job is the one that earlier releases print.
 io::Task<Result<>> choose_edition(Context& context, const Flags& flags, std::string name,
                                   compose::TranslateOptions& options) {
   STEPPE_CO_TRY(options.edition, edition_of_flags(flags, options.edition));
@@ -22,7 +22,8 @@ io::Task<Result<>> choose_edition(Context& context, const Flags& flags, std::str
 
   const Result<std::optional<schema::Job>> job = co_await find_project_job(context, name);
   if (!job.ok()) {
-    context.ui().warn("The cluster did not tell of this project, so this is the job of a new one. -edition chooses");
+    context.ui().warn("The cluster did not tell of this project, so this is its job in edition 1. -edition chooses");
+    options.edition = compose::kFirstEdition;
     co_return Result<>();
   }
   STEPPE_CO_TRY_VOID(co_await read_recorded_options(context, name, *job, options));

@@ -73,8 +73,8 @@ function planVariable(wanted: Items, stored: Items, isRead: (item: string) => bo
   return { names, items };
 }
 
-const translate = (namespace: string, body: object) =>
-  put<Converted>(api`/v1/compose/convert?namespace=${namespace}`, body);
+const translate = (namespace: string, body: Source & { Name: string; Job?: Job | undefined; Homes?: unknown[] }) =>
+  put<Converted>(api`/v1/compose/convert?namespace=${namespace}`, { ...body, Job: body.Job ?? {} });
 
 async function recordsOf(name: JobName) {
   const Homes = (await find<{ Homes?: unknown[] }>(jobPath(name, "/homes")))?.Homes ?? [];
