@@ -662,8 +662,9 @@ io::Task<Result<>> Client::flush_updates(Duration limit) {
     if (AllocRunner* alloc = find(id); alloc != nullptr && sent.ok()) alloc->note_reported();
   }
   for (const std::string& id : sending) {
-    sending_.erase(id);
-    if (!sent.ok()) mark(id);
+    // A registration reports beside send_updates(). If one report has overtaken the other, the servers may have the older state.
+    const bool has_overlapped = sending_.erase(id) == 0;
+    if (!sent.ok() || has_overlapped) mark(id);
   }
   co_return sent;
 }

@@ -2,6 +2,7 @@
 
 #include <format>
 
+#include "agent/schema/alloc.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/schema/volumes.pb.h"
 #include "agent/state/tables/tables.h"
@@ -14,6 +15,8 @@ std::vector<std::string> rows_about_data(const state::Snapshot& snapshot, const 
   std::vector<std::string> lines;
   for (const schema::Home& home : volumes::homes_of_job(snapshot, "default", job))
     lines.push_back("home: " + home.ShortDebugString());
+  for (const state::AllocView& alloc : snapshot.allocs_by_job("default", job, state::Incarnation::kAny))
+    lines.push_back("allocation: " + alloc.decode(state::WithJob::kNo).ShortDebugString());
   for (const schema::VolumeMove& move : tables::kVolumeMoves.list(snapshot))
     lines.push_back("move: " + move.ShortDebugString());
   for (const schema::StickyClaim& claim : tables::kStickyClaims.list(snapshot))

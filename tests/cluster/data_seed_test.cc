@@ -8,8 +8,9 @@ namespace steppe::cluster {
 namespace {
 
 // `tests/sim/run data` runs more.
+// In 667, a copy is due while a drain has moved half of a set. In 1066, a node's report overtakes an earlier one.
 TEST(DataCluster, RecordsOutliveEverything) {
-  for (uint64_t seed = 1; seed <= 8; ++seed) {
+  for (const uint64_t seed : {1U, 2U, 3U, 4U, 5U, 6U, 7U, 8U, 667U, 1066U}) {
     const SeedReport report = run_data_seed({.seed = seed});
     ASSERT_EQ(report.violation, "") << "seed " << seed << "\n" << report.story;
     EXPECT_GT(report.answered, 100U);
