@@ -6,6 +6,7 @@
 
 #include "agent/compose/changes/services.h"
 #include "agent/ingress/tags/route_tags.h"
+#include "agent/model/advice/command_line.h"
 #include "agent/model/group_data.h"
 #include "agent/model/groups/project_tree.h"
 #include "agent/model/groups/service_state.h"
@@ -109,6 +110,7 @@ std::map<std::string, bool> tree_paths_of(const schema::Job& job) {
 
 void add_lost_binds(const schema::Job& before, const schema::Job& after, std::vector<std::string>& losses) {
   const std::map<std::string, bool> bound = tree_paths_of(after);
+  const std::string tree = model::tree_volume(before.id());
   for (const auto& [path, is_written] : tree_paths_of(before)) {
     const std::string folder = path + "/";
     const auto covers_it = [&](const auto& other) { return folder.starts_with(other.first + "/"); };
@@ -118,8 +120,9 @@ void add_lost_binds(const schema::Job& before, const schema::Job& after, std::ve
     const std::string name = path.starts_with(kProjectFolder) ? "." + path.substr(kProjectFolder.size()) : path;
     losses.push_back(
         std::format("What services wrote to {0} is no longer mounted. It stays in the volume {1}, at {2}: "
-                    "bind the path again, or get it with `volume export {1} FILE`",
-                    name, model::tree_volume(before.id()), path));
+                    "bind the path again, or get it with {3}",
+                    name, tree, path,
+                    CommandLine("volume export").in(before.namespace_()).operand(tree).placeholder("FILE").quoted()));
   }
 }
 

@@ -68,8 +68,14 @@ up_on() { runs_on db "$1" && in_task db 'test -e /local/up'; }
 rows() { in_task db 'md5sum -sc /dynamic/sum /named/sum && cmp /dynamic/rows /named/rows && xargs </named/rows'; }
 drain() { timeout 120 "$bin/steppe" node drain -enable -yes -move-data "${@:2}" "$(node_id "$1")"; }
 # drain_until_stopping HOST: returns when the first copy is done, and the task waits for the gate.
-drain_until_stopping() { touch gate/closed; must drain "$1" -detach; await is_stopping; }
-is_stopping() { runs_on db || { steppe health; false; }; }
+drain_until_stopping() { touch gate/closed; must drain "$1" -detach; await is_stopping "$1"; }
+# A node's report of an unfinished copy can reach the servers after its deletion. Health then advises to repeat the drain.
+is_stopping() {
+  runs_on db && return
+  steppe health | tee health
+  ! grep -q 'has a named volume files already' health || drain "$1" -detach
+  false
+}
 
 must steppe node eligibility -disable "$(node_id s1)"
 must create_volume small s1 'capacity_min = "16MiB"'
