@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/ingress/caddy_templates.h"
 #include "init/base/bytes.h"
 #include "init/base/text.h"
 #include "init/json/writer.h"
@@ -82,113 +83,9 @@ constexpr std::string_view kJobRest = R"hcl(
         destination = "local/acme-ca.pem"
         data        = "{{ env \"NOMAD_META_acme_ca\" }}"
       }
-
-      # The leader reads the reports in the task's log. A route is served once a file that has it is loaded.
-      template {
-        destination = "local/caddy.sh"
-
-        data = <<-SCRIPT
-          file=/secrets/Caddyfile
-
-          # The index is read first, since the node may write a newer file at any moment.
-          while read -r line; do
-            case $line in "# Routes of index "*) for index in $line; do :; done; break ;; esac
-          done <$file
-
-          try() { output=$(caddy $1 --config $file --adapter caddyfile 2>&1); }
-          report() { printf 'Caddyfile report: %s %s %s\n' "$1" "$index" "$2" >>/proc/1/fd/2; }
-          refused() {
-            printf '%s\n' "$output" | { while read -r line; do last=$line; done; report refused "$last"; }
-          }
-
-          if [ "$1" = start ]; then
-            if try validate; then report loaded; else refused; resume=--resume; fi
-            exec caddy run $resume --config $file --adapter caddyfile
-          fi
-
-          # Caddy may still be starting.
-          for pause in 1 2 3 4 5 6 7 8; do
-            if try reload; then report loaded; exit 0; fi
-            case $output in *admin.sock*) sleep $pause ;; *) break ;; esac
-          done
-          refused
-          exit 1
-        SCRIPT
-      }
-
-      template {
-        destination = "secrets/Caddyfile"
-        splay       = "0s"
-        change_mode = "script"
-
-        change_script {
-          command = "/bin/sh"
-          args    = ["/local/caddy.sh", "reload"]
-          timeout = "2m"
-        }
-
-        data = <<-CADDYFILE
-          {
-            # Only this task has the socket.
-            admin unix//secrets/admin.sock
-            storage file_system /data/caddy
-            skip_install_trust
-            grace_period 10s
-            acme_ca {{ env "NOMAD_META_acme_directory" }}
-            {{ if env "NOMAD_META_acme_ca" }}acme_ca_root /local/acme-ca.pem{{ end }}
-            {{ with env "NOMAD_META_email" }}email {{ . }}{{ end }}
-          }
-
-          :80 {
-            respond "No service has this name" 404
-          }
-          {{ with nomadVar "nomad/jobs/ingress" }}
-          # Routes of index {{ .sites.Metadata.ModifyIndex }}
-          {{ range .sites.Value | parseJSON }}
-          https://{{ .Host }} {
-            {{ if .Private }}tls internal{{ end }}
-            route {
-              {{- range .Routes }}
-              route {{ .Path }}* {
-                {{- if .Logins }}
-                basicauth {
-                  {{- range .Logins }}
-                  {{ .User }} {{ .Hash }}
-                  {{- end }}
-                }
-                {{- end }}
-                {{- range .StripPrefixes }}
-                uri strip_prefix {{ . }}
-                {{- end }}
-                {{- if .Compress }}
-                encode zstd gzip
-                {{- end }}
-                {{- if .Closed }}
-                respond "This route is not served: see steppe ingress status" 403
-                {{- else if or .Lookup .Upstreams }}
-                reverse_proxy {{ range .Upstreams }}{{ . }} {{ end }}{
-                  {{- if .Lookup }}
-                  dynamic srv {{ .Lookup }} {
-                    refresh 1s
-                  }
-                  {{- end }}
-                  lb_try_duration 10s
-                }
-                {{- else }}
-                respond "The service has no healthy instance" 503
-                {{- end }}
-              }
-              {{- end }}
-              respond "No service has this path" 404
-            }
-          }
-          {{ end }}{{ end }}
-        CADDYFILE
-      }
-    }
-  }
-}
 )hcl";
+
+std::string job_rest() { return std::format("{}{}    }}\n  }}\n}}\n", kJobRest, caddy_templates()); }
 
 // The size and the CRC-32C of kJobRest in release 0.2.0.
 constexpr std::pair<size_t, uint32_t> kEarlierRests[] = {{3623, 0x580b84b8}};
@@ -252,18 +149,18 @@ Result<std::string> job_text(const JobSettings& settings) {
         "}}\n",
         settings.node);
   }
-  return out + std::string(kJobRest);
+  return out + job_rest();
 }
 
 bool is_shipped_text(std::string_view text, const JobSettings& settings) {
   const Result<std::string> current = job_text(settings);
   if (!current.ok()) return false;
 
-  const std::string_view head = std::string_view(*current).substr(0, current->size() - kJobRest.size());
+  const std::string_view head = std::string_view(*current).substr(0, current->size() - job_rest().size());
   if (!text.starts_with(head)) return false;
 
   const std::string_view rest = text.substr(head.size());
-  return rest == kJobRest || std::ranges::contains(kEarlierRests, std::pair(rest.size(), crc32c(as_bytes(rest))));
+  return rest == job_rest() || std::ranges::contains(kEarlierRests, std::pair(rest.size(), crc32c(as_bytes(rest))));
 }
 
 }  // namespace steppe::ingress

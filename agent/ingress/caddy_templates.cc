@@ -1,0 +1,115 @@
+#include "agent/ingress/caddy_templates.h"
+
+namespace steppe::ingress {
+namespace {
+
+constexpr std::string_view kCaddyTemplates = R"hcl(
+      # The leader reads the reports in the task's log. A route is served once a file that has it is loaded.
+      template {
+        destination = "local/caddy.sh"
+
+        data = <<-SCRIPT
+          file=/secrets/Caddyfile
+
+          # The index is read first, since the node may write a newer file at any moment.
+          while read -r line; do
+            case $line in "# Routes of index "*) for index in $line; do :; done; break ;; esac
+          done <$file
+
+          try() { output=$(caddy $1 --config $file --adapter caddyfile 2>&1); }
+          report() { printf 'Caddyfile report: %s %s %s\n' "$1" "$index" "$2" >>/proc/1/fd/2; }
+          refused() {
+            printf '%s\n' "$output" | { while read -r line; do last=$line; done; report refused "$last"; }
+          }
+
+          if [ "$1" = start ]; then
+            if try validate; then report loaded; else refused; resume=--resume; fi
+            exec caddy run $resume --config $file --adapter caddyfile
+          fi
+
+          # Caddy may still be starting.
+          for pause in 1 2 3 4 5 6 7 8; do
+            if try reload; then report loaded; exit 0; fi
+            case $output in *admin.sock*) sleep $pause ;; *) break ;; esac
+          done
+          refused
+          exit 1
+        SCRIPT
+      }
+
+      template {
+        destination = "secrets/Caddyfile"
+        splay       = "0s"
+        change_mode = "script"
+
+        change_script {
+          command = "/bin/sh"
+          args    = ["/local/caddy.sh", "reload"]
+          timeout = "2m"
+        }
+
+        data = <<-CADDYFILE
+          {
+            # Only this task has the socket.
+            admin unix//secrets/admin.sock
+            storage file_system /data/caddy
+            skip_install_trust
+            grace_period 10s
+            acme_ca {{ env "NOMAD_META_acme_directory" }}
+            {{ if env "NOMAD_META_acme_ca" }}acme_ca_root /local/acme-ca.pem{{ end }}
+            {{ with env "NOMAD_META_email" }}email {{ . }}{{ end }}
+          }
+
+          :80 {
+            respond "No service has this name" 404
+          }
+          {{ with nomadVar "nomad/jobs/ingress" }}
+          # Routes of index {{ .sites.Metadata.ModifyIndex }}
+          {{ range .sites.Value | parseJSON }}
+          https://{{ .Host }} {
+            {{ if .Private }}tls internal{{ end }}
+            route {
+              {{- range .Routes }}
+              route {{ .Path }}* {
+                {{- if .Logins }}
+                basicauth {
+                  {{- range .Logins }}
+                  {{ .User }} {{ .Hash }}
+                  {{- end }}
+                }
+                {{- end }}
+                {{- range .StripPrefixes }}
+                uri strip_prefix {{ . }}
+                {{- end }}
+                {{- if .Compress }}
+                encode zstd gzip
+                {{- end }}
+                {{- if .Closed }}
+                respond "This route is not served: see steppe ingress status" 403
+                {{- else if or .Lookup .Upstreams }}
+                reverse_proxy {{ range .Upstreams }}{{ . }} {{ end }}{
+                  {{- if .Lookup }}
+                  dynamic srv {{ .Lookup }} {
+                    refresh 1s
+                  }
+                  {{- end }}
+                  lb_try_duration 10s
+                }
+                {{- else }}
+                respond "The service has no healthy instance" 503
+                {{- end }}
+              }
+              {{- end }}
+              respond "No service has this path" 404
+            }
+          }
+          {{ end }}{{ end }}
+        CADDYFILE
+      }
+)hcl";
+
+}  // namespace
+
+std::string_view caddy_templates() { return kCaddyTemplates; }
+
+}  // namespace steppe::ingress
