@@ -26,6 +26,7 @@
 
 namespace steppe::client {
 
+class FloatingAddresses;
 class HardwareWatch;
 class NodeUpdates;
 class NodeVolumes;
@@ -51,6 +52,7 @@ struct ClientConfig {
   docker::NodeContainers* docker_sockets = nullptr;  // likewise
   LogKeeper* logs = nullptr;  // likewise
   HardwareWatch* hardware_watch = nullptr;  // likewise
+  FloatingAddresses* floating_addresses = nullptr;  // likewise
   size_t gc_max_allocs = 50;
   std::vector<uint32_t> alloc_dir_users = {};
   bool hold_to_disk = false;  // see ClientContext

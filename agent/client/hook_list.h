@@ -16,6 +16,7 @@ class NodeContainers;
 
 class ArtifactFetcher;
 class ContainerHost;
+class FloatingAddresses;
 class LogKeeper;
 class NodeNetworks;
 class ServiceHost;
@@ -40,6 +41,7 @@ struct NodeFeatures {
   drivers::DeviceHost* devices = nullptr;
   docker::NodeContainers* docker_sockets = nullptr;
   LogKeeper* logs = nullptr;
+  FloatingAddresses* floating_addresses = nullptr;
   std::vector<std::string> withheld_env = {};
 };
 

@@ -3,6 +3,7 @@
 #include <array>
 
 #include "agent/schema/acl.pb.h"
+#include "agent/schema/addresses.pb.h"
 #include "agent/schema/agent.pb.h"
 #include "agent/schema/api.pb.h"
 #include "agent/schema/backup_repositories.pb.h"

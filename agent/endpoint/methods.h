@@ -1,6 +1,7 @@
 #pragma once
 
 #include "agent/endpoint/methods_acl.h"
+#include "agent/endpoint/methods_addresses.h"
 #include "agent/endpoint/methods_apps.h"
 #include "agent/endpoint/methods_backups.h"
 #include "agent/endpoint/methods_cluster.h"
@@ -195,6 +196,7 @@
   STEPPE_STANDBY_METHODS(X) \
   STEPPE_ROLLOUT_METHODS(X) \
   STEPPE_NETBOOT_METHODS(X) \
+  STEPPE_ADDRESS_METHODS(X) \
   STEPPE_POWER_METHODS(X) \
   STEPPE_APP_METHODS(X) \
   STEPPE_CLUSTER_METHODS(X) \

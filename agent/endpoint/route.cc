@@ -192,6 +192,7 @@ constexpr HttpRoute kRoutes[] = {
 #include "agent/endpoint/routes_standby.inc"
 #include "agent/endpoint/routes_rollout.inc"
 #include "agent/endpoint/routes_netboot.inc"
+#include "agent/endpoint/routes_addresses.inc"
 #include "agent/endpoint/routes_power.inc"
 #include "agent/endpoint/routes_apps.inc"
 #include "agent/endpoint/routes_cluster.inc"

@@ -267,6 +267,14 @@ inline constexpr Setting kPorts{
     .help = "[Forwards ports](compose-networks.md#published-ports) for one protocol, or on a loopback address",
 };
 
+inline constexpr Setting kAddress{
+    .key = "steppe_address",
+    .places = kGroup,
+    .type = {.text = "an IP address", .may_be_empty = true},
+    .author = Author::kJobOrComposeFile,
+    .help = "The [floating address](floating-addresses.md) at which its ports answer",
+};
+
 // ---- Fleets ----
 
 inline constexpr Setting kVerdict{
@@ -353,12 +361,12 @@ inline constexpr Setting kUnpinnedDigest{
 };
 
 inline constexpr const Setting* kAll[] = {
-    &kStandby,     &kStandbyPause,  &kFailover,      &kFailoverLoss,  &kBackup,     &kBackupDump, &kBackupLoad,
-    &kCache,       &kTogether,      &kInstances,     &kNetworks,      &kAliases,    &kAfter,      &kOnce,
-    &kCheck,       &kCheckInterval, &kCheckTimeout,  &kCheckRetries,  &kAwaited,    &kAllDevices, &kPull,
-    &kLifeCycle,   &kCompletes,     &kCheckDeadline, &kRevert,        &kCpuPercent, &kNetworking, &kSharedNetworks,
-    &kInternal,    &kPorts,         &kVerdict,       &kMaxFailures,   &kCompose,    &kEdition,    &kHostPaths,
-    &kBindVolumes, &kStopped,       &kOneOff,        &kUnpinnedDigest};
+    &kStandby,   &kStandbyPause,  &kFailover,      &kFailoverLoss, &kBackup,        &kBackupDump, &kBackupLoad,
+    &kCache,     &kTogether,      &kInstances,     &kNetworks,     &kAliases,       &kAfter,      &kOnce,
+    &kCheck,     &kCheckInterval, &kCheckTimeout,  &kCheckRetries, &kAwaited,       &kAllDevices, &kPull,
+    &kLifeCycle, &kCompletes,     &kCheckDeadline, &kRevert,       &kCpuPercent,    &kNetworking, &kSharedNetworks,
+    &kInternal,  &kPorts,         &kAddress,       &kVerdict,      &kMaxFailures,   &kCompose,    &kEdition,
+    &kHostPaths, &kBindVolumes,   &kStopped,       &kOneOff,       &kUnpinnedDigest};
 
 // Returns null if the key is no setting.
 const Setting* find(std::string_view key);

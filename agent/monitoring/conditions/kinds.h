@@ -109,6 +109,8 @@ inline constexpr Kind kRoutePending{"route-pending", kWarning, std::chrono::minu
 inline constexpr Kind kCaddyfileRefused{"caddyfile-refused", kCritical};
 inline constexpr Kind kCertificateMissing{"certificate-missing", kCritical, std::chrono::seconds(15)};
 inline constexpr Kind kNameMisdirected{"name-misdirected", kCritical};
+inline constexpr Kind kAddressUnanswered{"address-unanswered", kCritical, std::chrono::seconds(15)};
+inline constexpr Kind kAddressConflict{"address-conflict", kCritical, std::chrono::seconds(3)};
 inline constexpr Kind kDataUnprotected{"data-unprotected", kWarning, std::chrono::minutes(15)};
 
 inline constexpr Kind kKinds[] = {kServiceDown,      kCheckFailing,     kServiceStarting,     kPortUnpublished,
@@ -132,6 +134,7 @@ inline constexpr Kind kKinds[] = {kServiceDown,      kCheckFailing,     kService
                                   kRouteRefused,     kRoutePending,     kCaddyfileRefused,    kCertificateMissing,
                                   kNameMisdirected,  kDataUnprotected,  kPortSilent,          kDnsFailing,
                                   kLeaderUnstable,   kInstancesMissing, kPortReserved,        kVariableWithheld,
-                                  kUpgradeNotFinal,  kServerDiskSlow,   kServerStarved};
+                                  kUpgradeNotFinal,  kServerDiskSlow,   kServerStarved,       kAddressUnanswered,
+                                  kAddressConflict};
 
 }  // namespace steppe::conditions

@@ -4,6 +4,7 @@
 #include <array>
 
 #include "agent/schema/acl.pb.h"
+#include "agent/schema/addresses.pb.h"
 #include "agent/schema/api.pb.h"
 #include "agent/schema/backup_repositories.pb.h"
 #include "agent/schema/backups.pb.h"
@@ -55,7 +56,7 @@ constexpr auto kAll = list_of(
     kImageShares, kMachines, kChannel, kRollouts, kRolloutNodes, kLeases, kProfiles, kProfileTexts, kNetbootSettings,
     kNetbootRules, kOfferedImages, kNetbootPins, kNetbootSecrets, kContentBlobs, kContentTags, kContentSettings,
     kContentCollection, kNetbootOffers, kPowerControls, kWakeTargets, kJobReleases, kJobDevices, kDeviceVersions,
-    kPublicAddresses, kCatalogSettings, kIngressRoutes, kJobGrants);
+    kPublicAddresses, kCatalogSettings, kIngressRoutes, kJobGrants, kFloatingAddresses, kAddressReports);
 
 // Returns whether each name is used once, and each parent is listed before its children.
 constexpr bool is_well_ordered() {

@@ -208,6 +208,11 @@ inline constexpr ItemTable<std::string> kConnectNames{
 // The duty "ingress" also erases the row of a job that asks for no name any more.
 inline constexpr KeyedTable<keyed_by::JobPath, schema::IngressRoutes> kIngressRoutes{
     "ingress_routes", "JobMetadata", kBookkeeping, ends::kWithJob, kRestored};
+// By the address.
+inline constexpr ItemTable<schema::FloatingAddress> kFloatingAddresses{
+    "floating_address", "FloatingAddress", kUserData, ends::kByOwner, kNotInDrill};
+inline constexpr KeyedTable<keyed_by::Node, schema::AddressReport> kAddressReports{
+    "address_report", "NodeMetadata", kBookkeeping, ends::kWithNode, kRestored};
 
 // ---- Volumes and homes. Ids of several parts are made by volumes::key_of() ----
 
