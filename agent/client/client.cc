@@ -47,6 +47,12 @@ constexpr io::Backoff::Steps kRetrySteps{2 * kRetryBase, std::chrono::seconds(30
 constexpr size_t kAllocsPerFetch = 64;
 constexpr Duration kQuietAfterStart = std::chrono::milliseconds(200);
 
+io::Task<void> hand_over_and_end(io::Loop& loop, TaskVolumes* volumes, AllocRunner& alloc, io::Deadline deadline,
+                                 const log::Logger& logger) {
+  if (volumes != nullptr && !alloc.finished()) co_await await_handover(loop, *volumes, alloc.alloc(), logger);
+  co_await alloc.end_with_machine(std::move(deadline));
+}
+
 }  // namespace
 
 Client::Client(io::Loop& loop, Rng& rng, log::Logger logger, ClientConfig config, ServerLink& servers,
@@ -275,7 +281,7 @@ io::Task<void> Client::end_with_machine(io::Deadline deadline) {
   for (auto& [id, alloc] : allocs_) {
     if (config_.volumes != nullptr && !alloc->finished())
       ends.spawn(announce_shutdown(*config_.volumes, alloc->alloc(), to_tell, logger_));
-    ends.spawn(alloc->end_with_machine(deadline));
+    ends.spawn(hand_over_and_end(loop_, config_.volumes, *alloc, deadline, logger_));
   }
   co_await ends.join();
   if (config_.services != nullptr && heartbeat_ok_) co_await config_.services->flush(io::Deadline::in(loop_, std::chrono::seconds(1)));

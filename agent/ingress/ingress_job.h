@@ -23,6 +23,8 @@ struct JobSettings {
   std::string email;
   std::string node;  // the name of the one that it prefers
   std::string standby;  // the interval of its standby copies; empty: the cluster's setting
+  std::string floating_address;  // With one, it moves by itself.
+  std::string all_addresses;  // "on": it answers on all addresses of its node; empty: on the one of its ports
 
   // The job's meta has each under its key.
   struct Key {
@@ -31,17 +33,21 @@ struct JobSettings {
   };
 };
 
-inline constexpr JobSettings::Key kSettingKeys[] = {
-    {"image", &JobSettings::image},     {"acme_directory", &JobSettings::acme_directory},
-    {"acme_ca", &JobSettings::acme_ca}, {"email", &JobSettings::email},
-    {"node", &JobSettings::node},       {job_settings::kStandby.key, &JobSettings::standby}};
+inline constexpr JobSettings::Key kSettingKeys[] = {{"image", &JobSettings::image},
+                                                    {"acme_directory", &JobSettings::acme_directory},
+                                                    {"acme_ca", &JobSettings::acme_ca},
+                                                    {"email", &JobSettings::email},
+                                                    {"node", &JobSettings::node},
+                                                    {job_settings::kStandby.key, &JobSettings::standby},
+                                                    {"floating_address", &JobSettings::floating_address},
+                                                    {"all_addresses", &JobSettings::all_addresses}};
 
 // An empty value restores the default. kInvalid if no setting has that name.
 Result<> change_setting(JobSettings& settings, std::string_view name, std::string value);
 
 // Returns the job file. kInvalid names a setting that cannot be used.
 Result<std::string> job_text(const JobSettings& settings);
-// Whether this release or an earlier one has made the file from these settings, and nobody has changed it.
+// Whether some release has made the file, and nobody has changed more than its settings, which are `settings`.
 bool is_shipped_text(std::string_view text, const JobSettings& settings);
 
 }  // namespace steppe::ingress

@@ -7,6 +7,7 @@
 #include "agent/model/groups/service_state.h"
 #include "agent/model/groups/together.h"
 #include "agent/model/reschedule.h"
+#include "agent/model/standby/standby_policy.h"
 #include "agent/model/update_kind.h"
 #include "agent/scheduler/device_turns.h"
 #include "agent/scheduler/home_rule.h"
@@ -107,7 +108,8 @@ class GenericRun {
     if (run_.job == nullptr || run_.job->type() != "service") return found;
     for (const JobAlloc& item : allocs) {
       const schema::TaskGroup* group = run_.group_of(*run_.job, item.alloc->task_group());
-      if (group == nullptr || !model::tolerates_overlap(*run_.job, *group)) continue;
+      if (group == nullptr || group->count() != 1) continue;
+      if (!model::tolerates_overlap(*run_.job, *group) && !model::standby_policy(*run_.job, *group).overlaps) continue;
       if (hands_over(run_.snapshot, run_.view_of(*item.alloc))) found.push_back(item);
     }
     return found;

@@ -37,7 +37,7 @@ bool is_absent(const state::Snapshot& snapshot, std::string_view node_id) {
 
 // A `disconnect` block says what happens while a node is absent. It says nothing of drains and updates.
 bool waits_by_default(const HomeSeeker& seeker, std::string_view node_id) {
-  if (model::standby_policy(seeker.job, seeker.group).lease) return true;
+  if (model::standby_policy(seeker.job, seeker.group).is_automatic()) return true;
   if (seeker.group.count() != 1 && !model::stays_together(seeker.job)) return false;
   if (!cluster_settings::kWaitForHomes.is_on(seeker.snapshot)) return false;
   return !seeker.group.has_disconnect() || !is_absent(seeker.snapshot, node_id);

@@ -4,6 +4,7 @@
 #include <filesystem>
 #include <format>
 
+#include "agent/model/standby/standby_policy.h"
 #include "agent/model/update_kind.h"
 #include "agent/schema/node.pb.h"
 #include "agent/state/tables/item_index.h"
@@ -11,6 +12,7 @@
 #include "agent/volumes/homes.h"
 #include "agent/volumes/moves.h"
 #include "agent/volumes/rows.h"
+#include "agent/volumes/standby.h"
 #include "agent/volumes/together_homes.h"
 #include "init/sys/kernel/host_path.h"
 
@@ -131,6 +133,19 @@ void add_left_behind(const schema::Node& node, const schema::Home& home, NodeDat
   }
 }
 
+// A move would stop the instance, and a handover to its standby copy does not.
+bool leaves_by_handover(const state::Snapshot& snapshot, const VolumeGroup& data) {
+  if (data.homes.size() != 1) return false;
+  const schema::Home& home = data.homes.front();
+  const auto view = snapshot.job(home.namespace_(), home.job_id());
+  if (!view || view->stop()) return false;
+
+  const schema::Job job = view->decode();
+  const schema::TaskGroup* group = model::find_group(job, home.task_group());
+  return group != nullptr && group->count() == 1 && model::standby_policy(job, *group).overlaps &&
+         tables::kStandbys.find_or_new(snapshot, home_key(home)).row.has_moment();
+}
+
 }  // namespace
 
 bool drains_with_data(const schema::Node& node) {
@@ -222,7 +237,8 @@ NodeData data_of_drain(const state::Snapshot& snapshot, const schema::Node& node
 
   NodeData data = node_data(snapshot, node);
   for (VolumeGroup& group : data.groups) std::erase_if(group.volumes, stays);
-  std::erase_if(data.groups, [](const VolumeGroup& group) { return group.volumes.empty(); });
+  std::erase_if(data.groups,
+                [&](const VolumeGroup& group) { return group.volumes.empty() || leaves_by_handover(snapshot, group); });
   return data;
 }
 

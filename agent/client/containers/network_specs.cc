@@ -152,6 +152,7 @@ std::optional<network::Spec> group_network_spec(const schema::Allocation& alloc,
   if (block == nullptr || block->mode().empty() || block->mode() == "host") return std::nullopt;
   network::Spec out{.id = alloc.id(), .tenant = alloc.namespace_()};
   if (block->mode() == "none") return out;
+  out.wants_ipv6 = job_settings::kIpv6.of(*group_of(alloc)).is_on();
   out.mode = block->mode() == "bridge" ? network::Mode::kGroupBridge : network::Mode::kCni;
   if (out.mode == network::Mode::kCni) {
     out.cni_name = block->mode().substr(block->mode().find('/') + 1);

@@ -44,6 +44,7 @@ struct Spec {
   std::string cni_arguments;  // "KEY=value;KEY=value"
   std::string tenant = {};  // the namespace of its job; empty in the record of an earlier release
   Membership member = {};
+  bool wants_ipv6 = false;  // also on a bridge without an IPv6 subnet. The record has only the address.
 };
 
 // One network namespace. Its record on disk is how the next agent finds it again.

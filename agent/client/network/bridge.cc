@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <format>
 
+#include "init/base/text.h"
+#include "init/sys/kernel/host_file.h"
 #include "init/sys/kernel/network_namespace.h"
 
 namespace steppe::network {
@@ -37,7 +39,8 @@ Result<> configure_inside(const BridgeSettings& bridge, const Attachment& attach
   if (attachment.spec.member.is_like_docker)
     STEPPE_TRY_VOID(kernel::set_sysctl(std::format("net/ipv4/conf/{}/route_localnet", kInterface), "1"));
   STEPPE_TRY_VOID(inside.set_up(link, true));
-  for (const auto& [own, subnet] : {std::pair(attachment.ipv4, bridge.ipv4), std::pair(attachment.ipv6, bridge.ipv6)}) {
+  for (const auto& [own, subnet] :
+       {std::pair(attachment.ipv4, bridge.ipv4), std::pair(attachment.ipv6, ipv6_subnet_of(bridge))}) {
     if (own.size == 0) continue;
     STEPPE_TRY_VOID(inside.add_address(link, {own, subnet.length}));
     // Without a route, a connection to the outside fails at once. Answers at a mapped port need one.
@@ -48,7 +51,49 @@ Result<> configure_inside(const BridgeSettings& bridge, const Attachment& attach
   return {};
 }
 
+// `name` is below net/ipv6/conf. A kernel without IPv6 has no value.
+bool has_ipv6_setting(const std::string& name, std::string_view value) {
+  return trim(kernel::read_host_file("/proc/sys/net/ipv6/conf/" + name).value_or("")) == value;
+}
+
+// With accept_ra = 1, the kernel drops a link's advertised routes when forwarding is turned on.
+Result<> keep_advertised_routes(kernel::RouteSocket& host) {
+  STEPPE_TRY(const auto links, host.links());
+  std::vector<std::string> names{"default"};
+  for (const kernel::NetworkLink& link : links) names.push_back(link.name);
+
+  for (const std::string& name : names) {
+    if (!has_ipv6_setting(name + "/accept_ra", "1") || !has_ipv6_setting(name + "/forwarding", "0")) continue;
+    const Result<> set = kernel::set_sysctl(std::format("net/ipv6/conf/{}/accept_ra", name), "2");
+    if (!set.ok() && link_index(name) != 0) return set.error();
+  }
+  return {};
+}
+
+Result<> route_ipv6(kernel::RouteSocket& host, const BridgeSettings& bridge) {
+  const IpPrefix subnet = ipv6_subnet_of(bridge);
+  STEPPE_TRY_VOID(kernel::set_sysctl(std::format("net/ipv6/conf/{}/accept_dad", bridge.name), "0"));
+  STEPPE_TRY_VOID(host.add_address(link_index(bridge.name), {address_in(subnet, 1), subnet.length}));
+  return kernel::set_sysctl("net/ipv6/conf/all/forwarding", "1");
+}
+
 }  // namespace
+
+IpPrefix ipv6_subnet_of(const BridgeSettings& bridge) {
+  if (bridge.ipv6.address.size != 0) return bridge.ipv6;
+  const auto& ipv4 = bridge.ipv4.address.bytes;
+  return {{16, {0xfd, 0x73, 0x74, 0x65, ipv4[0], ipv4[1], ipv4[2], ipv4[3]}}, 64};
+}
+
+bool note_ipv6_use(std::vector<BridgeSettings>& bridges, const Attachment& attachment) {
+  for (BridgeSettings& bridge : bridges) {
+    if (bridge.ipv6.address.size != 0 || attachment.ipv6.size == 0 || !ipv6_subnet_of(bridge).contains(attachment.ipv6))
+      continue;
+    bridge.ipv6 = ipv6_subnet_of(bridge);
+    return true;
+  }
+  return false;
+}
 
 IpAddress address_in(const IpPrefix& subnet, uint32_t number) {
   IpAddress out = subnet.address;
@@ -107,11 +152,7 @@ Result<> Bridge::bring_up(kernel::RouteSocket& host) {
   STEPPE_TRY_VOID(kernel::set_sysctl(std::format("net/ipv4/conf/{}/route_localnet", settings_.name), "1"));
   // A task must not become the host's IPv6 router.
   (void)kernel::set_sysctl(std::format("net/ipv6/conf/{}/accept_ra", settings_.name), "0");
-  if (settings_.ipv6.address.size != 0) {
-    STEPPE_TRY_VOID(kernel::set_sysctl(std::format("net/ipv6/conf/{}/accept_dad", settings_.name), "0"));
-    STEPPE_TRY_VOID(host.add_address(link, {address_in(settings_.ipv6, 1), settings_.ipv6.length}));
-    STEPPE_TRY_VOID(kernel::set_sysctl("net/ipv6/conf/all/forwarding", "1"));
-  }
+  if (settings_.ipv6.address.size != 0) STEPPE_TRY_VOID(route_ipv6(host, settings_));
   return host.set_up(link, true);
 }
 
@@ -135,6 +176,18 @@ bool Bridge::take_address_of(const Attachment& last, Attachment& attachment) {
   attachment.ipv4 = last.ipv4;
   attachment.ipv6 = last.ipv6;
   return true;
+}
+
+Result<> Bridge::provide_ipv6(kernel::RouteSocket& host, Attachment& attachment) const {
+  if (settings_.ipv6.address.size != 0) return {};
+  attachment.ipv6 = {};
+  if (!attachment.spec.wants_ipv6 || !has_ipv6_setting(settings_.name + "/disable_ipv6", "0")) return {};
+
+  STEPPE_TRY_VOID(keep_advertised_routes(host));
+  STEPPE_TRY_VOID(route_ipv6(host, settings_));
+  attachment.ipv6 = ipv6_subnet_of(settings_).address;
+  std::copy_n(attachment.ipv4.bytes.begin(), 4, attachment.ipv6.bytes.end() - 4);
+  return {};
 }
 
 Result<> Bridge::borrow_address(Attachment& attachment) {

@@ -18,6 +18,11 @@ struct BridgeSettings {
 // The address `number` of a subnet; 1 is the bridge's own.
 kernel::IpAddress address_in(const kernel::IpPrefix& subnet, uint32_t number);
 
+// The bridge's IPv6 subnet. If none is configured, a unique local one (RFC 4193) for the namespaces that want IPv6.
+kernel::IpPrefix ipv6_subnet_of(const BridgeSettings& bridge);
+// Enters that subnet into the settings of the attachment's bridge, if it is the first to use it. Returns whether it is.
+bool note_ipv6_use(std::vector<BridgeSettings>& bridges, const Attachment& attachment);
+
 // The subnet that the bridge has already; else the first of 172.17.0.0/16 to 172.31.0.0/16 that overlaps neither `taken`
 // nor a route of the host. Blocks.
 Result<kernel::IpPrefix> choose_subnet(const std::string& bridge, const kernel::IpPrefix& taken);
@@ -39,6 +44,8 @@ class Bridge {
   Result<> take_address(Attachment& attachment);
   // Gives it the addresses of `last` if they are free, out of turn. Requires that disconnect() has removed its link.
   bool take_address_of(const Attachment& last, Attachment& attachment);
+  // Gives an attachment with an IPv4 address the IPv6 address that it wants, unless the host has IPv6 turned off.
+  Result<> provide_ipv6(kernel::RouteSocket& host, Attachment& attachment) const;
   // The highest free IPv4 address, out of turn.
   Result<> borrow_address(Attachment& attachment);
   void note_address(const Attachment& attachment) { used_.insert(attachment.ipv4.bytes); }

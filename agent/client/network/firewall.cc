@@ -113,6 +113,11 @@ Result<> Firewall::commit_or_rewrite(Batch batch) {
 }
 
 Result<> Firewall::map_ports(const Attachment& attachment) {
+  if (note_ipv6_use(bridges_, attachment)) {
+    STEPPE_TRY_VOID(rewrite());
+    STEPPE_TRY(host_rules_, open_host_rules(socket_, bridges_));
+  }
+
   Batch batch(NFPROTO_INET, table_);
   change(attachment, true, batch);
   return commit_or_rewrite(std::move(batch));
@@ -125,6 +130,7 @@ Result<> Firewall::unmap_ports(const Attachment& attachment) {
 }
 
 void Firewall::note_ports(const Attachment& attachment) {
+  note_ipv6_use(bridges_, attachment);
   Batch unsent(NFPROTO_INET, table_);
   change(attachment, true, unsent);
   changed_.clear();  // their flows go where they should

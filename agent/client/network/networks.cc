@@ -183,6 +183,7 @@ Result<> Networks::build(Attachment& attachment) {
     const Attachment* last = attachment.spec.member.closed() ? closed_.last_of(attachment.spec.member.role) : nullptr;
     if (last == nullptr || !bridge->take_address_of(*last, attachment))
       STEPPE_TRY_VOID(bridge->take_address(attachment));
+    STEPPE_TRY_VOID(bridge->provide_ipv6(*host_, attachment));
     for (const PortMap& port : attachment.spec.ports) {
       if (port.host.size != 16 || attachment.ipv6.size != 0) continue;
       return {Code::kInvalid, std::format("port {} is on the IPv6 address {}, and the bridge {} has no IPv6 subnet",

@@ -85,6 +85,25 @@ io::Task<void> announce_shutdown(TaskVolumes& volumes, const schema::Allocation&
   if (!told.ok()) logger.warn("the servers may take this shutdown for a failure", {{"error", told.error()}});
 }
 
+io::Task<void> await_handover(io::Loop& loop, TaskVolumes& volumes, const schema::Allocation& alloc,
+                              const log::Logger& logger) {
+  constexpr Duration kHandoverLimit = std::chrono::seconds(15), kHandoverPoll = std::chrono::milliseconds(250);
+  const schema::TaskGroup* group = group_of(alloc);
+  if (group == nullptr || !model::standby_policy(alloc.job(), *group).overlaps) co_return;
+
+  const std::string id = alloc.id();  // An update replaces `alloc`.
+  const io::Deadline limit = io::Deadline::in(loop, kHandoverLimit);
+  while (loop.now() < limit.at) {
+    const Result<> needed = co_await volumes.renew_lease(id, limit);
+    if (!needed.ok()) {
+      logger.info("the wait for a successor has ended", {{"alloc_id", id}, {"cause", needed.error()}});
+      co_return;
+    }
+    (void)co_await io::sleep_for(loop, kHandoverPoll, {});
+  }
+  logger.warn("no successor has become healthy before the shutdown", {{"alloc_id", id}});
+}
+
 std::unique_ptr<TaskHook> make_lease_hook(const TaskHookContext& context, const TaskInput& input,
                                           TaskVolumes& volumes) {
   const schema::TaskGroup* group = group_of(*input.alloc);

@@ -14,4 +14,9 @@ std::unique_ptr<TaskHook> make_lease_hook(const TaskHookContext& context, const 
 io::Task<void> announce_shutdown(TaskVolumes& volumes, const schema::Allocation& alloc, io::Deadline deadline,
                                  const log::Logger& logger);
 
+// Asks for a successor of an allocation that may overlap, while the machine shuts down. Returns when that serves, or
+// none can come, and after 15 s at the latest. Returns at once for other allocations.
+io::Task<void> await_handover(io::Loop& loop, TaskVolumes& volumes, const schema::Allocation& alloc,
+                              const log::Logger& logger);
+
 }  // namespace steppe::client

@@ -4,6 +4,8 @@
 
 #include "agent/client/templates/template_lookups.h"
 #include "agent/model/edge.h"
+#include "agent/model/settings/job_settings.h"
+#include "agent/model/update_kind.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/tenancy.pb.h"
 #include "init/frame/frame.h"
@@ -90,8 +92,10 @@ Result<ValuesByKey::value_type> value_in(const frame::Message& frame) {
 }  // namespace
 
 bool stores_values(const TaskInput& input) {
-  const std::string& type = input.alloc->job().type();
-  return model::is_edge(*input.node) && (type == "service" || type == "system");
+  const schema::Job& job = input.alloc->job();
+  const schema::TaskGroup* group = model::find_group(job, input.alloc->task_group());
+  const bool is_asked_for = group != nullptr && job_settings::kOffline.of(job, *group).is_on();
+  return (is_asked_for || model::is_edge(*input.node)) && (job.type() == "service" || job.type() == "system");
 }
 
 std::string encode_values(const ValuesByKey& values) {

@@ -31,12 +31,14 @@ inline constexpr Setting kStandbyPause{
 inline constexpr Setting kFailover{
     .key = "steppe_failover",
     .places = kJob | kGroup,
-    .type = {.words = {"auto", "manual"},
+    .type = {.words = {"auto", "manual", "overlap"},
              .min_duration = std::chrono::seconds(5),
              .max_duration = std::chrono::hours(1)},
     .fallback = "manual",
     .author = Author::kJobOrComposeFile,
-    .help = "Turns on [automatic failover](failover.md#automatic-failover), with this lease. \"auto\" is 30s",
+    .help =
+        "Turns on [automatic failover](failover.md#automatic-failover), with this lease. \"auto\" is 30s. "
+        "\"overlap\" needs [no lease](failover.md#instances-that-may-overlap)",
 };
 
 inline constexpr Setting kFailoverLoss{
@@ -260,6 +262,24 @@ inline constexpr Setting kInternal{
     .help = "Whether it reaches [only its peers and its node](compose-networks.md#internal-networks)",
 };
 
+inline constexpr Setting kIpv6{
+    .key = "steppe_ipv6",
+    .places = kGroup,
+    .type = {.is_switch = true},
+    .fallback = "off",
+    .help =
+        "Whether a group with `mode = \"bridge\"` has [IPv6](networking.md#bridges) on a bridge without such a subnet",
+};
+
+inline constexpr Setting kOffline{
+    .key = "steppe_offline",
+    .places = kJob | kGroup,
+    .type = {.is_switch = true},
+    .fallback = "off",
+    .help =
+        "Whether its node stores the tasks' variables on disk, to [start without servers](outages.md#after-a-reboot)",
+};
+
 inline constexpr Setting kPorts{
     .key = "steppe_ports",
     .places = kGroup,
@@ -361,12 +381,12 @@ inline constexpr Setting kUnpinnedDigest{
 };
 
 inline constexpr const Setting* kAll[] = {
-    &kStandby,   &kStandbyPause,  &kFailover,      &kFailoverLoss, &kBackup,        &kBackupDump, &kBackupLoad,
-    &kCache,     &kTogether,      &kInstances,     &kNetworks,     &kAliases,       &kAfter,      &kOnce,
-    &kCheck,     &kCheckInterval, &kCheckTimeout,  &kCheckRetries, &kAwaited,       &kAllDevices, &kPull,
-    &kLifeCycle, &kCompletes,     &kCheckDeadline, &kRevert,       &kCpuPercent,    &kNetworking, &kSharedNetworks,
-    &kInternal,  &kPorts,         &kAddress,       &kVerdict,      &kMaxFailures,   &kCompose,    &kEdition,
-    &kHostPaths, &kBindVolumes,   &kStopped,       &kOneOff,       &kUnpinnedDigest};
+    &kStandby,   &kStandbyPause,  &kFailover,      &kFailoverLoss, &kBackup,     &kBackupDump, &kBackupLoad,
+    &kCache,     &kTogether,      &kInstances,     &kNetworks,     &kAliases,    &kAfter,      &kOnce,
+    &kCheck,     &kCheckInterval, &kCheckTimeout,  &kCheckRetries, &kAwaited,    &kAllDevices, &kPull,
+    &kLifeCycle, &kCompletes,     &kCheckDeadline, &kRevert,       &kCpuPercent, &kNetworking, &kSharedNetworks,
+    &kInternal,  &kIpv6,          &kOffline,       &kPorts,        &kAddress,    &kVerdict,    &kMaxFailures,
+    &kCompose,   &kEdition,       &kHostPaths,     &kBindVolumes,  &kStopped,    &kOneOff,     &kUnpinnedDigest};
 
 // Returns null if the key is no setting.
 const Setting* find(std::string_view key);

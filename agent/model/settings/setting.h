@@ -26,7 +26,7 @@ inline constexpr Places kJob = 1, kGroup = 2, kTask = 4;
 // The forms that a value may have. They are tried in this order, and words match in any case.
 struct Type {
   bool is_switch = false;  // "on", "true", "off" or "false"
-  std::array<std::string_view, 2> words = {};
+  std::array<std::string_view, 3> words = {};
   Duration min_duration = {}, max_duration = {};
   uint64_t min_number = 0, max_number = 0;
   bool takes_percentage = false;

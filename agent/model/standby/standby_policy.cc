@@ -17,6 +17,14 @@ Result<> check_group_standby(const schema::Job& job, const schema::TaskGroup& gr
   if (job.type() != "service" && policy.wanted.value_or(false))
     return {Code::kInvalid, std::format("only a service has standby copies: remove meta {} and {}",
                                         job_settings::kStandby.key, job_settings::kFailover.key)};
+  if (!policy.overlaps) return {};
+
+  if (group.count() > 1 || job_settings::kTogether.of(job).is_on())
+    return {Code::kInvalid, std::format("meta {} = \"overlap\" is for one instance that stays together with no other",
+                                        job_settings::kFailover.key)};
+  if (job_settings::kFailoverLoss.of(job, group).duration)
+    return {Code::kInvalid, std::format("meta {} = \"overlap\" has no limit on loss: remove {}",
+                                        job_settings::kFailover.key, job_settings::kFailoverLoss.key)};
   return {};
 }
 
@@ -40,6 +48,9 @@ Result<StandbyPolicy> parse_standby_policy(const schema::Job& job, const schema:
                                              job_settings::kFailover.key, job_settings::kStandby.key));
 
   policy.wanted = true;
+  policy.overlaps = failover.word == "overlap";
+  if (policy.overlaps) return policy;
+
   policy.lease = failover.duration.value_or(kDefaultFailoverLease);
   if (loss.word == "any") return policy;
 

@@ -18,9 +18,11 @@ struct StandbyPolicy {
   std::optional<bool> wanted = {};  // absent: the cluster's setting decides
   Duration interval = std::chrono::minutes(5);
   Duration max_pause = std::chrono::milliseconds(250);
-  std::optional<Duration> lease = {};  // is set if the group fails over by itself
+  std::optional<Duration> lease = {};  // is set if the group fails over by itself, and has one writer at a time
   std::optional<Duration> max_loss = {};  // of such a failover; absent: any
+  bool overlaps = false;  // It fails over by itself without a lease, and may run twice for a while.
 
+  bool is_automatic() const { return lease || overlaps; }
   bool operator==(const StandbyPolicy&) const = default;
 };
 

@@ -154,7 +154,8 @@ std::string describe_stake(const state::Snapshot& snapshot, std::string_view key
   const std::optional<Duration> loss = volumes::data_loss(snapshot, set, any_time).least();
   std::string text = loss ? ". Going on without that node would lose " + volumes::describe_loss(loss) : "";
   const Result<> agreed = volumes::check_loss_is_agreed(snapshot, set, any_time);
-  if (set.policy.lease && !agreed.ok()) text += ". It does not fail over by itself, since " + agreed.error().message();
+  if (set.policy.is_automatic() && !agreed.ok())
+    text += ". It does not fail over by itself, since " + agreed.error().message();
   if (server::automatic_failover(snapshot, set, any_time) && !volumes::meets_former_home(set) &&
       set.standby.failover().status() != volumes::kFailoverFailed)
     text += ". It fails over by itself when its lease has ended";

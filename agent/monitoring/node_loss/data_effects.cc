@@ -45,7 +45,7 @@ void add_lost_volume(const Death& death, const std::string& space, const std::st
 }
 
 bool fails_over_unasked(const Death& death, const state::Snapshot& after, const DataSet& set) {
-  return set.policy.lease && !volumes::meets_former_home(set) &&
+  return (set.policy.overlaps || (set.policy.lease && !volumes::meets_former_home(set))) &&
          volumes::check_loss_is_agreed(death.before, set, death.now).ok() &&
          volumes::data_set(after, set.key()).allows(volumes::DataAction::kFailOverUnasked);
 }

@@ -1,6 +1,6 @@
 # Images in the cluster, and their way over its machines (docs/rollouts.md).
 steppe_room(agent/os/rollout
-  ROOMS agent/scheduler/leaving
+  ROOMS agent/volumes/sets agent/ingress agent/scheduler/leaving
         agent/fleets
         agent/state/edge
         agent/server/keyring agent/server/services agent/volumes

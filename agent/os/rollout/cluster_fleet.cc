@@ -15,6 +15,7 @@
 #include "agent/state/edge/edge_nodes.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
+#include "agent/volumes/sets/handover.h"
 #include "init/base/text.h"
 
 namespace steppe::rollout {
@@ -129,7 +130,8 @@ std::string ClusterFleet::drain_waits_for(const Member& member) {
 
 std::string ClusterFleet::why_drain_cannot_end(const Member& member) {
   for (const AllocView& alloc : snapshot_.allocs_by_node(node_id_of(member.row))) {
-    if (member.row.diskless() && !alloc.terminal() && volumes::is_at_home(snapshot_, alloc))
+    if (member.row.diskless() && !alloc.terminal() && volumes::is_at_home(snapshot_, alloc) &&
+        !volumes::can_hand_over(snapshot_, volumes::data_set(snapshot_, alloc)))
       return std::format("{} has its data in this machine's memory, so only a rollout with drain_force may reboot it",
                          alloc.name());
     if (alloc.terminal() || alloc.job().type() != JobType::kService || max_parallel_of(alloc) > 0) continue;

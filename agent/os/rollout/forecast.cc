@@ -4,7 +4,9 @@
 #include <format>
 #include <map>
 
+#include "agent/ingress/ingress_job.h"
 #include "agent/os/rollout/rehearsal.h"
+#include "agent/volumes/sets/handover.h"
 #include "init/io/wait.h"
 
 namespace steppe::rollout {
@@ -83,6 +85,21 @@ std::vector<std::vector<NodeId>> find_batches(const state::Snapshot& snapshot, S
   return batches;
 }
 
+void warn_of_sites(const state::Snapshot& snapshot, const std::vector<NodeId>& rebooting,
+                   schema::RolloutPlanReply& reply) {
+  for (const state::AllocView& alloc :
+       snapshot.allocs_by_job(ingress::kNamespace, ingress::kJob, state::Incarnation::kCurrent)) {
+    if (alloc.terminal() || !std::ranges::contains(rebooting, alloc.node_id())) continue;
+    const volumes::DataSet set = volumes::data_set(snapshot, alloc);
+    if (volumes::can_hand_over(snapshot, set)) continue;
+
+    reply.add_warnings(std::format("all sites of the ingress will be down while node {} reboots: {}",
+                                   snapshot.node(alloc.node_id())->name(),
+                                   set.policy.overlaps ? "no other node has a copy of its certificates"
+                                                       : "it moves only with `ingress enable -floating-address`"));
+  }
+}
+
 }  // namespace
 
 io::Task<endpoint::Outcome<schema::RolloutPlanReply>> forecast(io::Loop& loop, state::Store& store,
@@ -101,6 +118,8 @@ io::Task<endpoint::Outcome<schema::RolloutPlanReply>> forecast(io::Loop& loop, s
   std::vector<NodeId> leaving;  // the next ones last
   for (auto batch = batches.rbegin(); batch != batches.rend(); ++batch)
     leaving.insert(leaving.end(), batch->begin(), batch->end());
+  warn_of_sites(snapshot, leaving, reply);
+
   const size_t most = std::max<size_t>(1, kNodesScheduledOver / std::max<size_t>(1, snapshot.node_count()));
   for (size_t i = 0; i < batches.size(); ++i) {
     leaving.resize(leaving.size() - batches[i].size());

@@ -11,6 +11,7 @@
 #include "agent/state/edge/edge_nodes.h"
 #include "agent/state/writer.h"
 #include "agent/volumes/homes.h"
+#include "agent/volumes/sets/handover.h"
 #include "init/io/wait.h"
 
 namespace steppe::rollout {
@@ -18,6 +19,20 @@ namespace {
 
 // This bounds the cost of each turn when many nodes drain at once. Further jobs of theirs are not counted.
 constexpr size_t kEvalsForOtherDrains = 50;
+
+// Returns whether the allocation would go to its standby copy. The fork keeps it where it is.
+bool add_handover(const state::Snapshot& snapshot, const state::AllocView& alloc, schema::RolloutBatch& batch) {
+  if (!scheduler::awaits_new_home(snapshot, alloc)) return false;
+  const volumes::DataSet set = volumes::data_set(snapshot, alloc);
+  if (!volumes::can_hand_over(snapshot, set)) return false;
+
+  schema::RolloutMove& move = *batch.add_moves();
+  move.set_namespace_(std::string(alloc.ns()));
+  move.set_name(alloc.name());
+  move.set_from(std::string(snapshot.node(alloc.node_id())->name()));
+  move.set_to(set.standby.node_name());
+  return true;
+}
 
 }  // namespace
 
@@ -106,6 +121,7 @@ io::Task<Result<bool>> Rehearsal::replace(const std::vector<NodeId>& nodes, cons
     for (const state::AllocView& alloc : before.allocs_by_node(id)) {
       const auto job = before.job(alloc.ns(), alloc.job_id());
       if (alloc.terminal() || !job || job->stop() || job->type() != state::JobType::kService) continue;
+      if (!state::is_edge(node) && add_handover(before, alloc, batch)) continue;
       moving[JobName(alloc.ns(), alloc.job_id())][alloc.name()] = node.name();
       if (state::is_edge(node) || volumes::is_at_home(before, alloc) || stays_already.contains(alloc.id())) continue;
       (*marks.mutable_transitions())[alloc.id().text()].set_migrate(true);

@@ -14,7 +14,9 @@ namespace steppe::scheduler {
 std::set<AllocId> staying_on(const state::Snapshot& snapshot, const NodeId& node);
 
 // Whether the allocation runs on until its replacement is healthy. The scheduler places that beside it, and the drainer
-// then marks it for migration.
+// then marks it for migration. An instance that may overlap does so once a failover has moved its home, on any node.
 bool hands_over(const state::Snapshot& snapshot, const state::AllocView& alloc);
+// Whether it may overlap, and runs at its home. A drain leaves it there until a failover has moved that home.
+bool awaits_new_home(const state::Snapshot& snapshot, const state::AllocView& alloc);
 
 }  // namespace steppe::scheduler

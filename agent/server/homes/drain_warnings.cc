@@ -4,9 +4,11 @@
 #include <map>
 
 #include "agent/model/group_data.h"
+#include "agent/model/standby/standby_policy.h"
 #include "agent/model/update_kind.h"
 #include "agent/scheduler/home_rule.h"
 #include "agent/volumes/homes.h"
+#include "agent/volumes/sets/handover.h"
 
 namespace steppe::server {
 
@@ -22,6 +24,12 @@ void add_drain_warnings(const state::Snapshot& snapshot, const state::NodeView& 
     const schema::Job& job = known->second;
     const schema::TaskGroup* group = model::find_group(job, alloc.task_group());
     if (group == nullptr) continue;
+
+    if (model::standby_policy(job, *group).overlaps) {
+      if (volumes::is_at_home(snapshot, alloc) && !volumes::can_hand_over(snapshot, volumes::data_set(snapshot, alloc)))
+        reply.add_data_warnings(alloc.name() + " stops at the deadline, unless another node gets a copy of its data");
+      continue;
+    }
 
     const scheduler::HomeRule rule = scheduler::home_rule(snapshot, checker, job, *group, alloc.name());
     const bool follows = rule.data == model::kStickyDisk && group->ephemeral_disk().migrate();

@@ -208,6 +208,8 @@ class Planner {
       if (!paced_.contains(alloc.node_id()) || staying_.contains(alloc.id())) continue;
       if (group.count == 1 && scheduler::hands_over(snapshot_, alloc)) {
         hand_over(group, alloc);
+      } else if (group.count == 1 && scheduler::awaits_new_home(snapshot_, alloc)) {
+        continue;
       } else if (counts_for_drain(worth)) {
         if (spare-- > 0) mark(alloc);
       } else if (worth < DrainWorth::kUnheard || spare >= 0) {
@@ -322,6 +324,8 @@ std::vector<DrainWait> drain_waits(const state::Snapshot& snapshot, const NodeId
       out.push_back({alloc, "a batch job may run to its end, or to the deadline"});
     } else if (scheduler::hands_over(snapshot, alloc)) {
       out.push_back({alloc, "it runs until its replacement on another node is healthy (`job status` shows that)"});
+    } else if (scheduler::awaits_new_home(snapshot, alloc)) {
+      out.push_back({alloc, "it runs until another node has its data (`job home list` shows its copy)"});
     } else {
       const auto [at, first] = reasons.try_emplace(drain_group_key(alloc));
       if (first) at->second = why_group_holds(snapshot, look_at_drained_group(snapshot, alloc, {}, unheard));

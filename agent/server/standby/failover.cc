@@ -4,8 +4,10 @@
 #include <format>
 
 #include "agent/model/advice/command_line.h"
+#include "agent/scheduler/leaving/leaving.h"
 #include "agent/schema/node.pb.h"
 #include "agent/schema/plan.pb.h"
+#include "agent/server/core/eval_writes.h"
 #include "agent/server/homes/home_changes.h"
 #include "agent/server/standby/standby_rules.h"
 #include "agent/server/volumes/move_link.h"
@@ -27,21 +29,40 @@ volumes::DataSet set_of(const state::Snapshot& snapshot, const schema::InstanceN
   return volumes::data_set(snapshot, volumes::instance_key(instance));
 }
 
+bool may_overlap(const state::Snapshot& snapshot, const schema::InstanceName& instance,
+                 const schema::Failover& failover) {
+  return failover.automatic() && set_of(snapshot, instance).policy.overlaps;
+}
+
 // The scheduler replaces them, as after `alloc stop`.
-StandbyLink::Done replace_allocs(const StandbyLink& link, uint64_t placed_up_to) {
+StandbyLink::Done replace_allocs(const StandbyLink& link, std::function<bool(const state::AllocView&)> is_meant) {
   Core& core = link.context.core;
   schema::LogAllocDesiredTransition command;
   command.set_unix_ns(core.loop.wall().unix_ns);
 
   const state::Snapshot snapshot = core.store.snapshot();
   for (const state::AllocView& alloc : allocs_of(snapshot, set_of(snapshot, link.instance))) {
-    if (alloc.terminal() || alloc.migrate() || alloc.create_index() > placed_up_to) continue;
+    if (alloc.terminal() || alloc.migrate() || !is_meant(alloc)) continue;
     (*command.mutable_transitions())[alloc.id().text()].set_migrate(true);
     *command.add_evals() = new_eval(core, alloc.ns(), alloc.job_id(), "service", alloc.job().priority(), "alloc-stop");
   }
 
   if (!command.evals().empty())
     STEPPE_CO_TRY_VOID(co_await core.commands.request(schema::LOG_ALLOC_DESIRED_TRANSITION, command));
+  co_return Outcome<>();
+}
+
+// Nothing else tells the scheduler to place a successor beside an allocation that runs on.
+StandbyLink::Done ask_for_successor(const StandbyLink& link) {
+  Core& core = link.context.core;
+  const state::Snapshot snapshot = core.store.snapshot();
+  const auto job = snapshot.job(link.instance.namespace_(), link.instance.job_id());
+  if (!job) co_return Outcome<>();
+
+  std::vector<schema::Evaluation> evals;
+  evals.push_back(
+      new_eval(core, link.instance.namespace_(), link.instance.job_id(), "service", job->priority(), "node-drain"));
+  STEPPE_CO_TRY_VOID(co_await store_evals(core, std::move(evals)));
   co_return Outcome<>();
 }
 
@@ -202,8 +223,11 @@ StandbyLink::Done make_home(const StandbyLink& link, const schema::Failover& fai
   standby.row.clear_error();
 
   std::vector<schema::ItemWrite> writes;
-  for (const schema::Home& changed : homes_with_arrival(snapshot, std::move(home), arrived))
+  const bool releases_older = may_overlap(snapshot, link.instance, failover);
+  for (schema::Home& changed : homes_with_arrival(snapshot, std::move(home), arrived)) {
+    for (int i = 1; releases_older && i < changed.copies_size(); ++i) changed.mutable_copies(i)->set_released(true);
     std::ranges::move(writes_for(snapshot, changed), std::back_inserter(writes));
+  }
   writes.push_back(tables::kStandbys.put(key, standby.row, standby.index));
   const auto written = co_await link.context.commit(std::move(writes));
   co_return written.ok() ? Outcome<>() : Error(Code::kUnavailable, written.error().message());
@@ -242,7 +266,13 @@ StandbyLink::Done install_copy(const StandbyLink& link, const schema::Standby& s
   // A restore that has failed may have left its backup in the copy's place.
   if (failover.automatic() && inspected.moments(0).taken_at() < standby.moment().taken_at())
     co_return Error(Code::kDenied, "the node has an older copy than the servers know of");
-  STEPPE_CO_TRY_VOID(co_await replace_allocs(link, failover.start_index()));
+
+  const bool overlaps = may_overlap(snapshot(), link.instance, failover);
+  const auto is_in_the_way = [&](const state::AllocView& alloc) {
+    return alloc.create_index() <= failover.start_index() &&
+           (!overlaps || alloc.node_id().text() == failover.node_id());
+  };
+  STEPPE_CO_TRY_VOID(co_await replace_allocs(link, is_in_the_way));
   STEPPE_CO_TRY_VOID(check_ended(snapshot(), standby, since_renewal));
 
   for (const schema::MomentVolume& volume : inspected.moments(0).volumes()) {
@@ -272,7 +302,14 @@ StandbyLink::Done record_progress(const StandbyLink& link, const char* status, c
 
 // The allocations that were placed meanwhile wait at the old home, or have looked at the volumes before they were filled.
 StandbyLink::Done finish_failover(const StandbyLink& link, const schema::Failover& failover) {
-  STEPPE_CO_TRY_VOID(co_await replace_allocs(link, UINT64_MAX));
+  const state::Snapshot snapshot = link.context.core.store.snapshot();
+  const bool overlaps = may_overlap(snapshot, link.instance, failover);
+  const auto must_go = [&](const state::AllocView& alloc) {
+    return !overlaps || !scheduler::hands_over(snapshot, alloc);
+  };
+  STEPPE_CO_TRY_VOID(co_await replace_allocs(link, must_go));
+  if (overlaps) STEPPE_CO_TRY_VOID(co_await ask_for_successor(link));
+
   STEPPE_CO_TRY_VOID(co_await record_progress(link, volumes::kFailoverComplete, ""));
   link.context.core.log.info("an instance has failed over to its copy",
                              {{"instance", link.instance.name()}, {"node_id", failover.node_id()}});
@@ -325,6 +362,12 @@ io::Task<Outcome<>> advance_failover(VolumeContext& context, schema::Standby sta
     co_await link.release(failover.node_id());
   }
   co_return installed;
+}
+
+StandbyLink::Done stop_relieved(VolumeContext& context, schema::InstanceName instance, std::vector<AllocId> allocs) {
+  const StandbyLink link{context, std::move(instance), "", {}};
+  const auto is_listed = [&](const state::AllocView& alloc) { return std::ranges::contains(allocs, alloc.id()); };
+  co_return co_await replace_allocs(link, is_listed);
 }
 
 }  // namespace steppe::server

@@ -17,6 +17,9 @@
 //   5     allocations that waited meanwhile are placed anew, and the row says "complete"
 //
 // If step 2 or 3 fails for good, the row says "failed" and why, and the instance goes on at its old home.
+//
+// An automatic failover of an instance that may overlap stops nothing at the old home, and releases the copy there. The
+// scheduler places the successor beside an allocation that still runs, and the duty stops that one later.
 namespace steppe::server {
 
 // The write that begins a failover, of which the caller sets node_id, and replace or automatic. The duty "standby"
@@ -29,5 +32,8 @@ endpoint::Outcome<schema::ItemWrite> begin_failover(const state::Snapshot& snaps
 // the least time that has passed since the instance's lease was renewed. Loop thread.
 io::Task<endpoint::Outcome<>> advance_failover(VolumeContext& context, schema::Standby standby, Duration since_renewal,
                                                std::stop_token stop);
+
+// Stops these allocations of the instance's job, as `alloc stop` does. Loop thread.
+StandbyLink::Done stop_relieved(VolumeContext& context, schema::InstanceName instance, std::vector<AllocId> allocs);
 
 }  // namespace steppe::server

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "agent/scheduler/leaving/leaving.h"
 #include "agent/schema/backup_repositories.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/server/core/duty_list.h"
@@ -12,6 +13,7 @@
 #include "agent/state/tables/item_index.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/sets/data_loss.h"
+#include "agent/volumes/sets/handover.h"
 #include "agent/volumes/together_homes.h"
 
 namespace steppe::server {
@@ -24,6 +26,7 @@ constexpr Duration kLookPeriod = 10s, kLeasedLookPeriod = 500ms;
 constexpr Duration kFirstCopyDelay = 1min;  // also after a refresh that was interrupted
 constexpr Duration kFailoverPoll = 200ms, kFailedWorkRetry = 30s;
 constexpr Duration kAdoptionPeriod = 2s;
+constexpr Duration kUrgentCopyDelay = 2s, kShutdownNoteLife = 5s;
 
 // The restore of a backup reads the result of its failover from the row.
 bool is_read_by_restore(const state::Snapshot& snapshot, const schema::Failover& failover) {
@@ -41,6 +44,17 @@ std::optional<WallTime> outdated_at(const state::Snapshot& snapshot, const volum
   return std::max(stopped_at, volumes::restored_after_copy(set));
 }
 
+// A set that may overlap cannot leave its node without a copy. The images go with the copy once it has started at home.
+bool needs_copy_urgently(const state::Snapshot& snapshot, const volumes::DataSet& set) {
+  if (!set.policy.overlaps || set.homes.front().copies(0).alloc_id().empty()) return false;
+
+  const std::string& fault = set.standby.fault();
+  const bool may_succeed = fault.empty() || fault == volumes::standby_fault::kNoNode ||
+                           fault == volumes::standby_fault::kInterrupted ||
+                           fault == volumes::standby_fault::kSourceUnfit;
+  return may_succeed && set.standby.moment().left_out().empty() && !volumes::has_ready_copy(snapshot, set);
+}
+
 std::string key_of_alloc(const state::AllocView& alloc) {
   return volumes::key_of({alloc.ns(), alloc.job_id(), alloc.name()});
 }
@@ -55,6 +69,20 @@ Result<> StandbyDuty::renew_lease(const state::Snapshot& snapshot, const volumes
 
   STEPPE_TRY_VOID(check_lease(snapshot, set, alloc));
   renewals_[key_of_alloc(alloc)] = core_.loop.now();
+  return {};
+}
+
+Result<> StandbyDuty::note_shutdown(const state::Snapshot& snapshot, const volumes::DataSet& set,
+                                    const state::AllocView& alloc) {
+  if (set.state == volumes::DataState::kInstalling || scheduler::hands_over(snapshot, alloc)) return {};
+
+  const auto watch = watches_.find(set.key());
+  if (watch == watches_.end() || !scheduler::awaits_new_home(snapshot, alloc))
+    return {Code::kDenied, "the allocation is no longer needed"};
+  if (!volumes::can_hand_over(snapshot, set) && !set.standby.fault().empty())
+    return {Code::kDenied, "it has no copy: " + set.standby.error()};
+
+  watch->second.shuts_down_until = core_.loop.now() + kShutdownNoteLife;
   return {};
 }
 
@@ -119,7 +147,8 @@ io::Task<void> StandbyDuty::run(std::string key, std::function<StandbyLink::Done
   if (!done.ok()) watch.retry_at = core_.loop.now() + (goes_on ? kFailoverPoll : kFailedWorkRetry);
   if (watch.work == Work::kFailover && done.ok()) {
     watch.refreshed_at.reset();
-    watch.inherited = false;
+    watch.inherited = watch.has_tried_last_copy = false;
+    watch.shuts_down_until = {};
   }
   if (watch.work == Work::kRefresh) --refreshes_;
   watch.work = Work::kNone;
@@ -159,7 +188,8 @@ bool StandbyDuty::refresh_is_due(const state::Snapshot& snapshot, const StandbyP
 
   const bool has_grown =
       standby.fault().empty() && standby.moment().left_out().empty() && volumes::has_partial_copy(snapshot, plan.set);
-  const Duration wait = watch.retries_soon || has_grown ? std::min(policy.interval, kFirstCopyDelay) : policy.interval;
+  Duration wait = watch.retries_soon || has_grown ? std::min(policy.interval, kFirstCopyDelay) : policy.interval;
+  if (needs_copy_urgently(snapshot, plan.set)) wait = kUrgentCopyDelay;
   if (now >= *watch.refreshed_at + wait) return standby.has_moment() || !volumes::is_starting_up(snapshot, plan.set);
 
   watch.look_at = std::min(watch.look_at, *watch.refreshed_at + wait);
@@ -175,11 +205,42 @@ bool StandbyDuty::begin_automatic_failover(DutyPass& pass, const state::Snapshot
 
   const std::optional<schema::Failover> failover = automatic_failover(snapshot, set, core_.loop.wall());
   if (!failover || now < watch.retry_at) return false;
-  const Duration lease = std::max(*set.policy.lease, open_leases(snapshot, set).longest);
-  if ((watch.disk_died_at ? now - *watch.disk_died_at : since_renewal(set.key())) < lease_with_margin(lease))
-    return false;
+  const Duration lease = std::max(set.policy.lease.value_or(Duration()), open_leases(snapshot, set).longest);
+  const Duration waited = watch.disk_died_at ? now - *watch.disk_died_at : since_renewal(set.key());
+  return waited >= lease_with_margin(lease) && begin(pass, snapshot, set, *failover);
+}
 
-  const auto write = begin_failover(snapshot, set.anchor, *failover, core_.rng);
+// Returns whether it has started work. An older copy will do if the last one fails.
+bool StandbyDuty::advance_handover(DutyPass& pass, const state::Snapshot& snapshot, const StandbyPlan& plan,
+                                   Watch& watch) {
+  const volumes::DataSet& set = plan.set;
+  const MonoTime now = core_.loop.now();
+  if (now < watch.retry_at) return false;
+
+  if (const std::vector<AllocId> relieved = relieved_allocs(snapshot, set); !relieved.empty()) {
+    start(pass, set.key(), Work::kRelieve, [this, anchor = set.anchor, relieved](const std::stop_token&) {
+      return stop_relieved(context_, anchor, relieved);
+    });
+    return true;
+  }
+
+  const bool leaves = now < watch.shuts_down_until || volumes::must_leave_home(snapshot, set);
+  if (!leaves || plan.need != StandbyPlan::Need::kRefresh) {
+    watch.has_tried_last_copy = false;
+    return false;
+  }
+
+  if (!std::exchange(watch.has_tried_last_copy, true)) {
+    start(pass, set.key(), Work::kRefresh, std::bind_front(&StandbyDuty::refresh, this, plan));
+    return true;
+  }
+  const std::optional<schema::Failover> failover = planned_handover(snapshot, set);
+  return failover && begin(pass, snapshot, set, *failover);
+}
+
+bool StandbyDuty::begin(DutyPass& pass, const state::Snapshot& snapshot, const volumes::DataSet& set,
+                        const schema::Failover& failover) {
+  const auto write = begin_failover(snapshot, set.anchor, failover, core_.rng);
   if (write.ok())
     start(pass, set.key(), Work::kBeginFailover,
           [this, begun = *write](const std::stop_token&) { return commit(begun); });
@@ -200,9 +261,11 @@ void StandbyDuty::look(DutyPass& pass, const state::Snapshot& snapshot, const st
   }
 
   const StandbyPlan plan = plan_standby(snapshot, key);
-  const bool is_leased = plan.set.policy.lease && plan.set.key() == key;
-  watch.look_at = now + (is_leased ? kLeasedLookPeriod : kLookPeriod);
-  if (is_leased && begin_automatic_failover(pass, snapshot, plan.set, watch)) return;
+  const bool is_automatic = plan.set.policy.is_automatic() && plan.set.key() == key;
+  watch.yields_to_failover = plan.set.policy.overlaps && plan.need == StandbyPlan::Need::kRefresh;
+  watch.look_at = now + (is_automatic ? kLeasedLookPeriod : kLookPeriod);
+  if (is_automatic && begin_automatic_failover(pass, snapshot, plan.set, watch)) return;
+  if (is_automatic && plan.set.policy.overlaps && advance_handover(pass, snapshot, plan, watch)) return;
 
   const bool has_new_fault =
       row && !plan.unfit.empty() && standby.error() != plan.unfit && plan.set.state == plan.set.home_state;
@@ -263,6 +326,10 @@ void StandbyDuty::attend(DutyPass& pass, const std::string& key) {
   const bool has_changed =
       pass.changes.keys(tables::kStandbys).contains(key) || pass.changes.keys(tables::kHomes).contains(key);
   if (has_changed && is_failing_over(snapshot, key)) watch.cancel.request_stop();
+  if (!watch.yields_to_failover) return;
+
+  looks_.set(key, core_.loop.now() + kLeasedLookPeriod);
+  if (volumes::data_set(snapshot, key).state == volumes::DataState::kAway) watch.cancel.request_stop();
 }
 
 io::Task<endpoint::Outcome<>> StandbyDuty::pass(DutyPass& pass) {

@@ -12,11 +12,13 @@
 #include "agent/scheduler/leaving/leaving.h"
 #include "agent/schema/node.pb.h"
 #include "agent/server/volumes/move_targets.h"
+#include "agent/state/row_facts.h"
 #include "agent/state/settings/cluster_settings.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/rows.h"
 #include "agent/volumes/sets/data_loss.h"
+#include "agent/volumes/sets/handover.h"
 #include "agent/volumes/together_homes.h"
 #include "init/base/assert.h"
 
@@ -72,6 +74,20 @@ bool waits_out_a_rollout(const state::Snapshot& snapshot, const volumes::DataSet
   return std::ranges::any_of(allocs_of(snapshot, set), [&](const state::AllocView& alloc) {
     return !alloc.terminal() && scheduler::staying_on(snapshot, alloc.node_id()).contains(alloc.id());
   });
+}
+
+schema::Failover unasked_failover(const state::Snapshot& snapshot, const volumes::DataSet& set) {
+  schema::Failover failover;
+  failover.set_node_id(set.standby.node_id());
+  failover.set_automatic(true);
+  failover.set_replace(holds_only_released_data(snapshot, set));
+  return failover;
+}
+
+// Where no node judges an allocation's health, running is healthy.
+bool is_serving(const state::AllocView& alloc) {
+  if (alloc.terminal() || alloc.migrate() || alloc.client_status() != state::ClientStatus::kRunning) return false;
+  return alloc.healthy().value_or(alloc.deployment_id().nil() && !state::has_deployment_status(alloc));
 }
 
 }  // namespace
@@ -166,8 +182,8 @@ bool holds_only_released_data(const state::Snapshot& snapshot, const volumes::Da
     for (const schema::Home& other : there) {
       const schema::HomeCopy& copy = *volumes::copy_on(other, standby.node_id());
       if (std::ranges::none_of(copy.data(), std::bind_front(volumes::is_same_data, std::cref(volume.data())))) continue;
-      if (!copy.released() || !std::ranges::contains(set.homes, volumes::home_key(other), volumes::home_key))
-        return false;
+      const bool is_given_up = copy.released() || set.policy.overlaps;
+      if (!is_given_up || !std::ranges::contains(set.homes, volumes::home_key(other), volumes::home_key)) return false;
       released = true;
     }
     return released;
@@ -190,25 +206,49 @@ bool is_on_dead_disk(const state::Snapshot& snapshot, const volumes::DataSet& se
 
 std::optional<schema::Failover> automatic_failover(const state::Snapshot& snapshot, const volumes::DataSet& set,
                                                    WallTime now) {
-  if (!set.policy.lease || !set.allows(volumes::DataAction::kFailOverUnasked)) return std::nullopt;
+  if (!set.policy.is_automatic() || !set.allows(volumes::DataAction::kFailOverUnasked)) return std::nullopt;
   if (node_is_up(snapshot, set.node_id()) && !is_on_dead_disk(snapshot, set)) return std::nullopt;
 
   const schema::Home& home = set.homes.front();
   if (snapshot.job(home.namespace_(), home.job_id())->stop()) return std::nullopt;
-  if (volumes::data_at_stake(snapshot, home).empty() || waits_out_a_rollout(snapshot, set)) return std::nullopt;
+  if (volumes::data_at_stake(snapshot, home).empty()) return std::nullopt;
   if (!volumes::check_loss_is_agreed(snapshot, set, now).ok()) return std::nullopt;
+  if (set.policy.overlaps) return unasked_failover(snapshot, set);
+  if (waits_out_a_rollout(snapshot, set)) return std::nullopt;
 
   // Only a lease shows that the instance runs no longer. An earlier release takes the job's key for any other.
   const std::string& writer = home.copies(0).alloc_id();
   const bool enforced = takes_standby_orders(volumes::find_node(snapshot, set.node_id())->decode());
   const bool known = writer.empty() || volumes::find_alloc(snapshot, writer);
   if (!enforced || !known || !open_leases(snapshot, set).all_leased) return std::nullopt;
+  return unasked_failover(snapshot, set);
+}
 
-  schema::Failover failover;
-  failover.set_node_id(set.standby.node_id());
-  failover.set_automatic(true);
-  failover.set_replace(holds_only_released_data(snapshot, set));
-  return failover;
+std::optional<schema::Failover> planned_handover(const state::Snapshot& snapshot, const volumes::DataSet& set) {
+  if (!volumes::can_hand_over(snapshot, set) || !is_to_run(snapshot, set.homes.front())) return std::nullopt;
+
+  // The scheduler places no successor beside an allocation that a deployment has yet to judge.
+  if (volumes::is_starting_up(snapshot, set)) return std::nullopt;
+  return unasked_failover(snapshot, set);
+}
+
+std::vector<AllocId> relieved_allocs(const state::Snapshot& snapshot, const volumes::DataSet& set) {
+  std::vector<AllocId> relieved;
+  if (!set.policy.overlaps || set.home_state == volumes::DataState::kHomeless) return relieved;
+
+  const std::vector<state::AllocView> allocs = allocs_of(snapshot, set);
+  for (const state::AllocView& alloc : allocs) {
+    if (alloc.terminal() || alloc.migrate() || alloc.node_id().text() == set.node_id()) continue;
+    const auto home = volumes::find_home(snapshot, alloc);
+    if (!home || volumes::data_at_stake(snapshot, *home).empty()) continue;
+
+    const auto succeeds_it = [&](const state::AllocView& other) {
+      return other.name() == alloc.name() && other.node_id().text() == set.node_id() && is_serving(other);
+    };
+    const bool is_needed = scheduler::hands_over(snapshot, alloc) && std::ranges::none_of(allocs, succeeds_it);
+    if (!is_needed && !volumes::is_at_home(snapshot, alloc)) relieved.push_back(alloc.id());
+  }
+  return relieved;
 }
 
 void note_renewal(const model::StandbyPolicy& policy, WallTime now, schema::Standby& row) {

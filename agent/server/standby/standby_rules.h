@@ -57,6 +57,11 @@ bool is_on_dead_disk(const state::Snapshot& snapshot, const volumes::DataSet& se
 std::optional<schema::Failover> automatic_failover(const state::Snapshot& snapshot, const volumes::DataSet& set,
                                                    WallTime now);
 
+// The failover by which the set leaves a sound home, if that can begin now.
+std::optional<schema::Failover> planned_handover(const state::Snapshot& snapshot, const volumes::DataSet& set);
+// The allocations that a handover has left running at a former home, and that are no longer needed.
+std::vector<AllocId> relieved_allocs(const state::Snapshot& snapshot, const volumes::DataSet& set);
+
 // kDenied unless the allocation, which is of that set, may run on.
 Result<> check_lease(const state::Snapshot& snapshot, const volumes::DataSet& set, const state::AllocView& alloc);
 // Enters a renewal into the row. It is dated ahead, so that only few renewals change the row.

@@ -261,6 +261,12 @@ Standbys::Done Standbys::renew_lease(const schema::FailoverLeaseRequest& request
   if (!alloc || alloc->node_id() != node.id()) co_return endpoint::not_found("alloc");
 
   const volumes::DataSet set = volumes::data_set(snapshot, *alloc);
+  if (set.policy.overlaps && request.shuts_down()) {
+    const Result<> waits = duty_.note_shutdown(snapshot, set, *alloc);
+    if (!waits.ok()) co_return bad_request(waits.error().message());
+    co_return Outcome<>();
+  }
+
   const Result<> renewed = duty_.renew_lease(snapshot, set, *alloc);
   if (!renewed.ok()) co_return bad_request(renewed.error().message());
   if (!set.standby.has_instance() || set.node_id() != request.node_id()) co_return Outcome<>();

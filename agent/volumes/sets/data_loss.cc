@@ -83,6 +83,7 @@ Result<> check_loss_is_agreed(const state::Snapshot& snapshot, const DataSet& se
 
   const std::optional<Duration> loss = data_loss(snapshot, set, now).by_failover;
   if (!loss) return {Code::kDenied, "no node that is up has a whole and sound copy"};
+  if (set.policy.overlaps) return {};
   if (*loss > Duration() && (set.standby.shut_down() || stopped_at(snapshot, set)))
     return {Code::kDenied, "its stop was planned, and the copy is from before that"};
   if (set.policy.max_loss && *loss > *set.policy.max_loss)

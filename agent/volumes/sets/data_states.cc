@@ -24,7 +24,7 @@ constexpr auto state_table() {
   using enum DataAction;
   using enum DataState;
   return std::to_array<StateRow>({
-      {kSound, "sound", {kRun, kCopy, kBackUp, kMove, kFailOver, kRestore}},
+      {kSound, "sound", {kRun, kCopy, kBackUp, kMove, kFailOver, kHandOver, kRestore}},
       {kMoving, "moving", {kRun, kCopy, kBackUp, kMove, kFailOver}},
       {kStrayed, "strayed", {kRun, kBackUp, kMove, kFailOver, kRestore}},
       {kFailing, "failing", {kRun, kBackUp, kMove, kFailOver, kFailOverUnasked, kRestore}},
@@ -54,7 +54,8 @@ static_assert(only_before(DataState::kRestoring, DataAction::kMove));
 static_assert(only_before(DataState::kRestoring, DataAction::kFailOver));
 static_assert(only_before(DataState::kRestoring, DataAction::kRestore));
 static_assert(only_before(DataState::kInstalling, DataAction::kRun));
-// A home that can still be copied is never given up unasked.
+static_assert(only_before(DataState::kMoving, DataAction::kHandOver));
+// A home that can still be copied is never given up unasked, except by a handover, which copies it first.
 static_assert(std::ranges::none_of(kStateTable, [](const StateRow& row) {
   return row.has(DataAction::kCopy) && row.has(DataAction::kFailOverUnasked);
 }));
