@@ -7,12 +7,15 @@
 #include "init/base/bytes.h"
 #include "init/base/text.h"
 #include "init/json/writer.h"
+#include "init/sys/kernel/ip_prefix.h"
 
 namespace steppe::ingress {
 namespace {
 
-// `ingress enable` takes a job that differs from this text for the owner's edit. When kJobRest changes after a release,
-// add the released one to kEarlierRests.
+// A file has its settings in its meta, and there also a checksum of all its other lines. Any release can therefore tell
+// whether the owner has edited it.
+constexpr std::string_view kChecksumKey = "file_checksum", kEndOfMeta = "\n  }\n";
+
 constexpr std::string_view kJobHead =
     R"(# Serves HTTPS for the services whose tags ask for a name. `steppe ingress enable -print` prints this file.
 job "ingress" {
@@ -22,14 +25,12 @@ job "ingress" {
   meta {
 )";
 
-constexpr std::string_view kJobRest = R"hcl(
-  group "ingress" {
-    network {
-      port "http" { static = 80 }
+constexpr std::string_view kJobRest = R"hcl(      port "http" { static = 80 }
       port "https" { static = 443 }
     }
 
     update { min_healthy_time = "2s" }
+    migrate { min_healthy_time = "2s" }
 
     restart {
       attempts = 5
@@ -46,7 +47,7 @@ constexpr std::string_view kJobRest = R"hcl(
       check {
         type     = "tcp"
         port     = "http"
-        interval = "10s"
+        interval = "1s"
         timeout  = "5s"
       }
     }
@@ -87,8 +88,8 @@ constexpr std::string_view kJobRest = R"hcl(
 
 std::string job_rest() { return std::format("{}{}    }}\n  }}\n}}\n", kJobRest, caddy_templates()); }
 
-// The size and the CRC-32C of kJobRest in release 0.2.0.
-constexpr std::pair<size_t, uint32_t> kEarlierRests[] = {{3623, 0x580b84b8}};
+// The files from before the checksum, by the size and the CRC-32C of what follows their affinity.
+constexpr std::pair<size_t, uint32_t> kEarlierRests[] = {{3623, 0x580b84b8}, {4913, 0x9270e046}};
 
 // Settings pass through HCL and a Caddyfile unquoted.
 bool is_plain(std::string_view text, std::string_view white_space) {
@@ -113,7 +114,60 @@ Result<> check_settings(const JobSettings& settings) {
     return {Code::kInvalid, "the ACME directory must be a URL that begins with https://"};
   if (!settings.email.empty() && !settings.email.contains('@'))
     return {Code::kInvalid, std::format("\"{}\" is no e-mail address", settings.email)};
+  if (!settings.floating_address.empty() && !kernel::IpAddress::parse(settings.floating_address).ok())
+    return {Code::kInvalid, std::format("\"{}\" is no IP address", settings.floating_address)};
+  if (!settings.all_addresses.empty() && settings.all_addresses != "on")
+    return {Code::kInvalid, "all_addresses must be \"on\" or empty"};
   return {};
+}
+
+std::string meta_line(std::string_view key, std::string_view value) {
+  std::string line = std::format("    {:14} = ", key);
+  json::append_quoted(&line, value);
+  return line + "\n";
+}
+
+std::string job_head(const JobSettings& settings) {
+  std::string out(kJobHead);
+  for (const JobSettings::Key& key : kSettingKeys) {
+    if (!(settings.*key.member).empty()) out += meta_line(key.name, settings.*key.member);
+  }
+  out += "  }\n";
+
+  // A constraint would forbid a failover.
+  if (settings.node.empty()) return out;
+  return out + "\n  affinity {\n    attribute = \"${node.unique.name}\"\n    value     = \"" + settings.node +
+         "\"\n    weight    = 100\n  }\n";
+}
+
+// Ends inside the group's network block.
+std::string group_head(const JobSettings& settings) {
+  const bool has_bridge = !settings.all_addresses.empty();
+  std::string out = "\n  group \"ingress\" {\n    meta {\n";
+  const auto add = [&](const job_settings::Setting& setting, std::string_view value) {
+    out += std::format("      {:15} = \"{}\"\n", setting.key, value);
+  };
+
+  add(job_settings::kOffline, "on");
+  if (has_bridge) add(job_settings::kIpv6, "on");
+  if (!settings.floating_address.empty()) {
+    add(job_settings::kAddress, settings.floating_address);
+    add(job_settings::kFailover, "overlap");
+  }
+  return out + "    }\n\n    network {\n" + (has_bridge ? "      mode = \"bridge\"\n" : "");
+}
+
+std::string checksum_line(std::string_view text) {
+  const size_t end = std::min(text.find(kEndOfMeta), text.size());
+  std::string covered;
+  for (const std::string_view line : split(text.substr(0, end), '\n')) {
+    const std::string_view key = trim(line.substr(0, line.find('=')));
+    if (key != kChecksumKey && !std::ranges::contains(kSettingKeys, key, &JobSettings::Key::name))
+      covered += std::format("{}\n", line);
+  }
+
+  covered += text.substr(end);
+  return meta_line(kChecksumKey, std::format("{:08x}", crc32c(as_bytes(covered))));
 }
 
 }  // namespace
@@ -133,34 +187,18 @@ Result<> change_setting(JobSettings& settings, std::string_view name, std::strin
 Result<std::string> job_text(const JobSettings& settings) {
   STEPPE_TRY_VOID(check_settings(settings));
 
-  std::string out(kJobHead);
-  for (const JobSettings::Key& key : kSettingKeys) {
-    if ((settings.*key.member).empty()) continue;
-    out += std::format("    {:14} = ", key.name);
-    json::append_quoted(&out, settings.*key.member);
-    out += "\n";
-  }
-  out += "  }\n";
-
-  // A constraint would forbid a failover.
-  if (!settings.node.empty()) {
-    out += std::format(
-        "\n  affinity {{\n    attribute = \"${{node.unique.name}}\"\n    value     = \"{}\"\n    weight    = 100\n  "
-        "}}\n",
-        settings.node);
-  }
-  return out + job_rest();
+  std::string text = job_head(settings) + group_head(settings) + job_rest();
+  text.insert(text.find(kEndOfMeta) + 1, checksum_line(text));
+  return text;
 }
 
 bool is_shipped_text(std::string_view text, const JobSettings& settings) {
-  const Result<std::string> current = job_text(settings);
-  if (!current.ok()) return false;
+  if (text.contains(checksum_line(text))) return true;
 
-  const std::string_view head = std::string_view(*current).substr(0, current->size() - job_rest().size());
+  const std::string head = job_head(settings);
   if (!text.starts_with(head)) return false;
-
   const std::string_view rest = text.substr(head.size());
-  return rest == job_rest() || std::ranges::contains(kEarlierRests, std::pair(rest.size(), crc32c(as_bytes(rest))));
+  return std::ranges::contains(kEarlierRests, std::pair(rest.size(), crc32c(as_bytes(rest))));
 }
 
 }  // namespace steppe::ingress

@@ -4,6 +4,7 @@
 #include <format>
 #include <set>
 
+#include "agent/cli/address/commands.h"
 #include "agent/cli/core/input_file.h"
 #include "agent/cli/core/shared_flags.h"
 #include "agent/ingress/ingress_job.h"
@@ -22,7 +23,8 @@ namespace {
 using ingress::JobSettings;
 
 constexpr Duration kAddressWait = std::chrono::seconds(20), kAddressPoll = std::chrono::milliseconds(300);
-constexpr std::string_view kSettingFlags[] = {"acme-directory", "acme-ca", "email", "image", "node"};
+constexpr std::string_view kSettingFlags[] = {"acme-directory", "acme-ca",          "email",        "image",
+                                              "node",           "floating-address", "all-addresses"};
 
 http::Query in_ingress_space() { return in_space(std::string(ingress::kNamespace)); }
 std::string ingress_job_path() { return std::format("/v1/job/{}", ingress::kJob); }
@@ -97,6 +99,7 @@ Result<> apply_flags(const Flags& flags, JobSettings& settings) {
     if (!flags.given(flag)) continue;
 
     std::string value = flags.text(flag);
+    if (key.member == &JobSettings::all_addresses) value = flags.on(flag) ? "on" : "";
     if (key.member == &JobSettings::acme_ca && !value.empty()) {
       STEPPE_TRY(value, read_input_file(value, Bytes::kib(32), Input::kLooseText));
     }
@@ -110,6 +113,7 @@ io::Task<Result<std::string>> ingress_file(Context& context, const Flags& flags)
   schema::Job running;
   STEPPE_CO_TRY(const bool exists, co_await read_if_there(context, ingress_job_path(), in_ingress_space(), &running));
   JobSettings settings = settings_in(running);
+  if (!exists) settings.all_addresses = "on";
 
   if (exists && !flags.on("replace")) {
     schema::JobSubmission file;
@@ -183,6 +187,12 @@ io::Task<int> enable_ingress(Context& context, const Flags& flags) {
 
   Result<schema::Job> job = jobspec::parse("ingress.nomad.hcl", *text, {});
   if (!job.ok()) co_return fail(context, "reading the ingress's job", job.error());
+  if (const std::string address = settings_in(*job).floating_address;
+      flags.given("floating-address") && !address.empty()) {
+    const Result<std::string> declared = co_await declare_address(context, address, std::string(ingress::kNamespace));
+    if (!declared.ok()) co_return fail(context, "declaring the floating address", declared.error());
+  }
+
   schema::JobRegisterRequest request;
   *request.mutable_job() = *std::move(job);
   request.mutable_submission()->set_source(*text);
@@ -219,6 +229,10 @@ void tell_how_to_enable(Context& context, const JobSettings& settings) {
   for (const JobSettings::Key& key : ingress::kSettingKeys) {
     std::string flag(key.name);
     std::ranges::replace(flag, '_', '-');
+    if (key.member == &JobSettings::all_addresses) {
+      if (settings.all_addresses.empty()) command += " -all-addresses=false";
+      continue;
+    }
     if (!std::ranges::contains(kSettingFlags, flag) || settings.*key.member == defaults.*key.member) continue;
     command += std::format(" -{} {}", flag,
                            key.member == &JobSettings::acme_ca ? "acme-ca.pem" : as_shell_word(settings.*key.member));
@@ -373,6 +387,8 @@ void add_ingress_commands(std::vector<Command>& all) {
       {"acme-directory", kText, "URL of the authority's ACME directory (default: Let's Encrypt's)"},
       {"acme-ca", kText, "PEM file by which that URL's server is trusted"},
       {"node", kText, "name of the node to prefer for the first start"},
+      {"floating-address", kText, "a free address of the nodes' network, with which the ingress moves by itself"},
+      {"all-addresses", kSwitch, "answer on all addresses of the node (default for a new ingress)"},
       {"image", kText, "another image of Caddy, such as a pushed one"},
       {"print", kSwitch, "print the job file, and run nothing"},
       {"replace", kSwitch, "drop changes that were made to the job file"},

@@ -9,6 +9,7 @@
 #include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
 #include "agent/server/core/query.h"
+#include "agent/server/ingress/mobility.h"
 #include "agent/server/tenancy/variable_rules.h"
 #include "agent/services/catalog/catalog.h"
 #include "agent/state/tables/tables.h"
@@ -92,7 +93,8 @@ RouteKeeper::Done RouteKeeper::status(const schema::IngressStatusRequest& reques
   reply.set_enabled(is_enabled(snapshot));
   if (const std::optional<Place> place = reply.enabled() ? place_of_ingress(core_.services()) : std::nullopt) {
     reply.set_node_name(place->node_name);
-    reply.set_address(place->https.ip);
+    const std::string floating = floating_address_of_ingress(snapshot);
+    reply.set_address(floating.empty() ? place->https.ip : floating);
     reply.set_https_port(place->https.port);
   }
 
@@ -195,6 +197,7 @@ RouteKeeper::Done RouteKeeper::pass(server::DutyPass& pass) {
     if (old == before.end() || old->second.SerializeAsString() != row.SerializeAsString())
       batch.put(tables::kIngressRoutes, id, row);
   }
+  copy_new_certificates(snapshot, table.rows, before, batch);
   pass.rest = (core_.loop.now() - began) * kRestPerWork;
 
   if (!batch.empty()) STEPPE_CO_TRY_VOID(co_await batch.commit(core_));

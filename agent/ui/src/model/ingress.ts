@@ -5,7 +5,16 @@ import type { Job } from "../api/types";
 import { jobPath, sourceOf, startJob } from "./job_actions";
 
 export const INGRESS = { ID: "ingress", Namespace: "steppe" };
-const SETTINGS = ["image", "acme_directory", "acme_ca", "email", "node", "steppe_standby"];
+const SETTINGS = [
+  "image",
+  "acme_directory",
+  "acme_ca",
+  "email",
+  "node",
+  "steppe_standby",
+  "floating_address",
+  "all_addresses",
+];
 const MAX_VERSIONS_BACK = 5;
 
 export type Settings = Partial<Record<string, string>>;
@@ -73,6 +82,7 @@ export async function enableIngress(entered: Settings, { nodes, replace }: { nod
   // With one node, a job that asks for a copy would be a lasting warning.
   const { JobHCL: Source } = await render({
     ...before,
+    ...(!job && { all_addresses: "on" }),
     ...(nodes > 1 && { steppe_standby: "1m" }),
     ...Object.fromEntries(changes),
   });
