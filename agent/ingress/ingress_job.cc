@@ -145,7 +145,7 @@ std::string group_head(const JobSettings& settings) {
   const bool has_bridge = !settings.all_addresses.empty();
   std::string out = "\n  group \"ingress\" {\n    meta {\n";
   const auto add = [&](const job_settings::Setting& setting, std::string_view value) {
-    out += std::format("      {:15} = \"{}\"\n", setting.key, value);
+    out += std::format("      {:20} = \"{}\"\n", setting.key, value);
   };
 
   add(job_settings::kOffline, "on");
@@ -153,6 +153,7 @@ std::string group_head(const JobSettings& settings) {
   if (!settings.floating_address.empty()) {
     add(job_settings::kAddress, settings.floating_address);
     add(job_settings::kFailover, "overlap");
+    add(job_settings::kStandbyPause, "5s");  // On a slow node, a late answer is better than no copy.
   }
   return out + "    }\n\n    network {\n" + (has_bridge ? "      mode = \"bridge\"\n" : "");
 }

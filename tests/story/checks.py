@@ -105,7 +105,7 @@ def answers(world: World, name: str) -> bool:
 
 def require_outage(world: World, said: Prediction) -> None:
     """That the servers have stopped these instances also shows that they have a quorum."""
-    waiting = said.instances("waits-for-data", "no-room")
+    waiting = said.instances("waits-for-data", "no-room") - said.instances("fails-over")
     if (stopped := said.placed.keys() - running_instances(world.owner).keys()) != waiting:
         raise Failure(f"prediction: {sorted(waiting)} were to stop, and {sorted(stopped)} have")
 

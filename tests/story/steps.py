@@ -10,6 +10,7 @@ from world import Fault, World
 
 # A node looks at its volumes every 30 s.
 QUEUE_SECONDS = 35
+FLOATING_ADDRESS = "10.96.0.100"
 
 
 def deploy(world: World, project: Project) -> None:
@@ -130,6 +131,20 @@ def drain(world: World, project: Project) -> None:
     world.owner.run("node", "eligibility", "-enable", node)
 
 
+def float_ingress(world: World, _: Project) -> None:
+    """From now on, the ingress follows drains and faults by itself."""
+    world.owner.run("ingress", "enable", "-floating-address", FLOATING_ADDRESS)
+    retry(lambda: world.owner.run("job", "home", "copy", "-namespace", "steppe", "ingress"))
+
+
+def cut_ingress(world: World, project: Project) -> None:
+    """The ingress's host loses its power."""
+    float_ingress(world, project)
+    host = world.turn_away_from(world.owner.query("ingress", "status")["NodeName"])
+    world.owner.site("power_off", host)
+    world.fault = Fault(f"node {host}", lambda: world.owner.site("power_on", host))
+
+
 def reboot(world: World, project: Project) -> None:
     host = world.home_of(project)
     world.owner.site("shut_down", host)
@@ -245,6 +260,8 @@ STEPS: dict[str, Callable[[World, Project], None]] = {
     "verify": verify,
     "restore": restore,
     "drain": drain,
+    "float": float_ingress,
+    "cut-ingress": cut_ingress,
     "reboot": reboot,
     "cut-power": cut_power,
     "partition": partition,

@@ -110,9 +110,11 @@ class World:
         return retry(find, 20)
 
     def home_of(self, project: Project) -> str:
-        """Returns the project's host, and turns to another server, since that host is about to suffer."""
+        return self.turn_away_from(self.allocation(project, "web")["NodeName"])
+
+    def turn_away_from(self, home: str) -> str:
+        """Returns that host, and turns to another server, since the host is about to suffer."""
         self.await_voters()
-        home: str = self.allocation(project, "web")["NodeName"]
         self.owner.site("talk_to", next(host for host in self.hosts if host != home and host.startswith("s")))
         return home
 

@@ -132,7 +132,7 @@ io::Task<Result<>> await_failover(Context& context, const Flags& flags, schema::
   for (const std::string& note : row->failover().notes()) context.ui().line(printable(note));
   if (begun.instance().namespace_() == ingress::kNamespace && begun.instance().job_id() == ingress::kJob)
     context.ui().line(
-        std::format("Point your names to that node: `{} ingress status` shows its address", context.program()));
+        std::format("Point your names to the address in `{} ingress status`, if it has changed", context.program()));
   co_return Result<>();
 }
 

@@ -50,6 +50,10 @@ TEST(StandbyPolicy, WhatCouldNotBeActedOnIsRefused) {
 
   const std::pair<schema::Job, const char*> cases[] = {
       {job_with({{job_settings::kFailover.key, "auto"}, {job_settings::kStandby.key, "off"}}), "needs a standby copy"},
+      {job_with({{job_settings::kFailover.key, "overlap"}, {job_settings::kFailoverLoss.key, "1h"}}),
+       "no limit on loss"},
+      {job_with({{job_settings::kFailover.key, "overlap"}, {job_settings::kTogether.key, "on"}}),
+       "is for one instance"},
       {batch, "only a service"}};
   for (const auto& [job, error] : cases) {
     const Result<> checked = check_standby_policies(job);

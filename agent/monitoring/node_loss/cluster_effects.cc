@@ -6,6 +6,8 @@
 
 #include "agent/ingress/ingress_job.h"
 #include "agent/ingress/route_table.h"
+#include "agent/model/floating/floating_address.h"
+#include "agent/model/update_kind.h"
 #include "agent/monitoring/conditions/steps.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/backup_repositories.pb.h"
@@ -13,6 +15,7 @@
 #include "agent/server/keyring/members.h"
 #include "agent/server/repositories/backup_rules.h"
 #include "agent/state/tables/tables.h"
+#include "agent/volumes/homes.h"
 #include "agent/volumes/restic/repository.h"
 #include "agent/volumes/sets/data_loss.h"
 #include "init/base/text.h"
@@ -95,7 +98,7 @@ void add_quorum(const Death& death, const std::vector<MemberHealth>& servers, co
   if (left < needed) {
     const Advice recover = CommandLine("operator cluster recover").placeholder("DATA_DIR");
     death.add(kQuorumEnds, about_cluster(),
-              {count + ", which is no quorum. Tasks would run on, except those with automatic failover. Nothing would "
+              {count + ", which is no quorum. Tasks would run on, except those with a failover lease. Nothing would "
                        "move or fail over until the quorum is back",
                "stop the agent of a surviving server and run " + recover + " there, or use its console"});
     return;
@@ -108,19 +111,32 @@ void add_quorum(const Death& death, const std::vector<MemberHealth>& servers, co
   if (!address.empty()) effect.add_addresses(address);
 }
 
-std::vector<std::string> static_addresses(const schema::AllocatedSharedResources& shared) {
+std::vector<std::string> static_addresses(const schema::AllocatedSharedResources& shared, const std::string& floating) {
   std::vector<std::string> addresses;
   for (const schema::AllocatedPortMapping& port : shared.ports()) {
     const bool is_static = std::ranges::any_of(shared.networks(), [&](const schema::NetworkResource& network) {
       return std::ranges::contains(network.reserved_ports(), port.label(), &schema::Port::label);
     });
-    const std::string host = port.host_ip().contains(':') ? "[" + port.host_ip() + "]" : port.host_ip();
+    const std::string& ip = floating.empty() ? port.host_ip() : floating;
+    const std::string host = ip.contains(':') ? "[" + ip + "]" : ip;
     if (is_static) addresses.push_back(std::format("{}:{}", host, port.value()));
   }
   return addresses;
 }
 
-void add_ingress_names(const Death& death) {
+// Requires the effects on the quorum and on the data.
+bool returns_by_itself(const Death& death, const state::AllocView& alloc) {
+  bool has_its_data = !volumes::is_at_home(death.before, alloc);
+  for (const schema::NodeLossEffect& effect : death.out.effects()) {
+    const schema::Condition& about = effect.condition();
+    if (about.kind() == kQuorumEnds.name || about.kind() == kStateEnds.name) return false;
+    if (about.kind() == kFailsOver.name && about.namespace_() == alloc.ns())
+      has_its_data = has_its_data || std::ranges::contains(effect.instances(), alloc.name());
+  }
+  return has_its_data;
+}
+
+void add_ingress_names(const Death& death, const Advice& advice) {
   for (const schema::IngressRoutes& row : tables::kIngressRoutes.list(death.before)) {
     std::set<std::string> names;
     for (const schema::IngressRoute& route : row.routes()) {
@@ -131,7 +147,7 @@ void add_ingress_names(const Death& death) {
     schema::NodeLossEffect& effect = death.add(
         kAddressEnds, about_job(row.namespace_(), row.job_id()),
         {"the ingress runs on this node, so nothing would answer at " + join({names.begin(), names.end()}, ", "),
-         "when the ingress runs again, point DNS at the address that " + steps::ingress_status() + " shows"});
+         advice});
     effect.mutable_addresses()->Assign(names.begin(), names.end());
   }
 }
@@ -153,21 +169,32 @@ void add_member_effects(const Death& death, const std::vector<MemberHealth>& ser
 }
 
 void add_address_effects(const Death& death) {
-  bool has_ingress = false;
+  const Advice follows("the floating address follows the job once that runs again");
+  std::optional<Advice> for_names;
   for (const state::AllocView& alloc : death.before.allocs_by_node(death.node.id())) {
     if (alloc.terminal() || alloc.job().type() != state::JobType::kService) continue;
-    has_ingress = has_ingress || (alloc.ns() == ingress::kNamespace && alloc.job_id() == ingress::kJob);
+    const schema::Job job = alloc.job().decode();
+    const schema::TaskGroup* group = model::find_group(job, alloc.task_group());
+    const std::string floating = group == nullptr ? "" : model::floating_address_of(*group);
+    if (!floating.empty() && returns_by_itself(death, alloc)) continue;
 
-    const std::vector<std::string> addresses = static_addresses(alloc.decode_resources().shared());
+    if (alloc.ns() == ingress::kNamespace && alloc.job_id() == ingress::kJob) {
+      for_names = "when the ingress runs again, point DNS at the address that " + steps::ingress_status() + " shows";
+      if (!floating.empty()) for_names = follows;
+    }
+
+    const std::vector<std::string> addresses = static_addresses(alloc.decode_resources().shared(), floating);
     if (addresses.empty()) continue;
+    const Advice repoint =
+        "point its callers at the node that " + steps::job_status({alloc.ns(), alloc.job_id()}) + " shows";
     schema::NodeLossEffect& effect =
         death.add(kAddressEnds, about_job(alloc.ns(), alloc.job_id()),
                   {std::format("instance {} would no longer answer at {}", alloc.name(), join(addresses, ", ")),
-                   "point its callers at the node that " + steps::job_status({alloc.ns(), alloc.job_id()}) + " shows"});
+                   floating.empty() ? repoint : follows});
     effect.add_instances(alloc.name());
     effect.mutable_addresses()->Assign(addresses.begin(), addresses.end());
   }
-  if (has_ingress) add_ingress_names(death);
+  if (for_names) add_ingress_names(death, *for_names);
 }
 
 }  // namespace steppe::node_loss

@@ -1,5 +1,6 @@
 // The rules of standby copies on a real store, with the real scheduler.
 #include "agent/server/standby/standby_rules.h"
+#include "agent/scheduler/leaving/leaving.h"
 #include "agent/server/homes/home_changes.h"
 
 #include <gmock/gmock.h>
@@ -16,6 +17,7 @@
 #include "agent/volumes/moves.h"
 #include "agent/volumes/node_data.h"
 #include "agent/volumes/sets/data_loss.h"
+#include "agent/volumes/sets/handover.h"
 
 namespace steppe::server {
 namespace {
@@ -231,6 +233,44 @@ TEST_F(StandbyRules, ARolloutsRebootIsWaitedOutUntilItGivesTheNodeUp) {
 
   write({tables::kNodeStays.erase(a_)});
   EXPECT_TRUE(automatic());
+}
+
+TEST_F(StandbyRules, AnInstanceThatMayOverlapFailsOverToACopyOfAnyAge) {
+  begin({{job_settings::kFailover.key, "overlap"}});
+  EXPECT_FALSE(set().policy.lease);
+  EXPECT_FALSE(automatic());
+
+  report(alloc_, "complete");
+  go_down_at(placed() + 24h);
+  EXPECT_TRUE(automatic_failover(snapshot(), set(), placed() + 48h));
+  set_status(b_, "down");
+  EXPECT_FALSE(automatic());
+}
+
+TEST_F(StandbyRules, OnlyAnInstanceThatMayOverlapIsHandedOver) {
+  begin({{job_settings::kFailover.key, "auto"}});
+  EXPECT_FALSE(volumes::can_hand_over(snapshot(), set()));
+  EXPECT_FALSE(scheduler::awaits_new_home(snapshot(), *volumes::find_alloc(snapshot(), alloc_)));
+
+  start_on(b_);
+  EXPECT_TRUE(relieved_allocs(snapshot(), set()).empty());
+}
+
+TEST_F(StandbyRules, AHandoverStopsTheOldAllocationOnlyWhenItsSuccessorRuns) {
+  begin({{job_settings::kFailover.key, "overlap"}});
+  EXPECT_TRUE(planned_handover(snapshot(), set()));
+  EXPECT_FALSE(volumes::must_leave_home(snapshot(), set()));
+  EXPECT_TRUE(scheduler::awaits_new_home(snapshot(), *volumes::find_alloc(snapshot(), alloc_)));
+
+  start_on(b_);
+  run(evaluation("db", "service", "node-drain"));
+  ASSERT_EQ(live("db").size(), 2U);
+  EXPECT_TRUE(relieved_allocs(snapshot(), set()).empty());
+
+  for (const auto& alloc : live("db")) report(alloc.id(), "running");
+  const std::vector<AllocId> relieved = relieved_allocs(snapshot(), set());
+  ASSERT_EQ(relieved.size(), 1U);
+  EXPECT_EQ(relieved[0].text(), alloc_);
 }
 
 TEST_F(StandbyRules, AnOrderlyShutdownIsWaitedOut) {

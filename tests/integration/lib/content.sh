@@ -88,10 +88,10 @@ push_caddy() {
   must docker build --tag=caddy:1 -- "$work/caddy"
   must steppe container image push -namespace steppe caddy:1
 }
-# enable_ingress NODE
+# enable_ingress NODE [FLAG...]
 enable_ingress() {
   push_caddy
-  steppe ingress enable -node "$1" -image steppe.internal/caddy:1 -acme-directory "https://$gateway:14000/dir" -acme-ca "$work/pebble.pem"
+  steppe ingress enable -node "$1" -image steppe.internal/caddy:1 -acme-directory "https://$gateway:14000/dir" -acme-ca "$work/pebble.pem" "${@:2}"
 }
 visit() { curl -sS -m 30 --cacert "$work/authority.pem" "${@:2}" "https://$1"; }
 certificates_issued() { grep -c 'Issued certificate' "$work/pebble.log"; }
