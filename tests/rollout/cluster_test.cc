@@ -5,6 +5,7 @@
 #include "agent/os/rollout/leftovers.h"
 #include "agent/os/rollout/machines.h"
 #include "agent/os/rollout/rows.h"
+#include "agent/schema/tenancy.pb.h"
 #include "agent/server/nodes/node_holds.h"
 #include "agent/state/tables/tables.h"
 #include "tests/rollout/test_rack.h"
@@ -170,6 +171,24 @@ TEST(Rollout, ExtensionsTravelWithTheirImage) {
     EXPECT_EQ(machine->extensions, std::vector{digest_of(extension)});
   }
   EXPECT_EQ(rack.machines[1]->received, image.size());
+}
+
+TEST(Rollout, ThePlanSaysThatTheSitesOfAFixedIngressWillBeDown) {
+  Rack rack(1);
+  schema::NamespaceUpsertRequest space;
+  space.mutable_space()->set_name("steppe");
+  ASSERT_TRUE(rack.call<Method::kNamespaceUpsertNamespaces>(space).ok());
+  schema::Job ingress = job_of("ingress", "service", 1);
+  ingress.set_namespace_("steppe");
+  rack.run_job(ingress, 1);
+
+  const auto published = rack.publish(make_image({}));
+  ASSERT_TRUE(published.ok()) << published.error().message();
+  schema::RolloutStartRequest request;
+  request.mutable_spec()->set_image(published->image().digest());
+  const auto plan = rack.call<Method::kRolloutPlan>(request);
+  ASSERT_TRUE(plan.ok()) << plan.error().message();
+  EXPECT_THAT(plan->warnings(), testing::Contains(HasSubstr("all sites of the ingress will be down")));
 }
 
 TEST(Rollout, ReplacesAllMachinesUnderAServiceAsItsPlanSaid) {
