@@ -42,7 +42,7 @@ struct LifeCycle {
 // The tags by which the ingress finds one port of a service.
 struct Routed {
   const Node* at = nullptr;
-  uint16_t port = 0;
+  uint16_t port = 0;  // 0: the one that the image exposes
   std::vector<std::string> tags;
 };
 

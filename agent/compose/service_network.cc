@@ -159,6 +159,14 @@ uint16_t only_port(const Service& service) {
   return ports.size() == 1 ? *ports.begin() : 0;
 }
 
+// Only the node has the image, so it chooses the port.
+bool leaves_port_to_image(const Translator& all, const Service& service) {
+  const auto lists_none = [&](const char* key) {
+    return service.node.find(key) == nullptr || service.node.find(key)->items.empty();
+  };
+  return !all.is_first_edition() && service.network_mode == "bridge" && lists_none("ports") && lists_none("expose");
+}
+
 // A short rule can stand for many routes, and an alias repeats it for each service.
 std::vector<ingress::Route> read_routes(Translator& all, const Node& at, const std::vector<std::string>& tags) {
   for (const std::string& tag : tags) all.route_bytes += tag.size();
@@ -184,7 +192,7 @@ void read_https_label(Translator& all, Service& service, const Node& label) {
     address = trim(address);
     const size_t slash = std::min(address.find('/'), address.size()), colon = std::min(address.find(':'), slash);
     const uint16_t port = colon == slash ? usual_port : port_number(address.substr(colon + 1, slash - colon - 1));
-    if (port == 0)
+    if (port == 0 && (colon != slash || !leaves_port_to_image(all, service)))
       return all.report.refuse(label, "write the name with the container's port, as in app.example.org:8000");
     by_port[port].push_back(std::format("{}{}", address.substr(0, colon), address.substr(slash)));
   }
@@ -234,7 +242,7 @@ void read_traefik_labels(Translator& all, Service& service, std::span<const Node
       service.routed.empty())
     return;
   const uint16_t port = ports.empty() ? only_port(service) : ports.size() == 1 ? *ports.begin() : 0;
-  if (port == 0)
+  if (port == 0 && (!ports.empty() || !leaves_port_to_image(all, service)))
     all.report.note(*first,
                     "its routes are not served: give it one label traefik.http.services.NAME.loadbalancer.server.port");
   else add_routed(service, *first, port, tags);

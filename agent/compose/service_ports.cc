@@ -60,9 +60,39 @@ std::bitset<65536> numbers_of_both_protocols(const Translator& all) {
   return (tcp & udp).reset(0);
 }
 
+bool is_routed(const Translator& all, const PublishedPort& port) {
+  return std::ranges::any_of(all.services, [&](const Service& service) {
+    return std::ranges::contains(service.routed, port.target, &Routed::port);
+  });
+}
+
+// `x-steppe` names private ports by their numbers in the container.
+void label_private_ports(Translator& all, Service& owner, const LabelledPorts& labelled) {
+  const auto setting = owner.group_settings.find(job_settings::kPrivatePorts.key);
+  if (setting == owner.group_settings.end()) return;
+
+  std::set<std::string> entries;
+  for (const std::string_view written : split(setting->second, ',')) {
+    const std::string_view entry = trim(written), number = entry.substr(0, entry.find(':'));
+    bool is_published = false;
+    for (const auto& [label, ports] : labelled) {
+      if (!std::ranges::contains(ports, port_number(number), &PublishedPort::target)) continue;
+      entries.insert(label + std::string(entry.substr(number.size())));
+      is_published = true;
+    }
+    if (!is_published)
+      all.report.refuse(
+          owner.node, std::format("private_ports: \"{}\" is no port of the container that `ports` publishes", number));
+  }
+  setting->second = join({entries.begin(), entries.end()}, ", ");
+}
+
 std::string forwards_text(const Translator& all, const LabelledPorts& labelled) {
   const std::bitset<65536> of_both = numbers_of_both_protocols(all);
-  const auto is_needed = [&](const PublishedPort& port) { return !port.loopback.empty() || of_both.test(port.host); };
+  const auto is_needed = [&](const PublishedPort& port) {
+ // A routed dynamic port that is not listed counts as private.
+    return !port.loopback.empty() || of_both.test(port.host) || (port.host == 0 && is_routed(all, port));
+  };
 
   std::set<std::string> entries;
   for (const auto& [label, ports] : labelled) {
@@ -138,6 +168,7 @@ std::map<uint16_t, std::string> add_ports(Translator& all, const Group& group, T
     }
   }
 
+  label_private_ports(all, *group[0], labelled);
   const std::string forwards = all.is_first_edition() ? "" : forwards_text(all, labelled);
   if (!forwards.empty()) group[0]->group_settings[job_settings::kPorts.key] = forwards;
   return for_ingress;

@@ -5,6 +5,7 @@
 
 #include "agent/compose/bind_places.h"
 #include "agent/compose/service.h"
+#include "agent/ingress/tags/route_tags.h"
 #include "agent/model/settings/job_settings.h"
 #include "init/base/text.h"
 
@@ -220,6 +221,30 @@ std::string catalog_name(const Translator& all, const Service& service, const Ro
   return name + port;
 }
 
+// As under Docker, a project runs although Traefik's labels lead to no port. Its deployment then waits for no check.
+bool may_lack_port(const Routed& routed) { return routed.port == 0 && routed.at->key != ingress::kHttpsTag; }
+
+// Each of these two returns the port's label. Nodes know a private port by its "to_" (model/groups/private_ports.cc).
+std::string add_image_port(Service& service, const Routed& routed, HclBlock& network) {
+  std::string label = "to_image_" + service.name;
+  network.add("port " + hcl_text(label));
+  service.meta.set_text(job_settings::kImagePort.key, label + (may_lack_port(routed) ? ":optional" : ""));
+  return label;
+}
+
+std::string add_routed_port(Translator& all, const Service& owner, const Routed& routed,
+                            std::map<uint16_t, std::string>& labels, HclBlock& network) {
+  const auto [label, is_new] = labels.emplace(routed.port, std::format("to_{}", routed.port));
+  if (!is_new) return label->second;
+
+  const bool is_on_host = owner.network_mode == "host";
+  network.add("port " + hcl_text(label->second)).set(is_on_host ? "static" : "to", std::to_string(routed.port));
+  all.report.note(*routed.at, std::format("the ingress reaches port {} by a port of the node, which {}", routed.port,
+                                          is_on_host ? "is open to the node's network"
+                                                     : "is closed to others if the cluster has private-ports=on"));
+  return label->second;
+}
+
 // Returns whether the ingress sends requests to the group.
 bool add_network(Translator& all, const Group& group, TakenPorts& taken, HclBlock& block) {
   const Service& owner = *group[0];
@@ -228,26 +253,19 @@ bool add_network(Translator& all, const Group& group, TakenPorts& taken, HclBloc
   std::map<uint16_t, std::string> labels = add_ports(all, group, taken, network);
 
   bool is_routed = false;
-  for (const Service* service : group) {
+  for (Service* service : group) {
     for (const Routed& routed : service->routed) {
-      const auto [label, is_new] = labels.emplace(routed.port, std::format("to_{}", routed.port));
-      if (is_new) {
-        network.add("port " + hcl_text(label->second))
-            .set(owner.network_mode == "host" ? "static" : "to", std::to_string(routed.port));
-        all.report.note(
-            *routed.at,
-            std::format("the ingress reaches port {} by a port of the node, which is open to the node's network",
-                        routed.port));
-      }
-
+      const std::string label = routed.port == 0 ? add_image_port(*service, routed, network)
+                                                 : add_routed_port(all, owner, routed, labels, network);
       std::vector<std::string> tags(routed.tags.size());
       std::ranges::transform(routed.tags, tags.begin(), hcl_text);
       HclBlock& offered = block.add("service");
       offered.set_text("name", catalog_name(all, *service, routed))
           .set_text("provider", "nomad")
-          .set_text("port", label->second)
+          .set_text("port", label)
           .set("tags", hcl_list(tags));
-      offered.add("check").set_text("type", "tcp").set_text("interval", "10s").set_text("timeout", "5s");
+      if (!may_lack_port(routed))
+        offered.add("check").set_text("type", "tcp").set_text("interval", "10s").set_text("timeout", "5s");
       is_routed = true;
     }
   }

@@ -16,6 +16,12 @@ constexpr std::string_view kCaddyTemplates = R"hcl(
             case $line in "# Routes of index "*) for index in $line; do :; done; break ;; esac
           done <$file
 
+          # WebSockets outlast a reload, in a Caddy that has the option.
+          case $(caddy version) in
+            v2.[0-6].* | 2.[0-6].*) ;;
+            v[0-9]* | [0-9]*) export KEEP_STREAMS="stream_close_delay 720h" ;;
+          esac
+
           try() { output=$(caddy $1 --config $file --adapter caddyfile 2>&1); }
           report() { printf 'Caddyfile report: %s %s %s\n' "$1" "$index" "$2" >>/proc/1/fd/2; }
           refused() {
@@ -78,9 +84,13 @@ constexpr std::string_view kCaddyTemplates = R"hcl(
                   {{- end }}
                 }
                 {{- end }}
-                {{- range .StripPrefixes }}
+                {{- range index . "StripPatterns" }}
+                uri strip_prefix /
+                uri path_regexp ^/? /
+                uri path_regexp {{ . }} /
+                {{- else }}{{ range .StripPrefixes }}
                 uri strip_prefix {{ . }}
-                {{- end }}
+                {{- end }}{{ end }}
                 {{- if .Compress }}
                 encode zstd gzip
                 {{- end }}
@@ -94,6 +104,7 @@ constexpr std::string_view kCaddyTemplates = R"hcl(
                   }
                   {{- end }}
                   lb_try_duration 10s
+                  {$KEEP_STREAMS}
                 }
                 {{- else }}
                 respond "The service has no healthy instance" 503

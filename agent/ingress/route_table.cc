@@ -24,7 +24,7 @@ struct Ask {
   bool is_remembered = false;  // from the row of a job whose tags cannot be read now
 };
 
-void add_declared(const schema::Service& service, Declared& out) {
+void add_declared(const schema::TaskGroup& group, const schema::Service& service, Declared& out) {
   std::vector<std::string> tags;
   bool has_variables = false;
   for (const std::string& tag : service.tags()) {
@@ -35,8 +35,8 @@ void add_declared(const schema::Service& service, Declared& out) {
   if (tags.empty() && std::ranges::none_of(service.canary_tags(), is_route_tag)) return;
 
   out.has_variables = out.has_variables || has_variables;
-  out.services.push_back(
-      {service.name(), has_variables ? std::vector<Route>() : routes_of(tags), !service.canary_tags().empty()});
+  out.services.push_back({service.name(), has_variables ? std::vector<Route>() : routes_of(tags),
+                          !service.canary_tags().empty(), group.count() == 0});
 }
 
 // Lets the job keep the names of those services for which `asks` has none.
@@ -129,7 +129,7 @@ struct Target {
       if (ask->instance == nullptr || !ask->instance->is_healthy || out.size() == kMaxUpstreams) continue;
 
       const std::string address = lower(ask->instance->address);
-      const uint16_t port = ask->route.port != 0 ? ask->route.port : ask->instance->port;
+      const uint16_t port = ask->instance->port_of(ask->route);
       if (port == 0 || address.empty() ||
           address.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-.:") != std::string::npos)
         continue;
@@ -147,6 +147,24 @@ void write_texts(json::Writer& out, std::string_view key, const Texts& texts) {
   out.end_array();
 }
 
+// Caddy cuts a prefix as it is written, and would leave a path without its first slash. So each step is also given as a
+// regular expression, whose match is replaced by a slash. The templates of earlier releases read only the prefixes.
+void write_strips(json::Writer& out, const Treatment& treatment) {
+  std::vector<std::string> prefixes, patterns;
+  for (const std::vector<std::string>& step : treatment.strips) {
+    std::string pattern;
+    for (const std::string& prefix : step) {
+      if (prefix != "/") prefixes.push_back(prefix.substr(0, prefix.size() - (prefix.ends_with('/') ? 1 : 0)));
+      if (!pattern.empty()) pattern += '|';
+      for (const char c : prefix) pattern += c == '.' ? std::string("[.]") : std::string(1, c);
+    }
+    patterns.push_back(std::format("(?i)^({})/?", pattern));
+  }
+
+  write_texts(out, "StripPrefixes", prefixes);
+  if (!patterns.empty()) write_texts(out, "StripPatterns", patterns);
+}
+
 void write_target(json::Writer& out, const std::string& path, const Target& target, const InstanceCounts& counts) {
   const bool is_closed = target.is_closed();
   const Treatment treatment = is_closed ? Treatment() : target.treatment();
@@ -162,7 +180,7 @@ void write_target(json::Writer& out, const std::string& path, const Target& targ
   out.key("Lookup");
   out.text(lookup);
   write_texts(out, "Upstreams", is_closed || !lookup.empty() ? std::set<std::string>() : target.upstreams());
-  write_texts(out, "StripPrefixes", treatment.strip_prefixes);
+  write_strips(out, treatment);
 
   out.key("Logins");
   out.begin_array();
@@ -199,11 +217,13 @@ std::string unlike_a_directive(std::string host) {
 // By path in lower case, as Caddy compares them. In this order a path comes before its own prefixes.
 using Site = std::map<std::string, Target, std::greater<>>;
 
-std::string sites_json(const std::map<std::string, Site>& sites, const InstanceCounts& counts) {
+std::string sites_json(const std::map<std::string, Site>& sites, const InstanceCounts& counts,
+                       const std::set<std::string>& withheld) {
   std::string text;
   json::Writer out(&text);
   out.begin_array();
   for (const auto& [host, site] : sites) {
+    if (withheld.contains(host)) continue;
     // A name with nothing to serve needs no certificate.
     if (std::ranges::all_of(site, [](const auto& entry) { return entry.second.is_closed(); })) continue;
 
@@ -266,9 +286,9 @@ Declared Declared::of(const schema::Job& job) {
   if (job.has_periodic() || (job.has_parameterized_job() && !job.dispatched())) return out;
 
   for (const schema::TaskGroup& group : job.task_groups()) {
-    for (const schema::Service& service : group.services()) add_declared(service, out);
+    for (const schema::Service& service : group.services()) add_declared(group, service, out);
     for (const schema::Task& task : group.tasks()) {
-      for (const schema::Service& service : task.services()) add_declared(service, out);
+      for (const schema::Service& service : task.services()) add_declared(group, service, out);
     }
   }
   return out;
@@ -278,7 +298,8 @@ std::string lookup_name(std::string_view space, std::string_view service) {
   return lower(std::format("{}.service.{}.ns.consul.", service, space));
 }
 
-RouteTable make_route_table(std::vector<AskingJob> jobs, const InstanceCounts& counts, const Rows& before) {
+RouteTable make_route_table(std::vector<AskingJob> jobs, const InstanceCounts& counts, const Rows& before,
+                            const std::set<std::string>& withheld) {
   std::ranges::stable_sort(jobs, {}, &AskingJob::create_index);
   std::vector<Ask> asks;
   size_t total = 0;
@@ -304,7 +325,7 @@ RouteTable make_route_table(std::vector<AskingJob> jobs, const InstanceCounts& c
   }
   for (const std::string& host : closed_hosts) sites.erase(host);
 
-  RouteTable out{.sites = sites_json(sites, counts)};
+  RouteTable out{.sites = sites_json(sites, counts, withheld)};
   for (const Ask& ask : asks) {
     const std::string holder = holder_of(ask);
     if (is_idle(ask)) {

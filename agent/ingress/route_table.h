@@ -1,6 +1,7 @@
 #pragma once
 
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -22,6 +23,8 @@ namespace route_state {
 inline constexpr std::string_view kServed = "served", kStopped = "stopped", kTaken = "taken", kRefused = "refused";
 // Caddy has been told of the route, and has not loaded it yet, or has refused the file.
 inline constexpr std::string_view kPending = "pending", kFailed = "failed";
+// Only shown. The row of such a route says "served", and has the cause in `reach`.
+inline constexpr std::string_view kUnreachable = "unreachable";
 }  // namespace route_state
 
 namespace certificate_state {
@@ -34,11 +37,23 @@ struct Declared {
     std::string name;
     std::vector<Route> routes;
     bool has_canary_tags = false;
+    bool has_count_zero = false;
   };
   std::vector<Service> services;  // those with route tags
   bool has_variables = false;
 
   static Declared of(const schema::Job& job);
+};
+
+// A port of an instance's allocation.
+struct NodePort {
+  enum class Admits : uint8_t { kAll, kMembers, kIngress, kIngressBySetting };
+
+  std::string address;
+  uint16_t number = 0;
+  uint16_t inside = 0;  // where it leads in the group's network namespace; 0 without one
+  bool is_dynamic = false;
+  Admits admits = Admits::kAll;
 };
 
 struct Instance {
@@ -47,6 +62,11 @@ struct Instance {
   std::string address;
   uint16_t port = 0;
   bool is_healthy = false;
+  std::string node_name = {};
+  bool node_guards = false;  // is looked up only for an instance with a login
+  std::vector<NodePort> node_ports = {};
+
+  uint16_t port_of(const Route& route) const { return route.port != 0 ? route.port : port; }
 };
 
 struct AskingJob {
@@ -67,6 +87,8 @@ struct RouteTable {
 };
 
 std::string lookup_name(std::string_view space, std::string_view service);
-RouteTable make_route_table(std::vector<AskingJob> jobs, const InstanceCounts& counts, const Rows& before);
+// The hosts in `withheld` have their rows, and no site.
+RouteTable make_route_table(std::vector<AskingJob> jobs, const InstanceCounts& counts, const Rows& before,
+                            const std::set<std::string>& withheld = {});
 
 }  // namespace steppe::ingress

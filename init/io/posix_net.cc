@@ -24,6 +24,7 @@
 #include "init/io/links.h"
 #include "init/io/posix_sockets.h"
 #include "init/io/ready_wait.h"
+#include "init/io/socket_opener.h"
 
 namespace steppe::io {
 
@@ -259,8 +260,10 @@ class FdDatagram final : public DatagramSocket {
   const int fd_;
 };
 
-Result<int> open_socket(const Address& address, SocketAddress& kernel, int type) {
+Result<int> open_socket(const Address& address, SocketAddress& kernel, int type, const SocketOpener& open = {}) {
   STEPPE_TRY(kernel, to_kernel(address));
+  if (open) return open(kernel.storage.ss_family, type | SOCK_CLOEXEC | SOCK_NONBLOCK);
+
   const int fd = socket(kernel.storage.ss_family, type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
   if (fd < 0) return Error::from_errno(errno, "socket " + address.text());
   const int off = 0;  // whatever net.ipv6.bindv6only says
@@ -282,11 +285,11 @@ Result<> clear_stale_socket(const std::string& path) {
 
 class PosixNetwork final : public Network {
  public:
-  explicit PosixNetwork(Loop& loop) : loop_(loop) {}
+  explicit PosixNetwork(Loop& loop, SocketOpener open = {}) : loop_(loop), open_(std::move(open)) {}
 
   Task<Result<std::unique_ptr<Stream>>> connect(Address to, Deadline deadline) override {
     SocketAddress kernel;
-    STEPPE_CO_TRY(const int fd, open_socket(to, kernel, SOCK_STREAM));
+    STEPPE_CO_TRY(const int fd, open_socket(to, kernel, SOCK_STREAM, open_));
     auto stream = std::make_unique<FdStream>(loop_, fd, to);
     tune_tcp(fd);
     if (::connect(fd, kernel.get(), kernel.size) != 0) {
@@ -332,6 +335,7 @@ class PosixNetwork final : public Network {
 
  private:
   Loop& loop_;
+  SocketOpener open_;
 };
 
 Result<int> bind_descriptor(const Address& at, int type) {
@@ -389,6 +393,10 @@ class PosixLinks final : public Links {
 }  // namespace
 
 std::unique_ptr<Links> make_posix_links(Loop& loop) { return std::make_unique<PosixLinks>(loop); }
+
+std::unique_ptr<Network> make_posix_network(Loop& loop, SocketOpener open) {
+  return std::make_unique<PosixNetwork>(loop, std::move(open));
+}
 
 std::unique_ptr<Network> make_posix_network(Loop& loop) { return std::make_unique<PosixNetwork>(loop); }
 

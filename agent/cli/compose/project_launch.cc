@@ -10,6 +10,7 @@
 #include "agent/cli/compose/project_history.h"
 #include "agent/cli/compose/project_variables.h"
 #include "agent/cli/compose/trial_plan.h"
+#include "agent/cli/ingress/commands.h"
 #include "agent/cli/job/commands.h"
 #include "agent/compose/changes/plan.h"
 #include "agent/jobspec/parse.h"
@@ -180,7 +181,10 @@ io::Task<std::optional<int>> ProjectLaunch::show_plan() {
   if (consent == Consent::kRefused) co_return 1;
   if (consent == Consent::kNotAsked && compose::changes_type(before_, job()))
     co_return usage(context_, "Nothing was changed: a change between -every-node and instances needs -yes");
-  co_return std::nullopt;
+  if (flags_.on("yes") || flags_.on("y")) co_return std::nullopt;
+
+  const bool may_share = co_await agrees_to_share(context_, job());
+  co_return may_share ? std::nullopt : std::optional(1);
 }
 
 io::Task<Result<>> ProjectLaunch::send() {

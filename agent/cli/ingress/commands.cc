@@ -1,5 +1,7 @@
 #include "agent/cli/ingress/commands.h"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <format>
 #include <set>
@@ -7,8 +9,10 @@
 #include "agent/cli/address/commands.h"
 #include "agent/cli/core/input_file.h"
 #include "agent/cli/core/shared_flags.h"
+#include "agent/cli/core/terminal.h"
 #include "agent/ingress/ingress_job.h"
 #include "agent/ingress/route_table.h"
+#include "agent/ingress/shared_routes.h"
 #include "agent/jobspec/parse.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/rpc.pb.h"
@@ -39,10 +43,14 @@ std::string url_of(const schema::IngressStatusReply& status, const schema::Ingre
 // Empty if the route works.
 std::string problem_of(const schema::IngressRoute& route) {
   const schema::IngressProbe& probe = route.probe();
-  if (route.state() == ingress::route_state::kPending) return "Caddy has not loaded it yet";
+  if (route.state() == ingress::route_state::kPending && route.refusal().empty()) return "Caddy has not loaded it yet";
   if (route.state() != ingress::route_state::kServed) return route.refusal();
 
   std::vector<std::string> out;
+  if (!route.obstacle().empty()) out.push_back(route.obstacle());
+  if (!route.bypass().empty()) out.push_back("its login can be bypassed: " + route.bypass());
+  for (const std::string& other : route.shared_with())
+    out.push_back(std::format("the job {} shares its visitors", other));
   if (!probe.other_node().empty()) out.push_back("its DNS record points to node " + probe.other_node());
   if (!probe.problem().empty()) out.push_back("no new certificate: " + probe.problem());
   else if (probe.certificate().empty()) out.emplace_back("its certificate has not been seen yet");
@@ -50,10 +58,12 @@ std::string problem_of(const schema::IngressRoute& route) {
   return join(out, "; ");
 }
 
-bool is_settled(const schema::IngressStatusReply& status, uint64_t job_modify_index) {
+bool is_settled(const schema::IngressStatusReply& status, uint64_t job_modify_index, Duration waited) {
   if (status.jobs().empty() || status.jobs(0).job_modify_index() < job_modify_index) return false;
 
-  const auto is_known = [](const schema::IngressRoute& route) {
+  const auto is_known = [&](const schema::IngressRoute& route) {
+    // The leader may not have seen the new instances yet.
+    if (route.state() == ingress::route_state::kUnreachable) return waited > kAddressWait / 4;
     if (route.state() == ingress::route_state::kPending) return false;
     return route.state() != ingress::route_state::kServed || !route.probe().problem().empty() ||
            route.probe().certificate() == ingress::certificate_state::kValid;
@@ -296,7 +306,8 @@ io::Task<int> show_ingress(Context& context, const Flags& flags) {
   for (const schema::IngressRoutes& job : status.jobs()) {
     std::map<std::string, bool> is_down;  // by service
     for (const schema::IngressRoute& route : job.routes()) {
-      const bool is_served = route.state() == ingress::route_state::kServed;
+      // Servers of an earlier release do not observe routes.
+      const bool is_served = route.state() == ingress::route_state::kServed && route.reach().empty();
       if (is_served && !is_down.contains(route.service())) {
         const bool lacks = co_await lacks_healthy_instance(context, job.namespace_(), route.service());
         is_down[route.service()] = lacks;
@@ -337,7 +348,8 @@ io::Task<bool> tell_addresses(Context& context, const schema::Job& job, uint64_t
 
     // Tags with variables may turn out to ask for nothing.
     const Duration patience = status.jobs().empty() ? kAddressWait / 5 : kAddressWait;
-    if (!status.enabled() || is_settled(status, job_modify_index) || context.loop().now() - began > patience) break;
+    const Duration waited = context.loop().now() - began;
+    if (!status.enabled() || is_settled(status, job_modify_index, waited) || waited > patience) break;
     (void)co_await io::sleep_for(context.loop(), kAddressPoll, {});
   }
 
@@ -358,6 +370,22 @@ io::Task<bool> tell_addresses(Context& context, const schema::Job& job, uint64_t
     return route.state() == ingress::route_state::kTaken || route.state() == ingress::route_state::kRefused ||
            route.state() == ingress::route_state::kFailed;
   });
+}
+
+io::Task<bool> agrees_to_share(Context& context, const schema::Job& job) {
+  if (!is_terminal(STDIN_FILENO) || !is_terminal(STDOUT_FILENO) || ingress::Declared::of(job).services.empty())
+    co_return true;
+
+  schema::IngressStatusReply status;
+  if (!(co_await context.get_into("/v1/ingress", in_space(job.namespace_()), &status)).ok()) co_return true;
+  const std::vector<schema::IngressRoutes> rows(status.jobs().begin(), status.jobs().end());
+  const std::vector<std::string> warnings = ingress::sharing_warnings(job, rows);
+  if (warnings.empty()) co_return true;
+
+  for (const std::string& warning : warnings) context.ui().line(printable(warning));
+  const Result<bool> agrees = co_await confirm(context, "Go on?");
+  if (!agrees.value_or(false)) context.ui().line("Nothing was changed");
+  co_return agrees.value_or(false);
 }
 
 io::Task<void> warn_of_waiting_namespaces(Context& context, const schema::Job& job) {

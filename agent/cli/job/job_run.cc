@@ -118,6 +118,8 @@ io::Task<int> job_run(Context& context, const Flags& flags) {
   request.set_eval_priority(*priority);
   request.set_preserve_counts(flags.on("preserve-counts"));
   request.set_preserve_resources(flags.on("preserve-resources"));
+  const bool may_share = co_await agrees_to_share(context, request.job());
+  if (!may_share) co_return 1;
   const Result<> uploaded = co_await upload_artifacts(context, request.job(), *artifacts);
   if (!uploaded.ok()) co_return fail(context, "uploading an artifact", uploaded.error());
   if (flags.on("grant") || flags.on("wide")) {

@@ -4,10 +4,12 @@
 #include <format>
 
 #include "agent/client/api/exec_frames.h"
+#include "agent/client/context/task_group.h"
+#include "agent/client/network/guarded_sockets.h"
 #include "agent/endpoint/denial.h"
+#include "agent/model/groups/private_ports.h"
 #include "agent/schema/nodes.pb.h"
 #include "init/base/text.h"
-#include "init/io/posix_net.h"
 
 namespace steppe::client {
 namespace {
@@ -66,7 +68,8 @@ endpoint::Outcome<io::Address> forwarded_address(const schema::Allocation& alloc
     const int64_t inside = one.to() > 0 ? one.to() : one.value();
     if (port != one.label() && port != std::to_string(inside) && port != std::to_string(one.value())) continue;
 
-    if (bridged) return io::Address{.ip = network.address(), .port = static_cast<uint16_t>(inside)};
+    const bool is_of_image = group_of(alloc) != nullptr && model::is_image_port(*group_of(alloc), one.label());
+    if (bridged && !is_of_image) return io::Address{.ip = network.address(), .port = static_cast<uint16_t>(inside)};
     return io::Address{.ip = one.host_ip(), .port = static_cast<uint16_t>(one.value())};
   }
   return endpoint::bad_request(std::format("the allocation has no port \"{}\"; its group's network has {}", port,
@@ -91,7 +94,7 @@ io::Task<endpoint::Outcome<>> forward_port(io::Loop& loop, const AllocRunner& al
   const std::stop_token stop = call.deadline().stop;
   if (request.check()) co_return co_await send_forwarded(stream, exec_exited(0), stop);
 
-  const std::unique_ptr<io::Network> network = io::make_posix_network(loop);
+  const std::unique_ptr<io::Network> network = network::network_with_pass(loop, alloc.alloc().id());
   STEPPE_CO_TRY(const auto socket,
                 co_await network->connect(address, io::Deadline::in(loop, kForwardConnectLimit, stop)));
 

@@ -13,7 +13,9 @@
 #include "agent/client/context/task_group.h"
 #include "agent/client/network/cni.h"
 #include "agent/client/network/networks.h"
+#include "agent/client/network/port_guard.h"
 #include "agent/fetch/registry/image_puller.h"
+#include "agent/model/groups/private_ports.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
@@ -147,6 +149,7 @@ Result<std::unique_ptr<ContainerHost>> ContainerHost::open(io::Loop& loop, log::
 }
 
 io::Task<Result<>> ContainerHost::attach_group(const schema::Allocation& alloc) {
+  STEPPE_CO_TRY_VOID(co_await guard_ports(alloc));
   std::optional<network::Spec> spec = group_network_spec(alloc, settings_.network.any_address);
   if (!spec) co_return Result<>();
 
@@ -189,10 +192,11 @@ bool ContainerHost::has_group_network(const schema::Allocation& alloc) const {
 }
 
 bool ContainerHost::note_firewall(schema::Node& node) const {
-  const std::string name = "unique.firewall.blocked", blocked = networks_->obstacles();
-  auto& attributes = *node.mutable_attributes();
-  if (blocked.empty()) return attributes.erase(name) != 0;
-  return std::exchange(attributes[name], blocked) != blocked;
+  const auto note = [&attributes = *node.mutable_attributes()](const std::string& name, const std::string& text) {
+    return text.empty() ? attributes.erase(name) != 0 : std::exchange(attributes[name], text) != text;
+  };
+  const bool has_new_fault = note(model::kPortGuardFaultAttribute, networks_->guard().fault());
+  return note("unique.firewall.blocked", networks_->obstacles()) || has_new_fault;
 }
 
 io::Task<NodeNameServer> ContainerHost::own_name_server(std::string network_id) {
@@ -337,6 +341,7 @@ io::Task<Result<NodeNetworks::Joined>> ContainerHost::join_container(const NodeN
   const std::shared_ptr<const drivers::ContainerConfig> config = container.config;
   Joined out{.container = std::move(container)};
   STEPPE_CO_TRY(out.network_id, co_await join_network(request, *out.container));
+  STEPPE_CO_TRY_VOID(co_await map_image_port(request, out.container->process.exposed_ports));
   STEPPE_CO_TRY_VOID(co_await add_names(request, *config, out));
   co_await report_covered_listeners(request);
   co_return out;

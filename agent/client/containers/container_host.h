@@ -33,7 +33,8 @@ class ImageStore;
 
 namespace steppe::schema {
 class AllocatedResources;
-}
+class PortRules;
+}  // namespace steppe::schema
 
 namespace steppe::client {
 
@@ -92,6 +93,14 @@ class ContainerHost final : public NodeImages, public NodeNetworks {
   // Maps the allocation's ports on the addresses that they have now. A failure is logged.
   io::Task<void> follow_ports(const std::string& alloc_id, const schema::AllocatedResources& resources);
 
+  // ---- Private ports ----
+
+  // Recalled rules are of a copy of the catalogue on disk, and count only if the node has saved none.
+  enum class RulesAre : uint8_t { kRecalled, kCurrent };
+  void set_port_rules(const schema::PortRules& rules, const std::string& node_id, RulesAre age);
+  // For an allocation whose network an agent of an earlier release may have made.
+  void adopt_private_ports(const schema::Allocation& alloc);
+
   // ---- For services ----
 
   struct BridgeInfo {
@@ -119,6 +128,8 @@ class ContainerHost final : public NodeImages, public NodeNetworks {
  private:
   ContainerHost(io::Loop& loop, log::Logger logger, Settings settings);
   io::Task<Result<std::string>> join_network(const NodeNetworks::Request& request, drivers::Container& container);
+  io::Task<Result<>> guard_ports(const schema::Allocation& alloc);
+  io::Task<Result<>> map_image_port(const NodeNetworks::Request& request, std::vector<uint16_t> exposed);
   io::Task<void> report_covered_listeners(const NodeNetworks::Request& request);
   io::Task<Result<>> add_names(const NodeNetworks::Request& request, const drivers::ContainerConfig& config,
                                Joined& prepared);

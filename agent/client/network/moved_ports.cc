@@ -1,4 +1,4 @@
-// Networks::move_ports().
+// Networks::move_ports() and retarget_port().
 #include <algorithm>
 
 #include "agent/client/network/networks.h"
@@ -32,6 +32,28 @@ io::Task<Result<>> Networks::move_ports(std::string id, std::map<uint16_t, kerne
   busy_.erase(id);
   changed_.pulse();
   work_.set();
+  co_return done;
+}
+
+io::Task<Result<>> Networks::retarget_port(std::string id, PortMap port) {
+  while (busy_.contains(id)) STEPPE_CO_TRY_VOID(co_await changed_.wait());
+  const auto found = attached_.find(id);
+  if (found == attached_.end() || bridge_of(found->second->spec.mode) == nullptr) co_return Result<>();
+
+  Attachment& attachment = *found->second;
+  for (PortMap& map : attachment.spec.ports) {
+    if (map.port == port.port) map.to = port.to;
+  }
+
+  busy_.insert(id);
+  const Result<> done = co_await alone([&]() -> Result<> {
+    STEPPE_TRY_VOID(write_record(attachment));
+    STEPPE_TRY_VOID(guard_link(attachment));
+    if (attachment.spec.member.closed()) STEPPE_TRY_VOID(closed_.add(attachment));
+    return firewall_ ? firewall_->map_ports(attachment) : Result<>();
+  });
+  busy_.erase(id);
+  changed_.pulse();
   co_return done;
 }
 

@@ -8,6 +8,7 @@
 
 #include "agent/client/network/bridge_probe.h"
 #include "agent/client/network/cni.h"
+#include "agent/client/network/port_guard.h"
 #include "init/base/or_default.h"
 #include "init/base/text.h"
 #include "init/io/posix_child.h"
@@ -72,6 +73,11 @@ Networks::Networks(io::Loop& loop, log::Logger logger, Settings settings)
       logger_(std::move(logger)),
       settings_(std::move(settings)),
       boot_id_(trim(kernel::read_host_file("/proc/sys/kernel/random/boot_id").value_or(""))),
+      guard_(std::make_unique<PortGuard>(
+          PortGuard::Settings{std::filesystem::path(settings_.directory).parent_path(),
+                              guard_table_name(settings_.group_bridge.name),
+                              boot_id_,
+                              {settings_.group_bridge.name, settings_.container_bridge.name}})),
       processes_(io::make_posix_processes(loop)),
       changed_(loop),
       work_(loop),
@@ -110,6 +116,7 @@ Result<> Networks::adopt() {
     if (attachment->space) {
       if (bridge != nullptr) {
         bridge->note_address(*attachment);
+        guard_->set_link(*attachment);
         adopted_ports_.push_back(ports_of(*attachment));
       }
       if (attachment->spec.member.closed()) STEPPE_TRY_VOID(closed_.note(*attachment));
@@ -121,6 +128,7 @@ Result<> Networks::adopt() {
       obsolete.push_back(entry.name);
     }
   }
+  (void)guard_->update();  // maintain() logs a failure
   if (in_use_) STEPPE_TRY_VOID(open_host());
   STEPPE_TRY_VOID(closed_.rewrite_all());
   for (const std::string& name : obsolete) STEPPE_TRY_VOID(records->remove_tree(name));
@@ -176,6 +184,13 @@ Result<> Networks::write_record(const Attachment& attachment) const {
   return records.write(attachment.spec.id, as_bytes(attachment.encode()), 0600, sync);
 }
 
+// A filter that cannot be written stops only the allocations that need it.
+Result<> Networks::guard_link(const Attachment& attachment) {
+  guard_->set_link(attachment);
+  const Result<> updated = guard_->update();
+  return updated.ok() || guard_->owners().contains(owner_of(attachment.spec.id)) ? updated : Result<>();
+}
+
 Result<> Networks::build(Attachment& attachment) {
   Bridge* bridge = bridge_of(attachment.spec.mode);
   if (bridge != nullptr) {
@@ -196,12 +211,14 @@ Result<> Networks::build(Attachment& attachment) {
   STEPPE_TRY_VOID(write_record(attachment));
   if (bridge == nullptr) return {};
   if (attachment.spec.member.closed()) STEPPE_TRY_VOID(closed_.add(attachment));
+  STEPPE_TRY_VOID(guard_link(attachment));
   STEPPE_TRY_VOID(bridge->connect(*host_, attachment));
   return firewall_->map_ports(attachment);
 }
 
 Result<> Networks::tear_down(const Attachment& attachment) {
   if (Bridge* bridge = bridge_of(attachment.spec.mode)) {
+    guard_->remove_link(attachment.spec.id);
     // The address stays taken unless the peers are closed to it.
     Result<> closed = closed_.remove(attachment);
     if (closed.ok() && attachment.spec.member.closed() && host_) closed = Bridge::disconnect(*host_, attachment);
@@ -215,9 +232,18 @@ Result<> Networks::tear_down(const Attachment& attachment) {
 
 io::Task<Result<>> Networks::alone(std::function<Result<>()> work) {
   STEPPE_CO_TRY(const io::Permits::Held turn, co_await host_turn_.take());
-  Result<> done = co_await io::run_blocking(loop_, std::move(work));
+  Result<> done = co_await io::run_blocking(loop_, [&] {
+    // Any work may restore the port maps after a reload of the host's firewall. maintain() logs a failure.
+    (void)guard_->update();
+    return work();
+  });
   in_use_ = firewall_.has_value();
   co_return done;
+}
+
+io::Task<Result<>> Networks::update_guard() {
+  work_.set();
+  return alone([this] { return guard_->update(); });
 }
 
 io::Task<void> Networks::remove(std::unique_ptr<Attachment> attachment) {
@@ -282,15 +308,18 @@ const Attachment* Networks::find(std::string_view id) const {
 io::Task<void> Networks::release(std::string owner) {
   for (;;) {
     const auto found = attached_.lower_bound(owner);
-    if (found == attached_.end() || owner_of(found->first) != owner) co_return;
+    if (found == attached_.end() || owner_of(found->first) != owner) break;
     busy_.insert(found->first);
     std::unique_ptr<Attachment> attachment = std::move(attached_.extract(found).mapped());
     co_await remove(std::move(attachment));
   }
+
+  guard_->remove_ports(owner);
+  if (!guard_->is_idle()) (void)co_await update_guard();
 }
 
 std::set<std::string> Networks::owners() const {
-  std::set<std::string> out;
+  std::set<std::string> out = guard_->owners();
   for (const auto& [id, attachment] : attached_) out.insert(owner_of(id));
   return out;
 }
@@ -395,13 +424,18 @@ std::string Networks::obstacles() const {
 
 io::Task<void> Networks::maintain(std::stop_token stop) {
   for (auto& attachment : std::exchange(ended_, {})) co_await remove(std::move(attachment));
-  std::string last_failure;
+  std::string last_failure, last_guard_failure;
   while (!stop.stop_requested()) {
     io::Deadline next{.stop = stop};
-    if (in_use_) next.at = loop_.now() + kRepairPeriod;
+    if (in_use_ || !guard_->is_idle()) next.at = loop_.now() + kRepairPeriod;
     (void)co_await work_.wait(next);
     (void)co_await io::sleep_for(loop_, kFlowDelay, stop);
     work_.reset();
+    if (!guard_->is_idle()) {
+      const Result<> guarded = co_await alone([this] { return guard_->update(); });
+      if (!guarded.ok() && std::exchange(last_guard_failure, guarded.error().message()) != guarded.error().message())
+        logger_.error("private ports may be open", {{"error", guarded.error()}});
+    }
     if (!in_use_) continue;
 
     const Result<HostRules> rules = co_await repair();

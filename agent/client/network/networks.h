@@ -15,6 +15,8 @@
 
 namespace steppe::network {
 
+class PortGuard;
+
 // The network namespaces of one agent.
 //
 // A namespace is held by the agent's descriptor and by its tasks, and is mounted nowhere. When the agent dies, one with
@@ -42,12 +44,19 @@ class Networks {
   io::Task<Result<>> suspend_ports(std::string id);
   // Moves the maps that are on one address of the host to the address that `addresses` has for their port.
   io::Task<Result<>> move_ports(std::string id, std::map<uint16_t, kernel::IpAddress> addresses);
+  // Lets a port of the host lead to another port of the namespace.
+  io::Task<Result<>> retarget_port(std::string id, PortMap port);
   // Null when there is none. Valid until the caller next waits.
   const Attachment* find(std::string_view id) const;
   io::Task<void> release(std::string owner);
   std::set<std::string> owners() const;
   // Valid until the caller next waits.
   std::vector<const Attachment*> attachments() const;
+
+  // A change of it takes effect at update_guard(), or soon after wake(). release() removes an owner's ports.
+  PortGuard& guard() const { return *guard_; }
+  io::Task<Result<>> update_guard();
+  void wake() { work_.set(); }
 
   // For containers on the host's network, which may bind to the bridge's address.
   io::Task<Result<>> raise_container_bridge();
@@ -80,6 +89,7 @@ class Networks {
   Result<> open_host();
   Result<> raise(Bridge& bridge);
   Result<> build(Attachment& attachment);
+  Result<> guard_link(const Attachment& attachment);
   Result<> tear_down(const Attachment& attachment);
   Result<> write_record(const Attachment& attachment) const;
   Bridge* bridge_of(Mode mode);
@@ -90,6 +100,7 @@ class Networks {
   log::Logger logger_;
   const Settings settings_;
   std::string boot_id_;
+  std::unique_ptr<PortGuard> guard_;
   std::unique_ptr<io::Processes> processes_;
   std::map<std::string, std::unique_ptr<Attachment>, std::less<>> attached_;
   std::vector<std::unique_ptr<Attachment>>

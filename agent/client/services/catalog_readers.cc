@@ -158,7 +158,8 @@ class BuiltInReader final : public CopyReader {
                             selection,
                             query.name,
                             true,
-                            query.asker};
+                            query.asker,
+                            [&](std::string_view space) { return !parts_.settings.acls || space == query.asker; }};
     Result<std::string> json = show_subject(query.subject, view);
     if (!json.ok() && json.error().code() != Code::kNotFound) co_return json.error();
     co_return CatalogAnswer{json.ok() ? *std::move(json) : "null", index, recalled()};

@@ -3,13 +3,16 @@
 #include <format>
 
 #include "agent/client/dns/records.h"
+#include "agent/client/network/guarded_sockets.h"
 #include "agent/client/services/catalog_readers.h"
+#include "agent/client/services/ingress_reach.h"
 #include "agent/client/services/listeners.h"
 #include "agent/client/services/outside_probe.h"
 #include "agent/client/services/reporter.h"
 #include "agent/client/services/sidecar_routes.h"
 #include "agent/model/dns_fault.h"
 #include "agent/model/groups/docker_life_cycle.h"
+#include "agent/model/groups/private_ports.h"
 #include "agent/model/groups/together.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/codec.h"
@@ -85,6 +88,12 @@ io::Task<std::string> address_for_check(ServiceHost* services, Rng* rng, std::st
   co_return catalog_address(*services->last_known_catalog(), host, *rng);
 }
 
+io::Task<ProbeResult> probe_with_pass(Prober with, const CheckSpec& spec, io::Deadline deadline) {
+  const std::unique_ptr<io::Network> passing = network::network_with_pass(with.loop, spec.private_alloc_id);
+  const Prober own{with.loop, *passing, with.rng, with.catalog};
+  co_return co_await probe_network(own, spec, std::move(deadline));
+}
+
 std::vector<std::string> topics_of_sidecar(const schema::SidecarRoutes& routes) {
   std::vector<std::string> topics{topic::kIntentions};
   if (!routes.outbound().empty()) topics.emplace_back(topic::kMesh);
@@ -131,6 +140,11 @@ struct ServiceHost::Parts {
     copy_file.changed(*copy.last_known());
     dns.catalog_changed(change);
     want_aliases(copy);
+    if (host.containers_ != nullptr && (change.whole || change.name_rules)) {
+      host.containers_->set_port_rules(copy.last_known()->name_rules.ports(), host.node_().id(),
+                                       ContainerHost::RulesAre::kCurrent);
+    }
+
     for (const std::string& id : change.sets) {
       if (!host.allocs_.contains(id)) continue;
 
@@ -201,6 +215,7 @@ ServiceHost::~ServiceHost() = default;
 
 void ServiceHost::add_methods(endpoint::Dispatcher& dispatcher) {
   parts_->api.add_methods(dispatcher);
+  serve_ingress_reach(loop_, containers_, dispatcher);
   dispatcher.add<endpoint::Method::kAllocationsChecks>(
       loop_, [this](const auto& request, const endpoint::Call& call, auto& reply) {
         return show_checks(allocs_, request, call, reply);
@@ -230,6 +245,8 @@ io::Task<void> ServiceHost::choose_catalog(std::stop_token stop) {
   // Groups that stay together find each other by the built-in name server.
   std::vector<std::string> features{model::kDockerFeature, model::kCheckFeature, model::kOrderFeature};
   if (built_in_ && settings_.resolves_for_tasks) features.emplace_back(model::kTogetherFeature);
+  if (containers_ != nullptr && !containers_->network_modes().empty())
+    features.insert(features.end(), {model::kImagePortFeature, model::kPrivatePortsFeature});
   attributes_[model::kJobFeaturesAttribute] = join(features, ",");
   if (!built_in_) co_return;
   attributes_.insert({{"consul.version", std::string(consul::kVersion)},
@@ -291,6 +308,8 @@ io::Task<void> ServiceHost::start(std::function<const schema::Node&()> node, io:
       built_in_ ? make_built_in_reader(std::move(reading)) : make_consul_reader(std::move(reading), parts_->consul);
 
   std::optional<catalog::Catalog> kept = co_await parts_->copy_file.load();
+  if (kept && containers_ != nullptr)
+    containers_->set_port_rules(kept->name_rules.ports(), node_().id(), ContainerHost::RulesAre::kRecalled);
   if (kept) parts_->copy.recall(*std::move(kept));
   announce_own_tasks();
   if (!built_in_) co_await parts_->dns.dismiss();
@@ -314,11 +333,13 @@ void ServiceHost::enroll(const std::string& alloc_id, const AllocChecks* checks)
     return;
   }
   allocs_[alloc_id] = checks;
+  if (containers_ != nullptr) containers_->adopt_private_ports(checks->alloc());
   const auto lacks_space = [](const network::Attachment* attachment) { return attachment->spec.tenant.empty(); };
   if (containers_ != nullptr && std::ranges::any_of(containers_->attachments(), lacks_space)) announce_own_tasks();
 
   // A node with work has the catalogue before it is first asked, which may be after it has lost the servers.
-  if (built_in_) (void)parts_->copy.get();
+  // The rules of private ports come with it.
+  if (built_in_ || containers_ != nullptr) (void)parts_->copy.get();
 }
 
 void ServiceHost::reserve(const std::string& alloc_id, std::vector<uint16_t> ports) {
@@ -361,8 +382,9 @@ void ServiceHost::script_has_run(const std::string& check_id, std::string_view s
 }
 
 io::Task<ProbeResult> ServiceHost::probe(const CheckSpec& spec, io::Deadline deadline) {
-  return probe_network({loop_, *network_, rng_, std::bind_front(address_for_check, this, &rng_)}, spec,
-                       std::move(deadline));
+  const Prober with{loop_, *network_, rng_, std::bind_front(address_for_check, this, &rng_)};
+  if (containers_ == nullptr || spec.private_alloc_id.empty()) return probe_network(with, spec, std::move(deadline));
+  return probe_with_pass(with, spec, std::move(deadline));
 }
 
 const catalog::Catalog* ServiceHost::last_known_catalog() { return parts_->copy.last_known(); }

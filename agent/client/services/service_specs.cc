@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/client/context/task_group.h"
+#include "agent/model/groups/private_ports.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/services/catalog/consul/objects.h"
 #include "drivers/api/container_config.h"
@@ -104,6 +105,9 @@ Result<CheckSpec> check_spec(const schema::Service& service, const schema::Servi
   }
   check.set_type(lower(check.type()));
   out.passes_on_3xx = service.provider() == "nomad";
+  const schema::TaskGroup* group = group_of(place.alloc);
+  if (group != nullptr && !model::private_ports_of(place.alloc.job(), *group).empty())
+    out.private_alloc_id = place.alloc.id();
   if (check.task_name().empty()) check.set_task_name(place.task.empty() ? service.task_name() : place.task);
   if (check.type() != "script") {
     const std::string label = check.port_label().empty() ? place.env.replace(service.port_label()) : check.port_label();

@@ -21,6 +21,7 @@ struct CheckSpec {
   uint16_t port = 0;
   bool passes_on_3xx = false;  // with the nomad provider
   bool follows_redirects = true;
+  std::string private_alloc_id = {};  // its allocation, if that has private ports
 };
 
 struct ServiceSpec {

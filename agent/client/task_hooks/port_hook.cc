@@ -7,6 +7,7 @@
 #include "agent/client/containers/network_specs.h"
 #include "agent/client/containers/silent_ports.h"
 #include "agent/client/context/task_group.h"
+#include "agent/model/groups/private_ports.h"
 #include "agent/model/ports/port_labels.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
@@ -99,6 +100,7 @@ class PortHook final : public TaskHook {
     const std::vector<std::string> listed = model::listed_ports(*input.task);
     for (const schema::AllocatedPortMapping& port : input.alloc->allocated_resources().shared().ports()) {
       if (!is_shared && !std::ranges::contains(listed, port.label())) continue;
+      if (model::is_image_port(*group_of(*input.alloc), port.label())) continue;
 
       const bool has_to = port.to() > 0;
       out.all.push_back({port.label(), static_cast<uint16_t>(has_to ? port.to() : port.value()), has_to});

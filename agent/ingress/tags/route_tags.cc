@@ -81,10 +81,14 @@ void refuse_guarded(Route& route, std::string why) {
   refuse(route, std::move(why), route.refusal.empty() || route.closes == Closes::kPath ? Closes::kPath : Closes::kHost);
 }
 
-void add_strip(Route& route, std::string_view prefix) {
-  if (is_path(prefix) && route.treatment.strip_prefixes.size() < kMaxStrips)
-    route.treatment.strip_prefixes.emplace_back(prefix);
-  else refuse_guarded(route, "the prefix " + shown(prefix) + " cannot be stripped");
+void add_strip(Route& route, const std::vector<std::string>& prefixes) {
+  size_t count = 0;
+  for (const std::vector<std::string>& step : route.treatment.strips) count += step.size();
+  for (const std::string& prefix : prefixes) {
+    if (!is_path(prefix) || ++count > kMaxStrips)
+      return refuse_guarded(route, "the prefix " + shown(prefix) + " cannot be stripped");
+  }
+  if (!prefixes.empty()) route.treatment.strips.push_back(prefixes);
 }
 
 void read_native(std::string_view value, std::vector<PortRoute>& out) {
@@ -107,7 +111,7 @@ void read_fabio(std::string_view value, std::vector<PortRoute>& out) {
   Route route = route_to(host, words[0].substr(slash));
   for (size_t i = 1; i < words.size(); ++i) {
     if (words[i].empty() || words[i] == "proto=http") continue;
-    if (words[i].starts_with("strip=")) add_strip(route, words[i].substr(6));
+    if (words[i].starts_with("strip=")) add_strip(route, {std::string(words[i].substr(6))});
     else
       refuse_guarded(route, "Fabio's option " + shown(words[i].substr(0, words[i].find('='))) + " is not understood");
   }
@@ -246,7 +250,7 @@ void apply_middleware(const Settings& all, const std::string& written, PortRoute
              has_only(own, {"redirectscheme.scheme", "redirectscheme.permanent"})) {
     return;  // Every name is redirected so.
   } else if (has_only(own, {"stripprefix.prefixes"})) {
-    for (const std::string& prefix : list_of(own, "stripprefix.prefixes")) add_strip(out.route, prefix);
+    add_strip(out.route, list_of(own, "stripprefix.prefixes"));
   } else if (has_only(own, {"basicauth.users", "basicauth.realm"})) {
     add_logins(out.route, list_of(own, "basicauth.users"), written);
   } else if (has_only(own, {"compress"})) {

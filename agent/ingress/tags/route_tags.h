@@ -23,7 +23,7 @@ struct Login {
 // What is done to a request before it is passed on.
 struct Treatment {
   std::vector<Login> logins;  // empty: none is needed
-  std::vector<std::string> strip_prefixes;
+  std::vector<std::vector<std::string>> strips;  // Each step strips the first of its prefixes that the path has.
   bool compress = false;
   friend auto operator<=>(const Treatment&, const Treatment&) = default;
 };

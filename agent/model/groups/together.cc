@@ -4,6 +4,7 @@
 #include <set>
 
 #include "agent/model/groups/docker_life_cycle.h"
+#include "agent/model/groups/private_ports.h"
 #include "agent/model/groups/start_order.h"
 #include "agent/model/groups/task_check.h"
 #include "agent/model/settings/job_settings.h"
@@ -56,6 +57,8 @@ std::string needed_features(const schema::Job& job, const schema::TaskGroup& gro
   if (std::ranges::any_of(group.tasks(), asks_for_check)) features.emplace_back(kCheckFeature);
   if (runs_once(job, group) || !dependencies_of(group).empty() || std::ranges::any_of(group.tasks(), is_awaited))
     features.emplace_back(kOrderFeature);
+  if (job_settings::kPrivatePorts.of(group).is_given) features.emplace_back(kPrivatePortsFeature);
+  if (std::ranges::any_of(group.tasks(), needs_image_port)) features.emplace_back(kImagePortFeature);
   if (stays_together(job)) features.emplace_back(kTogetherFeature);
   return join(features, ",");
 }

@@ -295,6 +295,21 @@ inline constexpr Setting kAddress{
     .help = "The [floating address](floating-addresses.md) at which its ports answer",
 };
 
+inline constexpr Setting kPrivatePorts{
+    .key = "steppe_private_ports",
+    .places = kGroup,
+    .type = {.text = "a list of LABEL or LABEL:ingress"},
+    .author = Author::kJobOrComposeFile,
+    .help = "The [ports that admit](networking.md#private-ports) only the cluster's members, or only the ingress",
+};
+
+inline constexpr Setting kImagePort{
+    .key = "steppe_image_port",
+    .places = kTask,
+    .type = {.text = "LABEL or LABEL:optional"},
+    .help = "The port of the group's bridge that leads to [the image's only exposed port](ingress.md#tags)",
+};
+
 // ---- Fleets ----
 
 inline constexpr Setting kVerdict{
@@ -381,12 +396,13 @@ inline constexpr Setting kUnpinnedDigest{
 };
 
 inline constexpr const Setting* kAll[] = {
-    &kStandby,   &kStandbyPause,  &kFailover,      &kFailoverLoss, &kBackup,     &kBackupDump, &kBackupLoad,
-    &kCache,     &kTogether,      &kInstances,     &kNetworks,     &kAliases,    &kAfter,      &kOnce,
-    &kCheck,     &kCheckInterval, &kCheckTimeout,  &kCheckRetries, &kAwaited,    &kAllDevices, &kPull,
-    &kLifeCycle, &kCompletes,     &kCheckDeadline, &kRevert,       &kCpuPercent, &kNetworking, &kSharedNetworks,
-    &kInternal,  &kIpv6,          &kOffline,       &kPorts,        &kAddress,    &kVerdict,    &kMaxFailures,
-    &kCompose,   &kEdition,       &kHostPaths,     &kBindVolumes,  &kStopped,    &kOneOff,     &kUnpinnedDigest};
+    &kStandby,   &kStandbyPause,  &kFailover,      &kFailoverLoss, &kBackup,       &kBackupDump,  &kBackupLoad,
+    &kCache,     &kTogether,      &kInstances,     &kNetworks,     &kAliases,      &kAfter,       &kOnce,
+    &kCheck,     &kCheckInterval, &kCheckTimeout,  &kCheckRetries, &kAwaited,      &kAllDevices,  &kPull,
+    &kLifeCycle, &kCompletes,     &kCheckDeadline, &kRevert,       &kCpuPercent,   &kNetworking,  &kSharedNetworks,
+    &kInternal,  &kIpv6,          &kOffline,       &kPorts,        &kPrivatePorts, &kImagePort,   &kAddress,
+    &kVerdict,   &kMaxFailures,   &kCompose,       &kEdition,      &kHostPaths,    &kBindVolumes, &kStopped,
+    &kOneOff,    &kUnpinnedDigest};
 
 // Returns null if the key is no setting.
 const Setting* find(std::string_view key);

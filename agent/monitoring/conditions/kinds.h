@@ -106,6 +106,9 @@ inline constexpr Kind kResticTooOld{"restic-too-old", kWarning};
 inline constexpr Kind kContentMissing{"content-missing", kCritical};
 inline constexpr Kind kRouteRefused{"route-refused", kWarning};
 inline constexpr Kind kRoutePending{"route-pending", kWarning, std::chrono::minutes(2)};
+inline constexpr Kind kRouteUnreachable{"route-unreachable", kCritical, std::chrono::seconds(15)};
+inline constexpr Kind kRouteDegraded{"route-degraded", kWarning, std::chrono::seconds(30)};
+inline constexpr Kind kLoginBypassed{"login-bypassed", kWarning};
 inline constexpr Kind kCaddyfileRefused{"caddyfile-refused", kCritical};
 inline constexpr Kind kCertificateMissing{"certificate-missing", kCritical, std::chrono::seconds(15)};
 inline constexpr Kind kNameMisdirected{"name-misdirected", kCritical};
@@ -135,6 +138,6 @@ inline constexpr Kind kKinds[] = {kServiceDown,      kCheckFailing,     kService
                                   kNameMisdirected,  kDataUnprotected,  kPortSilent,          kDnsFailing,
                                   kLeaderUnstable,   kInstancesMissing, kPortReserved,        kVariableWithheld,
                                   kUpgradeNotFinal,  kServerDiskSlow,   kServerStarved,       kAddressUnanswered,
-                                  kAddressConflict};
+                                  kAddressConflict,  kRouteUnreachable, kRouteDegraded,       kLoginBypassed};
 
 }  // namespace steppe::conditions

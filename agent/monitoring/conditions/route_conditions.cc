@@ -2,7 +2,7 @@
 
 #include <format>
 
-#include "agent/ingress/route_table.h"
+#include "agent/ingress/observed_routes.h"
 #include "agent/model/advice/command_line.h"
 #include "agent/monitoring/conditions/steps.h"
 #include "agent/state/tables/tables.h"
@@ -59,6 +59,45 @@ void examine_unloaded(const schema::IngressRoute& route, Findings& out) {
   }
 }
 
+void examine_reach(const state::Snapshot& snapshot, const schema::IngressRoute& route, Findings& out) {
+  if (route.obstacle().empty() || route.reach() == ingress::reach_state::kIdle) return;
+
+  const std::string address = route.host() + route.path(), why = one_line(route.obstacle(), 500);
+  const std::string not_served = std::format("the route {} is not served: {}", address, why);
+  const Advice open_the_way = "see whether the ingress runs in " + steps::ingress_status() +
+                              "; its node must reach the instance's port without NAT, so open the dynamic ports "
+                              "(20000 to 32000 by default) between the nodes";
+  if (route.reach() == ingress::reach_state::kBlocked) {
+    out.add(kRouteUnreachable, address, {not_served, open_the_way});
+  } else if (route.reach() != ingress::reach_state::kUnhealthy) {
+    out.add(kRouteDegraded, address,
+            {std::format("the route {} lacks some instances: {}", address, why), open_the_way});
+  } else if (const auto last = snapshot.latest_deployment(out.subject.space, out.subject.id);
+             !last || !last->active()) {
+    out.add(kRouteUnreachable, address,
+            {not_served, "see the job's other conditions, and the port that the route names"});
+  }
+}
+
+Advice how_to_close_bypass(const std::string& cause) {
+  if (cause == ingress::bypass_cause::kSetting)
+    return "close it with " + Advice(CommandLine("cluster settings private-ports=on"));
+  if (cause == ingress::bypass_cause::kNode) return "upgrade that node, or see its log for why it has no filter";
+  if (cause == ingress::bypass_cause::kIngress)
+    return "run the ingress on a bridge, on a node of this release that is no edge node";
+  return "in a Compose file, do not publish that port; in a job file, add steppe_private_ports = \"LABEL:ingress\" to "
+         "the group's meta";
+}
+
+void examine_login(const schema::IngressRoute& route, Findings& out) {
+  if (route.bypass().empty()) return;
+
+  const std::string address = route.host() + route.path();
+  out.add(kLoginBypassed, address,
+          {std::format("the login of {} can be bypassed: {}", address, one_line(route.bypass(), 500)),
+           how_to_close_bypass(route.bypass_cause())});
+}
+
 }  // namespace
 
 void examine_routes(const state::Snapshot& snapshot, Findings& out) {
@@ -73,6 +112,8 @@ void examine_routes(const state::Snapshot& snapshot, Findings& out) {
   }
 
   for (const schema::IngressRoute& route : row->routes()) {
+    examine_reach(snapshot, route, out);
+    examine_login(route, out);
     if (route.state() == ingress::route_state::kPending || route.state() == ingress::route_state::kFailed) {
       examine_unloaded(route, out);
       continue;

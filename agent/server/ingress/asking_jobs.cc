@@ -3,20 +3,67 @@
 #include <algorithm>
 #include <ranges>
 
+#include "agent/model/groups/docker_networks.h"
+#include "agent/model/groups/private_ports.h"
+#include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
+#include "agent/schema/node.pb.h"
 #include "init/base/text.h"
 
 namespace steppe::ingress {
 namespace {
 
+NodePort::Admits admitted_by(model::PortScope scope) {
+  if (scope == model::PortScope::kMembers) return NodePort::Admits::kMembers;
+  return scope == model::PortScope::kIngress ? NodePort::Admits::kIngress : NodePort::Admits::kIngressBySetting;
+}
+
+// Leaves out those that take no TCP connection from another host.
+std::vector<NodePort> node_ports_of(const schema::Allocation& alloc, const schema::Job& job) {
+  const auto group = std::ranges::find(job.task_groups(), alloc.task_group(), &schema::TaskGroup::name);
+  if (group == job.task_groups().end() || group->networks().empty()) return {};
+
+  const schema::NetworkResource& network = group->networks(0);
+  const std::map<std::string, model::PortScope> scopes = model::private_ports_of(job, *group);
+  std::map<std::string, bool> takes_tcp;
+  for (const model::PortForward& forward : model::port_forwards_of(*group))
+    takes_tcp[forward.label] |= forward.address.empty() && !forward.is_udp;
+
+  std::vector<NodePort> ports;
+  for (const schema::AllocatedPortMapping& given : alloc.allocated_resources().shared().ports()) {
+    if (takes_tcp.contains(given.label()) && !takes_tcp.at(given.label())) continue;
+
+    NodePort& port = ports.emplace_back(given.host_ip(), static_cast<uint16_t>(given.value()));
+    if (network.mode() == "bridge") port.inside = given.to() > 0 ? static_cast<uint16_t>(given.to()) : port.number;
+    port.is_dynamic = std::ranges::contains(network.dynamic_ports(), given.label(), &schema::Port::label);
+    if (scopes.contains(given.label())) port.admits = admitted_by(scopes.at(given.label()));
+  }
+  return ports;
+}
+
+// `jobs` keeps the versions that were decoded.
+void add_node_ports(const state::Snapshot& snapshot, const state::AllocView& alloc,
+                    std::map<uint64_t, schema::Job>& jobs, Instance& instance) {
+  const auto [job, is_new] = jobs.try_emplace(alloc.job().job_modify_index());
+  if (is_new) job->second = alloc.job().decode();
+  instance.node_ports = node_ports_of(alloc.decode(state::WithJob::kNo), job->second);
+
+  const auto has_login = [](const Route& route) { return !route.treatment.logins.empty(); };
+  const auto node = snapshot.node(alloc.node_id());
+  instance.node_guards =
+      node && (std::ranges::none_of(instance.routes, has_login) || model::guards_ports(node->decode()));
+}
+
 // They are ordered by name and allocation, so that every leader derives the same rows.
 std::vector<Instance> routed_instances(const state::Snapshot& snapshot, const catalog::Catalog& catalog,
                                        const state::JobName& job) {
   std::vector<catalog::Endpoint> routed;
+  std::map<std::string, state::AllocView> allocs;
   for (const state::AllocView& alloc : snapshot.allocs_by_job(job.space, job.id, state::Incarnation::kAny)) {
     const schema::ServiceSet* set = alloc.terminal() ? nullptr : catalog.find(alloc.id().text());
     if (set == nullptr) continue;
 
+    allocs.emplace(set->id(), alloc);
     for (const schema::ServiceInstance& service : set->services()) {
       if (std::ranges::any_of(service.tags(), is_route_tag)) routed.push_back({set, &service});
     }
@@ -27,10 +74,12 @@ std::vector<Instance> routed_instances(const state::Snapshot& snapshot, const ca
 
   std::vector<Instance> instances;
   instances.reserve(routed.size());
+  std::map<uint64_t, schema::Job> versions;
   for (const catalog::Endpoint& one : routed) {
     instances.push_back({one.service->name(), routes_of({one.service->tags().begin(), one.service->tags().end()}),
-                         one.address(), static_cast<uint16_t>(one.service->port()),
-                         one.status() != catalog::kCritical});
+                         one.address(), static_cast<uint16_t>(one.service->port()), one.status() != catalog::kCritical,
+                         one.set->node_name()});
+    add_node_ports(snapshot, allocs.at(one.set->id()), versions, instances.back());
   }
   return instances;
 }

@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/ingress/ingress_job.h"
+#include "agent/ingress/shared_routes.h"
 #include "agent/schema/job.pb.h"
 #include "agent/server/core/duty_list.h"
 #include "agent/server/core/item_batch.h"
@@ -99,7 +100,10 @@ RouteKeeper::Done RouteKeeper::status(const schema::IngressStatusRequest& reques
   }
 
   const std::string prefix = call.space() == "*" ? "" : std::format("{}/", call.space());
-  for (schema::IngressRoutes& row : tables::kIngressRoutes.list(snapshot, prefix)) {
+  std::vector<schema::IngressRoutes> rows = tables::kIngressRoutes.list(snapshot, prefix);
+  note_shared_routes(rows);
+  for (schema::IngressRoutes& row : rows) {
+    if (reply.enabled()) std::ranges::for_each(*row.mutable_routes(), show_observed_state);
     const bool is_asked_for = request.job_id().empty() || request.job_id() == row.job_id();
     if (is_asked_for && call.identity().allows(endpoint::Capability::kReadJob, row.namespace_()))
       *reply.add_jobs() = std::move(row);
@@ -154,10 +158,26 @@ void RouteKeeper::add_probes(Rows& rows, const Rows& before) {
   }
 }
 
+RouteTable RouteKeeper::derive_routes(const state::Snapshot& snapshot, const Rows& before) {
+  std::vector<AskingJob> jobs = asking_->jobs();
+  for (AskingJob& job : jobs) job.is_stopped = job.is_stopped || !is_enabled(snapshot);
+  refuse_foreign_ports(jobs, reach_.facts());
+
+  RouteTable table = make_route_table(jobs, asking_->counts(), before);
+  add_probes(table.rows, before);
+  reach_.follow(addresses_to_try(jobs, table.rows));
+  observe_routes(table.rows, before, jobs, reach_.facts(), reach_.connections());
+
+  const std::set<std::string> withheld = failing_.withhold(table, reach_.facts().run, core_.loop.now());
+  if (!withheld.empty()) table.sites = make_route_table(std::move(jobs), asking_->counts(), before, withheld).sites;
+  return table;
+}
+
 RouteKeeper::Done RouteKeeper::pass(server::DutyPass& pass) {
   if (pass.changes.is_full) {
     prober_.forget();
     loads_.forget();
+    reach_.forget();
     asking_.reset();
   }
   if (!has_ingress(core_.store.snapshot())) {
@@ -172,16 +192,19 @@ RouteKeeper::Done RouteKeeper::pass(server::DutyPass& pass) {
 
   if (const std::optional<Place> place = place_of_ingress(core_.services())) prober_.start_round(*place, pass.tasks);
   loads_.look_if_due(snapshot, pass.tasks);
-  const std::array<uint64_t, 5> sources{own_job ? own_job->job_modify_index() : 0, asking_->version(), variable_index,
-                                        prober_.version(), loads_.version()};
-  if (sources == stored_for_) co_return endpoint::Outcome<>();
+  reach_.look(snapshot, pass.tasks);
+  const std::array<uint64_t, 6> sources{own_job ? own_job->job_modify_index() : 0,
+                                        asking_->version(),
+                                        variable_index,
+                                        prober_.version(),
+                                        loads_.version(),
+                                        reach_.version()};
+  if (sources == stored_for_ && !failing_.is_due(core_.loop.now())) co_return endpoint::Outcome<>();
+  stored_for_ = {};
 
   const MonoTime began = core_.loop.now();
   const Rows before = stored_rows(snapshot);
-  std::vector<AskingJob> jobs = asking_->jobs();
-  for (AskingJob& job : jobs) job.is_stopped = job.is_stopped || !own_job || own_job->stop();
-  RouteTable table = make_route_table(std::move(jobs), asking_->counts(), before);
-  add_probes(table.rows, before);
+  RouteTable table = derive_routes(snapshot, before);
 
   // One entry has the rows and the sites, so no name is served that is not held.
   server::ItemBatch batch;

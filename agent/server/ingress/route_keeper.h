@@ -4,10 +4,12 @@
 #include <optional>
 
 #include "agent/endpoint/dispatcher.h"
+#include "agent/ingress/failing_names.h"
 #include "agent/ingress/route_table.h"
 #include "agent/server/ingress/asking_jobs.h"
 #include "agent/server/ingress/load_watcher.h"
 #include "agent/server/ingress/name_prober.h"
+#include "agent/server/ingress/reach_prober.h"
 
 namespace steppe::ingress {
 
@@ -17,7 +19,7 @@ class RouteKeeper {
  public:
   // All that is handed in outlives it.
   RouteKeeper(server::Core& core, endpoint::Caller& nodes, io::Network& network)
-      : core_(core), prober_(core, nodes, network), loads_(core, nodes) {}
+      : core_(core), prober_(core, nodes, network), loads_(core, nodes), reach_(core, nodes) {}
 
   void add_methods(endpoint::Dispatcher& dispatcher);
   io::Task<void> run(std::stop_token stop);
@@ -29,13 +31,16 @@ class RouteKeeper {
               schema::IngressStatusReply& reply);
   Done pass(server::DutyPass& pass);
   Done follow_changes(server::DutyPass& pass);
+  RouteTable derive_routes(const state::Snapshot& snapshot, const Rows& before);
   void add_probes(Rows& rows, const Rows& before);
 
   server::Core& core_;
   NameProber prober_;
   LoadWatcher loads_;
+  ReachProber reach_;
+  FailingNames failing_;
   std::optional<AskingJobs> asking_;  // absent while the cluster has no ingress
-  std::array<uint64_t, 5> stored_for_{};  // the versions of all that the stored routes were derived from
+  std::array<uint64_t, 6> stored_for_{};  // the versions of all that the stored routes were derived from
 };
 
 }  // namespace steppe::ingress

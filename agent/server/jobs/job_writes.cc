@@ -187,6 +187,7 @@ Outcome<Admission> admit_job(const Core& core, const state::Snapshot& snapshot, 
     if (!may.ok()) return rpc_error(may.error().message());
   }
   warn_of_waiting(*job, &verdict);
+  warn_of_shared_routes(snapshot, *job, verdict);
   for (std::string& warning : scheduler::stranding_warnings(snapshot, *job)) verdict.warnings.push_back(std::move(warning));
   for (std::string& warning : project_warnings(snapshot, *job)) verdict.warnings.push_back(std::move(warning));
   const rights::Acls acls = core.settings.acl.enabled ? rights::Acls::kOn : rights::Acls::kOff;

@@ -3,12 +3,18 @@
 #include <algorithm>
 #include <iterator>
 
+#include "agent/ingress/shared_routes.h"
+#include "agent/model/groups/private_ports.h"
 #include "agent/model/ports/port_labels.h"
 #include "agent/schema/job.pb.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::server {
 
 void judge_listed_ports(const state::Snapshot& snapshot, const schema::Job& job, model::Verdict& verdict) {
+  for (const schema::TaskGroup& group : job.task_groups())
+    std::ranges::move(model::port_setting_errors(group), std::back_inserter(verdict.errors));
+
   const std::vector<model::UndeclaredPort> ports = model::undeclared_ports(job);
   if (ports.empty()) return;
 
@@ -20,6 +26,13 @@ void judge_listed_ports(const state::Snapshot& snapshot, const schema::Job& job,
     const bool is_refused = port.stops_task && !std::ranges::contains(stored, port);
     (is_refused ? verdict.errors : verdict.warnings).push_back(port.message);
   }
+}
+
+void warn_of_shared_routes(const state::Snapshot& snapshot, const schema::Job& job, model::Verdict& verdict) {
+  if (ingress::Declared::of(job).services.empty()) return;
+
+  const std::vector<schema::IngressRoutes> rows = tables::kIngressRoutes.list(snapshot, job.namespace_() + "/");
+  std::ranges::move(ingress::sharing_warnings(job, rows), std::back_inserter(verdict.warnings));
 }
 
 }  // namespace steppe::server

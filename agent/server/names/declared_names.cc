@@ -1,5 +1,9 @@
 #include "agent/server/names/declared_names.h"
 
+#include <algorithm>
+
+#include "agent/ingress/ingress_job.h"
+#include "agent/model/settings/job_settings.h"
 #include "agent/schema/job.pb.h"
 #include "agent/state/settings/cluster_settings.h"
 #include "agent/state/tables/tables.h"
@@ -23,8 +27,12 @@ std::set<std::string> declared_names(const schema::Job& job) {
 }
 
 DeclaredNames::Sources DeclaredNames::sources_of(const state::Snapshot& snapshot) {
-  return {snapshot.table_index(state::Table::kJobs), snapshot.item_index(tables::kCatalogSettings),
-          snapshot.restored_index()};
+  return {snapshot.table_index(state::Table::kJobs),
+          snapshot.item_index(tables::kCatalogSettings),
+          snapshot.restored_index(),
+          snapshot.table_index(state::Table::kNodes),
+          snapshot.table_index(state::Table::kAllocs),
+          snapshot.item_index(tables::kServers)};
 }
 
 // Returns whether the job's names have changed. The runs of a periodic or parameterized job have their parent's.
@@ -34,8 +42,15 @@ bool DeclaredNames::read_job(const state::Snapshot& snapshot, const std::string&
   JobNames& known = jobs_[{space, id}];
   if (counts && known.job_modify_index == job->job_modify_index()) return false;
 
-  const JobNames before =
-      std::exchange(known, counts ? JobNames{job->job_modify_index(), declared_names(job->decode())} : JobNames());
+  const JobNames before = std::exchange(known, {});
+  if (counts) {
+    const auto has_private_ports = [](const auto& group) { return job_settings::kPrivatePorts.of(group).is_given; };
+    const schema::Job whole = job->decode();
+    // Allocations of an earlier version may still have such ports.
+    known = {job->job_modify_index(), declared_names(whole),
+             before.has_private_ports || std::ranges::any_of(whole.task_groups(), has_private_ports)};
+  }
+
   for (const std::string& name : known.names) {
     ++declarations_[name][space];
     if (declarations_[name].size() > 1) shared_.insert(name);
@@ -47,17 +62,32 @@ bool DeclaredNames::read_job(const state::Snapshot& snapshot, const std::string&
     if (spaces.empty()) declarations_.erase(name);
   }
 
-  const bool changed = before.names != known.names;
+  const bool changed = before.names != known.names || before.has_private_ports != known.has_private_ports ||
+                       (space == ingress::kNamespace && id == ingress::kJob);
   if (!counts) jobs_.erase({space, id});
   return changed;
 }
 
+void DeclaredNames::write_port_rules(const state::Snapshot& snapshot) {
+  const bool is_on = cluster_settings::kPrivatePorts.is_on(snapshot);
+  const bool has_ingress = snapshot.job(ingress::kNamespace, ingress::kJob).has_value();
+  if (is_on) rules_.mutable_ports()->set_closes_label_ports(true);
+
+  const auto needs_members = [](const auto& entry) { return entry.second.has_private_ports; };
+  if (!(is_on && has_ingress) && std::ranges::none_of(jobs_, needs_members)) return members_.reset();
+
+  if (!members_) members_.emplace(snapshot);
+  rules_.mutable_ports()->set_has_ingress(has_ingress);
+  members_->write(snapshot, *rules_.mutable_ports());
+}
+
 void DeclaredNames::write_rules(const state::Snapshot& snapshot) {
   rules_.Clear();
-  if (!cluster_settings::kOwnNamesFirst.is_on(snapshot)) return;
+  write_port_rules(snapshot);
+  rules_.set_own_names_first(cluster_settings::kOwnNamesFirst.is_on(snapshot));
+  if (!rules_.own_names_first() && !rules_.has_ports()) return;
 
-  rules_.set_own_names_first(true);
-  for (const std::string& name : shared_) {
+  for (const std::string& name : rules_.own_names_first() ? shared_ : std::set<std::string>()) {
     schema::SharedName& shared = *rules_.add_shared();
     shared.set_name(name);
     for (const auto& [space, count] : declarations_.at(name)) shared.add_namespaces(space);
@@ -71,6 +101,7 @@ const schema::NameRules& DeclaredNames::at(const state::Snapshot& snapshot) {
   jobs_.clear();
   declarations_.clear();
   shared_.clear();
+  members_.reset();
   snapshot.each_job({}, state::Order::kForward, [&](const state::JobView& job) {
     read_job(snapshot, std::string(job.ns()), std::string(job.id()));
     return true;
@@ -95,6 +126,7 @@ bool DeclaredNames::applied(const state::Snapshot& before, const state::Snapshot
     if (cut != std::string::npos)
       changed = read_job(after, change.key.substr(0, cut), change.key.substr(cut + 1)) || changed;
   }
+  if (members_ && members_->applied(before, after, outcome)) changed = true;
   if (!changed) return false;
 
   const uint64_t digest = rules_.digest();

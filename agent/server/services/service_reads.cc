@@ -7,6 +7,7 @@
 #include "agent/server/core/page.h"
 #include "agent/server/core/query.h"
 #include "agent/server/services/services.h"
+#include "agent/services/catalog/login_hashes.h"
 #include "agent/services/catalog/node_checks.h"
 #include "agent/services/catalog/selection.h"
 #include "init/base/text.h"
@@ -128,6 +129,9 @@ io::Task<Outcome<>> Services::list(const schema::ServiceRequest& request, const 
     const auto in_space = [&](std::string_view space) { return is_asked_for(call, space); };
     for (auto& [name, space] : catalog::list_services(catalog, request.provider(), in_space)) {
       if (request.health()) count_instances(catalog, request.provider(), space);
+      if (!catalog::may_read_hashes(call.identity(), name) && catalog::hides_hashes(names_.at(snapshot))) {
+        for (schema::ServiceStub& stub : *space.mutable_services()) catalog::hide_hashes(*stub.mutable_tags());
+      }
       *reply.add_namespaces() = std::move(space);
     }
     return catalog.index();
@@ -159,6 +163,8 @@ io::Task<Outcome<>> Services::get(const schema::ServiceRequest& request, const C
     if (page.reverse()) std::ranges::reverse(found);
     for (const catalog::Endpoint& one : found) {
       schema::ServiceRegistration shown = registration_of(one, request, call);
+      if (!catalog::may_read_hashes(call.identity(), shown.namespace_()) && catalog::hides_hashes(names_.at(snapshot)))
+        catalog::hide_hashes(*shown.mutable_tags());
       if (page.take(key(one), [&]() -> const schema::ServiceRegistration& { return shown; }))
         *reply.add_services() = std::move(shown);
     }

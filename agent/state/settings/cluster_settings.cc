@@ -65,9 +65,17 @@ constexpr Setting kKeptPulls{
     .help = "room on the servers for images that nodes have pulled",
 };
 
+constexpr Setting kPrivatePorts{
+    .name = "private-ports",
+    .cluster_version = 6,
+    .field = field_of<tables::kCatalogSettings>("ports", schema::CatalogSettings::kPrivatePortsFieldNumber),
+    .help = "the port of a Compose label admits only the ingress, and logins' hashes are hidden",
+};
+
 namespace {
 
-constexpr const Setting* kAllSettings[] = {&kWaitForHomes, &kStandbyCopies, &kOwnNamesFirst, &kPinImages, &kKeptPulls};
+constexpr const Setting* kAllSettings[] = {&kWaitForHomes, &kStandbyCopies, &kOwnNamesFirst,
+                                           &kPinImages,    &kKeptPulls,     &kPrivatePorts};
 constexpr uint64_t kMaxMebibytes = uint64_t{1} << 30;
 
 void store_in(Message& row, const Choice& choice) {

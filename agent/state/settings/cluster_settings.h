@@ -48,7 +48,7 @@ struct Setting {
   std::string text(uint64_t value) const;
 };
 
-extern const Setting kWaitForHomes, kStandbyCopies, kOwnNamesFirst, kPinImages, kKeptPulls;
+extern const Setting kWaitForHomes, kStandbyCopies, kOwnNamesFirst, kPinImages, kKeptPulls, kPrivatePorts;
 
 std::span<const Setting* const> all();
 

@@ -3,6 +3,7 @@
 #include <endian.h>
 #include <netinet/in.h>
 // The kernel's headers leave out the address types that the C library has defined by now.
+#include <linux/if_ether.h>
 #include <linux/netfilter.h>
 #include <linux/netfilter/nf_conntrack_common.h>
 #include <linux/netfilter/nf_tables.h>
@@ -51,6 +52,8 @@ void put_port(Message& bytes, uint16_t port) {
 }
 
 uint32_t address_offset(Side side, uint8_t size) { return (size == 4 ? 12 : 8) + (side == Side::kSource ? 0 : size); }
+
+uint32_t hop_limit_offset(uint8_t address_size) { return address_size == 4 ? 8 : 7; }
 
 Attributes attributes_of(ByteView body) { return {body.subspan(std::min(sizeof(nfgenmsg), body.size()))}; }
 
@@ -166,16 +169,89 @@ Rule& Rule::sent_by(uint32_t user) {
 }
 
 Rule& Rule::address(Side side, const kernel::IpPrefix& prefix) {
+  require_family(prefix.address.size);
+  return address_in_header(side, prefix);
+}
+
+Rule& Rule::frame_address(Side side, const kernel::IpPrefix& prefix) {
+  const uint16_t type = htons(prefix.address.size == 4 ? ETH_P_IP : ETH_P_IPV6);
+  load_meta(NFT_META_PROTOCOL, kFirst);
+  return compare(Is::kEqual, &type, sizeof type).address_in_header(side, prefix);
+}
+
+Rule& Rule::address_in_header(Side side, const kernel::IpPrefix& prefix) {
   const uint8_t size = prefix.address.size;
   std::array<uint8_t, 16> bits{}, network{};
   for (int i = 0; i < size; ++i) {
     bits[i] = static_cast<uint8_t>(0xff00 >> std::clamp(prefix.length - 8 * i, 0, 8));
     network[i] = prefix.address.bytes[i] & bits[i];
   }
-  require_family(size);
   load_header(NFT_PAYLOAD_NETWORK_HEADER, address_offset(side, size), size, kFirst);
   mask(bits.data(), size);
   return compare(Is::kEqual, network.data(), size);
+}
+
+Rule& Rule::source_in(const std::string& set, uint8_t address_size) {
+  require_family(address_size);
+  load_header(NFT_PAYLOAD_NETWORK_HEADER, address_offset(Side::kSource, address_size), address_size, kFirst);
+  return add("lookup", [&](Message& m) {
+    text(m, NFTA_LOOKUP_SET, set);
+    big_endian(m, NFTA_LOOKUP_SREG, kFirst);
+  });
+}
+
+Rule& Rule::tcp_flags(uint8_t of_bits, uint8_t set) {
+  constexpr uint32_t kFlagsOffset = 13;
+  load_header(NFT_PAYLOAD_TRANSPORT_HEADER, kFlagsOffset, 1, kFirst);
+  mask(&of_bits, 1);
+  return compare(Is::kEqual, &set, 1);
+}
+
+Rule& Rule::hop_limit_above(uint8_t address_size, uint8_t hops) {
+  require_family(address_size);
+  load_header(NFT_PAYLOAD_NETWORK_HEADER, hop_limit_offset(address_size), 1, kFirst);
+  return add("cmp", [&](Message& m) {
+    big_endian(m, NFTA_CMP_SREG, kFirst);
+    big_endian(m, NFTA_CMP_OP, NFT_CMP_GT);
+    data_value(m, NFTA_CMP_DATA, &hops, 1);
+  });
+}
+
+Rule& Rule::socket_priority(uint32_t priority) {
+  load_meta(NFT_META_PRIORITY, kFirst);
+  return compare(Is::kEqual, &priority, sizeof priority);
+}
+
+// IPv4's checksum is updated by 16-bit words, so the byte after the TTL is read and written back, as nft(8) does.
+Rule& Rule::set_hop_limit(uint8_t address_size, uint8_t hops) {
+  constexpr uint32_t kChecksumOffset = 10;
+  const uint32_t size = address_size == 4 ? 2 : 1;
+  const std::array<uint8_t, 2> kept{0, 0xff}, written{hops, 0};
+  if (address_size == 4) {
+    load_header(NFT_PAYLOAD_NETWORK_HEADER, hop_limit_offset(address_size), size, kFirst);
+    add("bitwise", [&](Message& m) {
+      big_endian(m, NFTA_BITWISE_SREG, kFirst);
+      big_endian(m, NFTA_BITWISE_DREG, kFirst);
+      big_endian(m, NFTA_BITWISE_LEN, size);
+      data_value(m, NFTA_BITWISE_MASK, kept.data(), size);
+      data_value(m, NFTA_BITWISE_XOR, written.data(), size);
+    });
+  } else {
+    add("immediate", [&](Message& m) {
+      big_endian(m, NFTA_IMMEDIATE_DREG, kFirst);
+      data_value(m, NFTA_IMMEDIATE_DATA, &hops, size);
+    });
+  }
+
+  return add("payload", [&](Message& m) {
+    big_endian(m, NFTA_PAYLOAD_SREG, kFirst);
+    big_endian(m, NFTA_PAYLOAD_BASE, NFT_PAYLOAD_NETWORK_HEADER);
+    big_endian(m, NFTA_PAYLOAD_OFFSET, hop_limit_offset(address_size));
+    big_endian(m, NFTA_PAYLOAD_LEN, size);
+    if (address_size != 4) return;
+    big_endian(m, NFTA_PAYLOAD_CSUM_TYPE, NFT_PAYLOAD_CSUM_INET);
+    big_endian(m, NFTA_PAYLOAD_CSUM_OFFSET, kChecksumOffset);
+  });
 }
 
 Rule& Rule::to_this_host() {
@@ -322,6 +398,25 @@ void Batch::remove_rule(const std::string& chain, uint64_t handle) {
   Message& m = begin(NFT_MSG_DELRULE, 0);
   text(m, NFTA_RULE_CHAIN, chain);
   number<uint64_t>(m, NFTA_RULE_HANDLE, htobe64(handle));
+}
+
+void Batch::add_address_set(const std::string& name, uint8_t address_size,
+                            const std::vector<kernel::IpAddress>& addresses) {
+  Message& set = begin(NFT_MSG_NEWSET, NLM_F_CREATE);
+  text(set, NFTA_SET_NAME, name);
+  big_endian(set, NFTA_SET_ID, static_cast<uint32_t>(messages_.size()));
+  big_endian(set, NFTA_SET_KEY_TYPE, address_size == 4 ? kTypeIpv4 : kTypeIpv6);
+  big_endian(set, NFTA_SET_KEY_LEN, address_size);
+
+  for (const kernel::IpAddress& address : addresses) {
+    if (address.size != address_size) continue;
+
+    Message& m = begin(NFT_MSG_NEWSETELEM, NLM_F_CREATE);
+    text(m, NFTA_SET_ELEM_LIST_SET, name);
+    nested(m, NFTA_SET_ELEM_LIST_ELEMENTS, [&] {
+      nested(m, NFTA_LIST_ELEM, [&] { data_value(m, NFTA_SET_ELEM_KEY, address.bytes.data(), address.size); });
+    });
+  }
 }
 
 void Batch::add_port_table(const PortTable& table) {

@@ -56,6 +56,12 @@ class Rule {
   Rule& to_port(uint16_t port);  // after tcp() or protocol()
   Rule& sent_by(uint32_t user);
   Rule& address(Side side, const kernel::IpPrefix& prefix);
+  Rule& frame_address(Side side, const kernel::IpPrefix& prefix);  // address() for the family bridge
+  Rule& source_in(const std::string& set, uint8_t address_size);
+  Rule& tcp_flags(uint8_t of_bits, uint8_t set);  // after tcp()
+  Rule& without_syn() { return tcp_flags(0x02, 0); }
+  Rule& hop_limit_above(uint8_t address_size, uint8_t hops);  // IPv4's TTL
+  Rule& socket_priority(uint32_t priority);  // SO_PRIORITY of a socket of this host
   Rule& to_this_host();
   Rule& translated(Is is);  // whether the connection's destination was
   Rule& translated_for_iptables();  // the same as `-m conntrack --ctstate DNAT`, which iptables can read back
@@ -66,6 +72,7 @@ class Rule {
   Rule& leave();  // returns to the chain that jumped here
   Rule& jump(const std::string& chain);
   Rule& masquerade();
+  Rule& set_hop_limit(uint8_t address_size, uint8_t hops);  // after a match of that IP version
   Rule& redirect(uint16_t port);  // to this host
   Rule& translate_by(const PortTable& table);
 
@@ -77,6 +84,7 @@ class Rule {
   void load_header(uint32_t base, uint32_t offset, uint32_t size, uint32_t into);
   void require_family(uint8_t address_size);
   Rule& compare(Is is, const void* value, size_t size);
+  Rule& address_in_header(Side side, const kernel::IpPrefix& prefix);
   void mask(const void* bits, size_t size);
   Rule& connection_has(uint32_t key, uint32_t bits, Is is);
   Rule& verdict(int32_t code, const std::string& chain);
@@ -98,6 +106,8 @@ class Batch {
   // Before the rule with the handle `next`; 0: at the chain's end.
   void insert_rule(const std::string& chain, const Rule& rule, const std::string& comment, uint64_t next);
   void remove_rule(const std::string& chain, uint64_t handle);
+  // Leaves out the addresses of the other size.
+  void add_address_set(const std::string& name, uint8_t address_size, const std::vector<kernel::IpAddress>& addresses);
   void add_port_table(const PortTable& table);
   void add_entry(const std::string& table, const PortEntry& one);
   void remove_entry(const std::string& table, const PortEntry& one);

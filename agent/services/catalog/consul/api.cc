@@ -6,6 +6,7 @@
 #include "agent/endpoint/denial.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/rpc.pb.h"
+#include "agent/services/catalog/login_hashes.h"
 #include "init/base/text.h"
 
 namespace steppe::consul {
@@ -31,6 +32,7 @@ io::Task<Outcome<>> grant_namespaces(const schema::CatalogAccess& request, const
     co_return endpoint::denied(who, endpoint::lack_of({endpoint::Capability::kReadJob}, "*"));
   for (const std::string& space : request.namespaces()) {
     if (all || who.allows(endpoint::Capability::kReadJob, space)) reply.add_namespaces(space);
+    if (all && !catalog::may_read_hashes(who, space)) reply.add_without_hashes(space);
   }
   reply.set_node_meta(all || who.allows(endpoint::Capability::kNodeRead, {}));
   co_return Outcome<>();
@@ -151,11 +153,14 @@ Api::Answer Api::read_catalog(Exchange& exchange, const ReadRoute& route) {
   }
   const std::set<std::string, std::less<>> readable(rights.namespaces().begin(), rights.namespaces().end());
   const auto may_read = [&](std::string_view space) { return !judged || readable.contains(space); };
+  const auto with_hashes = [&](std::string_view space) {
+    return !std::ranges::contains(rights.without_hashes(), space);
+  };
 
   const schema::ConsulNode self = settings_.self();
   const std::string asker = settings_.asker_at ? settings_.asker_at(exchange.request.remote) : "";
-  const View view{*copy_.last_known(),           self, may_read, exchange.request.query, argument,
-                  !judged || rights.node_meta(), asker};
+  const View view{*copy_.last_known(),           self,  may_read,   exchange.request.query, argument,
+                  !judged || rights.node_meta(), asker, with_hashes};
   STEPPE_CO_TRY(std::string body, route.show(view));
   http::Response response = http::Response::json(std::move(body));
   if (route.http_status != nullptr) response.status = route.http_status(view);

@@ -7,6 +7,7 @@
 #include "agent/services/catalog/connect.h"
 #include "agent/services/catalog/consul/filters.h"
 #include "agent/services/catalog/consul/objects.h"
+#include "agent/services/catalog/login_hashes.h"
 #include "agent/services/catalog/node_checks.h"
 #include "init/base/text.h"
 
@@ -54,11 +55,24 @@ bool is_shown(const View& view, const Endpoint& endpoint) {
          has_node_meta(view, *endpoint.set);
 }
 
+// Comes before any filter, by which a hash could be guessed piece by piece.
+Endpoint as_readable(const View& view, const Endpoint& endpoint) {
+  if (!view.may_read_hashes || !catalog::hides_hashes(view.catalog.name_rules) ||
+      view.may_read_hashes(endpoint.set->namespace_()) ||
+      std::ranges::none_of(endpoint.service->tags(), catalog::is_login_tag))
+    return endpoint;
+
+  schema::ServiceInstance& copy = view.without_hashes.emplace_back(*endpoint.service);
+  catalog::hide_hashes(*copy.mutable_tags());
+  return {endpoint.set, &copy};
+}
+
 enum class Reach : uint8_t { kPlain, kConnect };
 
 std::vector<Endpoint> of_service(const View& view, Reach reach = Reach::kPlain) {
   std::vector<Endpoint> out = reach == Reach::kPlain ? view.catalog.named_for(view.argument, view.asker)
                                                      : catalog::connect_endpoints(view.catalog, view.argument);
+  for (Endpoint& endpoint : out) endpoint = as_readable(view, endpoint);
   std::erase_if(out, [&](const Endpoint& endpoint) { return !is_shown(view, endpoint); });
   return out;
 }
@@ -66,7 +80,8 @@ std::vector<Endpoint> of_service(const View& view, Reach reach = Reach::kPlain) 
 // Of one node, or without a name of all.
 std::vector<Endpoint> of_node(const View& view, std::string_view name) {
   std::vector<Endpoint> out;
-  view.catalog.each_endpoint([&](const Endpoint& endpoint) {
+  view.catalog.each_endpoint([&](const Endpoint& listed) {
+    const Endpoint endpoint = as_readable(view, listed);
     if ((name.empty() || equals_ignoring_case(endpoint.set->node_name(), name)) && is_shown(view, endpoint) &&
         view.catalog.here.reaches(endpoint))
       out.push_back(endpoint);

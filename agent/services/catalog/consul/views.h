@@ -1,6 +1,7 @@
 #pragma once
 
 #include <functional>
+#include <list>
 #include <string>
 
 #include "agent/http/message.h"
@@ -21,6 +22,8 @@ struct View {
   std::string argument;  // the rest of the path
   bool reads_node_meta = true;
   std::string asker = {};  // the namespace of the task that asks; empty: unknown
+  std::function<bool(std::string_view space)> may_read_hashes = {};  // empty: of all
+  mutable std::list<schema::ServiceInstance> without_hashes = {};  // the copies that an answer refers to
 };
 
 struct ReadRoute {

@@ -25,6 +25,9 @@ export interface Route {
   Service: string;
   State: string;
   Refusal: string;
+  Obstacle?: string;
+  Bypass?: string;
+  SharedWith?: string[];
   Probe: { Certificate: string; Expires: string; Problem: string; OtherNode: string } | null;
 }
 
@@ -37,11 +40,14 @@ export interface Ingress {
 }
 
 /** Empty if the route works. */
-export function problemOf({ State, Refusal, Probe }: Route): string {
-  if (State === "pending") return "Caddy has not loaded it yet";
+export function problemOf({ State, Refusal, Obstacle, Bypass, SharedWith, Probe }: Route): string {
+  if (State === "pending") return Refusal || "Caddy has not loaded it yet";
   if (State !== "served") return Refusal;
 
   const problems = Probe?.OtherNode ? [`its DNS record points to node ${Probe.OtherNode}`] : [];
+  if (Obstacle) problems.push(Obstacle);
+  if (Bypass) problems.push(`its login can be bypassed: ${Bypass}`);
+  for (const job of SharedWith ?? []) problems.push(`the job ${job} shares its visitors`);
   if (Probe?.Problem) problems.push(`no new certificate: ${Probe.Problem}`);
   else if (Probe?.Certificate !== "valid") problems.push("no new certificate yet");
   return problems.join("; ");
