@@ -40,6 +40,8 @@ std::string cache_patterns(Translator& all, Keys& keys, const Node& value) {
 
 // Returns the text for `meta`, or "".
 std::string setting_text(Translator& all, Keys& keys, const Setting& setting, const Node& value) {
+  if (&setting == &job_settings::kPrivatePorts && value.is_list()) return join(keys.texts(value.key), ",");
+
   std::string text = &setting == &job_settings::kCache ? cache_patterns(all, keys, value) : keys.text(value.key);
   if (text.empty()) return text;
 

@@ -50,11 +50,14 @@ void add_admissions(const GuardPlan& plan, const std::vector<std::string>& bridg
       batch.add_address_set(set, size, addresses);
       return set;
     };
-    batch.add_rule("for_members", Rule().source_in(set_of("members", plan.members), size).leave());
+    const std::string members = set_of("members", plan.members);
+    batch.add_rule("for_members", Rule().source_in(members, size).leave());
     batch.add_rule("for_ingress", Rule().source_in(set_of("unmarked", plan.unmarked), size).leave());
 
     Rule marked = opening_packet().hop_limit_above(size, kMaxUnmarkedHops);
     batch.add_rule("for_ingress", marked.source_in(set_of("guarding", plan.guarding), size).leave());
+    // The leader takes a silent node for dead if its ports neither accept nor refuse.
+    batch.add_rule("for_ingress", opening_packet().source_in(members, size).reset());
   }
   for (const char* chain : {"for_members", "for_ingress", "for_bridges"}) batch.add_rule(chain, Rule().drop());
 }

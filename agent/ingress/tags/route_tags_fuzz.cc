@@ -9,7 +9,8 @@
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::vector<std::string_view> lines = steppe::split({reinterpret_cast<const char*>(data), size}, '\n');
   for (const steppe::ingress::Route& route : steppe::ingress::routes_of({lines.begin(), lines.end()})) {
-    std::string all = route.host + route.path + steppe::join(route.treatment.strip_prefixes, "");
+    std::string all = route.host + route.path;
+    for (const auto& step : route.treatment.strips) all += steppe::join(step, "");
     for (const steppe::ingress::Login& login : route.treatment.logins) all += login.user + login.bcrypt_hash;
     STEPPE_ASSERT(all.find_first_of(" \t\r\n{}\"`#\\*<") == std::string::npos);
     STEPPE_ASSERT(!route.host.empty() || !route.refusal.empty());

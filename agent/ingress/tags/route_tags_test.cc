@@ -16,7 +16,7 @@ std::string summary(const std::vector<std::string>& tags) {
   for (const Route& route : routes_of(tags)) {
     std::string text = route.host + route.path;
     for (const Login& login : route.treatment.logins) text += " login=" + login.user;
-    for (const std::string& prefix : route.treatment.strip_prefixes) text += " strip=" + prefix;
+    for (const auto& step : route.treatment.strips) text += " strip=" + join(step, ",");
     if (route.port != 0) text += " port=" + std::to_string(route.port);
     if (!route.refusal.empty()) text += " refused";
     if (route.closes != Closes::kNothing) text += route.closes == Closes::kHost ? " closes-host" : " closes-path";
@@ -101,7 +101,8 @@ TEST(RouteTags, NoMutatedTagBringsSyntaxIntoARoute) {
     tag.replace(random() % tag.size(), random() % 2, 1, syntax[random() % syntax.size()]);
 
     for (const Route& route : routes_of(tags)) {
-      std::string all = route.host + route.path + join(route.treatment.strip_prefixes, "");
+      std::string all = route.host + route.path;
+      for (const auto& step : route.treatment.strips) all += join(step, "");
       for (const Login& login : route.treatment.logins) all += login.user + login.bcrypt_hash;
       ASSERT_EQ(all.find_first_of(syntax), std::string::npos) << tag;
     }

@@ -307,6 +307,9 @@ Rule& Rule::verdict(int32_t code, const std::string& chain) {
 
 Rule& Rule::accept() { return verdict(NF_ACCEPT, ""); }
 Rule& Rule::drop() { return verdict(NF_DROP, ""); }
+Rule& Rule::reset() {
+  return add("reject", [](Message& m) { big_endian(m, NFTA_REJECT_TYPE, NFT_REJECT_TCP_RST); });
+}
 Rule& Rule::leave() { return verdict(NFT_RETURN, ""); }
 Rule& Rule::jump(const std::string& chain) { return verdict(NFT_JUMP, chain); }
 Rule& Rule::masquerade() {

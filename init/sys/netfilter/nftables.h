@@ -69,6 +69,7 @@ class Rule {
 
   Rule& accept();
   Rule& drop();
+  Rule& reset();  // after tcp(): refuses the connection
   Rule& leave();  // returns to the chain that jumped here
   Rule& jump(const std::string& chain);
   Rule& masquerade();

@@ -8,7 +8,7 @@ const WORDS: Record<Tone, string> = {
   good: "running,ready,healthy,successful,done,alive,good,leader,passing,allow,current,stable,served",
   busy: "pending,starting,deploying,initializing,leased,draining,staged,rebooting,trial,soaking,in progress,info,updating,behind",
   warn: "degraded,unplaced,blocked,paused,ineligible,needs promotion,unknown,disconnected,restarting,aborting,warning,waiting,restart failed,left behind,locked",
-  bad: "failed,failing,lost,down,unhealthy,deployment failed,reverted,bad,unavailable,critical,last run failed,deny,missing,not running,taken,refused",
+  bad: "failed,failing,lost,down,unhealthy,deployment failed,reverted,bad,unavailable,critical,last run failed,deny,missing,not running,taken,refused,unreachable",
   idle: "",
 };
 const TONES = new Map(Object.entries(WORDS).flatMap(([tone, words]) => words.split(",").map((w) => [w, tone as Tone])));
