@@ -29,7 +29,7 @@ constexpr FirstCommand kFirstCommands[] = {
 // A test fails for a command that is missing here.
 constexpr std::pair<std::string_view, std::string_view> kHelpSubjects[] = {
     {"Jobs", "job, compose, alloc, deployment, eval, scaling, container, content, fmt"},
-    {"Network", "service, ingress, connect, intention"},
+    {"Network", "service, ingress, address, connect, intention"},
     {"Data", "var, volume, backup, plugin"},
     {"Monitoring", "health, status, log, notify, monitor, ui"},
     {"Cluster", "cluster, node, server, operator, system"},

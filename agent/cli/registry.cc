@@ -3,6 +3,7 @@
 #include <iterator>
 
 #include "agent/cli/acl/commands.h"
+#include "agent/cli/address/commands.h"
 #include "agent/cli/alloc/commands.h"
 #include "agent/cli/backup/commands.h"
 #include "agent/cli/cluster/commands.h"
@@ -52,6 +53,7 @@ std::vector<Command> make_commands() {
   add_files_commands(all);
   add_health_command(all);
   add_notify_commands(all);
+  add_address_commands(all);
   add_ingress_commands(all);
   add_intention_commands(all);
   add_connect_commands(all);

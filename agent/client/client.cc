@@ -9,6 +9,7 @@
 #include "agent/client/context/node_volumes.h"
 #include "agent/client/context/tick.h"
 #include "agent/client/disk_transfer/disk_migration.h"
+#include "agent/client/floating/floating_addresses.h"
 #include "agent/client/hardware/hardware_watch.h"
 #include "agent/client/homes/start_gate.h"
 #include "agent/client/hooks/log_keeper.h"
@@ -110,6 +111,7 @@ io::Task<Result<>> Client::open() {
                        .devices = config_.devices,
                        .docker_sockets = config_.docker_sockets,
                        .logs = config_.logs,
+                       .floating_addresses = config_.floating_addresses,
                        .withheld_env = config_.withheld_env});
   if (config_.logs != nullptr) context_->before_removal = std::bind_front(&LogKeeper::before_removal, config_.logs);
   context_->servers = &servers_;
@@ -244,6 +246,11 @@ io::Task<Result<>> Client::run(std::stop_token stop, Leave how, Duration stop_li
   co_await start_services();
   co_await start_volumes();
   if (!doubted_) co_await restore();
+  if (config_.floating_addresses != nullptr) {
+    FloatingAddresses::Node own{identity_.id, identity_.secret, [this] { return cluster_id(); },
+                                [this] { return compared_ && waiting_.empty() && !refused_; }};
+    scope_.spawn(config_.floating_addresses->run(std::move(own), scope_.token()));
+  }
   co_await await_devices();
   scope_.spawn(serve_registration());
   scope_.spawn(start_without_servers());

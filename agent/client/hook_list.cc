@@ -6,6 +6,7 @@
 #include "agent/client/containers/container_host.h"
 #include "agent/client/docker_socket/listing_hook.h"
 #include "agent/client/docker_socket/socket_hook.h"
+#include "agent/client/floating/floating_hook.h"
 #include "agent/client/groups/address_hook.h"
 #include "agent/client/groups/docker_life_hook.h"
 #include "agent/client/groups/image_check_hook.h"
@@ -57,7 +58,10 @@ AllocHooks alloc_hooks(const NodeFeatures& node, const std::shared_ptr<ImageChec
   add_hook(hooks, "docker_life", make_docker_life_hook(input, node.gate));
   add_hook(hooks, "address", make_address_hook(context, input, node.gate, node.networks));
   add_hook(hooks, "group_network", make_group_network_hook(input, node.networks));
-  add_hook(hooks, "services", make_services_hook(context, input, node.services, node.networks, checks));
+
+  std::unique_ptr<AllocHook> services = make_services_hook(context, input, node.services, node.networks, checks);
+  add_hook(hooks, "floating_address", make_floating_hook(context, input, node.floating_addresses, services.get()));
+  add_hook(hooks, "services", std::move(services));
   return hooks;
 }
 

@@ -1,5 +1,5 @@
 steppe_room(agent/main
-  ROOMS agent/monitoring/conditions agent/main/whole_server agent/compose agent/compose/changes agent/ingress
+  ROOMS agent/client/floating agent/monitoring/conditions agent/main/whole_server agent/compose agent/compose/changes agent/ingress
         drivers/isolate init/sys/access
         agent/client/hardware agent/client/lifecycle agent/machine/rescue
         agent/server/joining agent/telemetry/logging agent/routes agent/server/files agent/services/proxy agent/services/proxy/launch drivers/sidecar

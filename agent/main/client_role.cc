@@ -10,6 +10,7 @@
 #include "agent/client/api/reboot_locks.h"
 #include "agent/client/context/tick.h"
 #include "agent/client/fingerprint/device_listing.h"
+#include "agent/client/floating/floating_addresses.h"
 #include "agent/content/node/node_content.h"
 #include "agent/content/node/uploaded_artifacts.h"
 #include "agent/fetch/registry/image_puller.h"
@@ -88,7 +89,8 @@ std::function<bool(schema::Node&)> network_refresher(const client::NodeConfig& a
     if (layers != before) client::fingerprint_drivers(drivers, io::system_clock().wall(), known);
     const bool moved = client::refresh_network(about, client::MachineView::look_at_network(), known, without_ipv4);
     const bool plugged = client::note_device_files(known);
-    return containers.note_firewall(known) || plugged || moved || layers != before;
+    const bool rewired = floating::note_subnets(known);
+    return containers.note_firewall(known) || rewired || plugged || moved || layers != before;
   };
 }
 
@@ -230,6 +232,14 @@ void ClientRole::open_downloads(const Settings& settings, const Places& places, 
   artifacts_ = content::with_uploaded_artifacts(client::make_artifact_fetcher(*loop_, settings.program, std::move(artifact)), *content_);
 }
 
+client::FloatingAddresses* ClientRole::open_floating_addresses(const Places& places, schema::Node& node,
+                                                               endpoint::Caller& servers) {
+  floating::note_subnets(node);
+  floating_addresses_ = std::make_unique<client::FloatingAddresses>(
+      client::FloatingAddresses::Parts{*loop_, logger_, servers, *containers_, real_path(places.state_dir)});
+  return floating_addresses_.get();
+}
+
 void ClientRole::open_endpoints(const Settings& settings, const Places& places) {
   api_ = std::make_unique<client::ClientApi>(*client_, *loop_);
   sampler_ = std::make_unique<client::NodeSampler>(*client_, logger_, places.state_dir, sampler_options(settings.telemetry, settings.name));
@@ -290,6 +300,7 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
   config.hold_to_disk = settings.options.hold_to_disk;
   set_collection(settings, config);
   config.containers = role->containers_.get();
+  config.floating_addresses = role->open_floating_addresses(places, *node, servers);
   config.docker_sockets = role->open_docker_sockets(settings, places);
   client::ServiceSettings services = settings.services;
   services.state_dir = config.state_dir;
@@ -332,6 +343,7 @@ void ClientRole::add_methods(endpoint::Dispatcher& dispatcher) {
   container_tools_->serve(dispatcher);
   services_->add_methods(dispatcher);
   meta_->serve(dispatcher);
+  floating_addresses_->serve(dispatcher);
   client::serve_history(dispatcher, *client_);
   disks_->serve(dispatcher);
   volumes_->serve(dispatcher);

@@ -103,6 +103,7 @@ class ClientRole {
   client::LogKeeper* open_logs(const Settings& settings, const Places& places, endpoint::Caller& servers);
   void open_link(const Settings& settings, endpoint::Caller& servers);
   void open_downloads(const Settings& settings, const Places& places, endpoint::Caller& servers);
+  client::FloatingAddresses* open_floating_addresses(const Places& places, schema::Node& node, endpoint::Caller& servers);
   void open_endpoints(const Settings& settings, const Places& places);
   ClientRole();
   io::Task<void> life(client::Client::Leave leave, std::function<void(const Error&)> failed);
@@ -131,6 +132,7 @@ class ClientRole {
   std::unique_ptr<client::docker::NodeContainers> docker_sockets_;
   std::unique_ptr<client::NodeLogs> logs_;
   std::unique_ptr<client::HardwareWatch> hardware_watch_;
+  std::unique_ptr<client::FloatingAddresses> floating_addresses_;
   std::unique_ptr<client::Client> client_;
   std::unique_ptr<client::ClientApi> api_;
   std::unique_ptr<client::ContainerTools> container_tools_;

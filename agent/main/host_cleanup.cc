@@ -7,6 +7,7 @@
 #include <format>
 
 #include "agent/client/dns/dns_process.h"
+#include "agent/client/floating/host_address.h"
 #include "agent/client/network/removal.h"
 #include "agent/main/granted_settings.h"
 #include "agent/main/settings.h"
@@ -81,8 +82,10 @@ Result<cli::CleanedHost> clean_host(const std::vector<std::string>& agent_argume
   for (const std::string& directory :
        {host.alloc_dir, host.state_dir, containers + "/roots", volumes.csi_dir, volumes.volumes_dir})
     STEPPE_TRY_VOID(unmount_all_below(directory));
-  if (::geteuid() == 0)
+  if (::geteuid() == 0) {
+    STEPPE_TRY_VOID(floating::remove_from_host());
     STEPPE_TRY_VOID(network::remove_from_host(settings.network.bridge_name, settings.docker_plugin.bridge_name));
+  }
 
   std::vector<std::string> namespaces;
   add_subdirectories(containers + "/volumes", namespaces);

@@ -364,6 +364,9 @@ class PosixLinks final : public Links {
     for (const ifaddrs* one = first; one != nullptr; one = one->ifa_next) {
       if (one->ifa_addr == nullptr || one->ifa_addr->sa_family != AF_INET) continue;
       if ((one->ifa_flags & kWanted) != kWanted) continue;
+      // An address without a subnet, such as a floating one, is not the card's address on this network.
+      const auto* mask = reinterpret_cast<const sockaddr_in*>(one->ifa_netmask);
+      if (mask != nullptr && mask->sin_addr.s_addr == INADDR_BROADCAST) continue;
       char text[INET_ADDRSTRLEN] = {};
       inet_ntop(AF_INET, &reinterpret_cast<const sockaddr_in*>(one->ifa_addr)->sin_addr, text, sizeof text);
       const std::string_view label = one->ifa_name;  // "eth0:1" for an address with a label

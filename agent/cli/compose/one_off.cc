@@ -127,6 +127,7 @@ void OneOff::finish(schema::TaskGroup& group) const {
   auto& meta = *group.mutable_meta();
   meta[job_settings::kOneOff.key] = compose::task_name(service);
   meta.erase(job_settings::kAfter.key);
+  meta.erase(job_settings::kAddress.key);
   if (name != service) meta[job_settings::kCache.key] = "*";
   if (name != service && has_aliases) meta[job_settings::kAliases.key] += "," + compose::task_name(service);
 

@@ -7,6 +7,7 @@
 #include "agent/monitoring/notifications/notifier.h"
 #include "agent/os/power/power_endpoint.h"
 #include "agent/os/profiles/keeper.h"
+#include "agent/server/addresses/address_endpoint.h"
 #include "agent/server/backups/scheduled_snapshots.h"
 #include "agent/server/enrollment/enrollment_endpoint.h"
 #include "agent/server/enrollment/member_duties.h"
@@ -58,6 +59,7 @@ class AssembledServer final : public WholeServer {
     restarter_.add_methods(dispatcher);
     denials_.add_methods(dispatcher);
     ingress_.add_methods(dispatcher);
+    addresses_.add_methods(dispatcher);
     rollouts_.add_methods(dispatcher);
   }
 
@@ -131,6 +133,7 @@ class AssembledServer final : public WholeServer {
                                                     std::ref(parts_.network), std::ref(core_.rng), core_.find_service)};
   restarts::Restarter restarter_{core_, parts_.nodes};
   rights::DenialReporter denials_{core_, parts_.nodes};
+  addresses::AddressEndpoint addresses_{core_, parts_.nodes};
   ingress::RouteKeeper ingress_{core_, parts_.nodes, parts_.network};
 
   rollout::Service rollouts_{replica_, parts_.reach, parts_.images_dir, profiles::make_keeper};

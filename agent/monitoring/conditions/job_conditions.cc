@@ -27,6 +27,7 @@
 #include "agent/schema/plan.pb.h"
 #include "agent/server/restarts/restart_rules.h"
 #include "agent/server/services/service_rows.h"
+#include "agent/state/addresses/address_rows.h"
 #include "agent/state/edge/edge_nodes.h"
 #include "agent/state/row_facts.h"
 #include "agent/state/tables/tables.h"
@@ -583,11 +584,38 @@ void examine_runs(const state::Snapshot& snapshot, const state::JobView& parent,
   }
 }
 
+void examine_addresses(const state::Snapshot& snapshot, const state::JobView& job, WallTime now, Findings& out) {
+  for (const std::string& address : addresses::wanted_by(job)) {
+    out.before(now, now + std::chrono::seconds(2));  // The nodes' reports are no changes of the job.
+    const std::string name = "the floating address " + address;
+    const auto declared = tables::kFloatingAddresses.find(snapshot, address);
+    if (!declared || declared->namespace_() != job.ns()) {
+      out.add(kAddressUnanswered, address,
+              {name + " is not declared for the job's namespace",
+               "declare it with " + Advice(CommandLine("address add").in(job.ns()).operand(address))});
+      continue;
+    }
+
+    const schema::AddressStatus status = addresses::status_of(snapshot, *declared, std::string(job.id()));
+    const std::string why = one_line(status.problem(), 300);
+    if (status.state() == addresses::kConflict) {
+      out.add(kAddressConflict, address,
+              {std::format("{} is contested: {}", name, why),
+               "take the address from that device, and keep it out of the DHCP server's range"});
+    } else if (!why.empty()) {
+      out.add(kAddressUnanswered, address,
+              {std::format("the job does not answer at {}: {}", name, why),
+               "see " + steps::job_status(out.subject.space, out.subject.id)});
+    }
+  }
+}
+
 }  // namespace
 
 Findings examine_job(const state::Snapshot& snapshot, const Subject& subject, WallTime now, JobHistory& history) {
   Findings out{subject, title_in(subject.space, "job " + subject.id)};
   const auto job = snapshot.job(subject.space, subject.id);
+  if (job) examine_addresses(snapshot, *job, now, out);
   if (job && !job->stop()) examine_denials(snapshot, *job, now, out);
   if (job && !job->stop()) examine_routes(snapshot, out);
 

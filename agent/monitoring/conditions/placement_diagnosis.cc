@@ -4,6 +4,7 @@
 #include <format>
 #include <set>
 
+#include "agent/model/floating/floating_address.h"
 #include "agent/model/groups/docker_networks.h"
 #include "agent/model/groups/together.h"
 #include "agent/monitoring/conditions/edge_fleet.h"
@@ -207,6 +208,10 @@ Diagnosis explain(const Unplaced& what, const scheduler::GroupAsk& ask, const sc
               "compare `source` with " + steps::list_volumes(what.job.namespace_()) + ", or create the volume with " +
                   steps::create_volume(what.job.namespace_())};
     case kConstraint:
+      if (cause.key.starts_with(model::kFloatingSubnetsTarget)) {
+        return {std::format("{} cannot hold its floating address {}", nodes, model::floating_address_of(what.group)),
+                "it needs a node on that address's network, with an upgraded agent that runs as root"};
+      }
       if (cause.key.starts_with("${attr.vault.") && std::ranges::any_of(what.group.tasks(), &schema::Task::has_vault)) {
         return {std::format("it has a `vault` block, and no Vault is configured or reachable on {}", nodes),
                 "remove the block and keep the secrets in variables (" +

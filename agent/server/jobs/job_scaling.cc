@@ -11,6 +11,7 @@
 #include "agent/server/core/query.h"
 #include "agent/server/jobs/job_endpoint.h"
 #include "agent/server/jobs/job_items.h"
+#include "agent/state/addresses/address_admission.h"
 #include "agent/state/digest.h"
 
 namespace steppe::server {
@@ -176,6 +177,8 @@ io::Task<Outcome<>> JobEndpoint::scale(const schema::JobScaleRequest& request, c
     const bool grows = request.count() > group->count();
     group->set_count(request.count());
     if (grows) STEPPE_CO_TRY_VOID(check_total_count(job, core_.settings.max_job_count));
+    if (const auto refusals = addresses::errors_of(snapshot, job); grows && !refusals.empty())
+      co_return bad_request(refusals.front());
     if (auto source = job_source(snapshot, view->ns(), view->id(), view->version())) {
       *command.mutable_submission() = *std::move(source);
     }

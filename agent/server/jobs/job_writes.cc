@@ -38,6 +38,7 @@
 #include "agent/server/jobs/port_admission.h"
 #include "agent/server/names/name_clashes.h"
 #include "agent/server/rights/job_rights.h"
+#include "agent/state/addresses/address_admission.h"
 #include "agent/state/row_facts.h"
 
 namespace steppe::server {
@@ -152,6 +153,7 @@ std::vector<std::string> check_places(const state::Snapshot& snapshot, const sch
   if (const Result<> backup = model::check_backup_policies(job); !backup.ok())
     errors.push_back(backup.error().message());
   std::ranges::move(model::check_group_keys(job), std::back_inserter(errors));
+  std::ranges::move(addresses::errors_of(snapshot, job), std::back_inserter(errors));
   if (!known_pool(snapshot, job.node_pool())) errors.push_back(std::format("job \"{}\" is in nonexistent node pool \"{}\"", job.id(), job.node_pool()));
   return errors;
 }
@@ -170,6 +172,7 @@ Outcome<Admission> admit_job(const Core& core, const state::Snapshot& snapshot, 
   job_settings::respell(*job);
   model::add_sidecars(job);
   model::add_implied_constraints(job);
+  addresses::add_constraints(snapshot, *job);
   STEPPE_TRY_VOID(check_job_size(*job));
   const auto existing = snapshot.job(job->namespace_(), job->id());
   model::JobLimits limits = job_limits(core, snapshot, job->node_pool());

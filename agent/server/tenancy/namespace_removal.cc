@@ -6,6 +6,7 @@
 
 #include "agent/model/advice/command_line.h"
 #include "agent/model/group_data.h"
+#include "agent/schema/addresses.pb.h"
 #include "agent/schema/containers.pb.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/sweeper/sweeper.h"
@@ -169,6 +170,11 @@ std::vector<std::string> what_keeps_namespace(const Snapshot& snapshot, const st
     if (!names->empty()) errors.push_back(std::format("{} ({})", sentence(what), join(*names, ", ")));
   }
   if (volumes::has_volumes(snapshot, name)) errors.push_back(sentence("volumes associated with it"));
+  for (const schema::FloatingAddress& declared : tables::kFloatingAddresses.list(snapshot)) {
+    if (declared.namespace_() != name) continue;
+    errors.push_back(std::format("namespace \"{}\" has a floating address: {} removes it", name,
+                                 CommandLine("address remove").operand(declared.address()).quoted()));
+  }
   return errors;
 }
 

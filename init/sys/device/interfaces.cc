@@ -13,11 +13,13 @@
 #include <bit>
 #include <cerrno>
 #include <map>
+#include <optional>
 
 #include "init/base/bytes.h"
 #include "init/base/text.h"
 #include "init/sys/kernel/fd.h"
 #include "init/sys/kernel/host_file.h"
+#include "init/sys/kernel/rtnetlink.h"
 
 namespace steppe::device {
 namespace {
@@ -60,6 +62,26 @@ std::string default_device(const RouteColumns& table) {
   return best;
 }
 
+// getifaddrs(3) also lists floating addresses. They have a full-length prefix, and RouteSocket leaves them out.
+Result<> drop_floating_addresses(std::map<std::string, Interface>& found) {
+  std::optional<std::vector<kernel::LinkAddress>> own;
+  const auto is_single = [](const InterfaceAddress& address) { return address.prefix == (address.ipv6 ? 128 : 32); };
+  const auto floats = [&](const InterfaceAddress& address) {
+    const auto is_same = [&](const kernel::LinkAddress& one) { return one.prefix.address.text() == address.text; };
+    return is_single(address) && std::ranges::none_of(*own, is_same);
+  };
+
+  for (auto& [name, one] : found) {
+    if (one.loopback || std::ranges::none_of(one.addresses, is_single)) continue;
+    if (!own) {
+      STEPPE_TRY(kernel::RouteSocket routing, kernel::RouteSocket::open());
+      STEPPE_TRY(own, routing.addresses());
+    }
+    std::erase_if(one.addresses, floats);
+  }
+  return {};
+}
+
 }  // namespace
 
 Result<std::vector<Interface>> enumerate_interfaces() {
@@ -96,6 +118,7 @@ Result<std::vector<Interface>> enumerate_interfaces() {
     one.addresses.push_back(std::move(address));
   }
   ::freeifaddrs(all);
+  STEPPE_TRY_VOID(drop_floating_addresses(found));
   std::vector<Interface> out;
   for (auto& [name, one] : found) {
     std::ranges::stable_sort(one.addresses, {}, &InterfaceAddress::ipv6);

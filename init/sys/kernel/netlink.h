@@ -16,6 +16,9 @@
 // Writing and reading the messages of netlink(7).
 namespace steppe::kernel::netlink {
 
+// Marks the addresses of init/sys/floating. They have no route, so their metric has no other effect.
+inline constexpr uint32_t kLentAddressMetric = 0x535450;
+
 inline void put(Message& message, const void* data, size_t size) {
   const auto* bytes = static_cast<const std::byte*>(data);
   message.insert(message.end(), bytes, bytes + size);

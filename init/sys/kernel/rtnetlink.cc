@@ -184,6 +184,7 @@ Result<std::vector<LinkAddress>> RouteSocket::addresses() {
     ifaddrmsg info;
     std::memcpy(&info, body.data(), sizeof info);
     const Attributes have(body.subspan(NLMSG_ALIGN(sizeof info)));
+    if (have.value(IFA_RT_PRIORITY) == kLentAddressMetric) return;
     LinkAddress found;
     found.link = static_cast<int>(info.ifa_index);
     // On a point-to-point link IFA_ADDRESS is the other end's.

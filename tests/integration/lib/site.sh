@@ -166,10 +166,11 @@ cut_link() { ip link set "to-$1" nomaster; }
 restore_link() { ip link set "to-$1" master lan; }
 # wire_bytes INTERFACE [OPTION-OF-IP...]: the bytes of the IP packets that have passed it, in both directions.
 wire_bytes() { ip "${@:2}" -s -j link show "$1" | jq '.[0].stats64 | .rx.bytes + .tx.bytes - 14 * (.rx.packets + .tx.packets)'; }
-# set_address HOST ADDRESS: as a new DHCP lease does. It lasts across reboots.
+# set_address HOST ADDRESS: as a new DHCP lease does. It lasts across reboots. $ipv6_prefix adds an IPv6 address.
 set_address() {
   address[$1]=$2
   on "$1" sh -c "ip -4 addr flush dev eth0; ip addr add $2/24 dev eth0; ip route replace default via $gateway"
+  [ -z "${ipv6_prefix:-}" ] || on "$1" ip addr replace "$ipv6_prefix${1/s/a}/64" dev eth0 nodad
 }
 
 disk_is_free() { [ -z "$(losetup -j "$work/$1/disk")" ]; }

@@ -1,0 +1,3 @@
+# What the state says of floating addresses: who may use one, who asks for it, and who holds it.
+steppe_room(agent/state/addresses
+  ROOMS agent/model/advice agent/model/floating agent/model/settings agent/schema agent/state init/base)
