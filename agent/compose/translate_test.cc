@@ -305,7 +305,12 @@ TEST(Translation, GivesRoutesToTheIngress) {
   EXPECT_THAT(of_service("labels: [steppe.https=a.org:8000/x]"),
               HasSubstr(R"(port = "to_8000" tags = ["steppe.https=a.org/x"])"));
   EXPECT_THAT(of_service("labels: [steppe.http=a.org:80]"), HasSubstr("no such label"));
-  EXPECT_THAT(of_service("labels: [steppe.https=a.org]"), HasSubstr("with the container's port"));
+  EXPECT_THAT(of_service("expose: [80, 81]\n    labels: [steppe.https=a.org]"), HasSubstr("with the container's port"));
+  EXPECT_THAT(of_service("labels: [steppe.https=a.org]"), HasSubstr(R"(steppe_image_port = "to_image_a")"));
+  EXPECT_THAT(of_service("labels: ['traefik.http.routers.a.rule=Host(`a.org`)']"), HasSubstr("to_image_a:optional"));
+  EXPECT_THAT(of_service("ports: ['81:80']\n    x-steppe: {private_ports: [80]}"),
+              HasSubstr(R"(steppe_private_ports = "port_81")"));
+  EXPECT_THAT(of_service("x-steppe: {private_ports: 80}"), HasSubstr("is no port of the container"));
 
   const std::string labels = "expose: [80]\n    labels: ['traefik.http.routers.a.rule=Host(`a.org`)'";
   EXPECT_THAT(of_service(labels + "]"), HasSubstr(R"(port = "to_80")"));

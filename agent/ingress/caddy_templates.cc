@@ -85,6 +85,7 @@ constexpr std::string_view kCaddyTemplates = R"hcl(
                 }
                 {{- end }}
                 {{- range index . "StripPatterns" }}
+                # The first two resolve dots and doubled slashes, as matching has.
                 uri strip_prefix /
                 uri path_regexp ^/? /
                 uri path_regexp {{ . }} /

@@ -153,12 +153,16 @@ void write_strips(json::Writer& out, const Treatment& treatment) {
   std::vector<std::string> prefixes, patterns;
   for (const std::vector<std::string>& step : treatment.strips) {
     std::string pattern;
-    for (const std::string& prefix : step) {
-      if (prefix != "/") prefixes.push_back(prefix.substr(0, prefix.size() - (prefix.ends_with('/') ? 1 : 0)));
+    for (std::string prefix : step) {
+      if (prefix.ends_with('/')) prefix.pop_back();
+      if (prefix.empty()) break;
+
+      prefixes.push_back(prefix);
       if (!pattern.empty()) pattern += '|';
       for (const char c : prefix) pattern += c == '.' ? std::string("[.]") : std::string(1, c);
     }
-    patterns.push_back(std::format("(?i)^({})/?", pattern));
+    // Only whole segments, or /appadmin would get past the login of /app/admin.
+    patterns.push_back(std::format("(?i)^({})(/|$)", pattern));
   }
 
   write_texts(out, "StripPrefixes", prefixes);

@@ -3,6 +3,9 @@ job "notes" {
   group "db" {
     shutdown_delay = "1s"
 
+    # Only the cluster's hosts and their tasks reach this port.
+    meta { steppe_private_ports = "db" }
+
     network {
       port "db" { static = 5432 }
     }

@@ -260,10 +260,8 @@ class FdDatagram final : public DatagramSocket {
   const int fd_;
 };
 
-Result<int> open_socket(const Address& address, SocketAddress& kernel, int type, const SocketOpener& open = {}) {
+Result<int> open_socket(const Address& address, SocketAddress& kernel, int type) {
   STEPPE_TRY(kernel, to_kernel(address));
-  if (open) return open(kernel.storage.ss_family, type | SOCK_CLOEXEC | SOCK_NONBLOCK);
-
   const int fd = socket(kernel.storage.ss_family, type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
   if (fd < 0) return Error::from_errno(errno, "socket " + address.text());
   const int off = 0;  // whatever net.ipv6.bindv6only says
@@ -289,7 +287,8 @@ class PosixNetwork final : public Network {
 
   Task<Result<std::unique_ptr<Stream>>> connect(Address to, Deadline deadline) override {
     SocketAddress kernel;
-    STEPPE_CO_TRY(const int fd, open_socket(to, kernel, SOCK_STREAM, open_));
+    const auto make = [&] { return open_socket(to, kernel, SOCK_STREAM); };
+    STEPPE_CO_TRY(const int fd, open_ ? open_(make) : make());
     auto stream = std::make_unique<FdStream>(loop_, fd, to);
     tune_tcp(fd);
     if (::connect(fd, kernel.get(), kernel.size) != 0) {

@@ -8,8 +8,9 @@
 
 namespace steppe::io {
 
-// Takes the place of socket(2), to set an option or to choose a network namespace. The caller owns the descriptor.
-using SocketOpener = std::function<Result<int>(int family, int type)>;
+using MakeSocket = std::function<Result<int>()>;
+// Calls `make` once and returns its descriptor. It may choose a network namespace before, or set an option after.
+using SocketOpener = std::function<Result<int>(const MakeSocket& make)>;
 
 // As make_posix_network(), but outgoing connections get their sockets from `open`.
 std::unique_ptr<Network> make_posix_network(Loop& loop, SocketOpener open);

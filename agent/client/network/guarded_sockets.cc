@@ -2,8 +2,6 @@
 
 #include <sys/socket.h>
 
-#include <cerrno>
-
 #include "agent/client/network/guard_plan.h"
 #include "init/io/socket_opener.h"
 #include "init/sys/kernel/network_namespace.h"
@@ -11,9 +9,8 @@
 namespace steppe::network {
 
 std::unique_ptr<io::Network> network_with_pass(io::Loop& loop, std::string_view alloc_id) {
-  return io::make_posix_network(loop, [pass = pass_of(alloc_id)](int family, int type) -> Result<int> {
-    const int fd = ::socket(family, type, 0);
-    if (fd < 0) return Error::from_errno(errno, "socket");
+  return io::make_posix_network(loop, [pass = pass_of(alloc_id)](const io::MakeSocket& make) -> Result<int> {
+    STEPPE_TRY(const int fd, make());
 
     // An agent that may not set it has no filter either.
     (void)::setsockopt(fd, SOL_SOCKET, SO_PRIORITY, &pass, sizeof pass);
@@ -22,11 +19,10 @@ std::unique_ptr<io::Network> network_with_pass(io::Loop& loop, std::string_view 
 }
 
 std::unique_ptr<io::Network> network_inside(io::Loop& loop, const kernel::Fd& space) {
-  return io::make_posix_network(loop, [&space](int family, int type) -> Result<int> {
+  return io::make_posix_network(loop, [&space](const io::MakeSocket& make) -> Result<int> {
     int fd = -1;
     STEPPE_TRY_VOID(kernel::in_network_namespace(space, [&]() -> Result<> {
-      fd = ::socket(family, type, 0);
-      if (fd < 0) return Error::from_errno(errno, "socket");
+      STEPPE_TRY(fd, make());
       return {};
     }));
     return fd;

@@ -1,11 +1,13 @@
 #include <gmock/gmock.h>
 
+#include "agent/model/edge.h"
 #include "agent/scheduler/test_cluster.h"
 #include "agent/server/names/declared_names.h"
 #include "agent/server/names/name_clashes.h"
 #include "agent/services/catalog/catalog.h"
 #include "agent/state/settings/cluster_settings.h"
 #include "agent/state/tables/tables.h"
+#include "init/io/path_file.h"
 
 namespace steppe::server {
 namespace {
@@ -80,6 +82,35 @@ TEST_F(NamesTest, AnExistingClusterIsToldUntilItsOwnerChooses) {
 
   choose(false);
   EXPECT_THAT(warnings(db_in("staging", "host")), ElementsAre());
+}
+
+TEST_F(NamesTest, NodesLearnTheMembersOnlyWhileAPortNeedsThem) {
+  const auto add_node = [&](const char* address, const char* attribute) {
+    cluster_.add_node([&](schema::Node& node) {
+      node.mutable_node_resources()->mutable_node_networks(0)->mutable_addresses(0)->set_address(address);
+      (*node.mutable_attributes())[attribute] = "private-ports";
+    });
+  };
+  add_node("10.0.0.1", "steppe.job_features");
+  add_node("10.0.0.2", "other");
+  add_node("10.0.0.3", model::kEdgeAttribute);
+  const auto rules = [&] { return names_.at(cluster_.snapshot()).ports(); };
+  EXPECT_FALSE(rules().closes_label_ports());
+
+  schema::CatalogSettings stored;
+  ASSERT_TRUE(stored.ParseFromString(io::read_path("tests/data/catalog-settings-1-ports", Bytes::kib(1)).value()));
+  schema::LogItems command;
+  *command.add_writes() = tables::kCatalogSettings.put("ports", stored);
+  EXPECT_TRUE(apply(schema::LOG_ITEMS, command));
+  EXPECT_TRUE(rules().closes_label_ports());
+  EXPECT_THAT(rules().guarding_members(), ElementsAre());
+
+  schema::Job job = db_in("default");
+  submit(job);
+  (*job.mutable_task_groups(0)->mutable_meta())["steppe_private_ports"] = "db";
+  EXPECT_TRUE(submit(job));
+  EXPECT_THAT(rules().guarding_members(), ElementsAre("10.0.0.1"));
+  EXPECT_THAT(rules().other_members(), ElementsAre("10.0.0.2"));
 }
 
 TEST_F(NamesTest, OnlyNamesOfSeveralNamespacesNeedARule) {

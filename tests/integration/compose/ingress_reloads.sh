@@ -15,9 +15,9 @@ steppe ingress enable -print -image steppe.internal/caddy:1 -acme-directory "htt
   sed 's/basicauth {/basicouth {/' >ingress.nomad.hcl
 must steppe job run ingress.nomad.hcl
 
-# site NAME TAGS
+# site NAME TAGS [SCRIPT]
 site() {
-  ports='port "http" { to = 80 }' member g "$(serve "$1")" "service {
+  ports='port "http" { to = 80 }' member g "${3:-$(serve "$1")}" "service {
     name = \"$1\"
     port = \"http\"
     tags = [$2]
@@ -34,7 +34,19 @@ expect_text "port 80 redirects it" '^308$' curl -s -H 'Host: log' -w '%{http_cod
 rule="\"traefik.http.routers.wiki.rule=Host(\`wiki.test\`)\""
 login="\"traefik.http.routers.wiki.middlewares=login\",
   \"traefik.http.middlewares.login.basicauth.users=ann:$(caddy/caddy hash-password --plaintext sesame)\""
+upgrade='HTTP/1.1 101 OK\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n'
+must site echo '"steppe.https=echo.test"' "exec nc -ll -p 80 -e sh -c 'read -r line; printf \"$upgrade\"; exec cat'"
+until_text "a service takes WebSockets" 'echo.test .* served .*<none> *$' steppe ingress status
+exec 7> >(openssl s_client -quiet -connect "${address[s1]}:443" -servername echo.test >socket.out 2>&1; cat >/dev/null)
+printf 'GET / HTTP/1.1\r\nHost: echo.test\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n' >&7
+await grep -q '^HTTP/1.1 101' socket.out
 must site wiki "$rule"
+until_text "another job's name is added" '^wiki 200$' ask wiki.test
+if [ -n "${CADDY:-}" ]; then # Debian's has no stream_close_delay.
+  echo still-open >&7
+  until_text "which closes no WebSocket" still-open cat socket.out
+fi
+
 expect_text "job run fails if Caddy refuses the file" 'wiki.test is not served: Caddy refuses .*basicouth' not site wiki "$rule, $login"
 until_text "the job has a condition with the cause" 'caddyfile-refused: .*wiki.test.*basicouth' conditions_of wiki
 until_text "so has the ingress" 'basicouth' not steppe health -namespace steppe

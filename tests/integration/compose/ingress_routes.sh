@@ -86,7 +86,15 @@ expect_text "job run says why a name has no certificate" '^https://nowhere.examp
 until_text "so does health" 'certificate-missing: There is no certificate for nowhere.example.org: the authority says' conditions_of lost
 until_text "with what the challenges met" 'astray.example.org: the authority says: .*10.96.0.11.*Point the DNS record' conditions_of lost
 until_text "and it names a record that points to another node" 'name-misdirected: .*astray.example.org points to node c1' conditions_of lost
+# Caddy logs this before the first attempt for a name, and not before those that it repeats by itself.
+first_orders() { steppe alloc logs -namespace steppe -stderr -job ingress | grep -c 'acquiring lock.*nowhere.example.org'; }
+before=$(first_orders)
+must site more '"steppe.https=more.internal"' '' -detach
+until_text "another job adds a name" '^more$' visit more.internal -k
+expect "which orders nothing for the failing one" test "$before" -gt 0 -a "$before" = "$(first_orders)"
 expect "the restart that health advises needs no terminal" pasted certificate-missing 'job lost' 'job restart'
+has_ordered_again() { [ "$(first_orders)" -gt "$before" ]; }
+await has_ordered_again
 expect_text "status lists the names of all namespaces" 'own.example.org/admin +other +older +older +taken' steppe ingress status
 must steppe acl policy apply other - <<<'namespace "other" { policy = "write" }'
 token=$(steppe acl token create -name other -policy other -t '{{.SecretID}}')
@@ -98,7 +106,7 @@ services:
   web: {image: busybox:1, stop_signal: SIGKILL, command: httpd -f -p 80, labels: {steppe.https: "blog.internal:${PORT:-80}"}}
 YAML
 PORT=81 must steppe compose up -p blog -detach
-until_text "status says that a wrong port leaves no instance" 'blog.internal .* served .*no healthy instance' steppe ingress status
+until_text "status says that a wrong port leaves no instance" 'blog.internal .* unreachable .*no healthy instance' steppe ingress status
 lacks "and not of a route that has one" 'fabio.*no healthy' steppe ingress status
 expect "up fails if another namespace has its name" not steppe compose up -p blog -namespace other
 cp "$work/out" taken.out

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Stands in for `docker build --tag=NAME -- FOLDER` and `docker save -- NAME`, and keeps its images in $HOME/images.
 
-A Dockerfile may have FROM with an image of $STAND_INS, COPY of one file, VOLUME, and CMD as a list. The same files
-give the same image, as with Docker's cache.
+A Dockerfile may have FROM with an image of $STAND_INS, COPY of one file, VOLUME, EXPOSE, and CMD as a list. The same
+files give the same image, as with Docker's cache.
 """
 
 import io
@@ -50,6 +50,8 @@ def build(name: str, folder: Path) -> None:
         process["Cmd"] = json.loads(command)
     if volumes := dict(steps).get("VOLUME"):
         process["Volumes"] = {path: {} for path in volumes.split()}
+    if ports := dict(steps).get("EXPOSE"):
+        process["ExposedPorts"] = {f"{port}/tcp": {} for port in ports.split()}
     rootfs = {"type": "layers", "diff_ids": [*(layer.diff_id for layer in base), digest_of(own.getvalue())]}
     config = {"architecture": ARCHITECTURE, "os": "linux", "config": process, "rootfs": rootfs}
     manifest = {

@@ -1,0 +1,176 @@
+#include "agent/ingress/observed_routes.h"
+
+#include <gmock/gmock.h>
+
+#include "agent/ingress/failing_names.h"
+#include "agent/ingress/shared_routes.h"
+#include "agent/schema/job.pb.h"
+#include "init/io/path_file.h"
+
+namespace steppe::ingress {
+namespace {
+
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::IsEmpty;
+
+class ObservedRoutes : public testing::Test {
+ protected:
+  using Admits = NodePort::Admits;
+
+  static schema::Job tagged(const std::string& id, const std::vector<std::string>& tags) {
+    schema::Job job;
+    job.set_id(id);
+    job.add_task_groups()->set_count(1);
+    schema::Service& service = *job.mutable_task_groups(0)->add_services();
+    service.set_name("web");
+    service.mutable_tags()->Add(tags.begin(), tags.end());
+    return job;
+  }
+
+  static AskingJob running(const std::string& space, const std::vector<std::string>& tags, uint16_t port = 20001) {
+    const NodePort own{"10.0.0.1", port, 80, true, Admits::kIngressBySetting};
+    return {.space = space,
+            .id = "shop",
+            .declared = Declared::of(tagged("shop", tags)),
+            .instances = {{"web", routes_of(tags), own.address, port, true, "c1", true, {own}}}};
+  }
+
+  static std::vector<std::string> with_middleware(const std::string& setting) {
+    return {"traefik.http.routers.a.rule=Host(`a.org`)", "traefik.http.routers.a.middlewares=m",
+            "traefik.http.middlewares.m." + setting};
+  }
+
+  schema::IngressRoute shown(const Connections& connections = {}) {
+    Rows rows = make_route_table({job_}, {}, rows_).rows;
+    observe_routes(rows, rows_, {job_}, facts_, connections);
+    rows_ = rows;
+    schema::IngressRoute route = rows.at("prod/shop").routes(0);
+    show_observed_state(route);
+    return route;
+  }
+
+  AskingJob job_ = running("prod", with_middleware("basicauth.users=ann:$2a$04$" + std::string(53, 'a')));
+  IngressFacts facts_{.node_name = "s1", .closes_label_ports = true};
+  Rows rows_;
+};
+
+TEST_F(ObservedRoutes, ARouteIsServedOnlyIfAnInstanceIsReached) {
+  const std::string first = "10.0.0.1:20001";
+  EXPECT_EQ(shown().state(), "pending");
+  EXPECT_THAT(addresses_to_try({job_}, rows_), ElementsAre(first));
+  EXPECT_EQ(shown({{first, "no answer"}}).refusal(),
+            "the ingress on node s1 cannot connect to port 20001 of node c1 (no answer)");
+  EXPECT_EQ(shown().state(), "unreachable") << "a new leader has tried nothing yet";
+  EXPECT_EQ(shown({{first, ""}}).state(), "served");
+  EXPECT_EQ(shown({{first, std::nullopt}}).state(), "served");
+
+  job_.instances.push_back(job_.instances[0]);
+  job_.instances[1].address = "fd00::2";
+  const schema::IngressRoute partly = shown({{first, ""}, {"[fd00::2]:20001", "refused"}});
+  EXPECT_EQ(partly.state(), "served");
+  EXPECT_THAT(partly.obstacle(), HasSubstr("refused"));
+
+  facts_.outage = "it is down";
+  EXPECT_EQ(shown({{first, ""}}).refusal(), "it is down");
+}
+
+TEST_F(ObservedRoutes, ARouteWithoutAHealthyInstanceSaysWhy) {
+  job_.instances[0].is_healthy = false;
+  EXPECT_THAT(shown().refusal(), HasSubstr("a check fails for port 20001 of node c1"));
+  job_.instances.clear();
+  EXPECT_EQ(shown().reach(), "unhealthy");
+  job_.declared.services[0].has_count_zero = true;
+  EXPECT_EQ(shown().reach(), "idle");
+}
+
+TEST_F(ObservedRoutes, EachWayPastALoginIsNamed) {
+  Instance& instance = job_.instances[0];
+  instance.node_ports.push_back({"10.0.0.1", 8080, 81});
+  EXPECT_EQ(shown().bypass(), "");
+  instance.node_ports[1].inside = 80;
+  EXPECT_EQ(shown().bypass(), "port 8080 of node c1 is open");
+  instance.node_ports[1].admits = Admits::kMembers;
+  EXPECT_THAT(shown().bypass(), HasSubstr("all tasks of the cluster"));
+  instance.node_ports.pop_back();
+
+  facts_.unmarked_node = "s1";
+  EXPECT_EQ(shown().bypass_cause(), "ingress");
+  instance.node_guards = false;
+  EXPECT_EQ(shown().bypass_cause(), "node");
+  facts_.closes_label_ports = false;
+  EXPECT_EQ(shown().bypass_cause(), "setting");
+
+  job_ = running("prod", {"steppe.https=a.org"});
+  EXPECT_EQ(shown().bypass(), "");
+}
+
+TEST_F(ObservedRoutes, NoRouteLeadsToAPrivatePortOfAnotherNamespace) {
+  std::vector<AskingJob> jobs{job_, running("test", {"steppe.https=b.org"}, 20002),
+                              running("third", {"steppe.https=c.org"})};
+  jobs[1].instances[0].routes[0].port = 20001;
+  jobs[2].instances[0].address = jobs[2].instances[0].node_ports[0].address = "10.0.0.2";
+  refuse_foreign_ports(jobs, facts_);
+
+  const std::string sites = make_route_table(jobs, {}, {}).sites;
+  EXPECT_THAT(sites, testing::AllOf(HasSubstr("a.org"), testing::Not(HasSubstr("b.org")), HasSubstr("c.org")));
+}
+
+TEST_F(ObservedRoutes, OnlyAJobThatBeginsToShareIsWarned) {
+  shown();
+  std::vector<schema::IngressRoutes> rows{rows_.at("prod/shop")};
+  EXPECT_THAT(sharing_warnings(tagged("copy", {"steppe.https=A.org"}), rows), ElementsAre(HasSubstr("the job shop,")));
+  EXPECT_THAT(sharing_warnings(tagged("copy", {"steppe.https=a.org/api"}), rows), IsEmpty());
+  EXPECT_THAT(sharing_warnings(tagged("shop", {"steppe.https=a.org"}), rows), IsEmpty());
+
+  rows.emplace_back(rows[0]).set_job_id("copy");
+  note_shared_routes(rows);
+  EXPECT_THAT(rows[0].routes(0).shared_with(), ElementsAre("copy"));
+}
+
+TEST_F(ObservedRoutes, AMiddlewareStripsOneOfItsPrefixesAndLeavesASlash) {
+  EXPECT_THAT(make_route_table({running("prod", with_middleware("stripprefix.prefixes=/api/,/v1.0"))}, {}, {}).sites,
+              HasSubstr(R"j("StripPrefixes":["/api","/v1.0"],"StripPatterns":["(?i)^(/api|/v1[.]0)(/|$)"])j"));
+}
+
+TEST_F(ObservedRoutes, AFailingNameSitsOutTheChangesOfOthers) {
+  FailingNames names;
+  MonoTime now;
+  RouteTable table = make_route_table({job_}, {}, {});
+  const auto is_withheld = [&](const std::string& change, const std::string& run = "first") {
+    now = now + FailingNames::kTimeToOrder;
+    table.sites += change;
+    return names.withhold(table, run, now).contains("a.org");
+  };
+  EXPECT_FALSE(is_withheld("x"));
+
+  schema::IngressRoutes& row = table.rows.at("prod/shop");
+  row.mutable_routes(0)->mutable_probe()->set_certificate("missing");
+  row.mutable_routes(0)->mutable_probe()->set_problem_type("dns");
+  EXPECT_FALSE(is_withheld(""));
+  EXPECT_TRUE(is_withheld("x"));
+  EXPECT_TRUE(is_withheld("x"));
+  EXPECT_FALSE(names.is_due(now));
+
+  now = now + FailingNames::kPause;
+  EXPECT_TRUE(names.is_due(now));
+  EXPECT_FALSE(is_withheld("x"));
+  EXPECT_TRUE(is_withheld("x"));
+  row.set_job_modify_index(7);
+  EXPECT_FALSE(is_withheld("x"));
+  EXPECT_TRUE(is_withheld("x"));
+  EXPECT_FALSE(is_withheld("", "second"));
+  EXPECT_EQ(make_route_table({job_}, {}, {}, {"a.org"}).sites, "[]");
+}
+
+TEST_F(ObservedRoutes, TheStoredRowOpens) {
+  schema::IngressRoutes row;
+  ASSERT_TRUE(row.ParseFromString(io::read_path("tests/data/ingress-routes-1-observed", Bytes::kib(4)).value()));
+  EXPECT_EQ(row.routes(0).reach(), "blocked");
+  EXPECT_EQ(row.routes(0).obstacle(), "no answer");
+  EXPECT_EQ(row.routes(0).bypass(), "port 20001 of node c1 is open");
+  EXPECT_EQ(row.routes(0).bypass_cause(), "port");
+}
+
+}  // namespace
+}  // namespace steppe::ingress
