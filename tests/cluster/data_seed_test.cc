@@ -7,10 +7,18 @@
 namespace steppe::cluster {
 namespace {
 
+constexpr uint64_t kSeeds[] = {
+    1,    2, 3, 4, 5, 6,
+    667,  // A copy is due while a drain has moved half of a set.
+    1066,  // A node's report overtakes an earlier one.
+    1510,  // After a restore, an allocation is placed at a volume that has moved.
+    1666,  // A failover undoes a restore that has been backed up.
+    1834,  // One half of a set has stopped, and the other runs on another node.
+};
+
 // `tests/sim/run data` runs more.
-// In 667, a copy is due while a drain has moved half of a set. In 1066, a node's report overtakes an earlier one.
 TEST(DataCluster, RecordsOutliveEverything) {
-  for (const uint64_t seed : {1U, 2U, 3U, 4U, 5U, 6U, 7U, 8U, 667U, 1066U}) {
+  for (const uint64_t seed : kSeeds) {
     const SeedReport report = run_data_seed({.seed = seed});
     ASSERT_EQ(report.violation, "") << "seed " << seed << "\n" << report.story;
     EXPECT_GT(report.answered, 100U);

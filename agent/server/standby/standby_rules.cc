@@ -24,7 +24,6 @@ namespace steppe::server {
 namespace {
 
 constexpr size_t kMaxStandbyCandidates = 3;
-constexpr int kRenewalNotesPerLimit = 6;
 
 bool takes_standby_orders(const schema::Node& node) {
   return node.attributes().contains(volumes::kTakesStandbyAttribute);
@@ -209,11 +208,6 @@ std::optional<schema::Failover> automatic_failover(const state::Snapshot& snapsh
   failover.set_automatic(true);
   failover.set_replace(holds_only_released_data(snapshot, set));
   return failover;
-}
-
-void note_renewal(const model::StandbyPolicy& policy, WallTime now, schema::Standby& row) {
-  const Duration ahead = policy.max_loss.value_or(std::chrono::minutes(15)) / kRenewalNotesPerLimit;
-  if (row.leased_until() < now.unix_ns) row.set_leased_until((now + ahead).unix_ns);
 }
 
 Result<> check_lease(const state::Snapshot& snapshot, const volumes::DataSet& set, const state::AllocView& alloc) {

@@ -59,7 +59,5 @@ std::optional<schema::Failover> automatic_failover(const state::Snapshot& snapsh
 
 // kDenied unless the allocation, which is of that set, may run on.
 Result<> check_lease(const state::Snapshot& snapshot, const volumes::DataSet& set, const state::AllocView& alloc);
-// Enters a renewal into the row. It is dated ahead, so that only few renewals change the row.
-void note_renewal(const model::StandbyPolicy& policy, WallTime now, schema::Standby& row);
 
 }  // namespace steppe::server

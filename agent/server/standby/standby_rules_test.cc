@@ -260,12 +260,22 @@ TEST_F(StandbyRules, TheLimitCountsFromTheCopyToTheLastContact) {
 
 TEST_F(StandbyRules, AnOutageOfTheServersIsNoLoss) {
   begin({{job_settings::kFailover.key, "20s"}});
-  note_renewal(set().policy, placed(), standby_);
-  note_renewal(set().policy, placed() + 1min, standby_);
+  volumes::note_renewal(set(), placed(), standby_);
+  volumes::note_renewal(set(), placed() + 1min, standby_);
   store_standby();
 
   go_down_at(placed() + 8h);
   EXPECT_EQ(volumes::data_loss(snapshot(), set(), placed() + 9h).by_failover, 160s);
+}
+
+TEST_F(StandbyRules, ALeaseOfANodeThatCountsAsDownIsAContact) {
+  begin({{job_settings::kFailover.key, "20s"}});
+  volumes::note_renewal(set(), placed(), standby_);
+  go_down_at(placed());
+  volumes::note_renewal(set(), placed() + 1min, standby_);
+  store_standby();
+
+  EXPECT_EQ(volumes::data_loss(snapshot(), set(), placed() + 9h).by_failover, 70s);
 }
 
 TEST_F(StandbyRules, APartialOrDamagedCopyNeverStartsUnasked) {

@@ -268,7 +268,7 @@ Standbys::Done Standbys::renew_lease(const schema::FailoverLeaseRequest& request
   // Servers that cannot store this, as with a full disk, must not end the task.
   const StandbyLink link{context_, set.anchor, "", call.deadline().stop};
   const Outcome<> noted = co_await link.change_row([&](schema::Standby& row) {
-    note_renewal(set.policy, core_.loop.wall(), row);
+    volumes::note_renewal(set, core_.loop.wall(), row);
     row.set_shut_down(request.shuts_down());
   });
   co_return request.shuts_down() ? noted : Outcome<>();

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <format>
 
-#include "agent/model/update_kind.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/server/volumes/archive_copy.h"
@@ -12,6 +11,7 @@
 #include "agent/server/volumes/move_starts.h"
 #include "agent/server/volumes/move_targets.h"
 #include "agent/server/volumes/move_writes.h"
+#include "agent/server/volumes/restore_repairs.h"
 #include "agent/server/volumes/volume_endpoint.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
@@ -68,17 +68,6 @@ auto grounds_of_step(const state::Snapshot& snapshot, const schema::VolumeMove& 
 bool move_has_changed(const state::Snapshot& snapshot, const schema::VolumeMove& move) {
   const auto row = snapshot.item(tables::kVolumeMoves, volumes::move_key(move));
   return !row || row->modify_index() != move.modify_index();
-}
-
-bool has_moved_data(const state::Snapshot& snapshot, const schema::VolumeMove& move, const state::AllocView& alloc) {
-  const std::optional<schema::Home> home = volumes::find_home(snapshot, alloc);
-  const schema::HomeCopy* copy = home ? volumes::copy_on(*home, move.source_node_id()) : nullptr;
-  if (copy == nullptr) return false;
-
-  const schema::Job job = alloc.job().decode();
-  const schema::TaskGroup* group = model::find_group(job, alloc.task_group());
-  const auto is_it = [&](const schema::HomeData& data) { return volumes::is_moved_data(move, *home, data); };
-  return group != nullptr && std::ranges::any_of(volumes::used_data(snapshot, *copy, job, *group), is_it);
 }
 
 // The node knows who uses the path, and the servers know who is on the way there.

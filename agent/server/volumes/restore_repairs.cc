@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "agent/model/update_kind.h"
 #include "agent/schema/node.pb.h"
 #include "agent/server/volumes/volume_endpoint.h"
 #include "agent/state/tables/item_index.h"
@@ -53,9 +54,12 @@ bool is_decided_by_moves(const state::Snapshot& snapshot, const schema::HostVolu
   });
 }
 
-bool has_left(const schema::Node& node, const schema::VolumeMove& move, const state::AllocView& alloc) {
+// A restored row may be from before the move stopped its instances, and then does not name them.
+bool has_left(const state::Snapshot& snapshot, const schema::Node& node, const schema::VolumeMove& move,
+              const state::AllocView& alloc) {
   return move.status() == volumes::kMoveComplete && move.source_node_id() == node.id() && move.space() == alloc.ns() &&
-         std::ranges::contains(move.instances(), alloc.name()) && volumes::has_spare_copy(node, move);
+         volumes::has_spare_copy(node, move) &&
+         (std::ranges::contains(move.instances(), alloc.name()) || has_moved_data(snapshot, move, alloc));
 }
 
 }  // namespace
@@ -106,6 +110,17 @@ MoveWrites overdue_home_writes(const state::Snapshot& snapshot, const std::strin
   return {};
 }
 
+bool has_moved_data(const state::Snapshot& snapshot, const schema::VolumeMove& move, const state::AllocView& alloc) {
+  const std::optional<schema::Home> home = volumes::find_home(snapshot, alloc);
+  const schema::HomeCopy* copy = home ? volumes::copy_on(*home, move.source_node_id()) : nullptr;
+  if (copy == nullptr) return false;
+
+  const schema::Job job = alloc.job().decode();
+  const schema::TaskGroup* group = model::find_group(job, alloc.task_group());
+  const auto is_it = [&](const schema::HomeData& data) { return volumes::is_moved_data(move, *home, data); };
+  return group != nullptr && std::ranges::any_of(volumes::used_data(snapshot, *copy, job, *group), is_it);
+}
+
 std::vector<state::AllocView> stranded_allocs(const state::Snapshot& snapshot, const state::NodeView& node) {
   std::vector<state::AllocView> stranded;
   for (const schema::HostVolume& volume : tables::kHostVolumesByNode.list(snapshot, node.id().text())) {
@@ -116,7 +131,7 @@ std::vector<state::AllocView> stranded_allocs(const state::Snapshot& snapshot, c
   const schema::Node decoded = node.decode();
   const auto moves = tables::kVolumeMoves.list(snapshot);
   for (const state::AllocView& alloc : snapshot.allocs_by_node(node.id())) {
-    const auto is_its_move = [&](const schema::VolumeMove& move) { return has_left(decoded, move, alloc); };
+    const auto is_its_move = [&](const schema::VolumeMove& move) { return has_left(snapshot, decoded, move, alloc); };
     if (std::ranges::any_of(moves, is_its_move)) stranded.push_back(alloc);
   }
 

@@ -20,6 +20,9 @@ MoveWrites revived_volume_writes(const state::Snapshot& snapshot, const std::str
 MoveWrites overdue_home_writes(const state::Snapshot& snapshot, const std::string& node_id,
                                const schema::MoveAnswer& records);
 
+// Tells whether the allocation uses data that its instance had on the source of the move.
+bool has_moved_data(const state::Snapshot& snapshot, const schema::VolumeMove& move, const state::AllocView& alloc);
+
 // Returns the allocations that wait on this node for a volume that has left it. No replacement is placed there.
 std::vector<state::AllocView> stranded_allocs(const state::Snapshot& snapshot, const state::NodeView& node);
 

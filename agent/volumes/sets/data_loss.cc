@@ -11,17 +11,50 @@
 namespace steppe::volumes {
 namespace {
 
+constexpr int kRenewalNotesPerLimit = 6;
+
+// A renewal is dated ahead by this much, so that only few renewals change the row.
+Duration renewal_span(const DataSet& set) {
+  return set.policy.max_loss.value_or(std::chrono::minutes(15)) / kRenewalNotesPerLimit;
+}
+
 // A home that is away counts until its last contact. A task that is only cut off may write on, at most for its lease.
 WallTime writes_until(const state::Snapshot& snapshot, const DataSet& set, WallTime now) {
+  const auto is_elsewhere = [&](const schema::Home& home) { return home.copies(0).node_id() != set.node_id(); };
+  if (std::ranges::any_of(set.homes, is_elsewhere)) return now;
+
   if (const std::optional<WallTime> stopped = stopped_at(snapshot, set)) return *stopped;
   const auto node = find_node(snapshot, set.node_id());
   if (!node || set.home_state != DataState::kAway) return now;
 
-  WallTime until = std::min(now, WallTime{(node->status_updated_at() + 1) * std::nano::den});
-  // After a power cut of all servers, the node is found down much later than it was last heard.
-  if (set.policy.lease && set.standby.leased_until() > set.standby.copied_at())
-    until = std::min(until, WallTime{set.standby.leased_until()});
-  return until;
+  WallTime until{(node->status_updated_at() + 1) * std::nano::den};
+  if (set.policy.lease && set.standby.leased_until() > set.standby.copied_at()) {
+    // A returning node gets its lease before it counts as up. After a power cut of all servers, a node is found down
+    // much later than it was last heard.
+    const WallTime leased_until{set.standby.leased_until()};
+    until = std::clamp(until, leased_until + -renewal_span(set), leased_until);
+  }
+  return std::min(now, until);
+}
+
+// When the repository's last restore replaced the live data, or 0.
+int64_t replaced_at(const schema::BackupRepository& row) {
+  return row.restore().status() == "complete" && row.restore().beside().empty() ? row.restore().ended_at() : 0;
+}
+
+// A failover to a copy from before a restore brings back writes that the former home's later backups never had.
+bool has_undone_restore(const DataSet& set) {
+  const schema::Failover& failover = set.standby.failover();
+  const auto is_by_restore = [&](const auto& row) { return row.restore().failover_id() == failover.id(); };
+  if (!failover.installed() || failover.node_id() != set.node_id() ||
+      std::ranges::any_of(set.repositories, is_by_restore))
+    return false;
+
+  return std::ranges::any_of(set.repositories, [&](const schema::BackupRepository& row) {
+    const int64_t restored_at = replaced_at(row);
+    return failover.copied_at() < restored_at && restored_at <= row.latest().time() &&
+           row.latest().node_name() != failover.node_name();
+  });
 }
 
 }  // namespace
@@ -35,12 +68,18 @@ DataLoss data_loss(const state::Snapshot& snapshot, const DataSet& set, WallTime
   const WallTime until = writes_until(snapshot, set, now);
   const auto since = [until](WallTime saved) { return std::max(Duration(), until - saved); };
 
-  DataLoss loss{.by_restore = backed_up_at(snapshot, set).transform(since)};
+  DataLoss loss;
+  if (!has_undone_restore(set)) loss.by_restore = backed_up_at(snapshot, set).transform(since);
   const bool is_of_home = set.standby.moment().node_id() == set.node_id() && set.standby.node_id() != set.node_id();
   const bool is_sound = !has_partial_copy(snapshot, set) && set.standby.damage().empty() && !restored_after_copy(set);
   if (is_of_home && is_sound && has_usable_copy(snapshot, set))
     loss.by_failover = since(WallTime{set.standby.copied_at()});
   return loss;
+}
+
+void note_renewal(const DataSet& set, WallTime now, schema::Standby& row) {
+  if (row.leased_until() < now.unix_ns || set.home_state == DataState::kAway)
+    row.set_leased_until((now + renewal_span(set)).unix_ns);
 }
 
 std::optional<WallTime> stopped_at(const state::Snapshot& snapshot, const DataSet& set) {
@@ -60,10 +99,7 @@ std::optional<WallTime> stopped_at(const state::Snapshot& snapshot, const DataSe
 
 std::optional<WallTime> restored_after_copy(const DataSet& set) {
   int64_t latest = 0;
-  for (const schema::BackupRepository& row : set.repositories) {
-    const schema::BackupRestore& restore = row.restore();
-    if (restore.status() == "complete" && restore.beside().empty()) latest = std::max(latest, restore.ended_at());
-  }
+  for (const schema::BackupRepository& row : set.repositories) latest = std::max(latest, replaced_at(row));
   if (!set.standby.has_moment() || latest <= set.standby.copied_at()) return std::nullopt;
   return WallTime{latest};
 }

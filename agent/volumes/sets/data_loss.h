@@ -11,13 +11,16 @@ namespace steppe::volumes {
 
 struct DataLoss {
   std::optional<Duration> by_failover = {};  // absent without a whole copy of this home, on another node that is up
-  std::optional<Duration> by_restore = {};  // absent without a backup
+  std::optional<Duration> by_restore = {};  // absent without a backup of the present data
 
   // Absent: everything would be lost.
   std::optional<Duration> least() const;
 };
 
 DataLoss data_loss(const state::Snapshot& snapshot, const DataSet& set, WallTime now);
+
+// Enters a renewal of the set's lease into its row.
+void note_renewal(const DataSet& set, WallTime now, schema::Standby& row);
 
 // If the servers have stopped all its allocations at its home, returns when the last one ended.
 std::optional<WallTime> stopped_at(const state::Snapshot& snapshot, const DataSet& set);
