@@ -1,6 +1,11 @@
 import { Signal, useSignal } from "./signal";
 import { base } from "./site";
 
+export interface PageProps {
+  /** The segments of the path after the first. */
+  path: string[];
+}
+
 const address = new Signal(location.href);
 addEventListener("popstate", () => address.set(location.href));
 

@@ -6,11 +6,8 @@ import Jobs from "./pages/jobs";
 import SignIn from "./pages/sign_in";
 import { Empty, Page } from "./parts/basics";
 import { lazy } from "./parts/lazy";
+import type { PageProps } from "./router";
 
-export interface PageProps {
-  /** The segments of the path after the first. */
-  path: string[];
-}
 type Shown = FunctionComponent<PageProps>;
 
 const Overview = lazy<PageProps>(() => import("./pages/overview"));

@@ -9,8 +9,7 @@ import { Action, type Field, type Values } from "../parts/action";
 import { Ago, Card, Empty, Loaded, Notice, Page, Tabs, Text } from "../parts/basics";
 import { Roles, useChoices } from "../parts/roles";
 import { Table } from "../parts/table";
-import { go } from "../router";
-import type { PageProps } from "../routes";
+import { go, type PageProps } from "../router";
 import { acls } from "../site";
 
 interface Policy {

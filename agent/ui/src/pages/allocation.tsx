@@ -16,8 +16,7 @@ import { Table } from "../parts/table";
 import type { TerminalProps } from "../parts/terminal";
 import { Usage } from "../parts/usage";
 import { WhyFailing } from "../parts/why";
-import { allocationLink, jobLink, nodeLink, useParameter } from "../router";
-import type { PageProps } from "../routes";
+import { allocationLink, jobLink, nodeLink, useParameter, type PageProps } from "../router";
 
 const Terminal = lazy<TerminalProps>(() => import("../parts/terminal"));
 

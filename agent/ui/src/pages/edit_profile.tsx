@@ -8,8 +8,7 @@ import type { EditorProps } from "../parts/editor";
 import { lazy } from "../parts/lazy";
 import { type ProfileMachine, ProfileMachines } from "../parts/profile_machines";
 import { Table } from "../parts/table";
-import { go } from "../router";
-import type { PageProps } from "../routes";
+import { go, type PageProps } from "../router";
 
 const Editor = lazy<EditorProps>(() => import("../parts/editor"));
 

@@ -3,8 +3,7 @@ import { distinct, matches } from "../format";
 import { Card, Choice, Empty, Loaded, Page, Search, Tabs } from "../parts/basics";
 import { Conditions } from "../parts/conditions";
 import { Notifications } from "../parts/notifications";
-import { useParameter } from "../router";
-import type { PageProps } from "../routes";
+import { useParameter, type PageProps } from "../router";
 
 const MOST_SHOWN = 100;
 

@@ -24,8 +24,7 @@ import { JobLogs } from "../parts/job_logs";
 import { LastRun, NextRun, RestartProgress, UpdateProgress } from "../parts/job_progress";
 import { JobImages, TaskActions } from "../parts/job_tasks";
 import { Table } from "../parts/table";
-import { go, jobLink, useNamespacedName, useParameter } from "../router";
-import type { PageProps } from "../routes";
+import { go, jobLink, useNamespacedName, useParameter, type PageProps } from "../router";
 import { JobList } from "./jobs";
 
 const launches = (job: Job) => !!job.Periodic || (!!job.ParameterizedJob && !job.Dispatched);

@@ -19,8 +19,7 @@ import { MachineDetails } from "../parts/machine";
 import { NodeLoss } from "../parts/node_loss";
 import { Table } from "../parts/table";
 import { Usage } from "../parts/usage";
-import { allocationLink, nodeLink } from "../router";
-import type { PageProps } from "../routes";
+import { allocationLink, nodeLink, type PageProps } from "../router";
 
 function Reservations({ node, allocs }: { node: Node; allocs: Allocation[] }) {
   const given = allocs.filter(isLive).flatMap((alloc) => alloc.AllocatedResources ?? []);

@@ -10,8 +10,7 @@ import { NodeLoad, RESOURCES, useHostStats } from "../parts/node_load";
 import { PowerList } from "../parts/power";
 import { Rigs } from "../parts/rigs";
 import { Table, useSelection } from "../parts/table";
-import { nodeLink, useParameter } from "../router";
-import type { PageProps } from "../routes";
+import { nodeLink, useParameter, type PageProps } from "../router";
 
 const CAPACITY = {
   CPU: (node: Node) => node.NodeResources?.Cpu.CpuShares ?? 0,

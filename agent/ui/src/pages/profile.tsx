@@ -7,8 +7,7 @@ import { Action } from "../parts/action";
 import { Ago, Card, Facts, Loaded, Notice, Page, Status } from "../parts/basics";
 import { type ProfileMachine, ProfileMachines } from "../parts/profile_machines";
 import { Table } from "../parts/table";
-import { go } from "../router";
-import type { PageProps } from "../routes";
+import { go, type PageProps } from "../router";
 
 interface Version {
   Version: number;

@@ -6,8 +6,7 @@ import { sum } from "../format";
 import { Action } from "../parts/action";
 import { Ago, Bar, Card, Facts, Loaded, Notice, Page, Status, Text } from "../parts/basics";
 import { Table } from "../parts/table";
-import { nodeLink } from "../router";
-import type { PageProps } from "../routes";
+import { nodeLink, type PageProps } from "../router";
 
 const STEPS = ["leased", "draining", "staged", "rebooting", "trial", "soaking", "done"];
 const isOpen = ({ Status }: Rollout) => Status === "running" || Status === "paused";

@@ -13,8 +13,7 @@ import type { EditorProps } from "../parts/editor";
 import { lazy } from "../parts/lazy";
 import { MissingRights } from "../parts/missing_rights";
 import { WhyUnplaced } from "../parts/why";
-import { go, jobLink, useNamespacedName, useParameter } from "../router";
-import type { PageProps } from "../routes";
+import { go, jobLink, useNamespacedName, useParameter, type PageProps } from "../router";
 
 const Editor = lazy<EditorProps>(() => import("../parts/editor"));
 

@@ -8,8 +8,7 @@ import { Bar, Card, Empty, Loaded, Page, Search, Status, Tabs } from "../parts/b
 import { Instances } from "../parts/instances";
 import { Intentions } from "../parts/intentions";
 import { Table } from "../parts/table";
-import { serviceLink, useNamespacedName, useParameter } from "../router";
-import type { PageProps } from "../routes";
+import { serviceLink, useNamespacedName, useParameter, type PageProps } from "../router";
 
 interface Stub {
   ServiceName: string;

@@ -6,8 +6,7 @@ import { useRights } from "../api/session";
 import type { Variable } from "../api/types";
 import { Action } from "../parts/action";
 import { Card, Choice, Facts, Loaded, Page, Pairs } from "../parts/basics";
-import { go, useNamespacedName, useParameter } from "../router";
-import type { PageProps } from "../routes";
+import { go, useNamespacedName, useParameter, type PageProps } from "../router";
 
 const encodePath = (path: string) => path.split("/").map(encodeURIComponent).join("/");
 export const variableLink = ({ Path, Namespace }: Variable) => `variables/var/${encodePath(Path)}@${Namespace}`;
