@@ -26,7 +26,6 @@ namespace steppe::server {
 namespace {
 
 constexpr size_t kMaxStandbyCandidates = 3;
-constexpr int kRenewalNotesPerLimit = 6;
 
 bool takes_standby_orders(const schema::Node& node) {
   return node.attributes().contains(volumes::kTakesStandbyAttribute);
@@ -249,11 +248,6 @@ std::vector<AllocId> relieved_allocs(const state::Snapshot& snapshot, const volu
     if (!is_needed && !volumes::is_at_home(snapshot, alloc)) relieved.push_back(alloc.id());
   }
   return relieved;
-}
-
-void note_renewal(const model::StandbyPolicy& policy, WallTime now, schema::Standby& row) {
-  const Duration ahead = policy.max_loss.value_or(std::chrono::minutes(15)) / kRenewalNotesPerLimit;
-  if (row.leased_until() < now.unix_ns) row.set_leased_until((now + ahead).unix_ns);
 }
 
 Result<> check_lease(const state::Snapshot& snapshot, const volumes::DataSet& set, const state::AllocView& alloc) {

@@ -64,7 +64,5 @@ std::vector<AllocId> relieved_allocs(const state::Snapshot& snapshot, const volu
 
 // kDenied unless the allocation, which is of that set, may run on.
 Result<> check_lease(const state::Snapshot& snapshot, const volumes::DataSet& set, const state::AllocView& alloc);
-// Enters a renewal into the row. It is dated ahead, so that only few renewals change the row.
-void note_renewal(const model::StandbyPolicy& policy, WallTime now, schema::Standby& row);
 
 }  // namespace steppe::server
