@@ -10,6 +10,7 @@ namespace {
 constexpr uint64_t kSeeds[] = {
     1,    2, 3, 4, 5, 6,
     667,  // A copy is due while a drain has moved half of a set.
+    754,  // A restored allocation waits at the unfinished copy of a move that the servers have forgotten.
     1066,  // A node's report overtakes an earlier one.
     1510,  // After a restore, an allocation is placed at a volume that has moved.
     1666,  // A failover undoes a restore that has been backed up.

@@ -124,7 +124,7 @@ bool has_moved_data(const state::Snapshot& snapshot, const schema::VolumeMove& m
 std::vector<state::AllocView> stranded_allocs(const state::Snapshot& snapshot, const state::NodeView& node) {
   std::vector<state::AllocView> stranded;
   for (const schema::HostVolume& volume : tables::kHostVolumesByNode.list(snapshot, node.id().text())) {
-    if (volume.state() != volumes::kMoved) continue;
+    if (volume.state() != volumes::kMoved && volume.state() != volumes::kIncoming) continue;
     std::ranges::move(host_volume_users(snapshot, volume), std::back_inserter(stranded));
   }
 

@@ -23,7 +23,8 @@ MoveWrites overdue_home_writes(const state::Snapshot& snapshot, const std::strin
 // Tells whether the allocation uses data that its instance had on the source of the move.
 bool has_moved_data(const state::Snapshot& snapshot, const schema::VolumeMove& move, const state::AllocView& alloc);
 
-// Returns the allocations that wait on this node for a volume that has left it. No replacement is placed there.
+// Returns the allocations that wait on this node for a volume that has left it, or whose unfinished copy they keep
+// from being deleted. No replacement is placed there.
 std::vector<state::AllocView> stranded_allocs(const state::Snapshot& snapshot, const state::NodeView& node);
 
 }  // namespace steppe::server
