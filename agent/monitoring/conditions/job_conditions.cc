@@ -605,7 +605,7 @@ void examine_addresses(const state::Snapshot& snapshot, const state::JobView& jo
     } else if (!why.empty()) {
       out.add(kAddressUnanswered, address,
               {std::format("the job does not answer at {}: {}", name, why),
-               "see " + steps::job_status(out.subject.space, out.subject.id)});
+               "see " + steps::job_status({out.subject.space, out.subject.id})});
     }
   }
 }
