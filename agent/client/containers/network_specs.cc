@@ -140,6 +140,12 @@ network::Membership membership_of(const schema::Allocation& alloc, const schema:
   return member;
 }
 
+bool needs_ipv6(const schema::Allocation& alloc) {
+  const schema::TaskGroup* group = group_of(alloc);
+  if (group == nullptr) return false;
+  return job_settings::kIpv6.of(*group).is_on() || job_settings::kAddress.of(*group).text.contains(':');
+}
+
 }  // namespace
 
 const schema::NetworkResource* group_network_block(const schema::Allocation& alloc) {
@@ -152,7 +158,7 @@ std::optional<network::Spec> group_network_spec(const schema::Allocation& alloc,
   if (block == nullptr || block->mode().empty() || block->mode() == "host") return std::nullopt;
   network::Spec out{.id = alloc.id(), .tenant = alloc.namespace_()};
   if (block->mode() == "none") return out;
-  out.wants_ipv6 = job_settings::kIpv6.of(*group_of(alloc)).is_on();
+  out.wants_ipv6 = needs_ipv6(alloc);
   out.mode = block->mode() == "bridge" ? network::Mode::kGroupBridge : network::Mode::kCni;
   if (out.mode == network::Mode::kCni) {
     out.cni_name = block->mode().substr(block->mode().find('/') + 1);
@@ -179,6 +185,7 @@ Result<network::Spec> container_network_spec(const schema::Allocation& alloc, co
   network::Spec out{.id = container_network_id(alloc.id(), task), .tenant = alloc.namespace_()};
   if (config.network == drivers::ContainerConfig::Network::kNone) return out;
   out.mode = network::Mode::kContainerBridge;
+  out.wants_ipv6 = needs_ipv6(alloc);
   std::map<std::string, PortMap> ports;
   if (const auto own = alloc.allocated_resources().tasks().find(task);
       own != alloc.allocated_resources().tasks().end()) {
