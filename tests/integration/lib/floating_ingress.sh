@@ -24,7 +24,7 @@ run_pages() {
   must steppe container image push pages:1
   must steppe job run -detach - <<HCL
 job "pages" {
-  spread { attribute = "\${node.unique.name}" }
+  constraint { distinct_hosts = true }
   group "g" {
     count          = 2
     shutdown_delay = "${1:-3s}"
