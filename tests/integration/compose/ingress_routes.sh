@@ -8,7 +8,7 @@
 form_cluster s1 c1
 use_stand_in_docker
 start_authority
-point_names "${address[s1]}" {own,fabio,traefik}.example.org wiki.internal
+point_names "${address[s1]}" {own,fabio,traefik}.example.org {wiki,more}.internal
 point_names "${address[c1]}" astray.example.org
 for space in steppe other; do must steppe namespace apply $space; done
 

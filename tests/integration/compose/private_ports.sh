@@ -23,7 +23,7 @@ services:
   web:
     build: .
     stop_signal: SIGKILL
-    command: sh -c "echo secret >/tmp/index.html; exec httpd -f -h /tmp -r \$NAME-web"
+    command: sh -c "echo secret >/tmp/index.html; exec httpd -f -h /tmp -r role-web"
     labels:
       steppe.https: \$NAME.test/open
       traefik.http.routers.a.rule: Host(\`\$NAME.test\`)
@@ -33,7 +33,7 @@ services:
   db:
     image: busybox:1
     stop_signal: SIGKILL
-    command: sh -c "echo rows >/tmp/index.html; exec httpd -f -h /tmp -r \$NAME-db"
+    command: sh -c "echo rows >/tmp/index.html; exec httpd -f -h /tmp -r role-db"
     ports: ["5432:80"]
     x-steppe: {private_ports: [80]}
 YAML
@@ -93,11 +93,11 @@ for c1 in 10.96.0.11 fd96::c1; do
 done
 
 must ip route add 172.26.64.0/20 via 10.96.0.11
-read -r web _ < <(addresses_of c1 far-web)
+read -r web _ < <(addresses_of c1 role-web)
 closed "another host does not reach the container's address" $fetch "$web" 80
 closed "nor does its own" on c1 $fetch "$web" 80
-until_text "its project does" '^secret$' beside c1 far-db $fetch "$web" 80
-for own in $(addresses_of c1 far-web); do closed "another task does not reach $own" beside c1 stranger $fetch "$own" 80; done
+until_text "its project does" '^secret$' beside c1 role-db $fetch "$web" 80
+for own in $(addresses_of c1 role-web); do closed "another task does not reach $own" beside c1 stranger $fetch "$own" 80; done
 
 read -r caddy _ < <(addresses_of s1 'caddy run')
 must beside s1 stranger sh -c "ip addr add $caddy/32 dev eth0; ip neigh flush all"
@@ -125,8 +125,29 @@ expect_text "elsewhere it is warned" 'plain.test is in use by the job plain' ste
 until_text "status says so too" 'plain.test .* plain .* served .*the job copy shares' steppe ingress status
 [ "${1:-}" = outages ] || end_test
 
+close_node s1
+cat >compose.yaml <<'YAML'
+services:
+  web:
+    image: busybox:1
+    command: sh -c "echo local >/tmp/index.html; exec httpd -f -h /tmp"
+    ports: ["127.0.0.1:8080:80"]
+    labels: {steppe.https: local.test}
+YAML
+must steppe compose up -p local
+until_text "beside a label, a port for 127.0.0.1 answers" '^local$' on c1 $fetch 127.0.0.1 8080
+closed "and the label's stays closed" $fetch 10.96.0.11 "$(port_of local)"
+sed -i /ports:/d compose.yaml
+refused "up says when an image exposes no port" 'the image exposes none' steppe compose up -p portless
+must steppe job stop -purge -detach portless
+steppe alloc port-forward "$(live_in far web ID)" 8081:to_image_web >forward.log 2>&1 &
+disown
+until_text "port-forward passes the filter" '^secret$' $fetch 127.0.0.1 8081
+
 must steppe cluster settings private-ports=off
 until_text "without the setting, the label's port is open" '^secret$' $fetch 10.96.0.11 "$far"
+until_text "so is the container's address" '^secret$' $fetch "$web" 80
+for own in $(addresses_of c1 role-web); do until_text "also to a task, at $own" '^secret$' beside c1 stranger $fetch "$own" 80; done
 until_text "and health says so" "login-bypassed: .*port $far of node c1 is open.*private-ports=on" conditions_of far
 closed "the members' port is not" $fetch 10.96.0.11 5432
 must steppe cluster settings private-ports=on
@@ -148,6 +169,13 @@ table_on() { on "$1" nft -a list table inet steppe-private | grep -m 1 handle; }
 stop_agent_on s1 KILL
 stop_agent_on c1 KILL
 stays_private "without agents"
+must on s1 nft delete table bridge steppe-private
+must beside s1 stranger sh -c "ip addr add $caddy/32 dev eth0; ip neigh flush all"
+until_text "it is the bridge's table that stops a false address" '^secret$' beside s1 stranger $fetch 10.96.0.1 "$near" "$caddy"
+must beside s1 stranger ip addr del "$caddy/32" dev eth0
+must on s1 ip neigh flush to "$caddy"
+must on c1 sh -c 'nft list ruleset | nft -c -f -' # Hosts save their rules in this form.
+
 before=$(table_on c1)
 start_agent_on c1
 is_rewritten() { [ "$(table_on c1)" != "$before" ]; }
@@ -160,7 +188,6 @@ stays_private "after a boot without servers"
 
 start_agent_on s1
 await node_is s1 ready
-close_node s1
 must steppe alloc stop -detach -namespace steppe "$(NOMAD_NAMESPACE=steppe live_in ingress ingress ID)"
 until_text "an ingress that is down is the job's condition" 'route-unreachable: .*far.test.*port 443 of node s1' conditions_of far
 end_test
