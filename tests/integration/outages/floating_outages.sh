@@ -71,6 +71,11 @@ on c1 ip link set eth0 up
 set_address c1 "${address[c1]}"
 only_holder "it returns with the link" c1 c2
 
+on c1 nft flush ruleset
+until_text "its table returns after a reload of the firewall" "steppe-address-${ips[four]}" on c1 nft list tables
+set_address c1 "${address[c1]}"
+only_holder "and the address after a flush of the card" c1 c2
+
 cut_link c1
 answers "a successor replaces a node that is cut off" c2
 until_text "the list follows" 'four +c2 +held' steppe address list
@@ -95,6 +100,11 @@ until_text "health names that node" 'address-conflict: .*node c2 still answers' 
 expect_text "whose kernel will drop the address" 'valid_lft [0-9]+sec' on c2 ip addr show to "${ips[four]}"
 start_agent_on c2
 only_holder "its agent gives it up" c1 c2
+
+for job in four six; do
+  until_text "a holder's lifetime runs down" 'valid_lft 28.sec' on c1 ip addr show to "${ips[$job]}"
+  until_text "and is renewed" 'valid_lft 29.sec' on c1 ip addr show to "${ips[$job]}"
+done
 
 on s1 ip addr add "${ips[four]}/24" dev eth0
 until_text "health names a stranger" 'address-conflict: .*02:00:00:00:00:a1' conditions_of four

@@ -53,8 +53,9 @@ void Contest::hear_claim(const Card& sender, const Claim& claim, MonoTime now) {
   const auto known = peers_.find(sender);
   if (claim.cluster != own_.cluster || (known == peers_.end() && peers_.size() >= kMaxCards)) return;
 
-  // Its neighbours may still send to it, as after a partition.
-  if (known == peers_.end() || known->second.claim.phase != claim.phase) {
+  // A node that was not heard for a while may have held the address, or its neighbours may have missed a move.
+  const bool was_silent = known == peers_.end() || now - known->second.heard_at >= 2 * kClaimPeriod;
+  if (was_silent || known->second.claim.phase != claim.phase) {
     claim_due_ = now;
     announce_soon(now);
   }

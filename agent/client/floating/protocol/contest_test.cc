@@ -166,7 +166,8 @@ TEST(Contest, AHolderOfAnotherClusterIsAStrangerAndCausesNoStorm) {
   EXPECT_EQ(lan.hosts[0].agent->stranger(), lan.hosts[1].card);
 }
 
-bool settles_after_faults(Lan& lan) {
+// Returns the holders from 8 s after the last fault on.
+std::string holders_after_faults(Lan& lan) {
   lan.loss_percent = lan.rng.below(60);
   for (int fault = 0; fault < 25; ++fault) {
     const size_t number = lan.rng.below(3);
@@ -187,17 +188,18 @@ bool settles_after_faults(Lan& lan) {
     if (!lan.hosts[i].agent) lan.start(i);
   }
   lan.run(8s);
-  return lan.visitor_cache == lan.hosts[2].card && lan.run(40s) == "2";
+  const bool is_announced = lan.visitor_cache == lan.hosts[2].card;
+  return lan.run(40s) + (is_announced ? "" : ", unknown to the visitor");
 }
 
 TEST(Contest, AfterAnyFaultsOnlyTheNewestHoldsWithoutAServer) {
   int caught = 0;
   for (uint64_t seed = 1; seed <= 300; ++seed) {
     Lan lan(seed), mutant(seed);
-    EXPECT_TRUE(settles_after_faults(lan)) << "seed " << seed;
+    EXPECT_EQ(holders_after_faults(lan), "2") << "seed " << seed;
 
     mutant.hides_ranks = true;
-    if (seed <= 10 && !settles_after_faults(mutant)) ++caught;
+    if (seed <= 10 && holders_after_faults(mutant) != "2") ++caught;
   }
   EXPECT_GT(caught, 0);
 }
