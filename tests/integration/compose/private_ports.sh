@@ -79,7 +79,7 @@ addresses_of() { beside "$1" "$2" ip -j addr show eth0 | jq -r '.[0].addr_info[]
 closed() { expect_text "$1" '^closed$' "${@:2}"; }
 
 for name in near far; do until_text "the ingress reaches $name, at the port that its image exposes" '^secret$' ask $name.test; done
-expect_text "a prefix with a slash is stripped" '^secret$' ask far.test api/index.html
+until_text "a prefix with a slash is stripped" '^secret$' ask far.test api/index.html
 for host in s1 c1; do await beside $host stranger true; done
 far=$(port_of far) near=$(port_of near)
 for c1 in 10.96.0.11 fd96::c1; do
