@@ -15,13 +15,13 @@ steppe ingress enable -print -image steppe.internal/caddy:1 -acme-directory "htt
   sed 's/basicauth {/basicouth {/' >ingress.nomad.hcl
 must steppe job run ingress.nomad.hcl
 
-# site NAME TAGS [SCRIPT]
+# site NAME TAGS [SCRIPT [FLAG...]]
 site() {
   ports='port "http" { to = 80 }' member g "${3:-$(serve "$1")}" "service {
     name = \"$1\"
     port = \"http\"
     tags = [$2]
-  }" | cat <(printf 'job "%s" {\nupdate { min_healthy_time = "0s" }\n' "$1") - <(echo '}') | steppe job run -
+  }" | cat <(printf 'job "%s" {\nupdate { min_healthy_time = "0s" }\n' "$1") - <(echo '}') | steppe job run "${@:4}" -
 }
 ask() { curl -sSk -m 5 --resolve "$1:443:${address[s1]}" -w '%{http_code}' "https://$1/" | xargs; }
 
@@ -35,12 +35,12 @@ rule="\"traefik.http.routers.wiki.rule=Host(\`wiki.test\`)\""
 login="\"traefik.http.routers.wiki.middlewares=login\",
   \"traefik.http.middlewares.login.basicauth.users=ann:$(caddy/caddy hash-password --plaintext sesame)\""
 upgrade='HTTP/1.1 101 OK\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n'
-must site echo '"steppe.https=echo.test"' "exec nc -ll -p 80 -e sh -c 'read -r line; printf \"$upgrade\"; exec cat'"
+must site echo '"steppe.https=echo.test"' "exec nc -ll -p 80 -e sh -c 'read -r line; printf \"$upgrade\"; exec cat'" -detach
 until_text "a service takes WebSockets" 'echo.test .* served .*<none> *$' steppe ingress status
 exec 7> >(openssl s_client -quiet -connect "${address[s1]}:443" -servername echo.test >socket.out 2>&1; cat >/dev/null)
 printf 'GET / HTTP/1.1\r\nHost: echo.test\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n' >&7
 await grep -q '^HTTP/1.1 101' socket.out
-must site wiki "$rule"
+must site wiki "$rule" '' -detach
 until_text "another job's name is added" '^wiki 200$' ask wiki.test
 if [ -n "${CADDY:-}" ]; then # Debian's has no stream_close_delay.
   echo still-open >&7

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""fetch_page.py ADDRESS PORT [SOURCE]: prints the page, or "closed". It sends the hop limit 255, as the ingress does."""
+"""fetch_page.py ADDRESS PORT [SOURCE]: prints the page, or "closed". It has the ingress's hop limit, 255."""
 
 import socket
 import sys
