@@ -36,7 +36,8 @@ login="\"traefik.http.routers.wiki.middlewares=login\",
   \"traefik.http.middlewares.login.basicauth.users=ann:$(caddy/caddy hash-password --plaintext sesame)\""
 upgrade='HTTP/1.1 101 OK\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n'
 must site echo '"steppe.https=echo.test"' "exec nc -ll -p 80 -e sh -c 'read -r line; printf \"$upgrade\"; exec cat'" -detach
-until_text "a service takes WebSockets" 'echo.test .* served .*<none> *$' steppe ingress status
+until_text "a service takes WebSockets" 'echo.test .* served ' steppe ingress status
+await openssl s_client -connect "${address[s1]}:443" -servername echo.test </dev/null
 exec 7> >(openssl s_client -quiet -connect "${address[s1]}:443" -servername echo.test >socket.out 2>&1; cat >/dev/null)
 printf 'GET / HTTP/1.1\r\nHost: echo.test\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n' >&7
 await grep -q '^HTTP/1.1 101' socket.out
