@@ -28,6 +28,10 @@ reaches "the rollout comes to an end" '^Status += (complete|paused|failed|aborte
 stop_visitor "a rollout over three machines"
 query 'job/ingress/allocations?namespace=steppe' \
   'sort_by(.CreateIndex)[] | "  the ingress on \(.NodeName): \(.TaskStates.caddy | "\(.StartedAt) to \(.FinishedAt)")"'
+for alloc in $(query 'job/ingress/allocations?namespace=steppe' '.[].ID'); do
+  steppe alloc logs -namespace steppe -stderr "$alloc" | jq -Rr 'fromjson? | select(.level == "error") | "\(.ts | todate[:18]) \(.msg)"' |
+    sort | uniq -c | head -n 20
+done
 expect_text "it is complete" '^Status += complete: 3 done' steppe rollout status
 expect_text "it has failed no request" '^0$' failed_visits
 until_text "exactly one machine answers for the address" '^1$' count_holders
