@@ -198,7 +198,7 @@ io::Task<int> enable_ingress(Context& context, const Flags& flags) {
   Result<schema::Job> job = jobspec::parse("ingress.nomad.hcl", *text, {});
   if (!job.ok()) co_return fail(context, "reading the ingress's job", job.error());
   if (const std::string address = settings_in(*job).floating_address;
-      flags.given("floating-address") && !address.empty()) {
+      (flags.given("floating-address") || !status.enabled()) && !address.empty()) {
     const Result<std::string> declared = co_await declare_address(context, address, std::string(ingress::kNamespace));
     if (!declared.ok()) co_return fail(context, "declaring the floating address", declared.error());
   }

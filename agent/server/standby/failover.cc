@@ -364,6 +364,19 @@ io::Task<Outcome<>> advance_failover(VolumeContext& context, schema::Standby sta
   co_return installed;
 }
 
+StandbyLink::Done take_home_back(VolumeContext& context, schema::InstanceName instance) {
+  const StandbyLink link{context, std::move(instance), "", {}};
+  const state::Snapshot snapshot = context.core.store.snapshot();
+  std::vector<schema::ItemWrite> writes;
+  for (const schema::Home& home : homes_taken_back(snapshot, set_of(snapshot, link.instance)))
+    std::ranges::move(writes_for(snapshot, home), std::back_inserter(writes));
+  if (writes.empty()) co_return Outcome<>();
+
+  STEPPE_CO_TRY_VOID(co_await context.commit(std::move(writes)));
+  context.core.log.info("an instance goes back to its previous home", {{"instance", link.instance.name()}});
+  co_return co_await ask_for_successor(link);
+}
+
 StandbyLink::Done stop_relieved(VolumeContext& context, schema::InstanceName instance, std::vector<AllocId> allocs) {
   const StandbyLink link{context, std::move(instance), "", {}};
   const auto is_listed = [&](const state::AllocView& alloc) { return std::ranges::contains(allocs, alloc.id()); };

@@ -33,6 +33,8 @@ endpoint::Outcome<schema::ItemWrite> begin_failover(const state::Snapshot& snaps
 io::Task<endpoint::Outcome<>> advance_failover(VolumeContext& context, schema::Standby standby, Duration since_renewal,
                                                std::stop_token stop);
 
+// Stores homes_taken_back() of the instance's set. Loop thread.
+StandbyLink::Done take_home_back(VolumeContext& context, schema::InstanceName instance);
 // Stops these allocations of the instance's job, as `alloc stop` does. Loop thread.
 StandbyLink::Done stop_relieved(VolumeContext& context, schema::InstanceName instance, std::vector<AllocId> allocs);
 

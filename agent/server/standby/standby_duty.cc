@@ -217,6 +217,12 @@ bool StandbyDuty::advance_handover(DutyPass& pass, const state::Snapshot& snapsh
   const MonoTime now = core_.loop.now();
   if (now < watch.retry_at) return false;
 
+  if (!homes_taken_back(snapshot, set).empty()) {
+    start(pass, set.key(), Work::kFailover,
+          [this, anchor = set.anchor](const std::stop_token&) { return take_home_back(context_, anchor); });
+    return true;
+  }
+
   if (const std::vector<AllocId> relieved = relieved_allocs(snapshot, set); !relieved.empty()) {
     start(pass, set.key(), Work::kRelieve, [this, anchor = set.anchor, relieved](const std::stop_token&) {
       return stop_relieved(context_, anchor, relieved);

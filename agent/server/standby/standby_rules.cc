@@ -231,6 +231,24 @@ std::optional<schema::Failover> planned_handover(const state::Snapshot& snapshot
   return unasked_failover(snapshot, set);
 }
 
+std::vector<schema::Home> homes_taken_back(const state::Snapshot& snapshot, const volumes::DataSet& set) {
+  if (!set.policy.overlaps || set.state != volumes::DataState::kAway) return {};
+  if (set.standby.has_moment() || !set.standby.failover().automatic() ||
+      set.standby.failover().node_id() != set.node_id())
+    return {};
+
+  std::vector<schema::Home> homes = set.homes;
+  for (schema::Home& home : homes) {
+    if (home.copies_size() < 2 || !is_to_run(snapshot, home)) return {};
+    const schema::HomeCopy previous = home.copies(1);
+    if (!node_is_up(snapshot, previous.node_id()) || !previous.moved_to().empty()) return {};
+
+    home.mutable_copies(0)->set_released(true);
+    volumes::make_newest(home, previous.node_id(), snapshot.index());
+  }
+  return homes;
+}
+
 std::vector<AllocId> relieved_allocs(const state::Snapshot& snapshot, const volumes::DataSet& set) {
   std::vector<AllocId> relieved;
   if (!set.policy.overlaps || set.home_state == volumes::DataState::kHomeless) return relieved;

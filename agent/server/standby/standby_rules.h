@@ -59,6 +59,8 @@ std::optional<schema::Failover> automatic_failover(const state::Snapshot& snapsh
 
 // The failover by which the set leaves a sound home, if that can begin now.
 std::optional<schema::Failover> planned_handover(const state::Snapshot& snapshot, const volumes::DataSet& set);
+// The set's homes with its previous node as the newest, if its present one has gone down before it was copied. Else empty.
+std::vector<schema::Home> homes_taken_back(const state::Snapshot& snapshot, const volumes::DataSet& set);
 // The allocations that a handover has left running at a former home, and that are no longer needed.
 std::vector<AllocId> relieved_allocs(const state::Snapshot& snapshot, const volumes::DataSet& set);
 

@@ -273,6 +273,26 @@ TEST_F(StandbyRules, AHandoverStopsTheOldAllocationOnlyWhenItsSuccessorRuns) {
   EXPECT_EQ(relieved[0].text(), alloc_);
 }
 
+TEST_F(StandbyRules, AHomeThatDiesBeforeItsFirstCopyIsTakenBack) {
+  begin({{job_settings::kFailover.key, "overlap"}});
+  start_on(b_);
+  forget_complete_copy(standby_);
+  standby_.mutable_failover()->set_node_id(b_);
+  store_standby();
+  set_status(b_, "down");
+  EXPECT_TRUE(homes_taken_back(snapshot(), set()).empty()) << "the owner has chosen that home";
+
+  standby_.mutable_failover()->set_automatic(true);
+  store_standby();
+  const std::vector<schema::Home> homes = homes_taken_back(snapshot(), set());
+  ASSERT_EQ(homes.size(), 1U);
+  EXPECT_EQ(homes[0].copies(0).node_id(), a_);
+  EXPECT_TRUE(homes[0].copies(1).released());
+
+  set_status(b_, "ready");
+  EXPECT_TRUE(homes_taken_back(snapshot(), set()).empty());
+}
+
 TEST_F(StandbyRules, AnOrderlyShutdownIsWaitedOut) {
   begin({{job_settings::kFailover.key, "20s"}});
   go_down_at(placed());

@@ -69,6 +69,20 @@ await has_left_home
 is_whole "after a reboot"
 no_visit_fails "a reboot"
 
+# The successor's host dies as soon as it is the home, and so before its first copy.
+successor=$(copy_node)
+third=$(printf '%s\n' "${others[@]}" | grep -vx "$successor")
+home_is() { [ "$(query 'job/ingress/homes?namespace=steppe' '.Homes[0].Copies[0].NodeName')" = "$1" ]; }
+talk_to "$third"
+must steppe node drain -enable -yes -detach "$(node_id "$home")"
+await_interval=0.02 await home_is "$successor"
+power_off "$successor"
+await node_is "$successor" down
+until_text "a drain whose successor dies goes on to the third node" "^$third$" ingress_nodes
+power_on "$successor"
+must steppe node drain -disable -yes "$(node_id "$home")"
+is_whole "after that drain"
+
 fails_over "a power cut" power_off
 start_visitor
 power_on "$home"
