@@ -13,12 +13,12 @@ form_cluster s1
 close_node s1
 for machine in m1 m2 m3; do add_guest $machine; done
 for machine in m1 m2 m3; do joins $machine; done
-must steppe image publish "$site_images/next/steppe-0.1.1-amd64.efi"
 
 start_floating_ingress m1
 # An emulated guest takes longer to hear that an instance is leaving.
 run_pages 10s
 reaches "the site is served, and its certificate is copied" '^settled$' site_state
+must steppe image publish "$site_images/next/steppe-0.1.1-amd64.efi"
 expect_text "the plan moves the ingress" 'ingress.ingress\[0\] +steppe +m[123] +m[123]' steppe rollout plan 0.1.1
 lacks "and has no site down" 'will be down' steppe rollout plan 0.1.1
 
