@@ -30,6 +30,16 @@ constexpr std::string_view kCaddyTemplates = R"hcl(
 
           if [ "$1" = start ]; then
             if try validate; then report loaded; else refused; resume=--resume; fi
+
+            # Caddy listens before it has read its certificates, and saves its configuration after that.
+            saved=$XDG_CONFIG_HOME/caddy/autosave.json
+            rm -f /secrets/ready
+            touch -c -t 200001010000 $saved
+            touch -t 200101010000 /secrets/epoch
+            {
+              for _ in $(seq 300); do [ $saved -nt /secrets/epoch ] && break; sleep 0.2; done
+              : >/secrets/ready
+            } &
             exec caddy run $resume --config $file --adapter caddyfile
           fi
 
@@ -67,6 +77,14 @@ constexpr std::string_view kCaddyTemplates = R"hcl(
           }
 
           :80 {
+            @ready {
+              path /.steppe-ready
+              file {
+                root /secrets
+                try_files /ready
+              }
+            }
+            respond @ready 200
             respond "No service has this name" 404
           }
           {{ with nomadVar "nomad/jobs/ingress" }}

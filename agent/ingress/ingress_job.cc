@@ -45,7 +45,13 @@ constexpr std::string_view kJobRest = R"hcl(      port "http" { static = 80 }
       port     = "https"
 
       check {
-        type     = "tcp"
+)hcl";
+
+// A successor takes a floating address when its check passes, so that must wait for the certificates.
+constexpr std::string_view kListensCheck = "        type     = \"tcp\"";
+constexpr std::string_view kReadyCheck = "        type     = \"http\"\n        path     = \"/.steppe-ready\"";
+
+constexpr std::string_view kJobAfterCheck = R"hcl(
         port     = "http"
         interval = "1s"
         timeout  = "5s"
@@ -86,7 +92,10 @@ constexpr std::string_view kJobRest = R"hcl(      port "http" { static = 80 }
       }
 )hcl";
 
-std::string job_rest() { return std::format("{}{}    }}\n  }}\n}}\n", kJobRest, caddy_templates()); }
+std::string job_rest(const JobSettings& settings) {
+  const std::string_view check = settings.floating_address.empty() ? kListensCheck : kReadyCheck;
+  return std::format("{}{}{}{}    }}\n  }}\n}}\n", kJobRest, check, kJobAfterCheck, caddy_templates());
+}
 
 // The files from before the checksum, by the size and the CRC-32C of what follows their affinity.
 constexpr std::pair<size_t, uint32_t> kEarlierRests[] = {{3623, 0x580b84b8}, {4913, 0x9270e046}};
@@ -188,7 +197,7 @@ Result<> change_setting(JobSettings& settings, std::string_view name, std::strin
 Result<std::string> job_text(const JobSettings& settings) {
   STEPPE_TRY_VOID(check_settings(settings));
 
-  std::string text = job_head(settings) + group_head(settings) + job_rest();
+  std::string text = job_head(settings) + group_head(settings) + job_rest(settings);
   text.insert(text.find(kEndOfMeta) + 1, checksum_line(text));
   return text;
 }

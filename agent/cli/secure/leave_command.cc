@@ -37,7 +37,7 @@ Step confirm_data_stays(Context& context, const Flags& flags, const schema::Memb
 
   context.ui().warn(std::format(
       "This host holds the data of {0}. The data stays here, and a job that needs it waits until the host joins "
-      "again, or until `job home release`.\n"
+      "again, or until `job home release`. An ingress with a floating address moves by itself.\n"
       "`{1} node drain -enable -move-data NODE` moves volumes to another node, but only before the host leaves.",
       printable(join({plan.jobs().begin(), plan.jobs().end()}, ", ")), context.program()));
   if (flags.on("yes") || ::isatty(STDIN_FILENO) != 1) co_return Result<>();
