@@ -14,6 +14,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <format>
@@ -359,18 +360,21 @@ class PosixLinks final : public Links {
     if (getifaddrs(&first) != 0) return Error::from_errno(errno, "list the network cards");
     const std::unique_ptr<ifaddrs, void (*)(ifaddrs*)> all(first, freeifaddrs);
     constexpr unsigned kWanted = IFF_UP | IFF_BROADCAST;
-    std::vector<Link> links;
+    std::vector<Link> links, without_subnet;
     for (const ifaddrs* one = first; one != nullptr; one = one->ifa_next) {
       if (one->ifa_addr == nullptr || one->ifa_addr->sa_family != AF_INET) continue;
       if ((one->ifa_flags & kWanted) != kWanted) continue;
-      // An address without a subnet, such as a floating one, is not the card's address on this network.
-      const auto* mask = reinterpret_cast<const sockaddr_in*>(one->ifa_netmask);
-      if (mask != nullptr && mask->sin_addr.s_addr == INADDR_BROADCAST) continue;
       char text[INET_ADDRSTRLEN] = {};
       inet_ntop(AF_INET, &reinterpret_cast<const sockaddr_in*>(one->ifa_addr)->sin_addr, text, sizeof text);
       const std::string_view label = one->ifa_name;  // "eth0:1" for an address with a label
-      links.push_back({std::string(label.substr(0, label.find(':'))), text});
+      const auto* mask = reinterpret_cast<const sockaddr_in*>(one->ifa_netmask);
+      const bool has_subnet = mask == nullptr || mask->sin_addr.s_addr != INADDR_BROADCAST;
+      (has_subnet ? links : without_subnet).push_back({std::string(label.substr(0, label.find(':'))), text});
     }
+
+    // An address without a subnet may be a floating one, so it counts only on a card that has no other.
+    std::erase_if(without_subnet, [&](const Link& one) { return std::ranges::contains(links, one.name, &Link::name); });
+    links.insert(links.end(), without_subnet.begin(), without_subnet.end());
     return links;
   }
 
