@@ -57,7 +57,7 @@ void add_lost(std::string_view title, const Names& before, const Names& after, s
 void add_lost_services(const Holdings& before, const Holdings& after, std::vector<std::string>& losses) {
   add_lost("Services that are removed", before.services, after.services, losses);
   add_lost("One-off containers that are removed", before.one_offs, after.one_offs, losses);
-  add_lost("Names that are no longer served", before.addresses, after.addresses, losses);
+  add_lost("Names that the project no longer serves", before.addresses, after.addresses, losses);
   add_lost("Ports that are no longer published", before.ports, after.ports, losses);
 }
 

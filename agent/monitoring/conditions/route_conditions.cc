@@ -38,10 +38,12 @@ void examine_probe(const schema::IngressRoute& route, Findings& out) {
              how_to_get_certificate(route)});
   }
 
-  if (probe.other_node().empty()) return;
+  const bool is_former_address = probe.named_node().empty() && !probe.named_address().empty();
+  if (probe.other_node().empty() && !is_former_address) return;
+  const std::string place =
+      is_former_address ? "the floating address " + probe.named_address() : "node " + probe.other_node();
   out.add(kNameMisdirected, route.host(),
-          {std::format("the DNS record of {} points to node {}, where the ingress does not run", route.host(),
-                       probe.other_node()),
+          {std::format("the DNS record of {} points to {}, where the ingress does not run", route.host(), place),
            "point it to the address in " + steps::ingress_status()});
 }
 

@@ -7,9 +7,12 @@
 #include "agent/ingress/route_table.h"
 #include "agent/lib/document/document.h"
 #include "agent/lib/resolver/resolver.h"
+#include "agent/schema/addresses.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/server/ingress/ingress_log.h"
+#include "agent/server/ingress/mobility.h"
 #include "agent/services/catalog/catalog.h"
+#include "agent/state/tables/tables.h"
 #include "agent/tls/shown_certificate.h"
 #include "init/base/text.h"
 
@@ -176,14 +179,24 @@ io::Task<void> NameProber::ask_dns(Place place, std::string host, schema::Ingres
     co_return;
   }
 
+  const state::Snapshot snapshot = core_.store.snapshot();
+  if (is_named(floating_address_of_ingress(snapshot))) {
+    note_named_node(NamedNode(), *addresses, place, probe);
+    co_return;
+  }
+
+  // A floating address that the ingress has given up is noted without a node.
   std::optional<NamedNode> named;
+  for (const schema::FloatingAddress& declared : tables::kFloatingAddresses.list(snapshot)) {
+    if (declared.namespace_() == kNamespace && is_named(declared.address())) named = {"", declared.address()};
+  }
   for (const schema::ServiceSet* node : core_.services().nodes()) {
     if (is_named(node->node_address()) && (!named || node->node_id() != place.node_id))
       named = {node->node_name(), node->node_address()};
   }
 
   // After a failover the old node is down, and so is not in the catalogue.
-  core_.store.snapshot().each_node({}, state::Order::kForward, [&](const state::NodeView& node) {
+  snapshot.each_node({}, state::Order::kForward, [&](const state::NodeView& node) {
     if (node.status() != state::NodeStatus::kDown || node.name() == place.node_name) return true;
     const std::string address = node.decode().http_addr();
     if (const Result<io::Address> at = io::Address::parse(address); at.ok() && is_named(at->ip))

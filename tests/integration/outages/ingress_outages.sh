@@ -119,4 +119,10 @@ expect_text "there is indeed no leader" '^""$|[Nn]o .*leader' on s1 curl -sSk ht
 has_one_holder "without servers"
 for host in s1 s2 s3; do must on $host nft delete table inet mute; done
 is_whole "after the site's power"
+
+must steppe ingress enable -floating-address 10.96.0.101
+until_text "a record that points to its former address is named" "points to the floating address $floating" steppe health
+point_names 10.96.0.101 $site_name
+await not eval 'conditions_of pages | grep name-misdirected'
+until_text "and the site answers at the new one" welcome visit $site_name
 end_test
