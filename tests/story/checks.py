@@ -229,7 +229,11 @@ def require_earlier_rows(world: World, project: Project, what: str, stated_time:
 def require_copies(world: World, project: Project) -> None:
     route = f"/v1/job/{project.name}/standby?namespace={project.team}"
     for copy in json.loads(world.owner.read("operator", "api", route))["Standbys"]:
-        if copy["NodeName"]:
+        # A copy stays listed on a lost host until the next refresh, but no loss may be promised by it.
+        if copy["NodeName"] in world.lost_hosts:
+            if copy.get("Loss") is not None:
+                raise Failure(f"green: the copy of {project.name} counts, though {copy['NodeName']} is lost")
+        elif copy["NodeName"]:
             what = f"the copy of {project.name} on {copy['NodeName']}"
             with restored_copy(what, world.owner.root_of(copy["NodeName"]), copy["Moment"]["ID"]) as folder:
                 require_earlier_rows(world, project, what, copy["CopiedAt"], folder)

@@ -91,7 +91,8 @@ io::Task<void> await_handover(io::Loop& loop, TaskVolumes& volumes, const schema
   const schema::TaskGroup* group = group_of(alloc);
   if (group == nullptr || !model::standby_policy(alloc.job(), *group).overlaps) co_return;
 
-  const std::string id = alloc.id();  // An update replaces `alloc`.
+  // NOLINTNEXTLINE(performance-unnecessary-copy-initialization): an update replaces `alloc`.
+  const std::string id = alloc.id();
   const io::Deadline limit = io::Deadline::in(loop, kHandoverLimit);
   while (loop.now() < limit.at) {
     const Result<> needed = co_await volumes.renew_lease(id, limit);
