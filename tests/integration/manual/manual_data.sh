@@ -39,18 +39,18 @@ host=c1 example nodes 'cluster leave' ''
 await runs_on notes c2 c2
 until_text "the row has moved with the database" hello notes
 
-example backups 'snapshot save' 'State file written'
-example backups 'notes.tar' ''
-example backups '/mnt/backups' '' /mnt/backups /srv
-example backups 'snapshot restore' 'Snapshot Restored'
+example reference-backups 'snapshot save' 'State file written'
+example reference-backups 'notes.tar' ''
+example reference-backups '/mnt/backups' '' /mnt/backups /srv
+example reference-backups 'snapshot restore' 'Snapshot Restored'
 example reference-backups 'node orphans' '' NODE "$(node_id c2)"
 example reference-backups 'node rejoin' ''
 example backups 'admin-token' ''
-host=c1 example backups '-drill' 'notes +service'
+host=c1 example reference-backups '-drill' 'notes +service'
 
 power_off s1
 add_host s2
-host=s2 example backups 'KEY -old-cluster-is-gone' steppe1-server
+host=s2 example reference-backups 'KEY -old-cluster-is-gone' steppe1-server
 talk_to s2
 await answers c2
 until_text "the restored cluster has the row" hello notes
@@ -58,7 +58,7 @@ until_text "the restored cluster has the row" hello notes
 must steppe cluster member remove -yes s1
 expect_text "the lost server's node goes with its member" '^null$' node_id s1
 power_off c2
-host=s2 example backups 'volume import' '' OLD c2 \
+host=s2 example reference-backups 'import notes' '' OLD c2 \
   VOLUME_ID "$(query "volumes?type=host&node_id=$(node_id c2)" '.[] | select(.Name == "notes").ID')"
 await runs_on notes s2 s2
 until_text "the row outlasts the loss of its host" hello notes
