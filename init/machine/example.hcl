@@ -5,7 +5,7 @@ version = 1 # of this format
 
 # Who the machine is, for people and for jobs' constraints.
 identity {
-  hostname   = "rig-7"      # without: "steppe-" and the smallest address of its network cards
+  hostname   = "rig-7"      # without: the name from DHCP, or "steppe-" and the smallest address of its network cards
   region     = "global"     # this and the next two: the agent's, which are these
   datacenter = "dc1"
   node_pool  = "default"
@@ -180,7 +180,7 @@ PEM
   ]
 }
 
-# For artifacts.
+# The agent's HTTP_PROXY, HTTPS_PROXY and NO_PROXY.
 proxy {
   http   = "http://proxy.example.org:3128"
   https  = "http://proxy.example.org:3128"
