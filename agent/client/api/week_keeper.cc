@@ -2,7 +2,7 @@
 
 #include <format>
 
-#include "agent/client/week/week_file.h"
+#include "agent/client/metric_history/week_file.h"
 
 namespace steppe::client {
 namespace {

@@ -3,7 +3,7 @@
 #include <optional>
 #include <string>
 
-#include "agent/client/week/week.h"
+#include "agent/client/metric_history/week.h"
 #include "init/base/log.h"
 #include "init/io/hang_guard.h"
 

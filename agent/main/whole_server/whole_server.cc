@@ -8,7 +8,7 @@
 #include "agent/os/power/power_endpoint.h"
 #include "agent/os/profiles/keeper.h"
 #include "agent/server/addresses/address_endpoint.h"
-#include "agent/server/backups/scheduled_snapshots.h"
+#include "agent/server/backups/backup_endpoint.h"
 #include "agent/server/enrollment/enrollment_endpoint.h"
 #include "agent/server/enrollment/member_duties.h"
 #include "agent/server/hosts/host_methods.h"
@@ -18,9 +18,9 @@
 #include "agent/server/membership/raft_endpoint.h"
 #include "agent/server/membership/snapshot_endpoint.h"
 #include "agent/server/membership/snapshot_file.h"
-#include "agent/server/repositories/backup_endpoint.h"
 #include "agent/server/restarts/restarter.h"
 #include "agent/server/rights/denial_reporter.h"
+#include "agent/server/snapshots/scheduled_snapshots.h"
 
 namespace steppe::agent {
 namespace {

@@ -5,8 +5,8 @@
 
 #include "agent/monitoring/conditions/steps.h"
 #include "agent/schema/node.pb.h"
-#include "agent/server/backups/backup_state.h"
-#include "agent/server/repositories/backup_rules.h"
+#include "agent/server/backups/backup_rules.h"
+#include "agent/server/snapshots/backup_state.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/restic/repository.h"

@@ -4,8 +4,8 @@
 #include "agent/os/rollout/rows.h"
 #include "agent/schema/backups.pb.h"
 #include "agent/schema/profile.pb.h"
-#include "agent/server/backups/backup_state.h"
 #include "agent/server/core/item_batch.h"
+#include "agent/server/snapshots/backup_state.h"
 #include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 

@@ -4,7 +4,7 @@
 
 #include "agent/monitoring/conditions/standby_conditions.h"
 #include "agent/monitoring/conditions/steps.h"
-#include "agent/server/repositories/backup_rules.h"
+#include "agent/server/backups/backup_rules.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/restic/repository.h"

@@ -1,2 +1,0 @@
-# A node's coarse history of a week: the hour that it gathers, the file of the hours before, and both as JSON.
-steppe_room(agent/client/week ROOMS agent/schema init/base init/json init/sys/kernel)

@@ -1,0 +1,407 @@
+#include "agent/server/backups/restore_plan.h"
+
+#include <format>
+
+#include "agent/model/advice/command_line.h"
+#include "agent/server/backups/backup_rules.h"
+#include "agent/server/backups/restore_node.h"
+#include "agent/server/volumes/data_pieces.h"
+#include "agent/server/volumes/move_targets.h"
+#include "agent/state/job_key.h"
+#include "agent/state/tables/item_index.h"
+#include "agent/volumes/homes.h"
+#include "agent/volumes/restic/repository.h"
+#include "agent/volumes/sets/restore_sources.h"
+#include "agent/volumes/together_homes.h"
+#include "init/base/ids.h"
+#include "init/base/text.h"
+
+namespace steppe::server {
+namespace {
+
+bool is_named_by(const schema::BackupRestoreRequest& request, const schema::Home& home) {
+  const std::string& word = request.instance();
+  return word.empty() || word == home.task_group() || word == home.name() || home.job_id() + "." + word == home.name();
+}
+
+bool is_among(const auto& all, const schema::HomeData& data) {
+  return std::ranges::any_of(all,
+                             [&](const schema::MomentVolume& one) { return volumes::is_same_data(one.data(), data); });
+}
+
+// Unlike a moment's request, this also has the volumes of a home that is lost.
+std::vector<schema::MomentVolume> volumes_at_stake(const state::Snapshot& snapshot,
+                                                   const std::vector<schema::Home>& homes) {
+  const schema::MomentRequest present = volumes::moment_request(snapshot, volumes::DataSet{.homes = homes});
+  std::vector<schema::MomentVolume> all(present.volumes().begin(), present.volumes().end());
+  for (const schema::Home& home : homes) {
+    for (const schema::HomeData& data : volumes::data_at_stake(snapshot, home)) {
+      if (!is_among(all, data)) *all.emplace_back().mutable_data() = data;
+    }
+  }
+  return all;
+}
+
+// Plans the restore of one unit.
+struct UnitRestore {
+  using Done = io::Task<endpoint::Outcome<>>;
+
+  BackupContext& context;
+  const BackupTarget& target;
+  const schema::BackupRestoreRequest& request;
+  const endpoint::Call& call;
+  volumes::BackupUnit unit;
+  bool is_only_unit = false;
+
+  state::Snapshot snapshot = context.core.store.snapshot();
+  std::string from_space = request.from_namespace().empty() ? std::string(call.space()) : request.from_namespace();
+  std::string from_job = request.from_job().empty() ? request.job_id() : request.from_job();
+  std::map<std::string, schema::BackupRepository> repositories = {};  // that may have its data, by their paths
+  std::vector<schema::BackupSource> offers = {};  // the named backup, and then each repository's latest, newest first
+  std::vector<schema::Home> homes = {};  // those of the unit that are restored
+  std::vector<schema::Home> without_data = {};  // those of them that have no data on the chosen node
+  volumes::RestoreSources chosen = {};
+  schema::BackupRestore restore = {};
+
+  bool is_from_elsewhere() const { return from_space != call.space() || from_job != request.job_id(); }
+  std::string origin_of(const schema::Home& home) const { return from_job + home.name().substr(home.job_id().size()); }
+
+  void find_repositories();
+  Done find_offers();
+  Done choose_homes_and_node();
+  io::Task<Result<schema::MomentManifest>> manifest_of(const schema::BackupSource& offer) const;
+  Done choose_volumes();
+  Result<> check_complete();
+  endpoint::Outcome<> authorise() const;
+  schema::BackupRepository planned_row();
+  io::Task<endpoint::Outcome<schema::BackupRepository>> plan();
+};
+
+void UnitRestore::find_repositories() {
+  const auto rows = tables::kBackupRepositoriesByJob.list(snapshot, state::job_key(from_space, from_job));
+  if (is_from_elsewhere() && is_only_unit && rows.size() == 1) repositories[rows[0].path()] = rows[0];
+
+  for (schema::Home home : unit.homes) {
+    home.set_name(origin_of(home));
+    home.set_namespace_(from_space);
+    home.set_job_id(from_job);
+    for (const schema::BackupRepository& row : rows) {
+      const bool may_have_id = !request.backup_id().empty() && std::ranges::contains(row.held_instances(), home.name());
+      if (may_have_id || volumes::latest_holds(row, home.name())) repositories[row.path()] = row;
+    }
+
+    // The target may have backups for which this cluster has no row.
+    const schema::BackupRepository own = repository_of(home);
+    repositories.try_emplace(own.path(), own);
+  }
+}
+
+UnitRestore::Done UnitRestore::find_offers() {
+  std::vector<schema::Backup> all;
+  std::map<std::string, std::string> paths;  // by the backup's id
+  const auto offer = [&](const schema::Backup& backup) {
+    schema::BackupSource source;
+    source.set_path(paths.at(backup.id()));
+    *source.mutable_backup() = backup;
+    return source;
+  };
+
+  for (const auto& [path, row] : repositories) {
+    STEPPE_CO_TRY(std::vector<schema::Backup> backups, co_await visible_backups(context, target, row, call));
+    // A dump is of one instance.
+    const bool is_own = row.instance() == origin_of(unit.homes[0]) || is_from_elsewhere();
+    if (unit.homes.size() > 1 || !is_own) std::erase_if(backups, std::mem_fn(&schema::Backup::dump));
+
+    for (const schema::Backup& backup : backups) paths[backup.id()] = path;
+    if (!backups.empty()) offers.push_back(offer(backups.front()));
+    std::ranges::move(backups, std::back_inserter(all));
+  }
+
+  std::ranges::stable_sort(offers, std::greater(), [](const auto& one) { return one.backup().time(); });
+  STEPPE_CO_TRY(const schema::Backup named, restic::choose_backup(all, request.backup_id()));
+  if (!request.backup_id().empty()) offers.insert(offers.begin(), offer(named));
+  co_return endpoint::Outcome<>();
+}
+
+UnitRestore::Done UnitRestore::choose_homes_and_node() {
+  const schema::Backup& backup = offers.front().backup();
+  if (backup.dump() && !request.beside()) {
+    STEPPE_CO_TRY(*restore.mutable_node_id(), node_for_dump(snapshot, unit.homes[0], request.node_id()));
+  } else {
+    STEPPE_CO_TRY(*restore.mutable_node_id(),
+                  co_await choose_restore_node(context, unit.homes, request.node_id(), call.deadline().stop));
+  }
+
+  const auto has_no_data = [&](const schema::Home& home) {
+    return !request.beside() &&
+           (volumes::lacks_its_data(snapshot, home) || home.copies(0).node_id() != restore.node_id());
+  };
+  // If one instance came back alone, the others would wait for good, or start empty.
+  const auto is_named = [&](const schema::Home& home) { return unit.homes.size() == 1 || is_named_by(request, home); };
+  const bool recovers =
+      std::ranges::any_of(unit.homes, [&](const auto& home) { return is_named(home) && has_no_data(home); });
+  for (const schema::Home& home : unit.homes) {
+    if (recovers && has_no_data(home)) without_data.push_back(home);
+    else if (!is_named(home)) continue;
+
+    homes.push_back(home);
+    if (!request.overwrite() && !request.beside())
+      STEPPE_CO_TRY_VOID(check_nothing_is_replaced(snapshot, home, backup));
+  }
+  co_return endpoint::Outcome<>();
+}
+
+// A dump has no manifest. Beside the live data, it becomes a file in one volume.
+io::Task<Result<schema::MomentManifest>> UnitRestore::manifest_of(const schema::BackupSource& offer) const {
+  if (!offer.backup().dump())
+    co_return co_await context.manifest_of(target, offer.path(), offer.backup().id(), call.deadline().stop);
+
+  schema::MomentManifest manifest;
+  manifest.add_volumes()->set_directory(restic::kDumpName);
+  manifest.mutable_volumes(0)->mutable_data()->set_name(from_job + "-dump");
+  co_return manifest;
+}
+
+UnitRestore::Done UnitRestore::choose_volumes() {
+  const bool is_dump = offers.front().backup().dump();
+  *chosen.manifest.mutable_instance() = volumes::instance_of(homes.front());
+  if (!is_dump) chosen.wanted = volumes_at_stake(snapshot, homes);
+  if (is_from_elsewhere()) chosen.from_job = from_job;
+  chosen.takes_others = is_dump || (homes.size() == unit.homes.size() && (!is_from_elsewhere() || request.beside()));
+
+  for (const schema::Home& home : volumes::homes_of_job(snapshot, call.space(), request.job_id())) {
+    const schema::BackupRepository& first = repositories.at(offers.front().path());
+    const bool is_near = std::ranges::contains(unit.homes, home.name(), &schema::Home::name) ||
+                         std::ranges::contains(first.held_instances(), home.name());
+    if (is_near && !std::ranges::contains(homes, home.name(), &schema::Home::name))
+      std::ranges::move(volumes::data_at_stake(snapshot, home), std::back_inserter(chosen.untouched));
+  }
+
+  for (const schema::BackupSource& offer : offers) {
+    if (offer.backup().dump() != is_dump) continue;
+    STEPPE_CO_TRY(const schema::MomentManifest saved, co_await manifest_of(offer));
+    STEPPE_CO_TRY_VOID(chosen.take(offer, saved));
+    if (!request.backup_id().empty()) {
+      if (chosen.sources.empty() || unit.homes.size() == 1) break;
+      // Other backups than the named one only give what would otherwise be missing.
+      const std::vector<schema::MomentVolume> needed = volumes_at_stake(snapshot, without_data);
+      std::erase_if(chosen.wanted, [&](const auto& volume) { return !is_among(needed, volume.data()); });
+    }
+    if (chosen.wanted.empty()) break;
+  }
+  co_return endpoint::Outcome<>();
+}
+
+Result<> UnitRestore::check_complete() {
+  if (chosen.sources.empty()) return {Code::kInvalid, "the backup has none of its volumes"};
+  if (offers.front().backup().dump()) return {};
+
+  std::vector<std::string> gaps = chosen.left_out;
+  const std::vector<schema::MomentVolume> needed = volumes_at_stake(snapshot, without_data);
+  for (const schema::MomentVolume& volume : volumes_at_stake(snapshot, homes)) {
+    const schema::HomeData& data = volume.data();
+    if (volumes::is_unchanged(data) || is_among(chosen.manifest.volumes(), data)) continue;
+
+    const std::string name = data.kind() + " " + data.name();
+    restore.add_left_out(name);
+    if (chosen.left_out.empty() && (is_from_elsewhere() || (homes.size() > 1 && is_among(needed, data))))
+      gaps.push_back(name);
+  }
+
+  if (gaps.empty() || request.partial()) return {};
+  return {Code::kInvalid,
+          std::format("the backup lacks {}. Name another with -backup, or add -partial to restore the rest",
+                      join(gaps, "; "))};
+}
+
+// A dump stands for the volumes of the task that has made it, and for those of the task that loads it.
+endpoint::Outcome<> UnitRestore::authorise() const {
+  const bool is_dump = offers.front().backup().dump();
+  if (is_from_elsewhere() || request.beside()) {
+    const schema::Home origin = home_of(snapshot, repositories.at(offers.front().path()));
+    for (const schema::MomentVolume& volume : is_dump ? volumes_at_stake(snapshot, {origin}) : chosen.originals) {
+      const endpoint::DataPiece piece =
+          volume.bound_path().empty()
+              ? data_piece(snapshot, from_space, restore.node_id(), volume.data().kind(), volume.data().name())
+              : data_piece(snapshot, from_space, restore.node_id(), model::kHostPath, volume.bound_path());
+      STEPPE_TRY_VOID(endpoint::authorise_data(call.identity(), endpoint::DataUse::kRead, piece));
+    }
+  }
+
+  schema::MomentManifest written = chosen.manifest;
+  if (is_dump && !request.beside()) *written.mutable_volumes() = volumes::moment_request(snapshot, homes[0]).volumes();
+  return authorise_installation(snapshot, call.identity(), call.space(), written, restore.node_id());
+}
+
+// The restore is stored with the home whose repository it reads, or else with the first that gets a volume.
+schema::BackupRepository UnitRestore::planned_row() {
+  const schema::BackupSource& first = chosen.sources.front();
+  std::ranges::stable_partition(homes, [&](const schema::Home& home) {
+    return std::ranges::any_of(volumes::data_at_stake(snapshot, home),
+                               [&](const auto& data) { return is_among(chosen.manifest.volumes(), data); });
+  });
+  std::ranges::stable_partition(homes, [&](const auto& home) { return repository_of(home).path() == first.path(); });
+  schema::BackupRepository row = repository_of(homes.front());
+
+  *restore.mutable_backup() = first.backup();
+  if (!chosen.is_one_whole_backup || first.path() != row.path()) {
+    *chosen.manifest.mutable_instance() = volumes::instance_of(homes.front());
+    restore.set_manifest(chosen.manifest.SerializeAsString());
+    restore.mutable_sources()->Add(chosen.sources.begin(), chosen.sources.end());
+    restore.mutable_backup()->clear_id();
+  }
+
+  for (const schema::MomentVolume& volume : chosen.manifest.volumes()) {
+    const schema::HomeData& data = volume.data();
+    const bool is_own = std::ranges::any_of(homes, [&](const schema::Home& home) {
+      const schema::HomeCopy* copy = volumes::copy_on(home, restore.node_id());
+      return copy != nullptr && std::ranges::contains(copy->data(), data.name(), &schema::HomeData::name);
+    });
+    if (request.beside()) restore.add_beside(data.name());
+    if (request.overwrite() && !is_own && !first.backup().dump())
+      restore.add_foreign_data(data.kind() + " " + data.name());
+  }
+
+  const auto node = volumes::find_node(snapshot, restore.node_id());
+  restore.set_node_name(node ? std::string(node->name()) : restore.node_id());
+  restore.set_name(homes.size() == 1 && unit.homes.size() > 1 ? row.instance() : unit.name);
+  restore.set_id(Uuid::random(context.core.rng).text());
+  restore.set_status(kRestoreRunning);
+  restore.set_overwrite(request.overwrite());
+  restore.set_started_at(context.core.loop.wall().unix_ns);
+  *row.mutable_restore() = restore;
+  return row;
+}
+
+// kNotFound: the unit has no such backup. kUnsupported: the node cannot take the restore in one order.
+io::Task<endpoint::Outcome<schema::BackupRepository>> UnitRestore::plan() {
+  if (is_from_elsewhere()) {
+    for (const endpoint::DataUse use : {endpoint::DataUse::kList, endpoint::DataUse::kRead})
+      STEPPE_CO_TRY_VOID(endpoint::authorise_data(call.identity(), use, {.space = from_space}));
+  }
+
+  find_repositories();
+  STEPPE_CO_TRY_VOID(co_await find_offers());
+  STEPPE_CO_TRY_VOID(co_await choose_homes_and_node());
+  STEPPE_CO_TRY_VOID(co_await choose_volumes());
+  STEPPE_CO_TRY_VOID(check_complete());
+  if (request.beside()) chosen.rename_beside();
+  STEPPE_CO_TRY_VOID(authorise());
+
+  schema::BackupRepository row = planned_row();
+  if (restore.sources().empty() || !volumes::takes_only_plain_restores(snapshot, restore.node_id())) co_return row;
+  co_return Error(
+      Code::kUnsupported,
+      std::format(
+          "node {} runs an earlier release, which cannot make this restore: upgrade it, or name another with -node",
+          restore.node_name()));
+}
+
+// An instance that gets no backups now is restored by its row. Of a set that does get them, it must be named.
+std::vector<volumes::BackupUnit> units_asked_for(const state::Snapshot& snapshot,
+                                                 const schema::BackupRestoreRequest& request, std::string_view space,
+                                                 const std::vector<schema::BackupRepository>& rows) {
+  std::vector<volumes::BackupUnit> units;
+  // A job that is filled from another need not want backups itself.
+  const bool takes_all = !request.from_job().empty() || !request.from_namespace().empty();
+  for (const volumes::DataSet& set :
+       volumes::data_sets(snapshot, volumes::homes_of_job(snapshot, space, request.job_id()))) {
+    std::vector<volumes::BackupUnit> its = volumes::units_to_restore(snapshot, set);
+    if (its.empty() && takes_all && !volumes_at_stake(snapshot, set.homes).empty())
+      its.push_back({set.homes, set.name});
+    std::ranges::move(its, std::back_inserter(units));
+  }
+
+  const bool has_units = !units.empty(), is_project = volumes::keeps_groups_together(snapshot, space, request.job_id());
+  for (const schema::BackupRepository& row : rows) {
+    const schema::Home home = home_of(snapshot, row);
+    const bool is_covered = (has_units && (is_project || !row.held_instances().empty())) ||
+                            latest_repository(snapshot, home).value_or(row).path() != row.path();
+    if (!takes_all && !wants_backups(snapshot, home) && (!is_covered || !request.instance().empty()))
+      units.push_back({{home}, home.name()});
+  }
+
+  std::erase_if(
+      units, [&](const auto& unit) { return std::ranges::none_of(unit.homes, std::bind_front(is_named_by, request)); });
+  return units;
+}
+
+// With a shared volume, the first restore would give the others a home without their own volumes.
+bool may_restore_singly(const state::Snapshot& snapshot, const UnitRestore& planned) {
+  size_t mounts = 0;
+  for (const schema::Home& home : planned.without_data) mounts += volumes::data_at_stake(snapshot, home).size();
+  return planned.unit.homes.size() > 1 && mounts == volumes_at_stake(snapshot, planned.without_data).size();
+}
+
+}  // namespace
+
+Result<> check_nothing_is_replaced(const state::Snapshot& snapshot, const schema::Home& home,
+                                   const schema::Backup& backup) {
+  const bool started_empty = !home.copies().empty() && volumes::loss_of(snapshot, home) == volumes::Loss::kStartedEmpty;
+  if (!volumes::lacks_its_data(snapshot, home) || started_empty || backup.dump()) {
+    return {Code::kExists, std::format("it has data on node {}: add -overwrite to replace that by the backup",
+                                       home.copies().empty() ? "" : home.copies(0).node_name())};
+  }
+
+  const volumes::DataSet set = volumes::data_set(snapshot, volumes::home_key(home));
+  if (!volumes::has_usable_copy(snapshot, set) || set.standby.copied_at() <= backup.time()) return {};
+  return {Code::kExists,
+          std::format(
+              "its standby copy on node {} is newer than the backup: run {}, or add -overwrite to give that copy up, "
+              "with all the volumes that it holds",
+              set.standby.node_name(),
+              CommandLine("job home failover").in(home.namespace_()).operand(home.job_id()).quoted())};
+}
+
+io::Task<Result<std::vector<schema::Backup>>> visible_backups(BackupContext& context, const BackupTarget& target,
+                                                              const schema::BackupRepository& repository,
+                                                              const endpoint::Call& call) {
+  STEPPE_CO_TRY(std::vector<schema::Backup> backups,
+                co_await context.list(target, repository.path(), call.deadline().stop));
+  const state::Snapshot snapshot = context.core.store.snapshot();
+  for (schema::Backup& backup : backups)
+    backup.set_former_namespace(predates_namespace(snapshot, repository.namespace_(), backup.time()));
+
+  const endpoint::DataPiece former{.space = repository.namespace_(), .of_former_namespace = true};
+  if (!endpoint::data_lacks(call.identity(), endpoint::DataUse::kList, former).empty())
+    std::erase_if(backups, [](const schema::Backup& backup) { return backup.former_namespace(); });
+  co_return backups;
+}
+
+io::Task<endpoint::Outcome<std::vector<schema::BackupRepository>>> plan_restores(
+    BackupContext& context, const BackupTarget& target, const schema::BackupRestoreRequest& request,
+    const endpoint::Call& call, std::vector<schema::BackupRepository> rows) {
+  const state::Snapshot snapshot = context.core.store.snapshot();
+  std::vector<volumes::BackupUnit> units = units_asked_for(snapshot, request, call.space(), rows);
+  if (units.empty())
+    co_return Error(Code::kNotFound,
+                    std::format("job \"{}\" has no instance {}with backups, or with data to back up", request.job_id(),
+                                request.instance().empty() ? "" : request.instance() + " "));
+  const bool has_id = !request.backup_id().empty();
+  const bool has_sets = std::ranges::any_of(units, [](const auto& unit) { return unit.homes.size() > 1; });
+  if (has_id && units.size() > 1 && !has_sets &&
+      !volumes::keeps_groups_together(snapshot, call.space(), request.job_id()))
+    co_return endpoint::bad_request("each instance has backups of its own: name one with -instance");
+
+  std::vector<schema::BackupRepository> planned;
+  for (size_t i = 0; i < units.size(); ++i) {
+    UnitRestore one{context, target, request, call, units[i], units.size() == 1};
+    const endpoint::Outcome<schema::BackupRepository> row = co_await one.plan();
+    const bool id_may_be_elsewhere = has_id && (!planned.empty() || i + 1 < units.size());
+
+    if (row.ok()) {
+      planned.push_back(*row);
+    } else if (row.error().http_status() == 403) {
+      co_return row.error();
+    } else if (row.error().code() == Code::kUnsupported && !one.homes.empty() && may_restore_singly(snapshot, one)) {
+      for (const schema::Home& home : one.homes) {
+        units.push_back({{home}, home.name()});
+      }
+    } else if (row.error().code() != Code::kNotFound || !id_may_be_elsewhere) {
+      co_return endpoint::bad_request(one.unit.name + ": " + row.error().message());
+    }
+  }
+  co_return planned;
+}
+
+}  // namespace steppe::server
