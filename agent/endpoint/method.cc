@@ -30,6 +30,7 @@
 #include "agent/schema/power.pb.h"
 #include "agent/schema/profile.pb.h"
 #include "agent/schema/readings.pb.h"
+#include "agent/schema/rebalance.pb.h"
 #include "agent/schema/rights.pb.h"
 #include "agent/schema/rollout.pb.h"
 #include "agent/schema/rpc.pb.h"

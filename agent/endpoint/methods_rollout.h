@@ -1,6 +1,6 @@
 #pragma once
 
-// Rows of methods.h: images and rollouts.
+// Rows of methods.h: images, rollouts and rebalancing.
 // clang-format off
 #define STEPPE_ROLLOUT_METHODS(X) \
   X(ImageUpload, "Image.Upload", kWrite, kLeader, ImageUploadRequest, ImageUploadReply, kNone, kClient, kUpload, kManagement) \
@@ -17,6 +17,11 @@
   X(RolloutPause, "Rollout.Pause", kWrite, kLeader, RolloutChangeRequest, RolloutReply, kNone, kClient, kScarce, kManagement) \
   X(RolloutResume, "Rollout.Resume", kWrite, kLeader, RolloutChangeRequest, RolloutReply, kNone, kClient, kScarce, kManagement) \
   X(RolloutAbort, "Rollout.Abort", kWrite, kLeader, RolloutChangeRequest, RolloutReply, kNone, kClient, kScarce, kManagement) \
+  X(RolloutCatchUp, "Rollout.CatchUp", kWrite, kLeader, RolloutCatchUpRequest, RolloutReply, kNone, kClient, kScarce, kManagement) \
+  X(RebalanceGet, "Rebalance.Get", kRead, kFresh, EmptyRequest, RebalanceReply, kNone, kClient, kSmall, kManagement) \
+  X(RebalancePlan, "Rebalance.Plan", kWrite, kLeader, RebalanceRequest, RebalanceReply, kNone, kClient, kScarce, kManagement) \
+  X(RebalanceStart, "Rebalance.Start", kWrite, kLeader, RebalanceRequest, RebalanceReply, kNone, kClient, kScarce, kManagement) \
+  X(RebalanceCancel, "Rebalance.Cancel", kWrite, kLeader, RebalanceRequest, RebalanceReply, kNone, kClient, kScarce, kManagement) \
   X(ChannelStatus, "Channel.Status", kRead, kFresh, EmptyRequest, ChannelReply, kNone, kClient, kSmall, kOperatorRead) \
   X(ChannelFollow, "Channel.Follow", kWrite, kLeader, ChannelRequest, ChannelReply, kNone, kClient, kScarce, kManagement) \
   X(ChannelCheck, "Channel.Check", kWrite, kLeader, ChannelRequest, ChannelReply, kNone, kClient, kUpload, kManagement) \

@@ -1,4 +1,4 @@
-// Rows of route.cc: images and rollouts.
+// Rows of route.cc: images, rollouts and rebalancing.
     {kGet, "/v1/images", kImageList, kNone, kField, "images"},
     {kWrites, "/v1/image/upload/:digest", kImageUpload, kData, kReply, "", "", "offset size"},
     {kWrites, "/v1/image/:image", kImagePublish},
@@ -7,10 +7,15 @@
     {kGet, "/v1/rollouts", kRolloutList, kNone, kField, "rollouts"},
     {kWrites, "/v1/rollouts", kRolloutStart, kJson},
     {kWrites, "/v1/rollouts/plan", kRolloutPlan, kJson},
+    {kWrites, "/v1/rollouts/catch-up", kRolloutCatchUp, kOptional},
     {kGet, "/v1/rollout/:rollout_id", kRolloutGet},
     {kWrites, "/v1/rollout/:rollout_id/pause", kRolloutPause},
     {kWrites, "/v1/rollout/:rollout_id/resume", kRolloutResume},
     {kWrites, "/v1/rollout/:rollout_id/abort", kRolloutAbort, kNone, kReply, "", "", "revert"},
+    {kGet, "/v1/rebalance", kRebalanceGet},
+    {kWrites, "/v1/rebalance", kRebalanceStart, kOptional},
+    {kDelete, "/v1/rebalance", kRebalanceCancel},
+    {kWrites, "/v1/rebalance/plan", kRebalancePlan, kOptional},
     {kGet, "/v1/profiles", kProfileList, kNone, kField, "profiles"},
     {kWrites, "/v1/profiles", kProfileApply, kJson},
     {kWrites, "/v1/profiles/plan", kProfilePlan, kJson},

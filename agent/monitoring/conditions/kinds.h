@@ -93,6 +93,7 @@ inline constexpr Kind kTwoServers{"two-servers", kInfo, std::chrono::seconds(5)}
 inline constexpr Kind kAgentRefused{"agent-refused", kWarning};
 inline constexpr Kind kProfileFailed{"profile-failed", kWarning};
 inline constexpr Kind kRolloutPaused{"rollout-paused", kWarning};
+inline constexpr Kind kMachineBehind{"machine-behind", kWarning};
 inline constexpr Kind kCertificateExpiring{"certificate-expiring", kWarning};
 inline constexpr Kind kChannelFailing{"channel-failing", kWarning, std::chrono::minutes(10)};
 inline constexpr Kind kLogsFailing{"logs-failing", kWarning, std::chrono::seconds(40)};
@@ -138,6 +139,7 @@ inline constexpr Kind kKinds[] = {kServiceDown,      kCheckFailing,     kService
                                   kNameMisdirected,  kDataUnprotected,  kPortSilent,          kDnsFailing,
                                   kLeaderUnstable,   kInstancesMissing, kPortReserved,        kVariableWithheld,
                                   kUpgradeNotFinal,  kServerDiskSlow,   kServerStarved,       kAddressUnanswered,
-                                  kAddressConflict,  kRouteUnreachable, kRouteDegraded,       kLoginBypassed};
+                                  kAddressConflict,  kRouteUnreachable, kRouteDegraded,       kLoginBypassed,
+                                  kMachineBehind};
 
 }  // namespace steppe::conditions

@@ -147,7 +147,8 @@ class Rules {
   // Loses the member at once, since its Act::kPowerCycle could not be done.
   Step power_cycle_failed(size_t at, const std::string& why, Now now);
   // Ends a rollout that only awaits edge nodes, for a newer one that has all of them. Otherwise it does nothing.
-  // One of profiles gives way to any other, because its machines catch up later.
+  // One of profiles gives way to any other, because its machines catch up later. So does a catch-up in which no node
+  // has its turn.
   Step give_way(const std::vector<schema::RolloutNode>& newer, Now now);
 
   const schema::Rollout& rollout() const { return rollout_; }

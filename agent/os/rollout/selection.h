@@ -49,5 +49,8 @@ endpoint::Outcome<> check_the_check_job(const state::Snapshot& snapshot, const s
 
 // 400 for a spec that is wrong, and when no machine would get the image: each reason with a node that has it. Pure.
 endpoint::Outcome<Selection> select_nodes(const state::Snapshot& snapshot, schema::RolloutSpec spec);
+// The same for these builds of one version, among the nodes of these ids. Null stands for all. `spec` is complete.
+endpoint::Outcome<Selection> select_among(const state::Snapshot& snapshot, schema::RolloutSpec spec,
+                                          const std::vector<schema::Image>& builds, const std::set<std::string>* nodes);
 
 }  // namespace steppe::rollout

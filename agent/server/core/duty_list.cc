@@ -152,6 +152,12 @@ std::vector<LeaderDuty> scheduling_duties(const Settings& settings) {
        .watches = {jobs_of(Table::kJobs).only_if(erases_row).changes_only()},
        .gather = 20ms},
       {.id = Duty::kRollingRestarts, .name = "rolling-restarts", .watches = {keys_of(tables::kJobRestarts)}},
+      {.id = Duty::kRebalance,
+       .name = "rebalance",
+       .failure = "a step of the rebalance is tried again",
+       .warns = kLasting,
+       .watches = {keys_of(tables::kRebalance)},
+       .rest = 100ms},
   };
 }
 
@@ -322,6 +328,12 @@ std::vector<LeaderDuty> machine_duties() {
        .delay = 2s,
        .period = 2s,
        .retry = {2s, 30s}},
+      {.id = Duty::kCatchUp,
+       .name = "catch-up",
+       .failure = "machines that are behind do not catch up yet",
+       .warns = kLasting,
+       .delay = 15s,
+       .period = 15s},
   };
 }
 

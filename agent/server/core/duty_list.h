@@ -21,6 +21,7 @@ enum class Duty : uint8_t {
   kGarbage,
   kSweeper,
   kRollingRestarts,
+  kRebalance,
 
   kServers,
   kMembers,
@@ -54,6 +55,7 @@ enum class Duty : uint8_t {
   kRolloutLeftovers,
   kChannel,
   kProfiles,
+  kCatchUp,
 };
 
 // Returns all duties of a leader, in the order above.

@@ -5,6 +5,7 @@
 
 #include "agent/schema/content.pb.h"
 #include "agent/schema/homes.pb.h"
+#include "agent/schema/rebalance.pb.h"
 #include "agent/schema/services.pb.h"
 #include "agent/schema/standby.pb.h"
 #include "agent/state/tables/tables.h"
@@ -72,10 +73,24 @@ constexpr Setting kPrivatePorts{
     .help = "the port of a Compose label admits only the ingress, and logins' hashes are hidden",
 };
 
+constexpr Setting kCatchUp{
+    .name = "catch-up",
+    .cluster_version = 2,
+    .field = field_of<tables::kRolloutSettings>("catch-up", schema::RolloutSettings::kCatchUpFieldNumber),
+    .help = "a machine that has missed a rollout gets its image",
+};
+
+constexpr Setting kRolloutRebalance{
+    .name = "rollout-rebalance",
+    .cluster_version = 2,
+    .field = field_of<tables::kRolloutSettings>("rebalance", schema::RolloutSettings::kRebalanceFieldNumber),
+    .help = "a rollout ends with a rebalance",
+};
+
 namespace {
 
-constexpr const Setting* kAllSettings[] = {&kWaitForHomes, &kStandbyCopies, &kOwnNamesFirst,
-                                           &kPinImages,    &kKeptPulls,     &kPrivatePorts};
+constexpr const Setting* kAllSettings[] = {&kWaitForHomes, &kStandbyCopies, &kOwnNamesFirst, &kPinImages,
+                                           &kKeptPulls,    &kPrivatePorts,  &kCatchUp,       &kRolloutRebalance};
 constexpr uint64_t kMaxMebibytes = uint64_t{1} << 30;
 
 void store_in(Message& row, const Choice& choice) {

@@ -23,6 +23,7 @@
 #include "agent/schema/nodes.pb.h"
 #include "agent/schema/power.pb.h"
 #include "agent/schema/profile.pb.h"
+#include "agent/schema/rebalance.pb.h"
 #include "agent/schema/rights.pb.h"
 #include "agent/schema/rollout.pb.h"
 #include "agent/schema/services.pb.h"
@@ -56,7 +57,8 @@ constexpr auto kAll = list_of(
     kImageShares, kMachines, kChannel, kRollouts, kRolloutNodes, kLeases, kProfiles, kProfileTexts, kNetbootSettings,
     kNetbootRules, kOfferedImages, kNetbootPins, kNetbootSecrets, kContentBlobs, kContentTags, kContentSettings,
     kContentCollection, kNetbootOffers, kPowerControls, kWakeTargets, kJobReleases, kJobDevices, kDeviceVersions,
-    kPublicAddresses, kCatalogSettings, kIngressRoutes, kJobGrants, kFloatingAddresses, kAddressReports);
+    kPublicAddresses, kCatalogSettings, kIngressRoutes, kJobGrants, kFloatingAddresses, kAddressReports, kRebalance,
+    kMoveOrders, kRolloutSettings);
 
 // Returns whether each name is used once, and each parent is listed before its children.
 constexpr bool is_well_ordered() {

@@ -119,6 +119,12 @@ inline constexpr KeyedTable<keyed_by::Job, schema::DeviceRecord> kJobDevices{
 // By fleets::version_key(): a version that a device runs, may go back to, or waits for.
 inline constexpr KeyedTable<keyed_by::Job, schema::Job> kDeviceVersions{
     "job_device_version", "JobMetadata", kBookkeeping, ends::by_duty("fleets"), kRestored};
+// One row, the latest rebalance.
+inline constexpr ItemTable<schema::Rebalance> kRebalance{
+    "rebalance", "Rebalance", kBookkeeping, ends::kWithCluster, kDropped};
+// They are written with that row.
+inline constexpr KeyedTable<keyed_by::Job, schema::MoveOrders> kMoveOrders{
+    "move_orders", "JobMetadata", kBookkeeping, ends::by_duty("rebalance"), kDropped};
 // By "ALLOC/TASK". The rows outlast their jobs, and the duty "task-failures" limits their age and number.
 inline constexpr SealedTable<schema::TaskFailure> kTaskFailures{
     "task_failure", "TaskFailure", kBookkeeping, ends::with_namespace(namespace_of_failure), kRestored};
@@ -277,6 +283,8 @@ inline constexpr ItemTable<schema::ChannelRecord> kChannel{
     "channel", "Channel", kUserData, ends::kByOwner, kNotInDrill};
 inline constexpr ItemTable<schema::Rollout> kRollouts{
     "rollout", "Rollout", kUserData, ends::by_duty("rollout-leftovers"), kRestored};
+inline constexpr ItemTable<schema::RolloutSettings> kRolloutSettings{
+    "rollout-settings", "ClusterMetadata", kBookkeeping, ends::kWithCluster, kRestored};
 // By "ROLLOUT/NODE".
 inline constexpr ItemTable<schema::RolloutNode> kRolloutNodes{
     "rollout-node", "RolloutNode", kBookkeeping, ends::by_duty("rollout-leftovers"), kRestored};
