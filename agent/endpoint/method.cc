@@ -34,6 +34,7 @@
 #include "agent/schema/rights.pb.h"
 #include "agent/schema/rollout.pb.h"
 #include "agent/schema/rpc.pb.h"
+#include "agent/schema/schedules.pb.h"
 #include "agent/schema/services.pb.h"
 #include "agent/schema/sessions.pb.h"
 #include "agent/schema/standby.pb.h"

@@ -116,6 +116,8 @@
   X(OperatorSchedulerSetConfiguration, "Operator.SchedulerSetConfiguration", kWrite, kLeader, SchedulerSetConfigurationRequest, SchedulerSetConfigurationReply, kNone, kClient, kSmall, kOperatorWrite) \
   X(AllocationsRestart, "Allocations.Restart", kWrite, kNode, AllocRestartRequest, GenericReply, kObject, kClient, kSmall, kAllocLifecycle) \
   X(AllocationsSignal, "Allocations.Signal", kWrite, kNode, AllocSignalRequest, GenericReply, kObject, kClient, kSmall, kAllocLifecycle) \
+  X(AllocationsSetPauseState, "Allocations.SetPauseState", kWrite, kNode, AllocPauseRequest, GenericReply, kObject, kClient, kSmall, kSubmitJob) \
+  X(AllocationsGetPauseState, "Allocations.GetPauseState", kRead, kNode, AllocStatsRequest, AllocPauseStateReply, kObject, kClient, kSmall, kReadJob) \
   X(AllocationsStats, "Allocations.Stats", kRead, kNode, AllocStatsRequest, AllocStatsReply, kObject, kClient, kSmall, kReadJob) \
   X(AllocationsGarbageCollect, "Allocations.GarbageCollect", kWrite, kNode, AllocGarbageCollectRequest, GenericReply, kObject, kClient, kSmall, kSubmitJob, kGcAllocation) \
   X(AllocationsGarbageCollectAll, "Allocations.GarbageCollectAll", kWrite, kNode, ClientGarbageCollectRequest, GenericReply, kNone, kClient, kSmall, kNodeWrite) \

@@ -27,6 +27,7 @@ struct TaskCause {
     kPortSilent,  // nothing listens behind the port with the label `subject`; `reason` is the likely `to`, if any
     kPortListens,  // ends kPortSilent
     kVariableWithheld,  // `subject` lists variables of the agent's environment that the task uses and does not get
+    kDigestGone,  // the registry no longer has the digest that the job's version has pinned for the tag `subject`
   };
 
   Kind kind = Kind::kNone;
@@ -68,7 +69,8 @@ struct TaskCause {
                                                 "job_fault",
                                                 "port_silent",
                                                 "port_listens",
-                                                "variable_withheld"};
+                                                "variable_withheld",
+                                                "digest_gone"};
 };
 
 // Separates what the agent observed from the body in an HTTP check's output.

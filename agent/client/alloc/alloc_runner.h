@@ -50,6 +50,10 @@ class AllocRunner final : private TaskOwner, private AllocActions {
   enum class Restart : uint8_t { kRunningTasks, kAllTasks };
   Result<> restart(Restart which, const std::string& reason);
 
+  // Overrides the schedule of one of its tasks. kNone returns to the schedule.
+  void override_schedule(TaskRunner& task, TaskPause pause);
+  bool has_paused_task() const;
+
   // These two serve a node that goes back to an earlier version. The first fails all tasks. The second revives an allocation
   // that the servers have stopped, also across reboots, until update() repeats their order. False: it is being removed.
   void give_up(const std::string& reason);
@@ -140,6 +144,12 @@ class AllocRunner final : private TaskOwner, private AllocActions {
   bool restarting() const;
   io::Task<void> watch_disk();
 
+  // These are in alloc_hours.cc.
+  void keep_hours();
+  void follow_schedule(TaskRunner& task);
+  io::Task<void> watch_hours();
+  std::optional<std::vector<TaskView>> views_for_health() const;
+
   void describe_failed_setup(schema::Allocation& out) const;
   std::string description(ClientStatus status) const;
 
@@ -162,7 +172,8 @@ class AllocRunner final : private TaskOwner, private AllocActions {
   std::optional<HealthMachine> health_;
   std::optional<bool> healthy_;
   bool verdict_sent_ = true;
-  bool has_waited_ = false;  // for another group, at the last step
+  bool has_waited_ = false;  // for another group or for the end of a pause, at the last step
+  bool was_healthy_ = false;  // before an update in place
   WallTime healthy_at_;
   uint64_t health_serial_ = 0;
   std::map<std::string, uint64_t> restarted_attempts_;  // by task: what the last restart() is to end
@@ -177,6 +188,8 @@ class AllocRunner final : private TaskOwner, private AllocActions {
   bool releasing_ = false;  // release_or_revive() runs
   io::Event disk_wanted_{context_.loop};
   bool watching_disk_ = false;
+  bool watching_hours_ = false;
+  bool was_paused_ = false;  // at the last step
   bool ended_for_disk_ = false;
   bool detached_ = false;
   bool destroy_asked_ = false, destroyed_ = false;

@@ -33,6 +33,10 @@ class ClientApi {
   io::Task<endpoint::Outcome<>> restart(const schema::AllocRestartRequest& request, const Call& call, schema::GenericReply& reply);
   io::Task<void> await_restart(std::string alloc_id, std::map<std::string, uint64_t> attempts_before, io::Deadline deadline);
   io::Task<endpoint::Outcome<>> signal(const schema::AllocSignalRequest& request, const Call& call, schema::GenericReply& reply);
+  io::Task<endpoint::Outcome<>> set_pause(const schema::AllocPauseRequest& request, const Call& call,
+                                          schema::GenericReply& reply);
+  io::Task<endpoint::Outcome<>> get_pause(const schema::AllocStatsRequest& request, const Call& call,
+                                          schema::AllocPauseStateReply& reply);
   io::Task<endpoint::Outcome<>> stats(const schema::AllocStatsRequest& request, const Call& call, schema::AllocStatsReply& reply);
   io::Task<endpoint::Outcome<>> collect(const schema::AllocGarbageCollectRequest& request, const Call& call, schema::GenericReply& reply);
   io::Task<endpoint::Outcome<>> collect_all(const schema::ClientGarbageCollectRequest& request, const Call& call, schema::GenericReply& reply);

@@ -29,6 +29,7 @@ struct TaskProgress {
   TaskPhase phase = TaskPhase::kWaiting;
   uint64_t attempt = 0;
   bool stays_listed = false;  // it is restarting, and its services are not withdrawn for that
+  bool is_paused = false;
 };
 
 // An allocation at one moment. It owns all that it refers to.

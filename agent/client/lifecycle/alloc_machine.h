@@ -45,6 +45,7 @@ struct TaskView {
   TaskPhase phase = TaskPhase::kWaiting;
   bool failed = false;
   bool ever_started = false;
+  bool paused = false;
   bool dead() const { return phase == TaskPhase::kDead; }
   bool running() const {
     return phase == TaskPhase::kRunning || phase == TaskPhase::kStopDelay || phase == TaskPhase::kStopping;
@@ -66,7 +67,7 @@ enum class ClientStatus : uint8_t { kPending, kRunning, kComplete, kFailed };
 std::string_view client_status_name(ClientStatus status);
 std::string_view client_status_description(ClientStatus status);  // "Tasks are running", ...
 
-// failed if any task failed, else running, pending, complete.
+// failed if any task failed, else running, pending, complete. A paused task counts as running.
 ClientStatus client_status(const std::vector<TaskView>& tasks);
 
 // Why and how the whole alloc ends.

@@ -63,6 +63,8 @@ inline constexpr std::string_view kMissingItem = "Missing Item";
 inline constexpr std::string_view kAllocUnhealthy = "Alloc Unhealthy";
 inline constexpr std::string_view kRestoreFailed = "Failed Restoring Task";
 inline constexpr std::string_view kNodeRebooted = "Node Rebooted";
+inline constexpr std::string_view kPaused = "Paused";
+inline constexpr std::string_view kResumed = "Resumed";
 inline constexpr std::string_view kShutdownDelay = "Waiting for shutdown delay";
 inline constexpr std::string_view kSkippingShutdownDelay = "Skipping shutdown delay";
 

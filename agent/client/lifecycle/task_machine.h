@@ -39,7 +39,16 @@ namespace steppe::client {
 // Guards: a kill wins over a restart whenever both are asked. An exit while a kill is under way never counts as
 // a failure and never restarts. A recovered task enters at running, or at waiting when nothing of it was left; a kill or
 // a restart that the former agent had begun is gone on with.
+//
+// A pause stops the task as a kill does, but leads back to waiting, where the gate stays shut until the pause ends. It
+// counts as neither a restart nor a failure. A kill wins over a pause, and a pause over a restart.
 enum class TaskPhase : uint8_t { kWaiting, kPreparing, kStarting, kRunning, kStopDelay, kStopping, kBackoff, kDead };
+
+// What the task's schedule, or an operator who overrides it, says. The numbers are stored.
+enum class TaskPause : uint8_t { kNone, kScheduled, kForcedPause, kForcedRun };
+// As TaskState.paused spells it. An unknown name is kNone.
+std::string_view pause_name(TaskPause pause);
+TaskPause pause_named(std::string_view name);
 
 struct TaskPolicy {
   RestartPolicy restart;
@@ -83,6 +92,7 @@ struct TaskAsked {
   bool kill_fails = false;  // the kill counts as a failure
   bool no_delay = false;    // shutdown_delay is cut short
   bool restart = false;
+  bool pause = false;
 
   bool operator==(const TaskAsked&) const = default;
 };
@@ -97,7 +107,12 @@ struct TaskSnapshot {
   WallTime last_restart, started_at, finished_at;
   RestartTracker::Memory restart_memory;
   std::deque<TaskEvent> events;  // the last kMaxTaskEvents
+  TaskPause pause = TaskPause::kNone;
 
+  // Also while the task still stops for the pause.
+  bool is_paused() const {
+    return phase != TaskPhase::kDead && (pause == TaskPause::kScheduled || pause == TaskPause::kForcedPause);
+  }
   std::string_view state() const;  // "pending", "running", "dead"
   void to_schema(schema::TaskState& out) const;
 };
@@ -135,6 +150,8 @@ class TaskMachine {
   TaskEffects restart_unhealthy(std::string reason, Moment now);
   // A dead task back to waiting, for "restart all tasks".
   TaskEffects revive(Moment now);
+  // `reason` becomes an event, unless nothing changes or the task is dead.
+  TaskEffects set_pause(TaskPause pause, std::string reason, Moment now);
   TaskEffects record(TaskEvent event, Moment now);
 
   void set_policy(TaskPolicy policy);
@@ -147,6 +164,7 @@ class TaskMachine {
   void note(TaskEvent event, Moment now);
   void die(TaskEffects& out, bool failed, Moment now);
   void prepare(TaskEffects& out);
+  void return_to_gate(TaskEffects& out);
   void begin_stop(TaskEffects& out, Moment now);
   void signal_to_stop(TaskEffects& out);
   void go_on(TaskEffects& out, Moment now);

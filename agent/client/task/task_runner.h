@@ -62,6 +62,9 @@ class TaskRunner final : private TaskActions {
   void restart(std::string reason) override;
   void restart_unhealthy(std::string reason);  // counted by the restart policy
   void revive();
+  void set_pause(TaskPause pause, std::string reason);
+  // Writes the task's record as it is now. The runner need not outlive the write.
+  io::Task<Result<>> save(io::Deadline deadline);
   void emit_event(TaskEvent event) override;
   // The hooks fill secrets/ again before the next attempt.
   void secrets_dropped() { secrets_lost_ = true; }

@@ -52,6 +52,13 @@ class ImagePuller {
   // Asks where a pull would what the image's tag stands for. Stores nothing. `config` outlives the call.
   io::Task<Result<Tag>> look_up(const drivers::ContainerConfig& config, io::Deadline deadline);
 
+  struct Keep {
+    std::string space, architecture;
+    uint64_t max_bytes = 0;  // kExhausted for a larger image
+  };
+  // Gives the servers an image that is named by digest. The node stores nothing. `config` outlives the call.
+  io::Task<Result<>> keep_in_cluster(const drivers::ContainerConfig& config, Keep keep, io::Deadline deadline);
+
  private:
   struct Pull;
   struct Turn;

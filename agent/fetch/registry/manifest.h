@@ -42,6 +42,8 @@ struct Image {
 struct Platform {
   std::string architecture, variant;
   static Platform of_this_machine();
+  // `architecture` is "amd64" or "arm64". Empty: that of this machine.
+  static Platform of(std::string_view architecture);
 };
 
 struct Manifest {

@@ -29,6 +29,7 @@ struct PullOrder {
   RegistryClient::Patience patience;
   std::string pinned_tag = {};  // kResolve: the tag that the image's digest was found by
   bool inspects_only = false;   // kAskDocker: the image is not sent
+  std::string architecture = {};  // kResolve: as Platform::of() takes it
 
   std::string encode() const;
   static Result<PullOrder> decode(std::string_view text);

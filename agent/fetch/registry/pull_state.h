@@ -33,6 +33,7 @@ struct ImagePuller::Pull {
   bool was_anonymous = true;            // the request that was last denied had no credentials
   bool has_told_of_wait = false;
   bool has_told_of_download = false;
+  std::string architecture = {};  // as Platform::of() takes it
 
   void tell_of_download() {
     if (!std::exchange(has_told_of_download, true)) request.tell("Downloading image");

@@ -46,7 +46,7 @@ class RegistryClient {
       : loop_(loop), connector_(connector), endpoint_(endpoint), patience_(patience) {}
 
   // `reference` is a tag or a digest.
-  io::Task<Result<Image>> resolve(std::string reference);
+  io::Task<Result<Image>> resolve(std::string reference, Platform platform = Platform::of_this_machine());
   // Returns the digest that `reference` leads to. Asks with HEAD, which Docker Hub does not count as a pull. The digest
   // is empty when the registry refuses or does not say: resolve() then tells.
   io::Task<Result<std::string>> announced_digest(std::string reference);

@@ -50,6 +50,7 @@ inline constexpr Kind kDataNotShared{"data-not-shared", kInfo};
 inline constexpr Kind kDataNotKept{"data-not-kept", kWarning};
 inline constexpr Kind kHomesNotAwaited{"homes-not-awaited", kInfo};
 inline constexpr Kind kImagesNotPinned{"images-not-pinned", kInfo};
+inline constexpr Kind kScheduleIgnored{"schedule-ignored", kInfo};
 inline constexpr Kind kStandbyStale{"standby-stale", kWarning};
 inline constexpr Kind kStandbyOff{"standby-off", kInfo};
 inline constexpr Kind kFailoverFailed{"failover-failed", kCritical};
@@ -140,6 +141,6 @@ inline constexpr Kind kKinds[] = {kServiceDown,      kCheckFailing,     kService
                                   kLeaderUnstable,   kInstancesMissing, kPortReserved,        kVariableWithheld,
                                   kUpgradeNotFinal,  kServerDiskSlow,   kServerStarved,       kAddressUnanswered,
                                   kAddressConflict,  kRouteUnreachable, kRouteDegraded,       kLoginBypassed,
-                                  kMachineBehind};
+                                  kMachineBehind,    kScheduleIgnored};
 
 }  // namespace steppe::conditions

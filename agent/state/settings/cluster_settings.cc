@@ -6,6 +6,7 @@
 #include "agent/schema/content.pb.h"
 #include "agent/schema/homes.pb.h"
 #include "agent/schema/rebalance.pb.h"
+#include "agent/schema/schedules.pb.h"
 #include "agent/schema/services.pb.h"
 #include "agent/schema/standby.pb.h"
 #include "agent/state/tables/tables.h"
@@ -17,6 +18,8 @@ namespace {
 
 using google::protobuf::FieldDescriptor;
 using google::protobuf::Message;
+
+constexpr auto kScheduleSettings = tables::kCatalogSettings.as<schema::ScheduleSettings>();
 
 template <const auto& kTable>
 constexpr StoredField field_of(std::string_view row, int number) {
@@ -87,10 +90,18 @@ constexpr Setting kRolloutRebalance{
     .help = "a rollout ends with a rebalance",
 };
 
+constexpr Setting kTaskSchedules{
+    .name = "task-schedules",
+    .cluster_version = 6,
+    .field = field_of<kScheduleSettings>("schedules", schema::ScheduleSettings::kTaskSchedulesFieldNumber),
+    .help = "a job that is submitted keeps the hours of its `schedule` blocks",
+};
+
 namespace {
 
-constexpr const Setting* kAllSettings[] = {&kWaitForHomes, &kStandbyCopies, &kOwnNamesFirst, &kPinImages,
-                                           &kKeptPulls,    &kPrivatePorts,  &kCatchUp,       &kRolloutRebalance};
+constexpr const Setting* kAllSettings[] = {&kWaitForHomes,  &kStandbyCopies, &kOwnNamesFirst,
+                                           &kPinImages,     &kKeptPulls,     &kPrivatePorts,
+                                           &kTaskSchedules, &kCatchUp,       &kRolloutRebalance};
 constexpr uint64_t kMaxMebibytes = uint64_t{1} << 30;
 
 void store_in(Message& row, const Choice& choice) {

@@ -48,8 +48,8 @@ struct Setting {
   std::string text(uint64_t value) const;
 };
 
-extern const Setting kWaitForHomes, kStandbyCopies, kOwnNamesFirst, kPinImages, kKeptPulls, kPrivatePorts, kCatchUp,
-    kRolloutRebalance;
+extern const Setting kWaitForHomes, kStandbyCopies, kOwnNamesFirst, kPinImages, kKeptPulls, kPrivatePorts,
+    kTaskSchedules, kCatchUp, kRolloutRebalance;
 
 std::span<const Setting* const> all();
 
