@@ -160,9 +160,9 @@ io::Task<Outcome<>> ProfileEndpoint::fetch(const schema::ProfileFetchRequest& re
 void ProfileEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
   const server::LedMethods methods{dispatcher, core_, *this};
   methods.add<Method::kProfilePlan>(&ProfileEndpoint::change);
-  methods.add<Method::kProfileApply>(&ProfileEndpoint::change);
-  methods.add<Method::kProfileRevert>(&ProfileEndpoint::change);
-  methods.add<Method::kProfileDelete>(&ProfileEndpoint::change);
+  methods.add_with_retries<Method::kProfileApply>(&ProfileEndpoint::change);
+  methods.add_with_retries<Method::kProfileRevert>(&ProfileEndpoint::change);
+  methods.add_with_retries<Method::kProfileDelete>(&ProfileEndpoint::change);
   methods.add<Method::kProfileList>(&ProfileEndpoint::list);
   methods.add<Method::kProfileStatus>(&ProfileEndpoint::status);
   methods.add<Method::kProfileText>(&ProfileEndpoint::text);

@@ -96,8 +96,8 @@ void AddressEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
   using enum endpoint::Method;
   const server::LedMethods methods{dispatcher, core_, *this};
   methods.add<kAddressList>(&AddressEndpoint::list);
-  methods.add<kAddressAdd>(&AddressEndpoint::add);
-  methods.add<kAddressRemove>(&AddressEndpoint::remove);
+  methods.add_with_retries<kAddressAdd>(&AddressEndpoint::add);
+  methods.add_with_retries<kAddressRemove>(&AddressEndpoint::remove);
   methods.add<kAddressReport>(&AddressEndpoint::report);
 }
 

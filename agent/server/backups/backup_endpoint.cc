@@ -128,7 +128,7 @@ void BackupEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
   methods.add<kBackupPause>(&BackupEndpoint::pause);
   methods.add<kBackupRun>(&BackupEndpoint::run);
   methods.add<kBackupRunOfJob>(&BackupEndpoint::run_of_job);
-  methods.add<kBackupRestore>(&BackupEndpoint::restore);
+  methods.add_with_retries<kBackupRestore>(&BackupEndpoint::restore);
   methods.add<kBackupCancelRestore>(&BackupEndpoint::cancel_restore);
   // A ticket ends with the term of the leader that gave it.
   dispatcher.add<kBackupObject>(core_.loop, std::bind_front(&BackupEndpoint::object, this));

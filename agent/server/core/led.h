@@ -32,6 +32,20 @@ io::Task<endpoint::Outcome<>> led(Core& core, Endpoint& endpoint, io::Task<endpo
   co_return done;
 }
 
+// As led(), but runs the method again if its commit was refused because a row had changed since it was read, as when a
+// duty of the leader has written it meanwhile. Not for a method whose caller gives the expected index.
+template <class Endpoint, class Member, class Request, class Reply>
+io::Task<endpoint::Outcome<>> led_with_retries(Core& core, Endpoint& owner, Member method, const Request& request,
+                                               const endpoint::Call& call, Reply& reply) {
+  constexpr int kMaxAttempts = 8;
+  for (int attempt = 1;; ++attempt) {
+    endpoint::Outcome<> done = co_await led(core, owner, method, request, call, reply);
+    const bool has_conflict = !done.ok() && done.error().http_status() == 500 && done.error().code() == Code::kExists;
+    if (!has_conflict || attempt == kMaxAttempts) co_return done;
+    reply.Clear();
+  }
+}
+
 // Registers methods of an endpoint that run by led(). The endpoint outlives the dispatcher's calls.
 template <class Endpoint>
 struct LedMethods {
@@ -39,6 +53,14 @@ struct LedMethods {
   void add(Member member) const {
     auto handler = [&core = core, &owner = owner, member](const auto& request, const auto& call, auto& reply) {
       return led(core, owner, member, request, call, reply);
+    };
+    dispatcher.add<M>(core.loop, std::move(handler));
+  }
+
+  template <endpoint::Method M, class Member>
+  void add_with_retries(Member member) const {
+    auto handler = [&core = core, &owner = owner, member](const auto& request, const auto& call, auto& reply) {
+      return led_with_retries(core, owner, member, request, call, reply);
     };
     dispatcher.add<M>(core.loop, std::move(handler));
   }

@@ -200,7 +200,7 @@ void JobEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
   methods.add<Method::kJobStable>(&JobEndpoint::stable);
   methods.add<Method::kJobPlan>(&JobEndpoint::plan);
   methods.add<Method::kJobRights>(&JobEndpoint::missing_rights);
-  methods.add<Method::kJobGrant>(&JobEndpoint::grant);
+  methods.add_with_retries<Method::kJobGrant>(&JobEndpoint::grant);
   methods.add<Method::kJobRevokeGrants>(&JobEndpoint::revoke_grants);
   methods.add<Method::kJobValidate>(&JobEndpoint::validate);
   methods.add<Method::kJobGetJob>(&JobEndpoint::get_job);

@@ -102,8 +102,8 @@ io::Task<Outcome<>> KeyringEndpoint::introduce(const schema::ClientIntroductionR
 void KeyringEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
   const LedMethods methods{dispatcher, core_, *this};
   methods.add<Method::kKeyringList>(&KeyringEndpoint::list);
-  methods.add<Method::kKeyringRotate>(&KeyringEndpoint::rotate);
-  methods.add<Method::kKeyringDelete>(&KeyringEndpoint::remove);
+  methods.add_with_retries<Method::kKeyringRotate>(&KeyringEndpoint::rotate);
+  methods.add_with_retries<Method::kKeyringDelete>(&KeyringEndpoint::remove);
   methods.add<Method::kACLCreateClientIntroductionToken>(&KeyringEndpoint::introduce);
 }
 

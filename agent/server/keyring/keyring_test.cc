@@ -8,6 +8,7 @@
 #include "agent/server/keyring/tokens.h"
 #include "agent/server/test_cluster.h"
 #include "agent/state/tables/tables.h"
+#include "init/io/scope.h"
 
 namespace steppe::server {
 namespace {
@@ -100,6 +101,22 @@ TEST_F(KeyringOfCluster, RotatesAndKeepsWhatIsNeeded) {
   EXPECT_EQ(c.failure<Method::kKeyringDelete>(remove).message(),
             "active root key cannot be deleted - call rotate first");
   EXPECT_EQ(c.call<Method::kKeyringList>({}).keys_size(), 1);
+}
+
+io::Task<void> rotate_key(TestCluster& cluster) {
+  const schema::KeyringRotateRequest request;
+  const auto done = co_await cluster.dispatcher->call<Method::kKeyringRotate>(request, cluster.context());
+  EXPECT_TRUE(done.ok()) << done.error().message();
+}
+
+TEST_F(KeyringOfCluster, RotatesWhileAnotherWriteChangesTheActiveKey) {
+  io::Scope rotations(c.loop);
+  for (int i = 0; i < 3; ++i) rotations.spawn(rotate_key(c));
+  c.run_for(5s);
+
+  const auto list = c.call<Method::kKeyringList>({});
+  EXPECT_EQ(list.keys_size(), 4);
+  EXPECT_EQ(std::ranges::count(list.keys(), "active", &schema::RootKeyMeta::state), 1);
 }
 
 TEST_F(KeyringOfCluster, SignsTokensThatNobodyChanges) {

@@ -296,7 +296,7 @@ void ConnectEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
   methods.add<Method::kIntentionApply>(&ConnectEndpoint::apply);
   methods.add<Method::kIntentionDelete>(&ConnectEndpoint::remove);
   methods.add<Method::kConnectStatus>(&ConnectEndpoint::status);
-  methods.add<Method::kConnectChangeAuthority>(&ConnectEndpoint::change_authority);
+  methods.add_with_retries<Method::kConnectChangeAuthority>(&ConnectEndpoint::change_authority);
   methods.add<Method::kConnectBind>(&ConnectEndpoint::bind_name);
   methods.add<Method::kConnectSignSidecar>(&ConnectEndpoint::sign_for_node);
   methods.add<Method::kConnectSign>(&ConnectEndpoint::sign_for_token);
