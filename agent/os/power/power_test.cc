@@ -23,7 +23,13 @@ class Controller : public testing::Test {
  protected:
   io::Task<Result<http::Response>> answer(http::Request request) {
     if (status_ != 200) co_return http::Response::text(status_, R"({"error": {"message": "It is busy"}})");
-    if (request.path == "/redfish/v1/Systems")
+    if (redirect_to_ && !request.path.ends_with('/'))
+      co_return http::Response{.status = 308, .headers = {{"Location", *redirect_to_ + request.path + "/"}}};
+    if (request.path == "/redfish/v1/Info")
+      co_return http::Response::json(R"({"Parameters": [{"AllowableValues": ["On", "PowerCycle"]}]})");
+    if (request.body.contains("\"On\"") && loop_.now() < busy_until_)
+      co_return http::Response::text(400, R"({"error": {"@Message.ExtendedInfo": [{"MessageId": "Base.Busy"}]}})");
+    if (request.path == "/redfish/v1/Systems" || request.path == "/redfish/v1/Systems/")
       co_return http::Response::json(std::format("{{\"Members\": [{}]}}", members_));
     if (request.method == "POST") {
       resets_ += document::Document::parse(request.body).value().first("ResetType") + " ";
@@ -31,7 +37,7 @@ class Controller : public testing::Test {
       co_return http::Response{.status = 204};
     }
     co_return http::Response::json(std::format(R"({{"PowerState": "{}", "Actions": {{"#ComputerSystem.Reset":
-      {{"target": "{}", "ResetType@Redfish.AllowableValues": [{}]}}}}}})",
+      {{"target": "{}", "@Redfish.ActionInfo": "/redfish/v1/Info", "ResetType@Redfish.AllowableValues": [{}]}}}}}})",
                                                state_, target_, types_));
   }
 
@@ -49,6 +55,8 @@ class Controller : public testing::Test {
 
   int status_ = 200;
   bool obeys_ = true;
+  std::optional<std::string> redirect_to_;  // what precedes the path
+  MonoTime busy_until_{};
   std::string members_ = R"({"@odata.id": "/redfish/v1/Systems/1"})", target_ = "/redfish/v1/Systems/1/Reset";
   std::string state_ = "On", types_ = R"("On", "ForceOff")", resets_;
   SeededRng rng_{1};
@@ -69,6 +77,35 @@ TEST_F(Controller, IsAskedForWhatItOffers) {
   state_ = "Off";
   run(redfish_.power_cycle(kSystem, Redfish::Steps::kAny));
   EXPECT_EQ(resets_, "PowerCycle On ");
+}
+
+TEST_F(Controller, MayListItsTypesElsewhere) {
+  types_ = "";
+  run(redfish_.power_cycle(kSystem, Redfish::Steps::kOneRequest));
+  EXPECT_EQ(resets_, "PowerCycle ");
+}
+
+TEST_F(Controller, ItsRedirectsAreFollowedWithinItsService) {
+  for (const char* start : {"", "https://its-other-name:443"}) {
+    redirect_to_ = start;
+    EXPECT_EQ(run(redfish_.find_system("")), kSystem);
+    run(redfish_.power_cycle(kSystem, Redfish::Steps::kAny));
+    EXPECT_EQ(std::exchange(resets_, ""), "ForceOff On ");
+  }
+
+  redirect_to_ = "/login?next=";
+  EXPECT_THAT(run(redfish_.find_system("")), HasSubstr("it redirects to /login"));
+}
+
+TEST_F(Controller, IsAskedAgainUntilTheMachineIsOn) {
+  busy_until_ = loop_.now() + 80s;
+  EXPECT_EQ(run(redfish_.power_cycle(kSystem, Redfish::Steps::kAny)), "switches it off and on");
+  EXPECT_EQ(state_, "On");
+
+  busy_until_ = loop_.now() + 4min;
+  EXPECT_THAT(run(redfish_.power_cycle(kSystem, Redfish::Steps::kAny)), HasSubstr("with 400: Base.Busy"));
+  obeys_ = false;
+  EXPECT_THAT(run(redfish_.power_on(kSystem)), HasSubstr("was not on after"));
 }
 
 TEST_F(Controller, ItsSystemIsNeverGuessed) {

@@ -31,15 +31,21 @@ class Redfish {
 
  private:
   struct System {
-    std::string state, reset_path;
-    std::vector<std::string> reset_types;  // empty: the controller does not list them
+    std::string path, state, reset_path, reset_info_path;
+    std::vector<std::string> reset_types;  // empty: the controller does not list them here
+
+    bool is_on() const { return state == "On" || state == "PoweringOn"; }
   };
 
+  io::Task<Result<http::Response>> follow_redirects(http::Request request);
   io::Task<Result<http::Response>> call(http::Request request);
   io::Task<Result<document::Document>> get(std::string path);
+  io::Task<Result<document::Document>> list_systems();
   io::Task<Result<System>> read_system(std::string path);
+  io::Task<bool> offers_power_cycle(const System& system);
   io::Task<Result<>> reset(const System& system, std::string type);
   io::Task<Result<>> await_off(std::string path);
+  io::Task<Result<>> switch_on(const System& system);
 
   io::Loop& loop_;
   Exchange exchange_;
