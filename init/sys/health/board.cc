@@ -128,6 +128,11 @@ void BoardSensors::glance_at_voltage(MonoTime now) {
   if (has_voltage_alarm() && sysfs::text(voltage_alarm_) == "1") dipped_ = now;
 }
 
+// kPiHadUndervoltage stays set, so it dates only the first dip.
+void BoardSensors::note_pi_throttled(uint32_t bits, MonoTime now) {
+  if ((bits & kPiHasUndervoltage) != 0 || ((bits & kPiHadUndervoltage) != 0 && !dipped_)) dipped_ = now;
+}
+
 void BoardSensors::examine(MonoTime now, std::vector<Fault>& out) {
   look_at_throttling(now);
   look_at_hwmon(now);
@@ -137,7 +142,7 @@ void BoardSensors::examine(MonoTime now, std::vector<Fault>& out) {
     out.push_back({FaultKind::kOverheating, part.substr(part.rfind(' ') + 1), part + " is slowed down by heat"});
 
   glance_at_voltage(now);
-  if (!has_voltage_alarm() && (ask_pi_throttled(root_).value_or(0) & kPiHadUndervoltage) != 0) dipped_ = now;
+  if (!has_voltage_alarm()) note_pi_throttled(ask_pi_throttled(root_).value_or(0), now);
   if (dipped_ && now - *dipped_ < kDipRemembered) {
     out.push_back({FaultKind::kUndervoltage, "board",
                    "the board's voltage has been too low, which slows it down and can damage what is on its card"});

@@ -27,6 +27,8 @@ class BoardSensors {
   // The kernel shows a dip in the voltage for only 2 s, so call this in between if has_voltage_alarm().
   void glance_at_voltage(MonoTime now);
   bool has_voltage_alarm() const { return !voltage_alarm_.empty(); }
+  // Takes an answer of ask_pi_throttled().
+  void note_pi_throttled(uint32_t bits, MonoTime now);
 
  private:
   void look_at_throttling(MonoTime now);

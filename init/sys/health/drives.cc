@@ -18,8 +18,12 @@ namespace {
 
 constexpr size_t kLogPageBytes = 512, kStatisticsPages = 8;
 constexpr uint32_t kDriveCommandLimitMs = 10'000;
+constexpr uint32_t kWornFromReallocated = 50;  // sectors of a hard disk
+constexpr uint32_t kLeastHoursToWearOut = 500;
 
 uint8_t byte_at(std::string_view bytes, size_t at) { return at < bytes.size() ? static_cast<uint8_t>(bytes[at]) : 0; }
+
+bool is_all_zeros(std::string_view bytes) { return bytes.find_first_not_of('\0') == std::string_view::npos; }
 
 // The worst finding counts, and of equal ones the first.
 void find_in_drive(DriveHealth& drive, DriveState state, std::string reason) {
@@ -62,11 +66,18 @@ std::optional<AtaAttribute> ata_attribute(std::string_view page, uint8_t id) {
   return std::nullopt;
 }
 
+// HP's firmware for these drives counts the remaining life where the standard has the used life.
+bool counts_endurance_down(std::string_view model) {
+  return (model.starts_with("LITEON CV") || model.starts_with("SSSTC CV")) && model.ends_with("-HP");
+}
+
 std::optional<int> ata_wear(const AtaAnswers& answers) {
   // The Percentage Used Endurance Indicator (ACS-3, A.5.8.3). Its two highest bits say that it is supported and valid.
   constexpr size_t kPage = 7 * kLogPageBytes;
-  if (byte_at(answers.statistics, kPage + 2) == 7 && byte_at(answers.statistics, kPage + 15) >= 0xc0)
-    return byte_at(answers.statistics, kPage + 8);
+  if (byte_at(answers.statistics, kPage + 2) == 7 && byte_at(answers.statistics, kPage + 15) >= 0xc0) {
+    const int percent = byte_at(answers.statistics, kPage + 8);
+    return counts_endurance_down(answers.model) ? std::max(100 - percent, 0) : percent;
+  }
 
   // Makers count the remaining life down from 100 in one of these. Some leave an unused one at 0.
   for (const uint8_t id : std::array<uint8_t, 4>{231, 202, 177, 233}) {
@@ -76,8 +87,36 @@ std::optional<int> ata_wear(const AtaAnswers& answers) {
   return std::nullopt;
 }
 
+// Some cheap SSDs count down, or report nonsense, which shows when they are new.
+bool is_wear_credible(const AtaAnswers& answers, int percent) {
+  const std::optional<AtaAttribute> hours = ata_attribute(answers.attributes, 9);
+  return percent < kWornFromPercent || !hours || hours->raw == 0 || hours->raw >= kLeastHoursToWearOut;
+}
+
+uint32_t unreadable_sectors(const AtaAnswers& answers, uint8_t id) {
+  const AtaAttribute count = ata_attribute(answers.attributes, id).value_or(AtaAttribute());
+  // Some SSDs keep another counter or a constant there.
+  const bool means_otherwise = !answers.is_rotational && (count.normalised == 0 || count.raw > 0xffffffU);
+  return means_otherwise ? 0 : count.raw & 0xffffU;
+}
+
+void judge_sectors(DriveHealth& drive, const AtaAnswers& answers) {
+  // Some sound SSDs show one pending sector now and then.
+  const uint32_t unreadable = std::max(unreadable_sectors(answers, 197), unreadable_sectors(answers, 198));
+  if (unreadable > 1)
+    find_in_drive(drive, DriveState::kWorn, std::format("has {} sectors that it cannot read", unreadable));
+
+  // SSDs count reallocations in units of their own, so there the normalised value decides.
+  const AtaAttribute reallocated = ata_attribute(answers.attributes, 5).value_or(AtaAttribute());
+  if (const uint32_t count = reallocated.raw & 0xffffU; answers.is_rotational && count >= kWornFromReallocated)
+    find_in_drive(drive, DriveState::kWorn, std::format("has reallocated {} bad sectors", count));
+  if (!answers.is_rotational && reallocated.raw > 0 && reallocated.normalised > 0 && reallocated.normalised <= 50)
+    find_in_drive(drive, DriveState::kWorn, "has used half of its spare blocks");
+}
+
+// Retain Asynchronous Event stays clear, since some drives answer with zeros if it is set.
 std::string read_nvme_log(const kernel::Fd& drive) {
-  constexpr uint32_t kHealthLog = 0x02, kRetainEvent = 1U << 15U, kLastWord = kLogPageBytes / 4 - 1;
+  constexpr uint32_t kHealthLog = 0x02, kLastWord = kLogPageBytes / 4 - 1;
   std::string log(kLogPageBytes, '\0');
 
   nvme_admin_cmd command{};
@@ -85,7 +124,7 @@ std::string read_nvme_log(const kernel::Fd& drive) {
   command.nsid = UINT32_MAX;
   command.addr = reinterpret_cast<uintptr_t>(log.data());
   command.data_len = kLogPageBytes;
-  command.cdw10 = kHealthLog | kRetainEvent | kLastWord << 16U;
+  command.cdw10 = kHealthLog | kLastWord << 16U;
   command.timeout_ms = kDriveCommandLimitMs;
   return ::ioctl(drive.get(), NVME_IOCTL_ADMIN_CMD, &command) == 0 ? log : "";
 }
@@ -94,6 +133,7 @@ struct SmartCommand {
   uint8_t feature = 0, log = 0, pages = 0;
 };
 constexpr SmartCommand kSmartStatus{0xda}, kSmartData{0xd0, 0, 1}, kSmartStatistics{0xd5, 0x04, kStatisticsPages};
+constexpr SmartCommand kSmartLogDirectory{0xd5, 0, 1};
 
 // Sends it by ATA PASS-THROUGH (16). Returns its pages, or the sense data of one that has none.
 std::string ask_smart(const kernel::Fd& drive, SmartCommand smart) {
@@ -125,10 +165,27 @@ std::string ask_smart(const kernel::Fd& drive, SmartCommand smart) {
   return request.status == 0 ? pages : "";
 }
 
-DriveHealth read_ata(const kernel::Fd& drive, bool is_rotational) {
-  AtaAnswers answers{.sense = ask_smart(drive, kSmartStatus), .is_rotational = is_rotational};
+// The attribute `model` is cut after 16 characters. The page has IDENTIFY DEVICE from byte 60 on, in words of 16 bits.
+std::string read_ata_model(const std::string& in_sysfs) {
+  constexpr size_t kModelAt = 60 + 2 * 27, kModelBytes = 40;
+  const std::string page = kernel::read_host_file(in_sysfs + "device/vpd_pg89", Bytes::kib(4)).value_or("");
+  if (page.size() < kModelAt + kModelBytes) return {};
+
+  std::string model;
+  for (size_t at = 0; at < kModelBytes; ++at) model += page[kModelAt + (at ^ 1U)];
+  return std::string(trim(model));
+}
+
+DriveHealth read_ata(const kernel::Fd& drive, const std::string& in_sysfs) {
+  AtaAnswers answers{.sense = ask_smart(drive, kSmartStatus),
+                     .is_rotational = sysfs::text(in_sysfs + "queue/rotational") == "1",
+                     .model = read_ata_model(in_sysfs)};
   answers.attributes = ask_smart(drive, kSmartData);
-  if (!is_rotational && !answers.attributes.empty()) answers.statistics = ask_smart(drive, kSmartStatistics);
+  if (answers.is_rotational || answers.attributes.empty()) return judge_ata(answers);
+
+  // The directory has the number of pages of each log.
+  if (byte_at(ask_smart(drive, kSmartLogDirectory), sizeof(uint16_t) * kSmartStatistics.log) >= kStatisticsPages)
+    answers.statistics = ask_smart(drive, kSmartStatistics);
   return judge_ata(answers);
 }
 
@@ -140,7 +197,7 @@ std::string_view state_name(DriveState state) {
 }
 
 DriveHealth judge_nvme(std::string_view log) {
-  if (log.size() < kLogPageBytes) return {};
+  if (log.size() < kLogPageBytes || is_all_zeros(log)) return {};
   DriveHealth drive{.state = DriveState::kOk};
 
   const unsigned warnings = byte_at(log, 0);
@@ -160,19 +217,18 @@ DriveHealth judge_nvme(std::string_view log) {
 
 DriveHealth judge_ata(const AtaAnswers& answers) {
   const std::optional<bool> predicts = predicts_failure(answers.sense);
-  if (!predicts && answers.attributes.empty()) return {};
+  if (!predicts && is_all_zeros(answers.attributes)) return {};
 
   DriveHealth drive{.state = DriveState::kOk};
   if (predicts.value_or(false)) find_in_drive(drive, DriveState::kFailing, "predicts its own failure (SMART)");
+  judge_sectors(drive, answers);
 
-  // Some sound SSDs show one pending sector now and then.
   const auto raw_of = [&](uint8_t id) { return ata_attribute(answers.attributes, id).value_or(AtaAttribute()).raw; };
-  if (const uint32_t unreadable = std::max(raw_of(197), raw_of(198)) & 0xffffU; unreadable > 1)
-    find_in_drive(drive, DriveState::kWorn, std::format("has {} sectors that it cannot read", unreadable));
-
   const uint32_t celsius = (raw_of(194) != 0 ? raw_of(194) : raw_of(190)) & 0xffU;
   if (celsius != 0 && celsius < 128) drive.celsius = static_cast<int>(celsius);
-  if (const std::optional<int> wear = ata_wear(answers); wear && !answers.is_rotational) judge_wear(drive, *wear);
+
+  const std::optional<int> wear = ata_wear(answers);
+  if (wear && !answers.is_rotational && is_wear_credible(answers, *wear)) judge_wear(drive, *wear);
   return drive;
 }
 
@@ -204,7 +260,7 @@ DriveHealth read_drive(const std::string& root, const std::string& name) {
   const Result<kernel::Fd> drive = kernel::open_host(std::format("{}dev/{}", root, name), O_RDONLY | O_NONBLOCK);
   if (!drive.ok()) return {};
 
-  return is_nvme ? judge_nvme(read_nvme_log(*drive)) : read_ata(*drive, sysfs::text(at + "queue/rotational") == "1");
+  return is_nvme ? judge_nvme(read_nvme_log(*drive)) : read_ata(*drive, at);
 }
 
 }  // namespace steppe::health

@@ -34,8 +34,9 @@ DriveHealth judge_nvme(std::string_view log);
 struct AtaAnswers {
   std::string sense;  // of SMART RETURN STATUS
   std::string attributes;  // SMART READ DATA
-  std::string statistics;  // the first eight pages of the Device Statistics log
+  std::string statistics;  // the first eight pages of the Device Statistics log, if the drive lists that many
   bool is_rotational = false;
+  std::string model = {};
 };
 DriveHealth judge_ata(const AtaAnswers& answers);
 

@@ -42,8 +42,32 @@ TEST(Drives, AtaHasItsWearInAStatisticOrAnAttribute) {
   EXPECT_EQ(judge_ata({"", attributes, pages_with(4096, {{3586, 7}, {3592, 12}, {3599, 0xc0}})}).wear_percent, 12);
   EXPECT_EQ(judge_ata({"", attributes, "", true}).wear_percent, std::nullopt) << "a hard disk has none";
 
-  EXPECT_EQ(judge_ata({"", pages_with(512, {{2, 197}, {7, 1}})}).state, DriveState::kOk);
-  EXPECT_EQ(judge_ata({"", pages_with(512, {{2, 197}, {7, 8}})}).reason, "has 8 sectors that it cannot read");
+  EXPECT_EQ(judge_ata({"", pages_with(512, {{2, 197}, {5, 100}, {7, 1}})}).state, DriveState::kOk);
+  EXPECT_EQ(judge_ata({"", pages_with(512, {{2, 197}, {5, 100}, {7, 8}})}).reason, "has 8 sectors that it cannot read");
+}
+
+TEST(Drives, ZerosAreNoAnswer) {
+  EXPECT_EQ(judge_nvme(pages_with(512, {})).state, DriveState::kUnknown);
+  EXPECT_EQ(judge_ata({"", pages_with(512, {})}).state, DriveState::kUnknown);
+}
+
+TEST(Drives, ReallocationsCountInSectorsOnlyOnAHardDisk) {
+  const std::string many = pages_with(512, {{2, 5}, {5, 100}, {7, 100}});
+  EXPECT_EQ(judge_ata({"", many, "", true}).reason, "has reallocated 100 bad sectors");
+  EXPECT_EQ(judge_ata({"", pages_with(512, {{2, 5}, {5, 100}, {7, 8}, {9, 1}}), "", true}).state, DriveState::kOk);
+  EXPECT_EQ(judge_ata({"", many}).state, DriveState::kOk);
+  EXPECT_EQ(judge_ata({"", pages_with(512, {{2, 5}, {5, 30}, {7, 100}})}).state, DriveState::kWorn);
+}
+
+TEST(Drives, CountersOfAnotherMeaningRaiseNoAlarm) {
+  EXPECT_EQ(judge_ata({"", pages_with(512, {{2, 197}, {5, 100}, {7, 100}, {10, 100}})}).state, DriveState::kOk);
+  EXPECT_EQ(judge_ata({"", pages_with(512, {{2, 198}, {7, 77}})}).state, DriveState::kOk);
+
+  const std::string statistics = pages_with(4096, {{3586, 7}, {3592, 96}, {3599, 0xc0}});
+  const std::string young = pages_with(512, {{2, 9}, {7, 22}}), old = pages_with(512, {{2, 9}, {8, 22}});
+  EXPECT_EQ(judge_ata({"", young, statistics}).wear_percent, std::nullopt);
+  EXPECT_EQ(judge_ata({"", old, statistics}).wear_percent, 96);
+  EXPECT_EQ(judge_ata({"", old, statistics, false, "SSSTC CV8-8E128-HP"}).wear_percent, 4);
 }
 
 TEST(Drives, EmmcCountsInTenths) {

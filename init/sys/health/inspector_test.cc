@@ -31,6 +31,15 @@ class Inspecting : public testing::Test {
   MonoTime now{};
 };
 
+TEST_F(Inspecting, ADipThatThePisFirmwareRemembersEndsAfterSixHours) {
+  inspector.sensors().note_pi_throttled(0x50000, now);
+  EXPECT_TRUE(after(5h).contains("voltage"));
+  inspector.sensors().note_pi_throttled(0x50000, now);
+  EXPECT_EQ(after(2h), "");
+  inspector.sensors().note_pi_throttled(0x50005, now);
+  EXPECT_TRUE(after(30s).contains("voltage"));
+}
+
 TEST_F(Inspecting, AnArrayNamesTheDiskThatWasPulledOut) {
   for (const std::string disk : {"sda", "sdb"}) {
     put("sys/class/block/" + disk, {{"size", "8"}, {"device/serial", "S-" + disk}});
