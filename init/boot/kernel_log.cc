@@ -4,8 +4,12 @@
 #include <time.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
+
+#include "init/boot/serial_consoles.h"
+#include "init/sys/kernel/host_file.h"
 
 namespace steppe::boot {
 
@@ -68,6 +72,11 @@ void KernelLog::open() {
     if (name.empty() || name.size() > 32 || name.find('/') != std::string_view::npos) continue;
     std::memcpy(path + 5, name.data(), name.size());
     consoles_[i] = kernel::Fd(::open(name == "tty0" ? "/dev/tty1" : path, O_WRONLY | O_NONBLOCK | O_CLOEXEC | O_NOCTTY));
+  }
+
+  for (const SerialConsole& console : additional_consoles(kernel::read_host_file("/proc/cmdline").value_or(""))) {
+    kernel::Fd* const unused = std::ranges::find(consoles_, false, &kernel::Fd::valid);
+    if (unused != std::end(consoles_)) *unused = open_serial_console(console);
   }
 }
 

@@ -5,7 +5,7 @@
 
 namespace steppe::node {
 
-// The terminals that the kernel has as consoles (/sys/class/tty/console/active below `root`), as paths below /dev.
+// Returns the paths, below `root`, of the kernel's consoles and of boot::additional_consoles().
 std::vector<std::string> console_devices(const std::string& root);
 
 }  // namespace steppe::node
