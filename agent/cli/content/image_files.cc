@@ -255,10 +255,12 @@ Result<FindImageFile> open_image_files(const std::string& path, const Environmen
 }
 
 Result<LocalImage> read_local_image(const FindImageFile& find, const std::string& wanted) {
-  if (const Result<std::string> index = read_document(find, "index.json"); index.ok())
-    return read_layout(find, *index, wanted);
-  if (const Result<std::string> list = read_document(find, "manifest.json"); list.ok())
-    return read_docker_archive(find, *list, wanted);
+  const Result<std::string> index = read_document(find, "index.json"), list = read_document(find, "manifest.json");
+  // Docker 25 lists an image that was saved by its digest only in manifest.json.
+  schema::OciManifest listed;
+  const bool lists_nothing = index.ok() && schema::read_json(*index, &listed).ok() && listed.manifests().empty();
+  if (list.ok() && (!index.ok() || lists_nothing)) return read_docker_archive(find, *list, wanted);
+  if (index.ok()) return read_layout(find, *index, wanted);
   return {Code::kInvalid,
           "it has neither index.json nor manifest.json: give an OCI layout, or an archive of `docker save`"};
 }

@@ -25,7 +25,8 @@ using google::protobuf::FieldDescriptor;
 constexpr std::string_view kString = R"({"type":"string"})";
 constexpr std::string_view kInteger = R"({"type":"integer","format":"int64"})";
 constexpr std::string_view kBoolean = R"({"type":"boolean"})";
-constexpr std::string_view kBinaryContent = R"({"application/octet-stream":{}})";
+constexpr std::string_view kBinaryContent =
+    R"({"application/octet-stream":{"schema":{"type":"string","format":"binary"}}})";
 constexpr std::string_view kUntypedContent = R"({"application/json":{},"text/plain":{}})";
 
 // What http::build_request() reads for every request that has a `query` or a `write`.
