@@ -5,6 +5,7 @@
 #include <set>
 
 #include "agent/machine/failed_start.h"
+#include "agent/machine/needed_drivers.h"
 #include "agent/machine/untried_image.h"
 #include "agent/os/images/fit.h"
 #include "agent/schema/machine.pb.h"
@@ -140,6 +141,7 @@ io::Task<endpoint::Outcome<>> Appliance::look(schema::MachineReportRequest& into
     describe_hardware(root, *into.mutable_report()->mutable_hardware());
     describe_trust(root, into);
     describe_start(root, *into.mutable_report());
+    describe_needed_drivers(root + "/", *into.mutable_report());
     for (const hardware::Card& card : hardware::list_cards(root + "/")) {
       if (card.wired) into.mutable_report()->add_wake_macs(card.mac);
     }

@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/os/profiles/blocked_drivers.h"
 #include "agent/os/profiles/status.h"
+#include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 #include "init/machine/config_trial.h"
 #include "init/machine/profile_merge.h"
@@ -21,6 +23,11 @@ class Combinations {
     if (!after.ok()) return after.error();
     if (!before.ok() || (before->network.wifi.networks.empty() && !after->network.wifi.networks.empty())) return true;
     return !std::ranges::all_of(machine::changed_sections(*before, *after), machine::counts_at_once);
+  }
+
+  std::vector<std::string> kernel_arguments(const std::string& stamp) {
+    const Result<machine::MachineConfig>& config = config_of(stamp);
+    return config.ok() ? config->boot.words : std::vector<std::string>();
   }
 
  private:
@@ -66,6 +73,22 @@ void add_other_causes(const Survey& survey, const Standing& standing, const std:
   line.set_reason(join(notes, "; "));
 }
 
+Result<> check_blacklist(const Survey& survey, const Standing& standing, const Content& after,
+                         Combinations& combinations, schema::ProfilePlanReply& reply) {
+  if (!after.values.contains("boot.blacklist")) return {};
+  const auto report = tables::kMachines.find(survey.snapshot(), standing.turn.node_id());
+  const std::string why =
+      report ? blocked_driver(*report, combinations.kernel_arguments(stamp_of(standing.layers))) : "";
+  if (why.empty()) return {};
+
+  if (standing.turn.keeps_image()) {
+    return {Code::kInvalid, std::format("{}: {} {}: take it off the blacklist, or leave that machine out with `select`",
+                                        after.place_of("boot.blacklist"), standing.turn.name(), why)};
+  }
+  reply.add_warnings(std::format("{} {}, unless its new image has another driver", standing.turn.name(), why));
+  return {};
+}
+
 }  // namespace
 
 void add_differences(const Content& before, const Content& after, schema::ProfilePlanReply& reply) {
@@ -102,6 +125,7 @@ Result<> add_effects(const Survey& survey, Library& library, const Content& afte
     const Result<bool> reboots = combinations.needs_reboot(standing.has.stamp(), stamp_of(standing.layers));
     if (!reboots.ok())
       return {Code::kInvalid, std::format("{}:1: on {}, {}", after.file, line.name(), reboots.error().message())};
+    STEPPE_TRY_VOID(check_blacklist(survey, standing, after, combinations, reply));
     line.set_state(effect_on(standing, *reboots));
     if (standing.turn.settings_follow() && line.reason().empty())
       line.set_reason("its old image takes no profiles, so the settings follow in a second turn");

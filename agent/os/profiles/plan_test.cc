@@ -82,6 +82,22 @@ TEST_F(ProfilePlan, SecretsGoOnlyToTheirPool) {
   EXPECT_EQ(fetch(leased_settings, outside), "this node is in no pool of the profile db");
 }
 
+TEST_F(ProfilePlan, LeavesAMachineItsBootDiskAndOneCard) {
+  report.add_boot_disks()->add_modules("usb_storage");
+  report.add_connected_cards()->add_modules("igb");
+  report.add_connected_cards()->add_modules("r8169");
+  add_machine("web");
+  const auto refusal = [&](const char* modules) {
+    const auto plan = apply(std::format("profile \"a\" {{}}\nboot {{ blacklist = [{}] }}", modules));
+    return plan.ok() ? std::string() : std::string(plan.error().message());
+  };
+
+  EXPECT_TRUE(refusal(R"("usb-storage")").contains("needs the module usb_storage for its boot disk"));
+  EXPECT_TRUE(refusal(R"("usb-storage")").starts_with("p.hcl:2: "));
+  EXPECT_TRUE(refusal(R"("igb", "r8169")").contains("no connected network card left"));
+  EXPECT_EQ(refusal(R"("igb", "nouveau")"), "");
+}
+
 TEST_F(ProfilePlan, SecretsNeedGrantedPools) {
   secure = false;
   const auto refused = apply(kWithSecret);
