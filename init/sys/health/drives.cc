@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <array>
 #include <format>
+#include <utility>
 
 #include "init/base/text.h"
 #include "init/sys/health/sysfs.h"
@@ -106,11 +107,13 @@ void judge_sectors(DriveHealth& drive, const AtaAnswers& answers) {
   if (unreadable > 1)
     find_in_drive(drive, DriveState::kWorn, std::format("has {} sectors that it cannot read", unreadable));
 
-  // SSDs count reallocations in units of their own, so there the normalised value decides.
   const AtaAttribute reallocated = ata_attribute(answers.attributes, 5).value_or(AtaAttribute());
   if (const uint32_t count = reallocated.raw & 0xffffU; answers.is_rotational && count >= kWornFromReallocated)
     find_in_drive(drive, DriveState::kWorn, std::format("has reallocated {} bad sectors", count));
-  if (!answers.is_rotational && reallocated.raw > 0 && reallocated.normalised > 0 && reallocated.normalised <= 50)
+
+  // SSDs count in units of their own, so there the normalised value decides. OCZ's repeats the count.
+  const bool is_share = reallocated.normalised > 0 && std::cmp_not_equal(reallocated.normalised, reallocated.raw);
+  if (!answers.is_rotational && reallocated.raw > 0 && is_share && reallocated.normalised <= 50)
     find_in_drive(drive, DriveState::kWorn, "has used half of its spare blocks");
 }
 

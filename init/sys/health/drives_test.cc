@@ -61,6 +61,7 @@ TEST(Drives, ReallocationsCountInSectorsOnlyOnAHardDisk) {
 
 TEST(Drives, CountersOfAnotherMeaningRaiseNoAlarm) {
   EXPECT_EQ(judge_ata({"", pages_with(512, {{2, 197}, {5, 100}, {7, 100}, {10, 100}})}).state, DriveState::kOk);
+  EXPECT_EQ(judge_ata({"", pages_with(512, {{2, 5}, {5, 1}, {7, 1}})}).state, DriveState::kOk);
   EXPECT_EQ(judge_ata({"", pages_with(512, {{2, 198}, {7, 77}})}).state, DriveState::kOk);
 
   const std::string statistics = pages_with(4096, {{3586, 7}, {3592, 96}, {3599, 0xc0}});

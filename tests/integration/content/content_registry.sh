@@ -76,6 +76,10 @@ must skopeo copy -q oci:two docker-archive:two.tar:example.org/tools/two:2
 gzip two.tar
 expect_text "a compressed archive of Docker's keeps its name" '^Pushed steppe.internal/tools/two:2' steppe container image push two.tar.gz
 expect_text "a second push sends nothing" 'already there' steppe container image push two.tar.gz
+mkdir by-digest
+tar -C by-digest -xzf two.tar.gz
+echo '{"schemaVersion": 2, "manifests": null}' >by-digest/index.json
+expect_text "an empty index beside its list is passed over" 'already there' steppe container image push by-digest
 image_job two steppe.internal/tools/two:2
 must steppe job run two.hcl
 until_text "and it runs" '^version 2$' versions_of two
