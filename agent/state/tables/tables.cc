@@ -21,6 +21,7 @@
 #include "agent/schema/logs.pb.h"
 #include "agent/schema/netboot.pb.h"
 #include "agent/schema/nodes.pb.h"
+#include "agent/schema/overview.pb.h"
 #include "agent/schema/power.pb.h"
 #include "agent/schema/profile.pb.h"
 #include "agent/schema/rebalance.pb.h"
