@@ -44,6 +44,7 @@ class JobDenials;
 class JobGrants;
 class JobReleases;
 class JobScalingEvents;
+class JobSubmitters;
 class JobTags;
 class JoinTokenRecord;
 class KvRecord;
