@@ -80,6 +80,8 @@ constexpr HttpRoute kRoutes[] = {
     {kGet, "/v1/client/allocation/:alloc_id/exec", kAllocationsExec, kNone, kWebSocket, "", "", "task command=cmd tty"},
     {kWrites, "/v1/client/allocation/:alloc_id/restart", kAllocationsRestart, kOptional},
     {kWrites, "/v1/client/allocation/:alloc_id/signal", kAllocationsSignal, kJson},
+    {kWrites, "/v1/client/allocation/:alloc_id/pause", kAllocationsSetPauseState, kJson},
+    {kGet, "/v1/client/allocation/:alloc_id/pause", kAllocationsGetPauseState, kNone, kReply, "", "", "task"},
     {kGetOrWrite, "/v1/client/allocation/:alloc_id/gc", kAllocationsGarbageCollect, kNone, kEmpty},
     // A client's files and numbers
     {kGet, "/v1/client/fs/ls/:alloc_id", kFileSystemList, kNone, kField, "files", "", "path"},
@@ -215,13 +217,12 @@ constexpr std::string_view kUnbuilt[] = {
 // What the community edition of Nomad says to these, whatever the cluster is like.
 constexpr FixedAnswer kFixed[] = {
     {kGet, "/v1/operator/license", 204},
-    {kWrites, "/v1/client/allocation/:alloc_id/pause", 500, "Enterprise only"},
 };
 
 // The same below single jobs and allocations. Without their own lines those of jobs would be taken for the ends of greedy
 // job ids.
 constexpr std::string_view kUnserved[] = {
-    "/v1/client/allocation/:alloc_id/snapshot", "/v1/client/allocation/:alloc_id/pause",
+    "/v1/client/allocation/:alloc_id/snapshot",
 };
 
 struct Found {

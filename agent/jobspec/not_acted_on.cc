@@ -21,8 +21,10 @@ struct Waiting {
   std::string_view key;  // as the job file says it
 };
 constexpr Waiting kWaiting[] = {
-    {"Job", "multiregion", "multiregion"}, {"Consul", "partition", "partition"}, {"Service", "identity", "identity"},
-    {"Consul", "namespace", "namespace"},  {"Task", "schedule", "schedule"},
+    {"Job", "multiregion", "multiregion"},
+    {"Consul", "partition", "partition"},
+    {"Service", "identity", "identity"},
+    {"Consul", "namespace", "namespace"},
 };
 
 // Texts of which only these values are acted on.

@@ -6,6 +6,7 @@
 #include "agent/cli/alloc/commands.h"
 #include "agent/cli/alloc/exec_session.h"
 #include "agent/cli/core/show.h"
+#include "agent/model/schedule/pause.h"
 #include "agent/model/update_kind.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/api.pb.h"
@@ -60,7 +61,7 @@ class AllocView {
     for (const std::string& name : tasks()) {
       const schema::TaskState& state = alloc_.task_states().at(name);
       const schema::TaskEvent last = state.events().empty() ? schema::TaskEvent() : *state.events().rbegin();
-      rows.push_back({name, state.state(), last.type(), date(last.time()), stage_of(name)});
+      rows.push_back({name, model::shown_state(state), last.type(), date(last.time()), stage_of(name)});
     }
     ui_.line("\n" + ui_.bold("Tasks") + "\n" + table(rows));
     return 0;
@@ -210,8 +211,9 @@ class AllocView {
 
   void show_task(const std::string& name, const schema::TaskState& state) {
     const std::string stage = stage_of(name);
-    ui_.line("\n" + ui_.bold(std::format("Task \"{}\"{} is \"{}\"", name,
-                                         stage == "main" ? "" : std::format(" ({})", stage), state.state())));
+    ui_.line("\n" +
+             ui_.bold(std::format("Task \"{}\"{} is \"{}\"", name, stage == "main" ? "" : std::format(" ({})", stage),
+                                  model::shown_state(state))));
     show_image(name);
     show_resources(name);
     ui_.line();

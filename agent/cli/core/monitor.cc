@@ -9,6 +9,7 @@
 #include "agent/cli/core/show.h"
 #include "agent/cli/core/stragglers.h"
 #include "agent/model/advice/command_line.h"
+#include "agent/model/schedule/pause.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/plan.pb.h"
 #include "agent/schema/rpc.pb.h"
@@ -246,6 +247,17 @@ bool is_hopeless(const Context& context, const schema::Deployment& deployment, c
   });
 }
 
+// The verdicts that are missing may be hours away.
+bool waits_only_for_pauses(const schema::EvalAllocationsReply& allocs) {
+  bool waits = false;
+  for (const schema::AllocListStub& stub : allocs.allocations()) {
+    if (stub.deployment_status().healthy()) continue;
+    if (!model::has_paused_task(stub)) return false;
+    waits = true;
+  }
+  return waits;
+}
+
 // After one that failed and has its job go back: the deployment of that, where there is something to go back to.
 io::Task<std::string> rollback_of(Context& context, const schema::Deployment& failed) {
   const JobName job{failed.job_id(), failed.namespace_()};
@@ -326,6 +338,10 @@ io::Task<int> follow_deployment(Context& context, Teller& teller, std::string id
       co_await teller.problems(job, Conditions::kAlsoPending);
       teller.tell("A task cannot start as it is written. The job stays registered: correct it and run it again");
       co_return 1;
+    }
+    if (waits_only_for_pauses(allocs)) {
+      teller.tell("The tasks are paused. The deployment goes on by itself, and judges a new task when it runs");
+      co_return 0;
     }
     co_await teller.way_back(deployment);
     teller.patience(deployment);

@@ -8,6 +8,7 @@
 #include "agent/cli/core/name_columns.h"
 #include "agent/cli/core/ui.h"
 #include "agent/model/cron.h"
+#include "agent/model/schedule/pause.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
@@ -94,7 +95,7 @@ std::vector<Row> alloc_rows(const google::protobuf::RepeatedPtrField<schema::All
     if (verbose) row.push_back(stub.eval_id());
     row.push_back(short_id(stub.node_id(), verbose || whole_ids));
     if (verbose) row.push_back(stub.node_name());
-    row.insert(row.end(), {stub.task_group(), std::to_string(stub.job_version()), stub.desired_status(), stub.client_status(),
+    row.insert(row.end(), {stub.task_group(), std::to_string(stub.job_version()), stub.desired_status(), model::shown_status(stub),
                            age(stub.create_time(), now_ns, verbose), age(stub.modify_time(), now_ns, verbose)});
     if (deadlines) row.push_back(deadline(stub));
     rows.push_back(std::move(row));

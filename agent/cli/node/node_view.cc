@@ -9,6 +9,7 @@
 #include "agent/cli/core/show.h"
 #include "agent/cli/node/node_devices_view.h"
 #include "agent/model/edge.h"
+#include "agent/model/schedule/pause.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
@@ -301,7 +302,7 @@ class NodeView {
               alloc.task_group(),
               std::to_string(alloc.job().version()),
               alloc.desired_status(),
-              alloc.client_status(),
+              model::shown_status(alloc),
               age(alloc.create_time(), context_.now_ns(), verbose_),
               age(alloc.modify_time(), context_.now_ns(), verbose_)};
       if (verbose_) row.insert(row.begin() + 1, alloc.eval_id());

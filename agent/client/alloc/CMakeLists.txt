@@ -1,7 +1,7 @@
 # Runs one allocation: its directory, its tasks in order, its health, and a list of hooks. It knows no feature (tools/tidy
 # checks that).
 steppe_room(agent/client/alloc
-  ROOMS init/sys/access
+  ROOMS agent/model/schedule init/sys/access
         agent/model
         agent/client/context agent/client/hooks agent/client/lifecycle agent/client/link agent/client/store
         agent/client/task agent/schema drivers/api init/base init/io init/sys/kernel

@@ -102,6 +102,7 @@ StoredTask guess_from_server(const schema::Allocation& alloc, const std::string&
   TaskSnapshot& snapshot = guess.snapshot;
   snapshot.phase = state.state() == "dead" ? TaskPhase::kDead : TaskPhase::kStarting;
   snapshot.failed = state.failed();
+  snapshot.pause = pause_named(state.paused());
   snapshot.restarts = state.restarts();
   snapshot.attempt = state.restarts() + 1;
   snapshot.started_at = {state.started_at()};

@@ -107,6 +107,7 @@ void AllocRunner::begin() {
   }
 
   ready_ = true;
+  keep_hours();
   set_up_.set();
   if (std::exchange(recovering_, false) && !held_) recover_hooks();
   for (const std::unique_ptr<TaskRunner>& task : tasks_) {
@@ -182,7 +183,8 @@ AllocInput AllocRunner::hook_input() const {
     input.phase = AllocInput::Phase::kStopping;
 
   for (const std::unique_ptr<TaskRunner>& task : tasks_)
-    input.tasks.push_back({task->name(), task->snapshot().phase, task->snapshot().attempt, task->stays_listed()});
+    input.tasks.push_back({task->name(), task->snapshot().phase, task->snapshot().attempt, task->stays_listed(),
+                           task->snapshot().is_paused()});
   return input;
 }
 
@@ -270,7 +272,8 @@ std::vector<TaskView> AllocRunner::views() const {
   std::vector<TaskView> out;
   out.reserve(tasks_.size());
   for (const std::unique_ptr<TaskRunner>& task : tasks_)
-    out.push_back({task->snapshot().phase, task->snapshot().failed, task->started_in_this_boot()});
+    out.push_back(
+        {task->snapshot().phase, task->snapshot().failed, task->started_in_this_boot(), task->snapshot().is_paused()});
   return out;
 }
 
@@ -288,6 +291,7 @@ io::Task<void> AllocRunner::step() {
   step_scheduled_ = false;
   if (detached_) co_return;
 
+  keep_hours();
   if (held_ && !start_allowed_ && !machine_->stopping() && !finished()) {
     notify_hooks();
     co_return changed_();
@@ -351,9 +355,10 @@ void AllocRunner::step_health() {
   if (!health_ || healthy_ || context_.machine_ends) return;
   if (stop_asked_ && alloc_->deployment_id().empty()) return;  // no drain asks any more
 
-  // The deadline begins anew after a wait for another group.
-  const bool had_waited = std::exchange(has_waited_, !awaited().empty());
-  if (has_waited_) return;
+  // The deadline begins anew after a wait for another group, and after a pause.
+  const std::optional<std::vector<TaskView>> judged = views_for_health();
+  const bool had_waited = std::exchange(has_waited_, !judged || !awaited().empty());
+  if (!judged || has_waited_) return;
   if (const auto policy = had_waited ? health_policy(*alloc_) : std::nullopt)
     health_.emplace(*policy, machine_->roles(), context_.loop.now());
 
@@ -365,7 +370,7 @@ void AllocRunner::step_health() {
   const std::optional<std::string>& trouble = report.unhealthy;
   const auto checks = trouble ? HealthMachine::Checks::kFail : HealthMachine::Checks::kPass;
   const uint64_t restarts_before = health_->restarts_seen();
-  std::optional<bool> verdict = health_->step(views(), restarts, context_.loop.now(), checks);
+  std::optional<bool> verdict = health_->step(*judged, restarts, context_.loop.now(), checks);
   const uint64_t restarts_now = health_->restarts_seen();
   const auto gives_up = [&](const auto& hook) { return hook->has_restarted_too_often(hook_input(), restarts_now); };
   if (!verdict && restarts_now != restarts_before && std::ranges::any_of(hooks_, gives_up)) verdict = false;
@@ -395,7 +400,7 @@ io::Task<void> AllocRunner::wake_health(uint64_t serial, MonoTime at) {
 void AllocRunner::limit_run_time() {
   ++run_limit_serial_;
   const Duration limit = run_limit(*alloc_);
-  if (limit <= Duration::zero() || finished()) return;
+  if (limit <= Duration::zero() || finished() || has_paused_task()) return;
 
   const MonoTime now = context_.loop.now();
   MonoTime begun = now;
@@ -464,11 +469,13 @@ void AllocRunner::update(std::unique_ptr<schema::Allocation> alloc) {
   }
   if (!ready_) return;  // begin() reads the newest picture
 
+  keep_hours();
   notify_hooks();
   if (run_limit(*alloc_) != run_limit(*before)) limit_run_time();
 
   const bool new_deployment = !alloc_->deployment_id().empty() && alloc_->deployment_id() != before->deployment_id();
   if (const std::optional<HealthPolicy> policy = health_policy(*alloc_); policy && new_deployment) {
+    was_healthy_ = healthy_.value_or(was_healthy_);
     healthy_.reset();
     health_.emplace(*policy, machine_->roles(), context_.loop.now());
     step_health();
@@ -715,6 +722,7 @@ std::string AllocRunner::description(ClientStatus status) const {
   if (disk_.copying()) return "Copying the ephemeral disk of the allocation before";
   if (machine_ && machine_->was_cut_off()) return "no server was heard for longer than stop_on_client_after";
   if (machine_ && machine_->timed_out()) return "allocation exceeded max_run_duration";
+  if (status == ClientStatus::kRunning && has_paused_task()) return "A task is paused";
   if (const std::string group = awaited(); !group.empty()) return "Waiting for " + group;
   return std::string(client_status_description(status));
 }

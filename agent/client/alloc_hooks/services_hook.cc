@@ -120,6 +120,14 @@ bool is_completed(const AllocInput& input, const schema::Task& task) {
   return progress_of(input, task.name()).phase == TaskPhase::kDead && model::may_complete(input.alloc->job(), task);
 }
 
+bool has_paused_main_task(const AllocInput& input, const schema::TaskGroup& group) {
+  return std::ranges::any_of(input.tasks, [&](const TaskProgress& progress) {
+    if (!progress.is_paused) return false;
+    const auto task = std::ranges::find(group.tasks(), progress.name, &schema::Task::name);
+    return task != group.tasks().end() && !task->has_lifecycle();
+  });
+}
+
 bool main_tasks_are_listed(const AllocInput& input, const schema::TaskGroup& group) {
   const bool one_runs = std::ranges::contains(input.tasks, TaskPhase::kRunning, &TaskProgress::phase);
   return std::ranges::all_of(group.tasks(), [&](const schema::Task& task) {
@@ -265,9 +273,10 @@ class ServicesHook final : public AllocHook, private AllocChecks {
     registry_.reserve(id_, finished_ ? std::vector<uint16_t>() : ports_bound_on_host(*alloc_));
 
     const bool lives = input.phase == AllocInput::Phase::kRunning;
-    waits_for_network_ = lives && !group->services().empty() && !networks_.has_group_network(*alloc_);
+    const bool serves = lives && !has_paused_main_task(input, *group);
+    waits_for_network_ = serves && !group->services().empty() && !networks_.has_group_network(*alloc_);
     const bool due = !lists_only_running_tasks(*group) || main_tasks_are_listed(input, *group);
-    bool changed = update_offer({}, group->services(), lives && !waits_for_network_ && due);
+    bool changed = update_offer({}, group->services(), serves && !waits_for_network_ && due);
     bool all_run = true;
     for (const schema::Task& task : group->tasks()) {
       TaskProgress progress = progress_of(input, task.name());

@@ -1,6 +1,6 @@
 # What a node answers: logs, files, exec, statistics, metadata.
 steppe_room(agent/client/api
-  ROOMS agent/model/groups agent/client/network
+  ROOMS agent/model/schedule agent/model/groups agent/client/network
         agent/client/hooks agent/model/updates
         agent/client/disk_transfer agent/client/hardware agent/client/updates agent/model
         agent/client agent/client/alloc agent/client/context agent/client/task agent/endpoint agent/schema drivers/api init/base init/io init/json

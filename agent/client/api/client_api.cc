@@ -16,6 +16,7 @@
 #include "agent/schema/node.pb.h"
 #include "agent/schema/nodes.pb.h"
 #include "agent/schema/rpc.pb.h"
+#include "agent/schema/schedules.pb.h"
 #include "agent/schema/stats.pb.h"
 #include "drivers/api/device_host.h"
 #include "init/sys/kernel/file_access.h"
@@ -111,6 +112,8 @@ void ClientApi::serve(endpoint::Dispatcher& d) {
   d.add<Method::kClientAllocRestart>(loop_, [this](const auto& q, const Call& c, auto& r) { return restart(q, c, r); });
   d.add<Method::kAllocationsRestart>(loop_, [this](const auto& q, const Call& c, auto& r) { return restart(q, c, r); });
   d.add<Method::kAllocationsSignal>(loop_, [this](const auto& q, const Call& c, auto& r) { return signal(q, c, r); });
+  d.add<Method::kAllocationsSetPauseState>(loop_, std::bind_front(&ClientApi::set_pause, this));
+  d.add<Method::kAllocationsGetPauseState>(loop_, std::bind_front(&ClientApi::get_pause, this));
   d.add<Method::kAllocationsStats>(loop_, [this](const auto& q, const Call& c, auto& r) { return stats(q, c, r); });
   d.add<Method::kAllocationsGarbageCollect>(loop_, [this](const auto& q, const Call& c, auto& r) { return collect(q, c, r); });
   d.add<Method::kAllocationsGarbageCollectAll>(loop_, [this](const auto& q, const Call& c, auto& r) { return collect_all(q, c, r); });
@@ -182,15 +185,18 @@ io::Task<Outcome<>> ClientApi::restart(const schema::AllocRestartRequest& reques
     co_await await_restart(request.alloc_id(), std::move(attempts), call.deadline());
     co_return Outcome<>();
   }
+  bool has_paused = false;  // Such a task starts anew anyway.
   for (const auto& task : (*alloc)->tasks()) {
     if (!request.task_name().empty() && task->name() != request.task_name()) continue;
+    if (task->snapshot().is_paused()) has_paused = true;
     bool runs = task->snapshot().state() == "running";
-    if (!request.task_name().empty() && !runs) co_return endpoint::rpc_error("Task not running");
+    if (!request.task_name().empty() && !runs && !has_paused) co_return endpoint::rpc_error("Task not running");
     if (!runs) continue;
     attempts.emplace(task->name(), task->snapshot().attempt);
     if (!request.task_name().empty()) task->restart("User requested task to restart");
   }
   if (attempts.empty()) {
+    if (has_paused) co_return Outcome<>();
     if (!request.task_name().empty()) co_return Failure(400, Code::kInvalid, "Could not find task runner for task: " + request.task_name());
     co_return endpoint::rpc_error("Task not running");
   }

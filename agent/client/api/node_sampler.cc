@@ -71,6 +71,7 @@ void report_task_state(const schema::Allocation& alloc, const TaskRunner& task, 
   out.counter("nomad.client.allocs.complete", labels, dead && !state.failed ? 1 : 0);
   const auto found = alloc.allocated_resources().tasks().find(task.name());
   if (dead || found == alloc.allocated_resources().tasks().end()) return;
+  if (state.is_paused()) out.gauge("steppe.task.paused", labels, 1);
   const auto& memory = found->second.memory();
   out.gauge("nomad.client.allocs.cpu.allocated", labels, static_cast<double>(found->second.cpu().cpu_shares()));
   out.gauge("nomad.client.allocs.memory.allocated", labels, static_cast<double>(memory.memory_mb()) * kBytesPerMiB);

@@ -1,6 +1,7 @@
 #include "agent/client/lifecycle/alloc_machine.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "init/base/assert.h"
 
@@ -30,7 +31,7 @@ ClientStatus client_status(const std::vector<TaskView>& tasks) {
   bool running = false, pending = false;
   for (const TaskView& task : tasks) {
     if (task.dead() && task.failed) return ClientStatus::kFailed;
-    running = running || task.running();
+    running = running || task.running() || task.paused;
     pending = pending || (!task.dead() && !task.running());
   }
   if (running) return ClientStatus::kRunning;
@@ -134,6 +135,7 @@ bool AllocMachine::gate_is_open(Hook hook, const std::vector<TaskView>& tasks) c
 void AllocMachine::open_gates(const std::vector<TaskView>& tasks, std::vector<AllocEffect>& out) {
   for (size_t i = 0; i < roles_.size(); ++i) {
     Hook hook = roles_[i].hook;
+    if (std::exchange(asked_[i].was_paused, tasks[i].paused) && !tasks[i].paused) asked_[i].gate = false;
     if (asked_[i].gate || tasks[i].phase != TaskPhase::kWaiting) continue;
     bool barred = kill_ && (hook != Hook::kPoststop || kill_->poststop_too);
     if (barred || !gate_is_open(hook, tasks)) continue;

@@ -106,6 +106,7 @@ class AllocMachine {
     bool gate = false;
     bool kill = false;
     bool kill_no_delay = false;
+    bool was_paused = false;  // Its gate opens again when the pause ends.
   };
   void find_reason_to_kill(const std::vector<TaskView>& tasks);
   void open_gates(const std::vector<TaskView>& tasks, std::vector<AllocEffect>& out);

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "agent/model/schedule/pause.h"
 #include "agent/schema/alloc.pb.h"
 #include "init/base/assert.h"
 #include "init/base/text.h"
@@ -15,6 +16,23 @@ constexpr Duration kKillMargin = std::chrono::seconds(5);
 TaskEvent killed_event() { return event::plain(event::kKilled); }
 
 }  // namespace
+
+std::string_view pause_name(TaskPause pause) {
+  switch (pause) {
+    case TaskPause::kScheduled: return model::kScheduledPause;
+    case TaskPause::kForcedPause: return model::kForcedPause;
+    case TaskPause::kForcedRun: return model::kForcedRun;
+    case TaskPause::kNone: break;
+  }
+  return "";
+}
+
+TaskPause pause_named(std::string_view name) {
+  for (const TaskPause pause : {TaskPause::kScheduled, TaskPause::kForcedPause, TaskPause::kForcedRun}) {
+    if (pause_name(pause) == name) return pause;
+  }
+  return TaskPause::kNone;
+}
 
 std::string_view TaskSnapshot::state() const {
   switch (phase) {
@@ -34,6 +52,7 @@ void TaskSnapshot::to_schema(schema::TaskState& out) const {
   out.Clear();
   out.set_state(std::string(state()));
   out.set_failed(failed);
+  if (pause != TaskPause::kNone && phase != TaskPhase::kDead) out.set_paused(std::string(pause_name(pause)));
   out.set_restarts(restarts);
   out.set_last_restart(last_restart.unix_ns);
   out.set_started_at(started_at.unix_ns);
@@ -74,7 +93,17 @@ void TaskMachine::die(TaskEffects& out, bool failed, Moment now) {
   out.push_back({TaskEffect::Kind::kFinished});
 }
 
+void TaskMachine::return_to_gate(TaskEffects& out) {
+  now_.phase = TaskPhase::kWaiting;
+  now_.asked.restart = false;
+  out.push_back({TaskEffect::Kind::kCancelTimer});
+  out.push_back({TaskEffect::Kind::kChanged});
+}
+
 void TaskMachine::prepare(TaskEffects& out) {
+  now_.asked.pause = false;
+  if (now_.is_paused() && now_.attempt > 0) return return_to_gate(out);
+
   now_.phase = TaskPhase::kPreparing;
   now_.asked.restart = false;
   out.push_back({TaskEffect::Kind::kCancelTimer});
@@ -104,7 +133,7 @@ TaskEffects TaskMachine::restore(TaskSnapshot stored, bool alive, Moment now) {
   bool was_running = now_.phase == TaskPhase::kRunning || now_.phase == TaskPhase::kStopDelay ||
                      now_.phase == TaskPhase::kStopping;
   now_.phase = TaskPhase::kWaiting;
-  if (was_running) {
+  if (was_running && !now_.asked.pause) {
     note(event::with_message(event::kRestoreFailed,
                              "nothing is left of the task (the machine restarted?); it runs again"), now);
   }
@@ -126,6 +155,10 @@ TaskEffects TaskMachine::prepared(Moment now) {
     die(out, now_.asked.kill_fails, now);
     return out;
   }
+  if (now_.is_paused()) {
+    return_to_gate(out);
+    return out;
+  }
   now_.phase = TaskPhase::kStarting;
   ++now_.attempt;
   out.push_back({TaskEffect::Kind::kChanged});
@@ -141,8 +174,10 @@ TaskEffects TaskMachine::prepare_failed(TaskEvent why, bool recoverable, Moment 
     die(out, now_.asked.kill_fails, now);
     return out;
   }
+  why.fails_task = why.fails_task && !now_.is_paused();
   note(std::move(why), now);
-  decide(out, tracker_.after_start_error(recoverable, now.wall, rng_), now);
+  if (now_.is_paused()) return_to_gate(out);
+  else decide(out, tracker_.after_start_error(recoverable, now.wall, rng_), now);
   return out;
 }
 
@@ -155,7 +190,8 @@ TaskEffects TaskMachine::started(Moment now) {
   out.push_back({TaskEffect::Kind::kChanged});
   if (now_.asked.kill) {
     begin_kill(out, now_.asked.no_delay ? KillMode::kNoDelay : KillMode::kOrderly, now);
-  } else if (now_.asked.restart) {
+  } else if (now_.asked.restart || now_.is_paused()) {
+    now_.asked.pause = now_.is_paused();
     begin_stop(out, now);
   }
   return out;
@@ -170,7 +206,8 @@ TaskEffects TaskMachine::start_failed(const Error& why, bool recoverable, Moment
     die(out, now_.asked.kill_fails, now);
     return out;
   }
-  decide(out, tracker_.after_start_error(recoverable, now.wall, rng_), now);
+  if (now_.is_paused()) return_to_gate(out);
+  else decide(out, tracker_.after_start_error(recoverable, now.wall, rng_), now);
   return out;
 }
 
@@ -179,6 +216,13 @@ TaskEffects TaskMachine::exited(const TaskExit& exit, Moment now) {
                 now_.phase == TaskPhase::kStopping);
   TaskEffects out;
   out.push_back({TaskEffect::Kind::kCancelTimer});
+  if (now_.asked.pause && !now_.asked.kill) {
+    unhealthy_ = false;
+    out.push_back({TaskEffect::Kind::kRelease});
+    prepare(out);
+    return out;
+  }
+
   note(exit.lease_ended ? event::lease_ended(exit.code, exit.signal)
                         : event::terminated(exit.code, exit.signal, exit.oom_killed, exit.error), now);
   out.push_back({TaskEffect::Kind::kRelease});
@@ -253,9 +297,10 @@ void TaskMachine::signal_to_stop(TaskEffects& out) {
 // A recovered task goes on in the phase its record names; its first signal may have been sent or not.
 void TaskMachine::go_on(TaskEffects& out, Moment now) {
   TaskPhase stored = std::exchange(now_.phase, TaskPhase::kRunning);
-  if (stored == TaskPhase::kStopping && (now_.asked.kill || now_.asked.restart)) {
+  now_.asked.pause = now_.asked.pause || now_.is_paused();
+  if (stored == TaskPhase::kStopping && (now_.asked.kill || now_.asked.restart || now_.asked.pause)) {
     signal_to_stop(out);
-  } else if (now_.asked.kill) {
+  } else if (now_.asked.kill || now_.asked.pause) {
     begin_kill(out, now_.asked.no_delay ? KillMode::kNoDelay : KillMode::kOrderly, now);
   } else if (now_.asked.restart) {
     begin_stop(out, now);
@@ -333,6 +378,19 @@ TaskEffects TaskMachine::restart(std::string reason, Moment now, const TaskCause
   } else {
     now_.asked.restart = true;
   }
+  return out;
+}
+
+TaskEffects TaskMachine::set_pause(TaskPause pause, std::string reason, Moment now) {
+  if (pause == now_.pause || now_.phase == TaskPhase::kDead || now_.asked.kill) return {};
+
+  now_.pause = pause;
+  note(event::with_message(now_.is_paused() ? event::kPaused : event::kResumed, std::move(reason)), now);
+  TaskEffects out{{TaskEffect::Kind::kChanged}};
+  if (!now_.is_paused() || now_.state() != "running") return out;
+
+  now_.asked.pause = true;
+  if (now_.phase == TaskPhase::kRunning) begin_kill(out, KillMode::kOrderly, now);
   return out;
 }
 

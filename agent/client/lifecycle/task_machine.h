@@ -40,11 +40,12 @@ namespace steppe::client {
 // a failure and never restarts. A recovered task enters at running, or at waiting when nothing of it was left; a kill or
 // a restart that the former agent had begun is gone on with.
 //
-// A pause stops the task as a kill does, but leads back to waiting, where the gate stays shut until the pause ends. It
-// counts as neither a restart nor a failure. A kill wins over a pause, and a pause over a restart.
+// A pause stops the task as a kill does, but leads back to waiting. It counts as neither a restart nor a failure. A kill
+// wins over a pause, and a pause over a restart. A paused task that has never run is still prepared, so that it has its
+// image and its values if the node is offline when the pause ends.
 enum class TaskPhase : uint8_t { kWaiting, kPreparing, kStarting, kRunning, kStopDelay, kStopping, kBackoff, kDead };
 
-// What the task's schedule, or an operator who overrides it, says. The numbers are stored.
+// What the task's schedule, or an operator who overrides it, says.
 enum class TaskPause : uint8_t { kNone, kScheduled, kForcedPause, kForcedRun };
 // As TaskState.paused spells it. An unknown name is kNone.
 std::string_view pause_name(TaskPause pause);

@@ -14,6 +14,7 @@
 #include "agent/model/groups/docker_life_cycle.h"
 #include "agent/model/groups/private_ports.h"
 #include "agent/model/groups/together.h"
+#include "agent/model/schedule/hours.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/node.pb.h"
@@ -248,6 +249,7 @@ io::Task<void> ServiceHost::choose_catalog(std::stop_token stop) {
   if (containers_ != nullptr && !containers_->network_modes().empty())
     features.insert(features.end(), {model::kImagePortFeature, model::kPrivatePortsFeature});
   attributes_[model::kJobFeaturesAttribute] = join(features, ",");
+  attributes_[model::kSchedulesAttribute] = "true";
   if (!built_in_) co_return;
   attributes_.insert({{"consul.version", std::string(consul::kVersion)},
                       {"consul.datacenter", node_().datacenter()},

@@ -25,7 +25,7 @@ enum HealthTag : uint16_t { kHealthy = 1 };
 enum TaskTag : uint16_t {
   kName = 1, kPhase = 2, kFailed = 3, kRestarts = 4, kAttempt = 5, kLastRestart = 6, kStartedAt = 7, kFinishedAt = 8,
   kCount = 9, kIntervalStart = 10, kEvents = 11, kHandle = 12, kPreparedOnce = 13, kAsked = 14, kBegun = 15,
-  kBootId = 16, kUnsynced = 17,
+  kBootId = 16, kUnsynced = 17, kPause = 18,
 };
 
 Error lmdb_error(int code, std::string_view what) {
@@ -206,7 +206,9 @@ class LmdbStore final : public StateStore {
   MDB_dbi dbi_ = 0;
 };
 
-int64_t asked_bits(const TaskAsked& asked) { return asked.kill | asked.kill_fails << 1 | asked.no_delay << 2 | asked.restart << 3; }
+int64_t asked_bits(const TaskAsked& asked) {
+  return asked.kill | asked.kill_fails << 1 | asked.no_delay << 2 | asked.restart << 3 | asked.pause << 4;
+}
 
 std::string encode_events(const std::deque<TaskEvent>& events) {
   schema::TaskState state;
@@ -259,6 +261,7 @@ std::string StoredTask::encode() const {
       .text(kEvents, encode_events(snapshot.events));
   if (!boot_id.empty()) out.text(kBootId, boot_id);
   if (unsynced) out.integer(kUnsynced, 1);
+  if (snapshot.pause != TaskPause::kNone) out.text(kPause, pause_name(snapshot.pause));
   if (handle) out.text(kHandle, handle->encode());
   return out.finish();
 }
@@ -282,7 +285,8 @@ Result<StoredTask> StoredTask::decode(ByteView bytes) {
   out.unsynced = message.integer(kUnsynced) != 0;
   out.begun = {message.integer(kBegun)};
   int64_t asked = message.integer(kAsked);
-  out.snapshot.asked = {(asked & 1) != 0, (asked & 2) != 0, (asked & 4) != 0, (asked & 8) != 0};
+  out.snapshot.asked = {(asked & 1) != 0, (asked & 2) != 0, (asked & 4) != 0, (asked & 8) != 0, (asked & 16) != 0};
+  out.snapshot.pause = pause_named(message.text(kPause));
   std::string_view events = message.text(kEvents);
   schema::TaskState state;
   if (!state.ParseFromArray(events.data(), static_cast<int>(events.size()))) {

@@ -85,6 +85,15 @@ void TaskRunner::restart_unhealthy(std::string reason) { apply(machine_.restart_
 void TaskRunner::revive() { apply(machine_.revive(now())); }
 void TaskRunner::emit_event(TaskEvent event) { apply(machine_.record(std::move(event), now())); }
 
+void TaskRunner::set_pause(TaskPause pause, std::string reason) {
+  if (snapshot().is_paused()) begun_ = {};  // max_run_duration counts from the next start
+  apply(machine_.set_pause(pause, std::move(reason), now()));
+}
+
+io::Task<Result<>> TaskRunner::save(io::Deadline deadline) {
+  return context_.state.write({record()}, std::move(deadline));
+}
+
 void TaskRunner::kill(TaskEvent why, TaskMachine::KillMode mode, TaskMachine::KillMeaning meaning) {
   apply(machine_.kill(std::move(why), mode, meaning, now()));
 }
@@ -110,7 +119,7 @@ void TaskRunner::apply(const TaskEffects& effects) {
   const TaskPhase phase = snapshot().phase;
   const bool restarting =
       phase == TaskPhase::kStopping || phase == TaskPhase::kPreparing || phase == TaskPhase::kStarting;
-  if (!restarting || snapshot().asked.kill) stays_listed_ = false;
+  if (!restarting || snapshot().asked.kill || snapshot().is_paused()) stays_listed_ = false;
 
   for (const TaskEffect& effect : effects) carry_out(effect);
 }
@@ -164,7 +173,7 @@ io::Task<void> TaskRunner::prepare() {
     co_return;
   }
 
-  prepared_ = *std::move(output);
+  if (!snapshot().is_paused()) prepared_ = *std::move(output);
   if (!std::exchange(prepared_once_, true) && hooks_.keeps_files_over_reboot()) note_unsynced();
   secrets_lost_ = false;
   apply(machine_.prepared(now()));

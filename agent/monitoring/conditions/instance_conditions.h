@@ -8,7 +8,7 @@
 #include "agent/schema/job.pb.h"
 #include "agent/state/snapshot.h"
 
-// Instances that a job lacks, or could not get again. Pure.
+// Instances that a job lacks, pauses, or could not get again. Pure.
 namespace steppe::conditions {
 
 struct JobInstances {
@@ -25,5 +25,11 @@ void examine_missing_instances(const JobInstances& instances, const std::set<std
 
 // Finds allocations on a static port that their node's agent has reserved since.
 void examine_reserved_ports(const JobInstances& instances, Findings& out);
+
+// Finds a `schedule` block that has no effect, unless the cluster's owner has chosen that.
+void examine_schedules(const state::Snapshot& snapshot, const schema::Job& job, WallTime now, Findings& out);
+
+// Whether a task of the job is paused. Decodes the job's running allocations.
+bool has_paused_instance(const state::Snapshot& snapshot, const Subject& job);
 
 }  // namespace steppe::conditions

@@ -8,6 +8,7 @@
 #include "agent/model/cron.h"
 #include "agent/model/group_index.h"
 #include "agent/model/groups/docker_networks.h"
+#include "agent/model/schedule/pause.h"
 #include "agent/model/settings/job_settings.h"
 #include "agent/model/updates/protocol.h"
 #include "agent/monitoring/conditions/backup_conditions.h"
@@ -91,6 +92,7 @@ class JobExamination {
     examine_copies(snapshot_, spec_, now_, out_);
     examine_standbys(snapshot_, spec_, now_, out_);
     examine_job_backups(snapshot_, spec_, now_, out_);
+    if (job_.status() != state::JobStatus::kDead) examine_schedules(snapshot_, spec_, now_, out_);
     examine_instances();
     return std::move(suspects_);
   }
@@ -198,6 +200,8 @@ class JobExamination {
   bool examine_tasks(const schema::Allocation& alloc) {
     bool any = false;
     for (const auto& [task, state] : alloc.task_states()) {
+      if (model::is_paused(state)) continue;
+
       const std::string part = std::format("{}/{}", alloc.task_group(), task);
       if (waits_for_missing_data(state)) {
         any = true;
@@ -242,7 +246,7 @@ class JobExamination {
 
     return std::ranges::any_of(alloc.task_states(), [&](const auto& entry) {
       const bool judged_since = verdict.has_healthy() && verdict.timestamp() >= entry.second.started_at();
-      return entry.second.state() == "pending" || (!judged_since && started_recently(alloc, entry.second));
+      return model::shown_state(entry.second) == "pending" || (!judged_since && started_recently(alloc, entry.second));
     });
   }
 
@@ -602,7 +606,7 @@ void examine_addresses(const state::Snapshot& snapshot, const state::JobView& jo
       out.add(kAddressConflict, address,
               {std::format("{} is contested: {}", name, why),
                "take the address from that device, and keep it out of the DHCP server's range"});
-    } else if (!why.empty()) {
+    } else if (!why.empty() && !has_paused_instance(snapshot, out.subject)) {
       out.add(kAddressUnanswered, address,
               {std::format("the job does not answer at {}: {}", name, why),
                "see " + steps::job_status({out.subject.space, out.subject.id})});

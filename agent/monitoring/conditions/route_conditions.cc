@@ -4,6 +4,7 @@
 
 #include "agent/ingress/observed_routes.h"
 #include "agent/model/advice/command_line.h"
+#include "agent/monitoring/conditions/instance_conditions.h"
 #include "agent/monitoring/conditions/steps.h"
 #include "agent/state/tables/tables.h"
 #include "init/base/text.h"
@@ -75,7 +76,7 @@ void examine_reach(const state::Snapshot& snapshot, const schema::IngressRoute& 
     out.add(kRouteDegraded, address,
             {std::format("the route {} lacks some instances: {}", address, why), open_the_way});
   } else if (const auto last = snapshot.latest_deployment(out.subject.space, out.subject.id);
-             !last || !last->active()) {
+             (!last || !last->active()) && !has_paused_instance(snapshot, out.subject)) {
     out.add(kRouteUnreachable, address,
             {not_served, "see the job's other conditions, and the port that the route names"});
   }

@@ -281,6 +281,8 @@ Advice remove_peer(std::string_view server_id) {
 Advice revert_profile(std::string_view profile) { return CommandLine("machine profile revert").operand(profile); }
 Advice delete_profile(std::string_view profile) { return CommandLine("machine profile delete").operand(profile); }
 
+Advice redeploy_job(Named job) { return CommandLine("job redeploy").in(job.space).operand(job.id); }
+
 Advice evaluate_job(Named job) {
   return CommandLine("job eval").in(job.space).operand(job.id).call(evaluation(job, "{}"));
 }

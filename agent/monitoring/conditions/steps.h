@@ -55,6 +55,7 @@ Advice ingress_log();
 Advice some_alloc_status();
 Advice some_node_details();
 Advice copy_files(std::string_view space);
+Advice redeploy_job(Named job);
 Advice revert_job(Named job);
 // The button works only while `current` is the job's version.
 Advice revert_job_to(Named job, uint64_t version, uint64_t current);

@@ -115,6 +115,13 @@ std::optional<Diagnosis> why_task_failed(const schema::Allocation& alloc, const 
     Advice step = "correct the job and run it again; " + steps::alloc_status({alloc.namespace_(), alloc.id()}) +
                   " lists the task's events";
 
+    if (const schema::TaskCause cause = cause_of(event); cause.kind == EventCause::kDigestGone) {
+      return Diagnosis{
+          std::format("task \"{}\" {}: the pinned digest of {} is gone from its registry, and the cluster has no copy",
+                      task, verb, cause.subject),
+          "run what the tag names now with " + steps::redeploy_job({alloc.namespace_(), alloc.job_id()}), alloc.id()};
+    }
+
     // `job run` of an unchanged job would only show this failure again.
     if (cause_of(event).kind == EventCause::kNodeForbids) {
       step = "change the job, or allow it, restart the node's agent and run " +
@@ -136,6 +143,7 @@ std::optional<Diagnosis> why_task_failed(const schema::Allocation& alloc, const 
     const schema::TaskEvent& event = state.events(at);
     // Older agents give a reboot the second name.
     if (event.type() == "Node Rebooted" || event.type() == "Failed Restoring Task") return std::nullopt;
+    if (event.type() == "Paused" || event.type() == "Resumed") return std::nullopt;
     if (std::ranges::contains(kFailureEvents, event.type())) return quoting("cannot start", event);
     if (event.type() == "Task hook failed" && state.state() != "running") return quoting("cannot start", event);
     if (event.type() != "Terminated") continue;

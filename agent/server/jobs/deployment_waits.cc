@@ -4,6 +4,8 @@
 #include <format>
 
 #include "agent/fleets/fleet.h"
+#include "agent/model/schedule/hours.h"
+#include "agent/model/schedule/pause.h"
 #include "agent/model/updates/protocol.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/plan.pb.h"
@@ -43,6 +45,11 @@ void add_edge_verdict(const schema::Allocation& alloc, const schema::Deployment&
   waits.rollback = true;
 }
 
+bool is_paused_before_verdict(const state::AllocView& view, const schema::Deployment& deployment) {
+  return !view.terminal() && view.client_status() == state::ClientStatus::kRunning && !view.healthy().has_value() &&
+         view.deployment_id().text() == deployment.id() && model::has_paused_task(view.decode(state::WithJob::kNo));
+}
+
 bool has_unhealthy_allocs(const schema::Deployment& deployment) {
   return std::ranges::any_of(deployment.task_groups(),
                              [](const auto& group) { return group.second.unhealthy_allocs() > 0; });
@@ -53,6 +60,7 @@ bool has_unhealthy_allocs(const schema::Deployment& deployment) {
 DeploymentWaits deployment_waits(const state::Snapshot& snapshot, const schema::Deployment& deployment,
                                  const schema::Job& job) {
   const bool update_has_failures = deployment.job_version() > 0 && has_unhealthy_allocs(deployment);
+  const bool has_hours = std::ranges::any_of(job.task_groups(), model::keeps_hours);
 
   DeploymentWaits waits;
   for (const state::AllocView& view :
@@ -65,6 +73,7 @@ DeploymentWaits deployment_waits(const state::Snapshot& snapshot, const schema::
     const bool behind = view.job().version() < deployment.job_version();
     const bool is_deployed = view.terminal() || deployment.task_groups().contains(std::string(view.task_group()));
     if (behind && is_deployed && state::may_prepare_update(view)) add_preparation(view, deployment, waits);
+    if (has_hours && !waits.excused) waits.excused = is_paused_before_verdict(view, deployment);
     if (view.terminal() || waits.excused || !state::is_on_edge(snapshot, view)) continue;
 
     // The deployment of a system job ends without the nodes that are away.

@@ -8,7 +8,8 @@
 namespace steppe::server {
 
 struct DeploymentWaits {
-  // A node downloads, a task holds its update lock, or an edge node owes a verdict. The progress deadline does not run.
+  // A node downloads, a task is paused or holds its update lock, or an edge node owes a verdict. The progress deadline
+  // does not run.
   bool excused = false;
   std::string failure;  // describes a download that has failed for good
   bool rollback = false;

@@ -5,6 +5,8 @@
 #include <unordered_map>
 #include <utility>
 
+#include "agent/model/schedule/hours.h"
+#include "agent/model/schedule/pause.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/api.pb.h"
 #include "agent/schema/job.pb.h"
@@ -69,7 +71,12 @@ class StatusWriter {
     if (counts_only_) {
       count(allocs, out);
     } else {
-      for (const state::AllocView& alloc : allocs) write(alloc, *out.add_allocs());
+      const bool has_hours = std::ranges::any_of(job.task_groups(), model::keeps_hours);
+      for (const state::AllocView& alloc : allocs) {
+        schema::JobStatusesAlloc& shown = *out.add_allocs();
+        write(alloc, shown);
+        if (has_hours) shown.set_has_paused_task(model::has_paused_task(alloc.decode(state::WithJob::kNo)));
+      }
     }
     if (const auto latest = snapshot_.latest_deployment(view.ns(), view.id()))
       write(*latest, *out.mutable_latest_deployment());

@@ -4,6 +4,7 @@
 #include <format>
 #include <vector>
 
+#include "agent/model/schedule/pause.h"
 #include "agent/model/update_kind.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/server/services/service_rows.h"
@@ -45,8 +46,7 @@ bool is_poststop_task(const state::AllocView& alloc, const std::string& name) {
   return task != group.tasks().end() && task->lifecycle().hook() == "poststop";
 }
 
-std::string task_obstacle(const state::AllocView& view) {
-  const schema::Allocation alloc = view.decode(state::WithJob::kNo);
+std::string task_obstacle(const state::AllocView& view, const schema::Allocation& alloc) {
   std::vector<std::string> stopped;
   for (const auto& [task, state] : alloc.task_states()) {
     const bool restarting = state.state() == "pending" && (state.started_at() != 0 || state.restarts() > 0);
@@ -83,13 +83,17 @@ std::string health_obstacle(const state::Snapshot& snapshot, const state::AllocV
   if (alloc.terminal()) return "it has ended";
   if (alloc.client_status() == state::ClientStatus::kUnknown) return "its node is cut off";
 
+  if (disruption == Disruption::kRollout && alloc.migrate()) return "it is leaving its node";
+
+  const schema::Allocation reported = alloc.decode(state::WithJob::kNo);
+  if (model::has_paused_task(reported)) return {};
+
   if (disruption == Disruption::kRollout) {
-    if (alloc.migrate()) return "it is leaving its node";
     // Outside a deployment, an allocation may never get a verdict.
     if (!alloc.healthy().value_or(alloc.deployment_id().nil())) return "its node has not found it healthy";
   }
 
-  if (std::string obstacle = task_obstacle(alloc); !obstacle.empty()) return obstacle;
+  if (std::string obstacle = task_obstacle(alloc, reported); !obstacle.empty()) return obstacle;
   STEPPE_ASSERT(alloc.client_status() == state::ClientStatus::kRunning);
   return check_obstacle(snapshot, alloc, disruption, expected_checks);
 }

@@ -61,7 +61,7 @@ export interface JobStatus extends JobName {
   /** Absent in a row of /v1/jobs, which a token without read-job gets instead. */
   GroupCountSum?: number;
   ChildStatuses?: List<string>;
-  Allocs?: List<{ ID: string; NodeID: string; ClientStatus: string; JobVersion: number }>;
+  Allocs?: List<{ ID: string; NodeID: string; ClientStatus: string; JobVersion: number; HasPausedTask?: boolean }>;
   /** In place of Allocs in a large cluster. */
   AllocCounts?: { ClientStatus: string; JobVersion: number; Count: number }[];
   LatestDeployment?: { IsActive: boolean; Status: string; JobVersion: number; RequiresPromotion: boolean } | null;
@@ -129,6 +129,7 @@ export interface TaskEvent {
 }
 export interface TaskState {
   State: string;
+  Paused?: string;
   Failed: boolean;
   Restarts: number;
   StartedAt: string | null;

@@ -1,7 +1,7 @@
 // Turns the scheduler's counters and a task's events into sentences.
 import type { Allocation, Job, Node, PlacementFailure, TaskEvent } from "../api/types";
 import { bytes, megahertz, MIB, plural, sum } from "../format";
-import { nodeStatus } from "./status";
+import { isPaused, nodeStatus } from "./status";
 
 export interface Reason {
   text: string;
@@ -110,6 +110,7 @@ function causeIn(event: TaskEvent): string | undefined {
 /** Why a task of the allocation failed or waits for a restart; undefined when none does. */
 export function failureOf(alloc: Allocation): { task: string; cause: string } | undefined {
   for (const [task, state] of Object.entries(alloc.TaskStates ?? {})) {
+    if (isPaused(state)) continue;
     if (!state.Failed && !(state.State === "pending" && state.Restarts > 0)) continue;
     const events = state.Events ?? [];
     // A task that was killed for a reason also has an exit, which says less.

@@ -1,5 +1,5 @@
 import type { Condition } from "../api/conditions";
-import type { Allocation, JobStatus, Node } from "../api/types";
+import type { Allocation, JobStatus, Node, TaskState } from "../api/types";
 import { groupBy, sum } from "../format";
 
 export type Tone = "good" | "busy" | "warn" | "bad" | "idle";
@@ -17,6 +17,10 @@ export const needsAttention = (status: string) => toneOf(status) === "bad" || to
 
 export const isLive = ({ ClientStatus }: { ClientStatus: string }) =>
   ClientStatus === "running" || ClientStatus === "pending" || ClientStatus === "unknown";
+
+/** Unlike a paused deployment, this needs no attention. */
+export const TASK_PAUSED = "task paused";
+export const isPaused = (task: TaskState) => task.Paused === "scheduled_pause" || task.Paused === "force_pause";
 
 export interface JobHealth {
   status: string;
@@ -39,6 +43,8 @@ function jobProgress(job: JobStatus): JobHealth {
   const failed = count("failed", job.Version);
   const wanted = job.Type.startsWith("sys") ? undefined : job.GroupCountSum;
   const is = (status: string) => ({ status, running, wanted });
+  const paused = job.Allocs?.filter((one) => one.HasPausedTask && one.ClientStatus === "running").length ?? 0;
+  if (paused === running && running >= (wanted || 1)) return is(TASK_PAUSED);
   if (job.Type.endsWith("batch")) {
     if (job.Status === "dead")
       return { status: failed && count("complete") < (wanted ?? total(allocs)) ? "failed" : "complete", running };
@@ -90,6 +96,7 @@ export function nodeStatus(node: Node): string {
 export function allocationStatus(alloc: Allocation, unhealthy: Set<string>): string {
   if (!isLive(alloc)) return alloc.ClientStatus;
   if (alloc.DesiredStatus !== "run") return "stopping";
+  if (alloc.ClientStatus === "running" && Object.values(alloc.TaskStates ?? {}).some(isPaused)) return TASK_PAUSED;
   if (Object.values(alloc.TaskStates ?? {}).some((task) => task.State === "pending" && task.Restarts > 0))
     return "restarting";
   return alloc.ClientStatus === "running" && unhealthy.has(alloc.ID) ? "unhealthy" : alloc.ClientStatus;
