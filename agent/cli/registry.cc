@@ -23,6 +23,7 @@
 #include "agent/cli/machine/commands.h"
 #include "agent/cli/node/commands.h"
 #include "agent/cli/operator/commands.h"
+#include "agent/cli/rollout/rebalance_command.h"
 #include "agent/cli/secure/commands.h"
 #include "agent/cli/tenancy/commands.h"
 #include "agent/cli/volume/commands.h"
@@ -73,6 +74,7 @@ std::vector<Command> make_commands() {
   std::ranges::move(power_commands(), std::back_inserter(all));
   std::ranges::move(profile_commands(), std::back_inserter(all));
   std::ranges::move(rollout_commands(), std::back_inserter(all));
+  all.push_back(rebalance_command());
   std::ranges::sort(all, {}, &Command::name);
   return all;
 }

@@ -120,6 +120,9 @@ class EvalRun {
   std::optional<Quota> quota_ = options.quota;  // as the plan leaves it
 };
 
+// Whether the group names no lasting storage that it writes to, and no CSI volume.
+bool has_no_local_data(const schema::Job& job, const schema::TaskGroup& group);
+
 // For an instance that can run only at its home and does not fit there. Chooses allocations of other services to evict
 // from that node: they have no local data and no higher priority, and there is room for all of them on other nodes.
 std::optional<Chosen> make_room_at_home(EvalRun& run, GroupTable& table, GroupTable::Request request);

@@ -1,5 +1,6 @@
 // service and batch: what the reconciler asks for, placed.
 #include <algorithm>
+#include <ranges>
 
 #include "agent/model/alloc_status.h"
 #include "agent/model/group_data.h"
@@ -17,6 +18,9 @@
 #include "agent/scheduler/update_turn.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/scheduler/eval_run.h"
+#include "agent/schema/rebalance.pb.h"
+#include "agent/state/job_key.h"
+#include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/rows.h"
 
@@ -49,10 +53,14 @@ class GenericRun {
     input.update_kind = [this](const JobAlloc& item, const schema::TaskGroup& group) { return judge(item, group); };
     if (run_.fleet) {
       input.standing = [this](const JobAlloc& item) { return standing_of(item); };
-      input.held_up = run_.fleet->is_held_up(run_.job->version());
+      input.held_up = !turns_->paces() && run_.fleet->is_held_up(run_.job->version());
+      const bool is_current = deployment && deployment->job_version() == run_.job->version();
+      turns_->give_turns({.is_paused = is_current && (deployment->status() == "paused" || deployment->status() == "failed")});
     }
     ReconcileResult result = reconcile(input, run_.rng);
-    hold_ordered_updates(input, result);
+    if (turns_->paces()) keep_instances_whole(allocs, result);
+    else hold_ordered_updates(input, result);
+    if (run_.fleet) take_devices_back(allocs, result);
     end_hopeless_waits(input, result);
     together_.arrange(allocs, result);
     if (result.new_deployment) {
@@ -65,7 +73,7 @@ class GenericRun {
     // Whoever follows the evaluation goes on with the job's latest deployment, also one that has ended.
     if (told_deployment_.empty() && deployment && run_.job != nullptr && !input.batch) told_deployment_ = deployment->id();
     hold_unprepared(result);
-    if (run_.fleet) take_devices_back(allocs, result);
+    if (run_.fleet) give_orders(allocs, result);
     apply(result);
   }
 
@@ -76,31 +84,105 @@ class GenericRun {
     return turns_->is_on_broken_device(item) ? Standing::kBroken : Standing::kOrdinary;
   }
 
-  // Brings the allocations whose devices have failed on the newest version back to their targets, on the same nodes.
-  void take_devices_back(const AllocSet& allocs, ReconcileResult& result) {
-    std::set<std::string> changed;
-    for (const StopAsk& ask : result.stop) changed.insert(ask.alloc.alloc->id());
-    for (const schema::Allocation& one : result.reconnect_updates) changed.insert(one.id());
+  bool is_on_open_node(const JobAlloc& item) const {
+    const auto node = run_.snapshot.node(run_.view_of(*item.alloc).node_id());
+    return node && node->placeable();
+  }
+
+  // Whether the allocation runs, or has failed and still holds its name.
+  static bool holds_its_name(const JobAlloc& item) {
+    const schema::Allocation& alloc = *item.alloc;
+    return item.job != nullptr && !model::server_terminal(alloc) && alloc.next_allocation().empty() &&
+           (!model::terminal(alloc) || alloc.client_status() == "failed");
+  }
+
+  bool is_one_off(const std::string& name) {
+    const schema::TaskGroup* group = run_.group_of(*run_.job, name);
+    return group != nullptr && model::is_one_off(*group);
+  }
+
+  static std::set<std::string> leaving_allocs(const ReconcileResult& result) {
+    std::set<std::string> ids;
+    for (const StopAsk& ask : result.stop) ids.insert(ask.alloc.alloc->id());
+    for (const DestructiveAsk& ask : result.destructive) ids.insert(ask.stop.alloc.alloc->id());
     for (const PlacementAsk& ask : result.place) {
-      if (ask.previous.alloc != nullptr) changed.insert(ask.previous.alloc->id());
+      if (ask.previous.alloc != nullptr) ids.insert(ask.previous.alloc->id());
+    }
+    return ids;
+  }
+
+  // The reconciler knows only the newest version's groups. An instance on another version keeps those of its own.
+  void keep_instances_whole(const AllocSet& allocs, ReconcileResult& result) {
+    const auto instance_of = [&](const std::string& name) { return model::instance_of_alloc(*run_.job, name); };
+    std::map<uint64_t, const schema::Job*> versions;
+    std::set<std::string> names;
+    for (const JobAlloc& item : allocs) {
+      if (!holds_its_name(item)) continue;
+      names.insert(item.alloc->name());
+      const schema::Job& target = turns_->target_of(item);
+      if (&target != run_.job && is_on_open_node(item)) versions[instance_of(item.alloc->name())] = &target;
     }
 
+    std::erase_if(result.stop, [&](const StopAsk& ask) {
+      if (ask.reason.cause != schema::STOP_GROUP_REMOVED || !is_on_open_node(ask.alloc)) return false;
+      const schema::TaskGroup* group = run_.group_of(turns_->target_of(ask.alloc), ask.alloc.alloc->task_group());
+      return group != nullptr && !model::is_one_off(*group);
+    });
+    for (PlacementAsk& ask : result.place) {
+      const auto version = versions.find(instance_of(ask.name));
+      if (version != versions.end() && !is_one_off(ask.group)) ask.old_job = version->second;
+    }
+    std::erase_if(result.place, [&](const PlacementAsk& ask) {
+      return ask.old_job != nullptr && run_.group_of(*ask.old_job, ask.group) == nullptr;
+    });
+
+    for (const auto& [instance, version] : versions) {
+      for (const schema::TaskGroup& group : version->task_groups()) {
+        if (run_.group_of(*run_.job, group.name()) != nullptr || model::is_one_off(group)) continue;
+        for (uint64_t i = instance; std::cmp_less(i, group.count()); i += model::instance_count(*run_.job)) {
+          const std::string name = model::alloc_name(run_.job->id(), group.name(), i);
+          if (!names.contains(name)) result.place.push_back({.group = group.name(), .name = name, .old_job = version});
+        }
+      }
+    }
+  }
+
+  // Brings the allocations whose devices have failed on the newest version back to their targets, on the same nodes.
+  void take_devices_back(const AllocSet& allocs, ReconcileResult& result) {
+    const std::set<std::string> leaving = leaving_allocs(result);
     for (const JobAlloc& item : allocs) {
       const schema::Allocation& alloc = *item.alloc;
       const schema::Job& target = turns_->target_of(item);
-      const bool is_over = model::server_terminal(alloc) || !alloc.next_allocation().empty();
-      if (&target == run_.job || is_over || changed.contains(alloc.id())) continue;
-      if (!run_.snapshot.node(run_.view_of(alloc).node_id())->placeable()) continue;
+      if (&target == run_.job || !holds_its_name(item) || leaving.contains(alloc.id()) || !is_on_open_node(item)) continue;
+      if (item.job->version() == target.version() || turns_->holds(item) || is_one_off(alloc.task_group())) continue;
 
-      if (!turns_->goes_back(item) || run_.group_of(target, alloc.task_group()) == nullptr) {
-        if (!model::terminal(alloc)) withdraw_order(run_, item);
-        continue;
-      }
+      const bool has_group = run_.group_of(target, alloc.task_group()) != nullptr;
+      if (!turns_->paces() && (!has_group || !turns_->goes_back(item))) continue;
+
       const bool has_failed = fleets::has_failed(run_.view_of(alloc));
-      result.destructive.push_back({{item, has_failed ? model::kAllocGoesBack : model::kAllocUpdating, {}, {}},
-                                    {.group = alloc.task_group(), .name = alloc.name(), .previous = item, .old_job = &target}});
-      prepared_.insert(alloc.id());
+      if (!has_group) {
+        result.stop.push_back({item, has_failed ? model::kAllocGoesBack : model::kAllocOfRemovedGroup, {}, {}});
+      } else if (!has_failed && model::update_kind(*item.job, target, alloc.task_group()) != model::UpdateKind::kDestructive) {
+        result.in_place.push_back(item);
+      } else {
+        result.destructive.push_back({{item, has_failed ? model::kAllocGoesBack : model::kAllocUpdating, {}, {}},
+                                      {.group = alloc.task_group(), .name = alloc.name(), .previous = item, .old_job = &target}});
+      }
     }
+  }
+
+  // A second update of an allocation in the plan would undo the first.
+  void give_orders(const AllocSet& allocs, ReconcileResult& result) {
+    std::set<std::string> written = leaving_allocs(result);
+    for (const JobAlloc& item : result.in_place) written.insert(item.alloc->id());
+
+    for (const JobAlloc& item : allocs) {
+      if (model::terminal(*item.alloc) || written.contains(item.alloc->id()) || !is_on_open_node(item)) continue;
+      const bool is_written = turns_->holds(item) ? turns_->give_order(item)
+                                                  : &turns_->target_of(item) != run_.job && withdraw_order(run_, item);
+      if (is_written) written.insert(item.alloc->id());
+    }
+    std::erase_if(result.reconnect_updates, [&](const schema::Allocation& one) { return written.contains(one.id()); });
   }
 
   AllocSet handing_over(const AllocSet& allocs) {
@@ -125,7 +207,7 @@ class GenericRun {
   // What the alloc needs to come under the new job, its node included.
   model::UpdateKind judge(const JobAlloc& item, const schema::TaskGroup& group) {
     const schema::Job& job = *run_.job;
-    if (&turns_->target_of(item) != &job) return model::UpdateKind::kNone;
+    if (&turns_->target_of(item) != &job || turns_->holds(item)) return model::UpdateKind::kNone;
     if (item.job->job_modify_index() == job.job_modify_index() && item.job->create_index() == job.create_index() &&
         item.job->version() == job.version()) {
       return model::UpdateKind::kNone;
@@ -152,7 +234,9 @@ class GenericRun {
     std::set<std::string> written;
     std::erase_if(result.destructive, [&](const DestructiveAsk& ask) {
       const JobAlloc& item = ask.stop.alloc;
-      const UpdateTurn turn = update_turn(run_, item, *run_.job, *run_.group_of(*run_.job, ask.place.group));
+      const bool is_decided = ask.place.old_job != nullptr || turns_->is_due(item);
+      const UpdateTurn turn =
+          is_decided ? UpdateTurn::kPrepared : update_turn(run_, item, *run_.job, *run_.group_of(*run_.job, ask.place.group));
       if (turn == UpdateTurn::kPrepared) prepared_.insert(item.alloc->id());
       if (needs_order(turn)) ask_to_prepare(run_, item, run_.job->version());
       if (needs_order(turn) || replaces_now(turn)) written.insert(item.alloc->id());
@@ -179,6 +263,7 @@ class GenericRun {
     for (const DestructiveAsk& ask : result.destructive) place_destructive(ask);
     if (run_.job == nullptr || model::instance_count(*run_.job) == 1) put_homes_first(result.place);
     for (const PlacementAsk& ask : result.place) place(ask);
+    move_as_ordered(result);
     for (const auto& [group, count] : queued_) (*run_.out.eval.mutable_queued_allocations())[group] = count;
     if (result.new_deployment) *run_.out.plan.mutable_deployment() = std::move(result.deployment);
     for (auto& update : result.deployment_updates) *run_.out.plan.add_deployment_updates() = std::move(update);
@@ -203,7 +288,9 @@ class GenericRun {
     update.set_eval_id(run_.eval.id());
     model::withdraw_order(update);
     update.set_modify_time(run_.options.now.unix_ns);
-    if (update.deployment_id() != deployment_id_) {
+    if (const schema::Job& target = turns_->target_of(item); &target != run_.job) {
+      *update.mutable_job() = target;
+    } else if (update.deployment_id() != deployment_id_) {
       update.set_deployment_id(deployment_id_);
       // Its health has to be earned again.
       update.clear_deployment_status();
@@ -254,7 +341,7 @@ class GenericRun {
     else run_.fail_group(group, why);
   }
 
-  bool place(const PlacementAsk& ask) {
+  bool place(const PlacementAsk& ask, std::optional<uint32_t> target = {}) {
     if (full_.contains(ask.group)) {
       run_.coalesce(ask.group);
       return false;
@@ -271,6 +358,7 @@ class GenericRun {
     GroupTable& table = run_.table(job, group);
     GroupTable::Request request = request_of(ask, group);
     if (const auto node = volumes::find_node(run_.snapshot, home.node_id)) request.preferred = node->ordinal();
+    if (target) request.preferred = target;
     if (home.binding || !home.outdated.empty()) request.home = &home;
 
     auto chosen = table.select(request, run_.rng);
@@ -321,6 +409,64 @@ class GenericRun {
     // No room for the new one: the old one goes on.
     run_.undo_stop(old);
     if (ordinal) run_.touch(*ordinal, old.task_group(), counted);
+  }
+
+  // Carries out a rebalance's orders. They were given for a job at rest, so any other change goes instead of them.
+  void move_as_ordered(ReconcileResult& result) {
+    if (run_.job == nullptr || !run_.plan.empty()) return;
+    const auto orders = tables::kMoveOrders.find(run_.snapshot, state::job_key(run_.job->namespace_(), run_.job->id()));
+    if (!orders) return;
+
+    for (const schema::RebalanceMove& move : orders->moves()) {
+      const auto target = volumes::find_node(run_.snapshot, move.to_node_id());
+      const AllocSet moving = allocs_to_move(move);
+      if (!target || moving.empty() || !stop_for_move(move, moving, *target)) continue;
+
+      // The stops must not be committed if another plan has taken the room.
+      run_.out.plan.set_all_at_once(true);
+      for (const JobAlloc& item : moving) {
+        const std::string& group = item.alloc->task_group();
+        ++queued_[group];
+        result.desired[group].set_migrate(result.desired[group].migrate() + 1);
+        place({.group = group, .name = item.alloc->name(), .previous = item}, target->ordinal());
+      }
+    }
+  }
+
+  // Empty if the order is carried out or outdated.
+  AllocSet allocs_to_move(const schema::RebalanceMove& move) const {
+    if (move.job_modify_index() != run_.job->job_modify_index()) return {};
+
+    AllocSet moving;
+    for (const std::string& id : move.alloc_ids()) {
+      const JobAlloc* item = run_.member(id);
+      if (item == nullptr || model::terminal(*item->alloc) || run_.failed(item->alloc->task_group())) return {};
+      moving.push_back(*item);
+    }
+    return moving;
+  }
+
+  // Stops the allocations only if their replacements fit on the target.
+  bool stop_for_move(const schema::RebalanceMove& move, const AllocSet& moving, const state::NodeView& target) {
+    const auto source = volumes::find_node(run_.snapshot, move.from_node_id());
+    if (!source) return false;
+    for (const JobAlloc& item : moving) {
+      run_.stop({item, model::kAllocMigrating, {}, {}});
+      run_.touch(source->ordinal(), item.alloc->task_group(), -1);
+    }
+    if (move.group().empty() ? together_.move_to(move.name(), target) : fits_on(move, target)) return true;
+
+    for (const JobAlloc& item : std::views::reverse(moving)) {
+      run_.undo_stop(*item.alloc);
+      run_.touch(source->ordinal(), item.alloc->task_group(), 1);
+    }
+    return false;
+  }
+
+  bool fits_on(const schema::RebalanceMove& move, const state::NodeView& target) {
+    GroupTable& table = run_.table(*run_.job, *run_.group_of(*run_.job, move.group()));
+    const auto chosen = table.select_on(target.ordinal(), {.alloc_name = move.name()}, run_.rng);
+    return chosen && !run_.over_quota(*chosen);
   }
 
   EvalRun& run_;

@@ -87,6 +87,10 @@ class GroupTable {
     return ordinal < positions_.size() && positions_[ordinal] != CandidateTable::kNone;
   }
   const CandidateTable& candidates() const { return table_; }
+  // From -1 to 1. Requires that the group has affinities.
+  double affinity_on(uint32_t ordinal);
+  // False if the node is feasible, but distinct_hosts or distinct_property forbids one more allocation there.
+  bool is_distinct_on(uint32_t ordinal) const { return !knows(ordinal) || distinct_refusal(positions_[ordinal]).empty(); }
 
  private:
   struct Property {
@@ -112,7 +116,6 @@ class GroupTable {
   uint32_t bucket_of(uint32_t ordinal);
   double cpu_ask_on(uint32_t ordinal);
   Candidate candidate_of(uint32_t ordinal);
-  double affinity_on(uint32_t ordinal);
 
   // Everything that the columns do not know; the refusal in metrics' words, or empty and `out` filled.
   std::string assign(uint32_t ordinal, const Request& request, Rng& rng, NodeLedger* ledger, Chosen& out);

@@ -14,12 +14,6 @@ namespace {
 // Each candidate costs a table of all nodes.
 constexpr size_t kMaxMovableCandidates = 64;
 
-bool has_no_local_data(const schema::Job& job, const schema::TaskGroup& group) {
-  const auto ties = [&](const model::GroupData& data) { return data.writable && model::is_lasting(job, group, data); };
-  const auto is_csi = [](const auto& entry) { return entry.second.type() == "csi"; };
-  return std::ranges::none_of(model::group_data(group), ties) && std::ranges::none_of(group.volumes(), is_csi);
-}
-
 // Tries out where allocations would go if they left one node. Each takes its room from those after it.
 class TrialMoves {
  public:
@@ -73,6 +67,12 @@ class TrialMoves {
 };
 
 }  // namespace
+
+bool has_no_local_data(const schema::Job& job, const schema::TaskGroup& group) {
+  const auto ties = [&](const model::GroupData& data) { return data.writable && model::is_lasting(job, group, data); };
+  const auto is_csi = [](const auto& entry) { return entry.second.type() == "csi"; };
+  return std::ranges::none_of(model::group_data(group), ties) && std::ranges::none_of(group.volumes(), is_csi);
+}
 
 std::optional<Chosen> make_room_at_home(EvalRun& run, GroupTable& table, GroupTable::Request request) {
   if (!request.preferred || !table.knows(*request.preferred)) return std::nullopt;

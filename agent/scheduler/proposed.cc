@@ -39,6 +39,16 @@ void Proposed::place(uint32_t ordinal, const schema::Allocation& alloc, const Cl
   ++delta.ledger->allocs;
 }
 
+void Proposed::undo_place(uint32_t ordinal, const schema::Allocation& alloc, const Cluster::Room& takes) {
+  Delta& delta = deltas_[ordinal];
+  delta.cpu -= takes.cpu;
+  delta.memory -= takes.memory;
+  delta.disk -= takes.disk;
+  delta.ledger.reset();
+  std::erase(delta.placed, &alloc);
+  std::erase(all_placed_, &alloc);
+}
+
 Cluster::Room Proposed::used(uint32_t ordinal) const {
   Cluster::Room room = cluster_.used(ordinal);
   const auto it = deltas_.find(ordinal);

@@ -37,6 +37,7 @@ class Proposed {
 
   // The plan places an alloc. `alloc` must outlive this.
   void place(uint32_t ordinal, const schema::Allocation& alloc, const Cluster::Room& takes);
+  void undo_place(uint32_t ordinal, const schema::Allocation& alloc, const Cluster::Room& takes);
 
   Cluster::Room used(uint32_t ordinal) const;
 

@@ -67,27 +67,30 @@ bool is_on_several_nodes(const AllocSet& members) {
 
 }  // namespace
 
+schema::TaskGroup whole_instance(const schema::Job& job) {
+  schema::TaskGroup whole;
+  whole.set_name(std::string("\0together", 9));
+  whole.set_count(static_cast<int64_t>(model::instance_count(job)));
+  for (const schema::TaskGroup& group : job.task_groups()) {
+    whole.mutable_affinities()->MergeFrom(group.affinities());
+    whole.mutable_spreads()->MergeFrom(group.spreads());
+    for (const schema::Constraint& one : group.constraints()) {
+      if (one.operand() == model::kDistinctHosts || one.operand() == model::kDistinctProperty)
+        *whole.add_constraints() = one;
+    }
+
+    const uint64_t count = model::count_per_instance(job, group);
+    for (uint64_t i = 0; i < count; ++i)
+      add_to_whole(group, count == 1 ? group.name() + "." : std::format("{}[{}].", group.name(), i), whole);
+  }
+  return whole;
+}
+
 Together::Together(EvalRun& run)
     : run_(run), active_(!model::job_stopped(run.job) && model::stays_together(*run.job)) {}
 
-// One group that asks for all that an instance needs. GroupAsk adds the constraints of the job's groups.
 const schema::TaskGroup& Together::whole() {
-  if (whole_) return *whole_;
-
-  whole_.emplace().set_name(std::string("\0together", 9));
-  whole_->set_count(static_cast<int64_t>(model::instance_count(*run_.job)));
-  for (const schema::TaskGroup& group : run_.job->task_groups()) {
-    whole_->mutable_affinities()->MergeFrom(group.affinities());
-    whole_->mutable_spreads()->MergeFrom(group.spreads());
-    for (const schema::Constraint& one : group.constraints()) {
-      if (one.operand() == model::kDistinctHosts || one.operand() == model::kDistinctProperty)
-        *whole_->add_constraints() = one;
-    }
-
-    const uint64_t count = model::count_per_instance(*run_.job, group);
-    for (uint64_t i = 0; i < count; ++i)
-      add_to_whole(group, count == 1 ? group.name() + "." : std::format("{}[{}].", group.name(), i), *whole_);
-  }
+  if (!whole_) whole_ = whole_instance(*run_.job);
   return *whole_;
 }
 
@@ -113,7 +116,12 @@ const HomeRule& Together::data_rule(uint64_t index) {
 void Together::find_members(const AllocSet& allocs, const ReconcileResult& result) {
   std::set<const schema::Allocation*> leaving;
   for (const StopAsk& ask : result.stop) leaving.insert(ask.alloc.alloc);
-  for (const DestructiveAsk& ask : result.destructive) instance_of(ask.place.name).asks = true;
+  for (const DestructiveAsk& ask : result.destructive) {
+    Instance& instance = instance_of(ask.place.name);
+    instance.asks = true;
+    // A device goes back in its place, also if all its groups have failed.
+    if (ask.place.old_job != nullptr) instance.preferred = ask.stop.alloc.alloc->node_id();
+  }
 
   for (const PlacementAsk& ask : result.place) {
     Instance& instance = instance_of(ask.name);
@@ -266,6 +274,19 @@ std::optional<schema::AllocMetric> Together::bind(std::string_view alloc_name, H
   rule.node_id = node_id;
   rule.binding = true;
   return std::nullopt;
+}
+
+bool Together::move_to(std::string_view alloc_name, const state::NodeView& node) {
+  Instance& instance = instance_of(alloc_name);
+  instance.preferred = node.id().text();
+
+  schema::AllocMetric unused;
+  const std::optional<Chosen> chosen = choose(model::instance_of_alloc(*run_.job, alloc_name), unused);
+  if (!chosen || chosen->ordinal != node.ordinal() || !chosen->victims.empty() || run_.over_quota(*chosen))
+    return false;
+
+  instance.node_id = instance.preferred;
+  return true;
 }
 
 // A copy that a failover or a restore has filled may be from before the completion.

@@ -21,6 +21,9 @@
 // It is pure, and does nothing for other jobs.
 namespace steppe::scheduler {
 
+// One group that asks for all that an instance needs. GroupAsk adds the constraints of the job's groups.
+schema::TaskGroup whole_instance(const schema::Job& job);
+
 class Together {
  public:
   explicit Together(EvalRun& run);
@@ -31,6 +34,9 @@ class Together {
   // Makes `rule`, the allocation's own, bind it to the node of its instance. It chooses that node at the first call for
   // the instance, and returns why there is none. It frees the run's tables.
   std::optional<schema::AllocMetric> bind(std::string_view alloc_name, HomeRule& rule);
+
+  // Makes bind() choose this node for the instance, and returns true, if all of it fits there.
+  bool move_to(std::string_view alloc_name, const state::NodeView& node);
 
   // Gives `alloc` the task states of its predecessor if that has completed this version, and the data has come along.
   void hand_on_completion(const schema::TaskGroup& group, schema::Allocation& alloc) const;

@@ -7,6 +7,7 @@
 #include "agent/cli/core/command.h"
 #include "agent/cli/core/input_file.h"
 #include "agent/cli/operator/cluster_settings.h"
+#include "agent/cli/rollout/rebalance_command.h"
 #include "agent/cli/rollout/rollout_settings.h"
 #include "agent/cli/rollout/rollout_view.h"
 #include "agent/schema/codec.h"
@@ -81,11 +82,13 @@ io::Task<int> follow_rollout(Context& context, std::string id) {
       if (rollout.awaits_edge() && (rollout.turning_back() || rollout.nodes().contains("done"))) {
         context.ui().line("\n" + show_rollout(reply, context.now_ns(), Detail::kShort));
         context.ui().line("\nThe rollout stays open. The remaining edge nodes take their turn when they can.");
+        co_await follow_rebalance_of(context, id);
         if (!rollout.turning_back()) co_await tell_of_finalize(context);
         co_return rollout.turning_back() ? 2 : 0;
       }
       if (rollout.status() != "running" && !anybody_has_a_turn(reply)) {
         context.ui().line("\n" + show_rollout(reply, context.now_ns(), Detail::kShort));
+        co_await follow_rebalance_of(context, id);
         if (rollout.status() == "complete") co_await tell_of_finalize(context);
         co_return rollout.status() == "complete" ? 0 : 2;
       }
@@ -105,11 +108,10 @@ io::Task<int> rollout_plan(Context& context, const Flags& flags) {
   co_return 0;
 }
 
-io::Task<int> rollout_start(Context& context, const Flags& flags) {
-  const Result<schema::RolloutStartRequest> request = rollout_request(flags);
-  if (!request.ok()) co_return usage(context, request.error().message());
+io::Task<int> begin_rollout(Context& context, const Flags& flags, std::string path,
+                            const google::protobuf::Message& request) {
   schema::RolloutReply reply;
-  const Result<> done = co_await context.put_into("/v1/rollouts", {}, *request, &reply);
+  const Result<> done = co_await context.put_into(path, {}, request, &reply);
   if (!done.ok()) co_return fail(context, "starting the rollout", done.error());
   if (flags.on("json")) co_return print_json(context, reply);
   const schema::Rollout& rollout = reply.rollout();
@@ -118,6 +120,18 @@ io::Task<int> rollout_start(Context& context, const Flags& flags) {
                             short_id(rollout.id(), false), rollout.version(), node_counts_text(rollout))));
   if (flags.on("detach")) co_return 0;
   co_return co_await follow_rollout(context, rollout.id());
+}
+
+io::Task<int> rollout_start(Context& context, const Flags& flags) {
+  const Result<schema::RolloutStartRequest> request = rollout_request(flags);
+  if (!request.ok()) co_return usage(context, request.error().message());
+  co_return co_await begin_rollout(context, flags, "/v1/rollouts", *request);
+}
+
+io::Task<int> rollout_catch_up(Context& context, const Flags& flags) {
+  schema::RolloutCatchUpRequest request;
+  request.mutable_nodes()->Assign(flags.words().begin(), flags.words().end());
+  co_return co_await begin_rollout(context, flags, "/v1/rollouts/catch-up", request);
 }
 
 std::string rollout_path(const Flags& flags) {
@@ -211,6 +225,11 @@ std::vector<Command> rollout_commands() {
        "end it: turns that have begun are finished",
        {{"revert", kSwitch, "and take the nodes that are done back to the image they had"}},
        rollout_change},
+      {"rollout catch-up",
+       "[<node>...]",
+       "repeat the last complete one for machines that have missed it",
+       {json, {"detach", kSwitch, "return at once"}},
+       rollout_catch_up},
       {"rollout history", "", "list rollouts", {json, verbose}, rollout_history},
       {"rollout machines", "", "list machines with their images and hardware", {json, verbose}, rollout_machines},
       {"rollout pause", "[rollout]", "begin no further turns", {}, rollout_change},

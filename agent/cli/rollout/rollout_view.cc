@@ -63,6 +63,8 @@ std::string show_rollout(const schema::RolloutReply& reply, int64_t now_ns, Deta
                          {"Nodes", node_counts_text(rollout)},
                          {"Started", age(rollout.create_time(), now_ns, detail == Detail::kAll)}};
   if (!rollout.profiles().empty()) about[1] = {"Delivers", rollout.version()};
+  if (!rollout.catches_up_with().empty())
+    about.push_back({"Repeats", short_id(rollout.catches_up_with(), detail == Detail::kAll)});
   if (rollout.end_time() != 0) about.push_back({"Took", seconds_between(rollout.create_time(), rollout.end_time())});
   if (rollout.spec().waves_size() > 1)
     about.push_back({"Wave", std::format("{} of {}", rollout.wave() + 1, rollout.spec().waves_size())});

@@ -18,6 +18,7 @@
 #include "agent/server/membership/raft_endpoint.h"
 #include "agent/server/membership/snapshot_endpoint.h"
 #include "agent/server/membership/snapshot_file.h"
+#include "agent/server/rebalance/rebalancer.h"
 #include "agent/server/restarts/restarter.h"
 #include "agent/server/rights/denial_reporter.h"
 #include "agent/server/snapshots/scheduled_snapshots.h"
@@ -57,6 +58,7 @@ class AssembledServer final : public WholeServer {
     conditions_.add_methods(dispatcher);
     notifier_.add_methods(dispatcher);
     restarter_.add_methods(dispatcher);
+    rebalancer_.add_methods(dispatcher);
     denials_.add_methods(dispatcher);
     ingress_.add_methods(dispatcher);
     addresses_.add_methods(dispatcher);
@@ -74,6 +76,7 @@ class AssembledServer final : public WholeServer {
     duties_.spawn(monitor_.run(stop));
     duties_.spawn(notifier_.run(stop));
     duties_.spawn(restarter_.run(stop));
+    duties_.spawn(rebalancer_.run(stop));
     duties_.spawn(denials_.run(stop));
     duties_.spawn(ingress_.run(stop));
     duties_.spawn(failures_.run(stop));
@@ -124,7 +127,7 @@ class AssembledServer final : public WholeServer {
                                         std::bind_front(capture_snapshot, std::ref(replica_))};
   server::BackupDuty backup_duty_{backup_context_};
   server::BackupEndpoint backups_{backup_context_, backup_duty_};
-  content::Service content_{core_, parts_.reach, parts_.dispatcher};
+  content::Service content_{core_, parts_.reach, parts_.nodes, parts_.dispatcher};
 
   conditions::Monitor monitor_{core_, [this] { return replica_.member_health(); }};
   conditions::ConditionEndpoint conditions_{core_, monitor_, std::bind_front(predict_node_loss, std::ref(replica_))};
@@ -132,6 +135,7 @@ class AssembledServer final : public WholeServer {
                                     std::bind_front(notifications::send_post, std::ref(core_.loop),
                                                     std::ref(parts_.network), std::ref(core_.rng), core_.find_service)};
   restarts::Restarter restarter_{core_, parts_.nodes};
+  rebalance::Rebalancer rebalancer_{core_};
   rights::DenialReporter denials_{core_, parts_.nodes};
   addresses::AddressEndpoint addresses_{core_, parts_.nodes};
   ingress::RouteKeeper ingress_{core_, parts_.nodes, parts_.network};

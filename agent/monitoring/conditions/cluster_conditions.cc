@@ -11,6 +11,7 @@
 #include "agent/monitoring/conditions/hardware_conditions.h"
 #include "agent/monitoring/conditions/link_conditions.h"
 #include "agent/monitoring/conditions/volume_conditions.h"
+#include "agent/os/rollout/behind.h"
 #include "agent/os/rollout/profile_rows.h"
 #include "agent/os/rollout/rows.h"
 #include "agent/schema/node.pb.h"
@@ -20,6 +21,7 @@
 #include "agent/server/keyring/members.h"
 #include "agent/server/nodes/absent_nodes.h"
 #include "agent/server/snapshots/backup_state.h"
+#include "agent/state/settings/cluster_settings.h"
 #include "agent/state/settings/cluster_versions.h"
 #include "agent/state/tables/tables.h"
 #include "init/base/text.h"
@@ -29,6 +31,8 @@ namespace {
 
 constexpr Duration kPlannedDowntime = std::chrono::minutes(10);  // of a node that was drained first
 constexpr Duration kCrashShown = std::chrono::hours(24);
+constexpr Duration kCatchUpStart = std::chrono::seconds(20);  // more than the period of the duty "catch-up"
+constexpr size_t kMachinesNamed = 8;
 constexpr const char* kCheckDownNode = "check its power, its network and its agent";
 
 std::string node_attribute(const schema::Node& node, std::string_view name) {
@@ -249,6 +253,57 @@ void examine_upgrade(const state::Snapshot& snapshot, Findings& out) {
            "if you will not go back to the earlier release, run " + Advice(CommandLine("operator cluster finalize"))});
 }
 
+Advice advise_on_machine_behind(const state::Snapshot& snapshot, const schema::Rollout& baseline,
+                                const rollout::MachineBehind& machine) {
+  using enum rollout::MachineBehind::Standing;
+  Advice catch_up = CommandLine("rollout catch-up").operand(machine.name);
+  if (!machine.refused.empty()) {
+    const Advice forgive = CommandLine("machine forgive")
+                               .option("-node", machine.node_id.substr(0, 8))
+                               .operand(machine.refused.substr(0, 12));
+    catch_up = forgive + " and " + catch_up;
+  }
+
+  switch (machine.standing) {
+    case kOnRequest: return "to update it, run " + catch_up;
+    case kTakenBack: return "it stays there until you run " + catch_up;
+    case kUnfit: return "correct that, and run " + catch_up;
+    case kImageGone: return "run " + Advice(CommandLine("image publish").placeholder("FILE")) + " and " + catch_up;
+    case kNetworkBoot:
+      return "offer that version by " + Advice(CommandLine("netboot enable").placeholder("IMAGE")) + ", and reboot it";
+    case kDue: break;
+  }
+
+  const Advice all = CommandLine("rollout catch-up");
+  if (!cluster_settings::kCatchUp.is_on(snapshot))
+    return "run " + all + "; " + CommandLine("cluster settings catch-up=on") + " makes that automatic";
+  if (rollout::open_rollout(snapshot)) return "the cluster runs " + all + " when the open rollout has ended";
+
+  const std::string& window = baseline.spec().window();
+  return "the cluster runs " + all + (window.empty() ? " by itself" : " in that rollout's window, " + as_prose(window));
+}
+
+// `alike` have the same standing. The first is the example.
+void add_machines_behind(const state::Snapshot& snapshot, const schema::Rollout& baseline,
+                         const std::vector<rollout::MachineBehind>& alike, Findings& out) {
+  using enum rollout::MachineBehind::Standing;
+  const rollout::MachineBehind& first = alike.front();
+  std::string cause =
+      std::format("machine {} runs {}, and is behind the rollout of {}", first.name, first.version, baseline.version());
+  if (!first.reason.empty()) cause += ": " + first.reason;
+
+  std::vector<std::string> others;
+  for (size_t i = 1; i < std::min(alike.size(), kMachinesNamed); ++i) others.push_back(alike[i].name);
+  if (!others.empty()) cause += ". Also behind: " + join(others, ", ");
+  if (alike.size() > kMachinesNamed) cause += std::format(" and {} more", alike.size() - kMachinesNamed);
+
+  Finding& finding = out.add(first.standing == kTakenBack ? kMachineTakenBack : kMachineBehind,
+                             std::format("{}/{}", baseline.id(), std::to_underlying(first.standing)),
+                             {cause, advise_on_machine_behind(snapshot, baseline, first)});
+  finding.condition.set_count(std::ssize(alike));
+  if (first.standing == kDue && cluster_settings::kCatchUp.is_on(snapshot)) finding.hold = kCatchUpStart;
+}
+
 }  // namespace
 
 Findings examine_node(const state::Snapshot& snapshot, const Subject& subject, const std::optional<NodeMember>& owner,
@@ -321,6 +376,18 @@ Findings examine_cluster(const state::Snapshot& snapshot, const std::vector<serv
     out.add(kRolloutPaused, "",
             {std::format("the rollout of version {} is paused: {}", open->version(), open->status_description()),
              "see " + steps::rollout_status() + ", then resume, abort or revert it"});
+  }
+  return out;
+}
+
+Findings examine_machines_behind(const state::Snapshot& snapshot) {
+  Findings out{{}, "cluster"};
+  for (const rollout::Stragglers& group : rollout::find_stragglers(snapshot)) {
+    std::map<rollout::MachineBehind::Standing, std::vector<rollout::MachineBehind>> by_standing;
+    for (const rollout::MachineBehind& machine : group.machines) {
+      if (!machine.in_open_rollout) by_standing[machine.standing].push_back(machine);
+    }
+    for (const auto& [standing, alike] : by_standing) add_machines_behind(snapshot, group.baseline, alike, out);
   }
   return out;
 }

@@ -25,6 +25,9 @@ Findings examine_node(const state::Snapshot& snapshot, const Subject& subject, c
 Findings examine_cluster(const state::Snapshot& snapshot, const std::vector<server::MemberHealth>& members,
                          const std::vector<server::ExpiringCertificate>& certificates, WallTime now);
 
+// The cluster's conditions about machines that have missed a rollout. It reads a row for each machine.
+Findings examine_machines_behind(const state::Snapshot& snapshot);
+
 void examine_elections(const server::ElectionHistory& elections, MonoTime now, Findings& out);
 
 }  // namespace steppe::conditions

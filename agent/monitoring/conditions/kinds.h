@@ -95,6 +95,7 @@ inline constexpr Kind kAgentRefused{"agent-refused", kWarning};
 inline constexpr Kind kProfileFailed{"profile-failed", kWarning};
 inline constexpr Kind kRolloutPaused{"rollout-paused", kWarning};
 inline constexpr Kind kMachineBehind{"machine-behind", kWarning};
+inline constexpr Kind kMachineTakenBack{"machine-taken-back", kInfo};
 inline constexpr Kind kCertificateExpiring{"certificate-expiring", kWarning};
 inline constexpr Kind kChannelFailing{"channel-failing", kWarning, std::chrono::minutes(10)};
 inline constexpr Kind kLogsFailing{"logs-failing", kWarning, std::chrono::seconds(40)};
@@ -141,6 +142,6 @@ inline constexpr Kind kKinds[] = {kServiceDown,      kCheckFailing,     kService
                                   kLeaderUnstable,   kInstancesMissing, kPortReserved,        kVariableWithheld,
                                   kUpgradeNotFinal,  kServerDiskSlow,   kServerStarved,       kAddressUnanswered,
                                   kAddressConflict,  kRouteUnreachable, kRouteDegraded,       kLoginBypassed,
-                                  kMachineBehind,    kScheduleIgnored};
+                                  kMachineBehind,    kScheduleIgnored,  kMachineTakenBack};
 
 }  // namespace steppe::conditions

@@ -167,6 +167,9 @@ io::Task<Result<>> Monitor::examine_marked(std::stop_token stop) {
 
 void Monitor::Survey::update(const state::Snapshot& snapshot, const server::Changes& changes, WallTime now) {
   content.update(snapshot, changes);
+  if (changes.has_keys(tables::kMachines) || changes.has_keys(tables::kRollouts) || changes.has_keys(tables::kImages) ||
+      changes.has_keys(tables::kRolloutSettings))
+    machines_behind = examine_machines_behind(snapshot);
 
   if (changes.has_keys(tables::kCatalogSettings)) names_index.reset();
   for (const std::string& key : changes.keys(state::Table::kJobs)) {
@@ -184,6 +187,7 @@ void Monitor::Survey::update(const state::Snapshot& snapshot, const server::Chan
 void Monitor::Survey::refresh(const state::Snapshot& snapshot, WallTime now) {
   certificates = server::expiring_certificates(snapshot, now);
   channel_problem = rollout::describe_channel(snapshot, now).problem();
+  machines_behind = examine_machines_behind(snapshot);
   has_unpinned_tags = conditions::has_unpinned_tags(snapshot);
 }
 
@@ -214,6 +218,7 @@ void Monitor::update_cluster() {
   const std::vector<server::MemberHealth> members = members_();
   Findings findings = examine_cluster(snapshot, members, survey_.certificates, wall);
   examine_elections(elections_, now, findings);
+  findings.found.insert(survey_.machines_behind.found.begin(), survey_.machines_behind.found.end());
   examine_home_settings(snapshot, findings);
   if (survey_.has_unpinned_tags) examine_image_settings(snapshot, findings);
   examine_standby_settings(snapshot, findings);

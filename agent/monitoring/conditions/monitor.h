@@ -54,6 +54,7 @@ class Monitor {
 
     std::vector<server::ExpiringCertificate> certificates;
     std::string channel_problem;
+    Findings machines_behind;
     bool has_unpinned_tags = false;
     MissingContent content;
     server::HostNetworkJobs on_host;

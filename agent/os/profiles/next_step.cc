@@ -150,7 +150,8 @@ NextStep next_step(const Survey& survey) {
 
   std::set<std::string> in_rollout;
   if (open != rollouts.end() && open->profiles().empty()) {
-    if (!open->awaits_edge() || !channel_repeats(survey.snapshot(), *open)) return step;
+    const bool is_repeated = !open->catches_up_with().empty() || channel_repeats(survey.snapshot(), *open);
+    if (!open->awaits_edge() || !is_repeated) return step;
   } else if (open != rollouts.end()) {
     const Turns turns = rollout::stored_members(survey.snapshot(), open->id());
     if (is_outdated(survey, *open, turns)) step.outdated = open->id();

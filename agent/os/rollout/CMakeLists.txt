@@ -2,7 +2,7 @@
 steppe_room(agent/os/rollout
   ROOMS agent/volumes/sets agent/ingress agent/scheduler/leaving
         agent/fleets
-        agent/state/edge
+        agent/state/edge agent/state/settings agent/server/rebalance
         agent/server/keyring agent/server/services agent/volumes
         init/base init/io init/upgrade init/upgrade/verify agent/schema agent/model agent/state agent/scheduler
         agent/endpoint agent/raft agent/os/images agent/server agent/server/core agent/server/membership agent/server/nodes

@@ -14,6 +14,9 @@
 #include "agent/server/core/item_batch.h"
 #include "agent/server/membership/raft_endpoint.h"
 #include "agent/server/nodes/node_holds.h"
+#include "agent/server/rebalance/move_rules.h"
+#include "agent/state/edge/edge_nodes.h"
+#include "agent/state/settings/cluster_settings.h"
 #include "agent/state/tables/tables.h"
 
 namespace steppe::rollout {
@@ -87,6 +90,30 @@ schema::ImageShare new_share(const schema::Rollout& rollout, Rng& rng) {
   share.mutable_key()->resize(kShareKeyBytes);
   rng.fill(std::as_writable_bytes(std::span(*share.mutable_key())));
   return share;
+}
+
+// The request is stored with the rollout's end, so that no change of leader loses it. Edge nodes are not waited for.
+void request_rebalance(const state::Snapshot& snapshot, const Rules& rules, WallTime now, server::ItemBatch& command) {
+  const schema::Rollout& rollout = rules.rollout();
+  if ((rollout.status() != "complete" && !rollout.awaits_edge()) || rollout.turning_back()) return;
+
+  const schema::RolloutSpec& spec = rollout.spec();
+  const bool is_wanted = spec.has_rebalance() ? spec.rebalance() : cluster_settings::kRolloutRebalance.is_on(snapshot);
+  const schema::Rebalance latest = tables::kRebalance.find_or_new(snapshot, rebalance::kLatestRow).row;
+  const auto was_drained_since = [&](const Member& member) {
+    if (member.phase != Phase::kDone || member.row.live()) return false;
+    const auto node = snapshot.node(node_of_member(member));
+    return node && !state::is_edge(*node) && member.row.modify_time() > latest.create_time();
+  };
+  if (!is_wanted || latest.rollout_id() == rollout.id() || std::ranges::none_of(rules.members(), was_drained_since))
+    return;
+
+  schema::Rebalance request;
+  request.set_id(rollout.id());
+  request.set_rollout_id(rollout.id());
+  request.set_status(rebalance::kPlanning);
+  request.set_create_time(now.unix_ns);
+  command.put(tables::kRebalance, rebalance::kLatestRow, request);
 }
 
 }  // namespace
@@ -241,6 +268,7 @@ io::Task<Outcome<>> Conductor::store(const Step& step) {
   do {
     server::ItemBatch command;
     command.put(tables::kRollouts, rollout.id(), rollout).if_index(stored_at_);
+    request_rebalance(core_.store.snapshot(), *rules_, core_.loop.wall(), command);
     for (size_t bytes = 0; next != step.members.end() && bytes < server::kMaxCommand.count / 2; ++next) {
       const schema::RolloutNode& row = rules_->members()[*next].row;
       const int first = command.size();

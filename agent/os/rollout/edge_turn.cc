@@ -123,9 +123,13 @@ Step Rules::give_way(const std::vector<schema::RolloutNode>& newer, Now now) {
   const auto is_taken = [&](size_t at) {
     return !rollout_.profiles().empty() || taken.contains(members_[at].row.node_id());
   };
-  if (!rollout_.awaits_edge() || !std::ranges::all_of(pending_, is_taken) || !std::ranges::all_of(aside_, is_taken))
-    return {};
+  const bool is_covered =
+      rollout_.awaits_edge() && std::ranges::all_of(pending_, is_taken) && std::ranges::all_of(aside_, is_taken);
+  const bool is_idle_catch_up = !rollout_.catches_up_with().empty() && rollout_.status() == "running" &&
+                                away_.empty() && !rollout_.turning_back();
+  if (!is_covered && !is_idle_catch_up) return {};
 
+  if (is_idle_catch_up) rollout_.set_superseded(true);
   now_ = now;
   const std::string why = "a newer rollout has taken it over";
   give_up_pending(why);

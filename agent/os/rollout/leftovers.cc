@@ -1,7 +1,9 @@
 #include "agent/os/rollout/leftovers.h"
 
+#include <algorithm>
 #include <set>
 
+#include "agent/os/rollout/behind.h"
 #include "agent/os/rollout/machines.h"
 #include "agent/os/rollout/profile_rows.h"
 #include "agent/os/rollout/rows.h"
@@ -31,13 +33,21 @@ Leftovers find_leftovers(const state::Snapshot& snapshot, WallTime now) {
   const auto node_of = [](const state::ItemView& row) { return NodeId::parse(row.id()).value_or(NodeId()); };
   Names images, keys, rollouts, cards, pinned;
   std::string open;
-  for (const schema::Rollout& rollout : stored_rollouts(snapshot)) {
-    if (is_open(rollout)) {
-      open = rollout.id();
+  const std::vector<schema::Rollout> history = stored_rollouts(snapshot), baselines = baselines_in(history);
+  const auto is_baseline = [&](const std::string& id) {
+    return std::ranges::contains(baselines, id, &schema::Rollout::id);
+  };
+  for (const schema::Rollout& rollout : history) {
+    if (is_open(rollout)) open = rollout.id();
+    const bool is_needed = is_open(rollout) || is_baseline(rollout.id());
+    if (is_needed) {
       images.insert(rollout.digest());
       images.insert(rollout.other_digests().begin(), rollout.other_digests().end());
     }
-    if (is_open(rollout) || rollouts.size() < kRolloutsKept) rollouts.insert(rollout.id());
+
+    const bool is_all_done = rollout.nodes_size() == 1 && rollout.nodes().contains("done");
+    const bool has_setback = is_baseline(rollout.catches_up_with()) && !is_all_done && !rollout.superseded();
+    if (is_needed || rollouts.size() < (has_setback ? 2 : 1) * kRolloutsKept) rollouts.insert(rollout.id());
   }
   const auto has_order = [&](std::string_view node_id) {
     schema::RolloutNode row;

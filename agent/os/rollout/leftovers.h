@@ -13,8 +13,9 @@ inline constexpr size_t kRolloutsKept = 50;
 inline constexpr Duration kUnusedImageKept = std::chrono::hours(24 * 7);
 
 // What nothing needs any more:
-//   images      that no slot and no open rollout names, kUnusedImageKept after they were published
-//   rollouts    beyond the newest kRolloutsKept, with their nodes
+//   images      that no slot, open rollout or baseline (behind.h) names, kUnusedImageKept after they were published
+//   rollouts    beyond the newest kRolloutsKept, with their nodes. Baselines stay, and as many again of their
+//               catch-ups that went wrong, so that those are not repeated
 //   reports, holds and certificates of machines that are no nodes any more
 //   holds and leases of a turn that is over, which a leader that died at the wrong moment leaves
 struct Leftovers {

@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/fleets/selector.h"
+#include "agent/os/rollout/behind.h"
 #include "agent/os/rollout/forecast.h"
 #include "agent/os/rollout/machines.h"
 #include "agent/os/rollout/rows.h"
@@ -145,6 +146,16 @@ io::Task<Outcome<>> RolloutEndpoint::start(const schema::RolloutStartRequest& re
   co_return Outcome<>();
 }
 
+io::Task<Outcome<>> RolloutEndpoint::catch_up(const schema::RolloutCatchUpRequest& request, const Call& call,
+                                              schema::RolloutReply& reply) {
+  const std::vector<std::string> nodes(request.nodes().begin(), request.nodes().end());
+  auto work = [&nodes, snapshot = core_.store.snapshot()] { return requested_catch_up(snapshot, nodes); };
+  STEPPE_CO_TRY(Selection selection, co_await io::run_blocking(core_.loop, std::move(work)));
+  STEPPE_CO_TRY(const std::string id, co_await conductor_.start(std::move(selection), call.deadline()));
+  STEPPE_CO_TRY_VOID(show_rollout(core_.store.snapshot(), id, reply));
+  co_return Outcome<>();
+}
+
 io::Task<Outcome<>> RolloutEndpoint::change(const schema::RolloutChangeRequest& request, const Call& call,
                                             schema::RolloutReply& reply) {
   STEPPE_CO_TRY(const schema::Rollout rollout, find_rollout(core_.store.snapshot(), request.rollout_id()));
@@ -185,6 +196,7 @@ void RolloutEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
   methods.add<Method::kRolloutMachines>(&RolloutEndpoint::machines);
   methods.add<Method::kRolloutPlan>(&RolloutEndpoint::plan);
   methods.add<Method::kRolloutStart>(&RolloutEndpoint::start);
+  methods.add<Method::kRolloutCatchUp>(&RolloutEndpoint::catch_up);
   methods.add<Method::kRolloutPause>(&RolloutEndpoint::change);
   methods.add<Method::kRolloutResume>(&RolloutEndpoint::change);
   methods.add<Method::kRolloutAbort>(&RolloutEndpoint::change);

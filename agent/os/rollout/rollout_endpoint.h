@@ -20,6 +20,7 @@ class RolloutEndpoint {
   Done machines(const schema::EmptyRequest& request, const Call& call, schema::MachineListReply& reply);
   Done plan(const schema::RolloutStartRequest& request, const Call& call, schema::RolloutPlanReply& reply);
   Done start(const schema::RolloutStartRequest& request, const Call& call, schema::RolloutReply& reply);
+  Done catch_up(const schema::RolloutCatchUpRequest& request, const Call& call, schema::RolloutReply& reply);
   Done change(const schema::RolloutChangeRequest& request, const Call& call, schema::RolloutReply& reply);
   Done get(const schema::RolloutRequest& request, const Call& call, schema::RolloutReply& reply);
   Done list(const schema::EmptyRequest& request, const Call& call, schema::RolloutListReply& reply);

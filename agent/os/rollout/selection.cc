@@ -177,6 +177,12 @@ endpoint::Outcome<Selection> select_nodes(const state::Snapshot& snapshot, schem
   STEPPE_TRY_VOID(complete_spec(spec));
   STEPPE_TRY_VOID(check_the_check_job(snapshot, spec));
   STEPPE_TRY(const std::vector<schema::Image> builds, find_images(snapshot, spec.image()));
+  return select_among(snapshot, std::move(spec), builds, nullptr);
+}
+
+endpoint::Outcome<Selection> select_among(const state::Snapshot& snapshot, schema::RolloutSpec spec,
+                                          const std::vector<schema::Image>& builds,
+                                          const std::set<std::string>* nodes) {
   const std::vector<schema::Profile> profiles = stored_profiles(snapshot);
   const std::vector<Layer> layers = target_layers(profiles);
 
@@ -185,7 +191,7 @@ endpoint::Outcome<Selection> select_nodes(const state::Snapshot& snapshot, schem
   std::vector<schema::RolloutNode> taking;
   int64_t current = 0;
   each_machine(snapshot, [&](const KnownMachine& machine) {
-    if (!selects(spec, machine)) return;
+    if (!selects(spec, machine) || (nodes != nullptr && !nodes->contains(machine.id))) return;
     const schema::Image& image = build_for(builds, machine.report);
     if (runs_image(machine.report, image)) {
       ++current;
@@ -202,7 +208,7 @@ endpoint::Outcome<Selection> select_nodes(const state::Snapshot& snapshot, schem
     (row.reason().empty() ? taking : out.nodes).push_back(std::move(row));
   });
 
-  const std::vector<KnownMachine> unreported = unreported_machines(snapshot, spec);
+  const auto unreported = nodes == nullptr ? unreported_machines(snapshot, spec) : std::vector<KnownMachine>();
   if (taking.empty() && out.nodes.empty() && !unreported.empty()) {
     return endpoint::Failure(400, Code::kExists,
                              std::format("{} has not yet reported its image, and no other machine needs this one: "

@@ -1,5 +1,6 @@
 #include "agent/os/rollout/service.h"
 
+#include "agent/os/rollout/catch_up.h"
 #include "agent/os/rollout/channel_follower.h"
 #include "agent/os/rollout/image_endpoint.h"
 #include "agent/os/rollout/rollout_endpoint.h"
@@ -8,12 +9,14 @@ namespace steppe::rollout {
 
 struct Service::Parts {
   Parts(server::Replica& replica, endpoint::Reach& reach, std::string directory)
-      : conductor(replica),
+      : core(replica.core()),
+        conductor(replica),
         rollouts(replica.core(), conductor),
         images(replica.core(), reach, std::move(directory)),
         channel(replica.core(), images, conductor),
         scope(replica.core().loop) {}
 
+  server::Core& core;
   Conductor conductor;
   RolloutEndpoint rollouts;
   ImageEndpoint images;
@@ -45,6 +48,7 @@ void Service::start() {
   parts_->scope.spawn(parts_->driver->run(parts_->scope.token()));
   parts_->scope.spawn(parts_->channel.run(parts_->scope.token()));
   parts_->scope.spawn(parts_->conductor.run(parts_->scope.token()));
+  parts_->scope.spawn(run_catch_ups(parts_->core, parts_->conductor, parts_->scope.token()));
   parts_->scope.spawn(parts_->images.keep_copies(parts_->scope.token()));
 }
 

@@ -59,7 +59,9 @@ std::vector<TableWatch> watches_of_fleets() {
       keys_of(Table::kAllocs).only_if(places_on_edge).changes_only(),
       keys_of(Table::kNodes).only_if(turns_node_to_edge).changes_only(),
       keys_of(Table::kClusterMeta),
+      keys_of(tables::kFleetSettings),
 
+      jobs_of(tables::kServices).changes_only(),
       jobs_of(Table::kJobs).changes_only(),
       jobs_of(Table::kAllocs).changes_only(),
       jobs_of(Table::kDeployments).changes_only(),
@@ -96,9 +98,10 @@ std::vector<TableWatch> watches_of_conditions() {
                                        tables::kIngressRoutes};
   for (const TableName& table : of_jobs) all.push_back(jobs_of(table).changes_only());
 
-  const std::vector<TableName> others{tables::kBackupSettings, tables::kAclPolicies, tables::kJobGrants,
-                                      tables::kIntentions,     tables::kContentTags, tables::kCertificateExpiries,
-                                      tables::kCatalogSettings};
+  const std::vector<TableName> others{tables::kBackupSettings,  tables::kAclPolicies,    tables::kJobGrants,
+                                      tables::kIntentions,      tables::kContentTags,    tables::kCertificateExpiries,
+                                      tables::kCatalogSettings, tables::kMachines,       tables::kRollouts,
+                                      tables::kImages,          tables::kRolloutSettings};
   for (const TableName& table : others) all.push_back(keys_of(table).changes_only());
   return all;
 }
