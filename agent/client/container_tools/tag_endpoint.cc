@@ -1,4 +1,5 @@
-// Tells the leader what a tag stands for. A node has the way to the registry, its mirrors and its credentials.
+// Tells the leader what a tag stands for, and fetches images for it. A node has the way to the registry, its mirrors
+// and its credentials.
 #include "agent/client/container_tools/container_tools.h"
 #include "agent/client/context/task_env.h"
 #include "agent/fetch/registry/image_puller.h"
@@ -68,9 +69,20 @@ io::Task<endpoint::Outcome<>> look_up_tag(ContainerTools& tools, const schema::T
   co_return endpoint::Outcome<>();
 }
 
+io::Task<endpoint::Outcome<>> keep_image(ContainerTools& tools, const schema::ImageKeepRequest& request,
+                                         const endpoint::Call& call, schema::ImageKeepReply& reply) {
+  STEPPE_CO_TRY(const drivers::ContainerConfig config, config_without_variables(request.task()));
+  const registry::ImagePuller::Keep keep{request.space(), request.architecture(), request.max_bytes()};
+  const Result<> kept = co_await tools.host.image_puller().keep_in_cluster(config, keep, call.deadline());
+  if (!kept.ok()) reply.set_failure(to_utf8(kept.error().message()));
+  co_return endpoint::Outcome<>();
+}
+
 }  // namespace
 
 void serve_tag_lookups(endpoint::Dispatcher& dispatcher, ContainerTools& tools) {
+  dispatcher.add<endpoint::Method::kClientContainersKeepImage>(tools.client.loop(),
+                                                               std::bind_front(keep_image, std::ref(tools)));
   dispatcher.add<endpoint::Method::kClientContainersLookUpTag>(tools.client.loop(),
                                                                std::bind_front(look_up_tag, std::ref(tools)));
 }

@@ -1,6 +1,7 @@
 #include "agent/client/task_hooks/image_hook.h"
 
 #include "agent/client/hooks/retry.h"
+#include "agent/fetch/digest_gone.h"
 #include "agent/model/image_pins.h"
 #include "agent/schema/alloc.pb.h"
 #include "drivers/api/container_config.h"
@@ -22,6 +23,9 @@ class ImageHook final : public TaskHook {
         .emit_event = [this](std::string text) { context_.task.emit_event(driver_message(std::move(text))); },
         .pinned_digest = model::pinned_digest(*input.task, input.container->config->image)};
     Result<NodeImages::Image> image = co_await images_.pull(request, std::move(stop));
+    cause_ = {};
+    if (!image.ok() && image.error().code() == registry::kDigestGone && !request.pinned_digest.empty())
+      cause_ = {TaskCause::Kind::kDigestGone, request.config.image};
     if (!image.ok()) co_return from_outside(image.error());
 
     HookOutput output{.container = input.container};
@@ -30,11 +34,14 @@ class ImageHook final : public TaskHook {
     co_return output;
   }
 
-  TaskEvent failure_event(const Error& error) const override { return driver_failure(error); }
+  TaskEvent failure_event(const Error& error) const override {
+    return event::with_cause(driver_failure(error), cause_);
+  }
 
  private:
   const TaskHookContext context_;
   NodeImages& images_;
+  TaskCause cause_;  // of the last failure
 };
 
 }  // namespace

@@ -12,6 +12,7 @@ using KeepRequest = schema::ContentKeepRequest;
 using KeepReply = schema::ContentKeepReply;
 
 constexpr Duration kKeepCallLimit = std::chrono::seconds(20), kProlongEvery = std::chrono::seconds(8);
+constexpr Duration kMaxWaitForManifest = std::chrono::seconds(20);
 constexpr int kMaxRounds = 3;
 
 Error own_way() { return {client::ClusterContent::kNotThroughCluster, "the servers do not keep it"}; }
@@ -42,8 +43,27 @@ io::Task<KeepReply> NodeContent::tell(const Wanted& wanted, KeepRequest request,
   co_return KeepReply();
 }
 
+// An edge node waits while another node fetches the file for the servers, since only their copy can come as a delta.
+// Half of its time is left for the registry.
+io::Task<Result<NodeContent::Turn>> NodeContent::await_keeper(const Wanted& wanted, io::Deadline deadline) {
+  const Duration half = (deadline.at - loop_.now()) / 2;
+  const MonoTime end = loop_.now() + (wanted.is_manifest ? std::min(half, kMaxWaitForManifest) : half);
+
+  io::Backoff backoff(loop_, rng_, {std::chrono::milliseconds(200), std::chrono::seconds(10)});
+  while (loop_.now() < end) {
+    const KeepReply reply = co_await tell(wanted, keep_step(KeepRequest::CLAIM, wanted.size), deadline);
+    if (reply.turn() == KeepReply::KEPT) co_return KeepReply::KEPT;
+
+    // A leader of the previous release gives any node the turn.
+    if (reply.turn() == KeepReply::YOURS) (void)co_await tell(wanted, keep_step(KeepRequest::RELEASE, 0), deadline);
+    if (reply.turn() != KeepReply::WAIT) break;
+    STEPPE_CO_TRY_VOID(co_await backoff.wait(deadline.stop));
+  }
+  co_return KeepReply::NOT_KEPT;
+}
+
 io::Task<Result<NodeContent::Turn>> NodeContent::await_turn(const Wanted& wanted, io::Deadline deadline) {
-  if (settings_.is_edge) co_return KeepReply::NOT_KEPT;
+  if (settings_.is_edge) co_return co_await await_keeper(wanted, std::move(deadline));
 
   io::Backoff backoff(loop_, rng_, {std::chrono::milliseconds(50), std::chrono::seconds(1)});
   while (loop_.now() < deadline.at) {
@@ -112,8 +132,14 @@ io::Task<Result<NodeContent::File>> NodeContent::fetch_or_download(const Wanted&
 io::Task<Result<>> NodeContent::offer(Wanted wanted, Download download, io::Deadline deadline) {
   STEPPE_CO_TRY(const Turn turn, co_await await_turn(wanted, deadline));
   if (turn == KeepReply::NOT_KEPT) co_return Error(Code::kExhausted, "the servers have no room for it");
-  if (turn == KeepReply::YOURS) STEPPE_CO_TRY_VOID(co_await download_and_upload(wanted, download, deadline));
-  co_return Result<>();
+  if (turn == KeepReply::KEPT) co_return Result<>();
+  STEPPE_CO_TRY_VOID(co_await download_and_upload(wanted, download, deadline));
+
+  // A failed upload is no error of that call.
+  STEPPE_CO_TRY(const Turn after, co_await await_turn(wanted, deadline));
+  if (after == KeepReply::KEPT) co_return Result<>();
+  (void)co_await tell(wanted, keep_step(KeepRequest::RELEASE, 0), deadline);
+  co_return Error(Code::kUnavailable, "the servers have not taken it");
 }
 
 }  // namespace steppe::content

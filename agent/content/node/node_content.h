@@ -67,6 +67,7 @@ class NodeContent final : public client::ClusterContent {
   // These are in kept_pulls.cc, and give the servers a file of an outside registry.
   io::Task<schema::ContentKeepReply> tell(const Wanted& wanted, schema::ContentKeepRequest request,
                                           io::Deadline deadline);
+  io::Task<Result<Turn>> await_keeper(const Wanted& wanted, io::Deadline deadline);
   io::Task<Result<Turn>> await_turn(const Wanted& wanted, io::Deadline deadline);
   io::Task<void> prolong_turn(const Wanted& wanted, std::stop_token stop);
   io::Task<bool> upload(const Wanted& wanted, const File& file, io::Deadline deadline);

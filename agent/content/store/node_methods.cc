@@ -8,6 +8,7 @@
 #include "agent/server/content/manifests.h"
 #include "agent/server/core/led.h"
 #include "agent/server/nodes/node_endpoint.h"
+#include "agent/state/edge/edge_nodes.h"
 #include "agent/state/settings/cluster_settings.h"
 #include "agent/state/tables/tables.h"
 #include "init/sys/bulk/priority.h"
@@ -227,11 +228,20 @@ NodeMethods::Done NodeMethods::keep(const schema::ContentKeepRequest& request, c
 
     // A node must not put anything into the namespace's own repositories.
     const bool is_outside = !request.repository().empty() && !request.repository().starts_with(pushed_repository(""));
-    if (!is_outside || !is_digest(request.digest()) || !needs(snapshot, node, request.namespace_(), request.digest()))
-      co_return not_needed();
-    if (request.step() == schema::ContentKeepRequest::CLAIM &&
-        !names_repository(names_for_node(snapshot, node, request.namespace_()), request.repository()))
-      co_return not_needed();
+    if (!is_outside || !is_digest(request.digest())) co_return not_needed();
+    if (!pins_.expects(snapshot, request)) {
+      if (!needs(snapshot, node, request.namespace_(), request.digest())) co_return not_needed();
+      if (request.step() == schema::ContentKeepRequest::CLAIM &&
+          !names_repository(names_for_node(snapshot, node, request.namespace_()), request.repository()))
+        co_return not_needed();
+    }
+
+    if (state::is_edge(node)) {
+      if (find_blob(snapshot, request.namespace_(), request.repository(), request.digest()))
+        reply.set_turn(KeepReply::KEPT);
+      else if (pins_.fetch_for(snapshot, node, request)) reply.set_turn(KeepReply::WAIT);
+      co_return Outcome<>();
+    }
   }
 
   if (request.step() == schema::ContentKeepRequest::CLAIM)

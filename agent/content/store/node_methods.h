@@ -4,6 +4,7 @@
 
 #include "agent/content/store/deltas.h"
 #include "agent/content/store/parts.h"
+#include "agent/content/store/pin_keeper.h"
 
 namespace steppe::content {
 
@@ -11,9 +12,11 @@ namespace steppe::content {
 //
 // For a file of an outside registry that the store lacks, the leader gives one node the turn. That node downloads the
 // file by its own route and credentials, and sends it here, while the others wait. A turn that is not prolonged ends.
+// An edge node gets no turn: it waits for the node that PinKeeper has asked.
 class NodeMethods {
  public:
-  explicit NodeMethods(StoreParts& parts) : parts_(parts), core_(parts.core), deltas_(parts.files) {}
+  NodeMethods(StoreParts& parts, PinKeeper& pins)
+      : parts_(parts), core_(parts.core), pins_(pins), deltas_(parts.files) {}
   void add_methods(endpoint::Dispatcher& dispatcher);
 
  private:
@@ -37,6 +40,7 @@ class NodeMethods {
 
   StoreParts& parts_;
   server::Core& core_;
+  PinKeeper& pins_;
   Deltas deltas_;
   std::map<std::string, MonoTime>
       needed_until_;  // by node and blob_key(), so that no piece reads the node's jobs again

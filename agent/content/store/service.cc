@@ -8,17 +8,19 @@
 namespace steppe::content {
 
 struct Service::Members {
-  Members(server::Core& core, endpoint::Reach& reach) : parts(core, reach), scope(core.loop) {}
+  Members(server::Core& core, endpoint::Reach& reach, endpoint::Caller& caller)
+      : parts(core, reach), scope(core.loop), pins(core, caller, scope) {}
 
   StoreParts parts;
-  UserMethods users{parts};
-  NodeMethods nodes{parts};
-  Upkeep upkeep{parts};
   io::Scope scope;
+  PinKeeper pins;
+  UserMethods users{parts};
+  NodeMethods nodes{parts, pins};
+  Upkeep upkeep{parts, pins};
 };
 
-Service::Service(server::Core& core, endpoint::Reach& reach, endpoint::Dispatcher& dispatcher)
-    : members_(std::make_unique<Members>(core, reach)) {
+Service::Service(server::Core& core, endpoint::Reach& reach, endpoint::Caller& nodes, endpoint::Dispatcher& dispatcher)
+    : members_(std::make_unique<Members>(core, reach, nodes)) {
   members_->parts.copies.add_methods(dispatcher);
   members_->users.add_methods(dispatcher);
   members_->nodes.add_methods(dispatcher);

@@ -2,6 +2,7 @@
 
 #include <memory>
 
+#include "agent/endpoint/caller.h"
 #include "agent/endpoint/dispatcher.h"
 #include "agent/endpoint/router.h"
 
@@ -15,7 +16,7 @@ namespace steppe::content {
 class Service {
  public:
   // What is handed in outlives it.
-  Service(server::Core& core, endpoint::Reach& reach, endpoint::Dispatcher& dispatcher);
+  Service(server::Core& core, endpoint::Reach& reach, endpoint::Caller& nodes, endpoint::Dispatcher& dispatcher);
   ~Service();
 
   void start();

@@ -77,6 +77,8 @@ io::Task<endpoint::Outcome<>> Upkeep::collect(bool all) {
 }
 
 io::Task<endpoint::Outcome<>> Upkeep::pass(server::DutyPass& pass) {
+  co_await pins_.look_at_all_devices();
+
   // A cluster that has never had content writes nothing.
   const auto has_files = [this] {
     return !parts_.files.store().list().value_or(std::vector<images::Store::File>()).empty();

@@ -1,6 +1,7 @@
 #pragma once
 
 #include "agent/content/store/parts.h"
+#include "agent/content/store/pin_keeper.h"
 
 namespace steppe::content {
 
@@ -8,7 +9,7 @@ namespace steppe::content {
 // needs. Loop thread only.
 class Upkeep {
  public:
-  explicit Upkeep(StoreParts& parts) : parts_(parts), core_(parts.core) {}
+  Upkeep(StoreParts& parts, PinKeeper& pins) : parts_(parts), core_(parts.core), pins_(pins) {}
   io::Task<endpoint::Outcome<>> pass(server::DutyPass& pass);
 
  private:
@@ -19,6 +20,7 @@ class Upkeep {
 
   StoreParts& parts_;
   server::Core& core_;
+  PinKeeper& pins_;
   MonoTime collect_at_;
 };
 

@@ -145,4 +145,37 @@ io::Task<Result<Image>> ImagePuller::from_cluster(Pull& pull) {
   co_return whole;
 }
 
+io::Task<Result<>> ImagePuller::keep_in_cluster(const drivers::ContainerConfig& config, Keep keep,
+                                                io::Deadline deadline) {
+  if (content_ == nullptr) co_return Error(Code::kUnavailable, "this node has no servers");
+
+  const Request request{.config = config, .space = keep.space, .tell = [](const std::string&) {}};
+  Pull pull{.request = request, .deadline = std::move(deadline), .resolves_only = true};
+  pull.architecture = keep.architecture;
+  STEPPE_CO_TRY(pull.name, Reference::parse(config.image));
+  STEPPE_CO_TRY(const Reference tagged, Reference::parse(config.image.substr(0, config.image.find('@'))));
+  pull.pinned_tag = tagged.text();
+  STEPPE_CO_TRY(const Image image, co_await from_any_endpoint(pull));
+
+  for (const Layer& layer : image.layers) {
+    if (layer.size > keep.max_bytes) co_return Error(Code::kExhausted, "kept-pulls has no room for the image");
+    keep.max_bytes -= layer.size;
+  }
+
+  // The servers take a file only after the document that refers to it.
+  for (const std::string& text : pull.documents) {
+    const std::string digest = digest_of(text);
+    ClusterContent::Wanted wanted = file_of(keep.space, pull.name, digest, text.size());
+    wanted.is_manifest = digest != image.id;
+    const auto download = [&] { return download_document(pull, digest); };
+    STEPPE_CO_TRY_VOID(co_await content_->offer(std::move(wanted), download, pull.deadline));
+  }
+  for (const Layer& layer : image.layers) {
+    const auto download = [&] { return download_layer(pull, layer, pull.deadline); };
+    STEPPE_CO_TRY_VOID(
+        co_await content_->offer(file_of(keep.space, pull.name, layer.digest, layer.size), download, pull.deadline));
+  }
+  co_return Result<>();
+}
+
 }  // namespace steppe::registry

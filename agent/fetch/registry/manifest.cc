@@ -169,11 +169,16 @@ std::vector<std::string> texts_at(const Document& from, std::string_view path) {
 
 uint64_t number_at(const Document& from, std::string_view path) { return parse_uint(from.first(path)).value_or(0); }
 
+Platform Platform::of(std::string_view architecture) {
+  if (architecture.empty()) return of_this_machine();
+  return {std::string(architecture), architecture == "arm64" ? "v8" : "v1"};
+}
+
 Platform Platform::of_this_machine() {
 #if defined(__aarch64__)
-  return {"arm64", "v8"};
+  return of("arm64");
 #else
-  return {"amd64", "v1"};
+  return of("amd64");
 #endif
 }
 

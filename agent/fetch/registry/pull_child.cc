@@ -10,6 +10,7 @@
 #include <format>
 #include <thread>
 
+#include "agent/fetch/digest_gone.h"
 #include "agent/fetch/registry/pull_order.h"
 #include "agent/fetch/registry/saved_image.h"
 #include "agent/fetch/resolving_connector.h"
@@ -196,12 +197,16 @@ io::Task<Result<PullAnswer>> ask_docker(io::Loop& loop, io::Network& network, co
 }
 
 // A registry may keep a manifest only under its tag. The tag then serves as long as it has not moved.
-io::Task<Result<Image>> resolve_reference(RegistryClient& registry, std::string reference, std::string pinned_tag) {
-  Result<Image> image = co_await registry.resolve(reference);
-  if (image.ok() || pinned_tag.empty() || !registry.was_not_found()) co_return image;
+io::Task<Result<Image>> resolve_reference(RegistryClient& registry, std::string reference, const PullOrder& order) {
+  const Platform platform = Platform::of(order.architecture);
+  Result<Image> image = co_await registry.resolve(reference, platform);
+  if (image.ok() || order.pinned_tag.empty() || !registry.was_not_found()) co_return image;
 
-  Result<Image> tagged = co_await registry.resolve(std::move(pinned_tag));
-  co_return tagged.ok() && tagged->digest == reference ? tagged : image;
+  Result<Image> tagged = co_await registry.resolve(order.pinned_tag, platform);
+  if (!tagged.ok()) co_return image;
+  if (tagged->digest == reference) co_return tagged;
+  co_return Error(kDigestGone, "the pinned digest is gone, and `job redeploy` takes what the tag names now: " +
+                                   image.error().message());
 }
 
 void tell_of_wait(const std::string& sentence) {
@@ -239,7 +244,7 @@ io::Task<Result<PullAnswer>> carry_out(io::Loop& loop, PullOrder order, const Fd
       co_return PullAnswer{{}, order.endpoint.authorization, order.endpoint.credentials_sent};
   }
 
-  STEPPE_CO_TRY(Image image, co_await resolve_reference(registry, reference, order.pinned_tag));
+  STEPPE_CO_TRY(Image image, co_await resolve_reference(registry, reference, order));
   co_return PullAnswer{.image = std::move(image),
                        .authorization = order.endpoint.authorization,
                        .credentials_sent = order.endpoint.credentials_sent,

@@ -30,6 +30,7 @@ std::string PullOrder::encode() const {
   write_number(out, "idle_ns", static_cast<uint64_t>(patience.idle.count()));
   write_number(out, "longest_wait_ns", static_cast<uint64_t>(patience.longest_wait.count()));
   write_text(out, "pinned_tag", pinned_tag);
+  write_text(out, "architecture", architecture);
   write_number(out, "inspects_only", inspects_only ? 1 : 0);
   out.end_object();
   return text;
@@ -56,7 +57,8 @@ Result<PullOrder> PullOrder::decode(std::string_view text) {
                    .patience = {static_cast<int>(number_at(in, "tries")), Duration(number_at(in, "idle_ns")),
                                 Duration(number_at(in, "longest_wait_ns"))},
                    .pinned_tag = in.first("pinned_tag"),
-                   .inspects_only = number_at(in, "inspects_only") != 0};
+                   .inspects_only = number_at(in, "inspects_only") != 0,
+                   .architecture = in.first("architecture")};
 }
 
 std::string encode_pull_answer(const Result<PullAnswer>& answer) {

@@ -347,8 +347,7 @@ io::Task<Result<std::string>> RegistryClient::get_document(std::string path, std
   co_return Error(Code::kCorrupt, std::format("the registry sent {} in place of {}", found, digest));
 }
 
-io::Task<Result<Image>> RegistryClient::resolve(std::string reference) {
-  const Platform platform = Platform::of_this_machine();
+io::Task<Result<Image>> RegistryClient::resolve(std::string reference, Platform platform) {
   std::string first_digest;
   for (int depth = 0; depth <= kMaxIndexDepth; ++depth) {
     const std::string digest = is_digest(reference) ? reference : "";

@@ -8,6 +8,7 @@
 #include <deque>
 #include <format>
 
+#include "agent/fetch/digest_gone.h"
 #include "agent/fetch/registry/endpoints.h"
 #include "agent/fetch/registry/pull_state.h"
 #include "init/base/or_default.h"
@@ -71,6 +72,7 @@ io::Task<Result<std::vector<Endpoint>>> ImagePuller::endpoints(Pull& pull) {
 
 io::Task<Result<PullAnswer>> ImagePuller::ask_for_manifest(Pull& pull, Endpoint endpoint) {
   PullOrder order{.step = pull.looks_up ? PullOrder::Step::kLookUp : PullOrder::Step::kResolve, .endpoint = endpoint};
+  order.architecture = pull.architecture;
   if (pull.copy) order.known_id = pull.copy->image.digest;
   if (!pull.pinned_tag.empty()) order.pinned_tag = pull.pinned_tag.substr(pull.pinned_tag.rfind(':') + 1);
 
@@ -91,7 +93,8 @@ io::Task<Result<PullAnswer>> ImagePuller::ask_for_manifest(Pull& pull, Endpoint 
     co_return Error(Code::kUnavailable, endpoint.url + " does not answer");
 
   // Only the registry itself can withdraw an image.
-  if (!answer.ok() && !endpoint.mirror && is_refusal(answer.error().code())) pull.refusal = answer.error().code();
+  if (answer.ok() || endpoint.mirror) co_return answer;
+  if (is_refusal(answer.error().code()) || answer.error().code() == kDigestGone) pull.refusal = answer.error().code();
   co_return answer;
 }
 

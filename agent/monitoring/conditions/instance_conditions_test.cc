@@ -2,6 +2,9 @@
 
 #include "agent/model/agent_ports.h"
 #include "agent/monitoring/conditions/test_watched_cluster.h"
+#include "agent/schema/operating.pb.h"
+#include "agent/schema/schedules.pb.h"
+#include "init/io/path_file.h"
 
 namespace steppe::conditions {
 namespace {
@@ -35,6 +38,52 @@ class InstanceConditions : public WatchedCluster {
     cluster.obey(node);
   }
 };
+
+TEST_F(InstanceConditions, AnIgnoredScheduleIsNamedAndAPauseHasNoDeadline) {
+  schema::Job job = server::test_job("rig", 1);
+  schema::TaskScheduleCron& cron = *job.mutable_task_groups(0)->mutable_tasks(0)->mutable_schedule()->mutable_cron();
+  cron.set_start("0 22 * * * *");
+  cron.set_end("0 6");
+  submit(job);
+  cluster.obey(node);
+  pass(std::chrono::seconds(5));
+  EXPECT_THAT(account(), testing::HasSubstr("schedule-ignored"));
+
+  schema::ScheduleSettings stored;
+  ASSERT_TRUE(stored.ParseFromString(io::read_path("tests/data/schedules-1/settings", Bytes::kib(1)).value()));
+  schema::ClusterSettingsRequest request;
+  (*request.mutable_values())["task-schedules"] = stored.task_schedules() ? "on" : "off";
+  cluster.call<Method::kClusterSetSettings>(request);
+  pass(std::chrono::seconds(90));
+  EXPECT_THAT(account(), testing::HasSubstr("schedule-ignored")) << "until it is submitted again";
+
+  schema::NodeRegisterRequest upgrade;
+  if (const auto old = cluster.snapshot().node(NodeId::parse(node).value())) *upgrade.mutable_node() = old->decode();
+  upgrade.mutable_node()->set_secret_id("secret-" + node);
+  (*upgrade.mutable_node()->mutable_attributes())["steppe.task_schedules"] = "true";
+  cluster.call<Method::kNodeRegister>(upgrade);
+  submit(job);
+  ASSERT_EQ(cluster.allocs("rig").size(), 1U);
+
+  schema::AllocUpdateRequest update;
+  update.set_node_id(node);
+  update.set_secret_id("secret-" + node);
+  schema::Allocation& alloc = *update.add_alloc();
+  alloc.set_id(cluster.allocs("rig")[0].id());
+  alloc.set_node_id(node);
+  alloc.set_client_status("running");
+  schema::TaskState& task = (*alloc.mutable_task_states())["main"];
+  task.set_state("pending");
+  task.set_paused("scheduled_pause");
+  task.add_events()->set_type("Driver Failure");
+  cluster.call<Method::kNodeUpdateAlloc>(update);
+
+  pass(std::chrono::minutes(15));
+  EXPECT_EQ(account(), "");
+  const state::Snapshot snapshot = cluster.snapshot();
+  const auto deployment = snapshot.latest_deployment("default", "rig");
+  EXPECT_TRUE(deployment && deployment->active());
+}
 
 TEST_F(InstanceConditions, AJobOfAnyTypeThatIsNotScheduledHasOne) {
   pause_scheduler(true);

@@ -15,6 +15,7 @@
 #include "agent/model/settings/job_settings.h"
 #include "agent/model/update_kind.h"
 #include "agent/schema/job.pb.h"
+#include "agent/server/content/pull_task.h"
 #include "agent/server/content/rows.h"
 #include "agent/server/jobs/tag_lookups.h"
 #include "agent/state/settings/cluster_settings.h"
@@ -109,26 +110,6 @@ struct ImageUse {
 
 std::string image_key(const registry::Reference& name) {
   return std::format("{}/{}:{}", name.host, name.repository, name.tag);
-}
-
-// Returns whether a variable is left.
-bool replace_fixed_variables(schema::Value& value, const std::function<std::string(std::string_view)>& replace) {
-  bool is_left = false;
-  if (value.has_text()) {
-    value.set_text(replace(value.text()));
-    is_left = value.text().contains("${");
-  } else if (value.has_list()) {
-    for (schema::Value& item : *value.mutable_list()->mutable_items())
-      is_left = replace_fixed_variables(item, replace) || is_left;
-  } else if (value.has_object()) {
-    auto& fields = *value.mutable_object()->mutable_fields();
-    for (auto& [key, item] : fields) is_left = replace_fixed_variables(item, replace) || is_left;
-    if (is_left) {
-      fields.erase("username");
-      fields.erase("password");
-    }
-  }
-  return is_left;
 }
 
 schema::TagLookupReply look_up_pushed(const state::Snapshot& snapshot, const std::string& space,
@@ -267,16 +248,10 @@ void ImagePinning::ask_node(Context& context, const schema::Job& job, Subject& s
 
   TagQuestion question;
   question.request.mutable_query()->set_namespace_(job.namespace_());
+  content::PullTask pull = content::pull_task_of(job, group, task, subject.image);
+  question.request.set_with_alloc_credentials(pull.lacks_credentials);
   schema::Task& asked = *question.request.mutable_task();
-  asked.set_driver(task.driver());
-  auto& config = *asked.mutable_config();
-  config["image"].set_text(subject.image);
-  const auto replace = [&](std::string_view text) { return model::with_fixed_variables(job, group, task, text); };
-  for (const char* key : {"auth", "auth_soft_fail", "force_pull"}) {
-    if (!task.config().contains(key)) continue;
-    config[key] = task.config().at(key);
-    if (replace_fixed_variables(config[key], replace)) question.request.set_with_alloc_credentials(true);
-  }
+  asked = std::move(pull.task);
 
   if (!context.nodes) context.nodes.emplace(context.snapshot, job);
   const bool needs_alloc = subject.ran_unpinned || question.request.with_alloc_credentials();

@@ -3,27 +3,9 @@
 . "$(dirname "$0")/../lib/site.sh"
 . /src/tests/integration/lib/site_jobs.sh
 . /src/tests/integration/lib/content.sh
-outside=$gateway:5001
-# shellcheck disable=SC2034 # lib/site.sh reads it
-agent_settings=$(printf 'plugin "docker" {\nconfig {\nregistry "%s" { plain_http = true }\n}\n}' $outside)
-printf 'version: 0.1\nstorage: {filesystem: {rootdirectory: %s}}\nhttp: {addr: "%s"}\n' "$work/outside" $outside >outside.yml
-docker-registry serve outside.yml >outside.log 2>&1 &
-registry=$!
-disown
+. /src/tests/integration/lib/outside_registry.sh
 form_cluster s1 c1 c2
 
-# publish VERSION [MEGABYTES]: moves the tag `live` of the outside registry.
-publish() {
-  local top digest
-  make_image "image-$1" "$1" "${2:-1}"
-  top=$(jq -r '.manifests[0].digest' "image-$1/index.json")
-  for digest in $(jq -r '.config.digest, .layers[].digest' "image-$1/blobs/${top/://}"); do
-    must curl -fsS -T "image-$1/blobs/${digest/://}" \
-      "$(curl -fsS -X POST -o /dev/null -w '%header{location}' "http://$outside/v2/web/blobs/uploads/")&digest=$digest"
-  done
-  must curl -fsS -T "image-$1/blobs/${top/://}" -H 'Content-Type: application/vnd.oci.image.manifest.v1+json' \
-    "http://$outside/v2/web/manifests/live"
-}
 # The base layer is the largest file.
 base_downloads() { grep -c "\"GET /v2/web/blobs/sha256:$(ls -S image-1/blobs/sha256 | head -n 1) " outside.log; }
 count_is() { [ "$(live web ID | wc -w)" = "$1" ]; }
