@@ -2,24 +2,14 @@
 #include <algorithm>
 
 #include "agent/client/alloc/alloc_runner.h"
-#include "agent/model/schedule/hours.h"
+#include "agent/client/context/task_hours.h"
 #include "agent/schema/alloc.pb.h"
-#include "agent/schema/job.pb.h"
 
 namespace steppe::client {
 namespace {
 
 // Timers do not follow a step of the wall clock, so it is read at each multiple of this.
 constexpr Duration kClockLookPeriod = std::chrono::seconds(5);
-
-// Returns null if the task keeps no hours.
-const schema::TaskSchedule* kept_schedule(const schema::Allocation& alloc, const std::string& name) {
-  const schema::TaskGroup* group = group_of(alloc);
-  if (group == nullptr || !model::keeps_hours(*group)) return nullptr;
-
-  const auto task = std::ranges::find(group->tasks(), name, &schema::Task::name);
-  return task != group->tasks().end() && model::has_schedule(*task) ? &task->schedule() : nullptr;
-}
 
 }  // namespace
 
@@ -28,38 +18,26 @@ bool AllocRunner::has_paused_task() const {
 }
 
 void AllocRunner::follow_schedule(TaskRunner& task) {
-  const schema::TaskSchedule* schedule = kept_schedule(*alloc_, task.name());
-  if (schedule == nullptr) return task.set_pause(TaskPause::kNone, "The task has no schedule any more");
-
-  const Result<model::Hours> hours = model::Hours::parse(*schedule);
-  if (!hours.ok())
-    return task.kill(setup_failure(hours.error()), TaskMachine::KillMode::kOrderly, TaskMachine::KillMeaning::kFail);
-
-  const WallTime now = context_.loop.wall();
-  if (hours->contains(now)) return task.set_pause(TaskPause::kNone, "The task runs by its schedule");
-  if (task.snapshot().pause == TaskPause::kScheduled) return;
-
-  const std::optional<std::string> start = hours->next_start(now);
-  task.set_pause(TaskPause::kScheduled,
-                 start ? "Paused by its schedule until " + *start : "Paused, since its schedule has no further start");
+  const Result<DueState> due = due_state(*alloc_, task.name(), context_.loop.wall());
+  if (due.ok()) task.set_pause(due->runs ? TaskPause::kNone : TaskPause::kScheduled, due->reason);
+  else task.kill(setup_failure(due.error()), TaskMachine::KillMode::kOrderly, TaskMachine::KillMeaning::kFail);
 }
 
 void AllocRunner::keep_hours() {
-  const schema::TaskGroup* group = group_of(*alloc_);
-  if (group == nullptr || !desired_to_run() || detached_ || finished()) return;
+  if (!desired_to_run() || detached_ || finished()) return;
 
-  const bool has_hours = model::keeps_hours(*group);
+  const bool is_scheduled = has_hours(*alloc_);
   for (const std::unique_ptr<TaskRunner>& task : tasks_) {
     const TaskPause pause = task->snapshot().pause;
-    if (!has_hours && pause == TaskPause::kNone) continue;
+    if (!is_scheduled && pause == TaskPause::kNone) continue;
 
     const bool is_forced = pause == TaskPause::kForcedPause || pause == TaskPause::kForcedRun;
-    if (!is_forced || kept_schedule(*alloc_, task->name()) == nullptr) follow_schedule(*task);
+    if (!is_forced || !has_hours(*alloc_, task->name())) follow_schedule(*task);
   }
 
   const bool is_paused = has_paused_task();
   if (std::exchange(was_paused_, is_paused) != is_paused) limit_run_time();
-  if (has_hours && !std::exchange(watching_hours_, true)) scope_.spawn(watch_hours());
+  if (is_scheduled && !std::exchange(watching_hours_, true)) scope_.spawn(watch_hours());
 }
 
 io::Task<void> AllocRunner::watch_hours() {
@@ -84,7 +62,7 @@ std::optional<std::vector<TaskView>> AllocRunner::views_for_health() const {
   // Tasks that take turns never all run at once.
   bool all_have_run = true, one_has_its_turn = false;
   for (size_t i = 0; i < tasks_.size(); ++i) {
-    if (kept_schedule(*alloc_, tasks_[i]->name()) == nullptr) continue;
+    if (!has_hours(*alloc_, tasks_[i]->name())) continue;
     all_have_run = all_have_run && tasks_[i]->ever_started();
     one_has_its_turn = one_has_its_turn || (!judged[i].paused && !judged[i].dead());
   }
