@@ -115,6 +115,8 @@ inline constexpr KeyedTable<keyed_by::JobPath, schema::JobGrants> kJobGrants{
     "job_grants", "JobGrant", kUserData, ends::kWithJob, kRestored};
 inline constexpr KeyedTable<keyed_by::Job, schema::JobReleases> kJobReleases{
     "job_releases", "JobRelease", kUserData, ends::kWithJob, kRestored};
+inline constexpr ItemTable<schema::FleetSettings> kFleetSettings{
+    "fleet_settings", "ClusterMetadata", kBookkeeping, ends::kWithCluster, kRestored};
 // By fleets::device_key().
 inline constexpr KeyedTable<keyed_by::Job, schema::DeviceRecord> kJobDevices{
     "job_device", "JobMetadata", kBookkeeping, ends::by_duty("fleets"), kRestored};
@@ -123,10 +125,10 @@ inline constexpr KeyedTable<keyed_by::Job, schema::Job> kDeviceVersions{
     "job_device_version", "JobMetadata", kBookkeeping, ends::by_duty("fleets"), kRestored};
 // One row, the latest rebalance.
 inline constexpr ItemTable<schema::Rebalance> kRebalance{
-    "rebalance", "Rebalance", kBookkeeping, ends::kWithCluster, kDropped};
+    "rebalance", "Rebalance", kBookkeeping, ends::kWithCluster, kRestored};
 // They are written with that row.
 inline constexpr KeyedTable<keyed_by::Job, schema::MoveOrders> kMoveOrders{
-    "move_orders", "JobMetadata", kBookkeeping, ends::by_duty("rebalance"), kDropped};
+    "move_orders", "JobMetadata", kBookkeeping, ends::by_duty("rebalance"), kRestored};
 // By "ALLOC/TASK". The rows outlast their jobs, and the duty "task-failures" limits their age and number.
 inline constexpr SealedTable<schema::TaskFailure> kTaskFailures{
     "task_failure", "TaskFailure", kBookkeeping, ends::with_namespace(namespace_of_failure), kRestored};
