@@ -11,6 +11,23 @@ from world import Fault, World
 # A node looks at its volumes every 30 s.
 QUEUE_SECONDS = 35
 FLOATING_ADDRESS = "10.96.0.100"
+STATELESS_JOB = """job "crowd" {
+  %s
+  group "g" {
+    count = 2
+    update { max_parallel = 0 }
+    migrate { min_healthy_time = "1s" }
+    task "t" {
+      driver = "docker"
+      resources { memory = 32 }
+      config {
+        image = "busybox:1"
+        init  = true
+        args  = ["sleep", "86400"]
+      }
+    }
+  }
+}"""
 
 
 def deploy(world: World, project: Project) -> None:
@@ -129,6 +146,19 @@ def drain(world: World, project: Project) -> None:
     node = world.allocation(project, "web")["NodeID"]
     world.owner.run("node", "drain", "-enable", "-yes", "-move-data", node)
     world.owner.run("node", "eligibility", "-enable", node)
+
+
+def rebalance(world: World, project: Project) -> None:
+    """A service without data is crowded on the project's host. Only that service may move."""
+    host = world.allocation(project, "web")["NodeName"]
+    pinned = 'constraint {\nattribute = "${node.unique.name}"\nvalue = "' + host + '"\n}'
+    for rule in (pinned, ""):
+        world.owner.run("job", "run", "-", given=STATELESS_JOB % rule)
+
+    world.owner.run("cluster", "rebalance")
+    world.owner.run("job", "stop", "-purge", "crowd")
+    # No team has acted, so the check `teams` now holds for all projects.
+    world.owner.actors.clear()
 
 
 def float_ingress(world: World, _: Project) -> None:
@@ -260,6 +290,7 @@ STEPS: dict[str, Callable[[World, Project], None]] = {
     "verify": verify,
     "restore": restore,
     "drain": drain,
+    "rebalance": rebalance,
     "float": float_ingress,
     "cut-ingress": cut_ingress,
     "reboot": reboot,

@@ -1,5 +1,5 @@
 # Carries out a rebalance under each job's `migrate` limits.
 steppe_room(agent/server/rebalance
   ROOMS agent/endpoint agent/model agent/scheduler/rebalance agent/schema agent/server/core agent/server/restarts
-        agent/server/services agent/state agent/state/edge agent/volumes init/base init/io
+        agent/model/schedule agent/server/services agent/state agent/state/edge agent/volumes init/base init/io
   TEST_ROOMS agent/scheduler)

@@ -4,6 +4,7 @@
 #include <format>
 #include <map>
 
+#include "agent/model/schedule/pause.h"
 #include "agent/model/update_kind.h"
 #include "agent/scheduler/rebalance/instances.h"
 #include "agent/schema/alloc.pb.h"
@@ -100,7 +101,7 @@ class MoveStepper {
     return node && node->status() == state::NodeStatus::kReady && !std::ranges::binary_search(leader_.unheard, id);
   }
 
-  // Returns "" for an allocation that serves. One that its node has once found unhealthy may have recovered.
+  // Returns "" for a healthy allocation. One that its node has once found unhealthy may have recovered.
   std::string obstacle_of(const state::AllocView& alloc) const {
     if (!is_heard(alloc.node_id())) return "its node is silent";
     if (alloc.migrate()) return "it is leaving its node";
@@ -111,6 +112,10 @@ class MoveStepper {
                                    was_unhealthy ? server::Disruption::kRestart : server::Disruption::kRollout);
   }
 
+  bool serves(const state::AllocView& alloc) const {
+    return obstacle_of(alloc).empty() && !model::has_paused_task(alloc.decode(state::WithJob::kNo));
+  }
+
   // Returns "" if each of its groups can spare the instance.
   std::string why_needed(const schema::Job& job, const Move& move, const std::vector<Instance>& instances) {
     std::map<std::string_view, int64_t> leaving, healthy;
@@ -118,7 +123,7 @@ class MoveStepper {
       if (earlier_[job_of(move)].moving.contains(instance.name)) continue;
       for (const state::AllocView& alloc : instance.allocs) {
         if (instance.name == move.name()) ++leaving[alloc.task_group()];
-        else if (obstacle_of(alloc).empty()) ++healthy[alloc.task_group()];
+        else if (serves(alloc)) ++healthy[alloc.task_group()];
       }
     }
 

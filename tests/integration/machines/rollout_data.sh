@@ -50,6 +50,8 @@ roll_out next 0.1.1 'complete: 1 done'
 all_is_back "one guest"
 steppe alloc status "$database" | sed -n '/^Recent Events/,$p'
 
+# The next rollout is to take machines of two versions.
+must steppe cluster settings catch-up=off
 for machine in m2 m3; do add_guest $machine; done
 for machine in m2 m3; do joins $machine; done
 roll_out third 0.1.2 'complete: 3 done' -max-unavailable 2

@@ -22,6 +22,7 @@ example upgrading 'server members' ''
 example migrating-from-nomad 'config validate' '' /etc/nomad.d "$work/s1/config"
 example profiles 'profile plan' ''
 example nodes 'server members' 's1.global.*alive'
+example nodes 'cluster rebalance' 'Nothing to move'
 example upgrading 'finalize' ''
 example upgrading 'cluster settings' 'pin-images +on'
 example nodes 'rack.hcl' 'valid' /etc/steppe.d "$work/s1/config" 'sudo systemctl' :
