@@ -138,6 +138,8 @@ void read_project_settings(Translator& all, Keys& keys, HclBlock& meta);
 void read_service_settings(Translator& all, Service& service, Keys& keys);
 // service_life_cycle.cc
 void read_life_cycle(Translator& all, Service& service, Keys& keys, Keys& deploy);
+// `keys` is the x-steppe at the top. Its update_config gives what a service's own leaves out.
+void read_project_update_config(Translator& all, Keys& keys);
 void add_policies(Translator& all, const Group& group, const Placement& placement, HclBlock& block);
 void add_docker_settings(Translator& all, HclBlock& job, HclBlock& meta);
 // service_ports.cc. add_ports() returns the labels by which the ingress can reach the container's ports.

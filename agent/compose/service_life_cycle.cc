@@ -55,7 +55,8 @@ void read_update_config(Translator& all, LifeCycle& life, Keys& deploy) {
   life.parallelism = keys.number("parallelism");
   life.watch_time =
       std::min<Duration>(std::max(keys.duration("delay").value_or(0s), keys.duration("monitor").value_or(0s)), 1h);
-  keys.no_effect({{"max_failure_ratio", "one replica that fails ends the update"}});
+  keys.no_effect(
+      {{"max_failure_ratio", "one replica that fails ends the update; a fleet takes x-steppe's max_failures"}});
 
   if (const Node* action = keys.scalar("failure_action")) {
     life.failure_action = action->text;
@@ -145,6 +146,23 @@ void read_life_cycle(Translator& all, Service& service, Keys& keys, Keys& deploy
   service.life.restart_at = rule.at;
   // Docker takes a limit of 0 for none.
   if (rule.when == kNever || rule.retries.value_or(0) > 0) service.life.max_restarts = service.retries;
+}
+
+void read_project_update_config(Translator& all, Keys& keys) {
+  LifeCycle common;
+  read_update_config(all, common, keys);
+  if (common.start_first_at != nullptr)
+    all.report.refuse(*common.start_first_at, "move it to the deploy.update_config of a service");
+
+  for (Service& service : all.services) {
+    LifeCycle& life = service.life;
+    if (!life.parallelism) life.parallelism = common.parallelism;
+
+    // A failed command of `compose run` must not revert the project.
+    if (service.is_once) continue;
+    if (life.watch_time == 0s) life.watch_time = common.watch_time;
+    if (life.failure_action.empty()) life.failure_action = common.failure_action;
+  }
 }
 
 void add_policies(Translator& all, const Group& group, const Placement& placement, HclBlock& block) {

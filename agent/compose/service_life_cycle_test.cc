@@ -56,6 +56,12 @@ constexpr KeyOutcome kKeyOutcomes[] = {
     {"healthcheck: {test: x, interval: 20s, retries: 5, timeout: 5s}", "steppe_check_deadline = 1m45s"},
 
     {"deploy: {replicas: 3, update_config: {parallelism: 0, delay: 9s}}", "max_parallel = 3 min_healthy_time = 9s"},
+    {"\nx-steppe: {every_node: true, update_config: {parallelism: 5, monitor: 9s, failure_action: rollback}}",
+     "max_parallel = 5 min_healthy_time = 9s auto_revert = true"},
+    {"deploy: {update_config: {parallelism: 2}}\nx-steppe: {every_node: true, update_config: {parallelism: 5}}",
+     "max_parallel = 2"},
+    {"\nx-steppe: {update_config: {order: start-first}}", "move it to the deploy.update_config"},
+    {"\nx-steppe: {probation: 1h}", "steppe_probation = 1h"},
     {"deploy: {update_config: {failure_action: rollback}}", "auto_revert = true"},
     {"deploy: {update_config: {failure_action: pause}}", "steppe_revert = off"},
     {"deploy: {update_config: {order: start-first}}", "canary = 1 auto_promote = true"},

@@ -328,6 +328,7 @@ Placement read_placement(Translator& all, Keys& top, HclBlock& job) {
   if (!all.is_first_edition()) add_docker_settings(all, job, meta);
   record_binds(all, meta);
   read_project_settings(all, keys, meta);
+  read_project_update_config(all, keys);
   return {std::clamp<int64_t>(out.instances, 1, 10'000), out.every_node};
 }
 

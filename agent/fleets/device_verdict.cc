@@ -38,8 +38,7 @@ void note_failure(schema::DeviceRecord& record, const Setback& setback, WallTime
 void note_setback(schema::DeviceRecord& record, const DeviceSight& sight, const Setback& setback, WallTime now) {
   record.set_judged_index(std::max(record.judged_index(), setback.alloc_index));
 
-  const bool has_worked =
-      setback.was_healthy || (record.has_good_version() && record.good_version() == setback.version);
+  const bool has_worked = record.has_good_version() && record.good_version() == setback.version;
   if (!has_worked && setback.version == sight.wanted && (record.has_good_version() || setback.alloc_index == 0))
     return note_failure(record, setback, now);
 

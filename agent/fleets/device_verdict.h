@@ -29,7 +29,6 @@ struct Setback {
   std::string message = {};
   std::string alloc_id = {};
   uint64_t alloc_index = 0;  // the allocation's create index; 0 for a download
-  bool was_healthy = false;
 };
 
 // What the state says of a device now.

@@ -2,12 +2,16 @@
 
 #include <algorithm>
 #include <format>
+#include <set>
 
 #include "agent/fleets/selector.h"
+#include "agent/model/groups/service_state.h"
 #include "agent/model/groups/together.h"
+#include "agent/model/settings/job_settings.h"
 #include "agent/model/updates/protocol.h"
 #include "agent/state/edge/edge_nodes.h"
 #include "agent/state/job_key.h"
+#include "agent/state/settings/cluster_settings.h"
 #include "agent/state/tables/tables.h"
 
 namespace steppe::fleets {
@@ -26,11 +30,19 @@ bool runs_on_edge(const state::Snapshot& snapshot, const std::vector<state::Allo
   });
 }
 
-// A service of one instance has one device, so the job's verdict is that device's. Groups that stay together move as one.
-bool would_be_judged_on_edge(const schema::Job& job) {
-  if (job.type() == "service" && model::stays_together(job)) return false;
+// A plain service of one instance has one device, so the job's verdict is that device's.
+bool would_be_judged_on_edge(const state::Snapshot& snapshot, const schema::Job& job) {
+  const bool is_project = job.type() == "service" && model::stays_together(job);
+  const auto must_not_go_back = [&](const schema::TaskGroup& group) {
+    const job_settings::Value revert = job_settings::kRevert.of(job, group);
+    return revert.is_given && revert.word == "off";
+  };
+  if (is_project && (!cluster_settings::kProjectVerdicts.is_on(snapshot) ||
+                     (model::instance_count(job) == 1 && std::ranges::any_of(job.task_groups(), must_not_go_back))))
+    return false;
+
   return std::ranges::any_of(job.task_groups(), [&](const schema::TaskGroup& group) {
-    return group.update().max_parallel() > 0 && (job.type() == "system" || group.count() > 1);
+    return group.update().max_parallel() > 0 && (job.type() == "system" || is_project || group.count() > 1);
   });
 }
 
@@ -83,7 +95,7 @@ std::optional<Fleet> Fleet::of(const state::Snapshot& snapshot, const schema::Jo
   Fleet fleet(snapshot, job);
   fleet.releases_ = stored_releases(snapshot, *stored);
   const bool is_asked_for = scope == Scope::kDevice || !fleet.releases_.rules().empty();
-  if (!is_asked_for && (scope == Scope::kJob || !would_be_judged_on_edge(job))) return std::nullopt;
+  if (!is_asked_for && (scope == Scope::kJob || !would_be_judged_on_edge(snapshot, job))) return std::nullopt;
 
   const auto allocs = snapshot.allocs_by_job(job.namespace_(), job.id(), state::Incarnation::kCurrent);
   if (!is_asked_for && !runs_on_edge(snapshot, allocs)) return std::nullopt;
@@ -93,7 +105,15 @@ std::optional<Fleet> Fleet::of(const state::Snapshot& snapshot, const schema::Jo
 }
 
 void Fleet::load(const std::vector<state::AllocView>& allocs) {
-  for (const state::AllocView& alloc : allocs) allocs_[alloc.node_id()].push_back(alloc);
+  // The end of a user's command says nothing of the version.
+  std::set<std::string_view> one_offs;
+  for (const schema::TaskGroup& group : job_.task_groups()) {
+    if (model::is_one_off(group)) one_offs.insert(group.name());
+  }
+
+  for (const state::AllocView& alloc : allocs) {
+    if (!one_offs.contains(alloc.task_group())) allocs_[alloc.node_id()].push_back(alloc);
+  }
   for (auto& [node, own] : allocs_) std::ranges::stable_sort(own, {}, &state::AllocView::create_index);
 
   const std::string prefix = job_prefix(job_.namespace_(), job_.id());
@@ -192,9 +212,15 @@ void Fleet::count_device(const state::NodeView& node, const std::vector<state::A
 
   Tally& tally = (*tallies_)[want];
   ++tally.devices;
+  const bool works = own.has_good_version() && own.good_version() == want;
+  const bool is_doubted = works && !own.probation().doubt().empty(), is_late = failure != nullptr && failure->late();
+  if (works && !own.has_probation() && own.unsteady().empty()) ++tally.passed;
+  if (is_late && failure->blame() == Failure::VERSION) ++tally.blamed_late;
+  if (is_doubted || (is_late && failure->blame() == Failure::UNDECIDED)) ++tally.undecided_late;
+
   if (failure != nullptr && failure->blame() == Failure::VERSION) ++tally.blamed;
-  else if (failure != nullptr && failure->blame() == Failure::UNDECIDED) ++tally.undecided;
-  else if (own.has_good_version() && own.good_version() == want) ++tally.healthy;
+  else if (is_doubted || (failure != nullptr && failure->blame() == Failure::UNDECIDED)) ++tally.undecided;
+  else if (works) ++tally.healthy;
   else if (!own.broken().empty()) ++tally.excused;
   else if (failure != nullptr && (failure->kind() == Failure::DOWNLOAD || failure->kind() == Failure::OWN_VARIABLE))
     ++tally.unable;
@@ -229,9 +255,17 @@ uint64_t Fleet::allowed_failures(uint64_t number) const {
   return is_proven && count.healthy > 0 ? count.healthy - 1 : 0;
 }
 
+// Devices that are still on probation prove nothing against a late failure.
+uint64_t Fleet::allowed_late_failures(uint64_t number) const {
+  const schema::Job* spec = version(number);
+  if (spec != nullptr && model::verdict_policy(*spec).max_failures) return allowed_failures(number);
+  return std::min(allowed_failures(number), std::max<uint64_t>(tally(number).passed, 1) - 1);
+}
+
 bool Fleet::is_held_up(uint64_t version) const {
   const Tally& count = tally(version);
   return stopped(version) != nullptr || count.blamed + count.undecided > allowed_failures(version) ||
+         count.blamed_late + count.undecided_late > allowed_late_failures(version) ||
          (count.healthy == 0 && count.unable >= kUnableDevices);
 }
 

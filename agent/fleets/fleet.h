@@ -38,6 +38,9 @@ struct Tally {
   uint64_t unable = 0;  // sound ones that lack the download or their own variable
   uint64_t trying = 0;  // download it now, or owe a verdict
   uint64_t untried = 0;  // sound ones that are online, and have had no turn
+
+  uint64_t passed = 0;  // of the healthy: their probation has ended well
+  uint64_t blamed_late = 0, undecided_late = 0;  // of the blamed and the undecided: in their probation
 };
 
 // One job's devices in one snapshot, which outlives this.
@@ -67,6 +70,8 @@ class Fleet {
 
   const Tally& tally(uint64_t version) const;
   uint64_t allowed_failures(uint64_t number) const;
+  // Of failures in a probation.
+  uint64_t allowed_late_failures(uint64_t number) const;
   // Whether no further device may take the version until some have answered.
   bool is_held_up(uint64_t version) const;
 

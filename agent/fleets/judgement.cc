@@ -4,7 +4,11 @@
 #include <format>
 #include <ranges>
 
+#include "agent/fleets/probation.h"
 #include "agent/model/node_class.h"
+#include "agent/model/schedule/pause.h"
+#include "agent/model/settings/job_settings.h"
+#include "agent/model/update_kind.h"
 #include "agent/model/updates/protocol.h"
 #include "agent/schema/task_cause.h"
 #include "agent/state/edge/edge_nodes.h"
@@ -76,14 +80,22 @@ DeviceSight sight_of(const Fleet& fleet, const state::NodeView& node, const std:
   sight.wanted_is_stopped = fleet.stopped(sight.wanted) != nullptr;
 
   const schema::Job& target = *fleet.version(sight.target);
+  const schema::DeviceRecord& record = fleet.record(node.id());
   std::vector<AllocView> of_present_groups;
   for (const AllocView& alloc : allocs) {
-    if (fleet.is_unjudged(alloc)) sight.setbacks.push_back(setback_of(alloc, node));
+    // One that was updated in place may be older than the last that was judged.
+    const bool is_overlooked = !alloc.terminal() && has_failed(alloc) && alloc.job().version() == sight.target &&
+                               record.broken().empty() &&
+                               (!record.has_failure() || record.failure().version() != sight.target);
+    if (fleet.is_unjudged(alloc) || is_overlooked) sight.setbacks.push_back(setback_of(alloc, node));
     if (auto download = failed_download(alloc, sight.wanted)) sight.setbacks.push_back(*std::move(download));
     if (!alloc.terminal() || std::ranges::contains(target.task_groups(), alloc.task_group(), &schema::TaskGroup::name))
       of_present_groups.push_back(alloc);
   }
   sight.working = working_version(of_present_groups);
+  // Allocations keep their verdicts after a late failure.
+  if (record.failure().late() && sight.working == record.failure().version() && sight.working != sight.target)
+    sight.working.reset();
 
   // A service's instance may have been placed on another node.
   const bool has_left = node.status() == state::NodeStatus::kReady && target.type() == "service" &&
@@ -91,10 +103,57 @@ DeviceSight sight_of(const Fleet& fleet, const state::NodeView& node, const std:
                           return alloc.desired_status() != state::DesiredStatus::kRun ||
                                  (alloc.terminal() && !alloc.decode(state::WithJob::kNo).next_allocation().empty());
                         });
-  const bool has_no_way = fleet.record(node.id()).failure().version() == sight.target && sight.setbacks.empty();
+  const bool has_no_way = record.failure().version() == sight.target && sight.setbacks.empty();
   const bool is_in_pool = target.node_pool() == "all" || target.node_pool() == node.pool();
   sight.can_go_back = node.eligible() && !node.draining() && is_in_pool && !has_left && !has_no_way;
   return sight;
+}
+
+std::optional<FailingCheck> failing_check_of(const AllocView& alloc, const schema::Job& job,
+                                             const Surroundings& around) {
+  const schema::TaskGroup* group = model::find_group(job, alloc.task_group());
+  const std::string why = group == nullptr ? "" : around.failing_check(alloc);
+  if (group == nullptr || why.empty()) return std::nullopt;
+
+  const Duration usual(group->update().healthy_deadline());
+  return FailingCheck{std::format("group \"{}\": {}", group->name(), why), alloc.id().text(),
+                      job_settings::kCheckDeadline.of(job, *group).duration.value_or(usual)};
+}
+
+Conduct conduct_of(const schema::Job& job, const state::NodeView& node, const std::vector<AllocView>& allocs,
+                   const Surroundings& around) {
+  const auto is_wanted = [](const AllocView& alloc) { return alloc.desired_status() == state::DesiredStatus::kRun; };
+  Conduct conduct{.probation = job_settings::kProbation.of(job).duration.value_or(Duration()),
+                  .is_observed = node.status() == state::NodeStatus::kReady,
+                  .is_over = !node.eligible() || std::ranges::none_of(allocs, is_wanted)};
+
+  for (const AllocView& alloc : allocs) {
+    const bool is_other = alloc.job().version() != job.version();
+    conduct.is_over = conduct.is_over || (is_other && !alloc.terminal());
+    if (is_other || (alloc.terminal() && !has_failed(alloc))) continue;
+
+    const schema::Allocation whole = alloc.decode(state::WithJob::kNo);
+    std::ranges::move(crashes_of(whole), std::back_inserter(conduct.crashes));
+    if (alloc.terminal()) continue;
+
+    if (model::has_paused_task(whole) || alloc.client_status() == state::ClientStatus::kUnknown)
+      conduct.is_observed = false;
+    if (!alloc.healthy().value_or(false)) continue;
+
+    conduct.healthy_at = std::max(conduct.healthy_at, WallTime{whole.deployment_status().timestamp()});
+    conduct.has_own_verdict =
+        conduct.has_own_verdict || whole.deployment_status().modify_index() > job.job_modify_index();
+
+    const auto waits = [](const auto& task) {
+      return task.second.state() == "pending" && task.second.started_at() != 0;
+    };
+    const bool runs =
+        alloc.client_status() == state::ClientStatus::kRunning && std::ranges::none_of(whole.task_states(), waits);
+    if (runs && !conduct.check) conduct.check = failing_check_of(alloc, job, around);
+  }
+
+  std::ranges::sort(conduct.crashes, {}, [](const Crash& crash) { return std::tie(crash.at.unix_ns, crash.task); });
+  return conduct;
 }
 
 // Names the first few devices whose failure on `version` passes `counts`, and quotes the first.
@@ -121,7 +180,7 @@ std::string name_failures(const state::Snapshot& snapshot, const Fleet& fleet, u
 std::string why_stop(const state::Snapshot& snapshot, const Fleet& fleet, uint64_t version) {
   using Failure = schema::DeviceFailure;
   const Tally& count = fleet.tally(version);
-  if (count.blamed > fleet.allowed_failures(version)) {
+  if (count.blamed > fleet.allowed_failures(version) || count.blamed_late > fleet.allowed_late_failures(version)) {
     const auto is_blamed = [](const Failure& failure) { return failure.blame() == Failure::VERSION; };
     return "Failed due to unhealthy allocations on " + name_failures(snapshot, fleet, version, is_blamed);
   }
@@ -144,8 +203,7 @@ Setback setback_of(const AllocView& alloc, const state::NodeView& node) {
   Setback setback{.version = alloc.job().version(),
                   .message = alloc.client_terminal() ? whole.client_description() : "it did not become healthy in time",
                   .alloc_id = whole.id(),
-                  .alloc_index = alloc.create_index(),
-                  .was_healthy = alloc.healthy().value_or(false)};
+                  .alloc_index = alloc.create_index()};
 
   // A task that has failed says more than the others, which were ended with it.
   std::map<std::pair<bool, std::string>, const schema::TaskEvent*> events;
@@ -169,7 +227,7 @@ bool reverts(const schema::Job& job) {
   return std::ranges::any_of(job.task_groups(), [](const auto& group) { return group.update().auto_revert(); });
 }
 
-Judgement judge_fleet(const state::Snapshot& snapshot, const Fleet& fleet, WallTime now) {
+Judgement judge_fleet(const state::Snapshot& snapshot, const Fleet& fleet, const Surroundings& around) {
   Judgement out;
   std::set<uint64_t> wanted;
   for (const schema::VersionRule& rule : fleet.releases().rules()) {
@@ -181,14 +239,16 @@ Judgement judge_fleet(const state::Snapshot& snapshot, const Fleet& fleet, WallT
     if (!node) continue;
 
     const DeviceSight sight = sight_of(fleet, *node, allocs);
-    schema::DeviceRecord record = judge_device(fleet.record(id), sight, now);
+    schema::DeviceRecord record = judge_device(fleet.record(id), sight, around.now);
+    if (const schema::Job* good = record.has_good_version() ? fleet.version(record.good_version()) : nullptr)
+      watch_probation(fleet.record(id), conduct_of(*good, *node, allocs, around), around.now, record);
+
     wanted.insert(sight.wanted);
     out.needed_versions.insert(sight.target);
     if (record.has_good_version()) out.needed_versions.insert(record.good_version());
     if (record.has_earlier_version()) out.needed_versions.insert(record.earlier_version());
 
-    if (const WallTime retry{record.failure().retry_at()}; retry > now)
-      out.next_retry = std::min(retry, out.next_retry.value_or(retry));
+    if (const auto next = next_look(record, around.now)) out.next_look = std::min(*next, out.next_look.value_or(*next));
     if (record.SerializeAsString() == fleet.record(id).SerializeAsString()) continue;
     record.set_job_create_index(fleet.releases().job_create_index());
     out.changed_records[id] = std::move(record);

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -15,10 +16,17 @@ struct Judgement {
   // These are found only while no record changes, so that they rest on stored ones.
   std::vector<schema::StoppedVersion> newly_stopped;
   std::set<uint64_t> needed_versions;
-  std::optional<WallTime> next_retry;
+  std::optional<WallTime> next_look;
 };
 
-Judgement judge_fleet(const state::Snapshot& snapshot, const Fleet& fleet, WallTime now);
+// What a judgement needs beside the fleet.
+struct Surroundings {
+  WallTime now;
+  // Returns why an allocation whose tasks run does not serve, or "".
+  std::function<std::string(const state::AllocView&)> failing_check;
+};
+
+Judgement judge_fleet(const state::Snapshot& snapshot, const Fleet& fleet, const Surroundings& around);
 
 // Returns why the records speak against the version, or "".
 std::string why_stop(const state::Snapshot& snapshot, const Fleet& fleet, uint64_t version);

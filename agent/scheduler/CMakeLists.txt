@@ -2,7 +2,7 @@
 # so the compiler may not fuse multiply and add where the processor could.
 steppe_room(agent/scheduler HOT ROOMS agent/model/advice agent/state/settings
         agent/model/settings agent/scheduler/hardware agent/scheduler/leaving
-        agent/fleets agent/model/updates
+        agent/fleets agent/model/schedule agent/model/updates
         agent/model/standby agent/state/edge
         agent/model/groups
         init/base agent/schema agent/model agent/state agent/state/encoding agent/volumes agent/model/devices)

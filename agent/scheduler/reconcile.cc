@@ -37,7 +37,8 @@ ReconcileResult Reconciler::run() {
     sort_allocs(allocs);
     complete = compute_group(name, groups.find(name), allocs) && complete;
   }
-  finish_deployments(complete);
+  // The duty "fleets" ends the deployment of a fleet.
+  finish_deployments(complete && !in_.standing);
   return std::move(out_);
 }
 

@@ -99,19 +99,9 @@ bool Reconciler::group_complete(const GroupState& g) const {
                       g.reschedule_later.size() + g.place.size();
   if (todo != 0 || g.require_canary) return false;
   if (current_ == nullptr || !g.existing_deployment) return true;
-  if (in_.standing) return devices_complete(g);
   const auto& state = g.deployment;
   if (state.healthy_allocs() < std::max(state.desired_total(), state.desired_canaries())) return false;
   return state.desired_canaries() == 0 || state.promoted();
-}
-
-// The devices that have gone back, or are broken, are not waited for.
-bool Reconciler::devices_complete(const GroupState& g) const {
-  const auto is_settled = [&](const JobAlloc& item) {
-    return item.alloc->deployment_id() != current_->id() || item.alloc->deployment_status().healthy() ||
-           in_.standing(item) >= Standing::kLeftBehind;
-  };
-  return !in_.held_up && g.deployment.healthy_allocs() > 0 && std::ranges::all_of(g.untainted, is_settled);
 }
 
 }  // namespace steppe::scheduler

@@ -70,7 +70,6 @@ class Reconciler {
   uint64_t update_limit(const GroupState& g) const;
   void create_deployment(const GroupState& g);
   bool group_complete(const GroupState& g) const;
-  bool devices_complete(const GroupState& g) const;
 
   const ReconcileInput& in_;
   Rng& rng_;

@@ -4,13 +4,11 @@
 // up, and at most `max_parallel`; the others wait for the promotion.
 //
 // The nodes of a fleet have different targets (device_turns.h). Each version is then reconciled with its own nodes. Only
-// the newest has deployments.
+// the newest has deployments, which the duty "fleets" ends.
 #include <algorithm>
-#include <format>
 #include <set>
 #include <utility>
 
-#include "agent/fleets/judgement.h"
 #include "agent/model/alloc_status.h"
 #include "agent/model/update_kind.h"
 #include "agent/scheduler/device_turns.h"
@@ -37,6 +35,7 @@ class SystemRun {
     hurry_waiting_stops(run_, allocs_);
     turns_.emplace(run_, allocs_);
     load_deployment();
+    if (run_.fleet) give_turns();
     stop_unwanted();
     if (!model::job_stopped(run_.job)) {
       for (const schema::Job* version : turns_->versions()) reconcile_version(*version);
@@ -74,7 +73,7 @@ class SystemRun {
   static uint64_t index_of(const JobAlloc& item) { return model::alloc_index(item.alloc->name()).value_or(0); }
 
   bool is_newest() const { return job_ == run_.job; }
-  bool takes_version(uint32_t ordinal) const { return &turns_->target_of(ordinal) == job_ && !turns_->keeps_its_groups(ordinal); }
+  bool takes_version(uint32_t ordinal) const { return &turns_->target_of(ordinal) == job_; }
 
   bool rolls(const schema::TaskGroup& group) const { return !sysbatch_ && group.update().max_parallel() > 0; }
 
@@ -85,12 +84,41 @@ class SystemRun {
     return found == deployment_->task_groups().end() ? nullptr : &found->second;
   }
 
-  int64_t desired_canaries(const schema::TaskGroup& group, const GroupWork& work) const {
+  // `replaced`: how many allocs the version replaces, or 0 if some alloc runs it already.
+  int64_t desired_canaries(const schema::TaskGroup& group, int64_t replaced) const {
     if (!is_newest()) return 0;
     if (const auto* state = state_of(group)) return state->promoted() ? 0 : state->desired_canaries();
-    if (!rolls(group) || deployment_ || was_deployed_ || work.had_current) return 0;
+    if (!rolls(group) || deployment_ || was_deployed_) return 0;
     const int64_t percent = std::clamp<int64_t>(group.update().canary(), 0, 100);
-    return std::min((percent * std::ssize(work.destructive) + 99) / 100, group.update().max_parallel());
+    return std::min((percent * replaced + 99) / 100, group.update().max_parallel());
+  }
+
+  void give_turns() {
+    DeviceTurns::Allowance allowance{.is_paused = deployment_ && deployment_->status() == "paused"};
+    for (const schema::TaskGroup& group : job_->task_groups()) {
+      if (group.update().canary() == 0) continue;
+
+      const auto is_current = [&](const JobAlloc& item) {
+        return item.alloc->task_group() == group.name() && !model::terminal(*item.alloc) && of_current_version(item) &&
+               !tainted_.contains(item.alloc->node_id());
+      };
+      const auto is_canary = [&](const JobAlloc& item) {
+        return is_current(item) && in_deployment(item) && item.alloc->deployment_status().canary();
+      };
+      const int64_t replaced = std::ranges::any_of(allocs_, is_current) ? 0 : turns_->replacements(group.name());
+      if (const int64_t desired = desired_canaries(group, replaced); desired > 0)
+        allowance.canaries[group.name()] = desired - std::ranges::count_if(allocs_, is_canary);
+    }
+
+    turns_->give_turns(allowance);
+    for (const DeviceTurns::Refusal& one : turns_->refusals()) note_no_room(one.group, one.ordinal, one.why);
+  }
+
+  void note_no_room(const std::string& group, uint32_t ordinal, const schema::AllocMetric& why) {
+    ++(*run_.out.eval.mutable_queued_allocations())[group];
+    if (run_.failed(group)) run_.coalesce(group);
+    else run_.fail_group(group, why);
+    full_nodes_.insert(ordinal);
   }
 
   // The alloc that was placed last becomes a canary, if one is lacking.
@@ -106,7 +134,6 @@ class SystemRun {
   bool deployed(const schema::TaskGroup& group, const GroupTable& table, const GroupWork& work) const {
     const auto* state = state_of(group);
     if (state == nullptr) return true;
-    if (run_.fleet) return work.desired_canaries == 0 && turns_->trying(*job_, group.name()) == 0;
     if (work.desired_canaries != 0 || work.unknown + work.unhealthy != 0) return false;
     if (proven()) return state->healthy_allocs() > 0 || work.away == 0;
 
@@ -183,8 +210,8 @@ class SystemRun {
     for (const JobAlloc& item : allocs_) {
       if (model::terminal(*item.alloc)) continue;
       const schema::TaskGroup* group = stopped ? nullptr : run_.group_of(turns_->target_of(item), item.alloc->task_group());
-      const bool waits = !stopped && turns_->keeps_its_groups(item);
-      if (group != nullptr && group->count() > 0 && !waits) continue;
+      const bool waits = !stopped && turns_->holds(item);
+      if (group != nullptr && group->count() > 0) continue;
 
       // An edge node must get the stop together with a renamed group's allocation, which only an online node can take.
       const auto fate = tainted_.find(item.alloc->node_id());
@@ -194,6 +221,7 @@ class SystemRun {
       else if (item.alloc->desired_transition().migrate()) stop(item, model::kAllocNodeTainted, "");
       else if (turns_->goes_back(item) && fleets::has_failed(run_.view_of(*item.alloc))) stop(item, model::kAllocGoesBack, "");
       else if (!waits && !item.away) stop(item, group == nullptr ? model::kAllocOfRemovedGroup : model::kAllocNotNeeded, "");
+      else if (waits) turns_->give_order(item);
     }
   }
 
@@ -203,17 +231,17 @@ class SystemRun {
       if (!run_.out.eval.queued_allocations().contains(group.name())) (*run_.out.eval.mutable_queued_allocations())[group.name()] = 0;
       if (group.count() > 0) reconcile_group(group);
     }
-    unfinished_ = unfinished_ || (is_newest() && turns_->any_waits_for_groups(version));
   }
 
   void reconcile_group(const schema::TaskGroup& group) {
     GroupWork work;
     for (const JobAlloc& item : allocs_) {
-      if (item.alloc->task_group() != group.name() || &turns_->target_of(item) != job_ || turns_->keeps_its_groups(item)) continue;
+      if (item.alloc->task_group() != group.name() || &turns_->target_of(item) != job_) continue;
       sort_alloc(item, group, work);
     }
     GroupTable& table = run_.table(*job_, group);
-    work.desired_canaries = desired_canaries(group, work);
+    const int64_t replaced = run_.fleet ? turns_->replacements(group.name()) : std::ssize(work.destructive);
+    work.desired_canaries = desired_canaries(group, work.had_current ? 0 : replaced);
     place_missing(group, table, work);
     const bool all_replaced = replace(group, table, work);
     if (!is_newest()) return;
@@ -294,6 +322,12 @@ class SystemRun {
 
   void judge_update(const JobAlloc& item, const schema::TaskGroup& group, GroupWork& work) {
     auto& desired = desired_[group.name()];
+    if (turns_->holds(item)) {
+      turns_->give_order(item);
+      work.late += !of_current_version(item) && !full_nodes_.contains(*run_.cluster.columns().ordinal(run_.view_of(*item.alloc).node_id()));
+      desired.set_ignore(desired.ignore() + 1);
+      return;
+    }
     if (of_current_version(item)) {
       const auto& status = item.alloc->deployment_status();
       if (run_.fleet) {
@@ -326,11 +360,11 @@ class SystemRun {
   }
 
   int64_t limit_of(const schema::TaskGroup& group, const GroupWork& work) const {
-    if (!rolls(group)) return static_cast<int64_t>(work.destructive.size());
-    if (is_newest() && deployment_ && (deployment_->status() == "failed" || deployment_->status() == "paused")) return 0;
-    if (run_.fleet ? run_.fleet->is_held_up(job_->version()) : work.unhealthy > 0) return 0;
+    if (!rolls(group) || run_.fleet) return static_cast<int64_t>(work.destructive.size());
+    if (deployment_ && (deployment_->status() == "failed" || deployment_->status() == "paused")) return 0;
+    if (work.unhealthy > 0) return 0;
     if (work.desired_canaries > 0) return std::max<int64_t>(work.desired_canaries - work.canaries, 0);
-    return std::max<int64_t>(group.update().max_parallel() - (run_.fleet ? turns_->trying(*job_, group.name()) : work.unknown), 0);
+    return std::max<int64_t>(group.update().max_parallel() - work.unknown, 0);
   }
 
   // False: some allocation has yet to be replaced.
@@ -345,7 +379,8 @@ class SystemRun {
     bool all_replaced = true;
     if (left > 0) order_for_update(work.destructive, job_->version());
     for (const JobAlloc& item : work.destructive) {
-      const UpdateTurn turn = left > 0 ? update_turn(run_, item, *job_, group) : UpdateTurn::kParked;
+      UpdateTurn turn = UpdateTurn::kPrepared;
+      if (!turns_->is_due(item)) turn = left > 0 ? update_turn(run_, item, *job_, group) : UpdateTurn::kParked;
       if (!replaces_now(turn)) {
         if (needs_order(turn)) ask_to_prepare(run_, item, job_->version());
         left -= turn != UpdateTurn::kParked;
@@ -419,14 +454,7 @@ class SystemRun {
     ++run_.out.scored;
     const auto over_quota = chosen ? run_.over_quota(*chosen) : std::nullopt;
     if (!chosen || over_quota) {
-      auto& queued = (*run_.out.eval.mutable_queued_allocations())[group.name()];
-      ++queued;
-      if (run_.failed(group.name())) {
-        run_.coalesce(group.name());
-      } else {
-        run_.fail_group(group.name(), over_quota ? *over_quota : too_small ? *too_small : table.failure());
-      }
-      full_nodes_.insert(seat.ordinal);
+      note_no_room(group.name(), seat.ordinal, over_quota ? *over_quota : too_small ? *too_small : table.failure());
       return false;
     }
     schema::Allocation alloc;
@@ -440,11 +468,14 @@ class SystemRun {
 
   // One deployment per new version that has something to do, and another whenever nodes return that have missed it.
   void record_deployment(const schema::TaskGroup& group, const GroupTable& table, const GroupWork& work) {
-    const int64_t nodes = std::ranges::count_if(table.feasible().nodes, [&](uint32_t at) { return &turns_->target_of(at) == job_; });
+    const auto is_queued = [&](uint32_t at) { return turns_->queued().contains(at); };
+    const auto is_meant = [&](uint32_t at) { return !run_.fleet || run_.fleet->target(*run_.snapshot.node(at)) == job_->version(); };
+    const int64_t nodes = std::ranges::count_if(table.feasible().nodes, is_meant);
+    const int64_t late = work.late + std::ranges::count_if(table.feasible().nodes, is_queued);
     if (!rolls(group) || deployment_ || nodes == 0) return;
     if (run_.fleet && run_.fleet->stopped(job_->version()) != nullptr) return;
     const bool again = was_deployed_ || work.had_current || proven();
-    if (again && work.late == 0) return;
+    if (again && late == 0) return;
     auto& d = *run_.out.plan.mutable_deployment();
     if (d.id().empty()) {
       d.set_id(Uuid::random(run_.rng).text());
@@ -464,7 +495,7 @@ class SystemRun {
     state.set_auto_revert(group.update().auto_revert());
     state.set_auto_promote(group.update().auto_promote());
     state.set_progress_deadline(group.update().progress_deadline());
-    state.set_desired_total(again ? work.late : nodes);
+    state.set_desired_total(again ? late : nodes);
     state.set_desired_canaries(work.desired_canaries);
     describe_promotion(d);
   }
@@ -482,28 +513,6 @@ class SystemRun {
     run_.plan.add(std::move(update));
   }
 
-  // The duty "fleets" fails the deployment of a version that it stops.
-  void finish_for_fleet() {
-    const uint64_t version = job_->version();
-    const fleets::Tally& tally = run_.fleet->tally(version);
-    if (run_.fleet->stopped(version) != nullptr || tally.undecided > 0 || run_.fleet->is_held_up(version)) return;
-
-    const uint64_t failed = tally.blamed + tally.excused + tally.unable;
-    const auto is_open = [&](const JobAlloc& item) { return of_current_version(item) && (fleets::awaits_verdict(run_.view_of(*item.alloc)) || turns_->is_unjudged(item)) && item.alloc->deployment_id() == deployment_->id(); };
-    if (tally.healthy > 0) {
-      update_deployment("successful", failed == 0 ? std::string(kDeployed) : std::format("{}, except on {} of {} devices", kDeployed, failed, tally.devices));
-      return;
-    }
-
-    if (tally.trying + tally.untried > 0 || std::ranges::any_of(allocs_, is_open)) return;
-    if (!fleets::why_stop(run_.snapshot, *run_.fleet, version).empty()) return;
-    if (failed > 0) {
-      update_deployment("failed", "Failed due to unhealthy allocations, or a lack of room, on every device");
-    } else if (tally.devices == 0) {
-      update_deployment("cancelled", "Cancelled because no device is to run this version");
-    }
-  }
-
   void finish_deployment() {
     std::string id = deployment_ ? deployment_->id() : run_.out.plan.deployment().id();
     const bool active = !deployment_ || deployment_active(*deployment_);
@@ -514,8 +523,7 @@ class SystemRun {
     for (const JobAlloc& item : in_place_) update_in_place(item, id);
     if (!id.empty()) run_.out.eval.set_deployment_id(id);
     if (!deployment_ || !active || unfinished_ || placed_.size() > unjudged_.size() || !in_place_.empty()) return;
-    if (run_.fleet) finish_for_fleet();
-    else update_deployment("successful", kDeployed);
+    if (!run_.fleet) update_deployment("successful", kDeployed);
   }
 
   // A system job waits node by node: each blocked evaluation names the node that had no room.

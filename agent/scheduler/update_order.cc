@@ -1,11 +1,10 @@
 #include "agent/scheduler/update_order.h"
 
 #include <algorithm>
-#include <map>
 #include <set>
 
+#include "agent/fleets/turns.h"
 #include "agent/model/alloc_status.h"
-#include "agent/model/groups/docker_life_cycle.h"
 #include "agent/model/groups/start_order.h"
 #include "agent/schema/alloc.pb.h"
 
@@ -61,22 +60,16 @@ void hold_ordered_updates(const ReconcileInput& input, ReconcileResult& result) 
   if (result.destructive.empty() || deployment == nullptr || !deployment_active(*deployment)) return;
   if (deployment->job_version() != input.job->version()) return;
 
-  // Under Docker, a group that waits only for another's start is replaced together with that one.
-  std::map<std::string, bool> held;
-  const auto holds_up = [&](const model::GroupDependency& one) {
-    const bool goes_along =
-        one.until == model::GroupDependency::Until::kStarted && model::has_docker_life_cycle(*input.job);
-    return !one.optional && (!goes_along || held[one.group]) && is_being_replaced(input, *deployment, one.group);
-  };
-  for (bool has_grown = true; std::exchange(has_grown, false);) {
-    for (const schema::TaskGroup& group : input.job->task_groups()) {
-      if (held[group.name()] || std::ranges::none_of(model::dependencies_of(group), holds_up)) continue;
-      held[group.name()] = true;
-      has_grown = true;
+  std::set<std::string> all, unsettled;
+  for (const schema::TaskGroup& group : input.job->task_groups()) {
+    all.insert(group.name());
+    for (const model::GroupDependency& one : model::dependencies_of(group)) {
+      if (is_being_replaced(input, *deployment, one.group)) unsettled.insert(one.group);
     }
   }
 
-  std::erase_if(result.destructive, [&](const DestructiveAsk& ask) { return held.at(ask.place.group); });
+  const std::set<std::string> held = fleets::groups_held_back(*input.job, all, unsettled);
+  std::erase_if(result.destructive, [&](const DestructiveAsk& ask) { return held.contains(ask.place.group); });
 }
 
 void end_hopeless_waits(const ReconcileInput& input, ReconcileResult& result) {

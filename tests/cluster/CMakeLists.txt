@@ -22,7 +22,7 @@ foreach(symbol
     _ZN6steppe6client16take_update_lockERKNS_6kernel7BeneathE
     _ZNK6steppe6client15StagedArtifacts5fetchERNS_2io4LoopERNS0_15ArtifactFetcherENSt7__cxx1112basic_stringIcSt11char_traitsIcESaIcEEENS5_7RequestENS2_8DeadlineE
     _ZNK6steppe6fleets5Fleet10is_held_upEm
-    _ZN6steppe6fleets11judge_fleetERKNS_5state8SnapshotERKNS0_5FleetENS_8WallTimeE)
+    _ZN6steppe6fleets11judge_fleetERKNS_5state8SnapshotERKNS0_5FleetERKNS0_12SurroundingsE)
   target_link_options(tests_cluster INTERFACE -Wl,--wrap=${symbol})
 endforeach()
 

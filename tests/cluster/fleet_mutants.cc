@@ -10,7 +10,7 @@
   "_ZNK6steppe6client15StagedArtifacts5fetchERNS_2io4LoopERNS0_15ArtifactFetcherENSt7__cxx1112basic_str" \
   "ingIcSt11char_traitsIcESaIcEEENS5_7RequestENS2_8DeadlineE"
 #define STEPPE_IS_HELD_UP "_ZNK6steppe6fleets5Fleet10is_held_upEm"
-#define STEPPE_JUDGE_FLEET "_ZN6steppe6fleets11judge_fleetERKNS_5state8SnapshotERKNS0_5FleetENS_8WallTimeE"
+#define STEPPE_JUDGE_FLEET "_ZN6steppe6fleets11judge_fleetERKNS_5state8SnapshotERKNS0_5FleetERKNS0_12SurroundingsE"
 
 namespace steppe::cluster {
 namespace {
@@ -48,11 +48,12 @@ bool linked_is_held_up(const fleets::Fleet* fleet, uint64_t version) {
 }
 
 fleets::Judgement real_judge(const state::Snapshot& snapshot, const fleets::Fleet& fleet,
-                             WallTime now) asm("__real_" STEPPE_JUDGE_FLEET);
+                             const fleets::Surroundings& around) asm("__real_" STEPPE_JUDGE_FLEET);
 fleets::Judgement linked_judge(const state::Snapshot& snapshot, const fleets::Fleet& fleet,
-                               WallTime now) asm("__wrap_" STEPPE_JUDGE_FLEET);
-fleets::Judgement linked_judge(const state::Snapshot& snapshot, const fleets::Fleet& fleet, WallTime now) {
-  fleets::Judgement judgement = real_judge(snapshot, fleet, now);
+                               const fleets::Surroundings& around) asm("__wrap_" STEPPE_JUDGE_FLEET);
+fleets::Judgement linked_judge(const state::Snapshot& snapshot, const fleets::Fleet& fleet,
+                               const fleets::Surroundings& around) {
+  fleets::Judgement judgement = real_judge(snapshot, fleet, around);
   for (auto& [node, record] : judgement.changed_records) {
     if (linked_in_fleet == Mutant::kBrokenDeviceCounts && record.has_failure())
       record.mutable_failure()->set_blame(schema::DeviceFailure::VERSION);

@@ -17,14 +17,43 @@ namespace {
 
 using namespace std::chrono_literals;
 
+constexpr Duration kLook = 5s;
+
 struct FleetRelease {
   std::string name;
   std::string group = "app";
   int64_t max_parallel = 1;
   std::optional<uint64_t> max_failures = {};
+  std::string faulty_part = {}, fault = {};
+  Duration watch = 10s;
 };
 
-schema::JobRegisterRequest fleet_job(const FleetRelease& release) {
+enum class Shape : uint8_t { kOneGroup, kProject };
+
+schema::TaskGroup& add_part(const FleetRelease& release, const std::string& part, schema::Job& job) {
+  schema::TaskGroup& group = *job.add_task_groups();
+  group.set_name(part == "app" ? release.group : part);
+  group.mutable_update()->set_max_parallel(release.max_parallel);
+  group.mutable_update()->set_min_healthy_time(release.watch.count());
+  group.mutable_update()->set_auto_revert(true);
+  group.mutable_restart_policy()->set_attempts(1);
+  group.mutable_restart_policy()->set_mode("fail");
+  group.add_networks()->set_mode("host");
+
+  schema::Task& task = *group.add_tasks();
+  task.set_name(part);
+  task.set_driver("mock");
+  task.mutable_resources()->set_memory_mb(32);
+  if (part == "db") return group;
+
+  (*task.mutable_env())["PART"] = part;
+  (*task.mutable_env())["RELEASE"] = release.name;
+  if (part == release.faulty_part) (*task.mutable_env())["FAULT"] = release.fault;
+  task.add_artifacts()->set_getter_source(std::format("https://builds.example.org/{}-{}", part, release.name));
+  return group;
+}
+
+schema::JobRegisterRequest fleet_job(const FleetRelease& release, Shape shape) {
   schema::JobRegisterRequest request;
   schema::Job& job = *request.mutable_job();
   job.set_id("fleet");
@@ -32,27 +61,28 @@ schema::JobRegisterRequest fleet_job(const FleetRelease& release) {
   if (release.max_failures)
     (*job.mutable_meta())[job_settings::kMaxFailures.key] = std::to_string(*release.max_failures);
 
-  schema::TaskGroup& group = *job.add_task_groups();
-  group.set_name(release.group);
-  group.mutable_update()->set_max_parallel(release.max_parallel);
-  group.mutable_update()->set_auto_revert(true);
-  group.mutable_restart_policy()->set_attempts(1);
-  group.mutable_restart_policy()->set_mode("fail");
-  schema::Port& port = *group.add_networks()->add_reserved_ports();
+  schema::Port& port = *add_part(release, "app", job).mutable_networks(0)->add_reserved_ports();
   port.set_label("http");
   port.set_value(8080);
+  if (shape == Shape::kOneGroup) return request;
 
-  schema::Task& task = *group.add_tasks();
-  task.set_name("app");
-  task.set_driver("mock");
-  (*task.mutable_env())["RELEASE"] = release.name;
-  task.add_artifacts()->set_getter_source("https://builds.example.org/" + release.name);
+  (*job.mutable_meta())[job_settings::kTogether.key] = "true";
+  add_part(release, "db", job);
+  auto& migration = *add_part(release, "migrate", job).mutable_meta();
+  migration[job_settings::kOnce.key] = "true";
+  migration[job_settings::kAfter.key] = "db";
+
+  // It is restarted without end, as a Compose service is.
+  schema::TaskGroup& api = add_part(release, "api", job);
+  (*api.mutable_meta())[job_settings::kAfter.key] = "migrate:completed";
+  api.mutable_restart_policy()->set_attempts(10);
+  api.mutable_restart_policy()->set_mode("delay");
   return request;
 }
 
 class FleetRun {
  public:
-  FleetRun(const World::Options& options, size_t count) : world_(options) {
+  FleetRun(const World::Options& options, Shape shape, size_t count) : world_(options), shape_(shape) {
     world_.nodes.clear();
     for (size_t i = 1; i <= count; ++i) add_device(std::format("10.0.1.{}", i));
   }
@@ -80,6 +110,7 @@ class FleetRun {
     hold_first_device();
     roll_out({.name = "third", .group = world_.options_.seed % 2 == 1 ? "renamed" : "app", .max_parallel = many});
     check_ports();
+    check_no_mix();
     return finish();
   }
 
@@ -131,7 +162,8 @@ class FleetRun {
 
   // What the servers say of the devices that are not done tells why something has not come about.
   void wait_until(const std::string& what, const std::function<bool()>& done) {
-    for (const MonoTime limit = world_.loop.now() + 8h; world_.violation.empty() && !done(); world_.loop.run_for(5s)) {
+    for (const MonoTime limit = world_.loop.now() + 8h; world_.violation.empty() && !done();
+         world_.loop.run_for(kLook)) {
       if (world_.loop.now() < limit || world_.leader() == nullptr) continue;
 
       const state::Snapshot snapshot = world_.leader()->replica().snapshot();
@@ -163,20 +195,75 @@ class FleetRun {
     return job && job->decode().task_groups(0).tasks(0).env().at("RELEASE") != release;
   }
 
+  bool runs_wholly(const SimDevice& device, const std::string& release) const {
+    const std::multiset<std::string> working = device.releases();
+    return working.size() == (shape_ == Shape::kProject ? 2U : 1U) && working.count(release) == working.size();
+  }
+
   void wait_for_all(const std::string& release) {
     wait_until("each sound device runs " + release, [&] {
       if (is_given_up(release)) world_.violate("given up: the job was reverted from " + release);
       if (held_ != nullptr && held_->has_started(release)) world_.violate("not held: the held device runs " + release);
       return std::ranges::all_of(devices_, [&](const auto& device) {
-        return device->broken || device.get() == held_ || device->release() == release;
+        return device->broken || device.get() == held_ || runs_wholly(*device, release);
       });
     });
   }
 
   void roll_out(const FleetRelease& release) {
     world_.tell("the owner runs " + release.name);
-    ask<endpoint::Method::kJobRegister>(fleet_job(release));
+    ask<endpoint::Method::kJobRegister>(fleet_job(release, shape_));
     wait_for_all(release.name);
+  }
+
+  FleetRelease choose_bad_release() {
+    Rng& rng = world_.rng;
+    FleetRelease bad{.name = "bad", .max_parallel = static_cast<int64_t>(1 + rng.below(3))};
+    if (rng.chance(1, 2)) bad.max_failures = rng.below(3);
+
+    const bool is_late = world_.options_.seed % 5 >= 3;
+    constexpr const char* kParts[] = {"app", "api", "migrate"};
+    bad.faulty_part = kParts[shape_ == Shape::kProject ? rng.below(is_late ? 2 : 3) : 0];
+    bad.fault = is_late ? "late" : "early";
+    if (is_late) bad.watch = 1min;
+    return bad;
+  }
+
+  int64_t reached_by(const FleetRelease& release) const {
+    return std::ranges::count_if(
+        devices_, [&](const auto& device) { return !device->broken && device->has_started(release.name); });
+  }
+
+  // Counts the sound devices that have reported a crash of the newest version.
+  size_t reported_crashes(const FleetRelease& bad) {
+    if (world_.leader() == nullptr) return 0;
+    const state::Snapshot snapshot = world_.leader()->replica().snapshot();
+    const auto job = snapshot.job("default", "fleet");
+    const auto has_crashed = [&](const state::AllocView& alloc) {
+      if (!job || alloc.job().version() != job->version() || alloc.task_group() != bad.faulty_part) return false;
+      const schema::Allocation whole = alloc.decode(state::WithJob::kNo);
+      return std::ranges::any_of(whole.task_states(), [](const auto& task) {
+        return std::ranges::contains(task.second.events(), 1, &schema::TaskEvent::exit_code);
+      });
+    };
+
+    size_t count = 0;
+    for (size_t i = 0; i < devices_.size(); ++i) {
+      if (devices_[i]->broken || !devices_[i]->has_started(bad.name)) continue;
+      count += std::ranges::any_of(snapshot.allocs_by_node(*NodeId::parse(world_.nodes[i]->node_id())), has_crashed);
+    }
+    return count;
+  }
+
+  // The manual's bound.
+  int64_t await_limit(const FleetRelease& bad) {
+    const uint64_t tolerated = bad.max_failures.value_or(0);
+    if (bad.fault == "early") return bad.max_parallel + static_cast<int64_t>(tolerated);
+
+    wait_until("the bad version starts", [&] { return reached_by(bad) > 0; });
+    const MonoTime began = world_.loop.now() - kLook;
+    wait_until("its crashes are reported", [&] { return reported_crashes(bad) > tolerated || is_given_up(bad.name); });
+    return bad.max_parallel * (1 + (world_.loop.now() - began) / bad.watch);
   }
 
   void try_bad_release() {
@@ -188,17 +275,15 @@ class FleetRun {
       return job && job->stable();
     });
 
-    FleetRelease bad{.name = "bad", .max_parallel = static_cast<int64_t>(1 + world_.rng.below(3))};
-    if (world_.rng.chance(1, 2)) bad.max_failures = world_.rng.below(3);
-    world_.tell("the owner runs a bad version");
-    ask<endpoint::Method::kJobRegister>(fleet_job(bad));
+    const FleetRelease bad = choose_bad_release();
+    world_.tell(std::format("the owner runs a bad version, whose {} fails {}", bad.faulty_part, bad.fault));
+    ask<endpoint::Method::kJobRegister>(fleet_job(bad, shape_));
+    const int64_t limit = await_limit(bad);
     wait_until("the bad version is reverted", [&] { return is_given_up(bad.name); });
     world_.loop.run_for(10min);
     wait_for_all("second");
 
-    const int64_t reached = std::ranges::count_if(
-        devices_, [](const auto& device) { return !device->broken && device->has_started("bad"); });
-    const int64_t limit = bad.max_parallel + static_cast<int64_t>(bad.max_failures.value_or(0));
+    const int64_t reached = reached_by(bad);
     world_.tell(std::format("the bad version has reached {} sound devices, and the limit is {}", reached, limit));
     if (reached > limit) world_.violate(std::format("past the limit: {} devices, not {}", reached, limit));
   }
@@ -216,17 +301,36 @@ class FleetRun {
     scope_.request_stop();
     world_.loop.run_for(5min);
     wait_until("the held device runs its version",
-               [&] { return world_.leader() != nullptr && held_->release() == "second"; });
+               [&] { return world_.leader() != nullptr && runs_wholly(*held_, "second"); });
     if (!world_.violation.empty()) return;
 
     const state::Snapshot snapshot = world_.leader()->replica().snapshot();
     for (size_t i = 0; i < devices_.size(); ++i) {
       for (const state::AllocView& alloc : snapshot.allocs_by_node(*NodeId::parse(world_.nodes[i]->node_id()))) {
         if (alloc.migrate()) world_.violate("replaced for its address: " + world_.nodes[i]->ip());
-        if (!alloc.terminal() && alloc.decode_resources().shared().ports(0).host_ip() != devices_[i]->address)
+        if (alloc.terminal() || (alloc.task_group() != "app" && alloc.task_group() != "renamed")) continue;
+        if (alloc.decode_resources().shared().ports(0).host_ip() != devices_[i]->address)
           world_.violate("on a former address: " + world_.nodes[i]->ip());
       }
     }
+  }
+
+  // This holds for the broken devices too, by their tasks and by their allocations.
+  void check_no_mix() {
+    wait_until("no device has a mix of versions", [&] {
+      if (world_.leader() == nullptr) return false;
+      const state::Snapshot snapshot = world_.leader()->replica().snapshot();
+      for (size_t i = 0; i < devices_.size(); ++i) {
+        std::set<uint64_t> versions;
+        for (const state::AllocView& alloc : snapshot.allocs_by_node(*NodeId::parse(world_.nodes[i]->node_id()))) {
+          if (!alloc.client_terminal()) versions.insert(alloc.job().version());
+        }
+
+        const std::multiset<std::string> working = devices_[i]->releases();
+        if (versions.size() > 1 || (!working.empty() && *working.begin() != *working.rbegin())) return false;
+      }
+      return true;
+    });
   }
 
   SeedReport finish() {
@@ -247,6 +351,7 @@ class FleetRun {
   }
 
   World world_;
+  const Shape shape_;
   Faults faults_{world_};
   io::Scope scope_{world_.loop};
   std::vector<std::unique_ptr<SimDevice>> devices_;  // in the order of the world's nodes
@@ -258,7 +363,9 @@ class FleetRun {
 SeedReport run_fleet_seed(World::Options options, size_t devices) {
   options.founders = options.seed % 4 == 0 ? 3 : 1;
   link_fleet_mutant(options.mutant);
-  SeedReport report = FleetRun(options, devices).run();
+  const Shape shape = options.seed % 3 == 1 ? Shape::kOneGroup : Shape::kProject;
+  SeedReport report =
+      FleetRun(options, shape, shape == Shape::kProject ? std::max<size_t>(devices / 3, 10) : devices).run();
   link_fleet_mutant(Mutant::kNone);
   return report;
 }

@@ -11,6 +11,12 @@ TEST(FleetCluster, EachSoundDeviceEndsOnTheNewestGoodVersion) {
   EXPECT_GT(report.faults, 100U);
 }
 
+TEST(FleetCluster, AProjectThatCrashesLateGoesBackAsAWhole) {
+  const SeedReport report = run_fleet_seed({.seed = 3}, 30);
+  ASSERT_EQ(report.violation, "") << report.story;
+  EXPECT_TRUE(report.story.contains("fails late")) << report.story;
+}
+
 // A fault may break another rule first, depending on the seed.
 bool breaks_fleet_rule(Mutant mutant, const std::string& rule) {
   for (uint64_t seed = 1; seed <= 10; ++seed) {

@@ -11,10 +11,9 @@
 namespace steppe::cluster {
 namespace {
 
-std::string release_of(const drivers::TaskConfig& config) {
-  constexpr std::string_view kVariable = "RELEASE=";
+std::string variable_of(const drivers::TaskConfig& config, const std::string& name) {
   for (const std::string& entry : config.env) {
-    if (entry.starts_with(kVariable)) return entry.substr(kVariable.size());
+    if (entry.starts_with(name + "=")) return entry.substr(name.size() + 1);
   }
   return {};
 }
@@ -25,31 +24,53 @@ std::string release_of(const drivers::TaskConfig& config) {
 io::Task<Result<SimDevice::Notes>> SimDevice::fetch(const kernel::Beneath& task_dir, Request request,
                                                     io::Deadline deadline) {
   const std::string release = request.source.substr(request.source.rfind('/') + 1);
-  if (!downloaded_.contains(release)) {
+  if (!stock_.downloaded.contains(release)) {
     STEPPE_CO_TRY_VOID(co_await io::sleep_for(loop_, std::chrono::seconds(5 + rng_.below(40)), deadline.stop));
     if (!online) co_return Error(Code::kUnavailable, "the network is unreachable");
     if (card_is_full) co_return Error::from_errno(ENOSPC, "write " + release);
-    downloaded_.insert(release);
+    stock_.downloaded.insert(release);
   }
 
   STEPPE_CO_TRY_VOID(task_dir.write("build", as_bytes(release), 0600, kernel::Beneath::Sync::kNo));
   co_return Notes();
 }
 
-bool SimDevice::task_begins(const drivers::TaskConfig& config) {
-  const std::string release = release_of(config);
+std::optional<SimDevice::Exit> SimDevice::task_begins(const drivers::TaskConfig& config) {
+  const std::string part = variable_of(config, "PART"), release = variable_of(config, "RELEASE");
+  if (release.empty()) return std::nullopt;
+
   started_.insert(release);
-  if (const auto had = std::exchange(downloaded_at_stop_, std::nullopt); had && !had->contains(release))
-    violate_(std::format("stopped too early: {} was downloaded only after its predecessor had stopped", release));
-  if (broken || release.starts_with("bad")) return false;
+  if (const auto had = stock_at_stop_.extract(part)) {
+    if (!had.mapped().downloaded.contains(part + "-" + release))
+      violate_(std::format("stopped too early: {} of {} was downloaded only after its predecessor had stopped", part,
+                           release));
+    if (part == "api" && !had.mapped().migrated.contains(release))
+      violate_(std::format("down for a migration: the api stopped before that of {} had ended", release));
+  }
+
+  const std::string fault = variable_of(config, "FAULT");
+  if (broken || fault == "early") return Exit{std::chrono::milliseconds(100 + rng_.below(8000))};
+  if (fault == "late") return Exit{kTimeToLateCrash};
+
+  const auto task = std::make_shared<Task>(part, release);
+  tasks_[config.id] = task;
+  if (part == "migrate") {
+    const Duration time = std::chrono::seconds(5 + rng_.below(60));
+    task->done_at = loop_.now() + time;
+    return Exit{time, 0};
+  }
 
   const std::string path = config.alloc_dir_path + "/update.lock";
-  const auto task =
-      std::make_shared<Task>(release, kernel::Fd(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600)));
+  task->lock = kernel::Fd(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
   STEPPE_ASSERT(task->lock);
-  tasks_[config.id] = task;
   work(task);
-  return true;
+  return std::nullopt;
+}
+
+void SimDevice::task_ends(const std::string& id) {
+  const auto ended = tasks_.extract(id);
+  if (ended && ended.mapped()->part == "migrate" && ended.mapped()->done_at <= loop_.now())
+    stock_.migrated.insert(ended.mapped()->release);
 }
 
 // Some pauses between batches are shorter than the way to the servers and back.
@@ -69,9 +90,15 @@ void SimDevice::task_is_stopped(const std::string& id) {
   if (found == tasks_.end() || std::exchange(found->second->is_stopped, true)) return;
 
   if (found->second->in_batch) violate_("stopped under its lock: " + found->second->release);
-  downloaded_at_stop_ = downloaded_;
+  stock_at_stop_[found->second->part] = stock_;
 }
 
-std::string SimDevice::release() const { return tasks_.size() == 1 ? tasks_.begin()->second->release : ""; }
+std::multiset<std::string> SimDevice::releases() const {
+  std::multiset<std::string> all;
+  for (const auto& [id, task] : tasks_) {
+    if (task->part != "migrate") all.insert(task->release);
+  }
+  return all;
+}
 
 }  // namespace steppe::cluster

@@ -14,9 +14,13 @@
 namespace steppe::cluster {
 
 // What is true of one device of a fleet, whatever its client believes: its link, its card, and its application. The
-// application is one task, whose variable RELEASE names its build. The build is an artifact. One whose name begins with
-// "bad" exits soon after its start, as every build does on a broken device. Otherwise it works in batches, and holds its
-// update lock by flock(2) during each.
+// variables of each task say what it is:
+//
+//   PART      its group. "migrate" ends by itself, and "api" needs that to have happened
+//   RELEASE   its build, which is an artifact. A part without one is the same in all versions
+//   FAULT     "early" exits soon after its start, as every build does on a broken device. "late" works for a while first
+//
+// A sound build works in batches, and holds its update lock by flock(2) during each.
 class SimDevice final : public client::ArtifactFetcher {
  public:
   // `violate` gets each broken rule, as "RULE: details". All references outlive this.
@@ -25,13 +29,19 @@ class SimDevice final : public client::ArtifactFetcher {
 
   io::Task<Result<Notes>> fetch(const kernel::Beneath& task_dir, Request request, io::Deadline deadline) override;
 
-  // Returns whether the task will work.
-  bool task_begins(const drivers::TaskConfig& config);
-  void task_is_stopped(const std::string& id);
-  void task_ends(const std::string& id) { tasks_.erase(id); }
+  static constexpr Duration kTimeToLateCrash = std::chrono::seconds(90);
+  struct Exit {
+    Duration after;
+    int code = 1;
+  };
 
-  // Returns the build that works now, or "".
-  std::string release() const;
+  // Gives nothing if the task works until it is stopped.
+  std::optional<Exit> task_begins(const drivers::TaskConfig& config);
+  void task_is_stopped(const std::string& id);
+  void task_ends(const std::string& id);
+
+  // Returns the builds of the parts that work now.
+  std::multiset<std::string> releases() const;
   bool has_started(const std::string& release) const { return started_.contains(release); }
 
   std::string address;
@@ -39,8 +49,9 @@ class SimDevice final : public client::ArtifactFetcher {
 
  private:
   struct Task {
-    std::string release;
-    kernel::Fd lock;
+    std::string part, release;
+    kernel::Fd lock = {};
+    MonoTime done_at = {};  // of a migration
     bool in_batch = false, is_stopped = false;
   };
   void work(const std::shared_ptr<Task>& task);
@@ -49,8 +60,12 @@ class SimDevice final : public client::ArtifactFetcher {
   Rng& rng_;
   const std::function<void(const std::string&)> violate_;
   std::map<std::string, std::shared_ptr<Task>> tasks_;  // that work, by attempt
-  std::set<std::string> downloaded_, started_;
-  std::optional<std::set<std::string>> downloaded_at_stop_;  // from a working task's stop until the next start
+  struct Stock {
+    std::set<std::string> downloaded, migrated;
+  };
+  Stock stock_;
+  std::set<std::string> started_;
+  std::map<std::string, Stock> stock_at_stop_;  // by part, from a working task's stop until the next start
 };
 
 }  // namespace steppe::cluster

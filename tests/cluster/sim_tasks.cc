@@ -212,8 +212,12 @@ std::shared_ptr<SimTasks::Process> SimTasks::begin(const std::string& driver, co
     storage.ledger->begin(config.id, entry.substr(entry.find('=') + 1), machine_.ip(), process->data);
   }
 
-  const bool fails =
-      machine_.device != nullptr ? !machine_.device->task_begins(config) : machine_.tasks_fail && rng_.chance(1, 6);
+  if (machine_.device != nullptr) {
+    if (const auto exit = machine_.device->task_begins(config)) exit_after(process, exit->after, {.code = exit->code});
+    return process;
+  }
+
+  const bool fails = machine_.tasks_fail && rng_.chance(1, 6);
   if (fails || config.job_id == "batch")
     exit_after(process, std::chrono::milliseconds(100 + rng_.below(8000)), {.code = fails ? 1 : 0});
   return process;

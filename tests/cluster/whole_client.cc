@@ -151,6 +151,9 @@ io::Task<void> WholeClient::run(client::ServerLink& servers, endpoint::Caller& c
 
   auto described = std::make_unique<schema::Node>(node);
   if (machine_.edge) model::describe_edge({.enabled = true, .ping_interval = std::chrono::seconds(10)}, *described);
+  if (machine_.device != nullptr)
+    (*described->mutable_attributes())[model::kJobFeaturesAttribute] =
+        std::string(model::kTogetherFeature) + "," + model::kOrderFeature;
   if (machine_.has_services) add_services(*program, caller, logger, *described);
   if (has_data_) {
     add_volumes(*program, caller, logger, config, *described);

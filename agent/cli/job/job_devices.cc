@@ -14,10 +14,24 @@ namespace {
 
 constexpr size_t kMostDevicesShown = 10;
 
+// Names each group while a device runs several versions.
+std::string running_versions(const schema::JobDevice& device) {
+  std::vector<std::string> groups;
+  bool is_mixed = false;
+  for (const schema::DeviceGroup& group : device.groups()) {
+    if (!group.started()) continue;
+    groups.push_back(std::format("{}={}", group.name(), group.version()));
+    is_mixed = is_mixed || group.version() != device.version();
+  }
+
+  if (is_mixed) return join(groups, ",");
+  return device.has_version() ? std::to_string(device.version()) : "";
+}
+
 Row device_row(const schema::JobDevice& device) {
   return {device.node_name(),
           device.online() ? "online" : "offline",
-          device.has_version() ? std::to_string(device.version()) : "",
+          running_versions(device),
           std::to_string(device.target()) + (device.rule().empty() ? "" : std::format(" ({})", device.rule())),
           device.state(),
           device.reason()};

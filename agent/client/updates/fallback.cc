@@ -2,6 +2,9 @@
 
 #include <format>
 
+#include "agent/client/hooks/update_lock.h"
+#include "agent/model/groups/start_order.h"
+#include "agent/model/groups/together.h"
 #include "agent/model/updates/protocol.h"
 #include "agent/schema/alloc.pb.h"
 
@@ -15,7 +18,7 @@ bool same_instance(const schema::Allocation& a, const schema::Allocation& b) {
 // Returns null unless `doubted` is the newest allocation of its instance, and an earlier version has worked here.
 AllocRunner* reserve_of(const AllocRunner& doubted, const AllocRunners& allocs) {
   const schema::Allocation& own = doubted.alloc();
-  if (doubted.healthy().value_or(false) || !doubted.desired_to_run() || !allows_fallback(own)) return nullptr;
+  if (!doubted.desired_to_run() || !allows_fallback(own)) return nullptr;
 
   AllocRunner* reserve = nullptr;
   for (const auto& [id, runner] : allocs) {
@@ -27,6 +30,35 @@ AllocRunner* reserve_of(const AllocRunner& doubted, const AllocRunners& allocs) 
     if (reserve == nullptr || other.create_index() > reserve->alloc().create_index()) reserve = runner.get();
   }
   return reserve;
+}
+
+// Whether `other` has replaced an allocation in the same turn as `own`. A migration that has completed is not undone.
+bool is_of_same_turn(const schema::Allocation& own, const schema::Allocation& other) {
+  const schema::Job& job = other.job();
+  if (!other.update_order().judged_alone() || (job.type() != "system" && !model::stays_together(job))) return false;
+  if (own.job().create_index() != job.create_index() || own.job().version() != job.version()) return false;
+  return other.create_index() > job.job_modify_index() && group_of(other) != nullptr &&
+         !model::runs_once(job, *group_of(other));
+}
+
+struct Retreat {
+  AllocRunner *from, *to;
+};
+
+// Returns what goes back if `doubted` fails.
+std::vector<Retreat> retreats_of(const AllocRunner& doubted, const AllocRunners& allocs) {
+  std::vector<Retreat> retreats;
+  if (doubted.healthy().value_or(false) || reserve_of(doubted, allocs) == nullptr) return retreats;
+
+  for (const auto& [id, runner] : allocs) {
+    if (runner.get() != &doubted && !is_of_same_turn(doubted.alloc(), runner->alloc())) continue;
+    if (AllocRunner* reserve = reserve_of(*runner, allocs)) retreats.push_back({runner.get(), reserve});
+  }
+  return retreats;
+}
+
+bool works_under_lock(AllocRunner& runner) {
+  return runner.healthy().value_or(true) && runner.has_directory() && !take_update_lock(runner.directory().root()).ok();
 }
 
 }  // namespace
@@ -51,7 +83,7 @@ bool allows_fallback(const schema::Allocation& alloc) {
 std::set<std::string> fallback_reserves(const AllocRunners& allocs) {
   std::set<std::string> ids;
   for (const auto& [id, runner] : allocs) {
-    if (const AllocRunner* reserve = reserve_of(*runner, allocs)) ids.insert(reserve->alloc().id());
+    for (const Retreat& retreat : retreats_of(*runner, allocs)) ids.insert(retreat.to->alloc().id());
   }
   return ids;
 }
@@ -61,14 +93,17 @@ std::vector<std::string> fall_back(const AllocRunners& allocs) {
   for (const auto& [id, bad] : allocs) {
     // Servers that know of a service's failure may have replaced it on another node.
     const bool servers_know = bad->alloc().job().type() != "system" && bad->verdict_sent();
-    AllocRunner* reserve = bad->healthy() && !servers_know ? reserve_of(*bad, allocs) : nullptr;
-    if (reserve == nullptr || !reserve->finished() || reserve->desired_to_run()) continue;
+    if (!bad->healthy() || servers_know) continue;
 
-    const std::string why =
-        std::format("Version {} is not healthy and no server answers, so the node goes back to version {}",
-                    bad->alloc().job().version(), reserve->alloc().job().version());
-    if (!bad->finished()) bad->give_up(why);
-    else if (reserve->run_again(why)) revived.push_back(reserve->alloc().id());
+    for (const auto& [from, to] : retreats_of(*bad, allocs)) {
+      if (!to->finished() || to->desired_to_run() || (!from->finished() && works_under_lock(*from))) continue;
+
+      const std::string why =
+          std::format("Version {} is not healthy and no server answers, so the node goes back to version {}",
+                      from->alloc().job().version(), to->alloc().job().version());
+      if (!from->finished()) from->give_up(why);
+      else if (to->run_again(why)) revived.push_back(to->alloc().id());
+    }
   }
   return revived;
 }

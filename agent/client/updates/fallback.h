@@ -5,7 +5,7 @@
 #include "agent/client/alloc/alloc_runner.h"
 
 // An edge node without servers goes back from a version that has not become healthy, under auto_revert or if it has its
-// own verdict. The allocation of the version before runs again, until the servers are heard and decide.
+// own verdict. The allocations that the version has replaced run again, until the servers are heard and decide.
 namespace steppe::client {
 
 using AllocRunners = std::map<std::string, std::unique_ptr<AllocRunner>, std::less<>>;

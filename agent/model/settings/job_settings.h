@@ -323,6 +323,16 @@ inline constexpr Setting kVerdict{
     .help = "Whether an update is [judged](fleets.md) for each device, or for the whole job",
 };
 
+inline constexpr Setting kProbation{
+    .key = "steppe_probation",
+    .places = kJob,
+    .type = {.words = {"off"}, .min_duration = std::chrono::seconds(10), .max_duration = std::chrono::hours(168)},
+    .fallback = "10m",
+    .change = Change::kInPlace,
+    .author = Author::kJobOrComposeFile,
+    .help = "How long [late crashes](fleets.md#probation) count against a version",
+};
+
 inline constexpr Setting kMaxFailures{
     .key = "steppe_max_failures",
     .places = kJob,
@@ -334,13 +344,13 @@ inline constexpr Setting kMaxFailures{
 };
 
 inline constexpr const Setting* kAll[] = {
-    &kStandby,   &kStandbyPause,  &kFailover,      &kFailoverLoss, &kBackup,       &kBackupDump,  &kBackupLoad,
-    &kCache,     &kTogether,      &kInstances,     &kNetworks,     &kAliases,      &kAfter,       &kOnce,
-    &kCheck,     &kCheckInterval, &kCheckTimeout,  &kCheckRetries, &kAwaited,      &kAllDevices,  &kPull,
-    &kLifeCycle, &kCompletes,     &kCheckDeadline, &kRevert,       &kCpuPercent,   &kNetworking,  &kSharedNetworks,
-    &kInternal,  &kIpv6,          &kOffline,       &kPorts,        &kPrivatePorts, &kImagePort,   &kAddress,
-    &kVerdict,   &kMaxFailures,   &kCompose,       &kEdition,      &kHostPaths,    &kBindVolumes, &kStopped,
-    &kOneOff,    &kUnpinnedDigest};
+    &kStandby,   &kStandbyPause,  &kFailover,      &kFailoverLoss, &kBackup,       &kBackupDump, &kBackupLoad,
+    &kCache,     &kTogether,      &kInstances,     &kNetworks,     &kAliases,      &kAfter,      &kOnce,
+    &kCheck,     &kCheckInterval, &kCheckTimeout,  &kCheckRetries, &kAwaited,      &kAllDevices, &kPull,
+    &kLifeCycle, &kCompletes,     &kCheckDeadline, &kRevert,       &kCpuPercent,   &kNetworking, &kSharedNetworks,
+    &kInternal,  &kIpv6,          &kOffline,       &kPorts,        &kPrivatePorts, &kImagePort,  &kAddress,
+    &kVerdict,   &kMaxFailures,   &kProbation,     &kCompose,      &kEdition,      &kHostPaths,  &kBindVolumes,
+    &kStopped,   &kOneOff,        &kUnpinnedDigest};
 
 // Returns null if the key is no setting.
 const Setting* find(std::string_view key);

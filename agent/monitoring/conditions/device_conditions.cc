@@ -4,7 +4,7 @@
 #include <format>
 #include <set>
 
-#include "agent/fleets/fleet.h"
+#include "agent/fleets/turns.h"
 #include "agent/monitoring/conditions/steps.h"
 #include "agent/server/fleets/device_status.h"
 #include "init/base/text.h"
@@ -62,11 +62,11 @@ void examine_versions(const state::Snapshot& snapshot, const state::JobView& job
 
     const fleets::Tally& tally = fleet.tally(version);
     if (stopped != nullptr || tally.untried == 0 || (tally.healthy > 0 && !fleet.is_held_up(version))) continue;
+    const std::set<NodeId> trying = fleets::devices_trying(snapshot, fleet, *fleet.version(version));
     const DeviceList awaited = devices_where(all, [&](const schema::JobDevice& device) {
       const state::NodeView node = node_of(device);
       const schema::DeviceFailure& failure = fleet.record(node.id()).failure();
-      const auto own = fleet.allocs().find(node.id());
-      const bool owes_verdict = own != fleet.allocs().end() && std::ranges::any_of(own->second, fleets::awaits_verdict);
+      const bool owes_verdict = trying.contains(node.id()) || !fleet.record(node.id()).probation().doubt().empty();
       return !device.online() && node.eligible() && fleet.wanted(node) == version &&
              (failure.blame() == schema::DeviceFailure::UNDECIDED || owes_verdict);
     });

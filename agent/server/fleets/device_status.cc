@@ -4,6 +4,7 @@
 
 #include "agent/fleets/judgement.h"
 #include "agent/model/constraint.h"
+#include "agent/model/schedule/pause.h"
 #include "agent/model/updates/protocol.h"
 #include "agent/scheduler/feasibility.h"
 #include "agent/scheduler/group_ask.h"
@@ -72,17 +73,41 @@ class DeviceListing {
   }
 
   // The newest allocation of each instance counts.
-  static const AllocView* failed_one(const std::vector<AllocView>& allocs) {
+  static const AllocView* failed_one(const std::vector<AllocView>& allocs, const schema::Job& target) {
     std::map<std::string, const AllocView*> newest;
-    for (const AllocView& alloc : allocs) newest[alloc.name()] = &alloc;
+    for (const AllocView& alloc : allocs) {
+      if (!alloc.terminal() ||
+          std::ranges::contains(target.task_groups(), alloc.task_group(), &schema::TaskGroup::name))
+        newest[alloc.name()] = &alloc;
+    }
     for (const auto& [name, alloc] : newest) {
       if (fleets::has_failed(*alloc) && alloc->desired_status() == state::DesiredStatus::kRun) return alloc;
     }
     return nullptr;
   }
 
+  static void list_groups(const std::vector<AllocView>& live, schema::JobDevice& device) {
+    const auto has_started = [](const auto& task) { return task.second.started_at() != 0; };
+    for (const AllocView& alloc : live) {
+      schema::DeviceGroup& group = *device.add_groups();
+      group.set_name(std::string(alloc.task_group()));
+      group.set_version(alloc.job().version());
+      group.set_started(alloc.client_status() == state::ClientStatus::kRunning ||
+                        std::ranges::any_of(alloc.decode(state::WithJob::kNo).task_states(), has_started));
+    }
+    if (live.empty()) return;
+
+    std::ranges::stable_sort(*device.mutable_groups(), {}, &schema::DeviceGroup::name);
+    const auto rank = [](const schema::DeviceGroup& group) { return std::pair(!group.started(), group.version()); };
+    device.set_version(std::ranges::min_element(device.groups(), {}, rank)->version());
+  }
+
+  // Of several groups, the one that holds the device up the most speaks for it.
   static void describe_progress(const std::vector<AllocView>& live, schema::JobDevice& device) {
+    enum Weight : uint8_t { kNothing, kTurn, kPrepared, kStart, kPause, kDownload, kLock };
+    Weight heaviest = kNothing;
     set_state(device, device_state::kCurrent);
+
     for (const AllocView& alloc : live) {
       const bool is_behind = alloc.job().version() != device.target() || alloc.terminal();
       const bool is_pending = alloc.client_status() == state::ClientStatus::kPending;
@@ -90,17 +115,40 @@ class DeviceListing {
 
       const std::string id = alloc.id().text();
       if (!device.online()) return set_state(device, device_state::kWaiting, "The node is offline", id);
-      const auto report = is_behind && state::may_prepare_update(alloc)
-                              ? model::update_report(alloc.decode(state::WithJob::kNo))
-                              : std::nullopt;
-      if (report) {
-        const bool is_locked = report->stage() == schema::UpdateReport::LOCKED;
-        return set_state(device, is_locked ? device_state::kLocked : device_state::kUpdating, report->message(), id);
+      const auto offer = [&](Weight weight, std::string_view state, const std::string& reason) {
+        if (weight > heaviest) set_state(device, state, reason, id);
+        heaviest = std::max(heaviest, weight);
+      };
+
+      using Report = schema::UpdateReport;
+      const schema::Allocation whole = alloc.decode(state::WithJob::kNo);
+      if (const auto report =
+              is_behind && state::may_prepare_update(alloc) ? model::update_report(whole) : std::nullopt) {
+        const bool has_files = report->stage() == Report::READY || report->stage() == Report::DOWNLOADED;
+        if (report->stage() == Report::LOCKED) offer(kLock, device_state::kLocked, report->message());
+        else offer(has_files ? kPrepared : kDownload, device_state::kUpdating, report->message());
+      } else if (is_behind) {
+        if (!alloc.terminal()) offer(kTurn, device_state::kWaiting, "");
+      } else if (model::has_paused_task(whole)) {
+        offer(kPause, device_state::kPaused, "Its verdict waits for the end of the pause");
+      } else {
+        offer(kStart, device_state::kUpdating,
+              is_pending ? "Its tasks have yet to start" : "It has yet to become healthy");
       }
-      const char* step = is_pending ? "Its tasks have yet to start" : "It has yet to become healthy";
-      if (!is_behind) set_state(device, device_state::kUpdating, step, id);
-      else if (!alloc.terminal()) set_state(device, device_state::kWaiting, "", id);
     }
+  }
+
+  static void describe_conduct(const schema::DeviceRecord& record, const std::vector<AllocView>& live,
+                               schema::JobDevice& device) {
+    const auto is_paused = [](const AllocView& alloc) {
+      return model::has_paused_task(alloc.decode(state::WithJob::kNo));
+    };
+    const schema::Probation& probation = record.probation();
+    if (std::ranges::any_of(live, is_paused)) set_state(device, device_state::kPaused);
+    else if (!record.unsteady().empty()) set_state(device, device_state::kFailing, record.unsteady());
+    else if (!probation.doubt().empty())
+      set_state(device, device_state::kUpdating, "On probation: " + probation.doubt());
+    else if (record.has_probation() && !probation.excused()) device.set_reason("On probation");
   }
 
   void add(const state::NodeView& node, const std::vector<AllocView>& allocs) {
@@ -108,14 +156,13 @@ class DeviceListing {
     device.set_target(fleet_ ? fleet_->target(node) : job_.version());
     std::vector<AllocView> live;
     for (const AllocView& alloc : allocs) {
-      if (alloc.client_terminal()) continue;
-      live.push_back(alloc);
-      if (!device.has_version()) device.set_version(alloc.job().version());
+      if (!alloc.client_terminal()) live.push_back(alloc);
     }
+    list_groups(live, device);
 
-    const auto absence =
-        live.empty() ? why_not_running(node, fleet_ ? *fleet_->version(device.target()) : job_) : std::nullopt;
-    const AllocView* failed = failed_one(allocs);
+    const schema::Job& target = fleet_ ? *fleet_->version(device.target()) : job_;
+    const auto absence = live.empty() ? why_not_running(node, target) : std::nullopt;
+    const AllocView* failed = failed_one(allocs, target);
     const bool awaits_rescheduling = failed != nullptr && job_.type() == "service" && !job_.stop() &&
                                      failed->decode(state::WithJob::kNo).next_allocation().empty();
     if (live.empty() && !absence && !awaits_rescheduling) return;
@@ -138,6 +185,7 @@ class DeviceListing {
       set_state(device, device_state::kLeftBehind, failure.message(), failure.alloc_id());
     } else {
       describe_progress(live, device);
+      if (fleet_ && device.state() == device_state::kCurrent) describe_conduct(record, live, device);
     }
     *out_.add_devices() = std::move(device);
   }

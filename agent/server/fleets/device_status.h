@@ -15,6 +15,7 @@ inline constexpr std::string_view kCurrent = "current";
 inline constexpr std::string_view kWaiting = "waiting";  // for its turn, or for its link
 inline constexpr std::string_view kUpdating = "updating";  // downloads, or has yet to become healthy
 inline constexpr std::string_view kLocked = "locked";
+inline constexpr std::string_view kPaused = "paused";
 inline constexpr std::string_view kLeftBehind = "left-behind";  // It could not take the wanted version.
 inline constexpr std::string_view kFailing = "failing";
 inline constexpr std::string_view kNotRunning = "not-running";  // although the job's pool and constraints select it

@@ -3,12 +3,16 @@
 #include <algorithm>
 #include <ranges>
 
+#include "agent/fleets/deployment_end.h"
 #include "agent/fleets/judgement.h"
+#include "agent/schema/log.pb.h"
 #include "agent/schema/plan.pb.h"
 #include "agent/server/core/duty_list.h"
 #include "agent/server/core/eval_writes.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/jobs/deployment_watcher.h"
+#include "agent/server/jobs/stateless_revert.h"
+#include "agent/server/services/alloc_health.h"
 #include "agent/state/job_key.h"
 #include "agent/state/tables/tables.h"
 #include "init/base/text.h"
@@ -69,7 +73,11 @@ void update_stops(const Snapshot& snapshot, const schema::Job& job, const fleets
   stopped.erase(std::remove_if(stopped.begin(), stopped.end(), is_forgotten), stopped.end());
   if (judgement.newly_stopped.empty() && stopped.size() == fleet.releases().stopped_size()) return;
 
-  stopped.Add(judgement.newly_stopped.begin(), judgement.newly_stopped.end());
+  for (schema::StoppedVersion one : judgement.newly_stopped) {
+    if (one.version() == job.version() && reverts_by_itself(snapshot, job.namespace_(), job.id())) one.set_revert(true);
+    stopped.Add(std::move(one));
+  }
+
   const std::string key = state::job_key(job.namespace_(), job.id());
   batch.put(tables::kJobReleases, key, releases).if_index(tables::kJobReleases.row_index(snapshot, key));
 }
@@ -97,6 +105,28 @@ ItemBatch writes_for(const Snapshot& snapshot, const schema::Job& job, const fle
   return batch;
 }
 
+std::optional<state::DeploymentView> open_deployment(const Snapshot& snapshot, const schema::Job& job) {
+  const auto found = snapshot.latest_deployment(job.namespace_(), job.id());
+  const bool is_open = found && found->active() && found->job_version() == job.version() &&
+                       found->job_create_index() == job.create_index();
+  return is_open ? found : std::nullopt;
+}
+
+std::optional<schema::LogDeploymentStatus> end_of_deployment(const Snapshot& snapshot, const schema::Job& job,
+                                                             const fleets::Fleet& fleet, WallTime now) {
+  const auto deployment = open_deployment(snapshot, job);
+  if (!deployment) return std::nullopt;
+  const auto end = fleets::judge_deployment_end(snapshot, fleet, job, *deployment);
+  if (!end) return std::nullopt;
+
+  schema::LogDeploymentStatus command;
+  command.set_unix_ns(now.unix_ns);
+  command.mutable_update()->set_deployment_id(deployment->id().text());
+  command.mutable_update()->set_status(std::string(state::text(end->status)));
+  command.mutable_update()->set_status_description(end->description);
+  return command;
+}
+
 }  // namespace
 
 void FleetWatcher::lead() { core_.duties.start(Duty::kFleets, std::bind_front(&FleetWatcher::pass, this)); }
@@ -111,8 +141,9 @@ void FleetWatcher::set_devices(const std::string& key, std::vector<NodeId> devic
 }
 
 io::Task<void> FleetWatcher::note_changes(DutyPass& pass) {
-  // Fleets begin with a cluster version.
-  if (pass.changes.has_keys(state::Table::kClusterMeta)) co_await pass.add_all(watch::keys_of(state::Table::kJobs));
+  // Fleets begin with a cluster version, or a setting.
+  if (pass.changes.has_keys(state::Table::kClusterMeta) || pass.changes.has_keys(tables::kFleetSettings))
+    co_await pass.add_all(watch::keys_of(state::Table::kJobs));
 
   const Changes changes = std::exchange(pass.changes, {});
   if (changes.is_full) {
@@ -160,25 +191,37 @@ FleetWatcher::Done FleetWatcher::pass(DutyPass& pass) {
   co_return result;
 }
 
+void FleetWatcher::look_again(const std::string& key, Duration wait) {
+  retries_.set(key, core_.loop.now() + std::clamp(wait, kShortestRetryWait, kLongestRetryWait));
+}
+
 FleetWatcher::Done FleetWatcher::look_at(std::string key) {
   const std::string space = key.substr(0, key.find('\0')), id = key.substr(key.find('\0') + 1);
   ItemBatch batch;
   std::optional<schema::Evaluation> eval;
+  std::optional<schema::LogDeploymentStatus> end;
   uint64_t verdicts = 0;
   {
     const Snapshot snapshot = core_.store.snapshot();
     const auto view = snapshot.job(space, id);
     const schema::Job job = view && may_be_fleet(view->type()) ? view->decode() : schema::Job();
     if (const std::optional<fleets::Fleet> fleet = fleets::Fleet::of(snapshot, job)) {
-      const fleets::Judgement judgement = fleets::judge_fleet(snapshot, *fleet, core_.loop.wall());
+      const WallTime now = core_.loop.wall();
+      const auto failing_check = [&](const state::AllocView& alloc) {
+        return health_obstacle(snapshot, alloc, Disruption::kRestart);
+      };
+      const fleets::Judgement judgement = fleets::judge_fleet(snapshot, *fleet, {now, failing_check});
       batch = writes_for(snapshot, job, *fleet, judgement);
       verdicts = digest_of_verdicts(*fleet);
       const auto devices = fleet->allocs() | std::views::keys;
       set_devices(key, {devices.begin(), devices.end()});
-      if (judgement.next_retry) {
-        const Duration wait = *judgement.next_retry - core_.loop.wall();
-        retries_.set(key, core_.loop.now() + std::clamp(wait, kShortestRetryWait, kLongestRetryWait));
-      }
+      if (batch.empty()) end = end_of_deployment(snapshot, job, *fleet, now);
+
+      // The end of an evaluation does not wake this duty.
+      const bool is_open = !end && open_deployment(snapshot, job);
+      if (is_open && (fleets_[key].verdicts != verdicts || fleets::awaits_scheduler(snapshot, space, id)))
+        look_again(key, {});
+      else if (judgement.next_look) look_again(key, *judgement.next_look - now);
       eval = new_eval(core_, space, id, job.type(), job.priority(), "rolling-update");
     } else {
       set_devices(key, {});
@@ -199,6 +242,7 @@ FleetWatcher::Done FleetWatcher::look_at(std::string key) {
   }
   if (!eval) co_return Outcome<>();
 
+  if (end) STEPPE_CO_TRY_VOID(co_await core_.commands.propose(schema::LOG_DEPLOYMENT_STATUS, *end));
   STEPPE_CO_TRY_VOID(co_await carry_out_stops(space, id));
   if (fleets_[key].verdicts == verdicts) co_return Outcome<>();
 

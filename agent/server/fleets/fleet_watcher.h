@@ -12,8 +12,8 @@
 namespace steppe::server {
 
 // The duty "fleets". It stores what agent/fleets/judgement.h finds, keeps the versions that devices need, and has the
-// scheduler act on it. A stopped version loses its stability, and fails its deployment or reverts the job. Each of these
-// steps follows from the state, so the next leader finishes what this one has begun. Loop thread only.
+// scheduler act on it. It ends the fleet's deployment. A stopped version loses its stability, and may revert the job.
+// Each of these steps follows from the state, so the next leader finishes what this one has begun. Loop thread only.
 class FleetWatcher {
  public:
   explicit FleetWatcher(Core& core) : core_(core) {}
@@ -31,6 +31,7 @@ class FleetWatcher {
   void set_devices(const std::string& key, std::vector<NodeId> devices);
   Done pass(DutyPass& pass);
   Done look_at(std::string key);
+  void look_again(const std::string& key, Duration wait);
   Done carry_out_stops(std::string space, std::string id);
 
   Core& core_;

@@ -88,7 +88,7 @@ DeploymentWaits deployment_waits(const state::Snapshot& snapshot, const schema::
   const std::optional<fleets::Fleet> fleet = fleets::Fleet::of(snapshot, job);
   if (!fleet) return waits;
 
-  // The scheduler ends a system job's deployment when no device is left that could take the version.
+  // The duty "fleets" ends a system job's deployment when no device is left that could take the version.
   const bool excused = waits.excused || job.type() == "system" || fleet->tally(job.version()).undecided > 0;
   return {.excused = excused, .devices_decide = true};
 }

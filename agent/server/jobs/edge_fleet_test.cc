@@ -2,6 +2,9 @@
 #include <gtest/gtest.h>
 
 #include "agent/model/edge.h"
+#include "agent/model/groups/together.h"
+#include "agent/model/settings/job_settings.h"
+#include "agent/model/update_kind.h"
 #include "agent/model/updates/protocol.h"
 #include "agent/server/test_cluster.h"
 
@@ -18,6 +21,7 @@ struct Device {
   bool fragile = false;  // The release "bad" fails on it.
   Stage prepares = Report::READY;
   std::string runs = {};
+  std::string locked_group = {};
 };
 
 class EdgeFleet : public testing::Test {
@@ -37,6 +41,7 @@ class EdgeFleet : public testing::Test {
       *request.mutable_node() = cluster.snapshot().node(*NodeId::parse(device.id))->decode();
       model::describe_edge({.enabled = true, .ping_interval = 40s, .batch_deadline = 1h}, *request.mutable_node());
       (*request.mutable_node()->mutable_attributes())[model::kPreparesUpdatesAttribute] = protocol;
+      (*request.mutable_node()->mutable_attributes())[model::kJobFeaturesAttribute] = "together,order";
       cluster.call<Method::kNodeRegister>(request);
     }
   }
@@ -60,7 +65,7 @@ class EdgeFleet : public testing::Test {
     (*next.mutable_task_states())["t"].set_started_at(1);
     if (alloc.desired_status() != "run") return next;
 
-    device.runs = alloc.job().task_groups(0).tasks(0).env().at("RELEASE");
+    device.runs = model::find_group(alloc.job(), alloc.task_group())->tasks(0).env().at("RELEASE");
     const bool works = !device.fragile || device.runs != "bad";
     if (!alloc.task_states().empty()) {
       next.mutable_deployment_status()->set_healthy(works);
@@ -71,7 +76,7 @@ class EdgeFleet : public testing::Test {
       Report report;
       report.set_version(*asked);
       report.set_turn(alloc.update_order().turn());
-      report.set_stage(device.prepares);
+      report.set_stage(alloc.task_group() == device.locked_group ? Report::LOCKED : device.prepares);
       report.set_message("404");
       model::add_update_report(report, next);
     }
@@ -278,6 +283,150 @@ TEST_F(EdgeFleet, ASysbatchJobWaitsUntilTheDeadline) {
   pass(3min);
   EXPECT_EQ(devices[0].runs, "once");
   EXPECT_EQ(devices[1].runs, "");
+}
+
+// Groups that stay together on three devices. The parameter is the job's type.
+class EdgeProject : public EdgeFleet, public testing::WithParamInterface<const char*> {
+ protected:
+  using Parts = std::map<std::string, std::string>;  // the release of each group
+
+  void SetUp() override {
+    add_devices(3);
+    for (Device& device : devices) device.fragile = true;
+    up(first);
+    pass(3min);
+    ASSERT_EQ(deployment().status(), "successful");
+  }
+
+  void up(const Parts& parts, const std::function<void(schema::TaskGroup&)>& change = {}) {
+    const bool is_service = std::string_view(GetParam()) == "service";
+    schema::Job job = test_job("app", is_service ? 3 : 1, GetParam());
+    (*job.mutable_meta())[job_settings::kTogether.key] = "true";
+    (*job.mutable_meta())[job_settings::kVerdict.key] = "device";
+    if (is_service) (*job.mutable_meta())[job_settings::kInstances.key] = "3";
+
+    const schema::TaskGroup pattern = job.task_groups(0);
+    job.clear_task_groups();
+    for (const auto& [name, release] : parts) {
+      schema::TaskGroup& group = *job.add_task_groups() = pattern;
+      group.set_name(name);
+      group.add_networks()->set_mode("host");
+      group.mutable_update()->set_max_parallel(1);
+      if (is_service) group.add_constraints()->set_operand("distinct_hosts");
+      if (name == "web") (*group.mutable_meta())[job_settings::kAfter.key] = "api:healthy";
+      (*group.mutable_tasks(0)->mutable_env())["RELEASE"] = release;
+      if (change) change(group);
+    }
+    cluster.call<Method::kJobRegister>(registration(job));
+  }
+
+  // Counts the devices that run just these parts, in one version.
+  ptrdiff_t having(const Parts& parts) {
+    const state::Snapshot snapshot = cluster.snapshot();
+    return std::ranges::count_if(devices, [&](const Device& device) {
+      Parts found;
+      std::set<uint64_t> versions;
+      for (const state::AllocView& alloc : snapshot.allocs_by_node(*NodeId::parse(device.id))) {
+        if (alloc.terminal()) continue;
+        const schema::Job job = alloc.job().decode();
+        found[std::string(alloc.task_group())] +=
+            model::find_group(job, alloc.task_group())->tasks(0).env().at("RELEASE");
+        versions.insert(job.version());
+      }
+      return found == parts && versions.size() == 1;
+    });
+  }
+
+  const Parts first{{"api", "1"}, {"db", "1"}, {"old", "1"}, {"web", "1"}};
+  const Parts second{{"api", "2"}, {"db", "1"}, {"new", "2"}, {"web", "2"}};
+};
+
+INSTANTIATE_TEST_SUITE_P(, EdgeProject, testing::Values("system", "service"));
+
+TEST_P(EdgeProject, OneDeviceChangesAtATime) {
+  up(second);
+  for (int tick = 0; tick < 30; ++tick) {
+    pass(kTick);
+    ASSERT_GE(having(first) + having(second), 2);
+  }
+  EXPECT_EQ(having(second), 3);
+  EXPECT_EQ(deployment().status(), "successful");
+}
+
+TEST_P(EdgeProject, ABadGroupTakesTheOthersBackAndReachesOneDevice) {
+  Parts bad = second;
+  bad["web"] = "bad";
+  up(bad);
+  pass(15min);
+  EXPECT_EQ(having(first), 3);
+  EXPECT_EQ(deployment().status(), "failed");
+  EXPECT_EQ(std::ranges::count(cluster.allocs("app"), "new", &schema::Allocation::task_group), 1);
+  EXPECT_EQ(std::ranges::count(cluster.allocs("app"), "db", &schema::Allocation::task_group), 3);
+}
+
+TEST_P(EdgeProject, AGroupServesOnIfTheOneBeforeItFails) {
+  Parts bad = second;
+  bad["api"] = "bad";
+  up(bad);
+  pass(15min);
+  EXPECT_EQ(having(first), 3);
+  EXPECT_EQ(std::ranges::count(cluster.allocs("app"), "web", &schema::Allocation::task_group), 3);
+}
+
+TEST_P(EdgeProject, ALockInOneGroupHoldsItsWholeDevice) {
+  devices[0].locked_group = "web";
+  up(second);
+  pass(30min);
+  EXPECT_EQ(having(first), 1);
+  EXPECT_EQ(having(second), 2);
+  EXPECT_EQ(deployment().status(), "running");
+
+  devices[0].locked_group.clear();
+  pass(5min);
+  EXPECT_EQ(having(second), 3);
+}
+
+TEST_P(EdgeProject, ADeviceThatLeavesBetweenTwoGroupsKeepsItsTurn) {
+  devices[1].locked_group = devices[2].locked_group = "web";
+  up(second);
+  for (int tick = 0; tick < 10 && having(first) == 3; ++tick) pass(kTick);
+  devices[0].online = false;
+  devices[1].locked_group = devices[2].locked_group = "";
+  pass(30min);
+  EXPECT_EQ(having(first), 2);
+
+  devices[0].online = true;
+  pass(15min);
+  EXPECT_EQ(having(second), 3);
+}
+
+class EdgeSystemProject : public EdgeProject {};
+INSTANTIATE_TEST_SUITE_P(, EdgeSystemProject, testing::Values("system"));
+
+TEST_P(EdgeSystemProject, ADeviceWithoutRoomForAllGroupsTakesNone) {
+  up(second, [](schema::TaskGroup& group) {
+    auto& resources = *group.mutable_tasks(0)->mutable_resources();
+    if (group.name() == "db") return;
+    resources.set_cpu(4 * resources.cpu());
+    resources.set_memory_mb(4 * resources.memory_mb());
+  });
+  pass(10min);
+  EXPECT_EQ(having(first), 3);
+}
+
+TEST_P(EdgeSystemProject, ACanaryIsAWholeDevice) {
+  up(second, [](schema::TaskGroup& group) { group.mutable_update()->set_canary(10); });
+  pass(15min);
+  EXPECT_EQ(having(first), 2);
+  EXPECT_EQ(having(second), 1);
+
+  schema::DeploymentPromoteRequest promote;
+  promote.set_deployment_id(deployment().id());
+  promote.set_all(true);
+  cluster.call<Method::kDeploymentPromote>(promote);
+  pass(15min);
+  EXPECT_EQ(having(second), 3);
+  EXPECT_EQ(deployment().status(), "successful");
 }
 
 }  // namespace steppe::server::edge_fleet_test

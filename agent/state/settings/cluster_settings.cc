@@ -4,6 +4,7 @@
 #include <map>
 
 #include "agent/schema/content.pb.h"
+#include "agent/schema/fleets.pb.h"
 #include "agent/schema/homes.pb.h"
 #include "agent/schema/rebalance.pb.h"
 #include "agent/schema/schedules.pb.h"
@@ -90,6 +91,13 @@ constexpr Setting kRolloutRebalance{
     .help = "a rollout ends with a rebalance",
 };
 
+constexpr Setting kProjectVerdicts{
+    .name = "project-verdicts",
+    .cluster_version = 6,
+    .field = field_of<tables::kFleetSettings>("settings", schema::FleetSettings::kProjectVerdictsFieldNumber),
+    .help = "a project with instances on edge nodes is a fleet",
+};
+
 constexpr Setting kTaskSchedules{
     .name = "task-schedules",
     .cluster_version = 6,
@@ -99,9 +107,9 @@ constexpr Setting kTaskSchedules{
 
 namespace {
 
-constexpr const Setting* kAllSettings[] = {&kWaitForHomes,  &kStandbyCopies, &kOwnNamesFirst,
-                                           &kPinImages,     &kKeptPulls,     &kPrivatePorts,
-                                           &kTaskSchedules, &kCatchUp,       &kRolloutRebalance};
+constexpr const Setting* kAllSettings[] = {&kWaitForHomes,     &kStandbyCopies,  &kOwnNamesFirst, &kPinImages,
+                                           &kKeptPulls,        &kPrivatePorts,   &kTaskSchedules, &kCatchUp,
+                                           &kRolloutRebalance, &kProjectVerdicts};
 constexpr uint64_t kMaxMebibytes = uint64_t{1} << 30;
 
 void store_in(Message& row, const Choice& choice) {

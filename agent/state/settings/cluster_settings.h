@@ -49,7 +49,7 @@ struct Setting {
 };
 
 extern const Setting kWaitForHomes, kStandbyCopies, kOwnNamesFirst, kPinImages, kKeptPulls, kPrivatePorts,
-    kTaskSchedules, kCatchUp, kRolloutRebalance;
+    kTaskSchedules, kCatchUp, kRolloutRebalance, kProjectVerdicts;
 
 std::span<const Setting* const> all();
 

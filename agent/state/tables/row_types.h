@@ -30,6 +30,7 @@ class ContentCollection;
 class ContentSettings;
 class ContentTag;
 class DeviceRecord;
+class FleetSettings;
 class FloatingAddress;
 class Home;
 class HomeSettings;

@@ -59,7 +59,7 @@ constexpr auto kAll = list_of(
     kNetbootRules, kOfferedImages, kNetbootPins, kNetbootSecrets, kContentBlobs, kContentTags, kContentSettings,
     kContentCollection, kNetbootOffers, kPowerControls, kWakeTargets, kJobReleases, kJobDevices, kDeviceVersions,
     kPublicAddresses, kCatalogSettings, kIngressRoutes, kJobGrants, kFloatingAddresses, kAddressReports, kRebalance,
-    kMoveOrders, kRolloutSettings, kJobSubmitters);
+    kMoveOrders, kRolloutSettings, kFleetSettings, kJobSubmitters);
 
 // Returns whether each name is used once, and each parent is listed before its children.
 constexpr bool is_well_ordered() {

@@ -18,6 +18,7 @@ interface Device {
   State: string;
   Reason: string;
   Rule: string;
+  Groups?: { Name: string; Version: number; Started: boolean }[];
 }
 
 interface Rule {
@@ -36,7 +37,14 @@ interface Devices {
 }
 
 // Those that need attention come first.
-const STATES = ["failing", "not-running", "left-behind", "locked", "updating", "waiting", "current"];
+const STATES = ["failing", "not-running", "left-behind", "locked", "updating", "waiting", "paused", "current"];
+
+// Names each group while a device runs several versions.
+function runningVersions(device: Device): string {
+  const started = (device.Groups ?? []).filter((group) => group.Started);
+  if (started.every((group) => group.Version === device.Version)) return String(device.Version ?? "none");
+  return started.map((group) => `${group.Name}=${group.Version}`).join(", ");
+}
 
 function selectorText({ Selector: selector }: Rule, devices: Device[]): string {
   const nameOf = (id: string) => devices.find((device) => device.NodeID === id)?.NodeName ?? id;
@@ -114,7 +122,7 @@ export function JobDevices({ job }: { job: Job }) {
         empty={null}
         columns={[
           { name: "Node", cell: (device) => device.NodeName + (device.Online ? "" : " (offline)") },
-          { name: "Version", cell: (device) => device.Version ?? "none" },
+          { name: "Version", cell: runningVersions },
           { name: "Target", cell: (device) => device.Target + (device.Rule && ` (${device.Rule})`) },
           { name: "State", cell: (device) => <Status of={device.State.replace("-", " ")} /> },
           { name: "Reason", cell: (device) => device.Reason, wide: true },
