@@ -2,7 +2,7 @@
 #include <algorithm>
 
 #include "agent/client/alloc/alloc_runner.h"
-#include "agent/client/context/task_hours.h"
+#include "agent/client/lifecycle/task_hours.h"
 #include "agent/schema/alloc.pb.h"
 
 namespace steppe::client {

@@ -1,8 +1,10 @@
-#include "agent/client/context/task_hours.h"
+#include "agent/client/lifecycle/task_hours.h"
 
 #include <algorithm>
 
 #include "agent/model/schedule/hours.h"
+#include "agent/model/update_kind.h"
+#include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 
 namespace steppe::client {
@@ -10,7 +12,7 @@ namespace {
 
 // Returns null if the task keeps no hours.
 const schema::TaskSchedule* kept_schedule(const schema::Allocation& alloc, const std::string& name) {
-  const schema::TaskGroup* group = group_of(alloc);
+  const schema::TaskGroup* group = model::find_group(alloc.job(), alloc.task_group());
   if (group == nullptr || !model::keeps_hours(*group)) return nullptr;
 
   const auto task = std::ranges::find(group->tasks(), name, &schema::Task::name);
@@ -20,7 +22,7 @@ const schema::TaskSchedule* kept_schedule(const schema::Allocation& alloc, const
 }  // namespace
 
 bool has_hours(const schema::Allocation& alloc) {
-  const schema::TaskGroup* group = group_of(alloc);
+  const schema::TaskGroup* group = model::find_group(alloc.job(), alloc.task_group());
   return group != nullptr && model::keeps_hours(*group);
 }
 

@@ -2,9 +2,12 @@
 
 #include <string>
 
-#include "agent/client/context/task_group.h"
 #include "init/base/clock.h"
 #include "init/base/result.h"
+
+namespace steppe::schema {
+class Allocation;
+}
 
 // What the job says about the times at which an allocation's tasks run.
 namespace steppe::client {
