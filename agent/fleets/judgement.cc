@@ -109,6 +109,16 @@ DeviceSight sight_of(const Fleet& fleet, const state::NodeView& node, const std:
   return sight;
 }
 
+// Checks say nothing while a task restarts, or after all have completed.
+bool is_at_work(const schema::Allocation& alloc) {
+  const auto runs = [](const auto& task) { return task.second.state() == "running"; };
+  const auto restarts = [](const auto& task) {
+    return task.second.state() == "pending" && task.second.started_at() != 0;
+  };
+  return alloc.client_status() == "running" && std::ranges::any_of(alloc.task_states(), runs) &&
+         std::ranges::none_of(alloc.task_states(), restarts);
+}
+
 std::optional<FailingCheck> failing_check_of(const AllocView& alloc, const schema::Job& job,
                                              const Surroundings& around) {
   const schema::TaskGroup* group = model::find_group(job, alloc.task_group());
@@ -144,12 +154,7 @@ Conduct conduct_of(const schema::Job& job, const state::NodeView& node, const st
     conduct.has_own_verdict =
         conduct.has_own_verdict || whole.deployment_status().modify_index() > job.job_modify_index();
 
-    const auto waits = [](const auto& task) {
-      return task.second.state() == "pending" && task.second.started_at() != 0;
-    };
-    const bool runs =
-        alloc.client_status() == state::ClientStatus::kRunning && std::ranges::none_of(whole.task_states(), waits);
-    if (runs && !conduct.check) conduct.check = failing_check_of(alloc, job, around);
+    if (!conduct.check && is_at_work(whole)) conduct.check = failing_check_of(alloc, job, around);
   }
 
   std::ranges::sort(conduct.crashes, {}, [](const Crash& crash) { return std::tie(crash.at.unix_ns, crash.task); });

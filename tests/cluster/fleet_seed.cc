@@ -261,9 +261,9 @@ class FleetRun {
     if (bad.fault == "early") return bad.max_parallel + static_cast<int64_t>(tolerated);
 
     wait_until("the bad version starts", [&] { return reached_by(bad) > 0; });
-    const MonoTime began = world_.loop.now() - kLook;
+    const MonoTime began = world_.loop.now();
     wait_until("its crashes are reported", [&] { return reported_crashes(bad) > tolerated || is_given_up(bad.name); });
-    return bad.max_parallel * (1 + (world_.loop.now() - began) / bad.watch);
+    return bad.max_parallel * (1 + (world_.loop.now() - began + kLook) / bad.watch);
   }
 
   void try_bad_release() {
