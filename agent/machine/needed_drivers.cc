@@ -15,7 +15,7 @@ namespace {
 
 namespace sysfs = health::sysfs;
 
-constexpr int kMostDevicesTold = 16;
+constexpr int kMostConnectedCards = 16;
 
 // Returns an empty path if it does not exist.
 std::filesystem::path without_links(const std::filesystem::path& path) {
@@ -89,7 +89,7 @@ void describe_needed_drivers(const std::string& root, schema::MachineReport& rep
 
   for (const std::string& name : sysfs::names(cards)) {
     if (without_links(cards / name / "device").empty() || sysfs::text(cards / name / "carrier") != "1") continue;
-    if (report.connected_cards_size() < kMostDevicesTold)
+    if (report.connected_cards_size() < kMostConnectedCards)
       *report.add_connected_cards() = modules.drivers_of(cards / name);
   }
 }
