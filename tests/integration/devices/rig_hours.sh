@@ -23,7 +23,7 @@ reboot_offline() {
   LD_PRELOAD=$work/clock.so start_agent_on c1
 }
 mines() { on c1 pgrep -fx 'sleep 9999'; }
-starts() { xargs <out/starts; }
+starts() { xargs <mined/starts; }
 # The agent reads its clock every five seconds.
 stays() { sleep 7; "$@"; }
 listed() { query services '[.[].Services[].ServiceName] | sort | join(" ")'; }
@@ -31,14 +31,14 @@ listed() { query services '[.[].Services[].ServiceName] | sort | join(" ")'; }
 # The hours are those of next year, so the task begins paused.
 year=$(($(date +%Y) + 1))
 autumn=$year-10-$((31 - $(date -d "$year-10-31" +%w)))
-mkdir -m 777 out
+mkdir -m 777 mined
 # shellcheck disable=SC2016 # the task expands these
 miner='echo "$WALLET:$(ls /dev/dri/render* | wc -l)" >>/out/starts; echo hashes 5 >/secrets/metrics.prom
 trap exit TERM; sleep 9999 & wait'
 cat >task.hcl <<HCL
 config {
   $(container "$miner")
-  volumes = ["$work/out:/out"]
+  volumes = ["$work/mined:/out"]
 }
 schedule {
   cron {
@@ -60,12 +60,12 @@ until_text "the job's status shows the pause" ' run +paused ' steppe job status 
 id=$(alloc_of rig)
 expect_text "the allocation's says until when" "until $year-10-01 22:00 Europe/Berlin" steppe alloc status "$id"
 expect "the UI shows it" env "STEPPE_ADDR=$NOMAD_ADDR" node /src/agent/ui/tests/edge.js jobs/rig "task paused"
-expect "the task has not run" stays test ! -e out/starts
+expect "the task has not run" stays test ! -e mined/starts
 expect_text "it is not in the catalogue" '^$' listed
 must on c1 sync -f /var/lib
 
 reboot_offline "$autumn 00:00 UTC - 241 minutes"
-expect "offline after a power cut, it waits for its start" stays test ! -e out/starts
+expect "offline after a power cut, it waits for its start" stays test ! -e mined/starts
 set_clock "$autumn 00:00 UTC - 240 minutes - 3 seconds"
 until_text "it starts at 22:00, with its wallet and cards" '^w1:2$' starts
 reboot_offline "$autumn 00:00 UTC"
