@@ -12,6 +12,7 @@
 #include "agent/model/updates/protocol.h"
 #include "agent/schema/task_cause.h"
 #include "agent/state/edge/edge_nodes.h"
+#include "agent/state/settings/cluster_settings.h"
 #include "init/base/text.h"
 
 namespace steppe::fleets {
@@ -75,6 +76,26 @@ std::optional<uint64_t> working_version(const std::vector<AllocView>& allocs) {
   return version;
 }
 
+// A healthy version may have migrated data. So an existing cluster takes devices back from one only if its owner asks.
+Duration probation_of(const state::Snapshot& snapshot, const schema::Job& job) {
+  const job_settings::Value asked = job_settings::kProbation.of(job);
+  if (!asked.is_given && !cluster_settings::kProjectVerdicts.is_on(snapshot)) return {};
+  return asked.duration.value_or(Duration());
+}
+
+// Without a probation a verdict is final, also one that arrives together with the allocation's later failure.
+void excuse_late_failures(const std::vector<AllocView>& allocs, DeviceSight& sight, schema::DeviceRecord& record) {
+  for (const AllocView& alloc : allocs) {
+    if (!has_failed(alloc) || !alloc.healthy().value_or(false)) continue;
+    const auto setback = std::ranges::find(sight.setbacks, alloc.id().text(), &Setback::alloc_id);
+    if (setback == sight.setbacks.end() || setback->version == record.good_version()) continue;
+
+    record.set_broken(setback->message);
+    record.set_judged_index(std::max(record.judged_index(), setback->alloc_index));
+    sight.setbacks.erase(setback);
+  }
+}
+
 DeviceSight sight_of(const Fleet& fleet, const state::NodeView& node, const std::vector<AllocView>& allocs) {
   DeviceSight sight{.wanted = fleet.wanted(node), .target = fleet.target(node)};
   sight.wanted_is_stopped = fleet.stopped(sight.wanted) != nullptr;
@@ -130,10 +151,10 @@ std::optional<FailingCheck> failing_check_of(const AllocView& alloc, const schem
                       job_settings::kCheckDeadline.of(job, *group).duration.value_or(usual)};
 }
 
-Conduct conduct_of(const schema::Job& job, const state::NodeView& node, const std::vector<AllocView>& allocs,
-                   const Surroundings& around) {
+Conduct conduct_of(const state::Snapshot& snapshot, const schema::Job& job, const state::NodeView& node,
+                   const std::vector<AllocView>& allocs, const Surroundings& around) {
   const auto is_wanted = [](const AllocView& alloc) { return alloc.desired_status() == state::DesiredStatus::kRun; };
-  Conduct conduct{.probation = job_settings::kProbation.of(job).duration.value_or(Duration()),
+  Conduct conduct{.probation = probation_of(snapshot, job),
                   .is_observed = node.status() == state::NodeStatus::kReady,
                   .is_over = !node.eligible() || std::ranges::none_of(allocs, is_wanted)};
 
@@ -243,10 +264,13 @@ Judgement judge_fleet(const state::Snapshot& snapshot, const Fleet& fleet, const
     const auto node = snapshot.node(id);
     if (!node) continue;
 
-    const DeviceSight sight = sight_of(fleet, *node, allocs);
-    schema::DeviceRecord record = judge_device(fleet.record(id), sight, around.now);
+    DeviceSight sight = sight_of(fleet, *node, allocs);
+    schema::DeviceRecord record = fleet.record(id);
+    if (!sight.setbacks.empty() && probation_of(snapshot, *fleet.version(sight.target)) == Duration::zero())
+      excuse_late_failures(allocs, sight, record);
+    record = judge_device(std::move(record), sight, around.now);
     if (const schema::Job* good = record.has_good_version() ? fleet.version(record.good_version()) : nullptr)
-      watch_probation(fleet.record(id), conduct_of(*good, *node, allocs, around), around.now, record);
+      watch_probation(fleet.record(id), conduct_of(snapshot, *good, *node, allocs, around), around.now, record);
 
     wanted.insert(sight.wanted);
     out.needed_versions.insert(sight.target);

@@ -142,6 +142,7 @@ void watch_probation(const schema::DeviceRecord& before, const Conduct& conduct,
   if (!before.has_good_version() || before.good_version() != record.good_version())
     begin_probation(before, conduct, now, record);
   if (conduct.is_over) return record.clear_probation();
+  if (conduct.probation == Duration::zero()) record.clear_probation();
 
   if (record.has_probation() && !record.probation().excused()) judge_conduct(conduct, now, record);
   else if (conduct.is_observed) note_steadiness(conduct, now, record);

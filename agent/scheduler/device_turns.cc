@@ -138,7 +138,12 @@ bool DeviceTurns::sends_back(uint32_t ordinal, const AllocSet& own) {
   const auto is_given_up = [&](const JobAlloc& item) {
     const uint64_t version = item.job->version();
     if (model::terminal(*item.alloc) || version == target_of(ordinal).version()) return false;
-    return goes_back(item) || (fleet.stopped(version) != nullptr && version != record.good_version());
+    if (goes_back(item)) return true;
+
+    // It may work here, on migrated data. Unless the owner wants reverts, it is left for a newer version directly.
+    const schema::StoppedVersion* stop = fleet.stopped(version);
+    return stop != nullptr && version != record.good_version() &&
+           (stop->revert() || target_of(ordinal).version() < version);
   };
   if (std::ranges::none_of(own, is_given_up)) return false;
 

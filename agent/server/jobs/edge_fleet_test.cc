@@ -291,6 +291,7 @@ class EdgeProject : public EdgeFleet, public testing::WithParamInterface<const c
   using Parts = std::map<std::string, std::string>;  // the release of each group
 
   void SetUp() override {
+    cluster.make_keys();  // Fleets need the cluster version that this sets.
     add_devices(3);
     for (Device& device : devices) device.fragile = true;
     up(first);
@@ -303,6 +304,7 @@ class EdgeProject : public EdgeFleet, public testing::WithParamInterface<const c
     schema::Job job = test_job("app", is_service ? 3 : 1, GetParam());
     (*job.mutable_meta())[job_settings::kTogether.key] = "true";
     (*job.mutable_meta())[job_settings::kVerdict.key] = "device";
+    if (!probation.empty()) (*job.mutable_meta())[job_settings::kProbation.key] = probation;
     if (is_service) (*job.mutable_meta())[job_settings::kInstances.key] = "3";
 
     const schema::TaskGroup pattern = job.task_groups(0);
@@ -337,6 +339,26 @@ class EdgeProject : public EdgeFleet, public testing::WithParamInterface<const c
     });
   }
 
+  // The first device reports two crashes in each group.
+  void crash_late() {
+    schema::AllocUpdateRequest report = report_of(devices[0]);
+    for (const schema::Allocation& alloc : cluster.allocs("app")) {
+      if (alloc.node_id() != devices[0].id || alloc.desired_status() != "run") continue;
+
+      schema::Allocation& next = *report.add_alloc();
+      next.set_id(alloc.id());
+      next.set_client_status("running");
+      for (const char* type : {"Terminated", "Restarting", "Terminated", "Restarting"}) {
+        schema::TaskEvent& event = *(*next.mutable_task_states())["t"].add_events();
+        event.set_type(type);
+        event.set_time(cluster.loop.wall().unix_ns);
+        (*event.mutable_details())["restart_reason"] = "Restart within policy";
+      }
+    }
+    cluster.call<Method::kNodeUpdateAlloc>(report);
+  }
+
+  std::string probation;
   const Parts first{{"api", "1"}, {"db", "1"}, {"old", "1"}, {"web", "1"}};
   const Parts second{{"api", "2"}, {"db", "1"}, {"new", "2"}, {"web", "2"}};
 };
@@ -398,6 +420,25 @@ TEST_P(EdgeProject, ADeviceThatLeavesBetweenTwoGroupsKeepsItsTurn) {
   devices[0].online = true;
   pass(15min);
   EXPECT_EQ(having(second), 3);
+}
+
+TEST_P(EdgeProject, LateCrashesSendNoDeviceOfAnExistingClusterBack) {
+  up(second);
+  pass(9min);
+  ASSERT_EQ(having(second), 3);
+  crash_late();
+  pass(5min);
+  EXPECT_EQ(having(second), 3);
+}
+
+TEST_P(EdgeProject, LateCrashesSendADeviceBackIfTheJobAsks) {
+  probation = "10m";
+  up(second);
+  pass(9min);
+  ASSERT_EQ(having(second), 3);
+  crash_late();
+  pass(5min);
+  EXPECT_EQ(having(first), 1);
 }
 
 class EdgeSystemProject : public EdgeProject {};

@@ -95,7 +95,7 @@ constexpr Setting kProjectVerdicts{
     .name = "project-verdicts",
     .cluster_version = 6,
     .field = field_of<tables::kFleetSettings>("settings", schema::FleetSettings::kProjectVerdictsFieldNumber),
-    .help = "a project with instances on edge nodes is a fleet",
+    .help = "projects on edge nodes are fleets, and late crashes send devices back",
 };
 
 constexpr Setting kTaskSchedules{
