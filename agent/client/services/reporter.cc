@@ -33,6 +33,11 @@ void Reporter::repeat_all() {
   changed_.set();
 }
 
+void Reporter::repeat(const std::string& id) {
+  unsent_.insert(id);
+  changed_.set();
+}
+
 io::Task<Result<>> Reporter::flush(io::Deadline deadline) {
   while (sending_ || !unsent_.empty()) {
     const Result<> sent = co_await sent_.wait(deadline);

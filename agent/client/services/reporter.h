@@ -26,6 +26,8 @@ class Reporter {
   // Replaces a set that has been reported, without reporting it: the servers have changed it so.
   void amend(const schema::ServiceSet& set);
   void repeat_all();
+  // Reports this set again, even if it is empty.
+  void repeat(const std::string& id);
   // Returns when the servers have all that was set.
   io::Task<Result<>> flush(io::Deadline deadline);
 

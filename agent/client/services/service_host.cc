@@ -3,6 +3,7 @@
 #include <format>
 
 #include "agent/client/dns/records.h"
+#include "agent/client/lifecycle/task_hours.h"
 #include "agent/client/network/guarded_sockets.h"
 #include "agent/client/services/catalog_readers.h"
 #include "agent/client/services/ingress_reach.h"
@@ -117,8 +118,12 @@ struct ServiceHost::Parts {
       : reporter(host.loop_, host.rng_, caller, host.logger_, host.settings_.region),
         copy(host.loop_, host.rng_, caller, host.logger_,
              {host.settings_.region, [&host]() -> const schema::Node& { return host.node_(); },
-              [this] {
+              [this, &host] {
                 reporter.repeat_all();
+                // Restored servers may list the services of a task that has paused since.
+                for (const auto& [id, checks] : host.allocs_) {
+                  if (has_hours(checks->alloc())) reporter.repeat(id);
+                }
                 api.catalog_read_whole();
               },
               [&host] { return host.vouch_for_servers(); },

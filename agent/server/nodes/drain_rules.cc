@@ -7,6 +7,7 @@
 
 #include "agent/model/advice/command_line.h"
 #include "agent/model/group_data.h"
+#include "agent/model/schedule/pause.h"
 #include "agent/model/update_kind.h"
 #include "agent/scheduler/leaving/leaving.h"
 #include "agent/schema/alloc.pb.h"
@@ -83,7 +84,9 @@ DrainWorth drain_worth(const state::Snapshot& snapshot, const AllocView& alloc, 
   if (!alloc.healthy()) {
     // A node that judges by the migrate block says so with an empty status. Where nobody judges, running is healthy.
     const bool judged = !alloc.deployment_id().nil() || state::has_deployment_status(alloc);
-    return judged ? DrainWorth::kUndecided : DrainWorth::kHealthy;
+    if (!judged) return DrainWorth::kHealthy;
+    // A paused one gets no verdict before its hours, and serves nobody meanwhile.
+    return model::has_paused_task(alloc.decode(state::WithJob::kNo)) ? DrainWorth::kHealthy : DrainWorth::kUndecided;
   }
   if (*alloc.healthy()) return DrainWorth::kHealthy;
   const bool replaces = std::ranges::any_of(all, [&](const AllocView& other) {

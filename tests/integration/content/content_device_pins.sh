@@ -11,7 +11,7 @@ join_hosts c1
 
 # As Quay does, the registry forgets the manifests that lose their tag.
 rebuild() { rm -r outside/docker/registry/v2/repositories/web/_manifests; publish "$@"; }
-files_lacking() { comm -23 <(ls "image-$1/blobs/sha256") <(files_on s1); }
+files_lacking() { comm -23 <(ls "image-$1/blobs/sha256") <(files_on s1) | xargs; }
 
 publish 1 10 amd64 arm64
 image_job web "$outside/web:live"

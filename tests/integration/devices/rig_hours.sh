@@ -90,12 +90,15 @@ await steppe alloc pause -state=run "$id"
 until_text "an operator lets it run" '^miner rig$' listed
 until_text "the version gets its verdict" '^true$' query "allocation/$id" .DeploymentStatus.Healthy
 until_text "it publishes its numbers" 'hashes\{' api 'nodes/metrics?max_age=5s'
+must steppe operator snapshot save running.snap
 must steppe alloc pause "$id" mine
 until_text "a pause takes it out of the catalogue" '^$' listed
 until_text "and withdraws its numbers" '^0$' eval "api 'nodes/metrics?max_age=5s' | grep -c 'hashes{'"
-expect_text "it is no alarm" '^$' stays conditions_of rig
+expect_text "it is no alarm" '^$' stays eval 'conditions_of rig | xargs'
 expect_text "and no restart" '^0$' query "allocation/$id" .TaskStates.mine.Restarts
 expect "a restart of the job passes it over" steppe job restart -yes rig
+must steppe operator snapshot restore running.snap
+until_text "restored servers learn that it has left the catalogue" '^$' listed
 
 must steppe alloc pause -state=run "$id"
 reboot_offline now
@@ -107,4 +110,23 @@ await not mines
 expect_text "the allocation is still the first" "^$id$" alloc_of rig
 must steppe job stop rig
 until_text "a paused task can be stopped" '^complete$' query "allocation/$id" .ClientStatus
+
+add_host c2
+enroll c2 join "$(steppe cluster token create)"
+await node_is c2 ready
+must steppe node eligibility -disable s1
+cat >night.hcl <<HCL
+job "night" {
+  group "g" {
+    count = 3
+    task "t" {
+      driver = "docker"
+      $(cat task.hcl)
+    }
+  }
+}
+HCL
+must steppe job run night.hcl
+must steppe node eligibility -enable s1
+expect "a drain moves instances that have never run" timeout 120 "$bin/steppe" node drain -enable -yes c2
 end_test
