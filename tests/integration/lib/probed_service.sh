@@ -14,9 +14,8 @@ job "web" {
       port "http" {}
     }
     service {
-      name     = "web"
-      port     = "http"
-      provider = "nomad"
+      name = "web"
+      port = "http"
       check {
         type     = "tcp"
         interval = "1s"

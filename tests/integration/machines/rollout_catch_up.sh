@@ -12,7 +12,7 @@ pack_container_image
 probed_shutdown_delay=8s run_probed_service 3 $'load = "journal.image"\nimage = "journal:1"' \
   "artifact { source = \"http://$gateway:8000/journal.image\" }"
 reaches "a service of three is deployed" successful query job/web/deployment .Status
-joins m1
+reaches "a machine reports its image" ' m1 +ready +0\.1\.0 +[0-9a-f]+ +no ' steppe rollout machines
 
 start_probes
 roll_out next 0.1.1 'complete: 1 done'
