@@ -43,6 +43,16 @@ void add_to_whole(const schema::TaskGroup& group, const std::string& prefix, sch
   add_whole_ports(prefix, group.networks(0).dynamic_ports(), *network.mutable_dynamic_ports());
 }
 
+// A `distinct_property` limits allocations. For the whole, it limits instances with `allocs` of them each.
+void add_whole_limit(const schema::Constraint& constraint, uint64_t allocs, schema::TaskGroup& whole) {
+  if (constraint.operand() != model::kDistinctProperty) return;
+
+  const uint64_t limit = model::distinct_property_limit(constraint.r_target()).value_or(1);
+  schema::Constraint& added = *whole.add_constraints();
+  added = constraint;
+  if (allocs > 1) added.set_r_target(std::to_string(std::max<uint64_t>(limit / allocs, 1)));
+}
+
 // While two rules bind to different nodes, as in the middle of a move, no node will do.
 void join_rule(const HomeRule& rule, HomeRule& all) {
   all.outdated.insert(all.outdated.end(), rule.outdated.begin(), rule.outdated.end());
@@ -71,18 +81,22 @@ schema::TaskGroup whole_instance(const schema::Job& job) {
   schema::TaskGroup whole;
   whole.set_name(std::string("\0together", 9));
   whole.set_count(static_cast<int64_t>(model::instance_count(job)));
+  uint64_t allocs = 0;
   for (const schema::TaskGroup& group : job.task_groups()) {
+    const uint64_t count = model::count_per_instance(job, group);
+    allocs += count;
     whole.mutable_affinities()->MergeFrom(group.affinities());
     whole.mutable_spreads()->MergeFrom(group.spreads());
     for (const schema::Constraint& one : group.constraints()) {
-      if (one.operand() == model::kDistinctHosts || one.operand() == model::kDistinctProperty)
-        *whole.add_constraints() = one;
+      if (one.operand() == model::kDistinctHosts) *whole.add_constraints() = one;
+      add_whole_limit(one, count, whole);
     }
 
-    const uint64_t count = model::count_per_instance(job, group);
     for (uint64_t i = 0; i < count; ++i)
       add_to_whole(group, count == 1 ? group.name() + "." : std::format("{}[{}].", group.name(), i), whole);
   }
+
+  for (const schema::Constraint& one : job.constraints()) add_whole_limit(one, allocs, whole);
   return whole;
 }
 
@@ -146,7 +160,8 @@ std::optional<Chosen> Together::choose(uint64_t index, schema::AllocMetric& fail
   GroupTable& table = run_.table(*run_.job, whole());
   for (const auto& [other, instance] : instances_) {
     const auto node = other == index ? std::nullopt : volumes::find_node(run_.snapshot, instance.node_id);
-    if (node) table.touch(node->ordinal(), 1, 1);
+    // The table has counted its allocations as members of the job.
+    if (node) table.touch(node->ordinal(), 0, 1);
   }
 
   const Instance& instance = instances_[index];
