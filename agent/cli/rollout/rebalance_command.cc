@@ -106,7 +106,7 @@ io::Task<int> cluster_rebalance(Context& context, const Flags& flags) {
   if (!sent.ok()) co_return fail(context, "rebalancing", sent.error());
   if (flags.on("json")) co_return print_json(context, reply);
 
-  if (flags.on("cancel")) context.ui().line("Rebalance cancelled. Moves that have begun are finished.");
+  if (flags.on("cancel")) context.ui().line("Rebalance cancelled. Moves that have begun will finish.");
   else if (flags.on("dry-run")) context.ui().line(show_moves(reply.rebalance()));
   else if (reply.rebalance().id().empty()) context.ui().line("No rebalance has run");
   else if (flags.on("detach")) MovePrinter().print(context, reply.rebalance());

@@ -168,7 +168,7 @@ class MovePlanner {
     const bool is_misplaced = !meets_constraints(pass.table.ask(), one.node) || !pass.table.is_distinct_on(one.node);
     const std::optional<Cost> to_beat = is_misplaced ? std::nullopt : std::optional(pass.layout.cost_on(one.node));
     std::optional<Target> target = best_target(pass, one, to_beat);
-    if (!target && !is_misplaced) return;
+    if (!target && to_beat) return explain_avoided_node(pass, one, *to_beat);
 
     std::string why = why_stays(pass, one.instance);
     if (why.empty() && !target) why = "it breaks a constraint there, but no other node can take it";
@@ -176,6 +176,16 @@ class MovePlanner {
     if (!why.empty()) add_stay(pass, one, why);
     else if (out_.moves_size() == kMaxMoves) out_.set_truncated(true);
     else add_move(pass, one, *std::move(target));
+  }
+
+  void explain_avoided_node(const Pass& pass, const PlannedInstance& one, const Cost& to_beat) {
+    if (pass.job.failed_on.empty()) return;
+
+    for (const uint32_t node : pass.table.feasible().nodes) {
+      const bool is_better = !gain_of(to_beat, pass.layout.cost_on(node)).empty();
+      if (is_better && pass.job.failed_on.contains(cluster_.columns().id(node)))
+        return add_stay(pass, one, "this version of its job has failed on " + cluster_.node(node).name());
+    }
   }
 
   std::string why_stays(const Pass& pass, const Instance& instance) const {

@@ -105,7 +105,7 @@ class MoveStepper {
   std::string obstacle_of(const state::AllocView& alloc) const {
     if (!is_heard(alloc.node_id())) return "its node is silent";
     if (alloc.migrate()) return "it is leaving its node";
-    if (!alloc.healthy() && state::has_deployment_status(alloc)) return "its node has not found it healthy";
+    if (!alloc.healthy() && state::has_deployment_status(alloc)) return "it is not healthy yet";
 
     const bool was_unhealthy = !alloc.healthy().value_or(true);
     return server::health_obstacle(snapshot_, alloc,
@@ -190,6 +190,9 @@ class MoveStepper {
   }
 
   NextState await_replacement(const schema::Job& job, const Move& move) const {
+    const auto target = volumes::find_node(snapshot_, move.to_node_id());
+    if (!target || target->status() == state::NodeStatus::kDown) return {kFailed, move.to() + " is down"};
+
     const std::vector<Instance> instances = live_instances(snapshot_, job, move.group());
     const auto instance = std::ranges::find(instances, move.name(), &Instance::name);
     if (instance == instances.end() || std::ssize(instance->allocs) < move.alloc_ids_size())

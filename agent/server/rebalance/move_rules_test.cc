@@ -160,6 +160,27 @@ TEST(Rebalance, GroupsThatStayTogetherMoveTogether) {
   EXPECT_EQ(site.layout(), "aabbcc");
 }
 
+TEST(Rebalance, AWholeInstanceMustFitUnderTheLimitOfAProperty) {
+  Site site;
+  schema::Job job = TestCluster::job("web", 3);
+  keep_together(job);
+  on_rack(*job.add_constraints(), "5", "distinct_property");
+  site.put_nodes("a");
+  site.run(job);
+  EXPECT_EQ(site.layout(), "aaaa");
+
+  site.put_nodes("b", "2");
+  site.run(job);
+  site.put_nodes("b");
+  site.put_nodes("c");
+  EXPECT_EQ(site.plan(), 0);
+
+  site.put_nodes("c", "2");
+  site.plan();
+  EXPECT_EQ(site.finish(), "complete: 1 done");
+  EXPECT_EQ(site.layout(), "aabbcc");
+}
+
 TEST(Rebalance, FollowsTheTargetsOfASpread) {
   Site site;
   schema::Job job = TestCluster::job("web", 4);
@@ -266,6 +287,17 @@ TEST(Rebalance, AFailedReplacementStopsItsJobAndIsNotRepeated) {
   site.cluster.set_eligible(site.nodes['b'], true);
   EXPECT_EQ(site.layout(), "aaa");
   EXPECT_EQ(site.plan(), 0);
+  EXPECT_THAT(site.row.DebugString(), HasSubstr("has failed on b"));
+}
+
+TEST(Rebalance, AMoveFailsWithItsTarget) {
+  Site site;
+  site.crowd(TestCluster::job("web", 3));
+  site.plan();
+  site.step();
+  site.cluster.set_status(site.nodes['b'], "down");
+  EXPECT_EQ(site.finish(), "incomplete: 1 failed, 1 skipped");
+  EXPECT_EQ(site.row.moves(0).description(), "b is down");
 }
 
 TEST(Rebalance, AnInstanceOnASilentNodeDoesNotCount) {
@@ -310,7 +342,7 @@ schema::Job drawn_job(const std::string& id, Rng& rng) {
   group.mutable_migrate()->set_max_parallel(static_cast<int64_t>(1 + rng.below(3)));
 
   if (rng.chance(1, 4)) on_rack(*job.add_constraints(), any_rack(rng), "!=");
-  if (rng.chance(1, 6)) on_rack(*job.add_constraints(), "2", "distinct_property");
+  if (rng.chance(1, 4)) on_rack(*job.add_constraints(), std::to_string(2 + rng.below(4)), "distinct_property");
   if (rng.chance(1, 3)) on_rack(*job.add_affinities(), any_rack(rng)).set_weight(rng.chance(1, 2) ? 70 : -30);
   if (rng.chance(1, 4)) spread_over_racks(job);
   if (rng.chance(1, 4)) {
