@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "agent/schema/acl.pb.h"
+#include "agent/schema/addresses.pb.h"
 #include "agent/schema/agent.pb.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/backup_repositories.pb.h"
@@ -16,6 +17,7 @@
 #include "agent/schema/conditions.pb.h"
 #include "agent/schema/connect.pb.h"
 #include "agent/schema/containers.pb.h"
+#include "agent/schema/fleets.pb.h"
 #include "agent/schema/gossip.pb.h"
 #include "agent/schema/homes.pb.h"
 #include "agent/schema/hosts.pb.h"
@@ -32,8 +34,10 @@
 #include "agent/schema/operating.pb.h"
 #include "agent/schema/plan.pb.h"
 #include "agent/schema/profile.pb.h"
+#include "agent/schema/rebalance.pb.h"
 #include "agent/schema/rollout.pb.h"
 #include "agent/schema/rpc.pb.h"
+#include "agent/schema/schedules.pb.h"
 #include "agent/schema/services.pb.h"
 #include "agent/schema/sessions.pb.h"
 #include "agent/schema/stats.pb.h"
@@ -56,6 +60,10 @@ std::vector<std::string> lines() {
                            Condition::descriptor()->file(),
                            NetbootRule::descriptor()->file(),
                            Profile::descriptor()->file(),
+                           DeviceRecord::descriptor()->file(),
+                           FloatingAddress::descriptor()->file(),
+                           Rebalance::descriptor()->file(),
+                           ScheduleSettings::descriptor()->file(),
                            Enrollment::descriptor()->file(),
                            AdminTokenRequest::descriptor()->file(),
                            ChannelIndex::descriptor()->file(),
