@@ -5,6 +5,7 @@
 #include <ranges>
 
 #include "agent/fleets/probation.h"
+#include "agent/model/groups/task_check.h"
 #include "agent/model/node_class.h"
 #include "agent/model/schedule/pause.h"
 #include "agent/model/settings/job_settings.h"
@@ -140,11 +141,25 @@ bool is_at_work(const schema::Allocation& alloc) {
          std::ranges::none_of(alloc.task_states(), restarts);
 }
 
-std::optional<FailingCheck> failing_check_of(const AllocView& alloc, const schema::Job& job,
-                                             const Surroundings& around) {
+// The own check of a task without services is in no catalogue, so only its events tell.
+bool fails_own_check(const schema::TaskState& task) {
+  for (const schema::TaskEvent& event : task.events() | std::views::reverse) {
+    if (task.state() != "running" || event.type() == "Started") break;
+    const auto status = event.details().find(model::kTaskCheckStatus);
+    if (status != event.details().end()) return status->second == "critical";
+  }
+  return false;
+}
+
+std::optional<FailingCheck> failing_check_of(const AllocView& alloc, const schema::Allocation& whole,
+                                             const schema::Job& job, const Surroundings& around) {
   const schema::TaskGroup* group = model::find_group(job, alloc.task_group());
-  const std::string why = group == nullptr ? "" : around.failing_check(alloc);
-  if (group == nullptr || why.empty()) return std::nullopt;
+  if (group == nullptr || group->update().health_check() == "task_states") return std::nullopt;
+
+  const bool own_fails =
+      std::ranges::any_of(whole.task_states(), [](const auto& task) { return fails_own_check(task.second); });
+  const std::string why = own_fails ? "its health check fails" : around.failing_check(alloc);
+  if (why.empty()) return std::nullopt;
 
   const Duration usual(group->update().healthy_deadline());
   return FailingCheck{std::format("group \"{}\": {}", group->name(), why), alloc.id().text(),
@@ -175,7 +190,7 @@ Conduct conduct_of(const state::Snapshot& snapshot, const schema::Job& job, cons
     conduct.has_own_verdict =
         conduct.has_own_verdict || whole.deployment_status().modify_index() > job.job_modify_index();
 
-    if (!conduct.check && is_at_work(whole)) conduct.check = failing_check_of(alloc, job, around);
+    if (!conduct.check && is_at_work(whole)) conduct.check = failing_check_of(alloc, whole, job, around);
   }
 
   std::ranges::sort(conduct.crashes, {}, [](const Crash& crash) { return std::tie(crash.at.unix_ns, crash.task); });

@@ -5,6 +5,7 @@
 #include <set>
 
 #include "agent/cli/compose/local_project.h"
+#include "agent/cli/job/job_devices.h"
 #include "agent/model/groups/service_state.h"
 #include "agent/model/update_kind.h"
 #include "agent/schema/alloc.pb.h"
@@ -71,6 +72,11 @@ io::Task<Result<bool>> has_version_failed(Context& context, const schema::Job& j
   schema::Deployment deployment;
   if (trim(body) != "null") STEPPE_CO_TRY_VOID(read_answer(body, &deployment));
   if (deployment.job_version() == job.version() && deployment.status() == "failed") co_return true;
+
+  // A fleet's version may be stopped after its deployment has succeeded. Servers of an earlier release list no devices.
+  const Result<schema::JobDevices> fleet = co_await fetch_devices(context, {job.id(), job.namespace_()});
+  if (fleet.ok() && std::ranges::contains(fleet->stopped(), job.version(), &schema::StoppedVersion::version))
+    co_return true;
 
   STEPPE_CO_TRY(const schema::AllocListReply reply, co_await project_allocations(context, job.id()));
   co_return std::ranges::any_of(reply.allocations(), [&](const schema::AllocListStub& alloc) {

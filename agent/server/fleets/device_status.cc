@@ -131,6 +131,9 @@ class DeviceListing {
         if (!alloc.terminal()) offer(kTurn, device_state::kWaiting, "");
       } else if (model::has_paused_task(whole)) {
         offer(kPause, device_state::kPaused, "Its verdict waits for the end of the pause");
+      } else if (is_pending && std::ranges::any_of(whole.task_states(),
+                                                   [](const auto& task) { return task.second.restarts() > 0; })) {
+        offer(kStart, device_state::kUpdating, "A task is restarting");
       } else {
         offer(kStart, device_state::kUpdating,
               is_pending ? "Its tasks have yet to start" : "It has yet to become healthy");

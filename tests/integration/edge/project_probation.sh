@@ -37,7 +37,7 @@ until_text "repeated crashes count against it" 'on c1: Version 1 failed its prob
 until_text "both services go back" '^one one$' releases
 until_text "the version is no longer stable" '^false$' query job/kiosk '.Stable | tostring'
 
-must release three
+expect_text "the same file is tried again" 'Version 1 has failed, so the project is deployed again' release two
 must at api 'touch /alloc/sick'
 until_text "a failing check is shown" 'On probation: group "api": its .* check fails' steppe job devices kiosk
 sleep 60 # the least time for which a Compose check may fail
