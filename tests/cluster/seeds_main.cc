@@ -78,7 +78,11 @@ int main_of(int count, char** words) {
     run = run_data_seed;
   } else if (what.starts_with("fleet-")) {
     what.remove_prefix(6);
-    run = [](const World::Options& options) { return run_fleet_seed(options); };
+    const bool has_size = count > 3 && std::string_view(words[count - 2]) == "--devices";
+    const size_t devices = has_size ? number(words[count - 1]) : 100;
+    if (has_size) count -= 2;
+    if (devices < 10 || devices > 250) what = "";
+    run = [devices](const World::Options& options) { return run_fleet_seed(options, devices); };
   }
 
   if (what == "seeds" && count == 5) return run_seeds(run, number(words[2]), number(words[3]), number(words[4]));
@@ -96,7 +100,7 @@ int main_of(int count, char** words) {
   }
   std::fputs(
       "steppe-sim [KIND-]seeds FROM TO STEP | [KIND-]trace SEED [MUTANT] | mutants | mutant NUMBER [SEEDS]\n"
-      "KIND is data or fleet\n",
+      "KIND is data or fleet. The latter may end with --devices N, from 10 to 250\n",
       stderr);
   return 2;
 }
