@@ -45,7 +45,6 @@ class JobDenials;
 class JobGrants;
 class JobReleases;
 class JobScalingEvents;
-class JobSubmitters;
 class JobTags;
 class JoinTokenRecord;
 class KvRecord;
