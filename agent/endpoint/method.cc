@@ -27,6 +27,7 @@
 #include "agent/schema/enrollment.pb.h"
 #include "agent/schema/nodes.pb.h"
 #include "agent/schema/operating.pb.h"
+#include "agent/schema/overview.pb.h"
 #include "agent/schema/power.pb.h"
 #include "agent/schema/profile.pb.h"
 #include "agent/schema/readings.pb.h"

@@ -5,6 +5,9 @@
 // clang-format off
 #define STEPPE_CONDITION_METHODS(X) \
   X(ConditionList, "Condition.List", kRead, kLeader, ConditionListRequest, ConditionListReply, kNone, kClient, kSmall, kAnyToken) \
+  X(JobOverview, "Job.Overview", kRead, kLeader, JobSpecificRequest, JobOverviewReply, kRequest, kClient, kSmall, kReadJob) \
+  X(ChecklistGet, "Checklist.Get", kRead, kLeader, EmptyRequest, ChecklistReply, kNone, kClient, kSmall, kOperatorRead) \
+  X(ChecklistDismiss, "Checklist.Dismiss", kWrite, kLeader, ChecklistRequest, ChecklistReply, kNone, kClient, kSmall, kOperatorWrite) \
   X(JobRights, "Job.Rights", kWrite, kLeader, JobRightsRequest, JobRightsReply, kJob, kClient, kJob, kReadJob, kPlanJob, kSubmitJob) \
   X(JobGrant, "Job.Grant", kWrite, kLeader, JobRightsRequest, JobRightsReply, kJob, kClient, kJob, kRegisterJob, kSubmitJob) \
   X(JobRevokeGrants, "Job.RevokeGrants", kWrite, kLeader, JobRightsRequest, JobRightsReply, kRequest, kClient, kSmall, kRegisterJob, kSubmitJob) \

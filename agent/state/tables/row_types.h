@@ -45,6 +45,7 @@ class JobDenials;
 class JobGrants;
 class JobReleases;
 class JobScalingEvents;
+class JobSubmitters;
 class JobTags;
 class JoinTokenRecord;
 class KvRecord;

@@ -21,6 +21,7 @@
 #include "agent/schema/logs.pb.h"
 #include "agent/schema/netboot.pb.h"
 #include "agent/schema/nodes.pb.h"
+#include "agent/schema/overview.pb.h"
 #include "agent/schema/power.pb.h"
 #include "agent/schema/profile.pb.h"
 #include "agent/schema/rebalance.pb.h"
@@ -58,7 +59,7 @@ constexpr auto kAll = list_of(
     kNetbootRules, kOfferedImages, kNetbootPins, kNetbootSecrets, kContentBlobs, kContentTags, kContentSettings,
     kContentCollection, kNetbootOffers, kPowerControls, kWakeTargets, kJobReleases, kJobDevices, kDeviceVersions,
     kPublicAddresses, kCatalogSettings, kIngressRoutes, kJobGrants, kFloatingAddresses, kAddressReports, kRebalance,
-    kMoveOrders, kRolloutSettings, kFleetSettings);
+    kMoveOrders, kRolloutSettings, kFleetSettings, kJobSubmitters);
 
 // Returns whether each name is used once, and each parent is listed before its children.
 constexpr bool is_well_ordered() {

@@ -104,6 +104,8 @@ inline constexpr KeyedTable<keyed_by::Job, schema::JobScalingEvents> kJobScaling
     "job_scaling", "JobMetadata", kBookkeeping, ends::kWithJob, kRestored};
 inline constexpr KeyedTable<keyed_by::Job, schema::JobTags> kJobTags{
     "job_tags", "JobMetadata", kBookkeeping, ends::kWithJob, kRestored};
+inline constexpr KeyedTable<keyed_by::Job, schema::JobSubmitters> kJobSubmitters{
+    "job_submitters", "JobMetadata", kBookkeeping, ends::kWithJob, kRestored};
 inline constexpr KeyedTable<keyed_by::JobPath, schema::RollingRestart> kJobRestarts{
     "job_restart", "JobMetadata", kBookkeeping, ends::kWithJob, kRestored};
 inline constexpr KeyedTable<keyed_by::JobPath, schema::JobDenials> kJobDenials{
