@@ -174,6 +174,7 @@ std::optional<uint64_t> Fleet::way_back(const schema::DeviceRecord& record, uint
   };
   if (record.has_good_version() && is_usable(record.good_version())) return record.good_version();
   if (record.has_earlier_version() && is_usable(record.earlier_version())) return record.earlier_version();
+  if (record.has_passed_version() && is_usable(record.passed_version())) return record.passed_version();
 
   for (const state::JobVersionView& other : snapshot_.job_versions(job_.namespace_(), job_.id())) {
     const uint64_t number = other.version();

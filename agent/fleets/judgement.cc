@@ -171,11 +171,12 @@ Conduct conduct_of(const state::Snapshot& snapshot, const schema::Job& job, cons
   const auto is_wanted = [](const AllocView& alloc) { return alloc.desired_status() == state::DesiredStatus::kRun; };
   Conduct conduct{.probation = probation_of(snapshot, job),
                   .is_observed = node.status() == state::NodeStatus::kReady,
-                  .is_over = !node.eligible() || std::ranges::none_of(allocs, is_wanted)};
+                  .is_interrupted = std::ranges::none_of(allocs, is_wanted),
+                  .is_eligible = node.eligible()};
 
   for (const AllocView& alloc : allocs) {
     const bool is_other = alloc.job().version() != job.version();
-    conduct.is_over = conduct.is_over || (is_other && !alloc.terminal());
+    conduct.is_interrupted = conduct.is_interrupted || (is_other && !alloc.terminal());
     if (is_other || (alloc.terminal() && !has_failed(alloc))) continue;
 
     const schema::Allocation whole = alloc.decode(state::WithJob::kNo);
@@ -291,6 +292,7 @@ Judgement judge_fleet(const state::Snapshot& snapshot, const Fleet& fleet, const
     out.needed_versions.insert(sight.target);
     if (record.has_good_version()) out.needed_versions.insert(record.good_version());
     if (record.has_earlier_version()) out.needed_versions.insert(record.earlier_version());
+    if (record.has_passed_version()) out.needed_versions.insert(record.passed_version());
 
     if (const auto next = next_look(record, around.now)) out.next_look = std::min(*next, out.next_look.value_or(*next));
     if (record.SerializeAsString() == fleet.record(id).SerializeAsString()) continue;

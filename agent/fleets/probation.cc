@@ -37,14 +37,22 @@ const Crash* repeated_crash(const std::vector<Crash>& crashes, Duration window) 
 
 void begin_probation(const schema::DeviceRecord& before, const Conduct& conduct, WallTime now,
                      schema::DeviceRecord& record) {
-  record.clear_probation();
-  if (conduct.probation == Duration::zero() || record.good_version() < before.good_version()) return;
-
   const bool found_no_way_back = before.failure().late() && before.failure().version() == record.good_version();
   schema::Probation& probation = *record.mutable_probation();
   probation.set_since((conduct.has_own_verdict ? conduct.healthy_at : now).unix_ns);
   probation.set_until((now + conduct.probation).unix_ns);
   probation.set_excused(!before.has_good_version() || !before.unsteady().empty() || found_no_way_back);
+}
+
+void end_probation(schema::DeviceRecord& record) {
+  record.clear_probation();
+  record.clear_passed_version();
+}
+
+void note_new_good_version(const schema::DeviceRecord& before, schema::DeviceRecord& record) {
+  record.clear_probation();
+  if (!record.has_passed_version()) record.set_passed_version(before.good_version());
+  if (record.good_version() <= record.passed_version()) record.clear_passed_version();
 }
 
 void fail_probation(const std::string& message, const std::string& alloc_id, schema::DeviceRecord& record) {
@@ -56,8 +64,13 @@ void fail_probation(const std::string& message, const std::string& alloc_id, sch
   failure.set_message(std::format("Version {} failed its probation: {}", record.good_version(), message));
   failure.set_alloc_id(alloc_id);
 
-  record.set_good_version(record.earlier_version());
-  record.clear_earlier_version();
+  // One step at a time, since the version between may have migrated data.
+  const bool has_step = record.earlier_version() < record.good_version();
+  record.set_good_version(std::max(has_step ? record.earlier_version() : 0, record.passed_version()));
+  if (record.good_version() == record.passed_version()) record.clear_passed_version();
+  if (record.has_passed_version()) record.set_earlier_version(record.passed_version());
+  else record.clear_earlier_version();
+
   record.clear_broken();
   record.clear_probation();
 }
@@ -139,16 +152,19 @@ std::vector<Crash> crashes_of(const schema::Allocation& alloc) {
 
 void watch_probation(const schema::DeviceRecord& before, const Conduct& conduct, WallTime now,
                      schema::DeviceRecord& record) {
-  if (!before.has_good_version() || before.good_version() != record.good_version())
-    begin_probation(before, conduct, now, record);
-  if (conduct.is_over) return record.clear_probation();
-  if (conduct.probation == Duration::zero()) record.clear_probation();
+  const bool is_first = !before.has_good_version();
+  if (!is_first && before.good_version() != record.good_version()) note_new_good_version(before, record);
+  if (conduct.probation == Duration::zero() || !conduct.is_eligible) end_probation(record);
+  if (conduct.is_interrupted || !conduct.is_eligible) return record.clear_probation();
+
+  const bool is_due = is_first || (record.has_passed_version() && !record.has_probation());
+  if (is_due && conduct.probation != Duration::zero()) begin_probation(before, conduct, now, record);
 
   if (record.has_probation() && !record.probation().excused()) judge_conduct(conduct, now, record);
   else if (conduct.is_observed) note_steadiness(conduct, now, record);
 
-  if (conduct.is_observed && record.probation().doubt().empty() && record.probation().until() <= now.unix_ns)
-    record.clear_probation();
+  const bool is_served = record.has_probation() && record.probation().until() <= now.unix_ns;
+  if (is_served && conduct.is_observed && record.probation().doubt().empty()) end_probation(record);
 }
 
 std::optional<WallTime> next_look(const schema::DeviceRecord& record, WallTime now) {

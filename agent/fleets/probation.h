@@ -20,6 +20,8 @@ class Allocation;
 //   the same task crashes again                  a late failure: the former version is the good one again
 //   the check fails until its deadline           the same
 //   the time is over, and the device is seen     no probation
+//   another version begins before that           the last version that passed is kept
+//   the device returns to the interrupted one    its probation begins again
 //   such trouble if excused, or at other times   unsteady, which excuses the next version
 namespace steppe::fleets {
 
@@ -49,7 +51,8 @@ struct Conduct {
   std::vector<Crash> crashes = {};  // the oldest first
   std::optional<FailingCheck> check = {};
   bool is_observed = true;  // The device is online, and no task is paused.
-  bool is_over = false;  // The device has begun another version, or takes no allocations.
+  bool is_interrupted = false;  // The device has begun another version, or runs none.
+  bool is_eligible = true;
 };
 
 // `before` is the record as stored, and `record` the result of judge_device(). `conduct` is of the latter's good version.

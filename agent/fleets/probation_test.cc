@@ -15,10 +15,10 @@ class Probation : public testing::Test {
  protected:
   Probation() { record.set_good_version(1); }
 
-  void update() {
+  void update(uint64_t version = 2) {
     const schema::DeviceRecord before = record;
-    record.set_earlier_version(1);
-    record.set_good_version(2);
+    record.set_earlier_version(record.good_version());
+    record.set_good_version(version);
     conduct = {.probation = conduct.probation, .healthy_at = now, .has_own_verdict = true};
     watch_probation(before, conduct, now, record);
   }
@@ -94,6 +94,27 @@ TEST_F(Probation, ACheckMayFailUntilItsDeadline) {
   EXPECT_TRUE(record.failure().late());
 }
 
+TEST_F(Probation, ADeviceStepsBackToTheLastVersionThatPassed) {
+  for (const uint64_t version : {2U, 3U, 4U}) update(version);
+  for (const uint64_t former : {3U, 1U}) {
+    crash();
+    crash();
+    EXPECT_EQ(record.good_version(), former);
+
+    conduct.healthy_at = now;
+    pass(1s);
+  }
+  EXPECT_FALSE(record.has_probation());
+}
+
+TEST_F(Probation, ADeviceGoesNoFurtherBackThanAVersionThatPassed) {
+  update();
+  pass(10min);
+  update(3);
+  for (int i = 0; i < 6; ++i) crash();
+  EXPECT_EQ(record.good_version(), 2U);
+}
+
 TEST_F(Probation, AJobCanHaveNone) {
   conduct.probation = {};
   update();
@@ -106,6 +127,7 @@ TEST_F(Probation, AStoredRecordOpens) {
   ASSERT_TRUE(record.ParseFromString(unhex(text).value()));
   EXPECT_TRUE(record.failure().late());
   EXPECT_EQ(record.unsteady(), "u");
+  EXPECT_EQ(record.passed_version(), 1U);
   EXPECT_EQ(record.probation().ShortDebugString(),
             R"(since: 1 until: 2 excused: true doubt: "d" last_crash: 5 crash_doubted_until: 6 check_due: 7)");
 }

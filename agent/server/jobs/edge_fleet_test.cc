@@ -339,11 +339,11 @@ class EdgeProject : public EdgeFleet, public testing::WithParamInterface<const c
     });
   }
 
-  // The first device reports two crashes in each group.
-  void crash_late() {
-    schema::AllocUpdateRequest report = report_of(devices[0]);
+  // The device reports two crashes in each group.
+  void crash_late(Device& device) {
+    schema::AllocUpdateRequest report = report_of(device);
     for (const schema::Allocation& alloc : cluster.allocs("app")) {
-      if (alloc.node_id() != devices[0].id || alloc.desired_status() != "run") continue;
+      if (alloc.node_id() != device.id || alloc.desired_status() != "run") continue;
 
       schema::Allocation& next = *report.add_alloc();
       next.set_id(alloc.id());
@@ -426,7 +426,7 @@ TEST_P(EdgeProject, LateCrashesSendNoDeviceOfAnExistingClusterBack) {
   up(second);
   pass(9min);
   ASSERT_EQ(having(second), 3);
-  crash_late();
+  crash_late(devices[0]);
   pass(5min);
   EXPECT_EQ(having(second), 3);
 }
@@ -436,9 +436,26 @@ TEST_P(EdgeProject, LateCrashesSendADeviceBackIfTheJobAsks) {
   up(second);
   pass(9min);
   ASSERT_EQ(having(second), 3);
-  crash_late();
+  crash_late(devices[0]);
   pass(5min);
   EXPECT_EQ(having(first), 1);
+}
+
+TEST_P(EdgeProject, TwoReleasesThatCrashLateLeaveTheDevicesOnTheGoodOne) {
+  probation = "1h";
+  for (const char* release : {"2", "3"}) {
+    up({{"api", release}}, [](schema::TaskGroup& group) { group.mutable_update()->set_auto_revert(true); });
+    pass(9min);
+    ASSERT_EQ(having({{"api", release}}), 3);
+  }
+
+  for (int round = 0; round < 8; ++round) {
+    for (Device& device : devices) {
+      if (device.runs != "1") crash_late(device);
+    }
+    pass(9min);
+  }
+  EXPECT_EQ(having(first), 3);
 }
 
 class EdgeSystemProject : public EdgeProject {};
