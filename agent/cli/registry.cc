@@ -7,10 +7,13 @@
 #include "agent/cli/alloc/commands.h"
 #include "agent/cli/backup/commands.h"
 #include "agent/cli/cluster/commands.h"
+#include "agent/cli/command_names.h"
 #include "agent/cli/compose/commands.h"
 #include "agent/cli/compose/docker_words.h"
 #include "agent/cli/container/commands.h"
 #include "agent/cli/content/commands.h"
+#include "agent/cli/core/advice.h"
+#include "agent/cli/core/saved_contexts.h"
 #include "agent/cli/data/commands.h"
 #include "agent/cli/core/denial.h"
 #include "agent/cli/debug/commands.h"
@@ -149,7 +152,7 @@ Found find_command(const std::vector<std::string>& words) {
     if (words[count - 1].starts_with("-")) break;
     name += (count > 1 ? " " : "") + words[count - 1];
     for (const Command& command : commands()) {
-      if (command.name == name || (count == 1 && command.alias == name)) best = {&command, count};
+      if (names_command(name, command.name) || (count == 1 && command.alias == name)) best = {&command, count};
     }
   }
   return best;
@@ -173,6 +176,7 @@ io::Task<int> run_command(Context& context, std::string program, std::vector<std
   }
   const Command& command = *found.command;
   context.set_command(std::string(command.name));
+  context.ui().set_plain_refusals(is_own_command(command.name));
   words.erase(words.begin(), words.begin() + static_cast<ptrdiff_t>(found.words));
   if (command.run != nullptr) words.insert(words.begin(), aim.begin(), aim.end());
   const std::vector<Spec> specs = with(common_flags(), command.flags);
@@ -208,6 +212,7 @@ io::Task<int> run_command(Context& context, std::string program, std::vector<std
     flags->turn_on(json);
   }
   if (Result<> configured = context.configure(*flags); !configured.ok()) co_return fail(context, "initializing client", configured.error());
+  if (is_destructive(command.name) && !flags->given("address") && wants_hints(context)) warn_of_other_cluster(context);
   if (command.name.starts_with("machine ") && flags->given("node") && !is_power_command(command)) {
     const Result<> aimed = co_await aim_at_machine(context, flags->text("node"));
     if (!aimed.ok()) co_return fail(context, "finding the node", aimed.error());

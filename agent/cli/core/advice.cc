@@ -13,8 +13,9 @@ struct Advice {
 
 constexpr Advice kAdvice[] = {
     {"this port speaks HTTPS only",
-     "`cluster init` saves the address and the token for the user who ran it: run this command with sudo, or first run "
-     "eval \"$(sudo steppe context env)\""},
+     "`cluster init` saves the address and the token as a context. If only root has it, find it in `sudo steppe "
+     "context "
+     "list`, and copy it to your account by `sudo steppe context use NAME`"},
     {"No cluster leader",
      "most servers must run and reach each other. `server members` lists them, and Disaster recovery in the manual "
      "covers lost ones"},

@@ -92,6 +92,7 @@ class Context {
   const Options& options() const { return options_; }
   // Returns the address, or for a host's own context that of a server, which other computers can use.
   io::Task<std::string> public_address();
+  void set_namespace(std::string space) { options_.space = std::move(space); }
   // What follows is asked in the region of a job, if that names one.
   void go_to_region(const std::string& of_job) {
     if (!of_job.empty() && of_job != "global") options_.region = of_job;

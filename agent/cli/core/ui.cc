@@ -9,6 +9,39 @@
 
 namespace steppe::cli {
 
+namespace {
+
+// `text` begins with a parenthesis. A cause may quote an unmatched one.
+size_t closing_parenthesis(std::string_view text) {
+  int depth = 0;
+  for (size_t at = 0; at < text.size(); ++at) {
+    if (text[at] == '(') ++depth;
+    if (text[at] == ')' && --depth == 0) return at;
+  }
+  return std::min(text.rfind(')'), text.size());
+}
+
+}  // namespace
+
+std::string with_plain_refusals(std::string_view text) {
+  constexpr std::string_view kMark = "Unexpected response code: ";
+  std::string out;
+  for (size_t at = text.find(kMark); at != std::string_view::npos; at = text.find(kMark)) {
+    out += text.substr(0, at);
+    const std::string_view status = text.substr(at + kMark.size(), 3);
+    text.remove_prefix(at + kMark.size() + status.size());
+
+    std::string_view cause = "the agent gave no reason";
+    if (text.starts_with(" (")) {
+      const size_t end = 1 + closing_parenthesis(text.substr(1));
+      cause = text.substr(2, end - 2);
+      text.remove_prefix(std::min(end + 1, text.size()));
+    }
+    out += std::format("{} (HTTP {})", cause, status);
+  }
+  return out.append(text);
+}
+
 void Ui::line(std::string_view text) { this->text(std::string(text) + '\n'); }
 
 void Ui::text(std::string_view text) { raw(for_terminal(text, colour_ ? Colours::kOwn : Colours::kNone)); }
@@ -29,11 +62,13 @@ void Ui::raw_error(std::string_view bytes) {
 }
 
 void Ui::error(std::string_view text) {
-  raw_error(for_terminal(red(text) + '\n', colour_ ? Colours::kOwn : Colours::kNone));
+  const std::string shown = plain_refusals_ ? with_plain_refusals(text) : std::string(text);
+  raw_error(for_terminal(red(shown) + '\n', colour_ ? Colours::kOwn : Colours::kNone));
 }
 
 void Ui::warn(std::string_view text) {
-  raw_error(for_terminal(yellow(text) + '\n', colour_ ? Colours::kOwn : Colours::kNone));
+  const std::string shown = plain_refusals_ ? with_plain_refusals(text) : std::string(text);
+  raw_error(for_terminal(yellow(shown) + '\n', colour_ ? Colours::kOwn : Colours::kNone));
 }
 
 std::string Ui::bold(std::string_view text) const { return paint("1", text); }

@@ -21,6 +21,8 @@ class Ui {
   void raw_error(std::string_view bytes);
   void error(std::string_view text);          // to standard error
   void warn(std::string_view text);
+  // Errors and warnings then pass with_plain_refusals().
+  void set_plain_refusals(bool plain) { plain_refusals_ = plain; }
 
   std::string bold(std::string_view text) const;
   std::string green(std::string_view text) const { return paint("32", text); }
@@ -33,7 +35,11 @@ class Ui {
   std::FILE* out_;
   std::FILE* err_;
   bool colour_;
+  bool plain_refusals_ = false;
 };
+
+// Rewrites each "Unexpected response code: 404 (job not found)" as "job not found (HTTP 404)".
+std::string with_plain_refusals(std::string_view text);
 
 using Row = std::vector<std::string>;
 

@@ -48,6 +48,11 @@ std::string powershell_script(const schema::SavedContext& saved) {
                            powershell_quoted(saved.authority()));
 }
 
+void announce_selection(Context& context, const schema::SavedContext& saved) {
+  if (warn_of_overrides(context, saved)) context.ui().line(std::format("Other shells now use {}", saved.address()));
+  else context.ui().line(std::format("Commands now go to {}", saved.address()));
+}
+
 }  // namespace
 
 Step context_add(Context& context, const Flags& flags) {
@@ -68,8 +73,8 @@ Step context_add(Context& context, const Flags& flags) {
   if (find_context(contexts, saved.name()).ok())
     co_return Error(Code::kExists,
                     std::format("the context {} exists: remove it, or choose another name", saved.name()));
-  STEPPE_CO_TRY_VOID(save_context(context.environment(), saved));
-  context.ui().line(std::format("Commands now go to {}", saved.address()));
+  STEPPE_CO_TRY_VOID(save_context(context, saved));
+  announce_selection(context, saved);
   co_return Result<>();
 }
 
@@ -96,14 +101,19 @@ Step context_list(Context& context, const Flags& flags) {
     rows.push_back(
         {one.name(), one.address(), one.token().empty() ? "" : "saved", one.name() == selected ? "true" : "false"});
   context.ui().line(rows.size() == 1 ? "No contexts" : table(rows));
+
+  const auto used = std::ranges::find(contexts.contexts(), selected, &schema::SavedContext::name);
+  if (used != contexts.contexts().end()) warn_of_overrides(context, *used);
+  if (selected != contexts.current())
+    context.ui().warn(std::format("STEPPE_CONTEXT selects {} in this shell.", printable(selected)));
   co_return Result<>();
 }
 
 Step context_use(Context& context, const Flags& flags) {
   STEPPE_CO_TRY(schema::SavedContexts contexts, read_contexts(context.environment()));
   STEPPE_CO_TRY(const schema::SavedContext* found, find_context(contexts, flags.words()[0]));
-  STEPPE_CO_TRY_VOID(save_context(context.environment(), *found));
-  context.ui().line(std::format("Commands now go to {}", found->address()));
+  STEPPE_CO_TRY_VOID(save_context(context, *found));
+  announce_selection(context, *found);
   co_return Result<>();
 }
 

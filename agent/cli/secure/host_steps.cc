@@ -25,7 +25,7 @@ io::Task<Result<schema::ClusterAuthorityReply>> look_at_agent(Context& local) {
 
 std::string context_name(const schema::EnrollGrant& grant) { return "cluster-" + grant.authority().id().substr(0, 8); }
 
-Result<> save_local_context(const Context& context, const LocalAgent& agent, const schema::EnrollGrant& grant,
+Result<> save_local_context(Context& context, const LocalAgent& agent, const schema::EnrollGrant& grant,
                             std::string token) {
   schema::SavedContext saved;
   saved.set_name(context_name(grant));
@@ -40,13 +40,14 @@ Result<> save_local_context(const Context& context, const LocalAgent& agent, con
   STEPPE_TRY(schema::SavedContexts contexts, read_contexts(context.environment()));
   if (const auto before = find_context(contexts, saved.name()); before.ok() && saved.token().empty())
     saved.set_token((*before)->token());
-  return save_context(context.environment(), saved);
+  return save_context(context, saved);
 }
 
 Result<std::unique_ptr<Context>> local_client(Context& context, const LocalAgent& agent) {
   Environment environment = context.environment();
-  std::erase_if(environment,
-                [](const auto& entry) { return entry.first != "HOME" && entry.first != "XDG_CONFIG_HOME"; });
+  std::erase_if(environment, [](const auto& entry) {
+    return entry.first != "HOME" && entry.first != "XDG_CONFIG_HOME" && !entry.first.starts_with("SUDO_");
+  });
   environment["STEPPE_ADDR"] = agent.url();
 
   auto own = std::make_unique<Context>(context.loop(), context.network(), context.rng(), context.ui(), environment);

@@ -17,7 +17,7 @@ inline constexpr std::string_view kTwoServersWarning =
 // The name comes from the authority, so that the context of another cluster is never replaced.
 std::string context_name(const schema::EnrollGrant& grant);
 // Saves and selects the context that leads to this host's agent. An empty `token` keeps the one that it had.
-Result<> save_local_context(const Context& context, const LocalAgent& agent, const schema::EnrollGrant& grant,
+Result<> save_local_context(Context& context, const LocalAgent& agent, const schema::EnrollGrant& grant,
                             std::string token);
 // Returns a client of this host's agent alone, whatever flags and variables the command was given.
 Result<std::unique_ptr<Context>> local_client(Context& context, const LocalAgent& agent);

@@ -13,6 +13,7 @@ io::Task<int> var_get(Context& context, const Flags& flags);
 io::Task<int> var_list(Context& context, const Flags& flags);
 io::Task<int> var_purge(Context& context, const Flags& flags);
 io::Task<int> var_put(Context& context, const Flags& flags);
+io::Task<int> var_patch(Context& context, const Flags& flags);
 io::Task<int> var_init(Context& context, const Flags& flags);
 io::Task<int> namespace_list(Context& context, const Flags& flags);
 io::Task<int> namespace_status(Context& context, const Flags& flags);

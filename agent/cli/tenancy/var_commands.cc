@@ -13,6 +13,7 @@
 #include "agent/cli/core/spec_file.h"
 #include "agent/cli/core/terminal.h"
 #include "agent/cli/tenancy/commands.h"
+#include "agent/model/advice/command_line.h"
 #include "init/base/text.h"
 #include "init/json/writer.h"
 
@@ -21,6 +22,7 @@ namespace steppe::cli {
 namespace {
 
 constexpr Bytes kLongestValue = Bytes::mib(1);
+constexpr int kPatchAttempts = 20;
 constexpr std::string_view kNoSpace = "The wildcard namespace (\"*\") is not valid for this command.";
 
 std::string path_of(std::string_view variable) {
@@ -267,19 +269,23 @@ Result<> check_items(const std::string& json) {
   return {};
 }
 
-// A whole variable from a file, or from standard input.
-Result<Draft> read_draft(std::string_view reference, const Flags& flags) {
-  const std::string path(reference == "-" ? reference : reference.substr(1));
-  const bool json = path.ends_with(".json") || (flags.text("in", "json") == "json" && !path.ends_with(".hcl"));
-  STEPPE_TRY(const std::string text, read_spec({path, "Variable", json}));
-  STEPPE_TRY_VOID(check_items(text));
-  STEPPE_TRY(const gotemplate::Value variable, read_api_data(text, "Variable", DataUse::kJson));
+Result<Draft> draft_in(const std::string& json) {
+  STEPPE_TRY(const gotemplate::Value variable, read_api_data(json, "Variable", DataUse::kJson));
   Draft draft{.path = text_in(variable, "Path"),
               .space = text_in(variable, "Namespace"),
               .index = std::to_string(number_in(variable, "ModifyIndex")),
               .items = {}};
   for (const auto& [key, value] : map_in(variable, "Items")) draft.items[key] = text_in(field(variable, "Items"), key);
   return draft;
+}
+
+// A whole variable from a file, or from standard input.
+Result<Draft> read_draft(std::string_view reference, const Flags& flags) {
+  const std::string path(reference == "-" ? reference : reference.substr(1));
+  const bool json = path.ends_with(".json") || (flags.text("in", "json") == "json" && !path.ends_with(".hcl"));
+  STEPPE_TRY(const std::string text, read_spec({path, "Variable", json}));
+  STEPPE_TRY_VOID(check_items(text));
+  return draft_in(text);
 }
 
 // KEY=VALUE, KEY=@FILE or KEY=-; without a value the item goes.
@@ -351,6 +357,56 @@ std::string body_of(const Draft& draft) {
   return body;
 }
 
+io::Task<Result<Draft>> stored_variable(Context& context, std::string space, std::string path) {
+  STEPPE_CO_TRY(const std::string body, co_await context.get(path_of(path), in_space(space)));
+  co_return draft_in(body);
+}
+
+// Names the items of `before` that `after` lacks.
+std::string dropped_items(const Draft& before, const Draft& after) {
+  std::vector<std::string> keys;
+  for (const auto& [key, value] : before.items) {
+    if (!after.items.contains(key)) keys.push_back(printable(key));
+  }
+  return join(keys, ", ");
+}
+
+// A token that may only write gets no items with the refusal.
+void warn_of_replacement(Context& context, const Draft& draft, const std::string& refusal_body) {
+  const Result<Draft> stored = draft_in(refusal_body);
+  if (!stored.ok() || stored->index == "0") return;
+
+  const std::string lost = stored->items.empty() ? "all other items" : dropped_items(*stored, draft);
+  if (lost.empty()) return;
+  const std::string patch =
+      CommandLine("var patch").in(stored->space).operand(draft.path).placeholder("KEY=VALUE").quoted();
+  context.ui().error(std::format("That would delete {}. To change single items, run {}.", lost, patch));
+}
+
+// Returns the variable as it was written, or nothing if someone else has written it meanwhile.
+io::Task<Result<std::optional<Draft>>> try_patch(Context& context, Draft patch, std::vector<std::string> removed) {
+  Result<Draft> draft = co_await stored_variable(context, patch.space, patch.path);
+  if (!draft.ok() && draft.error().code() == Code::kNotFound)
+    co_return Error(Code::kNotFound, std::format("there is no variable \"{}\": `var put` makes one", patch.path));
+  if (!draft.ok()) co_return draft.error();
+
+  for (const std::string& key : removed) {
+    if (draft->items.erase(key) == 0) co_return Error(Code::kNotFound, std::format("it has no item \"{}\"", key));
+  }
+  for (const auto& [key, value] : patch.items) draft->items[key] = value;
+  if (draft->items.empty()) co_return Error(Code::kInvalid, "no item would remain: `var purge` deletes a variable");
+
+  http::Query query = in_space(draft->space);
+  query.add("cas", draft->index);
+  STEPPE_CO_TRY(const http::Response done,
+                co_await context.exchange("PUT", path_of(patch.path), query, body_of(*draft)));
+  if (done.status == 409) co_return std::optional<Draft>();
+  if (done.status / 100 != 2) co_return refusal(done);
+
+  STEPPE_CO_TRY(Draft written, draft_in(done.body));
+  co_return std::optional(std::move(written));
+}
+
 }  // namespace
 
 io::Task<int> var_put(Context& context, const Flags& flags) {
@@ -368,13 +424,24 @@ io::Task<int> var_put(Context& context, const Flags& flags) {
   if (!draft.ok()) co_return usage(context, draft.error().message());
   if (draft->path.empty()) co_return misused(context, "The variable has no path: name one before the file, or in it");
   if (flags.on("verbose")) context.ui().warn(std::format("Writing to path \"{}\"", draft->path));
+
+  Result<Draft> replaced = Draft();
+  if (flags.on("force") || draft->index != "0") replaced = co_await stored_variable(context, draft->space, draft->path);
+
   http::Query query = in_space(draft->space);
   if (!flags.on("force")) query.add("cas", draft->index);
   const Result<http::Response> done =
       co_await context.exchange("PUT", path_of(draft->path), std::move(query), body_of(*draft));
   if (!done.ok()) co_return fail(context, "creating variable", done.error());
-  if (done->status == 409) co_return tell_conflict(context, draft->index, done->body);
+  if (done->status == 409) {
+    tell_conflict(context, draft->index, done->body);
+    warn_of_replacement(context, *draft, done->body);
+    co_return 1;
+  }
   if (done->status / 100 != 2) co_return fail(context, "creating variable", refusal(*done));
+
+  if (const std::string lost = replaced.ok() ? dropped_items(*replaced, *draft) : ""; !lost.empty())
+    context.ui().warn("Removed the items that were not given: " + lost);
   warn_of_keys(context.ui(), *draft, flags);
   co_await warn_of_missing_space(context, draft->space.empty() ? context.options().space : draft->space);
   if (form != "none") co_return show_variable(context, flags, form, done->body);
@@ -382,6 +449,36 @@ io::Task<int> var_put(Context& context, const Flags& flags) {
   context.ui().line(std::format("Created variable \"{}\" with modify index {}", draft->path,
                                 made.ok() ? number_in(*made, "ModifyIndex") : 0));
   co_return 0;
+}
+
+io::Task<int> var_patch(Context& context, const Flags& flags) {
+  const std::vector<std::string>& words = flags.words();
+  if (words.empty() || (words.size() == 1 && !flags.given("remove")))
+    co_return misused(context, "This command takes a path, and key=value or -remove key");
+  if (context.options().space == "*") co_return usage(context, kNoSpace);
+
+  Draft patch{.path = words[0], .space = context.options().space, .items = {}};
+  for (size_t at = 1; at < words.size(); ++at) {
+    if (const Result<> added = add_item(words[at], at + 1, patch); !added.ok())
+      co_return usage(context, added.error().message());
+
+    // An unset variable of the shell must not delete a secret.
+    const std::string key = words[at].substr(0, words[at].find('='));
+    if (!patch.items.contains(key))
+      co_return usage(context, std::format("The value of \"{}\" is empty. To delete the item, use -remove.", key));
+  }
+
+  for (int attempt = 0; attempt < kPatchAttempts; ++attempt) {
+    const Result<std::optional<Draft>> tried = co_await try_patch(context, patch, flags.list("remove"));
+    if (!tried.ok()) co_return fail(context, "changing variable", tried.error());
+    const std::optional<Draft>& written = *tried;
+    if (!written) continue;
+
+    warn_of_keys(context.ui(), patch, flags);
+    context.ui().line(std::format("Changed variable \"{}\" with modify index {}", patch.path, written->index));
+    co_return 0;
+  }
+  co_return usage(context, "The variable is locked, or others keep changing it. Try again later.");
 }
 
 io::Task<int> var_init(Context& context, const Flags& flags) {

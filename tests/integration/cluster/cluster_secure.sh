@@ -18,10 +18,10 @@ while read -r -u 8 line; do
       for host in s2 s3; do expect_text "$line" 'has joined the cluster as a server' on $host sh -c "${line/TOKEN/$server_token}"; done
       until_text "three nodes are ready" '^s1 s2 s3$' ready_nodes || exit
       elapsed ;;
-    "steppe ui "*) expect_text "$line" 'https://10.96.0.1:4646.*ott=' on s1 sh -c "$line" ;;
     *) bad "this test does not know \"$line\"" ;;
   esac
 done 8< <(sed -n 's/ *#.*//; s/^    [$] sudo //p' /src/docs/getting-started.md | awk '!seen[$0]++')
+expect_text "the UI's link has the host's address" 'https://10.96.0.1:4646.*ott=' on s1 steppe ui -authenticate -show-url
 expect_text "all three are servers" 's3.*alive' on s1 steppe server members
 on s1 sh -c 'steppe job init web.nomad.hcl && steppe job run web.nomad.hcl' >"$work/job.out" 2>&1 & job_run=$!
 

@@ -12,28 +12,28 @@ says() {
 
 for what in info dmesg logs services mounts processes time slots; do
   says "GET $what" 501 "not an appliance node" "$STEPPE_ADDR/v1/machine/$what"
-  expect_text "steppe machine $what" '^Error querying the machine: Unexpected response code: 501 \(not an appliance node: .*\)' steppe machine "$what"
+  expect_text "steppe machine $what" '^Error querying the machine: not an appliance node: .* \(HTTP 501\)' steppe machine "$what"
 done
 says "a host lists its disks" 200 '"Disks"' "$STEPPE_ADDR/v1/machine/disks"
 for what in reboot poweroff bless revert kexec 'repair -yes' 'wipe -yes'; do
   says "PUT ${what% *}" 501 "not an appliance node" -X PUT "$STEPPE_ADDR/v1/machine/${what% *}"
-  expect_text "steppe machine $what" 'Unexpected response code: 501 \(not an appliance node' steppe machine $what
+  expect_text "steppe machine $what" 'not an appliance node' steppe machine $what
 done
 for what in stage try forgive; do says "PUT $what" 501 "not an appliance node" -X PUT -d '{"Version":"1","Digest":"00"}' "$STEPPE_ADDR/v1/machine/$what"; done
 printf 'no image' >"$work/image"
-expect_text "steppe machine stage" '^Error uploading the image: Unexpected response code: 501 \(not an appliance node' steppe machine stage "$work/image"
-expect_text "steppe machine extension list" '^Error querying the machine: Unexpected response code: 501 \(not an appliance node' steppe machine extension list
-expect_text "steppe machine extension remove" '^Error removing the extension: Unexpected response code: 501 \(not an appliance node' steppe machine extension remove nic
+expect_text "steppe machine stage" '^Error uploading the image: not an appliance node' steppe machine stage "$work/image"
+expect_text "steppe machine extension list" '^Error querying the machine: not an appliance node' steppe machine extension list
+expect_text "steppe machine extension remove" '^Error removing the extension: not an appliance node' steppe machine extension remove nic
 expect_text "an extension that is none" "^Error reading the extension: .* is no extension's file" steppe machine extension add "$work/image"
 expect_text "a link without a digest" '-sha256 is for a URL, which needs it' steppe machine extension add https://example.com/nic.ext
 digest=$(sha256sum "$work/image" | cut -d' ' -f1)
 says "PUT install" 501 "not an appliance node" -X PUT -d '{"Disk":"/dev/sda"}' "$STEPPE_ADDR/v1/machine/install"
-expect_text "steppe machine install" '^Error installing the machine: Unexpected response code: 501 \(not an appliance node' steppe machine install /dev/sda
+expect_text "steppe machine install" '^Error installing the machine: not an appliance node' steppe machine install /dev/sda
 says "GET config" 501 "not an appliance node" "$STEPPE_ADDR/v1/machine/config"
-expect_text "steppe machine config get" '^Error querying the machine: Unexpected response code: 501 \(not an appliance node' steppe machine config get
+expect_text "steppe machine config get" '^Error querying the machine: not an appliance node' steppe machine config get
 printf 'version = 1\nidentity {\n  hostname = "rig-7"\n}\n' >"$work/machine.hcl"
 says "PUT config" 501 "not an appliance node" -X PUT --data-binary "@$work/machine.hcl" "$STEPPE_ADDR/v1/machine/config"
-expect_text "steppe machine config apply" '^Error applying the configuration: Unexpected response code: 501 \(not an appliance node' steppe machine config apply "$work/machine.hcl"
+expect_text "steppe machine config apply" '^Error applying the configuration: not an appliance node' steppe machine config apply "$work/machine.hcl"
 says "PUT upload" 501 "not an appliance node" -X PUT --data-binary "@$work/image" "$STEPPE_ADDR/v1/machine/upload/$digest?offset=0&size=8"
 
 # What the routes themselves refuse.
