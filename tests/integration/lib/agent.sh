@@ -9,11 +9,16 @@ files_pid=
 export STEPPE_ADDR=http://127.0.0.1:$port
 steppe() { "$bin/steppe" "$@"; }
 
+has_ready_node() { steppe node status 2>/dev/null | grep -q ready; }
+# After a restart, the stored node is "ready" until the client registers, and then "initializing" for a moment.
+agent_is_ready() {
+  has_ready_node && [[ $(steppe operator api /v1/agent/health 2>&1 </dev/null) != *'no known servers'* ]] && has_ready_node
+}
 start_agent() {
   "$bin/steppe" agent -http-port "$port" "$@" >>"$work/agent.log" 2>&1 </dev/null &
   agent_pid=$!
   for _ in $(seq 600); do
-    steppe node status 2>/dev/null | grep -q ready && return 0
+    agent_is_ready && return 0
     [ -d "/proc/$agent_pid" ] || break
     sleep 0.1
   done

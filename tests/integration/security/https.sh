@@ -53,12 +53,12 @@ until_text "and ends" 'complete' steppe job status hello
 allocation() { steppe operator api /v1/job/hello/allocations | jq -r '.[0].ID'; }
 expect_text "its output comes whole" '^300004$' sh -c "$bin/steppe alloc logs -n 1000000 $(allocation) | wc -c"
 expect_text "curl is served as well" 'leader|:4647' curl -sS --cacert "$NOMAD_CACERT" --cert "$NOMAD_CLIENT_CERT" --key "$NOMAD_CLIENT_KEY" "$STEPPE_ADDR/v1/status/leader"
-expect_text "an address that the certificate names" 'ready' env STEPPE_ADDR="https://127.0.0.1:$port" "$bin/steppe" node status
+expect_text "an address that the certificate names" ' eligible ' env STEPPE_ADDR="https://127.0.0.1:$port" "$bin/steppe" node status
 expect_text "whoever shows no certificate is not served" 'certificate required' env -u NOMAD_CLIENT_CERT -u NOMAD_CLIENT_KEY "$bin/steppe" node status
 expect_text "nor one of another authority" 'unknown ca|certificate' env NOMAD_CLIENT_CERT="$work/other/global-cli-nomad.pem" NOMAD_CLIENT_KEY="$work/other/global-cli-nomad-key.pem" "$bin/steppe" node status
 expect_text "an agent that the authority did not sign is not trusted" 'certificate' "$bin/steppe" node status -ca-cert "$work/other/nomad-agent-ca.pem"
-expect_text "unless nobody looks" 'ready' "$bin/steppe" node status -ca-cert "$work/other/nomad-agent-ca.pem" -tls-skip-verify
-expect_text "the name that the certificate must have" 'ready' "$bin/steppe" node status -tls-server-name server.global.nomad
+expect_text "unless nobody looks" ' eligible ' "$bin/steppe" node status -ca-cert "$work/other/nomad-agent-ca.pem" -tls-skip-verify
+expect_text "the name that the certificate must have" ' eligible ' "$bin/steppe" node status -tls-server-name server.global.nomad
 expect_text "and another one" 'name|match' "$bin/steppe" node status -tls-server-name server.europe.nomad
 expect_text "plain HTTP is told what to do" 'https' env STEPPE_ADDR="http://127.0.0.1:$port" "$bin/steppe" node status
 
@@ -71,7 +71,7 @@ kill -HUP "$agent_pid"; until_text "one that is none is refused" 'not reloaded.*
 [ "$(serial)" = "$before" ] && ok "and the one before stays" || bad "another certificate than before"
 cp good.hcl agent.hcl; kill -HUP "$agent_pid"; until_text "a new one is read" 'configuration reloaded' cat agent.log
 [ "$(serial)" != "$before" ] && ok "and shown" || bad "the certificate is the old one"
-expect_text "whom it signed is served still" 'ready' steppe node status
+expect_text "whom it signed is served still" ' eligible ' steppe node status
 
 # An authority that is not a root, and TLS 1.3 alone.
 issue() { openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 1 -subj "/CN=$1" -keyout "$1.key" -out "$1.pem" "${@:2}" 2>/dev/null; }
@@ -81,7 +81,7 @@ stop_agent
 sed -e 's/nomad-agent-ca.pem/middle.pem/; s/global-server-nomad-key.pem/server.global.nomad.key/; s/global-server-nomad.pem/server.global.nomad.pem/' \
   -e 's/verify_https_client.*/tls_min_version = "tls13"/' agent.hcl >middle.hcl
 NOMAD_CACERT=$work/middle.pem start_agent -config middle.hcl
-expect_text "an intermediate authority is trusted by itself" 'ready' "$bin/steppe" node status -ca-cert middle.pem
+expect_text "an intermediate authority is trusted by itself" ' eligible ' "$bin/steppe" node status -ca-cert middle.pem
 expect_text "a version below tls_min_version is refused" 'protocol version' curl -sS --cacert middle.pem --tls-max 1.2 "$STEPPE_ADDR/v1/status/leader"
 
 stop_agent; sed -i 's/  http  .*//' agent.hcl
