@@ -44,7 +44,7 @@ struct RunningCheck {
   ProbeResult last = {};
   ProbeResult reported = {};
   int64_t at_s = 0;
-  bool announced_failure = false;  // of a task's own check
+  std::optional<bool> announced_failure = {};  // of a task's own check
   std::stop_source stop = {};
   io::Loop::TimerId timer = 0;  // of its next run. A sleeping coroutine would take a kilobyte
 
@@ -377,6 +377,10 @@ class ServicesHook final : public AllocHook, private AllocChecks {
   // No catalogue shows the own check of a task without services.
   void announce_own_check(RunningCheck& check) {
     const bool fails = check.machine.has_failed();
+
+    // The agent may have announced a failure before its restart, so the first verdict after that is always announced.
+    if (!check.resumed()) check.announced_failure = check.announced_failure.value_or(false);
+    if (!check.announced_failure && !fails && check.last.status != CheckStatus::kPassing) return;
     if (std::exchange(check.announced_failure, fails) == fails) return;
 
     TaskEvent event = event::with_message(event::kTaskSetup,

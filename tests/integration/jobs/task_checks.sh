@@ -45,6 +45,11 @@ rm well
 until_text "the next agent runs it too" "health check fails" events_of worker
 until_text "health shows it" 'check-failing: The health check of task' query 'conditions?pending=true' '.Conditions[] | "\(.Kind): \(.Cause)"'
 until_text "it counts for the group's service" 'critical' steppe service info served
+stop_agent_on s1 KILL
+touch well
+start_agent_on s1
+last_verdict() { events_of worker | grep 'health check' | tail -n 1; }
+until_text "a recovery during the agent's restart is announced" passes last_verdict
 
 must steppe var put nomad/jobs/first word=sesame
 must steppe job run -detach - <<HCL
