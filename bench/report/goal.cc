@@ -40,6 +40,7 @@ bool report(const std::string& part, const std::vector<Goal>& goals) {
       std::fprintf(stderr, "cannot write %s\n", path);
       return false;
     }
+    return true;
   }
   return all;
 }

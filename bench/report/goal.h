@@ -21,7 +21,7 @@ Goal at_most(std::string name, double ratio, double limit);
 Goal at_least(std::string name, double ratio, double limit);
 
 // Appends one JSON object a line to the file named by STEPPE_BENCH_GOALS, which bench/report/run sets; without it, and
-// always, prints the lines for people. Returns whether all goals are met.
+// always, prints the lines for people. Returns whether all goals are met, or were left to verdict.py in that file.
 bool report(const std::string& part, const std::vector<Goal>& goals);
 
 }  // namespace steppe::bench

@@ -6,6 +6,8 @@ goal() {
   jq -cn --arg part "$1" --arg name "$2" --arg ours "$3" --arg peer "$4" --arg floor "$5" --arg ratio "$6" --arg goal "$7" --argjson met "$8" \
     '{part: $part, name: $name, ours: $ours, peer: $peer, floor: $floor, ratio: $ratio, goal: $goal, met: $met}' >>"$STEPPE_BENCH_GOALS"
 }
+# part_passes MET: a missed goal fails a part that runs alone. In the report, verdict.py judges it.
+part_passes() { [ "$1" = true ] || [ -n "${STEPPE_BENCH_GOALS:-}" ]; }
 # holds A OP B: "true" or "false", for decimal numbers.
 holds() { awk -v a="$1" -v b="$3" -v op="$2" 'BEGIN {print ((op == "<=" ? a + 0 <= b + 0 : a + 0 >= b + 0) ? "true" : "false")}'; }
 # judged PART COMMAND...: passes the command's output on, with each "goal|NAME|OURS|PEER|GOAL|MET" as a line of the report.
@@ -16,7 +18,7 @@ judged() (
     while IFS= read -r line; do
       IFS='|' read -r kind name ours peer asked met <<<"$line"
       if [ "$kind" = goal ]; then goal "$1" "$name" "$ours" "$peer" "" "" "$asked" "$met"; else echo "$line"; fi
-      [ "$kind:$met" != goal:false ] || missed=1
+      [ "$kind" != goal ] || part_passes "$met" || missed=1
     done
     exit $missed
   }

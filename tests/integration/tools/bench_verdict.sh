@@ -1,0 +1,26 @@
+#!/usr/bin/env bash
+# The report of the benchmarks fails for a regression, and only prints a goal that is not yet reached.
+. "$(dirname "$0")/../lib/agent.sh"
+. /src/bench/report/goal.sh
+printf 'p\tsize\tours <= 35\np\trate\tratio >= 2\n' >"$work/open.tsv"
+
+# verdict NAME OURS RATIO MET
+verdict() {
+  : >"$work/goals.json"
+  STEPPE_BENCH_GOALS=$work/goals.json goal p "$1" "$2" '' '' "$3" asked "$4" >/dev/null
+  python3 /src/bench/report/verdict.py "$work/goals.json" "$work/open.tsv"
+}
+expect "a met goal passes" verdict other '1 s' 1 true
+refused "a missed one fails" REGRESSED verdict other '1 s' 1 false
+expect "unless it is open" verdict size '33.5 MiB' 99 false
+expect_text "which is printed" 'rate.*not yet' verdict rate 1/s 2.4 false
+refused "an open one fails above its bound" REGRESSED verdict size '35.1 MiB' '' false
+refused "or below it" REGRESSED verdict rate 9/s 1.9 false
+refused "or without a figure" REGRESSED verdict rate 9/s '' false
+expect "the real list is readable" python3 /src/bench/report/verdict.py /dev/null
+
+exits "a part that runs alone fails for a missed goal" 1 judged p echo 'goal|n|1||0|false'
+export STEPPE_BENCH_GOALS=$work/goals.json
+expect "in the report it leaves that to the verdict" judged p echo 'goal|n|1||0|false'
+exits "but still fails if it breaks" 1 judged p false
+end_test
