@@ -22,6 +22,7 @@
 #include "drivers/executor/program/log_file.h"
 #include "init/base/rng.h"
 #include "init/base/test_needs.h"
+#include "init/sys/kernel/host_file.h"
 #include "init/sys/kernel/unix_socket.h"
 
 namespace steppe::executor {
@@ -169,6 +170,15 @@ TEST(ProfileRecord, round_trip_and_safe_defaults) {
   ASSERT_TRUE(bare.ok());
   EXPECT_TRUE(bare->filter && bare->no_new_privileges && bare->change_identity);
   EXPECT_EQ(bare->uid, 65534u);
+}
+
+TEST(ProfileRecord, version_one_is_read_and_written_alike) {
+  const std::string stored = kernel::read_host_file("tests/data/task-profile-1").value();
+  const Profile profile = Profile::decode(as_bytes(stored)).value();
+  EXPECT_EQ(profile.uid, 33u);
+  EXPECT_EQ(profile.device_cgroup, "/d");
+  EXPECT_TRUE(profile.may_ping);
+  EXPECT_EQ(profile.encode(), stored);
 }
 
 class Running : public Directory {

@@ -36,6 +36,18 @@ TEST(DnsControl, VersionOneIsReadAndWrittenAlike) {
   EXPECT_EQ(take_command(rest).error().code(), Code::kUnavailable);
 }
 
+TEST(DnsControl, TheMarksOfATaskKeepTheirNumbers) {
+  const std::string stored = kernel::read_host_file("tests/data/dns-control-1-tasks").value();
+  std::string_view rest = stored;
+  std::string written;
+  for (bool Record::* mark : {&Record::node_local, &Record::asks_networks_in_turn, &Record::is_internal}) {
+    const Record record = take_command(rest)->record;
+    EXPECT_TRUE(record.*mark);
+    written += encode_set(take_command(rest)->set_id, {record});
+  }
+  EXPECT_EQ(written, stored);
+}
+
 TEST(DnsControl, SettingsCarryAnEdgeNodesTopics) {
   Settings settings{.on_demand = true};
   settings.topics.insert(topic::service("Web"));
