@@ -1,5 +1,8 @@
 // Rows of route.cc: conditions, notifications and rolling restarts.
     {kGet, "/v1/conditions", kConditionList, kNone, kReply, "", "", "job_id node_id pending without"},
+    {kGet, "/v1/job/:job_id/overview", kJobOverview},
+    {kGet, "/v1/operator/checklist", kChecklistGet},
+    {kWrites, "/v1/operator/checklist/:name", kChecklistDismiss, kJson},
     {kWrites, "/v1/job/:job_id/rights", kJobRights, kJson},
     {kWrites, "/v1/job/:job_id/grants", kJobGrant, kJson},
     {kDelete, "/v1/job/:job_id/grants", kJobRevokeGrants},

@@ -32,6 +32,7 @@
 #include "agent/schema/node.pb.h"
 #include "agent/schema/nodes.pb.h"
 #include "agent/schema/operating.pb.h"
+#include "agent/schema/overview.pb.h"
 #include "agent/schema/plan.pb.h"
 #include "agent/schema/profile.pb.h"
 #include "agent/schema/rebalance.pb.h"
@@ -63,6 +64,7 @@ std::vector<std::string> lines() {
                            DeviceRecord::descriptor()->file(),
                            FloatingAddress::descriptor()->file(),
                            Rebalance::descriptor()->file(),
+                           JobSubmitters::descriptor()->file(),
                            ScheduleSettings::descriptor()->file(),
                            Enrollment::descriptor()->file(),
                            AdminTokenRequest::descriptor()->file(),

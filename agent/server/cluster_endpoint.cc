@@ -7,6 +7,7 @@
 #include "agent/schema/log.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/schema/stats.pb.h"
+#include "agent/server/core/version_origin.h"
 #include "agent/server/jobs/garbage.h"
 #include "agent/server/core/led.h"
 #include "agent/server/jobs/periodic.h"
@@ -132,6 +133,7 @@ io::Task<Outcome<>> ClusterEndpoint::force_periodic(const schema::PeriodicForceR
     if (!job->periodic()) co_return endpoint::rpc_error("can't force launch non-periodic job");
   }
   STEPPE_CO_TRY(const PeriodicLauncher::Launched launched, co_await periodic_.force(call.space(), request.job_id()));
+  note_version(core_, {call.space(), launched.job_id, launched.index, "launched", &call.identity()});
   reply.set_eval_id(launched.eval_id);
   reply.set_eval_create_index(launched.index);
   reply.mutable_meta()->set_index(launched.index);

@@ -5,6 +5,7 @@
 #include "agent/monitoring/metrics/fleet_readings.h"
 #include "agent/monitoring/node_loss/prediction.h"
 #include "agent/monitoring/notifications/notifier.h"
+#include "agent/monitoring/overview/overview_endpoint.h"
 #include "agent/os/power/power_endpoint.h"
 #include "agent/os/profiles/keeper.h"
 #include "agent/server/addresses/address_endpoint.h"
@@ -57,6 +58,7 @@ class AssembledServer final : public WholeServer {
     backups_.add_methods(dispatcher);
     conditions_.add_methods(dispatcher);
     notifier_.add_methods(dispatcher);
+    overviews_.add_methods(dispatcher);
     restarter_.add_methods(dispatcher);
     rebalancer_.add_methods(dispatcher);
     denials_.add_methods(dispatcher);
@@ -75,6 +77,7 @@ class AssembledServer final : public WholeServer {
     duties_.spawn(watch_elections());
     duties_.spawn(monitor_.run(stop));
     duties_.spawn(notifier_.run(stop));
+    duties_.spawn(submitters_.run(stop));
     duties_.spawn(restarter_.run(stop));
     duties_.spawn(rebalancer_.run(stop));
     duties_.spawn(denials_.run(stop));
@@ -134,6 +137,8 @@ class AssembledServer final : public WholeServer {
   notifications::Notifier notifier_{core_, monitor_,
                                     std::bind_front(notifications::send_post, std::ref(core_.loop),
                                                     std::ref(parts_.network), std::ref(core_.rng), core_.find_service)};
+  overview::Submitters submitters_{core_};
+  overview::OverviewEndpoint overviews_{core_, submitters_, [this] { return replica_.member_health(); }};
   restarts::Restarter restarter_{core_, parts_.nodes};
   rebalance::Rebalancer rebalancer_{core_};
   rights::DenialReporter denials_{core_, parts_.nodes};

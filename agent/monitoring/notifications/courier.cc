@@ -34,6 +34,22 @@ io::Task<void> note_delivery(server::Core& core, std::string target, std::string
   if (!stored.ok()) core.log.debug("a target's state was not stored", {{"error", stored.error().message()}});
 }
 
+std::string reached_row(std::string_view target) { return "reached/" + std::string(target); }
+
+// A leader of an earlier release leaves the row behind when it deletes the target.
+bool was_reached(const state::Snapshot& snapshot, std::string_view target) {
+  const auto item = snapshot.item(tables::kNotificationTargets, target);
+  return item && tables::kClusterFacts.row_index(snapshot, reached_row(target)) >= item->create_index();
+}
+
+io::Task<void> note_reached(server::Core& core, std::string target, uint64_t index) {
+  const state::Snapshot snapshot = core.store.snapshot();
+  if (was_reached(snapshot, target) || tables::kNotificationTargets.row_index(snapshot, target) != index) co_return;
+
+  const auto stored = co_await server::ItemBatch().put(tables::kClusterFacts, reached_row(target), "").commit(core);
+  if (!stored.ok()) core.log.debug("a target's state was not stored", {{"error", stored.error().message()}});
+}
+
 Courier::Courier(server::Core& core, conditions::Monitor& monitor, const Sender& send,
                  schema::NotificationTarget target)
     : core_(core),
@@ -102,6 +118,7 @@ io::Task<Result<>> Courier::deliver(schema::Notification message, std::stop_toke
   last_success_ = core_.loop.wall();
   last_error_.clear();
   co_await note_delivery(core_, target_.name(), "");
+  co_await note_reached(core_, target_.name(), index_);
   co_return Result<>();
 }
 

@@ -62,4 +62,10 @@ class Courier {
   std::string last_error_;
 };
 
+// The id of the empty row of tables::kClusterFacts which says that a message has reached the target since it was set.
+std::string reached_row(std::string_view target);
+bool was_reached(const state::Snapshot& snapshot, std::string_view target);
+// `index` is that of the target's row when the message was made. Nothing is stored if it has changed since.
+io::Task<void> note_reached(server::Core& core, std::string target, uint64_t index);
+
 }  // namespace steppe::notifications

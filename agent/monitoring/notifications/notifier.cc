@@ -77,6 +77,7 @@ Notifier::Done Notifier::apply(const schema::NotificationRequest& request, const
   co_return co_await server::ItemBatch()
       .add(std::move(write))
       .erase(tables::kFailingTargets, request.name())
+      .erase(tables::kClusterFacts, reached_row(request.name()))
       .commit(core_, *reply.mutable_meta());
 }
 
@@ -87,6 +88,7 @@ Notifier::Done Notifier::remove(const schema::NotificationRequest& request, cons
 
   STEPPE_CO_TRY_VOID(co_await server::ItemBatch()
                          .erase(tables::kNotificationTargets, request.name())
+                         .erase(tables::kClusterFacts, reached_row(request.name()))
                          .commit(core_, *reply.mutable_meta()));
 
   co_await note_delivery(core_, request.name(), "");
@@ -99,6 +101,7 @@ Notifier::Done Notifier::test(const schema::NotificationRequest& request, const 
                               schema::GenericReply&) {
   const WallTime now = core_.loop.wall();
   STEPPE_CO_TRY(const Target target, open_target(core_, request.name()));
+  const uint64_t index = tables::kNotificationTargets.row_index(core_.store.snapshot(), request.name());
   STEPPE_CO_TRY(Post post, compose(target, test_message(core_.settings.region, now), now));
 
   const Result<> sent = co_await send_(std::move(post), call.deadline().stop);
@@ -106,6 +109,7 @@ Notifier::Done Notifier::test(const schema::NotificationRequest& request, const 
     co_return endpoint::Failure(500, Code::kIo, "the message was not delivered: " + sent.error().message());
 
   co_await note_delivery(core_, request.name(), "");
+  co_await note_reached(core_, request.name(), index);
   co_return Outcome<>();
 }
 

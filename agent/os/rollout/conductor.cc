@@ -12,6 +12,7 @@
 #include "agent/schema/plan.pb.h"
 #include "agent/server/core/duty_list.h"
 #include "agent/server/core/item_batch.h"
+#include "agent/server/core/version_origin.h"
 #include "agent/server/membership/raft_endpoint.h"
 #include "agent/server/nodes/node_holds.h"
 #include "agent/server/rebalance/move_rules.h"
@@ -195,7 +196,8 @@ io::Task<Outcome<>> Conductor::start_check(size_t member) {
   *command.mutable_eval() =
       server::new_eval(core_, job.namespace_(), job.id(), job.type(), job.priority(), "job-register");
   command.set_unix_ns(core_.loop.wall().unix_ns);
-  STEPPE_CO_TRY_VOID(co_await core_.commands.request(schema::LOG_JOB_REGISTER, command));
+  STEPPE_CO_TRY(const state::Outcome done, co_await core_.commands.request(schema::LOG_JOB_REGISTER, command));
+  server::note_version(core_, {job.namespace_(), job.id(), done.index, "dispatched"});
   co_return Outcome<>();
 }
 
@@ -211,7 +213,8 @@ io::Task<Outcome<>> Conductor::end_check(size_t member) {
   }
   command.set_unix_ns(core_.loop.wall().unix_ns);
   command.set_submit_time(command.unix_ns());
-  STEPPE_CO_TRY_VOID(co_await core_.commands.request(schema::LOG_JOB_DEREGISTER, command));
+  STEPPE_CO_TRY(const state::Outcome done, co_await core_.commands.request(schema::LOG_JOB_DEREGISTER, command));
+  server::note_version(core_, {command.namespace_(), command.job_id(), done.index, "stopped"});
   co_return Outcome<>();
 }
 

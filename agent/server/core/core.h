@@ -48,6 +48,7 @@ namespace steppe::server {
 
 class Keyring;
 class MemberIndex;
+struct VersionOrigin;
 
 // Which machines may become nodes (introduction.h), and how long the tokens last that let them in.
 struct Introduction {
@@ -133,6 +134,7 @@ struct Core {
   // Resolves service names for outgoing requests, as a resolver::CatalogLookup. May be empty.
   std::function<io::Task<std::string>(std::string, io::Deadline)> find_service;
   std::shared_ptr<acl::DenialLog> denials;  // is set by whoever reports them
+  std::function<void(const VersionOrigin&)> on_job_version;  // version_origin.h; may be empty
   gossip::Keyring shared_keys;  // shared_keys.h; a node whose agent has one needs no introduction
 
   bool leader = false;        // the leader's duties run here

@@ -312,6 +312,11 @@ std::vector<LeaderDuty> monitoring_duties() {
        .retry = {500ms, 5s}},
       {.id = Duty::kNotifications, .name = "notifications"},
       {.id = Duty::kTaskFailures, .name = "task-failures", .delay = 1h, .period = 1h, .gather = 1s},
+      {.id = Duty::kSubmitters,
+       .name = "submitters",
+       .failure = "the submitters of jobs are not stored yet",
+       .warns = kLasting,
+       .gather = 250ms},
   };
 }
 

@@ -50,6 +50,7 @@ enum class Duty : uint8_t {
   kIngress,
   kNotifications,
   kTaskFailures,
+  kSubmitters,
 
   kRollout,
   kRolloutLeftovers,

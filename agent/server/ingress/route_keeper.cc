@@ -87,12 +87,12 @@ io::Task<void> RouteKeeper::run(std::stop_token stop) {
   return core_.duties.run(server::Duty::kIngress, std::bind_front(&RouteKeeper::pass, this), std::move(stop));
 }
 
-RouteKeeper::Done RouteKeeper::status(const schema::IngressStatusRequest& request, const endpoint::Call& call,
-                                      schema::IngressStatusReply& reply) {
-  const state::Snapshot snapshot = core_.store.snapshot();
-  server::set_meta(core_, snapshot.index(), reply.mutable_meta());
+schema::IngressStatusReply status_for(server::Core& core, const endpoint::Call& call, std::string_view job_id) {
+  schema::IngressStatusReply reply;
+  const state::Snapshot snapshot = core.store.snapshot();
+  server::set_meta(core, snapshot.index(), reply.mutable_meta());
   reply.set_enabled(is_enabled(snapshot));
-  if (const std::optional<Place> place = reply.enabled() ? place_of_ingress(core_.services()) : std::nullopt) {
+  if (const std::optional<Place> place = reply.enabled() ? place_of_ingress(core.services()) : std::nullopt) {
     reply.set_node_name(place->node_name);
     const std::string floating = floating_address_of_ingress(snapshot);
     reply.set_address(floating.empty() ? place->https.ip : floating);
@@ -104,10 +104,16 @@ RouteKeeper::Done RouteKeeper::status(const schema::IngressStatusRequest& reques
   note_shared_routes(rows);
   for (schema::IngressRoutes& row : rows) {
     if (reply.enabled()) std::ranges::for_each(*row.mutable_routes(), show_observed_state);
-    const bool is_asked_for = request.job_id().empty() || request.job_id() == row.job_id();
+    const bool is_asked_for = job_id.empty() || job_id == row.job_id();
     if (is_asked_for && call.identity().allows(endpoint::Capability::kReadJob, row.namespace_()))
       *reply.add_jobs() = std::move(row);
   }
+  return reply;
+}
+
+RouteKeeper::Done RouteKeeper::status(const schema::IngressStatusRequest& request, const endpoint::Call& call,
+                                      schema::IngressStatusReply& reply) {
+  reply = status_for(core_, call, request.job_id());
   co_return endpoint::Outcome<>();
 }
 

@@ -43,4 +43,7 @@ class RouteKeeper {
   std::array<uint64_t, 6> stored_for_{};  // the versions of all that the stored routes were derived from
 };
 
+// The routes in the call's namespace that the caller may read. An empty `job_id` asks for all jobs. Loop thread only.
+schema::IngressStatusReply status_for(server::Core& core, const endpoint::Call& call, std::string_view job_id);
+
 }  // namespace steppe::ingress

@@ -166,7 +166,7 @@ io::Task<Outcome<>> DeploymentEndpoint::pause(const schema::DeploymentPauseReque
 io::Task<Outcome<>> DeploymentEndpoint::fail(const schema::DeploymentFailRequest& request, const Call& call, schema::DeploymentUpdateReply& reply) {
   STEPPE_CO_TRY(const Target at, target(core_, call, request.deployment_id(), "can't fail terminal deployment"));
   const bool rollback = std::ranges::any_of(at.deployment.task_groups(), [](const auto& group) { return group.second.auto_revert(); });
-  STEPPE_CO_TRY(const FailedDeployment failed, co_await fail_deployment(core_, at.id, kDeploymentFailedByUser, rollback));
+  STEPPE_CO_TRY(const FailedDeployment failed, co_await fail_deployment(core_, at.id, kDeploymentFailedByUser, rollback, &call.identity()));
   state::Outcome done;
   done.index = failed.index;
   fill(done, failed.eval_id, reply);

@@ -10,6 +10,7 @@
 #include "agent/schema/plan.pb.h"
 #include "agent/server/core/duty_list.h"
 #include "agent/server/core/item_batch.h"
+#include "agent/server/core/version_origin.h"
 #include "agent/server/jobs/deployment_waits.h"
 #include "agent/server/jobs/stateless_revert.h"
 #include "agent/state/job_key.h"
@@ -101,7 +102,8 @@ io::Task<Outcome<>> revert_to_stable(Core& core, std::string space, std::string 
     command.set_expected_index(job->job_modify_index());
   }
   command.set_unix_ns(core.loop.wall().unix_ns);
-  STEPPE_CO_TRY_VOID(co_await core.commands.propose(schema::LOG_JOB_REGISTER, command));
+  STEPPE_CO_TRY(const state::Outcome done, co_await core.commands.propose(schema::LOG_JOB_REGISTER, command));
+  note_version(core, {space, job_id, done.index, "reverted"});
   co_return Outcome<>();
 }
 
@@ -113,7 +115,8 @@ schema::Evaluation deployment_eval(Core& core, const schema::Deployment& deploym
   return eval;
 }
 
-io::Task<Outcome<FailedDeployment>> fail_deployment(Core& core, DeploymentId id, std::string_view why, bool rollback) {
+io::Task<Outcome<FailedDeployment>> fail_deployment(Core& core, DeploymentId id, std::string_view why, bool rollback,
+                                                    const endpoint::Identity* by) {
   if (rollback) STEPPE_CO_TRY_VOID(co_await revoke_stability_of(core, id));
   STEPPE_CO_TRY_VOID(co_await stop_for_fleet(core, id, why, rollback));
   schema::LogDeploymentStatus command;
@@ -142,6 +145,7 @@ io::Task<Outcome<FailedDeployment>> fail_deployment(Core& core, DeploymentId id,
   command.set_unix_ns(core.loop.wall().unix_ns);
   command.mutable_update()->set_updated_at(command.unix_ns());
   STEPPE_CO_TRY(const state::Outcome done, co_await core.commands.propose(schema::LOG_DEPLOYMENT_STATUS, command));
+  if (command.has_job()) note_version(core, {command.job().namespace_(), command.job().id(), done.index, "reverted", by});
   failed.index = done.index;
   co_return failed;
 }

@@ -4,6 +4,7 @@
 #include <optional>
 #include <set>
 
+#include "agent/endpoint/identity.h"
 #include "agent/server/core/core.h"
 #include "agent/server/jobs/deployment_rules.h"
 
@@ -46,7 +47,8 @@ struct FailedDeployment {
   std::string eval_id;
   std::optional<uint64_t> reverted_to;
 };
-io::Task<endpoint::Outcome<FailedDeployment>> fail_deployment(Core& core, DeploymentId id, std::string_view why, bool rollback);
+io::Task<endpoint::Outcome<FailedDeployment>> fail_deployment(Core& core, DeploymentId id, std::string_view why, bool rollback,
+                                                              const endpoint::Identity* by = nullptr);
 
 // Registers the newest stable version again, if `version` is still the job's newest and there is one that differs.
 io::Task<endpoint::Outcome<>> revert_to_stable(Core& core, std::string space, std::string job_id, uint64_t version);

@@ -6,6 +6,7 @@
 #include "agent/schema/api.pb.h"
 #include "agent/schema/log.pb.h"
 #include "agent/schema/plan.pb.h"
+#include "agent/server/core/version_origin.h"
 #include "agent/server/jobs/job_endpoint.h"
 #include "init/base/text.h"
 
@@ -104,12 +105,12 @@ Outcome<> check_registration_allowed(const state::Snapshot& snapshot) {
 
 io::Task<Outcome<>> JobEndpoint::dispatch(const schema::JobDispatchRequest& request, const Call& call,
                                           schema::JobDispatchReply& reply) {
-  return dispatch_avoiding(call.space(), "", request, reply);
+  return dispatch_avoiding(call.space(), "", request, reply, &call.identity());
 }
 
 io::Task<Outcome<>> JobEndpoint::dispatch_avoiding(std::string space, std::string avoided,
                                                    const schema::JobDispatchRequest& request,
-                                                   schema::JobDispatchReply& reply) {
+                                                   schema::JobDispatchReply& reply, const endpoint::Identity* by) {
   if (request.job_id().empty()) co_return rpc_error("missing parameterized job ID");
   schema::LogJobRegister command;
   {
@@ -145,6 +146,7 @@ io::Task<Outcome<>> JobEndpoint::dispatch_avoiding(std::string space, std::strin
   }
   command.set_unix_ns(core_.loop.wall().unix_ns);
   STEPPE_CO_TRY(const state::Outcome done, co_await core_.commands.request(schema::LOG_JOB_REGISTER, command));
+  note_version(core_, {space, command.job().id(), done.index, "dispatched", by});
   reply.set_dispatched_job_id(command.job().id());
   reply.set_job_create_index(done.index);
   reply.set_eval_id(command.eval().id());

@@ -24,7 +24,8 @@ class JobEndpoint {
   // Dispatches a job whose child does not run on a node of the name `avoided`. The leader switches machines by it.
   io::Task<endpoint::Outcome<>> dispatch_avoiding(std::string space, std::string avoided,
                                                   const schema::JobDispatchRequest& request,
-                                                  schema::JobDispatchReply& reply);
+                                                  schema::JobDispatchReply& reply,
+                                                  const endpoint::Identity* by = nullptr);
 
  private:
   template <endpoint::Method M>

@@ -9,6 +9,7 @@
 #include "agent/schema/log.pb.h"
 #include "agent/schema/plan.pb.h"
 #include "agent/server/core/query.h"
+#include "agent/server/core/version_origin.h"
 #include "agent/server/jobs/job_endpoint.h"
 #include "agent/server/jobs/job_items.h"
 #include "agent/state/addresses/address_admission.h"
@@ -191,6 +192,7 @@ io::Task<Outcome<>> JobEndpoint::scale(const schema::JobScaleRequest& request, c
   command.set_unix_ns(core_.loop.wall().unix_ns);
   command.mutable_job()->set_submit_time(command.unix_ns());
   STEPPE_CO_TRY(const state::Outcome done, co_await core_.commands.request(schema::LOG_JOB_REGISTER, command));
+  note_version(core_, {call.space(), request.job_id(), done.index, "scaled", &call.identity()});
   reply.set_job_modify_index(done.job_modify_index);
   if (command.has_eval()) {
     reply.set_eval_create_index(done.index);

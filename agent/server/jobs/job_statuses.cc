@@ -5,6 +5,8 @@
 #include <unordered_map>
 #include <utility>
 
+#include "agent/model/groups/docker_life_cycle.h"
+#include "agent/model/groups/start_order.h"
 #include "agent/model/schedule/hours.h"
 #include "agent/model/schedule/pause.h"
 #include "agent/schema/alloc.pb.h"
@@ -78,6 +80,7 @@ class StatusWriter {
         if (has_hours) shown.set_has_paused_task(model::has_paused_task(alloc.decode(state::WithJob::kNo)));
       }
     }
+    note_completed(job, allocs, out);
     if (const auto latest = snapshot_.latest_deployment(view.ns(), view.id()))
       write(*latest, *out.mutable_latest_deployment());
   }
@@ -93,6 +96,23 @@ class StatusWriter {
   };
 
   void note(uint64_t index) { index_ = std::max(index_, index); }
+
+  // Decodes only the allocations of groups that can complete.
+  void note_completed(const schema::Job& job, const std::vector<state::AllocView>& allocs,
+                      schema::JobStatusesJob& out) const {
+    std::set<std::string_view> groups;
+    for (const schema::TaskGroup& group : job.task_groups()) {
+      if (model::runs_once(job, group) || model::may_complete(job, group)) groups.insert(group.name());
+    }
+    if (groups.empty()) return;
+
+    for (size_t i = 0; i < allocs.size(); ++i) {
+      if (allocs[i].terminal() || !groups.contains(allocs[i].task_group())) continue;
+      if (!model::rests_completed(allocs[i].decode(state::WithJob::kNo))) continue;
+      out.set_completed_allocs(out.completed_allocs() + 1);
+      if (!counts_only_) out.mutable_allocs(static_cast<int>(i))->set_completed(true);
+    }
+  }
 
   void count(const std::vector<state::AllocView>& allocs, schema::JobStatusesJob& out) {
     std::map<std::pair<state::ClientStatus, uint64_t>, int64_t> counts;

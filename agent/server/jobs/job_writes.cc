@@ -28,6 +28,7 @@
 #include "agent/schema/rpc.pb.h"
 #include "agent/server/access/acl_endpoint.h"
 #include "agent/server/content/job_check.h"
+#include "agent/server/core/version_origin.h"
 #include "agent/server/jobs/deployment_waits.h"
 #include "agent/server/jobs/job_endpoint.h"
 #include "agent/server/jobs/job_items.h"
@@ -340,6 +341,8 @@ io::Task<Outcome<>> JobEndpoint::register_prepared(schema::Job job, const schema
     command.set_deployment_id(request.deployment_id());
     command.set_unix_ns(now);
     STEPPE_CO_TRY(done, co_await core_.commands.request(schema::LOG_JOB_REGISTER, command));
+    const std::string_view action = pins == Pins::kAsGiven ? "reverted" : "submitted";
+    note_version(core_, {call.space(), command.job().id(), done.index, action, &call.identity()});
     reply.set_job_modify_index(done.job_modify_index);
     co_await free_by_size(core_, bytes, std::move(command));
   } else {
@@ -382,6 +385,7 @@ io::Task<Outcome<>> JobEndpoint::deregister(const schema::JobDeregisterRequest& 
   command.set_unix_ns(core_.loop.wall().unix_ns);
   command.set_submit_time(command.unix_ns());
   STEPPE_CO_TRY(const state::Outcome done, co_await core_.commands.request(schema::LOG_JOB_DEREGISTER, command));
+  note_version(core_, {call.space(), request.job_id(), done.index, "stopped", &call.identity()});
   STEPPE_CO_TRY_VOID(co_await cancel_waiting(core_, call.space(), request.job_id(), "the job was stopped"));
   reply.set_job_modify_index(done.job_modify_index != 0 ? done.job_modify_index : done.index);
   if (!reply.eval_id().empty()) reply.set_eval_create_index(done.index);

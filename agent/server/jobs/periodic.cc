@@ -10,6 +10,7 @@
 #include "agent/schema/log.pb.h"
 #include "agent/schema/plan.pb.h"
 #include "agent/server/core/duty_list.h"
+#include "agent/server/core/version_origin.h"
 #include "agent/state/job_key.h"
 #include "init/base/text.h"
 
@@ -177,7 +178,8 @@ io::Task<Outcome<PeriodicLauncher::Launched>> PeriodicLauncher::launch(std::stri
   }
   command.set_unix_ns(core_.loop.wall().unix_ns);
   STEPPE_CO_TRY(const state::Outcome done, co_await core_.commands.propose(schema::LOG_JOB_REGISTER, command));
-  co_return Launched{done.index, command.eval().id()};
+  if (!forced) note_version(core_, {ns, command.job().id(), done.index, "launched"});
+  co_return Launched{done.index, command.eval().id(), command.job().id()};
 }
 
 io::Task<Outcome<PeriodicLauncher::Launched>> PeriodicLauncher::force(std::string ns, std::string job_id) {

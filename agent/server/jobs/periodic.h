@@ -25,6 +25,7 @@ class PeriodicLauncher {
   struct Launched {
     uint64_t index = 0;
     std::string eval_id;
+    std::string job_id;
   };
   io::Task<endpoint::Outcome<Launched>> force(std::string ns, std::string job_id);
 

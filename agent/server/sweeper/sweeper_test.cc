@@ -59,6 +59,7 @@ class Sweeping : public testing::Test {
     cluster_.call<Method::kJobRegister>(registration(test_job(id, 0)));
     const std::string key = state::job_key("default", id);
     put(tables::kJobTags, key);
+    put(tables::kJobSubmitters, key);
     put(tables::kJobReleases, key);
     put(tables::kJobScalingEvents, key);
     put(tables::kJobRestarts, "default/" + id);

@@ -1,0 +1,139 @@
+#include "agent/monitoring/overview/checklist.h"
+
+#include <algorithm>
+#include <format>
+
+#include "agent/model/advice/command_line.h"
+#include "agent/monitoring/notifications/courier.h"
+#include "agent/server/backups/backup_rules.h"
+#include "agent/state/addresses/address_rows.h"
+#include "agent/state/tables/tables.h"
+
+namespace steppe::overview {
+namespace {
+
+struct ClusterFacts {
+  const state::Snapshot& snapshot;
+  const std::vector<server::MemberHealth>& members;
+  WallTime now;
+};
+
+struct Verdict {
+  std::string detail;
+  std::optional<CommandLine> next = {};  // absent if the item is done
+};
+
+Verdict judge_servers(const ClusterFacts& facts) {
+  const auto voters =
+      std::ranges::count_if(facts.members, [](const auto& one) { return one.voter && !one.unreachable_for; });
+  if (voters >= 3) return {std::format("{} servers vote.", voters)};
+  if (facts.members.size() >= 3) {
+    return {std::format("Only {} of the {} servers can vote now.", voters, facts.members.size()),
+            CommandLine("operator autopilot health")};
+  }
+
+  const std::string detail = std::format("The cluster has {}, and needs three to survive the loss of one.",
+                                         facts.members.size() == 2 ? "two" : "one");
+  const bool takes_tokens =
+      std::ranges::any_of(facts.members, [](const auto& one) { return !one.server.member_id.empty(); }) ||
+      facts.snapshot.item_index(tables::kClusterAuthority) != 0;
+  if (takes_tokens) return {detail, CommandLine("cluster token create").option("-role", "server")};
+  return {detail + " Start another server, and give its address.", CommandLine("server join").placeholder("ADDRESS")};
+}
+
+Verdict judge_backups(const ClusterFacts& facts) {
+  const auto settings = tables::kBackupSettings.find(facts.snapshot, server::kBackupSettingsRow);
+  if (!settings) {
+    return {"None are set up. TARGET is s3://BUCKET/PREFIX, or a directory that all servers share.",
+            CommandLine("backup setup").placeholder("TARGET")};
+  }
+  if (server::backups_are_paused(facts.snapshot))
+    return {"They are paused. Resume them, unless another cluster writes to the target.", CommandLine("backup resume")};
+
+  bool is_absent = false, is_failing = false;
+  for (const auto& [path, wanted] : server::wanted_repositories(facts.snapshot)) {
+    const schema::BackupRepository row = tables::kBackupRepositories.find_or_new(facts.snapshot, path).row;
+    const auto job = facts.snapshot.job(wanted.namespace_(), wanted.job_id());
+    const bool is_stale = !(job && job->stop()) && server::backup_stale_at(*settings, row) < facts.now;
+    is_absent = is_absent || !row.has_latest() || is_stale;
+    is_failing = is_failing || !row.error().empty() || !row.check_error().empty() || !row.trial().error().empty() ||
+                 row.latest().partial();
+  }
+
+  if (is_failing) return {"They are set up, but one has failed.", CommandLine("backup status")};
+  if (is_absent) return {"They are set up, but some data has no recent backup.", CommandLine("backup run")};
+  return {"The cluster and its data have recent backups."};
+}
+
+Verdict judge_notification(const ClusterFacts& facts) {
+  Verdict verdict{"Nobody is told when something fails. Other types are slack, discord, telegram and webhook.",
+                  CommandLine("notify set").option("-type", "ntfy").operand("phone").placeholder("URL")};
+
+  for (const schema::NotificationTarget& target : tables::kNotificationTargets.list(facts.snapshot)) {
+    const bool fails = facts.snapshot.item(tables::kFailingTargets, target.name()).has_value();
+    if (!fails && notifications::was_reached(facts.snapshot, target.name()))
+      return {std::format("Messages reach {}.", target.name())};
+
+    verdict = {fails ? std::format("Messages to {} fail.", target.name())
+                     : std::format("No message is known to have reached {}.", target.name()),
+               CommandLine("notify test").operand(target.name())};
+  }
+  return verdict;
+}
+
+// The addresses belong to namespaces, which the caller may not see. So none is named.
+Verdict judge_address(const ClusterFacts& facts) {
+  const std::vector<schema::FloatingAddress> all = tables::kFloatingAddresses.list(facts.snapshot);
+  if (all.empty()) {
+    return {"No floating address follows a job to another node. IP is a free one of the nodes' network.",
+            CommandLine("address add").placeholder("IP")};
+  }
+
+  const auto is_held = [&](const auto& one) { return addresses::holder_of(facts.snapshot, one.address()).has_value(); };
+  if (std::ranges::any_of(all, is_held)) return {"A node holds a floating address."};
+  return {"One is declared, but no node holds it. A group asks for it by the meta key steppe_address.",
+          CommandLine("address list").in("*")};
+}
+
+struct ItemRule {
+  std::string_view name, title;
+  Verdict (*judge)(const ClusterFacts&);
+};
+constexpr ItemRule kItems[] = {{"servers", "Three servers", judge_servers},
+                               {"backups", "Backups", judge_backups},
+                               {"notification", "A notification", judge_notification},
+                               {"address", "An address", judge_address}};
+
+// Each item has its own empty row of tables::kClusterFacts, so two dismissals cannot conflict.
+std::string dismissal_row(std::string_view item) { return std::format("dismissed/{}", item); }
+
+}  // namespace
+
+schema::ChecklistReply checklist_of(const state::Snapshot& snapshot, const std::vector<server::MemberHealth>& members,
+                                    WallTime now) {
+  schema::ChecklistReply reply;
+  for (const ItemRule& rule : kItems) {
+    const Verdict verdict = rule.judge({snapshot, members, now});
+    schema::ChecklistItem& item = *reply.add_items();
+    item.set_name(std::string(rule.name));
+    item.set_title(std::string(rule.title));
+    item.set_detail(verdict.detail);
+    item.set_state("done");
+    if (!verdict.next) continue;
+
+    item.set_state(snapshot.item(tables::kClusterFacts, dismissal_row(rule.name)) ? "dismissed" : "missing");
+    item.set_command(verdict.next->text());
+  }
+  return reply;
+}
+
+Result<schema::ItemWrite> dismissal_write(const schema::ChecklistRequest& request) {
+  if (!std::ranges::contains(kItems, std::string_view(request.name()), &ItemRule::name))
+    return Error(Code::kInvalid, "the checklist has no such item: name servers, backups, notification or address");
+  if (!request.has_dismissed()) return Error(Code::kInvalid, "set Dismissed to true or false");
+
+  const std::string id = dismissal_row(request.name());
+  return request.dismissed() ? tables::kClusterFacts.put(id, "") : tables::kClusterFacts.erase(id);
+}
+
+}  // namespace steppe::overview
