@@ -61,7 +61,7 @@ class AllocView {
     for (const std::string& name : tasks()) {
       const schema::TaskState& state = alloc_.task_states().at(name);
       const schema::TaskEvent last = state.events().empty() ? schema::TaskEvent() : *state.events().rbegin();
-      rows.push_back({name, model::shown_state(state), last.type(), date(last.time()), stage_of(name)});
+      rows.push_back({name, state_of(state), last.type(), date(last.time()), stage_of(name)});
     }
     ui_.line("\n" + ui_.bold("Tasks") + "\n" + table(rows));
     return 0;
@@ -117,7 +117,7 @@ class AllocView {
                           {"Node Name", alloc_.node_name()},
                           {"Job ID", alloc_.job_id()},
                           {"Job Version", std::to_string(alloc_.job().version())},
-                          {"Client Status", alloc_.client_status()},
+                          {"Client Status", model::rests_completed(alloc_) ? "completed" : alloc_.client_status()},
                           {"Client Description", alloc_.client_description()},
                           {"Desired Status", alloc_.desired_status()},
                           {"Desired Description", alloc_.desired_description()},
@@ -209,11 +209,14 @@ class AllocView {
     ui_.line(key_values({{"Image", image.name().substr(0, image.name().find('@'))}, identity}) + "\n");
   }
 
+  std::string state_of(const schema::TaskState& task) const {
+    return model::rests_completed(alloc_) ? "completed" : model::shown_state(task);
+  }
+
   void show_task(const std::string& name, const schema::TaskState& state) {
     const std::string stage = stage_of(name);
-    ui_.line("\n" +
-             ui_.bold(std::format("Task \"{}\"{} is \"{}\"", name, stage == "main" ? "" : std::format(" ({})", stage),
-                                  model::shown_state(state))));
+    ui_.line("\n" + ui_.bold(std::format("Task \"{}\"{} is \"{}\"", name,
+                                         stage == "main" ? "" : std::format(" ({})", stage), state_of(state))));
     show_image(name);
     show_resources(name);
     ui_.line();

@@ -8,6 +8,7 @@
 #include "agent/cli/alloc/commands.h"
 #include "agent/cli/cluster/browser.h"
 #include "agent/cli/cluster/commands.h"
+#include "agent/cli/cluster/job_overview.h"
 #include "agent/cli/job/commands.h"
 #include "agent/cli/node/commands.h"
 #include "agent/cli/tenancy/commands.h"
@@ -145,9 +146,16 @@ io::Task<int> status(Context& context, const Flags& flags) {
   schema::SearchReply found;
   Result<> put = co_await context.put_into("/v1/search", {}, request, &found);
   if (!put.ok()) co_return fail(context, "querying search with id", put.error());
-  const Result<std::string> kind = kind_of_match(id, found);
+
+  // An application often shares its name with its namespace or its volume.
+  const auto jobs = found.matches().find("jobs");
+  const bool names_job = context.program() != "nomad" && jobs != found.matches().end() && std::ranges::contains(jobs->second.items(), id);
+  const Result<std::string> kind = names_job ? Result<std::string>(std::string("jobs")) : kind_of_match(id, found);
   if (!kind.ok()) co_return usage(context, kind.error().message());
-  if (*kind == "jobs") co_return co_await job_status(context, flags);
+  if (*kind == "jobs") {
+    co_await print_overview(context, flags);
+    co_return co_await job_status(context, flags);
+  }
   if (*kind == "allocs") co_return co_await alloc_status(context, flags);
   if (*kind == "nodes") co_return co_await node_status(context, flags);
   if (*kind == "evals") co_return co_await eval_status(context, flags);

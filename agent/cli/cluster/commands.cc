@@ -36,7 +36,7 @@ std::vector<Command> cluster_rows() {
        "server-members"},
       {"status",
        "[id]",
-       "show the job, node, allocation or other object with this id",
+       "show a job at a glance, or the node, allocation or other object with this id",
        {kVerbose,
         kJson,
         {"short", kSwitch, "only the outline"},

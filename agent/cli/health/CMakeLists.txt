@@ -1,2 +1,2 @@
-# The commands health and notify.
-steppe_room(agent/cli/health ROOMS agent/cli/core agent/schema init/base init/io)
+# The commands health, notify and cluster checklist.
+steppe_room(agent/cli/health ROOMS agent/cli/core agent/model/advice agent/schema init/base init/io)

@@ -3,6 +3,7 @@
 
 #include "agent/cli/core/conditions.h"
 #include "agent/cli/core/shared_flags.h"
+#include "agent/cli/health/checklist.h"
 #include "agent/cli/health/commands.h"
 
 namespace steppe::cli {
@@ -107,6 +108,14 @@ void add_health_command(std::vector<Command>& all) {
                   kJson,
                   kTemplate},
                  health});
+  all.push_back({"cluster checklist",
+                 "",
+                 "show what the cluster still lacks to be safe",
+                 {{"dismiss", kList, "stop asking for servers, backups, notification or address; may be repeated"},
+                  {"restore", kList, "ask for a dismissed item again; may be repeated"},
+                  kJson,
+                  kTemplate},
+                 cluster_checklist});
 }
 
 }  // namespace steppe::cli

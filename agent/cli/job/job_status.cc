@@ -11,6 +11,7 @@
 #include "agent/cli/job/job_ties.h"
 #include "agent/cli/job/job_end.h"
 #include "agent/cli/core/show.h"
+#include "agent/model/schedule/pause.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/plan.pb.h"
@@ -46,6 +47,18 @@ io::Task<Result<JobStatus>> read_status(Context& context, const Flags& flags, Jo
   STEPPE_CO_TRY_VOID(co_await context.get_into(path + "/evaluations", in_space(name.space), &status.evals, "Evaluations"));
   STEPPE_CO_TRY(status.deployment, co_await latest_deployment(context, std::move(name)));
   co_return status;
+}
+
+// The API counts a migration that has completed as running.
+schema::JobSummary shown_summary(const JobStatus& status) {
+  schema::JobSummary summary = status.summary;
+  for (const schema::AllocListStub& alloc : status.allocs.allocations()) {
+    const auto group = summary.mutable_summary()->find(alloc.task_group());
+    if (!model::rests_completed(alloc) || group == summary.mutable_summary()->end() || group->second.running() == 0) continue;
+    group->second.set_running(group->second.running() - 1);
+    group->second.set_complete(group->second.complete() + 1);
+  }
+  return summary;
 }
 
 // As Nomad prints them: an array, of one job too.
@@ -214,7 +227,7 @@ io::Task<int> show_job(Context& context, const Flags& flags, JobName name) {
   if (job.has_periodic() || (job.has_parameterized_job() && !job.dispatched())) {
     co_return co_await show_children(context, job, status->summary);
   }
-  context.ui().line("\n" + context.ui().bold("Summary") + "\n" + show_summary(status->summary));
+  context.ui().line("\n" + context.ui().bold("Summary") + "\n" + show_summary(shown_summary(*status)));
   if (flags.on("evals") || verbose) {
     std::vector<Row> rows{{"ID", "Priority", "Triggered By", "Status", "Placement Failures"}};
     for (const schema::Evaluation& eval : status->evals.evaluations()) {

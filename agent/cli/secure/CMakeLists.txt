@@ -1,6 +1,6 @@
 # The commands cluster and context.
 steppe_room(agent/cli/secure
-  ROOMS agent/cli/operator agent/lib/name_list
+  ROOMS agent/cli/health agent/cli/operator agent/lib/name_list
         agent/lib/content_names agent/lib/shell
         agent/cli/core agent/cluster/server_files agent/config agent/cluster/enrollment agent/http agent/schema agent/tls init/base init/io init/machine
         agent/cluster/discover init/sys/device init/sys/kernel)

@@ -1,5 +1,6 @@
 #include <format>
 
+#include "agent/cli/health/checklist.h"
 #include "agent/cli/secure/host_steps.h"
 #include "agent/cluster/discover/cluster_service.h"
 #include "init/base/ids.h"
@@ -59,6 +60,9 @@ Step cluster_init(Context& context, const Flags& flags) {
         "\nThis is a loopback address, so the tokens work on this host only. For other hosts, set `advertise` in the "
         "configuration, restart the agent, and create new tokens.");
   }
+
+  STEPPE_CO_TRY(const std::unique_ptr<Context> local, local_client(context, agent));
+  co_await print_missing_items(*local);
   co_return Result<>();
 }
 

@@ -5,7 +5,9 @@
 #include "agent/cli/core/name_columns.h"
 #include "agent/cli/core/node_lookup.h"
 #include "agent/cli/core/show.h"
+#include "agent/cli/volume/all_volumes.h"
 #include "agent/cli/volume/commands.h"
+#include "agent/model/advice/command_line.h"
 #include "agent/schema/conditions.pb.h"
 #include "init/base/text.h"
 
@@ -226,9 +228,16 @@ io::Task<Result<std::vector<std::string>>> volumes_to_delete(Context& context, c
 
 io::Task<int> volume_list(Context& context, const Flags& flags) {
   if (!flags.words().empty()) co_return misused(context, kNoArguments);
-  if (!flags.on("json")) co_return co_await volume_status(context, flags);
-
   const std::string wanted = flags.text("type");
+  if (flags.on("all") || wanted == "named" || wanted == "static") co_return co_await list_all_volumes(context, flags);
+
+  if (!flags.on("json")) {
+    const int code = co_await volume_status(context, flags);
+    if (code == 0 && wanted.empty() && shows_names(context))
+      context.ui().warn("\n" + CommandLine("volume list -all").quoted() + " also shows named and static volumes.");
+    co_return code;
+  }
+
   if (!wanted.empty() && !std::ranges::contains(kKinds, wanted, &VolumeKind::name))
     co_return usage(context, std::format("No such volume type \"{}\"", wanted));
 
