@@ -8,7 +8,7 @@ steppe_room(agent/monitoring/conditions
         agent/state/edge
         agent/ingress agent/monitoring/causes
         agent/server/access
-        agent/server/content agent/server/rights
+        agent/server/content agent/server/rights agent/acl/reads
         agent/server/nodes
         agent/scheduler agent/scheduler/causes agent/scheduler/hardware
         agent/server/backups agent/volumes/restic

@@ -3,12 +3,12 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/acl/reads/task_reads.h"
 #include "agent/lib/shell/shell_words.h"
 #include "agent/monitoring/causes/reported_causes.h"
 #include "agent/monitoring/conditions/steps.h"
 #include "agent/server/rights/denial_rows.h"
 #include "agent/server/rights/grant_limits.h"
-#include "agent/server/rights/task_reads.h"
 #include "init/base/text.h"
 
 namespace steppe::conditions {

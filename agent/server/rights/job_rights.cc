@@ -3,9 +3,9 @@
 #include <format>
 #include <optional>
 
+#include "agent/acl/reads/task_reads.h"
 #include "agent/endpoint/denial.h"
 #include "agent/model/advice/command_line.h"
-#include "agent/server/rights/task_reads.h"
 #include "agent/server/services/connect_names.h"
 #include "agent/server/services/service_rows.h"
 #include "agent/state/tables/tables.h"

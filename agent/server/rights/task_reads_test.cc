@@ -1,4 +1,4 @@
-#include "agent/server/rights/task_reads.h"
+#include "agent/acl/reads/task_reads.h"
 
 #include <gtest/gtest.h>
 
