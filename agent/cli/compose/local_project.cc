@@ -11,10 +11,12 @@
 namespace steppe::cli {
 
 Result<std::string> ProjectFiles::read(const std::string& path) {
+  if (const auto text = in_memory.find(path); text != in_memory.end()) return text->second;
   return read_input_file(path, compose::kMaxFileSize, Input::kBytes);
 }
 
 compose::Files::Kind ProjectFiles::kind(const std::string& path) {
+  if (in_memory.contains(path)) return Kind::kFile;
   const io::PathKind found = io::kind_of_path(path);
   if (found == io::PathKind::kMissing) return Kind::kMissing;
   if (found != io::PathKind::kDirectory) return Kind::kFile;

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <map>
 #include <optional>
 #include <string>
 
@@ -14,6 +15,8 @@ class ProjectFiles final : public compose::Files {
  public:
   Result<std::string> read(const std::string& path) override;
   Kind kind(const std::string& path) override;
+
+  std::map<std::string, std::string> in_memory;  // by path; they hide those on the disk
 };
 
 // Reads the project that the flags name, with the profiles of `services`. Blocks.

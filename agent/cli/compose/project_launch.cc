@@ -58,12 +58,14 @@ io::Task<std::string> default_pool(Context& context, std::string space) {
 
 }  // namespace
 
-ProjectLaunch::ProjectLaunch(Context& context, const Flags& flags, compose::Project project, LaunchScope scope)
+ProjectLaunch::ProjectLaunch(Context& context, const Flags& flags, compose::Project project, LaunchScope scope,
+                             ProjectFiles files)
     : context_(context),
       flags_(flags),
       project_(std::move(project)),
       scope_(std::move(scope)),
-      storage_(context, flags, project_) {}
+      storage_(context, flags, project_),
+      files_(std::move(files)) {}
 
 io::Task<Result<>> ProjectLaunch::read_cluster() {
   STEPPE_CO_TRY(options_, translate_options(flags_));
@@ -130,6 +132,7 @@ Result<> ProjectLaunch::translate() {
   compose::add_type_and_counts(whole);
   STEPPE_TRY_VOID(choose_groups(whole));
   STEPPE_TRY(*request_.mutable_job(), combine(std::move(whole)));
+  if (scope_.adjust_job) scope_.adjust_job(*request_.mutable_job());
   STEPPE_TRY(artifacts_, read_local_artifacts(context_.environment(), flags_, project_.directory + "/compose",
                                               *request_.mutable_job()));
 
@@ -162,12 +165,7 @@ io::Task<Result<>> ProjectLaunch::check() {
   co_return co_await check_needs(context_, std::move(trial), translation_.needs);
 }
 
-io::Task<std::optional<int>> ProjectLaunch::show_plan() {
-  if (flags_.on("verbose") || flags_.on("dry-run")) tell_notes(context_, translation_);
-  else if (context_.command() != "compose run") tell_main_notes(context_, translation_);
-  for (const std::string& note : storage_.notes()) context_.ui().warn(printable(note));
-  if (flags_.on("dry-run")) co_await show_trial(context_, job(), due_builds());
-
+io::Task<std::vector<std::string>> ProjectLaunch::find_losses() {
   schema::Job before = before_, after = job();
   compose::remove_groups(
       before, [&](const schema::TaskGroup& group) { return model::is_one_off(group) && !is_at_work(allocs_, group); });
@@ -175,6 +173,43 @@ io::Task<std::optional<int>> ProjectLaunch::show_plan() {
     after.set_node_pool(co_await default_pool(context_, before.namespace_()));
   std::vector<std::string> losses = compose::losses_of_update(before, after);
   std::ranges::copy(storage_.losses(), std::back_inserter(losses));
+  co_return losses;
+}
+
+io::Task<Result<LaunchPreview>> ProjectLaunch::preview() {
+  STEPPE_CO_TRY_VOID(co_await read_cluster());
+  options_.description = before_.ui().description();  // A retry is no difference in the files.
+  STEPPE_CO_TRY_VOID(translate());
+
+  std::map<std::string, compose::ItemUse> use;
+  if (!before_.id().empty() && !translation_.variables.empty()) {
+    STEPPE_CO_TRY(use, co_await item_use_of_project(context_, project_.name));
+  }
+
+  LaunchPreview out;
+  for (const auto& [path, items] : translation_.variables) {
+    STEPPE_CO_TRY(const VariableUpdate update,
+                  (co_await plan_variable_update(context_, path, items, use[path])).wrap(path));
+    options_.item_names[path] = update.plan.names;
+    out.variables.push_back(path);
+    if (!std::ranges::includes(update.stored, update.plan.items)) out.changed_variables.push_back(path);
+  }
+  if (!options_.item_names.empty()) STEPPE_CO_TRY_VOID(translate());
+
+  out.job = job();
+  for (const compose::Build& build : due_builds()) out.built_services.push_back(build.service);
+  out.notes = storage_.notes();
+  out.losses = co_await find_losses();
+  co_return out;
+}
+
+io::Task<std::optional<int>> ProjectLaunch::show_plan() {
+  if (flags_.on("verbose") || flags_.on("dry-run")) tell_notes(context_, translation_);
+  else if (context_.command() != "compose run") tell_main_notes(context_, translation_);
+  for (const std::string& note : storage_.notes()) context_.ui().warn(printable(note));
+  if (flags_.on("dry-run")) co_await show_trial(context_, job(), due_builds());
+
+  std::vector<std::string> losses = co_await find_losses();
 
   const Consent consent = co_await ask_consent(context_, flags_, project_.name, std::move(losses));
   if (consent == Consent::kDryRun) co_return 0;
@@ -211,7 +246,7 @@ io::Task<Result<>> ProjectLaunch::send() {
 
 io::Task<Result<>> ProjectLaunch::register_job() {
   const std::string policy = flags_.text("pull");
-  request_.set_keep_images(is_partial() || policy == "missing" || policy == "never");
+  request_.set_keep_images(is_partial() || scope_.keeps_images || policy == "missing" || policy == "never");
   for (const schema::TaskGroup& group : job().task_groups()) {
     for (const schema::Task& task : group.tasks()) {
       const bool by_file = policy.empty() && is_partial() && job_settings::kPull.of(task).word == "always";
@@ -221,9 +256,9 @@ io::Task<Result<>> ProjectLaunch::register_job() {
   }
 
   // Groups that were copied from the job must not undo what somebody else has changed since.
-  if (std::cmp_greater(job().task_groups_size(), chosen_.size()) || is_partial()) {
+  if (std::cmp_greater(job().task_groups_size(), chosen_.size()) || is_partial() || scope_.expected_index) {
     request_.set_enforce_index(true);
-    request_.set_job_modify_index(before_.job_modify_index());
+    request_.set_job_modify_index(scope_.expected_index.value_or(before_.job_modify_index()));
   }
 
   if (compose::changes_type(before_, job())) {
@@ -253,7 +288,7 @@ io::Task<std::optional<int>> ProjectLaunch::submit() {
   if (!registered.ok()) co_return fail(context_, "submitting the project's job", registered.error());
   if (scope_.finish_one_off) co_return std::nullopt;
 
-  if (!scope_.keeps_running) co_await store_source(context_, project_, options_, translation_);
+  if (!scope_.keeps_running) co_await store_source(context_, project_, options_, translation_, files_);
   if (!reply_.warnings().empty()) context_.ui().warn(reply_.warnings());
   tell_moved_images(context_, reply_);
   co_return std::nullopt;

@@ -23,13 +23,32 @@ struct LaunchScope {
   bool keeps_running = false;  // nothing that runs is replaced
   // If set, the one service is a one-off container, whose group this completes.
   std::function<void(schema::TaskGroup&)> finish_one_off = {};
+
+  bool keeps_images = false;  // as with -pull missing
+  std::function<void(schema::Job&)> adjust_job = {};  // after each translation
+  std::optional<uint64_t> expected_index = {};  // of the present job; 0 if there is none
+};
+
+struct LaunchPreview {
+  schema::Job job;  // with the digests of the images that were built last
+  std::vector<std::string> variables;  // the paths of all that it reads
+  std::vector<std::string> changed_variables;
+  std::vector<std::string> built_services;
+  std::vector<std::string> notes;
+  std::vector<std::string> losses;
 };
 
 // Deploys a project's files. Nothing changes before a node is known to allow it and the user has seen the plan, and
 // nothing that runs changes before the images are pushed. The context and the flags outlive it.
 class ProjectLaunch {
  public:
-  ProjectLaunch(Context& context, const Flags& flags, compose::Project project, LaunchScope scope);
+  ProjectLaunch(Context& context, const Flags& flags, compose::Project project, LaunchScope scope,
+                ProjectFiles files = {});
+
+  // In place of submit(): says what that would register, and changes nothing.
+  io::Task<Result<LaunchPreview>> preview();
+  // After preview(): fails if no node allows the project, or an external volume is missing.
+  io::Task<Result<>> check();
 
   // Registers the job. Returns the command's exit code if it ends before that, and has then said why.
   io::Task<std::optional<int>> submit();
@@ -57,7 +76,7 @@ class ProjectLaunch {
   Result<schema::Job> combine(schema::Job whole) const;
   std::vector<compose::Build> due_builds() const;
 
-  io::Task<Result<>> check();
+  io::Task<std::vector<std::string>> find_losses();
   io::Task<std::optional<int>> show_plan();
   io::Task<Result<>> send();
   io::Task<Result<>> register_job();

@@ -2,15 +2,12 @@
 
 #include <format>
 
-#include "agent/cli/compose/local_project.h"
 #include "agent/compose/pasted_file.h"
 #include "agent/schema/tenancy.pb.h"
 #include "init/base/text.h"
 
 namespace steppe::cli {
 namespace {
-
-std::string source_route(const std::string& project) { return std::format("/v1/var/nomad/jobs/{}/~source", project); }
 
 std::string lines_used_by(const std::string& file, const std::string& env) {
   std::string out;
@@ -23,10 +20,9 @@ std::string lines_used_by(const std::string& file, const std::string& env) {
 
 // Returns no items if the project needs more than two texts. It takes as little of .env as will do.
 compose::Items source_items(const compose::Project& project, const compose::TranslateOptions& options,
-                            const compose::Translation& translation) {
+                            const compose::Translation& translation, compose::Files& files) {
   if (project.files.size() != 1) return {};
 
-  ProjectFiles files;
   const std::string file = files.read(project.files[0]).value_or(""),
                     all = files.read(project.directory + "/.env").value_or("");
   for (const std::string& env : {std::string(), lines_used_by(file, all), all}) {
@@ -41,9 +37,10 @@ compose::Items source_items(const compose::Project& project, const compose::Tran
 
 }  // namespace
 
-io::Task<Result<std::map<std::string, std::string>>> store_variable(Context& context, const std::string& path,
-                                                                    const compose::Items& wanted,
-                                                                    const compose::ItemUse& use) {
+std::string source_route(const std::string& project) { return std::format("/v1/var/nomad/jobs/{}/~source", project); }
+
+io::Task<Result<VariableUpdate>> plan_variable_update(Context& context, const std::string& path,
+                                                      const compose::Items& wanted, const compose::ItemUse& use) {
   STEPPE_CO_TRY(const http::Response answer, co_await context.exchange("GET", "/v1/var/" + path, {}));
   if (answer.status != 200 && answer.status != 404) co_return refusal(answer);
   schema::Variable stored;
@@ -51,20 +48,28 @@ io::Task<Result<std::map<std::string, std::string>>> store_variable(Context& con
 
   const compose::Items items(stored.items().begin(), stored.items().end());
   STEPPE_CO_TRY(const compose::VariablePlan plan, compose::plan_variable(wanted, items, use));
-  if (plan.items == items) co_return plan.names;
+  co_return VariableUpdate{plan, items, stored.modify_index()};
+}
+
+io::Task<Result<std::map<std::string, std::string>>> store_variable(Context& context, const std::string& path,
+                                                                    const compose::Items& wanted,
+                                                                    const compose::ItemUse& use) {
+  STEPPE_CO_TRY(const VariableUpdate update, co_await plan_variable_update(context, path, wanted, use));
+  const compose::VariablePlan& plan = update.plan;
+  if (plan.items == update.stored) co_return plan.names;
 
   schema::Variable changed;
   changed.set_path(path);
   changed.mutable_items()->insert(plan.items.begin(), plan.items.end());
   http::Query query;
-  query.add("cas", std::to_string(stored.modify_index()));
+  query.add("cas", std::to_string(update.modify_index));
   STEPPE_CO_TRY_VOID(co_await context.put_into("/v1/var/" + path, std::move(query), changed, nullptr));
   co_return plan.names;
 }
 
 io::Task<void> store_source(Context& context, const compose::Project& project, const compose::TranslateOptions& options,
-                            const compose::Translation& translation) {
-  const compose::Items items = source_items(project, options, translation);
+                            const compose::Translation& translation, compose::Files& files) {
+  const compose::Items items = source_items(project, options, translation, files);
   schema::Variable variable;
   (void)co_await context.get_into(source_route(project.name), {}, &variable);
   if (items == compose::Items(variable.items().begin(), variable.items().end())) co_return;

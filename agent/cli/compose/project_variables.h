@@ -9,6 +9,15 @@
 
 namespace steppe::cli {
 
+struct VariableUpdate {
+  compose::VariablePlan plan;
+  compose::Items stored;
+  uint64_t modify_index = 0;
+};
+// What store_variable() would do.
+io::Task<Result<VariableUpdate>> plan_variable_update(Context& context, const std::string& path,
+                                                      const compose::Items& wanted, const compose::ItemUse& use);
+
 // Writes a service's variable if it differs, and returns the item that has each wanted value.
 io::Task<Result<std::map<std::string, std::string>>> store_variable(Context& context, const std::string& path,
                                                                     const compose::Items& wanted,
@@ -17,7 +26,8 @@ io::Task<Result<std::map<std::string, std::string>>> store_variable(Context& con
 // The web UI edits the Compose file and the .env that it finds in the variable nomad/jobs/PROJECT/~source, which no task
 // may read. They are stored if these two alone give `translation`. Otherwise, or without the right, the UI shows the job.
 io::Task<void> store_source(Context& context, const compose::Project& project, const compose::TranslateOptions& options,
-                            const compose::Translation& translation);
+                            const compose::Translation& translation, compose::Files& files);
+std::string source_route(const std::string& project);
 io::Task<void> delete_source(Context& context, std::string project);
 
 }  // namespace steppe::cli

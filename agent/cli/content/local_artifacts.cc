@@ -82,7 +82,7 @@ struct JobFolder {
       STEPPE_TRY(seeds::LocalSeed local, seeds::LocalSeed::scan({.path = real}, {}));
       STEPPE_TRY(SeedUpload seed, SeedUpload::of(std::move(local), environment));
       block->at("source").set_text(seed.source());
-      artifacts.push_back({.written = "the seed " + written, .seed = std::move(seed)});
+      artifacts.push_back({.written = "the seed " + written, .real = real, .seed = std::move(seed)});
     }
     return {};
   }

@@ -82,6 +82,10 @@ Result<> read_json_job(const std::string& text, schema::Job* job) {
 
 }  // namespace
 
+std::unique_ptr<jobspec::FileReader> make_path_reader(const Environment& environment) {
+  return std::make_unique<PathReader>(environment);
+}
+
 std::vector<Flags::Spec> job_file_flags() {
   return {{"json", kSwitch, "the file is a job in the API's JSON"},
           {"hcl2-strict", kSwitch, "a value for an undeclared variable is an error (default true)"},
