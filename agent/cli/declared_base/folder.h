@@ -1,0 +1,60 @@
+#pragma once
+
+#include <any>
+#include <map>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "agent/cli/core/input_file.h"
+#include "init/base/result.h"
+
+// A cluster's folder, as it is read and as it is written. Paths are relative to it.
+namespace steppe::cli::declared {
+
+inline constexpr std::string_view kSharedFile = "cluster.hcl";
+
+// Kinds take their files from it. A file that looks like a declaration and that nobody took is an error.
+class Folder {
+ public:
+  // Passes over hidden files and editors' backups. Of a Compose project it lists only one file.
+  static Result<Folder> open(std::string root);
+
+  const std::set<std::string>& files() const { return files_; }
+  bool has(std::string_view path) const { return files_.contains(std::string(path)); }
+  // The files at any depth below `directory` whose names end in `suffix`, sorted.
+  std::vector<std::string> below(std::string_view directory, std::string_view suffix) const;
+
+  // Takes the file and returns its content.
+  Result<std::string> read(const std::string& path, Input kind = Input::kText);
+  // Takes the file and returns the path by which other code opens it.
+  std::string take(const std::string& path);
+  std::string full_path(std::string_view path) const;
+
+  std::vector<std::string> unread_declarations() const;
+
+  // Where the reader of kSharedFile keeps it, to parse it once.
+  std::any& shared_file() { return shared_file_; }
+
+ private:
+  std::string root_;
+  std::set<std::string> files_;
+  std::set<std::string> taken_;
+  std::any shared_file_;
+};
+
+struct Export {
+  std::map<std::string, std::string> files;
+  std::vector<std::string> blocks;  // of kSharedFile, each with its last newline
+  std::vector<std::string> left_out;  // a sentence each
+  std::vector<std::string> notes;  // anything else that the owner has to know or do
+};
+
+bool is_compose_file(std::string_view name);
+
+// A name as one component of a path: all but letters, digits, '-', '_' and an inner '.' becomes %XX.
+std::string file_name_of(std::string_view name);
+std::string name_of_file(std::string_view component);
+
+}  // namespace steppe::cli::declared
