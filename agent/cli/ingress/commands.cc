@@ -6,18 +6,16 @@
 #include <format>
 #include <set>
 
-#include "agent/cli/address/commands.h"
 #include "agent/cli/core/input_file.h"
 #include "agent/cli/core/shared_flags.h"
 #include "agent/cli/core/terminal.h"
-#include "agent/ingress/ingress_job.h"
+#include "agent/cli/ingress/deployed_ingress.h"
 #include "agent/ingress/route_table.h"
+#include "agent/ingress/route_text.h"
 #include "agent/ingress/shared_routes.h"
-#include "agent/jobspec/parse.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/schema/services.pb.h"
-#include "agent/schema/tenancy.pb.h"
 #include "init/base/text.h"
 #include "init/io/wait.h"
 
@@ -29,34 +27,6 @@ using ingress::JobSettings;
 constexpr Duration kAddressWait = std::chrono::seconds(20), kAddressPoll = std::chrono::milliseconds(300);
 constexpr std::string_view kSettingFlags[] = {"acme-directory", "acme-ca",          "email",        "image",
                                               "node",           "floating-address", "all-addresses"};
-
-http::Query in_ingress_space() { return in_space(std::string(ingress::kNamespace)); }
-std::string ingress_job_path() { return std::format("/v1/job/{}", ingress::kJob); }
-
-std::string url_of(const schema::IngressStatusReply& status, const schema::IngressRoute& route) {
-  if (route.host().empty()) return "";
-  const bool is_usual = status.https_port() == 443 || status.https_port() == 0;
-  return std::format("https://{}{}{}", route.host(), is_usual ? "" : std::format(":{}", status.https_port()),
-                     route.path());
-}
-
-// Empty if the route works.
-std::string problem_of(const schema::IngressRoute& route) {
-  const schema::IngressProbe& probe = route.probe();
-  if (route.state() == ingress::route_state::kPending && route.refusal().empty()) return "Caddy has not loaded it yet";
-  if (route.state() != ingress::route_state::kServed) return route.refusal();
-
-  std::vector<std::string> out;
-  if (!route.obstacle().empty()) out.push_back(route.obstacle());
-  if (!route.bypass().empty()) out.push_back("its login can be bypassed: " + route.bypass());
-  for (const std::string& other : route.shared_with())
-    out.push_back(std::format("the job {} shares its visitors", other));
-  if (!probe.other_node().empty()) out.push_back("its DNS record points to node " + probe.other_node());
-  if (!probe.problem().empty()) out.push_back("no new certificate: " + probe.problem());
-  else if (probe.certificate().empty()) out.emplace_back("its certificate has not been seen yet");
-  else if (probe.certificate() != ingress::certificate_state::kValid) out.emplace_back("no new certificate yet");
-  return join(out, "; ");
-}
 
 bool is_settled(const schema::IngressStatusReply& status, uint64_t job_modify_index, Duration waited) {
   if (status.jobs().empty() || status.jobs(0).job_modify_index() < job_modify_index) return false;
@@ -83,25 +53,6 @@ bool has_own_tag(const schema::Job& job) {
   });
 }
 
-// Returns false for 404.
-io::Task<Result<bool>> read_if_there(Context& context, std::string path, http::Query query,
-                                     google::protobuf::Message* into) {
-  STEPPE_CO_TRY(const http::Response answer, co_await context.exchange("GET", std::move(path), std::move(query)));
-  if (answer.status == 404) co_return false;
-  if (answer.status != 200) co_return refusal(answer);
-  STEPPE_CO_TRY_VOID(read_answer(answer.body, into));
-  co_return true;
-}
-
-JobSettings settings_in(const schema::Job& job) {
-  JobSettings out;
-  for (const JobSettings::Key& key : ingress::kSettingKeys) {
-    const auto found = job.meta().find(std::string(key.name));
-    if (found != job.meta().end()) out.*key.member = found->second;
-  }
-  return out;
-}
-
 Result<> apply_flags(const Flags& flags, JobSettings& settings) {
   for (const JobSettings::Key& key : ingress::kSettingKeys) {
     std::string flag(key.name);
@@ -120,27 +71,18 @@ Result<> apply_flags(const Flags& flags, JobSettings& settings) {
 
 // Returns the file to run. One that its owner has changed stays, and that of an earlier release is renewed.
 io::Task<Result<std::string>> ingress_file(Context& context, const Flags& flags) {
-  schema::Job running;
-  STEPPE_CO_TRY(const bool exists, co_await read_if_there(context, ingress_job_path(), in_ingress_space(), &running));
-  JobSettings settings = settings_in(running);
-  if (!exists) settings.all_addresses = "on";
+  STEPPE_CO_TRY(const DeployedIngress deployed, co_await find_ingress(context));
+  JobSettings settings = deployed.settings;
+  if (!deployed.exists) settings.all_addresses = "on";
 
-  if (exists && !flags.on("replace")) {
-    schema::JobSubmission file;
-    // Stopping a job makes a version without a file.
-    for (uint64_t back = 0; back <= std::min<uint64_t>(running.version(), 5) && file.source().empty(); ++back) {
-      http::Query query = in_ingress_space();
-      query.add("version", std::to_string(running.version() - back));
-      STEPPE_CO_TRY_VOID(co_await read_if_there(context, ingress_job_path() + "/submission", std::move(query), &file));
-    }
-
+  if (deployed.exists && !flags.on("replace")) {
+    const schema::JobSubmission& file = deployed.file;
     const bool has_settings =
         std::ranges::any_of(kSettingFlags, [&](std::string_view name) { return flags.given(name); });
-    const bool is_shipped = ingress::is_shipped_text(file.source(), settings);
-    if (!has_settings && is_shipped) co_return ingress::job_text(settings);
+    if (!has_settings && deployed.is_shipped) co_return ingress::job_text(settings);
     if (!has_settings && file.format() == "hcl2" && file.variable_flags().empty() && file.variables().empty())
       co_return file.source();
-    if (!is_shipped) {
+    if (!deployed.is_shipped) {
       co_return Error(Code::kExists,
                       "the job differs from the one that ships with this release. Change its file and "
                       "run that, or give -replace to drop the differences");
@@ -157,18 +99,6 @@ io::Task<Result<std::string>> ingress_file(Context& context, const Flags& flags)
       !std::ranges::contains(nodes.nodes(), settings.node, &schema::NodeListStub::name))
     co_return Error(Code::kNotFound, std::format("no node has the name \"{}\"", settings.node));
   co_return ingress::job_text(settings);
-}
-
-io::Task<Result<>> provide_namespace(Context& context) {
-  const std::string path = std::format("/v1/namespace/{}", ingress::kNamespace);
-  schema::NamespaceView space;
-  STEPPE_CO_TRY(const bool exists, co_await read_if_there(context, path, {}, &space));
-  if (exists) co_return Result<>();
-
-  const std::string body =
-      std::format(R"({{"Name":"{}","Description":"Jobs that ship with Steppe"}})", ingress::kNamespace);
-  STEPPE_CO_TRY_VOID(co_await context.request("PUT", path, {}, body));
-  co_return Result<>();
 }
 
 std::string place_text(const schema::IngressStatusReply& status) {
@@ -188,37 +118,18 @@ io::Task<int> enable_ingress(Context& context, const Flags& flags) {
     co_return 0;
   }
 
-  // Servers of an earlier release would never write the job's variable.
-  schema::IngressStatusReply status;
-  Result<> done = co_await context.get_into("/v1/ingress", in_ingress_space(), &status);
-  if (!done.ok()) co_return fail(context, "asking the servers about the ingress", done.error());
-  done = co_await provide_namespace(context);
-  if (!done.ok()) co_return fail(context, "creating the ingress's namespace", done.error());
-
-  Result<schema::Job> job = jobspec::parse("ingress.nomad.hcl", *text, {});
-  if (!job.ok()) co_return fail(context, "reading the ingress's job", job.error());
-  if (const std::string address = settings_in(*job).floating_address;
-      (flags.given("floating-address") || !status.enabled()) && !address.empty()) {
-    const Result<std::string> declared = co_await declare_address(context, address, std::string(ingress::kNamespace));
-    if (!declared.ok()) co_return fail(context, "declaring the floating address", declared.error());
-  }
-
-  schema::JobRegisterRequest request;
-  *request.mutable_job() = *std::move(job);
-  request.mutable_submission()->set_source(*text);
-  request.mutable_submission()->set_format("hcl2");
-
-  schema::JobRegisterReply reply;
-  done = co_await context.put_into("/v1/jobs", in_ingress_space(), request, &reply);
-  if (!done.ok()) co_return fail(context, "submitting the ingress's job", done.error());
-  if (!reply.warnings().empty()) context.ui().warn(reply.warnings());
+  const Result<schema::JobRegisterReply> reply =
+      co_await submit_ingress(context, *text, flags.given("floating-address") ? AddressIs::kNew : AddressIs::kAsBefore);
+  if (!reply.ok()) co_return fail(context, "enabling the ingress", reply.error());
+  if (!reply->warnings().empty()) context.ui().warn(reply->warnings());
   if (flags.on("detach")) {
-    context.ui().line("Evaluation ID: " + reply.eval_id());
+    context.ui().line("Evaluation ID: " + reply->eval_id());
     co_return 0;
   }
 
-  const int code = co_await monitor_eval(context, reply.eval_id(), flags.on("verbose"));
-  done = co_await context.get_into("/v1/ingress", in_ingress_space(), &status);
+  const int code = co_await monitor_eval(context, reply->eval_id(), flags.on("verbose"));
+  schema::IngressStatusReply status;
+  const Result<> done = co_await context.get_into("/v1/ingress", in_ingress_space(), &status);
   if (code == 0 && done.ok()) context.ui().line("\n" + place_text(status));
   co_return code;
 }
@@ -259,10 +170,9 @@ void tell_how_to_enable(Context& context, const JobSettings& settings) {
 
 io::Task<int> disable_ingress(Context& context, const Flags& flags) {
   if (!flags.words().empty()) co_return misused(context, kNoArguments);
-  schema::Job job;
-  const Result<bool> exists = co_await read_if_there(context, ingress_job_path(), in_ingress_space(), &job);
-  if (!exists.ok()) co_return fail(context, "reading the ingress's job", exists.error());
-  if (!*exists || job.stop()) {
+  const Result<DeployedIngress> deployed = co_await find_ingress(context);
+  if (!deployed.ok()) co_return fail(context, "reading the ingress's job", deployed.error());
+  if (!deployed->exists || deployed->job.stop()) {
     context.ui().line("The ingress is not enabled");
     co_return 0;
   }
@@ -270,7 +180,7 @@ io::Task<int> disable_ingress(Context& context, const Flags& flags) {
   const Result<http::Response> stopped = co_await context.request("DELETE", ingress_job_path(), in_ingress_space());
   if (!stopped.ok()) co_return fail(context, "stopping the ingress's job", stopped.error());
   context.ui().line("The ingress is stopped. Its certificates stay on its node");
-  tell_how_to_enable(context, settings_in(job));
+  tell_how_to_enable(context, deployed->settings);
   co_return 0;
 }
 
@@ -313,11 +223,11 @@ io::Task<int> show_ingress(Context& context, const Flags& flags) {
         is_down[route.service()] = lacks;
       }
 
-      std::string problem = problem_of(route);
+      std::string problem = ingress::problem_of(route);
       if (is_served && is_down[route.service()])
         problem.insert(0, problem.empty() ? "no healthy instance" : "no healthy instance; ");
       const int64_t ends = route.probe().expires();
-      rows.push_back({url_of(status, route), job.namespace_(), job.job_id(), route.service(), route.state(),
+      rows.push_back({ingress::url_of(status, route), job.namespace_(), job.job_id(), route.service(), route.state(),
                       ends == 0 ? "" : date(ends), problem});
     }
   }
@@ -359,8 +269,8 @@ io::Task<bool> tell_addresses(Context& context, const schema::Job& job, uint64_t
 
   context.ui().line("\n" + place_text(status));
   for (const schema::IngressRoute& route : status.jobs(0).routes()) {
-    const std::string url = route.host().empty() ? "A route of " + route.service() : url_of(status, route);
-    const std::string problem = problem_of(route);
+    const std::string url = route.host().empty() ? "A route of " + route.service() : ingress::url_of(status, route);
+    const std::string problem = ingress::problem_of(route);
     if (route.state() != ingress::route_state::kServed)
       context.ui().line(
           printable(std::format("{} is not served: {}", url, problem.empty() ? "it is stopped" : problem)));

@@ -3,6 +3,7 @@
 #include "agent/cli/core/input_file.h"
 #include "agent/cli/core/show.h"
 #include "agent/cli/node/commands.h"
+#include "agent/cli/node/pool_file.h"
 #include "agent/schema/api.pb.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/job.pb.h"
@@ -129,14 +130,6 @@ class PoolFile {
   hcl::FunctionTable functions_;
 };
 
-Result<schema::NodePoolView> read_pool_file(const std::string& path, bool json) {
-  STEPPE_TRY(const std::string text, read_input_file(path, kLongestPoolFile, Input::kText));
-  if (!json) return PoolFile(path, text).read();
-  schema::NodePoolView pool;
-  STEPPE_TRY_VOID(schema::read_json(text, &pool).wrap(path));
-  return pool;
-}
-
 constexpr std::string_view kExamplePool = R"hcl(node_pool "example" {
   description = "Example node pool"
 
@@ -149,6 +142,14 @@ constexpr std::string_view kExamplePool = R"hcl(node_pool "example" {
 )hcl";
 
 }  // namespace
+
+Result<schema::NodePoolView> read_pool_file(const std::string& path, bool json) {
+  STEPPE_TRY(const std::string text, read_input_file(path, kLongestPoolFile, Input::kText));
+  if (!json) return PoolFile(path, text).read();
+  schema::NodePoolView pool;
+  STEPPE_TRY_VOID(schema::read_json(text, &pool).wrap(path));
+  return pool;
+}
 
 io::Task<int> node_pool_list(Context& context, const Flags& flags) {
   if (!flags.words().empty()) co_return misused(context, kNoArguments);

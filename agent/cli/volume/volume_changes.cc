@@ -2,6 +2,7 @@
 #include <format>
 
 #include "agent/cli/core/input_file.h"
+#include "agent/cli/core/node_lookup.h"
 #include "agent/cli/core/show.h"
 #include "agent/cli/volume/commands.h"
 #include "agent/cli/volume/volume_spec.h"
@@ -44,6 +45,11 @@ io::Task<int> put_host_volume(Context& context, const Flags& flags, schema::Host
     if (!id.ok()) co_return fail(context, "finding the volume", id.error());
     volume.set_id(*id);
   }
+  if (!volume.node_id().empty()) {
+    const Result<std::string> node = co_await node_by_name_or_id(context, volume.node_id());
+    if (node.ok()) volume.set_node_id(*node);
+  }
+
   schema::HostVolumeRequest request;
   *request.mutable_volume() = std::move(volume);
   schema::HostVolumeReply reply;
