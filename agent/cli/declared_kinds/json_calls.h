@@ -1,0 +1,29 @@
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "agent/cli/declared_base/kind.h"
+#include "agent/cli/declared_blocks/json_tree.h"
+
+// Requests whose bodies and answers are plain JSON. A route is a path with an optional query.
+namespace steppe::cli::declared::kinds {
+
+using Step = io::Task<Result<>>;
+using Rows = std::vector<Json>;
+
+// Puts the member's value in the place of each "{Member}". An empty last segment is dropped.
+std::string route_of(std::string_view pattern, const Json& value);
+Call call_of(std::string method, const std::string& route);
+
+// Returns an absent value if the servers lack the object or the feature.
+io::Task<Result<Json>> fetch_json(Session& session, std::string route);
+io::Task<Result<Json>> put_json(Session& session, std::string route, Json body);
+Step delete_at(Session& session, std::string route);
+
+Result<Json> parse_json(std::string_view text);
+// With its secrets.
+Result<Json> json_of(const google::protobuf::Message& message);
+
+}  // namespace steppe::cli::declared::kinds

@@ -1,0 +1,116 @@
+// The cluster's settings, and those of the scheduler and of autopilot.
+#include <algorithm>
+#include <format>
+
+#include "agent/cli/declared_blocks/block_writer.h"
+#include "agent/cli/declared_blocks/cluster_blocks.h"
+#include "agent/cli/declared_kinds/api_kind.h"
+#include "init/base/text.h"
+
+namespace steppe::cli::declared::kinds {
+namespace {
+
+Json settings_of(const Json& answer) {
+  Json out = json_with("ClusterVersion", at(answer, "ClusterVersion"));
+  for (const Json& setting : items_at(answer, "Settings")) {
+    std::string name = at(setting, "Name").text();
+    std::ranges::replace(name, '-', '_');
+    slot(out, "Values." + name) = at(setting, "Value");
+    slot(out, "Known." + name) = setting;
+  }
+  return out;
+}
+
+bool is_switch(const Json& value) { return value.text() == "on" || value.text() == "off"; }
+
+// A setting that the folder does not name stays. A size that is "on" has the recommended value.
+void align_settings(Json& wanted, const Json& live) {
+  for (const auto& [name, setting] : entries_at(live, "Known")) {
+    Json& value = slot(wanted, "Values." + name);
+    if (is_absent(value)) value = at(setting, "Value");
+    else if (value.text() == "on" && !is_switch(at(setting, "Recommended"))) value = at(setting, "Recommended");
+  }
+}
+
+Step check_settings(Session&, Change& change) {
+  if (change.live == nullptr) co_return Error(Code::kInvalid, "the servers have no such settings: upgrade them");
+
+  const Json& live = declaration(change.live);
+  std::vector<std::string> names;
+  for (const auto& entry : entries_at(live, "Known")) names.push_back(entry.first);
+
+  for (const auto& [name, value] : entries_at(declaration(change.wanted), "Values")) {
+    if (!std::ranges::contains(names, name))
+      co_return Error(Code::kInvalid,
+                      std::format("unknown key {}: these servers have {}", printable(name), join(names, ", ")));
+
+    const Json& setting = at(at(live, "Known"), name);
+    if (at(setting, "Recommended").text() == "on" && !is_switch(value))
+      co_return Error(Code::kInvalid, name + " must be on or off");
+
+    const bool turns_on = value.text() != "off" && at(setting, "Value").text() == "off";
+    if (turns_on && at(setting, "ClusterVersion").integer() > at(live, "ClusterVersion").integer())
+      co_return Error(Code::kInvalid, name + " needs a newer cluster version: run `steppe operator cluster finalize`");
+  }
+  co_return Result<>();
+}
+
+// A setting that the folder does not name stays unchosen.
+Step send_settings(Session& session, const Change& change, Json) {
+  Json request;
+  for (const auto& [name, value] : entries_at(declaration(change.wanted), "Values"))
+    slot(request, "Values." + at(declaration(change.live), "Known." + name + ".Name").text()) = value;
+
+  STEPPE_CO_TRY_VOID(co_await put_json(session, "/v1/cluster/settings", std::move(request)));
+  co_return Result<>();
+}
+
+std::string stored_data_of_cluster(const Json&) {
+  return "Members and join tokens, the key-value store, pushed images and files, and published machine images.";
+}
+
+bool has_only_defaults(std::string_view block, const Json& value) {
+  return body_text(cluster_block(block).keys, value).empty();
+}
+
+constexpr ApiKind kSettings{
+    .name = "settings",
+    .stage = Stage::kSettings,
+    .block = "settings",
+    .list = "/v1/cluster/settings",
+    .put = "/v1/cluster/settings",
+    .declaration_of = settings_of,
+    .left_out = stored_data_of_cluster,
+    .align = align_settings,
+    .check = check_settings,
+    .send = send_settings,
+};
+
+constexpr ApiKind kScheduler{
+    .name = "scheduler",
+    .stage = Stage::kSettings,
+    .in_nomad = true,
+    .block = "scheduler",
+    .list = "/v1/operator/scheduler/configuration",
+    .rows = "SchedulerConfig",
+    .put = "/v1/operator/scheduler/configuration?cas={ModifyIndex}",
+    .carried = "ModifyIndex PauseEvalBroker RejectJobRegistration",
+    .is_built_in = [](const Json& value) { return has_only_defaults("scheduler", value); },
+};
+
+constexpr ApiKind kAutopilot{
+    .name = "autopilot",
+    .stage = Stage::kSettings,
+    .in_nomad = true,
+    .block = "autopilot",
+    .list = "/v1/operator/autopilot/configuration",
+    .put = "/v1/operator/autopilot/configuration?cas={ModifyIndex}",
+    .carried = "ModifyIndex EnableRedundancyZones DisableUpgradeMigration EnableCustomUpgrades",
+    .is_built_in = [](const Json& value) { return has_only_defaults("autopilot", value); },
+};
+
+}  // namespace
+
+std::vector<Kind> setting_kinds() { return {kind_of<kSettings>(), kind_of<kScheduler>(), kind_of<kAutopilot>()}; }
+
+}  // namespace steppe::cli::declared::kinds
