@@ -61,6 +61,9 @@ export function jobLink(id: string, namespace: string): string {
 export const serviceLink = (name: string, namespace: string) => `services/${encodeURIComponent(name)}@${namespace}`;
 export const nodeLink = (id: string) => `clients/${id}`;
 export const allocationLink = (id: string) => `allocations/${id}`;
+export const encodePath = (path: string) => path.split("/").map(encodeURIComponent).join("/");
+export const variableLink = ({ Path, Namespace }: { Path: string; Namespace: string }) =>
+  `variables/var/${encodePath(Path)}@${Namespace}`;
 
 /** Reads "NAME@NAMESPACE", or "NAME" with the parameter "namespace". */
 export function useNamespacedName(segment: string): { ID: string; Namespace: string } {

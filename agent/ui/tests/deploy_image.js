@@ -34,6 +34,7 @@ const FORM = {
   Image: image,
   "Container port": "80",
   "Node port": "8080",
+  "HTTPS name": " https://Site.example.org/",
   "Volume path": volumePath,
   "Secret name": "PASSWORD",
   "Secret value": secret,
@@ -42,6 +43,10 @@ await call("PUT", "/v1/var/nomad/jobs/site", { Items: { OLD: "kept" } });
 await press("Deploy an image");
 await refuses({ ...FORM, Name: 'a" {' }, "Name: use");
 await refuses({ ...FORM, "Node port": "70000" }, "Node port: write");
+for (const name of ["site", "10.0.0.1", "a.org:8443", "a.org,b.org", 'a.org"]', "*.a.org", "a..org"]) {
+  await refuses({ ...FORM, "HTTPS name": name }, "HTTPS name: write");
+  await refuses({ ...FORM, "Container port": "", "Node port": "" }, "it needs the container port");
+}
 await refuses({ ...FORM, "Volume path": "/${node.unique.id}" }, "cannot contain");
 await refuses({ ...FORM, "Secret name": "OLD" }, "another value for OLD");
 assert.deepEqual(await call("GET", "/v1/volumes?type=host"), []);
@@ -55,6 +60,7 @@ await page.waitForURL("**/jobs/site@default");
 assert.equal((await call("GET", "/v1/job/site/submission?version=0")).Source, shown);
 assert(!shown.includes(secret.split(" ")[0]));
 assert.deepEqual((await call("GET", "/v1/var/nomad/jobs/site")).Items, { OLD: "kept", PASSWORD: secret });
+assert.deepEqual((await call("GET", "/v1/job/site")).TaskGroups[0].Services[0].Tags, ["steppe.https=site.example.org"]);
 
 await follow("Jobs");
 await press("Deploy an image");

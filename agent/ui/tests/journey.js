@@ -84,7 +84,7 @@ const steps = {
     await accessible();
     await press("Plan");
     await see("All allocations can be placed");
-    await see('+     command: "/bin/sh"');
+    await see('+     command = "/bin/sh"');
     await press("Run");
     await see("1 of 1 deployed");
     await status("running");
@@ -156,7 +156,7 @@ const steps = {
   async "it is reverted"() {
     await follow("web");
     await tab("Versions");
-    await see('Count: "2" → "1"');
+    await see("count = 2 → 1");
     await accessible();
     await confirm("Revert");
     await see("Deployment of version 3");
@@ -229,7 +229,7 @@ const steps = {
     await follow("report");
     await confirm("Dispatch", { day: "Monday" });
     await see("Monday");
-    await status("complete");
+    await status("completed");
     // Its id has a slash, which Nomad's links encode.
     for (const url of [page.url(), page.url().replace("report/", "report%2F")]) {
       await page.goto(url);

@@ -92,7 +92,7 @@ const PAGES = {
   "periodic-logs": ["jobs/backup@default/logs", "Latest run: backup/periodic-"],
   logs: ["jobs/storefront@default/logs", "GET /products"],
   "logs-search": ["logs", "Last lines of failed tasks", () => see("GET /products")],
-  versions: ["jobs/storefront@default/versions", "Count"],
+  versions: ["jobs/storefront@default/versions", "count = "],
   definition: ["jobs/storefront@default/definition", 'job "storefront"'],
   "job-services": ["jobs/search@default/services", "404 Not Found"],
   action: ["jobs/wiki@default", "42 pages", () => confirm("Run")],

@@ -12,7 +12,7 @@ elapsed() { echo "        after $(((${EPOCHREALTIME/./} - began) / 1000)) ms"; }
 while read -r -u 8 line; do
   case $line in
     "steppe cluster init")
-      expect "$line" on s1 sh -c "$line"
+      expect_text "$line, which ends with the checklist" 'steppe backup setup TARGET' on s1 sh -c "$line"
       server_token=$(grep -o 'steppe1-server-.*' "$work/out") && client_token=$(grep -o 'steppe1-client-.*' "$work/out") || exit ;;
     "steppe cluster join TOKEN")
       for host in s2 s3; do expect_text "$line" 'has joined the cluster as a server' on $host sh -c "${line/TOKEN/$server_token}"; done

@@ -61,7 +61,16 @@ export interface JobStatus extends JobName {
   /** Absent in a row of /v1/jobs, which a token without read-job gets instead. */
   GroupCountSum?: number;
   ChildStatuses?: List<string>;
-  Allocs?: List<{ ID: string; NodeID: string; ClientStatus: string; JobVersion: number; HasPausedTask?: boolean }>;
+  Allocs?: List<{
+    ID: string;
+    NodeID: string;
+    ClientStatus: string;
+    JobVersion: number;
+    HasPausedTask?: boolean;
+    Completed?: boolean;
+  }>;
+  /** Those that count as running, although their tasks have completed. */
+  CompletedAllocs?: number;
   /** In place of Allocs in a large cluster. */
   AllocCounts?: { ClientStatus: string; JobVersion: number; Count: number }[];
   LatestDeployment?: { IsActive: boolean; Status: string; JobVersion: number; RequiresPromotion: boolean } | null;

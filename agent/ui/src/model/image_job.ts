@@ -11,6 +11,7 @@ export const BLANK_FORM = {
   memory: "256",
   port: "",
   nodePort: "",
+  httpsName: "",
   volumePath: "",
   secretName: "",
   secretValue: "",
@@ -19,9 +20,19 @@ export type ImageForm = typeof BLANK_FORM;
 
 const isWithin = (text: string, min: number, max: number) => /^\d+$/.test(text) && +text >= min && +text <= max;
 
+/** A pasted address has a scheme and a slash. */
+const hostOf = ({ httpsName }: ImageForm) =>
+  httpsName
+    .trim()
+    .toLowerCase()
+    .replace(/^https?:\/\/(?=.)|(?<=.)\/$/g, "");
+const isLabel = (label: string) => /^(?!-)[\p{L}\p{M}\d-]{1,63}(?<!-)$/u.test(label);
+const isHost = (host: string) => host.length <= 253 && host.split(".").every(isLabel) && /\.\d*[^.\d][^.]*$/.test(host);
+
 /** What is wrong with the form, a sentence each. */
 export function problemsOf(form: ImageForm): string[] {
   const { name, image, memory, port, nodePort, volumePath, secretName, secretValue } = form;
+  const host = hostOf(form);
   const rules: [boolean, string][] = [
     [
       /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/.test(name),
@@ -31,6 +42,8 @@ export function problemsOf(form: ImageForm): string[] {
     [isWithin(memory, 10, 2 ** 24), "Memory: write a whole number of MiB, at least 10."],
     [(!port && !nodePort) || isWithin(port, 1, 65535), "Container port: write a number from 1 to 65535."],
     [!nodePort || isWithin(nodePort, 1, 65535), "Node port: write a number from 1 to 65535."],
+    [!host || isHost(host), "HTTPS name: write a domain name such as shop.example.org, without a port or path."],
+    [!host || !!port, "HTTPS name: it needs the container port."],
     [!volumePath || /^\/[^/]/.test(volumePath), "Volume path: write a directory such as /data."],
     // No escape keeps a node from expanding it.
     [!volumePath.includes("${"), 'Volume path: it cannot contain "${".'],
@@ -68,6 +81,7 @@ function block(head: string, attributes: Record<string, string>, ...parts: strin
 export function jobFileOf(form: ImageForm, namespace: string): string {
   const { image, memory, port, nodePort, volumePath } = form;
   const name = quoted(form.name);
+  const tags = hostOf(form) && `[${quoted(`steppe.https=${hostOf(form)}`)}]`;
   const secret = /^\w+$/.test(form.secretName) ? form.secretName : "";
 
   const task = block(
@@ -83,7 +97,7 @@ export function jobFileOf(form: ImageForm, namespace: string): string {
     'group "app"',
     { shutdown_delay: port && '"1s"' },
     port && block("network", {}, block('port "main"', { static: nodePort && numeral(nodePort), to: numeral(port) })),
-    port && block("service", { name, port: '"main"' }),
+    port && block("service", { name, port: '"main"', tags }),
     volumePath && block('volume "data"', { type: '"host"', source: name }),
     task,
   );

@@ -5,7 +5,7 @@ import { groupBy, sum } from "../format";
 export type Tone = "good" | "busy" | "warn" | "bad" | "idle";
 
 const WORDS: Record<Tone, string> = {
-  good: "running,ready,healthy,successful,done,alive,good,leader,passing,allow,current,stable,served",
+  good: "running,ready,healthy,successful,done,alive,good,leader,passing,allow,current,stable,served,up",
   busy: "pending,starting,deploying,initializing,leased,draining,staged,rebooting,trial,soaking,in progress,info,updating,behind",
   warn: "degraded,unplaced,blocked,paused,ineligible,needs promotion,unknown,disconnected,restarting,aborting,warning,waiting,restart failed,left behind,locked",
   bad: "failed,failing,lost,down,unhealthy,deployment failed,reverted,bad,unavailable,critical,last run failed,deny,missing,not running,taken,refused,unreachable",
@@ -22,6 +22,13 @@ export const isLive = ({ ClientStatus }: { ClientStatus: string }) =>
 export const TASK_PAUSED = "task paused";
 export const isPaused = (task: TaskState) => task.Paused === "scheduled_pause" || task.Paused === "force_pause";
 
+/** Whether all its tasks have ended well, unasked. The API goes on calling a migration's allocation "running". */
+export function hasCompleted({ ClientStatus, DesiredStatus, TaskStates }: Allocation): boolean {
+  const tasks = Object.values(TaskStates ?? {});
+  const endedWell = tasks.length > 0 && tasks.every((task) => task.State === "dead" && !task.Failed);
+  return endedWell && DesiredStatus === "run" && (ClientStatus === "running" || ClientStatus === "complete");
+}
+
 export interface JobHealth {
   status: string;
   running: number;
@@ -35,22 +42,25 @@ function jobProgress(job: JobStatus): JobHealth {
   const total = (some: typeof allocs) => sum(some.map((one) => one.Count ?? 1));
   const count = (status: string, version?: number) =>
     total(allocs.filter((one) => one.ClientStatus === status && (version ?? one.JobVersion) === one.JobVersion));
-  const running = count("running");
+  const completed = job.CompletedAllocs ?? 0;
+  const running = count("running") - completed;
   if (job.Stop) return { status: "stopped", running };
   if (job.GroupCountSum === undefined) return { status: job.Status, running };
   if (job.ChildStatuses) return { status: "on standby", running };
   const starting = count("pending");
   const failed = count("failed", job.Version);
-  const wanted = job.Type.startsWith("sys") ? undefined : job.GroupCountSum;
+  const wanted = job.Type.startsWith("sys") ? undefined : Math.max(0, job.GroupCountSum - completed);
   const is = (status: string) => ({ status, running, wanted });
   const paused = job.Allocs?.filter((one) => one.HasPausedTask && one.ClientStatus === "running").length ?? 0;
   if (paused === running && running >= (wanted || 1)) return is(TASK_PAUSED);
   if (job.Type.endsWith("batch")) {
     if (job.Status === "dead")
-      return { status: failed && count("complete") < (wanted ?? total(allocs)) ? "failed" : "complete", running };
+      return { status: failed && count("complete") < (wanted ?? total(allocs)) ? "failed" : "completed", running };
     return is(running ? "running" : starting ? "starting" : failed ? "failing" : "unplaced");
   }
-  if (wanted === 0) return is("scaled to zero");
+  if (completed > 0 && !wanted && running + starting === 0 && (wanted === 0 || !failed))
+    return { status: "completed", running };
+  if (job.GroupCountSum === 0 && wanted === 0) return is("scaled to zero");
   const deployment = job.LatestDeployment?.JobVersion === job.Version ? job.LatestDeployment : undefined;
   if (deployment?.Status === "paused") return is("paused");
   if (deployment?.IsActive && !failed && running + starting > 0) {
@@ -94,6 +104,7 @@ export function nodeStatus(node: Node): string {
 
 /** `unhealthy` has the allocations whose checks fail. A deployment's verdict says nothing about the present. */
 export function allocationStatus(alloc: Allocation, unhealthy: Set<string>): string {
+  if (hasCompleted(alloc)) return "completed";
   if (!isLive(alloc)) return alloc.ClientStatus;
   if (alloc.DesiredStatus !== "run") return "stopping";
   if (alloc.ClientStatus === "running" && Object.values(alloc.TaskStates ?? {}).some(isPaused)) return TASK_PAUSED;

@@ -5,6 +5,7 @@ import { useRights } from "../api/session";
 import { find } from "../api/socket";
 import type { Token } from "../api/types";
 import { commaList, shortId } from "../format";
+import { lifetimeOf } from "../model/lifetime";
 import { Action, type Field, type Values } from "../parts/action";
 import { Ago, Card, Empty, Loaded, Notice, Page, Tabs, Text } from "../parts/basics";
 import { Roles, useChoices } from "../parts/roles";
@@ -114,7 +115,11 @@ const tokenFields = (policies: Field, roles: Field): Field[] => [
   { name: "type", label: "Type", options: ["client", "management"] },
   { ...policies, when: isClient },
   { ...roles, when: isClient },
-  { name: "ttl", label: "Expires after", hint: "Such as 30m or 8h; empty for never" },
+  {
+    name: "ttl",
+    label: "Expires after",
+    hint: "Such as 30m, 8h or 30d; empty for never. The servers allow up to their acl.token_max_expiration_ttl, which is 24h by default.",
+  },
 ];
 
 function Tokens({ allowed }: { allowed: boolean }) {
@@ -128,7 +133,7 @@ function Tokens({ allowed }: { allowed: boolean }) {
         Type: type,
         Policies: commaList(policies),
         Roles: commaList(roles).map((Name) => ({ Name })),
-        ExpirationTTL: ttl || undefined,
+        ExpirationTTL: lifetimeOf(ttl) || undefined,
       }),
     );
   const grants = (t: Token) =>

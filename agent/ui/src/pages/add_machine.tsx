@@ -4,6 +4,7 @@ import { api, put, remove } from "../api/http";
 import { useNodes } from "../api/lists";
 import { useLive } from "../api/live";
 import { useRights } from "../api/session";
+import { lifetimeOf } from "../model/lifetime";
 import { Action } from "../parts/action";
 import { Card, Empty, Loaded, Page, Text } from "../parts/basics";
 import { Table } from "../parts/table";
@@ -68,12 +69,16 @@ function NewToken({ region, allowed }: { region: string; allowed: boolean }) {
           label: "Expires after",
           value: "24h",
           required: true,
-          hint: "Such as 30m or 720h. Diskless machines need never.",
+          hint: "Such as 30m, 8h or 30d. Diskless machines need never.",
         },
         { name: "description", label: "Description" },
       ]}
       run={async ({ role, life = "", description }) => {
-        const request = { Role: role, TTL: life.trim(), Description: description };
+        const request = {
+          Role: role,
+          TTL: life.trim() === "never" ? "never" : lifetimeOf(life),
+          Description: description,
+        };
         setToken((await put<{ Token: string }>("/v1/cluster/tokens", request)).Token);
       }}
     />

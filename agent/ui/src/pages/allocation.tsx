@@ -5,7 +5,7 @@ import { useJobInstances, useUnhealthyAllocations } from "../api/services";
 import { useRights } from "../api/session";
 import type { Allocation, ContainerImage, History } from "../api/types";
 import { shortId } from "../format";
-import { allocationStatus, isLive, isPaused, TASK_PAUSED } from "../model/status";
+import { hasCompleted, allocationStatus, isLive, isPaused, TASK_PAUSED } from "../model/status";
 import { Action, valuesOf } from "../parts/action";
 import { Ago, Card, Choice, Digest, Empty, Facts, Loaded, Page, Status, Tabs } from "../parts/basics";
 import { Files } from "../parts/files";
@@ -115,7 +115,7 @@ function Summary({ alloc }: { alloc: Allocation }) {
       {Object.entries(alloc.TaskStates ?? {}).map(([name, state]) => {
         const reserved = alloc.AllocatedResources?.Tasks?.[name];
         const image = images?.[name];
-        const status = isPaused(state) ? TASK_PAUSED : state.State;
+        const status = isPaused(state) ? TASK_PAUSED : hasCompleted(alloc) ? "completed" : state.State;
         return (
           <Card key={name} title={`Task ${name}`} actions={<Status of={state.Failed ? "failed" : status} />}>
             {image && <ImageFacts image={image} />}

@@ -9,7 +9,7 @@ import { bytes, shortId } from "../format";
 import { Action, type Field, type Values } from "../parts/action";
 import { Ago, Card, Empty, Facts, Loaded, Notice, Page, Status, Text } from "../parts/basics";
 import { Table } from "../parts/table";
-import { useParameter } from "../router";
+import { jobLink, useParameter } from "../router";
 
 interface Backup {
   ID: string;
@@ -53,7 +53,7 @@ interface Overview {
 }
 
 const ROUTE = "/v1/operator/backup";
-const jobPath = (of: Repository, verb = "") =>
+const jobPath = (of: Pick<Repository, "JobID" | "Namespace">, verb = "") =>
   api`/v1/job/${of.JobID}/backups` + verb + api`?namespace=${of.Namespace}`;
 const nameOf = (of: Repository) => of.Set || of.Instance || "Cluster state";
 
@@ -194,10 +194,10 @@ function BackupList({ of }: { of: Repository }) {
   );
 }
 
-function RepositoryTable({ rows }: { rows: Repository[] }) {
+function RepositoryTable({ rows, query = "" }: { rows: Repository[]; query?: string }) {
   const name = (row: Repository) => (
     <>
-      <a href={api`backups?repository=${row.Path}`}>{nameOf(row)}</a> <small>{row.Namespace}</small>
+      <a href={api`backups?repository=${row.Path}` + query}>{nameOf(row)}</a> <small>{row.Namespace}</small>
     </>
   );
   const status = (row: Repository) => (
@@ -273,7 +273,31 @@ function Schedule({ of: { Settings, Paused, Repositories } }: { of: Overview }) 
   );
 }
 
-export default function Backups() {
+/** It needs only the right to read the job. */
+function JobBackups({ id, namespace }: { id: string; namespace: string }) {
+  const live = useLive<Overview>(jobPath({ JobID: id, Namespace: namespace }), { poll: 2000 });
+  const chosen = useParameter("repository")[0];
+  const rows = live.data?.Repositories ?? [];
+  const shown = rows.find((row) => row.Path === chosen) ?? rows[0];
+  return (
+    <Page
+      title="Backups"
+      above={[
+        ["Jobs", "jobs"],
+        [id, jobLink(id, namespace)],
+      ]}
+    >
+      <Card title="Repositories">
+        <Loaded live={live} what="this job's backups">
+          {() => <RepositoryTable rows={rows} query={api`&job=${id}&namespace=${namespace}`} />}
+        </Loaded>
+      </Card>
+      {shown && <BackupList of={shown} />}
+    </Page>
+  );
+}
+
+function ClusterBackups() {
   const [secret, setSecret] = useState("");
   const setup = (
     <Action
@@ -300,4 +324,10 @@ export default function Backups() {
       </Loaded>
     </Page>
   );
+}
+
+export default function Backups() {
+  const [job] = useParameter("job");
+  const [namespace] = useParameter("namespace", "default");
+  return job ? <JobBackups id={job} namespace={namespace} /> : <ClusterBackups />;
 }

@@ -13,6 +13,7 @@ const FIELDS: [key: keyof ImageForm, label: string, hint: string][] = [
   ["memory", "Memory in MiB", "The most that the container may use."],
   ["port", "Container port", "Optional. Where the program listens."],
   ["nodePort", "Node port", "Optional. By default, any free port."],
+  ["httpsName", "HTTPS name", "Optional, such as shop.example.org. The ingress serves the container port there."],
   ["volumePath", "Volume path", "Optional, such as /data. The volume with the job's name is used, or created."],
   ["secretName", "Secret name", "Optional. An environment variable, such as POSTGRES_PASSWORD."],
   ["secretValue", "Secret value", "It is stored encrypted under Variables, and not in the job file."],

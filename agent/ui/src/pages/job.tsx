@@ -3,23 +3,24 @@ import { useJobConditions } from "../api/conditions";
 import { api, put } from "../api/http";
 import { useJobs } from "../api/lists";
 import { useLive } from "../api/live";
+import { useJobOverview } from "../api/overview";
 import { useJobInstances } from "../api/services";
 import { useRights } from "../api/session";
 import type { Allocation, Deployment, Diff, Evaluation, Job, JobName, List, Submission } from "../api/types";
 import { bytes, megahertz, MIB, shortId, sum, toBase64 } from "../format";
 import { jobPath, restartJob, sourceOf, startJob, stopJob } from "../model/job_actions";
-import { jobHealth } from "../model/status";
+import { hasCompleted, jobHealth } from "../model/status";
 import { Action, type Field, type Values } from "../parts/action";
-import { Addresses } from "../parts/addresses";
 import { Allocations } from "../parts/allocations";
 import { Ago, Bar, Card, Choice, Empty, Facts, Loaded, Notice, Page, Pairs, Status, Tabs, Text } from "../parts/basics";
 import { Conditions } from "../parts/conditions";
 import { MissingRights } from "../parts/missing_rights";
 import { Changes } from "../parts/diff";
 import { Instances } from "../parts/instances";
-import { JobRoutes } from "../parts/ingress_routes";
+import { IngressNotice } from "../parts/ingress_routes";
 import { JobStandby } from "../parts/job_standby";
 import { JobDevices } from "../parts/job_devices";
+import { JobGlance } from "../parts/job_glance";
 import { JobLogs } from "../parts/job_logs";
 import { LastRun, NextRun, RestartProgress, UpdateProgress } from "../parts/job_progress";
 import { JobImages, TaskActions } from "../parts/job_tasks";
@@ -184,6 +185,13 @@ function DeploymentProgress({ job }: { job: Job }) {
 function Groups({ job, allocs }: { job: Job; allocs: Allocation[] }) {
   const allowed = useRights(job.Namespace).has("submit-job", "scale-job");
   const scalable = !job.Type.startsWith("sys") && !job.Stop && !launches(job);
+  const running = ({ Name, Count }: Job["TaskGroups"][number]) => {
+    const own = allocs.filter((a) => a.TaskGroup === Name);
+    const count = own.filter((a) => a.ClientStatus === "running" && !hasCompleted(a)).length;
+    const completed = own.filter((a) => a.JobVersion === job.Version && hasCompleted(a)).length;
+    if (count === 0 && completed >= Math.max(1, Count)) return <Status of="completed" />;
+    return scalable ? `${count}/${Math.max(0, Count - completed)}` : count;
+  };
   return (
     <Card title="Groups">
       <Table
@@ -193,12 +201,7 @@ function Groups({ job, allocs }: { job: Job; allocs: Allocation[] }) {
         empty={null}
         columns={[
           { name: "Name", cell: (g) => g.Name },
-          {
-            name: "Running",
-            cell: (g) =>
-              allocs.filter((a) => a.TaskGroup === g.Name && a.ClientStatus === "running").length +
-              (scalable ? `/${g.Count}` : ""),
-          },
+          { name: "Running", cell: running },
           { name: "Tasks", cell: (g) => g.Tasks.map((task) => `${task.Name} (${task.Driver})`).join(", "), wide: true },
           {
             name: "Each reserves",
@@ -258,18 +261,11 @@ function Diagnosis({ job, allocs }: { job: Job; allocs: Allocation[] }) {
 }
 
 function Summary({ job, allocs }: { job: Job; allocs: Allocation[] }) {
-  const withPorts = new Set(
-    job.TaskGroups.filter((g) => g.Networks?.some((one) => one.DynamicPorts?.length || one.ReservedPorts?.length)).map(
-      (g) => g.Name,
-    ),
-  );
-  const reachable = allocs.filter((a) => a.ClientStatus === "running" && withPorts.has(a.TaskGroup));
-
   return (
     <>
+      <JobGlance job={job} />
       <Diagnosis job={job} allocs={allocs} />
-      <JobRoutes job={job} />
-      {reachable.length > 0 && <Addresses allocs={reachable} />}
+      <IngressNotice job={job} />
       <RestartProgress job={job} />
       <DeploymentProgress job={job} />
       <UpdateProgress allocs={allocs} />
@@ -308,6 +304,7 @@ function Summary({ job, allocs }: { job: Job; allocs: Allocation[] }) {
 function Versions({ job }: { job: Job }) {
   const live = useLive<{ Versions: Job[]; Diffs: List<Diff> }>(`${jobPath(job, "/versions")}&diffs=true`);
   const allowed = useRights(job.Namespace).has("submit-job", "revert-job");
+  const origins = new Map(useJobOverview(job).data?.Versions.map((one) => [one.Version, `${one.Origin}, `]));
   const revert = ({ Version }: Job) => (
     <Action
       label="Revert"
@@ -333,6 +330,7 @@ function Versions({ job }: { job: Job }) {
                 {version.VersionTag && <Status of={version.VersionTag.Name} />}
                 {version.Stable && <Status of="stable" />}
                 <span class="dim">
+                  {origins.get(version.Version)}
                   <Ago time={version.SubmitTime} />
                 </span>
                 {version.Version === job.Version ? <Status of="current" /> : revert(version)}

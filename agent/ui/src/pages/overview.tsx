@@ -7,6 +7,7 @@ import type { Admissions, JobStatus } from "../api/types";
 import { plural, sum } from "../format";
 import { type JobHealth, needsAttention, nodeStatus, withHealth } from "../model/status";
 import { Card, Empty, Loaded, Page, Search, Status } from "../parts/basics";
+import { Checklist } from "../parts/checklist";
 import { ConditionItems } from "../parts/conditions";
 import { ClusterLoad } from "../parts/node_load";
 import { NodeMap } from "../parts/node_map";
@@ -133,6 +134,7 @@ export default function Overview() {
       <div class="columns uneven">
         <div>
           <Attention jobs={states} />
+          <Checklist />
           <Card title="Cluster map" actions={<Search label={large ? "Find a node" : "Find a node or job"} />}>
             <Loaded live={nodes} what="nodes">
               {(all) =>

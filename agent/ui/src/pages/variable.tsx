@@ -6,10 +6,8 @@ import { useRights } from "../api/session";
 import type { Variable } from "../api/types";
 import { Action } from "../parts/action";
 import { Card, Choice, Facts, Loaded, Page, Pairs } from "../parts/basics";
-import { go, useNamespacedName, useParameter, type PageProps } from "../router";
+import { encodePath, go, useNamespacedName, useParameter, variableLink, type PageProps } from "../router";
 
-const encodePath = (path: string) => path.split("/").map(encodeURIComponent).join("/");
-export const variableLink = ({ Path, Namespace }: Variable) => `variables/var/${encodePath(Path)}@${Namespace}`;
 const apiPath = (path: string, namespace: string) => `/v1/var/${encodePath(path)}` + api`?namespace=${namespace}`;
 
 /** A conflict is answered with the other version, whose items must not end up in a message. */
@@ -86,10 +84,11 @@ function Form({ variable, done }: { variable: Variable; done: (saved: Variable) 
 }
 
 function Create() {
+  const [Path] = useParameter("path");
   const [Namespace] = useParameter("namespace", useNamespaceNames()[0] ?? "default");
   return (
     <Page title="New variable" above={[["Variables", "variables"]]}>
-      <Form variable={{ Namespace, Path: "", ModifyIndex: 0 }} done={(saved) => go(variableLink(saved))} />
+      <Form variable={{ Namespace, Path, ModifyIndex: 0 }} done={(saved) => go(variableLink(saved))} />
     </Page>
   );
 }

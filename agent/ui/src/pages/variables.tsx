@@ -3,8 +3,7 @@ import type { Variable } from "../api/types";
 import { matches } from "../format";
 import { Ago, Card, Empty, Loaded, Page, Search } from "../parts/basics";
 import { Table } from "../parts/table";
-import { useParameter } from "../router";
-import { variableLink } from "./variable";
+import { useParameter, variableLink } from "../router";
 
 export default function Variables() {
   const live = useLive<Variable[]>("/v1/vars?namespace=*");

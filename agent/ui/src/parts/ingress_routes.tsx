@@ -52,32 +52,18 @@ export function RouteTable({ of }: { of: Ingress }) {
   );
 }
 
-export function JobRoutes({ job }: { job: Job }) {
+export function IngressNotice({ job }: { job: Job }) {
   const tags = job.TaskGroups.flatMap((group) => [group, ...group.Tasks])
     .flatMap((owner) => owner.Services ?? [])
     .flatMap((service) => service.Tags ?? []);
   const path = api`/v1/ingress?namespace=${job.Namespace}&job_id=${job.ID}`;
-  const ingress = useLive<Ingress>(tags.length > 0 && !job.Stop ? path : null, { poll: 5000 }).data;
-  if (!ingress) return null;
+  const asks = !job.Stop && tags.some((tag) => tag.startsWith("steppe.https"));
+  const ingress = useLive<Ingress>(asks ? path : null, { poll: 5000 }).data;
+  if (!ingress || ingress.Enabled) return null;
 
-  if (!ingress.Enabled && tags.some((tag) => tag.startsWith("steppe.https"))) {
-    return (
-      <Notice tone="warn">
-        This job asks for HTTPS, which needs you to <a href="https">enable the ingress</a>.
-      </Notice>
-    );
-  }
-
-  const routes = ingress.Jobs[0]?.Routes ?? [];
-  if (!ingress.Enabled || routes.length === 0) return null;
   return (
-    <p class="row addresses">
-      <strong>HTTPS</strong>
-      {routes.map((route) => (
-        <span>
-          <RouteAddress route={route} port={ingress.HTTPSPort} /> <small>{problemOf(route)}</small>
-        </span>
-      ))}
-    </p>
+    <Notice tone="warn">
+      This job asks for HTTPS, which needs you to <a href="https">enable the ingress</a>.
+    </Notice>
   );
 }

@@ -67,9 +67,12 @@ function NodeCard({ node, placed, count }: { node: Node; placed: Placed[]; count
 export function NodeMap({ nodes, jobs, search }: { nodes: Node[]; jobs?: JobStatus[]; search: string }) {
   const placedOn = useMemo(() => {
     const placed = (jobs ?? []).flatMap((job) =>
-      (job.Allocs ?? [])
-        .filter(isLive)
-        .map((one) => ({ id: one.ID, node: one.NodeID, job: job.Name, status: one.ClientStatus })),
+      (job.Allocs ?? []).filter(isLive).map((one) => ({
+        id: one.ID,
+        node: one.NodeID,
+        job: job.Name,
+        status: one.Completed ? "completed" : one.ClientStatus,
+      })),
     );
     return groupBy(placed, (one) => one.node);
   }, [jobs]);

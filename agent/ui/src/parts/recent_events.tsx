@@ -4,7 +4,7 @@ import { pause } from "../api/live";
 import { exchange } from "../api/socket";
 import type { Allocation, Deployment, Job, Node } from "../api/types";
 import { milliseconds } from "../format";
-import { nodeStatus, type Tone, toneOf } from "../model/status";
+import { hasCompleted, nodeStatus, type Tone, toneOf } from "../model/status";
 import { allocationLink, jobLink, nodeLink } from "../router";
 import { useSignal } from "../signal";
 import { Ago, Empty } from "./basics";
@@ -76,12 +76,13 @@ function describe({
     };
   }
   if (alloc && alloc.ClientStatus !== "pending") {
-    const text = `${alloc.ClientStatus} on ${alloc.NodeName}`;
+    const status = hasCompleted(alloc) ? "completed" : alloc.ClientStatus;
+    const text = `${status} on ${alloc.NodeName}`;
     return {
       subject: alloc.Name,
       link: allocationLink(alloc.ID),
       text,
-      tone: toneOf(alloc.ClientStatus),
+      tone: toneOf(status),
       time: alloc.ModifyTime,
     };
   }

@@ -1,0 +1,57 @@
+// What the cluster still lacks to be safe, as `steppe cluster checklist` has it.
+import { api, put } from "../api/http";
+import { useLive } from "../api/live";
+import { useRights } from "../api/session";
+import { Action } from "./action";
+import { Card } from "./basics";
+
+interface Item {
+  Name: string;
+  Title: string;
+  State: string;
+  Detail: string;
+  Command: string;
+}
+
+const PAGES: Record<string, string> = {
+  servers: "clients/add",
+  backups: "backups",
+  notification: "health/notifications",
+};
+const dismiss = ({ Name }: Item, Dismissed: boolean) => put(api`/v1/operator/checklist/${Name}`, { Dismissed });
+
+export function Checklist() {
+  const rights = useRights();
+  const live = useLive<{ Items: Item[] }>(rights.has("operator:read") ? "/v1/operator/checklist" : null, {
+    poll: 10_000,
+  });
+  const having = (state: string) => live.data?.Items.filter((item) => item.State === state) ?? [];
+  const [missing, dismissed] = [having("missing"), having("dismissed")];
+  if (missing.length === 0) return null;
+
+  const allowed = rights.has("operator:write");
+  const restore = dismissed.length > 0 && (
+    <Action
+      label="Restore dismissed"
+      allowed={allowed}
+      run={() => Promise.all(dismissed.map((item) => dismiss(item, false)))}
+    />
+  );
+  return (
+    <Card title="To be safe, the cluster still needs" actions={restore}>
+      <ul class="feed checklist">
+        {missing.map((item) => (
+          <li key={item.Name}>
+            <span>
+              <strong>{PAGES[item.Name] ? <a href={PAGES[item.Name]}>{item.Title}</a> : item.Title}</strong>:{" "}
+              <span class="dim">{item.Detail}</span>
+              <br />
+              <code>{item.Command}</code>
+            </span>
+            <Action label="Dismiss" allowed={allowed} run={() => dismiss(item, true)} />
+          </li>
+        ))}
+      </ul>
+    </Card>
+  );
+}
