@@ -17,6 +17,7 @@
 #include "agent/cli/data/commands.h"
 #include "agent/cli/core/denial.h"
 #include "agent/cli/debug/commands.h"
+#include "agent/cli/declared/commands.h"
 #include "agent/cli/files/commands.h"
 #include "agent/cli/health/commands.h"
 #include "agent/cli/ingress/commands.h"
@@ -73,6 +74,7 @@ std::vector<Command> make_commands() {
     if (command.name.starts_with("machine ") && asks_agent) command.flags.push_back({"node", kText, "the machine of this node, by name or id"});
   }
   std::ranges::move(channel_commands(), std::back_inserter(all));
+  std::ranges::move(declared_commands(), std::back_inserter(all));
   std::ranges::move(netboot_commands(), std::back_inserter(all));
   std::ranges::move(power_commands(), std::back_inserter(all));
   std::ranges::move(profile_commands(), std::back_inserter(all));

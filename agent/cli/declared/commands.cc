@@ -1,0 +1,188 @@
+#include "agent/cli/declared/commands.h"
+
+#include <algorithm>
+#include <format>
+#include <optional>
+
+#include "agent/cli/declared/apply.h"
+#include "agent/cli/declared/export.h"
+#include "agent/cli/declared/prerequisites.h"
+#include "agent/cli/declared/saved_plan.h"
+#include "agent/cli/declared_jobs/kinds.h"
+#include "agent/cli/declared_kinds/kinds.h"
+#include "init/base/text.h"
+#include "init/io/path_file.h"
+
+namespace steppe::cli {
+namespace declared {
+namespace {
+
+constexpr std::string_view kOneFolder = "This command takes one argument: <folder>";
+constexpr int kExitDrift = 2;
+
+std::vector<Kind> all_kinds() {
+  std::vector<Kind> kinds = cluster_kinds();
+  kinds.push_back(grant_kind());
+  kinds.push_back(job_kind());
+  std::ranges::stable_sort(kinds, {}, &Kind::stage);
+  return kinds;
+}
+
+// The part that `plan` and `apply` share.
+struct Review {
+  Session session;
+  std::vector<Kind> kinds = all_kinds();
+  Declarations declarations = {};
+  Plan plan = {};
+  Prerequisites missing = {};
+
+  io::Task<Result<>> prepare(std::string root, Pruning pruning) {
+    Context& context = session.context;
+    STEPPE_CO_TRY(Folder folder, Folder::open(std::move(root)));
+    STEPPE_CO_TRY(declarations.folder_name, folder_name(folder));
+    STEPPE_CO_TRY(declarations.objects, read_objects(context, kinds, folder));
+
+    const Result<bool> reached = co_await has_management_token(context);
+    if (!reached.ok() && reached.error().code() == Code::kNotFound) {
+      co_return Error(Code::kUnsupported, std::format("the agent at {} is no Steppe: check -address and NOMAD_ADDR",
+                                                      context.options().address));
+    }
+    if (!reached.ok()) co_return reached.error();
+
+    STEPPE_CO_TRY(plan, co_await make_plan(session, kinds, declarations, pruning));
+    STEPPE_CO_TRY(missing, co_await check_prerequisites(session, plan, declarations));
+    co_return Result<>();
+  }
+
+  void show() const {
+    Ui& ui = session.context.ui();
+    show_steps(ui, plan);
+    show_missing_variables(session.context, missing);
+
+    if (!missing.rights.empty()) ui.line(ui.bold("Rights that this token lacks to apply the folder:"));
+    for (const std::string& right : missing.rights) ui.line("    " + printable(right));
+    ui.line(summary_of(plan));
+  }
+
+  Result<> check_applicable(const Flags& flags) const {
+    if (!missing.rights.empty()) return {Code::kDenied, "The token lacks the rights above."};
+    if (missing.change_lacks_secret) return {Code::kNotFound, "Store the missing variables first."};
+    if (missing.task_lacks_variable && !flags.on("allow-missing-variables")) {
+      return {Code::kNotFound,
+              "Tasks would wait for the missing variables: store them first, or give -allow-missing-variables."};
+    }
+    if (flags.on("adopt") && declarations.folder_name.empty())
+      return {Code::kInvalid, "-adopt needs a name: add folder { name = \"NAME\" } to cluster.hcl."};
+    return {};
+  }
+};
+
+// Each error begins a line with its place, which is where editors look for it.
+int refuse(Context& context, std::string_view headline, const Error& error) {
+  context.ui().error(headline);
+  return usage(context, error.message());
+}
+
+Result<SavedPlan> read_saved_plan(const std::string& path) {
+  STEPPE_TRY(const std::string text, read_input_file(path, Bytes::mib(64), Input::kText));
+  return SavedPlan::parse(text).wrap(path);
+}
+
+// Replaces only an earlier plan or an empty file.
+Result<> write_saved_plan(const std::string& path, const std::string& text) {
+  if (io::kind_of_path(path) != io::PathKind::kFile) return io::create_path(path, text);
+  if (!read_saved_plan(path).ok() && !read_input_file(path, Bytes{1}, Input::kBytes).value_or("?").empty())
+    return {Code::kExists, path + " exists and is no plan: name another file"};
+  return io::overwrite_path(path, text);
+}
+
+io::Task<int> cluster_export(Context& context, const Flags& flags) {
+  if (flags.words().size() != 1) co_return misused(context, kOneFolder);
+
+  const std::vector<Kind> kinds = all_kinds();
+  const Result<> done = co_await export_cluster(context, kinds, flags.words()[0]);
+  co_return done.ok() ? 0 : fail(context, "exporting the cluster", done.error());
+}
+
+io::Task<int> cluster_plan(Context& context, const Flags& flags) {
+  if (flags.words().size() != 1) co_return misused(context, kOneFolder);
+  const Pruning pruning = flags.on("prune") ? Pruning::kOn : Pruning::kOff;
+
+  Review review{.session = {context}};
+  const Result<> prepared = co_await review.prepare(flags.words()[0], pruning);
+  if (!prepared.ok()) co_return refuse(context, "Error planning the folder:", prepared.error());
+  review.show();
+
+  if (flags.given("out")) {
+    const Result<> written = write_saved_plan(flags.text("out"), SavedPlan::text_of(review.plan, pruning));
+    if (!written.ok()) co_return fail(context, "saving the plan", written.error());
+  }
+  co_return review.plan.has_changes() ? kExitDrift : 0;
+}
+
+io::Task<Result<>> review_for_apply(Review& review, const Flags& flags) {
+  Pruning pruning = flags.on("prune") ? Pruning::kOn : Pruning::kOff;
+  std::optional<SavedPlan> saved;
+  if (flags.given("plan")) {
+    STEPPE_CO_TRY(SavedPlan read, read_saved_plan(flags.text("plan")));
+    if (flags.given("prune") && pruning != read.pruning())
+      co_return Error(Code::kInvalid, "-prune differs from the saved plan: give it to `cluster plan`");
+    pruning = read.pruning();
+    saved = std::move(read);
+  }
+
+  STEPPE_CO_TRY_VOID(co_await review.prepare(flags.words()[0], pruning));
+  review.show();
+  if (saved) STEPPE_CO_TRY_VOID(saved->covers(review.plan));
+  co_return review.check_applicable(flags);
+}
+
+io::Task<int> cluster_apply(Context& context, const Flags& flags) {
+  if (flags.words().size() != 1) co_return misused(context, kOneFolder);
+  const Result<Duration> timeout = parse_duration(flags.text("timeout", "15m"));
+  if (!timeout.ok() || *timeout <= Duration::zero())
+    co_return misused(context, "-timeout takes a positive duration, such as 90s or 1h");
+  if (flags.given("timeout") && flags.on("detach"))
+    co_return misused(context, "-timeout and -detach exclude each other");
+
+  Review review{.session = {context}};
+  const Result<> reviewed = co_await review_for_apply(review, flags);
+  if (!reviewed.ok()) co_return refuse(context, "Error applying the folder. Nothing was changed:", reviewed.error());
+
+  if (flags.on("adopt")) adopt_objects(review.plan);
+  const Result<> applied = co_await apply_plan(review.session, review.plan);
+  if (!applied.ok())
+    co_return refuse(context, "Error applying the folder. The next apply continues here:", applied.error());
+  if (flags.on("detach")) co_return 0;
+
+  const Result<> healthy = co_await await_health(review.session, review.plan, *timeout);
+  if (!healthy.ok()) co_return refuse(context, "The folder is applied, but not healthy:", healthy.error());
+  context.ui().line(context.ui().green("The folder is applied and healthy."));
+  co_return 0;
+}
+
+}  // namespace
+}  // namespace declared
+
+std::vector<Command> declared_commands() {
+  const Spec prune{"prune", kSwitch, "also remove what this folder made and no longer declares"};
+  const std::vector<Spec> plan{prune, {"out", kText, "save the plan to this file, for `cluster apply -plan`"}};
+  const std::vector<Spec> apply{prune,
+                                {"plan", kText, "stop if an object has changed since this saved plan"},
+                                {"adopt", kSwitch, "count the declared objects that exist as made by this folder"},
+                                {"allow-missing-variables", kSwitch, "also submit jobs that would wait for a variable"},
+                                {"timeout", kText, "how long to wait for health (default 15m)"},
+                                {"detach", kSwitch, "do not wait for health"}};
+
+  return {{"cluster apply", "<folder>", "make the cluster match a folder, and wait until it is healthy", apply,
+           declared::cluster_apply},
+          {"cluster export",
+           "<folder>",
+           "write the declarations of a Steppe or Nomad cluster as files",
+           {},
+           declared::cluster_export},
+          {"cluster plan", "<folder>", "compare a folder with the cluster; exits with 2 for drift, 1 for an error",
+           plan, declared::cluster_plan}};
+}
+
+}  // namespace steppe::cli

@@ -1,0 +1,93 @@
+#include "agent/cli/declared_jobs/job_difference.h"
+
+#include <algorithm>
+#include <format>
+
+#include "agent/cli/core/show.h"
+#include "agent/cli/declared_jobs/submitted_inputs.h"
+#include "agent/model/diff.h"
+#include "agent/model/update_kind.h"
+#include "agent/schema/plan.pb.h"
+#include "init/base/text.h"
+
+namespace steppe::cli::declared {
+namespace {
+
+bool may_show(const std::string& field, const std::string& value, const Secrecy& secrecy) {
+  if (value.empty() || value == "true" || value == "false" || field == "Count") return true;
+  if (looks_secret(field, value)) return false;
+  if (!secrecy.has_secret_inputs) return true;
+
+  const auto is_inside = [&](const auto& secret) { return !secret.second.empty() && value.contains(secret.second); };
+  return std::ranges::none_of(secrecy.values, is_inside) && (parse_int(value).ok() || secrecy.texts.contains(value));
+}
+
+template <class Diff>
+void hide_secrets(Diff& diff, const Secrecy& secrecy) {
+  for (schema::FieldDiff& field : *diff.mutable_fields()) {
+    if (may_show(field.name(), field.old_value(), secrecy) && may_show(field.name(), field.new_value(), secrecy))
+      continue;
+    if (!field.old_value().empty()) field.set_old_value("(hidden)");
+    if (!field.new_value().empty()) field.set_new_value("(hidden)");
+  }
+  for (schema::ObjectDiff& object : *diff.mutable_objects()) hide_secrets(object, secrecy);
+}
+
+// `task db of group "store" (2 instances)`
+std::string tasks_of(const schema::Job& job, const schema::TaskGroup& group, int64_t count) {
+  std::vector<std::string> names;
+  for (const schema::Task& task : group.tasks()) names.push_back(task.name());
+
+  const std::string where =
+      job.type().starts_with("sys") ? "on each node" : std::format("{} instance{}", count, count == 1 ? "" : "s");
+  return std::format("task{} {} of group \"{}\" ({})", names.size() == 1 ? "" : "s", join(names, ", "), group.name(),
+                     where);
+}
+
+}  // namespace
+
+Result<std::vector<std::string>> job_difference(const schema::Job& before, const schema::Job& after,
+                                                const Secrecy& secrecy) {
+  schema::JobDiff diff;
+  STEPPE_TRY_VOID(model::diff_jobs(&before, &after, model::DiffContext::kChangesOnly, &diff));
+  hide_secrets(diff, secrecy);
+  for (schema::TaskGroupDiff& group : *diff.mutable_task_groups()) {
+    hide_secrets(group, secrecy);
+    for (schema::TaskDiff& task : *group.mutable_tasks()) hide_secrets(task, secrecy);
+  }
+
+  std::vector<std::string> lines;
+  if (diff.type() == "None") return lines;
+
+  // Its first line names the job.
+  const std::string text = show_diff(diff, false, Ui(nullptr, nullptr, false));
+  for (const std::string_view line : split(std::string_view(text).substr(text.find('\n') + 1), '\n')) {
+    if (!trim(line).empty()) lines.emplace_back(line);
+  }
+  return lines;
+}
+
+std::vector<std::string> effects_on_tasks(const schema::Job& before, const schema::Job& after) {
+  if (after.has_periodic() || after.has_parameterized_job()) return {"applies to its next runs"};
+
+  std::vector<std::string> effects;
+  for (const schema::TaskGroup& group : after.task_groups()) {
+    const schema::TaskGroup* old = model::find_group(before, group.name());
+    const int64_t had = old == nullptr ? 0 : old->count(), kept = std::min(had, group.count());
+
+    if (kept > 0 && model::update_kind(before, after, group.name()) == model::UpdateKind::kDestructive)
+      effects.push_back("restarts " + tasks_of(after, group, kept));
+    else if (kept > 0 && after.type().ends_with("batch"))
+      effects.push_back("repeats, if finished, " + tasks_of(after, group, kept));
+    if (group.count() > had) effects.push_back("starts " + tasks_of(after, group, group.count() - had));
+  }
+
+  for (const schema::TaskGroup& old : before.task_groups()) {
+    const schema::TaskGroup* group = model::find_group(after, old.name());
+    const int64_t stopped = old.count() - (group == nullptr ? 0 : group->count());
+    if (stopped > 0) effects.push_back("stops " + tasks_of(before, old, stopped));
+  }
+  return effects;
+}
+
+}  // namespace steppe::cli::declared

@@ -1,0 +1,273 @@
+#include "agent/cli/declared_jobs/job_export.h"
+
+#include <algorithm>
+#include <format>
+
+#include "agent/cli/declared_blocks/block_writer.h"
+#include "agent/cli/declared_blocks/cluster_blocks.h"
+#include "agent/cli/declared_jobs/job_comparison.h"
+#include "agent/cli/declared_jobs/job_files.h"
+#include "agent/cli/declared_jobs/job_plan.h"
+#include "agent/cli/declared_jobs/projects.h"
+#include "agent/cli/declared_jobs/secret_inputs.h"
+#include "agent/cli/declared_jobs/submitted_inputs.h"
+#include "agent/cli/ingress/deployed_ingress.h"
+#include "agent/ingress/ingress_job.h"
+#include "agent/lib/content_names/content_names.h"
+#include "agent/model/advice/command_line.h"
+#include "agent/model/group_data.h"
+#include "agent/model/settings/job_settings.h"
+#include "agent/model/update_kind.h"
+#include "agent/schema/codec.h"
+#include "agent/schema/rpc.pb.h"
+#include "init/base/text.h"
+#include "init/hcl/secret_values.h"
+#include "init/json/reader.h"
+
+namespace steppe::cli::declared {
+namespace {
+
+// Returns "" if the job can run beside its original.
+std::string why_it_arrives_stopped(const schema::Job& job) {
+  if (job.has_periodic()) return "it has a period";
+  if (job.type().ends_with("batch") && !job.has_parameterized_job()) return "it would run a second time";
+
+  for (const schema::TaskGroup& group : job.task_groups()) {
+    const auto is_data = [&](const model::GroupData& data) {
+      return model::is_lasting(job, group, data) && (data.writable || data.kind != model::kHostPath);
+    };
+    if (!group.volumes().empty() || std::ranges::any_of(model::group_data(group), is_data)) return "it has data";
+  }
+  return "";
+}
+
+// Whether file() may have put a secret into the job, which its text does not have.
+bool includes_secret(const schema::Job& job, const std::string& text) {
+  if (!text.contains("file(") && !text.contains("filebase64(")) return false;
+
+  const std::string whole = schema::write_json(job);
+  json::Reader reader(whole);
+  std::string name;
+  for (json::Kind kind = reader.next(); kind != json::Kind::kEnd && kind != json::Kind::kError; kind = reader.next()) {
+    if (kind == json::Kind::kKey) name = reader.text();
+    if (kind != json::Kind::kString) continue;
+
+    for (const std::string_view line : split(reader.text(), '\n')) {
+      const bool is_secret =
+          hcl::names_secret(name) || line.contains("PRIVATE KEY") || hcl::secret_start(line) < line.size();
+      if (is_secret && !line.contains("{{") && !text.contains(trim(line))) return true;
+    }
+  }
+  return false;
+}
+
+class JobExport {
+ public:
+  JobExport(Session& session, const schema::Job& stored, Export& out)
+      : session_(session),
+        context_(session.context),
+        stored_(stored),
+        out_(out),
+        what_(describe({"job", stored.namespace_(), stored.id()})),
+        stem_((stored.namespace_() == "default" ? "" : file_name_of(stored.namespace_()) + "/") +
+              file_name_of(stored.id())) {}
+
+  io::Task<Result<>> run() {
+    const bool is_project = !session_.is_nomad && stored_.meta().contains(job_settings::kCompose.key);
+    bool is_written = false;
+    if (is_project && !stored_.stop()) {
+      STEPPE_CO_TRY(is_written, co_await write_project());
+    }
+    if (!is_written) STEPPE_CO_TRY_VOID(co_await write_job());
+
+    if (is_project && !is_written) {
+      out_.left_out.push_back(
+          std::format("The Compose file and local files of the {0}, which is written as a plain "
+                      "job. To declare the project, replace jobs/{1}.* by its folder as compose/{1}.",
+                      what_, stem_));
+    }
+    if (const std::vector<std::string> content = content_of(stored_); !content.empty())
+      out_.left_out.push_back(std::format("The uploads and pushed images of the {}: {}.", what_, join(content, ", ")));
+
+    write_block();
+    co_return Result<>();
+  }
+
+ private:
+  DeclaredJob draft(DeclaredJob::Form form, std::string path, std::string text) const {
+    return {.form = form,
+            .name = {stored_.id(), stored_.namespace_()},
+            .space_is_fixed = true,
+            .path = std::move(path),
+            .text = std::move(text)};
+  }
+
+  io::Task<Result<bool>> write_project() {
+    DeclaredJob declared = draft(DeclaredJob::Form::kProject, std::format("compose/{}/compose.yaml", stem_), "");
+    STEPPE_CO_TRY(const ProjectSource source, co_await fetch_project_source(context_, declared.name));
+    declared.text = source.text;
+    declared.secrets = source.env;
+    if (std::ranges::any_of(content_of(stored_), content::is_artifact_source)) co_return false;
+    if (!parse_job(context_, declared).ok() || declared.name.id != stored_.id()) co_return false;
+
+    const Result<LaunchPreview> preview = co_await preview_project(context_, declared, NodeCheck::kSkip);
+    if (!preview.ok() || !preview->changed_variables.empty()) co_return false;
+    declared.job = preview->job;
+    STEPPE_CO_TRY(const JobComparison compared, co_await compare_with_stored(context_, declared, stored_));
+
+    if (compared.is_same) write_text(declared);
+    co_return compared.is_same;
+  }
+
+  // Nomad has no text for a version that a stop or a scaling has made.
+  io::Task<Result<schema::JobSubmission>> find_text() {
+    STEPPE_CO_TRY(schema::JobSubmission text, co_await fetch_submission(context_, stored_));
+    if (!text.source().empty() || stored_.version() == 0) co_return text;
+
+    schema::JobVersionsReply history;
+    const std::string route = job_route(stored_.id()) + "/versions";
+    STEPPE_CO_TRY_VOID(co_await context_.get_into(route, in_space(stored_.namespace_()), &history));
+    for (const schema::Job& version : history.versions()) {
+      STEPPE_CO_TRY(schema::JobSubmission earlier, co_await fetch_submission(context_, version));
+      if (earlier.source().empty()) continue;
+
+      is_text_outdated_ = !is_same_but_for_counts(version, stored_);
+      if (!is_text_outdated_) co_return earlier;
+      if (text.source().empty()) text = std::move(earlier);
+    }
+    co_return text;
+  }
+
+  io::Task<Result<bool>> gives_stored_job(DeclaredJob& declared) {
+    if (is_text_outdated_ || !parse_job(context_, declared).ok() || declared.name.id != stored_.id()) co_return false;
+    if (!session_.is_nomad) {
+      STEPPE_CO_TRY(const JobComparison compared, co_await compare_with_stored(context_, declared, stored_));
+      co_return compared.is_same;
+    }
+
+    // Nomad fills in other defaults, so its jobs cannot be compared.
+    const schema::Job written = comparable(declared.job);
+    for (const schema::TaskGroup& group : stored_.task_groups()) {
+      const schema::TaskGroup* in_text = model::find_group(written, group.name());
+      if (in_text == nullptr) co_return false;
+      if (in_text->count() == group.count()) continue;
+      out_.notes.push_back(std::format("Group \"{}\" of the {} is scaled to {}, and starts with its file's {}.",
+                                       group.name(), what_, group.count(), in_text->count()));
+    }
+    co_return true;
+  }
+
+  io::Task<Result<>> write_job() {
+    STEPPE_CO_TRY(const schema::JobSubmission text, co_await find_text());
+    const bool is_json = text.format() == "json";
+    DeclaredJob declared = draft(is_json ? DeclaredJob::Form::kJson : DeclaredJob::Form::kHcl,
+                                 std::format("jobs/{}.nomad.{}", stem_, is_json ? "json" : "hcl"), text.source());
+
+    Inputs marked;
+    if (!session_.is_nomad && !stored_.meta().contains(job_settings::kCompose.key)) {
+      STEPPE_CO_TRY(marked,
+                    co_await read_items(context_, "/v1/var/" + inputs_path(stored_.id()), stored_.namespace_()));
+    }
+    if (text.source().empty()) declared.secrets = marked;
+
+    const Result<SubmittedInputs> read = submitted_inputs(text);
+    const SubmittedInputs inputs = read.value_or(SubmittedInputs());
+    for (const auto& [name, input] : inputs) {
+      if (marked.contains(name) || looks_secret(name, input.text)) declared.secrets[name] = input.text;
+      else declared.variables += std::format("{} = {}\n", name, input.expression);
+    }
+
+    STEPPE_CO_TRY(const bool is_complete, co_await gives_stored_job(declared));
+    if (!is_complete && read.ok() && declared.secrets.empty() && !includes_secret(stored_, declared.text)) {
+      write_json(declared);
+      co_return Result<>();
+    }
+
+    write_text(declared);
+    if (!is_complete || !read.ok()) {
+      out_.left_out.push_back(
+          std::format("What {} needs to give the {} as it runs, such as local files or later "
+                      "edits. Add that before you apply. Its JSON would show secrets.",
+                      declared.path, what_));
+    }
+    co_return Result<>();
+  }
+
+  void write_text(const DeclaredJob& declared) {
+    out_.files[declared.path] = declared.text;
+    if (!declared.variables.empty()) out_.files[std::format("jobs/{}.vars.hcl", stem_)] = declared.variables;
+    for (const auto& [name, value] : declared.secrets) secret_inputs_.push_back(name);
+  }
+
+  void write_json(const DeclaredJob& declared) {
+    const std::string text = schema::write_json(without_server_fields(stored_), {.style = json::Style::kPretty});
+    out_.files[std::format("jobs/{}.nomad.json", stem_)] = text + "\n";
+    if (declared.text.empty() || stored_.meta().contains(job_settings::kCompose.key)) return;
+
+    const std::string path = std::format("jobs/{}.submitted.txt", stem_);
+    out_.files[path] = declared.text;
+    out_.notes.push_back(
+        std::format("The {} is written as JSON, with the content of any file() in it: its text, in {}, "
+                    "needs local files or gives another job.",
+                    what_, path));
+  }
+
+  void write_block() {
+    std::string why_stopped = session_.is_nomad ? why_it_arrives_stopped(stored_) : "";
+    if (stored_.stop()) why_stopped = "it is stopped here";
+    if (why_stopped.empty() && secret_inputs_.empty()) return;
+
+    Json block = json_with("JobID", json_text(stored_.id()));
+    slot(block, "Namespace") = json_text(stored_.namespace_());
+    slot(block, "Start").set_boolean(why_stopped.empty());
+    slot(block, "SecretInputs") = json_texts(secret_inputs_);
+    out_.blocks.push_back(block_text(cluster_block("job"), block));
+
+    if (!why_stopped.empty()) {
+      out_.notes.push_back(
+          std::format("The {} arrives stopped, since {}. {} starts it.", what_, why_stopped,
+                      CommandLine("job start").in(stored_.namespace_()).operand(stored_.id()).quoted()));
+    }
+    if (!secret_inputs_.empty()) {
+      out_.left_out.push_back(std::format("The values of {} for the {}. They are read from the variable {}.",
+                                          join(secret_inputs_, ", "), what_, inputs_path(stored_.id())));
+    }
+  }
+
+  Session& session_;
+  Context& context_;
+  const schema::Job& stored_;
+  Export& out_;
+  const std::string what_;
+  const std::string stem_;
+
+  bool is_text_outdated_ = false;
+  std::vector<std::string> secret_inputs_;
+};
+
+}  // namespace
+
+io::Task<Result<>> export_jobs(Session& session, const Objects& jobs, Export& out) {
+  if (!jobs.empty()) {
+    out.notes.emplace_back(
+        "Jobs' texts are verbatim, and so are the inputs that do not look secret. A password that was written into a "
+        "job is in its file: read the files before you commit them.");
+  }
+
+  for (const Object& object : jobs) {
+    if (!session.is_nomad && object.space == ingress::kNamespace && object.name == ingress::kJob) {
+      STEPPE_CO_TRY(const DeployedIngress found, co_await find_ingress(session.context));
+      if (found.is_shipped) continue;
+    }
+
+    const JobName name{object.name, object.space};
+    STEPPE_CO_TRY(const std::optional<schema::Job> stored, co_await fetch_job(session.context, name));
+    if (!stored) continue;
+
+    JobExport one(session, *stored, out);
+    STEPPE_CO_TRY_VOID((co_await one.run()).wrap(describe({"job", object.space, object.name})));
+  }
+  co_return Result<>();
+}
+
+}  // namespace steppe::cli::declared

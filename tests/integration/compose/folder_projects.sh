@@ -1,0 +1,101 @@
+#!/usr/bin/env bash
+# A folder's Compose projects are applied and exported, digests stay pinned, and the example job pulls from git.
+# shellcheck disable=SC2016 # tasks expand their own variables
+. "$(dirname "$0")/../lib/container.sh"
+. /src/tests/integration/lib/folder.sh
+mkdir usr-local-bin
+cp "$bin/steppe" usr-local-bin
+mount --bind usr-local-bin /usr/local/bin
+configure
+start_with_acls -server -client -data-dir "$data" -bind 127.0.0.1 -config "$work/agent.hcl"
+in_job() { steppe alloc exec -i=false -t=false -namespace "$1" -job "$2" sh -c "$3"; }
+
+# move_tag NOTE: busybox:moving gets a new digest.
+move_tag() {
+  local type=application/vnd.oci.image.index.v1+json route=http://$mirror/v2/library/busybox/manifests
+  curl -fsS -H "Accept: $type" "$route/1" | jq --arg note "$1" '.annotations.note = $note' |
+    curl -fsS -X PUT -H "Content-Type: $type" --data-binary @- "$route/moving"
+}
+digest_of() { job_field "$1" '.TaskGroups[0].Tasks[0].ImagePin.Digest' "$2"; }
+
+mkdir -p site/compose/{team/shop,pages} site/namespaces site/jobs
+echo 'name = "team"' >site/namespaces/team.hcl
+echo 'folder { name = "site" }' >site/cluster.hcl
+cat >site/compose/team/shop/compose.yaml <<'YAML'
+services:
+  web:
+    image: busybox:moving
+    command: sleep 900
+    stop_signal: SIGKILL
+    environment: {WORD: "${WORD}"}
+YAML
+cat >site/compose/pages/compose.yaml <<'YAML'
+services:
+  web: {image: "busybox:1", command: sleep 900, stop_signal: SIGKILL, profiles: [live], volumes: ["./page.json:/page:ro"]}
+YAML
+echo first >site/compose/pages/page.json
+job_text plain | sed 's/raw_exec/docker/; s/command = /image = "busybox:moving"\ninit = true\n&/' >site/jobs/plain.nomad.hcl
+expect "images are pinned" steppe container settings -pin-images
+expect "the tag exists" move_tag one
+
+WORD=shell refused "a project without its .env is refused" 'WORD is not set' steppe cluster apply site
+cat >>site/cluster.hcl <<'HCL'
+job "shop" {
+  namespace     = "team"
+  secret_inputs = ["WORD"]
+}
+job "pages" { options = ["-profile=live"] }
+HCL
+expect "the secret is stored" steppe var put -namespace team steppe/inputs/shop 'WORD=sesame $x "\n'
+expect "the projects are applied" steppe cluster apply site
+expect "a service has the secret as it is" test "$(in_job team shop 'echo "$WORD"')" = 'sesame $x "\n'
+pinned=$(digest_of plain default)
+expect "the job has a digest" grep ^sha256: <<<"$pinned"
+expect "the tag moves" move_tag two
+expect "a service is scaled" steppe job scale -detach -namespace team shop web 2
+expect "neither is drift" steppe cluster plan site
+
+expect_text "the export names the local files that it lacks" 'local files of the job "pages"' steppe cluster export copy
+expect "it has the other Compose file" cmp {site,copy}/compose/team/shop/compose.yaml
+no_match "and not its secret" -r sesame copy
+expect "its plan is empty" steppe cluster plan -prune copy
+
+expect "the secret changes" steppe var put -force -namespace team steppe/inputs/shop WORD=barley
+echo second >site/compose/pages/page.json
+sed -i 's/sleep 900/sleep 901/' site/jobs/plain.nomad.hcl
+expect "the changes are applied" steppe cluster apply site
+said "there are three" '3 to change'
+never_said "no secret is printed" 'sesame|barley'
+expect_text "the service has the new secret" '^barley$' in_job team shop 'echo "$WORD"'
+expect_text "and the other the new file" '^second$' in_job default pages 'cat /page'
+expect_text "the job keeps its digest" "^$pinned$" digest_of plain default
+expect_text "and the project too" "^$pinned$" digest_of shop team
+expect_text "with its count" '^2$' job_field shop '.TaskGroups[0].Count' team
+
+# ---- Pulling from git ----
+publish() {
+  git -C site add -A && git -C site -c user.name=owner -c user.email=owner@example.org commit -qm change &&
+    git -C site update-server-info
+}
+start_files
+git init -q site
+ln -s "$work/site/.git" www/site.git
+rm site/jobs/plain.nomad.hcl
+expect "a job is removed from the repository" publish
+expect "the example has its namespace" steppe namespace apply ops
+expect "and its variable" steppe var put -namespace ops nomad/jobs/pull \
+  "url=http://127.0.0.1:$((port + 1))/site.git" "token=$STEPPE_TOKEN"
+# Only forced runs are wanted.
+sed 's|\*/5 \* \* \* \*|0 0 29 2 *|' /src/docs/examples/pull.nomad.hcl >pull.nomad.hcl
+expect "the example is accepted" steppe job run -namespace ops pull.nomad.hcl
+expect "a run begins" steppe job periodic force -detach -namespace ops pull
+runs() { steppe operator api '/v1/allocations?namespace=ops' | jq -r '.[].ClientStatus'; }
+until_text "it succeeds" '^complete$' runs || steppe health -namespace ops
+expect_text "and has pruned the job" true job_field plain .Stop
+
+echo 'job "broken" {' >site/jobs/broken.nomad.hcl
+expect "a broken file is committed" publish
+sleep 1 # A run is named after its second.
+expect "another run begins" steppe job periodic force -detach -namespace ops pull
+until_text "health shows why it failed" 'jobs/broken.nomad.hcl:' steppe health -namespace ops
+end_test
