@@ -59,10 +59,17 @@ std::string aligned(const Assignments& assignments, const std::string& indent) {
   return out;
 }
 
+// Standard HCL, which editors and `fmt` expect, has quoted names only in an object.
+bool needs_object(const Json& pairs) {
+  return std::ranges::any_of(entries_at(pairs, ""),
+                             [](const auto& pair) { return name_literal(pair.first) != pair.first; });
+}
+
 std::string pairs_text(const Json& value, const std::string& indent) {
+  const bool quotes_names = needs_object(value);
   Assignments pairs;
   for (const auto& [name, item] : entries_at(value, ""))
-    pairs.emplace_back(name_literal(name), expression_of(Takes::kText, item));
+    pairs.emplace_back(quotes_names ? data_literal(name) : name, expression_of(Takes::kText, item));
   return aligned(pairs, indent);
 }
 
@@ -85,7 +92,8 @@ std::string indented_body(const BlockKeys& keys, const Json& object, const std::
     for (const Json& item : key.takes == Takes::kBlocks ? items_at(value, "") : std::vector{value}) {
       const std::string inner =
           key.takes == Takes::kPairs ? pairs_text(item, indent + "  ") : indented_body(key.keys, item, indent + "  ");
-      if (!inner.empty()) paragraphs.push_back(std::format("{0}{1} {{\n{2}{0}}}\n", indent, key.name, inner));
+      const std::string head = key.takes == Takes::kPairs && needs_object(item) ? key.name + " =" : key.name;
+      if (!inner.empty()) paragraphs.push_back(std::format("{0}{1} {{\n{2}{0}}}\n", indent, head, inner));
     }
   }
 

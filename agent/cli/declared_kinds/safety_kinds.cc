@@ -118,12 +118,12 @@ Step send_backup(Session& session, const Change& change, Json body) {
   for (const std::string& warning : texts_at(*reply, "Warnings")) ui.warn(printable("Warning: " + warning));
   if (!is_absent(at(*reply, "Removal"))) ui.warn(printable(at(*reply, "Removal").text()));
   if (change.live == nullptr)
-    ui.warn(
+    session.reminders.emplace_back(
         "No backup can be read without the new secret. Print it by `steppe backup setup`, and keep it outside the "
         "cluster.");
 
   STEPPE_CO_TRY(const Json status, co_await fetch_json(session, kBackupPath));
-  if (at(status, "Paused").boolean()) ui.warn("Backups are paused: see `steppe backup status`.");
+  if (at(status, "Paused").boolean()) session.reminders.emplace_back("Backups are paused: see `steppe backup status`.");
   co_return Result<>();
 }
 

@@ -33,7 +33,7 @@ auth_method "office" {
   oidc_client_secret    = variable("auth-method/office", "client_secret")
   allowed_redirect_uris = ["http://localhost:4649/oidc/callback"]
 
-  claim_mappings {
+  claim_mappings = {
     "https://example.org/team" = "team"
   }
 }
