@@ -36,6 +36,15 @@ capability {
 }
 HCL
 
+steppe cluster export "$work/folder" >/dev/null
+expect "the plan of its export is empty" steppe cluster plan "$work/folder"
+expect "it is deregistered" steppe volume deregister share
+steppe var put share password=sesame >/dev/null
+echo 'secrets { password = variable("share", "password", "default") }' >>"$work/folder/volumes/share.hcl"
+printf sesame >"$share/password"
+expect_text "the folder registers it, with a secret" '^Created CSI volume' steppe cluster apply -detach "$work/folder"
+expect "and has no drift then" steppe cluster plan "$work/folder"
+
 attempts=1 job user "$(script 'echo start >>/data/notes; until rm /data/fail 2>/dev/null; do sleep 0.2; done; exit 1')" 'volume_mount {
     volume      = "v"
     destination = "/data"

@@ -27,6 +27,11 @@ prober=$!
 write_profile 'image = "0.1.1"' 17
 expect_text "the plan says who reboots" '^Machines += 3 reboot$' profile plan web.hcl
 expect_text "and what a machine overrides" ' m1 .*overrides kernel.sysctl."vm.dirty_ratio"' profile plan web.hcl
+must steppe cluster export folder
+expect "an export has network boot" grep -q '^netboot {' folder/cluster.hcl
+expect "and its plan is empty" steppe cluster plan folder
+cp web.hcl folder/profiles
+expect_text "a folder's plan says who reboots too" 'reboots 3 machines' steppe cluster plan folder
 profile apply web.hcl >out 2>&1 || give_up "one apply brings the image and the settings"
 expect_text "the status says who is behind, and why" ' m2 +behind +it is offline' profile status web
 expect_text "image and settings have cost one reboot" '^2$' boots_of m1
