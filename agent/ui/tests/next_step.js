@@ -1,4 +1,4 @@
-// next_step.js JOB: on a phone, a button takes a condition's next step, and the first screen then shows JOB at a glance.
+// next_step.js JOB: on a phone, a button takes a condition's next step, and the first screen then shows where JOB runs.
 import assert from "node:assert/strict";
 import { agent, launch, openPage, person, rootToken } from "./browser.js";
 
@@ -16,7 +16,7 @@ await press("Make the node eligible");
 await page.locator(".condition").waitFor({ state: "detached" });
 await see("Deployment completed successfully");
 
-for (const selector of [".addresses a", ".glance", "aside nav button"]) {
+for (const selector of [".addresses a", "table a.id", "aside nav button"]) {
   const { x, y, width, height } = await page.locator(selector).first().boundingBox();
   assert(x + width <= viewport.width && y + height <= viewport.height, `${selector} is at ${x}, ${y}`);
 }
