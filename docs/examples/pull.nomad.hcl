@@ -45,7 +45,7 @@ job "pull" {
         command = "/bin/sh"
         args = ["-ec", <<-EOT
           git clone --quiet "$REPOSITORY" local/site
-          steppe cluster apply -address "$NOMAD_UNIX_ADDR" -namespace default -prune local/site
+          steppe cluster apply -address "$NOMAD_UNIX_ADDR" -prune local/site
         EOT
         ]
       }

@@ -36,9 +36,9 @@ struct Review {
   Plan plan = {};
   Prerequisites missing = {};
 
-  io::Task<Result<>> prepare(std::string root, Pruning pruning) {
+  io::Task<Result<>> prepare(const Flags& flags, Pruning pruning) {
     Context& context = session.context;
-    STEPPE_CO_TRY(Folder folder, Folder::open(std::move(root)));
+    STEPPE_CO_TRY(Folder folder, Folder::open(flags.words()[0]));
     STEPPE_CO_TRY(declarations.folder_name, folder_name(folder));
     STEPPE_CO_TRY(declarations.objects, read_objects(context, kinds, folder));
 
@@ -48,6 +48,7 @@ struct Review {
                                                       context.options().address));
     }
     if (!reached.ok()) co_return reached.error();
+    STEPPE_CO_TRY_VOID(co_await choose_record_space(session, flags, declarations.folder_name));
 
     STEPPE_CO_TRY(plan, co_await make_plan(session, kinds, declarations, pruning));
     STEPPE_CO_TRY(missing, co_await check_prerequisites(session, plan, declarations));
@@ -98,6 +99,8 @@ Result<> write_saved_plan(const std::string& path, const std::string& text) {
 
 io::Task<int> cluster_export(Context& context, const Flags& flags) {
   if (flags.words().size() != 1) co_return misused(context, kOneFolder);
+  if (flags.text("namespace", "*") != "*")
+    co_return misused(context, "An export has all namespaces: leave out -namespace");
 
   const std::vector<Kind> kinds = all_kinds();
   const Result<> done = co_await export_cluster(context, kinds, flags.words()[0]);
@@ -109,7 +112,7 @@ io::Task<int> cluster_plan(Context& context, const Flags& flags) {
   const Pruning pruning = flags.on("prune") ? Pruning::kOn : Pruning::kOff;
 
   Review review{.session = {context}};
-  const Result<> prepared = co_await review.prepare(flags.words()[0], pruning);
+  const Result<> prepared = co_await review.prepare(flags, pruning);
   if (!prepared.ok()) co_return refuse(context, "Error planning the folder:", prepared.error());
   review.show();
 
@@ -131,10 +134,24 @@ io::Task<Result<>> review_for_apply(Review& review, const Flags& flags) {
     saved = std::move(read);
   }
 
-  STEPPE_CO_TRY_VOID(co_await review.prepare(flags.words()[0], pruning));
+  STEPPE_CO_TRY_VOID(co_await review.prepare(flags, pruning));
   review.show();
   if (saved) STEPPE_CO_TRY_VOID(saved->covers(review.plan));
   co_return review.check_applicable(flags);
+}
+
+io::Task<int> carry_out(Review& review, const Flags& flags, Duration timeout) {
+  Context& context = review.session.context;
+  if (flags.on("adopt")) adopt_objects(review.plan);
+  const Result<> applied = co_await apply_plan(review.session, review.plan);
+  if (!applied.ok())
+    co_return refuse(context, "Error applying the folder. The next apply continues here:", applied.error());
+  if (flags.on("detach")) co_return 0;
+
+  const Result<> healthy = co_await await_health(review.session, review.plan, timeout);
+  if (!healthy.ok()) co_return refuse(context, "The folder is applied, but not healthy:", healthy.error());
+  context.ui().line(context.ui().green("The folder is applied and healthy."));
+  co_return 0;
 }
 
 io::Task<int> cluster_apply(Context& context, const Flags& flags) {
@@ -149,16 +166,9 @@ io::Task<int> cluster_apply(Context& context, const Flags& flags) {
   const Result<> reviewed = co_await review_for_apply(review, flags);
   if (!reviewed.ok()) co_return refuse(context, "Error applying the folder. Nothing was changed:", reviewed.error());
 
-  if (flags.on("adopt")) adopt_objects(review.plan);
-  const Result<> applied = co_await apply_plan(review.session, review.plan);
-  if (!applied.ok())
-    co_return refuse(context, "Error applying the folder. The next apply continues here:", applied.error());
-  if (flags.on("detach")) co_return 0;
-
-  const Result<> healthy = co_await await_health(review.session, review.plan, *timeout);
-  if (!healthy.ok()) co_return refuse(context, "The folder is applied, but not healthy:", healthy.error());
-  context.ui().line(context.ui().green("The folder is applied and healthy."));
-  co_return 0;
+  const int status = co_await carry_out(review, flags, *timeout);
+  for (const std::string& reminder : review.session.reminders) context.ui().warn(reminder);
+  co_return status;
 }
 
 }  // namespace

@@ -84,7 +84,7 @@ io::Task<Result<>> export_cluster(Context& context, std::span<const Kind> kinds,
 
   std::set<std::string> applied;
   if (!session.is_nomad) {
-    STEPPE_CO_TRY(applied, co_await Record::folder_names(context));
+    STEPPE_CO_TRY(applied, co_await Record::folder_names(session));
   }
   const std::string fresh_name = std::format("cluster-{:012x}", context.rng().next() >> 16);
   Export out{.blocks = {folder_block(applied.size() == 1 ? *applied.begin() : fresh_name)}};

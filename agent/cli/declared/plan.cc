@@ -29,7 +29,7 @@ class Planner {
 
   io::Task<Result<Plan>> run() {
     for (const auto& [key, object] : folder_.objects) session_.declared[key] = &object;
-    STEPPE_CO_TRY(plan_.record, co_await Record::load(session_.context, folder_.folder_name));
+    STEPPE_CO_TRY(plan_.record, co_await Record::load(session_, folder_.folder_name));
     STEPPE_CO_TRY_VOID(co_await list_objects());
     forget_lost_objects();
     if (pruning_ == Pruning::kOn) STEPPE_CO_TRY_VOID(co_await forget_adopted_objects());
@@ -94,11 +94,11 @@ class Planner {
   }
 
   io::Task<Result<>> forget_adopted_objects() {
-    STEPPE_CO_TRY(const std::set<std::string> names, co_await Record::folder_names(session_.context));
+    STEPPE_CO_TRY(const std::set<std::string> names, co_await Record::folder_names(session_));
     for (const std::string& name : names) {
       if (name == folder_.folder_name) continue;
 
-      STEPPE_CO_TRY(const Record other, co_await Record::load(session_.context, name));
+      STEPPE_CO_TRY(const Record other, co_await Record::load(session_, name));
       for (const auto& [key, entry] : other.entries()) {
         const Object* object = live(key);
         const bool is_theirs = entry.is_made && object != nullptr && entry.create_index == object->create_index;

@@ -122,6 +122,16 @@ void show_missing_variables(Context& context, const Prerequisites& missing) {
   }
 }
 
+io::Task<Result<>> choose_record_space(Session& session, const Flags& flags, std::string folder) {
+  const std::string page = std::format("{}{}/0", kRecordPrefix, folder);
+  STEPPE_CO_TRY(const auto held, co_await rights_of_token(session.context, session.record_space, page));
+  if (std::ranges::contains(held, "read") && !flags.given("namespace")) co_return Result<>();
+
+  const std::string& own = session.context.options().space;
+  session.record_space = own.empty() || own == "*" ? "default" : own;
+  co_return Result<>();
+}
+
 io::Task<Result<bool>> has_management_token(Context& context) {
   STEPPE_CO_TRY(const std::vector<std::string> held, co_await rights_of_token(context, "default", ""));
   co_return std::ranges::contains(held, "management");

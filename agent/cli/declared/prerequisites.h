@@ -21,6 +21,10 @@ io::Task<Result<Prerequisites>> check_prerequisites(Session& session, const Plan
 
 void show_missing_variables(Context& context, const Prerequisites& missing);
 
+// Whoever may write a record decides what the next -prune removes. So only a token that cannot read the one in the
+// administrators' namespace, or that is given -namespace, keeps its own.
+io::Task<Result<>> choose_record_space(Session& session, const Flags& flags, std::string folder);
+
 // True also without ACLs. kNotFound from a Nomad.
 io::Task<Result<bool>> has_management_token(Context& context);
 

@@ -15,16 +15,11 @@ constexpr const char* kRecordFormat = "1";
 constexpr size_t kFullPageBytes = 16 << 10;  // A variable holds 64 KiB.
 constexpr size_t kMaxValueBytes = 96;  // of one entry
 
-std::string record_space(const Context& context) {
-  const std::string& space = context.options().space;
-  return space.empty() || space == "*" ? "default" : space;
-}
-
 // Returns the paths without `prefix`.
-io::Task<Result<std::vector<std::string>>> variables_below(Context& context, std::string prefix) {
-  http::Query query = in_space(record_space(context));
+io::Task<Result<std::vector<std::string>>> variables_below(Session& session, std::string prefix) {
+  http::Query query = in_space(session.record_space);
   query.add("prefix", prefix);
-  STEPPE_CO_TRY(const http::Response answer, co_await context.exchange("GET", "/v1/vars", std::move(query)));
+  STEPPE_CO_TRY(const http::Response answer, co_await session.context.exchange("GET", "/v1/vars", std::move(query)));
 
   std::vector<std::string> paths;
   if (answer.status == 403) co_return paths;
@@ -40,25 +35,25 @@ io::Task<Result<std::vector<std::string>>> variables_below(Context& context, std
 
 }  // namespace
 
-io::Task<Result<std::set<std::string>>> Record::folder_names(Context& context) {
-  STEPPE_CO_TRY(const std::vector<std::string> paths, co_await variables_below(context, std::string(kRecordPrefix)));
+io::Task<Result<std::set<std::string>>> Record::folder_names(Session& session) {
+  STEPPE_CO_TRY(const std::vector<std::string> paths, co_await variables_below(session, std::string(kRecordPrefix)));
   std::set<std::string> names;
   for (const std::string& path : paths) names.insert(path.substr(0, path.find('/')));
   co_return names;
 }
 
-io::Task<Result<Record>> Record::load(Context& context, std::string folder) {
+io::Task<Result<Record>> Record::load(Session& session, std::string folder) {
   Record record;
   record.folder_ = folder;
-  record.space_ = record_space(context);
+  record.space_ = session.record_space;
   if (folder.empty()) co_return record;
 
   const std::string prefix = std::format("{}{}/", kRecordPrefix, folder);
-  STEPPE_CO_TRY(const std::vector<std::string> pages, co_await variables_below(context, prefix));
+  STEPPE_CO_TRY(const std::vector<std::string> pages, co_await variables_below(session, prefix));
   for (const std::string& page : pages) {
     const Result<uint64_t> number = parse_uint(page);
     if (!number.ok()) continue;
-    const Result<> loaded = co_await record.load_page(context, *number);
+    const Result<> loaded = co_await record.load_page(session.context, *number);
     if (!loaded.ok())
       co_return loaded.error().wrap(std::format("the folder's record in the variable {}{}", prefix, page));
   }

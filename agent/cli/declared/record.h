@@ -11,8 +11,8 @@ namespace steppe::cli::declared {
 
 inline constexpr std::string_view kRecordPrefix = "steppe/folders/";
 
-// What a folder has made (decision 0490). It is kept in the variables steppe/folders/NAME/PAGE of the command's
-// namespace. A page has a bounded size, so one more object costs one small write.
+// What a folder has made (decision 0490). It is kept in the variables steppe/folders/NAME/PAGE of
+// Session::record_space. A page has a bounded size, so one more object costs one small write.
 class Record {
  public:
   struct Entry {
@@ -24,9 +24,9 @@ class Record {
   };
 
   // The folders that were applied to the cluster.
-  static io::Task<Result<std::set<std::string>>> folder_names(Context& context);
+  static io::Task<Result<std::set<std::string>>> folder_names(Session& session);
   // The record of the name "" is empty, and is never stored.
-  static io::Task<Result<Record>> load(Context& context, std::string folder);
+  static io::Task<Result<Record>> load(Session& session, std::string folder);
 
   const std::map<Key, Entry>& entries() const { return entries_; }
   Entry entry(const Key& key) const;

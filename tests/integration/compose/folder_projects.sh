@@ -62,14 +62,16 @@ expect "its plan is empty" steppe cluster plan -prune copy
 
 expect "the secret changes" steppe var put -force -namespace team steppe/inputs/shop WORD=barley
 echo second >site/compose/pages/page.json
-sed -i 's/sleep 900/sleep 901/' site/jobs/plain.nomad.hcl
+second='task "u" {\ndriver = "docker"\nconfig {\nimage = "busybox:1"\ninit = true\nargs = ["sleep", "900"]\n}\n}'
+sed -i "s/size = 10/size = 300/; s/^  }/$second\n&/" site/jobs/plain.nomad.hcl
 expect "the changes are applied" steppe cluster apply site
 said "there are three" '3 to change'
 never_said "no secret is printed" 'sesame|barley'
 expect_text "the service has the new secret" '^barley$' in_job team shop 'echo "$WORD"'
 expect_text "and the other the new file" '^second$' in_job default pages 'cat /page'
 expect_text "the job keeps its digest" "^$pinned$" digest_of plain default
-expect_text "and the project too" "^$pinned$" digest_of shop team
+expect_text "its new image gets one" '^sha256:' job_field plain '.TaskGroups[0].Tasks[1].ImagePin.Digest'
+expect_text "the project keeps its digest" "^$pinned$" digest_of shop team
 expect_text "with its count" '^2$' job_field shop '.TaskGroups[0].Count' team
 
 # ---- Pulling from git ----

@@ -100,10 +100,21 @@ expect_text "the job stays stopped" true job_field web .Stop
 # ---- Rights ----
 mkdir -p team/jobs/shop
 job_text allowed | tee team/jobs/allowed.nomad.hcl >team/jobs/shop/allowed.nomad.hcl
-token=$(token_for team $'namespace "default" { policy = "write" }\nnamespace "shop" { policy = "read" }')
+token=$(token_for team 'namespace "default" {
+  policy = "write"
+  variables { path "steppe/folders/*" { capabilities = ["read", "write"] } }
+}
+namespace "shop" { policy = "read" }')
 exits "a token that may only read can plan" 2 steppe cluster plan -token "$token" team
 refused "but not apply" '"shop" needs .*submit-job' steppe cluster apply -token "$token" team
 lacks "not even the part that it may" allowed steppe job status
+rm -r team/jobs/shop
+job_text mounts '' $'volume "v" {\ntype = "host"\nsource = "v"\n}' >team/jobs/mounts.nomad.hcl
+refused "nor without the right to mount a volume" 'lacks the rights above' steppe cluster apply -token "$token" team
+rm team/jobs/mounts.nomad.hcl
+head -n 1 site/cluster.hcl >team/cluster.hcl
+expect "a team applies a folder of the owner's name" steppe cluster apply -token "$token" -prune team
+said "which has another record" '1 to create, 0 to change, 0 to remove'
 
 # ---- Pruning ----
 rm site/jobs/fleet.nomad.hcl
@@ -125,6 +136,7 @@ expect "-prune succeeds" apply -prune
 said "it revokes the grant" '^Removed grant "api"'
 expect_text "and stops the folder's job" true job_field fleet .Stop
 expect_text "but not somebody else's" false job_field foreign .Stop
+expect_text "or the team's" false job_field allowed .Stop
 expect "the namespace stays" steppe namespace status shop
 expect "nothing is left to do" plan -prune
 

@@ -37,7 +37,7 @@ play() {
 
     expect "$1: nothing is left to do" steppe cluster plan -prune "$folder"
     expect "$1: it is exported" steppe cluster export "$1/$folder"
-    steppe var get -item objects steppe/folders/site/0 | cut -f 1-4 >"$1/$folder.record"
+    steppe var get -namespace steppe -item objects steppe/folders/site/0 | cut -f 1-4 >"$1/$folder.record"
     job_field web .Version team4 >"$1/$folder.version"
   done
   stop_agent
