@@ -1,9 +1,11 @@
 """What can happen to a project or its host. Steps only act: checks.py judges all of them in the same way."""
 
+import re
+import tempfile
 import time
 from collections.abc import Callable
 
-from owner import retry
+from owner import Failure, retry
 from prediction import Prediction
 from project import Project, Storage
 from world import Fault, World
@@ -245,8 +247,30 @@ def destroy(world: World, project: Project) -> None:
     world.fault = Fault(f"node {host}", lambda: world.owner.site("join_hosts", world.replace_host(host)))
 
 
+def export(world: World) -> str:
+    folder = tempfile.mkdtemp(prefix="folder-", dir=".")
+    world.owner.run("cluster", "export", folder)
+    return folder
+
+
+def declare(world: World, project: Project) -> None:
+    """The plan of a fresh export must be empty, and applying it must find the cluster healthy."""
+    folder = export(world)
+    world.owner.run("cluster", "plan", folder)
+    world.owner.run("cluster", "apply", "-adopt", "-prune", folder)
+
+    def see_it_up() -> None:
+        shown = world.owner.read("status", project.name, team=project.team)
+        if not re.search(r"^State += up", shown, re.MULTILINE):
+            raise Failure(f"green: after a healthy apply, the status is:\n{shown}")
+
+    retry(see_it_up)
+
+
 def rebuild(world: World, _: Project) -> None:
+    """The folder is applied before the data is back, which must start no database empty."""
     owner = world.owner
+    folder = export(world)
     owner.run("backup", "run")
     owner.site("power_off", *world.hosts)
     owner.site("rm", *(f"{host}/disk" for host in world.hosts))
@@ -256,6 +280,8 @@ def rebuild(world: World, _: Project) -> None:
     owner.site("must", "rebuild_on", first, "-secret", "secret", "-old-cluster-is-gone", world.backup_target)
     owner.site("use_context_of", first)
     owner.site("join_hosts", *others)
+    owner.run("cluster", "apply", "-timeout", "10s", folder, accept=(1,))
+    owner.run("cluster", "plan", folder)
     world.record_losses(owner.run("backup", "restore", "-all"))
     owner.run("backup", "resume")
 
@@ -301,6 +327,7 @@ STEPS: dict[str, Callable[[World, Project], None]] = {
     "slow-disk": slow_disk,
     "fill-disk": fill_disk,
     "destroy": destroy,
+    "declare": declare,
     "rebuild": rebuild,
     "upgrade": upgrade,
 }
