@@ -7,9 +7,9 @@ namespace steppe::cli::declared {
 bool is_absent(const Json& value) { return value.has_null() || value.kind_case() == Json::KIND_NOT_SET; }
 
 const Json& at(const Json& tree, std::string_view path) {
-  if (path.empty()) return tree;
-
   const Json* value = &tree;
+  if (path.empty()) return *value;
+
   for (const std::string_view name : split(path, '.')) {
     const auto found = value->object().fields().find(std::string(name));
     if (found == value->object().fields().end()) return Json::default_instance();

@@ -183,8 +183,8 @@ Step plan_host_volume(Session& session, Change& change) {
   change.details.clear();
   for (const VolumePair& pair : pair_volumes(change.wanted, change.live)) {
     if (!is_absent(pair.live) && !node_of(pair.wanted).empty() && !pair.is_in_place())
-      change.notes.push_back(std::format("it is on {}, not on {}: only `steppe volume move` moves data",
-                                         node_of(pair.live), node_of(pair.wanted)));
+      change.notes.push_back(
+          std::format("it is on {}, not on {}: a folder moves no data", node_of(pair.live), node_of(pair.wanted)));
 
     const std::vector<std::string> details = pair.details();
     if (details.empty()) continue;
