@@ -7,15 +7,15 @@
 #include <filesystem>
 #include <vector>
 
+#include "agent/cli/core/input_file.h"
 #include "init/base/text.h"
-#include "init/sys/kernel/host_file.h"
 
 namespace steppe::cli {
 namespace {
 
 // A static program cannot ask NSS.
 std::string home_in_passwd(uint32_t uid) {
-  const std::string text = kernel::read_host_file("/etc/passwd", Bytes::mib(16)).value_or("");
+  const std::string text = read_input_file("/etc/passwd", Bytes::mib(16), Input::kBytes).value_or("");
   for (const std::string_view line : split(text, '\n')) {
     const std::vector<std::string_view> columns = split(line, ':');
     if (columns.size() > 5 && columns[2] == std::to_string(uid)) return std::string(columns[5]);
