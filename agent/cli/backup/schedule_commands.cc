@@ -8,6 +8,8 @@
 #include "agent/cli/core/terminal.h"
 #include "agent/model/advice/command_line.h"
 #include "agent/schema/backup_repositories.pb.h"
+#include "agent/schema/overview.pb.h"
+#include "agent/volumes/restic/check_error.h"
 #include "init/base/byte_size.h"
 #include "init/base/text.h"
 
@@ -93,7 +95,7 @@ io::Task<Result<schema::BackupSetupReply>> send_setup(Context& context, const Fl
   if (!reply.removal().empty()) context.ui().warn(printable(reply.removal()));
   if (!reply.unchanged()) co_return reply;
 
-  STEPPE_CO_TRY(const bool agreed, co_await confirm(context, "Use this retention? [y/N]"));
+  STEPPE_CO_TRY(const bool agreed, co_await confirm(context, "Use this retention?"));
   if (!agreed) co_return Error(Code::kCancelled, "backups are unchanged");
   request.clear_unless_removing();
   reply.Clear();
@@ -140,7 +142,8 @@ void show_repositories(Context& context, const schema::BackupStatusReply& status
   }
 
   context.ui().line(table(rows));
-  if (std::ranges::any_of(status.repositories(), [](const Repository& row) { return !row.check_error().empty(); })) {
+  if (std::ranges::any_of(status.repositories(),
+                          [](const Repository& row) { return restic::may_be_damage(row.check_error()); })) {
     notes.push_back(std::format(
         "A damaged repository also spoils new backups. Repair it with restic 0.17 or later and `{0} backup password`:\n"
         "  1. `restic check --read-data`, and `restic repair packs ID...` if it names damaged packs\n"
@@ -149,13 +152,49 @@ void show_repositories(Context& context, const schema::BackupStatusReply& status
         "and `{0} backup run`",
         context.program()));
   }
-  if (status.paused()) {
-    notes.push_back(
-        std::format("Backups are paused. Unless another cluster writes to this target, restore the data "
-                    "that is missing and run `{} backup resume`.",
-                    context.program()));
-  }
   if (!notes.empty()) context.ui().line("\n" + join(notes, "\n"));
+}
+
+// Only the leader knows whether the cluster was rebuilt from its target, and its checklist tells.
+io::Task<bool> is_rebuild_advised(Context& context) {
+  schema::ChecklistReply checklist;
+  const Result<> got = co_await context.get_into("/v1/operator/checklist", {}, &checklist);
+  const auto advises_it = [](const schema::ChecklistItem& item) { return item.command().contains("backup rebuild"); };
+  co_return got.ok() && std::ranges::any_of(checklist.items(), advises_it);
+}
+
+std::string foreign_target_warning(Context& context) {
+  CommandLine rebuild("backup rebuild -old-cluster-is-gone");
+  return std::format(
+      "The target may have another cluster's backups. To bring that cluster back, run this on a blank host:\n  {}\n"
+      "After `{} backup resume`, this cluster's state and data become the latest backups there, even if\n"
+      "they are empty, and the earlier ones are pruned in time.",
+      rebuild.option("-secret", "FILE").placeholder("TARGET").text(context.program()), context.program());
+}
+
+io::Task<void> warn_of_foreign_target(Context& context) {
+  if (co_await is_rebuild_advised(context)) context.ui().warn(foreign_target_warning(context));
+}
+
+io::Task<void> explain_backup_pause(Context& context) {
+  if (co_await is_rebuild_advised(context)) {
+    context.ui().line("\nBackups are paused.\n" + foreign_target_warning(context));
+    co_return;
+  }
+  context.ui().line(
+      std::format("\nBackups are paused. Unless another cluster writes to this target, restore the data "
+                  "that is missing and run `{} backup resume`.",
+                  context.program()));
+}
+
+io::Task<Result<>> confirm_backup_resume(Context& context) {
+  if (!co_await is_rebuild_advised(context)) co_return Result<>();
+  context.ui().warn(foreign_target_warning(context));
+  if (!is_terminal(STDIN_FILENO)) co_return Result<>();
+
+  STEPPE_CO_TRY(const bool agreed, co_await confirm(context, "Write to this target?"));
+  if (!agreed) co_return Error(Code::kCancelled, "backups stay paused");
+  co_return Result<>();
 }
 
 // Waits for what has been requested, and for each first backup.
@@ -168,6 +207,7 @@ io::Task<int> follow_backups(Context& context, BackupScope scope) {
   const auto status = co_await await_backups(context, scope, all_ended);
   if (!status.ok()) co_return fail(context, "following the backups", status.error());
   show_repositories(context, *status);
+  if (status->paused()) co_await explain_backup_pause(context);
 
   const bool of_all = scope.path == kBackupRoute;
   const auto is_missed = [&](const Repository& row) {
@@ -179,6 +219,11 @@ io::Task<int> follow_backups(Context& context, BackupScope scope) {
 
 io::Task<int> set_backups_paused(Context& context, const Flags& flags, schema::BackupChangeRequest request) {
   if (!flags.words().empty()) co_return misused(context, kNoArguments);
+  if (!request.paused()) {
+    const Result<> agreed = co_await confirm_backup_resume(context);
+    if (!agreed.ok()) co_return fail(context, "resuming backups", agreed.error());
+  }
+
   const Result<> set = co_await context.put_into(std::string(kBackupRoute) + "/pause", {}, request, nullptr);
   if (!set.ok()) co_return fail(context, "changing backups", set.error());
 
@@ -214,7 +259,10 @@ io::Task<int> backup_setup(Context& context, const Flags& flags) {
       printable(settings.target()), format_duration(Duration(settings.interval())), reply->secret(),
       retention_text(settings), trials_text(settings)));
   for (const std::string& warning : reply->warnings()) context.ui().warn(printable("Warning: " + warning));
-  if (flags.on("detach")) co_return 0;
+  if (flags.on("detach")) {
+    co_await warn_of_foreign_target(context);
+    co_return 0;
+  }
 
   if (!flags.words().empty() && !flags.on("no-sample")) co_await try_backup_samples(context);
   co_return co_await follow_backups(context, BackupScope());
@@ -269,6 +317,7 @@ io::Task<int> backup_show_status(Context& context, const Flags& flags) {
   if (!status.repositories().empty()) show_repositories(context, status);
   else if (!flags.words().empty()) context.ui().line("The job has no backups");
   else context.ui().line(std::format("No backups are set up: see `{} backup setup -h`", context.program()));
+  if (status.paused()) co_await explain_backup_pause(context);
   co_return 0;
 }
 
@@ -291,7 +340,12 @@ io::Task<int> backup_list(Context& context, const Flags& flags) {
                       backup.bytes() != 0 ? size_text(backup.bytes()) : "-", data_name_of(row), content});
     }
   }
-  context.ui().line(rows.size() > 1 ? table(rows) : "No backups found");
+
+  if (rows.size() > 1) context.ui().line(table(rows));
+  else if (status.paused() && status.repositories().empty())
+    context.ui().line("No backups found: this cluster knows no data of that job, so the target was not read");
+  else context.ui().line("No backups found");
+  if (status.paused()) co_await warn_of_foreign_target(context);
   co_return 0;
 }
 

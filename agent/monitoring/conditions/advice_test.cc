@@ -35,6 +35,7 @@ std::vector<Advice> data_steps(const std::string& name) {
           steps::set_up_backups(),
           steps::run_backups(),
           steps::resume_backups(),
+          steps::rebuild_from_backups(),
           steps::verify_backups(),
           steps::list_content("default"),
           steps::ingress_status(),

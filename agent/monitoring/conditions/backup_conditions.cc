@@ -9,6 +9,7 @@
 #include "agent/server/snapshots/backup_state.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
+#include "agent/volumes/restic/check_error.h"
 #include "agent/volumes/restic/repository.h"
 #include "agent/volumes/restic/version.h"
 #include "init/base/text.h"
@@ -44,7 +45,7 @@ void examine_repository(const schema::BackupRepository& row, const std::string& 
   if (cause.empty()) return;
 
   Advice advice = "correct that, and try again with " + steps::run_backups();
-  if (!row.check_error().empty())
+  if (restic::may_be_damage(row.check_error()))
     advice += ". A damaged repository also spoils new backups: " + steps::show_backups() + " says how to repair it";
   out.add(kBackupFailing, row.instance(), {cause, advice});
 }
@@ -110,6 +111,12 @@ void examine_cluster_backups(const state::Snapshot& snapshot, size_t servers, Fi
             {"the cluster has one server and no backup: its jobs, secrets and pushed images would be lost with that "
              "server, and no standby copy could take over",
              "set up backups to another host or to S3 with " + steps::set_up_backups()});
+  } else if (server::target_may_be_foreign(snapshot)) {
+    out.add(kBackupsPaused, "",
+            {"no backups are made: the target may have another cluster's",
+             "to bring a lost cluster back, run " + steps::rebuild_from_backups() +
+                 " on a blank host. To make this cluster's backups the latest there instead, run " +
+                 steps::resume_backups()});
   } else if (server::backups_are_paused(snapshot)) {
     out.add(kBackupsPaused, "",
             {"no backups are made: they were paused, or the cluster was restored",

@@ -142,6 +142,10 @@ Advice verify_backups() { return CommandLine("backup verify"); }
 
 Advice resume_backups() { return CommandLine("backup resume"); }
 
+Advice rebuild_from_backups() {
+  return CommandLine("backup rebuild -old-cluster-is-gone").option("-secret", "FILE").placeholder("TARGET");
+}
+
 Advice rollout_status() { return CommandLine("rollout status"); }
 
 Advice channel_status() { return CommandLine("channel status"); }

@@ -110,6 +110,7 @@ Advice purge_node(std::string_view node_id);
 Advice run_backups();
 Advice verify_backups();
 Advice resume_backups();
+Advice rebuild_from_backups();
 
 // These have a button that first asks `question`, unless that is empty.
 Advice restore_backup(Named job, std::string_view instance, const std::string& question);

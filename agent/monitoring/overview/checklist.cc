@@ -8,6 +8,7 @@
 #include "agent/server/backups/backup_rules.h"
 #include "agent/state/addresses/address_rows.h"
 #include "agent/state/tables/tables.h"
+#include "agent/volumes/homes.h"
 
 namespace steppe::overview {
 namespace {
@@ -41,14 +42,30 @@ Verdict judge_servers(const ClusterFacts& facts) {
   return {detail + " Start another server, and give its address.", CommandLine("server join").placeholder("ADDRESS")};
 }
 
+Verdict judge_paused_backups(const state::Snapshot& snapshot) {
+  if (server::target_may_be_foreign(snapshot)) {
+    return {"They are paused, and the target may have another cluster's. To bring that one back, use a blank host.",
+            CommandLine("backup rebuild -old-cluster-is-gone").option("-secret", "FILE").placeholder("TARGET")};
+  }
+
+  const auto awaits_data = [&](const schema::Home& home) {
+    return !home.copies().empty() && volumes::wants_backups(snapshot, home) &&
+           (home.copies(0).status() == volumes::kUnconfirmed || volumes::lacks_its_data(snapshot, home));
+  };
+  if (snapshot.restored_index() != 0 && std::ranges::any_of(tables::kHomes.list(snapshot), awaits_data)) {
+    return {"They are paused, and some data is missing. Unless its node returns, restore it before you resume them.",
+            CommandLine("backup restore -all")};
+  }
+  return {"They are paused. Resume them, unless another cluster writes to the target.", CommandLine("backup resume")};
+}
+
 Verdict judge_backups(const ClusterFacts& facts) {
   const auto settings = tables::kBackupSettings.find(facts.snapshot, server::kBackupSettingsRow);
   if (!settings) {
     return {"None are set up. TARGET is s3://BUCKET/PREFIX, or a directory that all servers share.",
             CommandLine("backup setup").placeholder("TARGET")};
   }
-  if (server::backups_are_paused(facts.snapshot))
-    return {"They are paused. Resume them, unless another cluster writes to the target.", CommandLine("backup resume")};
+  if (server::backups_are_paused(facts.snapshot)) return judge_paused_backups(facts.snapshot);
 
   bool is_absent = false, is_failing = false;
   for (const auto& [path, wanted] : server::wanted_repositories(facts.snapshot)) {

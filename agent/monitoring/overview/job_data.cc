@@ -5,6 +5,7 @@
 #include <map>
 #include <set>
 
+#include "agent/model/advice/command_line.h"
 #include "agent/model/alloc_status.h"
 #include "agent/model/update_kind.h"
 #include "agent/server/backups/backup_rules.h"
@@ -12,6 +13,7 @@
 #include "agent/state/tables/item_index.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
+#include "agent/volumes/rows.h"
 #include "agent/volumes/sets/data_loss.h"
 #include "init/base/text.h"
 
@@ -104,29 +106,83 @@ std::string fault_of(const schema::BackupRepository& row) {
   return row.latest().partial() ? "it is partial" : "";
 }
 
+schema::BackupRepository row_of(const state::Snapshot& snapshot, const volumes::DataSet& set,
+                                const schema::Home& home) {
+  if (auto latest = volumes::latest_repository(snapshot, home)) return *std::move(latest);
+
+  std::string path = volumes::repository_of(home).path();
+  for (const volumes::BackupUnit& unit : volumes::units_to_back_up(snapshot, set)) {
+    if (std::ranges::contains(unit.homes, home.name(), &schema::Home::name))
+      path = volumes::repository_of(unit.homes.front()).path();
+  }
+
+  schema::BackupRepository row = tables::kBackupRepositories.find_or_new(snapshot, path).row;
+  // That backup, and so the earlier ones, lack this instance.
+  if (row.has_latest() && row.restore().backup().time() <= row.latest().time()) row.clear_restore();
+  row.clear_latest();
+  return row;
+}
+
+// A saved state lacks the backups that were made with it or later. A restore of one shows that it exists and is usable.
+bool adopt_restored_backup(schema::BackupRepository& row) {
+  const schema::BackupRestore& restore = row.restore();
+  const int64_t time = restore.backup().time();
+  const bool is_own = restore.sources().empty() || restore.sources(0).path() == row.path();
+  if (restore.status() != server::kRestoreComplete || !is_own || time <= row.latest().time()) return false;
+
+  *row.mutable_latest() = restore.backup();
+  if (!restore.left_out().empty()) row.mutable_latest()->set_partial(true);
+  if (row.attempted_at() < time) row.clear_error();
+  if (row.checked_at() < time) row.clear_check_error();
+  if (row.trial().attempted_at() < time) row.clear_trial();
+  return true;
+}
+
 // Of several repositories, the one that is furthest behind counts.
-void describe_backup(const state::Snapshot& snapshot, const Contents& contents, WallTime now,
+struct KnownBackups {
+  int64_t made = INT64_MAX, restored = INT64_MAX;
+  std::set<std::string> faults;
+  bool is_by_restore = false, is_usable = true;
+  bool is_outdated = false;  // A row is as in a restored state, so the target may have newer backups.
+};
+
+KnownBackups known_backups(const state::Snapshot& snapshot, const volumes::DataSet& set, const Contents& contents) {
+  KnownBackups known;
+  for (const schema::Home& home : contents.backed_up) {
+    schema::BackupRepository row = row_of(snapshot, set, home);
+    if (adopt_restored_backup(row)) known.is_by_restore = true;
+    known.made = std::min(known.made, row.latest().time());
+    known.restored = std::min(known.restored, row.restored_at());
+    if (!row.has_latest() || row.latest().partial() || !row.check_error().empty() || !row.trial().error().empty())
+      known.is_usable = false;
+
+    const uint64_t index = tables::kBackupRepositories.row_index(snapshot, row.path());
+    const bool is_held = home.copies(0).status() == volumes::kUnconfirmed && server::backups_are_paused(snapshot);
+    if (index != 0 && (index <= snapshot.restored_index() || is_held)) known.is_outdated = true;
+    else known.faults.insert(fault_of(row));
+  }
+  return known;
+}
+
+std::string latest_text(const KnownBackups& known, WallTime now) {
+  if (!known.is_outdated) return known.made == 0 ? "none" : "made " + ago(known.made, now);
+  return known.made == 0 ? "not known since the cluster's restore" : "made " + ago(known.made, now) + " or later";
+}
+
+void describe_backup(const state::Snapshot& snapshot, const Contents& contents, const KnownBackups& known, WallTime now,
                      schema::OverviewData& out) {
   if (contents.backed_up.empty()) {
     out.set_backup(contents.has_changes ? "off for this data" : "not needed");
     return;
   }
 
-  int64_t made = INT64_MAX, restored = INT64_MAX;
-  std::set<std::string> notes;
-  for (const schema::Home& home : contents.backed_up) {
-    const schema::BackupRepository row =
-        volumes::latest_repository(snapshot, home)
-            .value_or(tables::kBackupRepositories.find_or_new(snapshot, volumes::repository_of(home).path()).row);
-    made = std::min(made, row.latest().time());
-    restored = std::min(restored, row.restored_at());
-    notes.insert(fault_of(row));
-  }
+  const int64_t made = known.made, restored = known.restored;
+  std::set<std::string> notes = known.faults;
   if (!snapshot.item(tables::kBackupSettings, server::kBackupSettingsRow)) notes.insert("backups are not set up");
   else if (server::backups_are_paused(snapshot)) notes.insert("backups are paused");
   notes.erase("");
 
-  std::vector<std::string> parts{made == 0 ? "none" : "made " + ago(made, now)};
+  std::vector<std::string> parts{latest_text(known, now)};
   if (made != 0) parts.push_back(restored == 0 ? "never restored" : "last restored " + ago(restored, now));
   parts.insert(parts.end(), notes.begin(), notes.end());
   out.set_backup(join(parts, "; "));
@@ -188,7 +244,7 @@ void add_untracked(const state::Snapshot& snapshot, const schema::Job& job,
 
 }  // namespace
 
-void describe_job_data(const state::Snapshot& snapshot, const schema::Job& job, WallTime now,
+void describe_job_data(const state::Snapshot& snapshot, const Unheard& unheard, const schema::Job& job, WallTime now,
                        schema::JobOverviewReply& out) {
   const std::vector<schema::Home> homes = volumes::homes_of_job(snapshot, job.namespace_(), job.id());
   std::vector<schema::OverviewData> all;
@@ -200,8 +256,19 @@ void describe_job_data(const state::Snapshot& snapshot, const schema::Job& job, 
     one.set_name(set.name);
     one.set_node_id(set.node_id());
     one.set_place(place_of(set, contents));
-    describe_risk(set, contents, volumes::data_loss(snapshot, set, now), one);
-    describe_backup(snapshot, contents, now, one);
+    if (unheard.has(snapshot, volumes::find_node(snapshot, set.node_id())))
+      one.mutable_place()->append("; that node is out of contact");
+
+    const KnownBackups known = known_backups(snapshot, set, contents);
+    describe_backup(snapshot, contents, known, now, one);
+
+    volumes::DataLoss loss = volumes::data_loss(snapshot, set, now);
+    if (unheard.has(snapshot, volumes::find_node(snapshot, set.standby.node_id()))) loss.by_failover.reset();
+    if (known.is_by_restore && known.is_usable) loss.by_restore = std::max(Duration(), now - WallTime{known.made});
+
+    if (known.is_outdated && !loss.least())
+      one.set_at_risk("unknown: see " + CommandLine("backup list").in(job.namespace_()).operand(job.id()).quoted());
+    else describe_risk(set, contents, loss, one);
   }
 
   std::set<std::string> groups_with_home;

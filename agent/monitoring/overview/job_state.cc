@@ -53,8 +53,8 @@ int64_t Tally::* stage_of(const state::Snapshot& snapshot, const schema::TaskGro
   return deployment && deployment->active() && !view.healthy().has_value() ? &Tally::starting : &Tally::unhealthy;
 }
 
-Tally tally_of(const state::Snapshot& snapshot, const schema::Job& job, const schema::TaskGroup& group,
-               const std::vector<state::AllocView>& allocs) {
+Tally tally_of(const state::Snapshot& snapshot, const Unheard& unheard, const schema::Job& job,
+               const schema::TaskGroup& group, const std::vector<state::AllocView>& allocs) {
   Tally tally;
   std::set<NodeId> nodes;
   for (const state::AllocView& alloc : allocs) {
@@ -68,7 +68,8 @@ Tally tally_of(const state::Snapshot& snapshot, const schema::Job& job, const sc
     if (status == ClientStatus::kUnknown) ++tally.silent;
     if (status != ClientStatus::kPending && status != ClientStatus::kRunning) continue;
 
-    const auto stage = stage_of(snapshot, group, alloc);
+    auto stage = stage_of(snapshot, group, alloc);
+    if (stage != &Tally::completed && unheard.has(snapshot, snapshot.node(alloc.node_id()))) stage = &Tally::silent;
     ++(tally.*stage);
     if (stage == &Tally::running && !is_current) ++tally.outdated;
   }
@@ -114,7 +115,8 @@ std::string detail_of(const Tally& all, const std::vector<std::string>& complete
   return join(parts, "; ");
 }
 
-void describe_instances(const state::Snapshot& snapshot, const schema::Job& job, schema::JobOverviewReply& out) {
+void describe_instances(const state::Snapshot& snapshot, const Unheard& unheard, const schema::Job& job,
+                        schema::JobOverviewReply& out) {
   std::map<std::string_view, std::vector<state::AllocView>> by_group;
   for (const state::AllocView& alloc : snapshot.allocs_by_job(job.namespace_(), job.id(), state::Incarnation::kCurrent))
     by_group[alloc.task_group()].push_back(alloc);
@@ -122,7 +124,7 @@ void describe_instances(const state::Snapshot& snapshot, const schema::Job& job,
   Tally all;
   std::vector<std::string> completed_groups;
   for (const schema::TaskGroup& group : job.task_groups()) {
-    const Tally one = tally_of(snapshot, job, group, by_group[group.name()]);
+    const Tally one = tally_of(snapshot, unheard, job, group, by_group[group.name()]);
     for (const auto count : {&Tally::wanted, &Tally::running, &Tally::completed, &Tally::starting, &Tally::unhealthy,
                              &Tally::paused, &Tally::silent, &Tally::failed, &Tally::outdated, &Tally::lacking})
       all.*count += one.*count;
@@ -142,7 +144,7 @@ void describe_instances(const state::Snapshot& snapshot, const schema::Job& job,
   if (out.state() != "stopped" && out.state() != "completed") out.set_detail(detail_of(all, completed_groups));
 }
 
-std::string last_run_of(const state::Snapshot& snapshot, const schema::Job& job) {
+std::string last_run_of(const state::Snapshot& snapshot, const Unheard& unheard, const schema::Job& job) {
   const std::vector<state::JobView> runs = snapshot.jobs_by_parent(job.namespace_(), job.id());
   if (runs.empty()) return "no recent run";
 
@@ -150,18 +152,19 @@ std::string last_run_of(const state::Snapshot& snapshot, const schema::Job& job)
   if (last.periodic()) return {};
 
   schema::JobOverviewReply run;
-  describe_instances(snapshot, last.decode(), run);
+  describe_instances(snapshot, unheard, last.decode(), run);
   return "last run: " + (run.state() == "up" ? "running" : run.state());
 }
 
 }  // namespace
 
-void describe_state(const state::Snapshot& snapshot, const schema::Job& job, schema::JobOverviewReply& out) {
+void describe_state(const state::Snapshot& snapshot, const Unheard& unheard, const schema::Job& job,
+                    schema::JobOverviewReply& out) {
   if (job.has_periodic() || (job.has_parameterized_job() && !job.dispatched())) {
     out.set_state(job.stop() ? "stopped" : "on standby");
-    out.set_detail(last_run_of(snapshot, job));
+    out.set_detail(last_run_of(snapshot, unheard, job));
   } else {
-    describe_instances(snapshot, job, out);
+    describe_instances(snapshot, unheard, job, out);
   }
 }
 

@@ -31,13 +31,15 @@ OverviewEndpoint::Done OverviewEndpoint::of_job(const schema::JobSpecificRequest
   const schema::JobSubmitters submitters = submitters_.of(snapshot, view);
   const schema::IngressStatusReply routes = ingress::status_for(core_, call, view.id());
   const WallTime now = core_.loop.wall();
+  const bool will_judge = core_.leader && core_.settings.suspects.after != Duration::zero();
+  const Unheard unheard{core_.suspects.nodes(), will_judge && !core_.suspects.judged()};
 
   auto describe = [&] {
     const schema::Job job = view.decode();
     schema::JobOverviewReply out;
-    describe_state(snapshot, job, out);
+    describe_state(snapshot, unheard, job, out);
     describe_addresses(snapshot, job, routes, out);
-    describe_job_data(snapshot, job, now, out);
+    describe_job_data(snapshot, unheard, job, now, out);
     describe_secrets(snapshot, job, call.identity(), out);
 
     for (const state::JobVersionView& kept : snapshot.job_versions(view.ns(), view.id())) {

@@ -3,6 +3,7 @@
 #include "agent/monitoring/overview/checklist.h"
 #include "agent/monitoring/overview/overview_endpoint.h"
 #include "agent/schema/api.pb.h"
+#include "agent/schema/cluster.pb.h"
 #include "agent/schema/conditions.pb.h"
 #include "agent/schema/services.pb.h"
 #include "agent/server/backups/backup_rules.h"
@@ -60,6 +61,12 @@ class Overview : public testing::Test {
   schema::ChecklistItem item(int position) { return cluster.call<Method::kChecklistGet>({}).items(position); }
   schema::JobSubmitters stored() {
     return tables::kJobSubmitters.find_or_new(cluster.snapshot(), state::job_key("default", "shop")).row;
+  }
+
+  void mark_restored() {
+    schema::LogOriginRecord origin;
+    origin.set_restored_index(cluster.snapshot().index());
+    write(tables::kLogOrigin.put("log", origin));
   }
 
   void set_up_backups() {
@@ -226,6 +233,45 @@ TEST_F(Overview, OnlyASoundBackupBoundsTheLoss) {
   write(tables::kBackupRepositories.put(row.path(), row));
   EXPECT_TRUE(read().data(0).at_risk().starts_with("everything"));
   EXPECT_EQ(read().data(0).backup(), "made 10 min ago; last restored 3 days ago; its last trial restore has failed");
+}
+
+TEST_F(Overview, ARestoredStateKnowsOnlyWhatIsObserved) {
+  const schema::Home home = submit_with_data();
+  write(tables::kHomes.put(volumes::home_key(home), home));
+  set_up_backups();
+  schema::BackupRepository row = volumes::repository_of(home);
+  row.set_error("no room");
+  row.set_check_error("no room");
+  write(tables::kBackupRepositories.put(row.path(), row));
+
+  mark_restored();
+  EXPECT_EQ(read().data(0).backup(), "not known since the cluster's restore");
+  EXPECT_EQ(read().data(0).at_risk(), "unknown: see `steppe backup list shop`");
+
+  row.mutable_restore()->set_status(server::kRestoreComplete);
+  row.mutable_restore()->mutable_backup()->set_time((cluster.loop.wall() + -10min).unix_ns);
+  row.set_restored_at((cluster.loop.wall() + -5min).unix_ns);
+  write(tables::kBackupRepositories.put(row.path(), row));
+  EXPECT_EQ(read().data(0).backup(), "made 10 min ago; last restored 5 min ago");
+  EXPECT_EQ(read().data(0).at_risk(), "up to 10m1s of writes, with the backup");
+
+  row.set_attempted_at(cluster.loop.wall().unix_ns);
+  write(tables::kBackupRepositories.put(row.path(), row));
+  EXPECT_TRUE(read().data(0).backup().ends_with("the last attempt has failed"));
+}
+
+TEST_F(Overview, ARestoredJobIsUpOnceItsNodeIsHeard) {
+  submit();
+  for (const schema::Allocation& alloc : cluster.allocs("shop")) cluster.report(node, alloc.id(), "running", true);
+  mark_restored();
+  core.suspects.clear();
+  EXPECT_EQ(summary(), "unknown: 0 of 2 running; 2 out of contact");
+
+  for (const bool heard : {false, true}) {
+    const server::Suspects::Ready ready[] = {{NodeId::parse(node).value(), "dc1", heard}};
+    core.suspects.judge(ready, cluster.loop.now());
+    EXPECT_EQ(read().state(), heard ? "up" : "unknown");
+  }
 }
 
 TEST_F(Overview, BackupsAreDoneWhileAllHaveSucceeded) {

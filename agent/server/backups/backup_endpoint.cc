@@ -47,6 +47,10 @@ Outcome<Repositories> some_repositories_of_job(const state::Snapshot& snapshot, 
 
 Outcome<> check_not_paused(const state::Snapshot& snapshot) {
   if (!backups_are_paused(snapshot)) return {};
+  if (target_may_be_foreign(snapshot)) {
+    return endpoint::bad_request(
+        "backups are paused, and the target may have another cluster's: see `steppe backup status`");
+  }
   return endpoint::bad_request("backups are paused: run `steppe backup resume` unless another cluster writes them");
 }
 
@@ -216,8 +220,12 @@ io::Task<Result<bool>> BackupEndpoint::open_target(const BackupTarget& target, s
   if (exists) {
     const auto listed = co_await context_.list(target, restic::kClusterRepository, stop);
     if (listed.ok()) co_return true;
-    co_return listed.error().wrap(
-        "it has backups already, so give their secret with -secret, or choose another target");
+
+    Error cause = listed.error();
+    if (cause.message().contains("wrong password")) cause = Error(cause.code(), "wrong password");
+    co_return cause.wrap(
+        "it has backups already. `steppe backup rebuild` on a blank host brings their cluster back. Otherwise choose "
+        "another target, or give their secret with -secret of `steppe backup setup`");
   }
 
   restic::Run init{.arguments = {"init", "--quiet"}};

@@ -113,6 +113,14 @@ bool backups_are_paused(const state::Snapshot& snapshot) {
   return !snapshot.item(tables::kBackupWriter, kBackupSettingsRow);
 }
 
+bool target_may_be_foreign(const state::Snapshot& snapshot) {
+  const auto item = snapshot.item(tables::kBackupRepositories, restic::kClusterRepository);
+  if (!backups_are_paused(snapshot) || !item || item->create_index() <= snapshot.restored_index()) return false;
+
+  const schema::BackupRepository row = tables::kBackupRepositories.decode_or_blank(*item);
+  return row.attempted_at() == 0 && !row.has_latest();
+}
+
 std::map<std::string, schema::BackupRepository> repositories_for(const state::Snapshot& snapshot,
                                                                  const std::vector<schema::Home>& homes) {
   std::map<std::string, schema::BackupRepository> wanted;

@@ -21,6 +21,8 @@ bool keeps_fewer_backups(const schema::BackupSettings& before, const schema::Bac
 Result<> complete_backup_settings(schema::BackupSettings& settings);
 // Tells whether the cluster may neither write to the target nor prune it.
 bool backups_are_paused(const state::Snapshot& snapshot);
+// Tells whether the cluster is paused, was not restored with this target, and has not written to it since its setup.
+bool target_may_be_foreign(const state::Snapshot& snapshot);
 
 using volumes::backup_policy_of;
 using volumes::latest_repository;

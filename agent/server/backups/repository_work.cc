@@ -12,6 +12,7 @@
 #include "agent/server/backups/retention.h"
 #include "agent/server/keyring/keyring.h"
 #include "agent/volumes/homes.h"
+#include "agent/volumes/restic/check_error.h"
 #include "agent/volumes/restic/repository.h"
 #include "agent/volumes/restic/scratch.h"
 #include "agent/volumes/sets/restore_sources.h"
@@ -226,6 +227,11 @@ RepositoryWork::Done RepositoryWork::save() {
       if (!std::ranges::contains(row.held_instances(), instance)) row.add_held_instances(instance);
     }
 
+    if (saved.ok() && row.check_error().starts_with(restic::kCheckNotBegun)) {
+      row.clear_check_error();
+      row.clear_checked_at();
+    }
+
     // `backup run` follows a repair, so it also repeats a check that has failed.
     if (saved.ok() && repository.requested_at() != 0 && !row.check_error().empty()) row.clear_checked_at();
     // A request that came during the backup gets another.
@@ -237,6 +243,9 @@ RepositoryWork::Done RepositoryWork::save() {
 
 RepositoryWork::Done RepositoryWork::prune_and_check() {
   Result<> done = co_await prepare_to_write();
+  const bool has_begun = done.ok();
+  if (!has_begun) done = done.error().wrap(restic::kCheckNotBegun);
+
   // The check comes first, so that nothing is removed from a damaged repository.
   if (done.ok()) {
     // A new leader takes its first turn from the clock, so that elections do not favour the first parts.
@@ -254,7 +263,9 @@ RepositoryWork::Done RepositoryWork::prune_and_check() {
     // A `backup prune` that came meanwhile gets another pruning.
     if (row.spare_after() == repository.spare_after()) row.set_checked_at(context.core.loop.wall().unix_ns);
     if (done.ok()) *row.mutable_spared_ids() = repository.spared_ids();
-    row.set_check_error(done.ok() ? "" : to_utf8(done.error().message()));
+    // An outage must not hide the damage that an earlier check has found.
+    if (has_begun || !restic::may_be_damage(row.check_error()))
+      row.set_check_error(done.ok() ? "" : to_utf8(done.error().message()));
     return {};
   };
   co_return co_await context.change(repository.path(), record);

@@ -39,6 +39,20 @@ expect_text "and leaves no backup" '^1$' snapshots
 expect "a restore feeds the load command" steppe backup restore -overwrite dumped
 expect_text "which has the whole dump" '^100000$' in_task dumped 'rm /data/broken; wc -l </data/table'
 
+# A setup has a failing repository checked at once.
+await is_idle
+mv target/homes target/away
+touch target/homes
+refused "a repository that is out of reach gets no backup" 'Not a directory' steppe backup run dumped
+must steppe backup setup -detach
+until_text "and no check" 'the last check failed: it could not begin' steppe backup status dumped
+cp out unreached
+no_match "which is not called damage" 'restic repair' unreached
+rm target/homes
+mv target/away target/homes
+must steppe backup run dumped
+no_match "the next backup ends that failure" 'fail' must.out
+
 # restic calls a lock stale at once if its process on this host is gone.
 await is_idle
 mkfifo never
@@ -76,6 +90,13 @@ expect_text "a restore says that it pauses them" 'Backups are paused.*backup res
 expect_text "a restored cluster is paused" 'backups are paused' steppe backup run
 until_text "which is a condition" 'No backups are made' steppe health
 must steppe backup disable
-expect_text "a used target needs its secret" 'give their secret with -secret' steppe backup setup "$restic_target"
+expect_text "a used target needs its secret" 'backup rebuild.*give their secret with -secret[^{]*wrong password' steppe backup setup "$restic_target"
 expect_text "with which it starts paused" 'Backups are paused' steppe backup setup -secret secret "$restic_target"
+for command in "backup setup" "backup setup -detach" "backup status" "backup list lost" "cluster checklist" health; do
+  # shellcheck disable=SC2086 # its words
+  until_text "$command names the rebuild" 'steppe backup rebuild -old-cluster-is-gone' steppe $command
+done
+refused "resume asks on a terminal" 'backups stay paused' script -qec "$bin/steppe backup resume" /dev/null <<<n
+expect_text "and only warns a script" 'become the latest backups' steppe backup resume </dev/null
+expect_text "whose backups are resumed" '^false$' query operator/backup .Paused
 end_test
