@@ -51,6 +51,7 @@ io::Task<Result<>> remove_object(Session& session, Record& record, const Step& s
   // A stopped job stays the folder's until it is collected, since its file may come back.
   STEPPE_CO_TRY(const Objects after, co_await read_again(session, step));
   if (after.empty() || after.front().create_index == 0) record.set(step.key, {});
+  else record.set_pruned(step.key, after.front());
   co_return Result<>();
 }
 

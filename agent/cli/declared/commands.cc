@@ -49,6 +49,13 @@ struct Review {
     }
     if (!reached.ok()) co_return reached.error();
     STEPPE_CO_TRY_VOID(co_await choose_record_space(session, flags, declarations.folder_name));
+    const std::set<std::string> others = co_await Record::other_spaces(session, declarations.folder_name);
+    for (const std::string& space : others) {
+      context.ui().warn(
+          std::format("A folder of this name also has a record in the namespace {0}. What that one made is pruned only "
+                      "with -namespace {0}.",
+                      space));
+    }
 
     STEPPE_CO_TRY(plan, co_await make_plan(session, kinds, declarations, pruning));
     STEPPE_CO_TRY(missing, co_await check_prerequisites(session, plan, declarations));
@@ -63,6 +70,12 @@ struct Review {
     if (!missing.rights.empty()) ui.line(ui.bold("Rights that this token lacks to apply the folder:"));
     for (const std::string& right : missing.rights) ui.line("    " + printable(right));
     ui.line(summary_of(plan));
+  }
+
+  // Prints the command's last lines, and returns `status`.
+  int finish(int status) const {
+    for (const std::string& reminder : session.reminders) session.context.ui().warn(reminder);
+    return status;
   }
 
   Result<> check_applicable(const Flags& flags) const {
@@ -113,14 +126,14 @@ io::Task<int> cluster_plan(Context& context, const Flags& flags) {
 
   Review review{.session = {context}};
   const Result<> prepared = co_await review.prepare(flags, pruning);
-  if (!prepared.ok()) co_return refuse(context, "Error planning the folder:", prepared.error());
+  if (!prepared.ok()) co_return review.finish(refuse(context, "Error planning the folder:", prepared.error()));
   review.show();
 
   if (flags.given("out")) {
     const Result<> written = write_saved_plan(flags.text("out"), SavedPlan::text_of(review.plan, pruning));
     if (!written.ok()) co_return fail(context, "saving the plan", written.error());
   }
-  co_return review.plan.has_changes() ? kExitDrift : 0;
+  co_return review.finish(review.plan.has_changes() ? kExitDrift : 0);
 }
 
 io::Task<Result<>> review_for_apply(Review& review, const Flags& flags) {
@@ -164,11 +177,11 @@ io::Task<int> cluster_apply(Context& context, const Flags& flags) {
 
   Review review{.session = {context}};
   const Result<> reviewed = co_await review_for_apply(review, flags);
-  if (!reviewed.ok()) co_return refuse(context, "Error applying the folder. Nothing was changed:", reviewed.error());
+  if (!reviewed.ok())
+    co_return review.finish(refuse(context, "Error applying the folder. Nothing was changed:", reviewed.error()));
 
   const int status = co_await carry_out(review, flags, *timeout);
-  for (const std::string& reminder : review.session.reminders) context.ui().warn(reminder);
-  co_return status;
+  co_return review.finish(status);
 }
 
 }  // namespace

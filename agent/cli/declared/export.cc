@@ -48,6 +48,16 @@ io::Task<void> name_variables(Context& context, Export& out) {
   out.left_out.push_back(std::format("Variables, since they hold secrets: {}.", join(names, ", ")));
 }
 
+void leave_out_pruned(const Record& record, const Kind& kind, Objects& objects, Export& out) {
+  std::erase_if(objects, [&](const Object& object) {
+    const Key key{std::string(kind.name), object.space, object.name};
+    if (!record.is_pruned(key, object)) return false;
+
+    out.left_out.push_back(std::format("The {}, which was pruned.", describe(key)));
+    return true;
+  });
+}
+
 Result<> create_exported_file(const std::filesystem::path& path, const std::string& content) {
   std::error_code failed;
   std::filesystem::create_directories(path.parent_path(), failed);
@@ -86,6 +96,11 @@ io::Task<Result<>> export_cluster(Context& context, std::span<const Kind> kinds,
   if (!session.is_nomad) {
     STEPPE_CO_TRY(applied, co_await Record::folder_names(session));
   }
+  std::vector<Record> records;
+  for (const std::string& name : applied) {
+    STEPPE_CO_TRY(records.emplace_back(), co_await Record::load(session, name));
+  }
+
   const std::string fresh_name = std::format("cluster-{:012x}", context.rng().next() >> 16);
   Export out{.blocks = {folder_block(applied.size() == 1 ? *applied.begin() : fresh_name)}};
 
@@ -95,6 +110,7 @@ io::Task<Result<>> export_cluster(Context& context, std::span<const Kind> kinds,
     const std::string doing = std::format("read each {}", kind.name);
     STEPPE_CO_TRY(Objects objects, (co_await kind.list(session)).wrap(doing));
     std::ranges::sort(objects, {}, [](const Object& object) { return std::tie(object.space, object.name); });
+    for (const Record& record : records) leave_out_pruned(record, kind, objects, out);
     STEPPE_CO_TRY_VOID((co_await kind.write(session, objects, out)).wrap(doing));
   }
   co_await name_variables(context, out);

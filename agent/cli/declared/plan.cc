@@ -147,7 +147,10 @@ class Planner {
       const Result<> planned = co_await kind.plan(session_, change);
       if (!planned.ok() && pruning_ == Pruning::kOn)
         errors_.push_back(std::format("{}: {}", describe(key), planned.error().message()));
-      if (change.action == Action::kNone && change.kept_because.empty()) co_return;
+      if (change.action == Action::kNone && change.kept_because.empty()) {
+        if (pruning_ == Pruning::kOn) plan_.record.set_pruned(key, *change.live);
+        co_return;
+      }
     }
 
     if (change.kept_because.empty() && pruning_ == Pruning::kOff) change.kept_because = "only -prune removes it";

@@ -99,9 +99,11 @@ io::Task<Result<Prerequisites>> check_prerequisites(Session& session, const Plan
 
   if (!declarations.folder_name.empty()) {
     Call call = plan.record.write_call();
-    STEPPE_CO_TRY_VOID(co_await check.add_call(call, "the folder's record"));
+    const std::string purpose =
+        std::format("the folder's record, which is in the namespace {} unless -namespace names another,", call.space);
+    STEPPE_CO_TRY_VOID(co_await check.add_call(call, purpose));
     call.method = "GET";
-    STEPPE_CO_TRY_VOID(co_await check.add_call(call, "the folder's record"));
+    STEPPE_CO_TRY_VOID(co_await check.add_call(call, purpose));
   }
   co_return check.missing();
 }
@@ -120,6 +122,7 @@ void show_missing_variables(Context& context, const Prerequisites& missing) {
     for (const std::string& name : names) command.operand(name + "=VALUE");
     context.ui().line("    " + command.text(context.program()));
   }
+  context.ui().line("    A management token can store them before their namespace exists. In a script, add -out none.");
 }
 
 io::Task<Result<>> choose_record_space(Session& session, const Flags& flags, std::string folder) {

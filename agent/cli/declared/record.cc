@@ -15,6 +15,8 @@ constexpr const char* kRecordFormat = "1";
 constexpr size_t kFullPageBytes = 16 << 10;  // A variable holds 64 KiB.
 constexpr size_t kMaxValueBytes = 96;  // of one entry
 
+std::string pruned_mark(const Object& object) { return std::format("pruned-{}", object.index); }
+
 // Returns the paths without `prefix`.
 io::Task<Result<std::vector<std::string>>> variables_below(Session& session, std::string prefix) {
   http::Query query = in_space(session.record_space);
@@ -40,6 +42,18 @@ io::Task<Result<std::set<std::string>>> Record::folder_names(Session& session) {
   std::set<std::string> names;
   for (const std::string& path : paths) names.insert(path.substr(0, path.find('/')));
   co_return names;
+}
+
+io::Task<std::set<std::string>> Record::other_spaces(Session& session, std::string folder) {
+  http::Query query = in_space("*");
+  query.add("prefix", std::format("{}{}/", kRecordPrefix, folder));
+  schema::VariableListReply reply;
+  (void)co_await session.context.get_into("/v1/vars", std::move(query), &reply, "Variables");
+
+  std::set<std::string> spaces;
+  for (const schema::Variable& page : reply.variables()) spaces.insert(page.namespace_());
+  spaces.erase(session.record_space);
+  co_return spaces;
 }
 
 io::Task<Result<Record>> Record::load(Session& session, std::string folder) {
@@ -103,6 +117,12 @@ void Record::set(const Key& key, const Entry& entry) {
   if (entry == Entry()) entries_.erase(key);
   else entries_[key] = entry;
 }
+
+void Record::set_pruned(const Key& key, const Object& remains) {
+  set(key, {true, remains.create_index, pruned_mark(remains)});
+}
+
+bool Record::is_pruned(const Key& key, const Object& live) const { return entry(key).submitted == pruned_mark(live); }
 
 std::string Record::route_of(uint64_t page) const {
   return std::format("/v1/var/{}{}/{}", kRecordPrefix, folder_, page);

@@ -18,13 +18,15 @@ class Record {
   struct Entry {
     bool is_made = false;
     uint64_t create_index = 0;  // 0 until the object was seen, and for a kind that has none
-    std::string submitted = {};  // the digest of an object that runs once, when the cluster has had it
+    std::string submitted = {};  // the digest of an object that runs once, or the mark of set_pruned()
 
     bool operator==(const Entry&) const = default;
   };
 
   // The folders that were applied to the cluster.
   static io::Task<Result<std::set<std::string>>> folder_names(Session& session);
+  // The other namespaces that have a record of this name, as far as the token sees.
+  static io::Task<std::set<std::string>> other_spaces(Session& session, std::string folder);
   // The record of the name "" is empty, and is never stored.
   static io::Task<Result<Record>> load(Session& session, std::string folder);
 
@@ -32,6 +34,10 @@ class Record {
   Entry entry(const Key& key) const;
   // An empty entry is erased.
   void set(const Key& key, const Entry& entry);
+
+  // For an object that outlasts its removal, as a stopped job does. The mark ends when somebody writes it.
+  void set_pruned(const Key& key, const Object& remains);
+  bool is_pruned(const Key& key, const Object& live) const;
 
   // The request that save() makes.
   Call write_call() const;

@@ -88,7 +88,7 @@ struct Session {
   std::set<Key> to_create = {};  // declared, and absent when the plan was made
   std::set<Key> to_update = {};  // among the objects that are planned so far
   std::string record_space = "steppe";  // has the folders' records
-  std::vector<std::string> reminders = {};  // the last lines of an apply, also of one that fails
+  std::vector<std::string> reminders = {};  // the last lines of a plan or an apply, also of one that fails
 };
 
 // The value, for Kind::apply and for comparing. kNotFound if the variable or its item is missing.

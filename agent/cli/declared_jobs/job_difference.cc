@@ -50,6 +50,10 @@ Result<std::vector<std::string>> job_difference(const schema::Job& before, const
                                                 const Secrecy& secrecy) {
   schema::JobDiff diff;
   STEPPE_TRY_VOID(model::diff_jobs(&before, &after, model::DiffContext::kChangesOnly, &diff));
+  auto& groups = *diff.mutable_task_groups();
+  const auto is_unchanged = [](const schema::TaskGroupDiff& group) { return group.type() == "None"; };
+  groups.erase(std::remove_if(groups.begin(), groups.end(), is_unchanged), groups.end());
+
   hide_secrets(diff, secrecy);
   for (schema::TaskGroupDiff& group : *diff.mutable_task_groups()) {
     hide_secrets(group, secrecy);

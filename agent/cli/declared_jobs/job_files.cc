@@ -151,6 +151,11 @@ std::shared_ptr<DeclaredJob> job_at(const std::string& path) {
   return declared;
 }
 
+// A Folder lists no other file of a project that has its Compose file.
+bool is_left_of_project(const std::string& path) {
+  return path.starts_with("compose/") && std::ranges::count(path, '/') > 1 && !path.ends_with(".md");
+}
+
 class JobFolder {
  public:
   JobFolder(Context& context, Folder& folder) : context_(context), folder_(folder) {}
@@ -165,6 +170,8 @@ class JobFolder {
     std::vector<std::string> errors;
     for (const std::string& path : folder_.files()) {
       const std::shared_ptr<DeclaredJob> declared = job_at(path);
+      if (declared == nullptr && is_left_of_project(path))
+        errors.push_back(printable(path) + ": its folder is no project: give it a compose.yaml, or delete the folder");
       if (declared == nullptr) continue;
 
       const Result<> loaded = load(*declared);

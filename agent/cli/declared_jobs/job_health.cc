@@ -155,11 +155,15 @@ io::Task<Result<std::string>> job_pending(Session& session, const Object& wanted
   std::string reason = pending.ok() ? *pending : pending.error().message();
 
   const auto conditions = co_await job_conditions(session.context, declared.name, Conditions::kAlsoPending);
-  const auto cause = std::ranges::find_if(conditions, [](const schema::Condition& condition) {
+  const auto cause = std::ranges::find_if(conditions, [&](const schema::Condition& condition) {
+    if (condition.kind() == "download-failing") return !reason.empty();
     return std::ranges::contains(kUnhealthyConditions, condition.kind());
   });
   if (cause != conditions.end())
     reason += std::format("{}{} Next: {}", reason.empty() ? "" : ". ", cause->cause(), cause->next_step());
+  else if (!reason.empty())
+    reason +=
+        ". See " + CommandLine("job status").in(job.namespace_()).operand(job.id()).quoted(session.context.program());
 
   reason = without_secrets(std::move(reason), declared.secrets);
   if (!pending.ok()) co_return Error(pending.error().code(), reason);

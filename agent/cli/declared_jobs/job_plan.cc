@@ -21,6 +21,7 @@
 #include "agent/model/connect.h"
 #include "agent/model/devices/device_asks.h"
 #include "agent/model/group_checks/group_checks.h"
+#include "agent/model/group_data.h"
 #include "agent/model/groups/project_tree.h"
 #include "agent/model/pinned_image.h"
 #include "agent/model/standby/standby_policy.h"
@@ -171,9 +172,10 @@ class JobPlanner {
     }
     change_.kept_secrets = change_.wanted->secrets;
 
-    if (change_.live != nullptr) {
-      STEPPE_CO_TRY(declared_.stored, co_await fetch_job(context_, declared_.name));
-    }
+    // Also one that is not listed, since a list leaves out what the token may not read.
+    STEPPE_CO_TRY(declared_.stored, (co_await fetch_job(context_, declared_.name)).wrap("read it"));
+    if (declared_.stored && change_.live == nullptr)
+      co_return Error(Code::kExists, "it exists, and was not listed: it is new, or the token lacks list-jobs");
     const schema::Job stored = declared_.stored.value_or(schema::Job());
     const bool exists = declared_.stored.has_value();
     if (is_project() && (exists || !awaits_its_needs(session_, job())))
@@ -195,6 +197,17 @@ class JobPlanner {
 
   void add_effects(const std::vector<std::string>& effects) {
     change_.effects.insert(change_.effects.end(), effects.begin(), effects.end());
+  }
+
+  bool awaits_volume(const std::string& name) const {
+    const auto is_new = [&](const auto& volume) {
+      const char* kind = volume.second.type() == "csi" ? "CSI volume" : "volume";
+      const auto found = session_.to_create.lower_bound({kind, job().namespace_(), volume.second.source()});
+      return found != session_.to_create.end() && found->kind == kind && found->space == job().namespace_() &&
+             found->name.starts_with(volume.second.source());
+    };
+    const schema::TaskGroup* group = model::find_group(job(), name);
+    return group != nullptr && std::ranges::any_of(group->volumes(), is_new);
   }
 
   void note_stop() {
@@ -318,8 +331,10 @@ class JobPlanner {
     add_warnings(plan.warnings());
     if (job().stop()) co_return Result<>();
 
-    for (const auto& [group, metric] : sorted(plan.failed_tg_allocs()))
-      change_.notes.push_back(std::format("group \"{}\" finds no node in the cluster as it is now", group));
+    for (const auto& [group, metric] : sorted(plan.failed_tg_allocs())) {
+      if (!awaits_volume(group))
+        change_.notes.push_back(std::format("group \"{}\" finds no node in the cluster as it is now", group));
+    }
 
     // The servers' plan also follows moved tags, which the apply does not.
     for (const schema::TaskGroupDiff& group : plan.diff().task_groups()) {
@@ -354,6 +369,17 @@ io::Task<Result<>> plan_stop(Context& context, Change& change) {
   change.calls.push_back({"DELETE", job_route(name.id), name.space});
   if (stored->has_periodic() || stored->has_parameterized_job()) change.effects = {"starts no more runs"};
   else change.effects = effects_on_tasks(*stored, {});
+
+  std::set<std::string> data;
+  for (const schema::TaskGroup& group : stored->task_groups()) {
+    for (const model::GroupData& one : model::group_data(group)) {
+      if (one.writable && model::is_lasting(*stored, group, one)) data.emplace(trim(one.kind + " " + one.name));
+    }
+  }
+  if (!data.empty()) {
+    change.effects.push_back(std::format("leaves its data behind: {}. A renamed project starts with empty volumes",
+                                         join({data.begin(), data.end()}, ", ")));
+  }
   co_return Result<>();
 }
 

@@ -28,6 +28,8 @@ services:
     command: sleep 900
     stop_signal: SIGKILL
     environment: {WORD: "${WORD}"}
+    volumes: [data:/data]
+volumes: {data: {}}
 YAML
 cat >site/compose/pages/compose.yaml <<'YAML'
 services:
@@ -73,6 +75,15 @@ expect_text "the job keeps its digest" "^$pinned$" digest_of plain default
 expect_text "its new image gets one" '^sha256:' job_field plain '.TaskGroups[0].Tasks[1].ImagePin.Digest'
 expect_text "the project keeps its digest" "^$pinned$" digest_of shop team
 expect_text "with its count" '^2$' job_field shop '.TaskGroups[0].Count' team
+
+cp -r site edited
+mv edited/compose/pages/compose.{yaml,yam}
+head -n 1 site/cluster.hcl >edited/cluster.hcl
+rm -r edited/compose/team
+refused "a misnamed Compose file prunes nothing" 'compose.yam: its folder is no project' steppe cluster apply -prune edited
+rm -r edited/compose
+expect_text "a plan names the data of a pruned project" 'leaves its data behind: named volume shop_data' \
+  steppe cluster plan -prune edited
 
 # ---- Pulling from git ----
 publish() {

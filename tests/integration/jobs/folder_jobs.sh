@@ -108,6 +108,8 @@ namespace "shop" { policy = "read" }')
 exits "a token that may only read can plan" 2 steppe cluster plan -token "$token" team
 refused "but not apply" '"shop" needs .*submit-job' steppe cluster apply -token "$token" team
 lacks "not even the part that it may" allowed steppe job status
+refused "one that may not read a job cannot plan it" '"allowed": read it: .*denied' \
+  steppe cluster plan -token "$(token_for shop 'namespace "shop" { policy = "write" }')" team
 rm -r team/jobs/shop
 job_text mounts '' $'volume "v" {\ntype = "host"\nsource = "v"\n}' >team/jobs/mounts.nomad.hcl
 refused "nor without the right to mount a volume" 'lacks the rights above' steppe cluster apply -token "$token" team
@@ -139,6 +141,8 @@ expect_text "but not somebody else's" false job_field foreign .Stop
 expect_text "or the team's" false job_field allowed .Stop
 expect "the namespace stays" steppe namespace status shop
 expect "nothing is left to do" plan -prune
+said "the plan names the team's record" 'also has a record in the namespace default'
+expect_text "an export leaves a pruned job out" '"fleet", which was pruned' steppe cluster export third
 
 # ---- Health ----
 run='exit 3' job_text bad '' $'restart {\nattempts = 0\nmode = "fail"\n}' |
