@@ -2,12 +2,14 @@
 // name, because a new cluster has other ids. That is where the volume is created: one that has moved is no drift.
 #include <algorithm>
 #include <format>
+#include <tuple>
 
 #include "agent/cli/core/node_lookup.h"
 #include "agent/cli/declared_base/difference.h"
 #include "agent/cli/declared_blocks/block_writer.h"
 #include "agent/cli/declared_kinds/api_kind.h"
 #include "agent/cli/declared_kinds/volume_files.h"
+#include "agent/model/advice/command_line.h"
 
 namespace steppe::cli::declared::kinds {
 namespace {
@@ -63,6 +65,18 @@ Objects objects_of_volumes(VolumesByName volumes) {
   return objects;
 }
 
+// A failover or a restore makes a volume with the creation time of the one that it replaces, and that one keeps its row.
+void drop_replaced_volumes(Rows& namesakes) {
+  const auto rank = [](const Json& volume) {
+    return std::tuple(at(volume, "State").text() != "unavailable", !items_at(volume, "Allocations").empty(),
+                      at(volume, "CreateIndex").integer());
+  };
+  std::ranges::sort(namesakes, std::greater(), rank);
+
+  std::set<int64_t> seen;
+  std::erase_if(namesakes, [&](const Json& volume) { return !seen.insert(at(volume, "CreateTime").integer()).second; });
+}
+
 // An empty name stands for all.
 io::Task<Result<Objects>> fetch_host_volumes(Session& session, std::string space, std::string name) {
   STEPPE_CO_TRY(const Json stubs,
@@ -86,6 +100,8 @@ io::Task<Result<Objects>> fetch_host_volumes(Session& session, std::string space
     if (node_names.contains(node_of(stub))) slot(volume, "NodeID") = node_names[node_of(stub)];
     found[{at(stub, "Namespace").text(), at(stub, "Name").text()}].push_back(with_host_defaults(std::move(volume)));
   }
+
+  for (auto& entry : found) drop_replaced_volumes(entry.second);
   co_return objects_of_volumes(std::move(found));
 }
 
@@ -133,6 +149,9 @@ struct VolumePair {
   std::vector<std::string> details() const {
     if (is_absent(live)) return field_difference({}, shown_fields(host_volume_keys(), wanted));
 
+    // On another node, a registered volume has become a created one.
+    if (is_registered(wanted) && !is_in_place()) return {};
+
     Json placed = wanted;
     slot(placed, "NodeID").set_text(node_of(live));
     return field_difference(shown_fields(host_volume_keys(), live), shown_fields(host_volume_keys(), placed));
@@ -150,7 +169,7 @@ std::vector<VolumePair> pair_volumes(const Object* wanted, const Object* live) {
       if (!is_absent(pair.live)) continue;
 
       const auto match = std::ranges::find_if(spare, [&](const Json& volume) {
-        return (may_have_moved && !is_registered(pair.wanted)) || VolumePair{pair.wanted, volume}.is_in_place();
+        return (may_have_moved && !is_registered(volume)) || VolumePair{pair.wanted, volume}.is_in_place();
       });
       if (match == spare.end()) continue;
       pair.live = *match;
@@ -212,6 +231,9 @@ io::Task<Result<std::string>> pending_host_volume(Session& session, const Object
     if (is_absent(pair.live)) co_return "it does not exist";
 
     const std::string& state = at(pair.live, "State").text();
+    if (state == "unavailable")
+      co_return std::format("it is unavailable on {}: see {}", node_of(pair.live),
+                            CommandLine("health").in(wanted.space).quoted());
     if (state != "ready") co_return std::format("it is {} on {}", state, node_of(pair.live));
   }
   co_return "";

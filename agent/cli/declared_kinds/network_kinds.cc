@@ -116,6 +116,17 @@ Result<> validate_ingress(Json& value) {
   return {};
 }
 
+// Only a preference, so the folder of a cluster that has lost this node still applies.
+Step note_unknown_node(Session& session, Change& change) {
+  const std::string& name = at(declaration(change.wanted), "node").text();
+  if (name.empty()) co_return Result<>();
+
+  STEPPE_CO_TRY(const Json nodes, co_await fetch_json(session, "/v1/nodes"));
+  if (std::ranges::none_of(items_at(nodes, ""), [&](const Json& node) { return at(node, "Name").text() == name; }))
+    change.notes.push_back(std::format("no node has the name \"{}\", so it may start on any", name));
+  co_return Result<>();
+}
+
 Step check_ingress(Session& session, Change& change) {
   if (change.action == Action::kUpdate) change.effects.emplace_back("restarts the task caddy");
   if (change.action == Action::kRemove) change.effects.emplace_back("stops serving HTTPS; the certificates stay");
@@ -126,6 +137,7 @@ Step check_ingress(Session& session, Change& change) {
   }
   if (change.wanted == nullptr || change.action == Action::kNone) co_return Result<>();
 
+  (void)co_await note_unknown_node(session, change);  // The token need not read nodes.
   if (!is_absent(at(declaration(change.wanted), "floating_address")))
     change.calls.push_back(call_of("PUT", "/v1/addresses"));
   STEPPE_CO_TRY(const DeployedIngress deployed, co_await find_ingress(session.context));

@@ -61,7 +61,7 @@ std::string rebuild_advice(const Json& backup) {
   }
 
   return std::format(
-      "If the target has another cluster's backups, its jobs would start here without their data.\n"
+      "If the backup target has another cluster's backups, its jobs would start here without their data.\n"
       "To bring that cluster back, run this on a blank host:\n  {}\nFor a second cluster, name another target in "
       "cluster.hcl.",
       rebuild.operand(at(backup, "Settings.Target").text()).text());
@@ -83,9 +83,14 @@ Step check_backup(Session& session, Change& change) {
   if (is_same_target(wanted, live) && has_only_read_target(live) &&
       std::ranges::any_of(session.to_create, may_hold_data)) {
     co_return Error(Code::kInvalid,
-                    "this cluster has not written to the target, and `steppe backup resume` would take it over.\n" +
+                    "the target has backups that this cluster has not made. "
+                    "If it was rebuilt from them, finish that first: see `steppe backup status`.\n" +
                         rebuild_advice(wanted));
   }
+
+  // Only a setup can look into the target. An owner who has lost a cluster needs this before any other refusal.
+  if (change.live == nullptr && std::ranges::any_of(session.to_create, may_hold_data))
+    session.reminders.push_back(rebuild_advice(wanted));
 
   if (at(live, "Paused").boolean()) change.notes.emplace_back("backups are paused: see `steppe backup status`");
   if (!is_same_target(wanted, live))
@@ -102,6 +107,8 @@ Step check_backup(Session& session, Change& change) {
 // The request has no secret, so the servers refuse a target whose backups another cluster has made. The reply has the
 // secret, which must not get into the log of a pipeline.
 Step send_backup(Session& session, const Change& change, Json body) {
+  std::erase(session.reminders, rebuild_advice(body));
+
   // The servers keep what a request leaves out.
   for (const char* member : {"Settings.Endpoint", "Settings.Region", "Settings.CACertificate"})
     slot(body, member).mutable_text();
@@ -111,7 +118,8 @@ Step send_backup(Session& session, const Change& change, Json body) {
     if (reply.error().code() != Code::kInvalid || is_same_target(body, declaration(change.live)))
       co_return reply.error();
 
-    co_return Error(Code::kInvalid, std::format("{}\n{}", reply.error().message(), rebuild_advice(body)));
+    co_return Error(Code::kInvalid, std::format("the servers refuse it.\n{}\nTheir answer: {}", rebuild_advice(body),
+                                                reply.error().message()));
   }
 
   Ui& ui = session.context.ui();

@@ -45,16 +45,18 @@ rm -r s1
 unset NOMAD_ADDR NOMAD_TOKEN NOMAD_CACERT
 form_cluster s1
 refused "a blank cluster needs the variables" 'namespace.steppe backup access_key_id=' cluster apply first
+expect "that first refusal names the rebuild" grep -q 'steppe backup rebuild' printed
 must steppe namespace apply steppe
 must steppe container image push -namespace steppe caddy:1
 put_secrets
 
-refused "another cluster's backups stop apply" 'steppe backup rebuild .* s3://backups/first' cluster apply first
+refused "another cluster's backups stop apply" 'backup: the servers refuse it' cluster apply first
+expect_text "which names the rebuild" 'steppe backup rebuild .* s3://backups/first' sed -n '/the servers refuse it/,$p' printed
 expect_text "before any job" '^0$' query 'jobs?namespace=*' length
 expect_text "or volume" '^0$' query 'volumes?type=host&namespace=*' length
 AWS_ACCESS_KEY_ID=a AWS_SECRET_ACCESS_KEY=b \
   must steppe backup setup -detach -secret secret -s3-endpoint "http://$gateway:8333" s3://backups/first
-refused "also if this cluster has their secret" 'steppe backup rebuild' cluster apply first
+refused "also if this cluster has their secret" 'backups that this cluster has not made' cluster apply first
 must steppe backup disable
 
 edit s,backups/first,backups/second,
@@ -98,6 +100,9 @@ refuses "wrong rules" 'policies/a.hcl' policies/a.hcl 'nodes { policy = "read" }
 refuses "a node that is not there" 'Join that node' volumes/a.hcl $'type = "host"\nname = "a"\nnode_id = "nowhere"'
 refuses "a variable whose value would be shown" 'the API would show' profiles/a.hcl \
   $'profile "a" {}\nkernel { sysctl = { "kernel.domainname" = variable("backup", "access_key_id") } }'
+mkdir elsewhere
+echo 'ingress { node = "nope" }' >elsewhere/cluster.hcl
+expect_text "an ingress's unknown node is noted" 'no node has the name "nope"' cluster plan elsewhere
 
 # Pruning.
 mkdir rest
