@@ -9,6 +9,7 @@
 #include "agent/cli/core/input_file.h"
 #include "agent/cli/core/sudo_user.h"
 #include "agent/schema/codec.h"
+#include "init/base/saved_text.h"
 #include "init/base/text.h"
 #include "init/io/path_file.h"
 #include "init/sys/kernel/beneath.h"
