@@ -772,6 +772,8 @@ std::map<int, std::string> standby_of(int parent) {
   std::map<int, std::string> out;
   for (int i = 0; i < 100'000 && out.empty(); ++i) {
     out = executors_of(parent);
+    // The executor of a task that has ended may not have exited yet.
+    std::erase_if(out, [](const auto& process) { return process.second != "steppe-executor: standby"; });
     if (out.empty()) ::sched_yield();
   }
   return out;
