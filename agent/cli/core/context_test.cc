@@ -16,6 +16,7 @@ TEST(Refusal, HasAPlainForm) {
   EXPECT_EQ(with_plain_refusals("a: " + of("b (c)") + "; " + of("d") + " (e)"),
             "a: b (c) (HTTP 400); d (HTTP 400) (e)");
   EXPECT_EQ(with_plain_refusals(of("no \"(\"")), "no \"(\" (HTTP 400)");
+  EXPECT_EQ(with_plain_refusals(of("missing ): (")), "missing ): ( (HTTP 400)");
   EXPECT_EQ(with_plain_refusals(of("")), "the agent gave no reason (HTTP 400)");
   EXPECT_EQ(with_plain_refusals("Unexpected response code: 400 (cut"), "cut (HTTP 400)");
 }

@@ -11,12 +11,15 @@ namespace steppe::cli {
 
 namespace {
 
-// `text` begins with a parenthesis. A cause may quote an unmatched one.
+// `text` begins with a parenthesis. A cause may quote an unmatched one, so only one that ends a clause counts.
 size_t closing_parenthesis(std::string_view text) {
   int depth = 0;
   for (size_t at = 0; at < text.size(); ++at) {
     if (text[at] == '(') ++depth;
-    if (text[at] == ')' && --depth == 0) return at;
+    if (text[at] != ')' || --depth > 0) continue;
+
+    const auto follows = [&](std::string_view next) { return text.substr(at + 1).starts_with(next); };
+    if (follows("\n") || follows("; ") || follows(". ") || follows(" (")) return at;
   }
   return std::min(text.rfind(')'), text.size());
 }
