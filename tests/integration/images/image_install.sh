@@ -33,13 +33,13 @@ new_firmware() { cp /usr/share/OVMF/OVMF_VARS_4M.fd "$work/vars"; }
 new_firmware
 machine "$medium" -drive "if=none,id=second,format=raw,file=$disk" -device virtio-blk-pci,drive=second
 seen "the machine is up" 1 '^steppe: ready$' || exit 1
-refuses "a disk that there is not: refused" '404 .*has no disk /dev/vdx; it has /dev/vda of' install /dev/vdx
-refuses "the disk that it runs from: refused" '409 .*was started from' install -wipe /dev/vda
+refuses_with 404 "a disk that there is not: refused" 'has no disk /dev/vdx; it has /dev/vda of' install /dev/vdx
+refuses_with 409 "the disk that it runs from: refused" 'was started from' install -wipe /dev/vda
 answers "the second disk is installed" 'steppe-0\.0\.7\.efi is installed on /dev/vdb with its configuration' install /dev/vdb
 grep -q '^The machine starts from there once the medium .* is out: steppe machine reboot$' "$work/out" && ok "and what to do next is said" || { bad "what to do next"; cat "$work/out"; }
 answers "the list of disks has its first partition at once" 'vdb1 .* STEPPE-' disks
 answers "and its last" 'vdb3 .* STEPPE-' disks
-refuses "what is there is not overwritten unasked" '409 .*an installation of Steppe: say -wipe' install /dev/vdb
+refuses_with 409 "what is there is not overwritten unasked" 'an installation of Steppe: say -wipe' install /dev/vdb
 power_off "it powers off" || exit 1
 
 new_firmware
@@ -60,7 +60,7 @@ node() {
 is_node() { local got; got=$(node); [[ $got == $2 ]] && ok "$1" || bad "$1: the node is \"$got\", expected \"$2\""; }
 is_node "with the medium's configuration" 'first *'
 first=$(node)
-refuses "no configuration was applied to it" '404 .*no configuration was applied' config get
+refuses_with 404 "no configuration was applied to it" 'no configuration was applied' config get
 sed 's/"first"/"second"/' "$work/steppe.hcl" >"$work/second.hcl"
 cat >>"$work/second.hcl" <<'HCL'
 network {
@@ -71,7 +71,7 @@ network {
 }
 HCL
 sed 's/hostname/hostnam/' "$work/second.hcl" >"$work/bad.hcl"
-refuses "one with a fault: refused, with its place" '400 .*config:2,' config apply "$work/bad.hcl"
+refuses_with 400 "one with a fault: refused, with its place" 'config:2,' config apply "$work/bad.hcl"
 answers "one is applied" 'a reboot is needed for: identity$' config apply "$work/second.hcl"
 grep -q '^Counts now: network$' "$work/out" && ok "and says what counts now" || { bad "and says what counts now"; cat "$work/out"; }
 answers "applied again, the reboot is still due" 'a reboot is needed for: identity$' config apply "$work/second.hcl"
@@ -98,7 +98,7 @@ answers "takes a reboot, too" 'reboots' reboot
 seen "the machine is up once more" 3 '^steppe: ready$' || exit 1
 seen "its state is new" 2 '^steppe: storage: /state is on /dev/vda2 \(created\)'
 seen "its data, too" 3 '^steppe: storage: /data is on /dev/vda3 \(created\)'
-refuses "what was applied is gone" '404 .*no configuration was applied' config get
+refuses_with 404 "what was applied is gone" 'no configuration was applied' config get
 is_node "what lies on the ESP is not" 'first *'
 slots_are "and its image neither" "steppe-0.0.7.efi:good"
 power_off "it powers off" || exit 1
@@ -111,9 +111,9 @@ new_firmware
 console=$work/network
 disk_order='' machine "$other" -kernel "$made.vmlinuz" -initrd "$made.initrd" -append "console=ttyS0 quiet panic=-1 no_timer_check cryptomgr.notests" "${told[@]}"
 seen "a machine without any medium is up" 1 '^steppe: ready$' || exit 1
-refuses "it has no image to copy: refused, with what to do" '404 .*machine install -image' install /dev/vda
-refuses "a boot loader that nobody signed: refused" '403 .*boot loader.*not signed' install -image "$made.efi" -loader /usr/lib/systemd/boot/efi/systemd-bootx64.efi /dev/vda
-refuses "an image whose extension is not there: refused" '404 .*needs an extension' install -image "$made.efi" /dev/vda
+refuses_with 404 "it has no image to copy: refused, with what to do" 'machine install -image' install /dev/vda
+refuses_with 403 "a boot loader that nobody signed: refused" 'boot loader.*not signed' install -image "$made.efi" -loader /usr/lib/systemd/boot/efi/systemd-bootx64.efi /dev/vda
+refuses_with 404 "an image whose extension is not there: refused" 'needs an extension' install -image "$made.efi" /dev/vda
 answers "that is added" '^extension notes [0-9a-f]{12} is on this machine; the running image needs it' extension add "$made.extensions/notes.ext"
 answers "then it is installed" 'steppe-0\.0\.7\.efi is installed on /dev/vda' install -image "$made.efi" /dev/vda
 power_off "it powers off" || exit 1
@@ -129,7 +129,7 @@ console=$work/anew
 disk_order='' machine "$other" -kernel "$made.vmlinuz" -initrd "$made.initrd" -append "console=ttyS0 quiet panic=-1 no_timer_check cryptomgr.notests steppe.diskless" "${told[@]}"
 seen "over the network again, told to leave disks alone: it is up" 1 '^steppe: ready$' || exit 1
 answers "it has the extension" '^extension notes [0-9a-f]{12} is on this machine' extension add "$made.extensions/notes.ext"
-refuses "what its disk holds is not overwritten unasked" '409 .*an installation of Steppe: say -wipe' install -image "$made.efi" /dev/vda
+refuses_with 409 "what its disk holds is not overwritten unasked" 'an installation of Steppe: say -wipe' install -image "$made.efi" /dev/vda
 answers "a configuration is applied to it" 'a reboot is needed for: identity, agent; it is kept in memory alone' config apply "$work/second.hcl"
 answers "then it is installed anew" 'steppe-0\.0\.7\.efi is installed on /dev/vda with its configuration' install -wipe -image "$made.efi" /dev/vda
 power_off "it powers off" || exit 1

@@ -86,11 +86,11 @@ answers "its API answers for it" '^Image *= 1\.0' info
 slots_are "one good image, with one name" "steppe-1.0.efi:good"
 answers "the start repaired that" 'slots: repaired what was left' logs -n 5000
 
-refuses "tampered with: refused" '400 .*not what was signed' stage "$work/changed"
-refuses "truncated: refused" '400 ' stage "$work/cut"
-refuses "signed by another key: refused" '403 .*does not trust' stage "$work/foreign"
-refuses "for another processor: refused" '400 .*is for arm64' stage "$work/arm64"
-refuses "older: refused unless asked for as that" '400 .*older' stage "$work/old"
+refuses_with 400 "tampered with: refused" 'not what was signed' stage "$work/changed"
+refuses_with 400 "truncated: refused" '.' stage "$work/cut"
+refuses_with 403 "signed by another key: refused" 'does not trust' stage "$work/foreign"
+refuses_with 400 "for another processor: refused" 'is for arm64' stage "$work/arm64"
+refuses_with 400 "older: refused unless asked for as that" 'older' stage "$work/old"
 slots_are "nothing is left of them" "steppe-1.0.efi:good"
 answers "the one that they were made of is taken" '^version 4\.0 staged' stage "$work/panics"
 slots_are "with three tries" "steppe-4.0+3.efi:pending steppe-1.0.efi:good"
@@ -102,9 +102,9 @@ seen "it panics three times" 3 '\] Kernel panic - not syncing'
 seen "the one before starts" 2 '^steppe: ready$' || exit 1
 [ "$(said '\] Kernel panic - not syncing')" = 3 ] && ok "after three, no more" || bad "it panicked $(said '\] Kernel panic - not syncing') times"
 answers "that is 1.0" '^Image *= 1\.0' info
-refuses "what failed is not staged again" '403 .*was tried here and failed' stage "$work/panics"
+refuses_with 403 "what failed is not staged again" 'was tried here and failed' stage "$work/panics"
 
-refuses "one whose extension is not there: refused, with what to do" '404 .*extension add notes\.ext.*SHA-256' stage "$work/two/steppe-2.0-amd64.efi"
+refuses_with 404 "one whose extension is not there: refused, with what to do" 'extension add notes\.ext.*SHA-256' stage "$work/two/steppe-2.0-amd64.efi"
 refuses "an image is no extension" "is no extension's file" extension add "$work/two/steppe-2.0-amd64.efi"
 # 10.0.2.2 is this host, as the guest sees it.
 (cd "$work/two/steppe-2.0-amd64.extensions" && exec python3 -u -m http.server -b 127.0.0.1 0 >"$work/http" 2>&1) & server=$!
@@ -120,7 +120,7 @@ seen "the agent has it blessed" 1 '^steppe: this image is good$' || exit 1
 answers "it runs" '^Image *= 2\.0' info
 slots_are "and is good" "steppe-2.0.efi:good steppe-1.0.efi:good"
 answers "with its extension" '^notes +[0-9a-f]{12} +mounted .*running, steppe-2\.0\.efi' extension list
-refuses "which stays while it is needed" '409 .*notes is needed by images on this machine: running, steppe-2\.0\.efi' extension remove notes
+refuses_with 409 "which stays while it is needed" 'notes is needed by images on this machine: running, steppe-2\.0\.efi' extension remove notes
 
 # The same with a useless agent: after five minutes, in which the machine has nothing to do, it reboots itself.
 answers "one whose agent does not come up is staged" '^version 3\.0 staged' stage "$work/three/steppe-3.0-amd64.efi"

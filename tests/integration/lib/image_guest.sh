@@ -127,6 +127,11 @@ answers() {
 refuses() {
   if steppe machine "${@:3}" >"$work/out" 2>&1; then bad "$1: it was taken"; elif grep -Eq -- "$2" "$work/out"; then ok "$1"; else bad "$1: no \"$2\""; cat "$work/out"; return 1; fi
 }
+# refuses_with STATUS NAME PATTERN WORDS...: the HTTP status follows the cause, which may have several lines.
+refuses_with() {
+  refuses "${@:2}" || return
+  grep -qF "(HTTP $1)" "$work/out" || { bad "$2: the status is not $1"; cat "$work/out"; return 1; }
+}
 # slots_are NAME "FILE:STATE ...": in the loader's order.
 slots_are() {
   local got

@@ -99,7 +99,7 @@ seen "data is encrypted" 1 '^steppe: storage: /data is on /dev/vda3 \(created, e
 answers "it has the medium's configuration" 'vault-1' info
 check "a secret is stored" eventually steppe var put proof "value=$secret"
 
-refuses "an image that could not unlock it is refused" '403 .*version 4\.0 cannot unlock' \
+refuses_with 403 "an image that could not unlock it is refused" 'version 4\.0 cannot unlock' \
   stage "$work/images/steppe-4.0-amd64.efi"
 answers "an upgrade is staged" '^version 2\.0 staged' stage "$work/images/steppe-2.0-amd64.efi"
 answers "and started" 'reboots' reboot

@@ -94,7 +94,7 @@ pc 512 "${stick[@]}"
 comes_up "a BIOS starts the same disk as a stick"
 [ "$(said '\] Kernel panic - not syncing')" = 3 ] && ok "after three tries of that image" || bad "it panicked $(said '\] Kernel panic - not syncing') times"
 has_state "BIOS, stick"
-refuses "what failed is not staged again" '403 .*was tried here and failed' stage "$work/panics/steppe-0.9.0-amd64.efi"
+refuses_with 403 "what failed is not staged again" 'was tried here and failed' stage "$work/panics/steppe-0.9.0-amd64.efi"
 
 product minimal /src/image/steppe.hcl -var compression=best -var drivers=minimal -var version=0.10.0
 answers "the minimal image is staged" '^version 0\.10\.0 staged' stage "$images/minimal/steppe-0.10.0-amd64.efi"
