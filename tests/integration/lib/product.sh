@@ -43,7 +43,7 @@ qemu.connect(sys.argv[1])
 qemu.sendall(sys.argv[2].encode() + b"\n")
 text = b""
 while text.count(b"(qemu) ") < 2:
-    text += qemu.recv(65536)
+    text += qemu.recv(65536) or sys.exit("QEMU has closed its monitor")
 print(text.decode(errors="replace"))
 PY
 }

@@ -31,11 +31,16 @@ give_up() {
   exit 1
 }
 
-# reaches NAME PATTERN COMMAND...: its output matches in the end, or the script ends.
+# reaches NAME PATTERN COMMAND...: its output matches in the end, or the script ends. It ends at once if the machine
+# is off whose console it reads, or which $needs names.
 reaches() {
-  local end=$((SECONDS + ${STEPPE_VM_DEADLINE:-900}))
+  local end=$((SECONDS + ${STEPPE_VM_DEADLINE:-900})) needed=${needs:-none} was_off=
+  [ "$3" != console ] || needed=$4
+
   until "${@:3}" >"$work/out" 2>&1; grep -Eaq -- "$2" "$work/out"; do
     [ $SECONDS -lt $end ] || give_up "$1: never \"$2\""
+    [ -z "$was_off" ] || give_up "$1: $needed went off before \"$2\""
+    if [ -n "${qemu_pid[$needed]:-}" ] && is_off "$needed"; then was_off=yes; fi # Its last lines get one more look.
     sleep 1
   done
   ok "$1 (at $SECONDS s)"
@@ -99,7 +104,7 @@ qemu.connect(sys.argv[1])
 qemu.sendall(sys.argv[2].encode() + b"\n")
 text = b""
 while text.count(b"(qemu) ") < 2:
-    text += qemu.recv(65536)
+    text += qemu.recv(65536) or sys.exit("QEMU has closed its monitor")
 PY
 }
 
@@ -123,18 +128,18 @@ ask_setup() {
 # install_machine MACHINE ROLE [JSON-MEMBER]: installs one that has started from a stick, with a join token.
 install_machine() {
   reaches "$1 starts from the stick, and waits" 'maintenance: pin ' console "$1"
-  reaches "$1 offers its disk" '"vda"' ask_setup "$1" setup/hardware
+  needs=$1 reaches "$1 offers its disk" '"vda"' ask_setup "$1" setup/hardware
 
   must ask_setup "$1" setup --fail-with-body -X PUT \
     -d "{\"Name\": \"$1\", \"Disk\": \"vda\", \"JoinToken\": \"$(join_token "$2")\"${3:+, $3}}"
-  reaches "$1 ends its installation" '"(installed|failed)"' ask_setup "$1" setup
+  needs=$1 reaches "$1 ends its installation" '"(installed|failed)"' ask_setup "$1" setup
   grep -q '"installed"' "$work/out" || give_up "$1 is installed"
 
   ask_setup "$1" setup/reboot -X PUT >/dev/null
   await is_off "$1"
 }
 
-joins() { reaches "$1 is a node of the cluster" " $1 .* ready" steppe node status; }
+joins() { needs=$1 reaches "$1 is a node of the cluster" " $1 .* ready" steppe node status; }
 slots_of() { steppe machine slots -node "$1" -json | jq -r '[.Slots[] | .File + ":" + .State] | join(" ")'; }
 in_browser() { STEPPE_ADDR=$NOMAD_ADDR node /src/agent/ui/tests/machine.js "$@"; }
 
@@ -160,7 +165,7 @@ journal_of() { curl -fsS -m 10 "http://${address[$1]}:8080/boots" | uniq | tr '\
 
 # journal_grows MACHINE NAME: the container answers with all that it had before, and with a further boot.
 journal_grows() {
-  reaches "$2" "^${boots[$1]:-}([0-9a-f-]{36} )+$" journal_of "$1"
+  needs=$1 reaches "$2" "^${boots[$1]:-}([0-9a-f-]{36} )+$" journal_of "$1"
   boots[$1]=$(cat "$work/out")
 }
 

@@ -59,6 +59,18 @@ end_probes() {
   has "no probe failed, and the service kept its floor" '^probes [1-9][0-9]* failed 0 fewest [56] '
 }
 
+# rollout_is STATUS END: ends the script if the rollout has stopped otherwise, or if $SECONDS has reached END.
+rollout_is() {
+  local status
+  status=$(rollout .Rollout.Status)
+  [ "$status" != "$1" ] || return 0
+  [[ $status =~ ^(complete|failed|aborted)$ || $status:$1 == paused:complete ]] || [ $SECONDS -ge "$2" ] || return 1
+
+  steppe rollout status
+  tail -n 25 "$state"/node-*/console.log
+  die "the rollout is ${status:-unknown} instead of $1"
+}
+
 doors() {
   says "nothing is told without a token" 'Permission denied' sdk env -u NOMAD_TOKEN STEPPE_ADDR="http://127.0.0.1:$port" "/src/$tree/bin/steppe" rollout machines
   says "a machine takes verbs through another" "node-$nodes" sdk env STEPPE_ADDR="http://127.0.0.1:$port" "/src/$tree/bin/steppe" machine info -node "node-$nodes"
@@ -87,13 +99,14 @@ good() {
 
 # $1: what the agent does; $2: what the failed start has to show; $3: after how many seconds a try is cut short, if at all
 falls_back() {
-  local version before canary
+  local version before canary end
   version=$(next_version) before=$(versions)
   build "$version" "$1"
   says "the image is published" 'is on [23] of 3 servers' steppe image publish "$image"
   begin_probes
   says "its rollout begins" 'has begun' steppe rollout start -detach "$version"
-  until [ "$(rollout .Rollout.Status)" = paused ]; do
+  end=$((SECONDS + 3600))
+  until rollout_is paused $end; do
     canary=$(rollout '.Nodes[] | select(.State == "rebooting") | .Name[5:]')
     if [ -n "${3:-}" ] && [ -n "$canary" ] && tail -n 30 "$(node_dir "$canary")/console.log" | grep -aq "version $version runs"; then
       sleep "$3"; cut_power "$canary"
@@ -107,21 +120,23 @@ falls_back() {
   end_probes
   [ "$(versions)" = "$before" ] && ok "all run what they ran" || bad "all run what they ran, not $(versions)"
   says "it is aborted" 'aborted' steppe rollout abort
-  until [ "$(rollout .Rollout.Status)" = aborted ]; do sleep 1; done
+  end=$((SECONDS + 600))
+  until rollout_is aborted $end; do sleep 1; done
 }
 panics() { falls_back 'sleep(3); write(open("/proc/sysrq-trigger", O_WRONLY), "c", 1); pause();' 'Kernel panic - not syncing'; }
 # Its three tries take five minutes each, unless STEPPE_TRY_SECONDS ends them by the machine's power.
 unhealthy() { falls_back 'fputs("this agent never gets ready\n", stderr); sleep(5); sync(); pause();' 'this agent never gets ready' "${STEPPE_TRY_SECONDS:-}"; }
 
 kills() {
-  local version victim leased cuts=0 start
+  local version victim leased cuts=0 start end
   version=$(next_version); build "$version"
   begin_probes
   start=$(date +%s)
   sdk env STEPPE_ADDR="http://127.0.0.1:$port" timeout -s KILL $((1 + RANDOM % 5)) "/src/$tree/bin/steppe" image publish "$image" >/dev/null 2>&1
   says "a publication that was killed goes on" 'is on [23] of 3 servers' steppe image publish "$image"
   sdk env STEPPE_ADDR="http://127.0.0.1:$port" timeout -s KILL 20 "/src/$tree/bin/steppe" rollout start -soak 10s -max-unavailable 2 "$version"
-  until [[ $(rollout .Rollout.Status) =~ ^(complete|paused|failed)$ ]]; do
+  end=$((SECONDS + 5400))
+  until rollout_is complete $end; do
     sleep $((20 + RANDOM % 100))
     [ "$cuts" -lt 4 ] || continue
     leased=$(rollout '[.Nodes[] | select(.State | test("leased|draining|staged|rebooting|trial|soaking"))][0].Name[5:] // empty')
