@@ -53,7 +53,10 @@ steppe alloc status "$database" | sed -n '/^Recent Events/,$p'
 # The next rollout is to take machines of two versions.
 must steppe cluster settings catch-up=off
 for machine in m2 m3; do add_guest $machine; done
-for machine in m2 m3; do joins $machine; done
+for machine in m2 m3; do
+  joins $machine
+  reaches "$machine reports its image" " $machine +ready +0\.1\.0 " steppe rollout machines
+done
 roll_out third 0.1.2 'complete: 3 done' -max-unavailable 2
 all_is_back "three guests"
 end_test
