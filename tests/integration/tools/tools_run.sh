@@ -136,6 +136,8 @@ while read -r line; do
     tools/image) ok "documents: $line (machine_setup)" ;;
     tools/run) ok "documents: $line (machine_run)" ;;
     tools/test | "tools/test --long" | "tools/test --machines") ok "documents: $line (runs this)" ;;
+    "tools/run --from SITE") ok "documents: $line (run_from)" ;;
+    "tools/test --soak") says "documents: $line" '/power_cuts_soak\.sh$' $line --plan ;;
     "tools/test --shard NAME") ok "documents: $line (shards)" ;;
     tools/release | "tools/sdk/sdk run cmake --preset release -D"*) ok "documents: $line (compiles for minutes: not run)" ;;
     "tools/test --list") says "documents: $line" '^unit-asan$' $line ;;
