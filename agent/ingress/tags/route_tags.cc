@@ -13,7 +13,7 @@ namespace {
 
 constexpr std::string_view kFabioPrefix = "urlprefix-", kTraefikPrefix = "traefik.";
 constexpr size_t kMaxLogins = 20, kMaxStrips = 8, kMaxPathBytes = 200, kMaxRuleRoutes = 64, kMaxQuotedBytes = 80;
-constexpr size_t kMaxRoutesOfService = 256, kMaxMiddlewares = 32;
+constexpr size_t kMaxRoutesOfService = 256;
 constexpr int kMaxRuleDepth = 8;
 
 using Settings = std::map<std::string, std::string, std::less<>>;
@@ -290,14 +290,21 @@ void apply_service(const Settings& all, const Settings& router, Route& route) {
   }
 }
 
-void apply_router(const Settings& all, const Settings& router, const std::vector<std::string>& middlewares,
-                  PortRoute& out) {
-  apply_entry_points(router, out);
-  if (middlewares.size() > kMaxMiddlewares)
-    refuse_guarded(out.route, std::format("a router can have {} middlewares", kMaxMiddlewares));
-  for (const std::string& name : middlewares) {
-    if (out.route.closes != Closes::kNothing) break;
+// Returns the treatment or refusal that all routes of the router share. A short rule can stand for many of them.
+Route read_middlewares(const Settings& all, const Settings& router) {
+  PortRoute out;
+  for (const std::string& name : list_of(router, "middlewares")) {
+    if (!out.route.refusal.empty()) break;
     apply_middleware(all, name, out);
+  }
+  return out.route;
+}
+
+void apply_router(const Settings& all, const Settings& router, const Route& middlewares, PortRoute& out) {
+  apply_entry_points(router, out);
+  if (out.route.closes == Closes::kNothing) {
+    out.route.treatment = middlewares.treatment;
+    if (!middlewares.refusal.empty()) refuse_guarded(out.route, middlewares.refusal);
   }
   apply_service(all, router, out.route);
 
@@ -344,7 +351,7 @@ void read_traefik(const Settings& all, std::vector<PortRoute>& out) {
     }
 
     const Settings router = below(routers, key.substr(0, key.find('.') + 1));
-    const std::vector<std::string> middlewares = list_of(router, "middlewares");
+    const Route middlewares = read_middlewares(all, router);
     for (Route& route : routes) apply_router(all, router, middlewares, out.emplace_back(std::move(route)));
   }
 }

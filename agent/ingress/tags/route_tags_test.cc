@@ -58,6 +58,14 @@ TEST(RouteTags, KeepsALoginOrServesNothing) {
   EXPECT_EQ(summary({"urlprefix-a.org/admin auth=staff"}), closed);
 }
 
+TEST(RouteTags, EachRouteOfARouterGetsAllItsMiddlewares) {
+  const std::string rule = router("a.rule=Host(`a.org`,`b.org`)"), zip = middleware("zip.compress=true");
+  const std::string uses = router("a.middlewares=" + join(std::vector<std::string>(100, "zip"), ",") + ",auth");
+  EXPECT_EQ(summary({rule, uses, zip, middleware("auth.basicauth.users=ann:" + kHash)}),
+            "a.org login=ann; b.org login=ann");
+  EXPECT_EQ(summary({rule, uses, zip}), "a.org refused closes-path; b.org refused closes-path");
+}
+
 TEST(RouteTags, ALoginThatCannotBePlacedClosesTheHost) {
   const std::string uses = router("a.middlewares=auth"), auth = middleware("auth.basicauth.users=ann:" + kHash);
   const std::string rule = router("a.rule=Host(`a.org`) && PathRegexp(`^/adm`)");
