@@ -71,6 +71,7 @@ Result<Translation> translate_pasted(const PastedFile& pasted, const TranslateOp
 
   TranslateOptions without_files = recorded;
   without_files.storage.names_local_files = false;
+  without_files.is_pasted = true;
   Result<Translation> translated = translate(project, without_files, files);
   const std::set<std::string> sent =
       translated.ok() ? sent_paths(*translated, recorded.storage) : std::set<std::string>();

@@ -1,12 +1,18 @@
 #include "agent/compose/recorded_options.h"
 
+#include <algorithm>
+
 #include "agent/compose/bind_places.h"
+#include "agent/compose/service.h"
 #include "agent/lib/content_names/content_names.h"
 #include "agent/model/group_data.h"
 #include "agent/model/groups/project_tree.h"
+#include "agent/model/groups/service_state.h"
+#include "agent/model/pinned_image.h"
 #include "agent/model/settings/job_settings.h"
 #include "agent/schema/homes.pb.h"
 #include "agent/schema/job.pb.h"
+#include "init/base/text.h"
 
 namespace steppe::compose {
 namespace {
@@ -51,6 +57,36 @@ void take_sent_files(const schema::Job& job, StorageOptions& storage) {
   }
 }
 
+std::vector<std::string> traefik_labels_of(const schema::Task& task) {
+  const auto found = task.config().find("labels");
+  if (found == task.config().end()) return {};
+
+  const schema::Value& labels = found->second.list().items().empty() ? found->second : found->second.list().items(0);
+  std::vector<std::string> out;
+  for (const auto& [key, value] : labels.object().fields()) {
+    if (lower(key).starts_with("traefik.")) out.push_back(key + "=" + value.text());
+  }
+  return out;
+}
+
+UnservedLabels unserved_labels_of(const schema::Job& job) {
+  UnservedLabels out;
+  for (const schema::TaskGroup& group : job.task_groups()) {
+    if (model::is_one_off(group)) continue;
+
+    std::set<std::string> tags;
+    for (const schema::Service& service : group.services()) tags.insert(service.tags().begin(), service.tags().end());
+    const auto is_served = [&](const std::string& tag) { return tags.contains(tag) && lower(tag).contains(".rule="); };
+
+    for (const schema::Task& task : group.tasks()) {
+      if (is_traefik_image(model::image_of(task))) return {};  // It has served them.
+      std::vector<std::string> labels = traefik_labels_of(task);
+      if (std::ranges::none_of(labels, is_served)) out[task.name()] = std::move(labels);
+    }
+  }
+  return out;
+}
+
 }  // namespace
 
 void take_recorded_options(const std::string& project, const schema::Job* job, const schema::HomeListReply& homes,
@@ -65,7 +101,10 @@ void take_recorded_options(const std::string& project, const schema::Job* job, c
   for (const std::string_view volume : job_settings::kBindVolumes.of(*job).list()) storage.bind_volumes.emplace(volume);
   if (job_settings::kHostPaths.of(*job).is_given)
     storage.host_paths = model::has_own_host_files(*job) ? HostPaths::kNamespace : HostPaths::kNode;
-  if (edition != 1) return;
+  if (edition != 1) {
+    options.unserved_labels = unserved_labels_of(*job);
+    return;
+  }
 
   for (const schema::TaskGroup& group : job->task_groups()) {
     for (const model::GroupData& data : model::group_data(group)) take_data(project, data.kind, data.name, storage);

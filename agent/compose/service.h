@@ -148,5 +148,6 @@ std::map<uint16_t, std::string> add_ports(Translator& all, const Group& group, T
 uint16_t port_number(std::string_view text);  // 0 if it is none
 // service_network.cc
 void read_network(Translator& all, Service& service, Keys& keys);
+bool is_traefik_image(std::string_view image);
 
 }  // namespace steppe::compose

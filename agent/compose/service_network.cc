@@ -170,9 +170,9 @@ bool leaves_port_to_image(const Translator& all, const Service& service) {
 // A short rule can stand for many routes, and an alias repeats it for each service.
 std::vector<ingress::Route> read_routes(Translator& all, const Node& at, const std::vector<std::string>& tags) {
   for (const std::string& tag : tags) all.route_bytes += tag.size();
-  if (all.route_bytes <= kMaxRouteBytes) return ingress::routes_of(tags);
+  if (!all.options.is_pasted || all.route_bytes <= kMaxRouteBytes) return ingress::routes_of(tags);
 
-  all.report.refuse(at, "the project's labels for routes have more than 256 KiB");
+  all.report.refuse(at, "the project's labels for routes have more than 256 KiB: run `steppe compose up`");
   return {};
 }
 
@@ -208,11 +208,16 @@ void read_https_label(Translator& all, Service& service, const Node& label) {
 }
 
 bool runs_own_traefik(const Translator& all) {
-  return std::ranges::any_of(all.services, [](const Service& service) {
-    const std::string image = service.node.text_at("image");
-    const std::string_view last = std::string_view(image).substr(image.rfind('/') + 1);
-    return last.substr(0, last.find_first_of(":@")) == "traefik";
-  });
+  return std::ranges::any_of(all.services,
+                             [](const Service& service) { return is_traefik_image(service.node.text_at("image")); });
+}
+
+// A route that was deployed unserved for want of a port becomes public only when the file names one.
+bool has_lacked_port(Translator& all, const Service& service) {
+  const auto found = all.options.unserved_labels.find(service.name);
+  if (found == all.options.unserved_labels.end()) return false;
+  return std::ranges::any_of(read_routes(all, service.node, found->second),
+                             [](const ingress::Route& route) { return route.refusal.empty(); });
 }
 
 void read_traefik_labels(Translator& all, Service& service, std::span<const Node> labels) {
@@ -242,7 +247,7 @@ void read_traefik_labels(Translator& all, Service& service, std::span<const Node
       service.routed.empty())
     return;
   const uint16_t port = ports.empty() ? only_port(service) : ports.size() == 1 ? *ports.begin() : 0;
-  if (port == 0 && (!ports.empty() || !leaves_port_to_image(all, service)))
+  if (port == 0 && (!ports.empty() || !leaves_port_to_image(all, service) || has_lacked_port(all, service)))
     all.report.note(*first,
                     "its routes are not served: give it one label traefik.http.services.NAME.loadbalancer.server.port");
   else add_routed(service, *first, port, tags);
@@ -289,6 +294,11 @@ void read_dependencies(Translator& all, Service& service, Keys& service_keys) {
 }
 
 }  // namespace
+
+bool is_traefik_image(std::string_view image) {
+  const std::string_view last = image.substr(image.rfind('/') + 1);
+  return last.substr(0, last.find_first_of(":@")) == "traefik";
+}
 
 void read_network(Translator& all, Service& service, Keys& keys) {
   keys.take("network_mode");

@@ -15,6 +15,9 @@ namespace steppe::compose {
 // The rules by which a project is translated. It keeps its edition until `compose upgrade` (decision 0460).
 inline constexpr int64_t kFirstEdition = 1, kCurrentEdition = 2;
 
+// By task: the Traefik labels of a deployed job that has no route for them.
+using UnservedLabels = std::map<std::string, std::vector<std::string>>;
+
 struct TranslateOptions {
   // These override the file's `x-steppe`.
   int64_t instances = 0;
@@ -30,6 +33,8 @@ struct TranslateOptions {
 
   int64_t edition = kCurrentEdition;
   StorageOptions storage = {};
+  UnservedLabels unserved_labels = {};
+  bool is_pasted = false;  // An agent translates it for a caller, and so limits the work.
 };
 
 // An image that the user's Docker or podman builds.

@@ -391,6 +391,38 @@ TEST(Merging, TakesManyDocuments) {
   EXPECT_THAT(job, HasSubstr(R"(labels = { "back" = "b" })"));
 }
 
+TEST(RecordedRoutes, AnUpdatePublishesNoneThatHasLackedItsPort) {
+  const auto file = [](const std::string& more) {
+    return Texts{{"compose.yaml",
+                  "services: {a: {image: a, labels: ['traefik.http.routers.a.rule=Host(`a.org`)'" + more + "]}}"}};
+  };
+  const auto updated = [&](const schema::Job& job, const std::string& more) {
+    TranslateOptions recorded;
+    take_recorded_options("shop", &job, {}, recorded);
+    return all_of(translated(file(more), {}, recorded));
+  };
+
+  schema::Job job = *jobspec::parse("job", translated(file(""))->job_text, {});
+  EXPECT_THAT(updated(job, ""), HasSubstr("to_image_a"));
+
+  job.mutable_task_groups(0)->clear_services();
+  EXPECT_THAT(updated(job, ""), Not(HasSubstr("to_image_a")));
+  EXPECT_THAT(updated(job, ""), HasSubstr("its routes are not served"));
+  EXPECT_THAT(updated(job, ", traefik.http.services.a.loadbalancer.server.port=80"), HasSubstr("to_80"));
+
+  job = *jobspec::parse("job", translated(file(", traefik.enable=false"))->job_text, {});
+  EXPECT_THAT(updated(job, ""), HasSubstr("to_image_a"));
+}
+
+TEST(PastedFile, AloneHasALimitOnItsRoutes) {
+  std::string text = "x-a: &a {image: a, labels: {traefik.docker.network: " + std::string(10'000, 'a') + "}}\n";
+  text += "services:\n";
+  for (int i = 0; i < 30; ++i) text += std::format("  s{}: *a\n", i);
+
+  EXPECT_TRUE(translated({{"compose.yaml", text}}).ok());
+  EXPECT_THAT(all_of(translate_pasted({.compose = text})), HasSubstr("more than 256 KiB"));
+}
+
 TEST(PastedFile, HasTheLimitOfAnyFile) {
   const std::string small = "services: {a: {image: a}}\n", comment(kMaxFileSize.count, '#');
   EXPECT_EQ(all_of(translate_pasted({.compose = small + comment})), "compose.yaml is larger than 1 MiB");
