@@ -407,6 +407,11 @@ TEST(Rebalance, TheFirstVersionOfItsRowsOpens) {
   EXPECT_TRUE(tables::kRollouts.find_or_new(snapshot, "second").row.spec().rebalance());
 
   site.row = tables::kRebalance.find_or_new(snapshot, kLatestRow).row;
+  std::string orders;
+  std::ifstream("tests/data/move-orders-1") >> orders;
+  const schema::ItemWrite written = writes_for(snapshot, site.row).at(0);
+  EXPECT_EQ(written.kind(), "move_orders");
+  EXPECT_EQ(written.value(), unhex(orders).value());
   EXPECT_EQ(site.finish(), "incomplete: 1 skipped");
 }
 

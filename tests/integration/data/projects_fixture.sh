@@ -1,0 +1,32 @@
+#!/usr/bin/env bash
+# A cluster is rebuilt from tests/data/backups-2, with a Compose project of each edition and what a folder has stored.
+. "$(dirname "$0")/../lib/restic.sh"
+cp -r /src/tests/data/backups-2/. .
+chmod -R u=rwX,go=rX site # A seed records modes, and those of a checkout follow its umask.
+server_settings=$short_heartbeats add_host s2
+must on s2 cp -r target /srv/
+must rebuild_on s2 -secret secret -old-cluster-is-gone /srv/target
+eval "$(steppe_on s2 context env)"
+talk_to s2
+await node_is s2 ready
+
+expect_text "the fleets' setting is kept" 'project-verdicts +on' steppe cluster settings
+expect_text "so is the row of a copy, with its lease" '^c1 20' query job/leased/standby '.Standbys[0] | "\(.NodeName) \(.LeasedUntil)"'
+expect_text "the old project keeps its edition" '^old .* 1$' steppe compose ls
+expect_text "and the new one too" '^shop .* 2$' steppe compose ls
+
+expect "their data is restored" steppe backup restore -all
+until_text "a bind of edition 1" '^first$' in_group old db 'cat /data/note'
+until_text "a named volume" '^second$' in_group shop db 'cat /data/note'
+until_text "and the tree of binds, from the same backup" '^written$' in_group shop web 'cat /data/note'
+
+# The plan has only a setting. It would not cover a project or a receipt that seemed to have changed.
+expect "the saved plan still holds" steppe cluster apply -plan site.plan site
+expect_text "and takes effect" 'kept-pulls +2GiB' steppe cluster settings
+
+echo edited >site/compose/shop/pages/index
+must steppe compose up -f site/compose/shop/compose.yaml
+until_text "the tree knows which files it was sent" '^edited written$' in_group shop web 'cat /data/index /data/note | xargs'
+must steppe compose up -f old/compose.yaml
+until_text "the old project's file still leads to its data" '^first$' in_group old db 'cat /data/note'
+end_test
