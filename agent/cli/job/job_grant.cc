@@ -8,7 +8,7 @@
 namespace steppe::cli {
 namespace {
 
-enum class Granting : uint8_t { kShow, kAllOrNothing, kAllThatItCan, kWarnOfTheRest };
+enum class Granting : uint8_t { kShow, kAllOrNothing, kAllThatItCan };
 
 std::string grant_line(const schema::JobGrant& grant) {
   return std::format("{} for task \"{}\", by the token \"{}\" ({:.8}) on {}", grant.policy().name(),
@@ -101,7 +101,7 @@ io::Task<Result<>> grant_by(Context& context, const schema::JobRightsRequest& re
   if (granting == Granting::kAllOrNothing && !rights.withheld().empty()) {
     co_return Error(Code::kInvalid,
                     "the job would lack the rights above, so nothing was granted or submitted. To run it without them, "
-                    "leave out -wide");
+                    "leave out -grant");
   }
 
   if (rights.by_team()) {
@@ -111,10 +111,6 @@ io::Task<Result<>> grant_by(Context& context, const schema::JobRightsRequest& re
     STEPPE_CO_TRY_VOID(co_await create_intentions(context, rights));
   }
   if (rights.withheld().empty()) co_return Result<>();
-  if (granting == Granting::kWarnOfTheRest) {
-    context.ui().warn("The job lacks the rights that were not granted, and its tasks may wait for them");
-    co_return Result<>();
-  }
   co_return Error(Code::kInvalid, "the job still lacks the rights that were not granted");
 }
 
@@ -147,8 +143,7 @@ io::Task<Result<>> grant_for_run(Context& context, const Flags& flags, const sch
     else if (answer.status != 404) co_return refusal(answer);
     if (current.job_modify_index() != request.job_modify_index()) co_return Result<>();
   }
-  const Granting granting = flags.on("wide") ? Granting::kAllOrNothing : Granting::kWarnOfTheRest;
-  co_return co_await grant_rights(context, flags, job, granting);
+  co_return co_await grant_rights(context, flags, job, Granting::kAllOrNothing);
 }
 
 io::Task<int> job_grant(Context& context, const Flags& flags) {

@@ -11,8 +11,8 @@ io::Task<Result<>> show_grants(Context& context, const Flags& flags, const schem
 
 io::Task<int> job_grant(Context& context, const Flags& flags);
 
-// Creates the rights, unless the request's check of the index is going to fail. If one would be left out, it warns,
-// since `job grant -wide` may follow. With -wide it then creates none, and fails.
+// Creates the rights, unless the request's check of the index is going to fail. If one would be left out, it creates
+// none and fails.
 io::Task<Result<>> grant_for_run(Context& context, const Flags& flags, const schema::JobRegisterRequest& request);
 
 }  // namespace steppe::cli

@@ -93,12 +93,8 @@ expect_text "a team cannot ask for it" 'only a management token can' as blue ste
 expect_text "so there is no policy yet" '^2$' query acl/policies length
 expect "an administrator can" steppe job grant -namespace blue -wide greedy
 job_file borrower docker "$idle" "$(template '{{ nomadVar "nomad/jobs/shop@red" }}')"
-expect "a run goes on without what an administrator may add" steppe job run -namespace blue -detach -grant borrower.hcl
-cp out granted
-expect_text "and warns" 'its tasks may wait' cat granted
-job_file odd docker "$idle" "$(template '{{ key "a*b" }}')"
-refused "with -wide, a right that is left out fails it" 'nothing was granted' steppe job run -namespace blue -detach -wide odd.hcl
-refused "before the submission" 'No job' steppe job status -namespace blue odd
+refused "a run whose grant would be left out fails" 'by adding -wide' steppe job run -namespace blue -detach -grant borrower.hcl
+refused "before the submission" 'No job' steppe job status -namespace blue borrower
 expect_text "it takes -wide itself" 'Created the policy' steppe job run -namespace blue -detach -grant -wide borrower.hcl
 must steppe job stop -namespace blue -detach -purge borrower
 job_file locked docker "$idle" "$(template '{{ (nomadVar "locked/db").password }}')"
