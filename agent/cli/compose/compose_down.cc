@@ -85,11 +85,9 @@ class ProjectRemoval {
     STEPPE_CO_TRY(job_, co_await find_project_job(context_, name_));
     if (job_ && project_ && !flags_.on("yes")) {
       STEPPE_CO_TRY(const Likeness likeness, co_await compare_with_job(context_, *project_, *job_));
-      const ProjectChange change = with_volumes_ ? ProjectChange::kDeleteVolumes : ProjectChange::kStop;
-      if (const std::string doubt = namesake_doubt(likeness, change); !doubt.empty()) {
-        if (!tolerates_doubt(likeness, change)) co_return may_be_a_namesake(name_, doubt);
-        context_.ui().warn(printable(std::format("The project {} may be another one of that name: {}", name_, doubt)));
-      }
+      const std::string doubt =
+          namesake_doubt(likeness, with_volumes_ ? ProjectChange::kDeleteVolumes : ProjectChange::kStop);
+      if (!doubt.empty()) co_return may_be_a_namesake(name_, doubt);
     }
     if (!with_volumes_ || !project_) co_return Result<>();
 

@@ -7,7 +7,6 @@
 #include "agent/model/advice/command_line.h"
 #include "agent/model/groups/service_state.h"
 #include "agent/model/pinned_image.h"
-#include "agent/model/settings/job_settings.h"
 #include "agent/schema/rpc.pb.h"
 #include "init/base/text.h"
 
@@ -49,8 +48,7 @@ std::string folder_comment(const compose::Project& project) {
 }
 
 io::Task<Result<Likeness>> compare_with_job(Context& context, const compose::Project& project, const schema::Job& job) {
-  Likeness out{.is_named_by_folder = project.is_named_by_folder,
-               .is_first_edition = !job_settings::kEdition.of(job).is_given};
+  Likeness out{.is_named_by_folder = project.is_named_by_folder};
   STEPPE_CO_TRY(out.job_folder, co_await folder_of_job(context, job));
   if (!out.job_folder.empty())
     out.folder = out.job_folder == folder_as_stored(project) ? Likeness::Folder::kSame : Likeness::Folder::kOther;
@@ -91,20 +89,14 @@ std::string namesake_doubt(const Likeness& likeness, ProjectChange change) {
   return "";
 }
 
-bool tolerates_doubt(const Likeness& likeness, ProjectChange change) {
-  if (!likeness.is_first_edition || likeness.shared.empty()) return false;
-  return change != ProjectChange::kDeleteVolumes || namesake_doubt(likeness, ProjectChange::kStop).empty();
-}
-
 io::Task<Result<>> refuse_namesake(Context& context, const compose::Project& project, const schema::Job& running) {
   STEPPE_CO_TRY(const Likeness likeness, co_await compare_with_job(context, project, running));
   const std::string doubt = namesake_doubt(likeness, ProjectChange::kReplace);
-  const bool goes_on = doubt.empty() || tolerates_doubt(likeness, ProjectChange::kReplace);
-  if (goes_on && likeness.is_named_by_folder && likeness.folder == Likeness::Folder::kOther) {
+  if (doubt.empty() && likeness.is_named_by_folder && likeness.folder == Likeness::Folder::kOther) {
     context.ui().warn(printable(
         std::format("This updates the project {} that was deployed from {}", running.id(), likeness.job_folder)));
   }
-  if (goes_on) co_return Result<>();
+  if (doubt.empty()) co_return Result<>();
 
   CommandLine command(likeness.shared.empty() ? "compose down" : "compose up");
   command.in(running.namespace_()).option("-p", running.id());

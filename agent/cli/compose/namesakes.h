@@ -17,7 +17,6 @@ struct Likeness {
   Folder folder = Folder::kUnknown;
   std::string job_folder;
   bool is_named_by_folder = false;
-  bool is_first_edition = false;
   std::vector<std::string> shared, only_in_job, only_in_file;  // services
   std::vector<std::string> with_other_image;  // those of `shared` whose images differ by more than their tags
 };
@@ -31,8 +30,6 @@ io::Task<Result<Likeness>> compare_with_job(Context& context, const compose::Pro
 
 // Returns a clause that says why the job may be another project's, or "".
 std::string namesake_doubt(const Likeness& likeness, ProjectChange change);
-// Whether such a doubt is only a warning. Scripts run a project of the first edition from any checkout.
-bool tolerates_doubt(const Likeness& likeness, ProjectChange change);
 
 // Both fail with kExists if the job may be another project's. The first is for a command that deploys the files. The
 // second is for one that only takes the name from them, and reads none with -p.

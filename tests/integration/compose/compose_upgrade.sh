@@ -50,22 +50,4 @@ until_text "and says so" 'https://import .* served' steppe ingress status
 expect "enable takes a setting without -replace" steppe ingress enable -email ops@example.org
 expect_text "and renews the job" 'caddy.sh' steppe job inspect -namespace steppe ingress
 until_text "which serves the name" '^z$' visit_import
-
-# deploy_file FOLDER SERVICE
-deploy_file() {
-  mkdir -p "$work/$1/deploy"
-  cd "$work/$1/deploy" || exit 1
-  echo "services: {db: &idle {image: busybox:1, command: sleep 999, stop_signal: SIGKILL}, $2: *idle}" >compose.yaml
-}
-deploy_file first web
-must "$work/previous/usr/bin/steppe" compose up
-must steppe compose up
-deploy_file second site
-expect "another checkout of an old project replaces a service" steppe compose up
-deploy_file third blog
-refused "other services do not delete its volumes" 'lacks some of its services' steppe compose down -v
-deploy_file third site
-expect "the same ones do" steppe compose down -v
-cp "$work/out" said
-expect_text "with a warning" 'deployed from .*/second/deploy' cat said
 end_test
