@@ -5,7 +5,8 @@
 . /src/tests/integration/lib/host_life.sh
 
 # The owner's computer has only a context, which is made while the cluster has one host.
-owner() (unset "${!NOMAD_@}"; steppe "$@")
+# A command that is under way when its host vanishes gets no reset, and would wait for minutes.
+owner() (unset "${!NOMAD_@}"; timeout 40 "$bin/steppe" "$@")
 
 # Each round writes a variable, and loads the page from the instances that the catalogue has last listed.
 probe() {
@@ -21,7 +22,7 @@ probe() {
     sleep 0.5
   done 2>probe.log
 }
-has_written() { [ "$(wc -l <written)" -ge "$1" ]; }
+has_written() { [ "$(wc -l <written)" -ge "$1" ] || not tail -n 5 probe.log; }
 probe_goes_on() { await has_written $(($(wc -l <written) + 2)); }
 never_failed() { probe_goes_on; grep -q served pages && not grep failed pages; }
 
