@@ -39,7 +39,7 @@ driver=java job neither 'args = ["x"]'
 fails "a task needs one of them" neither 'jar_path.* or class must be specified'
 
 # A boot sector: it greets on the serial line, waits for the power button (PWRBTN_STS of the PIIX4's ACPI registers at
-# 0x600), says so and powers off.
+# 0x600), says so and powers off. It prints with interrupts off, since the BIOS flushes its own text from the timer's.
 cat >"$work/boot.s" <<'ASM'
 .code16
   xor %ax, %ax
@@ -59,11 +59,13 @@ cat >"$work/boot.s" <<'ASM'
   mov $0x604, %dx
   mov $0x2000, %ax
   out %ax, %dx
-say: mov $0x3f8, %dx
+say: cli
+  mov $0x3f8, %dx
 2: lodsb
   out %al, %dx
   cmp $'\n', %al
   jne 2b
+  sti
   ret
 up: .ascii "guest is up\n"
 down: .ascii "guest shuts down\n"
