@@ -1,4 +1,8 @@
+#include <sys/stat.h>
+#include <unistd.h>
+
 #include <algorithm>
+#include <filesystem>
 #include <format>
 #include <memory>
 
@@ -25,6 +29,28 @@ struct Start {
   std::string store;
 };
 
+// Whether `path`, or else the nearest folder above it that exists, belongs to another user than root.
+bool belongs_to_user(const std::string& path) {
+  for (std::filesystem::path at = path; at.has_relative_path(); at = at.parent_path()) {
+    if (struct stat status{}; ::stat(at.c_str(), &status) == 0) return status.st_uid != 0;
+  }
+  return false;
+}
+
+Result<std::string> cache_directory(const Context& context) {
+  const auto& variables = context.environment;
+  const auto cache = variables.find("XDG_CACHE_HOME"), home = variables.find("HOME");
+  const bool has_cache = cache != variables.end() && cache->second.starts_with('/');
+  if (!has_cache && (home == variables.end() || !home->second.starts_with('/')))
+    return Error(Code::kInvalid, "neither XDG_CACHE_HOME nor HOME says where packages are kept: use -store DIR");
+
+  // `sudo -E` passes on the user's folders, where files of root's would fail that user's next build.
+  const std::string& named = has_cache ? cache->second : home->second;
+  if (::geteuid() == 0 && variables.contains("SUDO_UID") && belongs_to_user(named)) return std::string("/root/.cache");
+
+  return has_cache ? named : named + "/.cache";
+}
+
 Result<Start> start(Context& context, const Words& words, spec::Keys keys) {
   if (words.rest().size() != 1) return Error(Code::kInvalid, "expected the path of one spec");
   spec::Variables variables;
@@ -49,15 +75,13 @@ Result<Start> start(Context& context, const Words& words, spec::Keys keys) {
                    std::format("SOURCE_DATE_EPOCH=\"{}\": expected seconds from 1970 to 2106", epoch->second));
     out.spec.image.date_s = static_cast<int64_t>(*date);
   }
-  const auto cache = context.environment.find("XDG_CACHE_HOME"), home = context.environment.find("HOME");
-  if (const auto given = words.value("store"))
+
+  if (const auto given = words.value("store")) {
     out.store = build::absolute_path(*given, context.working_directory);
-  else if (cache != context.environment.end() && cache->second.starts_with('/'))
-    out.store = cache->second + "/steppe-image";
-  else if (home != context.environment.end() && home->second.starts_with('/'))
-    out.store = home->second + "/.cache/steppe-image";
-  else
-    return Error(Code::kInvalid, "neither XDG_CACHE_HOME nor HOME says where packages are kept: use -store DIR");
+    return out;
+  }
+  STEPPE_TRY(const std::string cache, cache_directory(context));
+  out.store = cache + "/steppe-image";
   return out;
 }
 

@@ -28,6 +28,12 @@ rm -r {home,root}/.config
 must owner sudo -E steppe cluster admin-token
 expect_text "after sudo -E, a command works without sudo" s1 owner steppe node status
 expect_text "and with it" s1 owner sudo steppe node status
+
+# Without an archive, the builder stops once it has made its cache.
+must on s1 truncate -s 0 /etc/apt/sources.list
+cp /src/image/steppe.hcl image.hcl
+owner sudo -E steppe image lock image.hcl >/dev/null 2>&1
+expect "the builder uses root's cache" test -d root/.cache/steppe-image/debs
 lacks "root owns nothing in the home" . find home ! -uid 4321
 expect_text "the token is private" '^600$' stat -c %a home/.config/steppe/contexts.json
 
