@@ -1,4 +1,4 @@
-# Runs the examples of the manual on the hosts of lib/site.sh.
+# Runs the examples of the manual on the hosts of lib/site.sh, or after lib/on_debian.sh on those of lib/site_debian.sh.
 # shellcheck disable=SC2154 # lib/site.sh sets work and bin
 . /src/tests/integration/lib/keepers.sh
 . /src/tests/integration/lib/host_life.sh
@@ -20,13 +20,23 @@ steppe() {
 }
 SH
 
+# as_reader HOST COMMANDS
+as_reader() { PATH=$bin:$PATH on "$1" timeout 300 bash -c ". ./reader.sh; $2"; }
+# reader_installs HOST PACKAGE...: for a program that a page asks for. The build root has them.
+reader_installs() { :; }
+# Replacements for an example that changes the agent of s1.
+# shellcheck disable=SC2034 # scripts use it
+service_of_s1=(/etc/steppe.d "$work/s1/config" 'sudo systemctl' :)
+
+[ -z "${DEBIAN_ROOT:-}" ] || . /src/tests/integration/lib/site_debian.sh
+
 # block PAGE TEXT: prints the first example of the page that has the text.
 block_file() { grep -lF -- "$2" "$work/blocks/$1".* | head -n 1; }
 block() { cat "$(block_file "$@")"; }
 
 # example PAGE 'TEXT' PATTERN [OLD NEW]...: runs that block on $host, with the placeholders replaced. Each of its commands
 # must succeed, and the output must match the pattern and have the lines that the page shows. A block that only reads
-# can be given several $tries.
+# can be given several $tries. It runs in $folder.
 example() {
   local name="$1: $2" pattern=$3 file commands shown
   file=$(block_file "$1" "$2") || { bad "$name is not on the page"; return; }
@@ -39,7 +49,7 @@ example() {
 
   for _ in $(seq "${tries:-1}"); do
     : >example.missing
-    if PATH=$bin:$PATH on "${host:-s1}" timeout 300 bash -c ". ./reader.sh; $commands" >example.out 2>&1 </dev/null &&
+    if as_reader "${host:-s1}" "cd ${folder:-.}; $commands" >example.out 2>&1 </dev/null &&
       { [ -z "$pattern" ] || grep -Eq -- "$pattern" example.out; } &&
       python3 /src/tests/integration/programs/manual_output.py /dev/stdin example.out <<<"$shown" 2>example.missing; then
       ok "$name"

@@ -27,6 +27,6 @@ python3 /src/tests/integration/programs/manual_blocks.py "$work/blocks" /src
 while IFS=$'\t' read -r page text script; do
   [ -z "$script" ] || [ -x "$here/../$script" ] || bad "elsewhere.tsv names $script, which does not exist"
   grep -slF -- "${text#\*}" "$work/blocks/$page".*.sh >>"$work/tested"
-done < <(grep -v '^#' $here/elsewhere.tsv; sed -n "s/.*\bexample \([A-Za-z-]*\) '\([^']*\)'.*/\1\t\2/p" $here/manual_*.sh)
+done < <(grep -v '^#' $here/elsewhere.tsv; sed -n "s/.*\bexample \([A-Za-z-]*\) '\([^']*\)'.*/\1\t\2/p" $here/*.sh $here/../lib/site_debian.sh)
 expect "each example with commands has a test" diff <(sort -u "$work/tested") <(printf '%s\n' "$work"/blocks/*.sh | sort)
 end_test

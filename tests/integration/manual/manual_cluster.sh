@@ -19,13 +19,14 @@ open_node c1
 
 example nodes 'token create' ''
 example upgrading 'server members' ''
-example migrating-from-nomad 'config validate' '' /etc/nomad.d "$work/s1/config"
+example migrating-from-nomad 'config validate' '' /etc/nomad.d "${config_directory:-$work/s1/config}"
 example profiles 'profile plan' ''
 example nodes 'server members' 's1.global.*alive'
 example nodes 'cluster rebalance' 'Nothing to move'
 example upgrading 'finalize' ''
 example upgrading 'cluster settings' 'pin-images +on'
-example nodes 'rack.hcl' 'valid' /etc/steppe.d "$work/s1/config" 'sudo systemctl' :
+example nodes 'rack.hcl' 'valid' "${service_of_s1[@]}"
+await answers s1
 
 example access 'policy apply' 'Secret ID'
 deployer=$(sed -n 's/^Secret ID *= //p' example.out)
@@ -37,7 +38,8 @@ for file in /src/docs/examples/*.nomad.hcl; do
     <(steppe job plan -token "$deployer" -grant "$file" 2>&1)
 done
 expect "the team's policy is accepted" steppe acl policy apply shop <(block access 'shop-*')
-example reference-security 'token/onetime' '"SecretID"' '</dev/null' '</dev/null | jq -r .OneTimeToken.OneTimeSecretID >once' ... "'\$(cat once)'"
+example reference-security 'token/onetime' '"SecretID"' '</dev/null' \
+  "</dev/null | grep -oP 'OneTimeSecretID\W+\K[-\w]+' >once" ... "'\$(cat once)'"
 example reference-security 'keyring generate' '' OLD_KEY "$(query agent/keyring/list '.Keys | keys[0]')"
 
 example reference-joining 'token create' '' 'revoke ID' "revoke $(steppe cluster token list | awk 'NR == 2 {print $1}')"
@@ -53,7 +55,7 @@ disown
 await curl -s -d x "$gateway:81"
 example health 'notify set' phone https://ntfy.example.org "http://$gateway:81"
 
-mkdir proxy
+mkdir -m 777 proxy
 example getting-started '-authenticate' 'https://.*ott='
 example reference-web-ui 'ca show' '' /etc/nginx proxy
 {

@@ -67,6 +67,7 @@ HCL
 tries=60 example health 'steppe health' '' 'steppe health' 'steppe health || [ $? = 2 ]'
 tries=60 example troubleshooting 'log failures' ''
 must steppe job stop -detach -purge mailer
+reader_installs s1 bind9-dnsutils
 example networking 'service list' '\.consul\.$' ALLOC "$(live shop ID)"
 example troubleshooting 'operator debug' Wrote
 
@@ -77,6 +78,7 @@ example reference-connect 'intention create' Denied 'check web db' 'check web db
 example reference-connect 'name bind' 'db +shop'
 example reference-connect 'ca rotate' ''
 example reference-consul-api 'service/register' ''
+reader_installs s1 jq
 example reference-consul-api 'session/create' true
 expect "the policy for keys is accepted" steppe acl policy apply -namespace default -job shop keys <(block reference-consul-api 'kv:shop')
 
@@ -86,8 +88,8 @@ example reference-devices 'gpu-profiles' ''
 example devices 'miner.nomad.hcl' Evaluation 'job run' 'job run -detach' IMAGE busybox
 example reference-configuration 'pause-eval-broker' '' 'eval delete' 'eval delete -yes'
 
-example edge 'token create' steppe1-client cluster.example.org "${address[s1]}"
 add_host c1
+example edge 'token create' steppe1-client cluster.example.org "${address[s1]}"
 enroll c1 join "$(grep -o 'steppe1-client-[^ "]*' example.out | head -n 1)"
 await node_is c1 ready
 example edge 'sensor.nomad.hcl' '' 5d1c "$(node_id c1)"

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # (long) By the manual's commands, a job's volume is copied, and the job fails over when its host has died.
 . "$(dirname "$0")/../lib/site.sh"
-. /src/tests/integration/lib/manual.sh
 use_cgroups
+. /src/tests/integration/lib/manual.sh
 server_settings=$short_heartbeats form_cluster s1 c1 c2
 close_node s1
 close_node c1

@@ -11,7 +11,7 @@ import textwrap
 from pathlib import Path
 
 BLOCK = re.compile(r"(?m)^```hcl\n((?s:.*?))^```|^```text\n(?s:.*?)^```|(?<=\n\n)((?: {4}.*\n|\n(?= {4}))+)")
-COMMAND = re.compile(r"(?m)^ *(\$ )?(steppe\b|sudo|curl|consul \w|vault \w|eval|tools/|flock)|\| steppe ")
+COMMAND = re.compile(r"(?m)^ *(\$ )?(steppe\b(?!\.)|sudo|curl|consul \w|vault \w|eval|tools/|flock)|\| steppe ")
 AGENT = re.compile(r"(client|plugin|server|logs|ui|telemetry|service_catalog|consul) .*{|vault {\n|"
                    r"(data_dir|bind_addr|http_api_host_names|leave_on_terminate) ")
 CONFIG = 'config { image = "busybox:1" }\n'

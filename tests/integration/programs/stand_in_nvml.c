@@ -5,6 +5,7 @@
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -32,7 +33,8 @@ static int get_text(const char* name, char* text, unsigned size) {
 static int get(const char* name, int* value) {
   char text[32];
   const int code = get_text(name, text, sizeof text);
-  if (code == kOk) sscanf(text, "%d", value);
+  // sscanf and strtol would need glibc 2.38, and Debian 12 loads this too.
+  if (code == kOk && text[0]) *value = atoi(text);
   return code;
 }
 
