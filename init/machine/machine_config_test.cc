@@ -128,6 +128,27 @@ TEST(MachineConfig, ItsExampleHasEveryName) {
   EXPECT_EQ(reference::unexplained_names(without, faults, like), (std::vector<std::string>{"bond: mtu", "bridge: mtu", "link: mtu", "vlan: mtu"}));
 }
 
+TEST(MachineConfig, AStoredOneOfVersionOneOpens) {
+  const std::string stored = io::read_path("tests/data/machine-config-1.hcl", Bytes::mib(1)).value();
+  ASSERT_EQ(faults(stored), "");
+  const MachineConfig config = read(stored);
+
+  EXPECT_EQ(config.given.size(), 16U);
+  EXPECT_EQ(config.identity, (Identity{"rig-7", "global", "dc1", "render", "default", {{"rack", "r1"}}}));
+  EXPECT_EQ(config.network.links.at(0).addresses.at(1).text(), "fd00::7/64");
+  EXPECT_EQ(config.network.links.at(1).vlan, (network::Vlan{"eth0", 10}));
+  EXPECT_EQ(config.join.servers.at(2), "[fd00::3]:4648");
+  EXPECT_EQ(config.join.server_target, 3);
+  EXPECT_EQ(config.time.servers.at(0), "ntp.example.org");
+  EXPECT_EQ(config.disks.system, (DiskChoice{"/dev/disk/by-id/nvme-example_0123", "0123", 64ULL << 30, false}));
+  EXPECT_EQ(config.disks.data_filesystem, "xfs");
+  EXPECT_EQ(config.proxy.https, "http://proxy.example.org:3128");
+  EXPECT_EQ(config.extensions, (std::vector<std::string>{"amdgpu", "shares"}));
+  EXPECT_TRUE(config.console.rescue);
+  EXPECT_EQ(config.security.version, 1U);
+  EXPECT_EQ(trim(config.agent), R"(bind_addr = "0.0.0.0")");
+}
+
 TEST(MachineConfig, JoinIsChecked) {
   const auto block = [](const std::string& inside) { return "version = 1\njoin {\n" + inside + "\n}\n"; };
   for (const std::string server : {"provider=mdns", "_steppe._tcp.example.org", "tag_value=a provider=gce"})

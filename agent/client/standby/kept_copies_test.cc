@@ -11,8 +11,10 @@
 #include "agent/client/standby/generation_files.h"
 #include "agent/client/standby/installation.h"
 #include "agent/client/standby/stored_copy.h"
+#include "agent/schema/codec.h"
 #include "agent/volumes/archive/checksums.h"
 #include "agent/volumes/moment/manifest_file.h"
+#include "init/base/text.h"
 #include "tests/support/scratch_directory.h"
 
 namespace steppe::client::copy_files {
@@ -274,6 +276,85 @@ TEST_F(KeptCopies, OfVersionTwoOpen) {
   for (const std::string& tree : found.trees)
     EXPECT_TRUE(check_copy(directory + "/" + tree, Depth::kChecksums, {}).ok());
   EXPECT_TRUE(read_installation(directory).value().done());
+}
+
+std::string fixture_text(const std::string& name) { return opened("tests/data").read(name, Bytes::kib(64)).value(); }
+
+class StoredMarkers : public KeptCopies {
+ protected:
+  void load(const std::string& name) const {
+    fs::create_directories(directory);
+    fs::copy("tests/data/standby-markers-1/" + name, directory, fs::copy_options::recursive);
+  }
+};
+
+TEST_F(StoredMarkers, ARestoredBackupBecomesNoGeneration) {
+  load("restored");
+  EXPECT_EQ(find_copy(directory).value().manifest.id(), "backup");
+  store("emptied", {{"a", ""}});
+  EXPECT_THAT(generations(), ElementsAre());
+}
+
+TEST_F(StoredMarkers, AnInterruptedRefreshKeepsItsSpare) {
+  load("receiving");
+  ASSERT_TRUE(prepare_spare(*this, directory, {}).ok());
+  EXPECT_EQ(disk.read("copies/db/spare/v-a/rows"), "first\nsecond\n");
+}
+
+TEST_F(StoredMarkers, AnUnreadableCopyIsDamagedAndNoBaseForARefresh) {
+  load("unreadable");
+  EXPECT_THAT(damage_of(copy), HasSubstr("Input/output error"));
+  EXPECT_EQ(check_copy(copy, Depth::kTally, {}).error().code(), Code::kCorrupt);
+
+  ASSERT_TRUE(prepare_spare(*this, directory, {}).ok());
+  EXPECT_TRUE(fs::is_empty(directory + "/spare"));
+}
+
+TEST_F(KeptCopies, StoredNamesOfReplacedFilesKeepTheirLifetimes) {
+  std::string whole, unfinished;
+  std::ifstream("tests/data/replaced-1/names") >> whole >> unfinished;
+  disk.append(whole + "/rows", "whole;");
+  disk.append(unfinished + "/rows", "part;");
+
+  const auto rows_at = [&](const char* when) {
+    time = parse_rfc3339(when).value_or(WallTime());
+    EXPECT_TRUE(replaced.sweep().ok());
+    return replaced_rows();
+  };
+  EXPECT_EQ(rows_at("2024-10-05T00:00:01Z"), "whole;part;");
+  EXPECT_EQ(rows_at("2024-10-05T00:00:02Z"), "whole;");
+  EXPECT_EQ(rows_at("2024-10-11T00:00:01Z"), "whole;");
+  EXPECT_EQ(rows_at("2024-10-11T00:00:02Z"), "");
+}
+
+TEST_F(KeptCopies, AStoredReplacementIsFinishedUnderTheSameName) {
+  fs::copy("tests/data/replaced-1/volume", disk / "a", fs::copy_options::recursive);
+  schema::HomeData data;
+  data.set_kind("v");
+  data.set_name("a");
+  time = time + std::chrono::nanoseconds(1'123'456'789);
+  ASSERT_TRUE(replaced.settle(opened(disk / "a"), data).ok());
+
+  std::string name;
+  std::ifstream("tests/data/replaced-1/names") >> name;
+  EXPECT_EQ(disk.read("a/rows"), "new\n");
+  EXPECT_EQ(disk.read(name + "/rows"), "old\n");
+}
+
+TEST(StoredStandbyRows, HaveTheValuesThatTheirServerReported) {
+  for (const std::string name : {"standby-rows-2/damaged", "standby-rows-2/failed-over"}) {
+    schema::Standby stored, reported;
+    ASSERT_TRUE(stored.ParseFromString(fixture_text(name + ".bin"))) << name;
+    ASSERT_TRUE(schema::read_json(fixture_text(name + ".json"), &reported).ok()) << name;
+    EXPECT_EQ(schema::write_json(stored), schema::write_json(reported)) << name;
+
+    ASSERT_EQ(stored.generations_size(), 2) << name;
+    EXPECT_THAT(stored.generations(0).kept_for(), ElementsAre("named-volume-pg"));
+    const WallTime taken = WallTime() + Duration(stored.generations(0).moment().taken_at());
+    EXPECT_FALSE(has_expired(stored.generations(0), taken + std::chrono::days(7)));
+    EXPECT_TRUE(has_expired(stored.generations(0), taken + std::chrono::days(8)));
+    EXPECT_FALSE(has_expired(stored.generations(1), taken + std::chrono::days(8)));
+  }
 }
 
 TEST(CrashedCopies, KeepTheFullOneAtEachStep) {

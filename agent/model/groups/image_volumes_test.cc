@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include <fstream>
+
 namespace steppe::model {
 namespace {
 
@@ -12,6 +14,17 @@ TEST(ImageVolumes, HaveNamesThatNeverChange) {
   const std::string path = "/" + std::string(300, 'x');
   EXPECT_EQ(image_volume_name({"shop", "db"}, 0, path).size(), 200U);
   EXPECT_NE(image_volume_name({"shop", "db"}, 0, path), image_volume_name({"shop", "db"}, 0, path + "y"));
+}
+
+TEST(ImageVolumes, StoredNamesAreFoundAgain) {
+  std::ifstream file("tests/data/image-volumes-1.tsv");
+  std::string project, service, path, name;
+  int rows = 0;
+  for (uint64_t index = 0; file >> project >> service >> index >> path >> name; ++rows) {
+    EXPECT_EQ(image_volume_name({project, service}, index, path), name);
+    EXPECT_TRUE(image_volume_path({project, service}, name).has_value()) << name;
+  }
+  EXPECT_EQ(rows, 5);
 }
 
 TEST(ImageVolumes, AreKnownByTheirNames) {
