@@ -1,50 +1,16 @@
 // The numbers that stand on disk and on the wire. wire.golden lists every field as "Message number type name"; a line of
 // it may never change or go, new fields and messages are added to it. To add them: run the test with
 // STEPPE_WRITE_GOLDEN=1 in the environment.
+#include <google/protobuf/descriptor.pb.h>
+
+#include <cstdio>
 #include <cstdlib>
 #include <fstream>
 #include <set>
 #include <string>
 #include <vector>
 
-#include "agent/schema/acl.pb.h"
-#include "agent/schema/addresses.pb.h"
-#include "agent/schema/agent.pb.h"
-#include "agent/schema/alloc.pb.h"
-#include "agent/schema/backup_repositories.pb.h"
-#include "agent/schema/backups.pb.h"
-#include "agent/schema/cluster.pb.h"
-#include "agent/schema/conditions.pb.h"
-#include "agent/schema/connect.pb.h"
-#include "agent/schema/containers.pb.h"
-#include "agent/schema/fleets.pb.h"
-#include "agent/schema/gossip.pb.h"
-#include "agent/schema/homes.pb.h"
-#include "agent/schema/hosts.pb.h"
-#include "agent/schema/job.pb.h"
-#include "agent/schema/keyring.pb.h"
 #include "agent/schema/log.pb.h"
-#include "agent/schema/logs.pb.h"
-#include "agent/schema/machine.pb.h"
-#include "agent/schema/netboot.pb.h"
-#include "agent/schema/channel.pb.h"
-#include "agent/schema/enrollment.pb.h"
-#include "agent/schema/node.pb.h"
-#include "agent/schema/nodes.pb.h"
-#include "agent/schema/operating.pb.h"
-#include "agent/schema/overview.pb.h"
-#include "agent/schema/plan.pb.h"
-#include "agent/schema/profile.pb.h"
-#include "agent/schema/rebalance.pb.h"
-#include "agent/schema/rollout.pb.h"
-#include "agent/schema/rpc.pb.h"
-#include "agent/schema/schedules.pb.h"
-#include "agent/schema/services.pb.h"
-#include "agent/schema/sessions.pb.h"
-#include "agent/schema/stats.pb.h"
-#include "agent/schema/tenancy.pb.h"
-#include "agent/schema/value.pb.h"
-#include "agent/schema/volumes.pb.h"
 #include "gtest/gtest.h"
 
 namespace steppe::schema {
@@ -52,57 +18,62 @@ namespace {
 
 constexpr const char* kGolden = "agent/schema/wire.golden";
 
+std::string wire_type_of(const google::protobuf::FieldDescriptor& field) {
+  if (field.is_map()) return "map<" + wire_type_of(*field.message_type()->map_value()) + ">";
+
+  const std::string type = field.message_type() != nullptr ? field.message_type()->name() : field.type_name();
+  return field.is_repeated() ? type + "*" : type;
+}
+
+// `scope` is a file or a message.
+void list_enums(const auto& scope, const std::string& prefix, std::vector<std::string>& out) {
+  for (int i = 0; i < scope.enum_type_count(); ++i) {
+    const auto* type = scope.enum_type(i);
+    for (int j = 0; j < type->value_count(); ++j) {
+      const auto* value = type->value(j);
+      out.push_back(prefix + type->name() + " " + std::to_string(value->number()) + " " + value->name());
+    }
+  }
+}
+
+void list_message(const google::protobuf::Descriptor& message, const std::string& prefix,
+                  std::vector<std::string>& out) {
+  if (message.map_key() != nullptr) return;
+
+  const std::string name = prefix + message.name();
+  for (int i = 0; i < message.field_count(); ++i) {
+    const auto* field = message.field(i);
+    out.push_back(name + " " + std::to_string(field->number()) + " " + wire_type_of(*field) + " " + field->name());
+  }
+
+  for (int i = 0; i < message.nested_type_count(); ++i) list_message(*message.nested_type(i), name + ".", out);
+  list_enums(message, name + ".", out);
+}
+
+// The descriptors come from the sources, since a test links only the messages that it names.
+google::protobuf::FileDescriptorSet compile_all_schemas() {
+  google::protobuf::FileDescriptorSet files;
+  FILE* compiler = popen("protoc --include_imports -o /dev/stdout agent/schema/*.proto", "r");
+  EXPECT_NE(compiler, nullptr);
+  if (compiler == nullptr) return files;
+
+  EXPECT_TRUE(files.ParseFromFileDescriptor(fileno(compiler)));
+  EXPECT_EQ(pclose(compiler), 0);
+  return files;
+}
+
 std::vector<std::string> lines() {
+  const google::protobuf::FileDescriptorSet files = compile_all_schemas();
+  google::protobuf::DescriptorPool pool;
+
   std::vector<std::string> out;
-  for (const auto* file : {Rollout::descriptor()->file(),
-                           Value::descriptor()->file(), Job::descriptor()->file(), Node::descriptor()->file(),
-                           Allocation::descriptor()->file(), Plan::descriptor()->file(), HostStats::descriptor()->file(),
-                           QueryOptions::descriptor()->file(), ACLToken::descriptor()->file(), AgentRequest::descriptor()->file(),
-                           Condition::descriptor()->file(),
-                           NetbootRule::descriptor()->file(),
-                           Profile::descriptor()->file(),
-                           DeviceRecord::descriptor()->file(),
-                           FloatingAddress::descriptor()->file(),
-                           Rebalance::descriptor()->file(),
-                           JobSubmitters::descriptor()->file(),
-                           ScheduleSettings::descriptor()->file(),
-                           Enrollment::descriptor()->file(),
-                           AdminTokenRequest::descriptor()->file(),
-                           ChannelIndex::descriptor()->file(),
-                           ContainerImage::descriptor()->file(),
-                           NodeHello::descriptor()->file(),
-                           ServiceSet::descriptor()->file(),
-                           KvSession::descriptor()->file(),
-                           ConnectAuthority::descriptor()->file(),
-                           HostVolume::descriptor()->file(),
-                           Home::descriptor()->file(),
-                           Backup::descriptor()->file(),
-                           Variable::descriptor()->file(),
-                           EvalDeleteRequest::descriptor()->file(),
-                           LogNoop::descriptor()->file(), MachineRequest::descriptor()->file(),
-                           ServerRecord::descriptor()->file(), KeyringFile::descriptor()->file(),
-                           RegionsFile::descriptor()->file()}) {
-    for (int i = 0; i < file->message_type_count(); ++i) {
-      const auto* message = file->message_type(i);
-      for (int j = 0; j < message->field_count(); ++j) {
-        const auto* field = message->field(j);
-        std::string type = field->type_name();
-        if (field->message_type() != nullptr) type = field->message_type()->name();
-        if (field->is_map()) {
-          const auto* value = field->message_type()->map_value();
-          type = "map<" + (value->message_type() != nullptr ? value->message_type()->name() : value->type_name()) + ">";
-        } else if (field->is_repeated()) {
-          type += "*";
-        }
-        out.push_back(message->name() + " " + std::to_string(field->number()) + " " + type + " " + field->name());
-      }
-    }
-    for (int i = 0; i < file->enum_type_count(); ++i) {
-      const auto* type = file->enum_type(i);
-      for (int j = 0; j < type->value_count(); ++j) {
-        out.push_back(type->name() + " " + std::to_string(type->value(j)->number()) + " " + type->value(j)->name());
-      }
-    }
+  for (const auto& source : files.file()) {
+    const auto* file = pool.BuildFile(source);
+    EXPECT_NE(file, nullptr) << source.name();
+    if (file == nullptr || !source.name().starts_with("agent/")) continue;
+
+    for (int i = 0; i < file->message_type_count(); ++i) list_message(*file->message_type(i), "", out);
+    list_enums(*file, "", out);
   }
   return out;
 }
