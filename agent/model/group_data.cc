@@ -190,9 +190,14 @@ std::optional<GroupData> image_volume_data(const schema::Job& job, const schema:
   if (!keeps_image_volumes(job)) return std::nullopt;
 
   for (const schema::Task& task : group.tasks()) {
-    const std::optional<std::string> path = image_volume_path({job.id(), task.name()}, name);
-    if (path && !std::ranges::contains(written_mounts(task), *path, &GroupData::target))
-      return GroupData{kNamedVolume, name, *path};
+    const ServiceOfProject owner{job.id(), task.name()};
+    const std::optional<std::string> path = image_volume_path(owner, name);
+
+    // A name does not give every path back, so a mount's target takes the same way.
+    const auto covers_it = [&](const GroupData& mount) {
+      return image_volume_path(owner, image_volume_name(owner, 0, mount.target)) == path;
+    };
+    if (path && std::ranges::none_of(written_mounts(task), covers_it)) return GroupData{kNamedVolume, name, *path};
   }
   return std::nullopt;
 }

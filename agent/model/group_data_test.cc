@@ -2,6 +2,7 @@
 
 #include <gmock/gmock.h>
 
+#include "agent/model/groups/image_volumes.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/job.pb.h"
 
@@ -38,6 +39,17 @@ TEST(GroupData, OnlyLastingPlacesThatAreWrittenCount) {
       {R"("mount": [{"source": "pg", "target": "/d", "readonly": true}, {"type": "tmpfs", "target": "/t"}])", ""},
   };
   for (const auto& [config, wanted] : rows) EXPECT_EQ(written_and_lasting(container_job(config)), wanted) << config;
+}
+
+TEST(GroupData, AMountTakesThePlaceOfAnImagesVolume) {
+  for (const std::string path : {"/data", "/root/.cache", "/my data", "/données", "/a_2e"}) {
+    schema::Job job = container_job(R"("mount": [{"source": "pg", "target": ")" + path + R"("}])");
+    job.set_id("shop");
+    (*job.mutable_meta())["steppe_compose"] = "true";
+
+    EXPECT_FALSE(image_volume_data(job, job.task_groups(0), image_volume_name({"shop", "t"}, 0, path))) << path;
+    EXPECT_TRUE(image_volume_data(job, job.task_groups(0), image_volume_name({"shop", "t"}, 0, path + "2"))) << path;
+  }
 }
 
 TEST(GroupData, MetaMarksCachesBySourceOrTarget) {
