@@ -7,17 +7,18 @@
 # name | tags | mutant, under which it fails | what it shows
 products='
 stick|long|stick-unnamed|the product on a removable stick, in a machine whose own disk has another system of ours: its settings, its state, and a job runs
-memory|long|memory-less|the product on a disk under UEFI firmware with 256 MiB of memory: ready, and a job runs in the task root
+memory|long|memory-less|the product on a disk under UEFI firmware with 384 MiB of memory: ready, and a job runs in the task root
+minimal|long|minimal-less|the same with drivers=minimal and 256 MiB
 arm64|long|arm64-foreign|the product for arm64 on a disk under UEFI firmware, on a board of QEMU: ready, and a job runs in the task root
 '
 
-# Prints the path of the product's disk image for ARCHITECTURE.
+# Prints the path of the product's disk image for ARCHITECTURE [DRIVERS].
 product_disk() {
   local programs=$build/bin
   [ "$1" = amd64 ] || programs=$repo/build/arm64/bin
 
   builder=$build/bin/steppe-image cached_image "$work/$1" "$repo/image/steppe.hcl" -var "arch=$1" -var "bin=$programs" \
-    -disk 1GiB || die "the product's image for $1 cannot be built"
+    -var "drivers=${2:-full}" -disk 1GiB || die "the product's image for $1 cannot be built"
   printf '%s' "$work/$1"/*.raw
 }
 
@@ -29,7 +30,7 @@ product_board() {
       printf '%s\n' -machine virt -accel tcg -cpu max,pauth-impdef=on -smp 2 -m 1024 -bios "$arm64/usr/share/qemu-efi-aarch64/QEMU_EFI.fd" ;;
     *)
       cp /usr/share/OVMF/OVMF_VARS_4M.fd "$2/vars"
-      printf '%s\n' -machine q35 -smp 1 -m "$(case $1 in memory) echo 256 ;; memory-less) echo 128 ;; *) echo 1024 ;; esac)" -device i6300esb \
+      printf '%s\n' -machine q35 -smp 1 -m "$(case $1 in memory) echo 384 ;; minimal) echo 256 ;; *-less) echo 128 ;; *) echo 1024 ;; esac)" -device i6300esb \
         -drive if=pflash,format=raw,readonly=on,file=/usr/share/OVMF/OVMF_CODE_4M.fd -drive "if=pflash,format=raw,file=$2/vars" ;;
   esac
 }
@@ -104,7 +105,7 @@ script_job() {
 # What a mutant has to show instead of getting ready.
 product_fault() {
   case $1 in
-    memory-less) printf 'Error loading .EFI.Linux|X64 Exception|Out of [Rr]esources|Load [Ee]rror|Kernel panic|Out of memory' ;;
+    *-less) printf 'Error loading .EFI.Linux|X64 Exception|Out of [Rr]esources|Load [Ee]rror|Kernel panic|Out of memory' ;;
     stick-unnamed) printf '^steppe: storage: /state is on /dev/vda' ;;
     arm64-foreign) printf 'Reboot Into Firmware Interface' ;;  # the boot loader finds nothing that it could start
   esac
@@ -120,7 +121,8 @@ judge_product() {
     ! grep -aq '^steppe: ready' "$work/console" || printf 'it is ready\n'
     return 0
   fi
-  until_serial "$work" '^steppe: ready$' || { printf 'no line "steppe: ready"\n'; return 0; }
+  until_serial "$work" '^steppe: ready$|Out of resources' || true
+  grep -aq '^steppe: ready$' "$work/console" || { printf 'no line "steppe: ready"\n'; return 0; }
   script_job "$work" "$port"
   until_serial "$work" . || true
   ! grep -aqE 'Out of memory|oom-kill|Kernel panic' "$work/console" || printf 'memory ran out, or the kernel panicked\n'
@@ -128,9 +130,9 @@ judge_product() {
 
 # The disk of VARIANT as WORK/disk.
 take_disk() {
-  local variant=$1 work=$2 architecture=amd64 disk foreign
-  case $variant in arm64*) architecture=arm64 ;; esac
-  disk=$(product_disk "$architecture") || return 1
+  local variant=$1 work=$2 architecture=amd64 drivers=full disk foreign
+  case $variant in arm64*) architecture=arm64 ;; minimal*) drivers=minimal ;; esac
+  disk=$(product_disk "$architecture" "$drivers") || return 1
   cp --sparse=always "$disk" "$work/disk"
   truncate -s 3G "$work/disk"
   [ "$variant" = arm64-foreign ] || return 0
