@@ -50,7 +50,7 @@ must steppe operator scheduler set-config -wait-for-homes
 until_text "the drain ends" false query "node/$(node_id c1)" .Drain
 open_node c1
 
-expect_text "a node without a copy cannot be chosen" 'choose one of c1 .*, s1' steppe job home keep db c9
+expect_text "a node without a copy cannot be chosen" 'choose one of c1 .*, s1' steppe job home keep db nowhere
 must steppe job home keep db c1
 until_text "keep takes it back to the first copy" '^start end start end start$' rows_of db
 until_text "the choice ends the condition" "^$" conditions_of db

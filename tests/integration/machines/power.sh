@@ -43,7 +43,7 @@ must steppe system gc
 expect_text "a collected node is remembered" '^c2 +absent +wake-on-lan +02:00:00:00:00:c2$' machine power list
 expect_text "and can be woken" 'sent by c1' machine poweron -node c2
 expect_text "without a neighbour the cause is given" 'no node of the datacenter dc1 can send .* 10.97.0.1' machine poweron c1
-expect_text "an unknown machine is named" 'there is no machine "c9"' machine poweron c9
+expect_text "an unknown machine is named" 'there is no machine "nowhere"' machine poweron nowhere
 
 # Redfish.
 mkdir bmc

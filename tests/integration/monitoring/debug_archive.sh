@@ -83,7 +83,7 @@ $c1/stats Memory
 TABLE
 
 expect_text "an existing file is kept" 'exists' steppe operator debug -output whole.tgz
-expect_text "a wrong node is named" 'no node has the name or id "c9"' steppe operator debug -node-id c9
+expect_text "a wrong node is named" 'no node has the name or id "nowhere"' steppe operator debug -node-id nowhere
 stop_agent_on c1
 expect_text "a node that does not answer is left out" '1 part.* could not be read' unpack partial -node-id c1
 expect "and named" grep "$c1/log was not read" partial/summary.txt
