@@ -6,6 +6,7 @@
 #include "agent/cli/compose/local_project.h"
 #include "agent/cli/compose/project_history.h"
 #include "agent/cli/core/show.h"
+#include "agent/cli/core/superseded_eval.h"
 #include "agent/model/pinned_image.h"
 #include "agent/model/update_kind.h"
 #include "agent/schema/alloc.pb.h"
@@ -242,6 +243,12 @@ io::Task<Result<>> await_placed(Context& context, std::string eval_id) {
   while (true) {
     schema::Evaluation eval;
     STEPPE_CO_TRY_VOID(co_await context.get_into("/v1/evaluation/" + eval_id, {}, &eval));
+    STEPPE_CO_TRY(const std::string instead, co_await superseding_eval(context, eval));
+    if (!instead.empty()) {
+      eval_id = instead;
+      continue;
+    }
+
     if (!eval.failed_tg_allocs().empty()) {
       const auto& [group, metric] = *eval.failed_tg_allocs().begin();
       co_return Error(Code::kUnavailable,

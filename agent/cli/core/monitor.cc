@@ -8,6 +8,7 @@
 #include "agent/cli/core/conditions.h"
 #include "agent/cli/core/show.h"
 #include "agent/cli/core/stragglers.h"
+#include "agent/cli/core/superseded_eval.h"
 #include "agent/model/advice/command_line.h"
 #include "agent/model/schedule/pause.h"
 #include "agent/schema/alloc.pb.h"
@@ -361,6 +362,7 @@ io::Task<int> monitor_deployment(Context& context, std::string id, bool verbose)
 }
 
 io::Task<int> monitor_eval(Context& context, std::string eval_id, bool verbose) {
+  bool stops_job = false;
   while (!eval_id.empty()) {
     Teller teller(context, verbose);
     teller.head(std::format("Monitoring evaluation \"{}\"", short_id(eval_id, verbose)));
@@ -383,8 +385,18 @@ io::Task<int> monitor_eval(Context& context, std::string eval_id, bool verbose) 
       static_cast<void>(co_await io::sleep_for(context.loop(), std::chrono::milliseconds(50), {}));
     } while (true);
     tell_failures(context, eval, teller, verbose);
+    stops_job = stops_job || eval.triggered_by() == "job-deregister";
+
+    Result<std::string> instead = co_await superseding_eval(context, eval);
+    if (!instead.ok()) co_return fail(context, "reading evaluations", instead.error());
+    if (!instead->empty() && context.command() != "eval status") {
+      if (!teller.is_brief()) teller.tell("Another evaluation of the job does its work");
+      eval_id = *instead;
+      continue;
+    }
+
     const bool complete = eval.status() == "complete";
-    const bool deploys = !eval.deployment_id().empty() && eval.triggered_by() != "job-deregister";
+    const bool deploys = !eval.deployment_id().empty() && !stops_job;
     if (complete && deploys && room_may_come(eval)) co_return co_await monitor_deployment(context, eval.deployment_id(), verbose);
     if (!eval.failed_tg_allocs().empty()) {
       const JobName job{eval.job_id(), eval.namespace_()};
