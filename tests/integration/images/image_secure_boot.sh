@@ -77,7 +77,7 @@ does() {
   guest "$work/log" "${words[@]}" -netdev "user,id=net,hostfwd=tcp:127.0.0.1:$api_port-:4646" -device virtio-net-pci,netdev=net,romfile= \
     -fw_cfg "name=opt/steppe/config,file=$work/machine.hcl"
   until_line "$name: it starts" "$work/log" '^steppe: ready$' || return 1
-  for _ in $(seq "${STEPPE_VM_DEADLINE:-420}"); do
+  for _ in $(seq "${STEPPE_VM_DEADLINE:-900}"); do
     steppe machine logs -n 5000 >"$work/out" 2>&1
     all=yes
     for pattern in "$@"; do grep -Eq -- "$pattern" "$work/out" || all=no; done

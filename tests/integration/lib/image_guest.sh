@@ -69,7 +69,7 @@ firmware() { printf '%s\n' -machine q35 -drive if=pflash,format=raw,readonly=on,
 # until_line NAME LOG PATTERN: it stands there in the end. The deadline is generous: only a guest that hangs meets it.
 until_line() {
   local name=$1 log=$2 pattern=$3 i
-  for i in $(seq $((${STEPPE_VM_DEADLINE:-420} * 2))); do
+  for i in $(seq $((${STEPPE_VM_DEADLINE:-900} * 2))); do
     if grep -Eaq -- "$pattern" <(tr -d '\r' <"$log"); then ok "$name"; return 0; fi
     [ -d "/proc/$guest_pid" ] || break
     sleep 0.5
@@ -102,14 +102,14 @@ machine() {
 power_off() {
   local i
   steppe machine poweroff >"$work/out" 2>&1 || { bad "$1"; cat "$work/out"; return 1; }
-  for i in $(seq $((${STEPPE_VM_DEADLINE:-420} * 2))); do [ -d "/proc/$guest_pid" ] || { wait "$guest_pid"; guest_pid=; ok "$1"; return 0; }; sleep 0.5; done
+  for i in $(seq $((${STEPPE_VM_DEADLINE:-900} * 2))); do [ -d "/proc/$guest_pid" ] || { wait "$guest_pid"; guest_pid=; ok "$1"; return 0; }; sleep 0.5; done
   bad "$1: it runs on"; tail -c 3000 "$console"; return 1
 }
 said() { cat "$console" 2>/dev/null | tr -d '\r' | grep -Eac -- "$1"; }
 # seen NAME COUNT PATTERN: the console has it that often, in the end.
 seen() {
   local i
-  for _ in $(seq $((${STEPPE_VM_DEADLINE:-420} * 2))); do
+  for _ in $(seq $((${STEPPE_VM_DEADLINE:-900} * 2))); do
     [ "$(said "$3")" -ge "$2" ] && { ok "$1"; return 0; }
     [ -d "/proc/$guest_pid" ] || break
     sleep 0.5

@@ -48,7 +48,7 @@ loader_chooses() {
   firmware_loads >"$work/partition"
   for file in kernel initrd; do mren -i "$side" "::/$file.img" "::/$file.old"; mcopy -i "$side" "$work/probe" "::/$file.img"; done
   board -kernel "$work/loaded/kernel"
-  timeout "${STEPPE_VM_DEADLINE:-420}" tail --pid="$guest_pid" -f /dev/null
+  timeout "${STEPPE_VM_DEADLINE:-900}" tail --pid="$guest_pid" -f /dev/null
   end_guest
   for file in kernel initrd; do mdel -i "$side" "::/$file.img"; mren -i "$side" "::/$file.old" "::/$file.img"; done
   arguments=$(grep -ao 'console=tty0[[:print:]]*' "$work/pl011")

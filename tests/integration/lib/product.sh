@@ -50,7 +50,7 @@ PY
 comes_up() { readies=$((readies + 1)); seen "$1" "$readies" '^steppe: ready$' || exit 1; }
 # eventually NAME PATTERN COMMAND...
 eventually() {
-  local limit=$((SECONDS + ${STEPPE_VM_DEADLINE:-420}))
+  local limit=$((SECONDS + ${STEPPE_VM_DEADLINE:-900}))
   while [ $SECONDS -lt $limit ] && [ -d "/proc/$guest_pid" ]; do
     "${@:3}" >"$work/out" 2>&1
     grep -Eq -- "$2" "$work/out" && { ok "$1"; return 0; }

@@ -6,8 +6,6 @@
 . "$(dirname "$0")/../lib/image_guest.sh"
 . "$(dirname "$0")/../lib/tpm.sh"
 
-# With a TPM, the emulated firmware hashes the whole image at each boot.
-STEPPE_VM_DEADLINE=${STEPPE_VM_DEADLINE:-900}
 tools=/cache/stand-ins/tpm
 libraries=$tools/usr/lib/x86_64-linux-gnu
 /src/tools/stand_ins/debian.py "$tools" swtpm cryptsetup-bin || { bad "swtpm and cryptsetup"; exit 1; }

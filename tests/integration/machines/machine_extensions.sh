@@ -59,6 +59,7 @@ eventually "an image without its extensions is published with a warning" 'Extens
 eventually "and no machine would take it" 'lacks the extension amdgpu' cluster rollout plan 0.2.0
 eventually "with them beside it, they are published" 'Extension amdgpu is published with it' cluster image publish "$gpu.efi"
 cluster rollout start -detach 0.2.0 >"$work/out" 2>&1 || { bad "a rollout starts"; cat "$work/out"; exit 1; }
+seen "the image and its extensions are staged" 1 '^steppe: rebooting: .*for rollout' || { cluster rollout status; exit 1; }
 seen "the rollout brings the image" 1 '^steppe: this image is good$' || { cluster rollout status; exit 1; }
 answers "with its extensions" '^amdgpu +[0-9a-f]{12} +mounted' extension list
 eventually "amdgpu is loaded" 'amdgpu: Virtual CRAT table create' steppe machine dmesg -n 5000

@@ -5,7 +5,6 @@
 tools=/cache/stand-ins/ntfs
 /src/tools/stand_ins/debian.py $tools ntfs-3g && /src/tests/integration/online /src/tools/sdk/arm64 build || exit 1
 tool() { LD_LIBRARY_PATH=$tools/usr/lib/x86_64-linux-gnu "$tools/usr/$1" "${@:2}"; }
-export STEPPE_VM_DEADLINE=${STEPPE_VM_DEADLINE:-900}
 
 # QEMU has no Pi 5, and its board has the console on another port.
 cp /src/image/steppe.arm64.backports.lock "$work/"

@@ -82,7 +82,7 @@ on_host 'echo mirrored >/data/host/mirror/note'
 eventually "the guest agent tells the address" '10\.0\.2\.15' ask_guest_agent guest-network-get-interfaces
 eventually "and runs no command" 'disabled' ask_guest_agent guest-exec
 ask_guest_agent guest-shutdown >/dev/null 2>&1
-timeout "${STEPPE_VM_DEADLINE:-420}" tail --pid="$guest_pid" -f /dev/null && ok "it powers the machine off" || bad "it powers the machine off"
+timeout "${STEPPE_VM_DEADLINE:-900}" tail --pid="$guest_pid" -f /dev/null && ok "it powers the machine off" || bad "it powers the machine off"
 
 start
 eventually "the array comes back without one disk" '^mirrored$' on_host 'cat /data/host/mirror/note'

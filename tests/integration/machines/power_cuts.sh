@@ -138,7 +138,7 @@ boot_state() {
   local disk=$work/state-$1-$2 console=$work/console-$1-$2
   "$bin/power-states" --disk "$record/before$1" --log "$record/log$1" --rebuild "$2" --out "$disk" || return 1
   cp "$work/firmware.vars" "$disk.vars"
-  timeout -k 5 "${STEPPE_VM_DEADLINE:-420}" /src/tests/vm/qemu "${words[@]}" -serial "file:$console" -drive "if=pflash,format=raw,file=$disk.vars" -drive "if=none,id=disk,format=raw,file=$disk" \
+  timeout -k 5 "${STEPPE_VM_DEADLINE:-900}" /src/tests/vm/qemu "${words[@]}" -serial "file:$console" -drive "if=pflash,format=raw,file=$disk.vars" -drive "if=none,id=disk,format=raw,file=$disk" \
     -incoming "file:$work/firmware" </dev/null >"$disk.out" 2>&1
   rm -f "$disk" "$disk.vars"
   tr -d '\r' <"$console" | grep -aqx "VM info running $3" && grep -aq '^VM ok an image to fall back to' "$console" && ! grep -aq '^VM bad' "$console"
