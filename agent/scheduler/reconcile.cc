@@ -4,6 +4,7 @@
 
 #include "agent/model/alloc_status.h"
 #include "agent/model/group_index.h"
+#include "agent/scheduler/displaced.h"
 #include "agent/scheduler/reconciler.h"
 #include "agent/scheduler/update_turn.h"
 #include "agent/schema/alloc.pb.h"
@@ -237,8 +238,13 @@ void Reconciler::compute_placements(GroupState& g, NameIndex& names) {
     ++existing;
   }
   if (existing >= g.count()) return;
+
+  // An instance may have found no node when it was displaced. Its placement is still a replacement.
+  const bool is_held_up = paused_ || failed_ || g.canarying;
+  const std::set<std::string> displaced = is_held_up ? displaced_instances(g.all) : std::set<std::string>();
   for (std::string& name : names.next(g.count() - existing)) {
     PlacementAsk ask;
+    ask.lost = displaced.contains(name);
     ask.group = g.name;
     ask.name = std::move(name);
     if (g.canarying) ask.old_job = newest_old_job(g);

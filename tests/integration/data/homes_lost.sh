@@ -43,6 +43,9 @@ on_volume notes service false 'echo start >>/data/rows; sleep 9999'
 for job in wiki blog zine purged; do keeper $job "$(named_volume $job)"; done
 for job in notes wiki blog zine purged; do until_text "$job has written" '^start$' rows_of $job; done
 must steppe job stop -purge -detach purged
+keeper slow "$(named_volume slow)" 'update { min_healthy_time = "4m" }'
+until_text "a job runs" '^start$' rows_of slow
+expect "though its deployment fails" steppe deployment fail -detach "$(query job/slow/deployment .ID)"
 expect "the UI's drain dialog names what will wait" \
   env STEPPE_ADDR="$NOMAD_ADDR" node /src/agent/ui/tests/drain_warnings.js "$(node_id c1)" 'wiki.g[0] stops, and waits for this node'
 open_node s1
@@ -51,7 +54,7 @@ power_off c1
 await node_is c1 down
 on_volume backup batch true 'grep precious /data/rows'
 must steppe job stop -detach blog
-expect_text "a removal names the jobs that exist" 'c1 holds the data of blog.g.0., notes.g.0., wiki.g.0.' \
+expect_text "a removal names the jobs that exist" 'c1 holds the data of blog.g.0., notes.g.0., slow.g.0., wiki.g.0.' \
   steppe cluster member remove -yes c1
 until_text "each has a condition" 'data-lost: .* named volume wiki: node c1 was removed' conditions_of wiki
 until_text "also a stopped one" 'data-lost: ' conditions_of blog
@@ -72,6 +75,8 @@ until_text "after which the backup runs" '^complete$' states_of backup
 until_text "and the condition ends" '^$' conditions_of notes
 must steppe volume import -node s1 -kind named zine notes.tar
 until_text "also into a named volume" '^precious start$' rows_of zine
+must steppe volume import -node s1 -kind named slow notes.tar
+until_text "and after a failed deployment" '^precious start$' rows_of slow
 
 ends_when pasted data-lost 'job wiki' 'job home accept'
 until_text "the job whose loss is accepted starts empty" '^start$' rows_of wiki
