@@ -249,6 +249,7 @@ class JobPlanner {
     STEPPE_CO_TRY(const JobComparison compared, co_await compare_with_stored(context_, declared_, stored));
     std::ranges::copy(compared.notes, std::back_inserter(change_.notes));
     if (stored.stop() != job().stop()) change_.details.emplace_back("~ it is stopped, and has no start = false");
+    if (compared.is_same && !job().stop()) co_await add_missing_uploads();
     if (compared.is_same && change_.details.empty()) {
       change_.action = Action::kNone;
       co_return Result<>();
@@ -274,18 +275,38 @@ class JobPlanner {
     co_return Result<>();
   }
 
+  bool brings(const std::string& source) const {
+    if (is_project()) return content::is_artifact_source(source);
+
+    return std::ranges::any_of(declared_.artifacts, [&](const LocalArtifact& local) {
+      return source.starts_with(local.seed ? local.seed->source() : local.source());
+    });
+  }
+
+  io::Task<Result<bool>> cluster_has(std::string source) {
+    schema::ContentFindReply found;
+    STEPPE_CO_TRY_VOID(
+        co_await context_.get_into("/v1/content/find", content_query(job().namespace_(), source), &found, "Blobs"));
+    co_return !found.blobs().empty();
+  }
+
+  // A snapshot restores a job without its files. A token that may not look for them can still plan.
+  io::Task<void> add_missing_uploads() {
+    for (const std::string& source : content_of(job())) {
+      if (!brings(source)) continue;
+
+      const Result<bool> is_stored = co_await cluster_has(source);
+      if (is_stored.ok() && !*is_stored) change_.details.push_back("+ an upload that no server has: " + source);
+    }
+  }
+
   io::Task<Result<>> check_content() {
     for (const std::string& source : content_of(job())) {
-      const auto brings_it = [&](const LocalArtifact& local) {
-        return source.starts_with(local.seed ? local.seed->source() : local.source());
-      };
       const bool is_in_use = declared_.stored && std::ranges::contains(content_of(*declared_.stored), source);
-      if (is_in_use || source.contains("${") || std::ranges::any_of(declared_.artifacts, brings_it)) continue;
+      if (is_in_use || source.contains("${") || brings(source)) continue;
 
-      schema::ContentFindReply found;
-      STEPPE_CO_TRY_VOID(
-          co_await context_.get_into("/v1/content/find", content_query(job().namespace_(), source), &found, "Blobs"));
-      if (found.blobs().empty()) {
+      STEPPE_CO_TRY(const bool is_stored, co_await cluster_has(source));
+      if (!is_stored) {
         co_return Error(Code::kNotFound, std::format("the cluster lacks {}: upload or push it, put the job's own files "
                                                      "into the folder, or begin with `backup rebuild`",
                                                      source));
