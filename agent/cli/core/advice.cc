@@ -50,7 +50,8 @@ void advise(Context& context, std::string_view refusal) {
 }
 
 io::Task<void> warn_of_missing_space(Context& context, std::string space) {
-  if (space.empty() || space == "default") co_return;
+  // The namespace "steppe" has the secrets of cluster folders, which no job reads.
+  if (space.empty() || space == "default" || space == "steppe") co_return;
   const Result<http::Response> found =
       co_await context.exchange("GET", "/v1/namespace/" + http::percent_encode(space), {});
   if (found.ok() && found->status == 404) {

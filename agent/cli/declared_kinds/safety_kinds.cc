@@ -127,8 +127,8 @@ Step send_backup(Session& session, const Change& change, Json body) {
   if (!is_absent(at(*reply, "Removal"))) ui.warn(printable(at(*reply, "Removal").text()));
   if (change.live == nullptr)
     session.reminders.emplace_back(
-        "No backup can be read without the new secret. Print it by `steppe backup setup`, and keep it outside the "
-        "cluster.");
+        "No backup can be read without the new secret. Print it by `steppe backup setup -detach`, and keep it "
+        "outside the cluster.");
 
   STEPPE_CO_TRY(const Json status, co_await fetch_json(session, kBackupPath));
   if (at(status, "Paused").boolean()) session.reminders.emplace_back("Backups are paused: see `steppe backup status`.");

@@ -142,7 +142,8 @@ io::Task<Outcome<>> NetbootEndpoint::status(const schema::EmptyRequest&, const C
     if (!snapshot.item(tables::kImages, image.digest())) {
       reply.add_warnings(std::format("image {} is not published any more: publish it again", image.version()));
     } else if (!here) {
-      reply.add_warnings(std::format("this server has no copy of image {} yet", image.version()));
+      reply.add_warnings(
+          std::format("this server has no copy of image {} yet; after a restore, publish it again", image.version()));
     }
   }
   describe_(reply);

@@ -160,6 +160,7 @@ expect "then the old key may go" steppe operator root keyring remove "$old_key"
 expect_text "and the variables open" '^MARKED-two$' steppe var get -item pass nomad/jobs/web
 expect_text "a purge is answered without a body" '^ 204$' code -X DELETE "$STEPPE_ADDR/v1/var/flag?namespace=shop"
 expect_text "a variable in a misspelt namespace is warned of" 'There is no namespace "shpo"' steppe var put -namespace shpo a k=v
-expect_text "and so is a lock" 'There is no namespace "shpo"' steppe var lock -namespace shpo l true
+lacks "but not a secret of a folder" 'no namespace' steppe var put -namespace steppe backup key=1
+expect_text "a lock is warned of too" 'There is no namespace "shpo"' steppe var lock -namespace shpo l true
 expect_text "a path that is none comes with its rule" '^Hint: .* up to 128 ' steppe var put a.b k=v
 end_test
