@@ -1,15 +1,41 @@
 #include "agent/scheduler/reconcile.h"
 
 #include <algorithm>
+#include <map>
+#include <set>
 
 #include "agent/model/alloc_status.h"
 #include "agent/model/group_index.h"
-#include "agent/scheduler/displaced.h"
 #include "agent/scheduler/reconciler.h"
 #include "agent/scheduler/update_turn.h"
 #include "agent/schema/alloc.pb.h"
 
 namespace steppe::scheduler {
+namespace {
+
+bool was_displaced(const schema::Allocation& alloc) {
+  return alloc.client_status() == "lost" || alloc.desired_status() == "evict" ||
+         alloc.stop_cause() == schema::STOP_LOST || alloc.stop_cause() == schema::STOP_MIGRATED;
+}
+
+// The names of the instances whose latest allocation was lost, migrated or preempted. Canaries do not count.
+std::set<std::string> displaced_instances(const AllocSet& allocs) {
+  std::map<std::string, const schema::Allocation*> latest;
+  for (const JobAlloc& item : allocs) {
+    if (item.alloc->deployment_status().canary()) continue;
+
+    const schema::Allocation*& known = latest[item.alloc->name()];
+    if (known == nullptr || known->create_index() < item.alloc->create_index()) known = item.alloc;
+  }
+
+  std::set<std::string> names;
+  for (const auto& [name, alloc] : latest) {
+    if (was_displaced(*alloc)) names.insert(name);
+  }
+  return names;
+}
+
+}  // namespace
 
 ReconcileResult reconcile(const ReconcileInput& input, Rng& rng) { return Reconciler(input, rng).run(); }
 

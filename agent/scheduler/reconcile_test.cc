@@ -216,6 +216,33 @@ TEST(Reconcile, CountsAndNames) {
   });
 }
 
+TEST(Reconcile, DisplacedUnderAHeldDeployment) {
+  check({
+      {"failed: what was never placed stays so", [](World& w) { w.rolling(2), w.running(2), w.deploy(0, "failed"); }, ""},
+      {"failed: what was lost earlier is replaced",
+       [](World& w) {
+         w.rolling(2), w.running(1), w.deploy(0, "failed");
+         w.alloc("a1", 1, 0, "lost").set_desired_status("stop");
+       },
+       "place: [1] lost\n"},
+      {"paused: what was drained or preempted earlier is replaced",
+       [](World& w) {
+         w.rolling(2), w.running(3), w.deploy(0, "paused");
+         w.allocs[1].set_desired_status("stop");
+         w.allocs[1].set_stop_cause(schema::STOP_MIGRATED);
+         w.allocs[2].set_desired_status("evict");
+       },
+       "place: [1] lost, [2] lost\n"},
+      {"failed canaries: what was lost earlier returns with the old version",
+       [](World& w) {
+         w.rolling(1, 1), w.running(2), w.use(1), w.deploy(1, "failed");
+         w.alloc("a2", 2, 0, "lost").set_desired_status("stop");
+         w.state().set_desired_canaries(1);
+       },
+       "place: [2] lost v0\n"},
+  });
+}
+
 TEST(Reconcile, Updates) {
   check({
       {"in place", [](World& w) { w.running(3), w.use(1), w.change = model::UpdateKind::kInPlace; },
@@ -247,21 +274,6 @@ TEST(Reconcile, Updates) {
        ""},
       {"paused", [](World& w) { w.rolling(2), w.running(3), w.use(1), w.deploy(1, "paused"); }, ""},
       {"failed", [](World& w) { w.rolling(2), w.running(3), w.use(1), w.deploy(1, "failed"); }, ""},
-      {"failed: what was never placed stays so", [](World& w) { w.rolling(2), w.running(2), w.deploy(0, "failed"); }, ""},
-      {"failed: what was lost earlier is replaced",
-       [](World& w) {
-         w.rolling(2), w.running(1), w.deploy(0, "failed");
-         w.alloc("a1", 1, 0, "lost").set_desired_status("stop");
-       },
-       "place: [1] lost\n"},
-      {"paused: what was drained or preempted earlier is replaced",
-       [](World& w) {
-         w.rolling(2), w.running(3), w.deploy(0, "paused");
-         w.allocs[1].set_desired_status("stop");
-         w.allocs[1].set_stop_cause(schema::STOP_MIGRATED);
-         w.allocs[2].set_desired_status("evict");
-       },
-       "place: [1] lost, [2] lost\n"},
       {"a missing alloc takes part of the limit",
        [](World& w) { w.rolling(2), w.running(2), w.use(1); },
        "place: [2]\nreplace: [0]<a0\ndeployment: v1 total 3 canaries 0 (Deployment is running)\n"},
@@ -365,13 +377,6 @@ TEST(Reconcile, Canaries) {
          w.in.tainted["dead"] = NodeFate::kDown;
        },
        "place: [2]<a2 lost v0\nstop: a2 (alloc is lost since its node is down) lost\n"},
-      {"failed canaries: what was lost earlier returns with the old version",
-       [](World& w) {
-         w.rolling(1, 1), w.running(2), w.use(1), w.deploy(1, "failed");
-         w.alloc("a2", 2, 0, "lost").set_desired_status("stop");
-         w.state().set_desired_canaries(1);
-       },
-       "place: [2] lost v0\n"},
       {"failed: unpromoted canaries stop",
        [](World& w) {
          w.rolling(1, 1), w.running(3), w.use(1), w.deploy(1, "failed");
