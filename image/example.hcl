@@ -147,7 +147,7 @@ sign {
 
 # The build ends when something is larger.
 limits {
-  image     = "64MiB" # this
+  image     = "68MiB" # this
   task_root = "8MiB"  # this
 }
 

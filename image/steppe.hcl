@@ -709,6 +709,6 @@ compression {
 }
 
 limits {
-  image     = var.compression == "fast" ? "128MiB" : var.board == "pi5" ? "96MiB" : var.arch == "arm64" ? "64MiB" : var.intel_microcode != "none" ? "72MiB" : var.drivers == "minimal" ? "42MiB" : "52MiB" # Debian does not compress the kernel of arm64
+  image     = var.compression == "fast" ? "128MiB" : var.board == "pi5" ? "96MiB" : var.arch == "arm64" ? "68MiB" : var.intel_microcode != "none" ? "72MiB" : var.drivers == "minimal" ? "42MiB" : "52MiB" # Debian does not compress the kernel of arm64
   task_root = { best = "8MiB", fast = "24MiB" }[var.compression]
 }

@@ -124,7 +124,7 @@ struct Signing {
 };
 
 struct Limits {
-  Bytes image = Bytes::mib(64), task_root = Bytes::mib(8);
+  Bytes image = Bytes::mib(68), task_root = Bytes::mib(8);
 };
 
 struct Compression {

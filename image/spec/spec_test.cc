@@ -68,7 +68,7 @@ TEST(Spec, ReadsEverything) {
   EXPECT_EQ(spec->files[0].mode, 0755u);
   EXPECT_TRUE(spec->files[1].content && spec->files[1].content->empty());
   EXPECT_EQ(spec->limits.image, Bytes::mib(5));
-  EXPECT_EQ(Limits().image, Bytes::mib(64)) << "the default has room for a kernel and the agent";
+  EXPECT_EQ(Limits().image, Bytes::mib(68)) << "the default has room for the kernel of arm64 and the agent";
   EXPECT_EQ(spec->extensions[0].digest, "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef");
   EXPECT_FALSE(spec->extensions[0].made_here());
   EXPECT_TRUE(spec->extensions[1].made_here());
