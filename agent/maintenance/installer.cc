@@ -12,6 +12,7 @@ namespace {
 
 constexpr Duration kLongestInstall = std::chrono::minutes(30);
 constexpr size_t kLongestAnswer = 1 << 20;
+constexpr std::string_view kStepPrefix = "step ";
 
 }  // namespace
 
@@ -31,7 +32,7 @@ Result<> Installer::start(io::Processes& processes, const std::string& program) 
   return {};
 }
 
-io::Task<Result<std::string>> Installer::read_line(std::stop_token stop) {
+io::Task<Result<std::string>> Installer::read_answer(std::stop_token stop) {
   const io::Deadline deadline = io::Deadline::in(loop_, kLongestInstall, std::move(stop));
   std::array<std::byte, 4096> buffer{};
   std::string line;
@@ -41,6 +42,12 @@ io::Task<Result<std::string>> Installer::read_line(std::stop_token stop) {
     STEPPE_CO_TRY(const size_t count, kernel::read_now(answers_.get(), buffer));
     if (count == 0 || line.size() > kLongestAnswer) co_return Error(Code::kIo, "it gave no answer");
     line.append(as_text({buffer.data(), count}));
+
+    while (line.starts_with(kStepPrefix) && line.contains('\n')) {
+      const size_t end = line.find('\n');
+      step_ = line.substr(kStepPrefix.size(), end - kStepPrefix.size());
+      line.erase(0, end + 1);
+    }
   }
   co_return line;
 }
@@ -50,7 +57,8 @@ io::Task<Result<std::string>> Installer::ask(std::string request, std::stop_toke
   STEPPE_CO_TRY_VOID(Result<>(usable_));
   STEPPE_CO_TRY_VOID(kernel::write_now(requests_.get(), as_bytes(request + "\n")));
 
-  Result<std::string> line = co_await read_line(stop);
+  Result<std::string> line = co_await read_answer(stop);
+  step_.clear();
   if (!line.ok()) {
     // A late answer would be taken for that of the next request.
     usable_ = std::move(line).error().wrap("the installer has failed (restart the machine)");

@@ -19,14 +19,18 @@ class Installer {
   // One request after the other. Gives the answer's JSON, or the error in it.
   io::Task<Result<std::string>> ask(std::string request, std::stop_token stop);
 
+  // The step of the request in progress, or empty.
+  const std::string& step() const { return step_; }
+
  private:
   Result<> start(io::Processes& processes, const std::string& program);
-  io::Task<Result<std::string>> read_line(std::stop_token stop);
+  io::Task<Result<std::string>> read_answer(std::stop_token stop);
 
   io::Loop& loop_;
   io::Permits turn_;
   std::unique_ptr<io::Child> child_;
   kernel::Fd requests_, answers_;
+  std::string step_;
   Result<> usable_;
 };
 

@@ -33,6 +33,12 @@ Setup::Setup(Parts parts) : parts_(std::move(parts)), asked_(parts_.loop) {
     snapshot_.emplace(parts_.loop, parts_.server_files, parts_.places.back().directory, parts_.memory_path);
 }
 
+schema::SetupResult Setup::status() const {
+  schema::SetupResult shown = result_;
+  if (shown.state() == kInstalling) shown.set_message(parts_.installer.step());
+  return shown;
+}
+
 bool Setup::begun() const { return result_.state() == kInstalling || result_.state() == kInstalled; }
 
 bool Setup::handles(const http::Request& request) const {
@@ -41,7 +47,7 @@ bool Setup::handles(const http::Request& request) const {
 
 io::Task<http::Response> Setup::answer(const http::Request& request, http::ResponseWriter& body) {
   const std::string route = std::format("{} {}", request.method, request.path);
-  if (route == "GET /v1/setup") co_return http::Response::json(schema::write_json(result_));
+  if (route == "GET /v1/setup") co_return http::Response::json(schema::write_json(status()));
   if (route == "PUT /v1/setup/reboot" && result_.state() != kInstalling) co_return co_await pass_on("reboot");
   if (begun()) co_return http::Response::text(409, "this machine is being set up from its page\n");
 

@@ -19,7 +19,7 @@ namespace steppe::maintenance {
 //   GET  /v1/setup/network    the fields of a SetupRequest for the address that was typed on the console
 //   PUT  /v1/setup/snapshot   the file that a SetupRequest with a SnapshotKey restores
 //   PUT  /v1/setup            a SetupRequest; the state goes from "waiting" or "failed" to "installing"
-//   GET  /v1/setup            a SetupResult
+//   GET  /v1/setup            a SetupResult; while it is "installing", the message is the installer's step
 //   PUT  /v1/setup/reboot     unless it is "installing"
 //
 // The work goes on without the browser, and its result stays until the reboot: a lost answer loses no token or key. A
@@ -46,6 +46,7 @@ class Setup {
   io::Task<void> run(std::stop_token stop);
 
  private:
+  schema::SetupResult status() const;
   bool begun() const;
   http::Response begin(const http::Request& request);
   io::Task<http::Response> take_snapshot(http::ResponseWriter& body);

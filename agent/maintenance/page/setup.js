@@ -186,6 +186,10 @@ async function follow(result) {
     showStep("installing");
     await pause(500);
     result = await ask("GET", "");
+
+    // A screen reader announces each assignment.
+    const progress = result.State === "installing" && result.Message ? `Step: ${result.Message}.` : "";
+    if ($("progress").textContent !== progress) $("progress").textContent = progress;
   }
 
   if (result.State === "installed") {

@@ -1,7 +1,8 @@
 // setup.js ADDRESS CODE ADDRESS CODE [JOB-FILE]: sets up two blank machines as one cluster, and runs the job on it.
 // Each has a disk vda with a partition "<b>Photos</b>". SHOTS names a folder for screenshots.
+// The file STEP_SEEN is created once the page has shown the installer's step.
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { accessibilityFindings, launch, openPage, person } from "./browser.js";
 
 const [first, firstCode, second, secondCode, jobFile] = process.argv.slice(2);
@@ -51,7 +52,11 @@ async function newToken(page) {
 const page = await begin(first, firstCode, "first");
 const { press, follow, see, confirm } = person(page);
 await check(page, "choices");
-assert.equal(await install(page), "");
+const installation = install(page);
+await see(/Step: write the image/);
+if (process.env.STEP_SEEN) writeFileSync(process.env.STEP_SEEN, "");
+ok("the page names the installer's step");
+assert.equal(await installation, "");
 
 await page.reload();
 await page.getByLabel("Code on").fill(firstCode);

@@ -224,7 +224,7 @@ std::string tell_firmware(storage::Hardware& hardware, const std::string& disk, 
 }
 
 // `key`: of an encrypted installation.
-Result<std::string> run_install(const Asked& asked, const Secret& key) {
+Result<std::string> run_install(const Asked& asked, const Secret& key, StepListener on_step = nullptr) {
   const esp::Places places;
   if (!asked.encrypt && ::access(places.encrypted.c_str(), F_OK) == 0)
     return Error(Code::kDenied, "this machine is encrypted, and the copy would hold its configuration in clear: say -encrypt");
@@ -281,7 +281,10 @@ Result<std::string> run_install(const Asked& asked, const Secret& key) {
   }
   MachineFiles files;
   esp::ConfinedJudge judge(std::format("{}/{}", install::kMountedAt, machine::kImageDirectory), wanted);
-  STEPPE_TRY_VOID(install::install(*hardware, files, judge, request, say));
+  STEPPE_TRY_VOID(install::install(*hardware, files, judge, request, [&](std::string_view step) {
+    say(step);
+    if (on_step != nullptr) on_step(step);
+  }));
   // The kernel was told of partitions one by one, as they were needed, and without their names: whoever lists the disks now sees all of them.
   if (const Result<kernel::BlockDevice> disk = kernel::BlockDevice::open(asked.disk, kernel::BlockDevice::Access::kRead); disk.ok()) disk->read_table_again();
   return std::format("{} is installed on {}{}{}: it can be started from there{}", upgrade::slot_file_name({.version = image.manifest.version, .counter = {}}), asked.disk,
@@ -321,7 +324,7 @@ Result<std::string> install_as_admitted(const std::string& directory) {
 
 }  // namespace
 
-int install_command(const std::vector<std::string>& words) {
+int install_command(const std::vector<std::string>& words, StepListener on_step) {
   if (words.size() == 2 && words[0] == "-admitted") {
     const Result<std::string> done = install_as_admitted(words[1]);
     print(done.ok() ? *done : done.error().message());
@@ -334,7 +337,7 @@ int install_command(const std::vector<std::string>& words) {
     return 2;
   }
   const Secret key = asked->encrypt ? encryption::new_key(io::system_rng()) : Secret();
-  return answer(run_install(*asked, key), Reboot::kFirmware, key);
+  return answer(run_install(*asked, key, on_step), Reboot::kFirmware, key);
 }
 
 int repair_command() {

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace steppe::node {
@@ -12,7 +13,8 @@ namespace steppe::node {
 // An image and a boot loader that are named must be signed by a key of this machine.
 //
 // steppe-node install -admitted DIRECTORY installs what network boot has put there on a blank disk, and prints one line of text.
-int install_command(const std::vector<std::string>& words);
+using StepListener = void (*)(std::string_view step);
+int install_command(const std::vector<std::string>& words, StepListener on_step = nullptr);
 
 // steppe-node reset [-keep-config | -cancel]
 //

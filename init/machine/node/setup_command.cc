@@ -158,6 +158,11 @@ void print_setup_answer(const Result<std::string>& answer) {
   std::fflush(stdout);
 }
 
+void print_setup_step(std::string_view step) {
+  std::puts(std::format("step {}", step).c_str());
+  std::fflush(stdout);
+}
+
 // The caller reads the network, so it may name no image, loader or other file.
 bool is_plain_install(const std::vector<std::string_view>& words) {
   const auto is_option = [](std::string_view word) { return word == "-wipe" || word == "-encrypt"; };
@@ -176,7 +181,7 @@ int setup_command() {
     if (is_plain_install(words)) {
       std::vector<std::string> arguments(words.begin() + 1, words.end());
       arguments[0].insert(0, "/dev/");
-      (void)install_command(arguments);  // prints its answer
+      (void)install_command(arguments, print_setup_step);  // prints its answer
     } else if (request == "hardware") {
       print_setup_answer(describe_hardware());
     } else if (request == "reboot") {

@@ -11,7 +11,7 @@ namespace steppe::node {
 //   install DISK [-wipe] [-encrypt]     as `steppe-node install /dev/DISK`
 //   reboot
 //
-// Ends with its input.
+// An installation prints a line "step TEXT" before each of its steps. The command ends with its input.
 int setup_command();
 
 }  // namespace steppe::node

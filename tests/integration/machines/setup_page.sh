@@ -14,7 +14,10 @@ while read -r request; do
  "Disks": [{"Name": "sda", "Model": "Flash Drive", "Size": 16e9, "Booted": true},
            {"Name": "vda", "Size": 512e9, "Contents": [{"Label": "<b>Photos</b>", "Kind": "ext4", "Size": 511e9}]}]}
 JSON
-    'install vda -wipe') cat "$root/run/steppe/applied/steppe.hcl" >"$root/installed"; echo '{"Summary": "It is installed"}' ;;
+    'install vda -wipe')
+      printf 'step %s\n' 'write a new partition table' 'write the image'
+      until [ -e "$root/../../step-seen" ]; do sleep 0.1; done
+      cat "$root/run/steppe/applied/steppe.hcl" >"$root/installed"; echo '{"Summary": "It is installed"}' ;;
     reboot) echo '{}'; kill $PPID ;;
     *) echo '{"Error": {"Message": "not expected"}}' ;;
   esac
@@ -42,7 +45,7 @@ guess() { on s2 curl -sk -H "Authorization: Bearer $1" https://10.96.0.1:4646/v1
 expect_text "the hardware is not shown without the code" 'its console shows a code' guess AAAAA-AAAAA
 until_text "guesses are limited" 'too many wrong codes' guess AAAAA-AAAAA
 
-node /src/agent/ui/tests/setup.js 10.96.0.1 "$(code s1)" 10.96.0.2 "$(code s2)" || bad "the set-up in a browser"
+STEP_SEEN=$work/step-seen node /src/agent/ui/tests/setup.js 10.96.0.1 "$(code s1)" 10.96.0.2 "$(code s2)" || bad "the set-up in a browser"
 expect_text "the suggested extension is configured" 'use = \["intel-gpu"\]' cat "$work/s1/root/installed"
 expect_text "a bond and a VLAN that were typed on the console are kept" 'mode = "lacp" .* vlan "vlan10" . parent = "bond0"' \
   bash -c "tr -s ' \\n' ' ' <$work/s2/root/installed"
