@@ -77,8 +77,9 @@ Step check_netboot(Session& session, Change& change) {
   STEPPE_CO_TRY(const Json published, co_await fetch_json(session, "/v1/images"));
   for (const std::string& name : texts_at(declaration(change.wanted), "Images")) {
     if (images_named(name, published) == 0)
-      co_return Error(Code::kNotFound,
-                      std::format("the cluster lacks the image {}: run `steppe image publish` first", name));
+      co_return Error(Code::kNotFound, std::format("the cluster lacks the image {}: run `steppe image publish` first; "
+                                                   "a release has the file in its .efi.tar",
+                                                   name));
   }
   co_return Result<>();
 }

@@ -145,6 +145,12 @@ io::Task<Outcome<>> NetbootEndpoint::status(const schema::EmptyRequest&, const C
       reply.add_warnings(
           std::format("this server has no copy of image {} yet; after a restore, publish it again", image.version()));
     }
+    if (const std::string later = version_superseding(snapshot, image); !later.empty()) {
+      reply.add_warnings(
+          std::format("new machines get {}, although {} is rolled out: name that in `steppe netboot enable`, or in the "
+                      "cluster's folder",
+                      image.version(), later));
+    }
   }
   describe_(reply);
   if (core_.settings.introduction.enforcement != server::Introduction::Enforcement::kStrict) {
@@ -234,14 +240,19 @@ Outcome<WaitingRoom::Machine> NetbootEndpoint::waiting_machine(const std::string
 io::Task<Outcome<>> NetbootEndpoint::decide(schema::NetbootRule rule, const Call& call,
                                             schema::NetbootRuleReply& reply) {
   STEPPE_CO_TRY_VOID(check_identity(rule.identity()));
+  const state::Snapshot snapshot = core_.store.snapshot();
+  server::ItemBatch batch;
+
   // Its node would be one of two with that name.
   for (const schema::NetbootRule& other :
-       rule.identity().name().empty() ? std::vector<schema::NetbootRule>() : stored_rules(core_.store.snapshot())) {
+       rule.identity().name().empty() ? std::vector<schema::NetbootRule>() : stored_rules(snapshot)) {
     if (other.id() == rule.id() || other.identity().name() != rule.identity().name()) continue;
-    co_return bad_request(std::format("{0} has that name: `steppe netboot forget {0}` frees it", other.id()));
+    if (holds_its_name(snapshot, other, core_.loop.wall()))
+      co_return bad_request(std::format("{0} has that name: `steppe netboot forget {0}` frees it", other.id()));
+    batch.erase(tables::kNetbootRules, other.id());
   }
+
   rule.set_modify_time(core_.loop.wall().unix_ns);
-  server::ItemBatch batch;
   batch.put(tables::kNetbootRules, rule.id(), rule);
   STEPPE_CO_TRY_VOID(co_await batch.commit(core_, *reply.mutable_meta()));
   core_.log.info(

@@ -451,6 +451,38 @@ TEST_F(Netboot, AnApprovalForOneStartAdmitsNoOther) {
   EXPECT_FALSE(same_address.result);
 }
 
+TEST_F(Netboot, AnApprovalForOneStartFreesTheNameOfAMachineThatIsGone) {
+  enable();
+  auto approval = naming(start().code()), successor = naming("02:00:5e:10:00:02");
+  approval.set_once(true);
+  approval.mutable_identity()->set_name("m3");
+  successor.mutable_identity()->set_name("m3");
+  cluster.call<kNetbootApprove>(approval);
+  EXPECT_EQ(cluster.failure<kNetbootAllow>(successor).http_status(), 400) << "the machine is still joining";
+
+  cluster.run_for(20min);
+  cluster.add_node("m3");
+  EXPECT_EQ(cluster.failure<kNetbootAllow>(successor).http_status(), 400) << "its node is up";
+
+  cluster.run_for(10min);
+  cluster.call<kNetbootAllow>(successor);
+  EXPECT_EQ(cluster.call<kNetbootList>({}).rules_size(), 1);
+}
+
+TEST_F(Netboot, TheStatusWarnsOfAnOfferThatARolloutHasSuperseded) {
+  enable();
+  schema::Rollout rollout;
+  rollout.set_digest(std::string(64, 'e'));
+  publish(rollout.digest(), "2", "quiet");
+
+  for (const std::string status : {"aborted", "complete"}) {
+    rollout.set_status(status);
+    ASSERT_TRUE(finish(server::ItemBatch().put(tables::kRollouts, "first", rollout).commit(core)).ok());
+    const std::string warning = cluster.call<kNetbootStatus>({}).warnings(0);
+    EXPECT_EQ(warning.starts_with("new machines get 1, although 2 is rolled out"), status == "complete") << warning;
+  }
+}
+
 TEST_F(Netboot, TheListAndTheKeyAdmitWhereOthersAreRefused) {
   auto request = settings();
   request.set_unknown("refuse");

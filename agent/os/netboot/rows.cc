@@ -2,10 +2,12 @@
 
 #include "agent/fleets/selector.h"
 #include "agent/os/netboot/installed_machines.h"
+#include "agent/os/rollout/behind.h"
 #include "agent/os/rollout/profile_rows.h"
 #include "agent/os/rollout/rows.h"
 #include "agent/state/items.h"
 #include "agent/state/tables/tables.h"
+#include "init/upgrade/version.h"
 
 namespace steppe::netboot {
 
@@ -28,6 +30,18 @@ std::optional<schema::NetbootRule> rule_for(const state::Snapshot& snapshot, con
     if (this_start || (!best && rule.verdict() == kAllowed)) best = std::move(rule);
   }
   return best;
+}
+
+bool holds_its_name(const state::Snapshot& snapshot, const schema::NetbootRule& rule, WallTime now) {
+  constexpr Duration kTimeToJoin = std::chrono::minutes(15);
+  if (rule.verdict() != kApproved || now < WallTime{rule.modify_time()} + kTimeToJoin) return true;
+
+  bool is_up = false;
+  snapshot.each_node({}, state::Order::kForward, [&](const state::NodeView& node) {
+    is_up = node.name() == rule.identity().name() && node.status() != state::NodeStatus::kDown;
+    return !is_up;
+  });
+  return is_up;
 }
 
 std::string refusal_to_admit(const state::Snapshot& snapshot, const schema::NetbootSettings& settings,
@@ -80,6 +94,17 @@ std::optional<schema::NetbootImage> image_for(const state::Snapshot& snapshot, c
     if (pinned && pinned->arch() == usual->arch()) return pinned;
   }
   return *usual;
+}
+
+std::string version_superseding(const state::Snapshot& snapshot, const schema::NetbootImage& offered) {
+  const std::vector<schema::Image> images = rollout::stored_images(snapshot);
+  for (const schema::Rollout& baseline : rollout::baselines_in(rollout::stored_rollouts(snapshot))) {
+    for (const schema::Image& image : images) {
+      if (image.arch() != offered.arch() || !rollout::rolls_out(baseline, image.digest())) continue;
+      if (upgrade::compare_versions(image.version(), offered.version()) > 0) return image.version();
+    }
+  }
+  return "";
 }
 
 std::optional<Installation> installation_for(const state::Snapshot& snapshot, const schema::NetbootIdentity& identity) {

@@ -7,6 +7,7 @@
 
 #include "agent/schema/netboot.pb.h"
 #include "agent/state/snapshot.h"
+#include "init/base/clock.h"
 
 // This room's rows of the item table (agent/state/items.h), and what follows from them. Pure.
 namespace steppe::netboot {
@@ -26,6 +27,9 @@ std::vector<schema::NetbootRule> stored_rules(const state::Snapshot& snapshot);
 std::optional<schema::NetbootRule> rule_for(const state::Snapshot& snapshot, const std::vector<std::string>& ids,
                                             std::string_view public_key = {});
 
+// An approval for one start holds its name only while its machine may be joining, or a node of that name is up.
+bool holds_its_name(const state::Snapshot& snapshot, const schema::NetbootRule& rule, WallTime now);
+
 // Why such a machine may not even wait for approval; empty: it may.
 std::string refusal_to_admit(const state::Snapshot& snapshot, const schema::NetbootSettings& settings,
                              const std::vector<std::string>& ids);
@@ -41,6 +45,9 @@ std::optional<schema::NetbootImage> rolled_out_image(const state::Snapshot& snap
 // Returns the image that a rollout has given the machine with these ids, or else the one for its processor.
 std::optional<schema::NetbootImage> image_for(const state::Snapshot& snapshot, const schema::NetbootSettings& settings,
                                               const std::vector<std::string>& ids, std::string_view arch);
+
+// Returns a later version for the same processor that a rollout has completed with, or empty.
+std::string version_superseding(const state::Snapshot& snapshot, const schema::NetbootImage& offered);
 
 // Says what the profiles ask of a machine that is admitted.
 struct Installation {
