@@ -206,7 +206,11 @@ io::Task<Result<schema::Backup>> RepositoryWork::save_and_read_back(WallTime tim
   }
 
   // With a time of its own choice, a node could make retention remove the good backups.
-  if (!published.empty()) STEPPE_CO_TRY_VOID(co_await run_as_owner({"forget", "--quiet", published}));
+  if (!published.empty()) {
+    // GCC 14 crashes on this list inside the macro.
+    const std::vector<std::string> forget{"forget", "--quiet", published};
+    STEPPE_CO_TRY_VOID(co_await run_as_owner(forget));
+  }
   co_return Error(Code::kCorrupt, "the new backup is not in the repository with the time that it was given");
 }
 
