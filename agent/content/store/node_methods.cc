@@ -124,7 +124,8 @@ io::Task<bool> NodeMethods::has_room_for_pull(uint64_t size) {
   const auto plan = [&, snapshot = core_.store.snapshot()] {
     return excess_pulls(snapshot, limit - size, Needed::kStay);
   };
-  const auto dropped = co_await parts_.commit(co_await io::run_blocking(core_.loop, plan));
+  Writes excess = co_await io::run_blocking(core_.loop, plan);
+  const auto dropped = co_await parts_.commit(std::move(excess));
   if (!dropped.ok() || kept_pull_bytes(core_.store.snapshot()) > limit - size) co_return false;
 
   const Outcome<> room = co_await parts_.copies.make_room(size, Copies::For::kPull);

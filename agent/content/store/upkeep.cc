@@ -66,13 +66,15 @@ io::Task<endpoint::Outcome<>> Upkeep::collect(bool all) {
     const auto plan = [now, snapshot = core_.store.snapshot()] {
       return unneeded_rows(snapshot, WallTime{now.unix_ns - kUnusedKept.count()});
     };
-    STEPPE_CO_TRY_VOID(co_await parts_.commit(co_await io::run_blocking(core_.loop, plan)));
+    Writes unneeded = co_await io::run_blocking(core_.loop, plan);
+    STEPPE_CO_TRY_VOID(co_await parts_.commit(std::move(unneeded)));
   }
 
   const auto plan = [snapshot = core_.store.snapshot()] {
     return excess_pulls(snapshot, cluster_settings::kKeptPulls.value(snapshot) << 20, Needed::kMayGo);
   };
-  STEPPE_CO_TRY_VOID(co_await parts_.commit(co_await io::run_blocking(core_.loop, plan)));
+  Writes excess = co_await io::run_blocking(core_.loop, plan);
+  STEPPE_CO_TRY_VOID(co_await parts_.commit(std::move(excess)));
   co_return endpoint::Outcome<>();
 }
 
@@ -80,12 +82,12 @@ io::Task<endpoint::Outcome<>> Upkeep::pass(server::DutyPass& pass) {
   co_await pins_.look_at_all_devices();
 
   // A cluster that has never had content writes nothing.
-  const auto has_files = [this] {
-    return !parts_.files.store().list().value_or(std::vector<images::Store::File>()).empty();
-  };
-  if (core_.store.snapshot().item_index(tables::kContentBlobs) == 0 &&
-      !co_await io::run_blocking(core_.loop, has_files))
-    co_return endpoint::Outcome<>();
+  const bool has_had_rows = core_.store.snapshot().item_index(tables::kContentBlobs) != 0;
+  if (!has_had_rows) {
+    const auto list = [this] { return parts_.files.store().list(); };
+    const Result<std::vector<images::Store::File>> files = co_await io::run_blocking(core_.loop, list);
+    if (!files.ok() || files->empty()) co_return endpoint::Outcome<>();
+  }
 
   STEPPE_CO_TRY_VOID(co_await parts_.commit(parts_.collection_row_writes()));
   STEPPE_CO_TRY_VOID(co_await check_files(pass));
