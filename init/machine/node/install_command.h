@@ -6,6 +6,9 @@
 
 namespace steppe::node {
 
+// Is called before each step of an installation.
+using StepListener = void (*)(std::string_view step);
+
 // steppe-node install DISK [-wipe] [-image FILE] [-loader FILE] [-config FILE | -no-config]
 //
 // Puts an image and a boot loader onto a disk of the machine (init/machine/install/install.h). Without -image: the image that runs, from
@@ -13,7 +16,6 @@ namespace steppe::node {
 // An image and a boot loader that are named must be signed by a key of this machine.
 //
 // steppe-node install -admitted DIRECTORY installs what network boot has put there on a blank disk, and prints one line of text.
-using StepListener = void (*)(std::string_view step);
 int install_command(const std::vector<std::string>& words, StepListener on_step = nullptr);
 
 // steppe-node reset [-keep-config | -cancel]
