@@ -52,7 +52,7 @@ job "builder" {
 
       config {
         load  = "steppe-builder.tar.gz"
-        image = "steppe-builder:0.2.0"
+        image = "steppe-builder:0.3.0"
       }
 
       env {
