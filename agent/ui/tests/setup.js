@@ -53,7 +53,8 @@ const page = await begin(first, firstCode, "first");
 const { press, follow, see, confirm } = person(page);
 await check(page, "choices");
 const installation = install(page);
-await see(/Step: write the image/);
+// Only a stand-in waits in one step. A real installer may pass any of them between two polls.
+await see(process.env.STEP_SEEN ? /Step: write the image/ : /Step: \w/);
 if (process.env.STEP_SEEN) writeFileSync(process.env.STEP_SEEN, "");
 ok("the page names the installer's step");
 assert.equal(await installation, "");
