@@ -44,6 +44,24 @@ Result<> carry_step(const Step& step, Store& store, ImageSource* source) {
   return {};
 }
 
+// Tells a bad medium or download from a bad disk, after a copy has read back wrong.
+std::string_view cause_of_wrong_copy(const Step& step, ImageSource& source) {
+  Sha256 hash;
+  std::string piece(kPiece, '\0');
+  const ByteSpan buffer = std::as_writable_bytes(std::span(piece));
+  for (uint64_t offset = 0; offset < step.size;) {
+    const Result<size_t> got = source.read(offset, buffer.first(std::min<uint64_t>(buffer.size(), step.size - offset)));
+    if (!got.ok() || *got == 0) return "the source cannot be read again";
+    hash.add(buffer.first(*got));
+    offset += *got;
+  }
+
+  const Result<Digest> digest = hash.finish();
+  const bool is_intact = digest.ok() && *digest == step.digest;
+  return is_intact ? "the source is intact, so the disk or the memory is faulty"
+                   : "the source is damaged: write its medium again, or download it again";
+}
+
 Result<> write_and_read_back(SlotDirectory& directory, ImageJudge& judge, const Step& step, ImageSource& source) {
   STEPPE_TRY_VOID(copy_image(step, directory, source));
   STEPPE_TRY_VOID(directory.sync_file(step.name));
@@ -51,7 +69,7 @@ Result<> write_and_read_back(SlotDirectory& directory, ImageJudge& judge, const 
   STEPPE_TRY(Digest digest, digest_of(directory, step.name, step.size));
   if (digest != step.digest)
     return {Code::kCorrupt, "read back after writing, its digest is " + hex(digest) + ", expected " + hex(step.digest) +
-                                ": the disk or the source is faulty"};
+                                ": " + std::string(cause_of_wrong_copy(step, source))};
   STEPPE_TRY([[maybe_unused]] Judged judged, judge.judge(directory, step.name, step.size));
   return {};
 }

@@ -51,6 +51,16 @@ struct Bench {
   }
 };
 
+TEST(CarryOut, AWrongCopyBlamesTheDiskOrTheSource) {
+  Bench bad_disk;
+  bad_disk.disk.faults.bad_write_per_million = 1'000'000;
+  const std::string of_disk = bad_disk.carry(bad_disk.image);
+  EXPECT_TRUE(of_disk.contains("the disk or the memory is faulty")) << of_disk;
+
+  const std::string of_source = Bench().carry(std::string(300, 'y'));
+  EXPECT_TRUE(of_source.contains("the source is damaged")) << of_source;
+}
+
 TEST(CarryOut, GivesTheNameOnlyToWhatReadsBack) {
   Bench good;
   EXPECT_EQ(good.carry(good.image), "");
