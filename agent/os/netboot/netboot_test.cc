@@ -465,6 +465,9 @@ TEST_F(Netboot, AnApprovalForOneStartFreesTheNameOfAMachineThatIsGone) {
   EXPECT_EQ(cluster.failure<kNetbootAllow>(successor).http_status(), 400) << "its node is up";
 
   cluster.run_for(10min);
+  EXPECT_EQ(cluster.failure<kNetbootAllow>(successor).http_status(), 400) << "its node is down, and may be rebooting";
+
+  cluster.run_for(15min);
   cluster.call<kNetbootAllow>(successor);
   EXPECT_EQ(cluster.call<kNetbootList>({}).rules_size(), 1);
 }

@@ -33,15 +33,17 @@ std::optional<schema::NetbootRule> rule_for(const state::Snapshot& snapshot, con
 }
 
 bool holds_its_name(const state::Snapshot& snapshot, const schema::NetbootRule& rule, WallTime now) {
-  constexpr Duration kTimeToJoin = std::chrono::minutes(15);
-  if (rule.verdict() != kApproved || now < WallTime{rule.modify_time()} + kTimeToJoin) return true;
+  constexpr Duration kTimeToBoot = std::chrono::minutes(15);
+  if (rule.verdict() != kApproved || now < WallTime{rule.modify_time()} + kTimeToBoot) return true;
 
-  bool is_up = false;
+  bool is_held = false;
   snapshot.each_node({}, state::Order::kForward, [&](const state::NodeView& node) {
-    is_up = node.name() == rule.identity().name() && node.status() != state::NodeStatus::kDown;
-    return !is_up;
+    if (node.name() != rule.identity().name()) return true;
+    const WallTime changed = WallTime{} + std::chrono::seconds(node.status_updated_at());
+    is_held = node.status() != state::NodeStatus::kDown || now < changed + kTimeToBoot;
+    return !is_held;
   });
-  return is_up;
+  return is_held;
 }
 
 std::string refusal_to_admit(const state::Snapshot& snapshot, const schema::NetbootSettings& settings,

@@ -27,7 +27,7 @@ std::vector<schema::NetbootRule> stored_rules(const state::Snapshot& snapshot);
 std::optional<schema::NetbootRule> rule_for(const state::Snapshot& snapshot, const std::vector<std::string>& ids,
                                             std::string_view public_key = {});
 
-// An approval for one start holds its name only while its machine may be joining, or a node of that name is up.
+// An approval for one start holds its name only while its machine may be joining, is up, or may be rebooting.
 bool holds_its_name(const state::Snapshot& snapshot, const schema::NetbootRule& rule, WallTime now);
 
 // Why such a machine may not even wait for approval; empty: it may.
