@@ -78,8 +78,12 @@ begin_round() {
 has_ended() { [ "$(query "job/$run/allocations" 'all(.ClientStatus | IN("complete", "failed"))')" = true ]; }
 has_verdict() { [ -s "verdicts/$1" ] || [ "$(query "job/$run/allocations" 'any(.ClientStatus == "failed")')" = true ]; }
 is_cut_or_started() { grep -qx cut cutter.log || has_verdict "$1"; }
+cutter_is_gone() { ! pgrep -f cut_at_open.py >/dev/null; }
 end_round() {
-  on c1 pkill -f cut_at_open.py # It would hold up power_off, which opens the disk.
+  # The cutter would hold up power_off, which opens the disk. It is killed from outside the host, because a cut at this
+  # moment stops every process inside.
+  pkill -KILL -f cut_at_open.py
+  await cutter_is_gone
   power_off c1
   : >"verdicts/$1"
   power_on c1
