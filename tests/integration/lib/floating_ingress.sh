@@ -73,10 +73,10 @@ site_state() {
 # Prints how many network cards answer for the address.
 count_holders() { busybox arping -b -c 1 -w 1 -I lan $floating | grep -oE '\[[0-9a-f:]+\]' | sort -u | wc -l; }
 
-# start_visitor [TIMEOUT]
+# start_visitor [TIMEOUT [MOST-AT-ONCE]]
 start_visitor() {
   : >visits
-  python3 /src/tests/integration/programs/visitor.py $floating $site_name "$work/authority.pem" "${1:-30}" >>visits &
+  python3 /src/tests/integration/programs/visitor.py $floating $site_name "$work/authority.pem" "${1:-30}" "${@:2}" >>visits &
   visitor=$!
   await test -s visits
 }
@@ -87,5 +87,6 @@ stop_visitor() {
   wait "$visitor"
   echo "$1: $(failed_visits) of $(wc -l <visits) requests failed, and the slowest answer took" \
     "$(jq -s 'map(select(.error | not) | .ended - .sent) | max * 1000 | round' visits) ms"
+  jq -rs 'group_by(.sent / 10 | floor)[1:-1] | map(length) | select(length > 0) | "  \(min) to \(max) requests in 10 s"' visits
   jq -rs 'map(select(.error)) | group_by(.error)[] | "  \(length) from \(map(.sent) | min | todate): \(.[0].error)"' visits
 }

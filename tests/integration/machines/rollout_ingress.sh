@@ -22,7 +22,9 @@ must steppe image publish "$site_images/next/steppe-0.1.1-amd64.efi"
 expect_text "the plan moves the ingress" 'ingress.ingress\[0\] +steppe +m[123] +m[123]' steppe rollout plan 0.1.1
 lacks "and has no site down" 'will be down' steppe rollout plan 0.1.1
 
-start_visitor 60
+# With part of a processor, an emulated guest cannot do ten handshakes a second. Its queue would grow until Caddy's
+# connections to the instances time out, also between the moves.
+start_visitor 60 3
 must steppe rollout start -detach -soak 1s 0.1.1
 reaches "the rollout comes to an end" '^Status += (complete|paused|failed|aborted)' steppe rollout status
 stop_visitor "a rollout over three machines"

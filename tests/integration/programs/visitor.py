@@ -1,5 +1,6 @@
-"""visitor.py ADDRESS NAME CA-FILE TIMEOUT: asks for https://NAME ten times a second, each time on a new connection.
+"""visitor.py ADDRESS NAME CA-FILE TIMEOUT [MOST]: asks for https://NAME ten times a second, on new connections.
 
+It leaves a turn out while MOST requests are under way.
 Prints a line of JSON for each request. After SIGTERM it waits for those that are under way.
 """
 
@@ -13,7 +14,8 @@ import sys
 import threading
 import time
 
-address, name, authority, timeout = sys.argv[1:]
+address, name, authority, timeout = sys.argv[1:5]
+most = int(sys.argv[5]) if sys.argv[5:] else sys.maxsize
 trust = ssl.create_default_context(cafile=authority)
 
 
@@ -36,4 +38,6 @@ def visit() -> None:
 
 signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
 while not signal.sigtimedwait([signal.SIGTERM], 0.1 - time.monotonic() % 0.1):
-    threading.Thread(target=visit).start()
+    under_way = threading.active_count() - 1
+    if under_way < most:
+        threading.Thread(target=visit).start()
