@@ -17,6 +17,9 @@ namespace {
 
 Mutant linked_in_fleet = Mutant::kNone;
 
+// GCC 14 writes invalid assembly for a coroutine with an asm label, so linked_stage must not be one.
+io::Task<Result<>> stage_nothing() { co_return Result<>(); }
+
 }  // namespace
 
 bool is_fleet_mutant(Mutant mutant) {
@@ -37,8 +40,8 @@ StagedFetch real_stage asm("__real_" STEPPE_STAGE);
 StagedFetch linked_stage asm("__wrap_" STEPPE_STAGE);
 io::Task<Result<>> linked_stage(const client::StagedArtifacts* staged, io::Loop& loop, client::ArtifactFetcher& fetcher,
                                 std::string task, client::ArtifactFetcher::Request request, io::Deadline deadline) {
-  if (linked_in_fleet == Mutant::kNodeDownloadsNothingAhead) co_return Result<>();
-  co_return co_await real_stage(staged, loop, fetcher, std::move(task), std::move(request), std::move(deadline));
+  if (linked_in_fleet == Mutant::kNodeDownloadsNothingAhead) return stage_nothing();
+  return real_stage(staged, loop, fetcher, std::move(task), std::move(request), std::move(deadline));
 }
 
 bool real_is_held_up(const fleets::Fleet* fleet, uint64_t version) asm("__real_" STEPPE_IS_HELD_UP);
