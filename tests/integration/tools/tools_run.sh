@@ -50,7 +50,7 @@ mkdir -p "$state"
 says "two at once: the second says so" 'another tools/run is at work' flock "$state/lock" tools/run --host; ends "that" 1
 
 # --- The package
-says "tools/run --package builds it" 'dpkg-deb: building package' tools/run --package; ends "that" 0
+says "tools/run --package builds it" '^build/steppe_[0-9.]+_amd64\.deb$' tools/run --package; ends "that" 0
 deb=build/steppe_$(sed -n 's/^project(steppe VERSION \([0-9.]*\).*/\1/p' CMakeLists.txt)_amd64.deb
 cat >"$work/package.sh" <<'IN'
 set -u
