@@ -121,7 +121,8 @@ start_cluster() {
   local n how="with KVM"
   rm -f "$state/cluster.job"
   any_node_alive || choose_cluster "$1"
-  [ "$(accelerator)" = kvm ] || how="emulated, without KVM"
+  choose_accelerator
+  [ "$accelerator" = kvm ] || how="emulated, without KVM"
   say "machines: $1, $how (consoles: $state/node-*/console.log)"
 
   has_disk 1 || make_node_disk 1

@@ -13,16 +13,12 @@ any_node_alive() { local n; for n in $(nodes); do node_alive "$n" && return 0; d
 is_connected() { node_alive "$1" && [ ! -e "$(node_dir "$1")/cut" ]; }
 connected_nodes() { local n; for n in $(nodes); do ! is_connected "$n" || echo "$n"; done; }
 
-# Prints kvm or tcg. /dev/kvm may exist and still fail, as in some nested guests, so QEMU has to set up a processor.
-accelerator() {
-  if [ -n "${STEPPE_RUN_ACCEL:-}" ]; then
-    echo "$STEPPE_RUN_ACCEL"
-  elif sdk timeout 20 qemu-system-x86_64 -machine q35 -accel kvm -cpu host -nodefaults -display none -S \
-    -monitor stdio <<<quit >"$state/kvm.log" 2>&1; then
-    echo kvm
-  else
-    echo tcg
-  fi
+# Sets $accelerator to kvm or tcg. KVM is tried only once, since one that hangs takes all of the time limit.
+accelerator=${STEPPE_RUN_ACCEL:-}
+choose_accelerator() {
+  [ -z "$accelerator" ] || return 0
+  accelerator=kvm
+  sdk tools/sdk/try_firmware 10 -machine q35 -accel kvm -cpu host >"$state/kvm.log" 2>&1 || accelerator=tcg
 }
 
 # A machine that has a join token joins, and the one without creates the cluster.
@@ -99,8 +95,9 @@ power_on() {
   dir=$(node_dir "$n")
   forwards="hostfwd=tcp:127.0.0.1:$(tls_port "$n")-:4646,hostfwd=tcp:127.0.0.1:$(web_port "$n")-:8080"
 
+  choose_accelerator
   # Without erms and fsrm, a guest does not copy memory byte by byte, which is slow to emulate.
-  [ "$(accelerator)" = kvm ] || processor=(-accel tcg -cpu "max,erms=off,fsrm=off")
+  [ "$accelerator" = kvm ] || processor=(-accel tcg -cpu "max,erms=off,fsrm=off")
   write_node_config "$n"
   rm -f "$dir/cut"
   : >"$dir/console.log"

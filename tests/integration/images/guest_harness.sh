@@ -55,16 +55,17 @@ expect_text "whose build removes the unused ones" '^1$' entries
 rm a/word
 for attempt in first second; do refused "a build fails the $attempt time" 'a/word' build a; done
 
-# This QEMU prints its arguments. With KVM it exits with $KVM_STATUS.
+# This QEMU prints its arguments. With KVM it first runs the command $WITH_KVM.
 mkdir mock
-printf '#!/bin/sh\necho "$*"\n[ "$2" != kvm ] || exit "$KVM_STATUS"\n' >mock/qemu-system-x86_64
+printf '#!/bin/sh\n[ "$2" != kvm ] || $WITH_KVM\necho "$*"\n' >mock/qemu-system-x86_64
 chmod +x mock/*
 unset STEPPE_VM_ACCEL
 choice() { env PATH="$work/mock:$PATH" "$@" /src/tests/vm/qemu -m 64; }
 
-expect_text "a guest uses KVM where it works" '^-accel kvm -cpu host -m 64$' choice KVM_STATUS=0
-expect_text "and is emulated elsewhere" '^-accel tcg .* -m 64$' choice KVM_STATUS=1
-expect_text "or on request" '^-accel tcg ' choice KVM_STATUS=0 STEPPE_VM_ACCEL=tcg
+expect_text "a guest uses KVM where it works" '^-accel kvm -cpu host -m 64$' choice WITH_KVM=true
+expect_text "and is emulated elsewhere" '^-accel tcg .* -m 64$' choice WITH_KVM='exit 1'
+expect_text "also where KVM hangs" '^-accel tcg .* -m 64$' choice WITH_KVM='exec sleep 600'
+expect_text "or on request" '^-accel tcg ' choice WITH_KVM=true STEPPE_VM_ACCEL=tcg
 refused "another accelerator is refused" 'give kvm or tcg' choice STEPPE_VM_ACCEL=xen
 expect_text "the real QEMU starts without the device, and gets its input" 'kvm support: disabled' unshare --mount sh -c \
   '[ ! -e /dev/kvm ] || mount --bind /dev/null /dev/kvm; /src/tests/vm/qemu -nodefaults -display none -S -monitor stdio' \

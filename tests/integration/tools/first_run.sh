@@ -41,10 +41,15 @@ expect_text "the guestbook answers from its database" 'PostgreSQL 17.* answers o
 expect_text "an entry stays text" ">&lt;b&gt;it's'\); -- é &amp;<" guestbook --data-urlencode "entry=<b>it's'); -- é &"
 expect "the web UI needs no sign-in" on s1 env STEPPE_ADDR=http://127.0.0.1:5000 node /src/agent/ui/tests/forwarded.js "$(live web ID)"
 
-expect_text "a QEMU that starts with KVM chooses it" '^kvm$' demo 'sdk() { [[ $* == *"-accel kvm"* ]]; }; accelerator'
+# chosen SDK: the accelerator, if the function `sdk` has that body. Emulation stands in for KVM, which a host may lack.
+chosen() { demo "sdk() { $1; }; choose_accelerator; choose_accelerator; echo \$accelerator"; }
+expect_text "KVM is chosen where the firmware runs" '^kvm$' chosen '[[ $* == *"-accel kvm"* ]] && "$1" 300 -machine q35 -accel tcg'
+expect_text "a guest that starts and never runs is emulated" '^tcg$' chosen "echo >>$work/tries; \"\$1\" 1 -machine q35 -accel tcg -S"
+expect_text "after one try" '^1 ' wc -l tries
+expect_text "and the log says so" 'the firmware printed nothing' cat run/kvm.log
 expect_text "without the device, machines are emulated" '^tcg$' \
-  demo 'sdk() { unshare --mount sh -c "mount -t tmpfs tmpfs /dev; $*"; }; accelerator'
-expect_text "and the log says why" 'KVM' cat run/kvm.log
+  chosen 'unshare --mount sh -c "[ ! -e /dev/kvm ] || mount --bind /dev/null /dev/kvm; $*"'
+expect_text "and the log says why" 'KVM|kvm support|initialize kvm' cat run/kvm.log
 
 mkdir run/node-{1,2,3}
 echo three >run/ca.pem
