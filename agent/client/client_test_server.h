@@ -19,7 +19,7 @@ class FakeServer final : public ServerLink {
   HomeLink* home_link = nullptr;
   HomeLink* homes() override { return home_link; }
 
-  explicit FakeServer(io::Loop& loop) : loop_(loop), changed_(loop) {}
+  explicit FakeServer(io::Loop& loop) : changed_(loop) {}
 
   void put(schema::Allocation alloc) {
     alloc.set_alloc_modify_index(++index_);
@@ -123,7 +123,6 @@ class FakeServer final : public ServerLink {
     return true;
   }
 
-  io::Loop& loop_;
   io::Event changed_;
   uint64_t index_ = 1;
   std::map<std::string, schema::Allocation> allocs_;

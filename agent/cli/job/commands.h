@@ -4,6 +4,10 @@
 
 #include "agent/cli/core/command.h"
 
+namespace steppe::schema {
+class JobRegisterReply;
+}
+
 namespace steppe::cli {
 
 // Adds the commands of this folder, with their words and flags.

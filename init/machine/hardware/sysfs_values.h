@@ -4,6 +4,7 @@
 #include <string>
 #include <string_view>
 
+#include "init/base/result.h"
 #include "init/machine/hardware/finding.h"
 
 namespace steppe::hardware {

@@ -3,6 +3,7 @@
 #include <optional>
 #include <string>
 
+#include "init/base/bytes.h"
 #include "init/machine/hardware/finding.h"
 
 namespace steppe::hardware {
