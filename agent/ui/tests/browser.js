@@ -62,6 +62,16 @@ export async function accessibilityFindings(page) {
     .map(({ id, nodes }) => `${page.url()}: ${id}: ${nodes[0].html.slice(0, 160)} ${nodes[0].failureSummary}`);
 }
 
+/** Adds the page's text to a failed wait, since the cluster behind it is gone when somebody reads the log. */
+async function explained(page, wait) {
+  try {
+    await wait;
+  } catch (cause) {
+    const shown = await page.locator("body").innerText({ timeout: 10_000 }).catch(String);
+    throw new Error(`${cause.message}\n${page.url()} shows:\n${shown}`, { cause });
+  }
+}
+
 /** Shorthands for what a person does on `page`. */
 export function person(page) {
   const button = (name, within = page) => within.getByRole("button", { name, exact: true }).first();
@@ -69,7 +79,7 @@ export function person(page) {
     button,
     press: (name) => button(name).click(),
     follow: (name) => page.getByRole("link", { name, exact: true }).first().click(),
-    see: (text) => page.getByText(text).filter({ visible: true }).first().waitFor(),
+    see: (text) => explained(page, page.getByText(text).filter({ visible: true }).first().waitFor()),
     status: (text, timeout) =>
       page.locator("header.page .status").getByText(text, { exact: true }).waitFor({ timeout }),
     /** Presses a button, fills in the dialog that it opens, and confirms. */
