@@ -397,7 +397,8 @@ TEST_F(Exec, recovers_after_the_agent_forgot) {
 }
 
 TEST_F(Exec, exec_session) {
-  auto* task = start(shell("sess", "echo ready; sleep 1000"));
+  // BusyBox's shell replaces itself with its last command, and /proc/PID/environ is empty during an execve.
+  auto* task = start(shell("sess", "echo ready; sleep 1000; exit"));
   while (log("sess").empty()) ::sched_yield();
   auto session = task->exec({{"/bin/sh", "-c", "cat; echo $GREETING; id -u; ls /proc | grep -c '^[0-9]'; grep Seccomp: /proc/self/status | cut -f2; exit 4"}, {}, false});
   ASSERT_TRUE(session.ok()) << session.error().message();
