@@ -8,8 +8,18 @@ goal() {
 }
 # part_passes MET: a missed goal fails a part that runs alone. In the report, verdict.py judges it.
 part_passes() { [ "$1" = true ] || [ -n "${STEPPE_BENCH_GOALS:-}" ]; }
-# holds A OP B: "true" or "false", for decimal numbers.
-holds() { awk -v a="$1" -v b="$3" -v op="$2" 'BEGIN {print ((op == "<=" ? a + 0 <= b + 0 : a + 0 >= b + 0) ? "true" : "false")}'; }
+# A measurement that failed leaves an empty string or "inf", which awk would read as 0.
+is_number() { [[ $1 =~ ^-?[0-9]+(\.[0-9]+)?$ ]]; }
+# ratio A B: prints nothing unless both are numbers and B is above 0.
+ratio() {
+  is_number "$1" && is_number "$2" || return 0
+  awk -v a="$1" -v b="$2" 'BEGIN {if (b > 0) printf "%.2f", a / b}'
+}
+# holds A OP B: "true" or "false". It is false if A is not a number.
+holds() {
+  is_number "$1" || { echo false; return; }
+  awk -v a="$1" -v b="$3" -v op="$2" 'BEGIN {print ((op == "<=" ? a + 0 <= b + 0 : a + 0 >= b + 0) ? "true" : "false")}'
+}
 # judged PART COMMAND...: passes the command's output on, with each "goal|NAME|OURS|PEER|GOAL|MET" as a line of the report.
 judged() (
   set -o pipefail

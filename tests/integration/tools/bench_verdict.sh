@@ -19,6 +19,17 @@ refused "or below it" REGRESSED verdict rate 9/s 1.9 false
 refused "or without a figure" REGRESSED verdict rate 9/s '' false
 expect "the real list is readable" python3 /src/bench/report/verdict.py /dev/null
 
+# at_most_half OURS PEER
+at_most_half() { holds "$(ratio "$1" "$2")" '<=' 0.5; }
+expect_text "a ratio within its goal holds" '^true$' at_most_half 1.5 4
+expect_text "one beyond it does not" '^false$' at_most_half 3 4
+expect_text "nor one without our figure" '^false$' at_most_half '' 4
+expect_text "or without the peer's" '^false$' at_most_half 1.5 ''
+expect_text "or with a peer that measured 0" '^false$' at_most_half 1.5 0
+for figure in '' +inf nan null; do
+  expect_text "\"$figure\" meets no goal" '^false$' holds "$figure" '<=' 1
+done
+
 exits "a part that runs alone fails for a missed goal" 1 judged p echo 'goal|n|1||0|false'
 export STEPPE_BENCH_GOALS=$work/goals.json
 expect "in the report it leaves that to the verdict" judged p echo 'goal|n|1||0|false'
