@@ -15,6 +15,7 @@ from typing import Any
 
 SECOND = 1_000_000_000
 NODE_IP = "10.99.0.1"
+TARGET_PORT = 8081
 ON_FIRST_NODE = [{"LTarget": "${node.class}", "Operand": "!=", "RTarget": "reader"}]
 
 
@@ -65,15 +66,38 @@ def stop_job(name: str) -> None:
     until(lambda: "running" not in statuses(name))
 
 
-def http_check(name: str, path: str, interval: int) -> dict[str, Any]:
-    return {"Name": name, "Type": "http", "Path": path, "Interval": interval * SECOND, "Timeout": 5 * SECOND}
+class Target(BaseHTTPRequestHandler):
+    status = 200
+    failed_at = 0.0
+
+    def do_GET(self) -> None:
+        if Target.status != 200 and not Target.failed_at:
+            Target.failed_at = time.monotonic()
+        self.send_error(Target.status)
+
+    def log_message(self, *_: Any) -> None:
+        pass
+
+
+class TargetServer(HTTPServer):
+    # Nomad sends its checks in bursts. With a short backlog, the kernel drops connections and checks time out.
+    request_queue_size = 2048
+
+
+def serve_target() -> None:
+    threading.Thread(target=TargetServer((NODE_IP, TARGET_PORT), Target).serve_forever, daemon=True).start()
+
+
+def checked_service(name: str, count: int, interval: int) -> dict[str, Any]:
+    own = [{"Name": f"c{n}", "Type": "http", "Path": "/", "Interval": interval * SECOND, "Timeout": 5 * SECOND}
+           for n in range(count)]
+    return {"Name": name, "Address": NODE_IP, "PortLabel": str(TARGET_PORT), "Checks": own}
 
 
 def checks(pid: str) -> str:
     """Percent of a core, and KiB a check, above the same allocations without checks."""
     def state(checks_each: int) -> tuple[float, int]:
-        own = [http_check(f"c{n}", "/hosts", 10) for n in range(checks_each)]
-        service = {"Name": "checked", "Provider": "nomad", "Address": NODE_IP, "PortLabel": "8081", "Checks": own}
+        service = {**checked_service("checked", checks_each, 10), "Provider": "nomad"}
         run_job(f"checks{checks_each}", 10, {"Services": [service]}, Update={"MaxParallel": 0})
         time.sleep(5)
         before = cpu_seconds(pid)
@@ -85,6 +109,7 @@ def checks(pid: str) -> str:
         stop_job(f"checks{checks_each}")
         return seen
 
+    serve_target()
     idle, busy = state(0), state(100)
     return f"{busy[0] - idle[0]:.2f} {(busy[1] - idle[1]) / 1000:.1f}"
 
@@ -93,8 +118,7 @@ def begin(pid: str) -> str:
     """CPU milliseconds from submitting a group with 100, 300 and 500 checks until the catalogue has all passing."""
     def cost(count: int) -> str:
         name = f"begin{count}"
-        own = [http_check(f"c{n}", "/hosts", 60) for n in range(count)]
-        service = {"Name": name, "Address": NODE_IP, "PortLabel": "8081", "Checks": own}
+        service = checked_service(name, count, 60)
 
         before = cpu_seconds(pid)
         run_job(name, 1, {"Services": [service]}, Update={"MaxParallel": 0})
@@ -104,6 +128,7 @@ def begin(pid: str) -> str:
         stop_job(name)
         return f"{used * 1000:.0f}"
 
+    serve_target()
     return " ".join(cost(count) for count in (100, 300, 500))
 
 
@@ -154,25 +179,12 @@ def change(pid: str) -> str:
     return f"{small:.0f} {large:.0f}"
 
 
-class Target(BaseHTTPRequestHandler):
-    status = 200
-    failed_at = 0.0
-
-    def do_GET(self) -> None:
-        if Target.status != 200 and not Target.failed_at:
-            Target.failed_at = time.monotonic()
-        self.send_error(Target.status)
-
-    def log_message(self, *_: Any) -> None:
-        pass
-
-
 def spread(nodes: str, work: str) -> str:
     """Median milliseconds from a check's failing answer until the last node's DNS and template have it."""
     count = int(nodes)
-    threading.Thread(target=HTTPServer((NODE_IP, 8082), Target).serve_forever, daemon=True).start()
+    serve_target()
     until(lambda: [node["Status"] for node in api("/v1/nodes")].count("ready") == count + 1)
-    service = {"Name": "target", "Address": NODE_IP, "PortLabel": "8082", "Checks": [http_check("c", "/", 1)]}
+    service = checked_service("target", 1, 1)
     run_job(f"target{count}", 1, {"Services": [service]}, Constraints=ON_FIRST_NODE)
     template = {"EmbeddedTmpl": '{{ len (service "target") }}', "DestPath": f"local/{count}", "ChangeMode": "noop"}
     run_job(f"reader{count}", count, {}, {"Templates": [template]}, Type="system",
