@@ -32,7 +32,10 @@ export async function runJob(source) {
 }
 
 export const launch = () =>
-  chromium.launch({ executablePath: "/usr/bin/chromium-headless-shell", args: ["--disable-gpu", "--no-proxy-server"] });
+  chromium.launch({
+    executablePath: "/src/tests/integration/programs/steady_chromium.py",
+    args: ["--disable-gpu", "--no-proxy-server"],
+  });
 
 /** A page, and the list of everything that it logs as an error. */
 export async function openPage(browser, options = {}) {
