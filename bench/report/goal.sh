@@ -15,6 +15,14 @@ ratio() {
   is_number "$1" && is_number "$2" || return 0
   awk -v a="$1" -v b="$2" 'BEGIN {if (b > 0) printf "%.2f", a / b}'
 }
+# median NUMBER...: of an odd count. Prints nothing unless all are numbers.
+median() {
+  local number
+  for number in "$@"; do is_number "$number" || return 0; done
+  printf '%s\n' "$@" | sort -g | sed -n "$((($# + 1) / 2))p"
+}
+# in_mib KIB DECIMALS: prints nothing unless KIB is a number.
+in_mib() { ! is_number "$1" || awk -v k="$1" -v format="%.${2}f" 'BEGIN {printf format, k / 1024}'; }
 # holds A OP B: "true" or "false". It is false if A is not a number.
 holds() {
   is_number "$1" || { echo false; return; }

@@ -1,4 +1,4 @@
-"""verdict.py GOALS [OPEN-GOALS]: prints the report's table, and exits with 1 if a figure has regressed.
+"""verdict.py GOALS [OPEN-GOALS]: prints the report's table, and exits with 1 if a figure has regressed or is missing.
 
 A missed goal is a regression, unless open-goals.tsv lists it and its figure is within the bound given there.
 """
@@ -11,6 +11,7 @@ from pathlib import Path
 
 COLUMNS = "{:46} {:>12} {:>22} {:>12} {:>7} {:>10}  {}"
 REGRESSED = "REGRESSED"
+NOT_MEASURED = "NOT MEASURED"
 
 
 @dataclass
@@ -38,9 +39,16 @@ def is_within(goal: Goal, bound: str) -> bool:
     return {"<=": float(figure[0]) <= float(limit), ">=": float(figure[0]) >= float(limit)}[sign]
 
 
+def lacks_a_figure(goal: Goal) -> bool:
+    """A measurement that failed leaves a cell with a name or a unit, but without a digit."""
+    return not all(re.search(r"\d", cell) for cell in (goal.ours, *filter(None, (goal.peer, goal.floor))))
+
+
 def verdict_of(goal: Goal, bound: str | None) -> str:
     if goal.met:
         return "yes" if goal.goal else ""
+    if lacks_a_figure(goal):
+        return NOT_MEASURED
     return "not yet" if bound is not None and is_within(goal, bound) else REGRESSED
 
 
@@ -53,7 +61,7 @@ def main() -> int:
     for goal, verdict in zip(goals, verdicts, strict=True):
         cells = (goal.name, goal.ours, goal.peer, goal.floor, goal.ratio, goal.goal, verdict)
         print(COLUMNS.format(*(cell or "-" for cell in cells)))
-    return int(REGRESSED in verdicts)
+    return int(REGRESSED in verdicts or NOT_MEASURED in verdicts)
 
 
 sys.exit(main())

@@ -20,6 +20,10 @@ JSON
   dockerd_pid=$!; started+=("$dockerd_pid")
   until_text "dockerd is up" '^Server Version' sh -c "docker info 2>&1 | sed 's/^ //'" || { tail "$work/dockerd.log"; exit 1; }
 }
+stop_dockerd() {
+  kill "$dockerd_pid"; wait "$dockerd_pid"
+  find /sys/fs/cgroup -depth -type d -path "*/${work##*/}*" -delete
+}
 
 # It takes the place of the agent: the same commands ask it.
 start_nomad() {
@@ -69,6 +73,5 @@ stop_peers() {
   for name in $(curl -s "$STEPPE_ADDR/v1/jobs" | jq -r '.[].ID'); do steppe job stop -detach "$name" >/dev/null; done
   until_text "Nomad's containers have ended" '^0$' sh -c 'docker ps -q | wc -l'
   stop_agent
-  kill "$dockerd_pid"; wait "$dockerd_pid"
-  find /sys/fs/cgroup -depth -type d -path "*/${work##*/}*" -delete
+  stop_dockerd
 }

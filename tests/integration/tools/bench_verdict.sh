@@ -17,6 +17,7 @@ expect_text "which is printed" 'rate.*not yet' verdict rate 1/s 2.4 false
 refused "an open one fails above its bound" REGRESSED verdict size '35.1 MiB' '' false
 refused "or below it" REGRESSED verdict rate 9/s 1.9 false
 refused "or without a figure" REGRESSED verdict rate 9/s '' false
+refused "a failed measurement is named" 'NOT MEASURED' verdict size ' MiB' '' false
 expect "the real list is readable" python3 /src/bench/report/verdict.py /dev/null
 
 # at_most_half OURS PEER
@@ -29,6 +30,10 @@ expect_text "or with a peer that measured 0" '^false$' at_most_half 1.5 0
 for figure in '' +inf nan null; do
   expect_text "\"$figure\" meets no goal" '^false$' holds "$figure" '<=' 1
 done
+expect_text "a median is by value" '^9.5$' median 10 2 9.5
+expect "and needs each round" test -z "$(median 1 '' 3)"
+expect_text "KiB become MiB" '^1.5$' in_mib 1536 1
+expect "but no reading becomes no figure" test -z "$(in_mib '' 1)"
 
 exits "a part that runs alone fails for a missed goal" 1 judged p echo 'goal|n|1||0|false'
 export STEPPE_BENCH_GOALS=$work/goals.json
