@@ -5,6 +5,7 @@
 
 #include "agent/cli/core/show.h"
 #include "agent/cli/declared_jobs/submitted_inputs.h"
+#include "agent/lib/content_names/content_names.h"
 #include "agent/model/diff.h"
 #include "agent/model/update_kind.h"
 #include "agent/schema/plan.pb.h"
@@ -22,13 +23,19 @@ bool may_show(const std::string& field, const std::string& value, const Secrecy&
   return std::ranges::none_of(secrecy.values, is_inside) && (parse_int(value).ok() || secrecy.texts.contains(value));
 }
 
+// An upload keeps its digest, by which one sees that its files have changed.
+std::string hidden(const std::string& field, const std::string& value) {
+  const Result<content::ArtifactName> upload = content::ArtifactName::parse(value);
+  return field == "GetterSource" && upload.ok() ? "the upload " + upload->digest : "(hidden)";
+}
+
 template <class Diff>
 void hide_secrets(Diff& diff, const Secrecy& secrecy) {
   for (schema::FieldDiff& field : *diff.mutable_fields()) {
     if (may_show(field.name(), field.old_value(), secrecy) && may_show(field.name(), field.new_value(), secrecy))
       continue;
-    if (!field.old_value().empty()) field.set_old_value("(hidden)");
-    if (!field.new_value().empty()) field.set_new_value("(hidden)");
+    if (!field.old_value().empty()) field.set_old_value(hidden(field.name(), field.old_value()));
+    if (!field.new_value().empty()) field.set_new_value(hidden(field.name(), field.new_value()));
   }
   for (schema::ObjectDiff& object : *diff.mutable_objects()) hide_secrets(object, secrecy);
 }
