@@ -122,4 +122,8 @@ Result<std::vector<State>> bring_up(const upgrade::Manifest& manifest, const Thi
   return states;
 }
 
+bool none_has_come(const std::vector<State>& states) {
+  return !states.empty() && std::ranges::all_of(states, [](const State& one) { return one.condition == Condition::kMissing; });
+}
+
 }  // namespace steppe::extensions

@@ -27,4 +27,7 @@ struct ThisMachine {
 // refused or cannot be mounted keeps none of the others back.
 Result<std::vector<extension::State>> bring_up(const upgrade::Manifest& manifest, const ThisMachine& machine, const Places& places, Mounts& mounts);
 
+// Returns whether the machine has no file of any of them, as after each network boot. That is no fault yet.
+bool none_has_come(const std::vector<extension::State>& states);
+
 }  // namespace steppe::extensions

@@ -58,6 +58,10 @@ Result<> run(const Places& places, const extension::Chosen& chosen) {
   if (chosen) std::erase_if(manifest.extensions, [&](const upgrade::Extension& one) { return !std::ranges::contains(*chosen, one.name); });
   KernelMounts mounts;
   STEPPE_TRY(const std::vector<extension::State> states, bring_up(manifest, this_machine(), places, mounts));
+  if (!chosen && none_has_come(states)) {
+    boot::tell_parent("STATUS=none is here yet: a node fetches them from its servers");
+    return {};
+  }
   for (const extension::State& state : states) {
     const bool mounted = state.condition == extension::Condition::kMounted;
     say(mounted ? "INFO" : "ERROR", state.name + " " + std::string(extension::condition_name(state.condition)) + ": " + state.detail);

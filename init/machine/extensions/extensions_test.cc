@@ -169,6 +169,14 @@ TEST_F(Extensions, AGoodCopyElsewhereDoes) {
   EXPECT_EQ(bring_up_all({name_of("nic", good)}), (std::vector<State>{{"nic", Condition::kMounted, base_ + "/run/extensions/nic"}}));
 }
 
+TEST(States, NoneHasComeOnlyIfAllAreMissing) {
+  const State missing{"a", Condition::kMissing, ""};
+  EXPECT_TRUE(none_has_come({missing, missing}));
+  EXPECT_FALSE(none_has_come({}));
+  EXPECT_FALSE(none_has_come({missing, {"b", Condition::kMounted, ""}}));
+  EXPECT_FALSE(none_has_come({missing, {"b", Condition::kRefused, ""}}));
+}
+
 TEST(States, AreReadBackOrRefused) {
   const std::vector<State> states = {{"a", Condition::kMounted, "/x"}, {"b", Condition::kMissing, "nowhere"}};
   const std::string bytes = extension::encode_states(states);
