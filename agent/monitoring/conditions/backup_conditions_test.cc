@@ -140,6 +140,21 @@ TEST_F(BackupConditions, ARunningRestoreIsNotAdvisedAgain) {
   EXPECT_EQ(advice(), "Wait for the restore that runs on node spare.");
 }
 
+TEST_F(BackupConditions, AClusterThatDoesNotWriteToItsTargetMayMissLaterBackups) {
+  schema::BackupRepository row = server::repository_of(home);
+  row.mutable_latest()->set_time(cluster.loop.wall().unix_ns);
+  write(tables::kBackupRepositories.put(row.path(), row));
+  const auto mentions_later_ones = [&] {
+    Findings out;
+    const Advice advice = how_to_recover(cluster.snapshot(), home).value_or("");
+    return out.add(kDataLost, "", {"lost", advice}).condition.next_step().contains("or a later one");
+  };
+  EXPECT_TRUE(mentions_later_ones());
+
+  write(tables::kBackupWriter.put(server::kBackupSettingsRow, ""));
+  EXPECT_FALSE(mentions_later_ones());
+}
+
 TEST_F(BackupConditions, AFailedTrialAndAPartialBackupAreReported) {
   write(*cluster.server->core().keyring->seal_item(tables::kBackupSettings, server::kBackupSettingsRow, "", ""));
   schema::BackupRepository row = server::repository_of(home);

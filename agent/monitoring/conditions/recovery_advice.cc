@@ -26,7 +26,9 @@ std::optional<Advice> how_to_recover(const state::Snapshot& snapshot, const sche
   }
 
   const int64_t saved_at = repository->latest().time();
-  const std::string backup = "its backup of " + format_rfc3339({saved_at / std::nano::den * std::nano::den});
+  std::string backup = "its backup of " + format_rfc3339({saved_at / std::nano::den * std::nano::den});
+  // A restored state knows only of the backups before its snapshot. A restore takes the target's latest.
+  if (server::backups_are_paused(snapshot)) backup += " (or a later one, if the target has it)";
   const std::string question = std::format("Restore {} from {}?", home.name(), backup);
   Advice restore =
       "restore " + backup + " with " + steps::restore_backup({home.namespace_(), home.job_id()}, home.name(), question);
