@@ -124,6 +124,8 @@ lacks "root owns nothing in the reader's home" . foreign_files s1
 power_off s1
 add_host s2
 add_host c2
+host=s2 example backups 'backup password' '' "${s3_example[@]}"
+expect "a machine's set-up page gets its two files" test -s fetched/state.snap -a -s fetched/recovery.key
 host=s2 example backups 'backup rebuild' steppe1-client "${s3_example[@]}"
 host=c2 example getting-started 'cluster join' '' c1 c2 TOKEN "$(client_token)"
 administer s2
