@@ -1,4 +1,6 @@
 // Machine profiles. Their secrets are variables in the folder, and "(hidden)" in the servers' answers.
+#include "agent/cli/declared_kinds/profile_kind.h"
+
 #include <algorithm>
 #include <format>
 
@@ -199,7 +201,7 @@ Step apply_profile(Session& session, const Change& change) {
 
 io::Task<Result<std::string>> pending_profile(Session& session, const Object& wanted) {
   STEPPE_CO_TRY(const Json status, co_await fetch_json(session, route_of("/v1/profile/{Name}", declaration(&wanted))));
-  if (at(status, "Moving").boolean()) co_return "its machines are being updated";
+  if (at(status, "Moving").boolean()) co_return describe_profile_update(status);
 
   const bool has_failed = at(newest_version(status), "Status").text() == "failed";
   if (!has_failed && is_absent(at(status, "Counts.blocked"))) co_return "";
@@ -208,6 +210,14 @@ io::Task<Result<std::string>> pending_profile(Session& session, const Object& wa
 }
 
 }  // namespace
+
+std::string describe_profile_update(const Json& status) {
+  for (const Json& machine : at(status, "Machines").list().items()) {
+    if (at(machine, "State").text() != "updating") continue;
+    return std::format("machine {} is being updated: {}", at(machine, "Name").text(), at(machine, "Reason").text());
+  }
+  return "its machines wait for their turn";
+}
 
 // It comes after the jobs, one of which may be its check job.
 Kind profile_kind() {
