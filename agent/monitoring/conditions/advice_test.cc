@@ -38,6 +38,7 @@ std::vector<Advice> data_steps(const std::string& name) {
           steps::rebuild_from_backups(),
           steps::verify_backups(),
           steps::list_content("default"),
+          steps::give_up_content("default"),
           steps::ingress_status(),
           steps::ingress_log(),
           steps::restart_ingress()};

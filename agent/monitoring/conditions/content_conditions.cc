@@ -42,7 +42,9 @@ void add_missing_content(const std::map<std::string, std::string>& causes, Findi
   for (const auto& [space, cause] : causes) {
     out.add(kContentMissing, space,
             {cause, "push the images again, and run the jobs with uploaded artifacts again from their folders: " +
-                        steps::list_content(space) + " shows all that is missing"});
+                        steps::list_content(space) +
+                        " shows all that is missing. If only an old version of a job needs one, give it up with " +
+                        steps::give_up_content(space)});
   }
 }
 

@@ -125,6 +125,10 @@ Advice restore_backup(Named job, std::string_view instance, const std::string& q
 
 Advice list_content(std::string_view space) { return CommandLine("content list").in(space); }
 
+Advice give_up_content(std::string_view space) {
+  return CommandLine("content remove -force").in(space).placeholder("NAME");
+}
+
 Advice ingress_status() { return CommandLine("ingress status"); }
 
 Advice ingress_log() { return CommandLine("alloc logs -stderr -job").in(ingress::kNamespace).operand(ingress::kJob); }

@@ -42,6 +42,7 @@ Advice machine_logs(std::string_view node_id);
 Advice machine_disks(std::string_view node_id);
 Advice list_volumes(std::string_view space);
 Advice list_content(std::string_view space);
+Advice give_up_content(std::string_view space);
 Advice follow_move(Named volume, std::string_view node_id);
 Advice server_health();
 Advice backup_status();
