@@ -106,6 +106,9 @@ until_text "the row is overwritten by mistake" mistake notes
 example backups '-overwrite' '' ID "$(steppe backup list notes | awk '/ files$/ { print $1; exit }')"
 until_text "an earlier backup brings it back" hello notes
 
+# A standby copy soon follows a restore. The next restore is refused if that copy is newer than the backup.
+await steppe job home copy notes
+must steppe backup run notes
 power_off c1
 await node_is c1 down
 example backups 'restore notes' ''
