@@ -160,11 +160,15 @@ def change(pid: str) -> str:
     """Processor microseconds for one change of a check, in a small catalogue and in a large one."""
     agent = "http://127.0.0.1:8500/v1"
 
-    def cost() -> float:
+    def batch() -> float:
         before = cpu_seconds(pid)
         for n in range(200):
             ask(f"{agent}/agent/check/{'pass' if n % 2 else 'fail'}/service:flip", method="PUT")
         return (cpu_seconds(pid) - before) / 200 * 1e6
+
+    def cost() -> float:
+        """One batch takes a tenth of a second, so any periodic work of the agent within it would show."""
+        return statistics.median(batch() for _ in range(25))
 
     ask(f"{agent}/agent/service/register", {"Name": "flip", "Check": {"TTL": "1h"}})
     small = cost()
