@@ -167,7 +167,7 @@ def change(pid: str) -> str:
         return (cpu_seconds(pid) - before) / 200 * 1e6
 
     def cost() -> float:
-        """One batch takes a tenth of a second, so any periodic work of the agent within it would show."""
+        """A batch costs so little that the agent's periodic work within it would show."""
         return statistics.median(batch() for _ in range(25))
 
     ask(f"{agent}/agent/service/register", {"Name": "flip", "Check": {"TTL": "1h"}})
