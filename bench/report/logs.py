@@ -7,7 +7,7 @@ import statistics
 import subprocess
 import sys
 import time
-from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -16,7 +16,6 @@ from services import api, statuses, until
 
 STEPPE, AGENT, WORK = sys.argv[2], int(sys.argv[3]), Path(sys.argv[4])
 SAMPLE = WORK / "sample"  # 10 MB
-ROUNDS = 9
 PATTERNS = ["connection refused", "(?i)timeout|refused|panic", r"status=5\d\d", r"\d{3}-\d{2}-\d{4}", r"\d{17}"]
 STEADY = "import os, time\nfor _ in range({}): os.write(1, b'x' * 99 + b'\\n'); time.sleep({})"
 
@@ -49,19 +48,24 @@ def run_to_end(tasks: list[dict[str, Any]]) -> tuple[str, Path]:
     return name, WORK / "data/alloc" / api(f"/v1/job/{name}/allocations")[0]["ID"]
 
 
-def logging_cpu(writer: str, with_times: bool) -> float:
-    """Of the executor, and of the agent while it removes the allocation."""
+def run_writer(writer: str, with_times: bool) -> Path:
+    """Returns the allocation's directory."""
     # An executor that finds no private/ records no times, and logs under another name are not kept.
     before = shell_task("before", "true" if with_times else "rmdir ../t/private", Lifecycle={"Hook": "prestart"})
-    _, alloc = run_to_end([before, shell_task("t", f"{writer}; sleep 0.1; cat /proc/$PPID/schedstat >{WORK}/cpu")])
+    _, alloc = run_to_end([before, shell_task("t", f"{writer}; sleep 0.1; cat /proc/$PPID/schedstat >cpu")])
     if with_times != any(alloc.glob("t/private/log-times.*")):
         sys.exit("logs.py: the run without times has them, or the other has none")
     if not with_times:
         (alloc / "alloc/logs").rename(alloc / "alloc/other")
+    return alloc
 
+
+def logging_cpu(alloc: Path) -> float:
+    """Of the executor, and of the agent while it removes the allocation."""
+    executor = int((alloc / "t/cpu").read_text().split()[0]) / 1e9
     began = agent_cpu()
     api(f"/v1/client/allocation/{alloc.name}/gc", method="PUT")
-    return agent_cpu() - began + int((WORK / "cpu").read_text().split()[0]) / 1e9
+    return agent_cpu() - began + executor
 
 
 def command_cpu(words: list[str]) -> float:
@@ -77,20 +81,29 @@ def search_cpu(job: str, pattern: str) -> float:
     return command_cpu([STEPPE, "log", "search", "-job", job, pattern]) + agent_cpu() - began
 
 
-def compare(name: str, ours: Callable[[], float], peer_name: str, peer: Callable[[], float], rounds: int) -> None:
-    pairs = [(ours(), peer()) for _ in range(rounds)]
+def compare(name: str, peer_name: str, pairs: list[tuple[float, float]]) -> None:
     mine, theirs = (statistics.median(side) * 1000 for side in zip(*pairs, strict=True))
     ratio = statistics.median(a / b for a, b in pairs)
     print(f"{name}\t{mine:.1f} ms\t{peer_name} {theirs:.1f} ms\t{ratio:.2f}")
 
 
+def in_turn(writer: str) -> tuple[float, float]:
+    return logging_cpu(run_writer(writer, True)), logging_cpu(run_writer(writer, False))
+
+
+def side_by_side(writer: str) -> tuple[float, float]:
+    """A slow writer's cost is mostly wake-ups, whose price on a virtual machine changes from one run to the next."""
+    with ThreadPoolExecutor(2) as pool:
+        with_times, without = pool.map(partial(run_writer, writer), [True, False])
+    return logging_cpu(with_times), logging_cpu(without)
+
+
 def writing() -> None:
-    writers = {
-        "logging 200 MB at once": f"for i in $(seq 20); do cat {SAMPLE}; done",
-        "logging 5,000 lines, 1 ms apart": f'{sys.executable} -c "{STEADY.format(5000, 0.001)}"',
-    }
-    for name, writer in writers.items():
-        compare(name, partial(logging_cpu, writer, True), "without", partial(logging_cpu, writer, False), ROUNDS)
+    burst = f"for i in $(seq 20); do cat {SAMPLE}; done"
+    compare("logging 200 MB at once", "without", [in_turn(burst) for _ in range(25)])
+
+    steady = f'{sys.executable} -c "{STEADY.format(5000, 0.001)}"'
+    compare("logging 5,000 lines, 1 ms apart", "without", [side_by_side(steady) for _ in range(15)])
 
 
 def searching() -> None:
@@ -99,8 +112,9 @@ def searching() -> None:
     os.sync()
 
     for pattern in PATTERNS:
-        ripgrep = partial(command_cpu, ["rg", "--no-config", "-j1", pattern, str(alloc / "alloc/logs")])
-        compare(f"searching 1 GB for {pattern}", partial(search_cpu, job, pattern), "rg", ripgrep, 3)
+        ripgrep = ["rg", "--no-config", "-j1", pattern, str(alloc / "alloc/logs")]
+        pairs = [(search_cpu(job, pattern), command_cpu(ripgrep)) for _ in range(3)]
+        compare(f"searching 1 GB for {pattern}", "rg", pairs)
 
 
 if __name__ == "__main__":
