@@ -62,8 +62,9 @@ std::string rebuild_advice(const Json& backup) {
 
   return std::format(
       "If the backup target has another cluster's backups, its jobs would start here without their data.\n"
-      "To bring that cluster back, run this on a blank host:\n  {}\nFor a second cluster, name another target in "
-      "cluster.hcl.",
+      "To bring that cluster back, run this on a blank host:\n  {}\n"
+      "On a blank machine, choose \"Restore a cluster\" on its set-up page instead.\n"
+      "For a second cluster, name another target in cluster.hcl.",
       rebuild.operand(at(backup, "Settings.Target").text()).text());
 }
 
