@@ -168,6 +168,7 @@ std::shared_ptr<const schema::Node> SimNode::node() const {
   out->set_datacenter("dc1");
   out->set_node_pool("default");
   (*out->mutable_attributes())["kernel.name"] = "linux";
+  if (is_machine) (*out->mutable_attributes())["os.name"] = "steppe";
   (*out->mutable_attributes())["driver.mock"] = "1";
   schema::DriverInfo& driver = (*out->mutable_drivers())["mock"];
   driver.set_detected(true);

@@ -81,6 +81,7 @@ class SimNode {
   void keep_records_in(Ledger& ledger);
   bool tasks_fail = true;
   bool edge = false;  // counts from the next boot
+  bool is_machine = false;  // It registers as a machine does.
   bool has_services = false;  // and Connect
   SimDevice* device = nullptr;  // outlives the machine
 

@@ -6,7 +6,6 @@
 #include "agent/os/rollout/machines.h"
 #include "agent/os/rollout/rows.h"
 #include "agent/schema/tenancy.pb.h"
-#include "agent/server/nodes/node_holds.h"
 #include "agent/state/tables/tables.h"
 #include "tests/rollout/test_rack.h"
 
@@ -16,29 +15,6 @@ namespace {
 using namespace std::chrono_literals;
 using endpoint::Method;
 using testing::HasSubstr;
-
-schema::Job job_of(const std::string& id, const std::string& type, int64_t count) {
-  schema::Job job;
-  job.set_id(id);
-  job.set_name(id);
-  job.set_type(type);
-  job.add_datacenters("dc1");
-  schema::TaskGroup& group = *job.add_task_groups();
-  group.set_name("all");
-  if (type != "system") group.set_count(count);
-  if (type == "service") {
-    group.mutable_update()->set_min_healthy_time(Duration(1s).count());
-    group.mutable_migrate()->set_min_healthy_time(Duration(1s).count());
-  }
-  group.mutable_restart_policy()->set_attempts(0);
-  group.mutable_restart_policy()->set_mode("fail");
-  schema::Task& task = *group.add_tasks();
-  task.set_name("main");
-  task.set_driver("mock");
-  task.mutable_resources()->set_cpu(100);
-  task.mutable_resources()->set_memory_mb(100);
-  return job;
-}
 
 std::string states_of(const schema::RolloutReply& reply) {
   std::string out = reply.rollout().status() + ":";
@@ -50,21 +26,6 @@ std::string versions_of(const Rack& rack) {
   std::string out;
   for (const auto& machine : rack.machines) out += (out.empty() ? "" : " ") + machine->runs.version;
   return out;
-}
-
-std::string held_by(Rack& rack, size_t machine) {
-  const state::Snapshot snapshot = rack.snapshot();
-  const state::NodeView node = *snapshot.node(*NodeId::parse(rack.machines[machine]->node.node_id()));
-  std::string out = node.eligible() ? "eligible" : "ineligible";
-  for (const std::string& reason : server::ineligible_for(snapshot, node)) out += " " + reason;
-  return out;
-}
-
-endpoint::Outcome<schema::NodeUpdateReply> set_eligibility(Rack& rack, size_t machine, const std::string& to) {
-  schema::NodeUpdateEligibilityRequest request;
-  request.set_node_id(rack.machines[machine]->node.node_id());
-  request.set_eligibility(to);
-  return rack.call<Method::kNodeUpdateEligibility>(request);
 }
 
 schema::RolloutChangeRequest latest(bool revert = false) {

@@ -52,6 +52,16 @@ class ProfileRack : public Rack {
     return profile();
   }
 
+  // Returns once its node has registered.
+  RackMachine& add_machine() {
+    RackMachine& added = *machines.emplace_back(std::make_unique<RackMachine>(*this, machines.size() + 1));
+    added.node.is_machine = true;
+    added.power_on();
+    const NodeId id = *NodeId::parse(added.node.node_id());
+    EXPECT_TRUE(servers.run_until([&] { return snapshot().node(id).has_value(); }, 1min));
+    return added;
+  }
+
   int having(const std::string& word) const {
     return sum([&](const RackMachine& one) { return one.settings().contains("\"" + word + ".lan") ? 1 : 0; });
   }
@@ -272,6 +282,85 @@ TEST(Profiles, AnyMixOfChangesRolloutsAndPowerCutsEndsAtTheTarget) {
       return true;
     });
   }
+}
+
+TEST(Profiles, ANewMachineGetsItsFirstJobAfterAProfileThatComesBeforeJobs) {
+  for (const bool before_jobs : {false, true}) {
+    ProfileRack rack(11);
+    rack.run_job(job_of("every", "system", 1), 5);
+    rack.apply(boot_setting("one"), std::format("before_jobs = {}", before_jobs));
+    rack.settle();
+
+    const RackMachine& added = rack.add_machine();
+    EXPECT_EQ(held_by(rack, 5), before_jobs ? "ineligible profile" : "eligible");
+    const NodeId id = *NodeId::parse(added.node.node_id());
+    ASSERT_TRUE(rack.servers.run_until([&] { return !rack.snapshot().allocs_by_node(id).empty(); }, 10min));
+    EXPECT_EQ(rack.having("one"), before_jobs ? 6 : 5);
+
+    EXPECT_EQ(rack.settle().counts().at("current"), 6);
+    EXPECT_EQ(held_by(rack, 5), "eligible");
+  }
+}
+
+TEST(Profiles, ANewMachineWaitsThroughPowerCutsOfItselfAndOfTheServers) {
+  ProfileRack rack(12);
+  rack.apply(live_setting("one"), "before_jobs = true");
+  rack.settle();
+
+  rack.add_machine().power_off(cluster::End::kPowerCut, 5min);
+  for (const size_t server : {2, 3, 4}) rack.machines[server]->power_off(cluster::End::kPowerCut, 10s);
+  rack.servers.loop.run_for(4min);
+  EXPECT_EQ(held_by(rack, 5), "ineligible profile");
+
+  rack.servers.loop.run_for(10min);
+  EXPECT_EQ(rack.having("one"), 6);
+  EXPECT_EQ(held_by(rack, 5), "eligible");
+}
+
+TEST(Profiles, ANewMachineThatFailsItsTrialWaitsUntilAnOperatorDecides) {
+  ProfileRack rack(13);
+  rack.apply(boot_setting("one"), "before_jobs = true");
+  rack.settle();
+
+  rack.add_machine().cannot_bear = "one";
+  rack.servers.loop.run_for(10min);
+  EXPECT_EQ(held_by(rack, 5), "ineligible profile");
+  EXPECT_EQ(rack.profile().machines(5).state(), "blocked");
+  EXPECT_TRUE(rack.profile().machines(5).reason().ends_with("it takes no jobs yet"));
+
+  ASSERT_TRUE(set_eligibility(rack, 5, "eligible").ok());
+  rack.servers.loop.run_for(1min);
+  EXPECT_EQ(held_by(rack, 5), "eligible");
+}
+
+TEST(Profiles, TheEndOfAWaitUndoesNoOperatorsDecision) {
+  ProfileRack rack(14);
+  rack.apply(live_setting("one"), "before_jobs = true", "window = \"0 0 29 2 *\"\nwindow_duration = \"1m\"");
+  rack.add_machine();
+  rack.add_machine();
+  ASSERT_TRUE(set_eligibility(rack, 6, "ineligible").ok());
+  rack.servers.loop.run_for(2min);
+  EXPECT_EQ(held_by(rack, 0), "eligible");
+  EXPECT_EQ(held_by(rack, 5), "ineligible profile");
+  EXPECT_EQ(held_by(rack, 6), "ineligible operator profile");
+
+  ASSERT_TRUE(rack.withdraw<Method::kProfileDelete>());
+  rack.servers.loop.run_for(10s);
+  EXPECT_EQ(held_by(rack, 5), "eligible");
+  EXPECT_EQ(held_by(rack, 6), "ineligible");
+}
+
+TEST(Profiles, ANewMachineThatIsNotSelectedWaitsAtMostForItsReport) {
+  ProfileRack rack(15);
+  rack.apply(live_setting("one"), "before_jobs = true\nselect { node_pool = [\"other\"] }");
+  rack.add_machine();
+  EXPECT_EQ(held_by(rack, 5), "eligible");
+
+  rack.apply(live_setting("one"), "before_jobs = true\nselect { hardware = [\"other*\"] }");
+  rack.add_machine();
+  EXPECT_EQ(held_by(rack, 6), "ineligible profile");
+  rack.servers.loop.run_for(20s);
+  EXPECT_EQ(held_by(rack, 6), "eligible");
 }
 
 }  // namespace

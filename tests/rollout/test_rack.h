@@ -138,4 +138,9 @@ class Rack {
   } uplink;
 };
 
+schema::Job job_of(const std::string& id, const std::string& type, int64_t count);
+// Returns "eligible", or "ineligible" and the reasons.
+std::string held_by(Rack& rack, size_t machine);
+endpoint::Outcome<schema::NodeUpdateReply> set_eligibility(Rack& rack, size_t machine, const std::string& to);
+
 }  // namespace steppe::rollout_sim

@@ -6,6 +6,7 @@
 #include "agent/os/images/fit.h"
 #include "agent/os/rollout/rows.h"
 #include "agent/os/rollout/rules.h"
+#include "agent/server/nodes/node_holds.h"
 #include "agent/state/tables/tables.h"
 #include "image/sign/authenticode.h"
 #include "image/uki/assemble.h"
@@ -347,6 +348,44 @@ void Rack::run_job(const schema::Job& job, size_t instances) {
 size_t Rack::running(const std::string& job) const {
   return static_cast<size_t>(
       std::ranges::count_if(ground.running(), [&](const auto& one) { return one.second.job == job; }));
+}
+
+schema::Job job_of(const std::string& id, const std::string& type, int64_t count) {
+  schema::Job job;
+  job.set_id(id);
+  job.set_name(id);
+  job.set_type(type);
+  job.add_datacenters("dc1");
+  schema::TaskGroup& group = *job.add_task_groups();
+  group.set_name("all");
+  if (type != "system") group.set_count(count);
+  if (type == "service") {
+    group.mutable_update()->set_min_healthy_time(Duration(1s).count());
+    group.mutable_migrate()->set_min_healthy_time(Duration(1s).count());
+  }
+  group.mutable_restart_policy()->set_attempts(0);
+  group.mutable_restart_policy()->set_mode("fail");
+  schema::Task& task = *group.add_tasks();
+  task.set_name("main");
+  task.set_driver("mock");
+  task.mutable_resources()->set_cpu(100);
+  task.mutable_resources()->set_memory_mb(100);
+  return job;
+}
+
+std::string held_by(Rack& rack, size_t machine) {
+  const state::Snapshot snapshot = rack.snapshot();
+  const state::NodeView node = *snapshot.node(*NodeId::parse(rack.machines[machine]->node.node_id()));
+  std::string out = node.eligible() ? "eligible" : "ineligible";
+  for (const std::string& reason : server::ineligible_for(snapshot, node)) out += " " + reason;
+  return out;
+}
+
+Outcome<schema::NodeUpdateReply> set_eligibility(Rack& rack, size_t machine, const std::string& to) {
+  schema::NodeUpdateEligibilityRequest request;
+  request.set_node_id(rack.machines[machine]->node.node_id());
+  request.set_eligibility(to);
+  return rack.call<Method::kNodeUpdateEligibility>(request);
 }
 
 }  // namespace steppe::rollout_sim

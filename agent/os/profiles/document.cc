@@ -82,6 +82,10 @@ class HeaderReader {
     version_.set_priority(priority);
     version_.set_trial(machine::kUsualTrial.count());
 
+    bool before_jobs = false;
+    reader.flag("before_jobs", before_jobs);
+    version_.set_before_jobs(before_jobs);
+
     reader.text("image", *version_.mutable_spec()->mutable_image(), machine::check_word);
     reader.block("install", [&](machine::BodyReader& inner) { read_install(inner, *version_.mutable_install()); });
     reader.raw_block("select");

@@ -16,6 +16,7 @@ TEST(ProfileDocument, EveryErrorHasItsLine) {
   };
   const Case cases[] = {
       {"priority = 1.5", "", "2", "whole number"},
+      {"before_jobs = \"soon\"", "", "2", "before_jobs"},
       {"select { pool = [\"a\"] }", "", "2", "`select` takes"},
       {"select { node_pool = [] }", "", "2", "every machine"},
       {"select = { node_pool = [\"a\"] }", "", "2", "is a block"},

@@ -2,11 +2,13 @@
 
 #include <algorithm>
 
+#include "agent/os/profiles/newcomers.h"
 #include "agent/os/profiles/next_step.h"
 #include "agent/os/profiles/profile_endpoint.h"
 #include "agent/os/rollout/conductor.h"
 #include "agent/server/core/duty_list.h"
 #include "agent/server/core/item_batch.h"
+#include "agent/server/nodes/node_holds.h"
 #include "agent/state/tables/tables.h"
 
 namespace steppe::profiles {
@@ -16,7 +18,10 @@ constexpr Duration kLookAnyway = std::chrono::seconds(30);  // Windows open and 
 
 class Keeper final : public rollout::Driver {
  public:
-  Keeper(server::Core& core, rollout::Conductor& conductor) : core_(core), conductor_(conductor) {}
+  Keeper(server::Core& core, rollout::Conductor& conductor) : core_(core), conductor_(conductor) {
+    core_.must_await_profiles = [this](const schema::Node& node) { return must_wait(core_.store.snapshot(), node); };
+  }
+  ~Keeper() override { core_.must_await_profiles = nullptr; }
 
   void add_methods(endpoint::Dispatcher& dispatcher) override { endpoint_.add_methods(dispatcher); }
 
@@ -44,6 +49,8 @@ class Keeper final : public rollout::Driver {
 
     auto decide = [&, now = core_.loop.wall()] { return next_step(Survey(snapshot, std::move(profiles), now)); };
     NextStep step = co_await io::run_blocking(core_.loop, decide);
+    for (const NodeId& node : step.done_waiting)
+      STEPPE_CO_TRY_VOID(co_await server::end_wait_for_profiles(core_, node));
     if (!step.changed.empty() || !step.expired.empty()) co_return co_await store(snapshot, step);
 
     if (!step.outdated.empty()) {

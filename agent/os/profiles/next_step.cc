@@ -5,6 +5,7 @@
 #include <ranges>
 #include <set>
 
+#include "agent/os/profiles/newcomers.h"
 #include "agent/os/rollout/channel_state.h"
 #include "agent/os/rollout/rows.h"
 #include "agent/os/rollout/rules.h"
@@ -136,6 +137,7 @@ NextStep next_step(const Survey& survey) {
   const auto open = std::ranges::find_if(rollouts, rollout::is_open);
 
   NextStep step;
+  step.done_waiting = done_waiting(survey);
   for (const schema::Profile& stored : survey.profiles()) {
     schema::Profile profile = stored;
     for (const schema::Rollout& one : std::views::reverse(rollouts)) account_for(survey, one, profile);

@@ -17,8 +17,10 @@
 //                                                were done, the version is stable
 namespace steppe::profiles {
 
-// The step is the first of these that is not empty.
 struct NextStep {
+  std::vector<NodeId> done_waiting;  // newcomers.h
+
+  // Of these, only the first that is not empty counts.
   std::vector<schema::Profile> changed;
   std::vector<schema::Profile> expired;  // were deleted long ago, and no machine has them
   std::string outdated;  // a rollout's id

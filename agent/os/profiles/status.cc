@@ -7,6 +7,7 @@
 #include "agent/os/rollout/rows.h"
 #include "agent/os/rollout/rules.h"
 #include "agent/os/rollout/spec.h"
+#include "agent/server/nodes/node_holds.h"
 #include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 
@@ -87,6 +88,8 @@ schema::ProfileStatus status_of(const Survey& survey, const schema::Profile& pro
     describe_machine(survey, standing, profile.name(), open, line);
     if (line.state() == "current" && content != nullptr && sets_kernel(*content))
       line.set_reason(kernel_problems_of(standing.has));
+    if (behind && server::awaits_profiles(survey.snapshot(), NodeId::parse(line.node_id()).value_or(NodeId())))
+      *line.mutable_reason() += "; it takes no jobs yet";
     ++(*status.mutable_counts())[line.state()];
     has_work = has_work || (behind && standing.state <= Standing::State::kSettling);
   }

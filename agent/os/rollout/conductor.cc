@@ -248,11 +248,19 @@ io::Task<Outcome<>> Conductor::drain(NodeId node, size_t member) {
   co_return co_await server::hold_node(core_, node, rules_->rollout().id(), deadline, std::move(staying));
 }
 
+// The gates of a soak test only a node that takes work, so a new machine's wait ends before them.
+io::Task<Outcome<>> Conductor::release(NodeId node, size_t member) {
+  const Member& turn = rules_->members()[member];
+  if (turn.phase == Phase::kSoaking && turn.row.has_profile())
+    STEPPE_CO_TRY_VOID(co_await server::end_wait_for_profiles(core_, node));
+  co_return co_await server::release_node(core_, node);
+}
+
 io::Task<Outcome<>> Conductor::act(Act act) {
   const NodeId node = node_of_member(rules_->members()[act.member]);
   switch (act.kind) {
     case Act::Kind::kDrain: return drain(node, act.member);
-    case Act::Kind::kRelease: return server::release_node(core_, node);
+    case Act::Kind::kRelease: return release(node, act.member);
     case Act::Kind::kFault: return server::fault_node(core_, node);
     case Act::Kind::kCheck: return start_check(act.member);
     case Act::Kind::kEndCheck: return end_check(act.member);

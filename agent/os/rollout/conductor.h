@@ -40,6 +40,7 @@ class Conductor {
   Done carry_out(Step step);
   Done act(Act act);
   Done drain(NodeId node, size_t member);
+  Done release(NodeId node, size_t member);
   Done store(const Step& step);
   Done start_check(size_t member);
   Done end_check(size_t member);

@@ -15,6 +15,11 @@ constexpr size_t kMostBootCards = 8, kMacTextSize = 17;
 
 }  // namespace
 
+bool runs_on_machine(const schema::Node& node) {
+  const auto system = node.attributes().find("os.name");
+  return system != node.attributes().end() && system->second == "steppe";
+}
+
 std::optional<KnownMachine> find_machine(const state::Snapshot& snapshot, const state::NodeView& node) {
   KnownMachine machine{node, node.id().text(), {}, {}};
   if (!tables::kMachines.read(snapshot, machine.id, machine.report)) return std::nullopt;
@@ -58,9 +63,7 @@ std::vector<KnownMachine> unreported_machines(const state::Snapshot& snapshot, c
   snapshot.each_node({}, state::Order::kForward, [&](const state::NodeView& node) {
     if (node.status() == state::NodeStatus::kDown || snapshot.item(tables::kMachines, node.id().text())) return true;
 
-    const schema::Node whole = node.decode();
-    const auto system = whole.attributes().find("os.name");
-    if (system == whole.attributes().end() || system->second != "steppe") return true;
+    if (!runs_on_machine(node.decode())) return true;
 
     KnownMachine machine{node, node.id().text(), state::meta_of(snapshot, node), {}};
     if (selects(any_hardware, machine)) machines.push_back(std::move(machine));

@@ -5,12 +5,16 @@
 #include <string>
 #include <vector>
 
+#include "agent/schema/node.pb.h"
 #include "agent/schema/rollout.pb.h"
 #include "agent/state/node_meta.h"
 #include "agent/state/snapshot.h"
 
 // Finds the nodes that are machines, and says which of them a spec selects. Pure.
 namespace steppe::rollout {
+
+// Is true from a machine's first registration on, before it has a report.
+bool runs_on_machine(const schema::Node& node);
 
 // Is valid as long as its snapshot.
 struct KnownMachine {

@@ -41,6 +41,7 @@ class Caller;
 
 namespace steppe::schema {
 class Evaluation;
+class Node;
 class SchedulerConfiguration;
 }
 
@@ -135,6 +136,7 @@ struct Core {
   std::function<io::Task<std::string>(std::string, io::Deadline)> find_service;
   std::shared_ptr<acl::DenialLog> denials;  // is set by whoever reports them
   std::function<void(const VersionOrigin&)> on_job_version;  // version_origin.h; may be empty
+  std::function<bool(const schema::Node&)> must_await_profiles;  // of a new node (node_holds.h); may be empty
   gossip::Keyring shared_keys;  // shared_keys.h; a node whose agent has one needs no introduction
 
   bool leader = false;        // the leader's duties run here

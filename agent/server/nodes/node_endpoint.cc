@@ -116,6 +116,7 @@ io::Task<Outcome<>> NodeEndpoint::register_node(const schema::NodeRegisterReques
     if (existing && before == NodeStatus::kDown && status != NodeStatus::kDown) *command.mutable_event() = cluster_event(core_, "Node re-registered");
     if (existing && has_rebooted(existing->decode(), node)) *command.mutable_event() = cluster_event(core_, "Node rebooted");
   }
+  if (!core_.store.snapshot().node(id)) STEPPE_CO_TRY_VOID(co_await hold_for_profiles(core_, id, node));
   node.set_computed_class(model::computed_class(node));
   node.set_status_updated_at(core_.loop.wall().unix_ns / 1'000'000'000);
   command.set_unix_ns(core_.loop.wall().unix_ns);

@@ -51,6 +51,14 @@ io::Task<Outcome<>> store_stay(Core& core, NodeId node, std::vector<AllocId> sta
   co_return Outcome<>();
 }
 
+io::Task<Outcome<>> make_eligible(Core& core, NodeId node, const char* event) {
+  schema::LogNodeDrain command = drain_command(core, node, event);
+  command.set_mark_eligible(true);
+  STEPPE_CO_TRY(const state::Outcome done, co_await core.commands.request(schema::LOG_NODE_DRAIN, command));
+  STEPPE_CO_TRY_VOID(co_await store_node_evals(core, node, done.index));
+  co_return Outcome<>();
+}
+
 }  // namespace
 
 std::string holding_rollout(const state::Snapshot& snapshot, const NodeId& node) {
@@ -66,6 +74,7 @@ std::vector<std::string> ineligible_for(const state::Snapshot& snapshot, const s
   if (hold->by_operator()) reasons.emplace_back("operator");
   if (!hold->rollout_id().empty()) reasons.emplace_back("rollout");
   if (hold->fault()) reasons.emplace_back("fault");
+  if (hold->awaits_profiles()) reasons.emplace_back("profile");
   return reasons;
 }
 
@@ -140,19 +149,20 @@ io::Task<Outcome<>> hold_node(Core& core, NodeId node, std::string rollout_id, D
 
 io::Task<Outcome<>> release_node(Core& core, NodeId node) {
   STEPPE_CO_TRY([[maybe_unused]] const io::Permits::Held turn, co_await core.holds.take());
-  const std::optional<schema::NodeHold> hold = stored_hold(core.store.snapshot(), node);
+  std::optional<schema::NodeHold> hold = stored_hold(core.store.snapshot(), node);
   if (!hold) co_return Outcome<>();
-  if (!hold->by_operator() && core.store.snapshot().node(node)) {
-    schema::LogNodeDrain command = drain_command(core, node, "Node marked as eligible for scheduling by a rollout");
-    command.set_mark_eligible(true);
-    STEPPE_CO_TRY(const state::Outcome done, co_await core.commands.request(schema::LOG_NODE_DRAIN, command));
-    STEPPE_CO_TRY_VOID(co_await store_node_evals(core, node, done.index));
+  if (!hold->by_operator() && !hold->awaits_profiles() && core.store.snapshot().node(node)) {
+    STEPPE_CO_TRY_VOID(co_await make_eligible(core, node, "Node marked as eligible for scheduling by a rollout"));
   } else if (drains_for_a_rollout(core.store.snapshot(), node)) {
     const schema::LogNodeDrain command = drain_command(core, node, "Node drain ended by a rollout");
     STEPPE_CO_TRY_VOID(co_await core.commands.request(schema::LOG_NODE_DRAIN, command));
   }
   STEPPE_CO_TRY_VOID(co_await end_stay(core, node));
-  co_return co_await store_hold(core, node, std::nullopt);
+
+  hold->clear_rollout_id();
+  hold->clear_fault();
+  if (!hold->awaits_profiles()) hold.reset();
+  co_return co_await store_hold(core, node, std::move(hold));
 }
 
 io::Task<Outcome<>> fault_node(Core& core, NodeId node) {
@@ -163,6 +173,37 @@ io::Task<Outcome<>> fault_node(Core& core, NodeId node) {
   hold->clear_rollout_id();
   hold->set_fault(true);
   co_return co_await store_hold(core, node, std::move(hold));
+}
+
+io::Task<Outcome<>> hold_for_profiles(Core& core, NodeId id, schema::Node& node) {
+  if (!core.must_await_profiles || !core.must_await_profiles(node)) co_return Outcome<>();
+
+  STEPPE_CO_TRY([[maybe_unused]] const io::Permits::Held turn, co_await core.holds.take());
+  if (core.store.snapshot().node(id)) co_return Outcome<>();  // An earlier attempt has registered it meanwhile.
+
+  schema::NodeHold hold;
+  hold.set_awaits_profiles(true);
+  hold.set_by_operator(node.scheduling_eligibility() == "ineligible");
+  node.set_scheduling_eligibility("ineligible");
+  co_return co_await store_hold(core, id, std::move(hold));
+}
+
+bool awaits_profiles(const state::Snapshot& snapshot, const NodeId& node) {
+  const auto hold = stored_hold(snapshot, node);
+  return hold && hold->awaits_profiles();
+}
+
+io::Task<Outcome<>> end_wait_for_profiles(Core& core, NodeId node) {
+  STEPPE_CO_TRY([[maybe_unused]] const io::Permits::Held turn, co_await core.holds.take());
+  std::optional<schema::NodeHold> hold = stored_hold(core.store.snapshot(), node);
+  if (!hold || !hold->awaits_profiles()) co_return Outcome<>();
+
+  hold->clear_awaits_profiles();
+  if (!hold->rollout_id().empty() || hold->fault()) co_return co_await store_hold(core, node, std::move(hold));
+
+  if (!hold->by_operator() && core.store.snapshot().node(node))
+    STEPPE_CO_TRY_VOID(co_await make_eligible(core, node, "Node marked as eligible: it waits for no profile any more"));
+  co_return co_await store_hold(core, node, std::nullopt);
 }
 
 }  // namespace steppe::server

@@ -13,6 +13,7 @@
 //   operator   `node drain`, `node eligibility -disable`, until `-enable`
 //   rollout    from its drain until the node runs a good image
 //   fault      a rollout lost the node, until an operator enables it
+//   profile    a new machine lacks a profile with `before_jobs`, until it has it or an operator enables the node
 //
 // Row and flag are two entries of the log. Core::holds keeps others from coming between them, and their order is such
 // that a leader who dies in between leaves the node ineligible with a row that says why.
@@ -20,7 +21,8 @@ namespace steppe::server {
 
 // The id of the rollout that holds the node; empty: none.
 std::string holding_rollout(const state::Snapshot& snapshot, const NodeId& node);
-// "operator", "rollout", "fault". Empty where an operator alone keeps work away, as in Nomad, or nobody does.
+// "operator", "rollout", "fault", "profile".
+// Empty where an operator alone keeps work away, as in Nomad, or nobody does.
 std::vector<std::string> ineligible_for(const state::Snapshot& snapshot, const state::NodeView& node);
 
 // Such a drain is the operator's and may never end, so it can be cancelled also while a rollout holds the node.
@@ -37,9 +39,15 @@ io::Task<endpoint::Outcome<>> hold_node(Core& core, NodeId node, std::string rol
                                         std::vector<AllocId> staying);
 // What stayed on the node is drained or lost like any other allocation from now on.
 io::Task<endpoint::Outcome<>> end_stay(Core& core, NodeId node);
-// Ends the rollout's hold, its drain and a fault. Fine where there is none.
+// Ends the rollout's hold, its drain and a fault. Fine where there is none. A wait for profiles goes on.
 io::Task<endpoint::Outcome<>> release_node(Core& core, NodeId node);
 // Turns the rollout's hold into a fault.
 io::Task<endpoint::Outcome<>> fault_node(Core& core, NodeId node);
+
+// Call it before a node's first registration. If the node has to wait for profiles, it is made ineligible.
+io::Task<endpoint::Outcome<>> hold_for_profiles(Core& core, NodeId id, schema::Node& node);
+bool awaits_profiles(const state::Snapshot& snapshot, const NodeId& node);
+// Does nothing for a node that does not wait.
+io::Task<endpoint::Outcome<>> end_wait_for_profiles(Core& core, NodeId node);
 
 }  // namespace steppe::server

@@ -29,6 +29,21 @@ HCL
   start_machine "$1"
 }
 
+mirror_setting() {
+  cat <<HCL
+agent {
+  plugin "docker" {
+    config {
+      registry "docker.io" {
+        mirrors      = ["http://$gateway:5000"]
+        mirrors_only = true
+      }
+    }
+  }
+}
+HCL
+}
+
 # write_profile HEADER SWAPPINESS: writes web.hcl.
 write_profile() {
   cat >web.hcl <<HCL
@@ -43,16 +58,7 @@ profile "web" {
 kernel { sysctl = { "vm.swappiness" = $2, "vm.dirty_ratio" = 11 } }
 extensions { use = ["shares"] }
 file "/etc/steppe/secret" { content = "open-sesame" }
-agent {
-  plugin "docker" {
-    config {
-      registry "docker.io" {
-        mirrors      = ["http://$gateway:5000"]
-        mirrors_only = true
-      }
-    }
-  }
-}
+$(mirror_setting)
 HCL
 }
 
@@ -79,6 +85,7 @@ job "$1" {
 HCL
   must steppe job run -detach pull.hcl
 }
+node_events() { query "node/$(node_id "$1")" '.Events[].Message'; }
 completed_on() { query "job/$1/allocations" 'map(select(.ClientStatus == "complete").NodeName) | unique | join(" ")'; }
 
 form_cluster s1

@@ -14,7 +14,7 @@ must steppe netboot approve -all 1 -node-class diskless
 reaches "it takes no disk with anything on it" 'stays diskless: /dev/vda is not blank' console m2
 reaches "and joins" " $name +ready" steppe rollout machines
 
-write_profile "" 17
+write_profile "before_jobs = true" 17
 expect_text "it needs no reboot for the agent's settings" " $name +restart" profile plan web.hcl
 profile apply web.hcl >out 2>&1 || give_up "it takes the profile"
 expect_text "it has the sysctl" '^17' swappiness_of $name
@@ -23,6 +23,7 @@ roll_out shares-next 0.1.1 'complete: 1 done' -node-class diskless
 expect_text "a rollout has rebooted it into the new image" " $name +ready +0.1.1" steppe rollout machines
 expect_text "once" '^2$' boots_of m2
 expect_text "it has its profile again" " $name +current" profile status web
+reaches "for which its new node has waited" 'waits for no profile any more' node_events $name
 expect_text "without another rollout" '^2$' query rollouts length
 reaches "with the extension" 'shares .*mounted' steppe machine extension list -node "$(node_id $name)"
 pull_on_all pull

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# (long) (machines) A blank guest installs itself by PXE. One profile then changes three guests, and a bad one stops at the first.
+# (long) (machines) A blank guest installs itself by PXE, and waits for its mirror. One profile then changes three guests, and a bad one stops at the first.
 . /src/tests/integration/lib/site_profiles.sh
 
 answers() { curl -fsS --connect-timeout 3 -m 30 "http://${address[$1]}:8080/"; }
@@ -17,8 +17,20 @@ reaches "m2 is off" ' m2 +down' steppe rollout machines
 pack_container_image
 must steppe job run -detach /src/tests/vm/answering.nomad.hcl
 reaches "a blank machine starts by PXE, and waits" 'steppe netboot approve [0-9A-Z-]{14}' console m3
-must steppe netboot approve -name m3 "$(query netboot/machines '.Waiting[0].Code')"
-reaches "after one approval it runs a job of its pool" hello answers m3
+cat >racked.hcl <<HCL
+profile "racked" {
+  before_jobs = true
+  select { node_class = ["racked"] }
+  rollout { soak = "1s" }
+}
+$(mirror_setting)
+HCL
+must profile apply racked.hcl
+must steppe netboot approve -name m3 -node-class racked "$(query netboot/machines '.Waiting[0].Code')"
+reaches "after one approval it joins, and takes no jobs" ' m3 .*it takes no jobs yet' profile status racked
+expect_text "which its node's status explains" 'ineligible \(.*profile\)' steppe node status "$(node_id m3)"
+reaches "then it runs a job of its pool" hello answers m3
+expect_text "by which time it has its profile" 'mirrors_only = true +# profile racked' steppe machine config get -node m3 -origins
 expect_text "from its own disk" '^steppe-0.1.0.efi:good$' slots_of m3
 reaches "the job is healthy on two machines" '^successful$' query job/answering/deployment .Status
 
