@@ -118,20 +118,22 @@ io::Task<int> prune_content(Context& context, const Flags& flags) {
 void add_content_commands(std::vector<Command>& all) {
   const Spec force{"force", kSwitch, "also what a job's version needs"};
   const Spec keep{"keep", kText, "how many of the last pushed tags stay"};
-  add_rows(all, {{"content", "", "the images and artifacts that the cluster holds"},
-                 {"content list", "", "list a namespace's images and artifacts", {kVerbose, kJson}, list_content},
-                 {"content prune", "<name>", "remove all but the last tags of an image", {keep}, prune_content},
-                 {"content remove", "<name>...", "remove a tag, image, artifact or upload", {force}, remove_content},
-                 {"content upload",
-                  "<path>",
-                  "store a file or a folder, and print its artifact source",
-                  {kUploadOutside},
-                  upload_content},
-                 {"container image push",
-                  "<source> [name]",
-                  "store an archive, an OCI layout or a local image in the cluster",
-                  {},
-                  push_image}});
+  add_rows(all,
+           {{"content", "", "the images and artifacts that the cluster holds"},
+            {"content list", "", "list a namespace's images and artifacts", {kVerbose, kJson}, list_content},
+            {"content prune", "<name>", "remove all but the last tags of an image", {keep}, prune_content},
+            {"content remove", "<name>...", "remove a tag, image, artifact or upload", {force}, remove_content},
+            {"content restore", "<folder>", "store missing files from a backup or a lost server", {}, restore_content},
+            {"content upload",
+             "<path>",
+             "store a file or a folder, and print its artifact source",
+             {kUploadOutside},
+             upload_content},
+            {"container image push",
+             "<source> [name]",
+             "store an archive, an OCI layout or a local image in the cluster",
+             {},
+             push_image}});
 }
 
 }  // namespace steppe::cli

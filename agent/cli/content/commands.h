@@ -8,6 +8,7 @@ namespace steppe::cli {
 
 void add_content_commands(std::vector<Command>& all);
 
+io::Task<int> restore_content(Context& context, const Flags& flags);
 io::Task<int> push_image(Context& context, const Flags& flags);
 // Pushes an archive, an OCI layout or an image of the local Docker or podman, and returns its digest. `name` may be empty.
 io::Task<Result<std::string>> push_local_image(Context& context, std::string source, std::string name);

@@ -30,7 +30,8 @@ struct StoredBlob {
   bool was_sent = false;  // false: the namespace had it
 };
 // Stores the blob under the names in `names`, and sends only what the namespace lacks. It goes on after a broken
-// connection or a change of leader, and a later command goes on where this one was interrupted.
+// connection or a change of leader, and a later command goes on where this one was interrupted. Without names it
+// restores a file that the namespace has pushed before, and gives kExists for any other.
 io::Task<Result<StoredBlob>> store_blob(Context& context, http::Query place, const LocalBlob& blob,
                                         schema::ContentCommitRequest names);
 // Stores a manifest, or what has been uploaded.

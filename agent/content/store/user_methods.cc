@@ -38,8 +38,14 @@ bool is_of_manifest(const schema::ContentCommitRequest& request) {
   return !request.manifest().empty() || !request.media_type().empty();
 }
 
+// Such a request brings back a file that the namespace has pushed before, and leaves its names as they are.
+bool is_restore(const schema::ContentCommitRequest& request) {
+  return request.repository().empty() && request.artifact().empty() && !request.digest().empty() &&
+         !is_of_manifest(request);
+}
+
 Outcome<> check_names(const schema::ContentCommitRequest& request) {
-  if (request.repository().empty() == request.artifact().empty())
+  if (request.repository().empty() == request.artifact().empty() && !is_restore(request))
     return bad_request("give either a Repository or the file name of an Artifact");
   if (!request.artifact().empty() && (!is_file_name(request.artifact()) || is_of_manifest(request)))
     return bad_request("an artifact's name is a file name of at most 200 bytes, and it has no Manifest");
@@ -295,6 +301,11 @@ UserMethods::Done UserMethods::commit(const schema::ContentCommitRequest& reques
                                       schema::ContentCommitReply& reply) {
   STEPPE_CO_TRY_VOID(check_names(request));
   STEPPE_CO_TRY_VOID(check_namespace(core_.store.snapshot(), call.space()));
+  const auto known = tables::kContentBlobs.find(core_.store.snapshot(), blob_key(call.space(), request.digest()));
+  if (is_restore(request) && (!known || !known->pushed()))
+    co_return Failure(409, Code::kExists,
+                      std::format("namespace {} has not pushed {}", call.space(), request.digest()));
+
   Blob taking = !is_of_manifest(request) ? take_file(request, call.space()) : take_manifest(request, call.space());
   STEPPE_CO_TRY(schema::ContentBlob blob, co_await std::move(taking));
 
@@ -302,7 +313,7 @@ UserMethods::Done UserMethods::commit(const schema::ContentCommitRequest& reques
   STEPPE_CO_TRY_VOID(co_await parts_.copies.store_on_majority(blob, call.deadline()));
 
   blob.set_namespace_(call.space());
-  blob.set_stored_at(core_.loop.wall().unix_ns);
+  blob.set_stored_at(is_restore(request) ? known->stored_at() : core_.loop.wall().unix_ns);
   blob.set_artifact(request.artifact());
   if (!request.repository().empty()) blob.add_repositories(pushed_repository(request.repository()));
   STEPPE_CO_TRY(const uint64_t index, co_await write_rows(blob, request.tag()));

@@ -41,7 +41,9 @@ void MissingContent::update(const state::Snapshot& snapshot, const server::Chang
 void add_missing_content(const std::map<std::string, std::string>& causes, Findings& out) {
   for (const auto& [space, cause] : causes) {
     out.add(kContentMissing, space,
-            {cause, "push the images again, and run the jobs with uploaded artifacts again from their folders: " +
+            {cause, steps::restore_content() +
+                        " takes them from a backup's or a lost server's files. Otherwise push the images again, and "
+                        "run the jobs with uploaded artifacts again from their folders: " +
                         steps::list_content(space) +
                         " shows all that is missing. If only an old version of a job needs one, give it up with " +
                         steps::give_up_content(space)});

@@ -125,6 +125,8 @@ Advice restore_backup(Named job, std::string_view instance, const std::string& q
 
 Advice list_content(std::string_view space) { return CommandLine("content list").in(space); }
 
+Advice restore_content() { return CommandLine("content restore").placeholder("FOLDER"); }
+
 Advice give_up_content(std::string_view space) {
   return CommandLine("content remove -force").in(space).placeholder("NAME");
 }
@@ -286,6 +288,7 @@ Advice remove_peer(std::string_view server_id) {
   return CommandLine("operator raft remove-peer").option("-peer-id", server_id);
 }
 
+Advice list_profiles() { return CommandLine("machine profile list"); }
 Advice revert_profile(std::string_view profile) { return CommandLine("machine profile revert").operand(profile); }
 Advice delete_profile(std::string_view profile) { return CommandLine("machine profile delete").operand(profile); }
 

@@ -42,6 +42,7 @@ Advice machine_logs(std::string_view node_id);
 Advice machine_disks(std::string_view node_id);
 Advice list_volumes(std::string_view space);
 Advice list_content(std::string_view space);
+Advice restore_content();
 Advice give_up_content(std::string_view space);
 Advice follow_move(Named volume, std::string_view node_id);
 Advice server_health();
@@ -94,6 +95,7 @@ Advice cancel_move(Named volume, std::string_view node_id);
 Advice collect_allocs(std::string_view node_id);
 Advice remove_server(const Member& member);
 Advice remove_peer(std::string_view server_id);
+Advice list_profiles();
 Advice revert_profile(std::string_view profile);
 Advice delete_profile(std::string_view profile);
 

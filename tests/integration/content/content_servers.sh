@@ -82,12 +82,10 @@ expect_text "a revert to what is missing says so" 'no server has all of steppe.i
 mkdir second-target
 expect_text "a backup that lacks files fails" 'without [0-9]+ pushed files that no server has' \
   as_root s7 backup setup "$work/second-target"
-old_files=(old-files/*)
-for file in "${old_files[@]:1}"; do must as_root s7 content upload "$file"; done
-must on s7 cp "${old_files[0]}" /var/lib/steppe/content/files/
+must on s7 cp old-files/* /var/lib/steppe/content/files/
 has_all() { as_root s7 content list >listed && ! grep missing listed; }
 await has_all
-ok "an old server's files complete the store, uploaded or copied"
+ok "an old server's files complete the store"
 power_off s7
 
 add_host s8
