@@ -311,6 +311,8 @@ TEST(Profiles, ANewMachineWaitsThroughPowerCutsOfItselfAndOfTheServers) {
   for (const size_t server : {2, 3, 4}) rack.machines[server]->power_off(cluster::End::kPowerCut, 10s);
   rack.servers.loop.run_for(4min);
   EXPECT_EQ(held_by(rack, 5), "ineligible profile");
+  ASSERT_EQ(rack.profile().machines_size(), 6);
+  EXPECT_EQ(rack.profile().machines(5).reason(), "it has not said what it runs; it takes no jobs yet");
 
   rack.servers.loop.run_for(10min);
   EXPECT_EQ(rack.having("one"), 6);

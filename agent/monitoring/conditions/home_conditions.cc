@@ -1,5 +1,6 @@
 #include "agent/monitoring/conditions/home_conditions.h"
 
+#include <algorithm>
 #include <format>
 #include <ranges>
 #include <set>
@@ -15,6 +16,7 @@
 #include "agent/scheduler/home_rule.h"
 #include "agent/schema/node.pb.h"
 #include "agent/server/nodes/leave_drain.h"
+#include "agent/server/nodes/node_holds.h"
 #include "agent/state/settings/cluster_settings.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
@@ -73,13 +75,13 @@ bool has_left(const state::NodeView& view) {
 
 HomeWait wait_for_node(const state::Snapshot& snapshot, const schema::Job& job, const std::string& name,
                        const scheduler::HomeRule& rule, const state::NodeView& node) {
-  const std::string state = why_takes_no_work(node);
+  const std::string state = why_takes_no_work(snapshot, node);
   const std::string whose = rule.writer.empty() ? "its" : std::format("job {}'s", rule.writer);
   std::string cause = std::format("instance {} waits for node {}, which has {} {}{}", name, node.name(), whose,
                                   rule.data, state.empty() ? "" : " and " + state);
   if (rule.same_content) cause += ". No other node with room has the same files there";
 
-  Advice step = state.empty() ? "make it fit on that node" : how_to_reopen(node);
+  Advice step = state.empty() ? "make it fit on that node" : how_to_reopen(snapshot, node);
   const bool left = has_left(node);
   if (left) step = "run " + steps::join_cluster() + " on that host, which has left the cluster";
   if (rule.imported) {
@@ -257,14 +259,21 @@ void examine_other_writers(const state::Snapshot& snapshot, const schema::Job& j
 
 }  // namespace
 
-std::string why_takes_no_work(const state::NodeView& node) {
+std::string why_takes_no_work(const state::Snapshot& snapshot, const state::NodeView& node) {
   if (node.status() != state::NodeStatus::kReady) return std::format("is {}", state::text(node.status()));
+  if (server::awaits_profiles(snapshot, node.id())) return "waits for its profile";
   if (node.draining()) return "is draining";
   return node.eligible() ? "" : "is ineligible";
 }
 
-Advice how_to_reopen(const state::NodeView& node) {
+Advice how_to_reopen(const state::Snapshot& snapshot, const state::NodeView& node) {
   if (node.status() != state::NodeStatus::kReady) return "bring that node back";
+
+  // Enabling the node would start jobs before their profile, or be refused for the rollout's sake.
+  const std::vector<std::string> holders = server::ineligible_for(snapshot, node);
+  if (std::ranges::contains(holders, "profile")) return "wait for that, and follow it with " + steps::list_profiles();
+  if (holders.size() == 1 && holders.front() == "rollout")
+    return "wait for the end of its turn, and follow it with " + steps::rollout_status();
   return "run " + (node.draining() ? steps::end_drain(node.id().text()) : steps::make_eligible(node.id().text()));
 }
 

@@ -32,8 +32,8 @@ bool examine_task_data(const schema::Allocation& alloc, const std::string& task,
 void examine_home_settings(const state::Snapshot& snapshot, Findings& out);
 
 // "is down", "is draining" and so on; empty for a node that takes work.
-std::string why_takes_no_work(const state::NodeView& node);
+std::string why_takes_no_work(const state::Snapshot& snapshot, const state::NodeView& node);
 // What makes such a node take work again.
-Advice how_to_reopen(const state::NodeView& node);
+Advice how_to_reopen(const state::Snapshot& snapshot, const state::NodeView& node);
 
 }  // namespace steppe::conditions

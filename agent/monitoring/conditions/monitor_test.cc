@@ -266,6 +266,35 @@ TEST_F(Conditions, AWaitingJobIsExaminedAgainOnlyAfterAChange) {
   EXPECT_GE(monitor.examinations(), examined + 2);
 }
 
+TEST_F(Conditions, NobodyIsToldToEnableANodeThatAProfileOrARolloutHolds) {
+  schema::NodeUpdateEligibilityRequest closing;
+  closing.set_node_id(node);
+  closing.set_eligibility("ineligible");
+  cluster.call<Method::kNodeUpdateEligibility>(closing);
+  submit(server::test_job("web", 1, "batch"));
+
+  const auto diagnosis = [&](const schema::NodeHold& hold) {
+    server::ItemBatch rows;
+    rows.put(tables::kNodeHolds, node, hold);
+    cluster.run(commit_rows(cluster.server->core(), rows.command()));
+    elect_again();
+    pass(2min);
+    const auto& active = monitor.tracker().active();
+    return active.empty() ? "" : account() + active.begin()->second.next_step();
+  };
+
+  schema::NodeHold hold;
+  hold.set_rollout_id("r");
+  EXPECT_TRUE(diagnosis(hold).ends_with("follow it with `steppe rollout status`.")) << account();
+  hold.set_by_operator(true);
+  EXPECT_TRUE(diagnosis(hold).contains("eligibility -enable")) << account();
+
+  hold.Clear();
+  hold.set_awaits_profiles(true);
+  EXPECT_TRUE(diagnosis(hold).ends_with("follow it with `steppe machine profile list`.")) << account();
+  EXPECT_TRUE(account().contains("suits it, but waits for its profile")) << account();
+}
+
 TEST(OneLine, AnyBytesBecomeOneBoundedLineOfText) {
   SeededRng rng(1);
   for (int round = 0; round < 500; ++round) {

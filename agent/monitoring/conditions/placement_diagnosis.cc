@@ -132,7 +132,8 @@ std::optional<Diagnosis> closed_node(const Unplaced& what, const scheduler::Grou
     if (node.placeable() || !scheduler::job_admits(what.job, node.datacenter(), node.pool())) return true;
     if (!scheduler::check_node(checker, ask, node.decode()).ok()) return ++searched < kMostClosedNodes;
 
-    found = {std::format("node {} suits it, but {}", node.name(), why_takes_no_work(node)), how_to_reopen(node)};
+    found = {std::format("node {} suits it, but {}", node.name(), why_takes_no_work(what.snapshot, node)),
+             how_to_reopen(what.snapshot, node)};
     found->excused_until = absence_excused_until(node);
     return node.status() != state::NodeStatus::kReady && ++searched < kMostClosedNodes;
   });

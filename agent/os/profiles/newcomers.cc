@@ -11,13 +11,31 @@
 namespace steppe::profiles {
 namespace {
 
+bool may_hold(const schema::Profile& profile, const schema::Node& node) {
+  const schema::ProfileVersion* target = rollout::target_version(profile);
+  if (target == nullptr || !target->before_jobs()) return false;
+
+  const schema::RolloutSpec& spec = target->spec();
+  return fleets::one_matches(spec.node_pools(), node.node_pool()) &&
+         fleets::one_matches(spec.datacenters(), node.datacenter()) &&
+         fleets::one_matches(spec.node_classes(), node.node_class());
+}
+
 bool may_lack_profile(const std::vector<schema::Profile>& profiles, const schema::Node& node) {
-  return std::ranges::any_of(rollout::target_layers(profiles), [&](const Layer& layer) {
-    const schema::RolloutSpec& spec = layer.version->spec();
-    return layer.version->before_jobs() && fleets::one_matches(spec.node_pools(), node.node_pool()) &&
-           fleets::one_matches(spec.datacenters(), node.datacenter()) &&
-           fleets::one_matches(spec.node_classes(), node.node_class());
+  return std::ranges::any_of(profiles, [&](const schema::Profile& profile) { return may_hold(profile, node); });
+}
+
+std::vector<state::NodeView> waiting_nodes(const state::Snapshot& snapshot) {
+  std::vector<state::NodeView> nodes;
+  tables::kNodeHolds.each(snapshot, "", [&](const state::ItemView& row, const schema::NodeHold& hold) {
+    const auto node = snapshot.node(NodeId::parse(row.id()).value_or(NodeId()));
+    if (hold.awaits_profiles() && node) nodes.push_back(*node);
   });
+  return nodes;
+}
+
+bool has_reported(const state::Snapshot& snapshot, const state::NodeView& node) {
+  return snapshot.item(tables::kMachines, node.id().text()).has_value();
 }
 
 // An older version is enough: a diskless machine starts with the stable one while a newer one waits for its window.
@@ -37,22 +55,26 @@ bool must_wait(const state::Snapshot& snapshot, const schema::Node& node) {
   return rollout::runs_on_machine(node) && may_lack_profile(rollout::stored_profiles(snapshot), node);
 }
 
+std::vector<state::NodeView> unreported_newcomers(const state::Snapshot& snapshot, const schema::Profile& profile) {
+  std::vector<state::NodeView> nodes = waiting_nodes(snapshot);
+  std::erase_if(nodes, [&](const state::NodeView& node) {
+    return has_reported(snapshot, node) || !may_hold(profile, node.decode());
+  });
+  return nodes;
+}
+
 std::vector<NodeId> done_waiting(const Survey& survey) {
   std::set<std::string_view> lacking;
   for (const Standing& standing : survey.machines()) {
     if (lacks_profile(standing)) lacking.insert(standing.turn.node_id());
   }
 
-  const state::Snapshot& snapshot = survey.snapshot();
   std::vector<NodeId> done;
-  tables::kNodeHolds.each(snapshot, "", [&](const state::ItemView& row, const schema::NodeHold& hold) {
-    const auto node = snapshot.node(NodeId::parse(row.id()).value_or(NodeId()));
-    if (!hold.awaits_profiles() || !node) return;
-
-    const bool has_reported = snapshot.item(tables::kMachines, row.id()).has_value();
-    const bool waits = has_reported ? lacking.contains(row.id()) : may_lack_profile(survey.profiles(), node->decode());
-    if (!waits) done.push_back(node->id());
-  });
+  for (const state::NodeView& node : waiting_nodes(survey.snapshot())) {
+    const bool waits = has_reported(survey.snapshot(), node) ? lacking.contains(node.id().text())
+                                                             : may_lack_profile(survey.profiles(), node.decode());
+    if (!waits) done.push_back(node.id());
+  }
   return done;
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/os/profiles/newcomers.h"
 #include "agent/os/profiles/next_step.h"
 #include "agent/os/rollout/rows.h"
 #include "agent/os/rollout/rules.h"
@@ -13,6 +14,8 @@
 
 namespace steppe::profiles {
 namespace {
+
+constexpr std::string_view kTakesNoJobs = "; it takes no jobs yet";
 
 void describe_machine(const Survey& survey, const Standing& standing, const std::string& profile,
                       const schema::Rollout* open, schema::ProfileMachine& line) {
@@ -45,6 +48,17 @@ std::string kernel_problems_of(const schema::MachineProfileReport& report) {
 
   const std::vector<std::string_view> lines = split(report.failure(), '\n');
   return join(std::vector<std::string>(lines.begin(), lines.end()), "; ");
+}
+
+void add_unreported(const Survey& survey, const schema::Profile& profile, schema::ProfileStatus& status) {
+  for (const state::NodeView& node : unreported_newcomers(survey.snapshot(), profile)) {
+    schema::ProfileMachine& line = *status.add_machines();
+    line.set_node_id(node.id().text());
+    line.set_name(std::string(node.name()));
+    line.set_state("behind");
+    line.set_reason(std::format("it has not said what it runs{}", kTakesNoJobs));
+    ++(*status.mutable_counts())[line.state()];
+  }
 }
 
 bool sets_kernel(const Content& content) {
@@ -89,11 +103,12 @@ schema::ProfileStatus status_of(const Survey& survey, const schema::Profile& pro
     if (line.state() == "current" && content != nullptr && sets_kernel(*content))
       line.set_reason(kernel_problems_of(standing.has));
     if (behind && server::awaits_profiles(survey.snapshot(), NodeId::parse(line.node_id()).value_or(NodeId())))
-      *line.mutable_reason() += "; it takes no jobs yet";
+      *line.mutable_reason() += kTakesNoJobs;
     ++(*status.mutable_counts())[line.state()];
     has_work = has_work || (behind && standing.state <= Standing::State::kSettling);
   }
 
+  add_unreported(survey, profile, status);
   status.set_moving(has_work);
   if (open == nullptr) return status;
 
