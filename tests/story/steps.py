@@ -267,21 +267,43 @@ def declare(world: World, project: Project) -> None:
     retry(see_it_up)
 
 
-def rebuild(world: World, _: Project) -> None:
-    """The folder is applied before the data is back, which must start no database empty."""
+def lose_all_hosts(world: World) -> list[str]:
+    """Makes a last backup first. Returns the names for blank hosts, of which the first is a server and is running."""
     owner = world.owner
-    folder = export(world)
     owner.run("backup", "run")
     owner.site("power_off", *world.hosts)
     owner.site("rm", *(f"{host}/disk" for host in world.hosts))
 
-    first, *others = [world.replace_host(host) for host in sorted(world.hosts, reverse=True)]
-    owner.site("add_host", first)
+    names = [world.replace_host(host) for host in sorted(world.hosts, reverse=True)]
+    owner.site("add_host", names[0])
+    return names
+
+
+def rebuild(world: World, _: Project) -> None:
+    """The folder is applied before the data is back, which must start no database empty."""
+    owner = world.owner
+    folder = export(world)
+    first, *others = lose_all_hosts(world)
     owner.site("must", "rebuild_on", first, "-secret", "secret", "-old-cluster-is-gone", world.backup_target)
     owner.site("use_context_of", first)
     owner.site("join_hosts", *others)
     owner.run("cluster", "apply", "-timeout", "10s", folder, accept=(1,))
     owner.run("cluster", "plan", folder)
+    world.record_losses(owner.run("backup", "restore", "-all"))
+    owner.run("backup", "resume")
+
+
+def rebuild_by_hand(world: World, _: Project) -> None:
+    """Follows the guide for a machine, which cannot run `backup rebuild`. `cluster restore` is its set-up page."""
+    owner = world.owner
+    first, *others = lose_all_hosts(world)
+    fetched = tempfile.mkdtemp(prefix="fetched-", dir=".")
+    owner.site("fetch_state", world.backup_target, fetched)
+    owner.site("restore_state_on", first, fetched)
+    owner.site("use_context_of", first)
+    owner.site("join_hosts", *others)
+
+    owner.run("content", "restore", fetched)
     world.record_losses(owner.run("backup", "restore", "-all"))
     owner.run("backup", "resume")
 
@@ -329,5 +351,6 @@ STEPS: dict[str, Callable[[World, Project], None]] = {
     "destroy": destroy,
     "declare": declare,
     "rebuild": rebuild,
+    "rebuild-by-hand": rebuild_by_hand,
     "upgrade": upgrade,
 }
