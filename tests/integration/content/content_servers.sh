@@ -46,8 +46,9 @@ ok "each new server has got the files"
 stop_agent_on c1
 must on c1 rm -r /var/lib/steppe/containers/{content,images}
 start_agent_on c1
-must steppe job revert web 0
-must steppe job revert app 0
+# The node may not be ready yet: it counts as down if the server that it was connected to has just lost its power.
+must steppe job revert -detach web 0
+must steppe job revert -detach app 0
 await both_print 1
 ok "both jobs revert to their first bytes, although the tag has moved"
 
