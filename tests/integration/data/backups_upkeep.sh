@@ -76,7 +76,8 @@ expect_text "until the owner gives it up" '^1$' snapshots
 rm "$(find "target/$repository/data" -type f | head -n 1)"
 must in_task dumped 'seq 400000 500000 >/data/table'
 must steppe backup run dumped
-until_text "a check finds the damage" 'the last check failed: restic check' steppe backup status dumped
+# restic 0.14 retries a read of the missing pack for about 45 s, and a check may read it twice.
+STEPPE_TEST_TRIES=900 until_text "a check finds the damage" 'the last check failed: restic check' steppe backup status dumped
 expect_text "and nothing is pruned then" '^2$' snapshots
 until_text "health has it" 'backup-failing: The check of the backups' conditions_of dumped
 
