@@ -294,7 +294,10 @@ def rebuild(world: World, _: Project) -> None:
 
 
 def rebuild_by_hand(world: World, _: Project) -> None:
-    """Follows the guide for a machine, which cannot run `backup rebuild`. `cluster restore` is its set-up page."""
+    """Restores as the guide does for a machine, with `cluster restore` in place of the set-up page.
+
+    Unlike the guide, it leaves the lost nodes until after `backup resume`: the checks remove them, as health advises.
+    """
     owner = world.owner
     first, *others = lose_all_hosts(world)
     fetched = tempfile.mkdtemp(prefix="fetched-", dir=".")
