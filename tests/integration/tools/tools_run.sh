@@ -140,7 +140,7 @@ while read -r line; do
     "tools/test --soak") says "documents: $line" '/power_cuts_soak\.sh$' $line --plan ;;
     "tools/test --shard NAME") ok "documents: $line (shards)" ;;
     tools/release | "tools/sdk/sdk run cmake --preset release -D"*) ok "documents: $line (compiles for minutes: not run)" ;;
-    "tools/test --list") says "documents: $line" '^unit-asan$' $line ;;
+    "tools/test --list") says "documents: $line" '^unit-asan ' $line ;;
     "tools/test release unit") says "documents: $line" '^release$' bash -c 'tools/test --list' ;;
     "tools/sdk/sdk run COMMAND") says "documents: $line" '^/src$' tools/sdk/sdk run pwd ;;
     "tools/sdk/sdk shell") says "documents: $line" '^inside /src$' bash -c 'echo "echo inside \$PWD" | tools/sdk/sdk shell' ;;
