@@ -12,8 +12,6 @@
   X(ClientContainersVolumes, "ClientContainers.Volumes", kRead, kNode, ContainerListRequest, ContainerVolumesReply, kNone, kServer, kSmall, kManagement) \
   X(ClientContainersLookUpTag, "ClientContainers.LookUpTag", kRead, kNode, TagLookupRequest, TagLookupReply, kNone, kServer, kSmall, kManagement) \
   X(ClientContainersKeepImage, "ClientContainers.KeepImage", kWrite, kNode, ImageKeepRequest, ImageKeepReply, kNone, kServer, kSmall, kManagement) \
-  X(ContainersGetSettings, "Containers.GetSettings", kRead, kFresh, EmptyRequest, ContainerSettingsReply, kNone, kClient, kSmall, kOperatorRead) \
-  X(ContainersSetSettings, "Containers.SetSettings", kWrite, kLeader, ContainerSettingsRequest, ContainerSettingsReply, kNone, kClient, kSmall, kOperatorWrite) \
   X(ContainersRemoveVolume, "Containers.RemoveVolume", kWrite, kNode, ContainerVolumeRemoveRequest, GenericReply, kRequest, kClient, kSmall, kHostVolumeDelete, kNodeWrite) \
   X(AllocationsImages, "Allocations.Images", kRead, kNode, AllocImagesRequest, AllocImagesReply, kObject, kClient, kSmall, kReadJob) \
   X(AllocationsPullTag, "Allocations.PullTag", kWrite, kNode, AllocPullTagRequest, ContainerImageReply, kObject, kClient, kSmall, kSubmitJob) \

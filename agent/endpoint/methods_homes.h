@@ -9,7 +9,5 @@
   X(AllocStartOrder, "Alloc.StartOrder", kRead, kFresh, StartOrderRequest, StartOrderReply, kNone, kClient, kSmall, kNodeSelf) \
   X(HomeListOfJob, "Home.ListOfJob", kRead, kFresh, HomeListRequest, HomeListReply, kRequest, kClient, kSmall, kReadJob) \
   X(HomeListOfNode, "Home.ListOfNode", kRead, kFresh, HomeListRequest, HomeListReply, kNone, kClient, kSmall, kNodeRead) \
-  X(HomeChange, "Home.Change", kWrite, kLeader, HomeChangeRequest, HomeListReply, kRequest, kClient, kSmall, kSubmitJob) \
-  X(HomeGetSettings, "Home.GetSettings", kRead, kFresh, EmptyRequest, HomeSettingsReply, kNone, kClient, kSmall, kOperatorRead) \
-  X(HomeSetSettings, "Home.SetSettings", kWrite, kLeader, HomeSettingsRequest, HomeSettingsReply, kNone, kClient, kSmall, kOperatorWrite)
+  X(HomeChange, "Home.Change", kWrite, kLeader, HomeChangeRequest, HomeListReply, kRequest, kClient, kSmall, kSubmitJob)
 // clang-format on

@@ -13,8 +13,6 @@
   X(AllocationsChecks, "Allocations.Checks", kRead, kNode, AllocSpecificRequest, AllocChecksReply, kObject, kClient, kSmall, kReadJob) \
   X(CatalogReport, "Catalog.Report", kWrite, kLeader, CatalogReportRequest, GenericReply, kNone, kClient, kBulk, kNodeSelf) \
   X(CatalogWatch, "Catalog.Watch", kRead, kFresh, CatalogWatchRequest, CatalogWatchReply, kNone, kClient, kSmall, kNodeSelf) \
-  X(CatalogGetSettings, "Catalog.GetSettings", kRead, kFresh, EmptyRequest, CatalogSettingsReply, kNone, kClient, kSmall, kOperatorRead) \
-  X(CatalogSetSettings, "Catalog.SetSettings", kWrite, kLeader, CatalogSettingsRequest, CatalogSettingsReply, kNone, kClient, kSmall, kOperatorWrite) \
   X(IntentionList, "Intention.List", kRead, kFresh, IntentionListRequest, IntentionListReply, kNone, kClient, kSmall, kOperatorRead) \
   X(IntentionApply, "Intention.Apply", kWrite, kLeader, IntentionWriteRequest, GenericReply, kNone, kClient, kSmall, kOperatorWrite) \
   X(IntentionDelete, "Intention.Delete", kWrite, kLeader, IntentionWriteRequest, GenericReply, kNone, kClient, kSmall, kOperatorWrite) \

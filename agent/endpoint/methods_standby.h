@@ -6,8 +6,6 @@
   X(StandbyList, "Standby.List", kRead, kFresh, StandbyListRequest, StandbyReply, kRequest, kClient, kSmall, kReadJob) \
   X(StandbyRefresh, "Standby.Refresh", kWrite, kLeader, StandbyChangeRequest, StandbyReply, kRequest, kClient, kSmall, kSubmitJob) \
   X(StandbyFailOver, "Standby.FailOver", kWrite, kLeader, StandbyChangeRequest, StandbyReply, kRequest, kClient, kSmall, kSubmitJob) \
-  X(StandbyGetSettings, "Standby.GetSettings", kRead, kFresh, EmptyRequest, StandbySettingsReply, kNone, kClient, kSmall, kOperatorRead) \
-  X(StandbySetSettings, "Standby.SetSettings", kWrite, kLeader, StandbySettingsRequest, StandbySettingsReply, kNone, kClient, kSmall, kOperatorWrite) \
   X(StandbyLease, "Standby.Lease", kWrite, kLeader, FailoverLeaseRequest, GenericReply, kNone, kClient, kSmall, kNodeSelf) \
   X(ClientStandby, "ClientStandby.Order", kWrite, kNode, StandbyOrder, StandbyAnswer, kNone, kServer, kScarceJob, kManagement)
 // clang-format on

@@ -1,6 +1,4 @@
 // Rows of route.cc: a node's container images and named volumes, and the commands that enter a container.
-{kGet, "/v1/operator/containers", kContainersGetSettings, kNone},
-{kWrites, "/v1/operator/containers", kContainersSetSettings, kJson},
 {kGet, "/v1/client/containers/images", kContainersImages, kNone, kReply, "", "", "node_id"},
 {kWrites, "/v1/client/containers/images/pull", kContainersPull, kJson, kReply, "", "", "node_id"},
 {kWrites, "/v1/client/containers/images/prune", kContainersPrune, kOptional, kReply, "", "", "node_id"},

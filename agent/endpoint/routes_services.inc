@@ -6,8 +6,6 @@
     {kGet, "/v1/allocation/:alloc_id/services", kAllocServices, kNone, kField, "services"},
     {kGet, "/v1/allocation/:alloc_id/checks", kAllocationsChecks, kNone, kField, "results"},
     {kGet, "/v1/client/allocation/:alloc_id/checks", kAllocationsChecks, kNone, kField, "results"},
-    {kGet, "/v1/operator/services", kCatalogGetSettings, kNone, kField, "settings"},
-    {kWrites, "/v1/operator/services", kCatalogSetSettings, kJson, kField, "settings"},
     {kGet, "/v1/keys", kKvRead, kNone, kField, "pairs", "", "key recurse keys_only"},
     {kWrites, "/v1/keys", kKvWrite, kJson},
     {kGet, "/v1/connect/intentions", kIntentionList},

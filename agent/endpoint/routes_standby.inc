@@ -2,5 +2,3 @@
 {kGet, "/v1/job/:job_id/standby", kStandbyList},
 {kWrites, "/v1/job/:job_id/standby", kStandbyRefresh, kJson},
 {kWrites, "/v1/job/:job_id/failover", kStandbyFailOver, kJson},
-{kGet, "/v1/operator/scheduler/standby", kStandbyGetSettings, kNone, kField, "settings"},
-{kWrites, "/v1/operator/scheduler/standby", kStandbySetSettings, kJson, kField, "settings"},

@@ -11,7 +11,6 @@
 #include "agent/model/updates/protocol.h"
 #include "agent/state/edge/edge_nodes.h"
 #include "agent/state/job_key.h"
-#include "agent/state/settings/cluster_settings.h"
 #include "agent/state/tables/tables.h"
 
 namespace steppe::fleets {
@@ -31,13 +30,13 @@ bool runs_on_edge(const state::Snapshot& snapshot, const std::vector<state::Allo
 }
 
 // A plain service of one instance has one device, so the job's verdict is that device's.
-bool would_be_judged_on_edge(const state::Snapshot& snapshot, const schema::Job& job) {
+bool would_be_judged_on_edge(const schema::Job& job, const schema::JobReleases& releases) {
   const bool is_project = job.type() == "service" && model::stays_together(job);
   const auto must_not_go_back = [&](const schema::TaskGroup& group) {
     const job_settings::Value revert = job_settings::kRevert.of(job, group);
     return revert.is_given && revert.word == "off";
   };
-  if (is_project && (!cluster_settings::kProjectVerdicts.is_on(snapshot) ||
+  if (is_project && (releases.no_late_verdicts() ||
                      (model::instance_count(job) == 1 && std::ranges::any_of(job.task_groups(), must_not_go_back))))
     return false;
 
@@ -86,7 +85,7 @@ bool awaits_verdict(const state::AllocView& alloc) {
 }
 
 std::optional<Fleet> Fleet::of(const state::Snapshot& snapshot, const schema::Job& job) {
-  if (snapshot.cluster_version() < state::kUpdateProtocolVersion || job.stop()) return std::nullopt;
+  if (job.stop()) return std::nullopt;
   const auto stored = model::can_judge_devices(job) ? snapshot.job(job.namespace_(), job.id()) : std::nullopt;
   if (!stored) return std::nullopt;
 
@@ -95,7 +94,7 @@ std::optional<Fleet> Fleet::of(const state::Snapshot& snapshot, const schema::Jo
   Fleet fleet(snapshot, job);
   fleet.releases_ = stored_releases(snapshot, *stored);
   const bool is_asked_for = scope == Scope::kDevice || !fleet.releases_.rules().empty();
-  if (!is_asked_for && (scope == Scope::kJob || !would_be_judged_on_edge(snapshot, job))) return std::nullopt;
+  if (!is_asked_for && (scope == Scope::kJob || !would_be_judged_on_edge(job, fleet.releases_))) return std::nullopt;
 
   const auto allocs = snapshot.allocs_by_job(job.namespace_(), job.id(), state::Incarnation::kCurrent);
   if (!is_asked_for && !runs_on_edge(snapshot, allocs)) return std::nullopt;

@@ -13,7 +13,6 @@
 #include "agent/model/updates/protocol.h"
 #include "agent/schema/task_cause.h"
 #include "agent/state/edge/edge_nodes.h"
-#include "agent/state/settings/cluster_settings.h"
 #include "init/base/text.h"
 
 namespace steppe::fleets {
@@ -77,10 +76,9 @@ std::optional<uint64_t> working_version(const std::vector<AllocView>& allocs) {
   return version;
 }
 
-// A healthy version may have migrated data. So an existing cluster takes devices back from one only if its owner asks.
-Duration probation_of(const state::Snapshot& snapshot, const schema::Job& job) {
+Duration probation_of(const Fleet& fleet, const schema::Job& job) {
   const job_settings::Value asked = job_settings::kProbation.of(job);
-  if (!asked.is_given && !cluster_settings::kProjectVerdicts.is_on(snapshot)) return {};
+  if (!asked.is_given && fleet.releases().no_late_verdicts()) return {};
   return asked.duration.value_or(Duration());
 }
 
@@ -166,10 +164,10 @@ std::optional<FailingCheck> failing_check_of(const AllocView& alloc, const schem
                       job_settings::kCheckDeadline.of(job, *group).duration.value_or(usual)};
 }
 
-Conduct conduct_of(const state::Snapshot& snapshot, const schema::Job& job, const state::NodeView& node,
+Conduct conduct_of(const Fleet& fleet, const schema::Job& job, const state::NodeView& node,
                    const std::vector<AllocView>& allocs, const Surroundings& around) {
   const auto is_wanted = [](const AllocView& alloc) { return alloc.desired_status() == state::DesiredStatus::kRun; };
-  Conduct conduct{.probation = probation_of(snapshot, job),
+  Conduct conduct{.probation = probation_of(fleet, job),
                   .is_observed = node.status() == state::NodeStatus::kReady,
                   .is_interrupted = std::ranges::none_of(allocs, is_wanted),
                   .is_eligible = node.eligible()};
@@ -282,11 +280,11 @@ Judgement judge_fleet(const state::Snapshot& snapshot, const Fleet& fleet, const
 
     DeviceSight sight = sight_of(fleet, *node, allocs);
     schema::DeviceRecord record = fleet.record(id);
-    if (!sight.setbacks.empty() && probation_of(snapshot, *fleet.version(sight.target)) == Duration::zero())
+    if (!sight.setbacks.empty() && probation_of(fleet, *fleet.version(sight.target)) == Duration::zero())
       excuse_late_failures(allocs, sight, record);
     record = judge_device(std::move(record), sight, around.now);
     if (const schema::Job* good = record.has_good_version() ? fleet.version(record.good_version()) : nullptr)
-      watch_probation(fleet.record(id), conduct_of(snapshot, *good, *node, allocs, around), around.now, record);
+      watch_probation(fleet.record(id), conduct_of(fleet, *good, *node, allocs, around), around.now, record);
 
     wanted.insert(sight.wanted);
     out.needed_versions.insert(sight.target);

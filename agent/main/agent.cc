@@ -12,7 +12,7 @@
 #include "agent/acl/resolver.h"
 #include "agent/content/registry/registry_api.h"
 #include "agent/lib/content_names/content_names.h"
-#include "agent/main/early_defaults.h"
+#include "agent/main/migrated_settings.h"
 #include "agent/main/task_environment.h"
 #include "agent/monitoring/conditions/monitor.h"
 #include "agent/server/files/server_files.h"
@@ -245,7 +245,7 @@ Result<> Agent::prepare() {
   if (Result<> raised = kernel::raise_open_files(); !raised.ok()) logger_.warn("the open file limit allows few tasks and connections", {{"error", raised.error()}});
   STEPPE_TRY_VOID(make_places().wrap("data directory"));
   name_addresses();
-  if (settings_.client) keep_early_defaults(settings_, logger_);
+  if (settings_.client) migrate_node(settings_, logger_);
   if (settings_.client) STEPPE_TRY_VOID(find_introduction(settings_.join, settings_.state_dir));
   const auto failed = [this](const Error& error) { fail(error); };
   STEPPE_TRY(cluster_, ClusterRole::create(settings_, {*loop_, *network_, logger_, metrics_, dispatcher_, router_, routes_}, failed));

@@ -4,8 +4,9 @@
 
 #include <format>
 
-#include "agent/client/context/open_directories.h"
 #include "drivers/isolate/account.h"
+#include "init/base/ids.h"
+#include "init/base/or_default.h"
 #include "init/sys/access/directory_users.h"
 
 namespace steppe::agent {
@@ -41,7 +42,14 @@ Result<> restrict_data_directories(const Settings& settings) {
 
   // A log shipper has to list the allocations.
   STEPPE_TRY_VOID(kernel::admit_users(settings.alloc_dir, settings.alloc_dir_users).wrap("client.alloc_dir_users"));
-  return client::close_open_directories(settings.alloc_dir, settings.alloc_dir_users);
+  STEPPE_TRY(const kernel::Beneath root, kernel::Beneath::at(settings.alloc_dir));
+  STEPPE_TRY(const std::vector<kernel::DirectoryEntry> entries, root.list("", SIZE_MAX));
+  for (const kernel::DirectoryEntry& entry : entries) {
+    if (entry.type != kernel::FileType::kDirectory || !Uuid::parse(entry.name).ok()) continue;
+    if ((or_default(root.stat(entry.name)).mode & S_IRWXO) == 0)
+      STEPPE_TRY_VOID(kernel::admit_users(settings.alloc_dir + "/" + entry.name, settings.alloc_dir_users));
+  }
+  return {};
 }
 
 }  // namespace steppe::agent

@@ -9,7 +9,7 @@ namespace steppe::agent {
 // artifacts and drivers must have been read.
 Result<> read_host_file_settings(const config::AgentConfig& config, Settings& settings);
 
-// Lets other users at most pass through the data directory, and closes the allocations that an earlier release left open.
+// Lets other users at most pass through the data directory, and opens the allocations to client.alloc_dir_users.
 // Only the users that the configuration names gain access.
 Result<> restrict_data_directories(const Settings& settings);
 

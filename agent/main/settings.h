@@ -51,7 +51,6 @@ struct Settings {
   uint16_t http_port = 4646;
   uint16_t rpc_port = 4647;
   uint16_t serf_port = 4648;
-  config::ClientOptions::Names inherited_env;  // see early_defaults.h
   std::string agent_ports;          // "4646,4647": no job gets these
   std::string advertise_rpc;        // "HOST:PORT" by which other agents reach this one; empty: as advertise_address
   JoinSettings join;

@@ -22,7 +22,6 @@ bool matches_any_pattern(const auto& patterns, std::string_view name) {
 }
 
 bool passes_by_default(const Settings& settings, std::string_view name) {
-  if (settings.acl.enabled && settings.inherited_env.contains(name)) return !config::names_credential(name);
   if (settings.acl.enabled) return matches_any_pattern(kHarmlessVariables, name) && !config::names_credential(name);
   return settings.options.denied_env || !config::names_credential(name);
 }

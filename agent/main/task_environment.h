@@ -15,7 +15,7 @@ struct TaskEnvironment {
 //
 //   in `env.denylist`               withheld
 //   in `env.allowlist`              passed as it is. A pattern does not cover the names of the default denylist
-//   with ACLs                       withheld, unless its name is known to be harmless or is in `inherited_env`
+//   with ACLs                       withheld, unless its name is known to be harmless
 //   named like a credential         withheld, unless the node has its own `env.denylist`
 //   otherwise                       passed without the users and passwords of URLs
 TaskEnvironment task_environment(const Settings& settings);

@@ -1,5 +1,5 @@
 // The numbers that stand on disk and on the wire. wire.golden lists every field as "Message number type name"; a line of
-// it may never change or go, new fields and messages are added to it. To add them: run the test with
+// it may never change, and goes only with its message or when its number is reserved. To write it: run the test with
 // STEPPE_WRITE_GOLDEN=1 in the environment.
 #include <google/protobuf/descriptor.pb.h>
 

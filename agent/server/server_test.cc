@@ -536,12 +536,10 @@ TEST(ServerTest, ReplayGivesTheSameState) {
   cluster.call<Method::kJobRegister>(registration(test_job("web", 3)));
   cluster.settle();
   cluster.obey(node);
-  state::Store replayed;
+  TestCluster replayed;
+  replayed.run(replayed.server->revoke());
   uint64_t index = 0;
-  for (const std::string& entry : cluster.log.entries) {
-    auto outcome = replayed.apply(++index, load_le<uint32_t>(entry.data() + 4), as_bytes(entry).subspan(kEntryHeader));
-    ASSERT_TRUE(outcome.ok());
-  }
+  for (const std::string& entry : cluster.log.entries) ASSERT_TRUE(replayed.server->apply(++index, as_bytes(entry)).ok());
   EXPECT_EQ(replayed.snapshot().digest(), cluster.snapshot().digest());
 }
 

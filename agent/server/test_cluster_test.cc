@@ -7,6 +7,7 @@
 #include "agent/server/keyring/keyring.h"
 #include "agent/state/table.h"
 #include "agent/state/tables/tables.h"
+#include "agent/state/writer.h"
 
 namespace steppe::server {
 
@@ -34,6 +35,11 @@ TestCluster::TestCluster(uint64_t seed, Settings settings) : rng(seed), loop(rng
   log.attach(server.get());
   server->set_proposer(&log);
   server->add_methods(*dispatcher);
+
+  // A real leader has raised the version before it takes requests.
+  auto empty = std::make_unique<state::Writer>(state::Writer::Start::kBuiltInPools);
+  empty->root().cluster_version = state::newest_cluster_version();
+  server->store().install(std::move(empty));
   server->establish();
 }
 
@@ -50,9 +56,6 @@ void TestCluster::make_keys() {
   schema::ClusterRecord cluster;
   cluster.set_id("cluster");
   cluster.set_recovery_key(*ring.learn(cipher::random_key(rng)));
-  schema::LogClusterVersion version;
-  version.set_version(state::newest_cluster_version());
-  run(commit(*server, schema::LOG_CLUSTER_VERSION, version));
   schema::LogItems command;
   schema::ItemWrite& named = *command.add_writes();
   named.set_kind(std::string(tables::kClusterFacts.name()));

@@ -30,8 +30,8 @@ uint32_t newest_cluster_version();
 inline constexpr uint32_t kDenseLogVersion = 4;
 // From this version on, allocations store the messages of the update protocol (agent/model/updates/protocol.h).
 inline constexpr uint32_t kUpdateProtocolVersion = 5;
-// From this version on, all servers verify identities that are signed by HMAC (agent/server/keyring/own_tokens.h).
-inline constexpr uint32_t kOwnTokensVersion = 6;
+// The previous release's newest. A leader raises the cluster to it by itself, so no code writes for an older one.
+inline constexpr uint32_t kPreviousReleaseClusterVersion = 6;
 // How many of them a snapshot of that cluster version names: programs of its time refuse more.
 inline constexpr size_t tables_of(uint32_t cluster_version) { return cluster_version < 2 ? 11 : kTables; }
 

@@ -6,7 +6,8 @@ steppe_room(tests/cluster
         agent/cluster/connections agent/acl agent/server agent/server/access agent/server/core agent/server/keyring
         agent/server/membership agent/os/profiles agent/os/rollout agent/client agent/client/link agent/telemetry drivers/api tests/sim
         agent/cluster/enrollment agent/server/enrollment agent/client/standby agent/client/volumes agent/monitoring/conditions agent/volumes
-        agent/volumes/restic agent/volumes/sets agent/client/backups agent/model/groups init/upgrade)
+        agent/volumes/restic agent/volumes/sets agent/client/backups agent/model/groups init/upgrade
+  TEST_ROOMS agent/server/migrations agent/state/settings)
 
 # Functions of the product in place of which planted bugs may be linked (*mutants.cc), or which a simulated machine lacks
 # (whole_client.cc, sim_restic.cc).

@@ -155,12 +155,10 @@ TEST(Servers, TheFirstReleasesLogIsAClusterOfOneThatOthersJoin) {
   ASSERT_TRUE(servers[0].start({.expects = 1})) << servers[0].failure;
   ASSERT_NE(servers.wait_for_leader(), nullptr);
   EXPECT_TRUE(stored(servers[0], "keep") && stored(servers[0], "second"));
-  servers.loop.run_for(10s);
-  EXPECT_EQ(servers[0].replica().snapshot().cluster_version(), 1u) << "the program that wrote it may still get it back";
+  EXPECT_EQ(servers[0].replica().snapshot().cluster_version(), state::kPreviousReleaseClusterVersion);
   ASSERT_TRUE(servers[1].start({.expects = 0, .join = {"10.0.0.1"}}));
   EXPECT_TRUE(servers.run_until(
       [&] { return stored(servers[1], "keep") && servers[1].replica().metrics().engine.voter; }, 60s));
-  EXPECT_EQ(servers[0].replica().snapshot().cluster_version(), state::newest_cluster_version());
 }
 
 TEST(Servers, AnUpgradeOfTheFirstReleaseIsFinalWhenItsOperatorSaysSo) {

@@ -178,9 +178,10 @@ TEST_F(AfterRollout, ThreeInstancesAreOnThreeNodesAgain) {
 }
 
 TEST_F(AfterRollout, ARebalanceOnRequestOutlivesItsLeader) {
-  turn_off("rollout-rebalance");
+  schema::RolloutSpec spec;
+  spec.set_rebalance(false);
   run_service();
-  roll_out();
+  roll_out(spec);
   EXPECT_EQ(rebalance_result(), "");
   EXPECT_LT(nodes_in_use(), 3);
 

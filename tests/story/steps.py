@@ -319,8 +319,7 @@ def upgrade(world: World, _: Project) -> None:
         world.owner.site("stop_agent_on", host)
         world.owner.site("start_agent_on", host)
         world.owner.site("await", "answers", host)
-    retry(lambda: world.owner.run("operator", "cluster", "finalize", given="y"))
-    world.owner.run("ingress", "enable")
+    world.await_voters()
 
 
 STEPS: dict[str, Callable[[World, Project], None]] = {

@@ -4,7 +4,6 @@
 
 #include "agent/model/settings/job_settings.h"
 #include "agent/state/settings/cluster_settings.h"
-#include "agent/state/settings/cluster_versions.h"
 
 namespace steppe::reference {
 
@@ -27,17 +26,9 @@ std::string job_setting_table() {
 }
 
 std::string cluster_setting_tables() {
-  std::string out =
-      "\n| setting | in a new cluster | in a cluster from before it | needs cluster version | meaning "
-      "|\n|---|---|---|---|---|\n";
-  for (const cluster_settings::Setting* setting : cluster_settings::all()) {
-    out += std::format("| `{}` | {} | {} | {} | {} |\n", setting->name, setting->text(setting->in_new_clusters),
-                       setting->text(setting->in_existing_clusters), setting->cluster_version, setting->help);
-  }
-
-  out += "\n## Cluster versions\n\n| version | brings |\n|---|---|\n";
-  for (const cluster_settings::Feature& feature : cluster_settings::kFeatures)
-    out += std::format("| {} | {} |\n", feature.cluster_version, feature.name);
+  std::string out = "\n| setting | default | meaning |\n|---|---|---|\n";
+  for (const cluster_settings::Setting* setting : cluster_settings::all())
+    out += std::format("| `{}` | {} | {} |\n", setting->name, setting->text(setting->default_value), setting->help);
   return out;
 }
 

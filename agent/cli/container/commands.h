@@ -9,6 +9,4 @@ namespace steppe::cli {
 // Adds the commands for a node's container images and named volumes, with their words and flags.
 void add_container_commands(std::vector<Command>& all);
 
-io::Task<int> container_settings(Context& context, const Flags& flags);  // settings.cc
-
 }  // namespace steppe::cli

@@ -49,7 +49,7 @@ BlockKeys rollout_keys() {
 std::vector<BlockType> setting_blocks() {
   return {
       {"folder", {}, {key("name", "Name").required().spelled(spelling::short_name)}},
-      // The servers have the names. A new cluster's values differ from an upgraded one's, so there are no defaults.
+      // The servers have the names and the defaults.
       {"settings", {}, {key("", "Values", kPairs).spelled(spelling::setting_value)}},
       {"scheduler", {}, {
           key("scheduler_algorithm", "SchedulerAlgorithm", kText, "binpack").one_of({"binpack", "spread"}),

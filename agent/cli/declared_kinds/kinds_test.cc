@@ -63,6 +63,7 @@ ByTable exemptions() {
       {"content_blob", "data that was pushed"},
       {"content_tag", "names data that was pushed"},
       {"csi_secret", "the API does not show it; a volume's file may refer to variables"},
+      {"fleet_settings", "only a migration reads it"},
       {"host_volume_claim", "the scheduler makes it"},
       {"image", "a file that was published"},
       {"job_releases", "the progress of one version among devices"},

@@ -10,8 +10,25 @@
 namespace steppe::cli::declared::kinds {
 namespace {
 
+// Folders that release 0.3.0 has exported name these. Every cluster now behaves as if they were on.
+struct DeletedSetting {
+  std::string_view name, instead_of_off;
+};
+
+constexpr DeletedSetting kDeletedSettings[] = {
+    {"own_names_first", "a task finds another namespace's service as NAME.service.NAMESPACE.ns.consul"},
+    {"task_schedules", "a task without a `schedule` block runs at all hours"},
+    {"project_verdicts", R"(a job can set steppe_verdict = "job" or steppe_probation = "off")"},
+    {"rollout_rebalance", "a rollout, a channel and a profile can set rebalance = false"},
+};
+
+const DeletedSetting* deleted_setting(std::string_view name) {
+  const auto* found = std::ranges::find(kDeletedSettings, name, &DeletedSetting::name);
+  return found == std::end(kDeletedSettings) ? nullptr : found;
+}
+
 Json settings_of(const Json& answer) {
-  Json out = json_with("ClusterVersion", at(answer, "ClusterVersion"));
+  Json out;
   for (const Json& setting : items_at(answer, "Settings")) {
     std::string name = at(setting, "Name").text();
     std::ranges::replace(name, '-', '_');
@@ -25,6 +42,12 @@ bool is_switch(const Json& value) { return value.text() == "on" || value.text() 
 
 // A setting that the folder does not name stays. A size that is "on" has the recommended value.
 void align_settings(Json& wanted, const Json& live) {
+  Json values;
+  for (const auto& [name, value] : entries_at(wanted, "Values")) {
+    if (deleted_setting(name) == nullptr) slot(values, name) = value;
+  }
+  slot(wanted, "Values") = std::move(values);
+
   for (const auto& [name, setting] : entries_at(live, "Known")) {
     Json& value = slot(wanted, "Values." + name);
     if (is_absent(value)) value = at(setting, "Value");
@@ -40,6 +63,13 @@ Step check_settings(Session&, Change& change) {
   for (const auto& entry : entries_at(live, "Known")) names.push_back(entry.first);
 
   for (const auto& [name, value] : entries_at(declaration(change.wanted), "Values")) {
+    if (const DeletedSetting* deleted = deleted_setting(name)) {
+      if (value.text() != "on")
+        change.notes.push_back(
+            std::format("{} is always on now, so delete that key; {}", name, deleted->instead_of_off));
+      continue;
+    }
+
     if (!std::ranges::contains(names, name))
       co_return Error(Code::kInvalid,
                       std::format("unknown key {}: these servers have {}", printable(name), join(names, ", ")));
@@ -47,10 +77,6 @@ Step check_settings(Session&, Change& change) {
     const Json& setting = at(at(live, "Known"), name);
     if (at(setting, "Recommended").text() == "on" && !is_switch(value))
       co_return Error(Code::kInvalid, name + " must be on or off");
-
-    const bool turns_on = value.text() != "off" && at(setting, "Value").text() == "off";
-    if (turns_on && at(setting, "ClusterVersion").integer() > at(live, "ClusterVersion").integer())
-      co_return Error(Code::kInvalid, name + " needs a newer cluster version: run `steppe operator cluster finalize`");
   }
   co_return Result<>();
 }
@@ -58,8 +84,10 @@ Step check_settings(Session&, Change& change) {
 // A setting that the folder does not name stays unchosen.
 Step send_settings(Session& session, const Change& change, Json) {
   Json request;
-  for (const auto& [name, value] : entries_at(declaration(change.wanted), "Values"))
+  for (const auto& [name, value] : entries_at(declaration(change.wanted), "Values")) {
+    if (deleted_setting(name) != nullptr) continue;
     slot(request, "Values." + at(declaration(change.live), "Known." + name + ".Name").text()) = value;
+  }
 
   STEPPE_CO_TRY_VOID(co_await put_json(session, "/v1/cluster/settings", std::move(request)));
   co_return Result<>();

@@ -10,13 +10,9 @@ namespace {
 
 constexpr const char* kClusterSettingsPath = "/v1/cluster/settings";
 
-void show_waiting_features(Ui& ui, const schema::ClusterSettingsReply& reply) {
-  if (reply.waiting_for_finalize().empty()) return;
-
-  ui.line("\nThese wait until the upgrade is final:");
-  for (const std::string& feature : reply.waiting_for_finalize()) ui.line("  " + printable(feature));
-  ui.line(std::format("{} you will not go back, run `steppe operator cluster finalize`.",
-                      reply.can_finalize() ? "All servers are upgraded. If" : "When all servers are upgraded and"));
+void advise_finalize(Ui& ui, const schema::ClusterSettingsReply& reply) {
+  if (reply.can_finalize())
+    ui.line("\nAll servers are upgraded. If you will not go back, run `steppe operator cluster finalize`.");
 }
 
 void show_cluster_settings(Ui& ui, const schema::ClusterSettingsReply& reply) {
@@ -24,17 +20,14 @@ void show_cluster_settings(Ui& ui, const schema::ClusterSettingsReply& reply) {
   std::string lacking;
   for (const schema::ClusterSetting& setting : reply.settings()) {
     rows.push_back({setting.name(), setting.value(), setting.recommended(), setting.description()});
-
-    const bool is_available = setting.cluster_version() <= reply.cluster_version();
-    if (is_available && setting.value() == "off" && setting.recommended() != "off")
-      lacking += std::format(" {}={}", setting.name(), setting.recommended());
+    if (setting.value() == "off") lacking += std::format(" {}={}", setting.name(), setting.recommended());
   }
 
   ui.line(table(rows));
   ui.line(std::format("\nThe cluster version is {}.", reply.cluster_version()));
   if (!lacking.empty())
     ui.line("\nRecommended settings are off. To turn them on:\n  steppe cluster settings" + printable(lacking));
-  show_waiting_features(ui, reply);
+  advise_finalize(ui, reply);
 }
 
 }  // namespace
@@ -55,8 +48,6 @@ io::Task<int> cluster_settings_command(Context& context, const Flags& flags) {
   if (changes) done = co_await context.put_into(kClusterSettingsPath, {}, request, &reply);
   else done = co_await context.get_into(kClusterSettingsPath, {}, &reply);
 
-  if (!done.ok() && done.error().code() == Code::kNotFound)
-    co_return usage(context, "The agent runs a release without this command: upgrade it, and the servers");
   if (!done.ok()) co_return fail(context, changes ? "changing the settings" : "reading the settings", done.error());
   if (flags.on("json")) co_return print_json(context, reply);
 
@@ -67,7 +58,7 @@ io::Task<int> cluster_settings_command(Context& context, const Flags& flags) {
 io::Task<void> tell_of_finalize(Context& context) {
   schema::ClusterSettingsReply reply;
   const Result<> got = co_await context.get_into(kClusterSettingsPath, {}, &reply);
-  if (got.ok() && reply.can_finalize()) show_waiting_features(context.ui(), reply);
+  if (got.ok()) advise_finalize(context.ui(), reply);
 }
 
 }  // namespace steppe::cli

@@ -166,8 +166,6 @@ std::vector<Command> operator_scheduler_rows() {
         {"memory-oversubscription", kSwitch, "tasks may use more than they ask for"},
         {"reject-job-registration", kSwitch, "take no new work"},
         {"pause-eval-broker", kSwitch, "evaluate nothing"},
-        {"wait-for-homes", kSwitch, "a group of one instance waits for the node that has its data"},
-        {"standby-copies", kSwitch, "named and dynamic volumes get a copy on another node"},
         {"preempt-batch-scheduler", kSwitch, "batch jobs may end less important ones"},
         {"preempt-service-scheduler", kSwitch, "service jobs may"},
         {"preempt-sysbatch-scheduler", kSwitch, "sysbatch jobs may"},

@@ -3,19 +3,14 @@
 
 #include "agent/cli/core/show.h"
 #include "agent/cli/operator/commands.h"
-#include "agent/schema/homes.pb.h"
 #include "agent/schema/plan.pb.h"
 #include "agent/schema/rpc.pb.h"
-#include "agent/schema/standby.pb.h"
 
 namespace steppe::cli {
 
 namespace {
 
 constexpr const char* kSchedulerPath = "/v1/operator/scheduler/configuration";
-// It has its own route, so that a tool which writes Nomad's whole configuration does not turn it off.
-constexpr const char* kHomeSettingsPath = "/v1/operator/scheduler/homes";
-constexpr const char* kStandbySettingsPath = "/v1/operator/scheduler/standby";
 
 // Switches that were given, with or without =false.
 void merge(const Flags& flags, const char* name, const std::function<void(bool)>& set) {
@@ -42,10 +37,6 @@ io::Task<int> scheduler_get_config(Context& context, const Flags& flags) {
       co_await get_data(context, kSchedulerPath, {}, "SchedulerConfigurationResponse");
   if (!answer.ok()) co_return fail(context, "querying scheduler configuration", answer.error());
   if (flags.on("json")) co_return print_value(context, *answer);
-  schema::HomeSettings homes;  // Older servers lack the route, and do not wait.
-  (void)co_await context.get_into(kHomeSettingsPath, {}, &homes);
-  schema::StandbySettings standby;
-  (void)co_await context.get_into(kStandbySettingsPath, {}, &standby);
 
   const gotemplate::Value& config = field(*answer, "SchedulerConfig");
   const gotemplate::Value& preemption = field(config, "PreemptionConfig");
@@ -60,8 +51,6 @@ io::Task<int> scheduler_get_config(Context& context, const Flags& flags) {
                                 {"Preemption Batch Scheduler", flag(preemption, "BatchSchedulerEnabled")},
                                 {"Preemption SysBatch Scheduler", flag(preemption, "SysBatchSchedulerEnabled")},
                                 {"Node Limit For Feasibility Checks", number("NodeLimitForFeasibilityChecks")},
-                                {"Wait For Homes", show_flag(homes.wait_for_homes())},
-                                {"Standby Copies", show_flag(standby.standby_copies())},
                                 {"Modify Index", number("ModifyIndex")}}));
   co_return 0;
 }
@@ -86,22 +75,6 @@ io::Task<int> scheduler_set_config(Context& context, const Flags& flags) {
   schema::SchedulerSetConfigurationReply done;
   Result<> put = co_await context.put_into(kSchedulerPath, std::move(query), request, &done);
   if (!put.ok()) co_return fail(context, "setting scheduler configuration", put.error());
-
-  if (done.updated() && flags.given("wait-for-homes")) {
-    schema::HomeSettingsRequest homes;
-    homes.set_wait_for_homes(flags.on("wait-for-homes"));
-    schema::HomeSettings stored;
-    put = co_await context.put_into(kHomeSettingsPath, {}, homes, &stored);
-    if (!put.ok()) co_return fail(context, "setting -wait-for-homes", put.error());
-  }
-
-  if (done.updated() && flags.given("standby-copies")) {
-    schema::StandbySettingsRequest standby;
-    standby.set_standby_copies(flags.on("standby-copies"));
-    schema::StandbySettings stored;
-    put = co_await context.put_into(kStandbySettingsPath, {}, standby, &stored);
-    if (!put.ok()) co_return fail(context, "setting -standby-copies", put.error());
-  }
 
   context.ui().line(done.updated() ? "Scheduler configuration updated!"
                                    : "Scheduler configuration could not be atomically updated, please try again");

@@ -30,12 +30,6 @@ std::vector<Command> namespace_rows() {
        {kVerbose, kJson, kTemplate, kFilter, kPerPage, kPageToken, provider},
        service_info},
       {"service list", "", "list services", {kJson, kTemplate, provider}, service_list},
-      {"service settings",
-       "",
-       "show or change how names are answered",
-       {kJson,
-        {"own-names-first", kSwitch, "a task gets only its own namespace's instances of a name that a job there has"}},
-       service_settings},
   };
 }
 

@@ -21,7 +21,6 @@ io::Task<int> namespace_inspect(Context& context, const Flags& flags);
 io::Task<int> namespace_apply(Context& context, const Flags& flags);
 io::Task<int> namespace_delete(Context& context, const Flags& flags);
 io::Task<int> service_list(Context& context, const Flags& flags);
-io::Task<int> service_settings(Context& context, const Flags& flags);
 io::Task<int> service_info(Context& context, const Flags& flags);
 io::Task<int> service_delete(Context& context, const Flags& flags);
 io::Task<int> quota_apply(Context& context, const Flags& flags);

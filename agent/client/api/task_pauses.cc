@@ -34,8 +34,7 @@ endpoint::Outcome<TaskRunner*> scheduled_task(const AllocRunner& alloc, const st
   }
   if (names.size() > 1) return endpoint::bad_request("name one of the tasks " + join(names, ", "));
   if (!model::keeps_hours(*group))
-    return endpoint::bad_request(
-        "the schedule is ignored: turn the cluster's setting task-schedules on, and run the job again");
+    return endpoint::bad_request("this version of the job was stored without its schedule: run the job's file again");
 
   TaskRunner* task = alloc.recovering() ? nullptr : alloc.task(names[0]);
   if (task == nullptr) return endpoint::Failure(503, Code::kUnavailable, "the allocation is still being set up");

@@ -90,8 +90,7 @@ std::vector<Record> dns_records(const schema::ServiceSet& set, const catalog::St
 }
 
 std::vector<Record> dns_records_of_rules(const schema::NameRules& rules) {
-  if (!rules.own_names_first()) return {};
-
+  // UPGRADE-FROM(0.3.0): its DNS process, which outlives its agent, puts own names first only with this record.
   std::vector<Record> records{{.kind = Record::Kind::kDeclared}};
   for (const schema::SharedName& shared : rules.shared()) {
     for (const std::string& space : shared.namespaces())

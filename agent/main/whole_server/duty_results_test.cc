@@ -66,13 +66,13 @@ void change_content(PlayedCluster& cluster, int site, Rng& rng) {
 }
 
 void change_settings(PlayedCluster& cluster, Rng& rng) {
-  schema::CatalogSettings names;
-  names.set_own_names_first(rng.below(3) != 0);
-  const std::string_view names_row = cluster_settings::kOwnNamesFirst.field.row;
+  schema::CatalogSettings ports;
+  ports.set_private_ports(rng.below(3) != 0);
+  const std::string_view ports_row = cluster_settings::kPrivatePorts.field.row;
 
   switch (rng.below(10)) {
-    case 0: return cluster.write({tables::kCatalogSettings.put(names_row, names)});
-    case 1: return cluster.write({tables::kCatalogSettings.erase(names_row)});
+    case 0: return cluster.write({tables::kCatalogSettings.put(ports_row, ports)});
+    case 1: return cluster.write({tables::kCatalogSettings.erase(ports_row)});
     case 2: return cluster.write({tables::kBackupWriter.erase(server::kBackupSettingsRow)});
     case 3: return cluster.write({tables::kBackupSettings.erase(server::kBackupSettingsRow)});
     case 4: return cluster.purge_job({"steppe", "ingress"});

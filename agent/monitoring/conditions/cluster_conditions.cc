@@ -22,7 +22,6 @@
 #include "agent/server/nodes/absent_nodes.h"
 #include "agent/server/snapshots/backup_state.h"
 #include "agent/state/settings/cluster_settings.h"
-#include "agent/state/settings/cluster_versions.h"
 #include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 
@@ -248,8 +247,8 @@ void examine_upgrade(const state::Snapshot& snapshot, Findings& out) {
   if (!server::awaits_finalize(snapshot)) return;
 
   out.add(kUpgradeNotFinal, "",
-          {"all servers are upgraded, and these wait until the upgrade is final: " +
-               join(cluster_settings::lacking_at(snapshot.cluster_version()), "; "),
+          {std::format("all servers are upgraded, and what needs cluster version {} waits until the upgrade is final",
+                       state::newest_cluster_version()),
            "if you will not go back to the earlier release, run " + Advice(CommandLine("operator cluster finalize"))});
 }
 

@@ -17,7 +17,6 @@
 #include "agent/schema/node.pb.h"
 #include "agent/server/nodes/leave_drain.h"
 #include "agent/server/nodes/node_holds.h"
-#include "agent/state/settings/cluster_settings.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/moves.h"
@@ -387,13 +386,6 @@ bool examine_task_data(const schema::Allocation& alloc, const std::string& task,
     return true;
   }
   return false;
-}
-
-void examine_home_settings(const state::Snapshot& snapshot, Findings& out) {
-  if (snapshot.item_index(tables::kHomes) == 0 || cluster_settings::kWaitForHomes.stored(snapshot).has_value()) return;
-  out.add(kHomesNotAwaited, "",
-          {"a group of one instance starts without its data when the node that has it is down or drained",
-           "let such groups wait with " + steps::wait_for_homes() + ", or keep it so with `-wait-for-homes=false`"});
 }
 
 }  // namespace steppe::conditions

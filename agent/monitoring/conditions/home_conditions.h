@@ -28,9 +28,6 @@ bool waits_for_missing_data(const schema::TaskState& state);
 // Adds what the events of a live task say of its wait for another, and of its image's volumes. True: there was something.
 bool examine_task_data(const schema::Allocation& alloc, const std::string& task, Findings& out);
 
-// Tells the owner of a cluster from before homes of the setting, until it is set either way.
-void examine_home_settings(const state::Snapshot& snapshot, Findings& out);
-
 // "is down", "is draining" and so on; empty for a node that takes work.
 std::string why_takes_no_work(const state::Snapshot& snapshot, const state::NodeView& node);
 // What makes such a node take work again.

@@ -12,7 +12,6 @@
 #include "agent/monitoring/conditions/steps.h"
 #include "agent/schema/plan.pb.h"
 #include "agent/state/edge/edge_nodes.h"
-#include "agent/state/settings/cluster_settings.h"
 #include "init/base/text.h"
 
 namespace steppe::conditions {
@@ -148,20 +147,15 @@ void examine_reserved_ports(const JobInstances& instances, Findings& out) {
   }
 }
 
-void examine_schedules(const state::Snapshot& snapshot, const schema::Job& job, WallTime now, Findings& out) {
+void examine_schedules(const schema::Job& job, Findings& out) {
   const auto ignored = std::ranges::find_if(job.task_groups(), [](const schema::TaskGroup& group) {
     return std::ranges::any_of(group.tasks(), model::has_schedule) && !model::keeps_hours(group);
   });
   if (ignored == job.task_groups().end()) return;
 
-  out.before(now, now + std::chrono::seconds(10));  // A change of the setting causes no look at the job.
-  const std::optional<uint64_t> setting = cluster_settings::kTaskSchedules.stored(snapshot);
-  if (setting && *setting == 0) return;
-
-  Advice step = "run the job's file again, which restarts no task";
-  if (!setting) step = "run " + Advice(CommandLine("cluster settings task-schedules=on")) + ", and then " + step;
   out.add(kScheduleIgnored, "",
-          {std::format("group \"{}\" has a `schedule` block, and runs at all hours", ignored->name()), step});
+          {std::format("group \"{}\" has a `schedule` block, and runs at all hours", ignored->name()),
+           "run the job's file again, which restarts no task"});
 }
 
 bool has_paused_instance(const state::Snapshot& snapshot, const Subject& job) {

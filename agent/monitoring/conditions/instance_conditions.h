@@ -27,7 +27,7 @@ void examine_missing_instances(const JobInstances& instances, const std::set<std
 void examine_reserved_ports(const JobInstances& instances, Findings& out);
 
 // Finds a `schedule` block that has no effect, unless the cluster's owner has chosen that.
-void examine_schedules(const state::Snapshot& snapshot, const schema::Job& job, WallTime now, Findings& out);
+void examine_schedules(const schema::Job& job, Findings& out);
 
 // Whether a task of the job is paused. Decodes the job's running allocations.
 bool has_paused_instance(const state::Snapshot& snapshot, const Subject& job);

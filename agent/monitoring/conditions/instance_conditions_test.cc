@@ -1,10 +1,8 @@
 #include <gmock/gmock.h>
 
 #include "agent/model/agent_ports.h"
+#include "agent/model/canonicalize.h"
 #include "agent/monitoring/conditions/test_watched_cluster.h"
-#include "agent/schema/operating.pb.h"
-#include "agent/schema/schedules.pb.h"
-#include "init/io/path_file.h"
 
 namespace steppe::conditions {
 namespace {
@@ -39,23 +37,24 @@ class InstanceConditions : public WatchedCluster {
   }
 };
 
+io::Task<void> store_job(server::Core& core, schema::Job job) {
+  schema::LogJobRegister command;
+  *command.mutable_job() = std::move(job);
+  EXPECT_TRUE((co_await core.commands.request(schema::LOG_JOB_REGISTER, command)).ok());
+}
+
 TEST_F(InstanceConditions, AnIgnoredScheduleIsNamedAndAPauseHasNoDeadline) {
   schema::Job job = server::test_job("rig", 1);
   schema::TaskScheduleCron& cron = *job.mutable_task_groups(0)->mutable_tasks(0)->mutable_schedule()->mutable_cron();
   cron.set_start("0 22 * * * *");
   cron.set_end("0 6");
-  submit(job);
-  cluster.obey(node);
+
+  // An earlier release has stored it without the constraint of a group that keeps hours.
+  schema::Job stored = job;
+  model::canonicalize(&stored);
+  cluster.run(store_job(cluster.server->core(), stored));
   pass(std::chrono::seconds(5));
   EXPECT_THAT(account(), testing::HasSubstr("schedule-ignored"));
-
-  schema::ScheduleSettings stored;
-  ASSERT_TRUE(stored.ParseFromString(io::read_path("tests/data/schedules-1/settings", Bytes::kib(1)).value()));
-  schema::ClusterSettingsRequest request;
-  (*request.mutable_values())["task-schedules"] = stored.task_schedules() ? "on" : "off";
-  cluster.call<Method::kClusterSetSettings>(request);
-  pass(std::chrono::seconds(90));
-  EXPECT_THAT(account(), testing::HasSubstr("schedule-ignored")) << "until it is submitted again";
 
   schema::NodeRegisterRequest upgrade;
   if (const auto old = cluster.snapshot().node(NodeId::parse(node).value())) *upgrade.mutable_node() = old->decode();

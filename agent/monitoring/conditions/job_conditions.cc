@@ -92,7 +92,7 @@ class JobExamination {
     examine_copies(snapshot_, spec_, now_, out_);
     examine_standbys(snapshot_, spec_, now_, out_);
     examine_job_backups(snapshot_, spec_, now_, out_);
-    if (job_.status() != state::JobStatus::kDead) examine_schedules(snapshot_, spec_, now_, out_);
+    if (job_.status() != state::JobStatus::kDead) examine_schedules(spec_, out_);
     examine_instances();
     return std::move(suspects_);
   }

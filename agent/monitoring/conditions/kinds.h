@@ -38,8 +38,6 @@ inline constexpr Kind kPortSilent{"port-silent", kInfo};
 inline constexpr Kind kItemMissing{"item-missing", kInfo};
 // Two projects that share a network are on different nodes. See docs/reference/compose-networks.md#shared-networks.
 inline constexpr Kind kNetworkSplit{"network-split", kWarning, std::chrono::seconds(30)};
-// Two namespaces offer one name, and `own-names-first` was never set.
-inline constexpr Kind kNameShared{"name-shared", kWarning};
 // Two namespaces offer one name, and one has tasks on the host's network.
 inline constexpr Kind kAskerUnknown{"asker-unknown", kInfo};
 // A task exits or cannot start. It ends when the task has run for a minute.
@@ -76,17 +74,11 @@ inline constexpr Kind kDataMissing{"data-missing", kCritical};
 inline constexpr Kind kDataNotShared{"data-not-shared", kInfo};
 // A `VOLUME` of the image lies below a mount of the task, and is emptied at each stop.
 inline constexpr Kind kDataNotKept{"data-not-kept", kWarning};
-// The cluster has jobs with data, and `wait-for-homes` was never set.
-inline constexpr Kind kHomesNotAwaited{"homes-not-awaited", kInfo};
-// Jobs name images by tags, and `pin-images` was never set.
-inline constexpr Kind kImagesNotPinned{"images-not-pinned", kInfo};
-// A job with a `schedule` was submitted without `task-schedules`. See docs/reference/jobs.md#schedules.
+// An earlier release has stored a job whose `schedule` it ignored. See docs/reference/jobs.md#schedules.
 inline constexpr Kind kScheduleIgnored{"schedule-ignored", kInfo};
 // The standby copy of an instance cannot be made, or has been older than two intervals for a minute. See
 // docs/standby.md.
 inline constexpr Kind kStandbyStale{"standby-stale", kWarning};
-// The cluster has jobs with data, and `standby-copies` was never set.
-inline constexpr Kind kStandbyOff{"standby-off", kInfo};
 // An instance could not be started on its standby copy.
 inline constexpr Kind kFailoverFailed{"failover-failed", kCritical};
 // A run of a job with `prohibit_overlap` has held up three launches.
@@ -228,11 +220,10 @@ inline constexpr Kind kAddressConflict{"address-conflict", kCritical, std::chron
 inline constexpr Kind kDataUnprotected{"data-unprotected", kWarning, std::chrono::minutes(15)};
 
 inline constexpr Kind kKinds[] = {kServiceDown,      kCheckFailing,     kServiceStarting,     kPortUnpublished,
-                                  kItemMissing,      kNameShared,       kNetworkSplit,        kAskerUnknown,
-                                  kTaskFailing,      kTaskWaiting,      kAccessDenied,        kCallDenied,
-                                  kUnplaced,         kTaskHeldBack,     kWaitsForHome,        kDataSplit,
-                                  kDataLost,         kDataMissing,      kDataNotShared,       kDataNotKept,
-                                  kHomesNotAwaited,  kImagesNotPinned,  kStandbyStale,        kStandbyOff,
+                                  kItemMissing,      kNetworkSplit,     kAskerUnknown,        kTaskFailing,
+                                  kTaskWaiting,      kAccessDenied,     kCallDenied,          kUnplaced,
+                                  kTaskHeldBack,     kWaitsForHome,     kDataSplit,           kDataLost,
+                                  kDataMissing,      kDataNotShared,    kDataNotKept,         kStandbyStale,
                                   kFailoverFailed,   kRunsSkipped,      kDownloadFailing,     kDevicesLeftBehind,
                                   kDevicesIdle,      kVersionStopped,   kUpdateWaits,         kUpdateLocked,
                                   kDeploymentFailed, kRunFailed,        kRestartFailed,       kNodeDown,

@@ -6,7 +6,6 @@
 #include "agent/monitoring/conditions/cluster_conditions.h"
 #include "agent/monitoring/conditions/content_conditions.h"
 #include "agent/monitoring/conditions/home_conditions.h"
-#include "agent/monitoring/conditions/image_conditions.h"
 #include "agent/monitoring/conditions/name_conditions.h"
 #include "agent/monitoring/conditions/standby_conditions.h"
 #include "agent/monitoring/conditions/stored_set.h"
@@ -188,7 +187,6 @@ void Monitor::Survey::refresh(const state::Snapshot& snapshot, WallTime now) {
   certificates = server::expiring_certificates(snapshot, now);
   channel_problem = rollout::describe_channel(snapshot, now).problem();
   machines_behind = examine_machines_behind(snapshot);
-  has_unpinned_tags = conditions::has_unpinned_tags(snapshot);
 }
 
 io::Task<Result<>> Monitor::update_survey(server::DutyPass& pass) {
@@ -212,16 +210,13 @@ void Monitor::update_cluster() {
 
   if (snapshot.item_index(tables::kServices) != 0 && survey_.names_index != core_.services().shared_index()) {
     survey_.names_index = core_.services().shared_index();
-    name_clashes_ = server::name_clashes(snapshot, core_.services(), survey_.on_host);
+    name_clashes_ = server::name_clashes(core_.services(), survey_.on_host);
   }
 
   const std::vector<server::MemberHealth> members = members_();
   Findings findings = examine_cluster(snapshot, members, survey_.certificates, wall);
   examine_elections(elections_, now, findings);
   findings.found.insert(survey_.machines_behind.found.begin(), survey_.machines_behind.found.end());
-  examine_home_settings(snapshot, findings);
-  if (survey_.has_unpinned_tags) examine_image_settings(snapshot, findings);
-  examine_standby_settings(snapshot, findings);
   add_name_clashes(name_clashes_, findings);
   examine_cluster_backups(snapshot, members.size(), findings);
   add_missing_content(survey_.content.causes(), findings);

@@ -55,7 +55,6 @@ class Monitor {
     std::vector<server::ExpiringCertificate> certificates;
     std::string channel_problem;
     Findings machines_behind;
-    bool has_unpinned_tags = false;
     MissingContent content;
     server::HostNetworkJobs on_host;
     std::optional<uint64_t> names_index;  // the catalogue's shared_index(), while the name clashes are current

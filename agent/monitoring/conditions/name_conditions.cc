@@ -11,15 +11,9 @@ namespace steppe::conditions {
 
 void add_name_clashes(const std::vector<server::NameClash>& clashes, Findings& out) {
   for (const server::NameClash& clash : clashes) {
-    if (clash.unknown_asker.empty()) {
-      out.add(kNameShared, clash.name,
-              {clash.cause(), "give each namespace its own with " + steps::put_own_names_first() +
-                                  ", or keep it so with `-own-names-first=false`"});
-    } else {
-      out.add(kAskerUnknown, clash.name,
-              {clash.cause(), as_prose(std::format("let such tasks ask for {}, or give their groups a bridge network",
-                                                   clash.full_name()))});
-    }
+    out.add(kAskerUnknown, clash.name,
+            {clash.cause(), as_prose(std::format("let such tasks ask for {}, or give their groups a bridge network",
+                                                 clash.full_name()))});
   }
 }
 

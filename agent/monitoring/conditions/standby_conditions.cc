@@ -7,7 +7,6 @@
 #include "agent/model/update_kind.h"
 #include "agent/monitoring/conditions/steps.h"
 #include "agent/server/standby/standby_rules.h"
-#include "agent/state/settings/cluster_settings.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/rows.h"
@@ -117,14 +116,6 @@ void examine_standbys(const state::Snapshot& snapshot, const schema::Job& job, W
                              {std::format("instance {} {}: {}", name, has, standby.error()), cure_for(standby)});
     if (standby.fault() == volumes::standby_fault::kInterrupted) found.hold = std::chrono::minutes(5);
   }
-}
-
-void examine_standby_settings(const state::Snapshot& snapshot, Findings& out) {
-  if (snapshot.item_index(tables::kHomes) == 0 || cluster_settings::kStandbyCopies.stored(snapshot).has_value()) return;
-  out.add(kStandbyOff, "",
-          {"jobs' volumes have no standby copies, so a node that dies takes its data along",
-           "keep a copy of each on another node with " + steps::make_standby_copies() +
-               ", or keep it so with `-standby-copies=false`"});
 }
 
 std::optional<Advice> how_to_fail_over(const state::Snapshot& snapshot, std::string_view key) {

@@ -9,9 +9,6 @@ namespace steppe::conditions {
 // Adds each instance whose copy is late or cannot be made, or whose failover has failed.
 void examine_standbys(const state::Snapshot& snapshot, const schema::Job& job, WallTime now, Findings& out);
 
-// Tells the owner of a cluster from before standby copies of the setting, until it is set either way.
-void examine_standby_settings(const state::Snapshot& snapshot, Findings& out);
-
 // "start it on its copy of TIME on node NAME with COMMAND", if the instance has one that can be used.
 std::optional<Advice> how_to_fail_over(const state::Snapshot& snapshot, std::string_view key);
 

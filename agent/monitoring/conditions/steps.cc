@@ -235,14 +235,6 @@ Advice accept_loss(Named job, std::string_view instance) {
   return command.operand(job.id);
 }
 
-Advice wait_for_homes() { return CommandLine("operator scheduler set-config -wait-for-homes"); }
-
-Advice pin_images() { return CommandLine("container settings -pin-images"); }
-
-Advice make_standby_copies() { return CommandLine("operator scheduler set-config -standby-copies"); }
-
-Advice put_own_names_first() { return CommandLine("service settings -own-names-first"); }
-
 Advice refresh_standby(const Copy& copy) {
   return CommandLine("job home copy").in(copy.job.space).option("-instance", copy.instance).operand(copy.job.id);
 }

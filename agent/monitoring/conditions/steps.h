@@ -80,10 +80,6 @@ Advice allow_call(std::string_view source, std::string_view destination);
 Advice keep_copy(const Copy& copy);
 Advice release_copy(const Copy& copy);
 Advice accept_loss(Named job, std::string_view instance);  // without an instance: the job has only one
-Advice wait_for_homes();
-Advice pin_images();
-Advice make_standby_copies();
-Advice put_own_names_first();
 Advice refresh_standby(const Copy& copy);
 Advice end_drain(std::string_view node_id);
 Advice make_ineligible(std::string_view node_id);

@@ -17,7 +17,6 @@
 #include "agent/server/nodes/node_holds.h"
 #include "agent/server/rebalance/move_rules.h"
 #include "agent/state/edge/edge_nodes.h"
-#include "agent/state/settings/cluster_settings.h"
 #include "agent/state/tables/tables.h"
 
 namespace steppe::rollout {
@@ -99,7 +98,7 @@ void request_rebalance(const state::Snapshot& snapshot, const Rules& rules, Wall
   if ((rollout.status() != "complete" && !rollout.awaits_edge()) || rollout.turning_back()) return;
 
   const schema::RolloutSpec& spec = rollout.spec();
-  const bool is_wanted = spec.has_rebalance() ? spec.rebalance() : cluster_settings::kRolloutRebalance.is_on(snapshot);
+  const bool is_wanted = !spec.has_rebalance() || spec.rebalance();
   const schema::Rebalance latest = tables::kRebalance.find_or_new(snapshot, rebalance::kLatestRow).row;
   const auto was_drained_since = [&](const Member& member) {
     if (member.phase != Phase::kDone || member.row.live()) return false;

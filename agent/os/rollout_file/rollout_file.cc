@@ -39,7 +39,7 @@ constexpr RolloutSetting kRolloutSettings[] = {
     {"check-namespace", Takes::kWord, "its namespace (default: default)"},
     {"max-failures", Takes::kCount, "nodes of one class of hardware that may fail before it pauses (default 0)"},
     {"auto-revert", Takes::kYesNo, "take all nodes back to the image they had instead of pausing"},
-    {"rebalance", Takes::kYesNo, "end with a rebalance (default: the cluster's setting rollout-rebalance)"},
+    {"rebalance", Takes::kYesNo, "end with a rebalance (default: yes)"},
     {"downgrade", Takes::kYesNo, "allow an image older than the one that runs"},
     {"bandwidth", Takes::kSize, "bytes a second at which each node fetches the image: 10MiB"},
     {"servers-only", Takes::kYesNo, "each node fetches the image from the servers, none from its neighbours"},

@@ -54,7 +54,7 @@ io::Task<endpoint::Outcome<state::Outcome>> Commands::propose(uint32_t log_type,
     co_return endpoint::too_large(std::format("the change needs {} bytes of log, at most {} are allowed", entry.size(), kMaxCommand.count));
   }
   const bool of_allocs = log_type == schema::LOG_PLAN_APPLY || log_type == schema::LOG_ALLOC_CLIENT_UPDATE;
-  if (of_allocs && store_.snapshot().cluster_version() >= state::kDenseLogVersion) entry = compress_entry(std::move(entry));
+  if (of_allocs) entry = compress_entry(std::move(entry));
   const MonoTime began = loop_.now();
   Waiting waiting;
   waiting_.emplace(id, &waiting);

@@ -17,15 +17,8 @@ constexpr uint64_t kFixtureDigest = 7111586997525687362U;
 
 bool is_compressed(const std::string& entry) { return load_le<uint32_t>(entry.data()) == kCompressedEntryFormat; }
 
-io::Task<void> set_version(Core& core, uint32_t version) {
-  schema::LogClusterVersion command;
-  command.set_version(version);
-  EXPECT_TRUE((co_await core.commands.request(schema::LOG_CLUSTER_VERSION, command)).ok());
-}
-
 // Places fifty allocs, and updates them in place.
-void place_fifty(TestCluster& cluster, uint32_t version) {
-  cluster.run(set_version(cluster.server->core(), version));
+void place_fifty(TestCluster& cluster) {
   for (int i = 0; i < 5; ++i) cluster.add_node();
 
   schema::Job job = test_job("web", 50);
@@ -36,27 +29,20 @@ void place_fifty(TestCluster& cluster, uint32_t version) {
   }
 }
 
-TEST(DenseLog, IsWrittenFromVersionFourOnAndGivesTheSameAllocs) {
-  TestCluster before, after;
-  place_fifty(before, state::kDenseLogVersion - 1);
-  place_fifty(after, state::kDenseLogVersion);
+TEST(DenseLog, PlansAreCompressedAndKeepTheirScores) {
+  TestCluster cluster;
+  place_fifty(cluster);
 
-  EXPECT_EQ(std::ranges::count_if(before.log.entries, is_compressed), 0);
-  EXPECT_EQ(std::ranges::count_if(before.log.entries, [](const auto& entry) { return entry.contains("binpack"); }), 2);
-  EXPECT_EQ(std::ranges::count_if(after.log.entries, is_compressed), 2);
-
-  ASSERT_EQ(after.snapshot().alloc_count(), 50U);
-  const auto scores = [](TestCluster& cluster) {
-    std::map<std::string, std::string> by_name;
-    for (const schema::Allocation& alloc : cluster.allocs("web")) by_name[alloc.name()] = alloc.metrics().DebugString();
-    return by_name;
-  };
-  EXPECT_EQ(scores(after), scores(before));
+  EXPECT_EQ(std::ranges::count_if(cluster.log.entries, is_compressed), 2);
+  ASSERT_EQ(cluster.snapshot().alloc_count(), 50U);
+  for (const schema::Allocation& alloc : cluster.allocs("web"))
+    EXPECT_TRUE(alloc.metrics().score_meta_data(0).scores().contains("binpack"));
 }
 
 TEST(DenseLog, OneOfVersionFourIsRead) {
   TestCluster cluster;
   cluster.run(cluster.server->revoke());
+  cluster.server->store().install(std::make_unique<state::Writer>(state::Writer::Start::kBuiltInPools));
   std::ifstream file("tests/data/log-4.hex");
   uint64_t index = 0;
   for (std::string line; file >> line;) ASSERT_TRUE(cluster.server->apply(++index, as_bytes(unhex(line).value())).ok());

@@ -58,8 +58,6 @@ std::vector<TableWatch> watches_of_fleets() {
       keys_of(tables::kJobReleases),
       keys_of(Table::kAllocs).only_if(places_on_edge).changes_only(),
       keys_of(Table::kNodes).only_if(turns_node_to_edge).changes_only(),
-      keys_of(Table::kClusterMeta),
-      keys_of(tables::kFleetSettings),
 
       jobs_of(tables::kServices).changes_only(),
       jobs_of(Table::kJobs).changes_only(),

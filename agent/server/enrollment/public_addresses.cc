@@ -25,10 +25,6 @@ schema::ClusterServers public_addresses(const state::Snapshot& snapshot) {
 io::Task<endpoint::Outcome<uint64_t>> store_public_addresses(Core& core, schema::ClusterAddressRequest request) {
   if (!cluster_authority(core.store.snapshot()))
     co_return endpoint::bad_request("only members learn addresses: `steppe cluster adopt` makes the agents members");
-  // Servers of earlier releases would not keep the row at a restore.
-  if (core.store.snapshot().cluster_version() < state::kUpdateProtocolVersion)
-    co_return endpoint::bad_request(
-        "public addresses need cluster version 5: upgrade all servers, and run `steppe operator cluster finalize`");
 
   schema::ClusterServers row;
   for (const std::string& text : request.addresses()) {

@@ -140,11 +140,7 @@ void FleetWatcher::set_devices(const std::string& key, std::vector<NodeId> devic
   for (const NodeId& node : known) fleets_by_device_.emplace(node, key);
 }
 
-io::Task<void> FleetWatcher::note_changes(DutyPass& pass) {
-  // Fleets begin with a cluster version, or a setting.
-  if (pass.changes.has_keys(state::Table::kClusterMeta) || pass.changes.has_keys(tables::kFleetSettings))
-    co_await pass.add_all(watch::keys_of(state::Table::kJobs));
-
+void FleetWatcher::note_changes(DutyPass& pass) {
   const Changes changes = std::exchange(pass.changes, {});
   if (changes.is_full) {
     fleets_.clear();
@@ -175,7 +171,7 @@ io::Task<void> FleetWatcher::note_changes(DutyPass& pass) {
 }
 
 FleetWatcher::Done FleetWatcher::pass(DutyPass& pass) {
-  co_await note_changes(pass);
+  note_changes(pass);
   noted_.merge(retries_.take_due(core_.loop.now()));
 
   Outcome<> result;

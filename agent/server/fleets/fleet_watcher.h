@@ -27,7 +27,7 @@ class FleetWatcher {
     std::vector<NodeId> devices;
   };
 
-  io::Task<void> note_changes(DutyPass& pass);
+  void note_changes(DutyPass& pass);
   void set_devices(const std::string& key, std::vector<NodeId> devices);
   Done pass(DutyPass& pass);
   Done look_at(std::string key);

@@ -19,11 +19,7 @@ namespace {
 using endpoint::bad_request;
 using Devices = std::vector<schema::JobDevice>;
 
-endpoint::Outcome<> check_release(const state::Snapshot& snapshot, const schema::Job& job,
-                                  const schema::JobReleaseRequest& request) {
-  if (snapshot.cluster_version() < state::kUpdateProtocolVersion)
-    return bad_request(
-        "releases and holds need cluster version 5: upgrade all servers, and run `steppe operator cluster finalize`");
+endpoint::Outcome<> check_release(const schema::Job& job, const schema::JobReleaseRequest& request) {
   if (job.type() != "system")
     return bad_request(std::format("job \"{}\" is a {} job, and only a system job has a version for each device",
                                    job.id(), job.type()));
@@ -112,7 +108,7 @@ void name_devices(const state::Snapshot& snapshot, const Devices& devices, const
 
 endpoint::Outcome<ItemBatch> plan_release(const state::Snapshot& snapshot, const state::JobView& job,
                                           schema::JobReleaseRequest request, schema::JobReleaseReply& reply) {
-  STEPPE_TRY_VOID(check_release(snapshot, job.decode(), request));
+  STEPPE_TRY_VOID(check_release(job.decode(), request));
   if (const auto resolved = resolve_nodes(snapshot, *request.mutable_selector()); !resolved.ok() && !request.remove())
     return resolved.error();
 

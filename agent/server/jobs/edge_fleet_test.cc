@@ -6,7 +6,11 @@
 #include "agent/model/settings/job_settings.h"
 #include "agent/model/update_kind.h"
 #include "agent/model/updates/protocol.h"
+#include "agent/schema/fleets.pb.h"
+#include "agent/server/core/item_batch.h"
 #include "agent/server/test_cluster.h"
+#include "agent/state/job_key.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::server::edge_fleet_test {
 
@@ -422,7 +426,18 @@ TEST_P(EdgeProject, ADeviceThatLeavesBetweenTwoGroupsKeepsItsTurn) {
   EXPECT_EQ(having(second), 3);
 }
 
-TEST_P(EdgeProject, LateCrashesSendNoDeviceOfAnExistingClusterBack) {
+io::Task<void> carry_no_late_verdicts(Core& core) {
+  schema::JobReleases releases;
+  const state::Snapshot snapshot = core.store.snapshot();
+  if (const auto job = snapshot.job("default", "app")) releases.set_job_create_index(job->create_index());
+  releases.set_no_late_verdicts(true);
+  ItemBatch batch;
+  batch.put(tables::kJobReleases, state::job_key("default", "app"), releases);
+  EXPECT_TRUE((co_await batch.commit(core)).ok());
+}
+
+TEST_P(EdgeProject, AMigratedChoiceAgainstLateVerdictsHoldsForTheNextVersion) {
+  cluster.run(carry_no_late_verdicts(cluster.server->core()));
   up(second);
   pass(9min);
   ASSERT_EQ(having(second), 3);
@@ -431,8 +446,7 @@ TEST_P(EdgeProject, LateCrashesSendNoDeviceOfAnExistingClusterBack) {
   EXPECT_EQ(having(second), 3);
 }
 
-TEST_P(EdgeProject, LateCrashesSendADeviceBackIfTheJobAsks) {
-  probation = "10m";
+TEST_P(EdgeProject, LateCrashesSendADeviceBackByDefault) {
   up(second);
   pass(9min);
   ASSERT_EQ(having(second), 3);

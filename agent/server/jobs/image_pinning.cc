@@ -236,8 +236,8 @@ endpoint::Outcome<> ImagePinning::add(Context& context, schema::Job& job, int gr
     subjects_.push_back(std::move(subject));
   } else if (subject.last) {
     warnings_.push_back(about_task(task, image,
-                                   "loses its digest, so a node may start an older image: `steppe container settings "
-                                   "-pin-images` lets each version keep one"));
+                                   "loses its digest, so a node may start an older image: `steppe cluster settings "
+                                   "pin-images=on` lets each version keep one"));
   }
   return {};
 }

@@ -6,6 +6,7 @@
 #include "agent/model/image_pins.h"
 #include "agent/model/update_kind.h"
 #include "agent/schema/containers.pb.h"
+#include "agent/schema/operating.pb.h"
 #include "agent/server/content/rows.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/test_cluster.h"
@@ -43,9 +44,9 @@ class Pinning : public testing::Test, public endpoint::Caller {
   }
 
   void set_pinning(bool on) {
-    schema::ContainerSettingsRequest request;
-    request.set_pin_images(on);
-    cluster.call<Method::kContainersSetSettings>(request);
+    schema::ClusterSettingsRequest request;
+    (*request.mutable_values())["pin-images"] = on ? "on" : "off";
+    cluster.call<Method::kClusterSetSettings>(request);
   }
   void tag_is(const std::string& build) { answer.set_digest(digest_of(build)); }
 

@@ -148,17 +148,8 @@ TEST(JobSource, outlastsScalingAndAStop) {
   }
 }
 
-// Items are kept since cluster version 2.
-io::Task<void> raise_version(TestCluster& cluster) {
-  schema::LogClusterVersion command;
-  command.set_version(state::newest_cluster_version());
-  const auto done = co_await cluster.server->core().commands.request(schema::LOG_CLUSTER_VERSION, command);
-  EXPECT_TRUE(done.ok());
-}
-
 TEST(Scale, keepsWhatItDid) {
   TestCluster cluster;
-  cluster.run(raise_version(cluster));
   cluster.call<Method::kJobRegister>(registration(test_job("web", 1, "batch")));
   for (int64_t count = 2; count < 25; ++count) cluster.call<Method::kJobScale>(scale_to(count));
   schema::JobScaleRequest message = scale_to(0);
@@ -186,7 +177,6 @@ TEST(Scale, keepsWhatItDid) {
 
 TEST(JobTags, keepAVersion) {
   TestCluster cluster;
-  cluster.run(raise_version(cluster));
   cluster.call<Method::kJobRegister>(registration(test_job("web")));
   schema::JobTagRequest tag;
   tag.set_job_id("web");

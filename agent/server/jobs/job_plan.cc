@@ -93,7 +93,7 @@ Outcome<> validate_job(const Core& core, const state::Snapshot& snapshot, schema
   model::add_sidecars(&job);
   model::Verdict verdict = model::validate(job, job_limits(core, snapshot, job.node_pool()));
   judge_listed_ports(snapshot, job, verdict);
-  admit_schedules(snapshot, job, verdict);
+  admit_schedules(job, verdict);
   for (std::string& error : check_places(snapshot, job)) verdict.errors.push_back(std::move(error));
   for (const std::string& error : verdict.errors) reply.add_validation_errors(error);
   warn_of_waiting(job, &verdict);

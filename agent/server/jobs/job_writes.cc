@@ -181,7 +181,7 @@ Outcome<Admission> admit_job(const Core& core, const state::Snapshot& snapshot, 
   limits.exposes_registered = existing && !model::misplaced_exposes(*job).empty() && !model::misplaced_exposes(existing->decode()).empty();
   model::Verdict verdict = model::validate(*job, limits);
   judge_listed_ports(snapshot, *job, verdict);
-  admit_schedules(snapshot, *job, verdict);
+  admit_schedules(*job, verdict);
   if (!verdict.ok()) return rpc_error(verdict.error_text());
   if (job->region() != core.settings.region) return rpc_error(std::format("No path to region {}", job->region()));
   if (const std::vector<std::string> errors = check_places(snapshot, *job); !errors.empty()) return rpc_error(model::join_errors(errors));

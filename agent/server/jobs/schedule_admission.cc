@@ -5,22 +5,18 @@
 
 #include "agent/model/schedule/hours.h"
 #include "agent/schema/job.pb.h"
-#include "agent/state/settings/cluster_settings.h"
 
 namespace steppe::server {
 
-void admit_schedules(const state::Snapshot& snapshot, schema::Job& job, model::Verdict& verdict) {
-  const bool is_on = cluster_settings::kTaskSchedules.is_on(snapshot);
+void admit_schedules(schema::Job& job, model::Verdict& verdict) {
   for (schema::TaskGroup& group : *job.mutable_task_groups()) {
-    model::set_keeps_hours(group, is_on && std::ranges::any_of(group.tasks(), model::has_schedule));
+    model::set_keeps_hours(group, std::ranges::any_of(group.tasks(), model::has_schedule));
 
     for (const schema::Task& task : group.tasks()) {
       if (!task.has_schedule()) continue;
 
       const std::string place = std::format("group {} > task {} > ", group.name(), task.name());
       if (!model::has_schedule(task)) verdict.warnings.push_back(place + "schedule is ignored in a poststop task");
-      else if (!is_on)
-        verdict.warnings.push_back(place + "schedule is ignored, since the cluster's setting task-schedules is off");
       else if (const auto hours = model::Hours::parse(task.schedule()); !hours.ok())
         verdict.errors.push_back(place + hours.error().message());
     }

@@ -27,9 +27,8 @@ constexpr int kMostIdentitiesAtOnce = 64;
 
 // RSA runs on the pool: when thousands of nodes ask at once, it would keep the loop from consensus for seconds.
 io::Task<Result<std::string>> WorkloadEndpoint::sign_claims(const google::protobuf::Message& claims, bool for_others) {
-  if (!for_others && core_.store.snapshot().cluster_version() >= state::kOwnTokensVersion)
-    co_return sign_own_token(*core_.keyring, claims);
-  if (!for_others || !signs_by_rsa(core_)) co_return sign_token(*core_.keyring, claims);
+  if (!for_others) co_return sign_own_token(*core_.keyring, claims);
+  if (!signs_by_rsa(core_)) co_return sign_token(*core_.keyring, claims);
 
   STEPPE_CO_TRY_VOID(rsa_.use_active_key(*core_.keyring));
   auto work = [signer = rsa_, &claims] { return signer.sign(claims); };

@@ -458,6 +458,8 @@ io::Task<void> Replica::follow_leadership() {
     const bool wanted = wanted_ && !resting_ && (!established_ || restored == duties_on_);
     // Nobody is served from the state of a cluster that another took the place of.
     if (wanted && !established_ && co_await yields()) co_return;
+    // No request or duty meets rows that are not migrated. After a failure, tend_members() tries again and reports it.
+    if (wanted && !established_) (void)co_await bring_up_to_date();
     if (wanted != established_) {
       if (wanted && (!wanted_ || resting_)) continue;  // it has asked the others in between
       established_ = wanted;

@@ -202,7 +202,9 @@ class Replica {
   // replica_members.cc
   io::Task<endpoint::Outcome<>> tend_members(DutyPass& pass);
   io::Task<endpoint::Outcome<>> write_founders();
-  io::Task<endpoint::Outcome<>> raise_version();
+  const ServerInfo* server_too_old_for(uint32_t version) const;
+  io::Task<endpoint::Outcome<>> raise_version(uint32_t version);
+  io::Task<endpoint::Outcome<>> bring_up_to_date();
   io::Task<bool> follow_rows();
   io::Task<void> steer();
   io::Task<void> change_member(raft::ConfChange::Single change, std::string what);

@@ -11,7 +11,7 @@
 #include "agent/server/keyring/members.h"
 #include "agent/server/membership/replica.h"
 #include "agent/server/membership/server_selection.h"
-#include "agent/state/settings/cluster_settings.h"
+#include "agent/server/migrations/migrations.h"
 #include "agent/state/tables/tables.h"
 
 namespace steppe::server {
@@ -36,21 +36,36 @@ void put_server(ItemBatch& batch, const ServerInfo& server) {
 
 }  // namespace
 
+// The leader's own row may be from before its upgrade.
+const ServerInfo* Replica::server_too_old_for(uint32_t version) const {
+  const auto found = std::ranges::find_if(servers(), [&](const ServerInfo& server) {
+    return server.id != own_.id && server.newest_cluster_version < version;
+  });
+  return found == servers().end() ? nullptr : &*found;
+}
+
 // Nothing that an older program cannot read is written before each server has a newer one.
-io::Task<Outcome<>> Replica::raise_version() {
+io::Task<Outcome<>> Replica::raise_version(uint32_t version) {
   Core& core = server_->core();
-  if (core.store.snapshot().cluster_version() >= state::newest_cluster_version()) co_return Outcome<>();
-  for (const ServerInfo& server : servers()) {
-    if (server.newest_cluster_version >= state::newest_cluster_version()) continue;
-    co_return endpoint::rpc_error(std::format("{} runs a program that is too old for cluster version {}", server.name,
-                                              state::newest_cluster_version()));
-  }
+  if (core.store.snapshot().cluster_version() >= version) co_return Outcome<>();
+  if (const ServerInfo* old = server_too_old_for(version))
+    co_return endpoint::rpc_error(
+        std::format("{} runs a program that is too old for cluster version {}", old->name, version));
+
   schema::LogClusterVersion command;
-  command.set_version(state::newest_cluster_version());
+  command.set_version(version);
   STEPPE_CO_TRY_VOID(co_await core.commands.request(schema::LOG_CLUSTER_VERSION, command));
   parts_.logger.info("the cluster version was raised: older programs cannot read this server's data any more",
-                     {{"version", state::newest_cluster_version()}});
+                     {{"version", version}});
   co_return Outcome<>();
+}
+
+// Needs no `finalize`, since the previous release can run on all that it writes.
+io::Task<Outcome<>> Replica::bring_up_to_date() {
+  STEPPE_CO_TRY_VOID(co_await write_founders());
+  if (server_too_old_for(state::kPreviousReleaseClusterVersion) == nullptr)
+    STEPPE_CO_TRY_VOID(co_await raise_version(state::kPreviousReleaseClusterVersion));
+  co_return co_await migrations::run_pending(server_->core());
 }
 
 io::Task<Outcome<>> Replica::finalize() {
@@ -60,24 +75,21 @@ io::Task<Outcome<>> Replica::finalize() {
         std::format("{} runs a newer program than {}, which leads: upgrade that one as well", server.name, own_.name));
   }
   STEPPE_CO_TRY_VOID(co_await write_founders());
-  co_return co_await raise_version();
+  co_return co_await raise_version(state::newest_cluster_version());
 }
 
 // The first rows: the cluster and those that founded it.
 io::Task<Outcome<>> Replica::write_founders() {
   Core& core = server_->core();
   if (core.store.snapshot().item(tables::kClusterRecord, "cluster")) co_return Outcome<>();
-  STEPPE_CO_TRY_VOID(co_await raise_version());
+  STEPPE_CO_TRY_VOID(co_await raise_version(identity_.older ? state::kPreviousReleaseClusterVersion
+                                                            : state::newest_cluster_version()));
   ItemBatch batch;
   schema::ClusterRecord cluster;
   cluster.set_id(identity_.cluster_id);
   batch.put(tables::kClusterRecord, "cluster", cluster).if_index(0);
   for (const ServerInfo& founder : identity_.servers) put_server(batch, founder);
-  if (!identity_.older) {
-    const std::vector<cluster_settings::Choice> choices = cluster_settings::choices_of_new_cluster();
-    for (schema::ItemWrite& write : cluster_settings::writes_for(core.store.snapshot(), choices))
-      batch.add(std::move(write));
-  }
+  if (!identity_.older) batch.add(migrations::all_done());
   STEPPE_CO_TRY_VOID(co_await batch.commit(core));
   co_return Outcome<>();
 }
@@ -85,9 +97,9 @@ io::Task<Outcome<>> Replica::write_founders() {
 io::Task<Outcome<>> Replica::tend_members(DutyPass& pass) {
   if (pass.is_first) co_await forget_slices();
 
-  const bool may_go_back = identity_.older && !snapshot().item(tables::kClusterRecord, "cluster");
-  if (may_go_back || pass.stop.stop_requested()) co_return Outcome<>();
+  if (pass.stop.stop_requested()) co_return Outcome<>();
   STEPPE_CO_TRY_VOID(co_await write_founders());
+  const Outcome<> up_to_date = co_await bring_up_to_date();
   if (pass.stop.stop_requested()) co_return Outcome<>();
 
   const bool settled = co_await follow_rows();
@@ -96,7 +108,7 @@ io::Task<Outcome<>> Replica::tend_members(DutyPass& pass) {
   (void)co_await keys_->tend();
 
   if (parts_.loop.now() < hurry_until_) pass.again_in(kLookSoon);
-  co_return Outcome<>();
+  co_return up_to_date;
 }
 
 io::Task<void> Replica::steer() {

@@ -26,8 +26,6 @@ using endpoint::Outcome;
 
 namespace {
 
-constexpr Duration kFounding = std::chrono::seconds(2);
-
 io::Task<std::string> next_piece(io::Loop& loop, SnapshotFileWriter& file) {
   auto work = [&file] { return file.next(); };
   co_return co_await io::run_blocking(loop, std::move(work));
@@ -177,10 +175,6 @@ io::Task<Outcome<>> SnapshotEndpoint::restore(const schema::SnapshotRestoreReque
                                               endpoint::Stream& stream) {
   if (!core_.leader) STEPPE_CO_TRY_VOID(co_await wait_to_lead(core_, call.deadline()));
   schema::LogRestore command;
-  // A cluster that was founded a moment ago writes its version down first.
-  const MonoTime patience = loop_.now() + kFounding;
-  while (!core_.commands.allowed(command).ok() && loop_.now() < patience)
-    STEPPE_CO_TRY_VOID(co_await io::sleep_for(loop_, std::chrono::milliseconds(50), call.deadline().stop));
   STEPPE_CO_TRY_VOID(core_.commands.allowed(command));
   if (std::exchange(restoring_, true)) co_return endpoint::too_many("another snapshot is being restored");
   co_await replica_.forget_slices();

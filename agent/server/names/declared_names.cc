@@ -84,10 +84,9 @@ void DeclaredNames::write_port_rules(const state::Snapshot& snapshot) {
 void DeclaredNames::write_rules(const state::Snapshot& snapshot) {
   rules_.Clear();
   write_port_rules(snapshot);
-  rules_.set_own_names_first(cluster_settings::kOwnNamesFirst.is_on(snapshot));
-  if (!rules_.own_names_first() && !rules_.has_ports()) return;
+  rules_.set_own_names_first(true);  // UPGRADE-FROM(0.3.0): its nodes ask.
 
-  for (const std::string& name : rules_.own_names_first() ? shared_ : std::set<std::string>()) {
+  for (const std::string& name : shared_) {
     schema::SharedName& shared = *rules_.add_shared();
     shared.set_name(name);
     for (const auto& [space, count] : declarations_.at(name)) shared.add_namespaces(space);

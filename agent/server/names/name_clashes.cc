@@ -3,12 +3,10 @@
 #include <algorithm>
 #include <format>
 #include <map>
-#include <optional>
 
 #include "agent/schema/job.pb.h"
 #include "agent/server/names/declared_names.h"
 #include "agent/services/catalog/catalog.h"
-#include "agent/state/settings/cluster_settings.h"
 #include "drivers/api/container_config.h"
 #include "init/base/text.h"
 
@@ -88,11 +86,10 @@ std::vector<std::string> address_warnings(const schema::Job& job) {
 }  // namespace
 
 std::string NameClash::cause() const {
-  const std::string offered = std::format("the namespaces {} offer the service \"{}\"",
-                                          join({namespaces.begin(), namespaces.end()}, " and "), name);
-  if (unknown_asker.empty()) return offered + ", and a task that asks for that name may get either's";
-  return std::format("{}, and tasks on the host's network, such as those of job {}, may get either's", offered,
-                     unknown_asker);
+  return std::format(
+      "the namespaces {} offer the service \"{}\", and tasks on the host's network, such as those of job {}, may get "
+      "either's",
+      join({namespaces.begin(), namespaces.end()}, " and "), name, unknown_asker);
 }
 
 bool HostNetworkJobs::update(const state::Snapshot& snapshot, const state::JobName& name) {
@@ -111,11 +108,7 @@ std::string HostNetworkJobs::in_any(const std::set<std::string>& spaces) const {
   return "";
 }
 
-std::vector<NameClash> name_clashes(const state::Snapshot& snapshot, const catalog::Catalog& catalog,
-                                    const HostNetworkJobs& on_host) {
-  const std::optional<uint64_t> own_first = cluster_settings::kOwnNamesFirst.stored(snapshot);
-  if (!own_first.value_or(true)) return {};
-
+std::vector<NameClash> name_clashes(const catalog::Catalog& catalog, const HostNetworkJobs& on_host) {
   std::vector<NameClash> clashes;
   for (const std::string& name : catalog.shared_names()) {
     if (clashes.size() == kMaxClashes) break;
@@ -123,8 +116,8 @@ std::vector<NameClash> name_clashes(const state::Snapshot& snapshot, const catal
     its.add(catalog.offers(name));
     if (!its.clash()) continue;
 
-    std::string asker = own_first ? on_host.in_any(its.namespaces) : "";
-    if (!own_first || !asker.empty()) clashes.push_back({name, its.namespaces, std::move(asker)});
+    std::string asker = on_host.in_any(its.namespaces);
+    if (!asker.empty()) clashes.push_back({name, its.namespaces, std::move(asker)});
   }
   return clashes;
 }
@@ -133,8 +126,7 @@ std::vector<std::string> name_warnings(const state::Snapshot& snapshot,
                                        const std::function<const catalog::Catalog&()>& catalog,
                                        const schema::Job& job) {
   std::vector<std::string> warnings = address_warnings(job);
-  const std::optional<uint64_t> own_first = cluster_settings::kOwnNamesFirst.stored(snapshot);
-  if (!own_first.value_or(true) || !catalog) return warnings;
+  if (!catalog) return warnings;
 
   std::map<std::string, Offers> offers;
   each_service(job, [&](const schema::Service& service, bool) {
@@ -154,11 +146,9 @@ std::vector<std::string> name_warnings(const state::Snapshot& snapshot,
     its.add(catalog().offers(name));
     if (!its.clash()) continue;
 
-    NameClash clash{name, its.namespaces, ""};
-    if (own_first) clash.unknown_asker = has_task_on_host_network(job) ? job.id() : asker_in(its.namespaces);
-    if (own_first && clash.unknown_asker.empty()) continue;
-    warnings.push_back(std::format("{}. Ask for {}{}", clash.cause(), clash.full_name(),
-                                   own_first ? "" : ", or run `steppe service settings -own-names-first`"));
+    const NameClash clash{name, its.namespaces, has_task_on_host_network(job) ? job.id() : asker_in(its.namespaces)};
+    if (!clash.unknown_asker.empty())
+      warnings.push_back(std::format("{}. Ask for {}", clash.cause(), clash.full_name()));
   }
   return warnings;
 }

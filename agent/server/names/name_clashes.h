@@ -21,8 +21,7 @@ namespace steppe::server {
 struct NameClash {
   std::string name;
   std::set<std::string> namespaces;
-  // A job of one of those whose tasks use the host's network, where no asker can be told from another. It is empty if
-  // the cluster does not put own names first.
+  // A job of one of those whose tasks use the host's network, where no asker can be told from another.
   std::string unknown_asker;
 
   std::string cause() const;
@@ -42,9 +41,7 @@ class HostNetworkJobs {
 };
 
 // Reads only the names that several namespaces offer.
-// There are none if the owner has turned the setting off, and so shares names on purpose.
-std::vector<NameClash> name_clashes(const state::Snapshot& snapshot, const catalog::Catalog& catalog,
-                                    const HostNetworkJobs& on_host);
+std::vector<NameClash> name_clashes(const catalog::Catalog& catalog, const HostNetworkJobs& on_host);
 
 // Warns of the clashes that the job would be part of, and of its services whose address only their own node reaches.
 // `catalog` is called only for a job with services.

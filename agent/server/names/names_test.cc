@@ -51,14 +51,6 @@ class NamesTest : public testing::Test {
     return apply(schema::LOG_JOB_REGISTER, command);
   }
 
-  bool choose(bool own_names_first) {
-    schema::CatalogSettings settings;
-    settings.set_own_names_first(own_names_first);
-    schema::LogItems command;
-    *command.add_writes() = tables::kCatalogSettings.put(cluster_settings::kOwnNamesFirst.field.row, settings);
-    return apply(schema::LOG_ITEMS, command);
-  }
-
   std::vector<std::string> warnings(const schema::Job& job) {
     return name_warnings(cluster_.snapshot(), [this]() -> const catalog::Catalog& { return catalog_; }, job);
   }
@@ -68,20 +60,13 @@ class NamesTest : public testing::Test {
   DeclaredNames names_;
 };
 
-TEST_F(NamesTest, AnExistingClusterIsToldUntilItsOwnerChooses) {
+TEST_F(NamesTest, OnlyTasksOnTheHostsNetworkMayGetANamesake) {
   offer_in("default");
-  EXPECT_THAT(warnings(db_in("default")), ElementsAre());
-  EXPECT_THAT(warnings(db_in("staging")), ElementsAre(HasSubstr("default and staging offer the service \"db\"")));
   offer_in("staging");
-  EXPECT_EQ(name_clashes(cluster_.snapshot(), catalog_, {}).size(), 1U);
-
-  choose(true);
   EXPECT_THAT(warnings(db_in("staging")), ElementsAre());
-  EXPECT_THAT(warnings(db_in("staging", "host")), ElementsAre(HasSubstr("on the host's network")));
-  EXPECT_TRUE(name_clashes(cluster_.snapshot(), catalog_, {}).empty());
-
-  choose(false);
-  EXPECT_THAT(warnings(db_in("staging", "host")), ElementsAre());
+  EXPECT_THAT(warnings(db_in("staging", "host")),
+              ElementsAre(HasSubstr("default and staging offer the service \"db\"")));
+  EXPECT_TRUE(name_clashes(catalog_, {}).empty());
 }
 
 TEST_F(NamesTest, NodesLearnTheMembersOnlyWhileAPortNeedsThem) {
@@ -95,13 +80,12 @@ TEST_F(NamesTest, NodesLearnTheMembersOnlyWhileAPortNeedsThem) {
   add_node("10.0.0.2", "other");
   add_node("10.0.0.3", model::kEdgeAttribute);
   const auto rules = [&] { return names_.at(cluster_.snapshot()).ports(); };
-  EXPECT_FALSE(rules().closes_label_ports());
 
   schema::CatalogSettings stored;
   ASSERT_TRUE(stored.ParseFromString(io::read_path("tests/data/catalog-settings-1-ports", Bytes::kib(1)).value()));
   schema::LogItems command;
   *command.add_writes() = tables::kCatalogSettings.put("ports", stored);
-  EXPECT_TRUE(apply(schema::LOG_ITEMS, command));
+  apply(schema::LOG_ITEMS, command);
   EXPECT_TRUE(rules().closes_label_ports());
   EXPECT_THAT(rules().guarding_members(), ElementsAre());
 
@@ -114,8 +98,7 @@ TEST_F(NamesTest, NodesLearnTheMembersOnlyWhileAPortNeedsThem) {
 }
 
 TEST_F(NamesTest, OnlyNamesOfSeveralNamespacesNeedARule) {
-  EXPECT_EQ(names_.at(cluster_.snapshot()).digest(), 0U);
-  EXPECT_TRUE(choose(true));
+  EXPECT_EQ(names_.at(cluster_.snapshot()).shared_size(), 0);
   EXPECT_FALSE(submit(db_in("default")));
 
   schema::Job stopped = db_in("staging");

@@ -73,7 +73,7 @@ io::Task<scheduler::Outcome> Worker::schedule(const schema::Evaluation& eval, co
   const MonoTime began = core_.loop.now();
   auto work = [this, &eval, &options, snapshot = core_.store.snapshot(), leaving = core_.leaving] {
     scheduler::Options all = options;
-    all.carry_scores = snapshot.cluster_version() >= state::kDenseLogVersion;
+    all.carry_scores = true;
     all.quota = quota_for(snapshot, eval.namespace_(), core_.settings.region);
     return schedule_to_stay(*scheduler_, eval, snapshot, all, leaving.get());
   };

@@ -1,12 +1,12 @@
 #pragma once
 
 #include "agent/endpoint/dispatcher.h"
+#include "agent/schema/operating.pb.h"
 #include "agent/server/core/core.h"
 
 namespace steppe::server {
 
-// Cluster.GetSettings and Cluster.SetSettings, and the methods that each cover the settings of one subject. Lives as
-// long as the dispatcher that it registered with.
+// Cluster.GetSettings and Cluster.SetSettings. Lives as long as the dispatcher that it registered with.
 class SettingsEndpoint {
  public:
   explicit SettingsEndpoint(Core& core) : core_(core) {}
@@ -15,10 +15,9 @@ class SettingsEndpoint {
  private:
   using Done = io::Task<endpoint::Outcome<>>;
 
-  template <class Reply>
-  Done get(const schema::EmptyRequest& request, const endpoint::Call& call, Reply& reply);
-  template <class Request, class Reply>
-  Done set(const Request& request, const endpoint::Call& call, Reply& reply);
+  Done get(const schema::EmptyRequest& request, const endpoint::Call& call, schema::ClusterSettingsReply& reply);
+  Done set(const schema::ClusterSettingsRequest& request, const endpoint::Call& call,
+           schema::ClusterSettingsReply& reply);
 
   Core& core_;
 };

@@ -1,11 +1,8 @@
 #include <gmock/gmock.h>
 
-#include "agent/schema/containers.pb.h"
-#include "agent/schema/homes.pb.h"
 #include "agent/schema/operating.pb.h"
 #include "agent/server/test_cluster.h"
 #include "agent/state/settings/cluster_settings.h"
-#include "agent/state/settings/cluster_versions.h"
 
 namespace steppe::server {
 namespace {
@@ -23,11 +20,11 @@ class ClusterSettingsTest : public testing::Test {
     return request;
   }
 
-  std::string turned_on() {
+  std::string changed() {
     const schema::ClusterSettingsReply reply = cluster_.call<Method::kClusterGetSettings>(schema::EmptyRequest());
     std::string text;
     for (const schema::ClusterSetting& one : reply.settings()) {
-      if (one.value() != "off") text += one.name() + "=" + one.value() + " ";
+      if (one.value() != one.recommended()) text += one.name() + "=" + one.value() + " ";
     }
     return text;
   }
@@ -35,25 +32,19 @@ class ClusterSettingsTest : public testing::Test {
   TestCluster cluster_;
 };
 
-TEST_F(ClusterSettingsTest, EachIsSetAlone) {
+TEST_F(ClusterSettingsTest, EachHasItsDefaultAndIsSetAlone) {
   for (const cluster_settings::Setting* one : cluster_settings::all()) {
-    const std::string name(one->name), value = one->text(one->in_new_clusters);
-    EXPECT_EQ(turned_on(), "");
-    cluster_.call<Method::kClusterSetSettings>(setting({{name, value}}));
-    EXPECT_EQ(turned_on(), std::format("{}={} ", name, value));
+    const std::string name(one->name);
+    EXPECT_EQ(changed(), "");
     cluster_.call<Method::kClusterSetSettings>(setting({{name, "False"}}));
+    EXPECT_EQ(changed(), name + "=off ");
+    cluster_.call<Method::kClusterSetSettings>(setting({{name, "on"}}));
   }
 }
 
-TEST_F(ClusterSettingsTest, TheEarlierMethodsShareItsRows) {
-  cluster_.call<Method::kClusterSetSettings>(
-      setting({{"pin-images", "on"}, {"kept-pulls", "1GiB"}, {"wait-for-homes", "on"}}));
-  EXPECT_TRUE(cluster_.call<Method::kHomeGetSettings>(schema::EmptyRequest()).settings().wait_for_homes());
-
-  schema::ContainerSettingsRequest request;
-  request.set_kept_pulls_mb(300);
-  EXPECT_TRUE(cluster_.call<Method::kContainersSetSettings>(request).pin_images());
-  EXPECT_EQ(turned_on(), "wait-for-homes=on pin-images=on kept-pulls=300MiB ");
+TEST_F(ClusterSettingsTest, TheFirstChoiceInASharedRowKeepsTheOtherDefault) {
+  cluster_.call<Method::kClusterSetSettings>(setting({{"kept-pulls", "300MiB"}}));
+  EXPECT_EQ(changed(), "kept-pulls=300MiB ");
 }
 
 TEST_F(ClusterSettingsTest, OneWrongEntryChangesNothing) {
@@ -63,25 +54,10 @@ TEST_F(ClusterSettingsTest, OneWrongEntryChangesNothing) {
                                               {"kept-pulls", "5", "with its unit"},
                                               {"kept-pulls", "2PiB", "at most 1 PiB"}};
   for (const auto& [name, value, error] : cases) {
-    const auto refusal =
-        cluster_.failure<Method::kClusterSetSettings>(setting({{"own-names-first", "on"}, {name, value}}));
+    const auto refusal = cluster_.failure<Method::kClusterSetSettings>(setting({{"catch-up", "off"}, {name, value}}));
     EXPECT_THAT(refusal.message(), HasSubstr(error));
   }
-  EXPECT_EQ(turned_on(), "");
-}
-
-TEST_F(ClusterSettingsTest, ASettingOfALaterVersionWaitsForFinalize) {
-  cluster_settings::Setting later = cluster_settings::kPinImages;
-  later.cluster_version = cluster_.snapshot().cluster_version() + 1;
-  EXPECT_THAT(cluster_settings::check(cluster_.snapshot(), {&later, 1}).error().message(),
-              HasSubstr("cluster finalize"));
-  EXPECT_TRUE(cluster_settings::check(cluster_.snapshot(), {&later, 0}).ok());
-}
-
-TEST(ClusterVersions, EachBringsSomething) {
-  EXPECT_THAT(cluster_settings::lacking_at(state::newest_cluster_version()), testing::IsEmpty());
-  for (uint32_t version = 1; version < state::newest_cluster_version(); ++version)
-    EXPECT_GT(cluster_settings::lacking_at(version).size(), cluster_settings::lacking_at(version + 1).size());
+  EXPECT_EQ(changed(), "");
 }
 
 }  // namespace

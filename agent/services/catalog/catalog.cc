@@ -159,7 +159,7 @@ std::vector<Endpoint> Catalog::named_for(std::string_view name, std::string_view
   const auto is_own = [&](const Endpoint& one) { return !one.from_outside() && one.set->namespace_() == asker; };
 
   bool owned = false;
-  if (name_rules.own_names_first() && !asker.empty()) {
+  if (!asker.empty()) {
     const std::string wanted = lower(name);
     const auto shared = std::ranges::lower_bound(name_rules.shared(), wanted, {}, &schema::SharedName::name);
     owned = std::ranges::any_of(found, is_own) || (shared != name_rules.shared().end() && shared->name() == wanted &&

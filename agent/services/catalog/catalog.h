@@ -60,8 +60,8 @@ class Catalog {
   const schema::ServiceSet* find(std::string_view id) const;
   // Whatever the case of `name`. Services from outside are hidden while a job has one of that name.
   std::vector<Endpoint> named(std::string_view name) const;
-  // Those that a task of the namespace `asker` gets on this node. If the cluster puts own names first and a job of that
-  // namespace declares the name, they are only that namespace's. `asker` is empty if it is unknown.
+  // Those that a task of the namespace `asker` gets on this node. If a job of that namespace declares the name, they
+  // are only that namespace's. `asker` is empty if it is unknown.
   std::vector<Endpoint> named_for(std::string_view name, std::string_view asker) const;
   void each_endpoint(const std::function<void(const Endpoint&)>& visit) const;
   // Visits no instance. Is valid until the catalogue next changes.

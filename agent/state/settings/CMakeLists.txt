@@ -1,2 +1,2 @@
-# The cluster's settings, and what each cluster version brings.
+# The cluster's settings.
 steppe_room(agent/state/settings ROOMS agent/schema agent/state init/base)

@@ -4,10 +4,8 @@
 #include <map>
 
 #include "agent/schema/content.pb.h"
-#include "agent/schema/fleets.pb.h"
 #include "agent/schema/homes.pb.h"
 #include "agent/schema/rebalance.pb.h"
-#include "agent/schema/schedules.pb.h"
 #include "agent/schema/services.pb.h"
 #include "agent/schema/standby.pb.h"
 #include "agent/state/tables/tables.h"
@@ -19,8 +17,6 @@ namespace {
 
 using google::protobuf::FieldDescriptor;
 using google::protobuf::Message;
-
-constexpr auto kScheduleSettings = tables::kCatalogSettings.as<schema::ScheduleSettings>();
 
 template <const auto& kTable>
 constexpr StoredField field_of(std::string_view row, int number) {
@@ -35,28 +31,18 @@ constexpr StoredField field_of(std::string_view row, int number) {
 
 constexpr Setting kWaitForHomes{
     .name = "wait-for-homes",
-    .cluster_version = 2,
     .field = field_of<tables::kHomeSettings>("scheduler", schema::HomeSettings::kWaitForHomesFieldNumber),
     .help = "a group of one instance waits for the node that has its data",
 };
 
 constexpr Setting kStandbyCopies{
     .name = "standby-copies",
-    .cluster_version = 2,
     .field = field_of<tables::kStandbySettings>("standby", schema::StandbySettings::kStandbyCopiesFieldNumber),
     .help = "named and dynamic volumes get a copy on another node",
 };
 
-constexpr Setting kOwnNamesFirst{
-    .name = "own-names-first",
-    .cluster_version = 2,
-    .field = field_of<tables::kCatalogSettings>("names", schema::CatalogSettings::kOwnNamesFirstFieldNumber),
-    .help = "a task finds its own namespace's service before one of the same name",
-};
-
 constexpr Setting kPinImages{
     .name = "pin-images",
-    .cluster_version = 2,
     .field = field_of<tables::kContentSettings>("settings", schema::ContentSettings::kPinImagesFieldNumber),
     .help = "a job's version records the digests of its images",
 };
@@ -64,58 +50,43 @@ constexpr Setting kPinImages{
 constexpr Setting kKeptPulls{
     .name = "kept-pulls",
     .unit = Unit::kMebibytes,
-    .in_new_clusters = 5120,
-    .cluster_version = 2,
+    .default_value = 5120,
     .field = field_of<tables::kContentSettings>("settings", schema::ContentSettings::kKeptPullsMbFieldNumber),
     .help = "room on the servers for images that nodes have pulled",
 };
 
 constexpr Setting kPrivatePorts{
     .name = "private-ports",
-    .cluster_version = 6,
     .field = field_of<tables::kCatalogSettings>("ports", schema::CatalogSettings::kPrivatePortsFieldNumber),
     .help = "the port of a Compose label admits only the ingress, and logins' hashes are hidden",
 };
 
 constexpr Setting kCatchUp{
     .name = "catch-up",
-    .cluster_version = 2,
     .field = field_of<tables::kRolloutSettings>("catch-up", schema::RolloutSettings::kCatchUpFieldNumber),
     .help = "a machine that has missed a rollout gets its image",
 };
 
-constexpr Setting kRolloutRebalance{
-    .name = "rollout-rebalance",
-    .cluster_version = 2,
-    .field = field_of<tables::kRolloutSettings>("rebalance", schema::RolloutSettings::kRebalanceFieldNumber),
-    .help = "a rollout ends with a rebalance",
-};
-
-constexpr Setting kProjectVerdicts{
-    .name = "project-verdicts",
-    .cluster_version = 6,
-    .field = field_of<tables::kFleetSettings>("settings", schema::FleetSettings::kProjectVerdictsFieldNumber),
-    .help = "projects on edge nodes are fleets, and late crashes send devices back",
-};
-
-constexpr Setting kTaskSchedules{
-    .name = "task-schedules",
-    .cluster_version = 6,
-    .field = field_of<kScheduleSettings>("schedules", schema::ScheduleSettings::kTaskSchedulesFieldNumber),
-    .help = "a job that is submitted keeps the hours of its `schedule` blocks",
-};
-
 namespace {
 
-constexpr const Setting* kAllSettings[] = {&kWaitForHomes,     &kStandbyCopies,  &kOwnNamesFirst, &kPinImages,
-                                           &kKeptPulls,        &kPrivatePorts,   &kTaskSchedules, &kCatchUp,
-                                           &kRolloutRebalance, &kProjectVerdicts};
+constexpr const Setting* kAllSettings[] = {&kWaitForHomes, &kStandbyCopies, &kPinImages,
+                                           &kKeptPulls,    &kPrivatePorts,  &kCatchUp};
 constexpr uint64_t kMaxMebibytes = uint64_t{1} << 30;
 
 void store_in(Message& row, const Choice& choice) {
   const FieldDescriptor* field = row.GetDescriptor()->FindFieldByNumber(choice.setting->field.number);
   if (choice.setting->unit == Unit::kSwitch) row.GetReflection()->SetBool(&row, field, choice.value != 0);
   else row.GetReflection()->SetUInt64(&row, field, choice.value);
+}
+
+// Settings share rows, and in a row that exists a missing field means off.
+std::unique_ptr<Message> row_with_present_values(const state::Snapshot& snapshot, const StoredField& field) {
+  std::unique_ptr<Message> row = field.load(snapshot, field.row);
+  for (const Setting* setting : kAllSettings) {
+    if (setting->field.table == field.table && setting->field.row == field.row)
+      store_in(*row, {setting, setting->value(snapshot)});
+  }
+  return row;
 }
 
 }  // namespace
@@ -134,10 +105,12 @@ std::optional<uint64_t> Setting::stored(const state::Snapshot& snapshot) const {
 Result<uint64_t> Setting::parse(std::string_view text) const {
   const std::string word = lower(trim(text));
   if (word == "off" || word == "false") return uint64_t{0};
-  if (word == "on" || word == "true") return unit == Unit::kSwitch ? uint64_t{1} : in_new_clusters;
+  if (word == "on" || word == "true") return default_value;
   if (unit == Unit::kSwitch) return Error(Code::kInvalid, std::format("{}={} must be on or off", name, text));
 
   const Result<Bytes> size = parse_byte_size(word);
+  if (size.ok() && size->count >> 20 > kMaxMebibytes)
+    return Error(Code::kInvalid, std::format("{} must be at most 1 PiB", name));
   if (size.ok() && (size->count == 0 || size->count >= Bytes::mib(1).count)) return size->count >> 20;
   return Error(Code::kInvalid,
                std::format("{}={} must be on, off, or a size from 1MiB with its unit, as in 5GiB", name, text));
@@ -149,28 +122,12 @@ std::string Setting::text(uint64_t value) const {
   return value % 1024 == 0 ? std::format("{}GiB", value / 1024) : std::format("{}MiB", value);
 }
 
-std::vector<Choice> choices_of_new_cluster() {
-  std::vector<Choice> choices;
-  for (const Setting* setting : all()) choices.push_back({setting, setting->in_new_clusters});
-  return choices;
-}
-
-Result<> check(const state::Snapshot& snapshot, const Choice& choice) {
-  const Setting& setting = *choice.setting;
-  if (choice.value > kMaxMebibytes) return {Code::kInvalid, std::format("{} must be at most 1 PiB", setting.name)};
-  if (choice.value == setting.in_existing_clusters || snapshot.cluster_version() >= setting.cluster_version) return {};
-
-  return {Code::kInvalid, std::format("{} needs cluster version {}: upgrade all servers, and run "
-                                      "`steppe operator cluster finalize`",
-                                      setting.name, setting.cluster_version)};
-}
-
 std::vector<schema::ItemWrite> writes_for(const state::Snapshot& snapshot, const std::vector<Choice>& choices) {
   std::map<std::pair<std::string_view, std::string_view>, std::unique_ptr<Message>> rows;
   for (const Choice& choice : choices) {
     const StoredField& field = choice.setting->field;
     std::unique_ptr<Message>& row = rows[{field.table, field.row}];
-    if (!row) row = field.load(snapshot, field.row);
+    if (!row) row = row_with_present_values(snapshot, field);
     store_in(*row, choice);
   }
 

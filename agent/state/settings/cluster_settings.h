@@ -12,8 +12,8 @@
 #include "agent/state/snapshot.h"
 #include "init/base/result.h"
 
-// Every setting of a cluster. Founding a cluster, the API, `cluster settings` and docs/reference/cluster-settings.md all
-// read the table in cluster_settings.cc. Pure.
+// Every setting of a cluster. The API, `cluster settings` and docs/reference/cluster-settings.md all read the table in
+// cluster_settings.cc. Pure.
 namespace steppe::cluster_settings {
 
 enum class Unit : uint8_t { kSwitch, kMebibytes };  // A switch is 0 or 1.
@@ -29,17 +29,13 @@ struct StoredField {
 struct Setting {
   std::string_view name;
   Unit unit = Unit::kSwitch;
-  uint64_t in_new_clusters = 1;  // is also the recommended value
-  uint64_t in_existing_clusters = 0;
-  // Another value than `in_existing_clusters` needs this cluster version. A setting that the previous release cannot
-  // run names a version that it lacks, so that the way back stays open until the owner finalizes.
-  uint32_t cluster_version = 0;
+  uint64_t default_value = 1;
   StoredField field;
   std::string_view help;
 
-  // Absent in an existing cluster whose owner has not chosen.
+  // Absent if nobody has chosen.
   std::optional<uint64_t> stored(const state::Snapshot& snapshot) const;
-  uint64_t value(const state::Snapshot& snapshot) const { return stored(snapshot).value_or(in_existing_clusters); }
+  uint64_t value(const state::Snapshot& snapshot) const { return stored(snapshot).value_or(default_value); }
   bool is_on(const state::Snapshot& snapshot) const { return value(snapshot) != 0; }
 
   // kInvalid names the setting and what it takes.
@@ -48,8 +44,7 @@ struct Setting {
   std::string text(uint64_t value) const;
 };
 
-extern const Setting kWaitForHomes, kStandbyCopies, kOwnNamesFirst, kPinImages, kKeptPulls, kPrivatePorts,
-    kTaskSchedules, kCatchUp, kRolloutRebalance, kProjectVerdicts;
+extern const Setting kWaitForHomes, kStandbyCopies, kPinImages, kKeptPulls, kPrivatePorts, kCatchUp;
 
 std::span<const Setting* const> all();
 
@@ -57,11 +52,6 @@ struct Choice {
   const Setting* setting;
   uint64_t value;
 };
-
-std::vector<Choice> choices_of_new_cluster();
-
-// kInvalid: the value is too large, or the cluster's version is too low for it.
-Result<> check(const state::Snapshot& snapshot, const Choice& choice);
 
 // A row's other fields stay as they are. A write fails if its row has changed since the snapshot.
 std::vector<schema::ItemWrite> writes_for(const state::Snapshot& snapshot, const std::vector<Choice>& choices);

@@ -39,7 +39,6 @@ expect_text "so is a hold" '^-node c2 +held +0' steppe job devices app
 expect_text "and a stopped version" '^1 +Failed due to unhealthy allocations on c1' steppe job devices app
 expect_text "and a stop that waits for its lock" 'c2 .* locked .*mixing' steppe job devices locked
 expect_text "the public addresses are kept" :4646 steppe cluster address list
-expect_text "so are the settings of the catalogue" "Own Names First = true" steppe service settings
 
 restore_on c1 identities-cluster-6
 NOMAD_TOKEN=$(cat $fixture/token) expect_text "a task's identity still reads what its team granted" '^stored$' \

@@ -87,6 +87,15 @@ expect "they are applied" cluster apply -detach first
 expect "as declared" cluster plan first
 expect_text "an omitted setting stays" '^pin-images +off' steppe cluster settings
 
+# Release 0.3.0 has exported four settings that are gone.
+cp -r first earlier
+edit '/^settings {/a task_schedules = "on"\nproject_verdicts = "off"' ../earlier/cluster.hcl
+expect "they are no drift" cluster plan earlier
+expect_text "one that is off is named" 'project_verdicts is always on now' cluster plan earlier
+edit 's/^  kept_pulls .*/kept_pulls = "3GiB"/' ../earlier/cluster.hcl
+expect "a folder with them applies" cluster apply -detach earlier
+expect_text "its other settings" '^kept-pulls +3GiB' steppe cluster settings
+
 # refuses NAME PATTERN FILE TEXT: plans a folder with that one file.
 refuses() {
   rm -rf wrong

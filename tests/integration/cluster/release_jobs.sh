@@ -9,12 +9,10 @@ need_previous_package
 must dpkg-deb -x "$previous_package" previous
 cli=$work/previous/usr/bin/steppe
 steppe() { "$cli" "$@"; }
-is_early() { [ "$previous_commit" = bc8899df ]; }
 
 # The jobs are outside the namespace default, where keys need a grant. They have neither restarts nor reschedules.
 export NOMAD_NAMESPACE=red SITE=berlin SITE_PASSWORD=sesame
 names=(spool site level web)
-! is_early || names+=(pxe) # Release 0.2.0 reserves its port.
 inside() { in_group "$1" g "$2"; }
 
 # write_job NAME VERSION [LINES-OF-THE-TASK] [LINES-OF-THE-GROUP] [CONFIG]
@@ -33,7 +31,6 @@ deploy() {
   write_job site "$1" "$(template 'site={{ env "SITE" }}')"
   write_job level "$1" "$(template "{{ key \"app/level$1\" }}")"
   write_job web "$1" '' "$(port_block 0)" 'ports = ["p"]'
-  write_job pxe "$1" '' "$(port_block 4011)" 'ports = ["p"]'
   for name in "${names[@]}"; do must steppe job run -detach -grant "$name.hcl"; done
 }
 
@@ -45,7 +42,7 @@ works() {
   [ "$(live_in "$1" g NodeName)" = "$3" ] && inside "$1" "[ \$VERSION = $2 ] && [ ! -e /dev/shm/seen ]" || return
   case $1 in
     spool) inside spool 'touch /data/item && rm /data/item' ;;
-    site) inside site "grep -x site=$(! is_early || echo berlin) /local/out" ;;
+    site) inside site 'grep -x site= /local/out' ;;
     level) inside level "grep -x debug$2 /local/out" ;;
     *) fetch_page "$1" | grep -x up ;;
   esac && inside "$1" 'touch /dev/shm/seen'
@@ -69,7 +66,7 @@ must steppe namespace apply red
 put_key app/level1 debug1
 put_key app/level2 debug2
 deploy 1
-is_early || must steppe job grant -wide level
+must steppe job grant -wide level
 all_work "before the upgrade" 1 c1
 
 # The node sees the queue with a file in it, and the worker then empties it.
@@ -80,8 +77,7 @@ must inside spool 'rm /data/mail'
 
 write_job secretive 1 "$(template 'word={{ env "SITE_PASSWORD" }}')"
 write_job stopped 1 '' '' "$(named_volume kept)"
-write_job squatter 1 '' "$(port_block 4650)" 'ports = ["p"]'
-for name in secretive stopped $(! is_early || echo squatter); do
+for name in secretive stopped; do
   must steppe job run -detach "$name.hcl"
   await inside "$name" 'mkdir -p /data; echo row >/data/rows; sync'
 done
@@ -96,15 +92,8 @@ for host in s1 c1; do
 done
 
 until_text "health names a withheld variable before the task restarts" 'variable-withheld secretive: .* SITE_PASSWORD .*env.allowlist' health
-if is_early; then
-  until_text "and the allocation on a reserved port" 'port-reserved squatter: .*port 4650' health
-  until_text "and what waits for finalize" 'upgrade-not-final .*a verdict for each edge device.*cluster finalize' health
-  expect_text "the recommended settings that are off are named" 'cluster settings standby-copies=on own-names-first=on' steppe cluster settings
-  expect_text "with what waits" '^All servers are upgraded.*cluster finalize' steppe cluster settings
-else
-  until_text "a node of 0.2.0 exposes no more than it did" 'variable-withheld site: .* SITE ' health
-  expect_text "the cluster keeps its settings" 'kept-pulls +5GiB' steppe cluster settings
-fi
+until_text "the node exposes no more than it did" 'variable-withheld site: .* SITE ' health
+expect_text "the cluster keeps its settings" 'kept-pulls +5GiB' steppe cluster settings
 
 restart_all
 all_work "after a restart" 1 c1
@@ -118,18 +107,9 @@ all_work "after a power cut" 1 c1
 deploy 2
 all_work "after an update" 2 c1
 
-if is_early; then
-  expect_text "the job on the reserved port still answers" '^up$' fetch_page squatter
-  must steppe job stop -detach -purge squatter
-fi
 open_node s1
 expect "a stopped job does not block a drain with data" timeout 120 "$cli" node drain -enable -yes -move-data "$(node_id c1)"
 all_work "after a move" 2 s1
 must steppe job run -detach stopped.hcl
 until_text "the stopped job finds its data" '^row$' inside stopped 'cat /data/rows'
-
-must steppe operator cluster finalize
-expect_text "a setting is turned on" 'pin-images +on' steppe cluster settings pin-images=on
-expect_text "which the earlier command shows" 'Pin Images += true' steppe container settings
-until_text "nothing waits any more" '^false$' query conditions 'any(.Conditions[]; .Kind == "upgrade-not-final")'
 end_test

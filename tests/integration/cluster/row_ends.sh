@@ -98,7 +98,7 @@ power_off c1
 must steppe cluster member remove -yes c1
 
 # Kept pulls would outlast their jobs by a day.
-must steppe container settings -kept-pulls=0
+must steppe cluster settings kept-pulls=off
 
 # An administrator has made the first of these, and the cluster itself the second.
 owned='ACL.*|QuotaSpec|NodePool|JoinToken|Key|Session|Intention|Notification.*|SnapshotSchedule.*|Netboot.*|Channel|MachineProfile.*|PowerControl'

@@ -37,7 +37,7 @@ services:
 YAML
 echo first >site/compose/pages/page.json
 job_text plain | sed 's/raw_exec/docker/; s/command = /image = "busybox:moving"\ninit = true\n&/' >site/jobs/plain.nomad.hcl
-expect "images are pinned" steppe container settings -pin-images
+expect "images are pinned" steppe cluster settings pin-images=on
 expect "the tag exists" move_tag one
 
 WORD=shell refused "a project without its .env is refused" 'WORD is not set' steppe cluster apply site

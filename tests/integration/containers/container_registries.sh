@@ -24,7 +24,7 @@ configure "auth { config = \"$work/config.json\" }
   $(for host in 127.0.0.1:5002 127.0.0.1:5003 localhost:5002; do echo "registry \"$host\" { plain_http = true }"; done)"
 start_node
 until_text "the registry is up" '^ready' cat "$work/requests"
-steppe container settings -pin-images=false >/dev/null  # a lookup would add requests of its own
+steppe cluster settings pin-images=off >/dev/null  # a lookup would add requests of its own
 
 # pull JOB IMAGE [CONFIG [TASK]]: prints the image's name for itself.
 pull() { : >"$work/requests"; job "$1" "$(image=$2 script 'cat /name')

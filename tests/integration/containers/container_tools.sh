@@ -69,7 +69,7 @@ collect() { curl -s -X PUT "$STEPPE_ADDR/v1/client/gc"; find "$data/containers/f
 until_text "the failed task's files go with its allocation" '/failed$' collect
 
 # ---- A tag that moves, in a cluster that does not pin ----
-steppe container settings -pin-images=false >/dev/null
+steppe cluster settings pin-images=off >/dev/null
 steppe job run - >/dev/null <<HCL
 job "app" {
   update {

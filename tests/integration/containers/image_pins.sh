@@ -7,9 +7,9 @@ start_node
 plan() { app "$@" | steppe job plan -; }
 task_field() { curl -s "$STEPPE_ADDR/v1/job/app" | jq -r ".TaskGroups[0].Tasks[0].$1"; }
 
-expect_text "a new cluster pins" 'Pin Images += true' steppe container settings
-expect_text "one setting changes alone" '^\[true,1024\]$' sh -c "'$bin/steppe' container settings -kept-pulls 1GiB -json | jq -c '[.PinImages, .KeptPullsMB]'"
-refused "a size needs its unit" 'give a unit' steppe container settings -kept-pulls 5
+expect_text "a new cluster pins" 'pin-images +on' steppe cluster settings
+expect_text "one setting changes alone" 'pin-images +on' steppe cluster settings kept-pulls=1GiB
+refused "a size needs its unit" 'with its unit' steppe cluster settings kept-pulls=5
 
 publish one
 expect "a job with a tag runs" deploy

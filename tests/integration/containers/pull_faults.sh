@@ -24,7 +24,7 @@ falls_back() {
 publish one
 mood tags-only; pull pinned $plain
 prints "a pinned image comes from a registry that has it only by its tag" pinned '^one$'
-steppe container settings -pin-images=false >/dev/null
+steppe cluster settings pin-images=off >/dev/null
 mood fine; pull secure $secure
 prints "an image comes by TLS" secure '^one$'
 

@@ -57,6 +57,6 @@ NOMAD_NAMESPACE=team must steppe job run -detach web.hcl
 team_events() { query 'job/web/allocations?namespace=team' '.[].TaskStates[]?.Events[].DisplayMessage'; }
 until_text "another namespace gets nothing by the digest" 'Failed to pull' team_events
 
-must steppe container settings -kept-pulls=0
+must steppe cluster settings kept-pulls=off
 until_text "the owner can turn the copies off" '^No content$' steppe content list
 end_test

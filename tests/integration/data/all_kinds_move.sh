@@ -4,7 +4,7 @@
 client_settings='host_volume "conf" { path = "/var/lib/conf" }'
 host_directories=/var/lib/conf
 form_cluster s1 c1
-must steppe container settings -kept-pulls=0 # A move below needs the registry.
+must steppe cluster settings kept-pulls=off # A move below needs the registry.
 
 cat >db.hcl <<'HCL'
 job "db" {

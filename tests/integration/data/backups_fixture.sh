@@ -14,7 +14,7 @@ cp out glance
 no_match "which believes neither its lost node nor the saved rows" -E '= (up \(|everything)|^Backup += none' glance
 await node_is s2 ready
 
-must steppe operator scheduler set-config -wait-for-homes=false
+must steppe cluster settings wait-for-homes=off
 until_text "the job is held, though this cluster's jobs need not wait" 'waits for node' conditions_of notes
 
 expect_text "the checklist advises the restore" 'steppe backup restore -all' steppe cluster checklist

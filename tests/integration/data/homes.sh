@@ -4,7 +4,7 @@
 . /src/tests/integration/lib/keepers.sh
 form_cluster s1 c1
 db() { keeper db "$(named_volume notes)"; }
-expect_text "a new cluster waits for homes" 'Wait For Homes += true' steppe operator scheduler get-config
+expect_text "a new cluster waits for homes" 'wait-for-homes +on' steppe cluster settings
 must steppe operator snapshot save empty.snap
 
 # Two jobs know nothing of each other, so only the node can keep them apart.
@@ -43,10 +43,10 @@ await runs_on web s1
 expect_text "the replacement was healthy before the old one stopped" true query job/web/allocations \
   'sort_by(.CreateIndex) | .[1].DeploymentStatus.Healthy'
 
-must steppe operator scheduler set-config -wait-for-homes=false
+must steppe cluster settings wait-for-homes=off
 until_text "without the setting it starts elsewhere" '^start$' rows_of db
 until_text "and a condition names both copies" 'data-split: .* node s1 .* node c1' conditions_of db
-must steppe operator scheduler set-config -wait-for-homes
+must steppe cluster settings wait-for-homes=on
 until_text "the drain ends" false query "node/$(node_id c1)" .Drain
 open_node c1
 

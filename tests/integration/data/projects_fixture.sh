@@ -10,7 +10,6 @@ eval "$(steppe_on s2 context env)"
 talk_to s2
 await node_is s2 ready
 
-expect_text "the fleets' setting is kept" 'project-verdicts +on' steppe cluster settings
 expect_text "so is the row of a copy, with its lease" '^c1 20' query job/leased/standby '.Standbys[0] | "\(.NodeName) \(.LeasedUntil)"'
 expect_text "the old project keeps its edition" '^old .* 1$' steppe compose ls
 expect_text "and the new one too" '^shop .* 2$' steppe compose ls

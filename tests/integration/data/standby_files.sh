@@ -116,7 +116,7 @@ until_text "beside the newest of the rest" '^late early$' in_task pair 'cat /dat
 expect "the owner goes back to a generation" steppe job home failover -yes -replace -generation "${whole:0:8}" pair
 until_text "which is one moment" '^early early$' in_task pair 'cat /data/word /part/word | xargs'
 
-must steppe operator scheduler set-config -standby-copies=false
+must steppe cluster settings standby-copies=off
 until_text "generations do not keep a row" '^0$' query job/pair/standby '.Standbys | length'
 until_text "turned off, the row goes" '^0$' query job/db/standby '.Standbys | length'
 for host in c1 c2; do expect "and $host has no files of it" has_no_copies $host; done

@@ -78,7 +78,7 @@ store_operations() {
   must steppe operator snapshot schedule set -interval 9h -retain 5 /srv
   must steppe operator scheduler set-config -memory-oversubscription=true
   must steppe operator autopilot set-config -max-trailing-logs 321
-  must steppe container settings -kept-pulls "${#1}GiB"
+  must steppe cluster settings kept-pulls="${#1}GiB"
   must steppe netboot allow -name "$1" -node-pool "$1" "$(</proc/sys/kernel/random/uuid)"
   must steppe netboot key create
   must steppe channel follow -key "$NOMAD_CACERT" -interval 7h
@@ -89,7 +89,7 @@ store_operations() {
   for path in notifications operator/{scheduler,autopilot}/configuration netboot/machines channel "profile/$1"; do
     note_stored "$path"
   done
-  for path in operator/{containers,services,scheduler/{homes,standby}}; do note_stored "$path"; done
+  note_stored cluster/settings '[.Settings[] | select(.Name | IN("kept-pulls", "pin-images", "catch-up")) | {Name, Value}]'
   note_stored operator/snapshot/schedule
   note_stored netboot 'del(.Server)'
   note_stored "profile/$1/text" 'del(.Index)'

@@ -24,7 +24,6 @@ example profiles 'profile plan' ''
 example nodes 'server members' 's1.global.*alive'
 example nodes 'cluster rebalance' 'Nothing to move'
 example upgrading 'finalize' ''
-example upgrading 'cluster settings' 'pin-images +on'
 example nodes 'rack.hcl' 'valid' "${service_of_s1[@]}"
 await answers s1
 

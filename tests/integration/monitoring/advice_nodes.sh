@@ -32,11 +32,11 @@ expect_text "a move is shown with its job" volume-moving api 'conditions?job_id=
 ends_when pasted volume-moving 'volume files' 'volume move -cancel'
 await runs_on db c1
 
-must steppe operator scheduler set-config -wait-for-homes=false
+must steppe cluster settings wait-for-homes=off
 close_node c1
 must steppe alloc stop -detach "$(live db ID)"
 await runs_on db s1
-must steppe operator scheduler set-config -wait-for-homes
+must steppe cluster settings wait-for-homes=on
 open_node c1
 ends_when pasted data-split 'job db' 'job home keep'
 await runs_on db c1

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""Prints what this build lacks of the previous release, and fails if there is anything. It may have more.
+"""Prints what this build lacks of the previous release, and fails if there is anything. It may have more,
+and it may lack a command, a flag or a route that the newest part of the changelog names.
 
     release_compare.py commands|keys|routes UNPACKED-PACKAGE BIN
     release_compare.py objects OLD.json NEW.json
@@ -83,10 +84,21 @@ def both_sides(what: str, old: str, new: str) -> tuple[set[str], set[str]]:
     return read(manual.read_text()), read(output(f"{new}/steppe-reference", table))
 
 
+def is_in_changelog(entry: str, new: set[str]) -> bool:
+    newest = (Path(__file__).parents[3] / "CHANGELOG.md").read_text().split("\n## ")[1]
+    if " /v1/" in entry:
+        return f"`{entry.split()[1].partition('?')[0]}`" in newest
+
+    command, _, flag = entry.partition(" -")
+    return f"-{flag.rstrip('=')}`" in newest if command in new else f"`{command}`" in newest
+
+
 def main() -> None:
     old, new = both_sides(*sys.argv[1:])
     if len(old) < MIN_ENTRIES:
         sys.exit(f"only {len(old)} entries of the previous release were found")
+    if sys.argv[1] in ("commands", "routes"):
+        old -= {entry for entry in old - new if is_in_changelog(entry, new)}
     if old - new:
         sys.exit("\n".join(f"only the previous release has: {entry}" for entry in sorted(old - new)))
     print(f"{len(old)} entries are kept")

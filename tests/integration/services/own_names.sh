@@ -39,7 +39,6 @@ answers() {
 }
 cluster_conditions() { query conditions '.Conditions[] | "\(.Kind): \(.Cause) \(.NextStep)"'; }
 
-expect_text "a new cluster puts own names first" 'true' steppe service settings
 must offer default s1
 must offer staging c1
 until_text "a namespace without the name gets all instances" '^dns: 10.96.0.1 10.96.0.11, api: c1 s1, nodes: (c1 s1|s1 c1)\.$' answers guest
@@ -53,10 +52,6 @@ expect_text "and so does job run" 'job host.*db.service.NAMESPACE.ns.consul' off
 
 must steppe job stop -namespace default -detach db
 until_text "a stopped job keeps its name" '^dns: , api: , nodes:\.$' answers default
-must steppe service settings -own-names-first=false
-until_text "the setting can be turned off" '^dns: 10.96.0.11, api: c1, nodes: c1\.$' answers default
-must steppe service settings -own-names-first
-until_text "and on" '^dns: , api: , nodes:\.$' answers default
 must steppe job stop -namespace default -detach -purge db
 until_text "a purged job gives its name up" '^dns: 10.96.0.11, api: c1, nodes: c1\.$' answers default
 

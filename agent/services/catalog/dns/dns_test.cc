@@ -83,10 +83,8 @@ TEST_F(Dns, ATaskGetsItsOwnNamespaceAndItsPeers) {
   EXPECT_EQ(as_task("PG"), "0 1 0 0");
   EXPECT_EQ(as_task("pg", Type::kAaaa), "0 0 0 0");
   EXPECT_EQ(as_task("web"), "none");
-  EXPECT_EQ(as_task("db.service.consul"), "0 2 0 0");
 
-  table.put("rules", {{.kind = Record::Kind::kDeclared},
-                      {.kind = Record::Kind::kDeclared, .name = "cache", .space = "staging"}});
+  table.put("rules", {{.kind = Record::Kind::kDeclared, .name = "cache", .space = "staging"}});
   EXPECT_EQ(as_task("db.service.consul"), "0 1 0 0");
   EXPECT_EQ(as_task("cache.service.consul"), "3 0 1 0");
   EXPECT_EQ(as_task("cache.service.default.ns.consul"), "0 1 0 0");

@@ -13,7 +13,7 @@ struct Record {
   // The numbers of both enums are part of the control protocol.
   //   kTask      a task of this node. `name` is its address, and `tags` are the networks of groups that stay together
   //   kPeer      the address of such a group. `name` is "NETWORK/NAME"
-  //   kDeclared  a job of `space` declares the service `name`. One without a name says that own names come first
+  //   kDeclared  a job of `space` declares the service `name`
   enum class Kind : uint8_t { kService = 0, kNode = 1, kVirtual = 2, kTask = 3, kPeer = 4, kDeclared = 5 };
   // Among the instances of one name, only those of the first origin that has any are answered.
   enum class Origin : uint8_t { kJob = 0, kApi = 1, kAgent = 2, kServerList = 3 };

@@ -81,7 +81,7 @@ const Record* asking_task(const Zone& zone) {
 // Returns the asker's namespace if only that may answer for the name, as Catalog::named_for() decides. Else "".
 std::string owning_space(const Zone& zone, const std::string& name, const std::vector<const Record*>& instances) {
   const Record* task = asking_task(zone);
-  if (task == nullptr || task->space.empty() || zone.table.named(Record::Kind::kDeclared, "").empty()) return "";
+  if (task == nullptr || task->space.empty()) return "";
 
   const auto is_own = [&](const Record* one) {
     return one->origin == Record::Origin::kJob && one->space == task->space;

@@ -1,6 +1,8 @@
-#include "agent/client/context/open_directories.h"
+#include "agent/client/migrations/open_directories.h"
 
+#include <fcntl.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <filesystem>
 #include <format>
@@ -14,7 +16,7 @@
 #include "init/sys/kernel/file_access.h"
 #include "init/sys/kernel/host_file.h"
 
-namespace steppe::client {
+namespace steppe::client::migrations {
 namespace {
 
 using UsersByAlloc = std::map<std::string, std::vector<uint32_t>, std::less<>>;
@@ -53,31 +55,40 @@ void add_running_users(const std::string& alloc_dir, UsersByAlloc& allocs) {
   }
 }
 
+Result<> close_directory(const kernel::Beneath& root, const std::string& id, std::span<const uint32_t> uids) {
+  const uint32_t before = or_default(root.stat(id)).mode;
+  STEPPE_TRY_VOID(kernel::change_mode(root, id, 0700));
+
+  // A task that runs must not lose its files because the disk is full or has no access lists.
+  if (Result<> admitted = kernel::admit_users(std::format("{}/{}", root.name(), id), uids); !admitted.ok()) {
+    STEPPE_TRY_VOID(kernel::change_mode(root, id, before));
+    return admitted;
+  }
+
+  STEPPE_TRY(const kernel::Fd directory, root.open(id, O_RDONLY | O_DIRECTORY));
+  if (::fsync(directory.get()) != 0) return Error::from_errno(errno, "sync " + id);
+  return {};
+}
+
 }  // namespace
 
-Result<> close_open_directories(const std::string& alloc_dir, std::span<const uint32_t> users) {
-  STEPPE_TRY(const kernel::Beneath root, kernel::Beneath::at(alloc_dir));
+Result<> close_open_directories(const Node& node) {
+  STEPPE_TRY(const kernel::Beneath root, kernel::Beneath::at(node.alloc_dir));
   STEPPE_TRY(const std::vector<kernel::DirectoryEntry> entries, root.list("", SIZE_MAX));
 
   UsersByAlloc open;
   for (const kernel::DirectoryEntry& entry : entries) {
     if (entry.type != kernel::FileType::kDirectory || !Uuid::parse(entry.name).ok()) continue;
-
-    if ((or_default(root.stat(entry.name)).mode & S_IRWXO) != 0) open[entry.name].assign(users.begin(), users.end());
-    else STEPPE_TRY_VOID(kernel::admit_users(alloc_dir + "/" + entry.name, users));
+    if ((or_default(root.stat(entry.name)).mode & S_IRWXO) != 0) open[entry.name] = node.alloc_dir_users;
   }
   if (open.empty()) return {};
 
-  add_running_users(alloc_dir, open);
+  add_running_users(node.alloc_dir, open);
+  Result<> outcome;
   for (const auto& [id, uids] : open) {
-    const uint32_t before = or_default(root.stat(id)).mode;
-    STEPPE_TRY_VOID(kernel::change_mode(root, id, 0700));
-
-    // A task that runs must not lose its files because the disk is full or has no access lists.
-    if (!kernel::admit_users(std::format("{}/{}", alloc_dir, id), uids).ok())
-      STEPPE_TRY_VOID(kernel::change_mode(root, id, before));
+    if (Result<> closed = close_directory(root, id, uids); !closed.ok()) outcome = std::move(closed);
   }
-  return {};
+  return outcome;
 }
 
-}  // namespace steppe::client
+}  // namespace steppe::client::migrations
