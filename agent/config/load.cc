@@ -14,6 +14,7 @@
 #include "agent/config/join_credentials.h"
 #include "agent/cluster/discover/neighbours.h"
 #include "agent/cluster/gossip/keyring.h"
+#include "init/base/saved_text.h"
 #include "init/base/text.h"
 #include "init/hcl/parser.h"
 #include "init/io/host_address.h"
@@ -21,8 +22,6 @@
 
 namespace steppe::config {
 namespace {
-
-constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
 
 bool is_json(std::string_view text) { return trim(text).starts_with('{'); }
 
@@ -145,8 +144,8 @@ Result<> load(const std::vector<File>& files, AgentConfig* config, std::vector<s
   hcl::Diagnostics diagnostics;
   std::set<std::string> ignored;
   for (const File& file : files) {
-    hcl::Source source{file.name, file.text};
-    if (source.text.starts_with(kByteOrderMark)) source.text.erase(0, kByteOrderMark.size());
+    STEPPE_TRY(std::string text, decode_text(file.name, file.text));
+    hcl::Source source{file.name, std::move(text)};
     if (is_json(source.text)) blank_last_commas(source.text);
     hcl::Budget budget;
     Reading reading{source, diagnostics, budget, ignored, config->kept};

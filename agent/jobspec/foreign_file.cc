@@ -7,7 +7,6 @@
 namespace steppe::jobspec {
 
 std::string advice_on_foreign_file(std::string_view text) {
-  if (text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3);
   const std::vector<std::string_view> lines = split(text, '\n');
   const auto has_line = [&](std::string_view start) {
     return std::ranges::any_of(lines, [&](std::string_view line) { return line.starts_with(start); });

@@ -240,8 +240,8 @@ void add_files(hcl::FunctionTable& table, const ParseOptions& options) {
     return Value(std::move(expanded));
   });
   add_one("file", {path}, [](Files& files, Arguments a, hcl::Budget& budget) -> Result<Value> {
-    STEPPE_TRY(std::string text, files.contents(a[0], budget));
-    if (is_utf16(text) && text.contains('\0') && text.size() % 2 == 0) text = as_plain_utf8(text);
+    STEPPE_TRY(const std::string saved, files.contents(a[0], budget));
+    std::string text = as_plain_utf8(saved, ByteOrderMark::kKeep);
     if (!is_utf8(text)) return invalid("contents are not valid UTF-8; use filebase64 to read them as base64");
     return Value(std::move(text));
   });

@@ -5,6 +5,7 @@
 
 #include "agent/jobspec/function_families.h"
 #include "init/base/text.h"
+#include "init/base/unicode.h"
 
 namespace steppe::jobspec {
 namespace {
@@ -14,28 +15,10 @@ using hcl::Number;
 using hcl::Value;
 
 uint32_t decode(std::string_view text, size_t& at) {
-  auto lead = static_cast<unsigned char>(text[at]);
-  size_t length = lead < 0x80 ? 1 : lead >= 0xF0 ? 4 : lead >= 0xE0 ? 3 : 2;
-  uint32_t code = length == 1 ? lead : lead & (0xFFu >> (length + 1));
-  for (size_t i = 1; i < length && at + i < text.size(); ++i)
-    code = code << 6 | (static_cast<unsigned char>(text[at + i]) & 0x3F);
-  at = std::min(at + length, text.size());
+  std::string_view rest = text.substr(at);
+  const uint32_t code = take_rune(rest);
+  at = text.size() - rest.size();
   return code;
-}
-
-void encode(uint32_t code, std::string& out) {
-  if (code < 0x80) {
-    out += static_cast<char>(code);
-    return;
-  }
-  if (code >= 0x10000) {
-    out += static_cast<char>(0xF0 | code >> 18);
-    out += static_cast<char>(0x80 | (code >> 12 & 0x3F));
-  } else if (code >= 0x800) {
-    out += static_cast<char>(0xE0 | code >> 12);
-  }
-  out += code < 0x800 ? static_cast<char>(0xC0 | code >> 6) : static_cast<char>(0x80 | (code >> 6 & 0x3F));
-  out += static_cast<char>(0x80 | (code & 0x3F));
 }
 
 // Case of the alphabets that keep their two cases in regular places: Latin, Greek, Cyrillic. Others stay as they are.
@@ -71,7 +54,7 @@ Result<Value> map_case(Arguments a, hcl::Budget&) {
   const std::string& text = a[0].string();
   std::string out;
   out.reserve(text.size());
-  for (size_t at = 0; at < text.size();) encode(kMap(decode(text, at)), out);
+  for (size_t at = 0; at < text.size();) append_rune(out, kMap(decode(text, at)));
   return Value(std::move(out));
 }
 
@@ -82,7 +65,7 @@ Result<Value> title(Arguments a, hcl::Budget&) {
   bool starts = true;
   for (size_t at = 0; at < text.size();) {
     uint32_t code = decode(text, at);
-    encode(starts ? to_upper(code) : code, out);
+    append_rune(out, starts ? to_upper(code) : code);
     bool word =
         (code >= 'a' && code <= 'z') || (code >= 'A' && code <= 'Z') || (code >= '0' && code <= '9') || code == '_';
     starts = code < 0x80 ? !word : code == 0xA0 || code == 0x3000 || (code >= 0x2000 && code <= 0x200A);

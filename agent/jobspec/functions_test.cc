@@ -150,12 +150,12 @@ TEST_F(Functions, FilesComeFromTheGivenReader) {
   fake.files = {{"/job/a.txt", "hello"},
                 {"/job/conf/x.yml", "x"},
                 {"/job/conf/deep/y.yml", "y"},
-                {"/job/bin", "\xFF\xFE"},
+                {"/job/bin", "\xFF\xFD"},
                 {"/home/me/h", "home"}};
   EXPECT_EQ(run("file(\"a.txt\")"), "\"hello\"");
   EXPECT_EQ(run("file(\"conf/../a.txt\")"), "\"hello\"");
   EXPECT_EQ(run("file(\"~/h\")"), "\"home\"");
-  EXPECT_EQ(run("filebase64(\"bin\")"), "\"//4=\"");
+  EXPECT_EQ(run("filebase64(\"bin\")"), "\"//0=\"");
   EXPECT_NE(run("file(\"bin\")").find("not valid UTF-8"), std::string::npos);
   EXPECT_NE(run("file(\"none\")").find("none: no such file"), std::string::npos);
   EXPECT_EQ(run("fileexists(\"a.txt\")"), "true");

@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/jobspec/function_families.h"
+#include "init/base/saved_text.h"
 #include "init/base/text.h"
 #include "init/hcl/lexer.h"
 #include "init/hcl/secret_values.h"
@@ -278,8 +279,7 @@ void Variables::assign_json(const hcl::Source& source, bool strict) {
 }
 
 void Variables::assign_file(const VarFile& file, bool strict) {
-  hcl::Source source{file.name, file.text};
-  if (source.text.starts_with("\xEF\xBB\xBF")) source.text.erase(0, 3);
+  hcl::Source source{file.name, as_plain_utf8(file.text)};
   if (trim(source.text).starts_with('{')) return assign_json(source, strict);  // HCL begins with a name
   size_t before = diagnostics_.error_count();
   hcl::Body body = hcl::parse_body(source, diagnostics_);

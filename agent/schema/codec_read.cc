@@ -9,6 +9,7 @@
 #include "agent/schema/shape.h"
 #include "agent/schema/value.pb.h"
 #include "init/base/bytes.h"
+#include "init/base/saved_text.h"
 #include "init/base/text.h"
 #include "init/json/reader.h"
 
@@ -381,9 +382,8 @@ class Decoder {
 }  // namespace
 
 Result<> read_json(std::string_view text, google::protobuf::Message* into, const ReadOptions& options) {
-  if (text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3);  // as some editors begin each file
   into->Clear();
-  return Decoder(text, options).decode(into, shape_of(into->GetDescriptor()));
+  return Decoder(after_byte_order_mark(text), options).decode(into, shape_of(into->GetDescriptor()));
 }
 
 Result<> read_answer(std::string_view text, google::protobuf::Message* into, const ReadOptions& options) {

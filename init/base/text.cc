@@ -8,6 +8,7 @@
 #include <format>
 
 #include "init/base/concat.h"
+#include "init/base/unicode.h"
 
 namespace steppe {
 
@@ -52,39 +53,12 @@ std::string join(const std::vector<std::string>& parts, std::string_view separat
   return out;
 }
 
-bool is_utf8(std::string_view text) {
-  size_t i = 0;
-  while (i < text.size()) {
-    const auto byte = static_cast<unsigned char>(text[i]);
-    size_t extra = 0;
-    uint32_t value = 0, least = 0;
-    if (byte < 0x80) { ++i; continue; }
-    if ((byte & 0xe0) == 0xc0) { extra = 1; value = byte & 0x1f; least = 0x80; }
-    else if ((byte & 0xf0) == 0xe0) { extra = 2; value = byte & 0x0f; least = 0x800; }
-    else if ((byte & 0xf8) == 0xf0) { extra = 3; value = byte & 0x07; least = 0x10000; }
-    else return false;
-    if (text.size() - i <= extra) return false;
-    for (size_t k = 1; k <= extra; ++k) {
-      const auto next = static_cast<unsigned char>(text[i + k]);
-      if ((next & 0xc0) != 0x80) return false;
-      value = value << 6 | (next & 0x3f);
-    }
-    if (value < least || value > 0x10ffff || (value >= 0xd800 && value <= 0xdfff)) return false;
-    i += extra + 1;
-  }
-  return true;
-}
+bool is_utf8(std::string_view text) { return valid_utf8_length(text) == text.size(); }
 
 std::string to_utf8(std::string_view text) {
   if (is_utf8(text)) return std::string(text);
   std::string out;
-  while (!text.empty()) {
-    size_t length = 1;
-    while (length <= 4 && !is_utf8(text.substr(0, length))) ++length;
-    if (length > 4) out.append("\xef\xbf\xbd");
-    else out.append(text.substr(0, length));
-    text.remove_prefix(length > 4 ? 1 : length);
-  }
+  while (!text.empty()) append_rune(out, take_rune(text));
   return out;
 }
 

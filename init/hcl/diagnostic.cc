@@ -4,6 +4,7 @@
 #include <format>
 
 #include "init/base/text.h"
+#include "init/base/unicode.h"
 #include "init/hcl/secret_values.h"
 
 namespace steppe::hcl {
@@ -29,8 +30,8 @@ std::string without_controls(std::string_view line) {
   std::string out(line);
   for (size_t i = 0; i < line.size();) {
     const auto byte = static_cast<unsigned char>(line[i]);
-    const std::string_view point = line.substr(i, byte < 0xC0 ? 1 : byte < 0xE0 ? 2 : byte < 0xF0 ? 3 : 4);
-    const bool whole = is_utf8(point);
+    const std::string_view point = line.substr(i, rune_length(line.substr(i)));
+    const bool whole = !point.empty();
     const bool control = (byte < 0x20 && byte != '\t') || byte == 0x7F || (byte == 0xC2 && whole && static_cast<unsigned char>(point[1]) < 0xA0);
     const size_t length = whole ? point.size() : 1;
     if (!whole || control) out.replace(i, length, length, '?');

@@ -1,8 +1,11 @@
 #include "init/hcl/lexer.h"
 
+#include <algorithm>
 #include <format>
 
+#include "init/base/saved_text.h"
 #include "init/base/text.h"
+#include "init/base/unicode.h"
 
 namespace steppe::hcl {
 namespace {
@@ -12,12 +15,10 @@ bool is_digit(char c) { return c >= '0' && c <= '9'; }
 
 // Length of the non-ASCII code point at `at` when it may stand in an identifier, else 0. The text is valid UTF-8.
 size_t wide_letter(std::string_view text, size_t at) {
-  auto lead = static_cast<unsigned char>(text[at]);
-  if (lead < 0x80) return 0;
-  size_t length = lead >= 0xF0 ? 4 : lead >= 0xE0 ? 3 : 2;
-  if (at + length > text.size()) return 0;
-  uint32_t code = lead & (0xFF >> (length + 1));
-  for (size_t i = 1; i < length; ++i) code = code << 6 | (static_cast<unsigned char>(text[at + i]) & 0x3F);
+  if (static_cast<unsigned char>(text[at]) < 0x80) return 0;
+  std::string_view rest = text.substr(at);
+  const size_t length = rune_length(rest);
+  const uint32_t code = take_rune(rest);
   bool punctuation = (code >= 0x80 && code < 0xC0 && code != 0xAA && code != 0xB5 && code != 0xBA) || code == 0xD7 ||
                      code == 0xF7 || (code >= 0x2000 && code < 0x2070) || (code >= 0x3000 && code < 0x3005) ||
                      (code >= 0xFE00 && code < 0xFE70) || code == 0xFEFF || code >= 0xE0000;
@@ -64,7 +65,7 @@ class Lexer {
   std::vector<Token> run(LexMode mode) {
     sequences_ = mode != LexMode::kData;
     if (!check_text()) return finish();
-    if (text_.starts_with("\xEF\xBB\xBF")) at_ = 3;  // a byte order mark at the very start is skipped
+    at_ = text_.size() - after_byte_order_mark(text_).size();  // signed and stored documents keep theirs
     if (mode == LexMode::kTemplate) modes_.push_back({Mode::kBare});
     while (!failed_ && (at_ < text_.size() || (!modes_.empty() && modes_.back().kind == Mode::kHeredoc))) {
       if (modes_.empty() || modes_.back().kind == Mode::kSequence) {
@@ -101,13 +102,7 @@ class Lexer {
     if (text_.size() > kMaxSourceBytes) {
       fail(0, 0, "Text too large",
            std::format("The text has {} bytes; at most {} are read.", text_.size(), kMaxSourceBytes));
-    } else if (!is_utf8(text_)) {
-      size_t at = 0;
-      for (size_t length = 1; at < text_.size(); at += length) {
-        auto lead = static_cast<unsigned char>(text_[at]);
-        length = lead < 0x80 ? 1 : lead >= 0xF0 ? 4 : lead >= 0xE0 ? 3 : 2;
-        if (!is_utf8(text_.substr(at, length))) break;
-      }
+    } else if (const size_t at = valid_utf8_length(text_); at < text_.size()) {
       fail(at, at + 1, "Invalid character encoding", "All input must be UTF-8. Save the file with that encoding.");
     } else if (size_t nul = text_.find('\0'); nul != text_.npos) {
       fail(nul, nul + 1, "Invalid character", "A NUL byte is not allowed. Is this a text file?");
@@ -246,8 +241,7 @@ class Lexer {
   }
 
   void fail_character(char c) {
-    size_t width = 1;
-    while (at_ + width < text_.size() && (static_cast<unsigned char>(text_[at_ + width]) & 0xC0) == 0x80) ++width;
+    const size_t width = std::max<size_t>(rune_length(text_.substr(at_)), 1);
     std::string_view sign = text_.substr(at_, width);
     std::string hint = "This character is not used in the language.";
     if (sign == "“" || sign == "”" || sign == "„")

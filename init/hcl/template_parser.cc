@@ -5,28 +5,11 @@
 #include <limits>
 
 #include "init/base/assert.h"
+#include "init/base/unicode.h"
 #include "init/hcl/expression_parser.h"
 
 namespace steppe::hcl {
 namespace {
-
-void append_utf8(uint32_t code, std::string& out) {
-  if (code < 0x80) {
-    out += static_cast<char>(code);
-  } else if (code < 0x800) {
-    out += static_cast<char>(0xC0 | code >> 6);
-    out += static_cast<char>(0x80 | (code & 0x3F));
-  } else if (code < 0x10000) {
-    out += static_cast<char>(0xE0 | code >> 12);
-    out += static_cast<char>(0x80 | (code >> 6 & 0x3F));
-    out += static_cast<char>(0x80 | (code & 0x3F));
-  } else {
-    out += static_cast<char>(0xF0 | code >> 18);
-    out += static_cast<char>(0x80 | (code >> 12 & 0x3F));
-    out += static_cast<char>(0x80 | (code >> 6 & 0x3F));
-    out += static_cast<char>(0x80 | (code & 0x3F));
-  }
-}
 
 // The code point of "\uNNNN" or "\UNNNNNNNN" whose backslash is at `at`; moves `at` behind it. False when malformed.
 bool read_code_point(std::string_view text, size_t& at, uint32_t& code) {
@@ -43,7 +26,7 @@ bool read_code_point(std::string_view text, size_t& at, uint32_t& code) {
     code = code << 4 | static_cast<uint32_t>(digit);
   }
   at += 2 + digits;
-  return code <= 0x10FFFF && (code < 0xD800 || code > 0xDFFF);
+  return is_rune(code);
 }
 
 constexpr std::string_view kSpace = " \t\r\n\v\f";
@@ -88,7 +71,7 @@ bool ExpressionParser::decode_text(const Token& token, Escapes escapes, std::str
       out += kMeanings[found];
       at += 2;
     } else if ((next == 'u' || next == 'U') && read_code_point(text, at, code)) {
-      append_utf8(code, out);
+      append_rune(out, code);
     } else {
       auto from = static_cast<uint32_t>(token.range.start + begin);
       stream_.error(

@@ -8,6 +8,7 @@
 #include "init/base/bytes.h"
 #include "init/base/concat.h"
 #include "init/base/text.h"
+#include "init/base/unicode.h"
 
 namespace steppe::json {
 namespace {
@@ -27,24 +28,6 @@ struct StringTable {
 constexpr StringTable kStringTable;
 
 bool is_digit(char c) { return c >= '0' && c <= '9'; }
-
-void append_utf8(std::string* out, uint32_t point) {
-  if (point < 0x80) {
-    out->push_back(static_cast<char>(point));
-  } else if (point < 0x800) {
-    out->push_back(static_cast<char>(0xC0 | (point >> 6)));
-    out->push_back(static_cast<char>(0x80 | (point & 0x3F)));
-  } else if (point < 0x10000) {
-    out->push_back(static_cast<char>(0xE0 | (point >> 12)));
-    out->push_back(static_cast<char>(0x80 | ((point >> 6) & 0x3F)));
-    out->push_back(static_cast<char>(0x80 | (point & 0x3F)));
-  } else {
-    out->push_back(static_cast<char>(0xF0 | (point >> 18)));
-    out->push_back(static_cast<char>(0x80 | ((point >> 12) & 0x3F)));
-    out->push_back(static_cast<char>(0x80 | ((point >> 6) & 0x3F)));
-    out->push_back(static_cast<char>(0x80 | (point & 0x3F)));
-  }
-}
 
 }  // namespace
 
@@ -339,7 +322,7 @@ bool Reader::escape(const char*& at) {
     }
     unit = 0x10000 + ((unit - 0xD800) << 10) + (low - 0xDC00);
   }
-  append_utf8(&unescaped_, unit);
+  append_rune(unescaped_, unit);
   return true;
 }
 

@@ -5,6 +5,8 @@
 #include <cstddef>
 #include <cstring>
 
+#include "init/base/unicode.h"
+
 namespace steppe::json {
 namespace {
 
@@ -19,27 +21,6 @@ struct EscapeTable {
   }
 };
 constexpr EscapeTable kEscapeTable;
-
-// The length of the UTF-8 sequence at the front; 0 when it is not one.
-size_t sequence_length(std::string_view text) {
-  const auto byte = [&](size_t i) { return static_cast<unsigned char>(text[i]); };
-  const auto follows = [&](size_t i, unsigned low = 0x80, unsigned high = 0xBF) {
-    return i < text.size() && byte(i) >= low && byte(i) <= high;
-  };
-  const unsigned lead = byte(0);
-  if (lead >= 0xC2 && lead <= 0xDF) return follows(1) ? 2 : 0;
-  if (lead >= 0xE0 && lead <= 0xEF) {
-    const unsigned low = lead == 0xE0 ? 0xA0 : 0x80;
-    const unsigned high = lead == 0xED ? 0x9F : 0xBF;
-    return follows(1, low, high) && follows(2) ? 3 : 0;
-  }
-  if (lead >= 0xF0 && lead <= 0xF4) {
-    const unsigned low = lead == 0xF0 ? 0x90 : 0x80;
-    const unsigned high = lead == 0xF4 ? 0x8F : 0xBF;
-    return follows(1, low, high) && follows(2) && follows(3) ? 4 : 0;
-  }
-  return 0;
-}
 
 void append_escape(std::string* out, unsigned char byte) {
   static constexpr char kHex[] = "0123456789abcdef";
@@ -69,7 +50,7 @@ void append_escaped(std::string* out, std::string_view text) {
       continue;
     }
     if (class_of == 2) {
-      const size_t length = sequence_length(text.substr(at));
+      const size_t length = rune_length(text.substr(at));
       const bool separator = length == 3 && (text.substr(at, 3) == "\u2028" || text.substr(at, 3) == "\u2029");
       if (length != 0 && !separator) {
         at += length;

@@ -1,8 +1,7 @@
 #include "init/machine/desktop_text.h"
 
 #include "init/base/saved_text.h"
-#include "init/base/text.h"
-#include "init/hcl/parser.h"
+#include "init/hcl/lexer.h"
 
 namespace steppe::machine {
 namespace {
@@ -17,24 +16,15 @@ std::string with_straight_quotes(std::string_view text) {
   return out;
 }
 
-bool parses_as_hcl(const std::string& text) {
-  const hcl::Source source{"", text};
-  hcl::Diagnostics diagnostics;
-  (void)hcl::parse_body(source, diagnostics);
-  return !diagnostics.has_errors();
-}
-
 }  // namespace
 
-std::string from_desktop_editor(std::string text) {
-  if (is_utf16(text)) text = as_plain_utf8(text);
-  if (!is_utf8(text)) return text;
+std::string from_desktop_editor(std::string_view saved) {
+  const hcl::Source source{"", as_plain_utf8(saved, ByteOrderMark::kKeep)};
 
-  std::string plain = as_plain_utf8(text);
-  std::string straight = with_straight_quotes(plain);
-  if (straight == text || parses_as_hcl(text)) return text;
-  if (parses_as_hcl(plain)) return plain;
-  return straight;
+  // A curly quote in place of a straight one is an invalid character, or leaves its string open.
+  hcl::Diagnostics diagnostics;
+  (void)hcl::lex(source, hcl::LexMode::kExpression, diagnostics);
+  return diagnostics.has_errors() ? with_straight_quotes(source.text) : source.text;
 }
 
 }  // namespace steppe::machine

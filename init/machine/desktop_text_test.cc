@@ -33,6 +33,20 @@ TEST(DesktopText, KeepsCurlyQuotesInAPassphrase) {
   EXPECT_EQ(from_desktop_editor("passphrase = \"a “b”\"\n"), "passphrase = \"a “b”\"\n");
 }
 
+TEST(DesktopText, ASignedDocumentKeepsItsMark) {
+  EXPECT_EQ(from_desktop_editor("\ufeff# “a”\r\nversion = 1\r\n"), "\ufeff# “a”\r\nversion = 1\r\n");
+}
+
+TEST(DesktopText, StraightensQuotesBesideStraightOnes) {
+  EXPECT_EQ(from_desktop_editor("a = \"b\"\nc = „d“\n"), "a = \"b\"\nc = \"d\"\n");
+  EXPECT_EQ(from_desktop_editor("a = \"b”\n"), "a = \"b\"\n");
+}
+
+TEST(DesktopText, AnotherEncodingIsRefusedWithItsLine) {
+  const auto config = validate_machine_config("steppe.hcl", from_desktop_editor("version = 1\n# gr\xfcn\n"), nullptr);
+  EXPECT_TRUE(config.error().message().contains("Line 2 is not UTF-8. Save the file as UTF-8."));
+}
+
 TEST(DesktopText, AnyValidUtf16GivesUtf8) {
   SeededRng rng(3);
   for (int round = 0; round < 500; ++round) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "init/base/text.h"
+#include "init/base/unicode.h"
 
 namespace steppe::machine {
 
@@ -26,37 +27,10 @@ Guid guid_at(std::string_view bytes, size_t offset) {
   return guid;
 }
 
-void append_utf8(std::string& out, uint32_t point) {
-  auto put = [&](uint32_t byte) { out.push_back(static_cast<char>(byte)); };
-  if (point < 0x80) return put(point);
-  if (point < 0x800) {
-    put(0xc0 | point >> 6);
-  } else if (point < 0x10000) {
-    put(0xe0 | point >> 12);
-    put(0x80 | (point >> 6 & 0x3f));
-  } else {
-    put(0xf0 | point >> 18);
-    put(0x80 | (point >> 12 & 0x3f));
-    put(0x80 | (point >> 6 & 0x3f));
-  }
-  put(0x80 | (point & 0x3f));
-}
-
 // UTF-16LE up to the first zero; what is no character becomes U+FFFD.
 std::string label_of(std::string_view bytes) {
-  std::string label;
-  for (size_t i = 0; i + 2 <= bytes.size(); i += 2) {
-    uint32_t unit = at<uint16_t>(bytes, i);
-    if (unit == 0) break;
-    uint32_t next = i + 4 <= bytes.size() ? at<uint16_t>(bytes, i + 2) : 0;
-    if (unit >= 0xd800 && unit < 0xdc00 && next >= 0xdc00 && next < 0xe000) {
-      append_utf8(label, 0x10000 + ((unit - 0xd800) << 10) + (next - 0xdc00));
-      i += 2;
-    } else {
-      append_utf8(label, unit >= 0xd800 && unit < 0xe000 ? 0xfffd : unit);
-    }
-  }
-  return label;
+  const std::string label = utf16_to_utf8(bytes, std::endian::little);
+  return to_utf8(label.substr(0, label.find('\0')));
 }
 
 Result<std::string> read_bytes(BlockReader& disk, uint64_t first, size_t bytes) {

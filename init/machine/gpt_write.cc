@@ -5,6 +5,7 @@
 #include <optional>
 
 #include "init/base/text.h"
+#include "init/base/unicode.h"
 
 namespace steppe::machine {
 namespace {
@@ -19,16 +20,7 @@ Error misfit(std::string what) { return {Code::kInvalid, "GPT: " + std::move(wha
 std::optional<std::string> label_bytes(std::string_view label) {
   if (!is_utf8(label)) return std::nullopt;
   std::string out;
-  auto put = [&](uint32_t unit) { out += static_cast<char>(unit & 0xff), out += static_cast<char>(unit >> 8); };
-  for (size_t i = 0; i < label.size();) {
-    const auto lead = static_cast<uint8_t>(label[i]);
-    const size_t length = lead < 0x80 ? 1 : lead < 0xe0 ? 2 : lead < 0xf0 ? 3 : 4;
-    uint32_t point = length == 1 ? lead : lead & (0x7f >> length);
-    for (size_t k = 1; k < length; k++) point = point << 6 | (static_cast<uint8_t>(label[i + k]) & 0x3f);
-    if (point >= 0x10000) put(0xd800 + ((point - 0x10000) >> 10)), put(0xdc00 + ((point - 0x10000) & 0x3ff));
-    else put(point);
-    i += length;
-  }
+  for (const char16_t unit : utf8_to_utf16(label)) out += {static_cast<char>(unit), static_cast<char>(unit >> 8)};
   if (out.size() > 2 * kLabelUnits) return std::nullopt;
   out.resize(2 * kLabelUnits, '\0');
   return out;

@@ -5,6 +5,7 @@
 #include "init/base/bytes.h"
 #include "init/base/saved_text.h"
 #include "init/base/text.h"
+#include "init/base/unicode.h"
 #include "init/hcl/parser.h"
 #include "init/machine/body_reader.h"
 #include "init/machine/join_token.h"
@@ -486,8 +487,9 @@ MachineConfig read_machine_config(std::string name, std::string text, hcl::Diagn
     diagnostics.error(name, "Too long", "A machine's configuration has " + std::to_string(kMaxConfigBytes) + " bytes at most.");
     return config;
   }
-  if (!is_utf8(text)) {
-    diagnostics.error(name, "Not a text", "A machine's configuration is UTF-8.");
+  if (const size_t end = valid_utf8_length(text); end < text.size()) {
+    const auto line = std::ranges::count(std::string_view(text).substr(0, end), '\n') + 1;
+    diagnostics.error(name, "Not a text", "Line " + std::to_string(line) + " is not UTF-8. Save the file as UTF-8.");
     return config;
   }
   hcl::Source source{std::move(name), std::move(text)};

@@ -11,6 +11,7 @@
 #include "agent/schema/acl.pb.h"
 #include "agent/schema/codec.h"
 #include "init/base/ids.h"
+#include "init/base/saved_text.h"
 #include "init/base/text.h"
 #include "init/json/writer.h"
 
@@ -63,8 +64,9 @@ Result<> bring_token(const Flags& flags, schema::ACLToken& token) {
   if (flags.words().empty()) return wrong(R"(-accessor requires a SecretID supplied as a file path or "-" for stdin)");
   if (!Uuid::parse(flags.text("accessor")).ok()) return wrong("-accessor value must be a valid UUID");
   STEPPE_TRY(
-      const std::string secret,
-      read_secret_file("the argument", flags.words()[0], kLongestPolicy, Input::kToken).wrap("Error reading SecretID"));
+      const std::string text,
+      read_secret_file("the argument", flags.words()[0], kLongestPolicy, Input::kText).wrap("Error reading SecretID"));
+  const std::string secret = bare_token(text);
   if (!Uuid::parse(secret).ok()) return wrong("SecretID must be a valid UUID");
   token.set_accessor_id(flags.text("accessor"));
   token.set_secret_id(secret);
@@ -85,8 +87,9 @@ io::Task<int> acl_bootstrap(Context& context, const Flags& flags) {
   if (flags.words().size() > 1) co_return misused(context, "This command takes up to one argument");
   Result<std::string> secret = std::string();
   if (!flags.words().empty())
-    secret = read_secret_file("the argument", flags.words()[0], kLongestPolicy, Input::kToken);
+    secret = read_secret_file("the argument", flags.words()[0], kLongestPolicy, Input::kText);
   if (!secret.ok()) co_return fail(context, "reading provided token", secret.error());
+  *secret = bare_token(*secret);
   std::string body;
   if (!secret->empty()) {
     json::Writer writer(&body);
@@ -127,7 +130,7 @@ io::Task<int> acl_policy_info(Context& context, const Flags& flags) {
 io::Task<int> acl_policy_apply(Context& context, const Flags& flags) {
   if (flags.words().size() != 2) co_return misused(context, "This command takes two arguments: <name> and <path>");
   const std::string& name = flags.words()[0];
-  const Result<std::string> rules = read_input_file(flags.words()[1], kLongestPolicy, Input::kPolicy);
+  const Result<std::string> rules = read_input_file(flags.words()[1], kLongestPolicy, Input::kText);
   if (!rules.ok()) co_return usage(context, "Failed to read file: " + rules.error().message());
   if (flags.given("job") && context.options().space.empty())
     co_return usage(context, "-namespace is required if -job is set");

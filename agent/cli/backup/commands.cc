@@ -4,6 +4,7 @@
 #include "agent/cli/core/shared_flags.h"
 #include "agent/schema/backup_repositories.pb.h"
 #include "agent/volumes/restic/repository.h"
+#include "init/base/saved_text.h"
 
 namespace steppe::cli {
 namespace {
@@ -100,8 +101,8 @@ io::Task<Result<schema::BackupStatusReply>> await_backups(Context& context, Back
 }
 
 Result<Secret> read_backup_secret(const Flags& flags) {
-  STEPPE_TRY(const std::string text, read_secret_file("-secret", flags.text("secret"), Bytes::kib(4), Input::kToken));
-  return restic::parse_secret(text).wrap("-secret");
+  STEPPE_TRY(const std::string text, read_secret_file("-secret", flags.text("secret"), Bytes::kib(4), Input::kText));
+  return restic::parse_secret(bare_token(text)).wrap("-secret");
 }
 
 Result<schema::BackupSetupRequest> backup_target_of(Environment environment, const Flags& flags,
@@ -121,7 +122,7 @@ Result<schema::BackupSetupRequest> backup_target_of(Environment environment, con
   if (flags.given("s3-ca-file")) settings.clear_ca_certificate();
   if (!flags.text("s3-ca-file").empty()) {
     STEPPE_TRY(*settings.mutable_ca_certificate(),
-               read_input_file(flags.text("s3-ca-file"), Bytes::kib(40), Input::kLooseText));
+               read_unchecked_text(flags.text("s3-ca-file"), Bytes::kib(40)));
   }
 
   schema::BackupKeys& keys = *request.mutable_keys();

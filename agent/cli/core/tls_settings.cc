@@ -15,7 +15,7 @@ Result<std::string> read_directory(const std::string& path) {
   for (const std::string& name : names) {
     const std::string file = std::format("{}/{}", path, name);
     if (io::kind_of_path(file) != io::PathKind::kFile) continue;
-    STEPPE_TRY(const std::string text, read_input_file(file, kLargestPem, Input::kLooseText));
+    STEPPE_TRY(const std::string text, read_unchecked_text(file, kLargestPem));
     if (text.contains("-----BEGIN CERTIFICATE-----")) out += text + "\n";
   }
   if (out.empty()) return Error(Code::kInvalid, std::format("{} holds no certificate", path));
@@ -34,7 +34,7 @@ Result<tls::ClientTls> tls_settings(const Flags& flags, const Environment& envir
   };
   tls::ClientTls out;
   if (const std::string path = text("ca-cert", "CACERT"); !path.empty()) {
-    STEPPE_TRY(out.authority, read_input_file(path, kLargestPem, Input::kLooseText).wrap("-ca-cert"));
+    STEPPE_TRY(out.authority, read_unchecked_text(path, kLargestPem).wrap("-ca-cert"));
   } else if (const std::string directory = text("ca-path", "CAPATH"); !directory.empty()) {
     STEPPE_TRY(out.authority, read_directory(directory).wrap("-ca-path"));
   }
@@ -43,8 +43,8 @@ Result<tls::ClientTls> tls_settings(const Flags& flags, const Environment& envir
   if (certificate.empty() != key.empty())
     return Error(Code::kInvalid, "-client-cert and -client-key belong together: one of them is missing");
   if (!certificate.empty()) {
-    STEPPE_TRY(out.certificate, read_input_file(certificate, kLargestPem, Input::kLooseText).wrap("-client-cert"));
-    STEPPE_TRY(out.key, read_input_file(key, kLargestPem, Input::kLooseText).wrap("-client-key"));
+    STEPPE_TRY(out.certificate, read_unchecked_text(certificate, kLargestPem).wrap("-client-cert"));
+    STEPPE_TRY(out.key, read_unchecked_text(key, kLargestPem).wrap("-client-key"));
   }
   out.server_name = text("tls-server-name", "TLS_SERVER_NAME");
   const bool skip = flags.on("tls-skip-verify") || flags.on("insecure") || is_true(setting(environment, "SKIP_VERIFY"));

@@ -142,7 +142,7 @@ io::Task<Result<>> import_volume(Context& context, const Flags& flags) {
   const std::string& path = flags.words()[1];
   STEPPE_CO_TRY(const VolumePlace volume, co_await find_volume_place(context, flags, model::kHostVolume));
   STEPPE_CO_TRY(const LocalFile local, open_local(path));
-  if (const auto noted = read_input_file(path + ".sha256", Bytes::kib(8), Input::kLooseText);
+  if (const auto noted = read_unchecked_text(path + ".sha256", Bytes::kib(8));
       noted.ok() && !noted->starts_with(local.digest))
     co_return Error(Code::kCorrupt, std::format("{0} is damaged: its digest is not the one in {0}.sha256", path));
 

@@ -76,8 +76,12 @@ std::vector<std::string> Folder::below(std::string_view directory, std::string_v
   return found;
 }
 
-Result<std::string> Folder::read(const std::string& path, Input kind) {
-  return read_input_file(take(path), kMaxDeclaration, kind);
+Result<std::string> Folder::read(const std::string& path) {
+  return read_input_file(take(path), kMaxDeclaration, Input::kText);
+}
+
+Result<std::string> Folder::read_source(const std::string& path) {
+  return read_source_file(take(path), kMaxDeclaration);
 }
 
 std::string Folder::take(const std::string& path) {

@@ -27,7 +27,8 @@ class Folder {
   std::vector<std::string> below(std::string_view directory, std::string_view suffix) const;
 
   // Takes the file and returns its content.
-  Result<std::string> read(const std::string& path, Input kind = Input::kText);
+  Result<std::string> read(const std::string& path);
+  Result<std::string> read_source(const std::string& path);  // by read_source_file()
   // Takes the file and returns the path by which other code opens it.
   std::string take(const std::string& path);
   std::string full_path(std::string_view path) const;

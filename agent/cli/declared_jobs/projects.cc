@@ -9,6 +9,7 @@
 #include "agent/cli/declared_jobs/secret_inputs.h"
 #include "agent/jobspec/parse.h"
 #include "agent/model/update_kind.h"
+#include "init/base/saved_text.h"
 #include "init/base/text.h"
 
 namespace steppe::cli::declared {
@@ -75,7 +76,7 @@ Result<> parse_project(const Environment& environment, DeclaredJob& declared) {
     STEPPE_TRY(const std::string own, files.is_file(env_path) ? files.read(env_path) : Result<std::string>(""));
     // The first copy is for the file's lines to use, and the second overrides them.
     const std::string secrets = env_file_of(declared.secrets);
-    STEPPE_TRY(const std::string plain, decode_input(env_path, own, Input::kText));
+    STEPPE_TRY(const std::string plain, decode_text(env_path, own));
     files.in_memory[env_path] = plain.empty() ? secrets : std::format("{0}{1}\n{0}", secrets, plain);
   }
 

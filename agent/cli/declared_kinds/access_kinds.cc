@@ -74,7 +74,7 @@ Result<Blocks> read_policies(Folder& folder) {
     const std::string file = path.substr(path.rfind('/') + 1);
     STEPPE_TRY(const std::string name,
                spelling::acl_name(file.substr(0, file.find('.'))).wrap(path + ": the file's name"));
-    STEPPE_TRY(const std::string rules, folder.read(path, Input::kPolicy));
+    STEPPE_TRY(const std::string rules, folder.read(path));
     STEPPE_TRY_VOID(acl::parse_policy(rules).wrap(path));
 
     Json policy = unused[name].value;

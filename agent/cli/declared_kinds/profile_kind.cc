@@ -97,8 +97,8 @@ io::Task<Result<Objects>> list_profiles(Session& session) {
 Result<Objects> read_profiles(Context&, Folder& folder) {
   Objects objects;
   for (const std::string& path : folder.below("profiles", ".hcl")) {
-    STEPPE_TRY(std::string text, folder.read(path, Input::kSource));
-    STEPPE_TRY(objects.emplace_back(), profile_of({path, machine::from_desktop_editor(std::move(text))}));
+    STEPPE_TRY(const std::string text, folder.read_source(path));
+    STEPPE_TRY(objects.emplace_back(), profile_of({path, machine::from_desktop_editor(text)}));
     objects.back().origin = path;
   }
   return objects;

@@ -57,7 +57,7 @@ class Formatter {
   }
 
   void file(const std::string& path) {
-    Result<std::string> text = read_input_file(path, kLongestHcl, Input::kSource);
+    Result<std::string> text = read_source_file(path, kLongestHcl);
     if (!text.ok()) return refuse(text.error().message());
     const hcl::Source source{path == "-" ? "<stdin>" : path, *std::move(text)};
     hcl::Diagnostics diagnostics;

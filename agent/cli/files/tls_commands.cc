@@ -53,8 +53,8 @@ struct Order {
 
 Result<Pair> make_certificate(const Order& order, WallTime now) {
   STEPPE_TRY(const std::string certificate,
-             read_input_file(order.authority, kLargestPem, Input::kLooseText).wrap("-ca"));
-  STEPPE_TRY(const std::string key, read_input_file(order.authority_key, kLargestPem, Input::kLooseText).wrap("-key"));
+             read_unchecked_text(order.authority, kLargestPem).wrap("-ca"));
+  STEPPE_TRY(const std::string key, read_unchecked_text(order.authority_key, kLargestPem).wrap("-key"));
   STEPPE_TRY(const tls::Authority authority, tls::Authority::from_pem(certificate, key));
   STEPPE_TRY(const tls::Credentials made, tls::Credentials::generate(order.names.front()));
   STEPPE_TRY(std::string signed_one, authority.sign(made.public_key_pem(), order.names, now, order.valid));

@@ -62,7 +62,7 @@ Result<> apply_flags(const Flags& flags, JobSettings& settings) {
     std::string value = flags.text(flag);
     if (key.member == &JobSettings::all_addresses) value = flags.on(flag) ? "on" : "";
     if (key.member == &JobSettings::acme_ca && !value.empty()) {
-      STEPPE_TRY(value, read_input_file(value, Bytes::kib(32), Input::kLooseText));
+      STEPPE_TRY(value, read_unchecked_text(value, Bytes::kib(32)));
     }
     STEPPE_TRY_VOID(ingress::change_setting(settings, key.name, std::move(value)));
   }

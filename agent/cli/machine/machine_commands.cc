@@ -405,7 +405,7 @@ io::Task<int> machine_config_get(Context& context, const Flags& flags) {
 
 io::Task<int> machine_config_apply(Context& context, const Flags& flags) {
   if (flags.words().size() != 1) co_return usage(context, "This command takes one argument: <path>");
-  Result<std::string> text = read_input_file(flags.words()[0], Bytes{machine::kMaxConfigBytes}, Input::kSource);
+  Result<std::string> text = read_source_file(flags.words()[0], Bytes{machine::kMaxConfigBytes});
   if (!text.ok()) co_return fail(context, "reading configuration", text.error());
   http::Query query;
   if (flags.given("deadline")) query.add("deadline", flags.text("deadline"));

@@ -41,7 +41,7 @@ Result<http::Target> read_target(std::string_view address) {
 
 // What the machine would refuse is not sent.
 Result<std::string> read_document(const std::string& path) {
-  STEPPE_TRY(std::string text, read_input_file(path, Bytes{machine::kMaxConfigBytes}, Input::kSource));
+  STEPPE_TRY(std::string text, read_source_file(path, Bytes{machine::kMaxConfigBytes}));
   STEPPE_TRY(const machine::MachineConfig config, machine::validate_machine_config(path, text, config::check_text));
   if (machine::opens_api(config)) return text;
   return Error(Code::kInvalid, std::format("{} has no agent block, and without one {}", path, machine::kUnreached));

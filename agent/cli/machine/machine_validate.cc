@@ -33,7 +33,7 @@ Result<bool> is_signed(std::string_view text) {
 io::Task<int> machine_validate(Context& context, const Flags& flags) {
   if (flags.words().size() != 1) co_return usage(context, "This command takes one argument: <path>");
   std::string path = flags.words()[0];
-  Result<std::string> text = read_input_file(path, Bytes{machine::kMaxConfigBytes}, Input::kSource);
+  Result<std::string> text = read_source_file(path, Bytes{machine::kMaxConfigBytes});
   if (!text.ok()) co_return fail(context, "reading configuration", text.error());
   Result<machine::MachineConfig> config = machine::validate_machine_config(path, *text, config::check_text);
   if (!config.ok()) co_return fail(context, "parsing configuration", config.error());

@@ -10,6 +10,7 @@
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/power.pb.h"
 #include "agent/schema/rpc.pb.h"
+#include "init/base/saved_text.h"
 #include "init/base/text.h"
 #include "init/io/wait.h"
 
@@ -35,7 +36,7 @@ io::Task<Result<std::string>> read_password(Context& context, std::string path) 
     text += as_text({piece.data(), size});
   }
 
-  STEPPE_CO_TRY(text, decode_input("-password-file", std::move(text), Input::kText));
+  STEPPE_CO_TRY(text, decode_text("-password-file", text));
   text.resize(std::min(text.find_first_of("\r\n"), text.size()));
   if (text.empty()) co_return Error(Code::kInvalid, "its first line is empty");
   co_return text;

@@ -69,7 +69,7 @@ ChannelAnswer channel_follow(Context& context, const Flags& flags) {
   schema::ChannelSettings& settings = *request.mutable_settings();
   if (!flags.words().empty()) settings.set_url(flags.words()[0]);
   settings.set_policy(flags.text("policy"));
-  STEPPE_CO_TRY(*settings.mutable_key(), read_input_file(flags.text("key"), Bytes::kib(32), Input::kLooseText));
+  STEPPE_CO_TRY(*settings.mutable_key(), read_unchecked_text(flags.text("key"), Bytes::kib(32)));
   if (settings.key().contains("PRIVATE KEY"))
     co_return Error(Code::kInvalid, "-key takes the certificate, not the private key");
 

@@ -88,7 +88,7 @@ io::Task<int> netboot_enable(Context& context, const Flags& flags) {
   request.set_unknown(flags.text("unknown"));
   *request.mutable_identity() = netboot_identity(flags);
   if (flags.given("config")) {
-    Result<std::string> text = read_input_file(flags.text("config"), Bytes::kib(64), Input::kSource);
+    Result<std::string> text = read_source_file(flags.text("config"), Bytes::kib(64));
     if (!text.ok()) co_return fail(context, "reading the configuration", text.error());
     request.set_config(*std::move(text));
   }

@@ -68,12 +68,12 @@ io::Task<int> show_profile_change(Context& context, const Flags& flags, schema::
 io::Task<int> profile_submit(Context& context, const Flags& flags) {
   if (flags.words().size() != 1)
     co_return misused(context, "This command takes one argument, behind its flags: <path>");
-  Result<std::string> text = read_input_file(flags.words()[0], Bytes::kib(256), Input::kSource);
+  Result<std::string> text = read_source_file(flags.words()[0], Bytes::kib(256));
   if (!text.ok()) co_return fail(context, "reading the profile", text.error());
 
   schema::ProfileChangeRequest request;
   request.set_file(to_utf8(flags.words()[0]));
-  request.set_text(machine::from_desktop_editor(*std::move(text)));
+  request.set_text(machine::from_desktop_editor(*text));
 
   const bool plans = context.command().ends_with("plan");
   schema::ProfilePlanReply plan;

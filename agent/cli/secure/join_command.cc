@@ -8,6 +8,7 @@
 #include "agent/cli/secure/port_check.h"
 #include "agent/cli/secure/service_proxy.h"
 #include "agent/cluster/enrollment/succession.h"
+#include "init/base/saved_text.h"
 #include "init/base/text.h"
 
 namespace steppe::cli {
@@ -143,7 +144,8 @@ Step join_again(Context& context, const Flags& flags, const LocalAgent& agent, c
 Step cluster_join(Context& context, const Flags& flags) {
   std::string text = flags.words()[0];
   if (text == "-") {
-    STEPPE_CO_TRY(text, read_input_file("-", Bytes::kib(16), Input::kToken));
+    STEPPE_CO_TRY(text, read_input_file("-", Bytes::kib(16), Input::kText));
+    text = bare_token(text);
   }
   STEPPE_CO_TRY(const auto token, machine::JoinToken::parse(text));
   STEPPE_CO_TRY(const LocalAgent agent, LocalAgent::find(flags));

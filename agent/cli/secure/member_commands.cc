@@ -211,7 +211,7 @@ Step cluster_member_update(Context& context, const Flags& flags) {
 
 Step cluster_member_rename(Context& context, const Flags& flags) {
   const std::string& path = flags.words()[0];
-  STEPPE_CO_TRY(const std::string text, read_input_file(path, Bytes::mib(16), Input::kLooseText));
+  STEPPE_CO_TRY(const std::string text, read_input_file(path, Bytes::mib(16), Input::kBytes));
   STEPPE_CO_TRY(const std::vector<NamedDevice> devices, read_name_list(text).wrap(path));
   schema::ClusterMemberListReply reply;
   STEPPE_CO_TRY_VOID(co_await context.get_into("/v1/cluster/members", {}, &reply, "Members"));

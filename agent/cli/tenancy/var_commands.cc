@@ -299,9 +299,11 @@ Result<> add_item(const std::string& word, size_t position, Draft& draft) {
   if (value == "-" || value.starts_with('@')) {
     const std::string name = key + (value == "-" ? "=-" : "=@FILE");
     Result<std::string> read =
-        read_secret_file(name, value == "-" ? value : value.substr(1), kLongestValue, Input::kValue);
+        read_secret_file(name, value == "-" ? value : value.substr(1), kLongestValue, Input::kText);
     if (!read.ok() && read.error().code() == Code::kNotFound)
       return Error(Code::kNotFound, read.error().message() + ". If the value itself begins with @, write \\@");
+    if (!read.ok() && read.error().code() == Code::kInvalid)
+      return Error(Code::kInvalid, read.error().message() + ". Encode binary data as base64");
     STEPPE_TRY(value, std::move(read));
   } else if (value.starts_with("\\@")) {
     value.erase(0, 1);

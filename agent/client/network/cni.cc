@@ -8,6 +8,7 @@
 #include "agent/schema/cni.pb.h"
 #include "agent/schema/codec.h"
 #include "init/base/or_default.h"
+#include "init/base/saved_text.h"
 #include "init/base/text.h"
 #include "init/json/reader.h"
 #include "init/json/writer.h"
@@ -132,8 +133,7 @@ std::map<std::string, std::string> read_cni_configs(const std::string& directory
     if (!entry.name.ends_with(".conflist") && !entry.name.ends_with(".conf") && !entry.name.ends_with(".json"))
       continue;
     const std::string path = directory + "/" + entry.name;
-    Attachment probe{.cni_config = kernel::read_host_file(path).value_or("")};
-    if (probe.cni_config.starts_with("\xEF\xBB\xBF")) probe.cni_config.erase(0, 3);
+    const Attachment probe{.cni_config = as_plain_utf8(kernel::read_host_file(path).value_or(""))};
     const auto calls = cni_calls(probe);
     if (calls.ok()) out.emplace(parse_cni_config(probe.cni_config)->name(), probe.cni_config);
     else problems.push_back(calls.error().wrap(path).message());

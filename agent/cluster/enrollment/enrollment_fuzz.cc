@@ -12,7 +12,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
 
   if (const auto token = machine::JoinToken::parse(input); token.ok() && token->addresses.empty()) std::abort();
   if (enrollment::may_request(input) && input.contains(',')) std::abort();
-  static_cast<void>(machine::from_desktop_editor(std::string(input)));
+  static_cast<void>(machine::from_desktop_editor(input));
   static_cast<void>(enrollment::parse_enrollment(input));
   return 0;
 }

@@ -9,6 +9,7 @@
 #include "agent/fetch/registry/reference.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/registry.pb.h"
+#include "init/base/saved_text.h"
 #include "init/base/text.h"
 #include "init/sys/kernel/beneath.h"
 #include "init/sys/kernel/host_file.h"
@@ -31,9 +32,8 @@ Result<std::string> find_helper(const std::vector<std::string>& environment, con
 }  // namespace
 
 Result<ConfigEntry> find_in_docker_config(std::string_view text, const std::string& host) {
-  if (text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3);
   schema::DockerConfigFile config;
-  if (!schema::read_json(text, &config).ok())  // its error could quote a password
+  if (!schema::read_json(as_plain_utf8(text), &config).ok())  // its error could quote a password
     return {Code::kInvalid, "expected JSON in the form of Docker's config.json"};
 
   // In order, since several keys may name one host.

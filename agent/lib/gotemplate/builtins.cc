@@ -72,7 +72,7 @@ Result<Value> html(Arguments arguments) {
   std::string out;
   for (const char c : text_of(arguments)) {
     switch (c) {
-      case '\0': append_rune(out, kReplacement); break;
+      case '\0': append_rune(out, kReplacementRune); break;
       case '"': out += "&#34;"; break;
       case '\'': out += "&#39;"; break;
       case '&': out += "&amp;"; break;

@@ -167,11 +167,11 @@ class Formatter {
       case 'X': return number(size, negative, 16, spec);
       case 'c': {
         std::string rune;
-        append_rune(rune, bits > 0x10ffff ? kReplacement : static_cast<uint32_t>(bits));
+        append_rune(rune, bits > 0x10ffff ? kReplacementRune : static_cast<uint32_t>(bits));
         return pad(rune, spec);
       }
       case 'q':
-        return pad(quote_rune(bits > 0x10ffff ? kReplacement : static_cast<uint32_t>(bits),
+        return pad(quote_rune(bits > 0x10ffff ? kReplacementRune : static_cast<uint32_t>(bits),
                               spec.plus ? Quote::kAscii : Quote::kPlain),
                    spec);
       case 'U': return unicode(bits, spec);

@@ -42,40 +42,6 @@ void append_escaped(std::string& out, uint32_t rune, char mark, Quote how) {
 
 }  // namespace
 
-bool is_rune(uint32_t value) { return value < 0xd800 || (value > 0xdfff && value <= 0x10ffff); }
-
-void append_rune(std::string& out, uint32_t rune) {
-  if (!is_rune(rune)) rune = kReplacement;
-  if (rune < 0x80) {
-    out += static_cast<char>(rune);
-    return;
-  }
-  const int more = rune < 0x800 ? 1 : rune < 0x10000 ? 2 : 3;
-  constexpr unsigned kLead[] = {0, 0xc0, 0xe0, 0xf0};
-  out += static_cast<char>(kLead[more] | rune >> (6 * more));
-  for (int i = more - 1; i >= 0; --i) out += static_cast<char>(0x80 | (rune >> (6 * i) & 0x3f));
-}
-
-uint32_t take_rune(std::string_view& text) {
-  const auto byte = [&](size_t i) { return static_cast<unsigned char>(text[i]); };
-  const uint32_t first = byte(0);
-  const size_t more = first < 0x80                    ? 0
-                      : first >= 0xc2 && first < 0xe0 ? 1
-                      : first >= 0xe0 && first < 0xf0 ? 2
-                      : first >= 0xf0 && first < 0xf5 ? 3
-                                                      : 9;
-  uint32_t rune = more == 0 ? first : first & (0x3f >> more);
-  bool good = more < 4 && more < text.size();
-  for (size_t i = 1; good && i <= more; ++i) {
-    good = (byte(i) & 0xc0) == 0x80;
-    rune = rune << 6 | (byte(i) & 0x3f);
-  }
-  constexpr uint32_t kLeast[] = {0, 0x80, 0x800, 0x10000};
-  good = good && rune >= kLeast[more] && is_rune(rune);
-  text.remove_prefix(good ? more + 1 : 1);
-  return good ? rune : kReplacement;
-}
-
 size_t count_runes(std::string_view text) {
   size_t out = 0;
   for (; !text.empty(); ++out) take_rune(text);
@@ -91,7 +57,7 @@ std::string quote_text(std::string_view text, Quote how) {
   while (!text.empty()) {
     const std::string_view before = text;
     const uint32_t rune = take_rune(text);
-    if (rune == kReplacement && before.size() - text.size() == 1) {
+    if (rune == kReplacementRune && before.size() - text.size() == 1) {
       out += std::format("\\x{:02x}", static_cast<unsigned char>(before[0]));
     } else {
       append_escaped(out, rune, '"', how);
@@ -102,7 +68,7 @@ std::string quote_text(std::string_view text, Quote how) {
 
 std::string quote_rune(uint32_t rune, Quote how) {
   std::string out = "'";
-  append_escaped(out, is_rune(rune) ? rune : kReplacement, '\'', how);
+  append_escaped(out, is_rune(rune) ? rune : kReplacementRune, '\'', how);
   return out + "'";
 }
 

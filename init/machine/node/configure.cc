@@ -121,7 +121,7 @@ RawSources read_sources(const std::string& root, std::vector<std::string>& probl
   out.fw_cfg = read_optional(root + "sys/firmware/qemu_fw_cfg/by_name/opt/steppe/config/raw", machine::kMaxConfigBytes, problems);
   auto document = [&](Origin origin, std::string_view path) {
     auto text = read_optional(root + std::string(path), machine::kMaxConfigBytes, problems);
-    if (text) out.documents.push_back({origin, machine::trust_of(origin), "/" + std::string(path), machine::from_desktop_editor(std::move(*text))});
+    if (text) out.documents.push_back({origin, machine::trust_of(origin), "/" + std::string(path), machine::from_desktop_editor(*text)});
     return text.has_value();
   };
   if (!document(Origin::kApplied, kAppliedForNow)) document(Origin::kApplied, kAppliedFile);

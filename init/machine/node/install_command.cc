@@ -151,7 +151,7 @@ Result<std::optional<std::string>> configuration(const Asked& asked, const esp::
     if (asked.config.empty() && ::access(path.c_str(), F_OK) != 0) path = other;
   }
   Result<std::string> text = kernel::read_host_file(path, kMaxConfiguration);
-  if (text.ok()) return std::optional(machine::from_desktop_editor(*std::move(text)));
+  if (text.ok()) return std::optional(machine::from_desktop_editor(*text));
   if (asked.config.empty() && text.error().code() == Code::kNotFound) return std::optional<std::string>();
   return std::move(text).error();
 }

@@ -36,10 +36,7 @@ takes $'data_dir = "/var/lib/x"\nserver { enabled = true }' config validate in.h
 takes 'services: {web: {image: busybox}}' compose convert -p text -f in.hcl
 takes "$(steppe cluster ca show)" node status -ca-cert in.hcl
 printf 'node { policy = "read" }\n# gr\xfcn\n' >in.hcl
-expect "a policy may have a comment in Latin-1" steppe acl policy apply readers in.hcl
-expect_text "which is kept" '# grün' steppe acl policy info readers
-printf '\nnamespace "gr\xfcn" { policy = "read" }\n' >in.hcl
-expect_text "elsewhere another encoding is refused with its line" 'in.hcl: line 2 is not text in UTF-8' steppe acl policy apply readers in.hcl
+expect_text "another encoding is refused with its line" 'in.hcl: line 2 is not text in UTF-8' steppe acl policy apply readers in.hcl
 expect_text "a no-break space is named" 'no-break' steppe fmt - <<<$'a\xc2\xa0= 1'
 
 token=$(steppe acl token create -type management -t '{{.SecretID}}')
