@@ -86,7 +86,7 @@ class Digest {
   bool ok_ = false;
 };
 
-class FdSource final : public ByteSource, public RandomSource {
+class FdSource final : public archive::ByteSource, public archive::RandomSource {
  public:
   FdSource(const kernel::Fd& fd, uint64_t size) : fd_(fd), size_(size) {}
   Result<size_t> read(ByteSpan into) override {
@@ -162,7 +162,7 @@ class OneFileSink final : public ArchiveSink {
   bool seen_ = false;
 };
 
-Result<> unpack(const ArtifactPlan& plan, const kernel::Fd& from, uint64_t size, ArchiveSink& sink, const ArchiveLimits& limits) {
+Result<> unpack(const ArtifactPlan& plan, const kernel::Fd& from, uint64_t size, ArchiveSink& sink, const archive::Limits& limits) {
   if (plan.one_file) {
     ArtifactPlan whole = plan;
     whole.one_file = false;
@@ -172,14 +172,14 @@ Result<> unpack(const ArtifactPlan& plan, const kernel::Fd& from, uint64_t size,
   }
   FdSource source(from, size);
   if (plan.archive == ArchiveKind::kZip) return unpack_zip(source, sink, limits);
-  std::unique_ptr<ByteSource> plain = decompress(source, plan.compression);
+  std::unique_ptr<archive::ByteSource> plain = archive::decompress(source, plan.compression);
   return unpack_tar(*plain, sink, limits);
 }
 
 // A file that is not unpacked, or one compressed file.
-Result<> store_file(const ArtifactPlan& plan, const kernel::Fd& from, uint64_t size, const kernel::Beneath& into, const ArchiveLimits& limits) {
+Result<> store_file(const ArtifactPlan& plan, const kernel::Fd& from, uint64_t size, const kernel::Beneath& into, const archive::Limits& limits) {
   FdSource source(from, size);
-  std::unique_ptr<ByteSource> plain = decompress(source, plan.compression);
+  std::unique_ptr<archive::ByteSource> plain = archive::decompress(source, plan.compression);
   DirectorySink sink(into, limits.bytes);
   // Executable, because a fetched program is started by its path.
   STEPPE_TRY_VOID(sink.begin_file(plan.file_name, 0755));
@@ -237,12 +237,12 @@ Result<kernel::Fd> decode_body(kernel::Fd came, std::string_view encoding, const
   if (!gzip && encoding != "zstd") return came;
   STEPPE_TRY(kernel::Fd out, unnamed_file(task_dir));
   FdSource raw(came, 0);
-  std::unique_ptr<ByteSource> plain = decompress(raw, gzip ? Compression::kGzip : Compression::kZstd);
+  std::unique_ptr<archive::ByteSource> plain = archive::decompress(raw, gzip ? archive::Compression::kGzip : archive::Compression::kZstd);
   std::array<std::byte, 64 << 10> buffer;
   for (uint64_t total = 0;;) {
     STEPPE_TRY(const size_t n, plain->read(buffer).wrap(std::format("Content-Encoding: {}", encoding)));
     const bool first = total == 0;
-    if (first && gzip && plan.url.names_gzip() && detect_compression(as_text({buffer.data(), n})) != Compression::kGzip) return came;
+    if (first && gzip && plan.names_gzip() && archive::detect_compression(as_text({buffer.data(), n})) != archive::Compression::kGzip) return came;
     if (n == 0) return out;
     if ((total += n) > limit.count) return Error(Code::kExhausted, std::format("larger than {} bytes", limit.count));
     STEPPE_TRY_VOID(bulk::write(out, "artifact", {buffer.data(), n}));
@@ -397,7 +397,7 @@ Result<ArtifactFetcher::Notes> work(int order_fd, int directory_fd, kernel::File
 
 }  // namespace
 
-Result<ArtifactFetcher::Notes> place_artifact(const ArtifactPlan& plan, const kernel::Fd& from, const kernel::Beneath& directory, const ArchiveLimits& limits) {
+Result<ArtifactFetcher::Notes> place_artifact(const ArtifactPlan& plan, const kernel::Fd& from, const kernel::Beneath& directory, const archive::Limits& limits) {
   STEPPE_TRY(kernel::FileInfo info, kernel::stat_fd(from, "artifact"));
   if (plan.archive == ArchiveKind::kNone || plan.archive == ArchiveKind::kSingle) {
     STEPPE_TRY_VOID(store_file(plan, from, info.size.count, directory, limits));

@@ -17,7 +17,7 @@ inline constexpr int kContentFd = 7;  // ArtifactFetcher::Request::content
 
 struct ArtifactOrder {
   ArtifactFetcher::Request request;
-  ArchiveLimits limits;
+  archive::Limits limits;
   Bytes max_download = Bytes::gib(100);
   int64_t time_limit_s = 1800;
   std::vector<std::string> readable;  // paths of the host that it may read besides what resolving and TLS always need
@@ -39,6 +39,6 @@ std::string encode_answer(const Result<ArtifactFetcher::Notes>& result);
 Result<ArtifactFetcher::Notes> decode_answer(std::string_view text);
 
 // Unpacks or stores what was downloaded; `from` is read twice, so that a bad archive leaves nothing behind.
-Result<ArtifactFetcher::Notes> place_artifact(const ArtifactPlan& plan, const kernel::Fd& from, const kernel::Beneath& directory, const ArchiveLimits& limits);
+Result<ArtifactFetcher::Notes> place_artifact(const ArtifactPlan& plan, const kernel::Fd& from, const kernel::Beneath& directory, const archive::Limits& limits);
 
 }  // namespace steppe::client

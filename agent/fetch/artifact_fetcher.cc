@@ -129,9 +129,9 @@ io::Task<Result<ArtifactFetcher::Notes>> ChildArtifactFetcher::run_child(const k
   while (running_ >= kMaxConcurrent) STEPPE_CO_TRY_VOID(co_await freed_.wait(deadline));
   ++running_;
   Place place{running_, freed_};
-  ArchiveLimits limits = settings_.limits;
+  archive::Limits limits = settings_.limits;
   // The default suits downloads. A folder of a program with its dependencies has more files.
-  if (!plan.content.empty() && limits.files == ArchiveLimits().files) limits.files = content::kMaxFilesInFolder;
+  if (!plan.content.empty() && limits.files == archive::Limits().files) limits.files = content::kMaxFilesInFolder;
   Bytes max_download = settings_.max_download;
   if (request.max_bytes.count != 0) {
     limits.bytes = std::min(limits.bytes, request.max_bytes);

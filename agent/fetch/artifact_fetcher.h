@@ -16,7 +16,7 @@ class KeptArtifact;
 
 // What the node's owner decides for all artifacts: `client { artifact { ... } }`.
 struct ArtifactSettings {
-  ArchiveLimits limits;
+  archive::Limits limits;
   Bytes max_download = Bytes::gib(100);
   int64_t time_limit_s = 1800;
   // For the process that fetches, which gets nothing else of the agent's: KEY=value. What SSL_CERT_FILE and SSL_CERT_DIR

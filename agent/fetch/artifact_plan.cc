@@ -4,10 +4,13 @@
 #include <format>
 
 #include "agent/lib/content_names/content_names.h"
+#include "agent/lib/url/percent_encoding.h"
 #include "init/base/text.h"
 
 namespace steppe::client {
 namespace {
+
+using archive::Compression;
 
 Error invalid(std::string why) { return Error(Code::kInvalid, "artifact: " + std::move(why)); }
 
@@ -26,7 +29,8 @@ constexpr Suffix kSuffixes[] = {
     {".tar.xz", ArchiveKind::kTar, Compression::kXz},    {".txz", ArchiveKind::kTar, Compression::kXz},
     {".tar", ArchiveKind::kTar, Compression::kNone},     {".zip", ArchiveKind::kZip, Compression::kNone},
     {".gz", ArchiveKind::kSingle, Compression::kGzip},   {".zst", ArchiveKind::kSingle, Compression::kZstd},
-    {".xz", ArchiveKind::kSingle, Compression::kXz},
+    {".xz", ArchiveKind::kSingle, Compression::kXz},     {".tar.bz2", ArchiveKind::kTar, Compression::kBzip2},
+    {".tbz2", ArchiveKind::kTar, Compression::kBzip2},   {".bz2", ArchiveKind::kSingle, Compression::kBzip2},
 };
 
 const Suffix* find_suffix(std::string_view name) {
@@ -58,19 +62,11 @@ Result<> read_checksum(std::string_view text, ArtifactPlan& out) {
   return invalid(std::format("checksum \"{}\": expected md5, sha1, sha256 or sha512, as in sha256:<digits>", text));
 }
 
-// "scheme:" as RFC 3986, 3.1 has it, followed by "//": a path may hold the same further on, in its query.
-bool begins_with_scheme(std::string_view text) {
-  const size_t colon = text.find("://");
-  return colon != text.npos && colon != 0 && std::ranges::all_of(text.substr(0, colon), [](char c) {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '+' || c == '-' || c == '.';
-  });
-}
-
 // Of a path's last part; what is no file name is replaced.
 std::string file_name_of(std::string_view target) {
   target = target.substr(0, target.find_first_of("?#"));
   while (target.ends_with('/')) target.remove_suffix(1);
-  std::string out = percent_decoded(target.substr(target.rfind('/') == target.npos ? 0 : target.rfind('/') + 1));
+  std::string out = percent_decode_leniently(target.substr(target.rfind('/') == target.npos ? 0 : target.rfind('/') + 1));
   bool odd = out.empty() || out == "." || out == ".." || out.size() > 200 || out.find('/') != out.npos || out.find('\0') != out.npos;
   return odd ? "artifact" : out;
 }
@@ -96,10 +92,9 @@ std::string take_query_options(std::string source, std::map<std::string, std::st
 Result<> choose_archive(const std::string& wanted, std::string_view name, ArtifactPlan& out) {
   if (wanted == "false" || wanted == "0") return {};
   std::string as = wanted.empty() ? std::string(name) : "x." + wanted;
-  if (as.ends_with(".bz2") || as.ends_with(".tbz2")) return Error(Code::kUnsupported, "artifact: bzip2 archives are not supported; use gz, zst or xz");
   const Suffix* suffix = find_suffix(as);
   if (suffix == nullptr) {
-    if (!wanted.empty()) return invalid(std::format("archive = \"{}\": expected tar, tar.gz, tar.zst, tar.xz, zip, gz, zst, xz or false", wanted));
+    if (!wanted.empty()) return invalid(std::format("archive = \"{}\": expected tar, tar.gz, tar.zst, tar.xz, tar.bz2, zip, gz, zst, xz, bz2 or false", wanted));
     return {};
   }
   out.archive = suffix->kind;
@@ -108,79 +103,26 @@ Result<> choose_archive(const std::string& wanted, std::string_view name, Artifa
   return {};
 }
 
+// A URL or a local path.
+Result<Url> source_url(std::string_view source) {
+  constexpr std::string_view kKnown = "only http, https, git, s3 and file are supported";
+  STEPPE_TRY_VOID(check_url_characters(source).wrap("artifact: source"));
+  if (const size_t forced = source.find("::"); forced < 12 && source.find("://") > forced)
+    return Error(Code::kUnsupported, std::format("artifact: source \"{}::...\": {}", source.substr(0, forced), kKnown));
+
+  if (source.starts_with('/')) return Url{.scheme = "file", .target = std::string(source)};
+  if (scheme_of(source) == "file") {
+    source.remove_prefix(std::string_view("file://").size());
+    if (!source.starts_with('/')) return invalid("file:// needs an absolute path");
+    return Url{.scheme = "file", .target = std::string(source.substr(0, source.find('?')))};
+  }
+
+  Result<Url> url = Url::parse(source);
+  if (url.ok() || url.error().code() != Code::kUnsupported) return std::move(url).wrap("artifact: source");
+  return Error(Code::kUnsupported, std::format("artifact: source: {}; {}", url.error().message(), kKnown));
+}
+
 }  // namespace
-
-Result<Url> Url::parse(std::string_view text) {
-  if (text.size() > 8192) return invalid("source is longer than 8192 bytes");
-  if (!printable(text)) return invalid("source holds a space or a control character");
-  if (size_t forced = text.find("::"); forced != text.npos && forced < 12 && text.find("://") > forced) {
-    return Error(Code::kUnsupported, std::format("artifact: source \"{}::...\": only http, https, git, s3 and file are supported", text.substr(0, forced)));
-  }
-  size_t end = text.find("://");
-  Url out;
-  if (end == text.npos) {
-    if (text.starts_with('/')) {
-      out.scheme = "file";
-      out.target = text;
-      return out;
-    }
-    return Error(Code::kUnsupported, "artifact: source has no scheme; only http, https, git, s3 and file are supported");
-  }
-  out.scheme = lower(text.substr(0, end));
-  std::string_view rest = text.substr(end + 3);
-  if (out.scheme == "file") {
-    if (!rest.starts_with('/')) return invalid("file:// needs an absolute path");
-    out.target = rest.substr(0, rest.find('?'));
-    return out;
-  }
-  if (out.scheme != "http" && out.scheme != "https") {
-    return Error(Code::kUnsupported, std::format("artifact: source with scheme \"{}\": only http, https, git, s3 and file are supported", out.scheme.substr(0, 20)));
-  }
-  rest = rest.substr(0, rest.find('#'));
-  size_t slash = rest.find_first_of("/?");
-  std::string_view authority = rest.substr(0, slash);
-  out.target = slash == rest.npos ? "/" : std::string(rest.substr(slash));
-  if (out.target.starts_with('?')) out.target.insert(0, "/");
-  if (size_t at = authority.rfind('@'); at != authority.npos) {
-    out.authorization = "Basic " + base64(as_bytes(percent_decoded(authority.substr(0, at))));
-    authority.remove_prefix(at + 1);
-  }
-  size_t colon = authority.starts_with('[') ? authority.find("]:") : authority.rfind(':');
-  if (colon != authority.npos && authority.starts_with('[')) ++colon;
-  out.port = out.scheme == "https" ? 443 : 80;
-  if (colon != authority.npos) {
-    auto port = parse_uint(authority.substr(colon + 1));
-    if (!port.ok() || *port == 0 || *port > 65535) return invalid("source has a bad port");
-    out.port = static_cast<uint16_t>(*port);
-    authority = authority.substr(0, colon);
-  }
-  if (authority.starts_with('[') && authority.ends_with(']')) authority = authority.substr(1, authority.size() - 2);
-  out.host = authority;
-  if (out.host.empty() || out.host.size() > 255) return invalid("source has no host");
-  return out;
-}
-
-Result<Url> Url::resolve(std::string_view location) const {
-  if (begins_with_scheme(location)) return parse(location);
-  if (location.starts_with("//")) return parse(scheme + ":" + std::string(location));
-  if (!printable(location) || location.empty()) return invalid("a redirect to an unreadable place");
-  Url out = *this;
-  const std::string path = target.substr(0, target.find('?'));
-  const size_t keep = location.starts_with('/') ? 0 : location.starts_with('?') ? path.size() : path.rfind('/') + 1;
-  out.target = path.substr(0, keep) + std::string(location.substr(0, location.find('#')));
-  return out;
-}
-
-std::string Url::shown() const {
-  if (scheme == "file") return "file://" + target;
-  bool usual = port == (scheme == "https" ? 443 : 80);
-  return std::format("{}://{}{}{}", scheme, host, usual ? "" : std::format(":{}", port), target.substr(0, target.find('?')));
-}
-
-bool Url::names_gzip() const {
-  const std::string_view path = std::string_view(target).substr(0, target.find('?'));
-  return path.ends_with(".gz") || path.ends_with(".tgz");
-}
 
 Result<ArtifactPlan> ArtifactPlan::make(const ArtifactFetcher::Request& request) {
   std::map<std::string, std::string> options = request.options;
@@ -195,7 +137,7 @@ Result<ArtifactPlan> ArtifactPlan::make(const ArtifactFetcher::Request& request)
     out.content = name.digest;
     source = "file:///" + name.escaped_file_name();
   }
-  STEPPE_TRY(out.url, Url::parse(source));
+  STEPPE_TRY(out.url, source_url(source));
   size_t scheme = source.find("://");
   if (source.find("//", scheme == source.npos ? 0 : scheme + 3) < source.find('?')) {
     return Error(Code::kUnsupported, "artifact: subdirectories of an archive (source with //) are not supported");
@@ -212,7 +154,7 @@ Result<ArtifactPlan> ArtifactPlan::make(const ArtifactFetcher::Request& request)
   }
   std::string wanted = options.contains("archive") ? options["archive"] : "";
   STEPPE_TRY_VOID(choose_archive(wanted, out.file_name, out));
-  STEPPE_TRY(std::string destination, clean_entry_name(request.destination.starts_with('/') ? std::string_view(request.destination).substr(1) : request.destination).wrap("artifact destination"));
+  STEPPE_TRY(std::string destination, archive::clean_entry_name(request.destination.starts_with('/') ? std::string_view(request.destination).substr(1) : request.destination).wrap("artifact destination"));
   if (request.mode == "file") {
     out.one_file = out.archive == ArchiveKind::kTar || out.archive == ArchiveKind::kZip;
     size_t slash = destination.rfind('/');

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <format>
 
-#include "init/base/bytes.h"
+#include "agent/lib/url/percent_encoding.h"
 #include "init/base/text.h"
 
 namespace steppe::client {
@@ -19,7 +19,7 @@ void move_query(std::string& source, SourceOptions& options) {
     const size_t equals = std::min(part.find('='), part.size());
     if (!part.empty())
       options.try_emplace(std::string(part.substr(0, equals)),
-                          percent_decoded(part.substr(std::min(equals + 1, part.size()))));
+                          percent_decode_leniently(part.substr(std::min(equals + 1, part.size()))));
   }
   source.resize(mark);
 }
@@ -27,17 +27,6 @@ void move_query(std::string& source, SourceOptions& options) {
 std::string take_option(SourceOptions& options, const char* key) {
   auto taken = options.extract(key);
   return taken ? std::move(taken.mapped()) : std::string();
-}
-
-// As AWS signs it: all but the unreserved characters, and `kept`.
-std::string percent_encoded(std::string_view text, std::string_view kept) {
-  std::string out;
-  for (const unsigned char c : text) {
-    const bool plain = std::isalnum(c) != 0 || std::string_view("-._~").contains(static_cast<char>(c)) ||
-                       kept.contains(static_cast<char>(c));
-    out += plain ? std::string(1, static_cast<char>(c)) : std::format("%{:02X}", c);
-  }
-  return out;
 }
 
 Result<ArtifactSource> git_source(std::string source, SourceOptions& options) {
@@ -97,23 +86,14 @@ Result<ArtifactSource> s3_source(std::string source, SourceOptions& options) {
     return {Code::kInvalid, "artifact: aws_access_key_id and aws_access_key_secret go together"};
   if (std::ranges::any_of(s3.region + s3.key_id + s3.token, [](unsigned char c) { return c <= ' '; }))
     return {Code::kInvalid, "artifact: an option of S3 holds a space or a control character"};
-  std::string url = source.substr(0, path) + percent_encoded(percent_decoded(source.substr(path)), "/");
+  // The path is encoded as AWS signs it.
+  std::string url = source.substr(0, path) + percent_encode(percent_decode_leniently(source.substr(path)), "-._~/");
   if (const std::string version = take_option(options, "version"); !version.empty())
-    url += "?versionId=" + percent_encoded(version, "");
+    url += "?versionId=" + percent_encode(version);
   return ArtifactSource{.url = std::move(url), .s3 = std::move(s3)};
 }
 
 }  // namespace
-
-std::string percent_decoded(std::string_view text) {
-  std::string out;
-  for (size_t i = 0; i < text.size(); ++i) {
-    const Result<std::string> byte = unhex(text[i] == '%' && i + 2 < text.size() ? text.substr(i + 1, 2) : "?");
-    out += byte.ok() ? byte->front() : text[i];
-    if (byte.ok()) i += 2;
-  }
-  return out;
-}
 
 Result<ArtifactSource> ArtifactSource::parse(std::string source, SourceOptions& options) {
   if (source.starts_with("git::")) return git_source(source.substr(5), options);

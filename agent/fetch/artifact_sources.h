@@ -28,7 +28,4 @@ struct ArtifactSource {
   static Result<ArtifactSource> parse(std::string source, std::map<std::string, std::string>& options);
 };
 
-// "a%40b" -> "a@b" (RFC 3986, 2.1); what is no escape stays.
-std::string percent_decoded(std::string_view text);
-
 }  // namespace steppe::client

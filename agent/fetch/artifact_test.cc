@@ -1,3 +1,4 @@
+#include <bzlib.h>
 #include <fcntl.h>
 #include <grp.h>
 #include <gtest/gtest.h>
@@ -101,6 +102,13 @@ std::string xz(const std::string& text) {
   return out;
 }
 
+std::string bzip2(std::string text) {
+  std::string out(text.size() + 1000, '\0');
+  unsigned size = out.size();
+  EXPECT_EQ(::BZ2_bzBuffToBuffCompress(out.data(), &size, text.data(), text.size(), 1, 0, 0), BZ_OK);
+  return out.substr(0, size);
+}
+
 std::string sha256(const std::string& text) {
   unsigned char value[32];
   EVP_Digest(text.data(), text.size(), value, nullptr, EVP_sha256(), nullptr);
@@ -108,12 +116,12 @@ std::string sha256(const std::string& text) {
 }
 
 // One stored entry.
-std::string make_zip(const std::string& name, const std::string& content, uint32_t mode = 0100644) {
+std::string make_zip(const std::string& name, const std::string& content, uint32_t mode = 0100644, uint16_t flags = 0) {
   std::string out;
   auto put = [&](uint64_t value, int bytes) { for (int i = 0; i < bytes; ++i) out += static_cast<char>(value >> (8 * i)); };
   uint32_t crc = static_cast<uint32_t>(::crc32(0, reinterpret_cast<const Bytef*>(content.data()), static_cast<uInt>(content.size())));
   auto common = [&] {
-    put(20, 2), put(0, 2), put(0, 2), put(0, 4), put(crc, 4), put(content.size(), 4), put(content.size(), 4), put(name.size(), 2), put(0, 2);
+    put(20, 2), put(flags, 2), put(0, 2), put(0, 4), put(crc, 4), put(content.size(), 4), put(content.size(), 4), put(name.size(), 2), put(0, 2);
   };
   put(0x04034b50, 4), common(), out += name + content;
   size_t directory = out.size();
@@ -148,7 +156,7 @@ class ArtifactTest : public testing::Test {
     return n;
   }
   using Notes = ArtifactFetcher::Notes;
-  Result<Notes> place(const std::string& source, const std::string& bytes, ArchiveLimits limits = {}, const std::string& mode = "any") {
+  Result<Notes> place(const std::string& source, const std::string& bytes, archive::Limits limits = {}, const std::string& mode = "any") {
     auto plan = ArtifactPlan::make({source, mode == "file" ? "local/file" : "local/", mode, {}, {}, false, {}});
     if (!plan.ok()) return plan.error();
     auto into = tree_->sub("local");
@@ -164,11 +172,11 @@ TEST(ArtifactPlan, Table) {
   struct Case {
     const char *source, *destination, *mode;
     ArchiveKind archive;
-    Compression compression;
+    archive::Compression compression;
     const char *directory, *file;
   };
   using A = ArchiveKind;
-  using C = Compression;
+  using C = archive::Compression;
   const Case cases[] = {
       {"https://x.example/a/app.tar.gz", "local/", "any", A::kTar, C::kGzip, "local", "app.tar.gz"},
       {"http://x.example:8080/app.tzst", "", "any", A::kTar, C::kZstd, "", "app.tzst"},
@@ -213,7 +221,6 @@ TEST(ArtifactPlan, Refusals) {
       {"http://x/y", "local", {{"checksum", "crc32:00"}}, Code::kInvalid, "expected md5"},
       {"http://x/y", "local", {{"checksum", "file:http://x/sums"}}, Code::kUnsupported, "checksum files"},
       {"http://x/y", "local", {{"ref", "main"}}, Code::kUnsupported, "ref"},
-      {"http://x/y.tar.bz2", "local", {}, Code::kUnsupported, "bzip2"},
       {"http://x/y.tar.gz//sub", "local", {}, Code::kUnsupported, "subdirectories"},
   };
   for (const Case& c : cases) {
@@ -251,7 +258,8 @@ TEST(ArtifactPlan, SecretsAreNotShown) {
 TEST_F(ArtifactTest, UnpacksEveryCompression) {
   std::string tar = make_tar({{"./", '5'}, {"bin/app", '0', "#!x", "", 0755}, {"data/", '5'}, {"data/a", '0', std::string(100000, 'a')},
                               {"current", '2', "", "bin/app"}, {"copy", '1', "", "bin/app"}, {"suid", '0', "s", "", 04755}});
-  for (auto& [source, bytes] : std::map<std::string, std::string>{{"http://x/a.tar", tar}, {"http://x/a.tgz", gzip(tar)}, {"http://x/a.tar.zst", zstd(tar)}, {"http://x/a.tar.xz", xz(tar)}, {"http://x/a.txz", xz(tar)}}) {
+  for (auto& [source, bytes] : std::map<std::string, std::string>{{"http://x/a.tar", tar}, {"http://x/a.tgz", gzip(tar)}, {"http://x/a.tar.zst", zstd(tar)}, {"http://x/a.tar.xz", xz(tar)}, {"http://x/a.txz", xz(tar)},
+                                                                  {"http://x/a.tar.bz2", bzip2(tar)}, {"http://x/a.tbz2", bzip2(tar)}}) {
     fs::remove_all(base_ + "/task/local");
     fs::create_directories(base_ + "/task/local");
     auto done = place(source, bytes);
@@ -267,6 +275,18 @@ TEST_F(ArtifactTest, UnpacksEveryCompression) {
   EXPECT_EQ(content("local/dir/z"), "zipped");
   ASSERT_TRUE(place("http://x/tool.gz", gzip("a tool")).ok());
   EXPECT_EQ(content("local/tool"), "a tool");
+  ASSERT_TRUE(place("http://x/other.bz2", bzip2("another")).ok());
+  EXPECT_EQ(content("local/other"), "another");
+}
+
+TEST_F(ArtifactTest, NamesInAZipComeOutByteForByte) {
+  constexpr uint16_t kUtf8Flag = 1 << 11;
+  for (const std::string name : {"gr\u00fcn", "gru\u0308n", "gr\xfcn"}) {
+    for (const uint16_t flags : {uint16_t{0}, kUtf8Flag}) {
+      ASSERT_TRUE(place("http://x/a.zip", make_zip(name, "x", 0100644, flags)).ok());
+      EXPECT_TRUE(fs::remove(base_ + "/task/local/" + name)) << name;
+    }
+  }
 }
 
 // An archive of a whole system has what no task needs. The rest of it is wanted.
@@ -284,6 +304,7 @@ TEST_F(ArtifactTest, WhatLeadsOutIsLeftOutWithAWord) {
   done = place("http://x/a.zip", make_zip("l", "/etc/passwd", 0120777));
   ASSERT_TRUE(done.ok()) << done.error().message();
   EXPECT_EQ(*done, Notes{"l is a link to /etc/passwd, which leads out of the archive"});
+  EXPECT_EQ(place("http://x/a.zip", make_zip("l", std::string(5000, 'x'), 0120777)).value().size(), 1u);
   ASSERT_TRUE(place("http://x/a.zip", make_zip("l", "good", 0120777)).ok());
   EXPECT_EQ(fs::read_symlink(base_ + "/task/local/l"), "good");
 }
@@ -326,15 +347,13 @@ TEST_F(ArtifactTest, HostileArchivesLeaveNothingBehind) {
   const Case cases[] = {
       {"directories by names alone", "http://x/a.tar", make_tar({good, {deep + "f", '0', "x"}}), Code::kExhausted},
       {"zip directories by names alone", "http://x/a.zip", make_zip(deep + "f", "x"), Code::kExhausted},
-      {"a directory with content", "http://x/a.tar", make_tar({good}).substr(0, 1024) + tar_header({"d", '5'}, 1ull << 32), Code::kCorrupt},
       {"copies by hard links", "http://x/a.tar", make_tar(copies), Code::kExhausted},
       {"hard link to nothing", "http://x/a.tar", make_tar({good, {"l", '1', "", "nothing"}}), Code::kCorrupt},
-      {"a huge global header", "http://x/a.tar", tar_header({"g", 'g'}, 2 << 20), Code::kExhausted},
+      {"a huge global header", "http://x/a.tar", tar_header({"g", 'g'}, 2 << 20), Code::kCorrupt},
       {"cut in xz", "http://x/a.txz", xz(tar).substr(0, 60), Code::kCorrupt},
       {"dot dot", "http://x/a.tar", make_tar({good, {"../evil", '0', "x"}}), Code::kDenied},
       {"deep dot dot", "http://x/a.tar", make_tar({good, {"a/../../evil", '0', "x"}}), Code::kDenied},
       {"hard link out", "http://x/a.tar", make_tar({good, {"l", '1', "", "../../../etc/passwd"}}), Code::kDenied},
-      {"a device with content", "http://x/a.tar", make_tar({good}).substr(0, 1024) + tar_header({"n", '3'}, 1ull << 32), Code::kCorrupt},
       {"bomb", "http://x/a.tgz", bomb, Code::kExhausted},
       {"too many files", "http://x/a.tar", make_tar(many), Code::kExhausted},
       {"cut in a file", "http://x/a.tar", tar.substr(0, 1600), Code::kCorrupt},
@@ -343,7 +362,8 @@ TEST_F(ArtifactTest, HostileArchivesLeaveNothingBehind) {
       {"empty", "http://x/a.tar", "", Code::kCorrupt},
       {"flipped header", "http://x/a.tar", flipped, Code::kCorrupt},
       {"zip dot dot", "http://x/a.zip", make_zip("../evil", "x"), Code::kDenied},
-      {"a zip link to nowhere near", "http://x/a.zip", make_zip("l", std::string(5000, 'x'), 0120777), Code::kCorrupt},
+      {"an encrypted zip", "http://x/a.zip", make_zip("z", "zipped", 0100644, 1), Code::kUnsupported},
+      {"a cut zip", "http://x/a.zip", make_zip("z", "zipped").substr(0, 60), Code::kCorrupt},
       {"zip wrong sum", "http://x/a.zip", wrong_crc, Code::kCorrupt},
       {"not a zip", "http://x/a.zip", "PK nonsense that is long enough to hold an end record", Code::kCorrupt},
   };
@@ -548,7 +568,7 @@ TEST_F(ServedTest, FetchesChecksAndUnpacks) {
 }
 
 TEST_F(ServedTest, RedirectsAndChunksAndFileMode) {
-  answers_["/go"] = "HTTP/1.1 302 Found\r\nLocation: /there?x=1\r\nContent-Length: 0\r\n\r\n";
+  answers_["/go"] = "HTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\nHTTP/1.1 302 Found\r\nLocation: /there?x=1\r\nContent-Length: 0\r\n\r\n";
   answers_["/there?x=1"] = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n6;ext=1\r\n world\r\n0\r\n\r\n";
   auto done = fetch({url("/go"), "local/out.txt", "file", {}, {}, false, {}});
   ASSERT_TRUE(done.ok()) << done.error().message();

@@ -61,7 +61,6 @@ io::Task<Result<std::string>> get(Connector& connector, HttpGetRequest request, 
 Result<HttpGetRequest> request_of(const std::string& url, uint64_t most, int redirects) {
   HttpGetRequest out;
   STEPPE_TRY(out.url, Url::parse(url));
-  if (out.url.scheme == "file") return Error(Code::kInvalid, "a document is asked for over http or https");
   out.max_body = Bytes(most);
   out.max_redirects = redirects;
   return out;

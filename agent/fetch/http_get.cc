@@ -1,16 +1,16 @@
 #include "agent/fetch/http_get.h"
 
 #include <algorithm>
-#include <array>
 #include <format>
 
 #include "agent/fetch/dialler.h"
+#include "agent/lib/http_message/parser.h"
 #include "init/base/text.h"
 
 namespace steppe::client {
 namespace {
 
-constexpr size_t kMaxHead = 64 << 10;
+constexpr uint32_t kMaxHead = 64 << 10, kReadSize = 64 << 10;
 constexpr size_t kMaxIdleConnections = 4;
 constexpr Duration kSideBodyLimit = std::chrono::seconds(2);  // for the body of a redirect or a refusal
 
@@ -19,149 +19,85 @@ io::Deadline until_idle(io::Deadline deadline, HttpGetRequest::Idle idle) {
   return deadline;
 }
 
-// The bytes of one answer, buffered.
-class Reader {
+struct Head {
+  int status = 0;
+  HttpHeaders headers;
+};
+
+using TakeBytes = std::function<Result<>(ByteView)>;
+
+// Reads one answer from a connection. An answer that is cut short or malformed is kIo.
+class AnswerReader {
  public:
-  Reader(io::Stream& stream, io::Deadline deadline, HttpGetRequest::Idle idle) : stream_(stream), deadline_(std::move(deadline)), idle_(idle) {}
+  AnswerReader(io::Stream& stream, io::Deadline deadline, HttpGetRequest::Idle idle)
+      : stream_(stream), deadline_(std::move(deadline)), idle_(idle) {}
 
-  // Up to and without CRLF (or a bare LF).
-  io::Task<Result<std::string>> line() {
-    while (true) {
-      size_t end = buffer_.find('\n', at_);
-      if (end != buffer_.npos) {
-        std::string out = buffer_.substr(at_, end - at_);
-        at_ = end + 1;
-        if (out.ends_with('\r')) out.pop_back();
-        co_return out;
-      }
-      if (buffer_.size() - at_ > kMaxHead) co_return Error(Code::kExhausted, "the answer's header is larger than 64 KiB");
-      STEPPE_CO_TRY(bool more, co_await fill());
-      if (!more) co_return Error(Code::kIo, "the server closed the connection in its answer");
+  // Skips interim answers (1xx).
+  io::Task<Result<Head>> read_head(std::string_view method) {
+    do {
+      parser_.emplace(http::MessageLimits{.header_bytes = kMaxHead, .body = {UINT64_MAX}}, method == "HEAD");
+      STEPPE_CO_TRY_VOID(parse_pending());
+      while (!parser_->header_done()) STEPPE_CO_TRY_VOID(co_await read_more());
+    } while (parser_->status() / 100 == 1);
+
+    Head head{.status = parser_->status()};
+    if (head.status < 200) co_return Error(Code::kIo, "the answer is not HTTP/1");
+    for (const auto& [name, value] : parser_->headers()) {
+      const auto [entry, is_first] = head.headers.emplace(lower(name), value);
+      if (!is_first && entry->first == "www-authenticate") entry->second += ", " + value;
+    }
+    co_return head;
+  }
+
+  io::Task<Result<>> read_body(const TakeBytes& take, Bytes limit) {
+    const uint64_t announced = parser_->done() ? 0 : parser_->content_length().value_or(0);
+    for (uint64_t total = 0;;) {
+      const std::string piece = parser_->take_body();
+      total += piece.size();
+      if (std::max(total, announced) > limit.count)
+        co_return Error(Code::kExhausted, std::format("larger than {} bytes", limit.count));
+
+      if (!piece.empty()) STEPPE_CO_TRY_VOID(take(as_bytes(piece)));
+      if (parser_->done()) co_return Result<>();
+      STEPPE_CO_TRY_VOID(co_await read_more());
     }
   }
 
-  // Some bytes, at most `most`; empty at the end of the stream.
-  io::Task<Result<std::string>> some(uint64_t most) {
-    if (at_ == buffer_.size()) {
-      STEPPE_CO_TRY(bool more, co_await fill());
-      if (!more) co_return std::string();
-    }
-    size_t n = static_cast<size_t>(std::min<uint64_t>(most, buffer_.size() - at_));
-    std::string out = buffer_.substr(at_, n);
-    at_ += n;
-    co_return out;
-  }
-
-  bool drained() const { return at_ == buffer_.size(); }
+  // After the body.
+  bool is_reusable() const { return parser_->keep_alive() && pending_.empty(); }
   void finish_within(Duration limit) { deadline_ = until_idle(deadline_, {idle_.clock, limit}); }
 
  private:
-  io::Task<Result<bool>> fill() {
-    buffer_.erase(0, at_);
-    at_ = 0;
-    size_t old = buffer_.size();
-    buffer_.resize(old + (64 << 10));
-    ByteSpan into{reinterpret_cast<std::byte*>(buffer_.data() + old), buffer_.size() - old};
-    Result<size_t> n = co_await stream_.read(into, until_idle(deadline_, idle_));
-    buffer_.resize(old + (n.ok() ? *n : 0));
-    if (!n.ok()) co_return n.error();
-    co_return *n > 0;
+  io::Task<Result<>> read_more() {
+    const size_t before = pending_.size();
+    pending_.resize(before + kReadSize);
+    const ByteSpan into = std::as_writable_bytes(std::span(pending_)).subspan(before);
+    STEPPE_CO_TRY(const size_t count, co_await stream_.read(into, until_idle(deadline_, idle_)));
+    pending_.resize(before + count);
+    if (count > 0) co_return parse_pending();
+
+    if (!parser_->header_done()) co_return Error(Code::kIo, "the server closed the connection in its answer");
+    co_return parser_->feed_end().ok() ? Result<>() : Error(Code::kIo, "the answer was cut short");
+  }
+
+  Result<> parse_pending() {
+    const Result<size_t> used = parser_->feed(pending_);
+    if (!used.ok() && used.error().code() != Code::kExhausted)
+      return {Code::kIo, "the answer is not HTTP/1: " + used.error().message()};
+
+    // The parser has no limit for a chunk's header or for trailers.
+    if (!used.ok() || pending_.size() - *used > kMaxHead)
+      return {Code::kExhausted, "the answer's header is larger than 64 KiB"};
+    pending_.erase(0, *used);
+    return {};
   }
 
   io::Stream& stream_;
   io::Deadline deadline_;
   HttpGetRequest::Idle idle_;
-  std::string buffer_;
-  size_t at_ = 0;
+  std::optional<http::ResponseParser> parser_;
+  std::string pending_;
 };
-
-struct Head {
-  int status = 0;
-  std::string location, encoding;
-  std::optional<uint64_t> length;
-  bool chunked = false, stays_open = false;
-  HttpHeaders headers;
-};
-
-io::Task<Result<Head>> read_head(Reader& reader) {
-  STEPPE_CO_TRY(std::string status, co_await reader.line());
-  Head out;
-  auto code = parse_uint(std::string_view(status).substr(std::min<size_t>(9, status.size()), 3));
-  if (!status.starts_with("HTTP/1.") || !code.ok() || *code < 100) co_return Error(Code::kIo, "the answer is not HTTP/1");
-  out.status = static_cast<int>(*code);
-  out.stays_open = status.starts_with("HTTP/1.1");
-  for (int count = 0;; ++count) {
-    STEPPE_CO_TRY(std::string line, co_await reader.line());
-    if (line.empty()) break;
-    if (count > 200) co_return Error(Code::kExhausted, "the answer has more than 200 header lines");
-    size_t colon = line.find(':');
-    if (colon == line.npos) continue;
-    std::string_view name = std::string_view(line).substr(0, colon), value = trim(std::string_view(line).substr(colon + 1));
-    const auto [entry, first] = out.headers.emplace(lower(name), value);
-    if (!first && entry->first == "www-authenticate") entry->second += std::format(", {}", value);
-    if (entry->first == "connection" && lower(value).contains("close")) out.stays_open = false;
-    if (equals_ignoring_case(name, "Location")) out.location = value;
-    if (equals_ignoring_case(name, "Content-Encoding") && !equals_ignoring_case(value, "identity")) out.encoding = lower(value);
-    if (equals_ignoring_case(name, "Transfer-Encoding")) out.chunked = lower(value).ends_with("chunked");
-    if (equals_ignoring_case(name, "Content-Length")) {
-      auto length = parse_uint(value);
-      if (!length.ok() || (out.length && *out.length != *length)) co_return Error(Code::kIo, "the answer has a bad Content-Length");
-      out.length = *length;
-    }
-  }
-  co_return out;
-}
-
-// Passes pieces on and keeps the limit.
-struct Taker {
-  std::function<Result<>(ByteView)>& take;
-  Bytes limit;
-  uint64_t total = 0;
-  Result<> operator()(std::string_view piece) {
-    total += piece.size();
-    if (total > limit.count) return Error(Code::kExhausted, std::format("larger than {} bytes", limit.count));
-    return take(as_bytes(piece));
-  }
-};
-
-io::Task<Result<>> read_chunked(Reader& reader, Taker& take) {
-  while (true) {
-    STEPPE_CO_TRY(std::string line, co_await reader.line());
-    std::string_view digits = trim(std::string_view(line).substr(0, line.find(';')));
-    uint64_t size = 0;
-    if (digits.empty() || digits.size() > 15) co_return Error(Code::kIo, "a chunk of the answer is malformed");
-    for (char c : lower(digits)) {
-      int value = c >= '0' && c <= '9' ? c - '0' : c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-      if (value < 0) co_return Error(Code::kIo, "a chunk of the answer is malformed");
-      size = size << 4 | static_cast<uint64_t>(value);
-    }
-    if (size == 0) co_return Result<>();
-    while (size > 0) {
-      STEPPE_CO_TRY(std::string piece, co_await reader.some(size));
-      if (piece.empty()) co_return Error(Code::kIo, "the answer was cut short");
-      size -= piece.size();
-      STEPPE_CO_TRY_VOID(take(piece));
-    }
-    STEPPE_CO_TRY(line, co_await reader.line());
-    if (!line.empty()) co_return Error(Code::kIo, "a chunk of the answer is malformed");
-  }
-}
-
-io::Task<Result<>> read_body(Reader& reader, const Head& head, Taker& take) {
-  if (head.chunked) co_return co_await read_chunked(reader, take);
-  uint64_t left = head.length.value_or(UINT64_MAX);
-  if (head.length && *head.length > take.limit.count) co_return Error(Code::kExhausted, std::format("larger than {} bytes", take.limit.count));
-  while (left > 0) {
-    STEPPE_CO_TRY(std::string piece, co_await reader.some(left));
-    if (piece.empty()) {
-      if (head.length) co_return Error(Code::kIo, std::format("the answer was cut short: {} bytes are missing", left));
-      break;
-    }
-    left -= piece.size();
-    STEPPE_CO_TRY_VOID(take(piece));
-  }
-  co_return Result<>();
-}
 
 Error status_error(int status, const std::string& reason) {
   Code code = status == 404 || status == 410   ? Code::kNotFound
@@ -192,7 +128,7 @@ std::string request_text(const HttpGetRequest& request, bool own_origin, const s
 // A request whose answer is read up to its body.
 struct Exchange {
   std::unique_ptr<io::Stream> stream;
-  std::unique_ptr<Reader> reader;
+  std::unique_ptr<AnswerReader> reader;
   Head head;
 };
 
@@ -200,15 +136,8 @@ io::Task<Result<Exchange>> exchange_on(std::unique_ptr<io::Stream> stream, const
                                        const std::string& text, io::Deadline deadline) {
   STEPPE_CO_TRY_VOID(co_await stream->write(as_bytes(text), deadline));
   Exchange out{std::move(stream)};
-  out.reader = std::make_unique<Reader>(*out.stream, deadline, request.idle);
-  while (out.head.status < 200) {
-    STEPPE_CO_TRY(out.head, co_await read_head(*out.reader));
-  }
-
-  if (request.method == "HEAD" || out.head.status == 204 || out.head.status == 304) {
-    out.head.length = 0;
-    out.head.chunked = false;
-  }
+  out.reader = std::make_unique<AnswerReader>(*out.stream, deadline, request.idle);
+  STEPPE_CO_TRY(out.head, co_await out.reader->read_head(request.method));
   co_return out;
 }
 
@@ -237,17 +166,9 @@ io::Task<Result<Exchange>> begin_exchange(Connector& connector, const HttpGetReq
 }
 
 // Reads the body, and keeps the connection if it can carry another request.
-io::Task<Result<>> finish_exchange(Exchange& exchange, const HttpGetRequest& request, Taker taker) {
-  const Head& head = exchange.head;
-  STEPPE_CO_TRY_VOID(co_await read_body(*exchange.reader, head, taker));
-  if (request.connections == nullptr || !head.stays_open || (!head.chunked && !head.length)) co_return Result<>();
-
-  if (head.chunked) {
-    exchange.reader->finish_within(kSideBodyLimit);
-    const Result<std::string> trailer = co_await exchange.reader->line();
-    if (!trailer.ok() || !trailer->empty()) co_return Result<>();
-  }
-  if (exchange.reader->drained() && request.connections->size() < kMaxIdleConnections) {
+io::Task<Result<>> finish_exchange(Exchange& exchange, const HttpGetRequest& request, const TakeBytes& take, Bytes limit) {
+  STEPPE_CO_TRY_VOID(co_await exchange.reader->read_body(take, limit));
+  if (request.connections != nullptr && exchange.reader->is_reusable() && request.connections->size() < kMaxIdleConnections) {
     request.connections->push_back({request.url, std::move(exchange.stream)});
   }
   co_return Result<>();
@@ -258,12 +179,12 @@ io::Task<std::string> read_side_body(Exchange& exchange, const HttpGetRequest& r
   std::string body;
   if (request.connections == nullptr && !request.explain_refusal) co_return body;
 
-  std::function<Result<>(ByteView)> gather = [&body](ByteView bytes) {
+  const TakeBytes gather = [&body](ByteView bytes) {
     body += as_text(bytes);
     return Result<>();
   };
   exchange.reader->finish_within(kSideBodyLimit);
-  (void)co_await finish_exchange(exchange, request, {gather, Bytes::kib(64)});
+  (void)co_await finish_exchange(exchange, request, gather, Bytes::kib(64));
   co_return body;
 }
 
@@ -283,9 +204,10 @@ io::Task<Result<HttpAnswer>> http_get(Connector& connector, HttpGetRequest reque
     if (!exchange.ok()) co_return std::move(exchange).error().wrap(what);
 
     const Head& head = exchange->head;
-    if (head.status >= 300 && head.status < 400 && !head.location.empty() && request.body.empty()) {
-      STEPPE_CO_TRY(Url next, request.url.resolve(head.location));
-      if (next.scheme == "file") co_return Error(Code::kDenied, what + ": redirects to a file");
+    const std::string location = header_in(head.headers, "location");
+    if (head.status >= 300 && head.status < 400 && !location.empty() && request.body.empty()) {
+      if (scheme_of(location) == "file") co_return Error(Code::kDenied, what + ": redirects to a file");
+      STEPPE_CO_TRY(Url next, request.url.resolve(location).wrap(what + ": its redirect"));
       if (request.url.scheme == "https" && next.scheme == "http" && !request.digest_is_checked)
         co_return Error(Code::kDenied, what + ": redirects from https to http, which needs a SHA-256 or SHA-512 checksum");
       (void)co_await read_side_body(*exchange, request);
@@ -299,9 +221,10 @@ io::Task<Result<HttpAnswer>> http_get(Connector& connector, HttpGetRequest reque
       co_return status_error(head.status, request.explain_refusal ? request.explain_refusal(body) : "").wrap(what);
     }
 
-    Result<> body = co_await finish_exchange(*exchange, request, {take, request.max_body});
+    Result<> body = co_await finish_exchange(*exchange, request, take, request.max_body);
     if (!body.ok()) co_return std::move(body).error().wrap(what);
-    co_return HttpAnswer{head.encoding};
+    const std::string encoding = lower(header_in(head.headers, "content-encoding"));
+    co_return HttpAnswer{encoding == "identity" ? "" : encoding};
   }
   co_return Error(Code::kInvalid, std::format("GET {}: more than {} redirects", first.shown(), request.max_redirects));
 }

@@ -66,9 +66,9 @@ Result<std::optional<Url>> proxy_for(const Proxies& proxies, const Url& url) {
     return std::optional<Url>();
 
   // The proxy's URL may hold a password, so no error quotes it.
-  const std::string scheme = lower(proxy.substr(0, proxy.find("://")));
+  const std::string scheme = scheme_of(proxy);
   Result<Url> out = Url::parse(proxy);
-  if (out.ok() && out->scheme != "file") return std::optional<Url>(*std::move(out));
+  if (out.ok()) return std::optional<Url>(*std::move(out));
   return Error(Code::kUnsupported, std::format("the proxy in {}_PROXY is no http:// or https:// URL{}",
                                                url.scheme == "https" ? "HTTPS" : "HTTP",
                                                scheme.starts_with("socks") ? ": SOCKS proxies are not supported" : ""));

@@ -1,1 +1,1 @@
-steppe_room(agent/http HOT ROOMS init/base init/io init/json agent/schema agent/endpoint SYSTEM z crypto TEST_ROOMS tests/sim)
+steppe_room(agent/http HOT ROOMS agent/lib/http_message agent/lib/url init/base init/io init/json agent/schema agent/endpoint SYSTEM z crypto TEST_ROOMS tests/sim)

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/lib/url/percent_encoding.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/agent.pb.h"
 #include "agent/schema/rpc.pb.h"
@@ -203,7 +204,7 @@ endpoint::CallContext Api::context(const Exchange& exchange, std::stop_token sto
 // No coroutine: nothing of what routing needs is kept while a query waits.
 io::Task<void> Api::handle(Request& request, ResponseWriter& writer) {
   Response response;
-  Result<std::string> path = percent_decode(request.path, false);
+  Result<std::string> path = percent_decode(request.path);
   const auto verb = endpoint::parse_verb(request.method == "HEAD" ? "GET" : request.method);
   const endpoint::RouteMatch match = path.ok() ? endpoint::match_route(verb.value_or(endpoint::Verb::kGet), *path) : endpoint::RouteMatch{};
   if (!path.ok()) {
@@ -398,7 +399,7 @@ Bytes Api::body_limit(std::string_view method, std::string_view path) {
   constexpr uint64_t kLongerAsJson = 4;
   constexpr Bytes kLeast = Bytes::mib(3);
   const auto verb = endpoint::parse_verb(method);
-  const Result<std::string> decoded = percent_decode(path, false);
+  const Result<std::string> decoded = percent_decode(path);
   const endpoint::RouteMatch match = verb && decoded.ok() ? endpoint::match_route(*verb, *decoded) : endpoint::RouteMatch{};
   if (match.route == nullptr) return kLeast;
   return {std::max(kLeast.count, endpoint::row(match.route->method).limits.body.count * kLongerAsJson)};

@@ -5,9 +5,9 @@
 #include "agent/endpoint/caller.h"
 #include "agent/endpoint/route.h"
 #include "agent/http/list_encoder.h"
-#include "agent/http/message.h"
 #include "agent/http/parked_queries.h"
 #include "agent/http/server.h"
+#include "agent/lib/http_message/message.h"
 #include "init/base/log.h"
 
 namespace steppe::http {

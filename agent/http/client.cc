@@ -2,7 +2,7 @@
 
 #include <format>
 
-#include "agent/http/parser.h"
+#include "agent/lib/http_message/parser.h"
 #include "init/base/assert.h"
 #include "init/base/bytes.h"
 #include "init/io/resolve.h"

@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "agent/http/message.h"
 #include "agent/http/websocket.h"
+#include "agent/lib/http_message/message.h"
 #include "init/io/stream.h"
 
 namespace steppe::http {

@@ -4,8 +4,8 @@
 #include <format>
 
 #include "agent/http/client.h"
-#include "agent/http/parser.h"
 #include "agent/http/server.h"
+#include "agent/lib/http_message/parser.h"
 #include "init/io/epoll_loop.h"
 #include "init/io/posix_net.h"
 

@@ -3,14 +3,15 @@
 #include <algorithm>
 
 #include "agent/endpoint/route.h"
-#include "agent/http/message.h"
+#include "agent/lib/http_message/message.h"
+#include "agent/lib/url/percent_encoding.h"
 
 namespace steppe::http {
 
 RequiredRights required_rights(std::string_view method, std::string_view path) {
   using Scope = RequiredRights::Scope;
   const endpoint::Verb verb = endpoint::parse_verb(method).value_or(endpoint::Verb::kGet);
-  const endpoint::RouteMatch match = endpoint::match_route(verb, percent_decode(path, false).value_or(""));
+  const endpoint::RouteMatch match = endpoint::match_route(verb, percent_decode(path).value_or(""));
   if (match.route == nullptr) return {};
   if (match.route->method == endpoint::Method::kConditionList) return {{"read-job", "node:read", "operator:read"}};
 

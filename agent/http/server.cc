@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <format>
 
-#include "agent/http/parser.h"
+#include "agent/lib/http_message/parser.h"
 #include "init/base/assert.h"
 #include "init/base/text.h"
 

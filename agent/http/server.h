@@ -7,10 +7,10 @@
 #include <string>
 #include <vector>
 
-#include "agent/http/message.h"
-#include "agent/http/parser.h"
 #include "agent/http/shared_response.h"
 #include "agent/http/websocket.h"
+#include "agent/lib/http_message/message.h"
+#include "agent/lib/http_message/parser.h"
 #include "init/base/log.h"
 #include "init/base/rng.h"
 #include "init/io/scope.h"

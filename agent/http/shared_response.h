@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "agent/http/message.h"
+#include "agent/lib/http_message/message.h"
 
 namespace steppe::http {
 

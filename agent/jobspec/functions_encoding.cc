@@ -2,6 +2,7 @@
 #include <format>
 
 #include "agent/jobspec/function_families.h"
+#include "agent/lib/url/percent_encoding.h"
 #include "init/base/bytes.h"
 #include "init/base/text.h"
 #include "init/json/reader.h"
@@ -106,22 +107,7 @@ Result<Value> json_of(Arguments a, hcl::Budget& budget) {
   return Value(encode_json(a[0]));
 }
 
-// As a form's field: letters, digits and "-_.~" stay, a space becomes "+".
-Result<Value> encode_url(Arguments a, hcl::Budget&) {
-  std::string out;
-  for (char c : a[0].string()) {
-    bool plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' || c == '_' ||
-                 c == '.' || c == '~';
-    if (plain) {
-      out += c;
-    } else if (c == ' ') {
-      out += '+';
-    } else {
-      out += std::format("%{:02X}", static_cast<unsigned char>(c));
-    }
-  }
-  return Value(std::move(out));
-}
+Result<Value> encode_url(Arguments a, hcl::Budget&) { return Value(form_encode(a[0].string())); }
 
 class CsvReader {
  public:

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "agent/http/message.h"
+#include "agent/lib/http_message/message.h"
 #include "agent/maintenance/code_desk.h"
 
 namespace steppe::maintenance {

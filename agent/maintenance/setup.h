@@ -3,7 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "agent/http/message.h"
+#include "agent/lib/http_message/message.h"
 #include "agent/maintenance/installer.h"
 #include "agent/maintenance/uploaded_snapshot.h"
 #include "agent/schema/enrollment.pb.h"

@@ -2,7 +2,7 @@
 
 #include <optional>
 
-#include "agent/http/message.h"
+#include "agent/lib/http_message/message.h"
 
 namespace steppe::maintenance {
 

@@ -2,6 +2,7 @@
 
 #include "agent/endpoint/route.h"
 #include "agent/http/shared_response.h"
+#include "agent/lib/url/percent_encoding.h"
 #include "agent/routes/openapi/openapi.h"
 #include "agent/ui/multiplexer.h"
 #include "init/io/wait.h"
@@ -39,7 +40,7 @@ io::Task<void> send_api_description(io::Loop& loop, const http::Request& request
 
 bool is_forgeable_write(const http::Request& request) {
   if (!from_browser(request) || (request.method != "GET" && request.method != "HEAD")) return false;
-  const std::string path = http::percent_decode(request.path, false).value_or("");
+  const std::string path = percent_decode(request.path).value_or("");
   const endpoint::HttpRoute* route = endpoint::match_route(endpoint::Verb::kGet, path).route;
   return route != nullptr && endpoint::row(route->method).kind == endpoint::Kind::kWrite;
 }

@@ -5,6 +5,7 @@
 
 #include <format>
 
+#include "agent/lib/url/percent_encoding.h"
 #include "agent/tls/record_layer.h"
 #include "init/base/concat.h"
 #include "init/base/text.h"
@@ -15,15 +16,7 @@ namespace {
 constexpr std::string_view kSpiffe = "spiffe://";
 
 // Percent-encoded, so that no name ends its segment, or the list of names in a certificate.
-std::string uri_segment(std::string_view text) {
-  std::string out;
-  for (const char c : text) {
-    const bool plain =
-        (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '-' || c == '_' || c == '.';
-    out += plain ? std::string(1, c) : std::format("%{:02X}", static_cast<unsigned char>(c));
-  }
-  return out;
-}
+std::string uri_segment(std::string_view text) { return percent_encode(text, "-._"); }
 
 std::string service_in_certificate(const X509* certificate) {
   const std::unique_ptr<GENERAL_NAMES, Freed<GENERAL_NAMES_free>> names(

@@ -1,1 +1,1 @@
-steppe_room(image/fs ROOMS init/base SYSTEM zstd lzma)
+steppe_room(image/fs ROOMS init/archive init/base SYSTEM zstd)

@@ -1,15 +1,15 @@
 #include "image/fs/compression.h"
 
-#include <lzma.h>
 #include <zstd.h>
 
 #include <format>
 #include <memory>
 
+#include "init/archive/byte_source.h"
+
 namespace steppe::fs {
 namespace {
 constexpr size_t kStep = 256u << 10;
-constexpr uint64_t kXzMemory = 256u << 20;  // what a decoder may take, past every preset
 }  // namespace
 
 Result<std::string> zstd(ByteView bytes, int level) {
@@ -45,34 +45,20 @@ Result<std::string> unzstd(ByteView bytes, Bytes limit, size_t* used) {
   return out;
 }
 
-bool is_xz(ByteView bytes) {
-  return as_text(bytes).starts_with(
-      std::string_view("\xfd"
-                       "7zXZ\0",
-                       6));
-}
+bool is_xz(ByteView bytes) { return archive::detect_compression(as_text(bytes)) == archive::Compression::kXz; }
 
 Result<std::string> unxz(ByteView bytes, Bytes limit) {
-  lzma_stream stream = LZMA_STREAM_INIT;
-  if (lzma_stream_decoder(&stream, kXzMemory, LZMA_CONCATENATED) != LZMA_OK)
-    return Error(Code::kExhausted, "xz: no memory for a decoder");
-  std::unique_ptr<lzma_stream, decltype(&lzma_end)> end(&stream, lzma_end);
-  stream.next_in = reinterpret_cast<const uint8_t*>(bytes.data());
-  stream.avail_in = bytes.size();
+  archive::MemorySource source(as_text(bytes));
+  const auto plain = archive::decompress(source, archive::Compression::kXz);
   std::string out;
-  lzma_ret state = LZMA_OK;
-  while (state == LZMA_OK) {
+  while (true) {
     const size_t before = out.size();
     out.resize(before + kStep);
-    stream.next_out = reinterpret_cast<uint8_t*>(out.data()) + before;
-    stream.avail_out = kStep;
-    state = lzma_code(&stream, LZMA_FINISH);
-    out.resize(before + kStep - stream.avail_out);
+    STEPPE_TRY(const size_t count, plain->read(std::as_writable_bytes(std::span(out)).subspan(before)));
+    out.resize(before + count);
+    if (count == 0) return out;
     if (out.size() > limit.count) return Error(Code::kExhausted, std::format("xz: more than {} bytes", limit.count));
   }
-  if (state != LZMA_STREAM_END)
-    return Error(Code::kCorrupt, std::format("xz: damaged or cut off (code {})", static_cast<int>(state)));
-  return out;
 }
 
 }  // namespace steppe::fs

@@ -149,7 +149,7 @@ TEST(Tar, SeesDamage) {
   EXPECT_EQ(read_tar(as_bytes(bytes), Bytes::mib(1)).error().code(), Code::kCorrupt);
   bytes[3] ^= 1;
   EXPECT_FALSE(read_tar(as_bytes(bytes.substr(0, 1500)), Bytes::mib(1)).ok());
-  EXPECT_EQ(read_tar(as_bytes(bytes), Bytes{100}).error().code(), Code::kExhausted);
+  EXPECT_EQ(read_tar(as_bytes(bytes), Bytes{100}).error().code(), Code::kInvalid);
 }
 
 TEST(Compression, ThereAndBack) {

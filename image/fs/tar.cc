@@ -1,8 +1,9 @@
 #include "image/fs/tar.h"
 
 #include <format>
+#include <utility>
 
-#include "init/base/text.h"
+#include "init/archive/entries.h"
 
 namespace steppe::fs {
 namespace {
@@ -50,107 +51,47 @@ void append_long(std::string& out, char type, std::string_view text) {
   append_data(out, std::string(text) + '\0');
 }
 
-std::string_view field(std::string_view block, size_t at, size_t size) {
-  const std::string_view text = block.substr(at, size);
-  return text.substr(0, text.find('\0'));
-}
+class TreeSink final : public archive::TarSink {
+ public:
+  Result<> begin(const archive::TarEntry& /*entry*/) override { return {}; }
 
-Result<uint64_t> number(std::string_view block, size_t at, size_t size) {
-  if (static_cast<uint8_t>(block[at]) & 0x80) {  // GNU's base 256
-    uint64_t value = 0;
-    for (size_t i = 1; i < size; ++i) {
-      if (value >> 55) return Error(Code::kCorrupt, "a number of a tar header is too large");
-      value = value << 8 | static_cast<uint8_t>(block[at + i]);
-    }
-    return value;
+  Result<> data(ByteView bytes) override {
+    content_ += as_text(bytes);
+    return {};
   }
-  uint64_t value = 0;
-  for (const char digit : trim(field(block, at, size))) {
-    if (digit < '0' || digit > '7') return Error(Code::kCorrupt, "a number of a tar header is not octal");
-    value = value << 3 | static_cast<uint64_t>(digit - '0');
+
+  Result<> end(const archive::TarEntry& entry) override {
+    STEPPE_TRY(Node node, node_of(entry));
+    return tree.add(entry.name, std::move(node)).wrap("tar");
   }
-  return value;
-}
 
-Result<> check_sum(std::string_view block) {
-  STEPPE_TRY(const uint64_t wanted, number(block, 148, 8));
-  uint64_t sum = 0;
-  for (size_t i = 0; i < kBlock; ++i) sum += i >= 148 && i < 156 ? ' ' : static_cast<uint8_t>(block[i]);
-  if (sum != wanted) return Error(Code::kCorrupt, "the checksum of a tar header is wrong");
-  return {};
-}
+  Tree tree;
 
-// What special members say about the next one.
-struct Pending {
-  std::string name, link;
-  std::vector<std::string> attributes;
-};
-
-// Records "LENGTH KEY=VALUE\n" of a pax header (POSIX pax, "pax Extended Header").
-Result<> read_pax(std::string_view text, Pending& pending) {
-  while (!text.empty()) {
-    const size_t space = text.find(' ');
-    if (space == text.npos || space > 10) return Error(Code::kCorrupt, "a pax record has no length");
-    STEPPE_TRY(const uint64_t length, parse_uint(text.substr(0, space)));
-    if (length <= space + 1 || length > text.size()) return Error(Code::kCorrupt, "a pax record has a wrong length");
-    std::string_view record = text.substr(space + 1, length - space - 2);
-    const size_t equals = record.find('=');
-    if (equals == record.npos) return Error(Code::kCorrupt, "a pax record has no '='");
-    const std::string_view key = record.substr(0, equals), value = record.substr(equals + 1);
-    if (key == "path") pending.name = value;
-    if (key == "linkpath") pending.link = value;
-    if (key.starts_with("SCHILY.xattr.")) pending.attributes.emplace_back(key.substr(13));
-    text.remove_prefix(length);
-  }
-  return {};
-}
-
-Result<Header> read_header(std::string_view block, Pending& pending) {
-  STEPPE_TRY_VOID(check_sum(block));
-  Header header{
-      .name = std::string(field(block, 0, 100)), .link = std::string(field(block, 157, 100)), .type = block[156]};
-  const std::string_view prefix = field(block, 345, 155);
-  if (block.substr(257, 6) == std::string_view("ustar\0", 6) && !prefix.empty())
-    header.name = std::format("{}/{}", prefix, header.name);
-  if (!pending.name.empty()) header.name = std::move(pending.name);
-  if (!pending.link.empty()) header.link = std::move(pending.link);
-  STEPPE_TRY(const uint64_t mode, number(block, 100, 8));
-  STEPPE_TRY(const uint64_t uid, number(block, 108, 8));
-  STEPPE_TRY(const uint64_t gid, number(block, 116, 8));
-  header.mode = mode & 07777;
-  header.uid = static_cast<uint32_t>(uid);
-  header.gid = static_cast<uint32_t>(gid);
-  return header;
-}
-
-Result<> add_member(Tree& tree, const Header& header, std::string_view data, Pending& pending) {
-  Node node{.mode = header.mode, .uid = header.uid, .gid = header.gid, .attributes = std::move(pending.attributes)};
-  switch (header.type) {
-    case '5': node.kind = NodeKind::kDirectory; break;
-    case '2':
-      node.kind = NodeKind::kSymlink;
-      node.target = header.link;
-      break;
-    case '1': {
-      STEPPE_TRY(const std::string source, clean_path(header.link));
+ private:
+  Result<Node> node_of(const archive::TarEntry& entry) {
+    if (entry.type == '1') {
+      STEPPE_TRY(const std::string source, clean_path(entry.link));
       const Node* linked = tree.find(source);
-      if (linked == nullptr || linked->kind != NodeKind::kFile)
-        return Error(Code::kCorrupt,
-                     std::format("{}: a hard link to {}, which is not there", header.name, header.link));
-      node = *linked;
-      break;
+      if (linked != nullptr && linked->kind == NodeKind::kFile) return *linked;
+      return Error(Code::kCorrupt, std::format("{}: a hard link to {}, which is not there", entry.name, entry.link));
     }
-    case '0':
-    case '\0':
-    case '7': node.content = make_content(std::string(data)); break;
-    case '3':
-    case '4':
-    case '6': node.kind = NodeKind::kOther; break;
-    default: return Error(Code::kUnsupported, std::format("{}: tar member type '{}'", header.name, header.type));
+
+    Node node{.mode = entry.mode, .uid = entry.uid, .gid = entry.gid};
+    for (const auto& [name, value] : entry.attributes) node.attributes.push_back(name);
+    switch (entry.type) {
+      case '0': node.content = make_content(std::exchange(content_, {})); break;
+      case '5': node.kind = NodeKind::kDirectory; break;
+      case '2':
+        node.kind = NodeKind::kSymlink;
+        node.target = entry.link;
+        break;
+      default: node.kind = NodeKind::kOther;
+    }
+    return node;
   }
-  pending = {};
-  return tree.add(header.name, std::move(node)).wrap("tar");
-}
+
+  std::string content_;
+};
 
 }  // namespace
 
@@ -178,34 +119,10 @@ Result<std::string> write_tar(const Tree& tree, uint32_t time_s) {
 }
 
 Result<Tree> read_tar(ByteView input, Bytes limit) {
-  Tree tree;
-  Pending pending;
-  std::string_view rest = as_text(input);
-  uint64_t left = limit.count;
-  while (rest.size() >= kBlock && rest.substr(0, kBlock).find_first_not_of('\0') != rest.npos) {
-    const std::string_view block = rest.substr(0, kBlock);
-    STEPPE_TRY(const uint64_t size, number(block, 124, 12));
-    rest.remove_prefix(kBlock);
-    if (size > rest.size()) return Error(Code::kCorrupt, "the tar archive ends inside a file");
-    const std::string_view data = rest.substr(0, size);
-    rest.remove_prefix(std::min<uint64_t>(rest.size(), (size + kBlock - 1) / kBlock * kBlock));
-    const char type = block[156];
-    if (type == 'L' || type == 'K' || type == 'x' || type == 'g') {
-      STEPPE_TRY_VOID(check_sum(block));
-      if (size > 64u << 10) return Error(Code::kExhausted, "a special tar member of more than 64 KiB");
-      if (type == 'L') pending.name = data.substr(0, data.find('\0'));
-      if (type == 'K') pending.link = data.substr(0, data.find('\0'));
-      if (type == 'x') STEPPE_TRY_VOID(read_pax(data, pending));
-      continue;
-    }
-    if (size > left)
-      return Error(Code::kExhausted, std::format("the tar archive holds more than {} bytes", limit.count));
-    left -= size;
-    STEPPE_TRY(const Header header, read_header(block, pending));
-    STEPPE_TRY_VOID(add_member(tree, header, data, pending));
-  }
-  if (rest.size() < kBlock) return Error(Code::kCorrupt, "the tar archive has no end: it is cut off");
-  return tree;
+  archive::MemorySource source(as_text(input));
+  TreeSink sink;
+  STEPPE_TRY_VOID(archive::read_tar(source, sink, {limit, Tree::kMaxNodes}, archive::Dialect::kWhole));
+  return std::move(sink.tree);
 }
 
 }  // namespace steppe::fs

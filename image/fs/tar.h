@@ -11,9 +11,8 @@ namespace steppe::fs {
 // what sqfstar(1) reads. Same tree, same bytes.
 Result<std::string> write_tar(const Tree& tree, uint32_t time_s);
 
-// Reads the tar archive of a Debian package: ustar and GNU's long names, hard links (they become copies), pax headers
-// (path, linkpath; SCHILY.xattr.* as attribute names). Owners and modes as they stand; devices become kOther. Every
-// path stays inside; `limit` bytes of content in all. Any bytes are safe to read.
+// Reads a whole tar archive, such as a Debian package's. Hard links become copies, and devices kOther. Owners and modes
+// as they stand. Every path stays inside; kInvalid past `limit` bytes of content in all. Any bytes are safe to read.
 Result<Tree> read_tar(ByteView bytes, Bytes limit);
 
 }  // namespace steppe::fs

@@ -20,7 +20,7 @@ namespace {
 using namespace steppe;
 namespace fs = std::filesystem;
 
-constexpr client::ArchiveLimits kLimits{Bytes::kib(256), 64};
+constexpr archive::Limits kLimits{Bytes::kib(256), 64};
 
 // Takes an archive's entries and checks what every sink relies on: names inside, files opened and closed in pairs, no
 // more than the limits say.
@@ -63,7 +63,7 @@ class CheckingSink final : public client::ArchiveSink {
   bool open_ = false;
 };
 
-class Memory final : public client::RandomSource {
+class Memory final : public archive::RandomSource {
  public:
   explicit Memory(std::string_view bytes) : bytes_(bytes) {}
   uint64_t size() const override { return bytes_.size(); }
@@ -149,7 +149,7 @@ std::string with_checksums(std::string_view bytes) {
 client::ArtifactPlan plan_for(std::string_view bytes) {
   client::ArtifactPlan plan;
   plan.archive = bytes.starts_with("PK") ? client::ArchiveKind::kZip : client::ArchiveKind::kTar;
-  plan.compression = client::detect_compression(bytes);
+  plan.compression = archive::detect_compression(bytes);
   plan.file_name = "file";
   return plan;
 }
@@ -162,8 +162,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   static Place place;
   std::string_view text(reinterpret_cast<const char*>(data), size);
   {
-    client::MemorySource raw(text);
-    auto plain = client::decompress(raw, client::detect_compression(text));
+    archive::MemorySource raw(text);
+    auto plain = archive::decompress(raw, text.starts_with("BZh") ? archive::Compression::kBzip2 : archive::detect_compression(text));
     CheckingSink sink;
     (void)client::unpack_tar(*plain, sink, kLimits);
   }

@@ -22,26 +22,30 @@ COMMON_LICENCES = Path("/usr/share/common-licenses")
 LIBRARY_LICENCES = {
     "abseil": "Apache-2.0",
     "boost1.83": "BSL-1.0",
+    "bzip2": "bzip2-1.0.6",
     "c-ares": "MIT",
     "gcc-14": "GPL-3.0 WITH GCC-exception-3.1",
     "glibc": "LGPL-2.1",
+    "libarchive": "BSD-2-Clause",
     "libseccomp": "LGPL-2.1",
     "libxcrypt": "LGPL-2.1",
     "libyaml": "MIT",
     "libzstd": "BSD-3-Clause",
     "lmdb": "OLDAP-2.8",
+    "nettle": "LGPL-3.0",
     "nghttp2": "MIT",
     "openssl": "Apache-2.0",
     "protobuf": "BSD-3-Clause",
     "re2": "BSD-3-Clause",
     "rustc": "MIT",
     "systemd": "LGPL-2.1",
+    "utfcpp": "BSL-1.0",
     "util-linux": "LGPL-2.1",
     "xz-utils": "0BSD",
     "zlib": "Zlib",
 }
-# The linker sees neither Boost's headers nor Rust's standard library as files of their own.
-UNLINKED_PACKAGES = ["libboost1.83-dev", "libstd-rust-dev"]
+# The linker sees neither the headers of Boost and utfcpp nor Rust's standard library as files of their own.
+UNLINKED_PACKAGES = ["libboost1.83-dev", "libstd-rust-dev", "libutfcpp-dev"]
 # Of alternatives, the first one here is chosen. MPL-2.0 and the LGPL ask for more than a notice: see PREFACE.
 ACCEPTED_LICENCES = ["Apache-2.0", "MIT", "BSD-2-Clause", "BSD-3-Clause", "ISC", "MPL-2.0"]
 

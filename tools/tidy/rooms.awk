@@ -47,7 +47,7 @@ function serves_runners(file) {
   return file ~ /^agent\/client\/(alloc|task|hooks)\// || file ~ /^agent\/client\/context\/client_context\.h$/
 }
 function is_feature(header) {
-  if (header ~ /^init\// || header ~ /^agent\/client\/(alloc|task|hooks|lifecycle|store)\//) return 0
+  if (header ~ /^(init|agent\/lib\/url)\// || header ~ /^agent\/client\/(alloc|task|hooks|lifecycle|store)\//) return 0
   if (header ~ /^agent\/client\/context\/(alloc_dir|client_context|disk_sync|leftovers|task_env|task_group)\.h$/) return 0
   return header !~ /^(agent\/client\/link\/server_link|agent\/model\/group_data|drivers\/api\/driver|agent\/schema\/(alloc|job|node|nodes)\.pb)\.h$/
 }

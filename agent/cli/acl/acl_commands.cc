@@ -86,8 +86,7 @@ int print_token(Context& context, const Flags& flags, const std::string& body) {
 io::Task<int> acl_bootstrap(Context& context, const Flags& flags) {
   if (flags.words().size() > 1) co_return misused(context, "This command takes up to one argument");
   Result<std::string> secret = std::string();
-  if (!flags.words().empty())
-    secret = read_secret_file("the argument", flags.words()[0], kLongestPolicy, Input::kText);
+  if (!flags.words().empty()) secret = read_secret_file("the argument", flags.words()[0], kLongestPolicy, Input::kText);
   if (!secret.ok()) co_return fail(context, "reading provided token", secret.error());
   *secret = bare_token(*secret);
   std::string body;

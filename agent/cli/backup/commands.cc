@@ -121,8 +121,7 @@ Result<schema::BackupSetupRequest> backup_target_of(Environment environment, con
   if (flags.given("s3-region")) settings.set_region(flags.text("s3-region"));
   if (flags.given("s3-ca-file")) settings.clear_ca_certificate();
   if (!flags.text("s3-ca-file").empty()) {
-    STEPPE_TRY(*settings.mutable_ca_certificate(),
-               read_unchecked_text(flags.text("s3-ca-file"), Bytes::kib(40)));
+    STEPPE_TRY(*settings.mutable_ca_certificate(), read_unchecked_text(flags.text("s3-ca-file"), Bytes::kib(40)));
   }
 
   schema::BackupKeys& keys = *request.mutable_keys();

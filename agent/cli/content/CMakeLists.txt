@@ -2,4 +2,4 @@
 steppe_room(agent/cli/content
   ROOMS agent/volumes/seeds
         agent/cli/core agent/fetch agent/fetch/copy agent/fetch/registry agent/lib/content_names agent/schema
-        init/base init/io init/json init/sys/kernel init/upgrade)
+        init/archive init/base init/io init/json init/sys/kernel init/upgrade)

@@ -6,12 +6,12 @@
 #include <map>
 #include <set>
 
-#include "agent/fetch/archive.h"
 #include "agent/fetch/registry/layer_unpack.h"
 #include "agent/fetch/registry/saved_image.h"
 #include "agent/lib/content_names/content_names.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/registry.pb.h"
+#include "init/archive/entries.h"
 #include "init/base/text.h"
 #include "init/io/path_file.h"
 
@@ -21,9 +21,9 @@ namespace {
 constexpr std::string_view kOciTypes = "application/vnd.oci.image.";
 constexpr int kMaxNesting = 4;
 
-Result<client::Compression> compression_of(const LocalBlob& blob) {
+Result<archive::Compression> compression_of(const LocalBlob& blob) {
   STEPPE_TRY(const std::string head, blob.read(0, 8));
-  return client::detect_compression(head);
+  return archive::detect_compression(head);
 }
 
 Result<std::string> read_document(const FindImageFile& find, const std::string& name) {
@@ -171,9 +171,9 @@ Result<schema::OciDescriptor> add_file(const FindImageFile& find, const std::str
                                        LocalImage& image) {
   STEPPE_TRY(LocalBlob blob, find(name));
   STEPPE_TRY_VOID(blob.compute_digest());
-  STEPPE_TRY(const client::Compression compression, compression_of(blob));
-  if (compression == client::Compression::kGzip) type += "+gzip";
-  if (compression == client::Compression::kZstd) type += "+zstd";
+  STEPPE_TRY(const archive::Compression compression, compression_of(blob));
+  if (compression == archive::Compression::kGzip) type += "+gzip";
+  if (compression == archive::Compression::kZstd) type += "+zstd";
 
   schema::OciDescriptor entry;
   entry.set_media_type(std::string(kOciTypes) + type);
@@ -227,8 +227,8 @@ Result<LocalBlob> decompressed_copy(const LocalBlob& archive, const Environment&
 }  // namespace
 
 Result<FindImageFile> open_image_archive(LocalBlob archive, const Environment& environment) {
-  STEPPE_TRY(const client::Compression compression, compression_of(archive));
-  if (compression != client::Compression::kNone) {
+  STEPPE_TRY(const archive::Compression compression, compression_of(archive));
+  if (compression != archive::Compression::kNone) {
     STEPPE_TRY(archive, decompressed_copy(archive, environment));
   }
 

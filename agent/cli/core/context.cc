@@ -14,6 +14,7 @@
 #include "agent/cli/core/input_file.h"
 #include "agent/cli/core/saved_contexts.h"
 #include "agent/cli/core/tls_settings.h"
+#include "agent/lib/url/url.h"
 #include "agent/schema/answer.h"
 #include "init/base/saved_text.h"
 #include "init/base/text.h"
@@ -131,24 +132,18 @@ Result<> Context::read_address(const Flags& flags) {
     target_ = http::Target{{std::move(socket)}, "localhost"};
     return {};
   }
-  const bool secure = address.starts_with("https://");
-  const auto unusable = [&] { return Error(Code::kInvalid, std::format("address \"{}\": expected http://HOST:PORT, https://HOST:PORT or unix:///PATH", address)); };
-  if (!secure && !address.starts_with("http://")) return unusable();
-  std::string_view place = std::string_view(address).substr(secure ? 8 : 7);
-  place = place.substr(0, place.find('/'));
-  const size_t colon = place.rfind(':');
-  const bool with_port = colon != place.npos && !place.ends_with(']');
-  host_ = place.substr(0, with_port ? colon : place.npos);
-  if (host_.starts_with('[') && host_.ends_with(']')) host_ = host_.substr(1, host_.size() - 2);
-  const Result<uint64_t> port = with_port ? parse_uint(place.substr(colon + 1)) : Result<uint64_t>(uint64_t{secure ? 443U : 80U});
-  if (host_.empty() || !port.ok() || *port > 65535) return unusable();
+  const Result<Url> url = Url::parse(address);
+  if (!url.ok() || !url->authorization.empty())
+    return Error(Code::kInvalid, std::format("address \"{}\": expected http://HOST:PORT, https://HOST:PORT or unix:///PATH", address));
+  const bool secure = url->scheme == "https";
+  host_ = url->host;
   if (secure) {
     STEPPE_TRY(tls_, tls_settings(flags, environment_));
     if (tls_.server_name.empty()) tls_.server_name = host_;
   }
   if (host_ == "localhost") host_ = "127.0.0.1";
-  port_ = static_cast<uint16_t>(*port);
-  target_ = http::Target{{}, std::string(place)};
+  port_ = url->port;
+  target_ = http::Target{{}, url->authority};
   if (secure) {
     target_.secure = [this](std::unique_ptr<io::Stream> stream, io::Deadline deadline) {
       return tls::start_tls(std::move(stream), host_, tls_, std::move(deadline));

@@ -42,7 +42,8 @@ Result<std::string> read_secret_file(std::string_view name, const std::string& p
 }
 
 Result<> check_token(std::string_view token) {
-  if (!is_utf8(token)) return {Code::kInvalid, "the token is not text in UTF-8: save the file that it is from as UTF-8"};
+  if (!is_utf8(token))
+    return {Code::kInvalid, "the token is not text in UTF-8: save the file that it is from as UTF-8"};
   if (std::ranges::none_of(token, [](unsigned char byte) { return byte < 0x20 || byte == 0x7f; })) return {};
 
   return {Code::kInvalid, std::format("the token has a {} inside: give only its Secret ID, on one line",

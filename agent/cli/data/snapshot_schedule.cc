@@ -22,8 +22,7 @@ Result<schema::SnapshotScheduleRequest> schedule_of(Environment environment, con
   schedule.set_endpoint(flags.text("s3-endpoint"));
   schedule.set_region(flags.text("s3-region"));
   if (flags.given("s3-ca-file")) {
-    STEPPE_TRY(*schedule.mutable_ca_certificate(),
-               read_unchecked_text(flags.text("s3-ca-file"), Bytes::kib(48)));
+    STEPPE_TRY(*schedule.mutable_ca_certificate(), read_unchecked_text(flags.text("s3-ca-file"), Bytes::kib(48)));
   }
 
   if (schedule.target().starts_with("s3://")) {

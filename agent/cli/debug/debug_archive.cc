@@ -45,7 +45,7 @@ std::string DebugArchive::pack(const std::string& folder) const {
 
   std::string tar;
   const auto add = [&](const std::string& name, const std::string& content) {
-    client::TarEntry entry;
+    archive::TarEntry entry;
     entry.name = std::format("{}/{}", folder, name);
     entry.mode = 0600;
     entry.size = content.size();

@@ -4,6 +4,7 @@
 #include <cctype>
 #include <format>
 
+#include "agent/lib/url/percent_encoding.h"
 #include "init/base/text.h"
 #include "init/io/path_file.h"
 
@@ -105,24 +106,12 @@ bool is_compose_file(std::string_view name) {
 }
 
 std::string file_name_of(std::string_view name) {
-  std::string out;
-  for (size_t i = 0; i < name.size(); ++i) {
-    const auto byte = static_cast<unsigned char>(name[i]);
-    const bool is_inner_dot = byte == '.' && i != 0 && i + 1 != name.size();
-    if (std::isalnum(byte) != 0 || byte == '-' || byte == '_' || is_inner_dot) out += name[i];
-    else out += std::format("%{:02X}", byte);
-  }
+  std::string out = percent_encode(name, "-._");
+  if (out.ends_with('.')) out.replace(out.size() - 1, 1, "%2E");
+  if (out.starts_with('.')) out.replace(0, 1, "%2E");
   return out;
 }
 
-std::string name_of_file(std::string_view component) {
-  std::string out;
-  while (!component.empty()) {
-    const std::string byte = component.starts_with('%') ? unhex(component.substr(1, 2)).value_or("") : "";
-    out += byte.empty() ? component.front() : byte.front();
-    component.remove_prefix(byte.empty() ? 1 : 3);
-  }
-  return out;
-}
+std::string name_of_file(std::string_view component) { return percent_decode_leniently(component); }
 
 }  // namespace steppe::cli::declared

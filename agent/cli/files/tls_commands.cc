@@ -52,8 +52,7 @@ struct Order {
 };
 
 Result<Pair> make_certificate(const Order& order, WallTime now) {
-  STEPPE_TRY(const std::string certificate,
-             read_unchecked_text(order.authority, kLargestPem).wrap("-ca"));
+  STEPPE_TRY(const std::string certificate, read_unchecked_text(order.authority, kLargestPem).wrap("-ca"));
   STEPPE_TRY(const std::string key, read_unchecked_text(order.authority_key, kLargestPem).wrap("-key"));
   STEPPE_TRY(const tls::Authority authority, tls::Authority::from_pem(certificate, key));
   STEPPE_TRY(const tls::Credentials made, tls::Credentials::generate(order.names.front()));

@@ -26,8 +26,7 @@ Result<> read_target_secrets(const Flags& flags, schema::NotificationSecrets& se
   STEPPE_TRY(*secrets.mutable_url(), text_or_file(flags.words()[1]));
   STEPPE_TRY(*secrets.mutable_body_template(), text_or_file(flags.text("template")));
   if (flags.given("target-ca")) {
-    STEPPE_TRY(*secrets.mutable_ca_cert(),
-               read_unchecked_text(flags.text("target-ca"), kLongestTargetFile));
+    STEPPE_TRY(*secrets.mutable_ca_cert(), read_unchecked_text(flags.text("target-ca"), kLongestTargetFile));
   }
 
   for (const std::string& word : flags.list("header")) {

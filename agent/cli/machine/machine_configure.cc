@@ -11,6 +11,7 @@
 #include "agent/config/load.h"
 #include "agent/tls/tls_stream.h"
 #include "init/base/text.h"
+#include "init/io/host_address.h"
 #include "init/io/resolve.h"
 #include "init/machine/machine_config.h"
 #include "init/machine/sources.h"
@@ -24,18 +25,13 @@ constexpr uint64_t kMaintenancePort = 4646;
 Result<http::Target> read_target(std::string_view address) {
   if (address.starts_with("https://")) address.remove_prefix(8);
   address = address.substr(0, address.find('/'));
-  const bool bare_ip6 = std::ranges::count(address, ':') > 1 && !address.starts_with('[');
-  const size_t colon = bare_ip6 || address.ends_with(']') ? address.npos : address.rfind(':');
-  std::string host(address.substr(0, colon));
-  if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
-  const Result<uint64_t> port =
-      colon == address.npos ? Result<uint64_t>(kMaintenancePort) : parse_uint(address.substr(colon + 1));
-  if (host.empty() || !port.ok() || *port == 0 || *port > 65535) {
+  const Result<io::HostAddress> place = io::HostAddress::parse(address, kMaintenancePort);
+  if (!place.ok()) {
     return Error(Code::kInvalid,
                  std::format("\"{}\" is no address: expected one as the machine's console shows it", address));
   }
-  http::Target out{.addresses = {}, .host = std::format("{}:{}", host.contains(':') ? "[" + host + "]" : host, *port)};
-  STEPPE_TRY(out.addresses, io::resolve(host, static_cast<uint16_t>(*port)));
+  http::Target out{.addresses = {}, .host = place->text()};
+  STEPPE_TRY(out.addresses, io::resolve(place->host, place->port));
   return out;
 }
 

@@ -2,6 +2,6 @@
 steppe_room(agent/client/docker_socket
   ROOMS agent/logs
         agent/client/containers agent/client/hooks agent/client/task agent/fetch/registry agent/http agent/schema
-        drivers/api init/base init/io init/json agent/model/groups agent/model/settings init/sys/kernel
+        drivers/api agent/lib/http_message agent/lib/url init/base init/io init/json agent/model/groups agent/model/settings init/sys/kernel
   SYSTEM re2 TEST_ROOMS drivers/executor)
 steppe_fuzz(fuzz_docker_socket SOURCES docker_socket_fuzz.cc ROOMS agent/client/docker_socket)

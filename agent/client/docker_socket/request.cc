@@ -2,6 +2,7 @@
 
 #include <format>
 
+#include "agent/lib/url/percent_encoding.h"
 #include "init/base/text.h"
 
 namespace steppe::client::docker {
@@ -102,7 +103,7 @@ Result<Request> parse_request(const http::Request& from) {
   std::string path(asked);
   if (const size_t last = path.rfind('/'); path.starts_with(kContainers) && last >= kContainers.size()) {
     const size_t length = last - kContainers.size();
-    STEPPE_TRY(out.container, http::percent_decode(path.substr(kContainers.size(), length), false));
+    STEPPE_TRY(out.container, percent_decode(path.substr(kContainers.size(), length)));
     if (out.container.starts_with('/')) out.container.erase(0, 1);
     path.replace(kContainers.size(), length, "ID");
   }

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "agent/client/docker_socket/filters.h"
-#include "agent/http/message.h"
+#include "agent/lib/http_message/message.h"
 
 namespace steppe::client::docker {
 

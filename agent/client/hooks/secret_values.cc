@@ -6,6 +6,7 @@
 #include <set>
 #include <unordered_map>
 
+#include "agent/lib/url/percent_encoding.h"
 #include "init/base/text.h"
 
 namespace steppe::client {
@@ -21,15 +22,12 @@ constexpr std::string_view kDetailsWithoutText[] = {"cause",       "exit_code", 
 bool is_word_byte(char c) { return std::isalnum(static_cast<unsigned char>(c)) != 0; }
 
 std::set<std::string> spellings_of(std::string_view value) {
-  std::string in_url, in_quotes;
+  std::string in_quotes;
   for (const char c : value) {
-    if (is_word_byte(c) || std::string_view("-._~").contains(c)) in_url += c;
-    else in_url += std::format("%{:02x}", static_cast<unsigned char>(c));
-
     if (c == '"' || c == '\\' || c == '\n') in_quotes += '\\';
     in_quotes += c == '\n' ? 'n' : c;
   }
-  return {lower(value), lower(in_url), lower(in_quotes)};
+  return {lower(value), lower(percent_encode(value)), lower(in_quotes)};
 }
 
 // Marks the bytes of one text that belong to secrets.

@@ -3,7 +3,7 @@
 #include <format>
 
 #include "agent/client/node_logs/logging_block.h"
-#include "agent/http/message.h"
+#include "agent/lib/http_message/message.h"
 #include "agent/logs/forward/task_feed.h"
 #include "agent/logs/search.h"
 #include "agent/schema/alloc.pb.h"

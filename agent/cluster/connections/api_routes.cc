@@ -14,13 +14,13 @@ namespace {
 
 constexpr Duration kRouteHeadStart = std::chrono::milliseconds(500);
 
-client::Url url_of(const ApiRoute& route) {
+Url url_of(const ApiRoute& route) {
   return {.scheme = route.scheme == Scheme::kHttps ? "https" : "http",
           .host = route.address.host,
           .port = route.address.port};
 }
 
-Result<std::optional<client::Url>> proxy_of(const ApiRoute& route) {
+Result<std::optional<Url>> proxy_of(const ApiRoute& route) {
   return client::proxy_for(client::proxies_of_environment(), url_of(route));
 }
 
@@ -58,7 +58,7 @@ class RouteRace {
   }
 
   client::Dialler::Connecting open(ApiRoute route, io::Deadline deadline) {
-    std::optional<client::Url> proxy;
+    std::optional<Url> proxy;
     if (route.proxied) {
       STEPPE_CO_TRY(proxy, proxy_of(route));
     }

@@ -16,7 +16,7 @@ Result<bool> is_compressed(const kernel::Fd& file) {
   std::string first(8, '\0');
   STEPPE_TRY(const size_t count, kernel::read_at(file, 0, std::as_writable_bytes(std::span(first))));
   first.resize(count);
-  return client::detect_compression(first) != client::Compression::kNone;
+  return archive::detect_compression(first) != archive::Compression::kNone;
 }
 
 Result<Form> write_decompressed(const kernel::Fd& file, const kernel::Fd& into, Bytes limit) {

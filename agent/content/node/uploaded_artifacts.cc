@@ -18,7 +18,7 @@ class UploadedArtifacts final : public client::ArtifactFetcher {
     // A checksum of the job's is that of the compressed archive.
     STEPPE_CO_TRY(const client::ArtifactPlan plan, client::ArtifactPlan::make(request));
     const bool is_compressed_tar =
-        plan.archive == client::ArchiveKind::kTar && plan.compression != client::Compression::kNone;
+        plan.archive == client::ArchiveKind::kTar && plan.compression != archive::Compression::kNone;
     client::ClusterContent::Wanted wanted{.space = request.space,
                                           .digest = plan.content,
                                           .takes_decompressed = is_compressed_tar && plan.checksum.empty()};

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "agent/http/api.h"
+#include "agent/lib/url/percent_encoding.h"
 #include "init/base/text.h"
 
 namespace steppe::content {
@@ -11,7 +12,7 @@ bool is_registry_path(std::string_view path) { return path == "/v2" || path.star
 
 // A repository's name may hold the words "blobs" and "manifests", so the path is read from its end.
 RegistryRoute RegistryRoute::parse(std::string_view path) {
-  const std::string decoded = http::percent_decode(path, false).value_or("");
+  const std::string decoded = percent_decode(path).value_or("");
   if (decoded == "/v2" || decoded == "/v2/") return {.kind = Kind::kBase};
   if (decoded == "/v2/_catalog") return {.kind = Kind::kCatalog};
   if (!decoded.starts_with("/v2/")) return {};

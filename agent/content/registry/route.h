@@ -4,7 +4,7 @@
 #include <string>
 #include <string_view>
 
-#include "agent/http/message.h"
+#include "agent/lib/http_message/message.h"
 #include "init/base/secret.h"
 
 // Reads the paths and headers of the OCI distribution specification 1.1. Pure.

@@ -16,7 +16,7 @@ constexpr size_t kMostInDirectory = 100'000;
 Result<std::string> Packer::begin_entry(const std::string& path) {
   const kernel::Beneath& tree = source_.directory;
   STEPPE_TRY(const kernel::FileInfo info, tree.stat(path));
-  client::TarEntry header = tar_entry(std::string(kTop) + (path == source_.name ? "" : "/" + path), info);
+  archive::TarEntry header = tar_entry(std::string(kTop) + (path == source_.name ? "" : "/" + path), info);
   header.mode &= 0777;
 
   if (info.type == kernel::FileType::kDirectory) {

@@ -32,7 +32,7 @@ char tar_type(kernel::FileType type) {
   return type == kernel::FileType::kFifo ? '6' : '0';
 }
 
-std::string tar_block(const client::TarEntry& header) {
+std::string tar_block(const archive::TarEntry& header) {
   std::string out(kTarBlock, '\0');
   const auto put = [&](size_t at, std::string_view text) { out.replace(at, text.size(), text); };
   put(0, header.name.substr(0, kTarNameField));
@@ -47,7 +47,7 @@ std::string tar_block(const client::TarEntry& header) {
   return out;
 }
 
-std::string header_with(std::string records, const client::TarEntry& entry) {
+std::string header_with(std::string records, const archive::TarEntry& entry) {
   records += pax_record("mtime", std::format("{}.{:09}", entry.modified_s, entry.modified_fraction_ns));
   if (entry.name.size() >= kTarNameField) records += pax_record("path", entry.name);
   if (entry.link.size() >= kTarNameField) records += pax_record("linkpath", entry.link);
@@ -59,10 +59,10 @@ std::string header_with(std::string records, const client::TarEntry& entry) {
 
 }  // namespace
 
-std::string tar_header(const client::TarEntry& entry) { return header_with("", entry); }
+std::string tar_header(const archive::TarEntry& entry) { return header_with("", entry); }
 
 // A reader that does not know the format unpacks the stored bytes under another name.
-std::string sparse_tar_header(client::TarEntry entry, uint64_t size_with_holes) {
+std::string sparse_tar_header(archive::TarEntry entry, uint64_t size_with_holes) {
   std::string records = pax_record("GNU.sparse.major", "1") + pax_record("GNU.sparse.minor", "0") +
                         pax_record("GNU.sparse.name", entry.name) +
                         pax_record("GNU.sparse.realsize", std::to_string(size_with_holes));
@@ -74,7 +74,7 @@ std::string tar_padding(uint64_t size) { return std::string((kTarBlock - size % 
 
 std::string tar_end() { return std::string(2 * kTarBlock, '\0'); }
 
-client::TarEntry tar_entry(std::string name, const kernel::FileInfo& info) {
+archive::TarEntry tar_entry(std::string name, const kernel::FileInfo& info) {
   const int64_t modified_ns = std::max<int64_t>(0, info.modified_ns);
   return {.type = tar_type(info.type),
           .name = std::move(name),

@@ -5,20 +5,19 @@
 
 #include <format>
 
-#include "agent/fetch/archive.h"
 #include "agent/fetch/copy/packer.h"
+#include "init/archive/entries.h"
 #include "init/sys/kernel/descriptor_io.h"
 
 namespace steppe::copy {
 namespace {
 
-using client::TarEntry;
+using archive::TarEntry;
 using kernel::FileType;
 
-// Each file has a pax header before its own.
-constexpr client::ArchiveLimits kLimits{.bytes = Bytes::gib(1024), .files = 2'000'000};
+constexpr archive::Limits kLimits{.bytes = Bytes::gib(1024), .files = 1'000'000};
 
-class DescriptorSource final : public client::ByteSource {
+class DescriptorSource final : public archive::ByteSource {
  public:
   explicit DescriptorSource(int fd) : fd_(fd) {}
   Result<size_t> read(ByteSpan into) override { return kernel::read_now(fd_, into); }
@@ -27,7 +26,7 @@ class DescriptorSource final : public client::ByteSource {
   int fd_;
 };
 
-class PlaceSink final : public client::TarSink {
+class PlaceSink final : public archive::TarSink {
  public:
   explicit PlaceSink(const Place& place) : tree_(place.directory), top_(place.name) {}
 
@@ -93,7 +92,7 @@ class PlaceSink final : public client::TarSink {
 Result<> unpack(int input, const Place& destination) {
   DescriptorSource source(input);
   PlaceSink sink(destination);
-  return client::read_tar(source, sink, kLimits);
+  return archive::read_tar(source, sink, kLimits);
 }
 
 }  // namespace steppe::copy

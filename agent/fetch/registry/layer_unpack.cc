@@ -11,7 +11,6 @@
 #include <cerrno>
 #include <format>
 
-#include "agent/fetch/posix_acl.h"
 #include "init/base/text.h"
 #include "init/sys/bulk/pacer.h"
 #include "init/sys/kernel/file_access.h"
@@ -20,7 +19,7 @@
 namespace steppe::registry {
 namespace {
 
-using client::TarEntry;
+using archive::TarEntry;
 using kernel::Fd;
 
 constexpr std::string_view kWhiteout = ".wh.", kOpaque = ".wh..wh..opq", kAufsOwn = ".wh..wh.";
@@ -44,9 +43,9 @@ std::pair<std::string, std::string> parent_and_leaf(const std::string& path) {
 }
 
 // Gives back the bytes that were read to look at them, and then the rest.
-class Rewound final : public client::ByteSource {
+class Rewound final : public archive::ByteSource {
  public:
-  Rewound(std::string first, client::ByteSource& rest) : first_(std::move(first)), head_(first_), rest_(rest) {}
+  Rewound(std::string first, archive::ByteSource& rest) : first_(std::move(first)), head_(first_), rest_(rest) {}
   Result<size_t> read(ByteSpan into) override {
     STEPPE_TRY(const size_t n, head_.read(into));
     return n > 0 ? n : rest_.read(into);
@@ -54,36 +53,30 @@ class Rewound final : public client::ByteSource {
 
  private:
   std::string first_;
-  client::MemorySource head_;
-  client::ByteSource& rest_;
+  archive::MemorySource head_;
+  archive::ByteSource& rest_;
 };
 
-class Decompressed final : public client::ByteSource {
+class Decompressed final : public archive::ByteSource {
  public:
-  Decompressed(const std::string& first, client::ByteSource& rest)
-      : raw_(first, rest), plain_(client::decompress(raw_, client::detect_compression(first))) {}
+  Decompressed(const std::string& first, archive::ByteSource& rest)
+      : raw_(first, rest), plain_(archive::decompress(raw_, archive::detect_compression(first))) {}
   Result<size_t> read(ByteSpan into) override { return plain_->read(into); }
 
  private:
   Rewound raw_;
-  std::unique_ptr<client::ByteSource> plain_;
+  std::unique_ptr<archive::ByteSource> plain_;
 };
 
-// Digests and counts. Decompressors are fastest with large pieces, and tar asks for 512 bytes.
-class Digesting final : public client::ByteSource {
+// Digests and counts.
+class Digesting final : public archive::ByteSource {
  public:
-  Digesting(client::ByteSource& from, Bytes limit) : from_(from), limit_(limit), buffer_(256 << 10) {}
+  Digesting(archive::ByteSource& from, Bytes limit) : from_(from), limit_(limit) {}
   Result<size_t> read(ByteSpan into) override {
-    if (ready_.empty()) {
-      STEPPE_TRY(const size_t n, from_.read(buffer_));
-      ready_ = ByteView(buffer_).first(n);
-      sum_.add(ready_);
-      total_ += n;
-      if (total_ > limit_.count) return {Code::kInvalid, std::format("it unpacks to more than {} bytes", limit_.count)};
-    }
-    const size_t n = std::min(into.size(), ready_.size());
-    std::ranges::copy(ready_.first(n), into.begin());
-    ready_ = ready_.subspan(n);
+    STEPPE_TRY(const size_t n, from_.read(into));
+    sum_.add(into.first(n));
+    total_ += n;
+    if (total_ > limit_.count) return {Code::kInvalid, std::format("it unpacks to more than {} bytes", limit_.count)};
     return n;
   }
   // What follows the end of the tar counts too.
@@ -98,15 +91,13 @@ class Digesting final : public client::ByteSource {
   }
 
  private:
-  client::ByteSource& from_;
+  archive::ByteSource& from_;
   Bytes limit_;
-  std::vector<std::byte> buffer_;
-  ByteView ready_;
   upgrade::Sha256 sum_;
   uint64_t total_ = 0;
 };
 
-class LayerSink final : public client::TarSink {
+class LayerSink final : public archive::TarSink {
  public:
   LayerSink(const Fd& root, Bytes keep_free, Unpacked& out) : root_(root), keep_free_(keep_free), out_(out) {}
 
@@ -123,7 +114,7 @@ class LayerSink final : public client::TarSink {
   }
 
   Result<> hole(uint64_t size) override {
-    if (!file_ || size == 0) return {};
+    if (!file_) return {};
     const off_t end = ::lseek(file_.get(), static_cast<off_t>(size), SEEK_CUR);
     if (end < 0 || ::ftruncate(file_.get(), end) != 0) return Error::from_errno(errno, "extend a sparse file");
     return {};
@@ -174,25 +165,12 @@ class LayerSink final : public client::TarSink {
     return {};
   }
 
-  // `tar --acls` writes an ACL as text, where an account may have only a name. Such an ACL is left out.
-  std::map<std::string, std::string> attributes_of(const TarEntry& entry) {
-    std::map<std::string, std::string> all = entry.attributes;
-    for (const auto& [type, text] : entry.acls) {
-      const std::string name = "system.posix_acl_" + type;
-      if (trim(text).empty() || all.contains(name)) continue;
-
-      Result<std::string> value = client::posix_acl_from_text(text);
-      if (value.ok() && (type == "access" || type == "default")) all[name] = *std::move(value);
-      else ++acls_left_out_;
-    }
-    return all;
-  }
-
   Result<> set_attributes(const Fd& fd, const TarEntry& entry) {
     // In this order: a change of owner clears set-id bits and capabilities.
     if (::fchown(fd.get(), entry.uid, entry.gid) != 0) return Error::from_errno(errno, "set its owner");
     if (::fchmod(fd.get(), entry.mode) != 0) return Error::from_errno(errno, "set its mode");
-    for (const auto& [name, value] : attributes_of(entry)) {
+    if (entry.acl_fault) ++acls_left_out_;
+    for (const auto& [name, value] : entry.attributes) {
       const bool kept = name == "security.capability" || name.starts_with("system.posix_acl_") ||
                         (name.starts_with("user.") && !name.starts_with("user.overlay."));
       if (kept && ::fsetxattr(fd.get(), name.c_str(), value.data(), value.size(), 0) != 0 && errno != EOPNOTSUPP) {
@@ -227,7 +205,7 @@ class LayerSink final : public client::TarSink {
       case '2': return ::symlinkat(entry.link.c_str(), parent, leaf);
       case '6': return ::mknodat(parent, leaf, S_IFIFO | (entry.mode & 0777), 0);
       case '1': {
-        STEPPE_TRY(const std::string existing, client::name_in_archive(entry.link));
+        STEPPE_TRY(const std::string existing, archive::name_in_archive(entry.link));
         const auto [directory, name] = parent_and_leaf(existing);
         const Fd from = open_in_root(root_, directory);
         const int linked = from ? ::linkat(from.get(), name.c_str(), parent, leaf, 0) : -1;
@@ -274,11 +252,7 @@ class LayerSink final : public client::TarSink {
 
   Result<> place(const TarEntry& entry) {
     if (entry.type == '3' || entry.type == '4') return place_device(entry);
-    if (!std::string_view("\0"
-                          "012567",
-                          7)
-             .contains(entry.type))
-      return {Code::kInvalid, "it is of an unknown type"};
+    if (entry.type == '?') return {Code::kInvalid, "it is of an unknown type"};
     const auto [parent, leaf] = parent_and_leaf(entry.name);
     if (parent != parent_path_) {
       STEPPE_TRY(parent_, open_directory(parent));
@@ -314,22 +288,22 @@ class LayerSink final : public client::TarSink {
 
 }  // namespace
 
-Result<std::unique_ptr<client::ByteSource>> decompress_by_content(client::ByteSource& from) {
+Result<std::unique_ptr<archive::ByteSource>> decompress_by_content(archive::ByteSource& from) {
   std::string first(8, '\0');
   size_t have = 0;
   for (size_t n = 1; n > 0 && have < first.size(); have += n) {
     STEPPE_TRY(n, from.read(std::as_writable_bytes(std::span(first)).subspan(have)));
   }
   first.resize(have);
-  return std::unique_ptr<client::ByteSource>(std::make_unique<Decompressed>(first, from));
+  return std::unique_ptr<archive::ByteSource>(std::make_unique<Decompressed>(first, from));
 }
 
-Result<Unpacked> unpack_layer(client::ByteSource& from, const Fd& root, const LayerLimits& limits) {
+Result<Unpacked> unpack_layer(archive::ByteSource& from, const Fd& root, const LayerLimits& limits) {
   STEPPE_TRY(const auto plain, decompress_by_content(from));
   Digesting source(*plain, limits.archive.bytes);
   Unpacked out;
   LayerSink sink(root, limits.keep_free, out);
-  STEPPE_TRY_VOID(client::read_tar(source, sink, limits.archive));
+  STEPPE_TRY_VOID(archive::read_tar(source, sink, limits.archive));
   sink.finish();
   STEPPE_TRY(out.diff_id, source.finish());
   return out;

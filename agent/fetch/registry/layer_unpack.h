@@ -3,13 +3,13 @@
 #include <string>
 #include <vector>
 
-#include "agent/fetch/archive.h"
+#include "init/archive/entries.h"
 #include "init/sys/kernel/fd.h"
 
 namespace steppe::registry {
 
 struct LayerLimits {
-  client::ArchiveLimits archive{Bytes::gib(128), 4'000'000};
+  archive::Limits archive{Bytes::gib(128), 4'000'000};
   Bytes keep_free = Bytes::mib(64);  // of the disk, for the tasks that run
 };
 
@@ -30,11 +30,11 @@ struct Unpacked {
 // with owners, modes, times, hard links, ACLs and file capabilities. Symbolic links may point anywhere: while unpacking
 // they are followed as if `root` were /. What needs more capabilities is left to the caller: mark_opaque(), and
 // make_device() for each device node, whose place a FIFO keeps. Blocks.
-Result<Unpacked> unpack_layer(client::ByteSource& from, const kernel::Fd& root, const LayerLimits& limits = {});
+Result<Unpacked> unpack_layer(archive::ByteSource& from, const kernel::Fd& root, const LayerLimits& limits = {});
 Result<> mark_opaque(const kernel::Fd& root, const std::string& directory);
 Result<> make_device(const kernel::Fd& root, const LayerDevice& device);
 
 // `from`, decompressed as its first bytes say. `from` outlives it.
-Result<std::unique_ptr<client::ByteSource>> decompress_by_content(client::ByteSource& from);
+Result<std::unique_ptr<archive::ByteSource>> decompress_by_content(archive::ByteSource& from);
 
 }  // namespace steppe::registry

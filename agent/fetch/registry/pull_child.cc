@@ -36,7 +36,7 @@ using Step = PullOrder::Step;
 class SocketConnector final : public client::Connector {
  public:
   SocketConnector(io::Network& network, std::string path) : network_(network), path_(std::move(path)) {}
-  io::Task<Result<std::unique_ptr<io::Stream>>> connect(client::Url, bool, io::Deadline deadline) override {
+  io::Task<Result<std::unique_ptr<io::Stream>>> connect(Url, bool, io::Deadline deadline) override {
     return network_.connect({.unix_path = path_}, std::move(deadline));
   }
 
@@ -81,7 +81,7 @@ Result<> confine(const PullOrder& order) {
           "the process that pulls images cannot be confined: it needs CAP_SYS_ADMIN and Linux 5.12"};
 }
 
-Result<PullAnswer> unpack(const PullOrder& order, client::ByteSource& from, const Fd& directory) {
+Result<PullAnswer> unpack(const PullOrder& order, archive::ByteSource& from, const Fd& directory) {
   PullAnswer out;
   STEPPE_TRY(out.unpacked, unpack_layer(from, directory));
   if (out.unpacked.diff_id != order.layer.diff_id) {
@@ -152,7 +152,7 @@ Result<PullAnswer> read_archive(const Reference& wanted, const Fd& directory) {
   std::string buffer(256 << 10, '\0');
   const ByteSpan bytes = std::as_writable_bytes(std::span(buffer));
   STEPPE_TRY_VOID(kernel::read_at(archive, 0, bytes.first(8)));
-  if (client::detect_compression(buffer) != client::Compression::kNone) {
+  if (archive::detect_compression(buffer) != archive::Compression::kNone) {
     FileSource raw(archive, 0, UINT64_MAX);
     STEPPE_TRY(const auto plain, decompress_by_content(raw));
     STEPPE_TRY(Fd copy, make_saved_image_file(directory));
@@ -171,7 +171,7 @@ io::Task<Result<PullAnswer>> ask_docker(io::Loop& loop, io::Network& network, co
   SocketConnector connector(network, order.endpoint.url);
   client::HttpGetRequest request{.max_body = kMaxDocument, .max_redirects = 0};
   request.idle = {&loop, std::chrono::seconds(10)};
-  STEPPE_CO_TRY(request.url, client::Url::parse(std::format("http://docker/images/{}/json", order.image)));
+  STEPPE_CO_TRY(request.url, Url::parse(std::format("http://docker/images/{}/json", order.image)));
   std::string text;
   auto gather = [&text](ByteView bytes) {
     text += as_text(bytes);

@@ -8,6 +8,7 @@
 #include "agent/fetch/registry/reference.h"
 #include "agent/fetch/resuming_get.h"
 #include "agent/fetch/retry_after.h"
+#include "agent/lib/url/percent_encoding.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/registry.pb.h"
 #include "init/base/text.h"
@@ -15,8 +16,6 @@
 
 namespace steppe::registry {
 namespace {
-
-using client::Url;
 
 constexpr std::string_view kAccepted =
     "application/vnd.oci.image.index.v1+json, application/vnd.oci.image.manifest.v1+json, "
@@ -26,16 +25,6 @@ constexpr Duration kConnectLimit = std::chrono::seconds(30);
 constexpr Duration kLongestSilentWait = std::chrono::seconds(5);
 constexpr int kMaxIndexDepth = 3;
 
-std::string query_escaped(std::string_view text) {
-  std::string out;
-  for (const char c : text) {
-    const auto byte = static_cast<unsigned char>(c);
-    out +=
-        std::isalnum(byte) != 0 || c == '-' || c == '.' || c == '_' ? std::string(1, c) : std::format("%{:02X}", byte);
-  }
-  return out;
-}
-
 std::string basic_authorization(const Credentials& credentials) {
   return "Basic " + base64(as_bytes(credentials.username + ":" + credentials.password.reveal()));
 }
@@ -43,17 +32,17 @@ std::string basic_authorization(const Credentials& credentials) {
 // The distribution project's "Token Authentication Specification", and its OAuth 2 form for an identity token.
 Result<client::HttpGetRequest> token_request(const Challenge& challenge, const Credentials& credentials) {
   client::HttpGetRequest request{.max_body = Bytes::mib(1)};
-  std::string form = "service=" + query_escaped(challenge.service);
+  std::string form = "service=" + percent_encode(challenge.service);
   if (credentials.username == kIdentityTokenUser) {
     STEPPE_TRY(request.url, Url::parse(challenge.realm));
     request.method = "POST";
     request.headers["Content-Type"] = "application/x-www-form-urlencoded";
     request.body = std::format("{}&scope={}&client_id=steppe&grant_type=refresh_token&refresh_token={}", form,
-                               query_escaped(challenge.scope), query_escaped(credentials.password.reveal()));
+                               percent_encode(challenge.scope), percent_encode(credentials.password.reveal()));
     return request;
   }
 
-  for (const std::string_view scope : split(challenge.scope, ' ')) form += "&scope=" + query_escaped(scope);
+  for (const std::string_view scope : split(challenge.scope, ' ')) form += "&scope=" + percent_encode(scope);
   STEPPE_TRY(request.url, Url::parse(challenge.realm + (challenge.realm.contains('?') ? '&' : '?') + form));
   if (!credentials.empty()) request.headers["Authorization"] = basic_authorization(credentials);
   return request;
@@ -190,7 +179,7 @@ client::HttpGetRequest RegistryClient::request_for(const Transfer& transfer, Url
 
 io::Task<Result<>> RegistryClient::get_once(Transfer& transfer) {
   // A mirror that serves several registries is told which one is meant, as containerd tells it.
-  const std::string query = endpoint_.mirror ? "?ns=" + query_escaped(endpoint_.mirrored_host) : "";
+  const std::string query = endpoint_.mirror ? "?ns=" + percent_encode(endpoint_.mirrored_host) : "";
   STEPPE_CO_TRY(const Url url,
                 Url::parse(std::format("{}/v2/{}/{}{}", endpoint_.url, endpoint_.repository, transfer.path, query)));
 

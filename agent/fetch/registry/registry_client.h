@@ -67,7 +67,7 @@ class RegistryClient {
   // What the last request has brought.
   struct Heard {
     int status = 0;
-    client::Url from = {};
+    Url from = {};
     bool redirected = false;  // to another origin
     std::string challenge = {}, digest = {};
     Duration retry_after = {};
@@ -80,7 +80,7 @@ class RegistryClient {
   io::Task<bool> find_hidden_challenge();
   io::Task<Result<>> authenticate();
   io::Task<Result<std::string>> fetch_token(client::HttpGetRequest request);
-  client::HttpGetRequest request_for(const Transfer& transfer, client::Url url);
+  client::HttpGetRequest request_for(const Transfer& transfer, Url url);
   client::HttpGetRequest prepared(client::HttpGetRequest request);
   Error classified(const Error& error);
   Error if_authentic(Error refusal) const;
@@ -93,7 +93,7 @@ class RegistryClient {
   std::vector<std::string> documents_;
   Heard heard_;
   std::function<void(std::string)> on_long_wait_;
-  client::Url moved_to_;  // a registry that this one redirects to, with an anonymous token for it
+  Url moved_to_;  // a registry that this one redirects to, with an anonymous token for it
 };
 
 }  // namespace steppe::registry

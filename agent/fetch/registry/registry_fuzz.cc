@@ -9,7 +9,6 @@
 #include "agent/fetch/registry/pull_order.h"
 #include "agent/fetch/registry/reference.h"
 #include "agent/fetch/resolving_connector.h"
-#include "agent/fetch/sparse_map.h"
 #include "init/base/assert.h"
 #include "init/base/or_default.h"
 
@@ -29,12 +28,6 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   STEPPE_ASSERT(!refusal_reason(text).contains('\n'));
   (void)client::proxy_for({"http://proxy", "", {std::string(text)}}, {"http", "10.0.0.1", 80});
 
-  client::SparseMap sparse;
-  if (sparse.add_record("major", "1").ok() && sparse.add_record("realsize", "4096").ok() &&
-      sparse.add_block(text).ok()) {
-    (void)sparse.extents(size);
-  }
-
   (void)Stored::decode(text);
   (void)decode_pull_answer(text);
   (void)find_in_docker_config(text, "docker.io");
@@ -44,7 +37,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     return kernel::Beneath::at(::mkdtemp(path.data())).value();
   }();
   scratch.make_directories("root", 0755).value();
-  client::MemorySource source(text);
+  archive::MemorySource source(text);
   (void)unpack_layer(source, scratch.open("root", O_RDONLY | O_DIRECTORY).value(), {{Bytes::mib(4), 64}, {}});
   STEPPE_ASSERT(scratch.list("").value().size() == 1);  // nothing was made beside the layer
   scratch.remove_tree("root").value();

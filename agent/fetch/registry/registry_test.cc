@@ -221,7 +221,7 @@ TEST_F(OnDisk, NoLayerTouchesAnythingOutsideItsRoot) {
     }
     tar.append(1024, '\0');
     ASSERT_TRUE(top.make_directories("root", 0755).ok());
-    client::MemorySource source(tar);
+    archive::MemorySource source(tar);
     const auto done = unpack_layer(source, top.open("root", O_RDONLY | O_DIRECTORY).value());
     if (done.ok()) {
       ++unpacked;

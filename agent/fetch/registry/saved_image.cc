@@ -9,9 +9,9 @@
 #include <map>
 #include <set>
 
-#include "agent/fetch/archive.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/registry.pb.h"
+#include "init/archive/entries.h"
 #include "init/base/text.h"
 #include "init/sys/kernel/file_access.h"
 
@@ -19,19 +19,20 @@ namespace steppe::registry {
 namespace {
 
 // Where each file of the archive lies.
-class Contents final : public client::TarSink {
+class Contents final : public archive::TarSink {
  public:
   explicit Contents(const kernel::Fd& archive) : archive_(archive) {}
 
-  Result<> begin(const client::TarEntry& entry) override {
-    if (entry.type == '0' || entry.type == '\0') files_[entry.name] = {.size = entry.size, .offset = entry.offset};
+  Result<> begin(const archive::TarEntry& entry) override {
+    if (entry.type == '0') files_[entry.name] = {.size = entry.size, .offset = entry.offset};
     // A layer that occurs twice is stored once.
     if (entry.type == '2')
       links_[entry.name] = (std::filesystem::path(entry.name).parent_path() / entry.link).lexically_normal();
     return {};
   }
   Result<> data(ByteView) override { return {}; }
-  Result<> end(const client::TarEntry&) override { return {}; }
+  Result<> hole(uint64_t) override { return {Code::kUnsupported, "a saved image has no sparse files"}; }
+  Result<> end(const archive::TarEntry&) override { return {}; }
 
   Result<Layer> find(const std::string& name) const {
     const auto link = links_.find(name);
@@ -64,7 +65,7 @@ class Contents final : public client::TarSink {
 Result<Contents> contents_of(const kernel::Fd& archive) {
   FileSource source(archive, 0, UINT64_MAX);
   Contents contents(archive);
-  STEPPE_TRY_VOID(client::read_tar(source, contents, {Bytes::gib(1024), 20'000}));
+  STEPPE_TRY_VOID(archive::read_tar(source, contents, {Bytes::gib(1024), 20'000}));
   return contents;
 }
 

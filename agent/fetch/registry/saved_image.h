@@ -2,15 +2,15 @@
 
 #include <map>
 
-#include "agent/fetch/byte_source.h"
 #include "agent/fetch/registry/manifest.h"
 #include "agent/fetch/registry/reference.h"
+#include "init/archive/byte_source.h"
 #include "init/sys/kernel/fd.h"
 
 namespace steppe::registry {
 
 // Part of a file, or a pipe up to its end. The descriptor outlives it.
-class FileSource final : public client::ByteSource {
+class FileSource final : public archive::ByteSource {
  public:
   FileSource(const kernel::Fd& file, uint64_t offset, uint64_t size) : file_(file), offset_(offset), left_(size) {}
   explicit FileSource(const kernel::Fd& pipe) : file_(pipe), seekable_(false) {}

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/lib/url/percent_encoding.h"
 #include "init/base/text.h"
 
 namespace steppe::content {
@@ -28,21 +29,6 @@ bool is_path_component(std::string_view text) {
     at = end + 1;
   }
   return true;
-}
-
-Result<std::string> unescaped(std::string_view text) {
-  std::string out;
-  for (size_t at = 0; at < text.size(); ++at) {
-    if (text[at] != '%') {
-      out += text[at];
-      continue;
-    }
-    STEPPE_TRY(const std::string byte, unhex(lower(text.substr(at + 1, 2))));
-    if (byte.size() != 1) return {Code::kInvalid, "an escape is cut short"};
-    out += byte;
-    at += 2;
-  }
-  return out;
 }
 
 }  // namespace
@@ -87,19 +73,12 @@ Result<ArtifactName> ArtifactName::parse(std::string_view source) {
   const size_t slash = rest.find('/');
   if (slash == std::string_view::npos || !is_digest(rest.substr(0, slash))) return malformed;
 
-  const Result<std::string> file_name = unescaped(rest.substr(slash + 1));
+  const Result<std::string> file_name = percent_decode(rest.substr(slash + 1));
   if (!file_name.ok() || !is_file_name(*file_name)) return malformed;
   return ArtifactName{.digest = std::string(rest.substr(0, slash)), .file_name = *file_name};
 }
 
-std::string ArtifactName::escaped_file_name() const {
-  std::string out;
-  for (const char c : file_name) {
-    if (is_plain_character(c)) out += c;
-    else out += std::format("%{:02X}", static_cast<unsigned char>(c));
-  }
-  return out;
-}
+std::string ArtifactName::escaped_file_name() const { return percent_encode(file_name, "-._"); }
 
 std::string ArtifactName::text() const { return std::format("{}{}/{}", kArtifactScheme, digest, escaped_file_name()); }
 

@@ -5,6 +5,7 @@
 
 #include "agent/lib/gotemplate/format.h"
 #include "agent/lib/gotemplate/runes.h"
+#include "agent/lib/url/percent_encoding.h"
 
 namespace steppe::gotemplate {
 namespace {
@@ -103,17 +104,7 @@ Result<Value> js(Arguments arguments) {
   return Value(std::move(out));
 }
 
-Result<Value> urlquery(Arguments arguments) {
-  std::string out;
-  for (const char c : text_of(arguments)) {
-    const bool plain = (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
-                       std::string_view("-_.~").contains(c);
-    if (c == ' ') out += '+';
-    else if (plain) out += c;
-    else out += std::format("%{:02X}", static_cast<unsigned char>(c));
-  }
-  return Value(std::move(out));
-}
+Result<Value> urlquery(Arguments arguments) { return Value(form_encode(text_of(arguments))); }
 
 Result<Value> equals_any(Arguments arguments) {
   if (arguments.size() < 2) return wrong("missing argument for comparison");

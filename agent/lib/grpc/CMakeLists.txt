@@ -1,2 +1,2 @@
 # Unary gRPC calls, for CSI plugins and health checks.
-steppe_room(agent/lib/grpc ROOMS init/base init/io SYSTEM nghttp2)
+steppe_room(agent/lib/grpc ROOMS agent/lib/url init/base init/io SYSTEM nghttp2)

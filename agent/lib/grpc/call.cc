@@ -5,6 +5,7 @@
 #include <array>
 #include <format>
 
+#include "agent/lib/url/percent_encoding.h"
 #include "init/base/text.h"
 
 namespace steppe::grpc {
@@ -102,13 +103,7 @@ Error error_of_status(const UnaryCall& call) {
                                                                                 {"Unauthenticated", kDenied}}};
   const Result<uint64_t> number = parse_uint(call.status);
   if (!number.ok() || *number >= kStatuses.size()) return {kIo, "the answer has no gRPC status"};
-  std::string text;
-  for (size_t i = 0; i < call.message.size(); ++i) {
-    const bool escape = call.message[i] == '%' && i + 2 < call.message.size();
-    const Result<std::string> byte = unhex(escape ? std::string_view(call.message).substr(i + 1, 2) : "?");
-    text += byte.ok() ? byte->front() : call.message[i];
-    if (byte.ok()) i += 2;
-  }
+  const std::string text = percent_decode_leniently(call.message);
   return {kStatuses[*number].second, std::format("{}: {}", kStatuses[*number].first, to_utf8(text))};
 }
 

@@ -1,6 +1,6 @@
 #include "agent/logs/forward/host_feeds.h"
 
-#include "agent/http/message.h"
+#include "agent/lib/http_message/message.h"
 #include "agent/logs/forward/kernel_feed.h"
 #include "init/io/scope.h"
 

@@ -32,7 +32,7 @@ io::Task<Result<Refusal>> Sender::deliver(const std::vector<LineGroup>& groups, 
   return send_frames(std::move(messages), std::move(stop));
 }
 
-client::Url Sender::url() const { return {receiver_.address.scheme, receiver_.address.host, receiver_.address.port}; }
+Url Sender::url() const { return {receiver_.address.scheme, receiver_.address.host, receiver_.address.port}; }
 
 client::Dialler Sender::dialler() const {
   return {context_.loop, context_.network, context_.catalog,
@@ -92,7 +92,7 @@ io::Task<void> Sender::drop_if_closed() {
 
 // Requires a connection, and drops it unless it can carry another request.
 io::Task<Result<http::Response>> Sender::exchange(http::Request request, io::Deadline deadline) {
-  const client::Url to = url();
+  const Url to = url();
   dialler().address(to, request);
   http::Client client(context_.loop, context_.network, context_.rng,
                       {.host = io::Address{.ip = to.host, .port = to.port}.text()});
@@ -139,10 +139,7 @@ io::Task<Result<Refusal>> Sender::push(const std::vector<LineGroup>& groups, std
     request.headers.emplace_back("Content-Encoding", "gzip");
   }
   if (!receiver_.tenant.empty()) request.headers.emplace_back("X-Scope-OrgID", receiver_.tenant);
-  if (!to.credentials.empty()) {
-    const std::string pair = http::percent_decode(to.credentials.reveal(), false).value_or(to.credentials.reveal());
-    request.headers.emplace_back("Authorization", "Basic " + base64(as_bytes(pair)));
-  }
+  if (!to.credentials.empty()) request.headers.emplace_back("Authorization", to.credentials.reveal());
 
   STEPPE_CO_TRY(const http::Response response, co_await call(std::move(request), stop));
   last_push_ = context_.loop.now();

@@ -4,7 +4,7 @@
 #include <set>
 
 #include "agent/fetch/dialler.h"
-#include "agent/http/message.h"
+#include "agent/lib/http_message/message.h"
 #include "agent/lib/resolver/resolver.h"
 #include "agent/logs/forward/counters.h"
 #include "agent/logs/forward/encoding.h"
@@ -45,7 +45,7 @@ class Sender {
   io::Task<void> keep_alive(std::stop_token stop);
 
  private:
-  client::Url url() const;
+  Url url() const;
   client::Dialler dialler() const;
   io::Deadline in_time(std::stop_token stop) const;
   io::Task<Result<tls::ClientTls>> tls_settings();

@@ -1,2 +1,2 @@
 # What an agent's `logs` block says, and the addresses of receivers.
-steppe_room(agent/logs/settings ROOMS init/base)
+steppe_room(agent/logs/settings ROOMS agent/lib/url init/base)

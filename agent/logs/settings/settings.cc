@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/lib/url/url.h"
 #include "init/base/text.h"
 
 namespace steppe::logs {
@@ -15,49 +16,29 @@ bool alphanumeric_or(std::string_view others, std::string_view text) {
       text, [&](char c) { return std::isalnum(static_cast<unsigned char>(c)) != 0 || others.contains(c); });
 }
 
-uint16_t default_port(std::string_view scheme) {
-  if (scheme == "udp" || scheme == "tcp") return 514;
-  if (scheme == "tcp+tls") return 6514;
-  if (scheme == "http") return 80;
-  return scheme == "https" ? 443 : 0;
-}
-
-Result<> read_host_and_port(std::string_view text, Address& out) {
-  if (const size_t colon = text.rfind(':'); colon != std::string_view::npos && !text.ends_with(']')) {
-    const uint64_t port = parse_uint(text.substr(colon + 1)).value_or(0);
-    if (port == 0 || port > UINT16_MAX) return {Code::kInvalid, "the address needs a port from 1 to 65535"};
-    out.port = static_cast<uint16_t>(port);
-    text = text.substr(0, colon);
-  }
-
-  const bool bracketed = text.starts_with('[') && text.ends_with(']') && text.contains(':');
-  out.host = lower(bracketed ? text.substr(1, text.size() - 2) : text);
-  if (out.host.empty() || !alphanumeric_or(bracketed ? ":." : ".-_", out.host))
-    return {Code::kInvalid, "the address needs a host name or an IP address"};
-  return {};
-}
+constexpr UrlScheme kReceiverSchemes[] = {{"udp", 514}, {"tcp", 514}, {"tcp+tls", 6514}, {"http", 80}, {"https", 443}};
 
 }  // namespace
 
 Result<Address> Address::parse(std::string_view text) {
-  Address out;
-  out.scheme = text.substr(0, text.find("://"));
-  out.port = default_port(out.scheme);
-  if (out.port == 0 || out.scheme == text) {
+  const Result<Url> url = Url::parse(text, kReceiverSchemes);
+  if (!url.ok() && url.error().code() == Code::kUnsupported) {
     return Error(
         Code::kInvalid,
         "the address must begin with udp://, tcp:// or tcp+tls:// for syslog, or http:// or https:// for Loki");
   }
-  text.remove_prefix(out.scheme.size() + 3);
+  if (!url.ok()) return url.error();
 
-  std::string_view authority = text.substr(0, text.find('/'));
-  out.path = text.substr(authority.size());
-  if (const size_t at = authority.rfind('@'); at != std::string_view::npos) {
-    out.credentials = Secret(std::string(authority.substr(0, at)));
-    authority.remove_prefix(at + 1);
-  }
-  STEPPE_TRY_VOID(read_host_and_port(authority, out));
+  const bool is_ipv6 = url->authority.starts_with('[') && url->host.contains(':');
+  if (!alphanumeric_or(is_ipv6 ? ":." : ".-_", url->host))
+    return Error(Code::kInvalid, "the address needs a host name or an IP address");
 
+  Address out;
+  out.scheme = url->scheme;
+  out.host = lower(url->host);
+  out.port = url->port;
+  out.path = url->target;
+  out.credentials = Secret(url->authorization);
   if (!out.is_loki()) {
     if (out.path.size() > 1 || !out.credentials.empty())
       return Error(Code::kInvalid, "a syslog address has no path, user or password");

@@ -17,7 +17,7 @@ using Labels = std::map<std::string, std::string>;
 struct Address {
   std::string scheme, host, path;
   uint16_t port = 0;
-  Secret credentials;  // "user:password", percent-encoded
+  Secret credentials;  // of "user:password@", as the value of an Authorization header
 
   // An error does not quote the text, which may hold a password.
   static Result<Address> parse(std::string_view text);

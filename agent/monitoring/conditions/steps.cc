@@ -1,9 +1,9 @@
 #include "agent/monitoring/conditions/steps.h"
 #include "agent/ingress/ingress_job.h"
+#include "agent/lib/http_message/message.h"
 
 #include <format>
 
-#include "agent/http/message.h"
 #include "agent/schema/backup_repositories.pb.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/rpc.pb.h"

@@ -16,7 +16,7 @@ Duration parse_retry_after(std::string_view value, WallTime now) {
 
 io::Task<Result<>> send_post(io::Loop& loop, io::Network& network, Rng& rng, resolver::CatalogLookup catalog, Post post,
                              std::stop_token stop) {
-  STEPPE_CO_TRY(const client::Url url, client::Url::parse(post.url));
+  STEPPE_CO_TRY(const Url url, Url::parse(post.url));
   const std::string address = io::Address{.ip = url.host, .port = url.port}.text();
   providers::PeerSettings settings{std::format("{}://{}", url.scheme, address),
                                    {.authority = std::move(post.authority)},

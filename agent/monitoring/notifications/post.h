@@ -3,7 +3,7 @@
 #include <functional>
 #include <string>
 
-#include "agent/http/message.h"
+#include "agent/lib/http_message/message.h"
 #include "agent/lib/resolver/resolver.h"
 #include "init/base/rng.h"
 #include "init/io/stream.h"

@@ -52,9 +52,8 @@ Result<> check_heartbeat(schema::NotificationTarget& target) {
 
 Result<> check_secrets(Target& target) {
   const schema::NotificationSecrets& secrets = target.secrets;
-  const Result<client::Url> url = client::Url::parse(secrets.url());
-  if (!url.ok() || !url->scheme.starts_with("http") || secrets.url().contains(' ') ||
-      has_control_character(secrets.url()))
+  const Result<Url> url = Url::parse(secrets.url());
+  if (!url.ok())
     return {Code::kInvalid, "the URL must begin with http:// or https://, name a host, and have no spaces"};
   target.settings.set_host(url->host);
 

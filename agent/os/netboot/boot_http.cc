@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <functional>
 
+#include "agent/lib/url/percent_encoding.h"
 #include "agent/os/netboot/documents.h"
 #include "agent/os/netboot/machine_id.h"
 #include "agent/os/netboot/rows.h"
@@ -72,7 +73,7 @@ Result<schema::NetbootImage> image_at(const state::Snapshot& snapshot, std::stri
 }
 
 io::Task<http::Response> BootHttp::script(const http::Request& request, const schema::NetbootSettings& settings) {
-  Result<std::string> id = machine_id(http::percent_decode(request.path.substr(6), false).value_or(""));
+  Result<std::string> id = machine_id(percent_decode(request.path.substr(6)).value_or(""));
   if (!id.ok()) co_return http::Response::text(400, id.error().message());
   const std::string* host = http::find_header(request.headers, "Host");
   if (host == nullptr || !is_plain_host(*host)) co_return http::Response::text(400, "the request names no host");

@@ -15,8 +15,7 @@ constexpr Duration kControllerPatience = std::chrono::seconds(20);
 }  // namespace
 
 Result<std::string> controller_url(std::string_view text) {
-  const Result<client::Url> url =
-      client::Url::parse(text.contains("://") ? std::string(text) : std::format("https://{}", text));
+  const Result<Url> url = Url::parse(text.contains("://") ? std::string(text) : std::format("https://{}", text));
   if (!url.ok() || url->scheme != "https" || url->target != "/" || !url->authorization.empty()) {
     return {Code::kInvalid,
             "expected the controller's address as https://HOST or https://HOST:PORT, without a path or a password"};
@@ -33,7 +32,7 @@ Result<> ControllerLink::take_pin(const std::string& shown) {
 }
 
 io::Task<Result<http::Response>> ControllerLink::exchange(http::Request request) {
-  STEPPE_CO_TRY(const client::Url url, client::Url::parse(control_.url()));
+  STEPPE_CO_TRY(const Url url, Url::parse(control_.url()));
   const io::Deadline deadline = io::Deadline::in(parts_.loop, kControllerPatience, parts_.stop);
   Result<std::vector<io::Address>> addresses = co_await resolver::resolve(parts_.loop, url.host, url.port, deadline);
   if (!addresses.ok()) co_return addresses.error().wrap("it cannot be reached");

@@ -2,7 +2,7 @@
 
 #include <string>
 
-#include "agent/http/message.h"
+#include "agent/lib/http_message/message.h"
 #include "agent/schema/power.pb.h"
 #include "init/base/rng.h"
 #include "init/base/secret.h"

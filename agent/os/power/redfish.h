@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
-#include "agent/http/message.h"
 #include "agent/lib/document/document.h"
+#include "agent/lib/http_message/message.h"
 #include "init/io/loop.h"
 #include "init/io/task.h"
 

@@ -1,5 +1,5 @@
 # ACL tokens, policies, roles and logins.
 steppe_room(agent/server/access
   ROOMS agent/acl agent/lib/cipher agent/endpoint agent/model agent/schema agent/server/core agent/server/keyring agent/state
-        init/base init/io
+        agent/lib/url init/base init/io
   SYSTEM crypto)

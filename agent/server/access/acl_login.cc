@@ -8,6 +8,7 @@
 
 #include "agent/acl/auth_method.h"
 #include "agent/lib/cipher/cipher.h"
+#include "agent/lib/url/percent_encoding.h"
 #include "agent/schema/codec.h"
 #include "agent/server/access/acl_methods.h"
 #include "agent/server/core/item_batch.h"
@@ -28,16 +29,6 @@ constexpr Duration kVisitLasts = std::chrono::minutes(10);
 constexpr size_t kMostVisits = 1000;
 constexpr size_t kMostDocuments = 256;
 constexpr size_t kLongestClientNonce = 256;
-
-std::string form_text(std::string_view text) {
-  std::string out;
-  for (const char c : text) {
-    const bool plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-                       std::string_view("-._~").contains(c);
-    out += plain ? std::string(1, c) : std::format("%{:02X}", static_cast<unsigned char>(c));
-  }
-  return out;
-}
 
 std::string challenge_of(const Secret& verifier) {
   std::array<unsigned char, SHA256_DIGEST_LENGTH> sum{};
@@ -99,12 +90,12 @@ io::Task<Result<std::string>> exchange_code(const acl::Settings& settings, const
                                             acl::WebRequest request, std::string client, Secret secret) {
   acl::WebRequest in_form = request;
   in_form.form = Secret(request.form.reveal() + "&client_id=" + client +
-                        (secret.empty() ? "" : "&client_secret=" + form_text(secret.reveal())));
+                        (secret.empty() ? "" : "&client_secret=" + percent_encode(secret.reveal())));
   const schema::Value& methods = acl::member(provider, "token_endpoint_auth_methods_supported");
   if (secret.empty() ||
       (acl::claim_names(methods, "client_secret_post") && !acl::claim_names(methods, "client_secret_basic")))
     co_return co_await settings.fetch(std::move(in_form));
-  request.authorization = Secret("Basic " + base64(as_bytes(client + ":" + form_text(secret.reveal()))));
+  request.authorization = Secret("Basic " + base64(as_bytes(client + ":" + percent_encode(secret.reveal()))));
   Result<std::string> by_basic = co_await settings.fetch(std::move(request));
   if (by_basic.ok() || by_basic.error().code() != Code::kUnavailable) co_return by_basic;
   Result<std::string> by_form = co_await settings.fetch(std::move(in_form));
@@ -313,8 +304,8 @@ AclMethods::Done AclMethods::begin_visit(const schema::ACLLoginRequest& request,
   for (const std::string& scope : config.scopes()) scopes += scope == "openid" ? "" : " " + scope;
   std::string url = acl::member(*provider, "authorization_endpoint").text();
   url += std::format("{}client_id={}&nonce={}&redirect_uri={}&response_type=code&scope={}&state={}",
-                     url.contains('?') ? '&' : '?', form_text(config.client_id()), visit.nonce,
-                     form_text(visit.redirect_uri), form_text(scopes), state);
+                     url.contains('?') ? '&' : '?', percent_encode(config.client_id()), visit.nonce,
+                     percent_encode(visit.redirect_uri), percent_encode(scopes), state);
   if (config.pkce()) url += "&code_challenge_method=S256&code_challenge=" + challenge_of(visit.verifier);
   if (visits_.size() >= kMostVisits)
     visits_.erase(std::ranges::min_element(visits_, {}, [](const auto& one) { return one.second.until; }));
@@ -332,8 +323,8 @@ io::Task<Result<schema::Value>> AclMethods::redeem(const schema::ACLAuthMethod& 
   const bool names_itself = acl::member(provider, "authorization_response_iss_parameter_supported").boolean();
   if ((names_itself || !request.issuer().empty()) && request.issuer() != issuer)  // RFC 9207
     co_return Error(Code::kDenied, "invalid or missing issuer parameter in callback");
-  std::string form = std::format("grant_type=authorization_code&code={}&redirect_uri={}", form_text(request.code()),
-                                 form_text(visit.redirect_uri));
+  std::string form = std::format("grant_type=authorization_code&code={}&redirect_uri={}",
+                                 percent_encode(request.code()), percent_encode(visit.redirect_uri));
   if (!visit.verifier.empty()) form += "&code_verifier=" + visit.verifier.reveal();
   acl::WebRequest exchange{.url = acl::member(provider, "token_endpoint").text(),
                            .authority = discovery_authority(config)};
@@ -344,7 +335,7 @@ io::Task<Result<schema::Value>> AclMethods::redeem(const schema::ACLAuthMethod& 
   STEPPE_CO_TRY(const Keyring::Opened opened, core_.keyring->open_item(tables::kAuthMethods, *item));
   exchange.form = Secret(std::move(form));
   const Result<std::string> exchanged = co_await exchange_code(core_.settings.acl, provider, std::move(exchange),
-                                                               form_text(config.client_id()), opened.secret);
+                                                               percent_encode(config.client_id()), opened.secret);
   STEPPE_CO_TRY(const schema::Value tokens, provider_json(exchanged));
   const std::string id_token = acl::member(tokens, "id_token").text();
   STEPPE_CO_TRY(schema::Value claims, co_await verify(config, id_token));

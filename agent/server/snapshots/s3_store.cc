@@ -59,7 +59,7 @@ io::Task<Result<>> add_to_sum(upgrade::Sha256* sum, std::string_view piece) {
 class S3Store final : public SnapshotStore {
  public:
   struct Place {
-    client::Url endpoint;
+    Url endpoint;
     client::S3Source key;
     std::string bucket;  // its path, below that of the endpoint
     std::string prefix;  // is empty or ends with a slash
@@ -155,7 +155,7 @@ class S3Store final : public SnapshotStore {
 
   http::Request signed_request(const client::S3Call& call, const std::string& target,
                                std::map<std::string, std::string> headers = {}) const {
-    client::Url url = place_.endpoint;
+    Url url = place_.endpoint;
     url.target = target;
     std::string host = io::Address{.ip = url.host, .port = url.port}.text();
     if (url.port == (url.scheme == "https" ? 443 : 80)) host.erase(host.rfind(':'));
@@ -191,14 +191,14 @@ Result<std::unique_ptr<SnapshotStore>> make_s3_store(io::Loop& loop, io::Network
 
   const std::string url =
       schedule.endpoint().empty() ? std::format("https://s3.{}.amazonaws.com", place.key.region) : schedule.endpoint();
-  const Result<client::Url> endpoint = client::Url::parse(url);
-  if (!endpoint.ok() || !endpoint->scheme.starts_with("http") || endpoint->target.contains('?'))
+  const Result<Url> endpoint = Url::parse(url);
+  if (!endpoint.ok() || endpoint->target.contains('?'))
     return Error(Code::kInvalid,
                  "the endpoint must be http://HOST:PORT or https://HOST:PORT, with a path if the provider has one");
   place.endpoint = *endpoint;
   place.bucket = endpoint->target + (endpoint->target.ends_with('/') ? "" : "/") + http::percent_encode(parts[2]);
 
-  const std::string origin = url.substr(0, url.find('/', endpoint->scheme.size() + std::string_view("://").size()));
+  const std::string origin = endpoint->scheme + "://" + endpoint->authority;
   const providers::HttpPeer peer(loop, network, rng, {origin, {.authority = schedule.ca_certificate()}, {}, catalog});
   return std::make_unique<S3Store>(loop, peer, std::move(place), std::move(deadline));
 }

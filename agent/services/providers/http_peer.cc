@@ -22,10 +22,10 @@ void erase_header(http::Headers& headers, std::string_view name) {
 
 // Points `peer` and `request` at `location`.
 Result<> redirect(int status, std::string_view location, Redirects rule, PeerSettings& peer, http::Request& request) {
-  const Result<client::Url> from = client::Url::parse(peer.url + request.path);  // fails for a Unix socket
-  STEPPE_TRY(const client::Url to, from.ok() ? from->resolve(location) : client::Url::parse(location));
+  const Result<Url> from = Url::parse(peer.url + request.path);  // fails for a Unix socket
+  STEPPE_TRY(const Url to, from.ok() ? from->resolve(location) : Url::parse(location));
   const bool drops_tls = from.ok() && from->scheme == "https" && to.scheme != "https";
-  if (to.scheme == "file" || (drops_tls && rule == Redirects::kWithinOneService))
+  if (drops_tls && rule == Redirects::kWithinOneService)
     return {Code::kDenied, "it redirects to " + to.shown() + ", which is not HTTPS"};
 
   const bool same_host = from.ok() && from->host == to.host;
@@ -55,7 +55,7 @@ std::string encode_path(std::string_view path) {
 io::Task<Result<http::Target>> HttpPeer::target(http::Request& request, io::Deadline deadline) {
   if (settings_.url.starts_with("unix://"))
     co_return http::Target{{{.unix_path = settings_.url.substr(7)}}, "localhost"};
-  STEPPE_CO_TRY(const client::Url url, client::Url::parse(settings_.url));
+  STEPPE_CO_TRY(const Url url, Url::parse(settings_.url));
   const client::Dialler dialler(loop_, network_, settings_.catalog,
                                 settings_.direct ? client::Proxies() : client::proxies_of_environment());
   STEPPE_CO_TRY(client::Dialler::Route route, co_await dialler.route(url, settings_.tls, std::move(deadline)));

@@ -4,7 +4,6 @@
 #include <unistd.h>
 
 #include "agent/fetch/copy/tar_writer.h"
-#include "agent/fetch/posix_acl.h"
 #include "agent/volumes/archive/acls.h"
 #include "agent/volumes/archive/replacement.h"
 #include "agent/volumes/archive/tree_archive.h"
@@ -24,7 +23,7 @@ std::string archive_of(const ScratchDirectory& dir) {
 
 Result<> replace_with(const ScratchDirectory& dir, const std::string& archive) {
   const auto volume = kernel::Beneath::at(dir.path());
-  client::MemorySource source(archive);
+  archive::MemorySource source(archive);
   Result<> staged = stage_replacement(*volume, source);
   STEPPE_TRY_VOID(settle_replacement(*volume));
   return staged;
@@ -86,20 +85,6 @@ TEST(VolumeArchive, AnExportLeavesHolesOut) {
   const Result<> replaced = replace_with(target, whole);
   ASSERT_TRUE(replaced.ok()) << replaced.error().message();
   EXPECT_TRUE(archive_of(target) == archive_of(source));
-}
-
-TEST(Acls, TheTextsOfGnuTarAndBsdtarGiveTheKernelsForm) {
-  const std::string wanted = unhex(
-                                 "02000000"
-                                 "01000600ffffffff02000400e803000004000400ffffffff10000500ffffffff20000000ffffffff")
-                                 .value();
-  EXPECT_EQ(client::posix_acl_from_text("user::rw-\nuser:1000:r--\ngroup::r--\nmask::r-x\nother::---\n").value(),
-            wanted);
-  EXPECT_EQ(client::posix_acl_from_text("user::rw-,group::r--,other::---,user:ann:r--:1000,mask::r-x").value(), wanted);
-
-  EXPECT_EQ(client::posix_acl_from_text("user:ann:r--").error().code(), Code::kUnsupported);
-  for (const char* damaged : {"user", "user::rwz", "nobody::r--", "mask:1:r--", "user:1:r--:1:1"})
-    EXPECT_EQ(client::posix_acl_from_text(damaged).error().code(), Code::kCorrupt) << damaged;
 }
 
 TEST(Acls, AnNfs4AclCountsOnlyIfItAddsToTheMode) {

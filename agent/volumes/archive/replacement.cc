@@ -8,10 +8,8 @@
 #include <cerrno>
 #include <ranges>
 
-#include "agent/fetch/archive.h"
-#include "agent/fetch/posix_acl.h"
 #include "agent/volumes/archive/attributes.h"
-#include "init/base/text.h"
+#include "init/archive/entries.h"
 #include "init/sys/bulk/pacer.h"
 #include "init/sys/bulk/tree_sync.h"
 #include "init/sys/kernel/tree_edit.h"
@@ -19,48 +17,24 @@
 namespace steppe::volumes {
 namespace {
 
-using client::TarEntry;
+using archive::TarEntry;
 using kernel::Beneath;
 
-// A file may have a pax header before its own.
-constexpr client::ArchiveLimits kVolumeLimits{.bytes = {INT64_MAX / 2}, .files = 2 * kMostFiles};
-
-// read_tar() takes an archive that ends between two files. Here that would lose the rest silently.
-class UncutSource final : public client::ByteSource {
- public:
-  explicit UncutSource(client::ByteSource& from) : from_(from) {}
-
-  Result<size_t> read(ByteSpan into) override {
-    STEPPE_TRY(const size_t count, from_.read(into));
-    if (count == 0) return Error(Code::kCorrupt, "the file is not a whole tar archive: its end is missing");
-    return count;
-  }
-
- private:
-  client::ByteSource& from_;
-};
+constexpr archive::Limits kVolumeLimits{.bytes = {INT64_MAX / 2}, .files = 2 * kMostFiles};
 
 Result<Attributes> attributes_of(const TarEntry& entry) {
-  const int64_t seconds = std::clamp<int64_t>(entry.modified_s, 0, INT64_MAX / std::nano::den - 1);
-  Attributes attributes{{.type = entry.type == '2' ? kernel::FileType::kSymlink : kernel::FileType::kFile,
-                         .mode = entry.mode,
-                         .uid = entry.uid,
-                         .gid = entry.gid,
-                         .modified_ns = seconds * std::nano::den + entry.modified_fraction_ns},
-                        entry.attributes};
+  if (entry.acl_fault) return entry.acl_fault->wrap("archive entry " + entry.name);
 
-  // An archive may have an ACL both as text and as its attribute, which needs no names.
-  for (const auto& [type, text] : entry.acls) {
-    const std::string name = "system.posix_acl_" + type;
-    if (trim(text).empty() || attributes.extended.contains(name)) continue;
-    if (type != "access" && type != "default")
-      return Error(Code::kUnsupported, "archive entry " + entry.name + " has an ACL that is not a POSIX one");
-    STEPPE_TRY(attributes.extended[name], client::posix_acl_from_text(text).wrap("archive entry " + entry.name));
-  }
-  return attributes;
+  const int64_t seconds = std::clamp<int64_t>(entry.modified_s, 0, INT64_MAX / std::nano::den - 1);
+  return Attributes{{.type = entry.type == '2' ? kernel::FileType::kSymlink : kernel::FileType::kFile,
+                     .mode = entry.mode,
+                     .uid = entry.uid,
+                     .gid = entry.gid,
+                     .modified_ns = seconds * std::nano::den + entry.modified_fraction_ns},
+                    entry.attributes};
 }
 
-class VolumeSink final : public client::TarSink {
+class VolumeSink final : public archive::TarSink {
  public:
   explicit VolumeSink(const Beneath& tree) : tree_(tree) {}
 
@@ -77,15 +51,12 @@ class VolumeSink final : public client::TarSink {
     directories_.erase(entry.name);
 
     if (entry.type == '1') {
-      STEPPE_TRY(const std::string existing, client::name_in_archive(entry.link));
+      STEPPE_TRY(const std::string existing, archive::name_in_archive(entry.link));
       return make_hard_link(tree_, existing, entry.name);
     }
     if (entry.type == '2') return tree_.symlink(entry.link, entry.name);
     if (entry.type == '6') return make_fifo(tree_, entry.name);
-    if (entry.type == 'S')
-      return {Code::kUnsupported,
-              entry.name + " is a sparse file in an old format: make the archive with `tar --posix`"};
-    if (entry.type != '0' && entry.type != '\0')
+    if (entry.type != '0')
       return {Code::kUnsupported, "archive entry " + entry.name + " is not a file, directory, link or FIFO"};
 
     STEPPE_TRY(file_, tree_.open(entry.name, O_WRONLY | O_CREAT | O_EXCL, 0600));
@@ -139,19 +110,10 @@ Result<> move_data(const Beneath& from, const Beneath& to) {
 // What cannot be removed, such as an immutable file, must not keep the volume from its tasks. The next import names it.
 void remove_staging(const Beneath& volume) { (void)volume.remove_tree(kStaging); }
 
-Result<> unpack_whole(const Beneath& into, client::ByteSource& archive) {
+Result<> unpack_whole(const Beneath& into, archive::ByteSource& archive) {
   VolumeSink sink(into);
-  UncutSource uncut(archive);
-  STEPPE_TRY_VOID(client::read_tar(uncut, sink, kVolumeLimits));
-
-  // A compressed archive has its checksum at the end, and a zeroed header looks like the end of a tar archive.
-  std::vector<std::byte> rest(Bytes::kib(64).count);
-  while (true) {
-    STEPPE_TRY(const size_t count, archive.read(rest));
-    if (count == 0) return sink.finish_directories();
-    if (as_text(rest).find_first_not_of('\0') < count)
-      return {Code::kCorrupt, "the tar archive has data behind its end"};
-  }
+  STEPPE_TRY_VOID(archive::read_tar(archive, sink, kVolumeLimits, archive::Dialect::kWhole));
+  return sink.finish_directories();
 }
 
 }  // namespace
@@ -164,7 +126,7 @@ Result<bool> has_volume_data(const Beneath& volume) {
   return std::ranges::any_of(*entries, is_volume_data, &kernel::DirectoryEntry::name);
 }
 
-Result<> stage_replacement(const Beneath& volume, client::ByteSource& archive) {
+Result<> stage_replacement(const Beneath& volume, archive::ByteSource& archive) {
   STEPPE_TRY_VOID(prepare_replacement(volume, [&](const Beneath& into) { return unpack_whole(into, archive); }));
   return commit_replacement(volume);
 }

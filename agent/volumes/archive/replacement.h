@@ -2,7 +2,7 @@
 
 #include <functional>
 
-#include "agent/fetch/byte_source.h"
+#include "init/archive/byte_source.h"
 #include "init/sys/kernel/beneath.h"
 
 // Replaces a volume's files with an archive's, all or none. The volume may be a mount point, so this happens inside it:
@@ -19,7 +19,7 @@ Result<bool> has_volume_data(const kernel::Beneath& volume);
 
 // Steps 1 to 3, in a volume without kStaging.
 // The tar archive is not trusted: nothing is written outside the volume or through a link.
-Result<> stage_replacement(const kernel::Beneath& volume, client::ByteSource& archive);
+Result<> stage_replacement(const kernel::Beneath& volume, archive::ByteSource& archive);
 // Steps 1 and 2, with the files that `fill` puts into an empty directory. It may also rename one to unpacking_path().
 Result<> prepare_replacement(const kernel::Beneath& volume,
                              const std::function<Result<>(const kernel::Beneath&)>& fill);

@@ -4,8 +4,8 @@
 #include <format>
 
 #include "agent/fetch/copy/tar_writer.h"
-#include "agent/fetch/sparse_map.h"
 #include "agent/volumes/archive/attributes.h"
+#include "init/archive/entries.h"
 #include "init/sys/kernel/file_access.h"
 #include "init/upgrade/sha256.h"
 
@@ -25,7 +25,7 @@ Result<> TreeArchive::find_holes(const kernel::Beneath& tree, size_t index) {
   SparseFile sparse;
   std::string lines;
   for (uint64_t at = 0; at < file.content_size; at = sparse.ranges.back().end) {
-    if (sparse.ranges.size() + 1 == client::SparseMap::kMaxExtents) return {};
+    if (sparse.ranges.size() + 1 == archive::kMaxSparseExtents) return {};
     STEPPE_TRY(const DataRange data, next_data(opened, at, file.content_size));
     sparse.ranges.push_back(data);
     sparse.starts.push_back(sparse.stored);
@@ -45,7 +45,7 @@ Result<std::string> TreeArchive::header_of(const kernel::Beneath& tree, size_t i
   STEPPE_TRY_VOID(check_as_listed(tree, file));
   STEPPE_TRY(Attributes attributes, read_attributes(tree, file.path));
 
-  client::TarEntry entry = copy::tar_entry(file.path, attributes.info);
+  archive::TarEntry entry = copy::tar_entry(file.path, attributes.info);
   if (file.hard_link) entry.type = '1';
   entry.link = file.link;
   entry.size = file.content_size;

@@ -13,7 +13,7 @@
 namespace steppe::volumes {
 namespace {
 
-class UploadSource final : public client::ByteSource {
+class UploadSource final : public archive::ByteSource {
  public:
   explicit UploadSource(const kernel::Fd& file) : file_(file) {}
   void free_what_is_read() { frees_ = true; }
@@ -96,7 +96,7 @@ Result<> Upload::stage_in(const kernel::Beneath& target) const {
     STEPPE_TRY_VOID(discard());
     source.free_what_is_read();
   }
-  return stage_replacement(target, *client::decompress(source, client::detect_compression(as_text(magic))));
+  return stage_replacement(target, *archive::decompress(source, archive::detect_compression(as_text(magic))));
 }
 
 Result<> Upload::discard() const {

@@ -5,6 +5,7 @@
 #include <format>
 #include <set>
 
+#include "agent/lib/url/percent_encoding.h"
 #include "agent/schema/codec.h"
 #include "init/sys/tree/tree_walk.h"
 #include "init/upgrade/sha256.h"
@@ -20,11 +21,7 @@ constexpr size_t kLongestDirectoryName = 200;
 std::string moment_directory_name(const schema::HomeData& data) {
   std::string name = data.kind() + " ";
   std::ranges::replace(name, ' ', '-');
-  for (const char c : data.name()) {
-    const auto byte = static_cast<unsigned char>(c);
-    if ((byte < 0x80 && std::isalnum(byte) != 0) || c == '-' || c == '_' || c == '.') name += c;
-    else name += std::format("%{:02X}", byte);
-  }
+  name += percent_encode(data.name(), "-._");
 
   if (name.size() <= kLongestDirectoryName) return name;
   return std::format("{}~{:.32}", name.substr(0, kLongestDirectoryName), hex(upgrade::sha256(as_bytes(name))));

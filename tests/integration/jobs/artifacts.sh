@@ -53,6 +53,9 @@ ln good hard; tar -czPf "$www/hardlink.tar.gz" --transform="s,^good\$,$up$canary
 mknod null c 1 3; tar -czf "$www/device.tar.gz" good null
 mkfifo pipe; tar -czf "$www/fifo.tar.gz" good pipe
 tar -czf "$www/fine.tar.gz" good other deep
+python3 -m tarfile -c "$www/fine.tar.bz2" good other deep
+echo decomposed >$'gru\xcc\x88n'; ln -s $'gru\xcc\x88n' 日本; tar --posix -cf "$www/names.tar" 日本 gru*n
+python3 -m zipfile -c "$www/names.zip" gru*n
 head -c 60 "$www/fine.tar.gz" >"$www/cut.tar.gz"
 head -c 3000 /dev/urandom >"$www/noise.tar.gz"
 printf '#!/bin/sh\necho the tool says %s\n' "$work" >"$www/tool"
@@ -84,7 +87,7 @@ job "$1" {
       }
       config {
         command = "/bin/sh"
-        args    = ["-c", "cat local/good local/deep/bottom 2>/dev/null; sh local/tool 2>/dev/null; exit 0"]
+        args    = ["-c", "cat local/good local/deep/bottom local/gru\\u0308n 2>/dev/null; sh local/tool 2>/dev/null; exit 0"]
       }
       resources {
         cpu    = 20
@@ -128,6 +131,10 @@ done_with() {
   expect_text "$1: its task had it" "$3" steppe alloc logs "$(alloc_of "$1")"
 }
 done_with fine "$http/fine.tar.gz" '^bottom$'
+done_with bzip2 "$http/fine.tar.bz2" '^bottom$'
+for name in names.tar names.zip; do
+  done_with "$name" "$http/$name" '^decomposed$'
+done
 done_with absolute "$http/absolute.tar.gz" '^fine$'
 # partly ID SOURCE PATTERN: it runs without what its archive has and no task may get, and an event says what.
 notes_of() { allocs "$1" | jq -r '.[0].TaskStates.t.Events[] | select(.Type == "Task hook message") | .DisplayMessage'; }

@@ -7,6 +7,7 @@ cd /src || exit 1
 write_notices() { tools/package/notices.py >"$work/notices"; }
 expect "each component has a licence that was checked" write_notices
 for text in 'library glibc .*: LGPL-2.1' 'library openssl' 'crate foca .*: MPL-2.0' 'UI package preact .*: MIT' \
+  'library libarchive' 'library nettle .*: LGPL-3.0' 'library utfcpp' \
   'GNU LESSER GENERAL PUBLIC LICENSE' 'The OpenLDAP Public License'; do
   expect "they have \"$text\"" grep -q "$text" "$work/notices"
 done

@@ -21,7 +21,7 @@ io::Task<Result<http::Response>> call_origin(io::Loop& loop, const WebRequest& r
   const bool secure = !request.origin.starts_with("http://");
   const std::string authority = request.origin.substr(request.origin.rfind('/') + 1);
   STEPPE_CO_TRY(const io::HostAddress address, io::HostAddress::parse(authority, secure ? 443 : 80));
-  const client::Url url{secure ? "https" : "http", address.host, address.port};
+  const Url url{secure ? "https" : "http", address.host, address.port};
 
   const std::unique_ptr<io::Network> network = io::make_posix_network(loop);
   const client::Dialler dialler(loop, *network, client::proxies_of_environment());

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "agent/cluster/discover/provider.h"
-#include "agent/http/message.h"
+#include "agent/lib/http_message/message.h"
 #include "agent/tls/tls_stream.h"
 #include "init/base/clock.h"
 #include "init/io/stream.h"

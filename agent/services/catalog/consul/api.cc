@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/endpoint/denial.h"
+#include "agent/lib/url/percent_encoding.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/services/catalog/login_hashes.h"
@@ -182,7 +183,7 @@ io::Task<Outcome<>> Api::check_datacenter(const Exchange& exchange) {
 
 Api::Answer Api::route(Exchange& exchange) {
   const http::Request& request = exchange.request;
-  STEPPE_CO_TRY(exchange.path, http::percent_decode(request.path, false));
+  STEPPE_CO_TRY(exchange.path, percent_decode(request.path));
   if (!is_utf8(exchange.path)) co_return endpoint::bad_request("the path is not UTF-8");
   STEPPE_CO_TRY(exchange.index, number_in(request.query, "index"));
   if (!exchange.may_wait) exchange.index = 0;

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <format>
 
-#include "agent/http/message.h"
+#include "agent/lib/url/url.h"
 #include "agent/services/catalog/catalog.h"
 #include "init/base/bytes.h"
 #include "init/base/text.h"
@@ -41,22 +41,23 @@ Result<> read_check_address(std::string_view text, uint16_t usual_port, CheckDef
   return {};
 }
 
-Result<> read_check_url(std::string_view url, CheckDefinition& out) {
-  out.tls = lower(url).starts_with("https://");
-  if (!out.tls && !lower(url).starts_with("http://"))
+Result<> read_check_url(std::string text, CheckDefinition& out) {
+  // A port without a host is this machine's.
+  const size_t host = scheme_of(text).size() + std::string_view("://").size();
+  if (host < text.size() && text[host] == ':') text.insert(host, "127.0.0.1");
+
+  const Result<Url> url = Url::parse(text);
+  if (!url.ok() && url.error().code() == Code::kUnsupported)
     return {Code::kInvalid, "Invalid check: HTTP must be a URL that begins with http:// or https://"};
+  if (!url.ok()) return url.error().wrap("Invalid check");
 
-  url = url.substr(0, url.find('#')).substr(url.find("//") + 2);
-  std::string_view authority = url.substr(0, url.find_first_of("/?"));
-  out.path = url.substr(authority.size());
-
-  if (const size_t mark = authority.rfind('@'); mark != std::string_view::npos) {
-    STEPPE_TRY(const std::string user, http::percent_decode(authority.substr(0, mark), false).wrap("Invalid check"));
+  out.tls = url->scheme == "https";
+  out.path = url->target;
+  if (!url->authorization.empty()) {
     schema::StringList& header = (*out.given.mutable_header())["Authorization"];
-    if (header.items().empty()) header.add_items("Basic " + base64(as_bytes(user)));
-    authority.remove_prefix(mark + 1);
+    if (header.items().empty()) header.add_items(url->authorization);
   }
-  return read_check_address(authority, out.tls ? 443 : 80, out);
+  return read_check_address(url->authority, url->port, out);
 }
 
 Result<> read_check_target(CheckDefinition& out) {

@@ -4,7 +4,7 @@
 #include <list>
 #include <string>
 
-#include "agent/http/message.h"
+#include "agent/lib/http_message/message.h"
 #include "agent/schema/consul.pb.h"
 #include "agent/services/catalog/catalog.h"
 

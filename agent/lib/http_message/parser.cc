@@ -1,4 +1,4 @@
-#include "agent/http/parser.h"
+#include "agent/lib/http_message/parser.h"
 
 // The one file that sees Beast: it costs half a minute of compile time wherever it is included.
 #include <boost/asio/buffer.hpp>
@@ -167,6 +167,11 @@ bool ResponseParser::header_done() const { return impl_->parser.is_header_done()
 bool ResponseParser::done() const { return impl_->parser.is_done(); }
 int ResponseParser::status() const { return static_cast<int>(impl_->parser.get().result_int()); }
 Headers ResponseParser::headers() const { return copy_headers(impl_->parser.get()); }
+bool ResponseParser::keep_alive() const { return impl_->parser.keep_alive(); }
+std::optional<uint64_t> ResponseParser::content_length() const {
+  const boost::optional<uint64_t> length = impl_->parser.content_length();
+  return length ? std::optional(*length) : std::nullopt;
+}
 std::string ResponseParser::take_body() { return std::exchange(impl_->parser.get().body(), {}); }
 
 }  // namespace steppe::http

@@ -1,6 +1,6 @@
-#include "agent/http/message.h"
+#include "agent/lib/http_message/message.h"
 
-#include <format>
+#include <algorithm>
 
 #include "init/base/text.h"
 
@@ -13,46 +13,20 @@ const std::string* find_header(const Headers& headers, std::string_view name) {
   return nullptr;
 }
 
-Result<std::string> percent_decode(std::string_view text, bool plus_is_space) {
-  std::string out;
-  out.reserve(text.size());
-  for (size_t i = 0; i < text.size(); ++i) {
-    if (text[i] == '+' && plus_is_space) {
-      out.push_back(' ');
-    } else if (text[i] == '%') {
-      auto byte = i + 2 < text.size() ? unhex(text.substr(i + 1, 2)) : Result<std::string>(Error(Code::kInvalid, ""));
-      if (!byte.ok()) return Error(Code::kInvalid, std::format("invalid URL escape \"{}\"", text.substr(i, 3)));
-      out.append(*byte);
-      i += 2;
-    } else {
-      out.push_back(text[i]);
-    }
-  }
-  return out;
-}
-
-std::string percent_encode(std::string_view text) {
-  std::string out;
-  for (const char c : text) {
-    const bool plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' || c == '.' || c == '_' || c == '~';
-    if (plain) out.push_back(c);
-    else out.append(std::format("%{:02X}", static_cast<unsigned char>(c)));
-  }
-  return out;
-}
-
 Result<Query> Query::parse(std::string_view text) {
   static constexpr size_t kMostParameters = 1000;
   Query query;
   if (text.empty()) return query;
-  for (const std::string_view item : split(text, '&')) {
+  std::string spaced(text);
+  std::ranges::replace(spaced, '+', ' ');
+  for (const std::string_view item : split(spaced, '&')) {
     if (item.empty()) continue;
     if (query.items_.size() == kMostParameters) return Error(Code::kExhausted, "more than 1000 query parameters");
     const size_t equals = item.find('=');
-    STEPPE_TRY(std::string key, percent_decode(item.substr(0, equals), true));
+    STEPPE_TRY(std::string key, percent_decode(item.substr(0, equals)));
     std::string value;
     if (equals != std::string_view::npos) {
-      STEPPE_TRY(value, percent_decode(item.substr(equals + 1), true));
+      STEPPE_TRY(value, percent_decode(item.substr(equals + 1)));
     }
     query.items_.emplace_back(std::move(key), std::move(value));
   }

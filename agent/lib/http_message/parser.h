@@ -6,7 +6,7 @@
 #include <optional>
 #include <string_view>
 
-#include "agent/http/message.h"
+#include "agent/lib/http_message/message.h"
 #include "init/base/result.h"
 
 namespace steppe::http {
@@ -56,6 +56,8 @@ class ResponseParser {
   bool done() const;
   int status() const;              // requires header_done()
   Headers headers() const;         // requires header_done()
+  std::optional<uint64_t> content_length() const;  // requires header_done()
+  bool keep_alive() const;         // requires header_done(); whether another message may follow on the connection
   std::string take_body();         // what was parsed of the body since the last call
 
  private:

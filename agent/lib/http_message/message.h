@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "agent/lib/url/percent_encoding.h"
 #include "init/base/bytes.h"
 #include "init/base/result.h"
 
@@ -34,8 +35,7 @@ class Query {
   std::vector<std::pair<std::string, std::string>> items_;
 };
 
-Result<std::string> percent_decode(std::string_view text, bool plus_is_space);
-std::string percent_encode(std::string_view text);  // everything but RFC 3986's unreserved characters
+using steppe::percent_encode;  // for a name in a request's path
 
 struct Request {
   std::string method;  // upper case
