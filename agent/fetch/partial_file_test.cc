@@ -32,6 +32,13 @@ class CannedStream final : public io::Stream {
   std::string& requests_;
 };
 
+// The tests write an answer from its status on, with bare line feeds.
+std::string as_http(const std::string& answer) {
+  std::string out = "HTTP/1.1 " + answer.substr(0, 3) + " Reason";
+  for (const char c : answer.substr(3)) out += c == '\n' ? "\r\n" : std::string(1, c);
+  return out;
+}
+
 class Resuming : public testing::Test, public Connector {
  protected:
   static kernel::Fd file_with(const std::string& content) {
@@ -42,7 +49,7 @@ class Resuming : public testing::Test, public Connector {
 
   io::Task<Result<std::unique_ptr<io::Stream>>> connect(Url, bool, io::Deadline) override {
     if (asked == answers.size()) co_return Error(Code::kIo, "refused");
-    co_return std::unique_ptr<io::Stream>(std::make_unique<CannedStream>("HTTP/1.1 " + answers[asked++], requests));
+    co_return std::unique_ptr<io::Stream>(std::make_unique<CannedStream>(as_http(answers[asked++]), requests));
   }
 
   io::Task<void> download(PartialFile& file, std::string& content) {

@@ -3,6 +3,7 @@
 #include <string>
 
 #include "init/archive/entries.h"
+#include "init/sys/kernel/beneath.h"
 
 // Writes the pax archives that archive::read_tar() reads: a header, the content and padding for each entry, and then the
 // end. The bytes must not change between releases, because nodes compare the digests of their archives.
