@@ -97,8 +97,8 @@ std::string job_rest(const JobSettings& settings) {
   return std::format("{}{}{}{}    }}\n  }}\n}}\n", kJobRest, check, kJobAfterCheck, caddy_templates());
 }
 
-// The files from before the checksum, by the size and the CRC-32C of what follows their affinity.
-constexpr std::pair<size_t, uint32_t> kEarlierRests[] = {{3623, 0x580b84b8}, {4913, 0x9270e046}};
+// The file that release 0.2.0 stored has no checksum. These are the size and the CRC-32C of what follows its affinity.
+constexpr std::pair<size_t, uint32_t> kRestWithoutChecksum{3623, 0x580b84b8};
 
 // Settings pass through HCL and a Caddyfile unquoted.
 bool is_plain(std::string_view text, std::string_view white_space) {
@@ -208,7 +208,7 @@ bool is_shipped_text(std::string_view text, const JobSettings& settings) {
   const std::string head = job_head(settings);
   if (!text.starts_with(head)) return false;
   const std::string_view rest = text.substr(head.size());
-  return std::ranges::contains(kEarlierRests, std::pair(rest.size(), crc32c(as_bytes(rest))));
+  return std::pair(rest.size(), crc32c(as_bytes(rest))) == kRestWithoutChecksum;
 }
 
 }  // namespace steppe::ingress

@@ -4,7 +4,6 @@
 
 #include "agent/jobspec/parse.h"
 #include "agent/schema/job.pb.h"
-#include "init/io/path_file.h"
 
 namespace steppe::ingress {
 namespace {
@@ -26,13 +25,6 @@ TEST(ShippedJob, IsKnownWhateverItsSettingsAre) {
 
 TEST(ShippedJob, OfAnotherReleaseIsKnownByItsOwnChecksum) {
   EXPECT_TRUE(is_shipped_text("job {\n  meta {\n    image = \"x\"\n    file_checksum  = \"d28cc305\"\n  }\n}\n", {}));
-}
-
-TEST(ShippedJob, FromBeforeTheChecksumIsKnownToo) {
-  const JobSettings settings{.image = "caddy:1", .acme_directory = "https://acme.test"};
-  const std::string text = io::read_path("tests/data/ingress-job-2", Bytes::kib(16)).value();
-  EXPECT_TRUE(is_shipped_text(text, settings));
-  EXPECT_FALSE(is_shipped_text(with_edit(text, "memory = 256", "memory = 512"), settings));
 }
 
 TEST(ShippedJob, MovesByItselfOnlyWithAFloatingAddress) {

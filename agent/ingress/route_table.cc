@@ -148,7 +148,7 @@ void write_texts(json::Writer& out, std::string_view key, const Texts& texts) {
 }
 
 // Caddy cuts a prefix as it is written, and would leave a path without its first slash. So each step is also given as a
-// regular expression, whose match is replaced by a slash. The templates of earlier releases read only the prefixes.
+// regular expression, whose match is replaced by a slash. A job that release 0.2.0 stored reads only the prefixes.
 void write_strips(json::Writer& out, const Treatment& treatment) {
   std::vector<std::string> prefixes, patterns;
   for (const std::vector<std::string>& step : treatment.strips) {
@@ -207,14 +207,10 @@ std::string digest_of_target(const Target& target, const InstanceCounts& counts)
   return std::format("{:08x}", crc32c(as_bytes(text)));
 }
 
-// The template of release 0.2.0, and owners' edits of it, begin a line with the bare host. Caddy knows its directives only
-// in lower case, and takes a host in any.
+// A stored or edited template may begin a line with the bare host. Caddy's directives have no dot and are in lower case,
+// and it takes a host in any.
 std::string unlike_a_directive(std::string host) {
-  constexpr std::string_view kDirectives[] = {
-      "abort",     "basicauth", "bind",  "encode",    "error",  "fs",      "handle", "header", "import",
-      "intercept", "invoke",    "log",   "map",       "method", "metrics", "push",   "redir",  "respond",
-      "rewrite",   "root",      "route", "templates", "tls",    "tracing", "uri",    "vars"};
-  if (std::ranges::contains(kDirectives, host)) host[0] = static_cast<char>(std::toupper(host[0]));
+  if (!host.empty() && !host.contains('.')) host[0] = static_cast<char>(std::toupper(host[0]));
   return host;
 }
 

@@ -15,7 +15,6 @@
 #include "agent/ingress/shared_routes.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/rpc.pb.h"
-#include "agent/schema/services.pb.h"
 #include "init/base/text.h"
 #include "init/io/wait.h"
 
@@ -184,19 +183,6 @@ io::Task<int> disable_ingress(Context& context, const Flags& flags) {
   co_return 0;
 }
 
-// Returns false if the catalogue cannot be read.
-io::Task<bool> lacks_healthy_instance(Context& context, std::string space, std::string service) {
-  http::Query query = in_space(space);
-  query.add("health", "true");
-  query.add("provider", "all");
-  schema::ServiceRegistrationsReply reply;
-  const Result<> got =
-      co_await context.get_into("/v1/service/" + http::percent_encode(service), std::move(query), &reply, "Services");
-  co_return got.ok() && std::ranges::all_of(reply.services(), [](const schema::ServiceRegistration& instance) {
-    return instance.status() == "critical";
-  });
-}
-
 io::Task<int> show_ingress(Context& context, const Flags& flags) {
   if (!flags.words().empty()) co_return misused(context, kNoArguments);
   schema::IngressStatusReply status;
@@ -214,21 +200,10 @@ io::Task<int> show_ingress(Context& context, const Flags& flags) {
 
   std::vector<Row> rows{{"Address", "Namespace", "Job", "Service", "State", "Certificate Ends", "Problem"}};
   for (const schema::IngressRoutes& job : status.jobs()) {
-    std::map<std::string, bool> is_down;  // by service
     for (const schema::IngressRoute& route : job.routes()) {
-      // Servers of an earlier release do not observe routes.
-      const bool is_served = route.state() == ingress::route_state::kServed && route.reach().empty();
-      if (is_served && !is_down.contains(route.service())) {
-        const bool lacks = co_await lacks_healthy_instance(context, job.namespace_(), route.service());
-        is_down[route.service()] = lacks;
-      }
-
-      std::string problem = ingress::problem_of(route);
-      if (is_served && is_down[route.service()])
-        problem.insert(0, problem.empty() ? "no healthy instance" : "no healthy instance; ");
       const int64_t ends = route.probe().expires();
       rows.push_back({ingress::url_of(status, route), job.namespace_(), job.job_id(), route.service(), route.state(),
-                      ends == 0 ? "" : date(ends), problem});
+                      ends == 0 ? "" : date(ends), ingress::problem_of(route)});
     }
   }
 

@@ -68,7 +68,6 @@ io::Task<Result<DeployedIngress>> find_ingress(Context& context) {
 }
 
 io::Task<Result<schema::JobRegisterReply>> submit_ingress(Context& context, std::string text, AddressIs address_is) {
-  // Servers of an earlier release would never write the job's variable.
   schema::IngressStatusReply status;
   Result<> done = co_await context.get_into("/v1/ingress", in_ingress_space(), &status);
   if (!done.ok()) co_return done.error().wrap("asking the servers about the ingress");

@@ -105,7 +105,7 @@ io::Task<void> ReachProber::ask_node(schema::IngressReachRequest request, std::s
   const auto reply = co_await nodes_.call<endpoint::Method::kIngressReach>(request, std::move(context));
   is_asking_ = false;
 
-  // A node of an earlier release does not know the method.
+  // A node that does not answer says nothing of the instances.
   const bool has_answered = reply.ok() && (*reply)->failures_size() == request.addresses_size();
   for (int i = 0; i < request.addresses_size(); ++i) {
     if (has_answered) note(request.addresses(i), to_utf8((*reply)->failures(i).substr(0, kMaxReachFailureBytes)));
