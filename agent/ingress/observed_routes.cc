@@ -85,18 +85,22 @@ struct Bypass {
 };
 
 // The cause is empty if only the ingress gets in.
-Bypass bypass_at(const NodePort& port, const Instance& instance, const IngressFacts& facts) {
+Bypass bypass_at(const NodePort& port, const Instance& instance, const IngressFacts& facts,
+                 const std::set<std::string>& unserved) {
   const std::string place = std::format("port {} of node {}", port.number, instance.node_name);
   if (port.admits == Admits::kAll) return {bypass_cause::kPort, place + " is open"};
   if (port.admits == Admits::kIngressBySetting && !facts.closes_label_ports)
     return {bypass_cause::kSetting, place + " is open, since the cluster's setting private-ports is off"};
+  if (port.admits == Admits::kIngressBySetting && unserved.contains(instance.service))
+    return {bypass_cause::kUnserved, place + " is open, since the ingress does not serve its routes"};
   if (!instance.node_guards) return {bypass_cause::kNode, place + " is open, since that node does not filter ports"};
   if (port.admits == Admits::kMembers) return {bypass_cause::kPort, place + " admits all tasks of the cluster"};
   if (facts.unmarked_node.empty()) return {};
   return {bypass_cause::kIngress, std::format("{} admits all tasks of node {}", place, facts.unmarked_node)};
 }
 
-void observe_login(schema::IngressRoute& route, const std::vector<Backend>& backends, const IngressFacts& facts) {
+void observe_login(schema::IngressRoute& route, const std::vector<Backend>& backends, const IngressFacts& facts,
+                   const std::set<std::string>& unserved) {
   if (std::ranges::all_of(backends, [](const Backend& one) { return one.route->treatment.logins.empty(); })) return;
 
   std::vector<std::string> texts;
@@ -111,7 +115,7 @@ void observe_login(schema::IngressRoute& route, const std::vector<Backend>& back
 
     for (const NodePort& port : ports) {
       if (&port != &*own && (port.inside == 0 || port.inside != own->inside)) continue;
-      Bypass bypass = bypass_at(port, *backend.instance, facts);
+      Bypass bypass = bypass_at(port, *backend.instance, facts, unserved);
       if (bypass.cause.empty()) continue;
 
       texts.push_back(std::move(bypass.text));
@@ -127,6 +131,18 @@ bool is_told_to_caddy(const schema::IngressRoute& route) {
 }
 
 }  // namespace
+
+std::set<std::string> unserved_services(const schema::IngressRoutes& row) {
+  std::set<std::string> services;
+  for (const schema::IngressRoute& route : row.routes()) {
+    if (route.state() == route_state::kRefused || route.state() == route_state::kTaken)
+      services.insert(route.service());
+  }
+  for (const schema::IngressRoute& route : row.routes()) {
+    if (is_told_to_caddy(route)) services.erase(route.service());
+  }
+  return services;
+}
 
 std::set<std::string> addresses_to_try(const std::vector<AskingJob>& jobs, const Rows& rows) {
   std::set<std::string> addresses;
@@ -181,9 +197,10 @@ void observe_routes(Rows& rows, const Rows& before, const std::vector<AskingJob>
     const auto row = rows.find(job.space + "/" + job.id);
     if (row == rows.end()) continue;
 
+    const std::set<std::string> unserved = unserved_services(row->second);
     for (schema::IngressRoute& route : *row->second.mutable_routes()) {
       const std::vector<Backend> backends = backends_of(job, route);
-      if (route.state() != route_state::kStopped) observe_login(route, backends, facts);
+      if (route.state() != route_state::kStopped) observe_login(route, backends, facts, unserved);
       if (!is_told_to_caddy(route)) continue;
 
       const auto is_wanted = [&](const Declared::Service& service) {

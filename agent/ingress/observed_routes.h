@@ -18,19 +18,24 @@ inline constexpr std::string_view kBlocked = "blocked", kUnhealthy = "unhealthy"
 
 namespace bypass_cause {
 inline constexpr std::string_view kPort = "port", kSetting = "setting", kNode = "node", kIngress = "ingress";
-}
+inline constexpr std::string_view kUnserved = "unserved";
+}  // namespace bypass_cause
 
 struct IngressFacts {
   std::string node_name;
   std::string outage;  // why it does not answer; empty if it does
   std::string unmarked_node;  // the name of a node all of whose tasks pass for the ingress
   std::string run;  // differs after each start of Caddy
-  bool closes_label_ports = false;
+  bool closes_label_ports = false;  // the cluster's setting
   bool operator==(const IngressFacts&) const = default;
 };
 
 // By "IP:PORT": why Caddy cannot connect, or "" if it can, or nothing if its node cannot tell. Others are untried.
 using Connections = std::map<std::string, std::optional<std::string>>;
+
+// Returns the job's services for which the ingress takes no route, because it refuses them or their names are taken. A
+// route that Caddy has yet to load, or cannot reach, counts as served.
+std::set<std::string> unserved_services(const schema::IngressRoutes& row);
 
 // Those of the healthy instances of served routes.
 std::set<std::string> addresses_to_try(const std::vector<AskingJob>& jobs, const Rows& rows);

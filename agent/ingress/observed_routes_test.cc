@@ -105,6 +105,15 @@ TEST_F(ObservedRoutes, EachWayPastALoginIsNamed) {
   EXPECT_EQ(shown().bypass(), "");
 }
 
+TEST_F(ObservedRoutes, TheOpenPortOfATakenNameIsAWayPastItsLogin) {
+  const std::vector<AskingJob> jobs{running("first", {"steppe.https=a.org"}, 20002), job_};
+  Rows rows = make_route_table(jobs, {}, {}).rows;
+  observe_routes(rows, {}, jobs, facts_, {});
+  EXPECT_THAT(unserved_services(rows.at("first/shop")), ElementsAre());
+  EXPECT_THAT(unserved_services(rows.at("prod/shop")), ElementsAre("web"));
+  EXPECT_EQ(rows.at("prod/shop").routes(0).bypass_cause(), "unserved");
+}
+
 TEST_F(ObservedRoutes, NoRouteLeadsToAPrivatePortOfAnotherNamespace) {
   std::vector<AskingJob> jobs{job_, running("test", {"steppe.https=b.org"}, 20002),
                               running("third", {"steppe.https=c.org"})};

@@ -44,6 +44,12 @@ GuardPlan::Port guarded_port(const GuardLinks& links, const std::string& owner, 
   return port;
 }
 
+bool is_unserved(const schema::PortRules& rules, const std::string& owner, uint32_t number) {
+  return std::ranges::any_of(rules.unserved_label_ports(), [&](const schema::LabelPort& port) {
+    return port.number() == number && port.alloc_id() == owner;
+  });
+}
+
 }  // namespace
 
 uint32_t pass_of(std::string_view alloc_id) {
@@ -62,7 +68,9 @@ GuardPlan plan_guard(const schema::PortGuardRecord& record, const GuardLinks& li
     for (const uint32_t number : ports.for_members()) plan.ports.push_back(guarded_port(links, owner, number));
 
     std::vector<uint32_t> for_ingress(ports.for_ingress().begin(), ports.for_ingress().end());
-    if (closes_labels) for_ingress.insert(for_ingress.end(), ports.for_labels().begin(), ports.for_labels().end());
+    for (const uint32_t number : ports.for_labels()) {
+      if (closes_labels && !is_unserved(rules, owner, number)) for_ingress.push_back(number);
+    }
     for (const uint32_t number : for_ingress)
       plan.ports.emplace_back(guarded_port(links, owner, number)).is_for_ingress = true;
 

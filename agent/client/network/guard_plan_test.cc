@@ -33,6 +33,20 @@ TEST_F(GuardPlanTest, ALabelsPortIsOpenOnlyIfTheSettingIsKnownToBeOff) {
   EXPECT_THAT(closed_ports(), ElementsAre(5432, 20002, 20001));
 }
 
+TEST_F(GuardPlanTest, OnlyALabelsPortOpensForWantOfARoute) {
+  const auto add_unserved = [&](const char* alloc_id, uint32_t number) {
+    schema::LabelPort& port = *record_.mutable_rules()->add_unserved_label_ports();
+    port.set_alloc_id(alloc_id);
+    port.set_number(number);
+  };
+  add_unserved("another", 20001);
+  add_unserved("web", 20002);
+  EXPECT_THAT(closed_ports(), ElementsAre(5432, 20002, 20001));
+
+  add_unserved("web", 20001);
+  EXPECT_THAT(closed_ports(), ElementsAre(5432, 20002));
+}
+
 TEST_F(GuardPlanTest, MarksCountOnlyWhileNodesRemoveForgedOnes) {
   GuardPlan plan = plan_guard(record_, {});
   EXPECT_TRUE(plan.removes_marks);

@@ -85,6 +85,7 @@ void examine_reach(const state::Snapshot& snapshot, const schema::IngressRoute& 
 Advice how_to_close_bypass(const std::string& cause) {
   if (cause == ingress::bypass_cause::kSetting)
     return "close it with " + Advice(CommandLine("cluster settings private-ports=on"));
+  if (cause == ingress::bypass_cause::kUnserved) return "correct the route, or remove its label";
   if (cause == ingress::bypass_cause::kNode) return "upgrade that node, or see its log for why it has no filter";
   if (cause == ingress::bypass_cause::kIngress)
     return "run the ingress on a bridge, on a node of this release that is no edge node";

@@ -32,7 +32,8 @@ DeclaredNames::Sources DeclaredNames::sources_of(const state::Snapshot& snapshot
           snapshot.restored_index(),
           snapshot.table_index(state::Table::kNodes),
           snapshot.table_index(state::Table::kAllocs),
-          snapshot.item_index(tables::kServers)};
+          snapshot.item_index(tables::kServers),
+          snapshot.item_index(tables::kIngressRoutes)};
 }
 
 // Returns whether the job's names have changed. The runs of a periodic or parameterized job have their parent's.
@@ -62,22 +63,21 @@ bool DeclaredNames::read_job(const state::Snapshot& snapshot, const std::string&
     if (spaces.empty()) declarations_.erase(name);
   }
 
-  const bool changed = before.names != known.names || before.has_private_ports != known.has_private_ports ||
-                       (space == ingress::kNamespace && id == ingress::kJob);
+  const bool changed = before.names != known.names || before.has_private_ports != known.has_private_ports;
   if (!counts) jobs_.erase({space, id});
   return changed;
 }
 
 void DeclaredNames::write_port_rules(const state::Snapshot& snapshot) {
-  const bool is_on = cluster_settings::kPrivatePorts.is_on(snapshot);
-  const bool has_ingress = snapshot.job(ingress::kNamespace, ingress::kJob).has_value();
-  if (is_on) rules_.mutable_ports()->set_closes_label_ports(true);
+  schema::PortRules labels;
+  label_ports_.write(snapshot, labels);
+  if (labels.closes_label_ports()) *rules_.mutable_ports() = labels;
 
   const auto needs_members = [](const auto& entry) { return entry.second.has_private_ports; };
-  if (!(is_on && has_ingress) && std::ranges::none_of(jobs_, needs_members)) return members_.reset();
+  if (!labels.closes_label_ports() && std::ranges::none_of(jobs_, needs_members)) return members_.reset();
 
   if (!members_) members_.emplace(snapshot);
-  rules_.mutable_ports()->set_has_ingress(has_ingress);
+  rules_.mutable_ports()->set_has_ingress(snapshot.job(ingress::kNamespace, ingress::kJob).has_value());
   members_->write(snapshot, *rules_.mutable_ports());
 }
 
@@ -126,7 +126,7 @@ bool DeclaredNames::applied(const state::Snapshot& before, const state::Snapshot
       changed = read_job(after, change.key.substr(0, cut), change.key.substr(cut + 1)) || changed;
   }
   if (members_ && members_->applied(before, after, outcome)) changed = true;
-  if (!changed) return false;
+  if (!changed && !label_ports_.applied(before, after, outcome)) return false;
 
   const uint64_t digest = rules_.digest();
   write_rules(after);

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "agent/schema/services.pb.h"
+#include "agent/server/names/label_ports.h"
 #include "agent/server/names/member_addresses.h"
 #include "agent/state/store.h"
 
@@ -34,7 +35,7 @@ class DeclaredNames {
     std::set<std::string> names;
     bool has_private_ports = false;
   };
-  using Sources = std::array<uint64_t, 6>;
+  using Sources = std::array<uint64_t, 7>;
 
   static Sources sources_of(const state::Snapshot& snapshot);
   bool read_job(const state::Snapshot& snapshot, const std::string& space, const std::string& id);
@@ -46,6 +47,7 @@ class DeclaredNames {
   std::map<std::string, std::map<std::string, size_t>> declarations_;  // by name and namespace
   std::set<std::string> shared_;  // the names that several namespaces declare
   std::optional<MemberAddresses> members_;  // absent while no port needs them
+  LabelPorts label_ports_;
   schema::NameRules rules_;
 };
 

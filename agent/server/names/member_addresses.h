@@ -31,7 +31,7 @@ class MemberAddresses {
   std::map<NodeId, Member> members_;
 };
 
-// The nodes that run the ingress and cannot mark its connections: one of an earlier release, an edge node, or any if
+// The nodes that run the ingress and cannot mark its connections: one without a filter, an edge node, or any if
 // Caddy is not on a bridge.
 std::set<NodeId> nodes_of_unmarked_ingress(const state::Snapshot& snapshot);
 

@@ -86,7 +86,8 @@ TEST_F(NamesTest, NodesLearnTheMembersOnlyWhileAPortNeedsThem) {
   schema::LogItems command;
   *command.add_writes() = tables::kCatalogSettings.put("ports", stored);
   apply(schema::LOG_ITEMS, command);
-  EXPECT_TRUE(rules().closes_label_ports());
+  EXPECT_TRUE(cluster_settings::kPrivatePorts.is_on(cluster_.snapshot()));
+  EXPECT_FALSE(rules().closes_label_ports()) << "there is no ingress";
   EXPECT_THAT(rules().guarding_members(), ElementsAre());
 
   schema::Job job = db_in("default");

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Only the ingress reaches the port of a label, only members reach a private port, and other teams see no hashes.
+# Only the ingress reaches the port of a label that it serves, only members reach a private port, and other teams see no hashes.
 # With the argument "outages", also across restarts, and routes that are not reached have their conditions.
 [ $$ = 1 ] || /src/tools/stand_ins/debian.py /tmp/acme caddy pebble || exit 1
 . "$(dirname "$0")/../lib/site.sh"
@@ -123,7 +123,20 @@ plain_job copy http:ingress >copy.hcl
 refused "on a terminal, a second job for a name is asked" 'Nothing was changed' script -qec "$bin/steppe job run copy.hcl" /dev/null <<<n
 expect_text "elsewhere it is warned" 'plain.test is in use by the job plain' steppe job run -detach copy.hcl
 until_text "status says so too" 'plain.test .* plain .* served .*the job copy shares' steppe ingress status
-[ "${1:-}" = outages ] || end_test
+
+# A refused route that may guard the whole name closes the project's routes.
+must steppe job run -detach - <<<"$(plain_job guard http | sed 's/plain.test/near.test/; s/middlewares=login",/middlewares=sso", "traefik.http.routers.a.priority=9",/')"
+until_text "a port opens when the ingress refuses its routes" '^secret$' $fetch 10.96.0.1 "$near"
+closed "and no other does" $fetch 10.96.0.11 "$far"
+must steppe job stop -purge -detach guard
+until_text "it closes when they are served again" '^closed$' $fetch 10.96.0.1 "$near"
+if [ "${1:-}" != outages ]; then
+  must steppe ingress disable
+  until_text "without the ingress, a label's port is open to another proxy" '^secret$' $fetch 10.96.0.11 "$far"
+  NOMAD_TOKEN=$token until_text "which gets the hashes" 'users=ann:' api service/far-web
+  closed "a members' port is not" $fetch 10.96.0.11 5432
+  end_test
+fi
 
 close_node s1
 cat >compose.yaml <<'YAML'
@@ -190,4 +203,5 @@ start_agent_on s1
 await node_is s1 ready
 must steppe alloc stop -detach -namespace steppe "$(NOMAD_NAMESPACE=steppe live_in ingress ingress ID)"
 until_text "an ingress that is down is the job's condition" 'route-unreachable: .*far.test.*port 443 of node s1' conditions_of far
+closed "and opens no port" $fetch 10.96.0.11 "$far"
 end_test

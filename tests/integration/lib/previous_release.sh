@@ -19,3 +19,12 @@ find_previous_programs() {
   previous_programs=/tmp/programs-$previous_commit
   [ -d "$previous_programs" ] || { [ -f "$archive" ] && mkdir "$previous_programs" && tar -xf "$archive" -C "$previous_programs"; }
 }
+
+# unpack_release COMMIT: unpacks that release's package into the folder $work/COMMIT, or skips the test.
+unpack_release() {
+  local package=${STEPPE_RELEASES:-}/steppe-$1.deb
+  [ -f "$package" ] || package=/src/build/previous/$1/steppe-$1.deb
+  [ -f "$package" ] || skip_test "no upgrade is tested: set STEPPE_RELEASES to a folder with steppe-$1.deb"
+  # shellcheck disable=SC2154 # lib/agent.sh sets work
+  must dpkg-deb -x "$package" "$work/$1"
+}
