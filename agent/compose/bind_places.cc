@@ -166,8 +166,6 @@ std::string own_volume_name(std::string_view project, std::string_view path) {
 }
 
 void place_binds(Translator& all) {
-  if (all.is_first_edition()) return;
-
   std::set<std::string> roots;
   for (const std::string& volume : all.options.storage.bind_volumes) {
     if (const auto root = model::folder_of_volume(volume); root && roots.size() < kMaxBoundPaths) roots.insert(*root);
@@ -201,8 +199,6 @@ std::span<const Bind> binds_below(const Translator& all, const Bind& outer) {
 }
 
 void record_binds(const Translator& all, HclBlock& meta) {
-  if (all.is_first_edition()) return;
-
   const StorageOptions& storage = all.options.storage;
   if (all.out.has_host_paths || storage.host_paths != HostPaths::kUndecided)
     meta.set_text(job_settings::kHostPaths.key, storage.host_paths == HostPaths::kNode ? "node" : "namespace");

@@ -7,7 +7,7 @@
 #include "agent/compose/service.h"
 
 // Decides which bound paths live in volumes, and where. The file and the project's record decide, so no local file can
-// move a bind away from its data. The first edition has none of this.
+// move a bind away from its data.
 namespace steppe::compose {
 
 // Fills Translation::binds, sorted by local path.

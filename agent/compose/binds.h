@@ -13,12 +13,15 @@ struct VolumePath {
   auto operator<=>(const VolumePath&) const = default;
 };
 
+// A task, and the destination of one of its artifacts.
+using UploadPlace = std::pair<std::string, std::string>;
+
 // A bound path that lives in a volume.
 struct Bind {
   enum class Kind : uint8_t {
     kTree,
     kFolder,  // an absolute one, which belongs to the namespace
-    kOwnVolume,  // of the first edition, or a cache
+    kOwnVolume,  // a cache, or a folder of data that release 0.2.0 has made
   };
 
   std::string name;  // as people write it: "./data", "/opt/app", "~/media"
@@ -27,7 +30,7 @@ struct Bind {
   VolumePath place = {};
   bool is_written = false;
   bool meets_writer = false;  // some service writes to it, or to a path above or in it
-  bool was_upload = false;  // in the project's present job
+  std::set<UploadPlace> uploads = {};  // where the project's present job has it as an upload
 };
 
 enum class HostPaths : uint8_t { kUndecided, kNode, kNamespace };
@@ -40,14 +43,15 @@ struct StorageOptions {
   struct Upload {
     std::string source;
     bool is_file = false;
+    bool is_writable = false;  // only in a job that release 0.2.0 translated
   };
 
   HostPaths host_paths = HostPaths::kUndecided;  // Undecided ones become the namespace's.
   std::set<std::string> bind_volumes = {};  // those beside the tree that binds have had
   std::map<VolumePath, Seed> seeds = {};
   bool names_local_files = true;  // as the seeds of the tree, which `job run` then sends
-  // Those of the present job, by task and destination. One stays while its files are not here, unless it is `emptied`.
-  std::map<std::pair<std::string, std::string>, Upload> uploads = {};
+  // Those of the present job. One stays while its files are not here, unless it is `emptied`.
+  std::map<UploadPlace, Upload> uploads = {};
   std::set<std::string> emptied = {};  // local paths
 };
 

@@ -253,6 +253,18 @@ Result<EnvFile> parse_env_file(const std::string& name, std::string_view text, c
   return EnvReader(name, text, outer, format).read();
 }
 
+std::string env_line(std::string_view name, std::string_view value) {
+  const auto is_plain = [](char c) { return is_name_byte(c) || std::string_view("-+.,:/@=").contains(c); };
+  if (std::ranges::all_of(value, is_plain)) return std::format("{}={}\n", name, value);
+
+  std::string quoted;
+  for (const char c : value) {
+    if (std::string_view("\"\\$\n").contains(c)) quoted += '\\';
+    quoted += c == '\n' ? 'n' : c;
+  }
+  return std::format("{}=\"{}\"\n", name, quoted);
+}
+
 Result<Words> split_words(std::string_view text) {
   Words out;
   std::optional<std::string> word;

@@ -41,6 +41,9 @@ enum class EnvFormat : uint8_t { kInterpolated, kRaw };
 // A value is interpolated from `outer`, and then from the entries before it. Errors have the line, and repeat no value.
 Result<EnvFile> parse_env_file(const std::string& name, std::string_view text, const Lookup& outer, EnvFormat format);
 
+// Returns the line, with its line feed, from which parse_env_file() reads exactly this value.
+std::string env_line(std::string_view name, std::string_view value);
+
 // Splits a command at white space, with a shell's quotes and backslashes, but without a shell. As in Docker, \n
 // and \t are escapes, and `a b` and $(a b) stay one word as they are written.
 struct Words {

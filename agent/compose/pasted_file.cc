@@ -40,7 +40,7 @@ class PastedFiles final : public Files {
 std::set<std::string> sent_paths(const Translation& translation, const StorageOptions& storage) {
   std::set<std::string> paths;
   for (const Bind& bind : translation.binds) {
-    if (bind.meets_writer ? storage.seeds.contains(bind.place) : bind.was_upload) paths.insert(bind.local_path);
+    if (bind.meets_writer ? storage.seeds.contains(bind.place) : !bind.uploads.empty()) paths.insert(bind.local_path);
   }
   return paths;
 }
@@ -58,10 +58,28 @@ void add_unknown_binds(const Node& service, const std::set<std::string>& sent, s
   }
 }
 
+std::string env_text(const std::vector<EnvEntry>& entries) {
+  std::string text;
+  for (const EnvEntry& entry : entries) text += env_line(entry.name, entry.value);
+  return text;
+}
+
+bool has_value(const Translation& translation, const std::string& value) {
+  const auto has_it = [&](const auto& item) { return item.second.contains(value); };
+  return translation.job_text.contains(value) || std::ranges::any_of(translation.variables, [&](const auto& one) {
+           return std::ranges::any_of(one.second, has_it);
+         });
+}
+
 }  // namespace
 
 Result<Translation> translate_pasted(const PastedFile& pasted, const TranslateOptions& recorded) {
   if (pasted.name.size() > kMaxFolderName) return {Code::kInvalid, "the project's name is too long"};
+  for (const auto& [place, upload] : recorded.storage.uploads) {
+    if (upload.is_writable)
+      return {Code::kInvalid, std::format("what {} has written to its uploaded files would be lost: {}, which keeps it",
+                                          place.first, kUseTheCommand)};
+  }
 
   std::string name = pasted.name.empty() ? "app" : pasted.name;
   std::erase_if(name, [](char c) { return c == '/' || c == '.'; });
@@ -89,6 +107,29 @@ Result<Translation> translate_pasted(const PastedFile& pasted, const TranslateOp
     return {Code::kInvalid, std::format("{} must be uploaded: {}", out.uploads[0], kUseTheCommand)};
   for (const Need& need : out.needs) out.notes.push_back(need.text);
   return out;
+}
+
+std::optional<PastedFile> as_pasted_file(const Project& project, const TranslateOptions& options,
+                                         const Translation& translation, Files& files) {
+  if (project.files.size() != 1) return std::nullopt;
+
+  const std::string file = files.read(project.files[0]).value_or("");
+  const auto suffice = [&](const std::vector<EnvEntry>& entries) {
+    const Result<Translation> alone = translate_pasted({file, env_text(entries), project.name}, options);
+    return alone.ok() && alone->job_text == translation.job_text && alone->variables == translation.variables;
+  };
+  std::vector<EnvEntry> needed = project.looked_up;
+  if (!is_utf8(file) || !suffice(needed)) return std::nullopt;
+
+  // A service whose profile is not active has looked up its entries too.
+  for (const EnvEntry& entry : project.looked_up) {
+    if (has_value(translation, entry.value)) continue;
+
+    std::vector<EnvEntry> others = needed;
+    std::erase_if(others, [&](const EnvEntry& other) { return other.name == entry.name; });
+    if (suffice(others)) needed = std::move(others);
+  }
+  return PastedFile{file, env_text(needed), project.name};
 }
 
 }  // namespace steppe::compose

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <string>
 
 #include "agent/compose/translate.h"
@@ -14,5 +15,10 @@ struct PastedFile {
 
 // Reads no file. Refuses what needs the project's folder: builds, and binds that may be uploads. Its needs are notes.
 Result<Translation> translate_pasted(const PastedFile& pasted, const TranslateOptions& recorded = {});
+
+// Returns two texts that give `translation`, or nothing if the project needs more. Of .env they have only the entries that
+// the project has looked up and needs.
+std::optional<PastedFile> as_pasted_file(const Project& project, const TranslateOptions& options,
+                                         const Translation& translation, Files& files);
 
 }  // namespace steppe::compose

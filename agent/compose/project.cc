@@ -35,10 +35,6 @@ std::vector<std::string> texts_in(const Node* node) {
   return out;
 }
 
-std::string variable_in(const Variables& variables, std::string_view name) {
-  return std::string(lookup_in(variables)(name).value_or(""));
-}
-
 Result<> check_entries(const Node& node, size_t limit) {
   if (node.items.size() <= limit) return {};
   return node.error(std::format("it has more than {} entries", limit));
@@ -68,7 +64,7 @@ class Loader {
     out_.directory =
         options_.project_directory.empty() ? folder_of(paths[0]) : here_.resolve(options_.project_directory);
     const std::vector<std::string> env_files = resolved(options_.env_files);
-    STEPPE_TRY(out_.variables, variables_of(out_.directory, env_files, options_.environment));
+    STEPPE_TRY(out_.variables, variables_of(out_.directory, env_files, options_.environment, &env_entries_));
     STEPPE_TRY_VOID(choose_name(paths));
     out_.files = paths;
 
@@ -88,12 +84,43 @@ class Loader {
       STEPPE_TRY_VOID(resolve_environment(service));
       STEPPE_TRY_VOID(add_pairs_from_files(service, "label_file", "labels"));
     }
+    list_looked_up();
     return std::move(out_);
   }
 
  private:
   std::string shown(const std::string& path) const {
     return path.starts_with(here_.directory + "/") ? path.substr(here_.directory.size() + 1) : path;
+  }
+
+  // Also notes each name that is asked for.
+  Lookup noting(const Variables& variables) {
+    return [this, &variables](std::string_view name) {
+      looked_up_.emplace(name);
+      return lookup_in(variables)(name);
+    };
+  }
+
+  std::string variable_in(const Variables& variables, std::string_view name) {
+    return std::string(noting(variables)(name).value_or(""));
+  }
+
+  void list_looked_up() {
+    // The translation looks these up.
+    for (const char* section : {"secrets", "configs"}) {
+      const Node* declared = out_.root.find(section);
+      for (size_t i = 0; declared != nullptr && i < declared->items.size(); ++i)
+        looked_up_.insert(declared->items[i].text_at("environment"));
+    }
+
+    std::map<std::string, size_t> places;
+    for (const EnvEntry& entry : env_entries_) {
+      if (!looked_up_.contains(entry.name)) continue;
+
+      const auto [place, is_new] = places.emplace(entry.name, out_.looked_up.size());
+      if (is_new) out_.looked_up.push_back(entry);
+      else out_.looked_up[place->second] = entry;
+    }
   }
 
   void note(const std::string& text) {
@@ -144,9 +171,9 @@ class Loader {
     }
   }
 
-  // The variables of `outer` win over those of the files.
-  Result<Variables> variables_of(const std::string& folder, std::vector<std::string> env_files,
-                                 const Variables& outer) {
+  // The variables of `outer` win over those of the files, all of which are added to `entries`.
+  Result<Variables> variables_of(const std::string& folder, std::vector<std::string> env_files, const Variables& outer,
+                                 std::vector<EnvEntry>* entries = nullptr) {
     if (const std::string usual = first_file(folder, {".env"}); env_files.empty() && !usual.empty())
       env_files.push_back(usual);
 
@@ -160,6 +187,7 @@ class Loader {
       for (const EnvEntry& entry : file.entries) {
         STEPPE_TRY_VOID(parsed_.spend({.line = entry.line, .file = name}, entry.value.size()));
         if (!outer.contains(entry.name)) out[entry.name] = entry.value;
+        if (entries != nullptr) entries->push_back(entry);
       }
     }
     return out;
@@ -180,7 +208,7 @@ class Loader {
       }
     }
     if (out_.name.empty())
-      out_.name = normal_project_name(interpolate(written, lookup_in(out_.variables)).value_or(Interpolated()).text);
+      out_.name = normal_project_name(interpolate(written, noting(out_.variables)).value_or(Interpolated()).text);
     out_.is_named_by_folder = out_.name.empty();
     if (out_.name.empty()) out_.name = normal_project_name(std::filesystem::path(out_.directory).filename().string());
     if (out_.name.empty()) return {Code::kInvalid, "the project needs a name: write `name: NAME` in the file"};
@@ -195,7 +223,7 @@ class Loader {
     for (Node& item : node.items) STEPPE_TRY_VOID(interpolate_tree(item, variables));
     if (!node.text.contains('$')) return {};
 
-    Result<Interpolated> done = interpolate(node.text, lookup_in(variables));
+    Result<Interpolated> done = interpolate(node.text, noting(variables));
     if (!done.ok()) return node.error(done.error().message());
     STEPPE_TRY_VOID(budget_.spend(node, done->text.size()));
     for (const std::string& name : done->unset) {
@@ -366,11 +394,11 @@ class Loader {
     for (Node* pairs : {service.find("environment"), build == nullptr ? nullptr : build->find("args")}) {
       for (size_t i = 0; pairs != nullptr && i < pairs->items.size(); ++i) {
         Node& entry = pairs->items[i];
-        const auto found = variables.find(entry.key);
-        if (!entry.is_null() || found == variables.end()) continue;
+        const std::optional<std::string_view> value = entry.is_null() ? noting(variables)(entry.key) : std::nullopt;
+        if (!value) continue;
 
-        STEPPE_TRY_VOID(budget_.spend(entry, found->second.size()));
-        entry = entry.scalar(found->second);
+        STEPPE_TRY_VOID(budget_.spend(entry, value->size()));
+        entry = entry.scalar(std::string(*value));
         entry.is_private = true;
       }
     }
@@ -398,7 +426,7 @@ class Loader {
       return (is_new ? all.items.emplace_back() : all.items[place->second]) = std::move(value);
     };
     const Lookup lookup = [&](std::string_view name) -> std::optional<std::string_view> {
-      if (const auto value = lookup_in(out_.variables)(name)) return value;
+      if (const auto value = noting(out_.variables)(name)) return value;
 
       const Node* known = nullptr;
       if (const auto place = places.find(name); place != places.end()) known = &all.items[place->second];
@@ -418,6 +446,7 @@ class Loader {
         return entry.error(std::format("it has more than {} entries", kMaxEntries));
       for (const std::string& one : file.notes) note(one);
       for (const EnvEntry& pair : file.entries) {
+        if (path == PathBase{out_.directory}.resolve(".env")) looked_up_.insert(pair.name);
         Node& value = set(pair.name, entry.scalar(pair.value));
         value.is_private = true;
         STEPPE_TRY_VOID(budget_.spend(entry, value));
@@ -437,7 +466,8 @@ class Loader {
   const PathBase here_;
   Project out_;
   std::vector<std::string> including_;
-  std::set<std::string> unset_, noted_;
+  std::vector<EnvEntry> env_entries_;
+  std::set<std::string> unset_, noted_, looked_up_;
   int files_read_ = 0, compose_files_read_ = 0;
   CopyBudget budget_;
   CopyBudget parsed_;  // A project can name one file many times.

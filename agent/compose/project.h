@@ -45,6 +45,8 @@ struct Project {
   std::vector<std::string> notes;
   bool is_named_by_folder = false;
   std::vector<std::string> files;  // the paths of those that were merged
+  // The entries of .env that the project has looked up, each once and with its last value, in the order of the file.
+  std::vector<EnvEntry> looked_up;
 };
 
 // kNotFound if there is no Compose file. Other errors begin with a file and a line.

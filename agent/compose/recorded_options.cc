@@ -6,6 +6,7 @@
 #include "agent/compose/service.h"
 #include "agent/lib/content_names/content_names.h"
 #include "agent/model/group_data.h"
+#include "agent/model/groups/project_job.h"
 #include "agent/model/groups/project_tree.h"
 #include "agent/model/groups/service_state.h"
 #include "agent/model/pinned_image.h"
@@ -17,40 +18,36 @@
 namespace steppe::compose {
 namespace {
 
-// Returns whether only the second edition has such data.
-bool take_data(const std::string& project, const std::string& kind, const std::string& name, StorageOptions& storage) {
+void take_data(const std::string& project, const std::string& kind, const std::string& name, StorageOptions& storage) {
   // Some devices can be bound on a node that allows no host paths.
   const bool is_of_node = kind == model::kHostPath && (!name.starts_with("/dev/") || name == "/dev/shm");
   if (is_of_node && storage.host_paths == HostPaths::kUndecided) storage.host_paths = HostPaths::kNode;
-  if (kind != model::kNamedVolume) return false;
+  if (kind != model::kNamedVolume) return;
 
   const std::optional<std::string> folder = model::folder_of_volume(name);
   if (folder && folder->starts_with('/')) storage.host_paths = HostPaths::kNamespace;
   if (folder || name.starts_with(own_volume_name(project, ""))) storage.bind_volumes.insert(name);
-  return folder || name == model::tree_volume(project);
 }
 
-void take_homes(const std::string& project, const schema::HomeListReply& homes, TranslateOptions& options) {
-  if (!homes.homes().empty()) options.edition = kFirstEdition;
+void take_homes(const std::string& project, const schema::HomeListReply& homes, StorageOptions& storage) {
   for (const schema::Home& home : homes.homes()) {
     for (const schema::HomeCopy& copy : home.copies()) {
-      for (const schema::HomeData& data : copy.data()) {
-        if (take_data(project, data.kind(), data.name(), options.storage)) options.edition = kCurrentEdition;
-      }
+      for (const schema::HomeData& data : copy.data()) take_data(project, data.kind(), data.name(), storage);
     }
   }
+}
+
+// A bind is "SOURCE:TARGET", or that with ":OPTIONS".
+bool binds_writable(const schema::Task& task, const std::string& source) {
+  const auto binds = task.config().find("volumes");
+  return binds != task.config().end() && std::ranges::any_of(binds->second.list().items(), [&](const auto& bind) {
+           const std::vector<std::string_view> parts = split(bind.text(), ':');
+           return parts[0] == source && (parts.size() < 3 || !std::ranges::contains(split(parts[2], ','), "ro"));
+         });
 }
 
 void take_sent_files(const schema::Job& job, StorageOptions& storage) {
-  for (const schema::TaskGroup& group : job.task_groups()) {
-    for (const schema::Task& task : group.tasks()) {
-      for (const schema::TaskArtifact& artifact : task.artifacts()) {
-        if (const auto name = content::ArtifactName::parse(artifact.getter_source()); name.ok())
-          storage.uploads[{task.name(), artifact.relative_dest()}] = {name->text(), artifact.getter_mode() == "file"};
-      }
-    }
-  }
-
+  storage.uploads = uploads_of(job);
   for (const model::MountedSeed& seed : model::seeds_of(job)) {
     if (const auto name = content::ArtifactName::parse(seed.source); name.ok())
       storage.seeds[{seed.volume, seed.path}] = {name->text()};
@@ -69,8 +66,8 @@ std::vector<std::string> traefik_labels_of(const schema::Task& task) {
   return out;
 }
 
-UnservedLabels unserved_labels_of(const schema::Job& job) {
-  UnservedLabels out;
+DeployedLabels deployed_labels_of(const schema::Job& job) {
+  DeployedLabels out;
   for (const schema::TaskGroup& group : job.task_groups()) {
     if (model::is_one_off(group)) continue;
 
@@ -81,7 +78,8 @@ UnservedLabels unserved_labels_of(const schema::Job& job) {
     for (const schema::Task& task : group.tasks()) {
       if (is_traefik_image(model::image_of(task))) return {};  // It has served them.
       std::vector<std::string> labels = traefik_labels_of(task);
-      if (std::ranges::none_of(labels, is_served)) out[task.name()] = std::move(labels);
+      if (std::ranges::any_of(labels, is_served)) out.routed_tasks.insert(task.name());
+      else out.unserved[task.name()] = std::move(labels);
     }
   }
   return out;
@@ -91,24 +89,38 @@ UnservedLabels unserved_labels_of(const schema::Job& job) {
 
 void take_recorded_options(const std::string& project, const schema::Job* job, const schema::HomeListReply& homes,
                            TranslateOptions& options) {
-  const uint64_t edition = job == nullptr ? 1 : job_settings::kEdition.of(*job).number.value_or(1);
-  if (edition == 1) take_homes(project, homes, options);
+  StorageOptions& storage = options.storage;
+  const bool has_record = job != nullptr && model::is_docker_project(*job);
+  if (!has_record) take_homes(project, homes, storage);
   if (job == nullptr) return;
 
-  StorageOptions& storage = options.storage;
-  options.edition = static_cast<int64_t>(edition);
+  options.deployed_labels = deployed_labels_of(*job);
   take_sent_files(*job, storage);
   for (const std::string_view volume : job_settings::kBindVolumes.of(*job).list()) storage.bind_volumes.emplace(volume);
   if (job_settings::kHostPaths.of(*job).is_given)
     storage.host_paths = model::has_own_host_files(*job) ? HostPaths::kNamespace : HostPaths::kNode;
-  if (edition != 1) {
-    options.unserved_labels = unserved_labels_of(*job);
-    return;
-  }
+  if (has_record) return;
 
   for (const schema::TaskGroup& group : job->task_groups()) {
     for (const model::GroupData& data : model::group_data(group)) take_data(project, data.kind, data.name, storage);
   }
+}
+
+std::map<UploadPlace, StorageOptions::Upload> uploads_of(const schema::Job& job) {
+  std::map<UploadPlace, StorageOptions::Upload> uploads;
+  for (const schema::TaskGroup& group : job.task_groups()) {
+    for (const schema::Task& task : group.tasks()) {
+      for (const schema::TaskArtifact& artifact : task.artifacts()) {
+        const auto name = content::ArtifactName::parse(artifact.getter_source());
+        if (!name.ok()) continue;
+
+        const bool is_writable = !model::is_one_off(group) && binds_writable(task, artifact.relative_dest());
+        uploads[{task.name(), artifact.relative_dest()}] = {name->text(), artifact.getter_mode() == "file",
+                                                            is_writable};
+      }
+    }
+  }
+  return uploads;
 }
 
 }  // namespace steppe::compose

@@ -112,9 +112,7 @@ struct Translator {
   std::map<std::pair<std::string, std::string>, const Node*> declarations = {};
   std::map<std::string, Service*> services_by_key = {};
   std::map<std::string, std::string> volume_names = {};  // by the sources of the mounts so far: "data", "./data"
-  std::optional<std::set<std::string>> data_paths = {};  // the bound paths to which some service may write data
 
-  bool is_first_edition() const { return options.edition == kFirstEdition; }
   void index_declarations();
   // Returns an entry of a top-level section, such as "volumes", or null.
   const Node* declared(std::string_view section, std::string_view name) const;

@@ -107,10 +107,6 @@ void read_platform(Translator& all, Service& service, const Node* platform) {
 }
 
 void read_pull_policy(Translator& all, Service& service, Keys& keys) {
-  constexpr std::string_view kLookedUp =
-      "each `up` looks the tag up, and a service with a volume keeps its image until `compose pull`";
-  if (all.is_first_edition()) return keys.no_effect({{"pull_policy", kLookedUp}, {"pull_refresh_after", kLookedUp}});
-
   keys.no_effect({{"pull_refresh_after", "the time of the last pull is not kept"}});
   const Node* policy = keys.scalar("pull_policy");
   if (policy == nullptr || policy->text.empty() || policy->text == "build") return;

@@ -125,18 +125,9 @@ void add_update_config(Translator& all, const Group& group, const Placement& pla
 void read_life_cycle(Translator& all, Service& service, Keys& keys, Keys& deploy) {
   using enum RestartRule::When;
   RestartRule rule = read_restart(all, keys.scalar("restart"));
-  if (const Node* policy = deploy.take("restart_policy"); policy != nullptr && !all.is_first_edition())
-    rule = read_restart_policy(all, *policy);
+  if (const Node* policy = deploy.take("restart_policy")) rule = read_restart_policy(all, *policy);
   if (rule.when == kOnFailure)
     service.retries = std::clamp<int64_t>(rule.retries.value_or(kRetriesOfOneShot), 0, kMaxRetries);
-
-  if (all.is_first_edition()) {
-    if (!service.is_once && (rule.when == kOnFailure || rule.when == kNever))
-      all.report.no_effect(
-          *rule.at, "a service is restarted whenever it ends; write `x-steppe: {once: true}` for one that should end");
-    return deploy.no_effect({{"update_config", "replicas are replaced one at a time"},
-                             {"restart_policy", "a service is restarted whenever it ends"}});
-  }
 
   if (service.name == service.group) read_update_config(all, service.life, deploy);
   else deploy.no_effect({{"update_config", "it is updated with the service whose network it joins"}});
@@ -178,7 +169,7 @@ void add_policies(Translator& all, const Group& group, const Placement& placemen
 
   // The times of an image's own check are not known here.
   const auto has_check = [](const Service* service) { return service->life.time_to_pass != 0s; };
-  if (!all.is_first_edition() && std::ranges::all_of(group, has_check))
+  if (std::ranges::all_of(group, has_check))
     group[0]->group_settings[job_settings::kCheckDeadline.key] = format_duration(to_pass);
   if (needed + 1min <= kUsualHealthyDeadline) return;
 
@@ -187,7 +178,7 @@ void add_policies(Translator& all, const Group& group, const Placement& placemen
       .set_text("progress_deadline", format_duration(deadline + 5min));
 }
 
-// Servers of an earlier release would not add the constraint themselves.
+// The constraint is part of stored jobs, and an `up` that dropped it would make a new version of each.
 void add_docker_settings(Translator& all, HclBlock& job, HclBlock& meta) {
   meta.set_text(job_settings::kLifeCycle.key, "docker")
       .set_text(job_settings::kNetworking.key, "docker")
@@ -198,8 +189,7 @@ void add_docker_settings(Translator& all, HclBlock& job, HclBlock& meta) {
       .set("attribute", "\"" + attribute + "\"")
       .set_text("operator", "set_contains")
       .set_text("value", model::kDockerFeature);
-  all.out.needs.push_back(
-      {attribute, "the project needs a node of this release, with the built-in catalogue and task_dns"});
+  all.out.needs.push_back({attribute, "the project needs a node with the built-in catalogue and task_dns"});
 }
 
 }  // namespace steppe::compose

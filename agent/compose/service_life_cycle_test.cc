@@ -24,10 +24,10 @@ class LoneFile final : public Files {
 };
 
 // The job and the notes with single spaces and without quotes, or the refusals.
-std::string outcome_of_keys(const std::string& keys, const TranslateOptions& options = {}) {
+std::string outcome_of_keys(const std::string& keys) {
   LoneFile file("services:\n  a:\n    image: a\n    " + keys + "\n");
   const Project project = load_project({.working_directory = "/shop"}, file).value();
-  const Result<Translation> done = translate(project, options, file);
+  const Result<Translation> done = translate(project, {}, file);
   if (!done.ok()) return done.error().message();
   EXPECT_TRUE(jobspec::parse("job", done->job_text, {}).ok()) << done->job_text;
 
@@ -96,14 +96,6 @@ TEST(DockerBehaviour, KeysBecomeSettings) {
     EXPECT_THAT(outcome, testing::HasSubstr(row.has)) << row.keys;
     EXPECT_THAT(outcome, testing::Not(testing::HasSubstr(row.lacks))) << row.keys;
   }
-}
-
-TEST(DockerBehaviour, TheFirstEditionHasNoneOfThem) {
-  const char* const added =
-      "steppe_(life|networking|completes|check_dead|revert|cpu|all_dev|ports|shared|internal)|constraint|canary|mode = "
-      "fail";
-  for (const KeyOutcome& row : kKeyOutcomes)
-    EXPECT_THAT(outcome_of_keys(row.keys, {.edition = kFirstEdition}), testing::Not(testing::ContainsRegex(added)));
 }
 
 }  // namespace

@@ -47,14 +47,6 @@ DeclaredNetwork read_declared_network(Translator& all, const Node* declared) {
 
   const bool is_internal = keys.flag("internal");
   const Node* external = keys.take("external");
-  if (all.is_first_edition()) {
-    if (is_internal)
-      all.report.no_effect(*declared->find("internal"), "its services CAN open connections to the outside");
-    if (external != nullptr && external->text != "false")
-      all.report.no_effect(*external, "only this project's services are on it; reach others by their published ports");
-    return {};
-  }
-
   std::string name = keys.text("name");
   if (external != nullptr && (external->is_map() || keys.flag("external"))) {
     if (name.empty()) name = external->text_at("name").empty() ? declared->key : external->text_at("name");
@@ -141,9 +133,7 @@ void read_names(Translator& all, Service& service, Keys& keys) {
   if (is_alone || service.network_mode == "host") set_list("dns", "dns_servers");
   else keys.no_effect({{"dns", "the node's name server answers for the other services, and forwards the rest"}});
   keys.no_effect({{"domainname", "write the whole name in hostname"},
-                  {"external_links", all.is_first_edition()
-                                         ? "reach other projects by their published ports"
-                                         : "share a network with the other project, and use its service's name"}});
+                  {"external_links", "share a network with the other project, and use its service's name"}});
 }
 
 // Returns the port that a route leads to if none is written, or 0.
@@ -160,11 +150,11 @@ uint16_t only_port(const Service& service) {
 }
 
 // Only the node has the image, so it chooses the port.
-bool leaves_port_to_image(const Translator& all, const Service& service) {
+bool leaves_port_to_image(const Service& service) {
   const auto lists_none = [&](const char* key) {
     return service.node.find(key) == nullptr || service.node.find(key)->items.empty();
   };
-  return !all.is_first_edition() && service.network_mode == "bridge" && lists_none("ports") && lists_none("expose");
+  return service.network_mode == "bridge" && lists_none("ports") && lists_none("expose");
 }
 
 // A short rule can stand for many routes, and an alias repeats it for each service.
@@ -192,7 +182,7 @@ void read_https_label(Translator& all, Service& service, const Node& label) {
     address = trim(address);
     const size_t slash = std::min(address.find('/'), address.size()), colon = std::min(address.find(':'), slash);
     const uint16_t port = colon == slash ? usual_port : port_number(address.substr(colon + 1, slash - colon - 1));
-    if (port == 0 && (colon != slash || !leaves_port_to_image(all, service)))
+    if (port == 0 && (colon != slash || !leaves_port_to_image(service)))
       return all.report.refuse(label, "write the name with the container's port, as in app.example.org:8000");
     by_port[port].push_back(std::format("{}{}", address.substr(0, colon), address.substr(slash)));
   }
@@ -212,12 +202,26 @@ bool runs_own_traefik(const Translator& all) {
                              [](const Service& service) { return is_traefik_image(service.node.text_at("image")); });
 }
 
-// A route that was deployed unserved for want of a port becomes public only when the file names one.
-bool has_lacked_port(Translator& all, const Service& service) {
-  const auto found = all.options.unserved_labels.find(service.name);
-  if (found == all.options.unserved_labels.end()) return false;
-  return std::ranges::any_of(read_routes(all, service.node, found->second),
-                             [](const ingress::Route& route) { return route.refusal.empty(); });
+bool enables_traefik(const std::vector<std::string>& labels) {
+  return std::ranges::any_of(labels, [](const std::string& label) { return lower(label) == "traefik.enable=true"; });
+}
+
+bool has_servable_route(const std::vector<ingress::Route>& routes) {
+  return std::ranges::any_of(routes, [](const ingress::Route& route) { return route.refusal.empty(); });
+}
+
+// A rule without a port may be a left-over that no proxy has served. So the file must ask for a proxy, and a route that
+// was deployed unserved stays so until the file changes.
+bool may_route_to_image(Translator& all, const Service& service, const std::vector<std::string>& labels) {
+  if (!leaves_port_to_image(service)) return false;
+
+  const DeployedLabels& deployed = all.options.deployed_labels;
+  const auto unserved = deployed.unserved.find(service.name);
+  if (unserved != deployed.unserved.end() && has_servable_route(read_routes(all, service.node, unserved->second)))
+    return enables_traefik(labels) && !enables_traefik(unserved->second);
+
+  // Beside steppe.https, a router may be the login of one of its paths.
+  return enables_traefik(labels) || !service.routed.empty() || deployed.routed_tasks.contains(service.name);
 }
 
 void read_traefik_labels(Translator& all, Service& service, std::span<const Node> labels) {
@@ -243,11 +247,9 @@ void read_traefik_labels(Translator& all, Service& service, std::span<const Node
   }
 
   // A port is opened only for a route that is served.
-  if (std::ranges::none_of(routes, [](const ingress::Route& route) { return route.refusal.empty(); }) &&
-      service.routed.empty())
-    return;
+  if (!has_servable_route(routes) && service.routed.empty()) return;
   const uint16_t port = ports.empty() ? only_port(service) : ports.size() == 1 ? *ports.begin() : 0;
-  if (port == 0 && (!ports.empty() || !leaves_port_to_image(all, service) || has_lacked_port(all, service)))
+  if (port == 0 && (!ports.empty() || !may_route_to_image(all, service, tags)))
     all.report.note(*first,
                     "its routes are not served: give it one label traefik.http.services.NAME.loadbalancer.server.port");
   else add_routed(service, *first, port, tags);

@@ -22,17 +22,15 @@ std::string loopback_of(const std::string& address) {
   return address.starts_with("127.") ? address : "";
 }
 
-bool serves_ingress(const Translator& all, const PublishedPort& port) {
-  return all.is_first_edition() || (port.loopback.empty() && !port.is_udp);
-}
+bool serves_ingress(const PublishedPort& port) { return port.loopback.empty() && !port.is_udp; }
 
-std::string port_label(const Translator& all, const PublishedPort& port) {
+std::string port_label(const PublishedPort& port) {
   if (port.host != 0) return std::format("port_{}", port.host);
-  if (serves_ingress(all, port)) return std::format("to_{}", port.target);
+  if (serves_ingress(port)) return std::format("to_{}", port.target);
   return std::format("{}_{}", port.loopback.empty() ? "udp" : "local", port.target);
 }
 
-// Returns whether the number is this group's to reserve. The first edition forwards TCP and UDP alike.
+// Returns whether the number is this group's to reserve.
 bool take_port(Translator& all, const Service& service, const PublishedPort& port, TakenPorts& taken) {
   auto& users = taken[port.host];
   const bool is_own = users.empty() || users.front().first->group == service.group;
@@ -41,10 +39,9 @@ bool take_port(Translator& all, const Service& service, const PublishedPort& por
     const bool is_apart = !its.loopback.empty() && !port.loopback.empty() && its.loopback != port.loopback;
     const bool can_share = (its.is_udp != port.is_udp || is_apart) && (is_own || port.loopback.empty());
     if (is_same_map && its.is_udp == port.is_udp && its.loopback == port.loopback) return is_own;
-    if (all.is_first_edition() ? is_same_map : can_share || (is_same_map && is_own)) continue;
+    if (can_share || (is_same_map && is_own)) continue;
 
-    all.report.refuse(*port.at, std::format("{} has port {} of the node{}: choose another", other->node.key, port.host,
-                                            all.is_first_edition() ? ", for both TCP and UDP" : ""));
+    all.report.refuse(*port.at, std::format("{} has port {} of the node: choose another", other->node.key, port.host));
     return is_own;
   }
   users.emplace_back(&service, port);
@@ -130,10 +127,6 @@ void read_port(Translator& all, Service& service, const Node& item) {
     all.report.no_effect(item, "with this network_mode no port is forwarded");
   } else if (service.is_internal) {
     all.report.no_effect(item, "a service whose networks are all internal publishes no port, as under Docker");
-  } else if (!port.loopback.empty() && all.is_first_edition()) {
-    all.report.no_effect(item, std::format("port {} is for the host's loopback, so it is not published; use `alloc "
-                                           "port-forward`, or the label steppe.https",
-                                           port.target));
   } else if (!address.empty() && address != "0.0.0.0" && address != "::" &&
              !kernel::IpAddress::parse(port.loopback).ok()) {
     all.report.refuse(item,
@@ -157,9 +150,9 @@ std::map<uint16_t, std::string> add_ports(Translator& all, const Group& group, T
                           "replicas cannot share a port of the node: write the container's port alone, or use the "
                           "label steppe.https");
 
-      const std::string label = port_label(all, port);
+      const std::string label = port_label(port);
       labelled[label].push_back(port);
-      if (is_own && serves_ingress(all, port)) for_ingress.emplace(port.target, label);
+      if (is_own && serves_ingress(port)) for_ingress.emplace(port.target, label);
       if (!is_own || labelled[label].size() > 1) continue;
 
       HclBlock& block = network.add("port " + hcl_text(label));
@@ -169,7 +162,7 @@ std::map<uint16_t, std::string> add_ports(Translator& all, const Group& group, T
   }
 
   label_private_ports(all, *group[0], labelled);
-  const std::string forwards = all.is_first_edition() ? "" : forwards_text(all, labelled);
+  const std::string forwards = forwards_text(all, labelled);
   if (!forwards.empty()) group[0]->group_settings[job_settings::kPorts.key] = forwards;
   return for_ingress;
 }

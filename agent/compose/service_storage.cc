@@ -26,10 +26,6 @@ struct Mount {
   std::string propagation, subpath;
 };
 
-bool lies_in(std::string_view path, std::string_view folder) {
-  return path == folder || (path.starts_with(folder) && path[folder.size()] == '/');
-}
-
 HclBlock& add_volume(Translator& all, Service& service, const Mount& mount, const std::string& name) {
   const bool is_valid = name.size() <= kMaxVolumeName && !name.empty() && name[0] != '.' &&
                         std::ranges::all_of(name, [](unsigned char c) {
@@ -40,7 +36,7 @@ HclBlock& add_volume(Translator& all, Service& service, const Mount& mount, cons
   HclBlock& block = service.config.add("mount");
   block.set_text("type", "volume").set_text("source", name).set("target", hcl_config_text(mount.target));
   if (mount.is_read_only) block.set("readonly", "true");
-  const bool is_per_instance = !all.is_first_edition() && name == model::tree_volume(all.project.name);
+  const bool is_per_instance = name == model::tree_volume(all.project.name);
   service.keeps_data = service.keeps_data || (!mount.is_read_only && !is_per_instance);
   return block;
 }
@@ -103,7 +99,6 @@ void mount_upload(Translator& all, Service& service, const Mount& mount, const S
   HclBlock& artifact = service.files.emplace_back("artifact");
   artifact.set_text("source", files.source).set_text("destination", upload_place(mount));
   if (files.is_file) artifact.set_text("mode", "file").add("options").set_text("archive", "false");
-  if (!mount.is_read_only && !service.node.text_at("user").empty()) artifact.set("chown", "true");
   add_bind(all, service, mount, upload_place(mount));
 }
 
@@ -113,72 +108,6 @@ void upload(Translator& all, Service& service, const Mount& mount) {
     all.report.refuse(mount.at, "rename it: an uploaded path cannot have ? or ${");
   if (!std::ranges::contains(all.out.uploads, path)) all.out.uploads.push_back(path);
   mount_upload(all, service, mount, {path, all.files.is_file(mount.source)});
-}
-
-// ---- Relative binds of the first edition ----
-
-std::set<std::string> paths_written_as_data(const Translator& all) {
-  constexpr std::string_view kForConfiguration[] = {
-      "/etc",        "/usr/local/etc", "/usr/share/nginx", "/docker-entrypoint-initdb.d", "/docker-entrypoint.d",
-      "/run/secrets"};
-  std::set<std::string> paths;
-  for (const Node& service : all.project.root.find("services")->items) {
-    const Node* mounts = service.find("volumes");
-    const Node* build = service.find("build");
-    const std::string context = build == nullptr                    ? ""
-                                : build->find("context") == nullptr ? all.project.directory
-                                                                    : build->text_at("context");
-
-    for (size_t i = 0; mounts != nullptr && i < mounts->items.size(); ++i) {
-      const Node& mount = mounts->items[i];
-      const std::string path = mount.text_at("source");
-      if (lower(mount.text_at("read_only")) == "true") continue;
-
-      const bool is_configuration = std::ranges::any_of(
-          kForConfiguration, [&](std::string_view folder) { return lies_in(mount.text_at("target"), folder); });
-      const bool is_code = path == all.project.directory || path == context ||
-                           (!context.empty() && lies_in(path, context) && path.ends_with("/src"));
-      if (!is_configuration && !is_code) paths.insert(path);
-    }
-  }
-  return paths;
-}
-
-// Whether some service may write to the path. Readers must then get the same volume.
-bool is_written_as_data(Translator& all, const std::string& path) {
-  if (!all.data_paths) all.data_paths = paths_written_as_data(all);
-  return all.data_paths->contains(path);
-}
-
-void mount_local_path(Translator& all, Service& service, const Mount& mount) {
-  const std::string path = all.relative(mount.source), extension = std::filesystem::path(path).extension().string();
-  const Files::Kind kind = all.files.kind(mount.source);
-  const bool is_database = extension == ".db" || extension.starts_with(".sqlite") || path.ends_with("/acme.json");
-  if (all.files.is_file(mount.source) && is_database && !mount.is_read_only)
-    return all.report.refuse(
-        mount.at,
-        std::format("{} is a file of data, and a volume is a folder: bind the folder that has it, or add :ro", path));
-
-  if (all.files.is_file(mount.source) || (kind == Files::Kind::kFolder && !is_written_as_data(all, mount.source))) {
-    all.report.note(
-        mount.at,
-        std::format(
-            "{} is uploaded{}", path,
-            mount.is_read_only
-                ? ""
-                : "; what the service writes there lasts until it is replaced, so use a named volume for data"));
-    return upload(all, service, mount);
-  }
-
-  const std::string name = own_volume_name(all.project.name, path);
-  std::string_view more;
-  if (kind == Files::Kind::kFolder)
-    more = ", which starts WITHOUT the files that it has here; add :ro to upload them instead";
-  else if (kind == Files::Kind::kMissing && extension.size() > 2) more = "; if it should be a file, create it first";
-  all.report.note(mount.at, std::format("{} becomes the volume {}{}", path, name, more));
-  all.volume_names[path] = name;
-  all.out.volumes.insert(name);
-  add_volume(all, service, mount, name);
 }
 
 // ---- Binds that live in volumes ----
@@ -256,7 +185,7 @@ void mount_bind(Translator& all, Service& service, const Mount& mount, Bind& bin
   const StorageOptions& storage = all.options.storage;
   const auto uploaded = storage.uploads.find({service.name, upload_place(mount)});
   if (uploaded != storage.uploads.end()) {
-    bind.was_upload = true;
+    bind.uploads.insert(uploaded->first);
     if (!bind.meets_writer && !bind.name.starts_with('/') && !storage.emptied.contains(bind.local_path)) {
       all.report.note(
           mount.at,
@@ -272,7 +201,7 @@ void mount_bind(Translator& all, Service& service, const Mount& mount, Bind& bin
 // ---- Other mounts ----
 
 void mount_host_path(Translator& all, Service& service, const Mount& mount) {
-  const bool is_namespaces = !all.is_first_edition() && all.options.storage.host_paths != HostPaths::kNode;
+  const bool is_namespaces = all.options.storage.host_paths != HostPaths::kNode;
   if (is_namespaces && mount.source == "/dev/shm") {
     service.tmpfs.push_back(hcl_config_text(mount.target + ":notmpcopyup" + (mount.is_read_only ? ",ro" : "")));
     return all.report.note(mount.at, "/dev/shm is the service's own, with up to half of the node's memory");
@@ -320,7 +249,7 @@ void read_mount(Translator& all, Service& service, const Node& item, bool is_for
                   {"recursive", "binds are recursive"},
                   {"selinux", "containers have no SELinux label"}});
   volume.no_effect({{"labels", "volumes have none"}});
-  if (!all.is_first_edition() && type == "volume" && !mount.source.empty()) mount.subpath = volume.text("subpath");
+  if (type == "volume" && !mount.source.empty()) mount.subpath = volume.text("subpath");
   else volume.refuse({{"subpath", "mount the whole volume, or make a volume for that folder"}});
   if (!mount.target.starts_with('/') || mount.target == "/")
     return all.report.refuse(item, std::format("the target \"{}\" must be an absolute path below /", mount.target));
@@ -340,8 +269,6 @@ void read_mount(Translator& all, Service& service, const Node& item, bool is_for
     mount_bind(all, service, mount, *kept);
   } else if (!is_local_bind(all.project, item)) {
     mount_host_path(all, service, mount);
-  } else if (all.is_first_edition()) {
-    mount_local_path(all, service, mount);
   } else {
     all.report.detail(item, all.relative(mount.source) + " is uploaded");
     upload(all, service, mount);

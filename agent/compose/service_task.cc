@@ -116,10 +116,10 @@ void read_process(Translator& all, Service& service, Keys& keys) {
   }
 
   const Duration grace = keys.duration("stop_grace_period").value_or(10s);
-  const Duration limit = all.is_first_edition() ? 30s : 10min;
-  if (grace > limit)
+  constexpr Duration kUsualLimit = 10min;
+  if (grace > kUsualLimit)
     all.report.note(*service.node.find("stop_grace_period"),
-                    "a node waits for its max_kill_timeout at most, by default " + format_duration(limit));
+                    "a node waits for its max_kill_timeout at most, by default " + format_duration(kUsualLimit));
   service.task.set_text("kill_timeout", format_duration(grace));
   service.time_to_health += grace;
 }
@@ -204,7 +204,7 @@ void read_gpus(Translator& all, const Node& request, HclBlock& resources, std::s
   const std::string name = driver.empty() ? "gpu" : driver + "/gpu";
   if (of_all.contains(name)) return;
 
-  if (count <= 0 && ids.empty() && !all.is_first_edition()) of_all.insert(name);
+  if (count <= 0 && ids.empty()) of_all.insert(name);
   else if (count <= 0)
     all.report.note(request,
                     std::format("the scheduler gives it {} of the node's free GPUs; write a count for more", wanted));
@@ -212,11 +212,6 @@ void read_gpus(Translator& all, const Node& request, HclBlock& resources, std::s
 }
 
 void read_cpu_limit(Translator& all, Service& service, Keys& keys, Keys& limits) {
-  if (all.is_first_edition()) {
-    keys.no_effect({{"cpu_period", kByWeight}, {"cpu_quota", kByWeight}, {"cpus", kByWeight}});
-    return limits.no_effect({{"cpus", kByWeight}});
-  }
-
   constexpr double kMaxCores = 10'000, kUsualPeriod = 100'000;
   const auto period = static_cast<double>(keys.number("cpu_period").value_or(0));
   double cores = static_cast<double>(keys.number("cpu_quota").value_or(0)) / (period > 0 ? period : kUsualPeriod);
@@ -235,7 +230,7 @@ void read_cpu_limit(Translator& all, Service& service, Keys& keys, Keys& limits)
 
 void require_devices(Translator& all, Service& service) {
   const Node* devices = service.node.find("devices");
-  if (devices == nullptr || all.is_first_edition()) return;
+  if (devices == nullptr) return;
 
   std::set<std::string> names;
   for (const Node& item : devices->items) names.insert(model::listed_device_file(item.text_at("source")));

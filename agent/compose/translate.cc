@@ -7,6 +7,7 @@
 #include "agent/compose/service.h"
 #include "agent/ingress/tags/route_tags.h"
 #include "agent/model/settings/job_settings.h"
+#include "agent/model/settings/retired_keys.h"
 #include "init/base/text.h"
 
 namespace steppe::compose {
@@ -36,7 +37,7 @@ const Node& network_owner(Translator& all, const Node& service) {
 std::string network_mode_of(const Translator& all, const Node& service) {
   const Node* networks = service.find("networks");
   std::string mode = service.text_at("network_mode");
-  if (!mode.empty() || all.is_first_edition() || (networks != nullptr && networks->items.size() != 1)) return mode;
+  if (!mode.empty() || (networks != nullptr && networks->items.size() != 1)) return mode;
 
   const Node* declared = all.declared("networks", networks == nullptr ? "default" : networks->items[0].key);
   const Node* external = declared == nullptr ? nullptr : declared->find("external");
@@ -241,7 +242,7 @@ std::string add_routed_port(Translator& all, const Service& owner, const Routed&
   network.add("port " + hcl_text(label->second)).set(is_on_host ? "static" : "to", std::to_string(routed.port));
   all.report.note(*routed.at, std::format("the ingress reaches port {} by a port of the node, which {}", routed.port,
                                           is_on_host ? "is open to the node's network"
-                                                     : "is closed to others if the cluster has private-ports=on"));
+                                                     : "is closed to others while the ingress serves it"));
   return label->second;
 }
 
@@ -323,9 +324,10 @@ Placement read_placement(Translator& all, Keys& top, HclBlock& job) {
   if (!pool.empty()) job.set_text("node_pool", pool);
   HclBlock& meta =
       job.add("meta").set_text(job_settings::kCompose.key, "true").set_text(job_settings::kTogether.key, "true");
-  if (!all.is_first_edition()) meta.set_text(job_settings::kEdition.key, std::to_string(all.options.edition));
+  // UPGRADE-FROM(0.3.0): without this key, its programs treat the job as one that release 0.2.0 translated.
+  meta.set_text(job_settings::kRetiredEditionKey, "2");
   if (out.instances > 1) meta.set_text(job_settings::kInstances.key, std::to_string(out.instances));
-  if (!all.is_first_edition()) add_docker_settings(all, job, meta);
+  add_docker_settings(all, job, meta);
   record_binds(all, meta);
   read_project_settings(all, keys, meta);
   read_project_update_config(all, keys);

@@ -12,11 +12,11 @@
 // one node. Pure, but for the files that it is given.
 namespace steppe::compose {
 
-// The rules by which a project is translated. It keeps its edition until `compose upgrade` (decision 0460).
-inline constexpr int64_t kFirstEdition = 1, kCurrentEdition = 2;
-
-// By task: the Traefik labels of a deployed job that has no route for them.
-using UnservedLabels = std::map<std::string, std::vector<std::string>>;
+// What the deployed job does with the Traefik labels of its tasks.
+struct DeployedLabels {
+  std::set<std::string> routed_tasks;
+  std::map<std::string, std::vector<std::string>> unserved;  // by task, for those that have no route
+};
 
 struct TranslateOptions {
   // These override the file's `x-steppe`.
@@ -31,9 +31,8 @@ struct TranslateOptions {
   // A change of it makes a version that replaces only the services that run once.
   std::string description;
 
-  int64_t edition = kCurrentEdition;
   StorageOptions storage = {};
-  UnservedLabels unserved_labels = {};
+  DeployedLabels deployed_labels = {};
   bool is_pasted = false;  // An agent translates it for a caller, and so limits the work.
 };
 

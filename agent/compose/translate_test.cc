@@ -9,6 +9,10 @@
 #include "agent/compose/pasted_file.h"
 #include "agent/compose/recorded_options.h"
 #include "agent/jobspec/parse.h"
+#include "agent/lib/content_names/content_names.h"
+#include "agent/model/group_data.h"
+#include "agent/model/groups/project_job.h"
+#include "agent/model/settings/admission.h"
 #include "agent/schema/homes.pb.h"
 #include "agent/schema/job.pb.h"
 #include "init/base/text.h"
@@ -202,19 +206,6 @@ std::string of_binds(const std::string& keys, Texts more, const TranslateOptions
   return all_of(translated(std::move(more), {.environment = {{"HOME", "/home/me"}}}, options));
 }
 
-TEST(FirstEdition, TellsConfigurationFromData) {
-  const TranslateOptions first{.edition = kFirstEdition};
-  const Texts files{{"conf/a", ""}, {"site.conf", ""}, {"app.db", ""}};
-  EXPECT_THAT(of_binds("volumes: [./conf:/x:ro]", files, first), HasSubstr("./conf is uploaded"));
-  EXPECT_THAT(of_binds("volumes: [./conf:/etc/x]", files, first),
-              HasSubstr("./conf is uploaded; what the service writes"));
-  EXPECT_THAT(of_binds("volumes: [./site.conf:/x]", files, first), HasSubstr(R"(mode = "file")"));
-  EXPECT_THAT(of_binds("volumes: [./conf:/data]", files, first), HasSubstr("starts WITHOUT the files"));
-  EXPECT_THAT(of_binds("volumes: [/shop/new:/data]", files, first), HasSubstr("./new becomes the volume shop_dir_new"));
-  EXPECT_THAT(of_binds("volumes: [./app.db:/app.db]", files, first), HasSubstr("is a file of data"));
-  EXPECT_THAT(of_binds("volumes: [/data]", {}, first), HasSubstr("shop_a_at_data"));
-}
-
 TEST(Binds, NoLocalFileMovesAWrittenOne) {
   for (const Texts& files : {Texts(), Texts{{"conf", ""}}, Texts{{"conf/a", ""}}}) {
     EXPECT_THAT(of_binds("volumes: [./conf:/etc/x]", files),
@@ -259,12 +250,106 @@ TEST(Binds, AFolderKeepsItsVolumeWhenOthersAreBoundAroundIt) {
               HasSubstr(R"("folder.at.opt.my_5fapp.data" target = "/x" volume_options { subpath = "files/db")"));
 }
 
-TEST(Binds, AnUpgradeLeavesDataWhereItIs) {
-  TranslateOptions recorded = recorded_by("[./data:/x, /opt/app:/y]", {.edition = kFirstEdition});
-  EXPECT_EQ(std::exchange(recorded.edition, kCurrentEdition), kFirstEdition);
-  const std::string job = of_binds("volumes: [./data:/x, /opt/app:/y]", {{"data/stale", ""}}, recorded);
+// As release 0.2.0 has translated "volumes: [./data:/x, /opt/app:/y, ./conf:/etc/app, ./site:/site:ro]".
+constexpr const char* kStoredJob = R"(
+job "shop" {
+  meta { steppe_compose = "true" }
+  group "a" {
+    task "a" {
+      driver = "docker"
+      config {
+        image   = "a"
+        volumes = ["/opt/app:/y", "local/binds/etc.app:/etc/app", "local/binds/site:/site:ro"]
+        mount {
+          type   = "volume"
+          source = "shop_dir_data"
+          target = "/x"
+        }
+      }
+    }
+  }
+}
+)";
+
+TranslateOptions recorded_by_stored_job() {
+  schema::Job job = jobspec::parse("job", kStoredJob, {}).value();
+  for (const char* destination : {"local/binds/etc.app", "local/binds/site"}) {
+    schema::TaskArtifact& artifact = *job.mutable_task_groups(0)->mutable_tasks(0)->add_artifacts();
+    artifact.set_getter_source(content::ArtifactName{"sha256:" + std::string(64, '0'), "folder.tar"}.text());
+    artifact.set_relative_dest(destination);
+  }
+
+  EXPECT_FALSE(model::is_docker_project(job));
+  TranslateOptions recorded;
+  take_recorded_options("shop", &job, {}, recorded);
+  return recorded;
+}
+
+TEST(StoredJob, KeepsItsDataWhereItIs) {
+  const std::string job = of_binds("volumes: [./data:/x, /opt/app:/y]", {{"data/stale", ""}}, recorded_by_stored_job());
   EXPECT_THAT(job, HasSubstr(R"(source = "shop_dir_data" target = "/x" })"));
   EXPECT_THAT(job, HasSubstr(R"("/opt/app:/y")"));
+}
+
+TEST(StoredJob, TellsWhichBindGetsAWritableUpload) {
+  const TranslateOptions recorded = recorded_by_stored_job();
+  const UploadPlace written{"a", "local/binds/etc.app"};
+  EXPECT_TRUE(recorded.storage.uploads.at(written).is_writable);
+  EXPECT_FALSE(recorded.storage.uploads.at({"a", "local/binds/site"}).is_writable);
+
+  const std::string file = "services: {a: {image: a, volumes: [./conf:/etc/app]}}";
+  EXPECT_THAT(translated({{"compose.yaml", file}}, {}, recorded)->binds.at(0).uploads, ElementsAre(written));
+  EXPECT_THAT(all_of(translate_pasted({file}, recorded)), HasSubstr("would be lost: run `steppe compose up`"));
+}
+
+TEST(StoredJob, IsKnownAsAProjectWithAndWithoutTheRetiredKey) {
+  const auto done = translated({{"compose.yaml", "services: {a: {image: a}}"}});
+  schema::Job job = jobspec::parse("job", done->job_text, {}).value(), edited = job;
+  EXPECT_THAT(job_settings::warnings_of(job), ElementsAre());
+
+  job.mutable_meta()->erase("steppe_edition");
+  edited.mutable_meta()->erase("steppe_life_cycle");
+  EXPECT_TRUE(model::is_docker_project(job));
+  EXPECT_TRUE(model::is_docker_project(edited));
+}
+
+TEST(PurgedProject, IsTranslatedAsANewOne) {
+  schema::HomeListReply homes;
+  schema::HomeData& data = *homes.add_homes()->add_copies()->add_data();
+  data.set_kind(model::kNamedVolume);
+  data.set_name("shop_rows");
+  TranslateOptions recorded;
+  take_recorded_options("shop", nullptr, homes, recorded);
+
+  const std::string keys = "restart: 'no'\n    networks: [n]\nnetworks: {n: {internal: true}}";
+  EXPECT_EQ(of_binds(keys, {}, recorded), of_binds(keys, {}));
+}
+
+// Returns the .env that the cluster would get for the web UI. `keys` are those of a service.
+std::string stored_env(const std::string& keys, const std::string& env, const Variables& shell = {}) {
+  FakeFiles files({{"compose.yaml", "services:\n  a:\n    image: a\n    " + keys + "\n"}, {".env", env}});
+  const Project project = load_project({.working_directory = "/shop", .environment = shell}, files).value();
+  const auto pasted = as_pasted_file(project, {}, translate(project, {}, files).value(), files);
+  return pasted ? pasted->env : "nothing";
+}
+
+TEST(StoredEnv, HasOnlyWhatTheProjectUses) {
+  const std::string uses_url = "environment: {U: $URL}", wanted = "URL=http://db/shop\n";
+  for (const std::string env : {"URL=http://db/shop", "DB=db\nURL=http://${DB}/shop", "\xEF\xBB\xBFURL=http://db/shop",
+                                "URL: http://db/shop\r", "URL=former\nexport URL='http://db/shop' # comment"})
+    EXPECT_EQ(stored_env(uses_url, env + "\nKEY=unused\nUR=part\nimage=a\n"), wanted) << env;
+
+  EXPECT_EQ(stored_env("environment: [PEM]", "KEY='x\nPEM=y'\nPEM='a\nb'"), "PEM=\"a\\nb\"\n");
+  EXPECT_EQ(stored_env("secrets: [s]\nsecrets: {s: {environment: S}, t: {environment: T}}", "S=one\nT=unused"),
+            "S=one\n");
+  EXPECT_EQ(stored_env("user: u\n  b: {image: b, profiles: [ops], user: $KEY}", "KEY=unused"), "");
+  EXPECT_EQ(stored_env("env_file: .env", "B=1\n# note\nA=2"), "B=1\nA=2\n");
+  EXPECT_EQ(stored_env(uses_url, "URL=shadowed\nKEY=unused", {{"URL", "of-the-shell"}}), "nothing");
+}
+
+TEST(StoredEnv, KeepsAnyValue) {
+  for (const std::string value : {"", " a ", "a #b", "$A ${B} $$", "'\"", "\\n\\", "\\$A", "a\r\nb\t", "é"})
+    EXPECT_EQ(env_values(env_line("V", value)), "V=<" + value + ">");
 }
 
 TEST(Translation, AddsNoLimitAndNoPort) {
@@ -307,7 +392,8 @@ TEST(Translation, GivesRoutesToTheIngress) {
   EXPECT_THAT(of_service("labels: [steppe.http=a.org:80]"), HasSubstr("no such label"));
   EXPECT_THAT(of_service("expose: [80, 81]\n    labels: [steppe.https=a.org]"), HasSubstr("with the container's port"));
   EXPECT_THAT(of_service("labels: [steppe.https=a.org]"), HasSubstr(R"(steppe_image_port = "to_image_a")"));
-  EXPECT_THAT(of_service("labels: ['traefik.http.routers.a.rule=Host(`a.org`)']"), HasSubstr("to_image_a:optional"));
+  EXPECT_THAT(of_service("labels: [traefik.enable=true, 'traefik.http.routers.a.rule=Host(`a.org`)']"),
+              HasSubstr("to_image_a:optional"));
   EXPECT_THAT(of_service("ports: ['81:80']\n    x-steppe: {private_ports: [80]}"),
               HasSubstr(R"(steppe_private_ports = "port_81")"));
   EXPECT_THAT(of_service("x-steppe: {private_ports: 80}"), HasSubstr("is no port of the container"));
@@ -402,16 +488,30 @@ TEST(RecordedRoutes, AnUpdatePublishesNoneThatHasLackedItsPort) {
     return all_of(translated(file(more), {}, recorded));
   };
 
-  schema::Job job = *jobspec::parse("job", translated(file(""))->job_text, {});
+  const auto deployed = [&](const std::string& more) {
+    return jobspec::parse("job", translated(file(more))->job_text, {}).value();
+  };
+  const std::string enabled = ", traefik.enable=true",
+                    with_port = ", traefik.http.services.a.loadbalancer.server.port=80";
+
+  // A left-over rule.
+  EXPECT_THAT(all_of(translated(file(""))), HasSubstr("its routes are not served"));
+  EXPECT_THAT(updated(deployed(""), ""), Not(HasSubstr("to_image_a")));
+  EXPECT_THAT(updated(deployed(""), enabled), HasSubstr("to_image_a"));
+  EXPECT_THAT(updated(deployed(""), with_port), HasSubstr("to_80"));
+
+  // What is served stays so.
+  schema::Job job = deployed(enabled);
   EXPECT_THAT(updated(job, ""), HasSubstr("to_image_a"));
 
+  // Release 0.2.0 has served no rule without a port.
   job.mutable_task_groups(0)->clear_services();
-  EXPECT_THAT(updated(job, ""), Not(HasSubstr("to_image_a")));
-  EXPECT_THAT(updated(job, ""), HasSubstr("its routes are not served"));
-  EXPECT_THAT(updated(job, ", traefik.http.services.a.loadbalancer.server.port=80"), HasSubstr("to_80"));
+  EXPECT_THAT(updated(job, enabled), Not(HasSubstr("to_image_a")));
+  EXPECT_THAT(updated(job, enabled + with_port), HasSubstr("to_80"));
 
-  job = *jobspec::parse("job", translated(file(", traefik.enable=false"))->job_text, {});
-  EXPECT_THAT(updated(job, ""), HasSubstr("to_image_a"));
+  EXPECT_THAT(updated(deployed(", traefik.enable=false"), enabled), HasSubstr("to_image_a"));
+  EXPECT_THAT(all_of(translated(file(", steppe.https=a.org/open"))),
+              HasSubstr(R"("steppe.https=a.org/open", "traefik)"));
 }
 
 TEST(PastedFile, AloneHasALimitOnItsRoutes) {

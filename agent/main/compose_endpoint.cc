@@ -19,8 +19,6 @@ Result<> convert_and_plan(const schema::ComposeConvertRequest& request, schema::
   schema::HomeListReply homes;
   *homes.mutable_homes() = request.homes();
   compose::TranslateOptions options{.description = request.job().ui().description()};
-  // A caller that sends no job, not even an empty one, knows nothing of editions.
-  if (!request.has_job()) options.edition = compose::kFirstEdition;
   compose::take_recorded_options(request.name(), request.job().id().empty() ? nullptr : &request.job(), homes, options);
   STEPPE_TRY(const compose::Translation done,
              compose::translate_pasted({request.compose(), request.env(), request.name()}, options));

@@ -6,6 +6,7 @@
 #include <format>
 
 #include "agent/cli/compose/local_project.h"
+#include "agent/cli/compose/stored_artifacts.h"
 #include "agent/cli/content/local_artifacts.h"
 #include "agent/cli/core/input_file.h"
 #include "agent/cli/core/terminal.h"
@@ -37,27 +38,16 @@ bool is_bare_folder(const Bind& bind) {
   return names.ok() && names->empty();
 }
 
-// Returns nothing if no server has it.
-io::Task<Result<std::optional<schema::ContentBlob>>> find_artifact(Context& context, std::string digest) {
-  http::Query query;
-  query.add("reference", std::move(digest));
-  schema::ContentFindReply reply;
-  STEPPE_CO_TRY_VOID(co_await context.get_into("/v1/content/find", std::move(query), &reply, "Blobs"));
-  co_return reply.blobs().empty() ? std::nullopt : std::optional(reply.blobs(0));
-}
-
 io::Task<Result<seeds::Seed>> read_seed(Context& context, const schema::ContentBlob& blob) {
+  if (blob.size() > seeds::kMaxSeedText.count)
+    co_return Error(Code::kCorrupt, "the list of the sent files is too long");
+
   std::string text;
-  while (text.size() < std::min(blob.size(), seeds::kMaxSeedText.count)) {
-    http::Query query;
-    query.add("digest", blob.digest());
-    query.add("offset", std::to_string(text.size()));
-    query.add("most", std::to_string(content::kPieceBytes));
-    schema::ContentReadReply piece;
-    STEPPE_CO_TRY_VOID(co_await context.get_into("/v1/content/artifact", std::move(query), &piece));
-    if (piece.data().empty()) co_return Error(Code::kCorrupt, "the list of the files that were sent ends early");
-    text += piece.data();
-  }
+  const auto take = [&](std::string_view piece) {
+    text += piece;
+    return Result<>();
+  };
+  STEPPE_CO_TRY_VOID(co_await read_artifact(context, blob, take));
   co_return seeds::Seed::parse(text);
 }
 
@@ -175,7 +165,7 @@ io::Task<Result<bool>> BindSeeds::wants_files(const Bind& bind, const seeds::See
   const bool was_sent = previous.entries.contains(""), is_empty = kind == compose::Files::Kind::kEmptyFolder;
   if (is_empty && was_sent && previous.entries.at("").type == seeds::Entry::Type::kFile) co_return false;
   if (bind.kind == Bind::Kind::kTree) co_return true;
-  if (bind.kind == Bind::Kind::kOwnVolume) co_return was_sent || bind.was_upload;
+  if (bind.kind == Bind::Kind::kOwnVolume) co_return was_sent || !bind.uploads.empty();
   if (was_sent) co_return previous.origin == origin_of(bind);
   if (known_volumes_.contains(bind.place.volume) || bind.name == "/tmp" || bind.name == "/var/tmp") co_return false;
   if (is_empty) co_return is_bare_folder(bind);

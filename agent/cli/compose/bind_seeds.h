@@ -27,6 +27,9 @@ class BindSeeds {
   io::Task<Result<>> send(const schema::Job& job);
   io::Task<bool> finish(const schema::Job& job);
 
+  // Whether a flag such as -seed names the bind.
+  bool is_named(std::string_view flag, const compose::Bind& bind) const;
+
  private:
   struct Planned {
     compose::Bind bind;
@@ -38,7 +41,6 @@ class BindSeeds {
     std::string source() const;
   };
 
-  bool is_named(std::string_view flag, const compose::Bind& bind) const;
   Result<> check_flags() const;
   io::Task<Result<>> find_stored();
   io::Task<Result<bool>> wants_files(const compose::Bind& bind, const seeds::Seed& previous);

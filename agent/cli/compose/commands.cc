@@ -34,8 +34,11 @@ void add_deploying_commands(std::vector<Command>& all) {
   const std::vector<Spec> placing = project_flags({{"instances", kText, "how many copies of a project without volumes"},
                                                    {"node-pool", kText, "the pool whose nodes may run it"},
                                                    {"every-node", kSwitch, "run it on each node of the pool"}});
-  const std::vector<Spec> upgrade =
-      with({kComposeNoBuild,
+  const std::vector<Spec> up =
+      with({kComposeNoDeps,
+            {"force-recreate", kSwitch, "replace the services although they have not changed"},
+            {"no-recreate", kSwitch, "only start the services that do not run"},
+            kComposeNoBuild,
             {"build", kSwitch, "kept for Docker's users: images are always built"},
             {"d", kSwitch, "kept for Docker's users: output is never attached"},
             {"wait", kSwitch, "kept for Docker's users: it waits unless you give -detach"},
@@ -50,10 +53,6 @@ void add_deploying_commands(std::vector<Command>& all) {
             kDetach,
             kVerbose},
            with(storage_flags(), placing));
-  const std::vector<Spec> up = with({kComposeNoDeps,
-                                     {"force-recreate", kSwitch, "replace the services although they have not changed"},
-                                     {"no-recreate", kSwitch, "only start the services that do not run"}},
-                                    upgrade);
   const std::vector<Spec> down =
       project_flags({{"v", kSwitch, "also delete its volumes"},
                      {"binds", kSwitch, "as -v, and also delete the files of bound paths"},
@@ -63,20 +62,18 @@ void add_deploying_commands(std::vector<Command>& all) {
                      kComposeDryRun,
                      kComposeTimeout});
   const std::vector<Spec> convert =
-      with({{"variables", kSwitch, "print the job's variables instead, with their secrets"}, kEditionFlag}, placing);
+      with({{"variables", kSwitch, "print the job's variables instead, with their secrets"}}, placing);
   const std::vector<Spec> pull =
       project_flags({{"include-deps", kSwitch, "also those of the services that they depend on"},
                      {"ignore-buildable", kSwitch, "kept for Docker's users: built images are never pulled"},
                      {"q", kSwitch, "do not name the tags that have moved"},
                      kComposeQuiet});
 
-  add_rows(
-      all,
-      {{"compose convert", "", "print the project as a job file", convert, compose_convert},
-       {"compose down", "", "stop the project, and delete its variables", down, compose_down},
-       {"compose pull", "[service...]", "replace the services whose tags have moved", pull, compose_pull},
-       {"compose up", "[service...]", "build, run or update the project, and wait until it is healthy", up, compose_up},
-       {"compose upgrade", "", "switch the project to the current edition, and deploy it", upgrade, compose_up}});
+  add_rows(all, {{"compose convert", "", "print the project as a job file", convert, compose_convert},
+                 {"compose down", "", "stop the project, and delete its variables", down, compose_down},
+                 {"compose pull", "[service...]", "replace the services whose tags have moved", pull, compose_pull},
+                 {"compose up", "[service...]", "build, run or update the project, and wait until it is healthy", up,
+                  compose_up}});
 }
 
 void add_container_commands_of_project(std::vector<Command>& all) {

@@ -14,19 +14,22 @@
 namespace steppe::cli {
 namespace {
 
-// A deployed project must keep its volumes. Without a cluster that answers, the job is the one that earlier releases print.
-io::Task<Result<>> choose_edition(Context& context, const Flags& flags, std::string name,
-                                  compose::TranslateOptions& options) {
-  STEPPE_CO_TRY(options.edition, edition_of_flags(flags, options.edition));
-  if (flags.given(kEditionFlag.name)) co_return Result<>();
-
+// A deployed project must keep its volumes.
+io::Task<Result<>> read_deployed_project(Context& context, std::string name, compose::TranslateOptions& options) {
   const Result<std::optional<schema::Job>> job = co_await find_project_job(context, name);
   if (!job.ok()) {
-    context.ui().warn("The cluster did not tell of this project, so this is its job in edition 1. -edition chooses");
-    options.edition = compose::kFirstEdition;
+    context.ui().warn(
+        "The cluster did not tell of this project, so this is the job of a new one. The binds of a deployed project "
+        "may be in other volumes");
     co_return Result<>();
   }
+
   STEPPE_CO_TRY_VOID(co_await read_recorded_options(context, name, *job, options));
+  for (const auto& [place, upload] : options.storage.uploads) {
+    if (upload.is_writable)
+      context.ui().warn(printable(std::format(
+          "Running this job drops what {} has written to its uploaded files. `compose up` keeps it", place.first)));
+  }
   co_return Result<>();
 }
 
@@ -97,8 +100,8 @@ io::Task<int> compose_convert(Context& context, const Flags& flags) {
   if (!options.ok()) co_return misused(context, options.error().message());
   const Result<compose::Project> project = read_project(context, flags);
   if (!project.ok()) co_return refuse_project(context, project.error());
-  const Result<> chosen = co_await choose_edition(context, flags, project->name, *options);
-  if (!chosen.ok()) co_return fail(context, "reading the project's edition", chosen.error());
+  const Result<> read = co_await read_deployed_project(context, project->name, *options);
+  if (!read.ok()) co_return fail(context, "reading the deployed project", read.error());
 
   ProjectFiles files;
   const Result<compose::Translation> translation = compose::translate(*project, *options, files);

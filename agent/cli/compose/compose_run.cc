@@ -153,8 +153,7 @@ class OneOffRun {
     STEPPE_CO_TRY_VOID(
         co_await context_.get_into(std::format("/v1/client/allocation/{}/images", alloc_id), {}, &reply));
     if (!reply.commands().contains(task_))
-      co_return Error(Code::kUnsupported,
-                      "the node does not tell the image's entrypoint: upgrade it, or give -entrypoint");
+      co_return Error(Code::kUnsupported, "the node does not tell the image's entrypoint: give -entrypoint");
 
     const schema::ImageCommand& image = reply.commands().at(task_);
     co_return one_off_.arguments({image.entrypoint().begin(), image.entrypoint().end()},

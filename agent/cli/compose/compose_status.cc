@@ -184,15 +184,14 @@ io::Task<int> compose_list(Context& context, const Flags& flags) {
   const Result<> got = co_await context.get_into("/v1/jobs", std::move(query), &reply, "Jobs");
   if (!got.ok()) co_return fail(context, "listing projects", got.error());
 
-  std::vector<Row> rows{{"Name", "Namespace", "Status", "Edition"}};
+  std::vector<Row> rows{{"Name", "Namespace", "Status"}};
   for (const schema::JobListStub& job : reply.jobs()) {
     if (!job.meta().contains(job_settings::kCompose.key) || !job.id().contains(filter.substr(5))) continue;
     std::string status = activity_of(job);
     if (status.empty() && !flags.on("a") && !flags.on("all")) continue;
 
     if (status.empty()) status = job.stop() ? "down" : "stopped";
-    const auto edition = job.meta().find(job_settings::kEdition.key);
-    rows.push_back({job.id(), job.namespace_(), status, edition == job.meta().end() ? "1" : edition->second});
+    rows.push_back({job.id(), job.namespace_(), status});
   }
 
   if (flags.on("q") || flags.on("quiet")) {

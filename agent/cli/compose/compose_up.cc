@@ -10,7 +10,6 @@
 #include "agent/cli/job/job_ties.h"
 #include "agent/model/group_data.h"
 #include "agent/model/groups/start_order.h"
-#include "agent/model/settings/job_settings.h"
 #include "agent/model/update_kind.h"
 #include "init/base/text.h"
 
@@ -77,7 +76,6 @@ bool may_have_new_homes(const schema::Job& before, const schema::Job& after) {
 io::Task<int> compose_up(Context& context, const Flags& flags) {
   if (const Result<> checked = check_up_flags(flags); !checked.ok())
     co_return misused(context, checked.error().message());
-  if (context.command() == "compose upgrade" && !flags.words().empty()) co_return misused(context, kNoArguments);
   Result<compose::Project> project = read_project(context, flags, flags.words());
   if (!project.ok()) co_return refuse_project(context, project.error());
   if (const Result<> scaled = apply_scale(flags, *project); !scaled.ok())
@@ -103,8 +101,7 @@ io::Task<int> compose_up(Context& context, const Flags& flags) {
 
   // Without a new version, no deployment has looked at the services. Only the stored job has all deadlines.
   Result<> healthy;
-  if (launch.reply().unchanged() && job_settings::kEdition.of(launch.job()).is_given)
-    healthy = co_await await_healthy(context, launch.job_before(), launch.chosen());
+  if (launch.reply().unchanged()) healthy = co_await await_healthy(context, launch.job_before(), launch.chosen());
 
   const Result<> shown = co_await show_project(context, launch.job());
   if (!shown.ok()) context.ui().warn(shown.error().message());

@@ -26,7 +26,7 @@ std::string image_without_tag(std::string_view image) {
   return name.substr(0, name.find(':', name.rfind('/') + 1));
 }
 
-// Empty if the job was not made by `up` of this release or a later one.
+// Empty if the job's file does not name it, as after `job run` or the web UI.
 io::Task<Result<std::string>> folder_of_job(Context& context, const schema::Job& job) {
   http::Query query;
   query.add("version", std::to_string(job.version()));

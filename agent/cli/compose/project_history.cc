@@ -73,7 +73,7 @@ io::Task<Result<bool>> has_version_failed(Context& context, const schema::Job& j
   if (trim(body) != "null") STEPPE_CO_TRY_VOID(read_answer(body, &deployment));
   if (deployment.job_version() == job.version() && deployment.status() == "failed") co_return true;
 
-  // A fleet's version may be stopped after its deployment has succeeded. Servers of an earlier release list no devices.
+  // A fleet's version may be stopped after its deployment has succeeded.
   const Result<schema::JobDevices> fleet = co_await fetch_devices(context, {job.id(), job.namespace_()});
   if (fleet.ok() && std::ranges::contains(fleet->stopped(), job.version(), &schema::StoppedVersion::version))
     co_return true;

@@ -10,10 +10,12 @@
 #include "agent/cli/compose/project_history.h"
 #include "agent/cli/compose/project_variables.h"
 #include "agent/cli/compose/trial_plan.h"
+#include "agent/cli/compose/written_uploads.h"
 #include "agent/cli/ingress/commands.h"
 #include "agent/cli/job/commands.h"
 #include "agent/compose/changes/plan.h"
 #include "agent/jobspec/parse.h"
+#include "agent/model/groups/project_job.h"
 #include "agent/model/groups/project_tree.h"
 #include "agent/model/groups/service_state.h"
 #include "agent/model/groups/together.h"
@@ -25,20 +27,24 @@
 namespace steppe::cli {
 namespace {
 
+constexpr std::string_view kCarriedOver =
+    "The project's job lacks Docker's behaviour, and getting that replaces all its services";
+
 bool is_at_work(const schema::AllocListReply& allocs, const schema::TaskGroup& one_off) {
   return std::ranges::any_of(allocs.allocations(), [&](const schema::AllocListStub& alloc) {
     return alloc.task_group() == one_off.name() && state_of_task(alloc, one_off.name()).state() != "dead";
   });
 }
 
-// A changed setting of the job may replace all tasks. Those that record where data is must not be lost.
+// A changed setting of the job may replace all tasks, or run migrations again. Those that record where data is must not
+// be lost, if the job has such a record.
 void keep_job_settings(const schema::Job& running, schema::Job& job) {
   auto meta = running.meta();
-  for (const auto& [key, value] : job.meta()) {
-    const job_settings::Setting* setting = job_settings::find(key);
-    if (setting != nullptr && setting->author == job_settings::Author::kSteppe) meta[key] = value;
+  for (const char* key : {job_settings::kHostPaths.key, job_settings::kBindVolumes.key}) {
+    if (model::is_docker_project(running) && job.meta().contains(key)) meta[key] = job.meta().at(key);
   }
   *job.mutable_meta() = std::move(meta);
+  *job.mutable_constraints() = running.constraints();
 }
 
 bool has_new_seeds(const schema::Job& before, const schema::Job& after) {
@@ -66,6 +72,10 @@ ProjectLaunch::ProjectLaunch(Context& context, const Flags& flags, compose::Proj
       scope_(std::move(scope)),
       storage_(context, flags, project_),
       files_(std::move(files)) {}
+
+bool ProjectLaunch::carries_over() const {
+  return was_running() && !scope_.keeps_running && !model::is_docker_project(before_);
+}
 
 io::Task<Result<>> ProjectLaunch::read_cluster() {
   STEPPE_CO_TRY(options_, translate_options(flags_));
@@ -111,6 +121,13 @@ Result<schema::Job> ProjectLaunch::combine(schema::Job whole) const {
                            (!before_.id().empty() && model::instance_count(before_) != model::instance_count(whole));
   if (is_reshaped && is_partial())
     return Error(Code::kInvalid, "the number of instances is that of all services: change it with `compose up` alone");
+
+  // The job's new settings replace all tasks, and would give those that are left out a mix of two behaviours.
+  const auto is_left_out = [&](const schema::TaskGroup& group) {
+    return !model::is_one_off(group) && !chosen_.contains(group.name());
+  };
+  if (carries_over() && is_partial() && std::ranges::any_of(before_.task_groups(), is_left_out))
+    return Error(Code::kInvalid, std::format("{}: run `compose up` once without naming a service", kCarriedOver));
 
   schema::Job kept = before_;
   compose::remove_groups(kept, [&](const schema::TaskGroup& group) {
@@ -165,6 +182,13 @@ io::Task<Result<>> ProjectLaunch::check() {
   co_return co_await check_needs(context_, std::move(trial), translation_.needs);
 }
 
+std::vector<std::string> ProjectLaunch::notes() const {
+  std::vector<std::string> all = storage_.notes();
+  if (carries_over())
+    all.push_back(std::format("{}. They keep their volumes, and what they have written to binds", kCarriedOver));
+  return all;
+}
+
 io::Task<std::vector<std::string>> ProjectLaunch::find_losses() {
   schema::Job before = before_, after = job();
   compose::remove_groups(
@@ -198,7 +222,7 @@ io::Task<Result<LaunchPreview>> ProjectLaunch::preview() {
 
   out.job = job();
   for (const compose::Build& build : due_builds()) out.built_services.push_back(build.service);
-  out.notes = storage_.notes();
+  out.notes = notes();
   out.losses = co_await find_losses();
   co_return out;
 }
@@ -206,7 +230,7 @@ io::Task<Result<LaunchPreview>> ProjectLaunch::preview() {
 io::Task<std::optional<int>> ProjectLaunch::show_plan() {
   if (flags_.on("verbose") || flags_.on("dry-run")) tell_notes(context_, translation_);
   else if (context_.command() != "compose run") tell_main_notes(context_, translation_);
-  for (const std::string& note : storage_.notes()) context_.ui().warn(printable(note));
+  for (const std::string& note : notes()) context_.ui().warn(printable(note));
   if (flags_.on("dry-run")) co_await show_trial(context_, job(), due_builds());
 
   std::vector<std::string> losses = co_await find_losses();
@@ -242,6 +266,15 @@ io::Task<Result<>> ProjectLaunch::send() {
   if (!builds.empty() || !options_.item_names.empty()) STEPPE_CO_TRY_VOID(translate());
   STEPPE_CO_TRY_VOID(co_await upload_artifacts(context_, job(), artifacts_));
   co_return co_await storage_.send(job());
+}
+
+io::Task<Result<>> ProjectLaunch::keep_written_files() {
+  schema::Job present = before_;
+  present.set_job_modify_index(scope_.expected_index.value_or(before_.job_modify_index()));
+  const ReplacedProject project{present, job(), allocs_, storage_.binds(), storage_.overwritten_binds()};
+  STEPPE_CO_TRY(const std::optional<uint64_t> stopped_at, co_await carry_written_uploads(context_, project));
+  if (stopped_at) scope_.expected_index = stopped_at;
+  co_return Result<>();
 }
 
 io::Task<Result<>> ProjectLaunch::register_job() {
@@ -284,6 +317,8 @@ io::Task<std::optional<int>> ProjectLaunch::submit() {
     context_.ui().line(std::format("==> Version {} has failed, so the project is deployed again", before_.version()));
   const Result<> sent = co_await send();
   if (!sent.ok()) co_return fail(context_, "preparing the project", sent.error());
+  const Result<> kept = co_await keep_written_files();
+  if (!kept.ok()) co_return fail(context_, "keeping what the services have written", kept.error());
   const Result<> registered = co_await register_job();
   if (!registered.ok()) co_return fail(context_, "submitting the project's job", registered.error());
   if (scope_.finish_one_off) co_return std::nullopt;

@@ -67,6 +67,8 @@ class ProjectLaunch {
 
  private:
   bool is_partial() const { return !scope_.services.empty() || scope_.keeps_running; }
+  // Whether it deploys the first job with Docker's behaviour in place of one that runs.
+  bool carries_over() const;
   bool was_running() const { return !before_.id().empty() && !before_.stop(); }
 
   io::Task<Result<>> read_cluster();
@@ -76,15 +78,17 @@ class ProjectLaunch {
   Result<schema::Job> combine(schema::Job whole) const;
   std::vector<compose::Build> due_builds() const;
 
+  std::vector<std::string> notes() const;
   io::Task<std::vector<std::string>> find_losses();
   io::Task<std::optional<int>> show_plan();
   io::Task<Result<>> send();
+  io::Task<Result<>> keep_written_files();
   io::Task<Result<>> register_job();
 
   Context& context_;
   const Flags& flags_;
   const compose::Project project_;
-  const LaunchScope scope_;
+  LaunchScope scope_;
   ProjectStorage storage_;
   ProjectFiles files_;
 

@@ -3,13 +3,12 @@
 #include <algorithm>
 #include <format>
 
-#include "agent/cli/compose/cluster_probes.h"
 #include "agent/cli/compose/external_volumes.h"
 #include "agent/cli/compose/local_project.h"
+#include "agent/cli/compose/trial_plan.h"
 #include "agent/compose/bind_places.h"
 #include "agent/compose/recorded_options.h"
 #include "agent/jobspec/parse.h"
-#include "agent/model/advice/command_line.h"
 #include "agent/model/groups/project_tree.h"
 #include "agent/model/groups/together.h"
 #include "agent/model/settings/job_settings.h"
@@ -20,11 +19,6 @@
 
 namespace steppe::cli {
 namespace {
-
-std::string pool_of_project(const compose::Project& project, const compose::TranslateOptions& options) {
-  const compose::Node* own = project.root.find("x-steppe");
-  return options.node_pool.empty() && own != nullptr ? own->text_at("node_pool") : options.node_pool;
-}
 
 Result<compose::Translation> draft_of(const compose::Project& project, const compose::TranslateOptions& options) {
   ProjectFiles files;
@@ -42,14 +36,10 @@ io::Task<void> find_own_volumes(Context& context, const compose::Project& projec
   }
   if (possible.empty()) co_return;
 
-  const std::string tree = model::tree_volume(project.name);
   std::set<std::string> missing = possible;
-  missing.insert(tree);
   (void)co_await erase_existing_volumes(context, missing);
   for (const std::string& name : possible) {
-    if (missing.contains(name)) continue;
-    options.storage.bind_volumes.insert(name);
-    if (missing.contains(tree)) options.edition = compose::kFirstEdition;
+    if (!missing.contains(name)) options.storage.bind_volumes.insert(name);
   }
 }
 
@@ -79,14 +69,7 @@ std::vector<Flags::Spec> storage_flags() {
           {"keep", kList, "in a conflict, drop all your changes to this bind"},
           {"delete", kList, "delete the files of this bind that were sent, and that it now lacks here"},
           {"share-folders", kSwitch, "use absolute folders that another project of the namespace has"},
-          {"host-paths", kText, "whose the absolute paths of a new project are: node or namespace"},
-          kEditionFlag};
-}
-
-Result<int64_t> edition_of_flags(const Flags& flags, int64_t otherwise) {
-  STEPPE_TRY(const int64_t edition, flags.count(kEditionFlag.name, otherwise));
-  if (edition == compose::kFirstEdition || edition == compose::kCurrentEdition) return edition;
-  return {Code::kInvalid, std::format("this release has the editions 1 and 2, and not {}", edition)};
+          {"host-paths", kText, "whose the absolute paths of a new project are: node or namespace"}};
 }
 
 io::Task<Result<bool>> read_recorded_options(Context& context, const std::string& project,
@@ -103,8 +86,6 @@ io::Task<Result<BindsAtRemoval>> choose_deleted_binds(Context& context, const Fl
                                                       const compose::Translation& translation,
                                                       ProjectVolumes& volumes) {
   BindsAtRemoval out;
-  if (options.edition == compose::kFirstEdition) co_return out;
-
   std::map<std::string, std::vector<std::string>> names;  // by volume
   for (const std::string& volume : options.storage.bind_volumes) names[volume] = {};
   for (const compose::Bind& bind : translation.binds) {
@@ -126,40 +107,7 @@ io::Task<Result<BindsAtRemoval>> choose_deleted_binds(Context& context, const Fl
   co_return out;
 }
 
-io::Task<Result<>> ProjectStorage::choose_edition(const std::optional<schema::Job>& present,
-                                                  compose::TranslateOptions& options) {
-  STEPPE_CO_TRY(const bool has_past, co_await read_recorded_options(context_, project_.name, present, options));
-  const bool upgrades = context_.command() == "compose upgrade";
-  if (!has_past) co_await find_own_volumes(context_, project_, options);
-
-  const int64_t recorded = options.edition;
-  STEPPE_CO_TRY(const int64_t asked, edition_of_flags(flags_, recorded));
-  const std::string command = CommandLine("compose upgrade").in(context_.options().space).quoted(context_.program());
-  if (has_past && asked != recorded) {
-    co_return Error(Code::kInvalid, std::format("the project has edition {}, and -edition is for new ones. {} moves a "
-                                                "project to the latest",
-                                                recorded, command));
-  }
-
-  options.edition = upgrades ? compose::kCurrentEdition : asked;
-  is_upgrade_ = options.edition > recorded;
-  if (is_upgrade_ || (!has_past && options.edition != compose::kFirstEdition)) {
-    const std::string why = "the servers, or all nodes for the project, have an earlier release";
-    const bool is_too_old = co_await has_only_first_edition(context_, pool_of_project(project_, options));
-    if (is_too_old && (upgrades || flags_.given(kEditionFlag.name)))
-      co_return Error(Code::kUnsupported, why + ": upgrade them first");
-    if (is_too_old) {
-      options.edition = compose::kFirstEdition;
-      report_.notes.push_back("The project gets edition 1, since " + why);
-    }
-  }
-
-  if (options.edition == compose::kFirstEdition)
-    report_.notes.push_back(std::format("The project keeps the rules of edition 1. {} gives it Docker's", command));
-  co_return Result<>();
-}
-
-io::Task<Result<>> ProjectStorage::choose_host_paths(const std::string& pool, compose::StorageOptions& storage) {
+io::Task<Result<>> ProjectStorage::choose_host_paths(const schema::Job& draft, compose::StorageOptions& storage) {
   using enum compose::HostPaths;
   const std::string asked = flags_.text("host-paths");
   if (!asked.empty() && asked != "node" && asked != "namespace")
@@ -173,8 +121,7 @@ io::Task<Result<>> ProjectStorage::choose_host_paths(const std::string& pool, co
   }
 
   if (asked.empty()) {
-    STEPPE_CO_TRY(is_nodes,
-                  (co_await some_node_allows_host_paths(context_, pool)).wrap("look for nodes with host paths"));
+    STEPPE_CO_TRY(is_nodes, (co_await may_have_host_paths(context_, draft)).wrap("look for nodes with host paths"));
   }
   storage.host_paths = is_nodes ? kNode : kNamespace;
   co_return Result<>();
@@ -203,44 +150,47 @@ io::Task<Result<>> ProjectStorage::join_shared_folders(Binds binds, compose::Sto
   co_return Result<>();
 }
 
-Result<> ProjectStorage::describe_upgrade(const Binds& binds) {
-  report_.notes.emplace_back(
-      "The project moves to edition 2, which replaces all its services. Its volumes keep their data");
-  for (const compose::Bind& bind : binds) {
-    if (bind.kind == compose::Bind::Kind::kOwnVolume && !bind.was_upload)
-      report_.notes.push_back(std::format("{0} stays in the volume {1}, and gets your files only with -seed {0}",
-                                          bind.name, bind.place.volume));
-    if (!bind.was_upload || !bind.is_written) continue;
+Result<> ProjectStorage::describe_writable_uploads(const compose::StorageOptions& storage) {
+  const auto is_writable = [&](const compose::UploadPlace& place) { return storage.uploads.at(place).is_writable; };
+  for (const compose::Bind& bind : binds_) {
+    if (!bind.is_written || std::ranges::none_of(bind.uploads, is_writable)) continue;
 
     if (ProjectFiles().kind(bind.local_path) == compose::Files::Kind::kMissing)
-      return {Code::kNotFound, printable(bind.name) + " is not here: upgrade the project where its files are"};
-    report_.losses.push_back(
-        std::format("{} starts once more with your files. To keep what a service has written there, "
-                    "copy that here first with `compose cp`",
-                    bind.name));
+      return {Code::kNotFound, printable(bind.name) + " was uploaded, and is not here: run this where its files are"};
+    if (seeds_.is_named("overwrite", bind))
+      report_.losses.push_back(std::format("What services have written to the upload of {}", bind.name));
   }
   return {};
 }
 
+std::vector<compose::Bind> ProjectStorage::overwritten_binds() const {
+  Binds named = binds_;
+  std::erase_if(named, [&](const compose::Bind& bind) { return !seeds_.is_named("overwrite", bind); });
+  return named;
+}
+
 io::Task<Result<>> ProjectStorage::plan(const std::optional<schema::Job>& present, compose::TranslateOptions& options) {
   options.storage.names_local_files = false;
-  STEPPE_CO_TRY_VOID(co_await choose_edition(present, options));
+  STEPPE_CO_TRY(const bool has_past, co_await read_recorded_options(context_, project_.name, present, options));
+  if (!has_past) co_await find_own_volumes(context_, project_, options);
+
   const Result<compose::Translation> first = draft_of(project_, options);
   if (!first.ok()) co_return Result<>();
 
   STEPPE_CO_TRY(const schema::Job job, jobspec::parse(project_.name + ".nomad.hcl", first->job_text, {}));
-  if (first->has_host_paths) STEPPE_CO_TRY_VOID(co_await choose_host_paths(job.node_pool(), options.storage));
+  if (first->has_host_paths) STEPPE_CO_TRY_VOID(co_await choose_host_paths(job, options.storage));
   STEPPE_CO_TRY(compose::Translation draft, draft_of(project_, options));
   STEPPE_CO_TRY_VOID(co_await join_shared_folders(draft.binds, options.storage));
   STEPPE_CO_TRY(draft, draft_of(project_, options));
 
-  if (is_upgrade_) STEPPE_CO_TRY_VOID(describe_upgrade(draft.binds));
-  if (model::instance_count(job) > 1 && std::ranges::any_of(draft.binds, &compose::Bind::is_written)) {
+  binds_ = std::move(draft.binds);
+  STEPPE_CO_TRY_VOID(describe_writable_uploads(options.storage));
+  if (model::instance_count(job) > 1 && std::ranges::any_of(binds_, &compose::Bind::is_written)) {
     const bool had_home = present && model::instance_count(*present) == 1;
     (had_home ? report_.losses : report_.notes)
         .emplace_back("Each instance has its own binds, and what it writes there has no home, copy or backup");
   }
-  co_return co_await seeds_.plan(std::move(draft.binds), options.storage);
+  co_return co_await seeds_.plan(binds_, options.storage);
 }
 
 }  // namespace steppe::cli

@@ -10,19 +10,15 @@
 #include "agent/compose/translate.h"
 #include "agent/schema/job.pb.h"
 
-// The part of `compose up`, `upgrade` and `down` that is about editions and binds.
+// The part of `compose up` and `down` that is about binds.
 namespace steppe::cli {
 
-inline constexpr Flags::Spec kEditionFlag{"edition", Flags::Spec::Kind::kText,
-                                          "the edition of a new project: 2, or 1 for nodes of release 0.2.0"};
-// Those of `up` and `upgrade`, with kEditionFlag.
+// Those of `up` and `run`.
 std::vector<Flags::Spec> storage_flags();
 
-// Gives `options` the edition and the storage that the project has in the cluster. Returns whether it has any.
+// Gives `options` the storage that the project has in the cluster. Returns whether it has any.
 io::Task<Result<bool>> read_recorded_options(Context& context, const std::string& project,
                                              const std::optional<schema::Job>& job, compose::TranslateOptions& options);
-// Returns the value of kEditionFlag, or `otherwise`.
-Result<int64_t> edition_of_flags(const Flags& flags, int64_t otherwise);
 
 struct BindsAtRemoval {
   std::vector<std::string> deleted, kept;
@@ -47,23 +43,25 @@ class ProjectStorage {
 
   // Uploads the files that `job` names, before it is registered.
   io::Task<Result<>> send(const schema::Job& job) { return seeds_.send(job); }
+  // The binds that live in volumes, and of those the ones that -overwrite names.
+  const std::vector<compose::Bind>& binds() const { return binds_; }
+  std::vector<compose::Bind> overwritten_binds() const;
   // After the deployment: names the binds that a conflict has stopped, and returns false if there are any.
   io::Task<bool> finish(const schema::Job& job) { return seeds_.finish(job); }
 
  private:
   using Binds = std::vector<compose::Bind>;
 
-  io::Task<Result<>> choose_edition(const std::optional<schema::Job>& present, compose::TranslateOptions& options);
-  io::Task<Result<>> choose_host_paths(const std::string& pool, compose::StorageOptions& storage);
+  io::Task<Result<>> choose_host_paths(const schema::Job& draft, compose::StorageOptions& storage);
   io::Task<Result<>> join_shared_folders(Binds binds, compose::StorageOptions& storage);
-  Result<> describe_upgrade(const Binds& binds);
+  Result<> describe_writable_uploads(const compose::StorageOptions& storage);
 
   Context& context_;
   const Flags& flags_;
   const compose::Project& project_;
   StorageReport report_;
   BindSeeds seeds_;
-  bool is_upgrade_ = false;
+  Binds binds_;
 };
 
 }  // namespace steppe::cli

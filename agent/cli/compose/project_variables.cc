@@ -4,38 +4,8 @@
 
 #include "agent/compose/pasted_file.h"
 #include "agent/schema/tenancy.pb.h"
-#include "init/base/text.h"
 
 namespace steppe::cli {
-namespace {
-
-std::string lines_used_by(const std::string& file, const std::string& env) {
-  std::string out;
-  for (std::string_view line : split(env, '\n')) {
-    if (line.starts_with("export ")) line.remove_prefix(7);
-    if (line.contains('=') && file.contains(trim(line.substr(0, line.find('='))))) out += std::format("{}\n", line);
-  }
-  return out;
-}
-
-// Returns no items if the project needs more than two texts. It takes as little of .env as will do.
-compose::Items source_items(const compose::Project& project, const compose::TranslateOptions& options,
-                            const compose::Translation& translation, compose::Files& files) {
-  if (project.files.size() != 1) return {};
-
-  const std::string file = files.read(project.files[0]).value_or(""),
-                    all = files.read(project.directory + "/.env").value_or("");
-  for (const std::string& env : {std::string(), lines_used_by(file, all), all}) {
-    if (!is_utf8(file) || !is_utf8(env)) break;
-
-    const Result<compose::Translation> alone = compose::translate_pasted({file, env, project.name}, options);
-    if (alone.ok() && alone->job_text == translation.job_text && alone->variables == translation.variables)
-      return {{"Compose", file}, {"Env", env}};
-  }
-  return {};
-}
-
-}  // namespace
 
 std::string source_route(const std::string& project) { return std::format("/v1/var/nomad/jobs/{}/~source", project); }
 
@@ -69,7 +39,10 @@ io::Task<Result<std::map<std::string, std::string>>> store_variable(Context& con
 
 io::Task<void> store_source(Context& context, const compose::Project& project, const compose::TranslateOptions& options,
                             const compose::Translation& translation, compose::Files& files) {
-  const compose::Items items = source_items(project, options, translation, files);
+  compose::Items items;
+  if (const auto pasted = compose::as_pasted_file(project, options, translation, files))
+    items = {{"Compose", pasted->compose}, {"Env", pasted->env}};
+
   schema::Variable variable;
   (void)co_await context.get_into(source_route(project.name), {}, &variable);
   if (items == compose::Items(variable.items().begin(), variable.items().end())) co_return;

@@ -96,6 +96,31 @@ io::Task<Result<>> check_needs(Context& context, schema::Job job, std::vector<co
       "no node allows it, so nothing was started. Change a node's configuration, or the file:\n" + join(unmet, "\n"));
 }
 
+io::Task<Result<bool>> may_have_host_paths(Context& context, schema::Job job) {
+  // The answer lasts, so neither the project's present node nor its other needs may decide it.
+  job.set_id(job.id() + "-trial");
+  job.clear_constraints();
+  for (schema::TaskGroup& group : *job.mutable_task_groups()) {
+    for (schema::Task& task : *group.mutable_tasks()) {
+      drop_content(task);
+      task.clear_constraints();
+      task.mutable_resources()->clear_devices();
+    }
+  }
+
+  schema::Constraint& allows = *job.add_constraints();
+  allows.set_l_target("${attr.driver.docker.volumes.enabled}");
+  allows.set_operand("=");
+  allows.set_r_target("true");
+  STEPPE_CO_TRY(const schema::JobPlanReply plan, co_await plan_of(context, job));
+
+  const auto is_placed = [](const auto& group) { return group.second.place() > 0; };
+  const auto has_candidate = [](const auto& group) { return group.second.nodes_exhausted() > 0; };
+  if (plan.failed_tg_allocs().empty())
+    co_return std::ranges::any_of(plan.annotations().desired_tg_updates(), is_placed);
+  co_return std::ranges::any_of(plan.failed_tg_allocs(), has_candidate);
+}
+
 io::Task<void> show_trial(Context& context, schema::Job job, std::vector<compose::Build> builds) {
   // The servers refuse to plan with an image or a file that they lack.
   const Result<schema::JobPlanReply> plan = co_await plan_of(context, job);

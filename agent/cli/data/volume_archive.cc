@@ -1,4 +1,6 @@
 // volume export and volume import.
+#include "agent/cli/data/volume_archive.h"
+
 #include <fcntl.h>
 #include <unistd.h>
 
@@ -146,31 +148,37 @@ io::Task<Result<>> import_volume(Context& context, const Flags& flags) {
       noted.ok() && !noted->starts_with(local.digest))
     co_return Error(Code::kCorrupt, std::format("{0} is damaged: its digest is not the one in {0}.sha256", path));
 
-  Transfer transfer(context);
-  schema::VolumeImportReply reply;
-  for (bool first = true; !reply.done(); first = false) {
-    http::Query query = archive_query(volume);
-    query.add("sha256", local.digest);
-    query.add("size", std::to_string(local.size));
-    query.add("offset", std::to_string(reply.received()));
-    if (flags.on("replace")) query.add("replace", "true");
-
-    STEPPE_CO_TRY(std::string piece, read_range(local.file, reply.received(), first ? 0 : kArchivePiece));
-    if (!first && piece.empty() && reply.received() < local.size)
-      co_return Error(Code::kIo, path + " became shorter while it was sent");
-    STEPPE_CO_TRY_VOID(co_await transfer.ask("PUT", archive_route(volume), std::move(query), reply, std::move(piece)));
-
-    if (first && reply.received() > 0)
-      context.ui().line(std::format("Resumed: {} were there already", size_text(reply.received())));
-    transfer.progress(reply.received() < local.size ? "copying" : "unpacking", reply.received(), local.size);
-  }
-
+  const PresentFiles present = flags.on("replace") ? PresentFiles::kReplace : PresentFiles::kRefuse;
+  STEPPE_CO_TRY_VOID(co_await import_archive(context, volume, local, present));
   context.ui().line(
       printable(std::format("Imported {} into volume {} ({}, verified)", path, volume.name, size_text(local.size))));
   co_return Result<>();
 }
 
 }  // namespace
+
+io::Task<Result<>> import_archive(Context& context, const VolumePlace& volume, const LocalFile& archive,
+                                  PresentFiles present) {
+  Transfer transfer(context);
+  schema::VolumeImportReply reply;
+  for (bool first = true; !reply.done(); first = false) {
+    http::Query query = archive_query(volume);
+    query.add("sha256", archive.digest);
+    query.add("size", std::to_string(archive.size));
+    query.add("offset", std::to_string(reply.received()));
+    if (present == PresentFiles::kReplace) query.add("replace", "true");
+
+    STEPPE_CO_TRY(std::string piece, read_range(archive.file, reply.received(), first ? 0 : kArchivePiece));
+    if (!first && piece.empty() && reply.received() < archive.size)
+      co_return Error(Code::kIo, "the archive became shorter while it was sent");
+    STEPPE_CO_TRY_VOID(co_await transfer.ask("PUT", archive_route(volume), std::move(query), reply, std::move(piece)));
+
+    if (first && reply.received() > 0)
+      context.ui().line(std::format("Resumed: {} were there already", size_text(reply.received())));
+    transfer.progress(reply.received() < archive.size ? "copying" : "unpacking", reply.received(), archive.size);
+  }
+  co_return Result<>();
+}
 
 io::Task<int> volume_export(Context& context, const Flags& flags) {
   if (flags.words().size() != 2) co_return misused(context, kVolumeAndFile);

@@ -17,14 +17,7 @@ namespace {
 
 std::string env_file_of(const Inputs& values) {
   std::string text;
-  for (const auto& [name, value] : values) {
-    text += name + "=\"";
-    for (const char c : value) {
-      if (std::string_view("\"\\$\n").contains(c)) text += '\\';
-      text += c == '\n' ? 'n' : c;
-    }
-    text += "\"\n";
-  }
+  for (const auto& [name, value] : values) text += compose::env_line(name, value);
   return text;
 }
 

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "agent/model/settings/job_settings.h"
+#include "agent/model/settings/retired_keys.h"
 #include "agent/schema/job.pb.h"
 #include "init/base/text.h"
 
@@ -82,7 +83,7 @@ std::vector<std::string> warnings_of(const schema::Job& job) {
   for (const MetaBlock& block : meta_blocks(job)) {
     std::set<std::string_view> unknown;
     for (const auto& [key, text] : *block.meta) {
-      if (find(key) == nullptr && looks_like_setting(key)) unknown.insert(key);
+      if (find(key) == nullptr && key != kRetiredEditionKey && looks_like_setting(key)) unknown.insert(key);
     }
 
     for (const std::string_view key : unknown) {

@@ -13,15 +13,6 @@ inline constexpr Setting kCompose{
     .help = "Marks the job of a Compose project",
 };
 
-inline constexpr Setting kEdition{
-    .key = "steppe_edition",
-    .places = kJob,
-    .type = {.min_number = 1, .max_number = 1000},
-    .fallback = "1",
-    .author = Author::kSteppe,
-    .help = "The [edition](compose-storage.md#editions) of a Compose project",
-};
-
 inline constexpr Setting kStopped{
     .key = "steppe_stopped",
     .places = kGroup,

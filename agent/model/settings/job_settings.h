@@ -344,13 +344,13 @@ inline constexpr Setting kMaxFailures{
 };
 
 inline constexpr const Setting* kAll[] = {
-    &kStandby,   &kStandbyPause,  &kFailover,      &kFailoverLoss, &kBackup,       &kBackupDump, &kBackupLoad,
-    &kCache,     &kTogether,      &kInstances,     &kNetworks,     &kAliases,      &kAfter,      &kOnce,
-    &kCheck,     &kCheckInterval, &kCheckTimeout,  &kCheckRetries, &kAwaited,      &kAllDevices, &kPull,
-    &kLifeCycle, &kCompletes,     &kCheckDeadline, &kRevert,       &kCpuPercent,   &kNetworking, &kSharedNetworks,
-    &kInternal,  &kIpv6,          &kOffline,       &kPorts,        &kPrivatePorts, &kImagePort,  &kAddress,
-    &kVerdict,   &kMaxFailures,   &kProbation,     &kCompose,      &kEdition,      &kHostPaths,  &kBindVolumes,
-    &kStopped,   &kOneOff,        &kUnpinnedDigest};
+    &kStandby,   &kStandbyPause,  &kFailover,      &kFailoverLoss, &kBackup,       &kBackupDump,  &kBackupLoad,
+    &kCache,     &kTogether,      &kInstances,     &kNetworks,     &kAliases,      &kAfter,       &kOnce,
+    &kCheck,     &kCheckInterval, &kCheckTimeout,  &kCheckRetries, &kAwaited,      &kAllDevices,  &kPull,
+    &kLifeCycle, &kCompletes,     &kCheckDeadline, &kRevert,       &kCpuPercent,   &kNetworking,  &kSharedNetworks,
+    &kInternal,  &kIpv6,          &kOffline,       &kPorts,        &kPrivatePorts, &kImagePort,   &kAddress,
+    &kVerdict,   &kMaxFailures,   &kProbation,     &kCompose,      &kHostPaths,    &kBindVolumes, &kStopped,
+    &kOneOff,    &kUnpinnedDigest};
 
 // Returns null if the key is no setting.
 const Setting* find(std::string_view key);

@@ -10,6 +10,7 @@
 
 #include "agent/model/group_data.h"
 #include "agent/model/settings/admission.h"
+#include "agent/model/settings/retired_keys.h"
 #include "agent/model/update_kind.h"
 #include "agent/schema/job.pb.h"
 #include "init/base/rng.h"
@@ -41,9 +42,15 @@ std::vector<std::string> undeclared_settings(const std::string& source) {
   std::vector<std::string> keys;
   std::string key;
   for (re2::StringPiece rest(source); RE2::FindAndConsume(&rest, kKey, &key);) {
-    if (find(key) == nullptr && key != "steppe_version") keys.push_back(key);  // That is a tag of a server.
+    // "steppe_version" is a tag of a server.
+    if (find(key) == nullptr && key != kRetiredEditionKey && key != "steppe_version") keys.push_back(key);
   }
   return keys;
+}
+
+TEST(JobSettings, ARetiredKeyGetsNoWarning) {
+  EXPECT_EQ(find(kRetiredEditionKey), nullptr);
+  EXPECT_THAT(warnings_of(job_having(kJob, kRetiredEditionKey, "2")), IsEmpty());
 }
 
 TEST(JobSettings, ProductCodeReadsOnlyWhatTheTableHas) {

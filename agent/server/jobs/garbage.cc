@@ -5,8 +5,8 @@
 #include <string>
 
 #include "agent/model/group_data.h"
+#include "agent/model/groups/project_job.h"
 #include "agent/model/reschedule.h"
-#include "agent/model/settings/job_settings.h"
 #include "agent/model/update_kind.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
@@ -165,10 +165,10 @@ class Collector {
     return *batch_deadline_ > Duration::zero() && now_ < WallTime{job.submit_time()} + *batch_deadline_;
   }
 
-  // The job of a Compose project records its edition, where its binds are and what they were sent (decision 0460).
+  // The job of a Compose project records where its binds are and what they were sent (decision 0460).
   bool records_project_data(const state::JobView& view) const {
     const schema::Job job = view.decode();
-    if (!job_settings::kEdition.of(job).is_given) return false;
+    if (!model::is_docker_project(job)) return false;
 
     const auto mounts_data = [](const schema::TaskGroup& group) { return !model::group_data(group).empty(); };
     return std::ranges::any_of(job.task_groups(), mounts_data) ||

@@ -10,6 +10,7 @@
 #include "agent/model/equality.h"
 #include "agent/model/group_data.h"
 #include "agent/model/groups/image_volumes.h"
+#include "agent/model/groups/project_job.h"
 #include "agent/model/image_pins.h"
 #include "agent/model/pinned_image.h"
 #include "agent/model/settings/job_settings.h"
@@ -35,7 +36,7 @@ bool forces_pull(const schema::Task& task) {
 }
 
 // In a Compose project, all tasks that name one image have one digest.
-bool shares_digests(const schema::Job& job) { return job_settings::kEdition.of(job).number.value_or(1) >= 2; }
+bool shares_digests(const schema::Job& job) { return model::is_docker_project(job); }
 
 // Goes by the job's text, which also covers a home that is not claimed yet. Only homes tell of an image's volumes.
 bool task_has_home(const state::Snapshot& snapshot, const schema::Job& job, const schema::TaskGroup& group,
@@ -95,7 +96,7 @@ struct ImageUse {
 
   bool is_held() const { return !is_redeployed && !always_pulls && (has_home || never_pulls); }
 
-  // Tasks may come with different digests from a project's first edition. That of one with data wins.
+  // In the version before, the tasks may have different digests. That of one with data wins.
   void join(const ImageUse& other) {
     const bool has_run = other.former.pin || other.former.is_unpinned;
     const bool is_known = former.pin || former.is_unpinned;

@@ -149,7 +149,8 @@ TEST_F(Pinning, ATaskWithAHomeKeepsWhatItRanUntilItIsRedeployed) {
 
 TEST_F(Pinning, InAProjectATaskWithAHomeHoldsTheImageOfAll) {
   schema::Job job = job_with("app");
-  (*job.mutable_meta())["steppe_edition"] = "2";
+  (*job.mutable_meta())["steppe_compose"] = "true";
+  (*job.mutable_meta())["steppe_life_cycle"] = "docker";
   schema::TaskGroup worker = job.task_groups(0);
   worker.set_name("worker");
   job.mutable_task_groups(0)->mutable_ephemeral_disk()->set_sticky(true);

@@ -21,8 +21,8 @@ namespace {
 
 using kernel::Beneath;
 
-constexpr const char *kRecords = ".steppe", *kBaseline = ".steppe/baseline", *kSettled = ".steppe/settled",
-                     *kStaged = ".steppe/staged", *kInbox = ".steppe/inbox", *kReplaced = ".steppe/replaced";
+constexpr const char *kSettled = ".steppe/settled", *kStaged = ".steppe/staged", *kInbox = ".steppe/inbox",
+                     *kReplaced = ".steppe/replaced";
 constexpr size_t kNamedConflicts = 5;
 
 std::string short_digest(std::string_view text) { return hex(upgrade::sha256(as_bytes(text))).substr(0, 32); }

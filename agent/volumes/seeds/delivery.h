@@ -18,6 +18,8 @@
 // delivery at a time.
 namespace steppe::seeds {
 
+inline constexpr const char *kRecords = ".steppe", *kBaseline = ".steppe/baseline";
+
 class Delivery {
  public:
   // `top` is the seed's place in the volume, and `digest` its digest.

@@ -25,6 +25,8 @@ cd shop || exit 1
 refused "the owner must choose whether an absolute folder's files come along" 'give -seed .* or -no-seed' up
 echo 'services: {app: {image: busybox:1, volumes: [/var/log:/logs]}}' >system.yaml
 refused "a system path is refused" 'enabled = true }, for its path /var/log' up -f system.yaml
+echo 'services: {app: {image: busybox:1, volumes: [/opt/none:/x]}}' >absolute.yaml
+expect_text "also on every node, a folder is the namespace's" 'storage of the namespace' up -f absolute.yaml -p new -every-node -dry-run
 refused "a flag must name a bind" 'takes a bind' up -seed ./typo
 expect_text "up says what the folder becomes" 'media becomes storage of the namespace' up -seed "$work/media"
 cp "$work/out" said
@@ -63,6 +65,9 @@ sed -i 's/enabled = false/enabled = true/' "$work/s1/config/site.hcl"
 stop_agent_on s1
 start_agent_on s1
 until_text "the node now allows host paths" '^true$' eval 'query "node/$(node_id s1)" ".Attributes[\"driver.docker.volumes.enabled\"]"'
+for shape in -instances=1 -every-node; do
+  expect_text "a new project with $shape gets the node's paths" 'for its path /opt/none' up -f absolute.yaml -p new $shape -dry-run
+done
 expect "flags settle the conflict" up -overwrite ./data -delete data
 shows "and the folder is still the namespace's" 'mine mine theirs' 'cat /data/* /media/film'
 

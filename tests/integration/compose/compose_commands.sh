@@ -7,7 +7,7 @@ form_cluster s1
 compose() { steppe compose "$@" </dev/null; }
 mkdir shop
 cd shop || exit 1
-echo WORD=first >.env
+printf 'PART=fir\nWORD=${PART}st\nCLOUD_KEY=unused\n' >.env
 cat >compose.yaml <<'YAML'
 x-small: &small {image: "busybox:1", stop_signal: SIGKILL, volumes: [rows:/rows], environment: [WORD]}
 services:
@@ -33,6 +33,7 @@ no_match "and no evaluation" -i evaluation said
 expect_text "keys without effect share a line" 'no effect.*: oom_kill_disable$' cat said
 expect_text "ls has the project" '^shop +default +running' compose ls
 expect_text "the editor gets the file" 'x-small' steppe var get -item Compose nomad/jobs/shop/~source
+expect_text "and of .env only what is used" '^WORD=first$' xargs < <(steppe var get -item Env nomad/jobs/shop/~source)
 
 web=$(compose ps -q web)
 expect_text "exec takes Docker's flags" '^7 /tmp a b$' compose -p shop exec -it -u7 -w /tmp -e 'A=a b' web sh -c 'echo $(id -u) $PWD $A'

@@ -57,10 +57,9 @@ YAML
 
 expect_text "job run points to the command" 'This is a Compose file.*steppe compose up' not steppe job run compose.yaml
 steppe compose convert >app.nomad.hcl 2>/dev/null
-edition_of_pasted() {
-  api compose/convert -d "{\"Name\": \"p\", \"Compose\": \"services: {a: {image: b}}\" ${1:-}}" | jq '.JobHCL | test("steppe_edition")'
-}
-expect_text "a caller of the API opts in to edition 2" '^false true$' echo "$(edition_of_pasted)" "$(edition_of_pasted ', "Job": {}')"
+expect_text "the API needs no Job for Docker's behaviour" 'steppe_life_cycle' \
+  api compose/convert -d '{"Name": "p", "Compose": "services: {a: {image: b}}"}'
+expect "convert prints the same job without a cluster" diff app.nomad.hcl <(steppe compose convert -address "unix://$PWD/none" 2>/dev/null)
 expect "the converted file is a valid job" steppe job validate app.nomad.hcl
 expect "and is laid out as fmt does it" steppe fmt -check app.nomad.hcl
 expect_text "up lists the services with their ports" '^web .* running .*:8080->80' steppe compose -f compose.yaml up -d

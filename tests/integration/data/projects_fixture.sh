@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# A cluster is rebuilt from tests/data/backups-2, with a Compose project of each edition and what a folder has stored.
+# A cluster is rebuilt from tests/data/backups-2, with Compose projects of releases 0.2.0 and 0.3.0 and what a folder has stored.
 . "$(dirname "$0")/../lib/restic.sh"
 cp -r /src/tests/data/backups-2/. .
 chmod -R u=rwX,go=rX site # A seed records modes, and those of a checkout follow its umask.
@@ -11,11 +11,11 @@ talk_to s2
 await node_is s2 ready
 
 expect_text "so is the row of a copy, with its lease" '^c1 20' query job/leased/standby '.Standbys[0] | "\(.NodeName) \(.LeasedUntil)"'
-expect_text "the old project keeps its edition" '^old .* 1$' steppe compose ls
-expect_text "and the new one too" '^shop .* 2$' steppe compose ls
+expect_text "the old project keeps its job" '^true null$' query job/old '"\(.Meta.steppe_compose) \(.Meta.steppe_life_cycle)"'
+expect_text "and the new one too" '^docker$' query job/shop .Meta.steppe_life_cycle
 
 expect "their data is restored" steppe backup restore -all
-until_text "a bind of edition 1" '^first$' in_group old db 'cat /data/note'
+until_text "a bind with a volume of its own" '^first$' in_group old db 'cat /data/note'
 until_text "a named volume" '^second$' in_group shop db 'cat /data/note'
 until_text "and the tree of binds, from the same backup" '^written$' in_group shop web 'cat /data/note'
 

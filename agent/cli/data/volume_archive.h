@@ -1,0 +1,16 @@
+#pragma once
+
+#include <string>
+
+#include "agent/cli/core/local_file.h"
+#include "agent/cli/data/lookup.h"
+
+namespace steppe::cli {
+
+enum class PresentFiles : uint8_t { kRefuse, kReplace };
+
+// Unpacks a tar archive into the volume. It goes on where an earlier call with the same archive was interrupted.
+io::Task<Result<>> import_archive(Context& context, const VolumePlace& volume, const LocalFile& archive,
+                                  PresentFiles present);
+
+}  // namespace steppe::cli
