@@ -126,7 +126,6 @@ class EnvReader {
       : name_(name), rest_(text), outer_(outer), format_(format) {}
 
   Result<EnvFile> read() {
-    if (rest_.starts_with("\xEF\xBB\xBF")) rest_.remove_prefix(3);
     if (rest_.contains('\0') || !is_utf8(rest_)) return {Code::kInvalid, name_ + ": save the file as UTF-8"};
     if (rest_.contains('\r') && !rest_.contains('\n') && rest_.find('\r') + 1 < rest_.size())
       return {Code::kInvalid, name_ + ": its lines end with a carriage return alone: save it with line feeds"};

@@ -15,7 +15,7 @@ namespace {
 
 using EntryType = seeds::Entry::Type;
 
-class ArchiveFile final : public client::ByteSource {
+class ArchiveFile final : public archive::ByteSource {
  public:
   explicit ArchiveFile(const kernel::Fd& file) : file_(file) {}
 
@@ -30,11 +30,11 @@ class ArchiveFile final : public client::ByteSource {
   uint64_t offset_ = 0;
 };
 
-class SpoolSink final : public client::TarSink {
+class SpoolSink final : public archive::TarSink {
  public:
   SpoolSink(FileSpool& spool, std::string_view top) : spool_(spool), top_(top) {}
 
-  Result<> begin(const client::TarEntry& header) override {
+  Result<> begin(const archive::TarEntry& header) override {
     entry_ = {.access = {header.mode, header.uid, header.gid},
               .modified_ns = header.modified_s * std::nano::den + header.modified_fraction_ns,
               .content = header.link};
@@ -47,7 +47,7 @@ class SpoolSink final : public client::TarSink {
 
   Result<> data(ByteView bytes) override { return spool_.add(entry_, bytes); }
 
-  Result<> end(const client::TarEntry& header) override {
+  Result<> end(const archive::TarEntry& header) override {
     if (entry_.type == EntryType::kFile) STEPPE_TRY_VOID(spool_.end(entry_));
 
     if (top_.empty()) entries[header.name] = entry_;
@@ -99,7 +99,7 @@ Result<seeds::Entries> merged_files(std::span<const UploadCopy> copies) {
   return files;
 }
 
-client::TarEntry header_of(const std::string& path, const seeds::Entry& entry) {
+archive::TarEntry header_of(const std::string& path, const seeds::Entry& entry) {
   const bool is_link = entry.type == EntryType::kLink;
   return {.type = is_link                          ? '2'
                   : entry.type == EntryType::kFile ? '0'
@@ -140,11 +140,10 @@ Result<> FileSpool::end(seeds::Entry& entry) const {
   return {};
 }
 
-Result<seeds::Entries> FileSpool::add_archive(const kernel::Fd& archive, std::string_view top) {
-  ArchiveFile source(archive);
+Result<seeds::Entries> FileSpool::add_archive(const kernel::Fd& tar, std::string_view top) {
+  ArchiveFile source(tar);
   SpoolSink sink(*this, top);
-  // Each entry may have a pax header before its own.
-  STEPPE_TRY_VOID(client::read_tar(source, sink, {.files = 2 * seeds::kMaxEntries}));
+  STEPPE_TRY_VOID(archive::read_tar(source, sink, {.files = seeds::kMaxEntries}));
   return std::move(sink.entries);
 }
 

@@ -24,7 +24,7 @@ class FileSpool {
   Result<> end(seeds::Entry& entry) const;
 
   // Takes a tar archive, and lists what is at and below its entry `top`.
-  Result<seeds::Entries> add_archive(const kernel::Fd& archive, std::string_view top);
+  Result<seeds::Entries> add_archive(const kernel::Fd& tar, std::string_view top);
   // Calls `take` with each piece of the content.
   Result<> read(const seeds::Entry& entry, const std::function<Result<>(std::string_view)>& take) const;
 

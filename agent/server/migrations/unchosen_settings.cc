@@ -19,13 +19,13 @@ Writes keep_unchosen_settings(const state::Snapshot& snapshot) {
 Writes schedule_trial_restores(const state::Snapshot& snapshot) {
   Writes writes;
   tables::kBackupSettings.each(snapshot, "", [&](const state::ItemView& item, schema::BackupSettings& settings) {
-    schema::SealedItem sealed;
-    if (settings.has_verify_interval() || !sealed.ParseFromString(item.value())) return;
+    std::optional<schema::SealedItem> sealed = state::ItemTable<schema::SealedItem>::decode(item);
+    if (!sealed || settings.has_verify_interval()) return;
 
     settings.set_verify_interval(Duration(std::chrono::days(1)).count());
-    sealed.set_shown(settings.SerializeAsString());
+    sealed->set_shown(settings.SerializeAsString());
     writes.push_back(
-        state::encoded_put(tables::kBackupSettings, item.id(), sealed.SerializeAsString(), item.modify_index()));
+        state::encoded_put(tables::kBackupSettings, item.id(), sealed->SerializeAsString(), item.modify_index()));
   });
   return writes;
 }
