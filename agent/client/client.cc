@@ -84,7 +84,8 @@ io::Task<Result<>> Client::open() {
   draft_->set_id(identity_.id);
   draft_->set_secret_id(identity_.secret);
   (*draft_->mutable_attributes())["unique.host_id"] = identity_.id;
-  (*draft_->mutable_attributes())[model::kPreparesUpdatesAttribute] = model::kUpdateProtocolSpoken;
+  // UPGRADE-FROM(0.3.0): its servers give a node no time to download an update without this.
+  (*draft_->mutable_attributes())["unique.steppe.prepares_updates"] = "2";
   if (!config_.boot_id.empty()) (*draft_->mutable_attributes())[model::kBootIdAttribute] = config_.boot_id;
   for (const auto& [key, value] : draft_->meta()) configured_meta_[key] = value;
   Result<MetaChanges> changes = co_await read_meta_changes(loop_, state_dir);
@@ -610,8 +611,7 @@ io::Task<Result<>> Client::drop_gone(std::set<std::string> listed, bool news) {
     if (!listed.contains(id) && !history_.orphans.contains(id) && !collecting_.contains(id)) gone.insert(id);
   }
   if (news || !gone.empty()) {
-    STEPPE_CO_TRY(std::optional<std::set<std::string>> collected, co_await compare_history());
-    if (collected) gone = *std::move(collected);
+    STEPPE_CO_TRY(gone, co_await compare_history());
   }
   if (!waiting_.empty()) co_return Result<>();
   co_await clear_leftovers_once(listed);

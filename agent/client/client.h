@@ -173,7 +173,7 @@ class Client {
   // client_history.cc
   io::Task<void> read_history();
   io::Task<Result<>> keep_history();
-  io::Task<Result<std::optional<std::set<std::string>>>> compare_history();
+  io::Task<Result<std::set<std::string>>> compare_history();
   void adopt_history(const ServerLink::History& theirs, const std::set<std::string>& unknown);
   void set_waiting(std::string why);
 

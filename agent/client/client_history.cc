@@ -81,15 +81,14 @@ void Client::adopt_history(const ServerLink::History& theirs, const std::set<std
   for (const auto& [id, alloc] : allocs_) mark(id);
 }
 
-// Returns the allocs that the servers have collected; nullopt when the servers are too old to say.
-io::Task<Result<std::optional<std::set<std::string>>>> Client::compare_history() {
+// Returns the allocs that the servers have collected.
+io::Task<Result<std::set<std::string>>> Client::compare_history() {
   const io::Deadline deadline = io::Deadline::in(loop_, kCallLimit, scope_.token());
   STEPPE_CO_TRY(const io::Permits::Held turn, co_await comparing_.take(deadline));
   std::vector<std::string> asked;
   asked.reserve(allocs_.size());
   for (const auto& [id, alloc] : allocs_) asked.push_back(id);
   const Result<ServerLink::History> theirs = co_await servers_.history(identity_.id, identity_.secret, asked, deadline);
-  if (!theirs.ok() && theirs.error().code() == Code::kUnsupported) co_return std::optional<std::set<std::string>>();
   if (!theirs.ok()) co_return Error(theirs.error());
   std::set<std::string> unknown;
   bool went_back = false, runs = false;
@@ -111,7 +110,7 @@ io::Task<Result<std::optional<std::set<std::string>>>> Client::compare_history()
         std::format("The servers are cluster {}, but this node's tasks belong to cluster {}. They keep running. "
                     "Restore a snapshot of that cluster, or stop them and join this one: steppe node rejoin {}",
                     theirs->cluster_id, history_.cluster_id, identity_.id.substr(0, 8)));
-    co_return std::optional(std::set<std::string>());
+    co_return std::set<std::string>();
   }
   set_waiting({});
   const size_t found_again =
@@ -124,7 +123,7 @@ io::Task<Result<std::optional<std::set<std::string>>>> Client::compare_history()
     const Result<> kept = co_await keep_history();
     if (!kept.ok()) logger_.warn("the servers' history is not written down", {{"error", kept.error()}});
   }
-  co_return std::optional(std::move(unknown));
+  co_return unknown;
 }
 
 io::Task<Result<>> Client::rejoin() {

@@ -54,17 +54,18 @@ class FakeServer final : public ServerLink {
   std::map<std::string, std::string> disk_tokens;
   std::function<Result<>(const schema::DiskPieceRequest&, schema::DiskPieceReply&)> pieces;
 
-  std::optional<History> told_history;  // none: servers that are too old to name theirs
+  std::optional<History> told_history;  // none: one that never goes back
 
   io::Task<Result<History>> history(std::string, std::string, std::vector<std::string> ids, io::Deadline) override {
-    if (!told_history) co_return Error(Code::kUnsupported, "no such method");
-    History out = *told_history;
-    out.index = index_;
+    History out = told_history.value_or(History());
+    out.index = told_history ? index_ : UINT64_MAX;
     for (const std::string& id : ids) {
       if (allocs_.contains(id)) out.known.insert(id);
     }
     co_return out;
   }
+
+  io::Task<Result<std::string>> next_job(std::string, std::string, std::string, io::Deadline) override { co_return ""; }
 
   io::Task<Result<>> disk_piece(const schema::DiskPieceRequest& request, schema::DiskPieceReply& reply,
                                 io::Deadline) override {

@@ -10,7 +10,6 @@
 #include "agent/client/client_test_world.h"
 #include "agent/client/disk_transfer/disk_migration.h"
 #include "agent/client/disk_transfer/disk_mirror.h"
-#include "agent/client/disk_transfer/disk_pieces.h"
 #include "agent/client/node_home.h"
 #include "agent/schema/nodes.pb.h"
 
@@ -39,17 +38,8 @@ std::map<std::string, std::string> tree(const files::path& root) {
 
 class Leaving : public World {
  protected:
-  DiskCopy copy_into(const std::string& name, Bytes limit = Bytes::mib(8)) {
-    files::create_directories(base_ + "/" + name);
-    return {*kernel::Beneath::at(base_ + "/" + name), kept_directories({"web"}), limit};
-  }
-  static schema::DiskPieceReply piece_of(const std::string& path, uint32_t mode, const std::string& data = "") {
-    schema::DiskPieceReply piece;
-    schema::DiskEntry& entry = *piece.add_entries();
-    entry.set_path(path);
-    entry.set_mode(mode);
-    entry.set_data(data);
-    return piece;
+  Result<> give(const schema::DiskPieceRequest& request, schema::DiskPieceReply& reply) {
+    return source_.take(*kernel::Beneath::at(base_ + "/from"), base_ + "/from", request.step(), reply);
   }
   static schema::Allocation heir(uint64_t seed, const std::string& previous) {
     schema::Allocation alloc = make_alloc(seed, "service", {"web"});
@@ -65,51 +55,9 @@ class Leaving : public World {
   io::Task<void> running(std::string id) {
     co_await until([&] { return server_->status(id) == "running"; }, "running");
   }
+
+  DiskSourcePass source_;
 };
-
-TEST_F(Leaving, ADiskArrivesWholeInPiecesOfAnySize) {
-  const files::path from = base_ + "/from";
-  put(from / "alloc/data/a/b", std::string(9000, 'x') + "end");
-  put(from / "alloc/data/a-b", "sorts between");
-  put(from / "alloc/data/a/\xff", "");
-  put(from / "web/local/holes", std::string(5000, '\0') + "middle" + std::string(5000, '\0'));
-  files::create_directories(from / "web/local/empty");
-  files::create_symlink("/nowhere/outside", from / "web/local/link");
-  files::permissions(from / "alloc/data/a-b", files::perms::owner_all);
-  const auto data = tree(from / "alloc/data"), local = tree(from / "web/local");
-  put(from / "web/secrets/token", "stays");
-  ASSERT_EQ(mkfifo((from / "web/local/pipe").c_str(), 0600), 0);
-  for (const uint64_t size : {7UL, 300UL, 4096UL, 1UL << 20}) {
-    const std::string name = "to-" + std::to_string(size);
-    DiskCopy copy = copy_into(name);
-    for (schema::DiskPieceReply piece; !piece.last();) {
-      piece.Clear();
-      ASSERT_TRUE(
-          read_disk_piece(*kernel::Beneath::at(from), kept_directories({"web"}), copy.place(), {size}, piece).ok());
-      const Result<> added = copy.add(piece);
-      ASSERT_TRUE(added.ok()) << added.error().message();
-    }
-    EXPECT_EQ(tree(base_ + "/" + name + "/alloc/data"), data) << size;
-    EXPECT_EQ(tree(base_ + "/" + name + "/web/local"), local) << size;
-    EXPECT_FALSE(files::exists(base_ + "/" + name + "/web/secrets"));
-  }
-}
-
-TEST_F(Leaving, APieceWritesNothingOutsideOfTheDisk) {
-  files::create_directories(base_ + "/outside");
-  DiskCopy copy = copy_into("to", Bytes::kib(64));
-  ASSERT_TRUE(copy.add(piece_of("alloc/data", S_IFDIR | 0777)).ok());
-  ASSERT_TRUE(copy.add(piece_of("alloc/data/link", S_IFLNK | 0777, base_ + "/outside")).ok());
-  for (const char* path : {"alloc/data/link/file", "alloc/data/x/../../../../outside/file", "alloc/data/a"})
-    EXPECT_FALSE(copy.add(piece_of(path, S_IFREG | 0644, "x")).ok()) << path;
-  EXPECT_TRUE(files::is_empty(base_ + "/outside"));
-  ASSERT_TRUE(copy.add(piece_of("alloc/data/program", S_IFREG | 06755, "x")).ok());
-  EXPECT_EQ(files::status(base_ + "/to/alloc/data/program").permissions(), files::perms(0755));
-  EXPECT_EQ(copy.add(piece_of("alloc/data/too-much", S_IFREG | 0644, std::string(70'000, 'x'))).error().code(),
-            Code::kExhausted);
-  EXPECT_TRUE(copy.add(piece_of("other/local", S_IFDIR | 0777)).ok());
-  EXPECT_FALSE(files::exists(base_ + "/to/other"));
-}
 
 TEST_F(Leaving, AnAllocFetchesItsDiskThoughTheOtherNodeIsAwayAtTimes) {
   const std::string previous = make_alloc(1, "service", {"web"}).id();
@@ -122,9 +70,8 @@ TEST_F(Leaving, AnAllocFetchesItsDiskThoughTheOtherNodeIsAwayAtTimes) {
     EXPECT_EQ(driver_.starts(), 0);
     reply.set_in_use(++asked == 1);
     if (asked == 3) return Error(Code::kNotHere, "No path to node");
-    if (reply.in_use()) return {};
-    return read_disk_piece(*kernel::Beneath::at(base_ + "/from"), kept_directories({"web"}),
-                           {request.path(), request.offset()}, {1000}, reply);
+    // An agent that cannot send the disk gives no answer, until it is upgraded.
+    return asked <= 4 ? Result<>() : give(request, reply);
   };
   auto body = [&]() -> io::Task<void> {
     server_->put(next);
@@ -148,11 +95,10 @@ TEST_F(Leaving, ADiskComesByTheMirrorThoughAnAnswerIsLost) {
   files::create_directories(from + "/alloc");
   files::create_symlink(base_ + "/outside", from + "/alloc/data");
 
-  DiskSourcePass pass;
   int described = 0;
   server_->disk_tokens[next.id()] = "token";
   server_->pieces = [&](const schema::DiskPieceRequest& request, schema::DiskPieceReply& reply) -> Result<> {
-    STEPPE_TRY(*reply.mutable_answer(), pass.take(*kernel::Beneath::at(from), from, request.step()));
+    STEPPE_TRY_VOID(give(request, reply));
     if (request.step().verb() == schema::DiskMirrorStep::DESCRIBE && ++described == 2)
       return Error(Code::kNotHere, "No path to node");
     return {};
@@ -169,14 +115,44 @@ TEST_F(Leaving, ADiskComesByTheMirrorThoughAnAnswerIsLost) {
   live(body);
 }
 
+TEST_F(Leaving, ADiskComesWithoutWhatCannotTravelAndNamesThat) {
+  const schema::Allocation next = heir(2, make_alloc(1, "service", {"web"}).id());
+  const std::string local = base_ + "/alloc/" + next.id() + "/web/local";
+  put(base_ + "/from/web/local/rows", "1");
+  files::permissions(base_ + "/from/web/local/rows", files::perms(0640));
+  const auto kept = tree(base_ + "/from/web/local");
+  // Anybody may make this device, which is a whiteout of overlayfs.
+  if (mknod((base_ + "/from/web/local/gone").c_str(), S_IFCHR | 0600, 0) != 0) GTEST_SKIP() << "no device file";
+
+  server_->disk_tokens[next.id()] = "token";
+  server_->pieces = [&](const schema::DiskPieceRequest& request, schema::DiskPieceReply& reply) -> Result<> {
+    STEPPE_TRY_VOID(give(request, reply));
+    schema::MirrorBatch& batch = *reply.mutable_answer()->mutable_batch();
+    for (schema::MirroredFile& file : *batch.mutable_files()) {
+      // No file system takes so long a name.
+      if (batch.attributes() && file.path() == "rows") file.add_attributes()->set_name("user." + std::string(300, 'x'));
+    }
+    return {};
+  };
+  auto body = [&]() -> io::Task<void> {
+    server_->put(next);
+    co_await running(next.id());
+    EXPECT_EQ(tree(local), kept);
+    EXPECT_TRUE(messages(next.id()).contains("left out, such as web/local/gone")) << messages(next.id());
+    EXPECT_TRUE(messages(next.id()).contains("attributes of files such as web/local/rows")) << messages(next.id());
+  };
+  live(body);
+}
+
 TEST_F(Leaving, HalfADiskIsNone) {
+  put(base_ + "/from/web/local/half", std::string(2 * volumes::kMirrorPiece, 'x'));
+  bool has_sent_a_part = false;
   const schema::Allocation next = heir(2, make_alloc(1, "service", {"web"}).id());
   server_->disk_tokens[next.id()] = "token";
   server_->pieces = [&](const schema::DiskPieceRequest& request, schema::DiskPieceReply& reply) -> Result<> {
-    if (!request.path().empty()) return Error(Code::kNotHere, "No path to node");
-    reply = piece_of("web/local", S_IFDIR | 0777);
-    reply.MergeFrom(piece_of("web/local/half", S_IFREG | 0644, "x"));
-    return {};
+    if (std::exchange(has_sent_a_part, has_sent_a_part || request.step().verb() == schema::DiskMirrorStep::READ))
+      return Error(Code::kNotHere, "No path to node");
+    return give(request, reply);
   };
   configure_ = [](ClientConfig& config) { config.disk_patience = 1ms; };
   auto body = [&]() -> io::Task<void> {
@@ -202,13 +178,18 @@ TEST_F(Leaving, ADiskIsGivenForItsTokenOnceItsTasksHaveEnded) {
     EXPECT_FALSE((co_await giver.give(request, reply)).ok());
     request.set_token("of " + old.id());
     EXPECT_TRUE((co_await giver.give(request, reply)).ok());
-    EXPECT_TRUE(reply.in_use() && reply.entries().empty());
+    EXPECT_TRUE(reply.in_use() && !reply.has_answer());
     server_->stop(old.id());
     co_await until([&] { return server_->status(old.id()) == "complete"; }, "complete");
     co_await client_->collect_all();
     reply.Clear();
     EXPECT_TRUE((co_await giver.give(request, reply)).ok());
-    EXPECT_TRUE(reply.last() && reply.entries_size() == 2);
+    EXPECT_TRUE(reply.in_use()) << "a node that asks for pieces must wait";
+
+    request.mutable_step()->set_directory("web/local");
+    reply.Clear();
+    EXPECT_TRUE((co_await giver.give(request, reply)).ok());
+    EXPECT_EQ(reply.answer().files(), 1U);
   };
   live(body);
 }

@@ -94,11 +94,6 @@ Failure deny(const Row& row, const Identity& identity, std::string_view space) {
   return refusal_of(row, identity, space);
 }
 
-// Commands of earlier releases look a job up by its prefix first, and go on only if the refusal has no further text.
-bool is_job_lookup(const Row& row, const Message& request) {
-  return row.method == Method::kJobList && !static_cast<const schema::JobListRequest&>(request).query().prefix().empty();
-}
-
 // One request that counts against its row's in_flight until it is gone.
 class InFlight {
  public:
@@ -233,10 +228,7 @@ io::Task<Outcome<std::unique_ptr<Call>>> Dispatcher::admit(Slot& slot, const Mes
   if (identity.ok() && *identity == nullptr) identity = co_await resolver_.find(asking);
   if (!identity.ok()) co_return std::move(identity).error();
   std::string space = request_space(row, request);
-  if (!authorised(row, **identity, space)) {
-    const Failure refusal = deny(row, **identity, space);
-    co_return is_job_lookup(row, request) ? permission_denied() : refusal;
-  }
+  if (!authorised(row, **identity, space)) co_return deny(row, **identity, space);
   if (context.hops > 0 && is_machine_verb(row)) STEPPE_CO_TRY_VOID(admit_to_machine(**identity));
   // Only those count who may call it: others could use up the rate.
   if (row.limits.per_second != 0 && !slot.bucket.take(row.limits.per_second, clock_.now())) {

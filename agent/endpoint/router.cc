@@ -179,8 +179,7 @@ Router::Reply Router::call_node_or_queue(Method method, const Message& request, 
 
   const Method instead = method == Method::kNodeMetaApply ? Method::kNodeMetaQueue : Method::kNodeMetaQueued;
   auto queued = co_await call_leader(instead, request, std::move(context));
-  if (!queued.ok() && (queued.error().code() == Code::kUnsupported || queued.error().code() == Code::kNotFound))
-    co_return reply;
+  if (!queued.ok() && queued.error().code() == Code::kNotFound) co_return reply;
   co_return queued;
 }
 

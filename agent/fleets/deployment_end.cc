@@ -6,6 +6,7 @@
 #include "agent/fleets/turns.h"
 #include "agent/model/groups/docker_life_cycle.h"
 #include "agent/schema/plan.pb.h"
+#include "agent/state/floor/node_floor.h"
 
 namespace steppe::fleets {
 namespace {
@@ -26,7 +27,8 @@ std::set<std::string> nodes_without_room(const state::Snapshot& snapshot, const 
   return nodes;
 }
 
-// A system job's deployment ends without the devices that are away or have no room. A service's waits for them.
+// A system job's deployment ends without the devices that are away, below the floor or without room. A service's waits
+// for them.
 bool awaits_devices(const state::Snapshot& snapshot, const Fleet& fleet, const schema::Job& job) {
   const bool is_service = job.type() == "service", is_unproven = fleet.tally(job.version()).healthy == 0;
   const auto is_behind = [&](const state::AllocView& alloc) {
@@ -47,7 +49,8 @@ bool awaits_devices(const state::Snapshot& snapshot, const Fleet& fleet, const s
 
     const bool needs_verdict = is_unproven || (is_service && !node->placeable() && !fleet.is_broken(id));
     if (needs_verdict && std::ranges::any_of(allocs, awaits_verdict)) return true;
-    return (is_service || node->placeable()) && std::ranges::any_of(allocs, is_behind) && !full.contains(id.text());
+    const bool takes_updates = node->placeable() && !state::is_below_floor(*node);
+    return (is_service || takes_updates) && std::ranges::any_of(allocs, is_behind) && !full.contains(id.text());
   });
 }
 

@@ -37,7 +37,7 @@ io::Task<machine::TrialEvidence> ConfigWitness::observe(endpoint::Caller& server
                                       .deadline = io::Deadline::in(loop_, kLeaderLimit, std::move(stop))};
   const auto answer = co_await servers.call<endpoint::Method::kStatusTime>(request, context);
 
-  // An older leader lacks the method, but answers heartbeats.
+  // A heartbeat since the settings are in force shows the same.
   const Cluster cluster = cluster_();
   const bool beat = cluster.since_heartbeat && *cluster.since_heartbeat < loop_.now() - in_force_;
   const bool reached = cluster.joined && (answer.ok() || beat);

@@ -69,7 +69,7 @@ LeaseFollower::Done LeaseFollower::put_settings(ProfileStore::When when) {
   co_return endpoint::Outcome<>();
 }
 
-// After a failure, which an older server causes too, the machine gets its settings by a rollout.
+// After a failure, the machine gets its settings by a rollout.
 io::Task<void> LeaseFollower::take_settings_at_start() {
   endpoint::Outcome<> done = co_await fetch_settings(Wanted::kAtStart);
   if (done.ok()) done = co_await put_settings(ProfileStore::When::kNow);

@@ -127,7 +127,11 @@ bool DeviceTurns::differs(const schema::Job& from, const schema::Job& to, const 
 
 // The tables know only the nodes that take allocations.
 bool DeviceTurns::suits(const Change& change, const schema::TaskGroup& group) {
-  return !run_.snapshot.node(change.ordinal)->placeable() || run_.table(*change.target, group).knows(change.ordinal);
+  if (!run_.snapshot.node(change.ordinal)->placeable()) return true;
+
+  const GroupTable& table = run_.table(*change.target, group);
+  return table.knows(change.ordinal) ||
+         is_selected_below_floor(run_.cluster, run_.checker, table.ask(), change.ordinal);
 }
 
 // The target may be a still newer version by now, which has to wait for its turn.
@@ -165,7 +169,7 @@ void DeviceTurns::sort_live(const JobAlloc& item, Change& change) {
   if (item.job->version() == target.version()) {
     const state::AllocView& view = run_.view_of(*item.alloc);
     if (fleets::awaits_verdict(view) || fleets::has_failed(view)) change.unsettled.insert(name);
-    // Servers of an earlier release update in place before the device's turn.
+    // An allocation that was only updated in place does not show that the device's turn has begun.
     change.has_begun = change.has_begun || view.create_index() > target.job_modify_index();
     return;
   }
@@ -208,7 +212,8 @@ void DeviceTurns::survey(uint32_t ordinal, AllocSet own) {
   // A group without `update` gets no verdict, so only its node can wait for it.
   change.unsettled.insert(change.groups.begin(), change.groups.end());
   std::erase_if(change.unsettled, [&](const std::string& name) { return !least_max_parallel(target, {name}); });
-  if (node.placeable() && !run_.fleet->is_broken(node.id()))
+  const bool takes_turns = node.placeable() && !run_.cluster.is_below_floor(ordinal);
+  if (takes_turns && !run_.fleet->is_broken(node.id()))
     unsettled_[target.version()].insert(change.unsettled.begin(), change.unsettled.end());
   if (change.groups.empty() && change.removed.empty()) return;
 
@@ -220,7 +225,7 @@ void DeviceTurns::survey(uint32_t ordinal, AllocSet own) {
   };
   change.has_begun = change.has_begun || std::ranges::any_of(change.all, has_just_failed);
   change.max_parallel = least_max_parallel(target, change.groups);
-  if (node.placeable()) changes_[target.version()].push_back(std::move(change));
+  if (takes_turns) changes_[target.version()].push_back(std::move(change));
   else keep_waiting(change);
 }
 

@@ -21,7 +21,7 @@ class EvalRun;
 //
 //   the device                            in this plan
 //   changes nothing but in place          takes its target
-//   has no turn                           keeps its version, also for an allocation that it has lost
+//   has no turn, or is below the floor    keeps its version, also for an allocation that it has lost
 //   has a turn                            the same, while it downloads and takes the locks of all groups that change
 //   is ready, or has begun                takes its target, but for the groups that wait for another
 //   has failed, or began a stopped one    goes back with all groups, and needs no turn

@@ -229,7 +229,7 @@ schema::Allocation& EvalRun::place(schema::Allocation base, const schema::TaskGr
   if (!options.carry_scores) state::expand_carried_scores(*base.mutable_metrics());
   base.set_desired_status("run");
   const bool gets_verdict = fleet && group.update().max_parallel() > 0 && group.update().health_check() != "manual";
-  if (gets_verdict && protocol_of(*node) == model::UpdateProtocol::kTyped) base.mutable_update_order()->set_judged_alone(true);
+  if (gets_verdict && !cluster.is_below_floor(chosen.ordinal)) base.mutable_update_order()->set_judged_alone(true);
   base.set_client_status("pending");
   base.set_create_time(options.now.unix_ns);
   base.set_modify_time(options.now.unix_ns);
@@ -243,11 +243,6 @@ schema::Allocation& EvalRun::place(schema::Allocation base, const schema::TaskGr
   by_group_[group.name()].placed_on.push_back(chosen.ordinal);
   touch(chosen.ordinal, group.name(), 1);
   return placed;
-}
-
-model::UpdateProtocol EvalRun::protocol_of(const state::NodeView& node) const {
-  const model::UpdateProtocol spoken = model::protocol_of_node(state::node_attribute(node, model::kPreparesUpdatesAttribute));
-  return snapshot.cluster_version() >= state::kUpdateProtocolVersion ? spoken : std::min(spoken, model::UpdateProtocol::kFormer);
 }
 
 std::optional<int64_t> EvalRun::preempt_below() const {

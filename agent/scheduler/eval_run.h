@@ -68,8 +68,6 @@ class EvalRun {
   // The alloc in the plan, and its room taken. `base` has what the caller knows: name, previous, deployment.
   schema::Allocation& place(schema::Allocation base, const schema::TaskGroup& group, Chosen chosen);
 
-  model::UpdateProtocol protocol_of(const state::NodeView& node) const;
-
   // May this evaluation evict, and up to which priority.
   std::optional<int64_t> preempt_below() const;
 

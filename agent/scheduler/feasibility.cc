@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <format>
+#include <utility>
 
 #include "agent/model/alloc_status.h"
 #include "agent/model/interpolate.h"
@@ -121,6 +122,18 @@ bool job_admits(const schema::Job& job, std::string_view datacenter, std::string
                              [&](const std::string& pattern) { return glob_match(pattern, datacenter); });
 }
 
+bool is_selected_below_floor(Cluster& cluster, model::ConstraintChecker& checker, const GroupAsk& ask,
+                             uint32_t ordinal) {
+  if (!cluster.is_below_floor(ordinal)) return false;
+
+  // The servers add constraints on what an agent can do, which its upgrade meets.
+  const schema::Node& node = cluster.node(ordinal);
+  const auto admits = [&](const schema::Constraint* one) {
+    return one->l_target().starts_with("${attr.steppe.") || checker.check(*one, node);
+  };
+  return job_admits(*ask.job, node.datacenter(), node.node_pool()) && std::ranges::all_of(ask.constraints, admits);
+}
+
 namespace {
 
 class FeasibleFinder {
@@ -152,6 +165,7 @@ class FeasibleFinder {
   struct Trait {
     const schema::Node* sample = nullptr;  // null: no node of it was judged
     Refusal verdict;
+    bool below_floor = false;
     Feasible::OfClass of_class = Feasible::OfClass::kUnknown;
     int64_t filtered = 0;
   };
@@ -181,6 +195,7 @@ class FeasibleFinder {
       // Not in check_node(): what runs there is still updated in place.
       if (trait.sample->attributes().contains(std::string(model::kDiskTroubleAttribute))) trait.verdict = {"node's disk does not answer or has failed", false};
       if (trait.sample->attributes().contains(std::string(model::kDiskFullAttribute))) trait.verdict = {"node's disk is full", false};
+      trait.below_floor = cluster_.is_below_floor(ordinal);
       // Refused for a driver or a volume: the class stays unknown, so that a change of the node is looked at.
       if (trait.verdict.ok()) trait.of_class = Feasible::OfClass::kEligible;
       else if (trait.verdict.by_class) trait.of_class = Feasible::OfClass::kIneligible;
@@ -197,7 +212,20 @@ class FeasibleFinder {
       ++trait.filtered;
       return;
     }
+    if (trait.below_floor && !takes_replacements(ordinal)) [[unlikely]] {
+      ++out_.counts.by_constraint[kBelowFloor];
+      ++trait.filtered;
+      return;
+    }
     out_.nodes.push_back(ordinal);
+  }
+
+  bool takes_replacements(uint32_t ordinal) {
+    if (!std::exchange(knows_replacements_, true)) {
+      out_.replacements = replacements_below_floor(cluster_.snapshot(), *by_trait_.job, by_trait_.group->name(),
+                                                   std::bind_front(&Cluster::is_below_floor, &cluster_));
+    }
+    return out_.replacements.contains(ordinal);
   }
 
   void count(const Trait& trait) {
@@ -228,6 +256,7 @@ class FeasibleFinder {
   Feasible out_;
   std::vector<Trait> traits_;
   std::vector<int64_t> in_datacenter_;
+  bool knows_replacements_ = false;
 };
 
 }  // namespace

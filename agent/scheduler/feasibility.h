@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "agent/model/constraint.h"
+#include "agent/scheduler/floor/floor_rule.h"
 #include "agent/scheduler/group_ask.h"
 #include "agent/scheduler/node_traits.h"
 
@@ -52,6 +53,7 @@ struct FilterCounts {
 // The nodes that a group may use at all.
 struct Feasible {
   std::vector<uint32_t> nodes;  // ordinals, ascending
+  Replacements replacements;    // those of them that are below the floor take only these
   FilterCounts counts;
   enum class OfClass : uint8_t { kUnknown, kIneligible, kEligible };  // the highest of its nodes counts
   std::vector<OfClass> classes;  // by the columns' id of a computed class
@@ -77,5 +79,8 @@ class PlaceFilter {
 };
 // The same for one node's names: does the job still admit it.
 bool job_admits(const schema::Job& job, std::string_view datacenter, std::string_view pool);
+
+// Whether the node is below the floor, and the job's author has not excluded it.
+bool is_selected_below_floor(Cluster& cluster, model::ConstraintChecker& checker, const GroupAsk& ask, uint32_t ordinal);
 
 }  // namespace steppe::scheduler

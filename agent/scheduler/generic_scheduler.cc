@@ -32,7 +32,7 @@ class GenericRun {
   explicit GenericRun(EvalRun& run) : run_(run) {}
 
   void operator()() {
-    const AllocSet allocs = run_.load_allocs();
+    const AllocSet& allocs = allocs_;
     const auto tainted = run_.tainted_nodes();
     run_.mark_stopped_lost(allocs, tainted);
     hurry_waiting_stops(run_, allocs);
@@ -262,7 +262,9 @@ class GenericRun {
     }
     for (const DestructiveAsk& ask : result.destructive) place_destructive(ask);
     if (run_.job == nullptr || model::instance_count(*run_.job) == 1) put_homes_first(result.place);
-    for (const PlacementAsk& ask : result.place) place(ask);
+    for (const PlacementAsk& ask : result.place) {
+      if (!place(ask)) place_as_it_was(ask);
+    }
     move_as_ordered(result);
     for (const auto& [group, count] : queued_) (*run_.out.eval.mutable_queued_allocations())[group] = count;
     if (result.new_deployment) *run_.out.plan.mutable_deployment() = std::move(result.deployment);
@@ -342,7 +344,7 @@ class GenericRun {
   }
 
   bool place(const PlacementAsk& ask, std::optional<uint32_t> target = {}) {
-    if (full_.contains(ask.group)) {
+    if (full_.contains(ask.group) && last_below_floor(ask.name) == nullptr) {
       run_.coalesce(ask.group);
       return false;
     }
@@ -392,6 +394,34 @@ class GenericRun {
     run_.place(std::move(alloc), group, std::move(*chosen));
     --queued_[ask.group];
     return true;
+  }
+
+  // Returns the instance's newest allocation, if that is on a node below the floor.
+  const JobAlloc* last_below_floor(const std::string& name) {
+    if (!below_floor_) {
+      below_floor_.emplace();
+      for (const JobAlloc& item : allocs_) {
+        const auto ordinal = run_.cluster.columns().ordinal(run_.view_of(*item.alloc).node_id());
+        if (ordinal && run_.cluster.is_below_floor(*ordinal)) (*below_floor_)[item.alloc->name()] = &item;
+        else below_floor_->erase(item.alloc->name());
+      }
+    }
+
+    const auto found = below_floor_->find(name);
+    return found == below_floor_->end() ? nullptr : found->second;
+  }
+
+  // The failure of the wanted version stays recorded, so that the evaluation waits for the node's upgrade.
+  void place_as_it_was(PlacementAsk ask) {
+    const JobAlloc* last = last_below_floor(ask.name);
+    if (last == nullptr || ask.canary || !(ask.reschedule || was_interrupted(*last->alloc))) return;
+    if (last->job->create_index() != run_.job->create_index()) return;
+    const schema::Job& wanted = ask.old_job != nullptr ? *ask.old_job : *run_.job;
+    if (model::update_kind(*last->job, wanted, ask.group) != model::UpdateKind::kDestructive) return;
+
+    const uint32_t ordinal = *run_.cluster.columns().ordinal(run_.view_of(*last->alloc).node_id());
+    ask.old_job = last->job;
+    if (run_.table(*last->job, *run_.group_of(*last->job, ask.group)).knows(ordinal)) place(ask, ordinal);
   }
 
   void place_destructive(const DestructiveAsk& ask) {
@@ -470,6 +500,8 @@ class GenericRun {
   }
 
   EvalRun& run_;
+  const AllocSet allocs_ = run_.load_allocs();
+  std::optional<std::map<std::string, const JobAlloc*>> below_floor_;  // by name; found at first use
   std::optional<DeviceTurns> turns_;
   Together together_{run_};
   std::string deployment_id_;    // of what is placed

@@ -96,7 +96,8 @@ std::vector<NodeRoom> shuffled_rooms(Proposed& proposed, const std::vector<uint3
 
 // Such a refusal is about one allocation's name, and not about the node's room.
 bool is_data_refusal(std::string_view refusal) {
-  return refusal == kNotAtHome || refusal == kOutdatedCopy || refusal == kNotTogether || is_volume_refusal(refusal);
+  return refusal == kNotAtHome || refusal == kOutdatedCopy || refusal == kNotTogether || refusal == kBelowFloor ||
+         is_volume_refusal(refusal);
 }
 
 bool is_unique(const schema::Affinity& affinity) {
@@ -375,6 +376,9 @@ std::string GroupTable::assign(uint32_t ordinal, const Request& request, Rng& rn
   out.resources = plain_resources_;
   if (request.home != nullptr && !request.home->allows(proposed_.cluster().columns().id(ordinal).text()))
     return std::string(request.home->for_others ? kNotTogether : request.home->binding ? kNotAtHome : kOutdatedCopy);
+  if (const auto only = feasible_.replacements.find(ordinal);
+      only != feasible_.replacements.end() && !only->second.contains(request.alloc_name))
+    return kBelowFloor;
   if (std::string refusal = volumes_.refusal(ordinal, request.alloc_name); !refusal.empty()) return refusal;
   if (ask_.needs_ledger()) {
     NodeLedger& books = ledger != nullptr ? *ledger : proposed_.ledger(ordinal);

@@ -10,6 +10,7 @@
 #include "agent/model/standby/standby_policy.h"
 #include "agent/model/update_kind.h"
 #include "agent/schema/node.pb.h"
+#include "agent/state/floor/node_floor.h"
 #include "agent/state/settings/cluster_settings.h"
 #include "agent/state/tables/item_index.h"
 #include "agent/state/tables/tables.h"
@@ -78,6 +79,12 @@ bool may_use_same_content(const HomeSeeker& seeker, const schema::Home& home,
   return home.differing_nodes_size() < kMaxDifferingNodes || volumes::home_copy(seeker.snapshot, home) == nullptr;
 }
 
+// The floor may keep an instance from the home that it would have had. It must not start elsewhere without its data.
+bool lacks_only_upgrade(const state::Snapshot& snapshot, std::string_view node_id) {
+  const auto node = volumes::find_node(snapshot, node_id);
+  return node && node->placeable() && state::is_below_floor(*node);
+}
+
 HomeRule own_rule(const HomeSeeker& seeker, const schema::Home& home, const std::vector<schema::HomeData>& used) {
   const auto is_disk = [](const schema::HomeData& data) { return data.kind() == model::kStickyDisk; };
   const bool waits = !std::ranges::all_of(used, is_disk) && waits_for_data(seeker, home.copies(0));
@@ -87,7 +94,7 @@ HomeRule own_rule(const HomeSeeker& seeker, const schema::Home& home, const std:
   if (const schema::HomeCopy* copy = volumes::home_copy(seeker.snapshot, home)) {
     rule.node_id = copy->node_id();
     for (const schema::HomeData& data : used) rule.node_id = node_after_forgotten_moves(seeker, rule.node_id, data);
-    rule.binding = waits && !rule.same_content;
+    rule.binding = (waits && !rule.same_content) || lacks_only_upgrade(seeker.snapshot, rule.node_id);
   } else if (waits && !rule.same_content) {
     for (int i = 1; i < home.copies_size(); ++i) {
       const schema::HomeCopy& older = home.copies(i);

@@ -2,6 +2,7 @@
 
 #include "agent/model/interpolate.h"
 #include "agent/schema/job.pb.h"
+#include "agent/state/floor/node_floor.h"
 #include "agent/state/node_meta.h"
 #include "init/base/assert.h"
 
@@ -17,7 +18,8 @@ Cluster::Cluster(const state::Snapshot& snapshot, NodeMemo& memo)
     : snapshot_(snapshot),
       columns_(snapshot.node_columns()),
       memo_(memo),
-      samples_(columns_.trait_limit(), nullptr) {
+      samples_(columns_.trait_limit(), nullptr),
+      below_floor_(columns_.trait_limit()) {
   for (uint32_t chunk = 0; chunk < columns_.chunks(); ++chunk) {
     facts_.push_back(&columns_.facts(chunk));
     usage_.push_back(&columns_.usage(chunk));
@@ -38,6 +40,12 @@ const schema::Node& Cluster::alike(uint32_t ordinal) {
   }
   sample = kept.node;
   return *sample;
+}
+
+bool Cluster::is_below_floor(uint32_t ordinal) {
+  std::optional<bool>& known = below_floor_[trait(ordinal)];
+  if (!known) known = state::is_below_floor(*snapshot_.node(ordinal));
+  return *known;
 }
 
 std::optional<std::string_view> Cluster::resolve(uint32_t ordinal, std::string_view target) {

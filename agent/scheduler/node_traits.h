@@ -86,6 +86,8 @@ class Cluster {
   const schema::Node& node(uint32_t ordinal);
   // Some node of the same trait.
   const schema::Node& alike(uint32_t ordinal);
+  // state::is_below_floor(), asked once for each trait.
+  bool is_below_floor(uint32_t ordinal);
   size_t decoded() const { return decoded_.size() + samples_decoded_; }  // nodes so far: for tests
 
   // model::resolve_target() for that node, without decoding more than one node of its trait.
@@ -103,6 +105,7 @@ class Cluster {
   std::vector<const state::NodeUsage*> usage_;
   std::vector<std::shared_ptr<const schema::Node>> samples_;  // by trait
   size_t samples_decoded_ = 0;
+  std::vector<std::optional<bool>> below_floor_;  // by trait
   std::unordered_map<uint32_t, schema::Node> decoded_;
 };
 

@@ -67,6 +67,7 @@ class SystemRun {
     int64_t late = 0;     // begin with this version now, or have yet to prove it
     int64_t away = 0;     // of the deployment, on nodes that left before their verdict
     std::map<Seat, const JobAlloc*> ended;  // the last of each seat
+    std::map<Seat, const JobAlloc*> below_floor;  // the last of each seat on such a node, also one that runs
     int64_t canaries = 0, desired_canaries = 0;  // both 0 after the promotion
   };
 
@@ -243,6 +244,7 @@ class SystemRun {
     const int64_t replaced = run_.fleet ? turns_->replacements(group.name()) : std::ssize(work.destructive);
     work.desired_canaries = desired_canaries(group, work.had_current ? 0 : replaced);
     place_missing(group, table, work);
+    place_as_they_were(group, table, work);
     const bool all_replaced = replace(group, table, work);
     if (!is_newest()) return;
     record_deployment(group, table, work);
@@ -254,6 +256,7 @@ class SystemRun {
     auto& desired = desired_[group.name()];
     const schema::Allocation& alloc = *item.alloc;
     const auto ordinal = run_.cluster.columns().ordinal(run_.view_of(alloc).node_id());
+    if (ordinal && run_.cluster.is_below_floor(*ordinal)) work.below_floor[{*ordinal, index_of(item)}] = &item;
     if (model::terminal(alloc)) {
       if (ordinal && alloc.client_status() == "failed") work.failed[{*ordinal, index_of(item)}] = &item;
       if (ordinal) work.ended[{*ordinal, index_of(item)}] = &item;
@@ -282,7 +285,7 @@ class SystemRun {
     work.had_current = work.had_current || of_current_version(item);
     work.canaries += deployment_ && alloc.deployment_id() == deployment_->id() && alloc.deployment_status().canary();
     const Seat seat{*ordinal, index_of(item)};
-    if (!node->placeable()) {
+    if (!node->placeable() || waits_for_upgrade(run_.table(*job_, group), *ordinal)) {
       // What runs on a node that takes nothing new stays as it is.
       work.away += item.away && in_deployment(item) && !alloc.deployment_status().healthy();
       work.occupied.insert(seat);
@@ -298,6 +301,10 @@ class SystemRun {
       return;
     }
     judge_update(item, group, work);
+  }
+
+  bool waits_for_upgrade(const GroupTable& table, uint32_t ordinal) {
+    return !table.knows(ordinal) && is_selected_below_floor(run_.cluster, run_.checker, table.ask(), ordinal);
   }
 
   void keep_or_lose(const JobAlloc& item, NodeFate fate) {
@@ -441,6 +448,23 @@ class SystemRun {
         if (placed && is_broken && retries) unjudged_.insert(placed_.back());
         if (placed && !is_broken && deployment_ && deployment_active(*deployment_)) count_canary(group, work);
       }
+    }
+  }
+
+  // A node below the floor gets no other version, so it gets back the one that has failed or was interrupted there.
+  void place_as_they_were(const schema::TaskGroup& group, const GroupTable& table, const GroupWork& work) {
+    for (const auto& [seat, last] : work.below_floor) {
+      const bool has_failed = last->alloc->client_status() == "failed";
+      if (sysbatch_ || work.occupied.contains(seat) || !(has_failed || was_interrupted(*last->alloc))) continue;
+      if (!waits_for_upgrade(table, seat.ordinal) || last->job->create_index() != job_->create_index()) continue;
+
+      const schema::TaskGroup& before = *run_.group_of(*last->job, group.name());
+      GroupTable& its_table = run_.table(*last->job, before);
+      if (!its_table.knows(seat.ordinal) || (has_failed && retries_.waits(*last->alloc))) continue;
+
+      const schema::Job* wanted = std::exchange(job_, last->job);
+      if (place_on(before, its_table, seat, last) && has_failed) retries_.track(*last->alloc, *placed_.back());
+      job_ = wanted;
     }
   }
 

@@ -24,8 +24,7 @@ UpdateTurn reported_turn(const JobAlloc& item, uint64_t version) {
 
   const auto report = model::update_report(*item.alloc);
   const schema::UpdateOrder& order = item.alloc->update_order();
-  if (!report || report->version() != version || (order.has_version() && report->turn() != order.turn()))
-    return UpdateTurn::kPreparing;
+  if (!report || report->version() != version || report->turn() != order.turn()) return UpdateTurn::kPreparing;
 
   switch (report->stage()) {
     case schema::UpdateReport::LOCKED: return UpdateTurn::kParked;
@@ -82,17 +81,13 @@ UpdateTurn update_turn(EvalRun& run, const JobAlloc& item, const schema::Job& jo
   const auto node = run.snapshot.node(run.view_of(*item.alloc).node_id());
   const schema::TaskGroup* before = run.group_of(*item.job, group.name());
   if (before == nullptr || !node || !node->placeable() || !has_ever_worked(*item.alloc)) return UpdateTurn::kAtOnce;
-  const model::UpdateProtocol protocol = run.protocol_of(*node);
-  const bool is_earlier = job.version() < item.job->version();
-  if (protocol == model::UpdateProtocol::kNone || (protocol == model::UpdateProtocol::kFormer && is_earlier))
-    return UpdateTurn::kAtOnce;
 
   // A download is of use only if the new version is to run on this node.
   const bool stays = same_preferences(*item.job, job) && same_preferences(*before, group);
   const bool is_careful = run.fleet || state::is_edge(*node);
   if (!is_careful && (!stays || !model::needs_downloads(*before, group))) return UpdateTurn::kAtOnce;
   GroupTable& table = run.table(job, group);
-  if (!table.knows(node->ordinal())) return UpdateTurn::kAtOnce;
+  if (!table.knows(node->ordinal()) || run.cluster.is_below_floor(node->ordinal())) return UpdateTurn::kAtOnce;
 
   // A node that has no room for the new version would be asked for its lock again and again.
   const UpdateTurn turn = reported_turn(item, job.version());
@@ -106,8 +101,7 @@ void order_for_update(AllocSet& allocs, uint64_t version) {
 
 void ask_to_prepare(EvalRun& run, const JobAlloc& item, uint64_t version) {
   schema::Allocation update = *item.alloc;
-  const auto node = run.snapshot.node(run.view_of(*item.alloc).node_id());
-  model::order_update(update, version, run.protocol_of(*node), run.options.now);
+  model::order_update(update, version);
   keep_version(run, item, std::move(update));
 }
 
@@ -123,8 +117,7 @@ bool withdraw_order(EvalRun& run, const JobAlloc& item) {
 void hurry_waiting_stops(EvalRun& run, const AllocSet& allocs) {
   for (const JobAlloc& item : allocs) {
     const schema::Allocation& alloc = *item.alloc;
-    if (alloc.stop_cause() == schema::STOP_UNKNOWN || model::client_terminal(alloc) || !model::stop_waits(alloc))
-      continue;
+    if (model::client_terminal(alloc) || !model::stop_waits(alloc)) continue;
 
     const auto node = run.snapshot.node(run.view_of(alloc).node_id());
     if (!node || node->status() == state::NodeStatus::kDown) continue;

@@ -48,8 +48,6 @@ std::string moved_kind(const schema::VolumeMove& move) {
 
 const std::string& move_key(const schema::VolumeMove& move) { return move.superseded() ? move.id() : move.source_id(); }
 
-bool has_work_left(const schema::VolumeMove& move) {
-  return move.status() == kMoveRunning || move.unsettled() || !move.leftover_id().empty();
-}
+bool has_work_left(const schema::VolumeMove& move) { return move.status() == kMoveRunning || move.unsettled(); }
 
 }  // namespace steppe::volumes

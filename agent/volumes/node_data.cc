@@ -49,7 +49,7 @@ bool is_path_of_the_host(const schema::Node& node, const schema::HomeData& data)
 // Files that the instance found and has never changed are the node's own, as a configuration is.
 bool can_leave_as_path(const schema::Node& node, const schema::HomeData& data) {
   const bool is_the_nodes = data.held_files() && !data.digest().empty() && !data.changed();
-  return is_path_of_the_host(node, data) && !is_the_nodes && node.attributes().contains(kTransfersAllAttribute);
+  return is_path_of_the_host(node, data) && !is_the_nodes;
 }
 
 // A host path moves with the outermost one of the node's homes that holds it.

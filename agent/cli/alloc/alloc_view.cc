@@ -192,7 +192,7 @@ class AllocView {
     ui_.line("\nNomad Service Checks:\n" + table(rows));
   }
 
-  // Nomad and older nodes do not have the route.
+  // Nomad does not have the route.
   io::Task<void> read_images() {
     const auto has_image = [](const schema::Task& task) { return task.config().contains("image"); };
     if (group_ == nullptr || std::ranges::none_of(group_->tasks(), has_image)) co_return;

@@ -18,7 +18,7 @@ const schema::BackupRestore* restore_in(const schema::BackupStatusReply& status,
   return nullptr;
 }
 
-// A leader of an earlier release gives no name.
+// A stored restore may have no name.
 const std::string& restored_name(const schema::BackupRepository& row) {
   return row.restore().name().empty() ? row.instance() : row.restore().name();
 }
@@ -160,11 +160,6 @@ io::Task<int> backup_restore(Context& context, const Flags& flags) {
     if (!node.ok()) co_return fail(context, "finding the node", node.error());
     request.set_node_id(*node);
   }
-
-  schema::BackupStatusReply status;
-  if (goes_elsewhere && (co_await context.get_into(scope.path, scope.query, &status)).ok() && !status.verifies())
-    co_return fail(context, "restoring",
-                   Error(Code::kUnsupported, "-beside and -from need the servers to be upgraded"));
 
   if (flags.on("all")) co_return co_await restore_all(context, flags, request);
   co_return co_await restore_job(context, flags, scope, request);

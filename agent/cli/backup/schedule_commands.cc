@@ -37,7 +37,6 @@ Result<Duration> interval_flag(const Flags& flags, const std::string& name, int6
   return parse_duration(flags.text(name)).wrap("-" + name);
 }
 
-// The request has every setting, because a leader of an earlier release would reset the others.
 Result<> read_schedule_flags(const Flags& flags, const schema::BackupSettings& before,
                              schema::BackupSettings& settings) {
   STEPPE_TRY(const Duration interval, interval_flag(flags, "interval", before.interval()));
@@ -79,7 +78,7 @@ std::string trials_text(const schema::BackupSettings& settings) {
 
 std::string data_name_of(const Repository& row) {
   if (row.job_id().empty()) return "-";
-  return row.set_name().empty() ? row.instance() : row.set_name();
+  return row.set_name();
 }
 
 std::string retention_text(const schema::BackupSettings& settings) {

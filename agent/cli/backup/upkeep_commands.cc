@@ -9,36 +9,25 @@
 namespace steppe::cli {
 namespace {
 
-// A leader of an earlier release ignores the parameters of a run, and makes a backup.
-Result<> check_leader_verifies(const schema::BackupStatusReply& status) {
-  if (status.verifies()) return {};
-  return {Code::kUnsupported, "this needs the leader, and the agent that you talk to, to be upgraded"};
-}
-
 io::Task<Result<>> run_with_parameter(Context& context, BackupScope scope, std::string name, std::string value) {
   if (scope.path == kBackupRoute) scope.path += "/run";
   scope.query.add(name, value);
   schema::BackupStatusReply status;
-  STEPPE_CO_TRY_VOID(co_await context.put_into(scope.path, scope.query, schema::BackupChangeRequest(), &status));
-  co_return check_leader_verifies(status);
+  co_return co_await context.put_into(scope.path, scope.query, schema::BackupChangeRequest(), &status);
 }
 
 // Asks for the work, and returns the repositories that get backups once it is pending for none of them.
 io::Task<Result<std::vector<schema::BackupRepository>>> run_and_await(
     Context& context, BackupScope scope, std::string work, bool (*is_pending)(const schema::BackupRepository&)) {
-  schema::BackupStatusReply status;
-  STEPPE_CO_TRY_VOID(co_await context.get_into(scope.path, scope.query, &status));
-  STEPPE_CO_TRY_VOID(check_leader_verifies(status));
   STEPPE_CO_TRY_VOID(co_await run_with_parameter(context, scope, work, "true"));
 
   std::vector<schema::BackupRepository> rows;
   const auto has_ended = [&](const schema::BackupStatusReply& now) {
     rows.assign(now.repositories().begin(), now.repositories().end());
     std::erase_if(rows, [](const schema::BackupRepository& row) { return !row.superseded_by().empty(); });
-    return !now.verifies() || std::ranges::none_of(rows, is_pending);
+    return std::ranges::none_of(rows, is_pending);
   };
-  STEPPE_CO_TRY(status, co_await await_backups(context, scope, has_ended));
-  STEPPE_CO_TRY_VOID(check_leader_verifies(status));
+  STEPPE_CO_TRY_VOID(co_await await_backups(context, scope, has_ended));
   if (rows.empty()) co_return Error(Code::kNotFound, "the settings of backups have changed");
   co_return rows;
 }
@@ -63,7 +52,7 @@ Result<std::string> result_of_trial(const schema::BackupRepository& row) {
 io::Task<void> try_backup_samples(Context& context) {
   schema::BackupStatusReply status;
   const Result<> got = co_await context.get_into(kBackupRoute, {}, &status);
-  if (!got.ok() || !status.verifies() || status.paused()) co_return;
+  if (!got.ok() || status.paused()) co_return;
 
   schema::NodeListReply nodes;
   const Result<> listed = co_await context.get_into("/v1/nodes", {}, &nodes, "Nodes");

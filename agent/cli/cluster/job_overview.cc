@@ -53,7 +53,7 @@ io::Task<void> print_overview(Context& context, const Flags& flags) {
   schema::JobOverviewReply job;
   const std::string path = std::format("/v1/job/{}/overview", http::percent_encode(name->id));
   const Result<> got = co_await context.get_into(path, in_space(name->space), &job);
-  // An older server takes the path for the job "NAME/overview", which may exist.
+  // Nomad takes the path for the job "NAME/overview", which may exist.
   if (got.ok() && !job.state().empty())
     context.ui().line(key_values(overview_rows(job, context.now_ns(), flags)) + "\n");
 }

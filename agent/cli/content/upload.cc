@@ -102,8 +102,6 @@ io::Task<Result<schema::ContentCommitReply>> commit_content(Context& context, ht
                                                             const schema::ContentCommitRequest& request) {
   STEPPE_CO_TRY(const http::Response answer,
                 co_await put_patiently(context, "/v1/content", std::move(place), schema::write_json(request), false));
-  if (answer.status == 404 && answer.body.empty())
-    co_return Error(Code::kUnsupported, "this agent is too old to store content: upgrade the cluster");
   if (answer.status == 409) co_return Error(Code::kExists, refusal(answer).message());
   if (answer.status != 200)
     co_return Error(answer.status == 404 ? Code::kNotFound : Code::kInvalid, refusal(answer).message());

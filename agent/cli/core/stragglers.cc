@@ -1,5 +1,5 @@
 #include "agent/cli/core/stragglers.h"
-#include "agent/model/updates/protocol.h"
+#include "agent/model/updates/report_event.h"
 
 #include <algorithm>
 #include <format>
@@ -21,7 +21,7 @@ std::vector<Straggler> stragglers(const schema::JobAllocationsReply& allocs, uin
 
     schema::Allocation states;
     *states.mutable_task_states() = stub.task_states();
-    const auto report = model::update_report(states);
+    const auto report = model::report_in_events(states);
     const bool stop_waits = stub.desired_status() != "run";
     if (stop_waits && !report) continue;
 

@@ -28,10 +28,9 @@ std::string archive_route(const VolumePlace& volume) {
   return std::format("/v1/node/{}/volume/{}/archive", volume.node_id, http::percent_encode(volume.name));
 }
 
-// Servers of earlier releases know only host volumes.
 http::Query archive_query(const VolumePlace& volume) {
   http::Query query;
-  if (volume.kind != model::kHostVolume) query.add("kind", volume.kind);
+  query.add("kind", volume.kind);
   return query;
 }
 

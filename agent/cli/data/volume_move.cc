@@ -36,7 +36,7 @@ io::Task<Result<>> follow_move(Context& context, std::string route) {
       co_return Error(Code::kIo, move.error() + ". The volume stays on its node, unchanged");
     if (!move.start_error().empty()) co_return Error(Code::kIo, "the volume has moved, but " + move.start_error());
 
-    const bool has_moved = move.status() == "complete" && move.leftover_id().empty() && !move.unsettled();
+    const bool has_moved = move.status() == "complete" && !move.unsettled();
     if (has_moved && move.starting().empty()) break;
     if (has_moved) move.set_step("starting " + move.starting(0));
 

@@ -55,9 +55,7 @@ io::Task<int> cluster_checklist(Context& context, const Flags& flags) {
   if (!flags.words().empty()) co_return misused(context, kNoArguments);
 
   schema::ChecklistReply list;
-  Result<> got = co_await context.get_into(kChecklistPath, {}, &list);
-  if (!got.ok() && got.error().code() == Code::kNotFound)
-    got = Error(Code::kUnsupported, "this agent is too old to have one: upgrade it");
+  const Result<> got = co_await context.get_into(kChecklistPath, {}, &list);
   if (!got.ok()) co_return fail(context, "reading the checklist", got.error());
 
   const Result<> changed = co_await change_dismissals(context, flags, list);

@@ -57,9 +57,7 @@ io::Task<int> health_without(Context& context, const Flags& flags, http::Query q
   query.add("without", *node);
 
   schema::ConditionListReply reply;
-  Result<> got = co_await context.get_into("/v1/conditions", std::move(query), &reply);
-  if (got.ok() && !reply.has_without())
-    got = Error(Code::kUnsupported, "this agent or the leader is too old for -without: upgrade them");
+  const Result<> got = co_await context.get_into("/v1/conditions", std::move(query), &reply);
   if (!got.ok()) co_return fail(context, "predicting the loss of the node", got.error());
 
   if (!flags.on("json")) print_node_loss(context.ui(), reply.without());

@@ -10,7 +10,7 @@ namespace steppe::cli {
 
 std::vector<Command> job_device_rows();
 
-// kNotFound also if the servers lack the route.
+// kNotFound also from Nomad, which lacks the route.
 io::Task<Result<schema::JobDevices>> fetch_devices(Context& context, JobName job);
 // Prints the rules, how many devices run each version, and the first few that need attention.
 void show_fleet(Context& context, const schema::JobDevices& devices);

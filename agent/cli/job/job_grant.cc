@@ -86,9 +86,6 @@ io::Task<Result<>> grant_by(Context& context, const schema::JobRightsRequest& re
   const std::string path = std::format("/v1/job/{}/rights", http::percent_encode(request.job_id()));
   std::string body = schema::write_json(request, {.redact = false});
   STEPPE_CO_TRY(const http::Response answer, co_await context.exchange("PUT", path, in_space(space), std::move(body)));
-
-  // An earlier release takes the whole path for a job's id.
-  if (answer.status == 400) co_return refusal(answer).wrap("the agent may be of a release that cannot grant");
   if (answer.status != 200) co_return refusal(answer);
   STEPPE_CO_TRY_VOID(read_answer(answer.body, &rights));
 

@@ -30,11 +30,6 @@ std::string age_of_copy(const Context& context, int64_t copied_at) {
   return format_duration(std::chrono::duration_cast<std::chrono::seconds>(age));
 }
 
-// An earlier release names no set.
-const std::string& name_of_set(const schema::Standby& standby) {
-  return standby.set_name().empty() ? standby.instance().name() : standby.set_name();
-}
-
 std::string flaws_of_copy(const schema::Standby& standby) {
   std::vector<std::string> flaws;
   if (!standby.damage().empty()) flaws.push_back("damaged: " + standby.damage());
@@ -51,7 +46,7 @@ void print_losses(Context& context, const schema::StandbyReply& reply) {
     const auto loss = std::chrono::ceil<std::chrono::seconds>(Duration(standby.loss()));
     std::string text = standby.loss() == 0 ? "nothing" : std::format("up to {} of writes", format_duration(loss));
     if (standby.loss() != 0 && standby.unchanged()) text += ". The last refresh found no change";
-    context.ui().line(printable(std::format("A failover of {} would lose {}", name_of_set(standby), text)));
+    context.ui().line(printable(std::format("A failover of {} would lose {}", standby.set_name(), text)));
   }
 }
 
@@ -63,7 +58,7 @@ void print_generations(Context& context, const schema::StandbyReply& reply) {
       for (const schema::MomentVolume& volume : kept.moment().volumes()) {
         if (std::ranges::contains(kept.kept_for(), volume.directory())) names.push_back(volume.data().name());
       }
-      rows.push_back({kept.moment().id().substr(0, 8), name_of_set(standby), kept.node_name(),
+      rows.push_back({kept.moment().id().substr(0, 8), standby.set_name(), kept.node_name(),
                       date(kept.moment().taken_at()),
                       kept.kept_until() == 0 ? "it is copied again" : date(kept.kept_until()), join(names, ", ")});
     }
@@ -104,9 +99,9 @@ io::Task<Result<>> await_copy(Context& context, const Flags& flags, schema::Stan
   if (!row->fault().empty()) co_return Error(Code::kIo, name + ": " + row->error());
 
   const auto paused = std::chrono::ceil<std::chrono::milliseconds>(Duration(row->paused()));
-  context.ui().line(printable(std::format("Copied {} to node {}: sent {} of {}, paused for {} ms", name_of_set(*row),
-                                          row->node_name(), size_text(row->sent_bytes()),
-                                          size_text(row->moment().disk_bytes()), paused.count())));
+  context.ui().line(
+      printable(std::format("Copied {} to node {}: sent {} of {}, paused for {} ms", row->set_name(), row->node_name(),
+                            size_text(row->sent_bytes()), size_text(row->moment().disk_bytes()), paused.count())));
   if (const std::string flaws = flaws_of_copy(*row); !flaws.empty()) co_return Error(Code::kIo, flaws);
   co_return Result<>();
 }
@@ -128,7 +123,7 @@ io::Task<Result<>> await_failover(Context& context, const Flags& flags, schema::
     co_return Error(Code::kIo, std::format("{}: {}. Its home is unchanged", name, row->failover().error()));
 
   context.ui().line(
-      printable(std::format("The home of {} is now node {}", name_of_set(begun), row->failover().node_name())));
+      printable(std::format("The home of {} is now node {}", begun.set_name(), row->failover().node_name())));
   for (const std::string& note : row->failover().notes()) context.ui().line(printable(note));
   if (begun.instance().namespace_() == ingress::kNamespace && begun.instance().job_id() == ingress::kJob)
     context.ui().line(
@@ -143,13 +138,10 @@ io::Task<Result<bool>> show_and_confirm(Context& context, const Flags& flags, sc
   STEPPE_CO_TRY_VOID(co_await context.put_into(standby_route(flags, "failover"), {}, request, &planned));
 
   for (const schema::Standby& standby : planned.standbys()) {
-    if (!standby.moment().id().starts_with(request.choice().generation()))
-      co_return Error(Code::kUnsupported, "the servers know no generations: upgrade them");
-
     context.ui().line(
         printable(std::format("The copy of {} on node {} is {} old ({}). It has the files of node {}, "
                               "and nothing that was written later",
-                              name_of_set(standby), standby.node_name(), age_of_copy(context, standby.copied_at()),
+                              standby.set_name(), standby.node_name(), age_of_copy(context, standby.copied_at()),
                               date(standby.copied_at()), standby.moment().node_name())));
     if (const std::string flaws = flaws_of_copy(standby); !flaws.empty()) context.ui().warn(printable(flaws));
     if (standby.fault() != "source-unfit" && request.choice().generation().empty())
@@ -165,7 +157,7 @@ io::Task<Result<bool>> show_and_confirm(Context& context, const Flags& flags, sc
 
 io::Task<schema::StandbyReply> standbys_of_job(Context& context, const Flags& flags) {
   schema::StandbyReply reply;
-  (void)co_await context.get_into(standby_route(flags, "standby"), {}, &reply);  // Older servers lack the route.
+  (void)co_await context.get_into(standby_route(flags, "standby"), {}, &reply);  // The homes are listed without them.
   co_return reply;
 }
 
@@ -179,7 +171,7 @@ void print_standbys(Context& context, const schema::StandbyReply& reply) {
     if (standby.failover().status() == "failed") problem = "failover failed: " + standby.failover().error();
 
     const bool exists = standby.has_moment();
-    rows.push_back({name_of_set(standby), standby.node_name(), exists ? age_of_copy(context, standby.copied_at()) : "",
+    rows.push_back({standby.set_name(), standby.node_name(), exists ? age_of_copy(context, standby.copied_at()) : "",
                     exists ? size_text(standby.moment().disk_bytes()) : "", problem});
   }
   context.ui().line("\n" + context.ui().bold("Standby Copies"));

@@ -195,7 +195,7 @@ io::Task<int> show_children(Context& context, const schema::Job& job, const sche
   co_return 0;
 }
 
-// Nomad and older servers know no targets, so there each node's is the newest version.
+// Nomad knows no targets, so there each node's is the newest version.
 io::Task<void> show_progress(Context& context, const schema::Job& job, const JobStatus& status) {
   schema::JobDevices devices;
   if (job.type() == "system" || job.type() == "service") {

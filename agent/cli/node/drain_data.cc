@@ -44,9 +44,6 @@ io::Task<void> warn_of_named_volumes(Context& context, const schema::Node& node,
 io::Task<Result<>> announce_data_moves(Context& context, std::string node_id) {
   schema::VolumeMoveReply data;
   Result<> listed = co_await context.get_into(std::format("/v1/node/{}/moves", node_id), {}, &data);
-  if (!listed.ok() && listed.error().code() != Code::kDenied)
-    co_return std::move(listed).wrap("the servers may be too old for -move-data");
-
   for (const std::string& what : data.left_behind()) context.ui().warn(printable("Left behind: " + what));
   co_return listed;
 }

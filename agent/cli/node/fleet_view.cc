@@ -16,10 +16,9 @@ Row fleet_cells(const schema::FleetNode& node) {
   if (!node.os_latest().empty()) behind.push_back("OS " + node.os_latest());
 
   for (const schema::FleetJob& job : node.jobs()) {
-    // Older servers give no state, and list only what runs.
     const bool is_troubled = job.state() == "failing" || job.state() == "not-running" || job.state() == "left-behind";
-    const uint64_t wanted = job.state().empty() || job.state() == "left-behind" ? job.latest() : job.target();
-    if (job.runs() || job.state().empty()) versions.push_back(std::format("{} v{}", job.id(), job.version()));
+    const uint64_t wanted = job.state() == "left-behind" ? job.latest() : job.target();
+    if (job.runs()) versions.push_back(std::format("{} v{}", job.id(), job.version()));
     if (is_troubled) behind.push_back(std::format("{} v{} ({})", job.id(), wanted, job.state()));
     else if (job.version() != wanted) behind.push_back(std::format("{} v{}", job.id(), wanted));
   }
@@ -30,7 +29,7 @@ Row fleet_cells(const schema::FleetNode& node) {
 }  // namespace
 
 io::Task<void> add_fleet_columns(Context& context, const schema::NodeListReply& nodes, std::vector<Row>& rows) {
-  // Nomad and older servers lack the route.
+  // Nomad lacks the route.
   schema::FleetReply fleet;
   const Result<> got = co_await context.get_into("/v1/nodes/edge", {}, &fleet, "Nodes");
   if (!got.ok() || fleet.nodes().empty()) co_return;

@@ -140,7 +140,7 @@ io::Task<void> warn_of_volumes(Context& context, std::string node_id) {
   }
 }
 
-// Older servers lack the route.
+// Nomad lacks the route.
 io::Task<void> warn_of_homes(Context& context, const Flags& flags, std::string node_id) {
   schema::HomeListReply homes;
   if (!(co_await context.get_into(std::format("/v1/node/{}/homes", node_id), {}, &homes)).ok()) co_return;
@@ -173,7 +173,7 @@ io::Task<int> follow_drain(Context& context, const Flags& flags, std::string nod
     if (!over) {
       schema::NodeDrainStatusReply waits;
       got = co_await context.get_into(std::format("/v1/node/{}/drain", node_id), {}, &waits);
-      if (got.ok()) teller.look(waits);  // Nomad and older servers do not say
+      if (got.ok()) teller.look(waits);  // Nomad does not say
       continue;
     }
     if (status != "complete") co_return 0;

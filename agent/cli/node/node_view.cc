@@ -142,7 +142,7 @@ class NodeView {
   io::Task<void> show_drain_waits() {
     schema::NodeDrainStatusReply drain;
     const Result<> got = co_await context_.get_into(std::format("/v1/node/{}/drain", node_.id()), {}, &drain);
-    if (!got.ok() || drain.waits().empty()) co_return;  // Nomad and older servers do not say
+    if (!got.ok() || drain.waits().empty()) co_return;  // Nomad does not say
     std::vector<Row> rows{{"ID", "Name", "Why"}};
     for (const schema::DrainWait& wait : drain.waits())
       rows.push_back({short_id(wait.alloc_id(), verbose_), wait.name(), wait.reason()});

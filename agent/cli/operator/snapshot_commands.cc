@@ -108,7 +108,7 @@ io::Task<std::optional<schema::ACLReply>> tokens_of_cluster(Context& context) {
   co_return reply;
 }
 
-// Says what has happened and not what was asked for, since a leader of an earlier release restores all tokens.
+// Says what has happened and not what was asked for, since Nomad restores all tokens.
 void report_tokens(Ui& ui, const schema::ACLReply& before, const schema::ACLReply& after, const Flags& flags) {
   constexpr size_t kMaxTokensNamed = 20;
   std::set<std::string> known;

@@ -85,18 +85,10 @@ ChannelAnswer offer_index(Context& context, std::string path, schema::ChannelReq
   co_return co_await put_channel(context, "/v1/channel/check", request);
 }
 
-// Leaves the accepted index in the request. Servers of an earlier release refuse index.v2.
-ChannelAnswer offer_folder(Context& context, std::string folder, schema::ChannelRequest& request) {
-  if (io::kind_of_path(folder + "/index.v2") != io::PathKind::kFile)
-    co_return co_await offer_index(context, folder + "/index", request);
-
-  const Result<schema::ChannelReply> newer = co_await offer_index(context, folder + "/index.v2", request);
-  if (newer.ok()) co_return newer;
-
-  const Result<schema::ChannelReply> older = co_await offer_index(context, folder + "/index", request);
-  if (!older.ok()) co_return newer;
-  context.ui().warn(printable("The file index is used, because index.v2 was refused: " + newer.error().message()));
-  co_return older;
+// Leaves the accepted index in the request.
+ChannelAnswer offer_folder(Context& context, const std::string& folder, schema::ChannelRequest& request) {
+  const bool has_keys = io::kind_of_path(folder + "/index.v2") == io::PathKind::kFile;
+  return offer_index(context, folder + (has_keys ? "/index.v2" : "/index"), request);
 }
 
 // The servers judge the index first, and say which files they need.

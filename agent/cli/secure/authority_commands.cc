@@ -33,12 +33,6 @@ Step cluster_token_create(Context& context, const Flags& flags) {
 
   schema::JoinTokenReply reply;
   STEPPE_CO_TRY_VOID(co_await context.put_into("/v1/cluster/tokens", {}, request, &reply));
-  const schema::JoinTokenRecord& made = reply.record();
-  if (made.node_pool() != request.node_pool() || made.max_uses() != uses || made.name() != request.name() ||
-      made.edge() != request.edge()) {
-    STEPPE_CO_TRY_VOID(co_await context.request("DELETE", "/v1/cluster/token/" + made.id(), {}));
-    co_return Error(Code::kUnsupported, "the servers are too old to limit a token: upgrade them first");
-  }
 
   if (flags.on("json")) print_json(context, reply);
   else context.ui().line(reply.token());

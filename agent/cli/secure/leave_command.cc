@@ -25,7 +25,7 @@ io::Task<Result<schema::MemberLeaveReply>> ask_to_leave(Context& context, const 
   const Result<> asked =
       co_await ask_own_servers(context, agent, {"/v1/cluster/leave", schema::write_json(request), &reply});
   if (asked.ok()) co_return reply;
-  if (asked.error().code() == Code::kDenied || asked.error().code() == Code::kUnsupported) co_return asked.error();
+  if (asked.error().code() == Code::kDenied) co_return asked.error();
 
   co_return Error(Code::kUnavailable,
                   std::format("no server takes the request ({}): if the cluster is gone, run `{} cluster leave -force`",

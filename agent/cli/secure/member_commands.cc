@@ -55,8 +55,6 @@ Step send_member_change(Context& context, std::string id, std::string body) {
     STEPPE_CO_TRY(const http::Response response,
                   co_await context.exchange(body.empty() ? "DELETE" : "PUT", "/v1/cluster/member/" + id, {}, body));
     if (response.status == 200) co_return Result<>();
-    if (response.status == 405 || response.status == 501)
-      co_return Error(Code::kUnsupported, "the servers are too old to change a member: upgrade them first");
     if (response.status != 500 || context.loop().now() >= limit)
       co_return Error(Code::kInvalid, std::string(trim(response.body)));
 
@@ -96,7 +94,7 @@ io::Task<Result<NamedMember>> assign_member_role(Context& context, std::string w
   co_return found;
 }
 
-// A home outlives a purged job. Older servers tell no tie.
+// A home outlives a purged job.
 io::Task<bool> has_its_job(Context& context, const schema::Home& home) {
   if (!home.tie().empty()) co_return true;
 
@@ -144,7 +142,6 @@ Step confirm_data_is_given_up(Context& context, const Flags& flags, const schema
   co_return Result<>();
 }
 
-// Older servers ignore the pool, and would answer with the warnings of a drain. They tell no tie either.
 Step confirm_pool_change(Context& context, const Flags& flags, const schema::ClusterMember& member) {
   if (!flags.given("node-pool") || member.node_ids().empty()) co_return Result<>();
 
@@ -156,8 +153,7 @@ Step confirm_pool_change(Context& context, const Flags& flags, const schema::Clu
   if (!listed.ok() && listed.error().code() != Code::kNotFound)
     context.ui().warn(printable("The jobs with data on its node cannot be listed: " + listed.error().message()));
 
-  const auto is_tied = [](const schema::Home& home) { return !home.tie().empty(); };
-  if (reply.data_warnings().empty() || std::ranges::none_of(reply.homes(), is_tied)) co_return Result<>();
+  if (reply.data_warnings().empty()) co_return Result<>();
   for (const std::string& warning : reply.data_warnings()) context.ui().warn(printable("Warning: " + warning));
   if (flags.on("yes") || ::isatty(STDIN_FILENO) != 1) co_return Result<>();
 

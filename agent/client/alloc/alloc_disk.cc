@@ -61,6 +61,16 @@ Result<kernel::TreeUsage> with_containers(Result<kernel::TreeUsage> usage, const
   return usage;
 }
 
+std::string describe_copy(const std::string& alloc_id, const FetchedDisk& disk) {
+  std::string text =
+      std::format("Copied the ephemeral disk of alloc {:.8} from its node: {} KiB", alloc_id, disk.size.count >> 10);
+  if (!disk.left_out.empty()) text += ". Device files were left out, such as " + join(disk.left_out, ", ");
+  if (!disk.simplified.empty())
+    text +=
+        ". This node cannot keep the owner, exact time or attributes of files such as " + join(disk.simplified, ", ");
+  return text;
+}
+
 }  // namespace
 
 std::string disk_excess(const kernel::TreeUsage& usage, uint64_t limit_mb) {
@@ -79,7 +89,7 @@ io::Task<Result<DiskSource>> AllocDisk::find_source(const schema::Allocation& al
   Result<DiskSource> source = co_await context_.find_disk(id_, stop);
   if (!source.ok() && source.error().code() != Code::kUnsupported) co_return source;
 
-  // Older servers know only the allocation just before, and list its token with the node's allocations.
+  // Without a HomeLink, only the allocation just before is known. Its token is listed with the node's allocations.
   if (!source.ok()) {
     source = DiskSource{alloc.previous_allocation()};
     while (!context_.disk_tokens) STEPPE_CO_TRY_VOID(co_await io::sleep_for(context_.loop, kPreviousPeriod, stop));
@@ -97,13 +107,12 @@ io::Task<void> AllocDisk::copy_previous(const schema::Allocation& alloc, DiskSou
 
   copying_ = true;
   changed_();
-  const Result<Bytes> copied = co_await context_.fetch_disk(std::move(what), inheriting_.get_token());
+  const Result<FetchedDisk> copied = co_await context_.fetch_disk(std::move(what), inheriting_.get_token());
   copying_ = false;
   arrived_ = copied.ok();
 
   if (copied.ok()) {
-    note_ = setup_message(std::format("Copied the ephemeral disk of alloc {:.8} from its node: {} KiB", source.alloc_id,
-                                      copied->count >> 10));
+    note_ = setup_message(describe_copy(source.alloc_id, *copied));
     logger_.info(note_->display());
   } else if (!inheriting_.stop_requested()) {
     note_ =

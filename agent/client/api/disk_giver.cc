@@ -4,16 +4,10 @@
 
 #include "agent/client/client.h"
 #include "agent/client/disk_transfer/disk_mirror.h"
-#include "agent/client/disk_transfer/disk_pieces.h"
 #include "agent/schema/node.pb.h"
 #include "agent/schema/nodes.pb.h"
 
 namespace steppe::client {
-namespace {
-
-constexpr Bytes kDiskPiece = Bytes::mib(1);
-
-}  // namespace
 
 void DiskGiver::serve(endpoint::Dispatcher& dispatcher) {
   dispatcher.add<endpoint::Method::kAllocationsDiskPiece>(
@@ -29,7 +23,9 @@ io::Task<endpoint::Outcome<>> DiskGiver::give(const schema::DiskPieceRequest& re
   AllocRunner* alloc = client_.find(request.alloc_id());
   if (alloc == nullptr) co_return endpoint::Failure(404, Code::kNotFound, "its node has no such alloc any more");
   alloc->disk().note_wanted();
-  if (!alloc->finished()) {
+  // UPGRADE-FROM(0.3.0): its nodes ask without a step if they cannot keep the files' attributes. After an error they would
+  // start with an empty disk, so they wait for their upgrade instead.
+  if (!alloc->finished() || !request.has_step()) {
     reply.set_in_use(true);
     co_return endpoint::Outcome<>();
   }
@@ -41,18 +37,11 @@ io::Task<endpoint::Outcome<>> DiskGiver::give(const schema::DiskPieceRequest& re
 
   auto read = [&, &context = client_.context()]() -> Result<> {
     STEPPE_TRY(const kernel::Beneath directory, context.alloc_root.sub(request.alloc_id()));
-    if (!request.has_step())
-      return read_disk_piece(directory, kept_directories(tasks), {request.path(), request.offset()}, kDiskPiece, reply);
     if (!std::ranges::contains(kept_directories(tasks), request.step().directory())) {
       reply.mutable_answer()->set_missing(true);
       return {};
     }
-
-    // Without an answer, the new node asks for pieces.
-    auto answer = pass->take(directory, context.alloc_root_path + "/" + request.alloc_id(), request.step());
-    if (!answer.ok()) return answer.error().code() == Code::kUnsupported ? Result<>() : answer.error();
-    *reply.mutable_answer() = *std::move(answer);
-    return {};
+    return pass->take(directory, context.alloc_root_path + "/" + request.alloc_id(), request.step(), reply);
   };
   const Result<> done = co_await io::run_blocking(client_.loop(), std::move(read));
   passes_[request.alloc_id()] = std::move(pass);

@@ -23,6 +23,7 @@ io::Task<void> ResticWatch::start() {
 }
 
 void ResticWatch::describe(schema::Node& node) const {
+  // UPGRADE-FROM(0.3.0): its servers back a project up as one, and try restores, only on a node with this.
   (*node.mutable_attributes())[restic::kVerifiesAttribute] = "true";
   if (too_old_.empty()) node.mutable_attributes()->erase(restic::kTooOldAttribute);
   else (*node.mutable_attributes())[restic::kTooOldAttribute] = too_old_;

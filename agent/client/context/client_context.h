@@ -88,6 +88,13 @@ struct DiskFetch {
   Bytes size;  // of the ephemeral_disk; more is taken while that leaves half of the node's free space
 };
 
+struct FetchedDisk {
+  Bytes size;
+  // Each names only the first few files.
+  std::vector<std::string> left_out = {};    // device files
+  std::vector<std::string> simplified = {};  // without their owner, exact time or extended attributes
+};
+
 // What every alloc and task of the client shares. Loop thread. Outlives them all.
 struct ClientContext {
   io::Loop& loop;
@@ -111,10 +118,10 @@ struct ClientContext {
   std::function<bool()> without_servers = [] { return false; };
   // Whether an alloc is here and has not ended: its successor waits for its disk.
   std::function<bool(std::string_view alloc_id)> unfinished;
-  // Waits until the alloc's predecessors have ended. kUnsupported: the servers are too old to say who had its disk.
+  // Waits until the alloc's predecessors have ended. kUnsupported: the link to the servers has no HomeLink.
   std::function<io::Task<Result<DiskSource>>(std::string alloc_id, std::stop_token stop)> find_disk = {};
   // Makes a directory for that alloc here, as if it had run on this node, and gives its size. After an error there is none.
-  std::function<io::Task<Result<Bytes>>(DiskFetch what, std::stop_token stop)> fetch_disk = {};
+  std::function<io::Task<Result<FetchedDisk>>(DiskFetch what, std::stop_token stop)> fetch_disk = {};
   // Awaited before an allocation's directory is removed. May be empty.
   std::function<io::Task<void>(std::string alloc_id)> before_removal = {};
   // Disks on other nodes (disk_migration.h): the tokens by the alloc that is to fetch one; absent until the servers have said.

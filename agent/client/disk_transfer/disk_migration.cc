@@ -5,12 +5,12 @@
 
 #include "agent/client/context/alloc_dir.h"
 #include "agent/client/disk_transfer/disk_mirror.h"
-#include "agent/client/disk_transfer/disk_pieces.h"
 #include "agent/client/link/server_link.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/schema/nodes.pb.h"
+#include "init/base/text.h"
 #include "init/sys/bulk/priority.h"
 #include "init/sys/bulk/tree_sync.h"
 #include "init/sys/kernel/file_access.h"
@@ -41,6 +41,11 @@ Result<> end_disk_copy(const kernel::Beneath& allocs, const std::string& previou
   return {};
 }
 
+void name_file(const std::string& directory, const std::string& path, std::vector<std::string>& names) {
+  constexpr size_t kMaxNameBytes = 200;
+  if (names.size() < kMaxFilesNamed) names.push_back(directory + "/" + to_utf8(path.substr(0, kMaxNameBytes)));
+}
+
 // Asks the old node, and waits while it is away or its tasks still run.
 class DiskAsker {
  public:
@@ -58,7 +63,8 @@ class DiskAsker {
       if (got.ok()) {
         failing_ = false;
         answered_ = context_.loop.now();
-        if (!reply.in_use()) co_return reply;
+        if (reply.has_answer()) co_return reply;
+        if (!reply.in_use()) note_old_agent();
       } else {
         STEPPE_CO_TRY_VOID(bear(got.error()));
         if (request.step().verb() != schema::DiskMirrorStep::BEGIN)
@@ -71,6 +77,13 @@ class DiskAsker {
   bool has_given_up() const { return given_up_; }
 
  private:
+  // The first release has no mirror, and that of 0.3.0 refuses device files. The disk stays there until it can be sent.
+  void note_old_agent() {
+    if (std::exchange(knows_old_agent_, true)) return;
+    context_.logger.warn("the previous disk waits for its node: upgrade that node's agent, which cannot send it",
+                         {{"previous", what_.previous}});
+  }
+
   Result<> bear(const Error& error) {
     const Code code = error.code();
     given_up_ = code == Code::kNotFound || code == Code::kDenied || code == Code::kUnsupported ||
@@ -87,32 +100,31 @@ class DiskAsker {
   const DiskFetch& what_;
   const std::stop_token stop_;
   MonoTime answered_;
-  bool failing_ = false, given_up_ = false;
+  bool failing_ = false, given_up_ = false, knows_old_agent_ = false;
 };
 
-// Fills the directories of a disk, one pass after the other. kUnsupported: the disk must come as pieces.
+// Fills the directories of a disk, one pass after the other.
 struct DiskMirror {
   ClientContext& context;
   const DiskFetch& what;
   DiskAsker& asker;
   Bytes limit;
-  Bytes written = {};
+  FetchedDisk fetched = {};
 
-  io::Task<Result<schema::DiskMirrorAnswer>> ask(schema::DiskMirrorStep step, schema::DiskMirrorStep::Verb verb) {
+  io::Task<Result<schema::DiskPieceReply>> ask(schema::DiskMirrorStep step, schema::DiskMirrorStep::Verb verb) {
     schema::DiskPieceRequest request;
     step.set_verb(verb);
     *request.mutable_step() = std::move(step);
-    STEPPE_CO_TRY(schema::DiskPieceReply reply, co_await asker.ask(std::move(request)));
-    if (!reply.has_answer()) co_return Error(Code::kUnsupported, "the old node sends only pieces");
-    co_return std::move(*reply.mutable_answer());
+    return asker.ask(std::move(request));
   }
 
   io::Task<Result<>> fetch(schema::DiskMirrorStep step, volumes::MirrorTarget& target, schema::MirrorBatch wanted) {
     for (schema::MirrorBatch& ranges : split_into_requests(wanted)) {
       *step.mutable_batch() = std::move(ranges);
-      STEPPE_CO_TRY(const schema::DiskMirrorAnswer read, co_await ask(step, schema::DiskMirrorStep::READ));
-      for (const schema::MirroredFile& range : read.batch().files()) written.count += range.data().size();
-      if (written > limit)
+      STEPPE_CO_TRY(const schema::DiskPieceReply reply, co_await ask(step, schema::DiskMirrorStep::READ));
+      const schema::DiskMirrorAnswer& read = reply.answer();
+      for (const schema::MirroredFile& range : read.batch().files()) fetched.size.count += range.data().size();
+      if (fetched.size > limit)
         co_return Error(Code::kExhausted, std::format("it is larger than {} MiB", limit.count >> 20));
 
       auto write = [&] { return target.write(read.batch()); };
@@ -125,7 +137,8 @@ struct DiskMirror {
     schema::DiskMirrorStep step;
     step.set_pass_id(Uuid::random(context.rng).text());
     step.set_directory(directory);
-    STEPPE_CO_TRY(const schema::DiskMirrorAnswer listed, co_await ask(step, schema::DiskMirrorStep::BEGIN));
+    STEPPE_CO_TRY(const schema::DiskPieceReply begun, co_await ask(step, schema::DiskMirrorStep::BEGIN));
+    const schema::DiskMirrorAnswer& listed = begun.answer();
     if (listed.missing()) co_return Result<>();
 
     const std::string below = what.previous + kIncomingDisk + "/" + directory;
@@ -135,23 +148,24 @@ struct DiskMirror {
                                           {listed.disk_bytes()}, listed.files());
     };
     STEPPE_CO_TRY(volumes::MirrorTarget target, co_await io::run_blocking(context.loop, std::move(begin)));
+    target.allow_simpler_attributes();
 
     for (bool last = false; !last;) {
-      STEPPE_CO_TRY(schema::DiskMirrorAnswer described, co_await ask(step, schema::DiskMirrorStep::DESCRIBE));
+      STEPPE_CO_TRY(schema::DiskPieceReply reply, co_await ask(step, schema::DiskMirrorStep::DESCRIBE));
+      schema::DiskMirrorAnswer& described = *reply.mutable_answer();
       drop_privileges(*described.mutable_batch());
       auto compare = [&] { return target.compare(described.batch()); };
-      Result<schema::MirrorBatch> wanted = co_await bulk::run(context.loop, std::move(compare));
-
-      // Pieces carry less, so this file system may keep them.
-      if (!wanted.ok() && described.batch().attributes()) co_return Error(Code::kUnsupported, wanted.error().message());
-      if (!wanted.ok()) co_return wanted.error();
-      STEPPE_CO_TRY_VOID(co_await fetch(step, target, *std::move(wanted)));
+      STEPPE_CO_TRY(schema::MirrorBatch wanted, co_await bulk::run(context.loop, std::move(compare)));
+      STEPPE_CO_TRY_VOID(co_await fetch(step, target, std::move(wanted)));
       last = described.batch().last();
     }
+
+    for (const schema::DiskEntry& entry : begun.entries()) name_file(directory, entry.path(), fetched.left_out);
+    for (const std::string& path : target.simplified()) name_file(directory, path, fetched.simplified);
     co_return Result<>();
   }
 
-  io::Task<Result<Bytes>> run() {
+  io::Task<Result<FetchedDisk>> run() {
     int passes = 0;
     for (const std::string& directory : kept_directories(what.tasks)) {
       Result<> done = co_await pass(directory);
@@ -160,41 +174,17 @@ struct DiskMirror {
         done = co_await pass(directory);
       if (!done.ok()) co_return done.error();
     }
-    co_return written;
+    co_return fetched;
   }
 };
 
-io::Task<Result<Bytes>> copy_pieces(ClientContext& context, const DiskFetch& what, DiskAsker& asker) {
-  auto begin = [&]() -> Result<DiskCopy> {
-    STEPPE_TRY(const Bytes limit, begin_disk_copy(context.alloc_root, what));
-    STEPPE_TRY(kernel::Beneath into, context.alloc_root.sub(what.previous + kIncomingDisk));
-    return DiskCopy(std::move(into), kept_directories(what.tasks), limit);
-  };
-  STEPPE_CO_TRY(DiskCopy copy, co_await io::run_blocking(context.loop, std::move(begin)));
-
-  for (bool last = false; !last;) {
-    schema::DiskPieceRequest request;
-    request.set_path(copy.place().path);
-    request.set_offset(copy.place().offset);
-    STEPPE_CO_TRY(const schema::DiskPieceReply piece, co_await asker.ask(std::move(request)));
-
-    auto add = [&copy, &piece] { return copy.add(piece); };
-    STEPPE_CO_TRY_VOID(co_await bulk::run(context.loop, std::move(add)));
-    last = piece.last();
-  }
-  co_return copy.written();
-}
-
-io::Task<Result<Bytes>> copy_disk(ClientContext& context, const DiskFetch& what, std::stop_token stop) {
+io::Task<Result<FetchedDisk>> copy_disk(ClientContext& context, const DiskFetch& what, std::stop_token stop) {
   auto begin = [&context, &what] { return begin_disk_copy(context.alloc_root, what); };
   STEPPE_CO_TRY(const Bytes limit, co_await io::run_blocking(context.loop, std::move(begin)));
 
   DiskAsker asker(context, what, std::move(stop));
   DiskMirror mirror{context, what, asker, limit};
-  Result<Bytes> copied = co_await mirror.run();
-  if (!copied.ok() && copied.error().code() == Code::kUnsupported && !asker.has_given_up())
-    copied = co_await copy_pieces(context, what, asker);
-  if (!copied.ok()) co_return copied;
+  STEPPE_CO_TRY(FetchedDisk copied, co_await mirror.run());
 
   // The copy gets its name only when it is on the disk.
   auto sync = [&context, &what]() -> Result<> {
@@ -210,8 +200,8 @@ io::Task<Result<Bytes>> copy_disk(ClientContext& context, const DiskFetch& what,
 
 }  // namespace
 
-io::Task<Result<Bytes>> fetch_disk(ClientContext& context, DiskFetch what, std::stop_token stop) {
-  const Result<Bytes> copied = co_await copy_disk(context, what, std::move(stop));
+io::Task<Result<FetchedDisk>> fetch_disk(ClientContext& context, DiskFetch what, std::stop_token stop) {
+  const Result<FetchedDisk> copied = co_await copy_disk(context, what, std::move(stop));
   if (!copied.ok()) {
     auto remove = [&context, &what] { return AllocDir::remove(context.alloc_root, what.previous); };
     (void)co_await io::run_blocking(context.loop, std::move(remove));

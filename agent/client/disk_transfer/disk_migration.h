@@ -10,11 +10,11 @@
 
 // `ephemeral_disk { migrate = true }` between nodes. The servers tell the new alloc's node a token; with that it asks the old
 // one's node, through the servers, as nodes only dial. The old node answers once the tasks have ended. The disk comes by
-// disk_mirror.h. It comes by disk_pieces.h from an agent of an earlier release, or if it has what a mirror refuses to drop.
+// disk_mirror.h.
 namespace steppe::client {
 
-// Makes a directory for `previous` on this node, as if it had run here, and gives how much that holds. After an error there
+// Makes a directory for `previous` on this node, as if it had run here, and says what has come. After an error there
 // is none. The other node may be silent for ClientContext::disk_patience at a time.
-io::Task<Result<Bytes>> fetch_disk(ClientContext& context, DiskFetch what, std::stop_token stop);
+io::Task<Result<FetchedDisk>> fetch_disk(ClientContext& context, DiskFetch what, std::stop_token stop);
 
 }  // namespace steppe::client

@@ -3,12 +3,19 @@
 #include <sys/stat.h>
 
 #include <algorithm>
+#include <ranges>
 
 namespace steppe::client {
 
-Result<schema::DiskMirrorAnswer> DiskSourcePass::take(const kernel::Beneath& alloc, const std::string& alloc_path,
-                                                      const schema::DiskMirrorStep& step) {
-  schema::DiskMirrorAnswer answer;
+std::vector<std::string> kept_directories(const std::vector<std::string>& tasks) {
+  std::vector<std::string> out{"alloc/data"};
+  for (const std::string& task : tasks) out.push_back(task + "/local");
+  return out;
+}
+
+Result<> DiskSourcePass::take(const kernel::Beneath& alloc, const std::string& alloc_path,
+                              const schema::DiskMirrorStep& step, schema::DiskPieceReply& reply) {
+  schema::DiskMirrorAnswer& answer = *reply.mutable_answer();
   if (step.verb() == schema::DiskMirrorStep::BEGIN) {
     source_.reset();
     id_ = step.pass_id();
@@ -17,19 +24,22 @@ Result<schema::DiskMirrorAnswer> DiskSourcePass::take(const kernel::Beneath& all
     const Result<kernel::Beneath> directory = alloc.sub(step.directory());
     if (!directory.ok() && !volumes::was_replaced(directory.error())) return directory.error();
     answer.set_missing(!directory.ok());
-    if (answer.missing()) return answer;
+    if (answer.missing()) return {};
 
-    STEPPE_TRY(source_, volumes::MirrorSource::begin(alloc_path + "/" + step.directory(), volumes::Writers::kStopped));
+    STEPPE_TRY(source_, volumes::MirrorSource::begin(alloc_path + "/" + step.directory(), volumes::Writers::kStopped,
+                                                     {}, volumes::DeviceFiles::kLeftOut));
     answer.set_disk_bytes(source_->listing().disk_bytes);
     answer.set_files(source_->listing().files.size());
-    return answer;
+    for (const std::string& path : source_->listing().left_out | std::views::take(kMaxFilesNamed))
+      reply.add_entries()->set_path(path);
+    return {};
   }
 
   if (!source_ || step.pass_id() != id_) return Error(Code::kUnavailable, "the copy was interrupted");
   const bool reads = step.verb() == schema::DiskMirrorStep::READ;
   STEPPE_TRY(*answer.mutable_batch(), reads ? source_->read(step.batch()) : source_->describe());
   if (!reads && answer.batch().last()) source_.reset();
-  return answer;
+  return {};
 }
 
 void drop_privileges(schema::MirrorBatch& described) {

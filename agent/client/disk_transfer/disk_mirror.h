@@ -11,13 +11,18 @@
 // own, which the new node drives. All calls block.
 namespace steppe::client {
 
+inline constexpr size_t kMaxFilesNamed = 5;
+
+// What a disk keeps of an allocation's directory: "alloc/data" and each task's "local".
+std::vector<std::string> kept_directories(const std::vector<std::string>& tasks);
+
 // The old node's end. The allocation's tasks have ended.
 class DiskSourcePass {
  public:
   // `alloc` is the allocation's directory, and `alloc_path` its name on the host. kUnavailable: the pass must begin again.
-  // kUnsupported: the directory has a file that a mirror cannot carry.
-  Result<schema::DiskMirrorAnswer> take(const kernel::Beneath& alloc, const std::string& alloc_path,
-                                        const schema::DiskMirrorStep& step);
+  // The entries of the reply to BEGIN name the first device files, all of which are left out.
+  Result<> take(const kernel::Beneath& alloc, const std::string& alloc_path, const schema::DiskMirrorStep& step,
+                schema::DiskPieceReply& reply);
 
  private:
   std::string id_;

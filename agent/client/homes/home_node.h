@@ -19,7 +19,7 @@ struct HomeNode {
 
   const ClientContext& context;
   const std::map<std::string, std::unique_ptr<AllocRunner>, std::less<>>& allocs;
-  HomeLink* servers = nullptr;  // null counts as servers that are too old
+  HomeLink* servers = nullptr;  // with null, ask() gives kUnsupported
   // Whether the servers are this node's cluster, and it has compared its allocations with theirs.
   std::function<bool()> in_step;
   DataRoots roots;

@@ -31,7 +31,7 @@ class StartGate {
   const HomeNode& node() const { return node_; }
   HomeRecords& records() { return records_; }
 
-  // With servers that are too old to say, it waits only for a predecessor on this node, and then gives kUnsupported.
+  // Where the servers are not asked, it waits only for a predecessor on this node, and then gives kUnsupported.
   io::Task<Result<schema::PredecessorReply>> await_predecessors(schema::PredecessorRequest request, Report report,
                                                                 std::stop_token stop);
   // Repeats `look` until there is nothing to wait for.

@@ -67,10 +67,7 @@ io::Task<Result<>> EndpointLink::introduce(const schema::Node& node, io::Deadlin
   while (true) {
     endpoint::CallContext as_server = context(deadline, {});
     as_server.peer.role = endpoint::CertificateRole::kServer;
-    auto reply = co_await caller_.call<endpoint::Method::kACLCreateClientIntroductionToken>(request, as_server);
-    // With ACLs that method asks for a token. The other one is not known to an older leader, which has none.
-    if (!reply.ok() && reply.error().code() == Code::kDenied)
-      reply = co_await caller_.call<endpoint::Method::kServerIntroduceOwnNode>(request, std::move(as_server));
+    auto reply = co_await caller_.call<endpoint::Method::kServerIntroduceOwnNode>(request, std::move(as_server));
     if (reply.ok()) {
       introduction = Secret((*reply)->jwt());
       co_return Result<>();
@@ -124,10 +121,9 @@ io::Task<Result<ServerLink::AllocIndexes>> EndpointLink::get_client_allocs(std::
                                                                            uint64_t min_index, io::Deadline deadline) {
   allocs_.drop_received();
   if (min_index != 0 && min_index == allocs_.listed().index) {
-    const Result<bool> followed = co_await await_changes(node_id, secret, deadline);
-    if (followed.ok() && *followed) co_return allocs_.listed();
-    if (followed.ok()) min_index = 0;
-    else if (followed.error().code() != Code::kUnsupported) co_return followed.error();  // older servers have only the whole list
+    STEPPE_CO_TRY(const bool followed, co_await await_changes(node_id, secret, deadline));
+    if (followed) co_return allocs_.listed();
+    min_index = 0;
   }
 
   schema::NodeSpecificRequest request;

@@ -17,7 +17,7 @@ class StartOrderRequest;
 
 namespace steppe::client {
 
-// The methods of homes.proto that a node calls. Request and reply outlive a call. kUnsupported: the servers are too old.
+// The methods of homes.proto that a node calls. Request and reply outlive a call.
 // Loop thread of the client only.
 class HomeLink {
  public:

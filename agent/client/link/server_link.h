@@ -76,18 +76,14 @@ class ServerLink {
     uint64_t restored_index = 0, index = 0;
     std::set<std::string> known = {};
   };
-  // kUnsupported: the servers are too old to say.
-  virtual io::Task<Result<History>> history(std::string /*node_id*/, std::string /*secret*/, std::vector<std::string> /*alloc_ids*/, io::Deadline) {
-    co_return Error(Code::kUnsupported, "the servers do not name their history");
-  }
+  virtual io::Task<Result<History>> history(std::string node_id, std::string secret, std::vector<std::string> alloc_ids,
+                                            io::Deadline deadline) = 0;
   // The encoded version of the job that an alloc was asked to prepare. Empty: that update is off.
-  virtual io::Task<Result<std::string>> next_job(std::string /*node_id*/, std::string /*secret*/, std::string /*alloc_id*/, io::Deadline) {
-    co_return Error(Code::kUnsupported, "the servers prepare no updates");
-  }
+  virtual io::Task<Result<std::string>> next_job(std::string node_id, std::string secret, std::string alloc_id,
+                                                 io::Deadline deadline) = 0;
   // Of an alloc on another node. Request and reply outlive the call.
-  virtual io::Task<Result<>> disk_piece(const schema::DiskPieceRequest&, schema::DiskPieceReply&, io::Deadline) {
-    co_return Error(Code::kUnsupported, "no other node is reached from here");
-  }
+  virtual io::Task<Result<>> disk_piece(const schema::DiskPieceRequest& request, schema::DiskPieceReply& reply,
+                                        io::Deadline deadline) = 0;
 };
 
 }  // namespace steppe::client

@@ -48,7 +48,7 @@ Result<schema::HomeData> place_on_node(const NodeLink& node, std::string_view sp
   return data;
 }
 
-// (blocks) Only a refresh names its moment. A leader of an earlier release accepts no partial copy, since it cannot tell.
+// (blocks) Only a refresh names its moment. A failover takes a partial copy only if it says so.
 Result<copy_files::Copy> find_and_check(const std::string& directory, const schema::StandbyOrder& order,
                                         copy_files::Depth depth, const std::stop_token& stop) {
   // The installation may have used the copy up.

@@ -58,6 +58,7 @@ io::Task<void> StandbyOrders::start() {
 }
 
 void StandbyOrders::describe(schema::Node& node) const {
+  // UPGRADE-FROM(0.3.0): its servers make whole standby copies only on nodes with these two.
   (*node.mutable_attributes())[volumes::kTakesStandbyAttribute] = "true";
   (*node.mutable_attributes())[volumes::kKeepsGenerationsAttribute] = "true";
   if (copies_.complete_copies().empty()) node.mutable_attributes()->erase(volumes::kHasStandbyAttribute);

@@ -15,7 +15,7 @@ struct MissingSecretItem {
 // Returns the first item that the task uses and `secrets` lacks. Pure.
 std::optional<MissingSecretItem> find_missing_item(const TaskInput& input, const EnvMap& secrets);
 
-// Fails a task that names no block of its own, as an older server may have accepted, or whose `config` has an expression
+// Fails a task that names no block of its own, as a stored job may, or whose `config` has an expression
 // with a secret that cannot be evaluated. It comes after the templates, whose variables an expression may use. Null for
 // a task that uses no secret.
 std::unique_ptr<TaskHook> make_secret_check_hook(const TaskInput& input);

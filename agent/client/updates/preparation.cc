@@ -138,9 +138,8 @@ void Preparation::clear_report() {
   if (std::exchange(report_, std::nullopt)) owner_.report_changed();
 }
 
-// Gives nothing if the servers are too old to say.
-io::Task<Result<std::optional<schema::Job>>> Preparation::next_job(std::stop_token stop) {
-  if (!successors_.empty()) co_return std::optional(successors_.back()->job());
+io::Task<Result<schema::Job>> Preparation::next_job(std::stop_token stop) {
+  if (!successors_.empty()) co_return successors_.back()->job();
 
   const ClientContext& context = parts_.context;
   for (int failures = 0;; ++failures) {
@@ -148,12 +147,11 @@ io::Task<Result<std::optional<schema::Job>>> Preparation::next_job(std::stop_tok
     const Result<std::string> encoded = co_await context.servers->next_job(
         context.node->id(), context.node->secret_id(), runner_.alloc().id(), deadline);
     if (stop.stop_requested()) co_return update_is_off();
-    if (!encoded.ok() && encoded.error().code() == Code::kUnsupported) co_return std::optional<schema::Job>();
 
     if (encoded.ok()) {
       schema::Job job;
       if (encoded->empty() || !job.ParseFromString(*encoded) || job.version() != version()) co_return update_is_off();
-      co_return std::optional(std::move(job));
+      co_return job;
     }
 
     if (failures == 0 && !last_failure_) {
@@ -197,15 +195,15 @@ io::Task<Result<>> Preparation::download_once(const schema::Job& next, std::stop
 io::Task<Result<>> Preparation::download(std::stop_token stop) {
   io::Loop& loop = parts_.context.loop;
   last_failure_.reset();
-  STEPPE_CO_TRY(std::optional<schema::Job> next, co_await next_job(stop));
+  STEPPE_CO_TRY(schema::Job next, co_await next_job(stop));
   const schema::Allocation& future = successors_.empty() ? runner_.alloc() : *successors_.back();
-  const schema::TaskGroup* group = next ? model::find_group(*next, future.task_group()) : nullptr;
+  const schema::TaskGroup* group = model::find_group(next, future.task_group());
   if (group == nullptr) co_return Result<>();
 
   DownloadTries tries(group->update());
   io::Backoff soon(loop, parts_.context.rng, kDownloadRetry), seldom(loop, parts_.context.rng, kFailedDownloadRetry);
-  while (next && !has_nothing_to_keep()) {
-    const Result<> done = co_await download_once(*next, stop);
+  while (!has_nothing_to_keep()) {
+    const Result<> done = co_await download_once(next, stop);
     if (done.ok() || stop.stop_requested()) co_return done;
 
     const MonoTime failed_at = loop.now();

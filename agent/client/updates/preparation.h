@@ -44,7 +44,7 @@ class Preparation {
   io::Task<Result<>> work(std::stop_token stop);
   io::Task<Result<>> download(std::stop_token stop);
   io::Task<Result<>> download_once(const schema::Job& next, std::stop_token stop);
-  io::Task<Result<std::optional<schema::Job>>> next_job(std::stop_token stop);
+  io::Task<Result<schema::Job>> next_job(std::stop_token stop);
   io::Task<Result<>> await_lock(std::stop_token stop);
   io::Task<Result<>> hold_lock(std::stop_token stop);
   io::Task<Result<>> stop_runner(std::stop_token stop);

@@ -92,6 +92,7 @@ void CopyRecords::describe(schema::Node& node) const {
   for (auto at = attributes.begin(); at != attributes.end();)
     at = at->first.starts_with(volumes::kCopyAttributes) ? attributes.erase(at) : std::next(at);
 
+  // UPGRADE-FROM(0.3.0): its servers move all kinds of data only between nodes with these two.
   attributes[volumes::kRecordsMovesAttribute] = "true";
   attributes[volumes::kTransfersAllAttribute] = "true";
   for (const auto& [key, record] : records_) attributes[key] = record.state() + " " + record.move().id();

@@ -265,6 +265,7 @@ void HostVolumes::describe(schema::Node& node) const {
     offered[key].set_id(entry.volume.id());
     offered[key].set_path(entry.volume.host_path());
   }
+  // UPGRADE-FROM(0.3.0): its servers put two namespaces' volumes of one name only on a node with this.
   (*node.mutable_attributes())[volumes::kNamesakesAttribute] = "true";
   (*node.mutable_attributes())["plugins.host_volume.mkdir.version"] = "0.0.1";
   for (const auto& [name, version] : plugins_)

@@ -101,8 +101,7 @@ Result<schema::MoveAnswer> MoveOrders::Pass::step(const schema::MoveOrder& order
                    path + " is a file, and only a directory can move: bind its directory, or mount it read-only");
     }
 
-    const auto holes = order.current_peer() ? volumes::Holes::kSkipped : volumes::Holes::kAsZeros;
-    STEPPE_TRY(source, volumes::MirrorSource::begin(path, writers, holes, digests));
+    STEPPE_TRY(source, volumes::MirrorSource::begin(path, writers, digests));
     answer.set_content_bytes(source->listing().content_bytes);
     answer.set_disk_bytes(source->listing().disk_bytes);
     answer.set_files(source->listing().files.size());

@@ -147,15 +147,15 @@ io::Task<void> VolumeTransfers::discard_upload(std::string name, std::stop_token
 }
 
 io::Task<Result<VolumeTransfers::Archive>> VolumeTransfers::archive_of(std::string name, std::string version,
-                                                                       volumes::Holes holes, std::stop_token stop) {
+                                                                       std::stop_token stop) {
   STEPPE_CO_TRY_VOID(path_of(name));
   if (!listings_.contains(name) || listings_[name].archive->version() != version) {
     listings_.erase(name);
-    auto scan = [real_path = real_path_of(name), key = TransferKey::of(name), holes]() -> Result<volumes::TreeArchive> {
+    auto scan = [real_path = real_path_of(name), key = TransferKey::of(name)]() -> Result<volumes::TreeArchive> {
       STEPPE_TRY(const std::string path, real_path());
       if (io::kind_of_path(path) == io::PathKind::kMissing)
         return Error(Code::kNotFound, std::format("the node has no {} {}", key.kind, key.name));
-      return volumes::TreeArchive::scan(path, holes);
+      return volumes::TreeArchive::scan(path, volumes::Holes::kSkipped);
     };
     STEPPE_CO_TRY(auto scanned, co_await on_volume_disk(node_.loop, std::move(scan), stop));
     listings_[name].archive = std::make_shared<volumes::TreeArchive>(std::move(scanned));
@@ -176,14 +176,8 @@ io::Task<Result<>> VolumeTransfers::read(const schema::VolumeExportRequest& requ
   const std::string name = transfer_key(request);
   STEPPE_CO_TRY(const auto turn, co_await turns_.take(name, deadline));
   STEPPE_CO_TRY_VOID(check_free(name));
-  if (request.unused()) {
-    STEPPE_CO_TRY(const std::string path, path_of(name));
-    STEPPE_CO_TRY_VOID(uses_.check_unused(path, PathUse::Reach::kInside));
-  }
 
-  // A leader that compares the archives of two nodes names no kind.
-  const auto holes = request.kind().empty() ? volumes::Holes::kAsZeros : volumes::Holes::kSkipped;
-  STEPPE_CO_TRY(const Archive archive, co_await archive_of(name, request.version(), holes, deadline.stop));
+  STEPPE_CO_TRY(const Archive archive, co_await archive_of(name, request.version(), deadline.stop));
   if (request.offset() > archive->size()) co_return Error(Code::kInvalid, "offset is beyond the archive's end");
   reply.set_version(archive->version());
   reply.set_size(archive->size());
@@ -257,7 +251,7 @@ io::Task<Result<>> VolumeTransfers::write(const schema::VolumeImportRequest& req
 io::Task<void> VolumeTransfers::unpack(schema::VolumeImportRequest request, volumes::Upload upload) {
   const std::string name = transfer_key(request);
   auto stage = [request, upload, name, real_path = real_path_of(name), records = records_dir()]() -> Result<> {
-    if (!request.moving()) STEPPE_TRY_VOID(upload.verify());
+    STEPPE_TRY_VOID(upload.verify());
     STEPPE_TRY(const std::string path, real_path());
     STEPPE_TRY(const kernel::Beneath volume, open_for_import(path, request));
     STEPPE_TRY_VOID(write_record(records, upload.volume, name));

@@ -56,8 +56,7 @@ class VolumeTransfers {
   std::function<Result<std::string>()> real_path_of(const std::string& name) const;
   Result<> check_replaceable(const std::string& path) const;
 
-  io::Task<Result<Archive>> archive_of(std::string name, std::string version, volumes::Holes holes,
-                                       std::stop_token stop);
+  io::Task<Result<Archive>> archive_of(std::string name, std::string version, std::stop_token stop);
   io::Task<Result<uint64_t>> receive(const schema::VolumeImportRequest& request, std::stop_token stop);
   io::Task<void> unpack(schema::VolumeImportRequest request, volumes::Upload upload);
   io::Task<void> settle(std::string name, Result<> result);

@@ -38,7 +38,7 @@ Result<> check_usable(const schema::Enrollment& enrollment) {
   return {};
 }
 
-// An older server knows none of these, and a server that signs for itself does not decide them.
+// A server that signs for itself does not decide them.
 void keep_decisions(const schema::EnrollGrant& before, schema::EnrollGrant& grant) {
   grant.set_name(before.name());
   grant.set_edge(before.edge());

@@ -57,7 +57,7 @@ void Renewer::heard(const schema::ClusterAuthorityReply& reply) {
   if (reply.authority().id() != grant.authority().id()) return;
 
   if (reply.authority().generation() > grant.authority().generation()) must_ask_ = true;
-  // The leader has no record of a grant that came from an older server, or while there was no leader.
+  // The leader has no record of a grant without these, such as one that was made while there was no leader.
   if (reply.grants_names() && (grant.name().empty() || grant.voucher().empty())) must_ask_ = true;
   if (std::ranges::contains(reply.outdated(), connections::member_id(enrollment_.member_secret()))) must_ask_ = true;
   if (!reply.servers().rpc().empty() && reply.servers().SerializeAsString() != grant.servers().SerializeAsString()) {

@@ -78,9 +78,6 @@ io::Task<Result<>> ServerApi::ask_by(Routes& routes, std::string address, tls::C
 
   if (trust.verify == tls::Verify::kNo)
     co_return Error(Code::kUnavailable, std::format("{} answers with status {}", address, response->status));
-  if (response->status == 404 || response->status == 501)
-    co_return Error(Code::kUnsupported,
-                    std::format("{} or its leader is too old for this: upgrade the servers first", address));
 
   const bool refused = response->status == 400 || response->status == 403;
   co_return Error(refused ? Code::kDenied : Code::kUnavailable,

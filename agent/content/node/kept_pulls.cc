@@ -53,9 +53,6 @@ io::Task<Result<NodeContent::Turn>> NodeContent::await_keeper(const Wanted& want
   while (loop_.now() < end) {
     const KeepReply reply = co_await tell(wanted, keep_step(KeepRequest::CLAIM, wanted.size), deadline);
     if (reply.turn() == KeepReply::KEPT) co_return KeepReply::KEPT;
-
-    // A leader of the previous release gives any node the turn.
-    if (reply.turn() == KeepReply::YOURS) (void)co_await tell(wanted, keep_step(KeepRequest::RELEASE, 0), deadline);
     if (reply.turn() != KeepReply::WAIT) break;
     STEPPE_CO_TRY_VOID(co_await backoff.wait(deadline.stop));
   }

@@ -240,7 +240,6 @@ io::Task<void> Copies::ask_to_fetch(std::shared_ptr<endpoint::Caller> other, con
                                     io::Deadline deadline, Tally& tally) {
   const auto reply = co_await other->call<Method::kContentHold>(request, {.home = &core_.loop, .deadline = deadline});
   if (reply.ok() && !(*reply)->held().empty()) ++tally.held;
-  else if (!reply.ok() && reply.error().http_status() == 501) tally.faults.emplace_back("a server is not upgraded yet");
   else if (!reply.ok()) tally.faults.push_back(reply.error().message());
   if (!reply.ok() && reply.error().http_status() == 507) tally.lacks_room = true;
 

@@ -135,7 +135,7 @@ Function counted(std::string name, size_t least, size_t most, Function function)
   };
 }
 
-// Go refuses to compare these. Templates that were written for earlier versions of Steppe do it.
+// Go refuses to compare these. Stored templates may do it, and keep their meaning.
 bool meets_json_number(const Value& a, const Value& b) {
   return (a.is_json_number() && b.is_number()) || (a.is_number() && b.is_json_number());
 }

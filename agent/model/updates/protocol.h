@@ -2,10 +2,8 @@
 
 #include <cstdint>
 #include <optional>
-#include <string_view>
 
 #include "agent/schema/alloc.pb.h"
-#include "init/base/clock.h"
 
 // An allocation works until its node is ready for another version of its job (decision 0290).
 //
@@ -17,24 +15,15 @@
 // The node gives the lock back if no stop follows soon, and reports DOWNLOADED. An order with a higher turn has it take
 // the lock again. A stop may still cross that report, and some stops have no order before them. So the node itself holds
 // back each stop for which stop_waits() is true, until it has the successor's files and the lock.
-//
-// The readers below also understand former_protocol.h.
 namespace steppe::model {
 
-inline constexpr const char* kPreparesUpdatesAttribute = "unique.steppe.prepares_updates";
-inline constexpr const char* kUpdateProtocolSpoken = "2";
-
-enum class UpdateProtocol : uint8_t { kNone, kFormer, kTyped };
-// Takes the value of a node's kPreparesUpdatesAttribute.
-UpdateProtocol protocol_of_node(std::string_view attribute);
-
-// Asks for `version` with a new turn. Requires that `protocol` is not kNone.
-void order_update(schema::Allocation& alloc, uint64_t version, UpdateProtocol protocol, WallTime now);
+// Asks for `version` with a new turn.
+void order_update(schema::Allocation& alloc, uint64_t version);
 void withdraw_order(schema::Allocation& alloc);
 // `running` is the allocation's own version. An order for that has been carried out.
 std::optional<uint64_t> ordered_version(const schema::Allocation& alloc, uint64_t running);
 
-// Also adds a task event, for people and for servers that do not store the report.
+// Also adds its task event (report_event.h).
 void add_update_report(const schema::UpdateReport& report, schema::Allocation& status);
 std::optional<schema::UpdateReport> update_report(const schema::Allocation& alloc);
 

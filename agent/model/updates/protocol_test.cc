@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "agent/model/updates/downloads.h"
+#include "agent/model/updates/report_event.h"
 #include "agent/model/updates/stop_reason.h"
 #include "agent/schema/job.pb.h"
 
@@ -17,33 +18,18 @@ schema::TaskGroup group_with(const std::string& image) {
 
 TEST(UpdateProtocol, EachOrderHasANewTurnAndMayNameAnEarlierVersion) {
   schema::Allocation alloc;
-  order_update(alloc, 2, UpdateProtocol::kTyped, {});
+  order_update(alloc, 2);
   withdraw_order(alloc);
   EXPECT_FALSE(ordered_version(alloc, 5));
 
-  order_update(alloc, 0, UpdateProtocol::kTyped, {});
+  order_update(alloc, 0);
   EXPECT_EQ(ordered_version(alloc, 5), 0U);
   EXPECT_FALSE(ordered_version(alloc, 0));
   EXPECT_EQ(alloc.update_order().turn(), 2U);
   EXPECT_TRUE(alloc.alloc_states().empty());
 }
 
-TEST(UpdateProtocol, AFormerOrderReplacesTheLastAndLeavesTheStatusLast) {
-  schema::Allocation alloc;
-  alloc.add_alloc_states()->set_value("unknown");
-  order_update(alloc, 3, protocol_of_node("true"), {});
-  order_update(alloc, 4, protocol_of_node("true"), {});
-
-  EXPECT_EQ(ordered_version(alloc, 1), 4U);
-  EXPECT_FALSE(alloc.has_update_order());
-  ASSERT_EQ(alloc.alloc_states_size(), 2);
-  EXPECT_EQ(alloc.alloc_states(1).value(), "unknown");
-
-  withdraw_order(alloc);
-  EXPECT_FALSE(ordered_version(alloc, 0));
-}
-
-TEST(UpdateProtocol, AReportReachesServersThatStoreOnlyEvents) {
+TEST(UpdateProtocol, AReportCanBeReadFromItsEvent) {
   schema::UpdateReport report;
   report.set_version(7);
   report.set_stage(schema::UpdateReport::LOCKED);
@@ -52,8 +38,7 @@ TEST(UpdateProtocol, AReportReachesServersThatStoreOnlyEvents) {
   schema::Allocation status;
   (*status.mutable_task_states())["t"].set_state("running");
   add_update_report(report, status);
-  status.clear_update_report();
-  EXPECT_EQ(update_report(status).value_or(schema::UpdateReport()).SerializeAsString(), report.SerializeAsString());
+  EXPECT_EQ(report_in_events(status).value_or(schema::UpdateReport()).SerializeAsString(), report.SerializeAsString());
 }
 
 TEST(UpdateProtocol, OnlyWhatAVersionOrASettingCausesWaits) {
@@ -68,9 +53,6 @@ TEST(UpdateProtocol, OnlyWhatAVersionOrASettingCausesWaits) {
     EXPECT_TRUE(stop_waits(stopped(reason))) << reason.cause;
   for (const StopReason& reason : {kAllocOfStoppedJob, kAllocMigrating, kAllocGoesBack, kAllocLost, kAllocDuplicate})
     EXPECT_FALSE(stop_waits(stopped(reason))) << reason.cause;
-
-  EXPECT_TRUE(stop_waits(stopped({.text = kAllocUpdating.text})));
-  EXPECT_FALSE(stop_waits(stopped({.text = kAllocNotNeeded.text})));
 
   schema::Allocation stopped_by_hand = stopped(kAllocUpdating);
   stopped_by_hand.mutable_desired_transition()->set_migrate(true);

@@ -9,7 +9,7 @@ class CheckState;
 class TaskEvent;
 }  // namespace steppe::schema
 
-// Reads the causes that nodes report. Agents of earlier releases report none, so a few of their sentences are recognised
+// Reads the causes that nodes report. Some events have none, so their texts are recognised
 // here, and nowhere else. Add none: a new cause travels as data.
 namespace steppe::conditions {
 
@@ -19,7 +19,7 @@ schema::TaskCause cause_of(const schema::TaskEvent& event);
 // A check's output: what the agent observed, and what the task wrote. Only the first may leave the cluster.
 struct CheckAnswer {
   std::string result, body;
-  int64_t refused_port = 0;  // -1: an earlier release has not said which
+  int64_t refused_port = 0;
 };
 CheckAnswer answer_of(const schema::CheckState& check);
 

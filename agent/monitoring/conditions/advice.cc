@@ -54,11 +54,7 @@ void Advice::append_to(schema::Condition& condition) const {
     if (letter >= 'a' && letter <= 'z') letter = static_cast<char>(letter - 'a' + 'A');
   }
 
-  if (!condition.next_step().empty()) {
-    // What an older leader has stored has only the text.
-    if (condition.advice().empty()) condition.add_advice()->set_text(condition.next_step());
-    condition.add_advice()->set_text(" ");
-  }
+  if (!condition.advice().empty()) condition.add_advice()->set_text(" ");
   for (schema::AdvicePart& part : sentence.parts_) {
     if (!part.has_command()) part.set_text(tidy_prose(part.text()));
     *condition.add_advice() = std::move(part);

@@ -151,12 +151,5 @@ TEST(NextSteps, AVariablesPathNamesNoFile) {
   EXPECT_EQ(steps::put_variable({"default", "@notes"}).text(), "`steppe var put PATH KEY=VALUE`");
 }
 
-TEST(NextSteps, ASentenceIsAddedToThatOfAnOlderLeader) {
-  schema::Condition condition;
-  condition.set_next_step("Wait.");
-  Advice("then look").append_to(condition);
-  EXPECT_EQ(condition.next_step(), "Wait. Then look.");
-}
-
 }  // namespace
 }  // namespace steppe::conditions

@@ -7,6 +7,7 @@
 #include "agent/schema/node.pb.h"
 #include "agent/server/backups/backup_rules.h"
 #include "agent/server/snapshots/backup_state.h"
+#include "agent/state/floor/node_floor.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/restic/check_error.h"
@@ -51,9 +52,17 @@ void examine_repository(const schema::BackupRepository& row, const std::string& 
 }
 
 // Returns when the standby copy is no longer recent. That is in the past without one.
-WallTime copy_stale_at(const volumes::DataSet& set) {
-  if (set.standby.node_id().empty()) return {};
+WallTime copy_stale_at(const state::Snapshot& snapshot, const volumes::DataSet& set) {
+  if (set.standby.node_id().empty() || !state::check_floor(snapshot, set.standby.node_id()).ok()) return {};
   return WallTime{set.standby.copied_at()} + std::max(kRecentCopy, 2 * set.policy.interval);
+}
+
+Advice how_to_protect(const state::Snapshot& snapshot, const volumes::DataSet& set, bool has_backups) {
+  if (const Result<> current = state::check_floor(snapshot, set.node_id()); !current.ok())
+    return as_prose(current.error().message());
+  if (has_backups) return "see why with " + steps::show_backups();
+  return "set up backups with " + steps::set_up_backups() +
+         ", or set the meta key steppe_backup to \"off\" if the data may be lost";
 }
 
 std::string changed_data_of(const state::Snapshot& snapshot, const volumes::BackupUnit& unit) {
@@ -76,13 +85,13 @@ void examine_job_backups(const state::Snapshot& snapshot, const schema::Job& job
     if (set.lacks_its_data()) continue;
     const auto settings = tables::kBackupSettings.find(snapshot, server::kBackupSettingsRow);
 
-    for (const volumes::BackupUnit& unit : volumes::units_to_back_up(snapshot, set)) {
+    for (const volumes::BackupUnit& unit : volumes::backup_units(snapshot, set)) {
       const schema::Home& home = unit.homes.front();
       const std::string what = (unit.name == home.name() ? "instance " : "job ") + unit.name;
       const auto row = tables::kBackupRepositories.find(snapshot, volumes::repository_of(home).path());
       if (settings && row) examine_repository(*row, what, out);
 
-      WallTime safe_until = copy_stale_at(set);
+      WallTime safe_until = copy_stale_at(snapshot, set);
       if (settings && row && row->has_latest())
         safe_until = std::max(safe_until, server::backup_stale_at(*settings, *row));
       if (job.stop() || out.before(now, safe_until)) continue;
@@ -90,9 +99,7 @@ void examine_job_backups(const state::Snapshot& snapshot, const schema::Job& job
       out.add(kDataUnprotected, home.name(),
               {std::format("{} has its {} only on node {}, without a recent standby copy or backup", what,
                            changed_data_of(snapshot, unit), home.copies(0).node_name()),
-               settings ? "see why with " + steps::show_backups()
-                        : "set up backups with " + steps::set_up_backups() +
-                              ", or set the meta key steppe_backup to \"off\" if the data may be lost"});
+               how_to_protect(snapshot, set, settings.has_value())});
     }
   }
 }

@@ -8,7 +8,9 @@
 #include "agent/server/keyring/keyring.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
+#include "agent/volumes/rows.h"
 #include "agent/volumes/standby.h"
+#include "init/base/version.h"
 
 namespace steppe::conditions {
 namespace {
@@ -65,6 +67,34 @@ TEST_F(BackupConditions, DataIsUnprotectedWithoutARecentCopy) {
   write(tables::kStandbys.put(volumes::home_key(home), standby));
   pass(5s);
   EXPECT_FALSE(is_reported(kDataUnprotected));
+}
+
+TEST_F(BackupConditions, ANodeBelowTheFloorIsNamedAndProtectsNothing) {
+  const auto set_version = [&](std::string_view version) {
+    schema::NodeRegisterRequest request;
+    *request.mutable_node() = volumes::find_node(cluster.snapshot(), node)->decode();
+    (*request.mutable_node()->mutable_attributes())["steppe.version"] = version;
+    cluster.call<Method::kNodeRegister>(request);
+  };
+
+  set_version("0.2.0");
+  submit(server::test_job("new"));
+  pass(16min);
+  EXPECT_TRUE(account().contains("agent-too-old: Its agent 0.2.0 is older than")) << account();
+  EXPECT_TRUE(account().contains("cannot be placed: the agent is older than")) << account();
+
+  schema::Standby standby;
+  standby.set_node_id(node);
+  standby.set_copied_at(cluster.loop.wall().unix_ns);
+  write(tables::kStandbys.put(volumes::home_key(home), standby));
+  pass(5s);
+  EXPECT_TRUE(account().contains("has its host volume pg only on node pi")) << account();
+
+  set_version(kReleaseVersion);
+  cluster.settle();
+  EXPECT_EQ(cluster.allocs("new").size(), 1U);
+  pass(2min);
+  EXPECT_FALSE(is_reported(kAgentTooOld));
 }
 
 TEST_F(BackupConditions, ACopyIsStaleAfterTwoIntervalsWithoutAnyFault) {

@@ -72,7 +72,7 @@ std::map<std::string, Diagnosis> silent_ports(const schema::Allocation& alloc, c
 }
 
 Diagnosis why_check_fails(const schema::Allocation& alloc, const schema::TaskGroup& group,
-                          const schema::ServiceInstance& service, const schema::CheckState& check) {
+                          const schema::CheckState& check) {
   const CheckAnswer answer = answer_of(check);
   const bool named = !check.name().empty() && !check.name().starts_with("service: ");
   Diagnosis out{
@@ -85,9 +85,7 @@ Diagnosis why_check_fails(const schema::Allocation& alloc, const schema::TaskGro
 
   if (answer.refused_port == 0) return out;
   const auto& ports = alloc.allocated_resources().shared().ports();
-  auto port = std::ranges::find(ports, answer.refused_port, &schema::AllocatedPortMapping::value);
-  if (port == ports.end() && !check.has_observed_bytes())
-    port = std::ranges::find(ports, service.port(), &schema::AllocatedPortMapping::value);
+  const auto port = std::ranges::find(ports, answer.refused_port, &schema::AllocatedPortMapping::value);
   if (port != ports.end()) explain_refusal(group, *port, out);
   return out;
 }

@@ -20,7 +20,7 @@ bool is_unpublished(const schema::TaskGroup& group, const std::string& label);
 Diagnosis unpublished_port(const std::string& label);
 
 Diagnosis why_check_fails(const schema::Allocation& alloc, const schema::TaskGroup& group,
-                          const schema::ServiceInstance& service, const schema::CheckState& check);
+                          const schema::CheckState& check);
 
 // The mapped ports behind which a running task's node has found no listener, by label.
 std::map<std::string, Diagnosis> silent_ports(const schema::Allocation& alloc, const std::string& task);

@@ -5,6 +5,7 @@
 #include <map>
 
 #include "agent/model/dns_fault.h"
+#include "agent/model/floor/floor.h"
 #include "agent/monitoring/conditions/backup_conditions.h"
 #include "agent/monitoring/conditions/disk_conditions.h"
 #include "agent/monitoring/conditions/edge_fleet.h"
@@ -21,6 +22,7 @@
 #include "agent/server/keyring/members.h"
 #include "agent/server/nodes/absent_nodes.h"
 #include "agent/server/snapshots/backup_state.h"
+#include "agent/state/floor/node_floor.h"
 #include "agent/state/settings/cluster_settings.h"
 #include "agent/state/tables/tables.h"
 #include "init/base/text.h"
@@ -72,6 +74,18 @@ void examine_hardware(const schema::Node& node, Findings& out) {
                "check its cooling, power and cables; " + steps::node_details(node.id()) + " shows its readings"});
     }
   }
+}
+
+void examine_agent_version(const schema::Node& node, Findings& out) {
+  const std::string version = node_attribute(node, state::kAgentVersionAttribute);
+  if (!model::is_below_floor(version)) return;
+
+  out.add(
+      kAgentTooOld, "",
+      {std::format("its agent {} is older than {}: it keeps its tasks, but gets no new work or versions, and its data "
+                   "is not moved, copied or backed up",
+                   one_line(version, 40), model::kPreviousRelease),
+       "upgrade it: install the current package on a host, or roll a current image out to a machine"});
 }
 
 void examine_dns_process(const schema::Node& node, Findings& out) {
@@ -331,6 +345,7 @@ Findings examine_node(const state::Snapshot& snapshot, const Subject& subject, c
   }
 
   // What a silent node has last reported still counts: its fault has not ended.
+  examine_agent_version(node, out);
   examine_hardware(node, out);
   examine_disks(snapshot, node, out);
   examine_parts(snapshot, node, out);

@@ -17,6 +17,7 @@
 #include "agent/schema/node.pb.h"
 #include "agent/server/nodes/leave_drain.h"
 #include "agent/server/nodes/node_holds.h"
+#include "agent/state/floor/node_floor.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/moves.h"
@@ -81,6 +82,8 @@ HomeWait wait_for_node(const state::Snapshot& snapshot, const schema::Job& job, 
   if (rule.same_content) cause += ". No other node with room has the same files there";
 
   Advice step = state.empty() ? "make it fit on that node" : how_to_reopen(snapshot, node);
+  const bool is_too_old = state::is_below_floor(node);
+  if (state.empty() && is_too_old) step = "upgrade that node's agent";
   const bool left = has_left(node);
   if (left) step = "run " + steps::join_cluster() + " on that host, which has left the cluster";
   if (rule.imported) {
@@ -89,7 +92,7 @@ HomeWait wait_for_node(const state::Snapshot& snapshot, const schema::Job& job, 
     const auto home = tables::kHomes.find(snapshot, volumes::key_of({job.namespace_(), job.id(), name}));
     const std::optional<Advice> recovery = home ? how_to_recover(snapshot, *home) : std::nullopt;
     if (recovery) cause += describe_stake(snapshot, volumes::home_key(*home));
-    if (node.status() == state::NodeStatus::kReady && !left && can_move_data_off(node.decode()))
+    if (node.status() == state::NodeStatus::kReady && !left && !is_too_old && can_move_data_off(node.decode()))
       step += ", take the data along with " + steps::drain_with_data(rule.node_id);
     else if (recovery) step += ", " + *recovery;
     else step += ", restore its backup if the node is lost for good (see Lost volumes in the manual)";

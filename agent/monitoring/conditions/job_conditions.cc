@@ -262,8 +262,7 @@ class JobExamination {
       if (check == service.checks().end() || !names.insert(service.name()).second) continue;
 
       FailingService& failing = failing_[service.name()];
-      if (failing.started == 0)
-        failing.example = why_check_fails(alloc, group_named(alloc.task_group()), service, *check);
+      if (failing.started == 0) failing.example = why_check_fails(alloc, group_named(alloc.task_group()), *check);
       failing.groups.insert(alloc.task_group());
       ++failing.instances;
       if (!is_starting(alloc)) ++failing.started;

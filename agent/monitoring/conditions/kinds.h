@@ -106,6 +106,8 @@ inline constexpr Kind kNodeDown{"node-down", kCritical};
 // A node with tasks that have a `disconnect` block misses its heartbeats, or an edge node is offline for longer than
 // `edge_alert_after`.
 inline constexpr Kind kNodeDisconnected{"node-disconnected", kWarning};
+// A node's agent is older than the previous release, and gets no new work. See docs/reference/rollouts.md#the-floor.
+inline constexpr Kind kAgentTooOld{"agent-too-old", kWarning};
 // A node's data disk is full.
 inline constexpr Kind kNodeFull{"node-full", kCritical};
 // A host volume on a file system of its own has used 90% of its space or inodes.
@@ -241,6 +243,6 @@ inline constexpr Kind kKinds[] = {kServiceDown,      kCheckFailing,     kService
                                   kLeaderUnstable,   kInstancesMissing, kPortReserved,        kVariableWithheld,
                                   kUpgradeNotFinal,  kServerDiskSlow,   kServerStarved,       kAddressUnanswered,
                                   kAddressConflict,  kRouteUnreachable, kRouteDegraded,       kLoginBypassed,
-                                  kMachineBehind,    kScheduleIgnored,  kMachineTakenBack};
+                                  kMachineBehind,    kScheduleIgnored,  kMachineTakenBack,    kAgentTooOld};
 
 }  // namespace steppe::conditions

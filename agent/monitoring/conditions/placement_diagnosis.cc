@@ -5,6 +5,7 @@
 #include <set>
 
 #include "agent/model/floating/floating_address.h"
+#include "agent/model/floor/floor.h"
 #include "agent/model/groups/docker_networks.h"
 #include "agent/model/groups/together.h"
 #include "agent/monitoring/conditions/edge_fleet.h"
@@ -201,6 +202,9 @@ Diagnosis explain(const Unplaced& what, const scheduler::GroupAsk& ask, const sc
     case kNoRoom:
       return {std::format("there is no room on {} ({})", nodes, cause.key),
               "ask for less, stop another job, or add a node"};
+    case kOldAgent:
+      return {std::format("the agent is older than {} on {}", model::kPreviousRelease, nodes),
+              "upgrade the nodes that have the condition agent-too-old"};
     case kDriver:
       return {std::format("the driver {} is missing or disabled on {}", join(ask.drivers, " or "), nodes),
               "correct `driver`, or enable it; " + steps::some_node_details() + " lists a node's drivers"};
@@ -211,7 +215,7 @@ Diagnosis explain(const Unplaced& what, const scheduler::GroupAsk& ask, const sc
     case kConstraint:
       if (cause.key.starts_with(model::kFloatingSubnetsTarget)) {
         return {std::format("{} cannot hold its floating address {}", nodes, model::floating_address_of(what.group)),
-                "it needs a node on that address's network, with an upgraded agent that runs as root"};
+                "it needs a node on that address's network, with an agent that runs as root"};
       }
       if (cause.key.starts_with("${attr.vault.") && std::ranges::any_of(what.group.tasks(), &schema::Task::has_vault)) {
         return {std::format("it has a `vault` block, and no Vault is configured or reachable on {}", nodes),

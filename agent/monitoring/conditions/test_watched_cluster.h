@@ -60,6 +60,7 @@ class WatchedCluster : public testing::Test {
     check.set_type("http");
     check.set_status(status);
     check.set_output("HTTP GET /ready: 404 Not Found Output: private");
+    check.set_observed_bytes(std::ssize(std::string_view("HTTP GET /ready: 404 Not Found")));
     cluster.call<Method::kCatalogReport>(request);
   }
 

@@ -41,7 +41,7 @@ void report_data_sets(const state::Snapshot& state, WallTime now, const telemetr
     out.gauge("steppe.data.unprotected", own, loss ? 0 : 1);
     if (loss) out.gauge("steppe.data.loss_seconds", own, std::chrono::duration<double>(*loss).count());
 
-    for (const volumes::BackupUnit& unit : volumes::units_to_back_up(state, set))
+    for (const volumes::BackupUnit& unit : volumes::backup_units(state, set))
       report_repository(state, volumes::repository_of(unit.homes.front()).path(), labels, out);
   }
 }

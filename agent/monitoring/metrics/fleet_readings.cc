@@ -30,7 +30,6 @@ Outcome<Duration> edge_age_of(const schema::FleetReadingsRequest& request) {
 
 std::string why_unanswered(const Error& error) {
   if (error.code() == Code::kNotHere) return "no server has a connection to it";
-  if (error.code() == Code::kUnsupported) return "its agent is too old to give readings";
   return error.code() == Code::kTimeout ? "it did not answer in time" : error.message();
 }
 

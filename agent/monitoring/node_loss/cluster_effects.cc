@@ -32,7 +32,7 @@ conditions::Findings about_cluster() { return {{}, "cluster"}; }
 std::optional<schema::ClusterMember> member_of_node(const Death& death) {
   const std::string id = death.node.id().text();
   for (server::StoredMember& member : server::present_members(death.before)) {
-    // Older servers did not record the node of a server.
+    // The first server's node registers before its member.
     const bool is_namesake =
         member.is_server() && member.row.node_ids().empty() && member.row.name() == death.node.name();
     if (is_namesake || std::ranges::contains(member.row.node_ids(), id)) return std::move(member.row);

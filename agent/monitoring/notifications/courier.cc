@@ -36,7 +36,7 @@ io::Task<void> note_delivery(server::Core& core, std::string target, std::string
 
 std::string reached_row(std::string_view target) { return "reached/" + std::string(target); }
 
-// A leader of an earlier release leaves the row behind when it deletes the target.
+// A stored row may be that of a deleted target of the same name.
 bool was_reached(const state::Snapshot& snapshot, std::string_view target) {
   const auto item = snapshot.item(tables::kNotificationTargets, target);
   return item && tables::kClusterFacts.row_index(snapshot, reached_row(target)) >= item->create_index();

@@ -111,7 +111,7 @@ schema::BackupRepository row_of(const state::Snapshot& snapshot, const volumes::
   if (auto latest = volumes::latest_repository(snapshot, home)) return *std::move(latest);
 
   std::string path = volumes::repository_of(home).path();
-  for (const volumes::BackupUnit& unit : volumes::units_to_back_up(snapshot, set)) {
+  for (const volumes::BackupUnit& unit : volumes::backup_units(snapshot, set)) {
     if (std::ranges::contains(unit.homes, home.name(), &schema::Home::name))
       path = volumes::repository_of(unit.homes.front()).path();
   }

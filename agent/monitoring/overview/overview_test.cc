@@ -206,7 +206,7 @@ TEST_F(Overview, RecordsFollowLaterAndEndWithTheirVersions) {
   EXPECT_EQ(stored().versions_size(), read().versions_size());
   EXPECT_LT(stored().versions_size(), 20);
 
-  // As under a leader of an earlier release.
+  // As when the leader fails before it has stored the submitter.
   core.on_job_version = nullptr;
   job.set_priority(50);
   submit();

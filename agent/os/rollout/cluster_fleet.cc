@@ -13,6 +13,7 @@
 #include "agent/server/nodes/node_holds.h"
 #include "agent/server/services/alloc_health.h"
 #include "agent/state/edge/edge_nodes.h"
+#include "agent/state/floor/node_floor.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/sets/handover.h"
@@ -265,14 +266,14 @@ Gates ClusterFleet::gates(const Member& member) {
   const schema::RolloutSpec& spec = rollout_.spec();
   const auto node = snapshot_.node(node_id_of(member.row));
   const std::vector<AllocView> here = snapshot_.allocs_by_node(node_id_of(member.row));
-  // Nothing is placed on a node that an operator keeps work away from.
+  // Nothing is placed on a node that an operator keeps work away from, and no check job on one below the floor.
   const bool takes_work = node && node->eligible();
   Gates gates;
   const auto hold = [&] { return gates.kind == Gates::Kind::kHold; };
   if (!spec.ignore_job_health()) gates = newcomers(member.row, here);
   if (hold() && !spec.ignore_job_health()) gates = stayers(member.row, here);
   if (hold() && takes_work && !spec.ignore_system_jobs()) gates = system_jobs(member.row, here);
-  if (hold() && takes_work) gates = check_job(member.row);
+  if (hold() && takes_work && !state::is_below_floor(*node)) gates = check_job(member.row);
   if (hold() && !spec.ignore_job_health() && !(node && state::is_edge(*node))) gates = moved_groups(member.row);
   return gates;
 }

@@ -3,12 +3,15 @@
 #include <algorithm>
 #include <set>
 
+#include "agent/model/group_data.h"
+#include "agent/model/groups/together.h"
 #include "agent/scheduler/leaving/leaving.h"
 #include "agent/schema/log.pb.h"
 #include "agent/server/core/commands.h"
 #include "agent/server/scheduling/leaving_nodes.h"
 #include "agent/server/scheduling/plan_applier.h"
 #include "agent/state/edge/edge_nodes.h"
+#include "agent/state/floor/node_floor.h"
 #include "agent/state/writer.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/sets/handover.h"
@@ -32,6 +35,16 @@ bool add_handover(const state::Snapshot& snapshot, const state::AllocView& alloc
   move.set_from(std::string(snapshot.node(alloc.node_id())->name()));
   move.set_to(set.standby.node_name());
   return true;
+}
+
+// The servers move and copy no data of a node below the floor, so an instance could leave it only without its data.
+bool stays_with_its_data(const state::NodeView& node, const state::AllocView& alloc) {
+  if (!state::is_below_floor(node)) return false;
+
+  const schema::Job job = alloc.job().decode();
+  return std::ranges::any_of(job.task_groups(), [&](const schema::TaskGroup& group) {
+    return (model::stays_together(job) || group.name() == alloc.task_group()) && model::may_have_data(job, group);
+  });
 }
 
 }  // namespace
@@ -124,6 +137,7 @@ io::Task<Result<bool>> Rehearsal::replace(const std::vector<NodeId>& nodes, cons
       if (!state::is_edge(node) && add_handover(before, alloc, batch)) continue;
       moving[JobName(alloc.ns(), alloc.job_id())][alloc.name()] = node.name();
       if (state::is_edge(node) || volumes::is_at_home(before, alloc) || stays_already.contains(alloc.id())) continue;
+      if (stays_with_its_data(node, alloc)) continue;
       (*marks.mutable_transitions())[alloc.id().text()].set_migrate(true);
     }
   }

@@ -17,6 +17,7 @@ std::map<std::string, PlacementCause> possible_causes(const GroupAsk& ask) {
   std::map<std::string, PlacementCause> causes;
   for (const char* dimension : {"cpu", "memory", "disk"}) causes[dimension] = {kShortage};
   for (const std::string_view key : {kNotAtHome, kOutdatedCopy, kNotTogether}) causes[std::string(key)] = {kHome};
+  causes[kBelowFloor] = {kOldAgent};
   causes[kMissingDrivers] = {kDriver};
 
   causes[kDistinctHosts] = {kConstraint};

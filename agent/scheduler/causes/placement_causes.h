@@ -14,7 +14,7 @@ namespace steppe::scheduler {
 
 // Why some nodes did not take a group.
 struct PlacementCause {
-  enum class Kind : uint8_t { kShortage, kPort, kNoRoom, kHome, kDriver, kVolume, kConstraint, kOther };
+  enum class Kind : uint8_t { kShortage, kPort, kNoRoom, kOldAgent, kHome, kDriver, kVolume, kConstraint, kOther };
   Kind kind = Kind::kOther;
   std::string key;  // of the counter; for kShortage "cpu", "memory" or "disk"
   int64_t nodes = 0;

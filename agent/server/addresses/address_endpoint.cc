@@ -46,7 +46,7 @@ Outcome<Network> choose_network(const std::map<std::string, Network>& all, const
 
   if (all.empty())
     return bad_request(
-        "no ready node can hold a floating address: that needs an Ethernet network, and an upgraded agent that runs as "
+        "no ready node can hold a floating address: that needs an Ethernet network, and an agent that runs as "
         "root");
   if (best == nullptr)
     return bad_request(std::format("{} is on no node's network. Ready nodes can hold addresses of {}", address.text(),

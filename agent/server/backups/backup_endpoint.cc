@@ -74,7 +74,7 @@ void keep_one_need_for_each_unit(const state::Snapshot& snapshot, schema::Backup
     if (covered.contains(row.path())) row.clear_needs_restore();
     if (!row.needs_restore()) continue;
 
-    for (const volumes::BackupUnit& unit : volumes::units_to_restore(snapshot, set_of(snapshot, row))) {
+    for (const volumes::BackupUnit& unit : volumes::backup_units(snapshot, set_of(snapshot, row))) {
       if (!std::ranges::contains(unit.homes, row.instance(), &schema::Home::name)) continue;
       for (const schema::Home& home : unit.homes) covered.insert(repository_of(home).path());
     }
@@ -141,7 +141,7 @@ void BackupEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
 void BackupEndpoint::show(const Repositories& rows, Status& reply) const {
   const state::Snapshot snapshot = core_.store.snapshot();
   reply.mutable_meta()->set_index(snapshot.index());
-  reply.set_verifies(true);
+  reply.set_verifies(true);  // UPGRADE-FROM(0.3.0): its command line refuses to verify without this.
   reply.set_paused(snapshot.item(tables::kBackupSettings, kBackupSettingsRow) && backups_are_paused(snapshot));
   for (const schema::BackupRepository& row : rows) {
     schema::BackupRepository& shown = *reply.add_repositories() = row;

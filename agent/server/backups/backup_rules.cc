@@ -5,6 +5,7 @@
 
 #include "agent/model/settings/job_settings.h"
 #include "agent/server/volumes/data_pieces.h"
+#include "agent/state/floor/node_floor.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/restic/repository.h"
@@ -125,7 +126,7 @@ std::map<std::string, schema::BackupRepository> repositories_for(const state::Sn
                                                                  const std::vector<schema::Home>& homes) {
   std::map<std::string, schema::BackupRepository> wanted;
   for (const volumes::DataSet& set : volumes::data_sets(snapshot, homes)) {
-    for (const volumes::BackupUnit& unit : volumes::units_to_back_up(snapshot, set)) {
+    for (const volumes::BackupUnit& unit : volumes::backup_units(snapshot, set)) {
       const schema::BackupRepository repository = repository_of(unit.homes.front());
       wanted[repository.path()] = repository;
     }
@@ -160,7 +161,7 @@ volumes::DataSet set_of(const state::Snapshot& snapshot, const schema::BackupRep
 std::optional<volumes::BackupUnit> unit_of(const state::Snapshot& snapshot,
                                            const schema::BackupRepository& repository) {
   if (repository.job_id().empty()) return std::nullopt;
-  for (volumes::BackupUnit& unit : volumes::units_to_back_up(snapshot, set_of(snapshot, repository))) {
+  for (volumes::BackupUnit& unit : volumes::backup_units(snapshot, set_of(snapshot, repository))) {
     if (std::ranges::contains(unit.homes, repository.instance(), &schema::Home::name)) return std::move(unit);
   }
   return std::nullopt;
@@ -187,6 +188,8 @@ std::string why_no_backup(const state::Snapshot& snapshot, const schema::BackupR
 
   const volumes::DataSet set = set_of(snapshot, repository);
   if (!set.allows(volumes::DataAction::kBackUp)) return words_for_skipping(snapshot, set);
+  if (const Result<> current = state::check_floor(snapshot, set.node_id()); !current.ok())
+    return current.error().message();
   if (!policy.task.empty() && alloc_at_home(snapshot, home).empty()) return "its dump command needs a running task";
   return {};
 }
@@ -226,7 +229,7 @@ void describe_repository(const state::Snapshot& snapshot, schema::BackupReposito
   }
 
   if (successor && successor->homes.front().name() != repository.instance()) {
-    // `backup run` of any release takes such a row for one that has succeeded.
+    // `backup run` takes such a row for one that has succeeded.
     repository.set_superseded_by(repository_of(successor->homes.front()).path());
     repository.set_attempted_at(std::max(repository.attempted_at(), repository.created_at()));
     repository.clear_requested_at();
@@ -277,7 +280,7 @@ std::optional<WallTime> trial_due_at(const schema::BackupSettings& settings, con
 std::string trial_node(const state::Snapshot& snapshot, const schema::BackupRepository& repository) {
   if (repository.job_id().empty()) return {};
   const volumes::DataSet set = set_of(snapshot, repository);
-  return set.lacks_its_data() || volumes::takes_only_plain_restores(snapshot, set.node_id()) ? "" : set.node_id();
+  return set.lacks_its_data() || !state::check_floor(snapshot, set.node_id()).ok() ? "" : set.node_id();
 }
 
 WallTime backup_stale_at(const schema::BackupSettings& settings, const schema::BackupRepository& repository) {

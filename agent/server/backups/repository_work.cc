@@ -40,6 +40,7 @@ Result<> write_state_files(const std::string& path, const SnapshotContent& state
 // the last backup with those files.
 schema::MomentRequest moment_for_backup(const state::Snapshot& snapshot, const volumes::BackupUnit& unit) {
   schema::MomentRequest request = volumes::moment_request(snapshot, volumes::DataSet{.homes = unit.homes});
+  // UPGRADE-FROM(0.3.0): its nodes do so only with these.
   request.set_allow_emptied(true);
   request.set_allow_partial(true);
   for (schema::MomentVolume& volume : *request.mutable_volumes()) volume.set_has_files(volume.data().held_files());

@@ -6,6 +6,7 @@
 #include "agent/model/settings/job_settings.h"
 #include "agent/server/backups/backup_rules.h"
 #include "agent/server/volumes/move_targets.h"
+#include "agent/state/floor/node_floor.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/together_homes.h"
 #include "init/base/text.h"
@@ -39,7 +40,9 @@ std::vector<MoveTarget> restore_targets(const state::Snapshot& snapshot, const s
   std::vector<MoveTarget> targets = move_targets(snapshot, group);
   for (MoveTarget& target : targets) {
     // The instance's own allocation holds its ports and memory at its home.
-    if (target.node_id == own) target.refusal.clear();
+    if (const Result<> current = state::check_floor(snapshot, target.node_id); !current.ok())
+      target.refusal = current.error().message();
+    else if (target.node_id == own) target.refusal.clear();
     else if (target.refusal.empty()) target.refusal = target_refusal(snapshot, group, target.node_id);
   }
 
@@ -94,6 +97,7 @@ Result<std::string> node_for_dump(const state::Snapshot& snapshot, const schema:
   }
   if (!named.empty() && named != home.copies(0).node_id())
     return {Code::kInvalid, "the backup is a dump, which is loaded on the node where the instance runs"};
+  STEPPE_TRY_VOID(state::check_floor(snapshot, home.copies(0).node_id()));
   return home.copies(0).node_id();
 }
 

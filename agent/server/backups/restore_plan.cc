@@ -273,7 +273,7 @@ schema::BackupRepository UnitRestore::planned_row() {
   return row;
 }
 
-// kNotFound: the unit has no such backup. kUnsupported: the node cannot take the restore in one order.
+// kNotFound: the unit has no such backup.
 io::Task<endpoint::Outcome<schema::BackupRepository>> UnitRestore::plan() {
   if (is_from_elsewhere()) {
     for (const endpoint::DataUse use : {endpoint::DataUse::kList, endpoint::DataUse::kRead})
@@ -287,14 +287,7 @@ io::Task<endpoint::Outcome<schema::BackupRepository>> UnitRestore::plan() {
   STEPPE_CO_TRY_VOID(check_complete());
   if (request.beside()) chosen.rename_beside();
   STEPPE_CO_TRY_VOID(authorise());
-
-  schema::BackupRepository row = planned_row();
-  if (restore.sources().empty() || !volumes::takes_only_plain_restores(snapshot, restore.node_id())) co_return row;
-  co_return Error(
-      Code::kUnsupported,
-      std::format(
-          "node {} runs an earlier release, which cannot make this restore: upgrade it, or name another with -node",
-          restore.node_name()));
+  co_return planned_row();
 }
 
 // An instance that gets no backups now is restored by its row. Of a set that does get them, it must be named.
@@ -306,7 +299,7 @@ std::vector<volumes::BackupUnit> units_asked_for(const state::Snapshot& snapshot
   const bool takes_all = !request.from_job().empty() || !request.from_namespace().empty();
   for (const volumes::DataSet& set :
        volumes::data_sets(snapshot, volumes::homes_of_job(snapshot, space, request.job_id()))) {
-    std::vector<volumes::BackupUnit> its = volumes::units_to_restore(snapshot, set);
+    std::vector<volumes::BackupUnit> its = volumes::backup_units(snapshot, set);
     if (its.empty() && takes_all && !volumes_at_stake(snapshot, set.homes).empty())
       its.push_back({set.homes, set.name});
     std::ranges::move(its, std::back_inserter(units));
@@ -326,13 +319,6 @@ std::vector<volumes::BackupUnit> units_asked_for(const state::Snapshot& snapshot
   return units;
 }
 
-// With a shared volume, the first restore would give the others a home without their own volumes.
-bool may_restore_singly(const state::Snapshot& snapshot, const UnitRestore& planned) {
-  size_t mounts = 0;
-  for (const schema::Home& home : planned.without_data) mounts += volumes::data_at_stake(snapshot, home).size();
-  return planned.unit.homes.size() > 1 && mounts == volumes_at_stake(snapshot, planned.without_data).size();
-}
-
 }  // namespace
 
 Result<> check_nothing_is_replaced(const state::Snapshot& snapshot, const schema::Home& home,
@@ -344,7 +330,8 @@ Result<> check_nothing_is_replaced(const state::Snapshot& snapshot, const schema
   }
 
   const volumes::DataSet set = volumes::data_set(snapshot, volumes::home_key(home));
-  if (!volumes::has_usable_copy(snapshot, set) || set.standby.copied_at() <= backup.time()) return {};
+  const bool has_copy = set.standby.has_moment() && node_is_up(snapshot, set.standby.node_id());
+  if (!has_copy || set.standby.copied_at() <= backup.time()) return {};
   return {Code::kExists,
           std::format(
               "its standby copy on node {} is newer than the backup: run {}, or add -overwrite to give that copy up, "
@@ -372,7 +359,7 @@ io::Task<endpoint::Outcome<std::vector<schema::BackupRepository>>> plan_restores
     BackupContext& context, const BackupTarget& target, const schema::BackupRestoreRequest& request,
     const endpoint::Call& call, std::vector<schema::BackupRepository> rows) {
   const state::Snapshot snapshot = context.core.store.snapshot();
-  std::vector<volumes::BackupUnit> units = units_asked_for(snapshot, request, call.space(), rows);
+  const std::vector<volumes::BackupUnit> units = units_asked_for(snapshot, request, call.space(), rows);
   if (units.empty())
     co_return Error(Code::kNotFound,
                     std::format("job \"{}\" has no instance {}with backups, or with data to back up", request.job_id(),
@@ -393,10 +380,6 @@ io::Task<endpoint::Outcome<std::vector<schema::BackupRepository>>> plan_restores
       planned.push_back(*row);
     } else if (row.error().http_status() == 403) {
       co_return row.error();
-    } else if (row.error().code() == Code::kUnsupported && !one.homes.empty() && may_restore_singly(snapshot, one)) {
-      for (const schema::Home& home : one.homes) {
-        units.push_back({{home}, home.name()});
-      }
     } else if (row.error().code() != Code::kNotFound || !id_may_be_elsewhere) {
       co_return endpoint::bad_request(one.unit.name + ": " + row.error().message());
     }

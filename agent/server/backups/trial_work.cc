@@ -3,6 +3,7 @@
 
 #include "agent/server/backups/backup_rules.h"
 #include "agent/server/backups/repository_work.h"
+#include "agent/state/floor/node_floor.h"
 #include "agent/volumes/restic/repository.h"
 #include "agent/volumes/restic/restoring.h"
 #include "agent/volumes/restic/scratch.h"
@@ -94,8 +95,7 @@ RepositoryWork::Done RepositoryWork::remove_samples() {
 }
 
 RepositoryWork::Done RepositoryWork::try_sample(std::string node_id) {
-  if (volumes::takes_only_plain_restores(context.core.store.snapshot(), node_id))
-    co_return Error(Code::kUnsupported, "it runs an earlier release, which makes no trial restores");
+  STEPPE_CO_TRY_VOID(state::check_floor(context.core.store.snapshot(), node_id));
   STEPPE_CO_TRY_VOID(co_await context.probe(node_id, stop));
 
   // The path depends on the secret, because the target may still have the samples of another.

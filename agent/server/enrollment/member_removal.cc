@@ -31,7 +31,7 @@ io::Task<Outcome<>> mark_removed(Replica& replica, std::string id) {
   StoredMember member = find_member(core.store.snapshot(), id);
   if (!member.present()) co_return Outcome<>();
 
-  // The node of an older server is found by its seat.
+  // The node of the first server is found by its seat.
   record_server_node(core, member.row);
   STEPPE_CO_TRY_VOID(co_await release_seat(replica, member.row));
 

@@ -10,6 +10,7 @@
 #include "agent/scheduler/group_ask.h"
 #include "agent/schema/node.pb.h"
 #include "agent/state/edge/edge_nodes.h"
+#include "agent/state/floor/node_floor.h"
 
 namespace steppe::server {
 namespace {
@@ -66,6 +67,7 @@ class DeviceListing {
       if (group.count() == 0 || !std::ranges::all_of(ask.constraints, is_met)) continue;
 
       if (view.status() != state::NodeStatus::kReady) return "the node is offline";
+      if (state::is_below_floor(view)) return scheduler::kBelowFloor;
       const scheduler::Refusal refusal = scheduler::check_node(checker_, ask, node);
       return refusal.ok() ? "it is not placed yet, or the node has no room for it" : refusal.reason;
     }

@@ -11,6 +11,7 @@
 #include "agent/server/test_cluster.h"
 #include "agent/state/job_key.h"
 #include "agent/state/tables/tables.h"
+#include "init/base/version.h"
 
 namespace steppe::server::edge_fleet_test {
 
@@ -44,16 +45,24 @@ class EdgeFleet : public testing::Test {
       schema::NodeRegisterRequest request;
       *request.mutable_node() = cluster.snapshot().node(*NodeId::parse(device.id))->decode();
       model::describe_edge({.enabled = true, .ping_interval = 40s, .batch_deadline = 1h}, *request.mutable_node());
-      (*request.mutable_node()->mutable_attributes())[model::kPreparesUpdatesAttribute] = protocol;
       (*request.mutable_node()->mutable_attributes())[model::kJobFeaturesAttribute] = "together,order";
       cluster.call<Method::kNodeRegister>(request);
     }
+  }
+
+  void set_version(const Device& device, std::string_view version) {
+    schema::NodeRegisterRequest request;
+    *request.mutable_node() = cluster.snapshot().node(*NodeId::parse(device.id))->decode();
+    (*request.mutable_node()->mutable_attributes())["steppe.version"] = version;
+    request.mutable_node()->set_status("initializing");  // as an agent that has just started
+    cluster.call<Method::kNodeRegister>(request);
   }
 
   void release(const std::string& name, const std::string& type = "system", int64_t parallel = 1) {
     schema::Job job = test_job("app", 1, type);
     schema::TaskGroup& group = *job.mutable_task_groups(0);
     (*group.mutable_tasks(0)->mutable_env())["RELEASE"] = name;
+    if (type != "sysbatch") (*job.mutable_meta())["steppe_verdict"] = verdict;
     if (type != "sysbatch") {
       group.mutable_update()->set_max_parallel(parallel);
       group.mutable_update()->set_auto_revert(auto_revert);
@@ -155,8 +164,26 @@ class EdgeFleet : public testing::Test {
   std::vector<Device> devices;
   size_t ticks = 0;
   bool auto_revert = true;
-  std::string protocol = model::kUpdateProtocolSpoken;
+  std::string verdict = "job";
 };
+
+class BelowTheFloor : public EdgeFleet, public testing::WithParamInterface<const char*> {};
+INSTANTIATE_TEST_SUITE_P(Verdicts, BelowTheFloor, testing::Values("job", "device"));
+
+TEST_P(BelowTheFloor, ADeviceHoldsNoUpdateUpAndFollowsAfterItsUpgrade) {
+  verdict = GetParam();
+  begin_with(3);
+  set_version(devices[0], "0.2.0");
+  release("good");
+  pass(10min);
+  EXPECT_EQ(devices[0].runs, "first");
+  EXPECT_EQ(running("good"), 2);
+  EXPECT_EQ(deployment().status(), "successful");
+
+  set_version(devices[0], kReleaseVersion);
+  pass(5min);
+  EXPECT_EQ(running("good"), 3);
+}
 
 TEST_F(EdgeFleet, ADownloadOutlastsTheProgressDeadline) {
   begin_with(2);
@@ -295,7 +322,6 @@ class EdgeProject : public EdgeFleet, public testing::WithParamInterface<const c
   using Parts = std::map<std::string, std::string>;  // the release of each group
 
   void SetUp() override {
-    cluster.make_keys();  // Fleets need the cluster version that this sets.
     add_devices(3);
     for (Device& device : devices) device.fragile = true;
     up(first);

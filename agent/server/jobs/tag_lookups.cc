@@ -38,8 +38,7 @@ io::Task<void> ask_about_tag(TagLookups& lookups, TagQuestion& question) {
       question.answer = **reply;
       co_return;
     }
-    question.answer.set_failure(
-        std::format("node {:.8} does not answer, or runs an older release: {}", node_id, reply.error().message()));
+    question.answer.set_failure(std::format("node {:.8} does not answer: {}", node_id, reply.error().message()));
   }
 }
 

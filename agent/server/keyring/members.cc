@@ -112,7 +112,7 @@ std::vector<NodeId> nodes_of_member(Core& core, const schema::ClusterMember& mem
   }
   if (!member.node_ids().empty() || member.removed() || !seat_of_member(core, member)) return nodes;
 
-  // Older servers did not record the node of a server, and that of the first server registers before its member.
+  // The node of the first server registers before its member.
   snapshot.each_node({}, state::Order::kForward, [&](const state::NodeView& node) {
     if (node.name() == member.name() && !has_owner(node.id()) &&
         members_by(core, MemberKey::kFormerNode, node.id().text()).empty())
@@ -130,14 +130,8 @@ void record_server_node(Core& core, schema::ClusterMember& member) {
 std::optional<ServerInfo> seat_of_member(Core& core, const schema::ClusterMember& member) {
   if (member.role() != "server") return std::nullopt;
 
-  // An older server does not say which member it is. It is the one of its name that renewed last.
-  const auto is_newer = [&](const StoredMember& other) {
-    return other.is_server() && other.row.expires() > member.expires();
-  };
   for (const ServerInfo& server : stored_servers(core.store.snapshot())) {
     if (server.member_id == member.id()) return server;
-    if (!server.member_id.empty() || server.name != member.name()) continue;
-    if (std::ranges::none_of(members_by(core, MemberKey::kName, server.name), is_newer)) return server;
   }
   return std::nullopt;
 }

@@ -175,7 +175,6 @@ class ClusterSearch {
 
   static std::string reason_of(const Error& error) {
     if (error.code() == Code::kNotHere) return "no server has a connection to it";
-    if (error.code() == Code::kUnsupported) return "its agent is too old to search logs";
     return error.code() == Code::kTimeout ? "it did not answer in time" : error.message();
   }
 

@@ -67,14 +67,7 @@ Result<std::vector<std::string>> slices_keeping_access(std::unique_ptr<state::Wr
 // A cluster knows its members better than its own snapshots do. Those of another cluster bring their members along.
 bool keeps_members(Replica& replica, const std::string& saved_by) {
   const state::Snapshot snapshot = replica.snapshot();
-  if (snapshot.item_index(tables::kMembers) == 0 || !is_own_snapshot(snapshot, saved_by)) return false;
-
-  // An older program would apply the entry differently from the others.
-  const auto is_older = [](const ServerInfo& server) { return server.member_id.empty(); };
-  if (std::ranges::none_of(replica.servers(), is_older)) return true;
-  replica.core().log.warn(
-      "not all servers are upgraded: the restore brings back the snapshot's members and join tokens");
-  return false;
+  return snapshot.item_index(tables::kMembers) != 0 && is_own_snapshot(snapshot, saved_by);
 }
 
 }  // namespace

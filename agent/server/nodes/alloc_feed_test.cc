@@ -19,7 +19,6 @@ class AllocFeedTest : public testing::Test, public endpoint::Caller {
 
   io::Task<endpoint::Outcome<std::unique_ptr<Message>>> call(Method method, const Message& request,
                                                              endpoint::CallContext context) override {
-    if (old_server_ && method == Method::kNodeAllocChanges) co_return Error(Code::kUnsupported, "unknown method");
     calls_.push_back(method);
     co_return co_await cluster_.dispatcher->call(method, request, std::move(context));
   }
@@ -54,7 +53,6 @@ class AllocFeedTest : public testing::Test, public endpoint::Caller {
   TestCluster cluster_{1, {.heartbeats = {.grace = 1h}}};
   std::string node_ = cluster_.add_node();
   client::EndpointLink link_{*this, cluster_.loop, "global"};
-  bool old_server_ = false;
   Calls calls_;
   client::ServerLink::AllocIndexes list_;
   std::vector<std::unique_ptr<schema::Allocation>> fetched_;
@@ -108,15 +106,6 @@ TEST_F(AllocFeedTest, WhatDoesNotFitTheReplyIsFetched) {
   EXPECT_EQ(calls_, (Calls{Method::kNodeAllocChanges, Method::kAllocGetAllocs}));
   ASSERT_EQ(fetched_.size(), 3U);
   for (const auto& alloc : fetched_) EXPECT_EQ(alloc->job().id(), alloc->job_id());
-}
-
-TEST_F(AllocFeedTest, AnOlderServerIsAskedForTheWholeList) {
-  old_server_ = true;
-  submit(test_job("web", 2));
-  cluster_.run(follow());
-
-  EXPECT_EQ(calls_, (Calls{Method::kNodeGetClientAllocs, Method::kAllocGetAllocs}));
-  EXPECT_EQ(fetched_.size(), 2U);
 }
 
 TEST(FeedPace, DelaysOnlyBeyondTheBurstAndForTwoSecondsAtMost) {

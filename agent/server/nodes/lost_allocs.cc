@@ -91,7 +91,7 @@ io::Task<endpoint::Outcome<>> keep_lost_allocs(Core& core, const schema::AllocUp
       if (reported.desired_status() != "run" || !alloc || alloc->node_id() != node->id()) continue;
       if (!may_keep_lost(snapshot, *alloc)) continue;
 
-      // This list sets any desired status, also on servers of earlier releases.
+      // This list sets any desired status.
       schema::Allocation& kept = *command.add_allocs_stopped();
       kept.set_id(reported.id());
       kept.set_desired_status("run");

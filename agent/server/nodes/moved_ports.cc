@@ -7,13 +7,13 @@
 #include "agent/model/interpolate.h"
 #include "agent/model/node_addresses.h"
 #include "agent/model/update_kind.h"
-#include "agent/model/updates/protocol.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/log.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/schema/plan.pb.h"
 #include "agent/server/core/eval_writes.h"
+#include "agent/state/floor/node_floor.h"
 #include "init/base/text.h"
 
 namespace steppe::server {
@@ -22,7 +22,7 @@ namespace {
 bool is_loopback_ip(std::string_view ip) { return ip.starts_with("127.") || ip == "::1"; }
 
 bool address_was_replaced(std::string_view ip, const schema::Node& node) {
-  // An older agent does not report its other addresses, so the port may still work there.
+  // Without a list of the node's other addresses, the port may still work there.
   const auto held = node.attributes().find(std::string(model::kAddressesAttribute));
   if (ip.empty() || is_loopback_ip(ip) || held == node.attributes().end()) return false;
   if (std::ranges::contains(split(held->second, ','), ip)) return false;
@@ -68,9 +68,8 @@ std::map<std::string, std::string> host_networks_of(const state::AllocView& allo
 }
 
 bool moves_ports(const state::Snapshot& snapshot, const schema::Node& node) {
-  const auto spoken = node.attributes().find(model::kPreparesUpdatesAttribute);
   return snapshot.cluster_version() >= state::kUpdateProtocolVersion && model::is_edge(node) &&
-         spoken != node.attributes().end() && model::protocol_of_node(spoken->second) == model::UpdateProtocol::kTyped;
+         state::check_floor(snapshot, node.id()).ok();
 }
 
 schema::LogAllocDesiredTransition replacement_of_moved(Core& core, const NodeId& id, const schema::Node& node) {

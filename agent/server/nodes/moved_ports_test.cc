@@ -23,7 +23,7 @@ TEST(MovedPorts, OnlyAnAddressThatWasReplacedCounts) {
       {"a VPN has the default route", "10.0.0.1", "10.8.0.1", "10.0.0.1,10.8.0.1", false},
       {"no lease yet", "10.0.0.1", "127.0.0.1", "127.0.0.1", false},
       {"only IPv6 yet", "10.0.0.1", "fd00::1", "fd00::1", false},
-      {"an older agent", "10.0.0.1", "10.0.0.2", "", false},
+      {"no list of addresses", "10.0.0.1", "10.0.0.2", "", false},
   };
 
   for (const Case& one : cases) {

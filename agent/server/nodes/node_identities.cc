@@ -186,7 +186,7 @@ io::Task<Outcome<>> NodeIdentities::hold(const schema::Node& node, const schema:
 
 io::Task<Outcome<>> NodeIdentities::meet(const schema::Node& node, const schema::NodeHello& hello,
                                          const std::string& token, schema::NodeWelcome& welcome) {
-  // An older agent, or a cluster that has no item table yet.
+  // A simulated node names no run, and a cluster may have no item table yet.
   if (hello.run().empty() || !core_.commands.allowed(schema::LogItems()).ok()) co_return Outcome<>();
   if (std::max(hello.run().size(), hello.hardware().size()) > kLongestHelloText)
     co_return endpoint::bad_request("a node's run or hardware is too long");

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <format>
 
-#include "agent/schema/node.pb.h"
 #include "agent/server/volumes/mirror_pass.h"
 #include "agent/server/volumes/move_targets.h"
+#include "agent/state/floor/node_floor.h"
 #include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 
@@ -38,17 +38,13 @@ void note_generations(schema::Standby& row, const std::string& node_id, const sc
   }
 }
 
-bool keeps_generations(const state::Snapshot& snapshot, const std::string& node_id) {
-  const auto node = volumes::find_node(snapshot, node_id);
-  return !node || node->decode().attributes().contains(volumes::kKeepsGenerationsAttribute);
-}
-
-// A node that was removed has nothing to delete, and one that is down is asked again later. So is one that
-// keeps a generation.
+// A node that was removed has nothing to delete. One that is down, is below the floor or keeps a generation is asked again
+// later.
 StandbyLink::Done discard_on(const StandbyLink& link, std::string node_id, schema::StandbyOrder details) {
   schema::StandbyAnswer answer;
   if (volumes::find_node(link.context.core.store.snapshot(), node_id)) {
     if (!node_is_up(link.context.core.store.snapshot(), node_id)) co_return Error(Code::kUnavailable, "a node is down");
+    STEPPE_CO_TRY_VOID(state::check_floor(link.context.core.store.snapshot(), node_id));
 
     // The row stops naming the copy before it goes.
     STEPPE_CO_TRY_VOID(co_await link.change_row([&](schema::Standby& row) {
@@ -129,11 +125,9 @@ class Refresh {
     schema::StandbyOrder take;
     *take.mutable_take() = plan_.request;
 
-    // A node of an earlier release would drop the last copy that has a volume's files.
-    const auto keeps = [this](const std::string& id) { return keeps_generations(core_.store.snapshot(), id); };
-    const bool is_kept = std::ranges::all_of(candidates, keeps) && std::ranges::all_of(before.node_ids(), keeps);
-    take.mutable_take()->set_allow_emptied(is_kept);
-    take.mutable_take()->set_allow_partial(is_kept);
+    // UPGRADE-FROM(0.3.0): without these, its nodes refuse a moment with an emptied or unreadable volume.
+    take.mutable_take()->set_allow_emptied(true);
+    take.mutable_take()->set_allow_partial(true);
     STEPPE_CO_TRY_VOID(co_await order(source_, standby_verbs::kTake, taken_, std::move(take)));
     if (taken_.moments_size() != 1) co_return Error(Code::kCorrupt, "the home's node has answered without a moment");
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "agent/state/floor/node_floor.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/standby.h"
 
@@ -14,6 +15,9 @@ constexpr Duration kStandbyCallLimit = std::chrono::seconds(30), kStandbyRelease
 
 StandbyLink::Done StandbyLink::order(std::string node_id, const char* verb, schema::StandbyAnswer& answer,
                                      schema::StandbyOrder details) const {
+  if (const Result<> current = state::check_floor(context.core.store.snapshot(), node_id); !current.ok())
+    co_return Error(Code::kDenied, current.error().message());
+
   details.set_node_id(node_id);
   details.set_verb(verb);
   details.set_id(id);

@@ -12,6 +12,7 @@
 #include "agent/scheduler/leaving/leaving.h"
 #include "agent/schema/node.pb.h"
 #include "agent/server/volumes/move_targets.h"
+#include "agent/state/floor/node_floor.h"
 #include "agent/state/row_facts.h"
 #include "agent/state/settings/cluster_settings.h"
 #include "agent/state/tables/tables.h"
@@ -26,10 +27,6 @@ namespace steppe::server {
 namespace {
 
 constexpr size_t kMaxStandbyCandidates = 3;
-
-bool takes_standby_orders(const schema::Node& node) {
-  return node.attributes().contains(volumes::kTakesStandbyAttribute);
-}
 
 bool is_copied_by_default(const schema::MomentVolume& volume) {
   return volume.data().kind() == model::kNamedVolume || !volume.host_volume().empty();
@@ -46,8 +43,8 @@ bool keep_default_volumes(schema::MomentRequest& request) {
 
 std::string why_unfit(const state::Snapshot& snapshot, const volumes::DataSet& set) {
   if (!set.allows(volumes::DataAction::kCopy)) return set.cause;
-  const schema::Node node = volumes::find_node(snapshot, set.node_id())->decode();
-  return takes_standby_orders(node) ? "" : std::format("node {} runs an earlier release", node.name());
+  const Result<> current = state::check_floor(snapshot, set.node_id());
+  return current.ok() ? "" : current.error().message();
 }
 
 // A volume that had files in the last copy must still have some.
@@ -148,7 +145,7 @@ std::vector<std::string> standby_candidates(const state::Snapshot& snapshot, con
     if (view->id() == source->id() || view->pool() != source->pool()) continue;
 
     const schema::Node node = view->decode();
-    if (!takes_standby_orders(node) || model::has_failing_disk(node)) continue;
+    if (model::has_failing_disk(node)) continue;
     if (model::is_edge(node) && !plan.set.policy.wanted) continue;
     if (target_refusal(snapshot, group, target.node_id).empty()) candidates.push_back(target.node_id);
     if (candidates.size() == kMaxStandbyCandidates) break;
@@ -215,9 +212,9 @@ std::optional<schema::Failover> automatic_failover(const state::Snapshot& snapsh
   if (set.policy.overlaps) return unasked_failover(snapshot, set);
   if (waits_out_a_rollout(snapshot, set)) return std::nullopt;
 
-  // Only a lease shows that the instance runs no longer. An earlier release takes the job's key for any other.
+  // Only a lease shows that the instance runs no longer. A node below the floor may not enforce it.
   const std::string& writer = home.copies(0).alloc_id();
-  const bool enforced = takes_standby_orders(volumes::find_node(snapshot, set.node_id())->decode());
+  const bool enforced = state::check_floor(snapshot, set.node_id()).ok();
   const bool known = writer.empty() || volumes::find_alloc(snapshot, writer);
   if (!enforced || !known || !open_leases(snapshot, set).all_leased) return std::nullopt;
   return unasked_failover(snapshot, set);

@@ -62,7 +62,6 @@ class StandbyRules : public testing::Test, public scheduler::TestCluster {
     return add_node([&](schema::Node& node) {
       const schema::DriverInfo healthy = node.drivers().at("exec");
       (*node.mutable_drivers())["docker"] = healthy;
-      (*node.mutable_attributes())[volumes::kTakesStandbyAttribute] = "true";
       if (change) change(node);
     });
   }
@@ -183,10 +182,40 @@ TEST_F(StandbyRules, AStartWithoutTheDataIsNoSourceUntilTheOwnerHasChosen) {
   EXPECT_EQ(plan().need, Need::kRefresh);
 }
 
+TEST_F(StandbyRules, ANodeBelowTheFloorNeitherGivesNorTakesData) {
+  begin();
+  const auto set_version = [&](const std::string& id, const char* version) {
+    schema::LogNodeRegister command;
+    *command.mutable_node() = volumes::find_node(snapshot(), id)->decode();
+    (*command.mutable_node()->mutable_attributes())["steppe.version"] = version;
+    apply(schema::LOG_NODE_REGISTER, command);
+    set_status(id, "ready");
+  };
+  const auto why_no_move = [&] {
+    schema::VolumeMove move = volumes::rowless_move_from(a_, "default", model::kNamedVolume, "pg");
+    move.set_target_node_id(b_);
+    SeededRng rng(1);
+    const auto begun = begin_writes(snapshot(), move, rng, now);
+    return begun.ok() ? "" : begun.error().message();
+  };
+  EXPECT_EQ(why_no_move(), "");
+  EXPECT_TRUE(volumes::data_loss(snapshot(), set(), now).by_failover);
+
+  set_version(b_, "0.2.0");
+  EXPECT_THAT(why_no_move(), HasSubstr("upgrade it first"));
+  EXPECT_FALSE(volumes::data_loss(snapshot(), set(), now).by_failover);
+
+  set_version(b_, "");
+  set_version(a_, "0.2.0");
+  EXPECT_THAT(why_no_move(), HasSubstr("upgrade it first"));
+  EXPECT_THAT(plan().unfit, HasSubstr("upgrade it first"));
+  EXPECT_EQ(plan().need, Need::kKeep);
+}
+
 TEST_F(StandbyRules, CopiesGoOnlyWhereTheJobCouldRun) {
   begin();
   add_host([](schema::Node& node) { node.set_node_pool("other"); });
-  add_host([](schema::Node& node) { node.mutable_attributes()->erase(volumes::kTakesStandbyAttribute); });
+  add_host([](schema::Node& node) { (*node.mutable_attributes())["steppe.version"] = "0.2.0"; });
   add_host([](schema::Node& node) { node.mutable_drivers()->erase("docker"); });
   add_host([](schema::Node& node) { model::describe_edge({.enabled = true}, node); });
   const std::string larger =

@@ -11,6 +11,7 @@
 #include "agent/server/nodes/node_endpoint.h"
 #include "agent/server/standby/failover.h"
 #include "agent/server/volumes/data_pieces.h"
+#include "agent/state/floor/node_floor.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/sets/data_loss.h"
@@ -143,6 +144,8 @@ Outcome<> authorise_failover(const state::Snapshot& snapshot, const endpoint::Ca
 Outcome<schema::Failover> plan_failover(const state::Snapshot& snapshot, const volumes::DataSet& set,
                                         const schema::StandbyChangeRequest& request) {
   if (!set.allows(volumes::DataAction::kFailOver)) return bad_request(std::format("{}: {}", set.name, set.cause));
+  if (const Result<> current = state::check_floor(snapshot, set.standby.node_id()); !current.ok())
+    return bad_request(std::format("{}: {}", set.name, current.error().message()));
   if (!volumes::has_usable_copy(snapshot, set)) {
     return bad_request(
         std::format("the copy of {} is on node {}, which is down or removed", set.name, set.standby.node_name()));

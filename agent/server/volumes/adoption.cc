@@ -7,6 +7,7 @@
 #include "agent/server/volumes/move_link.h"
 #include "agent/server/volumes/move_writes.h"
 #include "agent/server/volumes/restore_repairs.h"
+#include "agent/state/floor/node_floor.h"
 #include "agent/state/tables/item_index.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/access.h"
@@ -119,7 +120,7 @@ Adoption::Done Adoption::look_at(NodeId id, std::stop_token stop) {
   }
 
   const auto node = core_.store.snapshot().node(id).transform(&state::NodeView::decode);
-  if (!node || node->status() != "ready" || !node->attributes().contains(volumes::kRecordsMovesAttribute))
+  if (!node || node->status() != "ready" || !state::check_floor(core_.store.snapshot(), node->id()).ok())
     co_return Outcome<>();
 
   std::set<std::string> unknown;

@@ -14,6 +14,7 @@
 #include "agent/server/core/namespace_rules.h"
 #include "agent/server/volumes/move_writes.h"
 #include "agent/server/volumes/volume_endpoint.h"
+#include "agent/state/floor/node_floor.h"
 #include "agent/state/tables/item_index.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/access.h"
@@ -105,6 +106,7 @@ std::string unfit_for_volume(const state::NodeView& view, const schema::HostVolu
   if (named ? view.status() != state::NodeStatus::kReady && view.status() != state::NodeStatus::kInitializing
             : !view.eligible() || view.draining() || view.status() != state::NodeStatus::kReady)
     return "is not ready or not eligible";
+  if (state::is_below_floor(view)) return "has an agent that is too old: upgrade it first";
   if (!volume.node_pool().empty() && volume.node_pool() != "all" && volume.node_pool() != view.pool())
     return "is not in node pool " + volume.node_pool();
   const schema::Node node = view.decode();
@@ -122,13 +124,10 @@ std::string unfit_for_volume(const state::NodeView& view, const schema::HostVolu
 // The nodes to try, those with the fewest volumes first.
 Outcome<std::vector<std::string>> nodes_for_volume(const Snapshot& snapshot, const schema::HostVolume& volume) {
   std::map<std::string, int64_t> held, refusals;
-  std::set<std::string> namesakes, too_old;
+  std::set<std::string> namesakes;
   for (const auto& other : tables::kHostVolumes.list(snapshot)) {
     ++held[other.node_id()];
-    if (other.name() != volume.name()) continue;
-    if (other.namespace_() == volume.namespace_()) namesakes.insert(other.node_id());
-    else if (!node_has_attribute(snapshot, other.node_id(), volumes::kNamesakesAttribute))
-      too_old.insert(other.node_id());
+    if (other.name() == volume.name() && other.namespace_() == volume.namespace_()) namesakes.insert(other.node_id());
   }
   model::ConstraintChecker checker;
   std::vector<std::string> nodes;
@@ -137,9 +136,7 @@ Outcome<std::vector<std::string>> nodes_for_volume(const Snapshot& snapshot, con
     const bool named = !volume.node_id().empty();
     if (named && id != volume.node_id()) return true;
     const std::string why = namesakes.contains(id) ? "has a volume of this name (-id changes it)"
-                            : too_old.contains(id)
-                                ? "needs a newer agent, since another namespace has a volume of this name there"
-                                : unfit_for_volume(view, volume, named, checker);
+                                                   : unfit_for_volume(view, volume, named, checker);
     if (why.empty()) nodes.push_back(id);
     else ++refusals[why];
     return true;

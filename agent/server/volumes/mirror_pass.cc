@@ -1,6 +1,5 @@
 #include "agent/server/volumes/mirror_pass.h"
 
-#include "agent/server/volumes/move_writes.h"
 #include "agent/volumes/archive/mirror.h"
 
 namespace steppe::server {
@@ -13,7 +12,7 @@ MoveLink::Done MirrorPass::order(MoveLink::End end, const char* verb, schema::Mo
   details.set_pass_id(id_);
   details.set_disk_bytes(listed_.disk_bytes());
   details.set_files(listed_.files());
-  details.set_current_peer(skips_holes_);
+  details.set_current_peer(true);  // UPGRADE-FROM(0.3.0): without this, its nodes send holes as zeros.
   *details.mutable_batch() = std::move(batch);
   return link_.order(end, verb, answer, std::move(details));
 }
@@ -39,7 +38,6 @@ MoveLink::Done MirrorPass::send(const schema::MirrorBatch& wanted) {
 MoveLink::Done MirrorPass::run(const char* step) {
   using enum MoveLink::End;
   schema::MoveAnswer described, wanted;
-  skips_holes_ = nodes_transfer_all(link_.context.core.store.snapshot(), link_.move);
   STEPPE_CO_TRY_VOID(co_await order(kSource, volumes::order::kBeginPass, listed_));
   STEPPE_CO_TRY_VOID(co_await link_.side_by_side(order(kTarget, volumes::order::kBeginPass, wanted),
                                                  order(kSource, volumes::order::kDescribe, described)));

@@ -23,7 +23,6 @@ class MirrorPass {
   const std::string id_;
   schema::MoveAnswer listed_;
   uint64_t sent_bytes_ = 0;
-  bool skips_holes_ = false;
 };
 
 }  // namespace steppe::server

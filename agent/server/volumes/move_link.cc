@@ -1,7 +1,7 @@
 #include "agent/server/volumes/move_link.h"
 
 #include "agent/endpoint/router.h"
-#include "agent/state/tables/tables.h"
+#include "agent/volumes/rows.h"
 
 namespace steppe::server {
 
@@ -55,12 +55,9 @@ MoveLink::Done MoveLink::inspect(End end, schema::MoveAnswer& answer) const {
   {
     const state::Snapshot snapshot = context.core.store.snapshot();
     const auto node = volumes::find_node(snapshot, node_id(end));
-    const std::string& id = end == End::kSource ? move.source_id() : move.target_id();
     if (!node) state = kPurged;
-    else if (move.id().empty() && !snapshot.item(tables::kHostVolumes, id)) state = kMissing;
     else if (node->status() == state::NodeStatus::kDown || node->status() == state::NodeStatus::kDisconnected)
       state = kDown;
-    else if (move.id().empty()) state = end == End::kSource ? kLive : kIncoming;
   }
 
   answer.set_state(volumes::name_of(state));

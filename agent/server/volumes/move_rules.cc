@@ -60,13 +60,13 @@ MoveStep step_of_running(const schema::VolumeMove& move, const MoveFacts& facts)
 
   if (!move.stopping()) return {kCopy};
   if (facts.target != CopyState::kIncoming) return {kFail, "the new copy was deleted"};
-  if (facts.source != CopyState::kFrozen && !move.id().empty()) return {kFreeze};
+  if (facts.source != CopyState::kFrozen) return {kFreeze};
   return {facts.in_use ? kStopUsers : kHandOver};
 }
 
 MoveStep step_of_complete(const schema::VolumeMove& move, const MoveFacts& facts) {
   using enum MoveStep::Kind;
-  if (facts.source == CopyState::kFrozen) return {kRetire};  // A leader of an earlier release has completed it.
+  if (facts.source == CopyState::kFrozen) return {kRetire};  // Its node has lost the record "moved".
   if (facts.target == CopyState::kIncoming) return {kOpen};
   if (facts.source == CopyState::kMoved && facts.in_use) return {kStopUsers};
   if (copy_is_away(facts.target)) return {kWait, kNewNodeAway};
@@ -94,13 +94,6 @@ MoveStep step_of_failed(const MoveFacts& facts) {
   return {kDiscardTarget};
 }
 
-MoveStep step_of_unrecorded_end(const schema::VolumeMove& move, const MoveFacts& facts) {
-  using enum MoveStep::Kind;
-  const bool of_source = move.leftover_id() == move.source_id();
-  if (facts.restored || copy_is_gone(facts.source) || copy_is_gone(facts.target)) return {kSettle};
-  return {of_source ? kDiscardSource : kDiscardTarget};
-}
-
 }  // namespace
 
 bool copy_is_gone(CopyState state) { return state == CopyState::kMissing || state == CopyState::kPurged; }
@@ -114,7 +107,6 @@ MoveStep next_move_step(const schema::VolumeMove& move, const MoveFacts& facts) 
   const bool complete = move.status() == volumes::kMoveComplete;
   if (!complete && was_handed_over(move, facts)) return {MoveStep::Kind::kComplete};
   if (move.status() == volumes::kMoveRunning) return step_of_running(move, facts);
-  if (move.id().empty()) return step_of_unrecorded_end(move, facts);
   return complete ? step_of_complete(move, facts) : step_of_failed(facts);
 }
 

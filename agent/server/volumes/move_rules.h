@@ -20,9 +20,6 @@
 // The source's record "moved" is the point of no return. Only the owner goes back from it, once the target is deleted.
 //
 // A move back to a node starts from the copy that an earlier move has retired there, which then becomes incoming.
-//
-// A move without an id has a node that keeps no records. It stops the job for the whole copy, and after a restore it
-// fails and deletes nothing.
 namespace steppe::server {
 
 struct MoveFacts {

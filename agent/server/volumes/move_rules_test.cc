@@ -152,15 +152,5 @@ TEST(MoveRules, TheLastCopyIsNeverDiscarded) {
   EXPECT_EQ(next_move_step(move, {CopyState::kMoved, CopyState::kPurged}).kind, MoveStep::Kind::kSettle);
 }
 
-TEST(MoveRules, WithoutRecordsARestoredRowDeletesNothing) {
-  schema::VolumeMove move;
-  move.set_status(volumes::kMoveFailed);
-  move.set_leftover_id("target");
-  MoveFacts facts{CopyState::kLive, CopyState::kIncoming};
-  EXPECT_EQ(next_move_step(move, facts).kind, MoveStep::Kind::kDiscardTarget);
-  facts.restored = true;
-  EXPECT_EQ(next_move_step(move, facts).kind, MoveStep::Kind::kSettle);
-}
-
 }  // namespace
 }  // namespace steppe::server

@@ -13,6 +13,7 @@
 #include "agent/scheduler/feasibility.h"
 #include "agent/schema/node.pb.h"
 #include "agent/server/volumes/move_writes.h"
+#include "agent/state/floor/node_floor.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/moves.h"
@@ -125,6 +126,8 @@ std::string clash_with_data(const state::Snapshot& snapshot, const schema::Node&
 
 std::string clash_with_jobs(const state::Snapshot& snapshot, const volumes::VolumeGroup& group,
                             const std::string& node_id) {
+  if (const Result<> current = state::check_floor(snapshot, node_id); !current.ok()) return current.error().message();
+
   const auto view = volumes::find_node(snapshot, node_id);
   schema::Node node = view->decode();
   if (node.attributes().contains(std::string(model::kDiskTroubleAttribute))) return "its disk is failing";

@@ -6,6 +6,7 @@
 #include "agent/model/advice/command_line.h"
 #include "agent/schema/node.pb.h"
 #include "agent/server/volumes/volume_endpoint.h"
+#include "agent/state/floor/node_floor.h"
 #include "agent/state/tables/item_index.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
@@ -129,12 +130,7 @@ std::optional<schema::HostVolume> host_volume_row(const Snapshot& snapshot, cons
 }
 
 std::optional<schema::VolumeMove> move_row(const Snapshot& snapshot, const std::string& key) {
-  auto move = key.empty() ? std::nullopt : tables::kVolumeMoves.find(snapshot, key);
-  if (!move || !move->source_node_id().empty()) return move;
-
-  // Earlier releases did not store the source's node.
-  if (const auto source = host_volume_row(snapshot, move->source_id())) move->set_source_node_id(source->node_id());
-  return move;
+  return key.empty() ? std::nullopt : tables::kVolumeMoves.find(snapshot, key);
 }
 
 bool is_in_running_move(const Snapshot& snapshot, const std::string& volume_id) {
@@ -152,9 +148,9 @@ bool node_has_attribute(const Snapshot& snapshot, const std::string& node_id, co
   return node && node->decode().attributes().contains(name);
 }
 
-bool nodes_transfer_all(const Snapshot& snapshot, const schema::VolumeMove& move) {
-  return node_has_attribute(snapshot, move.source_node_id(), volumes::kTransfersAllAttribute) &&
-         node_has_attribute(snapshot, move.target_node_id(), volumes::kTransfersAllAttribute);
+Result<> check_nodes_can_move(const Snapshot& snapshot, const schema::VolumeMove& move) {
+  STEPPE_TRY_VOID(state::check_floor(snapshot, move.source_node_id()));
+  return state::check_floor(snapshot, move.target_node_id());
 }
 
 schema::ItemWrite put_move(const schema::VolumeMove& move) {
@@ -169,7 +165,7 @@ schema::ItemWrite put_in_state(schema::HostVolume volume, const char* state) {
 MoveWrites put_latest_move(const Snapshot& snapshot, schema::VolumeMove move) {
   schema::VolumeMove earlier = move_row(snapshot, move.source_id()).value_or(schema::VolumeMove());
   move.set_modify_index(earlier.modify_index());
-  if (!volumes::has_work_left(earlier) || earlier.id().empty()) return {put_move(move)};
+  if (!volumes::has_work_left(earlier)) return {put_move(move)};
 
   earlier.set_superseded(true);
   earlier.clear_modify_index();
@@ -178,8 +174,6 @@ MoveWrites put_latest_move(const Snapshot& snapshot, schema::VolumeMove move) {
 
 std::optional<schema::VolumeMove> move_that_retired(const Snapshot& snapshot, const schema::VolumeMove& move,
                                                     const std::string& node_id) {
-  if (!node_has_attribute(snapshot, node_id, volumes::kTransfersAllAttribute)) return std::nullopt;
-
   std::string copy_id = move.named() ? volumes::rowless_id(node_id, move) : "";
   if (const auto source = host_volume_row(snapshot, move.source_id())) {
     for (const auto& other : tables::kHostVolumesByNode.list(snapshot, node_id)) {
@@ -207,30 +201,22 @@ Outcome<MoveWrites> begin_writes(const Snapshot& snapshot, schema::VolumeMove& m
   if (!volumes::find_node(snapshot, move.source_node_id()) || !volumes::find_node(snapshot, move.target_node_id()))
     return endpoint::not_found("node");
   if (move.target_node_id() == move.source_node_id()) return bad_request("the volume is on that node already");
+  if (const Result<> able = check_nodes_can_move(snapshot, move); !able.ok())
+    return bad_request(able.error().message());
   STEPPE_TRY_VOID(check_sets_may_move(snapshot, move));
 
   const auto earlier = move_row(snapshot, move.source_id()).value_or(schema::VolumeMove());
   if (earlier.status() == volumes::kMoveRunning)
     return bad_request(
         std::format("the volume is being moved to node {}", node_for_people(snapshot, earlier.target_node_id())));
-  if (host_volume_row(snapshot, earlier.leftover_id()))
-    return bad_request(std::format(
-        "an earlier move's copy is not deleted yet: {} forgets it",
-        CommandLine("volume delete -type host -force").in(move.space()).operand(earlier.leftover_id()).quoted()));
 
-  const bool recorded = node_has_attribute(snapshot, move.source_node_id(), volumes::kRecordsMovesAttribute) &&
-                        node_has_attribute(snapshot, move.target_node_id(), volumes::kRecordsMovesAttribute);
-  if (recorded) move.set_id(Uuid::random(rng).text());
+  move.set_id(Uuid::random(rng).text());
   move.set_status(volumes::kMoveRunning);
 
-  const auto retired = recorded ? move_that_retired(snapshot, move, move.target_node_id()) : std::nullopt;
+  const auto retired = move_that_retired(snapshot, move, move.target_node_id());
   if (retired) move.set_base_move_id(retired->id());
 
   if (move.named()) {
-    if (!recorded || (!move.kind().empty() && !nodes_transfer_all(snapshot, move))) {
-      return bad_request(
-          std::format("a {} can move once the agents of both nodes are upgraded", volumes::moved_kind(move)));
-    }
     move.set_target_id(volumes::rowless_id(move.target_node_id(), move));
     return put_latest_move(snapshot, move);
   }
@@ -287,8 +273,7 @@ MoveWrites complete_writes(const Snapshot& snapshot, schema::VolumeMove move, Wa
   move.set_status(volumes::kMoveComplete);
   move.clear_error();
   move.set_end_time(now.unix_ns);
-  move.set_unsettled(!move.id().empty());
-  move.set_leftover_id(move.id().empty() && move.delete_source() ? move.source_id() : "");
+  move.set_unsettled(true);
 
   MoveWrites writes = rehome_writes(snapshot, move);
   writes.push_back(put_move(move));
@@ -312,25 +297,21 @@ MoveWrites complete_writes(const Snapshot& snapshot, schema::VolumeMove move, Wa
 }
 
 MoveWrites fail_writes(const Snapshot& snapshot, schema::VolumeMove move, const std::string& why, WallTime now) {
-  const bool in_doubt = move.id().empty() && was_restored(snapshot, move);
   move.set_status(volumes::kMoveFailed);
   move.set_error(why);
   move.set_end_time(now.unix_ns);
-  move.set_unsettled(!move.id().empty());
-  move.set_leftover_id(move.id().empty() && !in_doubt ? move.target_id() : "");
+  move.set_unsettled(!move.id().empty());  // The nodes have no record of a stored move without an id.
 
   MoveWrites writes{put_move(move)};
-  const auto source = host_volume_row(snapshot, move.source_id()), target = host_volume_row(snapshot, move.target_id());
+  const auto source = host_volume_row(snapshot, move.source_id());
   if (source && !move.superseded() && (source->state() == volumes::kMoving || move.reverted()))
     writes.push_back(put_in_state(*source, kUsableAgain));
-  if (target && in_doubt) writes.push_back(put_in_state(*target, volumes::kMoved));
   if (move.reverted()) bring_homes_back(snapshot, move, writes);
   return writes;
 }
 
 MoveWrites settle_writes(const Snapshot& snapshot, schema::VolumeMove move, const MoveFacts& facts) {
   move.clear_unsettled();
-  move.clear_leftover_id();
   if (!source_is_deleted(move, facts)) move.clear_delete_source();
   MoveWrites writes{put_move(move)};
 

@@ -37,7 +37,8 @@ std::vector<schema::VolumeMove> chain_of_moves(const state::Snapshot& snapshot, 
 bool is_in_running_move(const state::Snapshot& snapshot, const std::string& volume_id);
 bool was_restored(const state::Snapshot& snapshot, const schema::VolumeMove& move);
 bool node_has_attribute(const state::Snapshot& snapshot, const std::string& node_id, const std::string& name);
-bool nodes_transfer_all(const state::Snapshot& snapshot, const schema::VolumeMove& move);
+// Fails if either of its nodes is below the floor.
+Result<> check_nodes_can_move(const state::Snapshot& snapshot, const schema::VolumeMove& move);
 
 // Takes the homes of the move's source to its target. complete_writes() includes this.
 MoveWrites rehome_writes(const state::Snapshot& snapshot, const schema::VolumeMove& move);

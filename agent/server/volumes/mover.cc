@@ -5,7 +5,6 @@
 
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/node.pb.h"
-#include "agent/server/volumes/archive_copy.h"
 #include "agent/server/volumes/emptied_source.h"
 #include "agent/server/volumes/mirror_pass.h"
 #include "agent/server/volumes/move_starts.h"
@@ -53,6 +52,8 @@ std::string why_abandoned(const state::Snapshot& snapshot, const schema::VolumeM
     if (other.status() == volumes::kMoveFailed)
       return std::format("volume {}, which the same job uses, did not move", other.name());
   }
+
+  if (const Result<> able = check_nodes_can_move(snapshot, move); !able.ok()) return able.error().message();
 
   const auto node = volumes::find_node(snapshot, move.source_node_id());
   if (move.drain_time() == 0 || !node || node->draining()) return {};
@@ -120,6 +121,7 @@ std::vector<std::string> allocs_to_follow(const state::Snapshot& snapshot, const
 void Mover::resume(io::Scope& duties, const std::stop_token& stop) {
   for (const auto& move : tables::kVolumeMoves.list(core_.store.snapshot())) {
     const std::string& key = volumes::move_key(move);
+    if (move.id().empty()) continue;  // former_moves.h ends it.
     if (volumes::has_work_left(move) && progress_.try_emplace(key).second) duties.spawn(drive(key, stop));
   }
 }
@@ -128,10 +130,6 @@ void Mover::add_progress(schema::VolumeMove& move) const {
   const auto found = progress_.find(volumes::move_key(move));
   if (found != progress_.end() && found->second.move_id == move.id()) move.MergeFrom(found->second.shown);
   add_starts(core_.store.snapshot(), core_.loop.wall(), move);
-
-  // Commands of earlier releases wait for this field. It is not stored, because their leaders would act on it.
-  if (move.status() == volumes::kMoveComplete && move.unsettled() && move.delete_source())
-    move.set_leftover_id(move.source_id());
 }
 
 io::Task<void> Mover::watch(const MoveLink& link, std::stop_source step, std::stop_token office) {
@@ -211,8 +209,8 @@ Mover::Done Mover::take_step(const MoveLink& link) {
     case kFail: co_return co_await fail(move, step.why);
     case kOpen: co_return co_await link.order(kTarget, volumes::order::kOpen, target);
     case kThaw: co_return co_await link.order(kSource, volumes::order::kThaw, source);
-    case kDiscardSource: co_return co_await discard(link, kSource);
-    case kDiscardTarget: co_return co_await discard(link, kTarget);
+    case kDiscardSource: co_return co_await link.order(kSource, volumes::order::kDiscard, source);
+    case kDiscardTarget: co_return co_await link.order(kTarget, volumes::order::kDiscard, target);
     case kSettle: co_return co_await settle(move, facts);
     case kWait: break;
   }
@@ -237,9 +235,6 @@ Mover::Done Mover::make_target(const MoveLink& link) {
 
 // One order has one allocation, since a job may be as large as a request.
 Mover::Done Mover::await_downloads(const MoveLink& link) {
-  if (!node_has_attribute(core_.store.snapshot(), link.move.target_node_id(), volumes::kTransfersAllAttribute))
-    co_return Outcome<>();
-
   for (const std::string& alloc : allocs_to_follow(core_.store.snapshot(), link.move)) {
     schema::MoveOrder details;
     details.add_allocs(alloc);
@@ -260,20 +255,16 @@ Mover::Done Mover::copy(const MoveLink& link) {
   link.report("checking its files", 0, 0);
   STEPPE_CO_TRY_VOID(co_await make_target(link));
 
-  if (link.move.id().empty()) {
-    STEPPE_CO_TRY_VOID(co_await check_archivable(link));
-  } else {
-    schema::MoveAnswer answer;
-    STEPPE_CO_TRY_VOID(co_await link.order(MoveLink::End::kTarget, volumes::order::kReceive, answer));
-    for (uint64_t before = UINT64_MAX;;) {
-      MirrorPass pass(link);
-      STEPPE_CO_TRY_VOID(co_await pass.run(before == UINT64_MAX ? "copying while its jobs run" : "catching up"));
-      STEPPE_CO_TRY_VOID(check_source_is_not_emptied(core_.store.snapshot(), link.move, pass.listed()));
-      core_.log.info("a volume was copied while its jobs ran",
-                     {{"volume", link.move.name()}, {"sent_bytes", pass.sent_bytes()}});
-      if (pass.sent_bytes() <= kSmallPass || pass.sent_bytes() > before / 2) break;
-      before = pass.sent_bytes();
-    }
+  schema::MoveAnswer answer;
+  STEPPE_CO_TRY_VOID(co_await link.order(MoveLink::End::kTarget, volumes::order::kReceive, answer));
+  for (uint64_t before = UINT64_MAX;;) {
+    MirrorPass pass(link);
+    STEPPE_CO_TRY_VOID(co_await pass.run(before == UINT64_MAX ? "copying while its jobs run" : "catching up"));
+    STEPPE_CO_TRY_VOID(check_source_is_not_emptied(core_.store.snapshot(), link.move, pass.listed()));
+    core_.log.info("a volume was copied while its jobs ran",
+                   {{"volume", link.move.name()}, {"sent_bytes", pass.sent_bytes()}});
+    if (pass.sent_bytes() <= kSmallPass || pass.sent_bytes() > before / 2) break;
+    before = pass.sent_bytes();
   }
 
   // The job may have been updated meanwhile.
@@ -329,14 +320,6 @@ Mover::Done Mover::stop_users(const MoveLink& link, std::set<std::string> ids) {
 }
 
 Mover::Done Mover::hand_over(const MoveLink& link) {
-  if (link.move.id().empty()) {
-    STEPPE_CO_TRY_VOID(co_await copy_as_archive(link));
-    STEPPE_CO_TRY_VOID(co_await wait_for_group(link, Stage::kVerified));
-    if (!users_of_source(core_.store.snapshot(), link.move, {}).empty())
-      co_return Error(Code::kUnavailable, "an allocation uses the volume again");
-    co_return co_await complete(link.move, volumes::CopyState::kIncoming);
-  }
-
   MirrorPass pass(link);
   STEPPE_CO_TRY_VOID(co_await pass.run("sending what has changed, and verifying"));
   STEPPE_CO_TRY_VOID(check_source_is_not_emptied(core_.store.snapshot(), link.move, pass.listed()));
@@ -363,22 +346,6 @@ Mover::Done Mover::complete(const schema::VolumeMove& move, volumes::CopyState t
 Mover::Done Mover::fail(schema::VolumeMove move, std::string why) {
   STEPPE_CO_TRY_VOID(co_await context_.commit(fail_writes(core_.store.snapshot(), move, why, core_.loop.wall())));
   core_.log.warn("a volume stays on its node", {{"volume", move.name()}, {"why", why}});
-  co_return Outcome<>();
-}
-
-Mover::Done Mover::discard(const MoveLink& link, MoveLink::End end) {
-  schema::MoveAnswer answer;
-  if (!link.move.id().empty()) co_return co_await link.order(end, volumes::order::kDiscard, answer);
-
-  const auto volume = host_volume_row(core_.store.snapshot(), link.move.leftover_id());
-  if (!volume) co_return Outcome<>();
-  schema::HostVolumeRequest order;
-  order.set_node_id(volume->node_id());
-  *order.mutable_volume() = *volume;
-
-  schema::HostVolumeReply unused;
-  STEPPE_CO_TRY_VOID(co_await link.call(endpoint::Method::kClientHostVolumeDelete, order, unused));
-  STEPPE_CO_TRY_VOID(co_await context_.commit(tables::kHostVolumes.erase(volume->id())));
   co_return Outcome<>();
 }
 

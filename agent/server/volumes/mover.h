@@ -40,7 +40,6 @@ class Mover {
   Done hand_over(const MoveLink& link);
   Done wait_for_group(const MoveLink& link, Stage stage);
   Done complete(const schema::VolumeMove& move, volumes::CopyState target);
-  Done discard(const MoveLink& link, MoveLink::End end);
   Done settle(const schema::VolumeMove& move, const MoveFacts& facts);
 
   VolumeContext& context_;

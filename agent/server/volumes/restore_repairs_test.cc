@@ -1,6 +1,7 @@
 #include "agent/server/volumes/restore_repairs.h"
 
 #include "agent/server/test_cluster.h"
+#include "agent/server/volumes/former_moves.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/node_data.h"
@@ -69,6 +70,36 @@ class RestoreRepairs : public testing::Test {
   std::string here_, there_;
   schema::VolumeMove move_;
 };
+
+TEST_F(RestoreRepairs, AStoredMoveWithoutAnIdEndsAndDeletesNothing) {
+  EXPECT_TRUE(end_unrecorded_moves(cluster_.snapshot()).empty());
+
+  const struct {
+    const char *status, *leftover, *source, *target, *status_after, *source_after, *target_after;
+  } rows[] = {{"running", "", "moving", "incoming", "failed", "unavailable", "moved"},
+              {"failed", "to", "unavailable", "incoming", "failed", "unavailable", "moved"},
+              {"complete", "from", "moved", "unavailable", "complete", "moved", "unavailable"}};
+  for (const auto& row : rows) {
+    const std::string from = std::string(row.status) + "-from", to = std::string(row.status) + "-to";
+    schema::VolumeMove move = volumes::move_from("", "default", "data", from);
+    move.set_target_id(to);
+    move.set_status(row.status);
+    move.set_delete_source(true);
+    if (*row.leftover != '\0') move.set_leftover_id(std::string(row.status) + "-" + row.leftover);
+    apply(
+        {put_move(move), put_in_state(volume(from, here_), row.source), put_in_state(volume(to, there_), row.target)});
+
+    apply(end_unrecorded_moves(cluster_.snapshot()));
+    const state::Snapshot after = cluster_.snapshot();
+    move = move_row(after, from).value();
+    EXPECT_EQ(move.status(), row.status_after);
+    EXPECT_EQ(move.source_node_id(), here_);
+    EXPECT_FALSE(volumes::has_work_left(move) || move.delete_source());
+    EXPECT_EQ(host_volume_row(after, from).value().state(), row.source_after);
+    EXPECT_EQ(host_volume_row(after, to).value().state(), row.target_after);
+    EXPECT_TRUE(end_unrecorded_moves(after).empty());
+  }
+}
 
 TEST_F(RestoreRepairs, AVolumeThatCameBackByAForgottenMoveIsUsable) {
   schema::VolumeMove back = volumes::move_from(there_, "default", "data", "new");

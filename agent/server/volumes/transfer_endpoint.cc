@@ -12,6 +12,7 @@
 #include "agent/server/volumes/data_pieces.h"
 #include "agent/server/volumes/move_targets.h"
 #include "agent/server/volumes/move_writes.h"
+#include "agent/state/floor/node_floor.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/node_data.h"
@@ -76,6 +77,9 @@ Outcome<> authorise_archive(const state::Snapshot& snapshot, const endpoint::Cal
   STEPPE_TRY_VOID(endpoint::authorise_data(
       call.identity(), use, data_piece(snapshot, call.space(), request.node_id(), kind, request.name())));
 
+  if (const Result<> current = state::check_floor(snapshot, request.node_id()); !current.ok())
+    return bad_request(current.error().message());
+
   if (kind == model::kHostVolume) {
     if (request.name().contains('\0')) return bad_request("a volume's name has no zero byte");
     return check_offered(snapshot, call, access, request.node_id(), request.name());
@@ -83,8 +87,6 @@ Outcome<> authorise_archive(const state::Snapshot& snapshot, const endpoint::Cal
   STEPPE_TRY_VOID(check_rowless_name(kind, request.name()));
 
   if (!volumes::find_node(snapshot, request.node_id())) return endpoint::not_found("node");
-  if (!node_has_attribute(snapshot, request.node_id(), volumes::kTransfersAllAttribute))
-    return bad_request(std::format("a {} can be exported and imported once the node's agent is upgraded", kind));
   return {};
 }
 
@@ -207,7 +209,7 @@ TransferEndpoint::Done TransferEndpoint::import_range(const schema::VolumeImport
   schema::VolumeImportRequest order = request;
   order.clear_write();
   order.mutable_write()->set_namespace_(std::string(call.space()));
-  order.clear_moving();
+  order.clear_moving();  // UPGRADE-FROM(0.3.0): with this field, its nodes do not verify the upload.
   order.clear_order();
   STEPPE_CO_TRY_VOID(with_final_status(
       co_await context_.call_node(endpoint::Method::kClientHostVolumeImport, order, reply, call.deadline().stop)));
@@ -305,8 +307,8 @@ Outcome<> TransferEndpoint::show_node_data(const std::string& node_id, const Cal
   const volumes::NodeData data = volumes::data_of_drain(snapshot, node);
   for (const volumes::VolumeGroup& group : data.groups)
     reply.set_volumes_left(reply.volumes_left() + group.volumes.size());
-  if (!node.attributes().contains(volumes::kRecordsMovesAttribute))
-    reply.add_left_behind("all named volumes, because the node's agent is too old to move them");
+  if (const Result<> current = state::check_floor(snapshot, node_id); !current.ok() && !data.groups.empty())
+    reply.add_left_behind("all volumes, because " + current.error().message());
   for (const auto& [space, what] : data.left_behind) {
     if (call.allows(space)) reply.add_left_behind(what);
   }

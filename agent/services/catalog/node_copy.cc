@@ -170,7 +170,7 @@ io::Task<Result<>> NodeCopy::read_whole(Reply page, std::stop_token stop) {
   Catalog whole;
   whole.topics = topics_after(*page);
   whole.servers.assign(page->servers().begin(), page->servers().end());
-  // Older servers send them with the next answer only.
+  // A page without them leaves them as they are.
   whole.intentions = page->has_intentions() || !catalog_ ? page->intentions() : catalog_->intentions;
   whole.name_rules = page->has_name_rules() || !catalog_ ? page->name_rules() : catalog_->name_rules;
   whole.here = {settings_.node().id(), settings_.bridge_subnets};

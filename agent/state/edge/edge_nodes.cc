@@ -44,9 +44,7 @@ bool may_prepare_update(const AllocView& alloc) {
   using Alloc = schema::Allocation;
   WireFields fields(alloc.row().tail());
   for (WireField field; fields.next(field);) {
-    if (field.number == Alloc::kAllocStatesFieldNumber || field.number == Alloc::kUpdateOrderFieldNumber ||
-        field.number == Alloc::kUpdateReportFieldNumber)
-      return true;
+    if (field.number == Alloc::kUpdateOrderFieldNumber || field.number == Alloc::kUpdateReportFieldNumber) return true;
   }
   return false;
 }

@@ -9,9 +9,6 @@
 // Finds and makes the holes of sparse files (lseek(2), fallocate(2)). The calls block.
 namespace steppe::volumes {
 
-// Agents of earlier releases know no holes, and need their zeros.
-enum class Holes : uint8_t { kSkipped, kAsZeros };
-
 struct DataRange {
   uint64_t begin = 0, end = 0;
 };

@@ -26,6 +26,7 @@ int64_t change_time(const struct stat& status) {
 
 struct Lister {
   const kernel::Beneath& volume;
+  DeviceFiles devices;
   kernel::TreeWalk walk{{"."}};
   Listing listing = {};
   std::map<std::pair<uint64_t, uint64_t>, size_t> first_names = {};  // The key is a device and an inode.
@@ -38,8 +39,12 @@ struct Lister {
     file.type = status.st_mode & S_IFMT;
     file.changed_ns = change_time(status);
     if (S_ISSOCK(file.type)) return {};
-    if (S_ISCHR(file.type) || S_ISBLK(file.type))
-      return {Code::kUnsupported, file.path + " is a device file, which cannot leave its node: remove it"};
+    if (S_ISCHR(file.type) || S_ISBLK(file.type)) {
+      if (devices == DeviceFiles::kRefused)
+        return {Code::kUnsupported, file.path + " is a device file, which cannot leave its node: remove it"};
+      listing.left_out.push_back(std::move(file.path));
+      return {};
+    }
 
     if (S_ISDIR(file.type)) STEPPE_TRY_VOID(walk.enter(volume, file.path, kMostFiles));
     if (S_ISLNK(file.type)) {
@@ -71,8 +76,8 @@ bool was_replaced(const Error& error) {
   return error.code() == Code::kNotFound || error.sys_errno() == ELOOP || (error.code() == Code::kDenied && !forbidden);
 }
 
-Result<Listing> list_volume(const kernel::Beneath& volume, Writers writers) {
-  Lister lister{volume};
+Result<Listing> list_volume(const kernel::Beneath& volume, Writers writers, DeviceFiles devices) {
+  Lister lister{volume, devices};
   STEPPE_TRY_VOID(lister.add_next());
 
   while (lister.walk.waiting() > 0) {

@@ -2,6 +2,7 @@
 
 #include <deque>
 #include <string>
+#include <vector>
 
 #include "init/sys/kernel/beneath.h"
 
@@ -10,6 +11,9 @@ namespace steppe::volumes {
 
 // While writers run, files may come, go and change at any moment. Once they are stopped, that is an error.
 enum class Writers : uint8_t { kRunning, kStopped };
+
+// A device file cannot leave its node.
+enum class DeviceFiles : uint8_t { kRefused, kLeftOut };
 
 struct ListedFile {
   std::string path;
@@ -22,11 +26,13 @@ struct ListedFile {
 
 struct Listing {
   std::deque<ListedFile> files;  // They are in the order of a kernel::TreeWalk, and the first is ".".
+  std::vector<std::string> left_out;  // the device files
   uint64_t content_bytes = 0, disk_bytes = 0;
 };
 
-// Sockets are left out. kUnsupported for a device file, kExhausted above kMostFiles.
-Result<Listing> list_volume(const kernel::Beneath& volume, Writers writers);
+// Sockets are left out. kUnsupported for a refused device file, kExhausted above kMostFiles.
+Result<Listing> list_volume(const kernel::Beneath& volume, Writers writers,
+                            DeviceFiles devices = DeviceFiles::kRefused);
 
 // Fails with volume_changed() if the file's change time is another by now.
 Result<> check_as_listed(const kernel::Beneath& volume, const ListedFile& file);

@@ -37,8 +37,9 @@ class DigestCache;
 
 class MirrorSource {
  public:
-  static Result<MirrorSource> begin(const std::string& directory, Writers writers, Holes holes = Holes::kSkipped,
-                                    std::shared_ptr<DigestCache> cache = {});
+  static Result<MirrorSource> begin(const std::string& directory, Writers writers,
+                                    std::shared_ptr<DigestCache> cache = {},
+                                    DeviceFiles devices = DeviceFiles::kRefused);
 
   const Listing& listing() const { return listing_; }
   Result<schema::MirrorBatch> describe();
@@ -52,7 +53,6 @@ class MirrorSource {
 
   std::string directory_;  // No descriptor is kept, because it would keep the volume from being unmounted.
   Writers writers_ = Writers::kStopped;
-  Holes holes_ = Holes::kSkipped;
   std::shared_ptr<DigestCache> cache_;
   Listing listing_;
   size_t next_content_ = 0, next_attributes_ = 0;
@@ -65,6 +65,10 @@ class MirrorTarget {
   // kExhausted unless the directory has room for a source of so many bytes and files.
   static Result<MirrorTarget> begin(const std::string& directory, Writers writers, Bytes disk, uint64_t files,
                                     std::shared_ptr<DigestCache> cache = {});
+
+  // A file whose owner, exact time or extended attributes cannot be kept then fails no pass, and is in simplified().
+  void allow_simpler_attributes() { may_simplify_ = true; }
+  const std::vector<std::string>& simplified() const { return simplified_; }
 
   // The copy is on disk when this has returned for the last batch.
   Result<schema::MirrorBatch> compare(const schema::MirrorBatch& described);
@@ -82,6 +86,8 @@ class MirrorTarget {
   std::deque<ListedFile> unvisited_;  // The directory had these when the pass began.
   std::set<uint64_t> kept_inodes_;    // Only files with several names are noted.
   uint64_t batches_ = 0, bytes_owed_ = 0;
+  bool may_simplify_ = false;
+  std::vector<std::string> simplified_;
 };
 
 }  // namespace steppe::volumes

@@ -46,8 +46,8 @@ std::vector<schema::MirrorBatch> split_into_pieces(const schema::MirrorBatch& wa
   return pieces;
 }
 
-Result<MirrorSource> MirrorSource::begin(const std::string& directory, Writers writers, Holes holes,
-                                         std::shared_ptr<DigestCache> cache) {
+Result<MirrorSource> MirrorSource::begin(const std::string& directory, Writers writers,
+                                         std::shared_ptr<DigestCache> cache, DeviceFiles devices) {
   STEPPE_TRY(const kernel::Beneath tree, kernel::Beneath::at(directory));
   if (cache) cache->begin_pass();
 
@@ -55,8 +55,7 @@ Result<MirrorSource> MirrorSource::begin(const std::string& directory, Writers w
   source.cache_ = std::move(cache);
   source.directory_ = directory;
   source.writers_ = writers;
-  source.holes_ = holes;
-  STEPPE_TRY(source.listing_, list_volume(tree, writers));
+  STEPPE_TRY(source.listing_, list_volume(tree, writers, devices));
   source.next_content_ = 1;  // The top directory exists on both sides.
   return source;
 }
@@ -65,7 +64,7 @@ Result<MirrorSource> MirrorSource::begin(const std::string& directory, Writers w
 Result<> MirrorSource::describe_range(const kernel::Beneath& tree, schema::MirroredFile& out) const {
   STEPPE_TRY(const kernel::Fd opened, tree.open_file(out.path()));
   DataRange data{out.offset(), out.size()};
-  if (holes_ == Holes::kSkipped && out.size() > kMirrorBlock) {
+  if (out.size() > kMirrorBlock) {
     STEPPE_TRY(data, next_data(opened, out.offset(), out.size()));
   }
 

@@ -102,6 +102,14 @@ Result<> mirror_attributes(const kernel::Beneath& tree, const schema::MirroredFi
           "its file system does not keep the owner, mode, exact time or attributes of " + file.path()};
 }
 
+// The file keeps the owner that mirror_attributes() has left it with.
+Result<> mirror_mode_and_time(const kernel::Beneath& tree, const schema::MirroredFile& file) {
+  STEPPE_TRY(kernel::FileInfo info, tree.stat(file.path()));
+  info.mode = file.mode() & 01777;
+  info.modified_ns = file.modified_ns();
+  return write_attributes(tree, file.path(), {info});
+}
+
 }  // namespace
 
 Result<MirrorTarget> MirrorTarget::begin(const std::string& directory, Writers writers, Bytes disk, uint64_t files,
@@ -172,7 +180,12 @@ Result<> MirrorTarget::finish_entries(const kernel::Beneath& tree, const schema:
 
   for (const schema::MirroredFile& file : described.files()) {
     if (file.path() != ".") STEPPE_TRY_VOID(check_mirrored(file));
-    STEPPE_TRY_VOID(mirror_attributes(tree, file));
+    const Result<> kept = mirror_attributes(tree, file);
+    if (kept.ok()) continue;
+    if (!may_simplify_) return kept;
+
+    STEPPE_TRY_VOID(mirror_mode_and_time(tree, file));
+    simplified_.push_back(file.path());
   }
   if (described.last() && cache_) cache_->end_pass();
   return described.last() ? bulk::sync_tree(tree) : Result<>();

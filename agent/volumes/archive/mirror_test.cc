@@ -18,7 +18,7 @@ class Mirror : public testing::Test {
  protected:
   // Returns how many bytes were sent.
   Result<uint64_t> pass(Writers writers, const std::function<void()>& between_steps = [] {}) {
-    STEPPE_TRY(MirrorSource source, MirrorSource::begin(from_.path(), writers, holes_, source_cache_));
+    STEPPE_TRY(MirrorSource source, MirrorSource::begin(from_.path(), writers, source_cache_));
     described_bytes_ = 0;
     STEPPE_TRY(MirrorTarget target, MirrorTarget::begin(to_.path(), writers, {}, 0, target_cache_));
     for (uint64_t sent = 0;;) {
@@ -63,7 +63,6 @@ class Mirror : public testing::Test {
   }
 
   const ScratchDirectory from_, to_;
-  Holes holes_ = Holes::kSkipped;
   std::shared_ptr<DigestCache> source_cache_, target_cache_;
   uint64_t described_bytes_ = 0;
 };
@@ -84,16 +83,13 @@ TEST_F(Mirror, AHoleIsOneEntryHoweverLong) {
 }
 
 TEST_F(Mirror, ANewHoleReplacesTheTargetsData) {
-  for (const Holes holes : {Holes::kSkipped, Holes::kAsZeros}) {
-    holes_ = holes;
-    std::ofstream(from_ / "rows") << std::string(kMirrorPiece + 7, 'x');
-    ASSERT_TRUE(pass(Writers::kStopped).ok());
+  std::ofstream(from_ / "rows") << std::string(kMirrorPiece + 7, 'x');
+  ASSERT_TRUE(pass(Writers::kStopped).ok());
 
-    fs::resize_file(from_ / "rows", 100);
-    fs::resize_file(from_ / "rows", kMirrorPiece + 7);
-    EXPECT_EQ(pass(Writers::kStopped).value(), holes == Holes::kSkipped ? kMirrorBlock : kMirrorPiece + 7);
-    EXPECT_TRUE(equal());
-  }
+  fs::resize_file(from_ / "rows", 100);
+  fs::resize_file(from_ / "rows", kMirrorPiece + 7);
+  EXPECT_EQ(pass(Writers::kStopped).value(), kMirrorBlock);
+  EXPECT_TRUE(equal());
 }
 
 TEST_F(Mirror, AllAttributesArriveButTheLabelsOfTheNode) {

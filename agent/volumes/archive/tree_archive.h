@@ -10,6 +10,8 @@
 
 namespace steppe::volumes {
 
+enum class Holes : uint8_t { kSkipped, kAsZeros };
+
 // A directory as a pax archive that is never stored: only where each file's entry begins is remembered. Equal trees
 // give equal bytes on any node, so a transfer resumes at any offset and digests compare two copies. Sockets are left
 // out. Immutable; all calls block.

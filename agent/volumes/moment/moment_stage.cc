@@ -91,9 +91,8 @@ Result<TreeClone::Match> MomentStage::note_scan(const schema::MomentVolume& volu
   else sizes_[name] = {scan.files.size(), scan.disk_bytes};
 
   const bool has_files = scan.files.size() > 1 || (scan.scope && clones_.at(name).has_files());
-  const bool may_be_empty =
-      request_.allow_emptied() && was_emptied_by_task(volume.data(), scan.files.front().stamp.inode);
-  const bool had_files = volume.has_files() || (request_.allow_partial() && volume.data().held_files());
+  const bool may_be_empty = was_emptied_by_task(volume.data(), scan.files.front().stamp.inode);
+  const bool had_files = volume.has_files() || volume.data().held_files();
   if (had_files && !has_files && !may_be_empty)
     return Error(Code::kNotFound, std::format("{} had files, and is empty now", volume_title(volume.data())));
 
@@ -153,7 +152,7 @@ Result<TreeClone::Match> MomentStage::survey(const schema::MomentRequest& reques
     }
 
     const bool is_the_last = std::ssize(left_out_) + 1 == request.volumes_size();
-    if (!request.allow_partial() || !is_fault_of_volume(its.error()) || is_the_last) return its.error();
+    if (!is_fault_of_volume(its.error()) || is_the_last) return its.error();
     schema::LeftOutVolume& part = left_out_.emplace_back();
     *part.mutable_data() = volume.data();
     part.set_error(to_utf8(its.error().message()));

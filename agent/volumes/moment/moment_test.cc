@@ -152,6 +152,8 @@ TEST_F(Moments, RefuseWhatMustNotReplaceACopy) {
   EXPECT_EQ(take("large").error().code(), Code::kDenied);
   request_.clear_max_bytes();
 
+  // With a second volume, the moment would be partial.
+  request_.mutable_volumes()->RemoveLast();
   fs::remove(volumes_ / "one/rows");
   EXPECT_TRUE(take("never had files").ok());
   request_.mutable_volumes(0)->set_has_files(true);
@@ -165,8 +167,8 @@ TEST_F(Moments, RefuseWhatMustNotReplaceACopy) {
 
 TEST_F(Moments, TakeAnEmptyVolumeOnlyIfItsTaskHasEmptiedIt) {
   fs::remove(volumes_ / "one/rows");
+  request_.mutable_volumes()->RemoveLast();
   request_.mutable_volumes(0)->set_has_files(true);
-  request_.set_allow_emptied(true);
   const uint64_t same = tree_at(volumes_.path()).stat("one").value().inode;
 
   const struct {
@@ -181,13 +183,9 @@ TEST_F(Moments, TakeAnEmptyVolumeOnlyIfItsTaskHasEmptiedIt) {
     data.set_held_files(row.held_files);
     EXPECT_EQ(take("emptied").ok(), row.is_taken) << &row - rows;
   }
-
-  request_.clear_allow_emptied();
-  EXPECT_EQ(take("for an earlier leader").error().code(), Code::kNotFound);
 }
 
 TEST_F(Moments, NameAVolumeThatTheyLeaveOut) {
-  request_.set_allow_partial(true);
   EXPECT_EQ(take("whole").value(), "whole");
   fs::rename(volumes_ / "one", volumes_ / "away");
   EXPECT_EQ(take("partial").value(), "partial");

@@ -3,14 +3,11 @@
 #include <algorithm>
 
 #include "agent/model/update_kind.h"
-#include "agent/schema/node.pb.h"
 #include "agent/state/job_key.h"
 #include "agent/state/tables/item_index.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/restic/repository.h"
-#include "agent/volumes/restic/version.h"
-#include "agent/volumes/rows.h"
 
 namespace steppe::volumes {
 namespace {
@@ -59,7 +56,7 @@ bool wants_backups(const state::Snapshot& snapshot, const schema::Home& home) {
   return !std::ranges::all_of(data_at_stake(snapshot, home), is_unchanged) && backup_policy_of(snapshot, home).wanted;
 }
 
-std::vector<BackupUnit> units_to_restore(const state::Snapshot& snapshot, const DataSet& set) {
+std::vector<BackupUnit> backup_units(const state::Snapshot& snapshot, const DataSet& set) {
   std::vector<BackupUnit> units;
   std::vector<schema::Home> with_files;
   for (const schema::Home& home : set.homes) {
@@ -70,22 +67,6 @@ std::vector<BackupUnit> units_to_restore(const state::Snapshot& snapshot, const 
 
   if (!with_files.empty()) units.push_back({with_files, set.is_whole_job ? set.name : with_files.front().name()});
   return units;
-}
-
-std::vector<BackupUnit> units_to_back_up(const state::Snapshot& snapshot, const DataSet& set) {
-  if (set.homes.size() < 2 || !takes_only_plain_restores(snapshot, set.node_id()))
-    return units_to_restore(snapshot, set);
-
-  std::vector<BackupUnit> units;
-  for (const schema::Home& home : set.homes) {
-    if (wants_backups(snapshot, home)) units.push_back({{home}, home.name()});
-  }
-  return units;
-}
-
-bool takes_only_plain_restores(const state::Snapshot& snapshot, std::string_view node_id) {
-  const auto node = find_node(snapshot, node_id);
-  return node && !node->decode().attributes().contains(restic::kVerifiesAttribute);
 }
 
 bool latest_holds(const schema::BackupRepository& repository, const std::string& instance) {

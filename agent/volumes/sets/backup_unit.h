@@ -23,11 +23,7 @@ model::BackupPolicy backup_policy_of(const state::Snapshot& snapshot, const sche
 // Tells whether a job has the instance and wants backups, and it has a volume, or a host path that it has changed.
 bool wants_backups(const state::Snapshot& snapshot, const schema::Home& home);
 
-std::vector<BackupUnit> units_to_restore(const state::Snapshot& snapshot, const DataSet& set);
-// The same, but each home is alone on a node that could not restore one of them from a backup of all.
-std::vector<BackupUnit> units_to_back_up(const state::Snapshot& snapshot, const DataSet& set);
-// Tells whether the node is known, and lacks restic::kVerifiesAttribute.
-bool takes_only_plain_restores(const state::Snapshot& snapshot, std::string_view node_id);
+std::vector<BackupUnit> backup_units(const state::Snapshot& snapshot, const DataSet& set);
 
 // Tells whether the row's latest backup was made for this instance.
 bool latest_holds(const schema::BackupRepository& repository, const std::string& instance);

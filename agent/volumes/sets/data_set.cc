@@ -7,6 +7,7 @@
 #include "agent/model/disks/disk_fault.h"
 #include "agent/model/groups/together.h"
 #include "agent/model/update_kind.h"
+#include "agent/state/floor/node_floor.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/moves.h"
@@ -260,7 +261,8 @@ std::vector<state::AllocView> allocs_of(const state::Snapshot& snapshot, const D
 }
 
 bool has_usable_copy(const state::Snapshot& snapshot, const DataSet& set) {
-  return set.standby.has_moment() && is_present(snapshot, set.standby.node_id());
+  const std::string& holder = set.standby.node_id();
+  return set.standby.has_moment() && is_present(snapshot, holder) && state::check_floor(snapshot, holder).ok();
 }
 
 bool has_partial_copy(const state::Snapshot& snapshot, const DataSet& set) {

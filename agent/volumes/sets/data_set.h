@@ -56,7 +56,7 @@ schema::MomentRequest moment_request(const state::Snapshot& snapshot, const Data
 // The allocations of its instances, also those that have ended.
 std::vector<state::AllocView> allocs_of(const state::Snapshot& snapshot, const DataSet& set);
 
-// Tells whether a node that is up has a finished standby copy of it.
+// Tells whether a node that is up, and not below the floor, has a finished standby copy of it.
 bool has_usable_copy(const state::Snapshot& snapshot, const DataSet& set);
 // Tells whether the standby copy lacks a part: one that could not be copied, or a volume that the set has gained since.
 bool has_partial_copy(const state::Snapshot& snapshot, const DataSet& set);

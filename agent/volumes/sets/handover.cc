@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "agent/state/floor/node_floor.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/rows.h"
 #include "agent/volumes/sets/data_loss.h"
@@ -13,7 +14,8 @@ bool has_ready_copy(const state::Snapshot& snapshot, const DataSet& set) {
 }
 
 bool can_hand_over(const state::Snapshot& snapshot, const DataSet& set) {
-  return set.policy.overlaps && set.allows(DataAction::kHandOver) && has_ready_copy(snapshot, set);
+  return set.policy.overlaps && set.allows(DataAction::kHandOver) && has_ready_copy(snapshot, set) &&
+         state::check_floor(snapshot, set.node_id()).ok();
 }
 
 bool must_leave_home(const state::Snapshot& snapshot, const DataSet& set) {

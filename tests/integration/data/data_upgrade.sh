@@ -5,8 +5,7 @@ export from_release=d5656ca0
 . /src/tests/integration/lib/previous_release.sh
 need_previous_package
 must dpkg-deb -x "$previous_package" previous
-old=$work/previous/usr/bin/steppe
-for host in s1 c1; do program[$host]=$old; done
+for host in s1 c1; do program[$host]=$work/previous/usr/bin/steppe; done
 steppe() { "${program[s1]}" "$@"; }
 server_settings=$short_heartbeats form_cluster s1 c1
 close_node s1
@@ -34,43 +33,32 @@ await steppe job home copy copied
 password=$(steppe backup password -secret secret homes/default/shop.web.0)
 of_worker=$(query job/shop/backups '.Repositories[1].Latest.ID')
 
-refused "an old leader verifies nothing" 'to be upgraded' "$bin/steppe" backup verify notes
-refused "nor does it restore from another job" 'to be upgraded' "$bin/steppe" backup restore -overwrite -from shop notes
-expect_text "it knows no such route" '^404$' \
-  api backups/restore -X PUT -d '{"TargetJob": "notes", "FromJob": "shop", "Overwrite": true}' -o /dev/null -w '%{http_code}'
 await is_idle
 
 stop_agent_on s1
 program[s1]=$bin/steppe
 start_agent_on s1
-write blog mixed
-expect "an old node is backed up" steppe backup run blog
-write blog mistake
-expect "and one service is restored on it" "$old" backup restore -overwrite -instance worker blog
-until_text "with its files" '^mixed mixed$' files blog
-write blog mistake
-expect "so are all" "$old" backup restore -overwrite blog
-until_text "with theirs" '^mixed mixed$' files blog
+until_text "a node below the floor is not backed up" 'agent of node c1 is older than' backup_row blog .Skipped
+refused "nor restored on" 'agent of node c1 is older than' steppe backup restore -overwrite -node c1 blog
 expect_text "the leader makes that node's trials" 'verified all files .* on s1' steppe backup verify notes
-expect_text "none is scheduled unasked" 'Trial Restores += on request only' steppe backup status
 
 power_off c1
 await node_is c1 down
-expect "the old copy takes over" "$old" job home failover -yes copied
+expect "the old copy takes over" steppe job home failover -yes copied
 until_text "with its files" '^old old$' files copied
-expect "the old command restores a project from the backups of its services" "$old" backup restore shop
+expect "a project is restored from the backups of its services" steppe backup restore shop
 until_text "and none starts empty" '^old old$' files shop
-expect "-all restores the rest" "$old" backup restore -all
-until_text "a project" '^mixed mixed$' files blog
+expect "-all restores the rest" steppe backup restore -all
+until_text "a project" '^old old$' files blog
 until_text "and a plain job" '^old$' in_task notes 'cat /data/note'
 
 write shop new
-expect "the old command backs the project up" "$old" backup run shop
+expect "the project is backed up" steppe backup run shop
 expect_text "as one, under the old path and password" '^new$' env RESTIC_PASSWORD="$password" \
   restic --no-cache --no-lock -r target/homes/default/shop.web.0 dump latest named-volume-shop_state/b
 expect_text "the row keeps its fields" '^web shop.web\[0\] shop$' backup_row shop '"\(.TaskGroup) \(.Instance) \(.Set)"'
-expect_text "a service's old backup stays listed" "^${of_worker:0:8} " "$old" backup list shop
-expect "and restores" "$old" backup restore -overwrite -instance worker -backup "$of_worker" shop
+expect_text "a service's old backup stays listed" "^${of_worker:0:8} " steppe backup list shop
+expect "and restores" steppe backup restore -overwrite -instance worker -backup "$of_worker" shop
 until_text "its files" '^old old$' files shop
 
 must steppe backup disable

@@ -26,7 +26,7 @@ export interface Condition {
   Since: string;
   Cause: string;
   NextStep: string;
-  /** An older leader gives only `NextStep`. */
+  /** A stored condition may have only `NextStep`. */
   Advice?: { Text: string; Command: { Call: AdviceCall | null } | null }[];
   Count: number;
   AllocID: string;

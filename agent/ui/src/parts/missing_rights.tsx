@@ -9,7 +9,6 @@ import { Card, Text } from "./basics";
 interface Needed {
   Policies: { Name: string; Rules: string; JobACL: { Group: string; Task: string } }[];
   Intentions: { SourceName: string; DestinationName: string }[];
-  /** Servers of an earlier release leave the following out. */
   ByTeam?: boolean;
   Refused?: string[];
   Wide?: string[];
@@ -29,7 +28,7 @@ export function MissingRights({ job, planned, onGranted }: Props) {
   const path = jobPath(job, "/rights");
   const draft = planned ? job : undefined;
 
-  // Servers of an earlier release lack the route. Warnings and conditions do not depend on it.
+  // Warnings and conditions do not depend on this answer.
   useEffect(() => {
     put<Needed>(path, { Job: draft }).then(setNeeded, () => setNeeded(undefined));
   }, [path, draft, job.Version]);

@@ -7,8 +7,7 @@ import { Card, Loaded, Notice } from "./basics";
 import { Advice, subjectLink } from "./conditions";
 
 interface Prediction {
-  /** An older server ignores the question. */
-  Without?: { Effects: Condition[]; Filtered: boolean };
+  Without: { Effects: Condition[]; Filtered: boolean };
 }
 
 const Effect = ({ of }: { of: Condition }) => (
@@ -32,23 +31,19 @@ export function NodeLoss({ node }: { node: Node }) {
   const live = useLive<Prediction>(api`/v1/conditions?namespace=*&without=${node.ID}`, { poll: 30_000 });
   return (
     <Loaded live={live} what="what its loss would cost">
-      {({ Without }) =>
-        Without ? (
-          <>
-            <Card title={`If ${node.Name} died now`}>
-              <p>
-                This is a prediction, and changes nothing.
-                {Without.Filtered && " It lists only what your token may read."}
-              </p>
-            </Card>
-            {Without.Effects.map((one) => (
-              <Effect key={one.ID} of={one} />
-            ))}
-          </>
-        ) : (
-          <Notice tone="warn">The leader is too old to say what the loss of a node would cost.</Notice>
-        )
-      }
+      {({ Without }) => (
+        <>
+          <Card title={`If ${node.Name} died now`}>
+            <p>
+              This is a prediction, and changes nothing.
+              {Without.Filtered && " It lists only what your token may read."}
+            </p>
+          </Card>
+          {Without.Effects.map((one) => (
+            <Effect key={one.ID} of={one} />
+          ))}
+        </>
+      )}
     </Loaded>
   );
 }

@@ -1,15 +1,13 @@
-#include "agent/model/updates/former_protocol.h"
+#include "agent/model/updates/report_event.h"
 
 #include <algorithm>
 #include <array>
 
-#include "agent/model/updates/stop_reason.h"
 #include "init/base/text.h"
 
-namespace steppe::model::former {
+namespace steppe::model {
 namespace {
 
-constexpr const char* kNextVersionField = "NextJobVersion";
 constexpr const char* kPreparingUpdateEvent = "Preparing Update";
 constexpr const char* kVersionDetail = "job_version";
 constexpr const char* kStageDetail = "stage";
@@ -37,29 +35,6 @@ std::optional<schema::UpdateReport> report_in(const schema::TaskEvent& event) {
 }
 
 }  // namespace
-
-// The entry comes first, since readers take the last one for the newest change of status.
-void add_order(schema::Allocation& alloc, uint64_t version, WallTime now) {
-  auto& states = *alloc.mutable_alloc_states();
-  if (!ordered_version(alloc)) {
-    states.Add();
-    std::rotate(states.begin(), states.end() - 1, states.end());
-  }
-
-  states[0].set_field(kNextVersionField);
-  states[0].set_value(std::to_string(version));
-  states[0].set_time(now.unix_ns);
-}
-
-// The state keeps the former AllocStates if a plan has none, so the entry stays. No allocation is behind version 0.
-void withdraw_order(schema::Allocation& alloc) {
-  if (ordered_version(alloc)) alloc.mutable_alloc_states(0)->set_value("0");
-}
-
-std::optional<uint64_t> ordered_version(const schema::Allocation& alloc) {
-  if (alloc.alloc_states().empty() || alloc.alloc_states(0).field() != kNextVersionField) return std::nullopt;
-  return parse_uint(alloc.alloc_states(0).value()).value_or(0);
-}
 
 void add_report_event(const schema::UpdateReport& report, schema::Allocation& status) {
   auto& tasks = *status.mutable_task_states();
@@ -91,8 +66,4 @@ std::optional<schema::UpdateReport> report_in_events(const schema::Allocation& a
   return std::nullopt;
 }
 
-bool is_stopped_for_update(const schema::Allocation& alloc) {
-  return alloc.desired_description() == kAllocUpdating.text;
-}
-
-}  // namespace steppe::model::former
+}  // namespace steppe::model

@@ -1,0 +1,2 @@
+# The oldest release whose agents get work.
+steppe_room(agent/model/floor ROOMS agent/model init/base)
