@@ -3,6 +3,7 @@
 #include "agent/server/core/item_batch.h"
 #include "agent/server/migrations/deleted_settings.h"
 #include "agent/server/migrations/unchosen_settings.h"
+#include "agent/server/volumes/former_moves.h"
 #include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 
@@ -15,6 +16,7 @@ constexpr Migration kMigrations[] = {
     {2, "trial restores", schedule_trial_restores, "before-migrations-1.snap"},
     {3, "project-verdicts=off", carry_project_verdicts, "before-migrations-1.snap"},
     {4, "rollout-rebalance=off", carry_rollout_rebalance, "before-migrations-1.snap"},
+    {5, "moves without records", end_unrecorded_moves, "volumes-1/volume_move"},
 };
 
 constexpr std::string_view kMigrationsRow = "migrations";

@@ -19,10 +19,10 @@ using Writes = std::vector<schema::ItemWrite>;
 struct Migration {
   uint32_t version = 0;  // its place in the list, from 1
   std::string_view name;
-  // Returns what is left to write, each write with the index that its row was read at. A leader may store only a part
-  // before it dies, and the next one asks again. The previous release must be able to run on the result. Pure.
+  // Returns what is left to write, each write with the index that its row was read at. A leader may store only the first
+  // few before it dies, and the next one asks again. The previous release must be able to run on the result. Pure.
   Writes (*writes)(const state::Snapshot&) = nullptr;
-  std::string_view fixture;  // a snapshot in tests/data that needs it
+  std::string_view fixture;  // a snapshot or a row in tests/data that needs it
 };
 
 std::span<const Migration> all();

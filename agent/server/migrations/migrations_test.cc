@@ -14,6 +14,7 @@
 #include "agent/state/settings/cluster_settings.h"
 #include "agent/state/tables/tables.h"
 #include "agent/state/writer.h"
+#include "agent/volumes/moves.h"
 #include "init/io/path_file.h"
 
 namespace steppe::server::migrations {
@@ -23,6 +24,13 @@ class OldRows {
  public:
   explicit OldRows(std::string_view fixture = "before-migrations-1.snap") {
     const std::string file = io::read_path("tests/data/" + std::string(fixture), Bytes::mib(1)).value();
+    if (fixture.ends_with("/volume_move")) {
+      schema::VolumeMove move;
+      EXPECT_TRUE(move.ParseFromString(file));
+      write({tables::kVolumeMoves.put(volumes::move_key(move), move)});
+      return;
+    }
+
     const std::vector<std::string> slices = SnapshotFileReader().feed(as_bytes(file)).value();
 
     state::PersistReader reader;

@@ -68,8 +68,7 @@ std::map<std::string, std::string> host_networks_of(const state::AllocView& allo
 }
 
 bool moves_ports(const state::Snapshot& snapshot, const schema::Node& node) {
-  return snapshot.cluster_version() >= state::kUpdateProtocolVersion && model::is_edge(node) &&
-         state::check_floor(snapshot, node.id()).ok();
+  return model::is_edge(node) && state::check_floor(snapshot, node.id()).ok();
 }
 
 schema::LogAllocDesiredTransition replacement_of_moved(Core& core, const NodeId& id, const schema::Node& node) {

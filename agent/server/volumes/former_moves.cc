@@ -24,8 +24,11 @@ std::vector<schema::ItemWrite> end_unrecorded_moves(const state::Snapshot& snaps
 
     const WallTime began{target ? target->modify_time() : 0};
     const char* why = "the servers were upgraded during the move: begin it again";
-    if (runs) std::ranges::move(fail_writes(snapshot, move, why, began), std::back_inserter(writes));
-    else writes.push_back(put_move(move));
+    MoveWrites ending = runs ? fail_writes(snapshot, move, why, began) : MoveWrites{put_move(move)};
+
+    // The move's own row comes last, since it tells the next leader whether anything is left to write.
+    std::ranges::rotate(ending, ending.begin() + 1);
+    std::ranges::move(ending, std::back_inserter(writes));
   }
   return writes;
 }
