@@ -100,8 +100,7 @@ TEST(Interpolation, HasEachForm) {
 }
 
 TEST(EnvFile, IsReadAsEditorsSaveIt) {
-  EXPECT_EQ(env_values("# a\r\nexport A = 1 # b\r\n\r\nB: x#y\r\nOUTER\r\nNONE\r\nC="),
-            "A=<1>B=<x#y>OUTER=<o>C=<>");
+  EXPECT_EQ(env_values("# a\r\nexport A = 1 # b\r\n\r\nB: x#y\r\nOUTER\r\nNONE\r\nC="), "A=<1>B=<x#y>OUTER=<o>C=<>");
   EXPECT_EQ(env_values("A='$OUTER\\n\\''\nB=\"$OUTER\\n\\$A\\\"\" # c\nC=${A:+z}\nD=\"x\ny\""),
             "A=<$OUTER\\n'>B=<o\n$A\">C=<z>D=<x\ny>");
   EXPECT_EQ(env_values("A=1\nB='sesame"), ".env:2: the value's quote is never closed");
