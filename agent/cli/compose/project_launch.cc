@@ -28,7 +28,7 @@ namespace steppe::cli {
 namespace {
 
 constexpr std::string_view kCarriedOver =
-    "The project's job lacks Docker's behaviour, and getting that replaces all its services";
+    "Release 0.2.0 has deployed the project. Giving it Docker's behaviour, once, replaces all its services";
 
 bool is_at_work(const schema::AllocListReply& allocs, const schema::TaskGroup& one_off) {
   return std::ranges::any_of(allocs.allocations(), [&](const schema::AllocListStub& alloc) {

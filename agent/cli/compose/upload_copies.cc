@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 #include <ratio>
+#include <set>
 
 #include "agent/fetch/copy/tar_writer.h"
 #include "agent/volumes/seeds/delivery.h"
@@ -161,6 +162,8 @@ bool UploadCopy::is_written() const {
                              [](const auto& one) { return one.second.type != EntryType::kDirectory; });
 }
 
+std::string origin_record(std::string_view alloc_id) { return std::format("from-{}", alloc_id); }
+
 Result<> write_volume_archive(std::span<const UploadCopy> copies, const FileSpool& spool, const kernel::Fd& into) {
   const auto write = [&](std::string_view bytes) {
     return kernel::write_all(into, "a temporary file", as_bytes(bytes));
@@ -183,6 +186,12 @@ Result<> write_volume_archive(std::span<const UploadCopy> copies, const FileSpoo
   STEPPE_TRY_VOID(write(copy::tar_header({.type = '5', .name = seeds::kRecords, .mode = 0700})));
   STEPPE_TRY_VOID(write(copy::tar_header({.name = seeds::kBaseline, .size = text.size(), .mode = 0600})));
   STEPPE_TRY_VOID(write(text + copy::tar_padding(text.size())));
+
+  std::set<std::string> origins;
+  for (const UploadCopy& copy : copies) {
+    if (!copy.alloc_id.empty()) origins.insert(seeds::join_paths(seeds::kRecords, origin_record(copy.alloc_id)));
+  }
+  for (const std::string& origin : origins) STEPPE_TRY_VOID(write(copy::tar_header({.name = origin, .mode = 0600})));
 
   for (const auto& [path, entry] : files) {
     if (entry.type == EntryType::kAbsent) continue;

@@ -36,10 +36,14 @@ class FileSpool {
 struct UploadCopy {
   compose::Bind bind;
   seeds::Entries sent, found;  // by paths that count from the upload
+  std::string alloc_id = {};
 
   // A directory alone does not count, since the node makes one for each mount below the bind.
   bool is_written() const;
 };
+
+// The empty file among a volume's records which says that it was made from this allocation's copy.
+std::string origin_record(std::string_view alloc_id);
 
 // Writes a tar archive with the files of the copies, which belong to one volume. Its baseline is what they were sent, so
 // the node merges the owner's changes as at any later `up`. A file that no service has written is left out if this

@@ -73,10 +73,17 @@ io::Task<Result<seeds::Entries>> UploadReader::read_sent(compose::StorageOptions
 }
 
 io::Task<Result<seeds::Entries>> UploadReader::read_running(std::string alloc_id, compose::UploadPlace place) {
+  Result<seeds::Entries> entries = co_await copy_out(alloc_id, place, "");
+  if (entries.ok()) co_return entries;
+  co_return co_await copy_out(alloc_id, place, "0");
+}
+
+io::Task<Result<seeds::Entries>> UploadReader::copy_out(std::string alloc_id, compose::UploadPlace place,
+                                                        std::string user) {
   // At the bind's target, other mounts may lie over it.
   http::Query query = query_for_path("/" + place.second);
   query.add("task", place.first);
-  query.add("user", "0");
+  if (!user.empty()) query.add("user", std::move(user));
   query.add("direction", "out");
   query.add("name", std::string(copy::Packer::kTop));
   STEPPE_CO_TRY(const auto socket,

@@ -15,14 +15,15 @@ class UploadReader {
 
   // Returns the files as they were uploaded.
   io::Task<Result<seeds::Entries>> read_sent(compose::StorageOptions::Upload upload);
-  // Returns the copy of a task that runs. It needs `alloc-exec`.
+  // Returns the copy of a task that runs. It needs `alloc-exec`, and `alloc-node-exec` if the task's user cannot read it.
   io::Task<Result<seeds::Entries>> read_running(std::string alloc_id, compose::UploadPlace place);
-  // Returns the copy of a task that has stopped since read_running() gave `before`. The directory of an allocation tells
+  // Returns the copy of a task that has stopped since it had `before`. The directory of an allocation tells
   // no owners, so a new file gets that of its directory. It needs `read-fs`.
   io::Task<Result<seeds::Entries>> read_stopped(std::string alloc_id, compose::UploadPlace place,
                                                 const seeds::Entries& before);
 
  private:
+  io::Task<Result<seeds::Entries>> copy_out(std::string alloc_id, compose::UploadPlace place, std::string user);
   // `route` answers with the bytes of `path`.
   io::Task<Result<>> read_file(std::string route, std::string path, uint64_t size, seeds::Entry& entry);
 

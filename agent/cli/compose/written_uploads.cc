@@ -9,9 +9,11 @@
 #include "agent/cli/data/volume_archive.h"
 #include "agent/compose/recorded_options.h"
 #include "agent/model/advice/command_line.h"
+#include "agent/model/alloc_status.h"
 #include "agent/model/groups/service_state.h"
 #include "agent/model/groups/together.h"
 #include "agent/model/update_kind.h"
+#include "agent/volumes/seeds/delivery.h"
 #include "init/base/text.h"
 
 namespace steppe::cli {
@@ -31,6 +33,26 @@ bool may_have_written(const schema::AllocListStub& alloc, const std::string& tas
   return state.started_at() > 0 && state.state() != "dead" && alloc.client_status() != "lost";
 }
 
+// An `up` that was interrupted has left services stopped, with their last writes in their last allocations.
+io::Task<Result<std::vector<schema::AllocListStub>>> last_allocs_of_stopped(Context& context, const schema::Job& job) {
+  schema::JobAllocationsReply all;
+  STEPPE_CO_TRY_VOID(co_await context.get_into(project_path(job.id()) + "/allocations", {}, &all, "Allocations"));
+
+  std::vector<schema::AllocListStub> last;
+  for (const schema::AllocListStub& alloc : all.allocations()) {
+    const schema::TaskGroup* group = model::find_group(job, alloc.task_group());
+    if (group == nullptr || !model::is_stopped(*group) || alloc.desired_status() == "run") continue;
+    if (std::cmp_greater_equal(model::alloc_index(alloc.name()).value_or(0), model::count_when_started(*group)))
+      continue;
+
+    const auto is_later = [&](const schema::AllocListStub& other) {
+      return other.name() == alloc.name() && other.create_index() > alloc.create_index();
+    };
+    if (std::ranges::none_of(all.allocations(), is_later)) last.push_back(alloc);
+  }
+  co_return last;
+}
+
 bool has_one_instance(const schema::Job& job) { return job.type() != "system" && model::instance_count(job) == 1; }
 
 // A copy, and the allocation that has it.
@@ -40,6 +62,9 @@ struct HeldCopy {
   UploadCopy copy = {};  // Its bind has no name if the project no longer has a writable one there.
 
   std::string title() const { return copy.bind.name.empty() ? "an upload of " + place.first : copy.bind.name; }
+  VolumePlace volume() const {
+    return {.name = copy.bind.place.volume, .node_id = alloc->node_id(), .kind = model::kNamedVolume};
+  }
 
   Error refusal(const Error& cause) const {
     const std::string stop = CommandLine("compose stop").in(alloc->namespace_()).operand(place.first).quoted();
@@ -51,8 +76,8 @@ struct HeldCopy {
                                  .quoted();
 
     return {cause.code(),
-            printable(std::format("{}: {}. Nothing is lost: {} shows its files. Copy what you need to this "
-                                  "computer, with `compose cp` while it runs, and then {}",
+            printable(std::format("{}: {}. Nothing is lost: {} shows its files. Remove the cause, and run "
+                                  "`compose up` again. Or copy what you need to this computer, and then {}",
                                   title(), cause.message(), list, give_up))};
   }
 };
@@ -62,10 +87,15 @@ class UploadCarrier {
   UploadCarrier(Context& context, const ReplacedProject& project, kernel::Fd spool)
       : context_(context), project_(project), spool_(std::move(spool)), reader_(context, spool_) {}
 
-  // The first import comes before the stop, so that a refusal finds the services running, and a crash loses little.
+  // The first import comes before the stop, so that a refusal finds the services running. It also keeps the owners of the
+  // files for an `up` that goes on after an interruption.
   io::Task<Result<std::optional<uint64_t>>> run(WritableUploads ending) {
     for (const schema::AllocListStub& alloc : project_.allocs.allocations())
       STEPPE_CO_TRY_VOID(co_await read_copies(alloc, ending));
+    if (can_import()) {
+      STEPPE_CO_TRY(stopped_, co_await last_allocs_of_stopped(context_, project_.present));
+    }
+    for (const schema::AllocListStub& alloc : stopped_) STEPPE_CO_TRY_VOID(co_await read_copies(alloc, ending));
     STEPPE_CO_TRY_VOID(co_await import_written());
 
     const compose::Names groups = groups_to_stop();
@@ -80,13 +110,20 @@ class UploadCarrier {
   io::Task<Result<>> read_copies(const schema::AllocListStub& stub, const WritableUploads& ending) {
     for (const auto& [place, upload] : ending) {
       const auto has_it = [&](const compose::Bind& bind) { return bind.meets_writer && bind.uploads.contains(place); };
-      if (!may_have_written(stub, place.first) || std::ranges::any_of(project_.overwritten, has_it)) continue;
+      if (std::ranges::any_of(project_.overwritten, has_it)) continue;
 
-      HeldCopy& held = held_.emplace_back(&stub, place);
-      if (const auto bind = std::ranges::find_if(project_.binds, has_it); bind != project_.binds.end())
-        held.copy.bind = *bind;
+      const auto bind = std::ranges::find_if(project_.binds, has_it);
+      const bool goes_on = bind != project_.binds.end();
+      const bool has_ended = !may_have_written(stub, place.first);
+      const bool has_last_writes = goes_on && state_of_task(stub, place.first).started_at() > 0;
+      if (stub.desired_status() == "run" ? has_ended : !has_last_writes) continue;
+
+      HeldCopy held{.alloc = &stub, .place = place, .copy = {.alloc_id = stub.id()}};
+      if (goes_on) held.copy.bind = *bind;
       const Result<> read = co_await read_copy(held, upload);
-      if (!read.ok()) co_return held.refusal(read.error().wrap("what the service has written cannot be read"));
+      if (read.ok()) held_.push_back(std::move(held));
+      else if (!has_ended || read.error().code() != Code::kNotFound)  // The node may have collected the allocation.
+        co_return held.refusal(read.error().wrap("what the service has written cannot be read"));
     }
     co_return Result<>();
   }
@@ -99,8 +136,29 @@ class UploadCarrier {
     if (own.contains(held.place)) upload = own.at(held.place);
 
     STEPPE_CO_TRY(held.copy.sent, co_await reader_.read_sent(std::move(upload)));
-    STEPPE_CO_TRY(held.copy.found, co_await reader_.read_running(held.alloc->id(), held.place));
+    if (may_have_written(*held.alloc, held.place.first)) {
+      STEPPE_CO_TRY(held.copy.found, co_await reader_.read_running(held.alloc->id(), held.place));
+      co_return Result<>();
+    }
+
+    STEPPE_CO_TRY(seeds::Entries before, co_await read_earlier_import(held));
+    before.insert(held.copy.sent.begin(), held.copy.sent.end());
+    STEPPE_CO_TRY(held.copy.found, co_await reader_.read_stopped(held.alloc->id(), held.place, before));
     co_return Result<>();
+  }
+
+  // Returns what an interrupted `up` has imported of this copy. That volume may then be replaced.
+  io::Task<Result<seeds::Entries>> read_earlier_import(const HeldCopy& held) {
+    STEPPE_CO_TRY(const kernel::Fd file, temporary_file(context_.environment()));
+    const Result<> exported = co_await export_archive(context_, held.volume(), file);
+    if (!exported.ok() && exported.error().code() == Code::kNotFound) co_return seeds::Entries();
+    STEPPE_CO_TRY_VOID(exported);
+
+    const Result<seeds::Entries> records = spool_.add_archive(file, seeds::kRecords);
+    if (!records.ok() || !records->contains(origin_record(held.alloc->id()))) co_return seeds::Entries();
+
+    imported_.insert(held.volume().name);
+    co_return spool_.add_archive(file, held.copy.bind.place.path);
   }
 
   bool can_import() const { return has_one_instance(project_.present) && has_one_instance(project_.next); }
@@ -119,11 +177,20 @@ class UploadCarrier {
     }
 
     for (const auto& [volume, copies] : by_volume) {
-      const Result<> done = co_await import_volume_of(copies);
+      Result<> done = co_await import_volume_of(copies);
+      if (!done.ok() && !imported_.contains(volume) && co_await is_from_earlier_up(copies))
+        done = co_await import_volume_of(copies);
       if (!done.ok()) co_return copies[0]->refusal(done.error());
       imported_.insert(volume);
     }
     co_return Result<>();
+  }
+
+  io::Task<bool> is_from_earlier_up(const std::vector<const HeldCopy*>& copies) {
+    for (const HeldCopy* held : copies) {
+      if ((co_await read_earlier_import(*held)).ok() && imported_.contains(held->volume().name)) co_return true;
+    }
+    co_return false;
   }
 
   // The project starts on the node to which its volume was imported.
@@ -142,14 +209,15 @@ class UploadCarrier {
     LocalFile archive{.size = blob.size, .digest = blob.digest.substr(blob.digest.find(':') + 1)};
     STEPPE_CO_TRY(archive.file, blob.file->duplicate());
 
-    const VolumePlace volume{
-        .name = copies[0].bind.place.volume, .node_id = held[0]->alloc->node_id(), .kind = model::kNamedVolume};
+    const VolumePlace volume = held[0]->volume();
     const bool is_ours = imported_.contains(volume.name);
     if (!is_ours)
       context_.ui().line(
           printable("==> Keeping what services have written to " + join({names.begin(), names.end()}, ", ")));
     Result<> done =
         co_await import_archive(context_, volume, archive, is_ours ? PresentFiles::kReplace : PresentFiles::kRefuse);
+    if (!done.ok() && done.error().code() == Code::kExists)
+      co_return Error(Code::kExists, std::format("the volume {} has the files of another deployment", volume.name));
     co_return std::move(done).wrap("import it into the volume " + volume.name);
   }
 
@@ -159,7 +227,7 @@ class UploadCarrier {
     for (const HeldCopy& held : held_) {
       const schema::TaskGroup* group = model::find_group(project_.present, held.alloc->task_group());
       if (can_import() && group != nullptr && !held.copy.bind.name.empty() &&
-          (group->count() == 1 || held.copy.is_written()))
+          (model::count_when_started(*group) == 1 || held.copy.is_written()))
         groups.insert(group->name());
     }
     return groups;
@@ -198,6 +266,7 @@ class UploadCarrier {
   const ReplacedProject& project_;
   FileSpool spool_;
   UploadReader reader_;
+  std::vector<schema::AllocListStub> stopped_;
   std::vector<HeldCopy> held_;
   std::set<std::string> imported_;  // volumes
 };

@@ -156,6 +156,13 @@ io::Task<Result<>> import_volume(Context& context, const Flags& flags) {
 
 }  // namespace
 
+io::Task<Result<>> export_archive(Context& context, const VolumePlace& volume, const kernel::Fd& file) {
+  Export archive(context, volume);
+  STEPPE_CO_TRY_VOID(co_await archive.begin());
+  STEPPE_CO_TRY_VOID(co_await archive.fill(file));
+  co_return Result<>();
+}
+
 io::Task<Result<>> import_archive(Context& context, const VolumePlace& volume, const LocalFile& archive,
                                   PresentFiles present) {
   Transfer transfer(context);

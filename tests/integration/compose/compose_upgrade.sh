@@ -71,6 +71,14 @@ must in_group shop app 'for place in data named host; do echo $place >/$place/ro
 
 project collected './data:/data, /srv/collected:/host'
 project replicas ./conf:/etc/app 'scale: 2'
+script="trap 'echo last >/etc/app/at-exit; sleep 3; exit' TERM; sleep 9999 & wait"
+for name in importing stopping stopped; do project $name './conf:/etc/app, ./one.conf:/etc/one.conf'; done
+script=
+for name in importing stopping stopped; do
+  echo local >$name/one.conf
+  must up $name
+  must in_task $name 'cd /etc/app; echo key | tee k >../one.conf; chown 7:8 k; chmod 600 k; ln -s a link; sync -f /local'
+done
 for name in applied mixed; do project $name ./conf:/etc/app; done
 for name in collected replicas applied mixed; do must up $name; done
 must in_task collected 'echo data >/data/rows; echo host >/host/rows'
@@ -131,6 +139,27 @@ lacks "and publishes nothing either" tool.test steppe ingress status
 must steppe job stop -purge shop
 must up shop app
 keeps_all "after a purge"
+
+# interrupt_up PROJECT CONDITION: kills its `up` when the condition holds.
+interrupt_up() {
+  "$bin/steppe" compose up -f "$1/compose.yaml" </dev/null >"$1.out" 2>&1 &
+  local command=$!
+  await_interval=0.005 await eval "$2"
+  kill -KILL $command
+  wait $command
+}
+echo 'namespace "default" { policy = "write" }' >deploy.hcl
+must steppe acl policy apply deploy deploy.hcl
+token=$(steppe acl token create -policy deploy -t '{{.SecretID}}')
+interrupt_up importing 'steppe container volume list -node s1 | grep -q importing.files'
+interrupt_up stopping 'grep -q Stopping stopping.out'
+interrupt_up stopped 'in_task stopped "test -e /etc/app/at-exit"'
+await eval '[ "$(query job/stopped/allocations ".[0].ClientStatus")" = complete ]'
+for name in importing stopping stopped; do
+  NOMAD_TOKEN=$token expect "$name: an interrupted up goes on, with a deployer's token" up $name
+  shows "and has all writes, with their owners" $name 'key key last local 7:8:600' \
+    'cd /etc/app; cat k ../one.conf at-exit link; stat -c %u:%g:%a k'
+done
 
 expect "a project whose job was collected starts" up collected
 shows "on its rows" collected 'data host' 'cat /data/* /host/*'
