@@ -136,7 +136,8 @@ uint64_t ignored_signals() {
     uint64_t out = 0;
     for (int number = 1; number <= 64; ++number) {
       struct sigaction now = {};
-      if (::sigaction(number, nullptr, &now) == 0 && now.sa_handler == SIG_IGN) out |= uint64_t{1} << (number - 1);
+      // glibc does not tell of its own two signals, and its posix_spawn() leaves them ignored.
+      if (::sigaction(number, nullptr, &now) != 0 || now.sa_handler == SIG_IGN) out |= uint64_t{1} << (number - 1);
     }
     return out;
   }();
