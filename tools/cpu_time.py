@@ -31,7 +31,7 @@ def open_task_clock() -> int:
 def main() -> int:
     file, name, *command = sys.argv[1:]
     clock = open_task_clock()
-    status = subprocess.call(command, close_fds=False)
+    status = subprocess.call(command)
 
     waited = resource.getrusage(resource.RUSAGE_CHILDREN)
     seconds = struct.unpack("Q", os.read(clock, 8))[0] / 1e9 if clock >= 0 else waited.ru_utime + waited.ru_stime

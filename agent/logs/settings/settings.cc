@@ -30,6 +30,7 @@ Result<Address> Address::parse(std::string_view text) {
   if (!url.ok()) return url.error();
 
   const bool is_ipv6 = url->authority.starts_with('[') && url->host.contains(':');
+  if (text.contains('#')) return Error(Code::kInvalid, "the address cannot have a #: write %23 in a password");
   if (!alphanumeric_or(is_ipv6 ? ":." : ".-_", url->host))
     return Error(Code::kInvalid, "the address needs a host name or an IP address");
 

@@ -92,10 +92,11 @@ HomeWait wait_for_node(const state::Snapshot& snapshot, const schema::Job& job, 
     const auto home = tables::kHomes.find(snapshot, volumes::key_of({job.namespace_(), job.id(), name}));
     const std::optional<Advice> recovery = home ? how_to_recover(snapshot, *home) : std::nullopt;
     if (recovery) cause += describe_stake(snapshot, volumes::home_key(*home));
+    const std::string next = state.empty() ? ", or " : ", ";
     if (node.status() == state::NodeStatus::kReady && !left && !is_too_old && can_move_data_off(node.decode()))
       step += ", take the data along with " + steps::drain_with_data(rule.node_id);
-    else if (recovery) step += ", " + *recovery;
-    else step += ", restore its backup if the node is lost for good (see Lost volumes in the manual)";
+    else if (recovery) step += next + *recovery;
+    else step += next + "restore its backup if the node is lost for good (see Lost volumes in the manual)";
     if (!state.empty()) {
       step += ", or start it elsewhere without that data: " +
               steps::release_copy(copy_of(snapshot, job, name, rule.node_id));
