@@ -101,6 +101,7 @@ must on s1 python3 -c 'import glob, os
 for path in glob.glob("/var/lib/steppe/alloc/*-*"):
     os.removexattr(path, "system.posix_acl_access")
     os.chmod(path, 0o755)'
+must on s1 rm /var/lib/steppe/client/migrations
 restart
 check_directories existing
 

@@ -1,9 +1,19 @@
 #!/usr/bin/env bash
-# The pages that act on a secure cluster: a condition's next step, Content and Backups.
+# The pages that act on a secure cluster: Content, a condition's next step and Backups.
 . "$(dirname "$0")/../lib/restic.sh"
 . /src/tests/integration/lib/content.sh
 mkdir target
 form_cluster s1
+
+# The Content page takes a file, gives the artifact block that runs it, and removes what no job needs.
+make_image image 1
+must steppe container image push image web:1
+make_program app 1 3
+expect "the Content page does it all" env STEPPE_ADDR="$NOMAD_ADDR" NODE_EXTRA_CA_CERTS="$NOMAD_CACERT" \
+  node /src/agent/ui/tests/content.js "$work/app" "$work/block"
+content_job app exec 'command = "app"' "$(cat block)"
+must steppe job run app.hcl
+until_text "a job runs the file by that block" '^version 1$' versions_of app
 
 # A condition's safe next step is a button, and a job's first screen shows its addresses and allocations.
 must steppe node eligibility -disable "$(node_id s1)"
@@ -31,16 +41,6 @@ job "web" {
 HCL
 until_text "the condition names the command" 'node eligibility -enable' steppe health
 expect "the page runs it, and fits a phone" env STEPPE_ADDR="$NOMAD_ADDR" node /src/agent/ui/tests/next_step.js web
-
-# The Content page takes a file, gives the artifact block that runs it, and removes what no job needs.
-make_image image 1
-must steppe container image push image web:1
-make_program app 1 3
-expect "the Content page does it all" env STEPPE_ADDR="$NOMAD_ADDR" NODE_EXTRA_CA_CERTS="$NOMAD_CACERT" \
-  node /src/agent/ui/tests/content.js "$work/app" "$work/block"
-content_job app exec 'command = "app"' "$(cat block)"
-must steppe job run app.hcl
-until_text "a job runs the file by that block" '^version 1$' versions_of app
 
 # The Backups page sets up backups, shows the secret, and restores a job.
 keeper notes "$(named_volume notes)" "$patient"
