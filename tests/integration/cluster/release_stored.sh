@@ -17,7 +17,7 @@ esac
 
 setting() { query cluster/settings ".Settings[] | select(.Name == \"$1\").Value"; }
 running() { query 'allocations?namespace=*' '[.[] | select(.ClientStatus == "running") | .ID, .TaskStates[].StartedAt] | sort[]'; }
-files() { in_group "$1" app 'cat /data/rows /conf/written /conf/shipped' | xargs; }
+files() { in_group "$1" app 'cat /data/rows /etc/app/written /etc/app/shipped' | xargs; }
 
 server_settings=$short_heartbeats form_cluster s1 c1 c2
 close_node s1
@@ -32,13 +32,13 @@ for project in "${projects[@]}"; do
   cat >"$project/compose.yaml" <<'YAML'
 x-steppe: {standby_pause: 30s}
 services:
-  app: {image: busybox:1, command: sleep 9999, stop_signal: SIGKILL, volumes: [rows:/data, ./conf:/conf]}
+  app: {image: busybox:1, command: sleep 9999, stop_signal: SIGKILL, volumes: [rows:/data, ./conf:/etc/app]}
 volumes: {rows: {}}
 YAML
   edition=()
   [ "$project${#projects[@]}" != first2 ] || edition=(-edition 1)
   must steppe compose up "${edition[@]}" -f "$project/compose.yaml"
-  await in_group "$project" app 'echo row >/data/rows; echo written >/conf/written; sync -f /data'
+  await in_group "$project" app 'echo row >/data/rows; echo written >/etc/app/written; sync -f /data'
 done
 
 open_node c2
