@@ -7,6 +7,7 @@
 #include "agent/client/context/task_env.h"
 #include "agent/client/migrations/early_defaults.h"
 #include "agent/config/load.h"
+#include "init/base/text.h"
 
 namespace steppe::agent {
 namespace {

@@ -14,6 +14,7 @@
 #include "init/archive/entries.h"
 #include "init/base/text.h"
 #include "init/io/path_file.h"
+#include "init/sys/kernel/beneath.h"
 
 namespace steppe::cli {
 namespace {

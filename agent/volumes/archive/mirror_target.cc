@@ -180,7 +180,7 @@ Result<> MirrorTarget::finish_entries(const kernel::Beneath& tree, const schema:
 
   for (const schema::MirroredFile& file : described.files()) {
     if (file.path() != ".") STEPPE_TRY_VOID(check_mirrored(file));
-    const Result<> kept = mirror_attributes(tree, file);
+    Result<> kept = mirror_attributes(tree, file);
     if (kept.ok()) continue;
     if (!may_simplify_) return kept;
 
