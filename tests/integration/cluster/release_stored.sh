@@ -91,6 +91,10 @@ expect "the copy takes over" steppe job home failover -yes notes
 until_text "with its file" '^old$' in_task notes 'cat /data/note'
 for project in "${projects[@]}"; do
   expect "the old backup of $project is restored" steppe backup restore -overwrite "$project"
+  if [ "$project" = first ]; then
+    until_text "it is from before the tree of binds, so the project waits" 'data-missing: .*first.files' conditions_of first
+    must steppe job home accept first
+  fi
   until_text "with its rows" '^row$' in_group "$project" app 'cat /data/rows'
 done
 end_test
