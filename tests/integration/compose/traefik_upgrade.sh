@@ -64,7 +64,7 @@ first=$(allocations)
 
 switch_to s1 "$bin/steppe"
 switch_to c1 "$work/8d28505e/usr/bin/steppe"
-steppe cluster settings | grep -Eq '^private-ports +on' || must steppe cluster settings private-ports=on
+expect_text "the upgrade has turned private ports on" '^private-ports +on' steppe cluster settings
 sites_work "with private ports, and a node of release 0.3.0"
 
 push_caddy
