@@ -52,7 +52,7 @@ at_port() { /src/tests/integration/programs/fetch_page.py "${address[$1]}" "$(qu
 allocations() { query 'allocations?namespace=*' 'map(select(.Namespace != "steppe").ID) | sort | join(" ")'; }
 # Traefik goes on with what it has read, so it must read the tags anew.
 sites_work() {
-  for id in $(live traefik-nomad ID); do must steppe alloc restart "$id"; done
+  for id in $(live traefik-nomad ID); do await steppe alloc restart "$id"; done
   until_text "$1, Traefik serves the manual's job" 'from PostgreSQL' curl -sS -m 5 "http://${address[s1]}:8080/"
   for host in s1 c1; do
     until_text "and the project on $host" '^secret$' by_traefik $host -u ann:sesame
