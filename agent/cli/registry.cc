@@ -96,6 +96,7 @@ const std::vector<Spec>& common_flags() {
                                        {"region", kText, "region; STEPPE_REGION, NOMAD_REGION"},
                                        {"namespace", kText, "namespace; STEPPE_NAMESPACE, NOMAD_NAMESPACE"},
                                        {"token", kText, "token; STEPPE_TOKEN, NOMAD_TOKEN"},
+                                       {"accept", kList, "agree to a harm: its kind, or its ID as the refusal gives it"},
                                        {"no-color", kSwitch, "no colours; NOMAD_CLI_NO_COLOR"},
                                        {"force-color", kSwitch, "colours even without a terminal"},
                                        {"ca-cert", kText, "for https: file with the authorities to trust; STEPPE_CACERT, NOMAD_CACERT"},
@@ -114,6 +115,12 @@ namespace {
 constexpr std::string_view kNotBuilt[] = {
     "check", "deployment unblock", "operator client-state",
     "operator utilization", "setup"};
+
+// Nomad's -yes only skips Nomad's questions, and scripts that have it know none of our harms.
+Consent::Yes takes_yes_as_consent(const Command& command) {
+  const bool counts = is_own_command(command.name) && std::ranges::contains(command.flags, "yes", &Spec::name);
+  return counts ? Consent::Yes::kCounts : Consent::Yes::kDoesNotCount;
+}
 
 // The words that one may write behind these words: names of subcommands or, behind none, of commands.
 std::vector<std::string_view> words_behind(std::string_view group) {
@@ -214,6 +221,9 @@ io::Task<int> run_command(Context& context, std::string program, std::vector<std
     flags->turn_on(json);
   }
   if (Result<> configured = context.configure(*flags); !configured.ok()) co_return fail(context, "initializing client", configured.error());
+  Result<Consent> consent = Consent::of_command(*flags, takes_yes_as_consent(command));
+  if (!consent.ok()) co_return usage(context, consent.error().message());
+  context.consent() = std::move(*consent);
   if (is_destructive(command.name) && !flags->given("address") && wants_hints(context)) warn_of_other_cluster(context);
   if (command.name.starts_with("machine ") && flags->given("node") && !is_power_command(command)) {
     const Result<> aimed = co_await aim_at_machine(context, flags->text("node"));

@@ -20,8 +20,13 @@ class [[nodiscard]] Failure : public Error {
 
   int http_status() const { return http_status_; }
 
+  // An encoded schema::HarmRefusal if require_consent() has made this failure, else empty.
+  const std::string& harms() const { return harms_; }
+  void set_harms(std::string encoded) { harms_ = std::move(encoded); }
+
  private:
   int http_status_;
+  std::string harms_;
 };
 
 // The answers that programs know by heart.

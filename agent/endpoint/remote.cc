@@ -34,6 +34,7 @@ std::string encode(const Failure& failure) {
   out.set_http_status(failure.http_status());
   out.set_code(static_cast<uint32_t>(failure.code()));
   out.set_message(failure.message());
+  out.set_harms(failure.harms());
   return encode(Part::kFailure, out);
 }
 
@@ -54,7 +55,10 @@ Outcome<> decode(std::string_view bytes, Message& into) {
   if (!failure.ParseFromArray(content.data(), size) || failure.code() > static_cast<uint32_t>(kLastCode)) {
     return corrupt("a failure");
   }
-  return Failure(static_cast<int>(failure.http_status()), static_cast<Code>(failure.code()), failure.message());
+
+  Failure out(static_cast<int>(failure.http_status()), static_cast<Code>(failure.code()), failure.message());
+  out.set_harms(failure.harms());
+  return out;
 }
 
 // What the end of a channel says about a call that went out on it.

@@ -36,6 +36,15 @@ Response to_response(const Failure& failure) {
   return Response::text(failure.http_status(), std::string(text));
 }
 
+// A client that asks for JSON gets a refusal's harms as data. Nomad's clients do not ask, and print the text.
+Response to_response(const Failure& failure, const Request& request) {
+  const std::string* accepted = find_header(request.headers, "Accept");
+  schema::HarmRefusal refusal;
+  const bool wants_data = accepted != nullptr && accepted->contains("application/json");
+  if (!wants_data || failure.harms().empty() || !refusal.ParseFromString(failure.harms())) return to_response(failure);
+  return {failure.http_status(), {{"Content-Type", "application/json"}}, schema::write_json(refusal)};
+}
+
 Secret token_of(const Request& request) {
   if (const std::string* token = find_header(request.headers, "X-Nomad-Token")) return Secret(std::string(trim(*token)));
   if (const std::string* authorization = find_header(request.headers, "Authorization")) {
@@ -303,7 +312,7 @@ io::Task<Api::Answer> Api::ask(Exchange& exchange) {
 }
 
 io::Task<Api::Answer> Api::encode(Exchange& exchange, Outcome<std::unique_ptr<endpoint::Message>>& reply) {
-  if (!reply.ok()) co_return Answer{compressed(exchange.request, to_response(reply.error()))};
+  if (!reply.ok()) co_return Answer{compressed(exchange.request, to_response(reply.error(), exchange.request))};
   const auto whole = [&] {
     const std::unique_ptr<endpoint::Message> message = std::move(*reply);  // freeing a long one takes time, too
     Response response = show(exchange.route, *message, exchange.request);

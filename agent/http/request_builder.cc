@@ -151,6 +151,7 @@ Outcome<> set_common(pb::Message& root, const Query& query) {
       const std::string* value = query.find(option.parameter);
       if (value && !value->empty()) STEPPE_TRY_VOID(set_field(root, option.field, option.parameter, *value));
     }
+    for (const std::string& harm : query.all("accept")) STEPPE_TRY_VOID(set_field(root, "write.accept", "accept", harm));
   }
   return {};
 }

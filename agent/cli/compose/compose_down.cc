@@ -99,9 +99,9 @@ class ProjectRemoval {
   }
 
   io::Task<int> carry_out() {
-    const Consent consent = co_await ask_consent(context_, flags_, name_, losses());
-    if (consent == Consent::kDryRun) co_return 0;
-    if (consent == Consent::kRefused) co_return 1;
+    const Answer consent = co_await ask_consent(context_, flags_, name_, losses());
+    if (consent == Answer::kDryRun) co_return 0;
+    if (consent == Answer::kRefused) co_return 1;
 
     if (job_) {
       co_await warn_of_waiting_namespaces(context_, *job_);

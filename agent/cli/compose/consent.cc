@@ -8,8 +8,8 @@
 
 namespace steppe::cli {
 
-io::Task<Consent> ask_consent(Context& context, const Flags& flags, std::string project,
-                              std::vector<std::string> losses) {
+io::Task<Answer> ask_consent(Context& context, const Flags& flags, std::string project,
+                             std::vector<std::string> losses) {
   Ui& ui = context.ui();
   std::string plan = std::format("This takes away from the project {}:", printable(project));
   for (const std::string& loss : losses) plan += "\n  " + printable(loss);
@@ -17,23 +17,23 @@ io::Task<Consent> ask_consent(Context& context, const Flags& flags, std::string 
   if (flags.on("dry-run")) {
     ui.line(losses.empty() ? "Nothing would be removed" : plan);
     ui.line("This was a dry run, so nothing was changed");
-    co_return Consent::kDryRun;
+    co_return Answer::kDryRun;
   }
-  if (losses.empty()) co_return Consent::kGiven;
+  if (losses.empty()) co_return Answer::kGiven;
 
   const bool has_agreed = flags.on("yes") || flags.on("y");
   if (!has_agreed && !(is_terminal(STDIN_FILENO) && is_terminal(STDOUT_FILENO))) {
     ui.warn("Warning: " + plan);
-    co_return Consent::kNotAsked;
+    co_return Answer::kNotAsked;
   }
 
   ui.line(plan);
-  if (has_agreed) co_return Consent::kGiven;
+  if (has_agreed) co_return Answer::kGiven;
   const Result<bool> agrees = co_await confirm(context, "Go on?");
-  if (agrees.ok() && *agrees) co_return Consent::kGiven;
+  if (agrees.ok() && *agrees) co_return Answer::kGiven;
 
   ui.line("Nothing was changed");
-  co_return Consent::kRefused;
+  co_return Answer::kRefused;
 }
 
 }  // namespace steppe::cli

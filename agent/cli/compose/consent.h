@@ -7,7 +7,7 @@
 
 namespace steppe::cli {
 
-enum class Consent : uint8_t {
+enum class Answer : uint8_t {
   kGiven,  // nothing is lost, or by -yes, or by an answer
   kNotAsked,  // there is no terminal, so the losses were a warning
   kRefused,
@@ -15,7 +15,7 @@ enum class Consent : uint8_t {
 };
 
 // Prints what the project would lose, and asks on a terminal. Reads -yes and -dry-run.
-io::Task<Consent> ask_consent(Context& context, const Flags& flags, std::string project,
-                              std::vector<std::string> losses);
+io::Task<Answer> ask_consent(Context& context, const Flags& flags, std::string project,
+                             std::vector<std::string> losses);
 
 }  // namespace steppe::cli

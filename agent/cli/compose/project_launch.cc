@@ -235,10 +235,10 @@ io::Task<std::optional<int>> ProjectLaunch::show_plan() {
 
   std::vector<std::string> losses = co_await find_losses();
 
-  const Consent consent = co_await ask_consent(context_, flags_, project_.name, std::move(losses));
-  if (consent == Consent::kDryRun) co_return 0;
-  if (consent == Consent::kRefused) co_return 1;
-  if (consent == Consent::kNotAsked && compose::changes_type(before_, job()))
+  const Answer consent = co_await ask_consent(context_, flags_, project_.name, std::move(losses));
+  if (consent == Answer::kDryRun) co_return 0;
+  if (consent == Answer::kRefused) co_return 1;
+  if (consent == Answer::kNotAsked && compose::changes_type(before_, job()))
     co_return usage(context_, "Nothing was changed: a change between -every-node and instances needs -yes");
   if (flags_.on("yes") || flags_.on("y")) co_return std::nullopt;
 

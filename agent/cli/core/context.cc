@@ -16,6 +16,7 @@
 #include "agent/cli/core/tls_settings.h"
 #include "agent/lib/url/url.h"
 #include "agent/schema/answer.h"
+#include "agent/schema/rpc.pb.h"
 #include "init/base/saved_text.h"
 #include "init/base/text.h"
 #include "init/io/wait.h"
@@ -62,6 +63,7 @@ void order_lists(Message* into) {
 // Longer than the longest blocking query, which is five minutes and a sixteenth.
 constexpr Duration kCallTimeout = std::chrono::minutes(6);
 constexpr Duration kElectionPatience = std::chrono::seconds(30), kElectionRetry = std::chrono::milliseconds(500);
+constexpr int kMaxConsentRounds = 4;
 
 // Commands and routes that examine a cluster without a leader answer at once.
 bool waits_for_leader(std::string_view command, const http::Request& request) {
@@ -206,6 +208,21 @@ http::Request Context::make_request(std::string method, std::string path, http::
 
 io::Task<Result<http::Response>> Context::exchange(std::string method, std::string path, http::Query query, std::string body) {
   http::Request request = make_request(std::move(method), std::move(path), std::move(query), std::move(body));
+  if (request.method == "GET" || command_ == "operator api") co_return co_await send(std::move(request));
+
+  request.headers.emplace_back("Accept", "application/json");
+  for (int round = 0;; ++round) {
+    STEPPE_CO_TRY(http::Response response, co_await send(request));
+    const endpoint::Harms harms = harms_of_refusal(response);
+    if (harms.empty()) co_return response;
+    if (round == kMaxConsentRounds) co_return Error(Code::kUnavailable, "the harms of this change keep changing: try again");
+
+    STEPPE_CO_TRY_VOID(co_await agree_to(*this, harms));
+    for (std::string& name : names_for_request(harms)) request.query.add("accept", std::move(name));
+  }
+}
+
+io::Task<Result<http::Response>> Context::send(http::Request request) {
   STEPPE_CO_TRY(http::Target target, co_await this->target(request));
   http::Client client(loop_, network_, rng_, std::move(target), {.body = Bytes::mib(256)});
   const std::optional<http::Request> again = waits_for_leader(command_, request) ? std::optional(request) : std::nullopt;

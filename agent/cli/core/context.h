@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "agent/cli/core/consent.h"
 #include "agent/cli/core/flags.h"
 #include "agent/cli/core/host_cleanup.h"
 #include "agent/cli/core/ui.h"
@@ -84,6 +85,7 @@ class Context {
   void set_host_cleanup(HostCleanup cleanup) { host_cleanup_ = std::move(cleanup); }
   const HostCleanup& host_cleanup() const { return host_cleanup_; }
 
+  Consent& consent() { return consent_; }
   Ui& ui() { return ui_; }
   io::Loop& loop() { return loop_; }
   io::Network& network() { return network_; }
@@ -102,7 +104,7 @@ class Context {
   // One request; a status other than 2xx is an error: "Unexpected response code: 404 (job not found)".
   // `path` is literal: segments that users name go through http::percent_encode.
   io::Task<Result<http::Response>> request(std::string method, std::string path, http::Query query, std::string body = {});
-  // The same, whatever the status.
+  // The same, whatever the status. A write that is refused for its harms is sent again if agree_to() succeeds.
   io::Task<Result<http::Response>> exchange(std::string method, std::string path, http::Query query, std::string body = {});
   io::Task<Result<std::string>> get(std::string path, http::Query query = {});
   // The answer as a message: an object, or with `list_key` an array that becomes this field ("Jobs").
@@ -118,6 +120,7 @@ class Context {
 
  private:
   http::Request make_request(std::string method, std::string path, http::Query query, std::string body) const;
+  io::Task<Result<http::Response>> send(http::Request request);
   Result<> read_address(const Flags& flags);
   io::Task<Result<>> use_answering_agent();
   io::Task<Result<http::Target>> target(const http::Request& request);
@@ -139,6 +142,7 @@ class Context {
   std::string next_token_;
   mutable Asked last_request_;
   bool denied_ = false;
+  Consent consent_;
   http::Headers headers_;
   std::string output_template_;
   server_files::ServerFiles* server_files_ = nullptr;

@@ -7,6 +7,8 @@
 // Flags that mean the same in several commands.
 namespace steppe::cli {
 
+// On a command of our own, this is consent to every harm (consent.h).
+inline constexpr Spec kConsent{"yes", kSwitch, "agree to every harm, and ask nothing"};
 inline constexpr Spec kDetach{"detach", kSwitch, "return at once, print the evaluation's id"};
 inline constexpr Spec kVerbose{"verbose", kSwitch, "full ids and more details"};
 inline constexpr Spec kJson{"json", kSwitch, "print JSON"};

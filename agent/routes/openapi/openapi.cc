@@ -46,6 +46,7 @@ constexpr SharedParameter kSharedParameters[] = {
     {"per_page", kInteger, "query", "In a list: the size of a page."},
     {"next_token", kString, "query", "In a list: X-Nomad-NextToken of the page before."},
     {"reverse", kBoolean, "query", "In a list: reverse the order."},
+    {"accept", kString, "write", "Names a harm that the write may do, by its ID or its kind. May be repeated."},
     {"idempotency_token", kString, "write", "Makes a repeated dispatch return the first one's job."},
 };
 

@@ -160,6 +160,7 @@ struct Core {
   io::Event workers_changed{loop};
   io::Permits holds{loop, 1};  // whoever changes why a node is ineligible (node_holds.h)
   io::Permits member_changes{loop, 1};  // whoever changes a member or a join token (members.h)
+  io::Permits harm_checks{loop, 1};  // from the check of a write's harms until it is applied, if a second could cause one
   std::shared_ptr<MemberIndex> member_index;  // made at its first use
   struct {
     uint64_t index = 0;  // the count holds while this is the index of the table
