@@ -55,7 +55,7 @@ for (const project of ["app", "app-2"]) {
   await page.waitForURL(`**/jobs/${project}@default`);
 }
 
-// The editor has the YAML and its variables, and asks before it removes a service.
+// The editor has the YAML and its variables, and its plan names a service that is removed.
 await page.goto(`${agent}/ui/jobs/pasted@default/edit`);
 assert.equal(await page.getByLabel("Variables, as in .env").inputValue(), "PASSWORD=sesame");
 await page.goto(`${agent}/ui/jobs/app@default/edit`);
@@ -65,7 +65,6 @@ await see("three:");
 await press("Plan");
 await see("Services that are removed: two");
 await press("Run");
-await page.getByRole("dialog").getByRole("button", { name: "Run" }).click();
 await page.waitForURL("**/jobs/app@default");
 const groups = async (id) => (await call("GET", `/v1/job/${id}`)).TaskGroups.map((group) => group.Name).join();
 assert.deepEqual([await groups("app"), await groups("app-2")], ["one,three", "one,two"]);

@@ -20,4 +20,6 @@ assert.deepEqual(await accessibilityFindings(page), []);
 await button("Power cycle", rowOf(server)).click();
 await button("Power cycle", page.getByRole("dialog")).click();
 await see("The quorum needs this server");
+await button("Cancel", page.getByRole("dialog", { name: "This does harm" })).click();
+await see("You have not agreed");
 await browser.close();

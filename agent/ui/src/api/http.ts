@@ -41,6 +41,28 @@ export const inRegion = (path: string) => (region ? withQuery(path, api`region=$
 export const agentUrl = (path: string) => new URL(`..${path}`, base).href;
 export const socketUrl = (path: string) => agentUrl(path).replace(/^http/, "ws");
 
+/** What a write does only if its request names it. */
+export interface Harm {
+  ID: string;
+  Text: string;
+}
+/** The harms that the user is being asked about. */
+export const harmQuestion = new Signal<{ harms: Harm[]; answer: (agrees: boolean) => void } | undefined>(undefined);
+
+/** Asks about the harms, and returns the path that names them. Throws if the user does not agree. */
+export async function withConsent(path: string, harms: Harm[] = []): Promise<string> {
+  if (harms.length === 0) return path;
+  harmQuestion.value?.answer(false);
+  const agrees = await new Promise<boolean>((answer) => harmQuestion.set({ harms, answer }));
+  if (!agrees) throw new Error("You have not agreed to its harm.");
+  return withQuery(path, harms.map((harm) => api`accept=${harm.ID}`).join("&"));
+}
+
+function harmsOf(error: unknown): Harm[] | undefined {
+  if (!(error instanceof ApiError) || error.status !== 409 || !error.message.startsWith("{")) return undefined;
+  return (JSON.parse(error.message) as { Harms?: Harm[] }).Harms;
+}
+
 export async function request(method: string, path: string, body?: unknown, signal?: AbortSignal): Promise<Response> {
   let response: Response;
   try {
@@ -48,7 +70,10 @@ export async function request(method: string, path: string, body?: unknown, sign
       method,
       signal,
       cache: "no-store",
-      headers: token.value ? { "X-Nomad-Token": token.value } : {},
+      headers: {
+        ...(token.value ? { "X-Nomad-Token": token.value } : {}),
+        ...(method === "GET" ? {} : { Accept: "application/json" }),
+      },
       body: body === undefined || body instanceof Blob ? body : JSON.stringify(body),
     });
   } catch {
@@ -65,8 +90,16 @@ export async function fetchAnswer(path: string, signal?: AbortSignal): Promise<A
   return { body: await response.text(), index: response.headers.get("X-Nomad-Index") ?? "" };
 }
 
+/** A write that is refused for its harms is sent again if the user agrees to them. */
 export async function put<T = unknown>(path: string, body?: unknown, method = "PUT"): Promise<T> {
-  const text = await (await request(method, path, body)).text();
+  let text: string;
+  try {
+    text = await (await request(method, path, body)).text();
+  } catch (error) {
+    const harms = harmsOf(error);
+    if (!harms?.length) throw error;
+    return put(await withConsent(path, harms), body, method);
+  }
   writes.set(writes.value + 1);
   return (text ? JSON.parse(text) : undefined) as T;
 }

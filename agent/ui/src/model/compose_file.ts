@@ -90,24 +90,13 @@ async function freeName(Namespace: string) {
   }
 }
 
-/** Throws for the jobs that `compose up` does not replace either. */
-function refuseOtherProject(job: Job, text: string) {
-  if (!job.Meta?.steppe_compose)
-    throw new Error(`The job ${job.ID} was not made from a Compose file. Give the project another name.`);
-
-  const services = job.TaskGroups.flatMap((group) => group.Tasks.map((task) => task.Name));
-  if (!job.Stop && !services.some((service) => text.includes(`task "${service}"`)))
-    throw new Error(
-      `A project named ${job.ID} runs already, and this file has none of its services (${services.join(", ")}). Give this one another name.`,
-    );
-}
-
 /** Stores nothing. The plan then shows which tasks a changed secret replaces. */
 export async function convert(source: Source, wanted: string, namespace: string): Promise<Project> {
   const draft = await translate(namespace, { ...source, Name: wanted || (await freeName(namespace)) });
   const name = { ID: draft.Name, Namespace: namespace };
   const { Job, Homes } = await recordsOf(name);
-  if (Job) refuseOtherProject(Job, draft.JobHCL);
+  if (Job && !Job.Meta?.steppe_compose)
+    throw new Error(`The job ${Job.ID} was not made from a Compose file. Give the project another name.`);
 
   const converted = Job || Homes.length ? await translate(namespace, { ...source, Name: name.ID, Job, Homes }) : draft;
   const { Notes, Losses } = converted;

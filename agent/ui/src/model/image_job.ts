@@ -1,5 +1,5 @@
 // The job that runs one container image: its checks, its file, and what must exist before it runs.
-import { api, ApiError, put } from "../api/http";
+import { api, ApiError, type Harm, put, withConsent } from "../api/http";
 import { find, get } from "../api/socket";
 import type { Job, JobName, Variable } from "../api/types";
 import { jobPath } from "./job_actions";
@@ -143,9 +143,10 @@ export async function deployImage(form: ImageForm, namespace: string) {
   const Source = jobFileOf(form, namespace);
   const job = { ...(await put<Job>(api`/v1/jobs/parse?namespace=${namespace}`, { JobHCL: Source })), ...name };
   // The plan refuses an invalid job before anything is stored.
-  await put(jobPath(name, "/plan"), { Job: job });
+  const plan = await put<{ Harms?: Harm[] }>(jobPath(name, "/plan"), { Job: job });
+  const path = await withConsent(jobPath(name), plan.Harms);
 
   if (form.secretName) await storeSecret(name, form.secretName, form.secretValue);
   if (form.volumePath) await provideVolume(name);
-  await put(jobPath(name), { Job: job, Submission: { Source, Format: "hcl2" }, EnforceIndex: true, JobModifyIndex: 0 });
+  await put(path, { Job: job, Submission: { Source, Format: "hcl2" }, EnforceIndex: true, JobModifyIndex: 0 });
 }

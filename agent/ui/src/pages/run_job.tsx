@@ -1,5 +1,5 @@
 import { useEffect, useState } from "preact/hooks";
-import { api, messageOf, put } from "../api/http";
+import { api, type Harm, messageOf, put, withConsent } from "../api/http";
 import { useNamespaceNames } from "../api/lists";
 import { useRights } from "../api/session";
 import { get } from "../api/socket";
@@ -10,6 +10,7 @@ import { Action } from "../parts/action";
 import { Card, Choice, Notice, Page } from "../parts/basics";
 import { Changes } from "../parts/diff";
 import type { EditorProps } from "../parts/editor";
+import { HarmList } from "../parts/harms";
 import { lazy } from "../parts/lazy";
 import { MissingRights } from "../parts/missing_rights";
 import { WhyUnplaced } from "../parts/why";
@@ -70,6 +71,7 @@ interface Plan {
   converted?: Project;
   Diff: Diff;
   FailedTGAllocs: Table<PlacementFailure>;
+  Harms?: Harm[];
   JobModifyIndex: number;
   Warnings: string;
 }
@@ -118,25 +120,26 @@ function Review({ plan, back }: { plan: Plan; back: () => void }) {
   const allowed = useRights(job.Namespace).has("submit-job", "register-job");
   // The index makes the run fail if somebody changed the job after the plan.
   const run = async () => {
+    const path = await withConsent(jobPath(job), plan.Harms);
     if (converted) await storeVariables(converted);
-    await put(jobPath(job), { Job: job, Submission: submission, EnforceIndex: true, JobModifyIndex });
+    await put(path, { Job: job, Submission: submission, EnforceIndex: true, JobModifyIndex });
     if (converted) await storeSource(converted);
     go(jobLink(job.ID, job.Namespace));
   };
   const losses = converted?.Losses.length ? <span class="lines">{converted.Losses.join("\n")}</span> : undefined;
-  const ask = losses && `Take this away from the project ${job.ID}?`;
   return (
     <Card
       title={`Plan for ${job.ID} in namespace ${job.Namespace}`}
       actions={
         <>
           <button onClick={back}>Back</button>
-          <Action label="Run" kind="primary" allowed={allowed} ask={ask} text={losses} run={run} />
+          <Action label="Run" kind="primary" allowed={allowed} run={run} />
         </>
       }
     >
       {converted?.exists && <Notice tone="warn">This updates the project {job.ID}.</Notice>}
-      {losses && <Notice tone="bad">{losses}</Notice>}
+      {plan.Harms && <HarmList harms={plan.Harms} />}
+      {losses && <Notice tone="warn">{losses}</Notice>}
       {plan.FailedTGAllocs ? (
         <WhyUnplaced job={job} failures={plan.FailedTGAllocs} />
       ) : (

@@ -4,6 +4,7 @@ import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { messageOf } from "../api/http";
 import { commaList } from "../format";
 import { Signal, useSignal } from "../signal";
+import { HarmDialog } from "./harms";
 
 export interface Field {
   name: string;
@@ -179,6 +180,7 @@ export function Overlays() {
   return (
     <>
       {asked && <Dialog {...asked} />}
+      <HarmDialog />
       <div role="status">
         {shown && (
           <div class={`toast notice ${shown.failed ? "bad" : "good"}`}>

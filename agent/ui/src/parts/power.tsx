@@ -1,8 +1,8 @@
 // Switches machines on, and off and on again.
-import { api, ApiError, put } from "../api/http";
+import { api, put } from "../api/http";
 import { useLive } from "../api/live";
 import { useRights } from "../api/session";
-import { Action, type Values } from "./action";
+import { Action } from "./action";
 import { Card, Empty, Loaded, Status } from "./basics";
 import { Table } from "./table";
 
@@ -12,20 +12,9 @@ interface Switchable {
   Method: string;
 }
 
-const QUORUM_NEEDS_IT = 409;
-const FORCE = "Even if the quorum needs it";
-
 export function PowerSwitches({ name }: { name: string }) {
   const path = api`/v1/power/${name}`;
   const allowed = useRights().has("management");
-  const cycle = async ({ force }: Values) => {
-    try {
-      await put(`${path}/cycle`, { Force: force === "on" });
-    } catch (error) {
-      if (!(error instanceof ApiError) || error.status !== QUORUM_NEEDS_IT) throw error;
-      throw new Error(`${error.message} To go on, choose "${FORCE}".`, { cause: error });
-    }
-  };
   return (
     <>
       <Action
@@ -40,8 +29,7 @@ export function PowerSwitches({ name }: { name: string }) {
         allowed={allowed}
         ask={`Cycle the power of ${name}?`}
         text="A controller or a job cuts the power at once. Without one, the machine powers off in order, and its clock switches it on again."
-        fields={[{ name: "force", label: FORCE, type: "checkbox" }]}
-        run={cycle}
+        run={() => put(`${path}/cycle`)}
         done={`The power of ${name} is being cycled.`}
       />
     </>
