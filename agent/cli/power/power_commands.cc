@@ -175,23 +175,10 @@ io::Task<int> power_on(Context& context, const Flags& flags) {
 }
 
 io::Task<int> power_cycle(Context& context, const Flags& flags) {
-  constexpr int kQuorumNeedsIt = 409;
-  constexpr const char* kForced = R"({"Force": true})";
   const Result<std::string> path = power_path(flags);
   if (!path.ok()) co_return misused(context, path.error().message());
 
-  Result<http::Response> answer =
-      co_await context.exchange("PUT", *path + "/cycle", {}, flags.on("yes") ? kForced : "");
-  if (answer.ok() && answer->status == kQuorumNeedsIt) {
-    const Result<bool> sure = co_await confirm(context, printable(trim(answer->body)) + " Cycle its power?");
-    if (!sure.ok())
-      co_return usage(context, std::format("Nothing was switched: {}. Write -yes.", sure.error().message()));
-    if (!*sure) {
-      context.ui().line("Cancelling machine powercycle");
-      co_return 0;
-    }
-    answer = co_await context.exchange("PUT", *path + "/cycle", {}, kForced);
-  }
+  Result<http::Response> answer = co_await context.exchange("PUT", *path + "/cycle", {});
   co_return co_await show_switched(context, flags, std::move(answer));
 }
 
@@ -223,7 +210,7 @@ std::vector<Command> power_commands() {
       {"machine powercycle",
        "<machine>",
        "switch a machine off and on: by its controller or job, or else by its clock's alarm",
-       {node, detach, {"yes", kSwitch, "do not ask if the quorum needs this server"}},
+       {node, detach, kConsent},
        power_cycle},
       {"machine poweron",
        "<machine>",

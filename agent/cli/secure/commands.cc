@@ -97,7 +97,7 @@ std::vector<Command> member_rows() {
        "change a member's name, its pool, or the public names that it may have",
        {{"name", kText, "its new name"},
         {"node-pool", kText, "its new pool"},
-        {"yes", kSwitch, "do not ask before a new pool keeps a job from its data"},
+        kConsent,
         {"allow-name", kList, "a public DNS name or address that its certificate may have; may be repeated"},
         {"deny-name", kList, "takes back an -allow-name; may be repeated"}},
        as_command<cluster_member_update, 1>},
@@ -119,7 +119,7 @@ std::vector<Command> member_rows() {
       {"cluster member remove",
        "<name or id>",
        "lock a member out, and purge its node",
-       {{"yes", kSwitch, "do not ask before removing a node that has a job's data"}},
+       {kConsent},
        as_command<cluster_member_remove, 1>},
   };
 }
@@ -145,7 +145,7 @@ std::vector<Command> leaving_and_recovery_rows() {
        {kConfigDir,
         {"deadline", kText, "how long the drain may take, 1h by default"},
         {"force", kSwitch, "the cluster is gone: stop the tasks without asking a server"},
-        {"yes", kSwitch, "do not ask before leaving with a job's data"}},
+        kConsent},
        as_command<cluster_leave>},
       {"cluster stop-host",
        "",

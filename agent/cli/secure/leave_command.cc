@@ -32,21 +32,6 @@ io::Task<Result<schema::MemberLeaveReply>> ask_to_leave(Context& context, const 
                               asked.error().message(), context.program()));
 }
 
-Step confirm_data_stays(Context& context, const Flags& flags, const schema::MemberLeaveReply& plan) {
-  if (plan.jobs().empty()) co_return Result<>();
-
-  context.ui().warn(std::format(
-      "This host holds the data of {0}. The data stays here, and a job that needs it waits until the host joins "
-      "again, or until `job home release`. An ingress with a floating address moves by itself.\n"
-      "`{1} node drain -enable -move-data NODE` moves volumes to another node, but only before the host leaves.",
-      printable(join({plan.jobs().begin(), plan.jobs().end()}, ", ")), context.program()));
-  if (flags.on("yes") || ::isatty(STDIN_FILENO) != 1) co_return Result<>();
-
-  STEPPE_CO_TRY(const bool agreed, co_await confirm(context, "Leave the cluster? [y/N]"));
-  if (!agreed) co_return Error(Code::kCancelled, "the host stays in its cluster");
-  co_return Result<>();
-}
-
 // Returns what the servers said of the host before its removal.
 io::Task<Result<schema::MemberLeaveReply>> drain_and_resign(Context& context, const Flags& flags,
                                                             const LocalAgent& agent) {
@@ -58,8 +43,9 @@ io::Task<Result<schema::MemberLeaveReply>> drain_and_resign(Context& context, co
 
   request.set_dry_run(true);
   STEPPE_CO_TRY(const schema::MemberLeaveReply plan, co_await ask_to_leave(context, agent, request));
-  STEPPE_CO_TRY_VOID(co_await confirm_data_stays(context, flags, plan));
+  STEPPE_CO_TRY_VOID(co_await agree_to(context, {plan.harms().begin(), plan.harms().end()}));
 
+  for (const schema::Harm& harm : plan.harms()) request.mutable_write()->add_accept(harm.id());
   request.set_dry_run(false);
   std::set<std::string> printed;
   while (true) {

@@ -1,5 +1,3 @@
-#include <unistd.h>
-
 #include <algorithm>
 #include <format>
 
@@ -9,8 +7,6 @@
 #include "agent/schema/cluster.pb.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/enrollment.pb.h"
-#include "agent/schema/homes.pb.h"
-#include "agent/schema/job.pb.h"
 #include "agent/schema/tenancy.pb.h"
 #include "init/base/text.h"
 #include "init/io/wait.h"
@@ -94,74 +90,6 @@ io::Task<Result<NamedMember>> assign_member_role(Context& context, std::string w
   co_return found;
 }
 
-// A home outlives a purged job.
-io::Task<bool> has_its_job(Context& context, const schema::Home& home) {
-  if (!home.tie().empty()) co_return true;
-
-  schema::Job job;
-  const std::string path = "/v1/job/" + http::percent_encode(home.job_id());
-  const Result<> got = co_await context.get_into(path, in_space(home.namespace_()), &job);
-  co_return got.ok() || got.error().code() != Code::kNotFound;
-}
-
-// A failed look-up only warns, because a lost machine must be locked out in any case.
-io::Task<std::vector<std::string>> instances_at_home_on(Context& context, const schema::ClusterMember& member) {
-  std::vector<std::string> instances;
-  for (const std::string& node : member.node_ids()) {
-    schema::HomeListReply reply;
-    const Result<> listed = co_await context.get_into(std::format("/v1/node/{}/homes", node), {}, &reply);
-    if (!listed.ok() && listed.error().code() != Code::kNotFound)
-      context.ui().warn(printable("The jobs with data on its node cannot be listed: " + listed.error().message()));
-
-    const auto is_here = [&](const schema::HomeCopy& copy) {
-      return copy.node_id() == node && copy.status() == "home";
-    };
-    for (const schema::Home& home : reply.homes()) {
-      if (home.job_id().empty() || std::ranges::none_of(home.copies(), is_here)) continue;
-      const bool exists = co_await has_its_job(context, home);
-      if (exists) instances.push_back(home.name());
-    }
-  }
-  co_return instances;
-}
-
-Step confirm_data_is_given_up(Context& context, const Flags& flags, const schema::ClusterMember& member) {
-  const std::vector<std::string> instances = co_await instances_at_home_on(context, member);
-  if (instances.empty()) co_return Result<>();
-
-  context.ui().warn(
-      std::format("{} holds the data of {}. The data stays there. A job that waits for its data stays down until you "
-                  "start it on its standby copy, restore it or accept the loss: `{} health` has the commands. "
-                  "Any other starts elsewhere without it.\n"
-                  "`{} node drain -enable -move-data NODE` moves volumes to another node, but only before the removal.",
-                  printable(member.name()), printable(join(instances, ", ")), context.program(), context.program()));
-  if (flags.on("yes") || ::isatty(STDIN_FILENO) != 1) co_return Result<>();
-
-  STEPPE_CO_TRY(const bool agreed, co_await confirm(context, "Remove the member? [y/N]"));
-  if (!agreed) co_return Error(Code::kCancelled, "the member stays in the cluster");
-  co_return Result<>();
-}
-
-Step confirm_pool_change(Context& context, const Flags& flags, const schema::ClusterMember& member) {
-  if (!flags.given("node-pool") || member.node_ids().empty()) co_return Result<>();
-
-  schema::HomeListReply reply;
-  http::Query query;
-  query.add("node_pool", flags.text("node-pool"));
-  const std::string path = std::format("/v1/node/{}/homes", *member.node_ids().rbegin());
-  const Result<> listed = co_await context.get_into(path, std::move(query), &reply);
-  if (!listed.ok() && listed.error().code() != Code::kNotFound)
-    context.ui().warn(printable("The jobs with data on its node cannot be listed: " + listed.error().message()));
-
-  if (reply.data_warnings().empty()) co_return Result<>();
-  for (const std::string& warning : reply.data_warnings()) context.ui().warn(printable("Warning: " + warning));
-  if (flags.on("yes") || ::isatty(STDIN_FILENO) != 1) co_return Result<>();
-
-  STEPPE_CO_TRY(const bool agreed, co_await confirm(context, "Change the member's pool? [y/N]"));
-  if (!agreed) co_return Error(Code::kCancelled, "the member stays in its pool");
-  co_return Result<>();
-}
-
 // Returns the variables below nomad/nodes/ that the token may list.
 io::Task<schema::VariableListReply> list_node_variables(Context& context) {
   http::Query query;
@@ -195,7 +123,6 @@ Step cluster_member_update(Context& context, const Flags& flags) {
   if (request.ByteSizeLong() == 0) co_return Error(Code::kInvalid, "give -name, -node-pool, -allow-name or -deny-name");
 
   STEPPE_CO_TRY(const NamedMember found, co_await look_up_member(context, flags.words()[0]));
-  STEPPE_CO_TRY_VOID(co_await confirm_pool_change(context, flags, found.member));
   STEPPE_CO_TRY_VOID(co_await send_member_change(context, found.member.id(), schema::write_json(request)));
   context.ui().line(std::format("{} is updated.", found.member.name()));
   if (request.name().empty()) co_return Result<>();
@@ -251,7 +178,6 @@ Step cluster_member_demote(Context& context, const Flags& flags) {
 
 Step cluster_member_remove(Context& context, const Flags& flags) {
   STEPPE_CO_TRY(const NamedMember found, co_await look_up_member(context, flags.words()[0]));
-  STEPPE_CO_TRY_VOID(co_await confirm_data_is_given_up(context, flags, found.member));
   STEPPE_CO_TRY_VOID(co_await send_member_change(context, found.member.id(), ""));
 
   context.ui().line(

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/endpoint/harms.h"
 #include "agent/os/power/controller_link.h"
 #include "agent/os/rollout/conductor.h"
 #include "agent/schema/job.pb.h"
@@ -207,8 +208,11 @@ PowerEndpoint::Done PowerEndpoint::cycle(const schema::PowerRequest& request, co
   STEPPE_CO_TRY(const Target target, target_named(request.name()));
   const std::vector<rollout::Seat> seats = seats_();
   if (const rollout::Seat* seat = seat_of(seats, target); seat != nullptr && !request.force()) {
-    if (const std::string why = why_quorum_needs(seats, *seat); !why.empty())
-      co_return endpoint::Failure(409, Code::kExists, why + ". Until it is back, the cluster has no leader.");
+    if (const std::string why = why_quorum_needs(seats, *seat); !why.empty()) {
+      const std::string text = why + ". Until it is back, the cluster has no leader.";
+      STEPPE_CO_TRY_VOID(endpoint::require_consent(
+          request.write(), {endpoint::make_harm(endpoint::HarmKind::kLoseQuorum, target.name, text)}));
+    }
   }
 
   if (has_control(target)) co_return co_await by_control(target, Action::kCycle, reply);

@@ -101,6 +101,7 @@ AclMethods::Done AclMethods::remove(const schema::ACLDeleteRequest& request, con
   if (method == Method::kACLDeleteTokens) {
     const auto token = tables::kAclTokens.find(snapshot, id);
     if (!token) co_return bad_request("Cannot delete nonexistent tokens: " + id);
+    STEPPE_CO_TRY_VOID(endpoint::require_consent(request.write(), harms_without_token(snapshot, *token)));
     erase_token(batch, *token);
   } else if (method == Method::kACLDeletePolicies) {
     batch.erase(tables::kAclPolicies, id);

@@ -68,6 +68,24 @@ Result<> put_token(Keyring& keyring, ItemBatch& batch, schema::ACLToken token, s
   return {};
 }
 
+endpoint::Harms harms_without_token(const state::Snapshot& snapshot, const schema::ACLToken& token) {
+  if (token.type() != "management") return {};
+
+  const auto end_of = [](const schema::ACLToken& one) {
+    return one.expiration_time() == 0 ? INT64_MAX : one.expiration_time();
+  };
+  bool has_successor = false;
+  tables::kAclTokens.each(snapshot, "", [&](const state::ItemView&, const schema::ACLToken& other) {
+    if (other.type() == "management" && other.accessor_id() != token.accessor_id() && end_of(other) >= end_of(token))
+      has_successor = true;
+  });
+  if (has_successor) return {};
+
+  return {endpoint::make_harm(endpoint::HarmKind::kLoseManagement, token.accessor_id(),
+                              "No other management token lasts as long as this one, so nobody could manage the cluster "
+                              "without root on a server. Create another one first.")};
+}
+
 void erase_token(ItemBatch& batch, const schema::ACLToken& token) {
   batch.erase(tables::kAclTokens, token.accessor_id());
   batch.erase(tables::kTokenDigests, token.digest());

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "agent/acl/resolver.h"
+#include "agent/endpoint/harms.h"
 #include "agent/schema/acl.pb.h"
 #include "agent/server/core/core.h"
 #include "agent/server/core/item_batch.h"
@@ -39,6 +40,8 @@ uint64_t acl_version(const state::Snapshot& snapshot);
 // Its row, then the digest's where it needs one. `token` has its digest; its secret and its indexes are not stored with it.
 Result<> put_token(Keyring& keyring, ItemBatch& batch, schema::ACLToken token, std::string_view secret);
 void erase_token(ItemBatch& batch, const schema::ACLToken& token);
+// `lose-management`, if this is a management token and no other one lasts as long.
+endpoint::Harms harms_without_token(const state::Snapshot& snapshot, const schema::ACLToken& token);
 
 class AclRecords final : public acl::Records {
  public:

@@ -152,15 +152,24 @@ AclMethods::Done AclMethods::bootstrap(const schema::ACLTokenRequest& request, c
   co_return co_await store_token(std::move(token), std::move(batch), reply);
 }
 
-AclMethods::Done AclMethods::upsert_token(const schema::ACLTokenRequest& request, const Call&, Reply& reply) {
+AclMethods::Done AclMethods::upsert_token(const schema::ACLTokenRequest& request, const Call& call, Reply& reply) {
   schema::ACLToken token = request.token();
   if (!request.id().empty() && token.accessor_id() != request.id())
     co_return bad_request("ACL token accessor does not match request path");
   STEPPE_CO_TRY(const Duration life, acl::read_duration(token.expiration_ttl()).wrap("ExpirationTTL"));
   std::vector<std::string> faults = check_token_kind(token);
+  std::optional<io::Permits::Held> turn;  // Two management tokens must not both count on the other one.
+  if (!token.accessor_id().empty()) {
+    STEPPE_CO_TRY(io::Permits::Held held, co_await naming_.take(call.deadline()));
+    turn.emplace(std::move(held));
+  }
+
   const state::Snapshot snapshot = core_.store.snapshot();
+  endpoint::Harms harms;
   if (const auto item = snapshot.item(tables::kAclTokens, token.accessor_id())) {
-    keep_token_facts(token, life, tables::kAclTokens.decode_or_blank(*item), faults);
+    const schema::ACLToken old = tables::kAclTokens.decode_or_blank(*item);
+    if (token.type() != "management") harms = harms_without_token(snapshot, old);
+    keep_token_facts(token, life, old, faults);
     STEPPE_CO_TRY(const Keyring::Opened opened, core_.keyring->open_item(tables::kAclTokens, *item));
     token.set_secret_id(opened.secret.reveal());
     token.set_create_index(item->create_index());
@@ -179,6 +188,7 @@ AclMethods::Done AclMethods::upsert_token(const schema::ACLTokenRequest& request
   }
   STEPPE_CO_TRY_VOID(refuse_faults("token", faults));
   STEPPE_CO_TRY_VOID(link_roles(snapshot, token));
+  STEPPE_CO_TRY_VOID(endpoint::require_consent(request.write(), harms));
   co_return co_await store_token(std::move(token), {}, reply);
 }
 

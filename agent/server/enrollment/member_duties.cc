@@ -8,6 +8,7 @@
 #include "agent/server/enrollment/member_sweep.h"
 #include "agent/server/enrollment/member_update.h"
 #include "agent/server/nodes/member_nodes.h"
+#include "agent/server/nodes/node_harms.h"
 #include "agent/state/tables/tables.h"
 
 namespace steppe::server {
@@ -43,6 +44,12 @@ io::Task<Outcome<>> MemberDuties::update(const schema::MemberUpdateRequest& requ
   if (!before.present()) co_return member_not_found();
   STEPPE_CO_TRY(const StoredMember after, updated_member(core_, before, request));
 
+  endpoint::Harms harms;
+  for (const NodeId& node : request.node_pool().empty() ? std::vector<NodeId>() : nodes_of_member(core_, before.row))
+    std::ranges::move(harms_of_pool_change(core_.store.snapshot(), node, request.node_pool()),
+                      std::back_inserter(harms));
+  STEPPE_CO_TRY_VOID(endpoint::require_consent(request.write(), harms));
+
   // The seat goes first: one of two voters is needed to agree to its own removal.
   if (!after.is_server()) STEPPE_CO_TRY_VOID(co_await release_seat(replica_, before.row));
 
@@ -59,7 +66,12 @@ io::Task<Outcome<>> MemberDuties::update(const schema::MemberUpdateRequest& requ
 
 io::Task<Outcome<>> MemberDuties::remove(const schema::ClusterChangeRequest& request, const endpoint::Call&,
                                          schema::GenericReply& reply) {
-  if (find_member(core_.store.snapshot(), request.id()).index == 0) co_return member_not_found();
+  const StoredMember member = find_member(core_.store.snapshot(), request.id());
+  if (member.index == 0) co_return member_not_found();
+  if (member.present()) {
+    STEPPE_CO_TRY_VOID(check_departure(replica_, member.row));
+    STEPPE_CO_TRY_VOID(endpoint::require_consent(request.write(), harms_of_departure(core_, member.row)));
+  }
 
   STEPPE_CO_TRY_VOID(co_await remove_member(replica_, request.id()));
   reply.mutable_meta()->set_index(core_.store.snapshot().item_index(tables::kMembers));

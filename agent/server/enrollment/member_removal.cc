@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/schema/rpc.pb.h"
 #include "agent/server/content/rows.h"
 #include "agent/server/enrollment/member_sweep.h"
+#include "agent/server/nodes/node_harms.h"
 #include "init/base/text.h"
 
 namespace steppe::server {
@@ -76,6 +78,13 @@ Outcome<> check_departure(Replica& replica, const schema::ClusterMember& member)
   if (std::ranges::any_of(servers, is_down) || content::has_content_without(replica.snapshot(), seat->id)) return {};
   return endpoint::bad_request(std::format(
       "no server but {} has all pushed images and artifacts yet: try again when another has fetched them", seat->name));
+}
+
+endpoint::Harms harms_of_departure(Core& core, const schema::ClusterMember& member) {
+  endpoint::Harms harms;
+  for (const NodeId& node : nodes_of_member(core, member))
+    std::ranges::move(harms_of_removal(core.store.snapshot(), node, nullptr), std::back_inserter(harms));
+  return harms;
 }
 
 io::Task<Outcome<>> release_seat(Replica& replica, schema::ClusterMember member) {

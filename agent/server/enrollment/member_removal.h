@@ -3,6 +3,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/endpoint/harms.h"
 #include "agent/server/keyring/members.h"
 #include "agent/server/membership/replica.h"
 
@@ -12,6 +13,9 @@ namespace steppe::server {
 // Returns 400 with one sentence if the cluster cannot do without this server.
 endpoint::Outcome<> check_quorum_without(const std::vector<MemberHealth>& servers, const ServerInfo& leaving);
 endpoint::Outcome<> check_departure(Replica& replica, const schema::ClusterMember& member);
+
+// What jobs would lose with the member's nodes.
+endpoint::Harms harms_of_departure(Core& core, const schema::ClusterMember& member);
 
 // Takes the member's server out of the Raft configuration. Requires Core::member_changes. A leader that is itself
 // concerned hands over and fails with 500: the caller then repeats its request.

@@ -48,22 +48,4 @@ void add_drain_warnings(const state::Snapshot& snapshot, const state::NodeView& 
   }
 }
 
-void add_pool_warnings(const state::Snapshot& snapshot, const state::NodeView& node, std::string_view pool,
-                       const std::function<bool(std::string_view)>& may_read, schema::HomeListReply& reply) {
-  model::ConstraintChecker checker;
-  for (const schema::Home& home : volumes::homes_on(snapshot, node.id().text())) {
-    const auto view = snapshot.job(home.namespace_(), home.job_id());
-    if (!view || !may_read(home.namespace_())) continue;
-    const schema::Job job = view->decode();
-    const schema::TaskGroup* group = model::find_group(job, home.task_group());
-    if (group == nullptr || scheduler::job_admits(job, node.datacenter(), pool)) continue;
-
-    const scheduler::HomeRule rule = scheduler::home_rule(snapshot, checker, job, *group, home.name());
-    if (rule.node_id != node.id().text() || rule.same_content) continue;
-    reply.add_data_warnings(
-        std::format("{} runs in pool {} and has its {} on this node, so {}", home.name(), job.node_pool(), rule.data,
-                    rule.binding ? "it cannot start again" : "its next start is without that data"));
-  }
-}
-
 }  // namespace steppe::server

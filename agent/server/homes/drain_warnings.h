@@ -12,8 +12,4 @@ namespace steppe::server {
 void add_drain_warnings(const state::Snapshot& snapshot, const state::NodeView& node,
                         const std::function<bool(std::string_view)>& may_read, schema::HomeListReply& reply);
 
-// Adds the instances that could not start at their home if the node were in another pool. Pure.
-void add_pool_warnings(const state::Snapshot& snapshot, const state::NodeView& node, std::string_view pool,
-                       const std::function<bool(std::string_view)>& may_read, schema::HomeListReply& reply);
-
 }  // namespace steppe::server

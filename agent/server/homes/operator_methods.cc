@@ -77,8 +77,7 @@ Homes::Done Homes::list_of_node(const schema::HomeListRequest& request, const Ca
     for (const schema::Home& home : volumes::homes_on(snapshot, id.text())) {
       if (may_read(home.namespace_())) show_home(snapshot, home, reply);
     }
-    if (request.node_pool().empty()) add_drain_warnings(snapshot, *node, may_read, reply);
-    else add_pool_warnings(snapshot, *node, request.node_pool(), may_read, reply);
+    add_drain_warnings(snapshot, *node, may_read, reply);
 
     keys = {state::WatchKey::item(tables::kHomes, "")};
     return snapshot.item_index(tables::kHomes);

@@ -13,6 +13,7 @@
 #include "agent/server/nodes/drain_rules.h"
 #include "agent/server/nodes/leave_drain.h"
 #include "agent/server/nodes/node_drains.h"
+#include "agent/server/nodes/node_harms.h"
 #include "agent/volumes/homes.h"
 #include "init/machine/join_token.h"
 
@@ -57,6 +58,12 @@ class HostMethods {
           "{} is the last server: add another one first, or end the cluster with -force", member.row.name()));
     }
     STEPPE_CO_TRY_VOID(check_departure(replica_, member.row));
+
+    endpoint::Harms harms = harms_of_departure(core_, member.row);
+    for (const NodeId& node : nodes_of_member(core_, member.row))
+      std::ranges::move(harms_of_drain(core_.store.snapshot(), node), std::back_inserter(harms));
+    if (request.dry_run()) reply.mutable_harms()->Add(harms.begin(), harms.end());
+    else STEPPE_CO_TRY_VOID(endpoint::require_consent(request.write(), harms));
 
     for (const NodeId& node : nodes_of_member(core_, member.row)) {
       if (!request.dry_run()) STEPPE_CO_TRY_VOID(co_await begin_drain(node, request.deadline()));

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/endpoint/harms.h"
 #include "agent/schema/agent.pb.h"
 #include "agent/schema/cluster.pb.h"
 #include "agent/schema/codec.h"
@@ -37,6 +38,20 @@ endpoint::Failure no_such_peer(const schema::RaftPeerRequest& request, int statu
                       by_id ? request.id() : request.address())};
 }
 
+endpoint::Harms harms_without(const std::vector<MemberHealth>& servers, const ServerInfo& leaving) {
+  size_t voters = 0, answering = 0;
+  for (const MemberHealth& one : servers) {
+    if (!one.voter || one.server.id == leaving.id) continue;
+    ++voters;
+    if (!one.unreachable_for) ++answering;
+  }
+  if (answering > voters / 2) return {};
+  return {endpoint::make_harm(
+      endpoint::HarmKind::kLoseQuorum, leaving.name,
+      std::format("Without {}, only {} of {} servers would answer, which is no quorum. Remove the dead ones first.",
+                  leaving.name, answering, voters))};
+}
+
 }  // namespace
 
 io::Task<Outcome<>> RaftEndpoint::configuration(const schema::EmptyRequest&, const Call&,
@@ -67,6 +82,8 @@ io::Task<Outcome<>> RaftEndpoint::remove_peer(const schema::RaftPeerRequest& req
   const std::vector<ServerInfo> servers = replica_.servers();
   const ServerInfo* peer = find_peer(servers, request);
   if (peer == nullptr) co_return no_such_peer(request, 500);
+  if (peer->id != replica_.own().id)  // The leader is refused in any case.
+    STEPPE_CO_TRY_VOID(endpoint::require_consent(request.write(), harms_without(replica_.member_health(), *peer)));
   co_return co_await replica_.remove(*peer);
 }
 

@@ -1,6 +1,6 @@
 # Node registration, heartbeats, failure detection, pools and drains.
 steppe_room(agent/server/nodes
-  ROOMS agent/state/floor agent/model/schedule agent/model/advice agent/scheduler/leaving
+  ROOMS agent/model/floor agent/state/floor agent/model/schedule agent/model/advice agent/scheduler/leaving
         agent/fleets agent/model/updates
         agent/state/edge
         agent/model/groups

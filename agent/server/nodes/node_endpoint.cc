@@ -21,6 +21,7 @@
 #include "agent/server/nodes/moved_ports.h"
 #include "agent/server/nodes/next_job.h"
 #include "agent/server/nodes/node_evals.h"
+#include "agent/server/nodes/node_harms.h"
 #include "agent/server/nodes/node_holds.h"
 #include "agent/server/core/query.h"
 #include "agent/server/nodes/update_batcher.h"
@@ -242,8 +243,14 @@ io::Task<Outcome<>> NodeEndpoint::update_alloc(const schema::AllocUpdateRequest&
   co_return Outcome<>();
 }
 
-io::Task<Outcome<>> NodeEndpoint::deregister(const schema::NodeDeregisterRequest& request, const Call&, schema::NodeUpdateReply& reply) {
-  return purge_nodes(core_, request, reply);
+io::Task<Outcome<>> NodeEndpoint::deregister(const schema::NodeDeregisterRequest& request, const Call& call, schema::NodeUpdateReply& reply) {
+  endpoint::Harms harms;
+  for (const std::string& text : request.node_ids()) {
+    STEPPE_CO_TRY(const Uuid id, parse_id("node", text));
+    std::ranges::move(harms_of_removal(core_.store.snapshot(), NodeId(id), &call.identity()), std::back_inserter(harms));
+  }
+  STEPPE_CO_TRY_VOID(endpoint::require_consent(request.write(), harms));
+  co_return co_await purge_nodes(core_, request, reply);
 }
 
 io::Task<Outcome<>> purge_nodes(Core& core, const schema::NodeDeregisterRequest& request, schema::NodeUpdateReply& reply) {
@@ -304,6 +311,7 @@ io::Task<Outcome<>> NodeEndpoint::evaluate(const schema::NodeEvaluateRequest& re
 io::Task<Outcome<>> NodeEndpoint::drain(const schema::NodeUpdateDrainRequest& request, const Call& call, schema::NodeDrainReply& reply) {
   STEPPE_CO_TRY(const Uuid id, parse_id("node", request.node_id()));
   if (request.drain_spec().deadline() > INT64_MAX / 4) co_return endpoint::bad_request("the drain's deadline is too far away: 0 sets none");
+  if (request.has_drain_spec()) STEPPE_CO_TRY_VOID(endpoint::require_consent(request.write(), harms_of_drain(core_.store.snapshot(), NodeId(id))));
   STEPPE_CO_TRY_VOID(co_await forget_shutdown_drain(core_, NodeId(id)));
   STEPPE_CO_TRY([[maybe_unused]] const io::Permits::Held turn, co_await core_.holds.take(call.deadline()));
   const OperatorWish wish = request.has_drain_spec() ? OperatorWish::kKeepAway : request.mark_eligible() ? OperatorWish::kLetIn : OperatorWish::kEndDrain;
