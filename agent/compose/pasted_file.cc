@@ -83,7 +83,8 @@ Result<Translation> translate_pasted(const PastedFile& pasted, const TranslateOp
 
   std::string name = pasted.name.empty() ? "app" : pasted.name;
   std::erase_if(name, [](char c) { return c == '/' || c == '.'; });
-  const LoadOptions options{.working_directory = "/pasted/" + name, .files = {"compose.yaml"}};
+  const LoadOptions options{
+      .working_directory = "/pasted/" + name, .files = {"compose.yaml"}, .deployed_tasks = recorded.deployed_tasks};
   PastedFiles files(pasted, options.working_directory);
   STEPPE_TRY(const Project project, load_project(options, files));
 

@@ -10,6 +10,7 @@
 #include "agent/compose/keys.h"
 #include "agent/compose/long_forms.h"
 #include "agent/compose/merging.h"
+#include "agent/compose/translate.h"
 #include "init/base/saved_text.h"
 #include "init/base/text.h"
 
@@ -67,6 +68,7 @@ class Loader {
     STEPPE_TRY(out_.variables, variables_of(out_.directory, env_files, options_.environment, &env_entries_));
     STEPPE_TRY_VOID(choose_name(paths));
     out_.files = paths;
+    out_.loaded_with = options_;
 
     STEPPE_TRY(out_.root, load_files(paths, {out_.directory, here_.home}, out_.variables));
     drop_resets(out_.root);
@@ -384,7 +386,11 @@ class Loader {
     std::erase_if(services.items, [&](const Node& service) {
       const std::vector<std::string> own = texts_in(service.find("profiles"));
       const auto is_active = [&](const std::string& name) { return active.contains(name); };
-      return !own.empty() && !active.contains("*") && std::ranges::none_of(own, is_active);
+      if (own.empty() || active.contains("*") || std::ranges::any_of(own, is_active)) return false;
+      if (options_.deployed_tasks.contains(task_name(service.key))) return false;
+
+      out_.inactive_tasks.insert(task_name(service.key));
+      return true;
     });
   }
 

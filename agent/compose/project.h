@@ -1,5 +1,6 @@
 #pragma once
 
+#include <set>
 #include <string>
 #include <vector>
 
@@ -33,6 +34,7 @@ struct LoadOptions {
   std::string project_directory;
   Variables environment;
   std::vector<std::string> services;  // whose profiles are active too
+  std::set<std::string> deployed_tasks = {};  // Their services stay in the project, whatever their profiles.
 };
 
 // What `docker compose config` would print: one tree in the long forms, with the services of the active profiles. Each
@@ -47,6 +49,8 @@ struct Project {
   std::vector<std::string> files;  // the paths of those that were merged
   // The entries of .env that the project has looked up, each once and with its last value, in the order of the file.
   std::vector<EnvEntry> looked_up;
+  std::set<std::string> inactive_tasks = {};  // of the services that were left out for their profiles
+  LoadOptions loaded_with = {};
 };
 
 // kNotFound if there is no Compose file. Other errors begin with a file and a line.

@@ -9,6 +9,7 @@
 #include "agent/model/groups/project_job.h"
 #include "agent/model/groups/project_tree.h"
 #include "agent/model/groups/service_state.h"
+#include "agent/model/groups/together.h"
 #include "agent/model/pinned_image.h"
 #include "agent/model/settings/job_settings.h"
 #include "agent/schema/homes.pb.h"
@@ -95,6 +96,9 @@ void take_recorded_options(const std::string& project, const schema::Job* job, c
   if (job == nullptr) return;
 
   options.deployed_labels = deployed_labels_of(*job);
+  options.deployed_placement = {static_cast<int64_t>(model::instance_count(*job)), job->node_pool(),
+                                job->type() == "system"};
+  options.deployed_tasks = running_tasks_of(*job);
   take_sent_files(*job, storage);
   for (const std::string_view volume : job_settings::kBindVolumes.of(*job).list()) storage.bind_volumes.emplace(volume);
   if (job_settings::kHostPaths.of(*job).is_given)
@@ -104,6 +108,15 @@ void take_recorded_options(const std::string& project, const schema::Job* job, c
   for (const schema::TaskGroup& group : job->task_groups()) {
     for (const model::GroupData& data : model::group_data(group)) take_data(project, data.kind, data.name, storage);
   }
+}
+
+std::set<std::string> running_tasks_of(const schema::Job& job) {
+  std::set<std::string> tasks;
+  for (const schema::TaskGroup& group : job.task_groups()) {
+    if (job.stop() || model::is_one_off(group) || model::is_stopped(group)) continue;
+    for (const schema::Task& task : group.tasks()) tasks.insert(task.name());
+  }
+  return tasks;
 }
 
 std::map<UploadPlace, StorageOptions::Upload> uploads_of(const schema::Job& job) {

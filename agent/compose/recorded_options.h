@@ -11,10 +11,13 @@ class Job;
 
 namespace steppe::compose {
 
-// Sets `storage` and `deployed_labels`, so that the project finds its data again, keeps the files that it was sent, and
-// publishes no new name. `job` is null if the cluster has none, and the names in its homes then decide. Pure.
+// Sets `storage` and the `deployed_` members, so that the project finds its data again, keeps its files, its place and
+// its services, and publishes no new name. `job` is null if the cluster has none, and its homes then decide. Pure.
 void take_recorded_options(const std::string& project, const schema::Job* job, const schema::HomeListReply& homes,
                            TranslateOptions& options);
+
+// The tasks of the services that are not stopped, without one-off containers.
+std::set<std::string> running_tasks_of(const schema::Job& job);
 
 std::map<UploadPlace, StorageOptions::Upload> uploads_of(const schema::Job& job);
 

@@ -303,13 +303,26 @@ void add_groups(Translator& all, const Placement& placement, HclBlock& job) {
   }
 }
 
+// A flag overrides the file, and the file overrides what is deployed. Instances and every node replace each other.
+Placement choose_placement(const TranslateOptions& options, Keys& keys) {
+  std::optional<int64_t> instances = keys.number(job_settings::kInstances.name());
+  if (options.instances != 0) instances = options.instances;
+
+  std::optional<bool> every_node;
+  if (const bool is_on = keys.flag("every_node"); keys.take("every_node") != nullptr) every_node = is_on;
+  if (options.every_node) every_node = options.every_node;
+
+  const DeployedPlacement& deployed = options.deployed_placement;
+  return {instances.value_or(every_node.value_or(false) ? 1 : deployed.instances),
+          every_node.value_or(deployed.every_node && !instances)};
+}
+
 Placement read_placement(Translator& all, Keys& top, HclBlock& job) {
   Keys keys = top.below("x-steppe");
-  const int64_t written = keys.number(job_settings::kInstances.name()).value_or(1);
-  const Placement out{all.options.instances != 0 ? all.options.instances : written,
-                      keys.flag("every_node") || all.options.every_node};
-  const std::string own_pool = keys.text("node_pool"),
-                    pool = all.options.node_pool.empty() ? own_pool : all.options.node_pool;
+  const Placement out = choose_placement(all.options, keys);
+  std::string pool = keys.text("node_pool");
+  if (!all.options.node_pool.empty()) pool = all.options.node_pool;
+  if (pool.empty()) pool = all.options.deployed_placement.node_pool;
   const Node& place =
       all.project.root.find("x-steppe") != nullptr ? *all.project.root.find("x-steppe") : all.project.root;
 
@@ -317,7 +330,7 @@ Placement read_placement(Translator& all, Keys& top, HclBlock& job) {
   if (out.instances > 1 && out.every_node) all.report.refuse(place, "choose a number of instances, or every node");
   for (const Service& service : all.services) {
     if (out.instances > 1 && service.keeps_data)
-      all.report.refuse(service.node, "it has a volume, so the project can have one instance, or one on every node");
+      all.report.refuse(service.node, "it has a volume, so the project needs -instances 1 or -every-node");
   }
 
   if (out.every_node) job.set_text("type", "system");

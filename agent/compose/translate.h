@@ -1,6 +1,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -18,11 +19,18 @@ struct DeployedLabels {
   std::map<std::string, std::vector<std::string>> unserved;  // by task, for those that have no route
 };
 
+// Where the deployed job runs. It holds wherever neither a flag nor the file says otherwise.
+struct DeployedPlacement {
+  int64_t instances = 1;
+  std::string node_pool;
+  bool every_node = false;
+};
+
 struct TranslateOptions {
   // These override the file's `x-steppe`.
   int64_t instances = 0;
   std::string node_pool;
-  bool every_node = false;
+  std::optional<bool> every_node = {};
 
   // A task is replaced when one of these changes.
   std::map<std::string, std::string> image_digests;  // of built images, by their names in the cluster
@@ -33,6 +41,8 @@ struct TranslateOptions {
 
   StorageOptions storage = {};
   DeployedLabels deployed_labels = {};
+  DeployedPlacement deployed_placement = {};
+  std::set<std::string> deployed_tasks = {};  // those that run, for LoadOptions
   bool is_pasted = false;  // An agent translates it for a caller, and so limits the work.
 };
 

@@ -125,12 +125,12 @@ TEST_F(ObservedRoutes, NoRouteLeadsToAPrivatePortOfAnotherNamespace) {
   EXPECT_THAT(sites, testing::AllOf(HasSubstr("a.org"), testing::Not(HasSubstr("b.org")), HasSubstr("c.org")));
 }
 
-TEST_F(ObservedRoutes, OnlyAJobThatBeginsToShareIsWarned) {
+TEST_F(ObservedRoutes, JobsWithOneHostAndPathShareIt) {
   shown();
   std::vector<schema::IngressRoutes> rows{rows_.at("prod/shop")};
-  EXPECT_THAT(sharing_warnings(tagged("copy", {"steppe.https=A.org"}), rows), ElementsAre(HasSubstr("the job shop,")));
-  EXPECT_THAT(sharing_warnings(tagged("copy", {"steppe.https=a.org/api"}), rows), IsEmpty());
-  EXPECT_THAT(sharing_warnings(tagged("shop", {"steppe.https=a.org"}), rows), IsEmpty());
+  EXPECT_THAT(addresses_in(rows[0]), ElementsAre("a.org"));
+  EXPECT_THAT(unshared_addresses_in(tagged("copy", {"steppe.https=A.org/Api"})), ElementsAre("a.org/api"));
+  EXPECT_THAT(unshared_addresses_in(tagged("copy", {"steppe.https=a.org", "steppe.share"})), IsEmpty());
 
   rows.emplace_back(rows[0]).set_job_id("copy");
   note_shared_routes(rows);

@@ -1,6 +1,6 @@
 #include "agent/ingress/shared_routes.h"
 
-#include <format>
+#include <algorithm>
 
 #include "agent/schema/job.pb.h"
 #include "init/base/text.h"
@@ -16,8 +16,8 @@ bool takes_visitors(const schema::IngressRoute& route) {
 }
 
 // By host and path. Only one namespace has a host.
-std::map<std::string, std::set<std::string>> jobs_by_address(std::span<const schema::IngressRoutes> rows) {
-  std::map<std::string, std::set<std::string>> jobs;
+AddressUsers jobs_by_address(std::span<const schema::IngressRoutes> rows) {
+  AddressUsers jobs;
   for (const schema::IngressRoutes& row : rows) {
     for (const schema::IngressRoute& route : row.routes()) {
       if (takes_visitors(route)) jobs[route.host() + lower(route.path())].insert(row.job_id());
@@ -34,25 +34,50 @@ std::vector<std::string> other_jobs(const std::set<std::string>& jobs, const std
   return others;
 }
 
-}  // namespace
-
-std::vector<std::string> sharing_warnings(const schema::Job& job, std::span<const schema::IngressRoutes> rows) {
-  if (rows.empty() || job.stop()) return {};
-
-  auto jobs = jobs_by_address(rows);
+std::set<std::string> addresses_but_for(const schema::Job& job, const std::set<std::string>& left_out) {
+  std::set<std::string> addresses;
   const Declared declared = Declared::of(job);
-  std::vector<std::string> warnings;
   for (const Declared::Service& service : declared.services) {
+    if (left_out.contains(service.name)) continue;
     for (const Route& route : service.routes) {
-      const auto users = jobs.extract(route.host + lower(route.path));
-      if (!users || !route.refusal.empty() || users.mapped().contains(job.id())) continue;
-
-      warnings.push_back(std::format("https://{}{} is in use by the job {}, so {} gets a share of its visitors",
-                                     route.host, route.path,
-                                     join(other_jobs(users.mapped(), job.id()), " and the job "), job.id()));
+      if (route.refusal.empty()) addresses.insert(route.host + lower(route.path));
     }
   }
-  return warnings;
+  return addresses;
+}
+
+}  // namespace
+
+// A service that is scaled to 0 keeps its addresses, since no later scaling is asked about them.
+std::set<std::string> addresses_in(const schema::IngressRoutes& row) {
+  std::set<std::string> addresses;
+  for (const schema::IngressRoute& route : row.routes()) {
+    if (route.state() != route_state::kTaken && route.state() != route_state::kRefused)
+      addresses.insert(route.host() + lower(route.path()));
+  }
+  return addresses;
+}
+
+std::set<std::string> addresses_in(const schema::Job& job) { return addresses_but_for(job, {}); }
+
+std::set<std::string> unshared_addresses_in(const schema::Job& job) {
+  std::set<std::string> sharing;
+  const auto add_sharing = [&](const auto& owner) {
+    for (const schema::Service& service : owner.services()) {
+      if (std::ranges::contains(service.tags(), kShareTag)) sharing.insert(service.name());
+    }
+  };
+
+  for (const schema::TaskGroup& group : job.task_groups()) {
+    add_sharing(group);
+    std::ranges::for_each(group.tasks(), add_sharing);
+  }
+  return addresses_but_for(job, sharing);
+}
+
+bool may_have_route_tags(std::string_view encoded_job) {
+  const std::string text = lower(encoded_job);
+  return text.contains(kHttpsTag) || text.contains("urlprefix-") || text.contains("traefik.");
 }
 
 void note_shared_routes(std::span<schema::IngressRoutes> rows) {

@@ -1,16 +1,30 @@
 #pragma once
 
+#include <map>
+#include <set>
 #include <span>
 #include <string>
-#include <vector>
+#include <string_view>
 
 #include "agent/ingress/route_table.h"
 
 // Jobs of one namespace that ask for the same name and path share its requests. Pure.
 namespace steppe::ingress {
 
-// A sentence for each route that the job would begin to share. `rows` are those of its namespace.
-std::vector<std::string> sharing_warnings(const schema::Job& job, std::span<const schema::IngressRoutes> rows);
+// A service with this tag may take a share of another job's visitors.
+inline constexpr std::string_view kShareTag = "steppe.share";
+
+// An address is a host and a path, in lower case.
+using AddressUsers = std::map<std::string, std::set<std::string>>;  // jobs, by address
+
+// The addresses that get visitors while the job runs. A job's text lacks those whose tags have variables.
+std::set<std::string> addresses_in(const schema::IngressRoutes& row);
+std::set<std::string> addresses_in(const schema::Job& job);
+// The same without the services that have kShareTag.
+std::set<std::string> unshared_addresses_in(const schema::Job& job);
+
+// False if a job with these bytes has no route.
+bool may_have_route_tags(std::string_view encoded_job);
 
 // Fills in `shared_with`.
 void note_shared_routes(std::span<schema::IngressRoutes> rows);

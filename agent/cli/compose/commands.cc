@@ -44,7 +44,7 @@ void add_deploying_commands(std::vector<Command>& all) {
             {"wait", kSwitch, "kept for Docker's users: it waits unless you give -detach"},
             {"pull", kText, "always follows all tags; missing and never follow none"},
             {"scale", kList, "SERVICE=NUMBER, in place of the file's replicas; may be repeated"},
-            {"yes", kSwitch, "ask nothing"},
+            kConsent,
             {"y", kSwitch, "the same as -yes"},
             kComposeDryRun,
             kComposeOrphans,
@@ -57,7 +57,7 @@ void add_deploying_commands(std::vector<Command>& all) {
       project_flags({{"v", kSwitch, "also delete its volumes"},
                      {"binds", kSwitch, "as -v, and also delete the files of bound paths"},
                      {"volumes", kSwitch, "the same as -v"},
-                     {"yes", kSwitch, "ask nothing, and go on although the job may be another project's"},
+                     kConsent,
                      {"remove-orphans", kSwitch, "kept for Docker's users: all services are removed"},
                      kComposeDryRun,
                      kComposeTimeout});

@@ -3,7 +3,6 @@
 #include <set>
 
 #include "agent/cli/compose/commands.h"
-#include "agent/cli/compose/consent.h"
 #include "agent/cli/compose/deployed_project.h"
 #include "agent/cli/compose/local_project.h"
 #include "agent/cli/compose/namesakes.h"
@@ -11,7 +10,6 @@
 #include "agent/cli/compose/project_storage.h"
 #include "agent/cli/compose/project_variables.h"
 #include "agent/cli/compose/project_volumes.h"
-#include "agent/cli/ingress/commands.h"
 #include "agent/compose/changes/plan.h"
 #include "agent/model/groups/together.h"
 #include "agent/model/settings/job_settings.h"
@@ -57,12 +55,6 @@ bool may_have_unlisted_volumes(const schema::Job& job) {
          });
 }
 
-Error may_be_a_namesake(const std::string& name, const std::string& doubt) {
-  return {Code::kExists, std::format("the cluster's project {} may be another one of that name: {}. Nothing was "
-                                     "changed. If you do mean it, add -yes",
-                                     name, printable(doubt))};
-}
-
 class ProjectRemoval {
  public:
   ProjectRemoval(Context& context, const Flags& flags)
@@ -83,11 +75,9 @@ class ProjectRemoval {
   io::Task<Result<>> check() {
     STEPPE_CO_TRY(timeout_, kill_timeout_of(flags_));
     STEPPE_CO_TRY(job_, co_await find_project_job(context_, name_));
-    if (job_ && project_ && !flags_.on("yes")) {
-      STEPPE_CO_TRY(const Likeness likeness, co_await compare_with_job(context_, *project_, *job_));
-      const std::string doubt =
-          namesake_doubt(likeness, with_volumes_ ? ProjectChange::kDeleteVolumes : ProjectChange::kStop);
-      if (!doubt.empty()) co_return may_be_a_namesake(name_, doubt);
+    if (job_ && project_) {
+      const auto change = with_volumes_ ? compose::ProjectChange::kDeleteVolumes : compose::ProjectChange::kStop;
+      STEPPE_CO_TRY(harms_, co_await namesake_harms(context_, *project_, *job_, change));
     }
     if (!with_volumes_ || !project_) co_return Result<>();
 
@@ -99,12 +89,12 @@ class ProjectRemoval {
   }
 
   io::Task<int> carry_out() {
-    const Answer consent = co_await ask_consent(context_, flags_, name_, losses());
-    if (consent == Answer::kDryRun) co_return 0;
-    if (consent == Answer::kRefused) co_return 1;
+    tell_losses(context_, name_, losses());
+    if (flags_.on("dry-run")) co_return end_dry_run(context_, harms_);
+    const Result<> agreed = co_await agree_to(context_, harms_);
+    if (!agreed.ok()) co_return fail(context_, "stopping the project", agreed.error());
 
     if (job_) {
-      co_await warn_of_waiting_namespaces(context_, *job_);
       const Result<> stopped = co_await stop(*job_);
       if (!stopped.ok()) co_return fail(context_, "stopping the project", stopped.error());
 
@@ -167,7 +157,10 @@ class ProjectRemoval {
     schema::HomeListReply homes;
     STEPPE_CO_TRY_VOID(co_await context_.get_into(project_path(name_) + "/homes", {}, &homes));
     for (const schema::Home& home : homes.homes()) volumes_.add_home(home);
-    if (!job_) co_return flags_.on("yes") ? Result<>() : check_writers(homes);
+    if (!job_) {
+      harms_ = harms_to_other_writers(homes);
+      co_return Result<>();
+    }
 
     schema::JobAllocationsReply reply;
     STEPPE_CO_TRY_VOID(co_await context_.get_into(project_path(name_) + "/allocations", {}, &reply, "Allocations"));
@@ -178,13 +171,13 @@ class ProjectRemoval {
   }
 
   // After a stopped job is collected, only the homes say whose the volumes are.
-  Result<> check_writers(const schema::HomeListReply& homes) const {
+  endpoint::Harms harms_to_other_writers(const schema::HomeListReply& homes) const {
     const auto is_doomed = [&](const schema::HomeData& data) { return volumes_.own.contains(data.name()); };
     for (const schema::Home& home : homes.homes()) {
       if (home.copies().empty() || volumes_.services.contains(home.task_group())) continue;
       if (std::ranges::any_of(home.copies(0).data(), is_doomed))
-        return may_be_a_namesake(
-            name_, std::format("its data is from the service {}, which this file lacks", home.task_group()));
+        return {namesake_harm(
+            context_, name_, std::format("its data is from the service {}, which this file lacks", home.task_group()))};
     }
     return {};
   }
@@ -198,6 +191,7 @@ class ProjectRemoval {
   std::optional<Duration> timeout_;
   ProjectVolumes volumes_;
   BindsAtRemoval binds_;
+  endpoint::Harms harms_;
 };
 
 }  // namespace

@@ -45,7 +45,8 @@ Result<compose::Project> read_project(const Context& context, const Flags& flags
 Result<compose::TranslateOptions> translate_options(const Flags& flags) {
   STEPPE_TRY(const int64_t instances, flags.count("instances", 0));
   if (flags.given("instances") && instances == 0) return {Code::kInvalid, "-instances must be at least 1"};
-  return compose::TranslateOptions{instances, flags.text("node-pool"), flags.on("every-node")};
+  const auto every_node = flags.given("every-node") ? std::optional(flags.on("every-node")) : std::nullopt;
+  return compose::TranslateOptions{instances, flags.text("node-pool"), every_node};
 }
 
 Result<std::string> project_name(const Context& context, const Flags& flags) {
@@ -76,6 +77,18 @@ void tell_main_notes(Context& context, const compose::Translation& translation) 
   if (!idle_keys.empty())
     context.ui().warn(printable(std::format("These keys have no effect, and -verbose says why: {}",
                                             join({idle_keys.begin(), idle_keys.end()}, ", "))));
+}
+
+void tell_losses(Context& context, const std::string& project, const std::vector<std::string>& losses) {
+  if (losses.empty()) return;
+  context.ui().line(std::format("This takes away from the project {}:", printable(project)));
+  for (const std::string& loss : losses) context.ui().line("  " + printable(loss));
+}
+
+int end_dry_run(Context& context, const endpoint::Harms& harms) {
+  if (!harms.empty()) context.ui().line(describe_harms(harms));
+  context.ui().line("This was a dry run, so nothing was changed");
+  return 0;
 }
 
 std::string project_path(const std::string& name) { return "/v1/job/" + http::percent_encode(name); }

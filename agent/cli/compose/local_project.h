@@ -22,6 +22,11 @@ class ProjectFiles final : public compose::Files {
 // Reads the project that the flags name, with the profiles of `services`. Blocks.
 Result<compose::Project> read_project(const Context& context, const Flags& flags,
                                       std::vector<std::string> services = {});
+// Prints what the files or the flags take away from the project, if anything.
+void tell_losses(Context& context, const std::string& project, const std::vector<std::string>& losses);
+// Prints the harms that would need consent, and returns the exit code.
+int end_dry_run(Context& context, const endpoint::Harms& harms);
+
 Result<compose::TranslateOptions> translate_options(const Flags& flags);
 // With -p, no file is read.
 Result<std::string> project_name(const Context& context, const Flags& flags);

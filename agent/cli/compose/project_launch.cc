@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <format>
 
-#include "agent/cli/compose/consent.h"
 #include "agent/cli/compose/deployed_project.h"
 #include "agent/cli/compose/external_volumes.h"
 #include "agent/cli/compose/namesakes.h"
@@ -11,9 +10,9 @@
 #include "agent/cli/compose/project_variables.h"
 #include "agent/cli/compose/trial_plan.h"
 #include "agent/cli/compose/written_uploads.h"
-#include "agent/cli/ingress/commands.h"
 #include "agent/cli/job/commands.h"
 #include "agent/compose/changes/plan.h"
+#include "agent/compose/recorded_options.h"
 #include "agent/jobspec/parse.h"
 #include "agent/model/groups/project_job.h"
 #include "agent/model/groups/project_tree.h"
@@ -21,7 +20,6 @@
 #include "agent/model/groups/together.h"
 #include "agent/model/settings/job_settings.h"
 #include "agent/model/update_kind.h"
-#include "agent/schema/tenancy.pb.h"
 #include "init/base/text.h"
 
 namespace steppe::cli {
@@ -54,14 +52,6 @@ bool has_new_seeds(const schema::Job& before, const schema::Job& after) {
   });
 }
 
-// Returns "" if the token may not read the namespace.
-io::Task<std::string> default_pool(Context& context, std::string space) {
-  schema::NamespaceView found;
-  const Result<> got = co_await context.get_into("/v1/namespace/" + http::percent_encode(space), {}, &found);
-  const std::string& pool = found.node_pool_configuration().default_pool();
-  co_return got.ok() && pool.empty() ? "default" : pool;
-}
-
 }  // namespace
 
 ProjectLaunch::ProjectLaunch(Context& context, const Flags& flags, compose::Project project, LaunchScope scope,
@@ -83,7 +73,7 @@ io::Task<Result<>> ProjectLaunch::read_cluster() {
   if (present) before_ = *present;
 
   if (was_running()) {
-    STEPPE_CO_TRY_VOID(co_await refuse_namesake(context_, project_, before_));
+    STEPPE_CO_TRY_VOID(keep_deployed_services());
     STEPPE_CO_TRY(allocs_, co_await project_allocations(context_, project_.name));
     STEPPE_CO_TRY(const bool has_failed, co_await has_version_failed(context_, before_));
 
@@ -93,13 +83,21 @@ io::Task<Result<>> ProjectLaunch::read_cluster() {
                                      : before_.ui().description();
   }
 
-  if (present && is_partial()) {
-    if (options_.instances == 0) options_.instances = static_cast<int64_t>(model::instance_count(before_));
-    if (options_.node_pool.empty()) options_.node_pool = before_.node_pool();
-    options_.every_node = options_.every_node || before_.type() == "system";
-  }
   if (!flags_.on("no-build")) options_.image_digests = built_digests(before_);
   co_return co_await storage_.plan(present, options_);
+}
+
+// A service that runs stays in the project when its profile is not named again.
+Result<> ProjectLaunch::keep_deployed_services() {
+  compose::LoadOptions load = project_.loaded_with;
+  load.deployed_tasks = compose::running_tasks_of(before_);
+  const auto is_deployed = [&](const std::string& task) { return load.deployed_tasks.contains(task); };
+  if (std::ranges::none_of(project_.inactive_tasks, is_deployed)) return {};
+
+  const bool is_named_by_folder = project_.is_named_by_folder;
+  STEPPE_TRY(project_, compose::load_project(load, files_));
+  project_.is_named_by_folder = is_named_by_folder;
+  return {};
 }
 
 Result<> ProjectLaunch::choose_groups(const schema::Job& whole) {
@@ -155,7 +153,7 @@ Result<> ProjectLaunch::translate() {
 
   const std::string part =
       std::format("# This version took only these groups from it: {}\n", join({chosen_.begin(), chosen_.end()}, ", "));
-  request_.mutable_submission()->set_source(folder_comment(project_) + (is_partial() ? part : "") +
+  request_.mutable_submission()->set_source(origin_of(project_).comment() + (is_partial() ? part : "") +
                                             translation_.job_text);
   request_.mutable_submission()->set_format("hcl2");
   return {};
@@ -177,9 +175,34 @@ io::Task<Result<>> ProjectLaunch::check() {
         co_await require_external_volumes(context_, new_external_volumes(translation_.external_volumes, before_)));
 
   // The servers plan no change of a job's type.
+  const bool has_new_type = compose::changes_type(before_, job());
   schema::Job trial = job();
-  if (compose::changes_type(before_, trial)) trial.set_id(trial.id() + "-trial");
-  co_return co_await check_needs(context_, std::move(trial), translation_.needs);
+  if (has_new_type) trial.set_id(trial.id() + "-trial");
+  STEPPE_CO_TRY(harms_,
+                co_await check_needs(context_, std::move(trial), origin_of(project_).comment(), translation_.needs));
+
+  if (has_new_type) {
+    STEPPE_CO_TRY(harms_, co_await harms_of_new_type());
+  } else if (is_partial() && was_running() && harms_.empty()) {
+    // The planned job has the other services as they run, so the servers see no difference in those.
+    STEPPE_CO_TRY(harms_, co_await namesake_harms(context_, project_, before_, compose::ProjectChange::kReplace));
+  }
+  co_return Result<>();
+}
+
+// The servers see only a purge, which is Nomad's, and then a new job.
+io::Task<Result<endpoint::Harms>> ProjectLaunch::harms_of_new_type() {
+  if (!compose::changes_type(before_, job())) co_return endpoint::Harms();
+
+  const auto change = was_running() ? compose::ProjectChange::kReplace : compose::ProjectChange::kReplaceStopped;
+  STEPPE_CO_TRY(endpoint::Harms harms, co_await namesake_harms(context_, project_, before_, change));
+  const char* effect = before_.type() == "system"
+                           ? "would no longer run on every node, and each node's volumes would stay behind"
+                           : "would stop, and then start on every node, with separate volumes on each";
+  harms.push_back(endpoint::make_harm(
+      endpoint::HarmKind::kDeleteData, std::format("{}/{}", before_.namespace_(), before_.id()),
+      std::format("The project {} {}. The job's earlier versions would be deleted.", before_.id(), effect)));
+  co_return harms;
 }
 
 std::vector<std::string> ProjectLaunch::notes() const {
@@ -189,15 +212,13 @@ std::vector<std::string> ProjectLaunch::notes() const {
   return all;
 }
 
-io::Task<std::vector<std::string>> ProjectLaunch::find_losses() {
-  schema::Job before = before_, after = job();
+std::vector<std::string> ProjectLaunch::losses() const {
+  schema::Job before = before_;
   compose::remove_groups(
       before, [&](const schema::TaskGroup& group) { return model::is_one_off(group) && !is_at_work(allocs_, group); });
-  if (was_running() && after.node_pool().empty())
-    after.set_node_pool(co_await default_pool(context_, before.namespace_()));
-  std::vector<std::string> losses = compose::losses_of_update(before, after);
-  std::ranges::copy(storage_.losses(), std::back_inserter(losses));
-  co_return losses;
+  std::vector<std::string> all = compose::losses_of_update(before, job());
+  std::ranges::copy(storage_.losses(), std::back_inserter(all));
+  return all;
 }
 
 io::Task<Result<LaunchPreview>> ProjectLaunch::preview() {
@@ -223,7 +244,8 @@ io::Task<Result<LaunchPreview>> ProjectLaunch::preview() {
   out.job = job();
   for (const compose::Build& build : due_builds()) out.built_services.push_back(build.service);
   out.notes = notes();
-  out.losses = co_await find_losses();
+  out.losses = losses();
+  STEPPE_CO_TRY(out.harms, co_await harms_of_new_type());
   co_return out;
 }
 
@@ -233,17 +255,14 @@ io::Task<std::optional<int>> ProjectLaunch::show_plan() {
   for (const std::string& note : notes()) context_.ui().warn(printable(note));
   if (flags_.on("dry-run")) co_await show_trial(context_, job(), due_builds());
 
-  std::vector<std::string> losses = co_await find_losses();
+  tell_losses(context_, project_.name, losses());
+  if (flags_.on("dry-run")) co_return end_dry_run(context_, harms_);
 
-  const Answer consent = co_await ask_consent(context_, flags_, project_.name, std::move(losses));
-  if (consent == Answer::kDryRun) co_return 0;
-  if (consent == Answer::kRefused) co_return 1;
-  if (consent == Answer::kNotAsked && compose::changes_type(before_, job()))
-    co_return usage(context_, "Nothing was changed: a change between -every-node and instances needs -yes");
-  if (flags_.on("yes") || flags_.on("y")) co_return std::nullopt;
-
-  const bool may_share = co_await agrees_to_share(context_, job());
-  co_return may_share ? std::nullopt : std::optional(1);
+  if (flags_.given("node-pool") && context_.command() != "cluster apply")
+    context_.consent().accept(endpoint::HarmKind::kMoveSecrets);
+  const Result<> agreed = co_await agree_to(context_, harms_);
+  if (!agreed.ok()) co_return fail(context_, "deploying the project", agreed.error());
+  co_return std::nullopt;
 }
 
 io::Task<Result<>> ProjectLaunch::send() {

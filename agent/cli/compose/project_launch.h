@@ -36,6 +36,7 @@ struct LaunchPreview {
   std::vector<std::string> built_services;
   std::vector<std::string> notes;
   std::vector<std::string> losses;
+  endpoint::Harms harms;  // only those that the servers cannot see in the job
 };
 
 // Deploys a project's files. Nothing changes before a node is known to allow it and the user has seen the plan, and
@@ -72,6 +73,7 @@ class ProjectLaunch {
   bool was_running() const { return !before_.id().empty() && !before_.stop(); }
 
   io::Task<Result<>> read_cluster();
+  Result<> keep_deployed_services();
   // Translates the project anew, with all that is known by now.
   Result<> translate();
   Result<> choose_groups(const schema::Job& whole);
@@ -79,7 +81,8 @@ class ProjectLaunch {
   std::vector<compose::Build> due_builds() const;
 
   std::vector<std::string> notes() const;
-  io::Task<std::vector<std::string>> find_losses();
+  std::vector<std::string> losses() const;
+  io::Task<Result<endpoint::Harms>> harms_of_new_type();
   io::Task<std::optional<int>> show_plan();
   io::Task<Result<>> send();
   io::Task<Result<>> keep_written_files();
@@ -87,7 +90,7 @@ class ProjectLaunch {
 
   Context& context_;
   const Flags& flags_;
-  const compose::Project project_;
+  compose::Project project_;
   LaunchScope scope_;
   ProjectStorage storage_;
   ProjectFiles files_;
@@ -101,6 +104,7 @@ class ProjectLaunch {
   compose::Names chosen_;
   BuiltDigests new_digests_;  // also for the other services that run those images
   std::vector<LocalArtifact> artifacts_;
+  endpoint::Harms harms_;  // from check()
   schema::JobRegisterRequest request_;
   schema::JobRegisterReply reply_;
 };

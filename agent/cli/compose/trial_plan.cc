@@ -6,6 +6,7 @@
 #include "agent/cli/compose/built_images.h"
 #include "agent/cli/compose/local_project.h"
 #include "agent/model/groups/service_state.h"
+#include "agent/model/pinned_image.h"
 #include "agent/schema/rpc.pb.h"
 #include "init/base/text.h"
 
@@ -15,19 +16,22 @@ namespace {
 // The scheduler's name for this reason, which its metrics have beside the constraints.
 constexpr const char* kMissingDevices = "missing devices";
 
-io::Task<Result<schema::JobPlanReply>> plan_of(Context& context, const schema::Job& job) {
+io::Task<Result<schema::JobPlanReply>> plan_of(Context& context, const schema::Job& job, std::string origin = "") {
   schema::JobPlanRequest request;
   *request.mutable_job() = job;
   request.set_diff(true);
+  if (!origin.empty()) request.mutable_submission()->set_source(std::move(origin));
   schema::JobPlanReply reply;
   STEPPE_CO_TRY_VOID(co_await context.put_into(project_path(job.id()) + "/plan", {}, request, &reply));
   co_return reply;
 }
 
-// An image with a digest is not looked up.
+// An image with a digest is not looked up. A built one may not have been pushed yet, so it also loses its name.
 void drop_content(schema::Task& task) {
   task.clear_artifacts();
-  (*task.mutable_config())["image"].set_text("trial@sha256:" + std::string(64, '0'));
+  const std::string image = model::without_digest(model::image_of(task));
+  const std::string name = image.starts_with("steppe.internal/") ? "trial" : image;
+  (*task.mutable_config())["image"].set_text(name + "@sha256:" + std::string(64, '0'));
 }
 
 bool is_filtered_by(const schema::JobPlanReply& plan, const std::string& attribute) {
@@ -67,7 +71,8 @@ std::string action_of(const schema::TaskGroup& group, const schema::DesiredUpdat
 
 }  // namespace
 
-io::Task<Result<>> check_needs(Context& context, schema::Job job, std::vector<compose::Need> needs) {
+io::Task<Result<endpoint::Harms>> check_needs(Context& context, schema::Job job, std::string origin,
+                                              std::vector<compose::Need> needs) {
   for (schema::TaskGroup& group : *job.mutable_task_groups()) {
     for (schema::Task& task : *group.mutable_tasks()) {
       drop_content(task);
@@ -79,8 +84,10 @@ io::Task<Result<>> check_needs(Context& context, schema::Job job, std::vector<co
 
   // A node is counted under the first constraint that it fails, so the plan is made again without that one.
   std::vector<std::string> unmet;
+  endpoint::Harms harms;
   for (bool has_found = true; has_found;) {
-    STEPPE_CO_TRY(const schema::JobPlanReply plan, co_await plan_of(context, job));
+    STEPPE_CO_TRY(const schema::JobPlanReply plan, co_await plan_of(context, job, origin));
+    harms.assign(plan.harms().begin(), plan.harms().end());
     has_found = false;
     for (const compose::Need& need : needs) {
       if (std::ranges::contains(unmet, need.text) || !is_filtered_by(plan, need.attribute)) continue;
@@ -90,7 +97,7 @@ io::Task<Result<>> check_needs(Context& context, schema::Job job, std::vector<co
       has_found = true;
     }
   }
-  if (unmet.empty()) co_return Result<>();
+  if (unmet.empty()) co_return harms;
   co_return Error(
       Code::kDenied,
       "no node allows it, so nothing was started. Change a node's configuration, or the file:\n" + join(unmet, "\n"));

@@ -12,7 +12,6 @@
 #include "agent/cli/ingress/deployed_ingress.h"
 #include "agent/ingress/route_table.h"
 #include "agent/ingress/route_text.h"
-#include "agent/ingress/shared_routes.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "init/base/text.h"
@@ -255,43 +254,6 @@ io::Task<bool> tell_addresses(Context& context, const schema::Job& job, uint64_t
     return route.state() == ingress::route_state::kTaken || route.state() == ingress::route_state::kRefused ||
            route.state() == ingress::route_state::kFailed;
   });
-}
-
-io::Task<bool> agrees_to_share(Context& context, const schema::Job& job) {
-  if (!is_terminal(STDIN_FILENO) || !is_terminal(STDOUT_FILENO) || ingress::Declared::of(job).services.empty())
-    co_return true;
-
-  schema::IngressStatusReply status;
-  if (!(co_await context.get_into("/v1/ingress", in_space(job.namespace_()), &status)).ok()) co_return true;
-  const std::vector<schema::IngressRoutes> rows(status.jobs().begin(), status.jobs().end());
-  const std::vector<std::string> warnings = ingress::sharing_warnings(job, rows);
-  if (warnings.empty()) co_return true;
-
-  for (const std::string& warning : warnings) context.ui().line(printable(warning));
-  const Result<bool> agrees = co_await confirm(context, "Go on?");
-  if (!agrees.value_or(false)) context.ui().line("Nothing was changed");
-  co_return agrees.value_or(false);
-}
-
-io::Task<void> warn_of_waiting_namespaces(Context& context, const schema::Job& job) {
-  schema::IngressStatusReply status;
-  if (!(co_await context.get_into("/v1/ingress", in_space("*"), &status)).ok()) co_return;
-
-  std::set<std::string> own, shared;
-  std::set<std::pair<std::string, std::string>> waiting;  // names, and namespaces
-  for (const schema::IngressRoutes& row : status.jobs()) {
-    for (const schema::IngressRoute& route : row.routes()) {
-      if (route.state() == ingress::route_state::kTaken) waiting.emplace(route.host(), row.namespace_());
-      else if (row.namespace_() == job.namespace_()) (row.job_id() == job.id() ? own : shared).insert(route.host());
-    }
-  }
-
-  for (const auto& [host, space] : waiting) {
-    if (!own.contains(host) || shared.contains(host)) continue;
-    context.ui().warn(printable(
-        std::format("The namespace {} waits for the name {}, and gets it once this stopped job is purged or collected",
-                    space, host)));
-  }
 }
 
 void add_ingress_commands(std::vector<Command>& all) {

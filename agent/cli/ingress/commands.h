@@ -17,11 +17,4 @@ void add_ingress_commands(std::vector<Command>& all);
 // Returns false if a route is refused, or another namespace has one of the names.
 io::Task<bool> tell_addresses(Context& context, const schema::Job& job, uint64_t job_modify_index);
 
-// Asks on a terminal whether the job should share the visitors of another. Elsewhere it returns true, and the servers'
-// warning names the other job.
-io::Task<bool> agrees_to_share(Context& context, const schema::Job& job);
-
-// For a job that is about to stop: warns of each name that another namespace gets once the job is gone.
-io::Task<void> warn_of_waiting_namespaces(Context& context, const schema::Job& job);
-
 }  // namespace steppe::cli

@@ -88,6 +88,17 @@ io::Task<int> follow_run(Context& context, const Flags& flags, const schema::Job
   co_return status;
 }
 
+// A job that is refused for its harms must not have changed the rights of the one that runs. Another fault of the job
+// is left to its submission.
+io::Task<Result<>> agree_before_granting(Context& context, const schema::Job& job) {
+  schema::JobPlanRequest request;
+  *request.mutable_job() = job;
+  schema::JobPlanReply plan;
+  const std::string path = std::format("/v1/job/{}/plan", http::percent_encode(job.id()));
+  (void)co_await context.put_into(path, in_space(job.namespace_()), request, &plan);
+  co_return co_await agree_to(context, {plan.harms().begin(), plan.harms().end()});
+}
+
 }  // namespace
 
 io::Task<int> job_run(Context& context, const Flags& flags) {
@@ -118,11 +129,11 @@ io::Task<int> job_run(Context& context, const Flags& flags) {
   request.set_eval_priority(*priority);
   request.set_preserve_counts(flags.on("preserve-counts"));
   request.set_preserve_resources(flags.on("preserve-resources"));
-  const bool may_share = co_await agrees_to_share(context, request.job());
-  if (!may_share) co_return 1;
   const Result<> uploaded = co_await upload_artifacts(context, request.job(), *artifacts);
   if (!uploaded.ok()) co_return fail(context, "uploading an artifact", uploaded.error());
   if (flags.on("grant") || flags.on("wide")) {
+    const Result<> agreed = co_await agree_before_granting(context, request.job());
+    if (!agreed.ok()) co_return fail(context, "submitting job", agreed.error());
     const Result<> granted = co_await grant_for_run(context, flags, request);
     if (!granted.ok()) co_return fail(context, "granting rights", granted.error());
   }
@@ -214,6 +225,7 @@ void show_plan(Context& context, const schema::JobPlanReply& reply, const schema
   ui.line(ui.bold("Scheduler dry-run:"));
   ui.line(dry_run(reply, job.type() == "system", context.now_ns(), ui) + "\n");
   tell_warnings(ui, reply.warnings());
+  if (!reply.harms().empty()) ui.line(ui.red(describe_harms({reply.harms().begin(), reply.harms().end()})) + "\n");
   const schema::PlanAnnotations& plan = reply.annotations();
   if (!plan.preempted_allocs().empty()) {
     std::vector<Row> rows{{"Alloc ID", "Job ID", "Task Group"}};

@@ -22,6 +22,24 @@ struct Holdings {
   Names services, one_offs, addresses, ports, data;
 };
 
+void add_addresses(const schema::TaskGroup& group, Holdings& out) {
+  for (const schema::NetworkResource& network : group.networks()) {
+    for (const schema::Port& port : network.reserved_ports()) out.ports.insert(std::to_string(port.value()));
+  }
+  for (const schema::Service& service : group.services()) {
+    for (const ingress::Route& route : ingress::routes_of({service.tags().begin(), service.tags().end()})) {
+      if (route.refusal.empty()) out.addresses.insert("https://" + route.host + route.path);
+    }
+  }
+}
+
+Names addresses_and_ports(const schema::Job& job) {
+  Holdings all;
+  for (const schema::TaskGroup& group : job.task_groups()) add_addresses(group, all);
+  all.addresses.merge(all.ports);
+  return all.addresses;
+}
+
 Holdings holdings_of(const schema::Job& job) {
   Holdings out;
   for (const schema::TaskGroup& group : job.task_groups()) {
@@ -36,14 +54,7 @@ Holdings holdings_of(const schema::Job& job) {
     if (job.stop()) continue;
 
     for (const schema::Task& task : group.tasks()) out.services.insert(task.name());
-    for (const schema::NetworkResource& network : group.networks()) {
-      for (const schema::Port& port : network.reserved_ports()) out.ports.insert(std::to_string(port.value()));
-    }
-    for (const schema::Service& service : group.services()) {
-      for (const ingress::Route& route : ingress::routes_of({service.tags().begin(), service.tags().end()})) {
-        if (route.refusal.empty()) out.addresses.insert("https://" + route.host + route.path);
-      }
-    }
+    add_addresses(group, out);
   }
   return out;
 }
@@ -64,18 +75,9 @@ void add_lost_services(const Holdings& before, const Holdings& after, std::vecto
 void add_lost_instances(const schema::Job& before, const schema::Job& after, std::vector<std::string>& losses) {
   const auto had = static_cast<int64_t>(model::instance_count(before));
   const auto has = static_cast<int64_t>(model::instance_count(after));
-  if (has < had && after.type() != "system")
-    losses.push_back(
-        std::format("Instances go from {0} to {1}. To keep them, give -instances {0}, or write "
-                    "`instances: {0}` in x-steppe",
-                    had, has));
-
-  // The servers give a job without a pool that of its namespace.
+  if (has < had && after.type() != "system") losses.push_back(std::format("Instances go from {} to {}", had, has));
   if (!after.node_pool().empty() && after.node_pool() != before.node_pool())
-    losses.push_back(
-        std::format("The project leaves the pool {0}. To stay, give -node-pool {0}, or write "
-                    "`node_pool: {0}` in x-steppe",
-                    before.node_pool()));
+    losses.push_back("The project leaves the pool " + before.node_pool());
 
   for (const schema::TaskGroup& group : before.task_groups()) {
     const schema::TaskGroup* next = model::find_group(after, group.name());
@@ -128,6 +130,12 @@ void add_lost_binds(const schema::Job& before, const schema::Job& after, std::ve
 
 }  // namespace
 
+bool have_other_addresses(const schema::Job& first, const schema::Job& second) {
+  const Names ones = addresses_and_ports(first), others = addresses_and_ports(second);
+  const auto is_common = [&](const std::string& address) { return others.contains(address); };
+  return !ones.empty() && !others.empty() && std::ranges::none_of(ones, is_common);
+}
+
 bool changes_type(const schema::Job& before, const schema::Job& after) {
   return !before.id().empty() && before.type() != after.type();
 }
@@ -138,13 +146,6 @@ std::vector<std::string> losses_of_update(const schema::Job& before, const schem
 
   const Holdings had = holdings_of(before), has = holdings_of(after);
   add_lost_services(had, has, losses);
-  if (changes_type(before, after)) {
-    losses.emplace_back(before.type() == "system"
-                            ? "The project no longer runs on every node, and each node's volumes stay behind. To keep "
-                              "it there, give -every-node, or write `every_node: true` in x-steppe"
-                            : "The project stops, and then starts on every node, with separate volumes on each");
-    losses.emplace_back("The job's earlier versions are deleted");
-  }
   if (!before.stop()) add_lost_instances(before, after, losses);
   add_lost("Data that no service writes to any more, and that stays on its node", had.data, has.data, losses);
   add_lost_binds(before, after, losses);

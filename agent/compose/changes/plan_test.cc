@@ -45,15 +45,33 @@ TEST(Plan, NamesServicesNamesPortsAndData) {
   EXPECT_THAT(losses_of_removal(down, {"shop_rows"}), ElementsAre(HasSubstr("deleted with their data: shop_rows")));
 }
 
-TEST(Plan, NamesAForgottenFlag) {
+TEST(Plan, AnOmittedPlacementStays) {
   const std::string web = "web: {image: a}";
-  EXPECT_THAT(losses_of_update(job_of(web, {.instances = 3}), job_of(web)),
-              ElementsAre(HasSubstr("give -instances 3")));
+  const schema::Job kept = job_of(web, {.deployed_placement = {.instances = 3, .node_pool = "edge"}});
+  EXPECT_EQ(kept.node_pool(), "edge");
+  EXPECT_THAT(losses_of_update(job_of(web, {.instances = 3, .node_pool = "edge"}), kept), IsEmpty());
+
+  const DeployedPlacement everywhere{.node_pool = "edge", .every_node = true};
+  EXPECT_EQ(job_of(web, {.deployed_placement = everywhere}).type(), "system");
+  EXPECT_EQ(job_of(web, {.every_node = false, .deployed_placement = everywhere}).type(), "service");
+  EXPECT_EQ(job_of(web, {.instances = 1, .deployed_placement = everywhere}).type(), "service");
+  EXPECT_EQ(job_of(web, {.every_node = true, .deployed_placement = {.instances = 3}}).type(), "system");
+  EXPECT_EQ(job_of(web, {.node_pool = "lab", .deployed_placement = everywhere}).node_pool(), "lab");
+}
+
+TEST(Plan, ProjectsWithoutACommonNameOrPortHaveOtherAddresses) {
+  const schema::Job at_81 = job_of("web: {image: a, ports: ['81:80']}");
+  EXPECT_TRUE(have_other_addresses(shop_of("a"), at_81));
+  EXPECT_FALSE(have_other_addresses(shop_of("a"), job_of("web: {image: a, ports: ['80:80']}")));
+  EXPECT_FALSE(have_other_addresses(job_of("web: {image: a}"), at_81));
+}
+
+TEST(Plan, NamesFewerInstancesAndAnotherPool) {
+  const std::string web = "web: {image: a}";
+  EXPECT_THAT(losses_of_update(job_of(web, {.instances = 3}), job_of(web)), ElementsAre("Instances go from 3 to 1"));
   EXPECT_THAT(losses_of_update(job_of(web), job_of(web, {.instances = 3})), IsEmpty());
-  EXPECT_THAT(losses_of_update(job_of(web, {.every_node = true}), job_of(web)),
-              ElementsAre(HasSubstr("give -every-node"), HasSubstr("versions")));
   EXPECT_THAT(losses_of_update(job_of(web, {.node_pool = "edge"}), job_of(web, {.node_pool = "default"})),
-              ElementsAre(HasSubstr("give -node-pool edge")));
+              ElementsAre("The project leaves the pool edge"));
   EXPECT_THAT(losses_of_update(job_of("web: {image: a, scale: 3}"), job_of(web)),
               ElementsAre("Replicas of web go from 3 to 1"));
 }

@@ -1,6 +1,6 @@
 # Job writes and reads, periodic and dispatched jobs, deployments, garbage collection.
 steppe_room(agent/server/jobs
-  ROOMS agent/model/schedule agent/state/addresses agent/ingress
+  ROOMS agent/model/schedule agent/state/addresses agent/ingress agent/compose/changes
         agent/model/advice agent/state/settings agent/model/settings agent/model/ports agent/fleets agent/model/updates
         agent/model/backup agent/model/standby agent/state/edge
         agent/model/groups agent/model/group_checks agent/server/names

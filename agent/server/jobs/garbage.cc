@@ -1,9 +1,11 @@
 #include "agent/server/jobs/garbage.h"
 
 #include <algorithm>
+#include <format>
 #include <set>
 #include <string>
 
+#include "agent/ingress/route_table.h"
 #include "agent/model/group_data.h"
 #include "agent/model/groups/project_job.h"
 #include "agent/model/reschedule.h"
@@ -21,6 +23,7 @@
 #include "agent/server/jobs/periodic.h"
 #include "agent/state/edge/edge_nodes.h"
 #include "agent/state/job_key.h"
+#include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 
 namespace steppe::server {
@@ -175,6 +178,24 @@ class Collector {
            !volumes::homes_of_job(snapshot_, view.ns(), view.id()).empty();
   }
 
+  // Another namespace could take an HTTPS name that no job has, and with it the visitors. Only a purge gives it up.
+  bool holds_a_name_alone(const state::JobView& job) {
+    const auto row = tables::kIngressRoutes.find(snapshot_, std::format("{}/{}", job.ns(), job.id()));
+    if (!row) return false;
+
+    if (!served_hosts_) {
+      served_hosts_.emplace();
+      for (const schema::IngressRoutes& other : tables::kIngressRoutes.list(snapshot_)) {
+        for (const schema::IngressRoute& route : other.routes()) {
+          if (route.state() == ingress::route_state::kServed) served_hosts_->insert(route.host());
+        }
+      }
+    }
+    return std::ranges::any_of(row->routes(), [&](const schema::IngressRoute& route) {
+      return route.state() == ingress::route_state::kStopped && !route.host().empty() && !served_hosts_->contains(route.host());
+    });
+  }
+
   void collect_job(const state::JobView& job) {
     if (awaits_edge_nodes(job)) return;
     if (job.status() != state::JobStatus::kDead) return;
@@ -182,7 +203,7 @@ class Collector {
     const bool parent = job.periodic() || job.parameterized();
     if (!job.stop() && (!batch || parent)) return;
     if (!aged(job.submit_time(), thresholds_.job) || has_tags(snapshot_, job)) return;
-    if (!batch && records_project_data(job)) return;
+    if (!batch && (records_project_data(job) || holds_a_name_alone(job))) return;
     std::vector<EvalId> evals;
     std::vector<AllocId> allocs;
     for (const state::EvalView& eval : snapshot_.evals_by_job(job.ns(), job.id())) {
@@ -249,6 +270,7 @@ class Collector {
   bool forced_;
   std::set<std::string> last_launches_;  // keys of jobs that say when their periodic parent launched last
   std::optional<Duration> batch_deadline_;  // the longest of the absent edge nodes
+  std::optional<std::set<std::string>> served_hosts_;  // found at first use
   Garbage found_;
 };
 

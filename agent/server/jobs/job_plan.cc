@@ -14,6 +14,7 @@
 #include "agent/server/access/acl_endpoint.h"
 #include "agent/server/jobs/deployment_waits.h"
 #include "agent/server/jobs/job_endpoint.h"
+#include "agent/server/jobs/job_harms.h"
 #include "agent/server/jobs/schedule_admission.h"
 #include "agent/server/jobs/tag_lookups.h"
 #include "agent/server/core/namespace_rules.h"
@@ -121,6 +122,9 @@ io::Task<Outcome<>> JobEndpoint::plan(const schema::JobPlanRequest& request, con
   if (!run.pinning.questions().empty()) co_await ask_about_tags(core_, nodes_, run.pinning.questions(), call.deadline().stop);
   auto finish = [&] { return finish_plan(run, old, reply); };
   STEPPE_CO_TRY_VOID(co_await run_by_size(core_, bytes, finish));
+  auto judge = [&] { return harms_of_job(run.snapshot, job, request.submission()); };
+  const endpoint::Harms harms = co_await run_by_size(core_, bytes, judge);
+  reply.mutable_harms()->Add(harms.begin(), harms.end());
   if (has_own_work(job)) {
     run.eval = new_eval(core_, job.namespace_(), job.id(), job.type(), job.priority(), "job-register");
     run.eval.set_annotate_plan(true);

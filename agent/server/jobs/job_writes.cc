@@ -31,6 +31,7 @@
 #include "agent/server/core/version_origin.h"
 #include "agent/server/jobs/deployment_waits.h"
 #include "agent/server/jobs/job_endpoint.h"
+#include "agent/server/jobs/job_harms.h"
 #include "agent/server/jobs/job_items.h"
 #include "agent/server/jobs/project_warnings.h"
 #include "agent/server/jobs/schedule_admission.h"
@@ -193,7 +194,6 @@ Outcome<Admission> admit_job(const Core& core, const state::Snapshot& snapshot, 
     if (!may.ok()) return rpc_error(may.error().message());
   }
   warn_of_waiting(*job, &verdict);
-  warn_of_shared_routes(snapshot, *job, verdict);
   for (std::string& warning : scheduler::stranding_warnings(snapshot, *job)) verdict.warnings.push_back(std::move(warning));
   for (std::string& warning : project_warnings(snapshot, *job)) verdict.warnings.push_back(std::move(warning));
   const rights::Acls acls = core.settings.acl.enabled ? rights::Acls::kOn : rights::Acls::kOff;
@@ -329,6 +329,14 @@ io::Task<Outcome<>> JobEndpoint::register_prepared(schema::Job job, const schema
   }
   state::Outcome done;
   if (changed) {
+    std::optional<io::Permits::Held> turn;  // Two jobs that ask for one name at once are judged one after the other.
+    if (may_do_harm(core_.store.snapshot(), job)) {
+      STEPPE_CO_TRY(io::Permits::Held held, co_await core_.harm_checks.take(call.deadline()));
+      turn.emplace(std::move(held));
+      auto judge = [&, snapshot = core_.store.snapshot()] { return harms_of_job(snapshot, job, request.submission()); };
+      const endpoint::Harms harms = co_await run_by_size(core_, bytes, std::move(judge));
+      STEPPE_CO_TRY_VOID(endpoint::require_consent(request.write(), harms));
+    }
     job.set_submit_time(now);
     *command.mutable_job() = std::move(job);
     if (request.has_submission()) {
@@ -448,6 +456,7 @@ io::Task<Outcome<>> JobEndpoint::revert(const schema::JobRevertRequest& request,
     job.clear_version_tag();
     job.set_stable(false);
     job.set_stop(false);
+    *registration.mutable_write() = request.write();
     registration.set_enforce_index(true);
     registration.set_job_modify_index(current->job_modify_index());
     if (auto source = job_source(snapshot, call.space(), request.job_id(), request.job_version())) *registration.mutable_submission() = *std::move(source);

@@ -3,11 +3,9 @@
 #include <algorithm>
 #include <iterator>
 
-#include "agent/ingress/shared_routes.h"
 #include "agent/model/groups/private_ports.h"
 #include "agent/model/ports/port_labels.h"
 #include "agent/schema/job.pb.h"
-#include "agent/state/tables/tables.h"
 
 namespace steppe::server {
 
@@ -26,13 +24,6 @@ void judge_listed_ports(const state::Snapshot& snapshot, const schema::Job& job,
     const bool is_refused = port.stops_task && !std::ranges::contains(stored, port);
     (is_refused ? verdict.errors : verdict.warnings).push_back(port.message);
   }
-}
-
-void warn_of_shared_routes(const state::Snapshot& snapshot, const schema::Job& job, model::Verdict& verdict) {
-  if (ingress::Declared::of(job).services.empty()) return;
-
-  const std::vector<schema::IngressRoutes> rows = tables::kIngressRoutes.list(snapshot, job.namespace_() + "/");
-  std::ranges::move(ingress::sharing_warnings(job, rows), std::back_inserter(verdict.warnings));
 }
 
 }  // namespace steppe::server

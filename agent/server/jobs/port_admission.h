@@ -9,7 +9,4 @@ namespace steppe::server {
 // can still be reverted, scaled and started. Any thread.
 void judge_listed_ports(const state::Snapshot& snapshot, const schema::Job& job, model::Verdict& verdict);
 
-// Names the jobs whose visitors this one would begin to share. Any thread.
-void warn_of_shared_routes(const state::Snapshot& snapshot, const schema::Job& job, model::Verdict& verdict);
-
 }  // namespace steppe::server

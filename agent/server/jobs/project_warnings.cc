@@ -12,13 +12,6 @@
 namespace steppe::server {
 namespace {
 
-bool needs_secrets_to_start(const schema::TaskGroup& group) {
-  const auto reads_variable = [](const schema::Template& file) { return file.embedded_tmpl().contains("nomadVar"); };
-  return std::ranges::any_of(group.tasks(), [&](const schema::Task& task) {
-    return !task.secrets().empty() || std::ranges::any_of(task.templates(), reads_variable);
-  });
-}
-
 // A project for every node, or for a pool of its own, is often one for devices with a poor link.
 std::string node_without_stored_secrets(const state::Snapshot& snapshot, const schema::Job& job) {
   const bool is_for_devices = job.type() == "system" || (!job.node_pool().empty() && job.node_pool() != "default");
@@ -35,6 +28,13 @@ std::string node_without_stored_secrets(const state::Snapshot& snapshot, const s
 }
 
 }  // namespace
+
+bool needs_secrets_to_start(const schema::TaskGroup& group) {
+  const auto reads_variable = [](const schema::Template& file) { return file.embedded_tmpl().contains("nomadVar"); };
+  return std::ranges::any_of(group.tasks(), [&](const schema::Task& task) {
+    return !task.secrets().empty() || std::ranges::any_of(task.templates(), reads_variable);
+  });
+}
 
 std::vector<std::string> project_warnings(const state::Snapshot& snapshot, const schema::Job& job) {
   std::vector<std::string> warnings;

@@ -1,8 +1,8 @@
-#include "agent/cli/compose/namesakes.h"
+#include "agent/compose/changes/likeness.h"
 
 #include <gtest/gtest.h>
 
-namespace steppe::cli {
+namespace steppe::compose {
 namespace {
 
 std::string doubted_commands(const Likeness& likeness) {
@@ -20,7 +20,13 @@ TEST(Namesakes, TheMoreACommandDestroysTheMoreMustMatch) {
   EXPECT_EQ(doubted_commands(likeness), "down -v");
   likeness.with_other_image = {"db"};
   EXPECT_EQ(doubted_commands(likeness), "up down -v");
+  likeness.only_in_job.clear();
+  EXPECT_EQ(doubted_commands(likeness), "up down -v");
   likeness.with_other_image.clear();
+  likeness.has_other_addresses = true;
+  EXPECT_EQ(doubted_commands(likeness), "up -v");
+  likeness.has_other_addresses = false;
+  likeness.only_in_job = {"shop"};
   likeness.only_in_file = {"blog"};
   EXPECT_EQ(doubted_commands(likeness), "up down -v");
 
@@ -39,5 +45,21 @@ TEST(Namesakes, AJobWithoutAFolderIsJudgedByItsServices) {
   EXPECT_EQ(doubted_commands(likeness), "");
 }
 
+TEST(Namesakes, AStoppedProjectMayBeRewrittenInItsOwnFolder) {
+  Likeness likeness{.folder = Likeness::Folder::kSame, .only_in_job = {"db"}, .only_in_file = {"blog"}};
+  EXPECT_EQ(namesake_doubt(likeness, ProjectChange::kReplaceStopped), "");
+  likeness.folder = Likeness::Folder::kOther;
+  EXPECT_NE(namesake_doubt(likeness, ProjectChange::kReplaceStopped), "");
+}
+
+TEST(Namesakes, AnOriginIsReadBackFromItsComment) {
+  for (const bool is_named_by_folder : {false, true}) {
+    const Origin read = Origin::of_source(Origin::of_folder("/a\nb/deploy", is_named_by_folder).comment() + "job {}");
+    EXPECT_EQ(read.folder, "/ab/deploy");
+    EXPECT_EQ(read.is_named_by_folder, is_named_by_folder);
+  }
+  EXPECT_EQ(Origin::of_source("job {}\n").folder, "");
+}
+
 }  // namespace
-}  // namespace steppe::cli
+}  // namespace steppe::compose

@@ -1,0 +1,21 @@
+#pragma once
+
+#include "agent/endpoint/harms.h"
+#include "agent/state/snapshot.h"
+
+namespace steppe::schema {
+class Job;
+class JobSubmission;
+}  // namespace steppe::schema
+
+namespace steppe::server {
+
+// False if harms_of_job() is empty whatever else is registered meanwhile, but for a project of the job's own name.
+bool may_do_harm(const state::Snapshot& snapshot, const schema::Job& job);
+
+// What registering the admitted job would do: share a live name, replace another project, or move a project's secrets
+// out of their pool. Pure.
+endpoint::Harms harms_of_job(const state::Snapshot& snapshot, const schema::Job& job,
+                             const schema::JobSubmission& submission);
+
+}  // namespace steppe::server
