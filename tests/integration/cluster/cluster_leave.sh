@@ -74,9 +74,9 @@ expect_text "and stops tasks gracefully" '^start end$' rows_on c1
 start_agent_on c1
 until_text "the next agent starts them again" '^start end start$' rows_of db
 
-cluster_on c1 leave >left 2>&1
+cluster_on c1 leave -yes >left 2>&1
 expect_text "a client leaves" 'has left its cluster' cat left
-expect_text "it names the job whose data it has" 'holds the data of db' cat left
+expect_text "it names the job whose data it has" 'delete-data:default/db' cat left
 expect_text "and the volume" 'The volume .*rows is kept in /var/lib/steppe/' cat left
 await is_clean c1
 expect_text "which is whole" '^start end start end$' rows_on c1
@@ -94,7 +94,7 @@ must cluster_on c2 leave
 expect_text "the host can join again under its name" '^c1 has joined' cluster_on c1 join "$(join_token client)"
 until_text "and the job has its data back" '^start end start end start$' rows_of db
 until_text "the node has its host volume too" '^true$' query "node/$(node_id c1)" '.HostVolumes | has("pg")'
-expect_text "a removal names the job whose data it gives up" 'c1 holds the data of db' steppe cluster member remove -yes c1
+expect_text "a removal names the job whose data it gives up" 'delete-data:default/db' steppe cluster member remove -yes c1
 
 stop_agent_on s1 KILL
 expect_text "-force needs neither cluster nor agent" "server's files are kept in" cluster_on s1 leave -force

@@ -47,7 +47,7 @@ expect_text "and replaces nothing" "^$first$" live shop ID
 sed 's|\./data:|./store:|' compose.yaml >renamed.yaml
 expect_text "a renamed bind is a loss" 'wrote to ./data is no longer mounted.*volume export shop.files' up -f renamed.yaml -dry-run
 sed 's|\./data:|.:|' compose.yaml >wider.yaml
-expect_text "a wider one is none" 'Nothing would be removed' up -f wider.yaml -dry-run
+lacks "a wider one is none" 'takes away' up -f wider.yaml -dry-run
 
 echo mine | tee data/a >data/b
 rm data/gone

@@ -79,14 +79,18 @@ echo 'services: {a: {build: ., command: sleep 9999, stop_signal: SIGKILL}}' >com
 must compose up -instances 2
 must compose up a
 expect "up SERVICE keeps the instances" compose exec --index 2 a true
-expect_text "a forgotten -instances is a warning without a terminal" 'give -instances 2' compose up
-refused "and goes on" 'replica 2 of the service a is not running' compose exec --index 2 a true
+must compose up
+expect "and so does an up without the flag" compose exec --index 2 a true
+expect_text "the flag takes one away" 'Instances go from 2 to 1' compose up -instances 1
+refused "which then ends" 'replica 2 of the service a is not running' compose exec --index 2 a true
 must compose down -v
 
 must compose up -instances 2
+refused "a change to every node needs consent" 'delete-data' compose up -every-node
 expect "-yes changes to every node" compose up -every-node -yes
 until_text "where it then runs" '^c1 s1$' live fleet NodeName
-refused "a forgotten -every-node changes nothing" 'give -every-node' compose up
+must compose up
+expect_text "an omitted -every-node keeps it there" '^c1 s1$' live fleet NodeName
 must compose stop
 expect_text "it stops and starts there" '^a .* c1 +running' compose start
 must compose down

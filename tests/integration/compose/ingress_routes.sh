@@ -111,7 +111,7 @@ lacks "and not of a route that has one" 'fabio.*no healthy' steppe ingress statu
 expect "up fails if another namespace has its name" not steppe compose up -p blog -namespace other
 cp "$work/out" taken.out
 expect "and says so" grep -q 'blog.internal is not served: the namespace default has' taken.out
-expect_text "down warns that the other one gets it" 'namespace other waits for the name blog.internal' steppe compose down -p blog
+must steppe compose down -p blog
 must steppe job stop -purge -detach -namespace other blog
 
 steppe ingress enable -print | sed 's/No service has this name/Nobody home/' >ingress.nomad.hcl

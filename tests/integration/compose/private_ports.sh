@@ -120,8 +120,8 @@ done
 until_text "and a template" 'users=hidden:' in_stranger 'cat /local/tags'
 
 plain_job copy http:ingress >copy.hcl
-refused "on a terminal, a second job for a name is asked" 'Nothing was changed' script -qec "$bin/steppe job run copy.hcl" /dev/null <<<n
-expect_text "elsewhere it is warned" 'plain.test is in use by the job plain' steppe job run -detach copy.hcl
+expect_text "a second job for a name needs consent" 'plain.test is in use by the job plain' \
+  steppe job run -detach -accept share-name copy.hcl
 until_text "status says so too" 'plain.test .* plain .* served .*the job copy shares' steppe ingress status
 
 # A refused route that may guard the whole name closes the project's routes.

@@ -37,9 +37,8 @@ await runs_on db c1
 expect "with room elsewhere, other work moves there" await runs_on web s1
 
 must steppe node pool apply - <<<'node_pool "other" {}'
-expect_text "a change of pool says what it strands" 'db.g.0. runs in pool default .* cannot start again' \
+refused "a change of pool says what it strands" 'db.g.0. runs in the pool default.* would stay down' \
   steppe cluster member update -node-pool other c1 </dev/null
-must steppe cluster member update -node-pool default c1
 
 for host in c1 c2; do must on $host sh -c 'echo 80 >/srv/proxy.conf; echo 0 >/srv/state; sync'; done
 must on s1 sh -c 'echo 81 >/srv/proxy.conf'

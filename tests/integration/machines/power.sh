@@ -84,10 +84,9 @@ must machine power remove twin
 
 # The quorum, and rights.
 must machine power set s1 -redfish "$controller" -user admin -password-file password
-expect_text "the cycle of a server that the quorum needs asks first" 'The quorum needs this server' machine powercycle s1 <<<n
-expect_text "and does nothing without an answer" 'Write -yes' machine powercycle s1 </dev/null
+refused "the cycle of a server that the quorum needs takes consent" 'The quorum needs this server' machine powercycle s1 </dev/null
 expect_text "so far nothing was sent" '^On ForceOff On$' resets
-expect_text "the leader is reset by one request" 'resets it' machine powercycle s1 <<<y
+expect_text "the leader is reset by one request" 'resets it' machine powercycle -yes s1
 
 printf 'agent { policy = "write" }\nnode { policy = "write" }\noperator { policy = "write" }\n' >operator.hcl
 must steppe acl policy apply operator operator.hcl
