@@ -152,7 +152,7 @@ function entered() {
     Bond: form.get("BondMode") ? form.getAll("Bond") : [],
     JoinToken: $("join").checked ? joinTokenIn($("join-token").value) : "",
     Erase: !!disk && !disk.Blank,
-    Encrypt: $("encrypt").checked,
+    Encrypt: $("encrypt").value === "Yes",
     SnapshotKey: $("restore").checked ? $("snapshot-key").value : "",
     NoRescue: !$("rescue").checked,
     NetworkConfirmed: $("network-confirmed").checked,
@@ -170,10 +170,10 @@ function reflectChoices() {
   $("extension-names").textContent = Extensions.join(", ") || "None.";
 
   $("encrypt").disabled = !hardware.CanEncrypt || !Disk;
-  if ($("encrypt").disabled) $("encrypt").checked = false;
+  if ($("encrypt").disabled) $("encrypt").value = "";
   $("encrypt-hint").textContent = $("encrypt").disabled
     ? "Needs a TPM 2.0 and a disk to install on."
-    : "The TPM unlocks it at each start.";
+    : "The TPM unlocks it at each start. With another mainboard, only its recovery key does.";
 }
 
 function showSecret(id, value) {

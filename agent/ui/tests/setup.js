@@ -39,6 +39,8 @@ async function begin(address, code, name) {
 }
 
 async function install(page) {
+  const encryption = page.getByLabel("Encrypt the disk");
+  if (await encryption.isEnabled()) await encryption.selectOption("No");
   await person(page).press("Erase vda and install");
   await page.locator("#restart:visible, #problem:visible").waitFor();
   return page.locator("#problem").textContent();

@@ -144,7 +144,8 @@ class SetUp {
   Result<std::string> open_existing(const DiskAction& action) {
     std::string device = partition_path(action.device, action.number);
     STEPPE_TRY(const bool luks, holds_luks(action));
-    if (!luks && volumes_ != nullptr) speech_.wrong(device + " is NOT encrypted and is used as it is; `steppe machine wipe` makes it anew, encrypted");
+    if (!luks && volumes_ != nullptr)
+      return Error(Code::kDenied, "it is not encrypted, and this machine is; `steppe machine wipe` erases it and makes it anew");
     if (!luks) return device;
     if (volumes_ == nullptr) return Error(Code::kDenied, "it is encrypted, and this machine is not");
     STEPPE_TRY_VOID(volumes_->open(device));

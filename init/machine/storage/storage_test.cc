@@ -378,14 +378,16 @@ TEST_F(EncryptedStorage, TheAttributeAloneKeepsAWipeFromFormattingInClear) {
   EXPECT_EQ(table_of(machine_.all["/dev/vda"]).partitions[1].attributes, machine::kEncrypted);
 }
 
-TEST_F(EncryptedStorage, APlainPartitionIsNeverConverted) {
+TEST_F(EncryptedStorage, APlainPartitionIsNeitherConvertedNorUsed) {
   sealed_key_ = false;
   EXPECT_FALSE(boot().encrypted);
   sealed_key_ = true;
-  EXPECT_EQ(boot().data.done, "checked");
-  EXPECT_EQ(machine_.did, kSecond);
-  ASSERT_EQ(wrong_.size(), 2U);
-  EXPECT_TRUE(wrong_[1].starts_with("/dev/vda3 is NOT encrypted")) << wrong_[1];
+  const auto before = machine_.all["/dev/vda"].blocks;
+  const Outcome outcome = boot();
+  EXPECT_TRUE(outcome.data.why.starts_with("STEPPE-DATA on /dev/vda3 is not used: it is not encrypted")) << outcome.data.why;
+  EXPECT_EQ(outcome.state.damaged, "/dev/vda2") << "the machine does not count as a blank one";
+  EXPECT_EQ(machine_.did, std::vector<std::string>{"mount /dev/vda1 /efi"});
+  EXPECT_TRUE(machine_.all["/dev/vda"].blocks == before);
 }
 
 TEST_F(EncryptedStorage, APlainMachineLeavesEncryptedDataAlone) {
