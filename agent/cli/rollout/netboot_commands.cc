@@ -291,7 +291,7 @@ std::vector<Command> netboot_commands() {
   of_allow.push_back({"name", kText, "of the node; by default steppe- and its hardware address"});
   std::vector<Spec> of_approve = of_allow;
   of_approve.push_back({"all", kText, "approve all waiting machines, if there are exactly this many"});
-  of_approve.insert(of_approve.end(), {{"once", kSwitch, "for this start alone: it is not put on the list"},
+  of_approve.insert(of_approve.end(), {{"once", kSwitch, "for this start alone, as for a machine that installs itself"},
                                        {"server", kSwitch, "give this start the servers' key: it may become one"}});
   const std::vector<Spec> of_proxy{{"ipxe", kText, "directory with iPXE's programs, /usr/lib/ipxe by default"},
                                    {"url", kText, "where machines reach a server, if not where it says"},

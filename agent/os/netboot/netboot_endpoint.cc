@@ -215,9 +215,13 @@ io::Task<Outcome<>> NetbootEndpoint::remove_key(const Change&, const Call&, sche
 io::Task<Outcome<>> NetbootEndpoint::list(const schema::EmptyRequest&, const Call&, schema::NetbootListReply& reply) {
   const state::Snapshot snapshot = core_.store.snapshot();
   server::set_meta(core_, snapshot.item_index(tables::kNetbootRules), reply.mutable_meta());
+  const schema::NetbootSettings settings = stored_settings(snapshot).value_or(schema::NetbootSettings());
   for (WaitingRoom::Machine& machine : waiting_.find("", core_.loop.now())) {
     const std::vector<std::string> ids(machine.shown.ids().begin(), machine.shown.ids().end());
-    if (!rule_for(snapshot, ids, machine.public_key)) *reply.add_waiting() = std::move(machine.shown);
+    const std::optional<schema::NetbootRule> rule = rule_for(snapshot, ids, machine.public_key);
+    const bool is_denied = rule && rule->verdict() == kDenied;
+    if (!is_denied && !rule_admits(snapshot, settings, ids, machine.public_key))
+      *reply.add_waiting() = std::move(machine.shown);
   }
   for (schema::NetbootRule& rule : stored_rules(snapshot)) *reply.add_rules() = std::move(rule);
   for (InstalledMachine& machine : installed_machines(snapshot)) *reply.add_installed() = std::move(machine.shown);
@@ -278,11 +282,21 @@ io::Task<Outcome<>> NetbootEndpoint::approve(const Change& request, const Call& 
     co_return bad_request("anybody can say an address: a server is approved by the code on its console");
   }
   STEPPE_CO_TRY(const WaitingRoom::Machine machine, waiting_machine(request.machine()));
-  schema::NetbootRule rule;
-  rule.set_id(machine_id(request.machine()).value_or(machine.shown.ids(0)));
-  // A server that came back as a client by the list would leave the quorum a voter short, and nobody would be asked.
-  rule.set_verdict(std::string(request.once() || request.server() ? kApproved : kAllowed));
-  *rule.mutable_identity() = request.identity();
+  const state::Snapshot snapshot = core_.store.snapshot();
+
+  // A machine that is listed, and waits all the same, keeps its entry.
+  const std::vector<std::string> ids(machine.shown.ids().begin(), machine.shown.ids().end());
+  std::optional<schema::NetbootRule> listed = rule_for(snapshot, ids);
+  if (listed && listed->verdict() != kAllowed) listed.reset();
+  schema::NetbootRule rule = listed.value_or(schema::NetbootRule());
+  if (!listed) rule.set_id(machine_id(request.machine()).value_or(ids.front()));
+  rule.mutable_identity()->MergeFrom(request.identity());
+
+  // A machine that installs itself never asks again. A server that came back as a client by the list would leave the
+  // quorum a voter short, and nobody would be asked.
+  const schema::NetbootSettings settings = stored_settings(snapshot).value_or(schema::NetbootSettings());
+  const bool installs_itself = !listed && installation_for(snapshot, identity_for(settings, rule)).has_value();
+  rule.set_verdict(std::string(request.once() || request.server() || installs_itself ? kApproved : kAllowed));
   rule.set_approved_key(machine.public_key);
   rule.set_server(request.server());
   co_return co_await decide(std::move(rule), call, reply);
@@ -416,15 +430,17 @@ io::Task<Outcome<>> NetbootEndpoint::ask(const schema::NetbootAskRequest& reques
   if (installed && disk_waits_.holds_back(installed->shown.node_id(), ask.public_key(), core_.loop.now()))
     co_return refuse("this machine is installed, so its disk gets 3 minutes to appear");
 
-  if (rule ? rule->verdict() == kDenied : key.empty()) {
+  const bool is_denied = rule && rule->verdict() == kDenied;
+  if (is_denied || (key.empty() && !rule_admits(snapshot, *settings, ids, ask.public_key()))) {
     if (std::string why = refusal_to_admit(snapshot, *settings, ids); !why.empty()) co_return refuse(std::move(why));
     STEPPE_CO_TRY(reply, let_wait(request, ids));
     co_return Outcome<>();
   }
   const bool approved = rule && rule->approved_key() == ask.public_key(), as_server = approved && rule->server();
-  schema::NetbootIdentity identity = settings->identity();
-  identity.set_name(name_by_cards(naming));
-  if (rule) identity.MergeFrom(rule->identity());
+  schema::NetbootIdentity identity = identity_for(*settings, rule);
+  if (identity.name().empty()) identity.set_name(name_by_cards(naming));
+  // A token without a pool would let it choose one that has secrets.
+  if (!approved && key.empty()) identity.set_node_pool(pool_of(identity));
   schema::NetbootDocuments documents;
   STEPPE_CO_TRY(*documents.mutable_machine(), co_await document_for(identity, as_server, "15m"));
   STEPPE_CO_TRY_VOID(co_await add_installation(identity, as_server, documents));

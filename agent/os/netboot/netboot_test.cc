@@ -13,6 +13,7 @@
 #include "agent/os/netboot/waiting_room.h"
 #include "agent/os/rollout/leftovers.h"
 #include "agent/os/rollout/rows.h"
+#include "agent/schema/profile.pb.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/test_cluster.h"
 #include "agent/state/tables/tables.h"
@@ -146,6 +147,16 @@ class Netboot : public testing::Test {
     *(installed ? report.add_installed_macs() : report.add_boot_macs()) = kMac;
     server::ItemBatch command;
     command.put(tables::kMachines, node, report);
+    ASSERT_TRUE(finish(command.commit(core)).ok());
+  }
+  void store_profile(schema::ProfileVersion version) {
+    version.set_version(1);
+    version.set_status("stable");
+    schema::Profile profile;
+    profile.set_name("rack");
+    *profile.add_versions() = std::move(version);
+    server::ItemBatch command;
+    command.put(tables::kProfiles, "rack", profile);
     ASSERT_TRUE(finish(command.commit(core)).ok());
   }
   static schema::NetbootEnableRequest settings() {
@@ -358,7 +369,48 @@ TEST_F(Netboot, AnInstalledMachineWaitsForItsDiskBeforeItIsAdmitted) {
   EXPECT_FALSE(machine.result);
   EXPECT_TRUE(machine.console.contains("its disk gets 3 minutes")) << machine.console;
   cluster.run_for(3min);
+  EXPECT_FALSE(machine.result) << "anybody can claim its address";
+
+  cluster.call<kNetbootOffer>(naming(kMac));
+  cluster.run_for(1min);
   EXPECT_TRUE(machine.console.contains("admitted")) << machine.console;
+}
+
+TEST_F(Netboot, AMachineThatInstallsItselfIsApprovedOnce) {
+  schema::ProfileVersion installing;
+  installing.mutable_install();
+  store_profile(installing);
+  enable();
+
+  const Started& machine = start();
+  EXPECT_EQ(cluster.call<kNetbootApprove>(naming(machine.code())).rule().verdict(), "approved");
+  cluster.run_for(10s);
+  EXPECT_TRUE(machine.console.contains("admitted")) << machine.console;
+  EXPECT_FALSE(start().result);
+}
+
+TEST_F(Netboot, TheListAloneAdmitsToNoPoolWithSecrets) {
+  schema::ProfileVersion secret;
+  secret.set_has_secrets(true);
+  secret.mutable_spec()->add_node_pools("vault");
+  store_profile(secret);
+  enable();
+
+  auto entry = naming(kMac);
+  cluster.call<kNetbootAllow>(entry);
+  EXPECT_EQ(start().config().identity.node_pool, "default") << "it cannot choose";
+
+  entry.mutable_identity()->set_node_pool("vault");
+  cluster.call<kNetbootAllow>(entry);
+  const Started& machine = start();
+  ASSERT_FALSE(machine.result);
+  cluster.call<kNetbootApprove>(naming(cluster.call<kNetbootList>({}).waiting(0).code()));
+  cluster.run_for(10s);
+  EXPECT_EQ(machine.config().identity.node_pool, "vault");
+  EXPECT_FALSE(start().result);
+
+  const std::string key = cluster.call<kNetbootCreateKey>({}).key();
+  EXPECT_EQ(start(key).config().identity.node_pool, "vault");
 }
 
 TEST_F(Netboot, AControllersCardNeitherNamesNorAdmitsAMachine) {

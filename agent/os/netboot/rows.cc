@@ -10,6 +10,24 @@
 #include "init/upgrade/version.h"
 
 namespace steppe::netboot {
+namespace {
+
+// A profile with secrets selects by the pool alone.
+bool pool_has_secrets(const state::Snapshot& snapshot, const std::string& pool) {
+  for (const schema::Profile& profile : rollout::stored_profiles(snapshot)) {
+    for (const schema::ProfileVersion* version : {rollout::target_version(profile), rollout::stable_version(profile)}) {
+      if (version != nullptr && version->has_secrets() && fleets::one_matches(version->spec().node_pools(), pool))
+        return true;
+    }
+  }
+  return false;
+}
+
+}  // namespace
+
+std::string pool_of(const schema::NetbootIdentity& identity) {
+  return identity.node_pool().empty() ? "default" : identity.node_pool();
+}
 
 std::optional<schema::NetbootSettings> stored_settings(const state::Snapshot& snapshot) {
   return tables::kNetbootSettings.find(snapshot, kSettingsId);
@@ -30,6 +48,24 @@ std::optional<schema::NetbootRule> rule_for(const state::Snapshot& snapshot, con
     if (this_start || (!best && rule.verdict() == kAllowed)) best = std::move(rule);
   }
   return best;
+}
+
+schema::NetbootIdentity identity_for(const schema::NetbootSettings& settings,
+                                     const std::optional<schema::NetbootRule>& rule) {
+  schema::NetbootIdentity identity = settings.identity();
+  if (rule) identity.MergeFrom(rule->identity());
+  return identity;
+}
+
+bool rule_admits(const state::Snapshot& snapshot, const schema::NetbootSettings& settings,
+                 const std::vector<std::string>& ids, std::string_view public_key) {
+  const std::optional<schema::NetbootRule> rule = rule_for(snapshot, ids, public_key);
+  if (!rule || rule->verdict() == kDenied) return false;
+  if (rule->approved_key() == public_key) return true;
+
+  const std::optional<InstalledMachine> installed = installed_by_cards(snapshot, ids);
+  if (installed && !installed->shown.offered()) return false;
+  return !pool_has_secrets(snapshot, pool_of(identity_for(settings, rule)));
 }
 
 bool holds_its_name(const state::Snapshot& snapshot, const schema::NetbootRule& rule, WallTime now) {
@@ -110,7 +146,7 @@ std::string version_superseding(const state::Snapshot& snapshot, const schema::N
 }
 
 std::optional<Installation> installation_for(const state::Snapshot& snapshot, const schema::NetbootIdentity& identity) {
-  const std::string pool = identity.node_pool().empty() ? "default" : identity.node_pool();
+  const std::string pool = pool_of(identity);
   const std::string datacenter = identity.datacenter().empty() ? "dc1" : identity.datacenter();
   const std::vector<schema::Profile> profiles = rollout::stored_profiles(snapshot);
 

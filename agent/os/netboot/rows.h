@@ -27,6 +27,17 @@ std::vector<schema::NetbootRule> stored_rules(const state::Snapshot& snapshot);
 std::optional<schema::NetbootRule> rule_for(const state::Snapshot& snapshot, const std::vector<std::string>& ids,
                                             std::string_view public_key = {});
 
+// What the machine is told of itself. It has no name unless its rule gives one.
+schema::NetbootIdentity identity_for(const schema::NetbootSettings& settings,
+                                     const std::optional<schema::NetbootRule>& rule);
+std::string pool_of(const schema::NetbootIdentity& identity);
+
+// Tells whether a rule admits the start that has this public key. Anybody can claim a listed address. So the list
+// admits nobody to a pool whose profiles have secrets, nor in the place of an installed machine that was not offered
+// the network.
+bool rule_admits(const state::Snapshot& snapshot, const schema::NetbootSettings& settings,
+                 const std::vector<std::string>& ids, std::string_view public_key);
+
 // An approval for one start holds its name only while its machine may be joining, is up, or may be rebooting.
 bool holds_its_name(const state::Snapshot& snapshot, const schema::NetbootRule& rule, WallTime now);
 
