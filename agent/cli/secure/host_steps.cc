@@ -90,8 +90,9 @@ Step print_join_commands(Context& context, const LocalAgent& agent) {
 
     schema::JoinTokenReply reply;
     STEPPE_CO_TRY_VOID(co_await local->put_into("/v1/cluster/tokens", {}, request, &reply));
-    context.ui().line(std::format("\nTo add a {}, run this on it within 24 hours:\n\n    sudo {} cluster join {}", role,
-                                  context.program(), reply.token()));
+    const char* how = role == machine::kServerRole ? "To add two servers, run this on each within an hour"
+                                                   : "To add a client, run this on it within 24 hours";
+    context.ui().line(std::format("\n{}:\n\n    sudo {} cluster join {}", how, context.program(), reply.token()));
   }
   co_return Result<>();
 }

@@ -119,6 +119,16 @@ class Grants : public testing::Test {
   std::string token_;
 };
 
+TEST_F(Grants, AServersTokenIsForTwoServersAndAnHour) {
+  wanted_.set_role("server");
+  const schema::JoinTokenRecord usual = cluster_.call<Method::kClusterCreateToken>(wanted_).record();
+  EXPECT_EQ(usual.max_uses(), 2);
+  EXPECT_LE(WallTime{usual.expires()}, cluster_.loop.wall() + 1h);
+
+  wanted_.set_ttl("never");
+  EXPECT_EQ(cluster_.call<Method::kClusterCreateToken>(wanted_).record().max_uses(), 0);
+}
+
 TEST_F(Grants, ATokenIsLimitedToAPoolAndANumberOfUses) {
   wanted_.set_node_pool("edge");
   wanted_.set_max_uses(1);

@@ -25,6 +25,14 @@ constexpr size_t kLongestMemberName = 256;
 constexpr size_t kMostJoinTokens = 10'000;
 constexpr size_t kLongestTokenDescription = 256;
 
+// A server's token is as strong as a management token. By default it serves to make one server three, at once. One
+// that never expires is for diskless machines, which join at each start.
+void limit_server_token(schema::JoinTokenRequest& request) {
+  if (request.role() != machine::kServerRole) return;
+  if (request.ttl().empty()) request.set_ttl("1h");
+  if (request.max_uses() == 0 && request.ttl() != "never") request.set_max_uses(2);
+}
+
 Outcome<int64_t> token_expiry(const std::string& ttl, WallTime now) {
   if (ttl == "never") return 0;
 
@@ -40,7 +48,8 @@ Outcome<JoinToken> new_join_token(Core& core, const schema::JoinTokenRequest& re
   STEPPE_TRY_VOID(check_member_pool(request.node_pool()));
   if (request.edge() && request.role() == machine::kServerRole)
     return endpoint::bad_request("an edge token is for clients: servers have to stay connected");
-  if (request.max_uses() < 0) return endpoint::bad_request("MaxUses: expected a number from 1 up, or 0 for no limit");
+  if (request.max_uses() < 0)
+    return endpoint::bad_request("MaxUses: expected a number from 1 up, or 0 for the default");
 
   STEPPE_TRY(const enrollment::Authority authority, open_cluster_authority(core));
   if (static_cast<size_t>(request.addresses_size()) > JoinToken::kMostAddresses)
@@ -121,6 +130,7 @@ std::vector<schema::JoinTokenRecord> join_tokens(const state::Snapshot& snapshot
 io::Task<Outcome<schema::JoinTokenReply>> create_join_token(Core& core, schema::JoinTokenRequest request) {
   if (request.description().size() > kLongestTokenDescription)
     co_return endpoint::bad_request("a token's description has at most 256 bytes");
+  limit_server_token(request);
   STEPPE_CO_TRY(const int64_t expires, token_expiry(request.ttl(), core.loop.wall()));
   STEPPE_CO_TRY(const JoinToken token, new_join_token(core, request));
 

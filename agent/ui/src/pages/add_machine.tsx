@@ -5,7 +5,7 @@ import { useNodes } from "../api/lists";
 import { useLive } from "../api/live";
 import { useRights } from "../api/session";
 import { lifetimeOf } from "../model/lifetime";
-import { Action } from "../parts/action";
+import { Action, type Values } from "../parts/action";
 import { Card, Empty, Loaded, Page, Text } from "../parts/basics";
 import { Table } from "../parts/table";
 import { Waiting } from "./rollouts";
@@ -22,6 +22,10 @@ interface JoinToken {
 }
 
 const ENOUGH_SERVERS = 3;
+/** One from its stick, and one from the disk that it is installed on. The token that the stick keeps is then spent. */
+const JOINS_OF_A_MACHINE = 2;
+
+const expires = ({ life = "" }: Values) => life.trim() !== "never";
 
 async function download(name: string, text: string) {
   const href = URL.createObjectURL(new Blob([text], { type: "application/octet-stream" }));
@@ -67,16 +71,18 @@ function NewToken({ region, allowed }: { region: string; allowed: boolean }) {
         {
           name: "life",
           label: "Expires after",
-          value: "24h",
-          required: true,
-          hint: "Such as 30m, 8h or 30d. Diskless machines need never.",
+          hint: "Such as 8h or 30d; by default 1h for a server and 24h for a client. Diskless machines need never.",
         },
+        { name: "machines", label: "Machines", type: "number", value: 1, required: true, when: expires },
         { name: "description", label: "Description" },
       ]}
-      run={async ({ role, life = "", description }) => {
+      run={async (values) => {
+        const { role, life = "", machines, description } = values;
+        if (expires(values) && !(Number(machines) >= 1)) throw new Error("A token is for one machine or more.");
         const request = {
           Role: role,
-          TTL: life.trim() === "never" ? "never" : lifetimeOf(life),
+          TTL: expires(values) ? life.trim() && lifetimeOf(life) : "never",
+          MaxUses: expires(values) ? JOINS_OF_A_MACHINE * Number(machines) : 0,
           Description: description,
         };
         setToken((await put<{ Token: string }>("/v1/cluster/tokens", request)).Token);
