@@ -4,6 +4,7 @@
 #include <format>
 #include <optional>
 
+#include "agent/acl/deleted_namespaces.h"
 #include "agent/acl/denial_log.h"
 #include "agent/schema/acl.pb.h"
 
@@ -101,12 +102,18 @@ Result<IdentityPtr> Compiler::compile(const schema::ACLGrant& grant, std::shared
     digests += endpoint::token_digest(text);
     bytes += text.size();
   }
+  for (const schema::ACLDeletedNamespace& deleted : grant.deleted_namespaces())
+    digests += std::format(" {} {}", deleted.policy(), deleted.name());
+
   std::string edition = endpoint::token_digest(digests);
   auto known = compiled_.find(edition);
   if (known == compiled_.end()) {
     std::vector<Rule> all;
-    for (const std::string& text : grant.rules()) {
-      STEPPE_TRY(const std::vector<Rule> rules, parse_policy(text));
+    for (int i = 0; i < grant.rules_size(); ++i) {
+      STEPPE_TRY(std::vector<Rule> rules, parse_policy(grant.rules(i)));
+      for (const schema::ACLDeletedNamespace& deleted : grant.deleted_namespaces()) {
+        if (deleted.policy() == i) end_rights_in(deleted.name(), rules);
+      }
       all.insert(all.end(), rules.begin(), rules.end());
     }
     if (bytes_ + bytes > kCompiledBytes) {

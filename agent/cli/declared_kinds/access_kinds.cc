@@ -100,6 +100,18 @@ void write_policy(const Json& policy, Export& out) {
 }
 
 Step check_policy(Session& session, Change& change) {
+  for (const std::string& space : texts_at(declaration(change.live), "DeletedNamespaces")) {
+    if (change.wanted == nullptr) break;
+    if (!session.declared.contains({"namespace", "", space})) {
+      change.notes.push_back(
+          std::format("it gives nothing in {}, which was deleted, until it is written again", space));
+      continue;
+    }
+    change.action = Action::kUpdate;
+    change.details.push_back("~ it applies to the new namespace " + space);
+    change.calls.push_back(call_of("PUT", "/v1/acl/policy/" + change.live->name));
+  }
+
   STEPPE_CO_TRY(const Json token, co_await check_access_change(session, change));
   if (change.action == Action::kCreate || change.action == Action::kUpdate)
     STEPPE_CO_TRY_VOID(acl::parse_policy(at(declaration(change.wanted), "Rules").text(), &change.notes));

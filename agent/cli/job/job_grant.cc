@@ -34,15 +34,6 @@ void show_rights(Ui& ui, const schema::JobRightsReply& rights) {
   if (rights.missing().empty()) ui.line("The job has all the rights that its text shows");
 }
 
-io::Task<Result<>> create_policies(Context& context, const schema::JobRightsReply& rights) {
-  for (const schema::ACLPolicy& policy : rights.policies()) {
-    STEPPE_CO_TRY_VOID(
-        co_await context.request("PUT", "/v1/acl/policy/" + policy.name(), {}, schema::write_json(policy)));
-    context.ui().line("Created the policy " + policy.name());
-  }
-  co_return Result<>();
-}
-
 io::Task<Result<>> create_intentions(Context& context, const schema::JobRightsReply& rights) {
   for (const schema::Intention& intention : rights.intentions()) {
     STEPPE_CO_TRY_VOID(co_await context.request("PUT", "/v1/connect/intentions", {}, schema::write_json(intention)));
@@ -56,8 +47,8 @@ std::string grants_route(const std::string& job_id) {
 }
 
 // The steps are in an order in which a token that is too weak changes nothing.
-io::Task<Result<>> create_for_team(Context& context, const schema::JobRightsRequest& request, std::string space,
-                                   const schema::JobRightsReply& rights) {
+io::Task<Result<>> create_grants(Context& context, const schema::JobRightsRequest& request, std::string space,
+                                 const schema::JobRightsReply& rights) {
   if (rights.refused().empty()) STEPPE_CO_TRY_VOID(co_await create_intentions(context, rights));
   if (rights.policies().empty()) co_return Result<>();
 
@@ -75,8 +66,7 @@ io::Task<Result<>> revoke_grants(Context& context, JobName name) {
   STEPPE_CO_TRY_VOID(read_answer(answer.body, &ended));
 
   for (const schema::JobGrant& grant : ended.grants()) context.ui().line("Revoked the grant " + grant_line(grant));
-  if (ended.grants().empty())
-    context.ui().line("The job has no grants of its team. `steppe acl policy list` shows those of administrators");
+  if (ended.grants().empty()) context.ui().line("The job has no grants. `steppe acl policy list` shows its policies");
   co_return Result<>();
 }
 
@@ -101,12 +91,7 @@ io::Task<Result<>> grant_by(Context& context, const schema::JobRightsRequest& re
                     "leave out -grant");
   }
 
-  if (rights.by_team()) {
-    STEPPE_CO_TRY_VOID(co_await create_for_team(context, request, space, rights));
-  } else {
-    STEPPE_CO_TRY_VOID(co_await create_policies(context, rights));
-    STEPPE_CO_TRY_VOID(co_await create_intentions(context, rights));
-  }
+  STEPPE_CO_TRY_VOID(co_await create_grants(context, request, space, rights));
   if (rights.withheld().empty()) co_return Result<>();
   co_return Error(Code::kInvalid, "the job still lacks the rights that were not granted");
 }

@@ -137,6 +137,7 @@ AclMethods::Done AclMethods::put_policy(const schema::ACLPolicyRequest& request,
   if (!job.task().empty() && job.group().empty()) faults.emplace_back("group must be set to set task");
   STEPPE_CO_TRY_VOID(refuse_faults("policy", faults));
   policy.clear_rules_json();
+  policy.clear_deleted_namespaces();
   policy.clear_create_index();
   policy.clear_modify_index();
   ItemBatch batch;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstring>
 
+#include "agent/acl/deleted_namespaces.h"
 #include "agent/schema/rights.pb.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/keyring/members.h"
@@ -104,7 +105,7 @@ std::set<std::string> AclRecords::policies_of_workload(const state::Snapshot& sn
     attached_.clear();
     tables::kAclPolicies.each(snapshot, "", [&](const state::ItemView&, schema::ACLPolicy& policy) {
       policy.clear_rules();
-      if (!policy.job().namespace_().empty()) attached_.push_back(policy);
+      if (acl::is_attached(policy)) attached_.push_back(policy);
     });
   }
   const auto covers = [](const std::string& named, const std::string& own) { return named.empty() || named == own; };
@@ -139,6 +140,15 @@ static void add_team_grants(const state::Snapshot& snapshot, const endpoint::Wor
   }
 }
 
+static void add_policy(const schema::ACLPolicy& policy, schema::ACLGrant& grant) {
+  for (const std::string& space : policy.deleted_namespaces()) {
+    schema::ACLDeletedNamespace& deleted = *grant.add_deleted_namespaces();
+    deleted.set_policy(grant.rules_size());
+    deleted.set_name(space);
+  }
+  grant.add_rules(policy.rules());
+}
+
 endpoint::Outcome<schema::ACLGrant> AclRecords::grant(const acl::Proof& proof) {
   const state::Snapshot snapshot = core_.store.snapshot();
   schema::ACLGrant grant;
@@ -169,7 +179,7 @@ endpoint::Outcome<schema::ACLGrant> AclRecords::grant(const acl::Proof& proof) {
     policies = policies_of_token(snapshot, *token);
   }
   for (const std::string& name : policies) {
-    if (const auto policy = tables::kAclPolicies.find(snapshot, name)) grant.add_rules(policy->rules());
+    if (const auto policy = tables::kAclPolicies.find(snapshot, name)) add_policy(*policy, grant);
   }
   return grant;
 }

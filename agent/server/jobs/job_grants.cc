@@ -1,4 +1,4 @@
-// The methods of JobEndpoint that show what a job lacks, and keep the grants that its team makes.
+// The methods of JobEndpoint that show what a job lacks, and keep its grants.
 #include <algorithm>
 #include <format>
 

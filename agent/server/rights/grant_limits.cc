@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
+#include "agent/acl/deleted_namespaces.h"
 #include "agent/server/access/acl_records.h"
 #include "agent/state/tables/tables.h"
-#include "init/base/or_default.h"
 
 namespace steppe::rights {
 namespace {
@@ -46,7 +46,7 @@ TeamRules TeamRules::of_token(const state::Snapshot& snapshot, std::string_view 
 
   for (const std::string& name : server::policies_of_token(snapshot, *token)) {
     if (const auto policy = tables::kAclPolicies.find(snapshot, name))
-      std::ranges::move(or_default(acl::parse_policy(policy->rules())), std::back_inserter(rules));
+      std::ranges::move(acl::rules_in_force(*policy), std::back_inserter(rules));
   }
   return TeamRules(std::move(rules));
 }

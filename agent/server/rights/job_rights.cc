@@ -121,7 +121,7 @@ std::string describe(const ServiceCall& call) {
 schema::JobRightsReply missing_rights(const state::Snapshot& snapshot, const schema::Job& job, Acls acls,
                                       const GrantScope& scope) {
   schema::JobRightsReply out;
-  out.set_by_team(scope.team.has_value());
+  out.set_by_team(true);  // UPGRADE-FROM(0.3.0): without this its command line creates policies, which outlast the job.
   add_calls(snapshot, job, acls, scope, out);
   if (acls == Acls::kOff) return out;
 

@@ -6,6 +6,7 @@
 #include <map>
 #include <utility>
 
+#include "agent/acl/deleted_namespaces.h"
 #include "agent/acl/token_identity.h"
 #include "agent/endpoint/denial.h"
 #include "agent/schema/rights.pb.h"
@@ -33,7 +34,7 @@ std::vector<acl::Rule> rules_of(std::span<const schema::ACLPolicy> policies, con
     const schema::ACLJobLink& link = policy.job();
     if ((!link.group().empty() && link.group() != task.group) || (!link.task().empty() && link.task() != task.task))
       continue;
-    std::ranges::move(or_default(acl::parse_policy(policy.rules())), std::back_inserter(rules));
+    std::ranges::move(acl::rules_in_force(policy), std::back_inserter(rules));
   }
   return rules;
 }
@@ -92,7 +93,7 @@ std::vector<schema::ACLPolicy> policies_of_job(const state::Snapshot& snapshot, 
   std::vector<schema::ACLPolicy> policies;
   tables::kAclPolicies.each(snapshot, "", [&](const state::ItemView&, schema::ACLPolicy& policy) {
     const schema::ACLJobLink& link = policy.job();
-    if (link.namespace_() == space && (link.job_id().empty() || link.job_id() == job_id))
+    if (acl::is_attached(policy) && link.namespace_() == space && (link.job_id().empty() || link.job_id() == job_id))
       policies.push_back(std::move(policy));
   });
 

@@ -4,8 +4,10 @@
 #include <format>
 #include <set>
 
+#include "agent/acl/deleted_namespaces.h"
 #include "agent/model/advice/command_line.h"
 #include "agent/model/group_data.h"
+#include "agent/schema/acl.pb.h"
 #include "agent/schema/addresses.pb.h"
 #include "agent/schema/containers.pb.h"
 #include "agent/server/core/item_batch.h"
@@ -142,6 +144,40 @@ io::Task<endpoint::Outcome<>> reap_finished_work(Core& core, std::string space) 
   }
 }
 
+// One entry each, since a policy may have a mebibyte.
+io::Task<endpoint::Outcome<>> end_policies(Core& core, std::string space) {
+  const std::vector<schema::ACLPolicy> policies = tables::kAclPolicies.list(core.store.snapshot());
+  for (const schema::ACLPolicy& listed : policies) {
+    auto stored = tables::kAclPolicies.find_or_new(core.store.snapshot(), listed.name());
+    if (!acl::names_namespace(stored.row, space)) continue;
+
+    stored.row.add_deleted_namespaces(space);
+    STEPPE_CO_TRY_VOID(co_await ItemBatch().update(stored).commit(core));
+  }
+  co_return endpoint::Outcome<>();
+}
+
+// Nodes would report an erased home again. They keep a release, and the files stay.
+io::Task<endpoint::Outcome<>> release_homes(Core& core, std::string space) {
+  const std::vector<schema::Home> homes = tables::kHomes.list(core.store.snapshot());
+  for (const schema::Home& listed : homes) {
+    if (listed.namespace_() != space) continue;
+
+    const Snapshot snapshot = core.store.snapshot();
+    std::optional<schema::Home> home = tables::kHomes.find(snapshot, volumes::home_key(listed));
+    if (!home) continue;
+    for (schema::HomeCopy& copy : *home->mutable_copies()) {
+      copy.set_released(true);
+      copy.set_accepted(true);
+    }
+
+    ItemBatch batch;
+    for (schema::ItemWrite& write : volumes::home_writes(snapshot, *home)) batch.add(std::move(write));
+    if (!batch.empty()) STEPPE_CO_TRY_VOID(co_await batch.commit(core));
+  }
+  co_return endpoint::Outcome<>();
+}
+
 }  // namespace
 
 std::vector<std::string> what_keeps_namespace(const Snapshot& snapshot, const std::string& name,
@@ -202,6 +238,8 @@ io::Task<endpoint::Outcome<uint64_t>> erase_namespace(Core& core, std::string na
   STEPPE_ASSERT(name != "default");
   STEPPE_CO_TRY_VOID(co_await purge_stopped_jobs(core, name));
   STEPPE_CO_TRY_VOID(co_await reap_finished_work(core, name));
+  STEPPE_CO_TRY_VOID(co_await release_homes(core, name));
+  STEPPE_CO_TRY_VOID(co_await end_policies(core, name));
 
   // The sweeper lets a new grant wait for its job, which a namesake of the namespace could bring.
   ItemBatch batch;

@@ -5,6 +5,7 @@
 #include "agent/schema/api.pb.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/tenancy.pb.h"
+#include "agent/server/core/item_batch.h"
 #include "agent/server/keyring/own_tokens.h"
 #include "agent/server/keyring/published_keys.h"
 #include "agent/server/keyring/rsa_tokens.h"
@@ -12,6 +13,7 @@
 #include "agent/server/keyring/workload_identity.h"
 #include "agent/server/tenancy/variable_rules.h"
 #include "agent/server/test_cluster.h"
+#include "agent/volumes/homes.h"
 #include "init/base/text.h"
 #include "init/io/scope.h"
 
@@ -133,6 +135,27 @@ io::Task<void> ask_beside(TestCluster& c, typename endpoint::Messages<M>::Reques
   auto reply = co_await c.dispatcher->call<M>(request, c.context());
   EXPECT_TRUE(reply.ok());
   if (reply.ok()) out = std::move(**reply);
+}
+
+io::Task<void> store_home(Core& core, schema::Home home) {
+  ItemBatch batch;
+  for (schema::ItemWrite& write : volumes::home_writes(core.store.snapshot(), home)) batch.add(std::move(write));
+  const endpoint::Outcome<uint64_t> stored = co_await batch.commit(core);
+  EXPECT_TRUE(stored.ok());
+}
+
+TEST_F(TenancyOfCluster, ADeletedNamespaceGivesUpItsHomes) {
+  apply_space(R"({"Name":"blue"})");
+  auto home = sent_as<schema::Home>(R"({"Namespace":"blue","JobID":"db","TaskGroup":"g","Name":"db.g[0]",
+      "Copies":[{"Generation":1,"Data":[{"Kind":"host path","Name":"/srv/db"}]}]})");
+  home.mutable_copies(0)->set_node_id(c.add_node());
+  c.run(store_home(c.server->core(), home));
+  ASSERT_NE(volumes::home_copy(c.snapshot(), home), nullptr);
+
+  c.call<Method::kNamespaceDeleteNamespaces>(named("blue"));
+  const std::vector<schema::Home> left = volumes::homes_of_job(c.snapshot(), "blue", "db");
+  ASSERT_EQ(left.size(), 1U);
+  EXPECT_EQ(volumes::home_copy(c.snapshot(), left[0]), nullptr);
 }
 
 TEST_F(TenancyOfCluster, ANamespaceHoldsJobsAndGoesOnlyWhenEmpty) {

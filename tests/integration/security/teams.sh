@@ -95,7 +95,7 @@ expect "an administrator can" steppe job grant -namespace blue -wide greedy
 job_file borrower docker "$idle" "$(template '{{ nomadVar "nomad/jobs/shop@red" }}')"
 refused "a run whose grant would be left out fails" 'by adding -wide' steppe job run -namespace blue -detach -grant borrower.hcl
 refused "before the submission" 'No job' steppe job status -namespace blue borrower
-expect_text "it takes -wide itself" 'Created the policy' steppe job run -namespace blue -detach -grant -wide borrower.hcl
+expect_text "it takes -wide itself" 'Created the grant' steppe job run -namespace blue -detach -grant -wide borrower.hcl
 must steppe job stop -namespace blue -detach -purge borrower
 job_file locked docker "$idle" "$(template '{{ (nomadVar "locked/db").password }}')"
 expect_text "a team grants only what it reads itself" 'Permission denied: .*may not read the variable locked/db' as blue steppe job run -grant locked.hcl
@@ -147,6 +147,8 @@ for id in $(query 'volumes?type=host&namespace=blue' '.[].ID'); do await as blue
 for path in site/db locked/db; do must steppe var purge -namespace blue $path; done
 await steppe namespace delete blue
 must steppe namespace apply blue
+refused "the old team's policy does not pass to a namesake" 'Permission denied' as blue steppe job plan site.hcl
+must steppe acl policy apply blue - < <(team_policy blue)
 expect_text "red's volume outlasts its namesake" '^red( red)+$' inside red db 'cat /data/* | xargs'
 for list in jobs allocations vars 'volumes?type=host'; do
   expect_text "the new blue has no ${list%\?*}" '^0$' as blue query "${list%\?*}?type=host&namespace=blue" length
@@ -156,7 +158,7 @@ expect "nor the old logs" not as blue steppe alloc logs "$old"
 expect_text "nor grants" 'may not read the variable site/db' as blue steppe job plan site.hcl
 job_file thief exec "$(shell true)" "artifact { source = \"$source\" }"
 expect_text "nor uploads" 'namespace blue has no upload' as blue steppe job run -detach thief.hcl
-expect_text "an administrator's policies stay, as SECURITY.md says" 'job-greedy' steppe acl policy list
+expect_text "nor an administrator's grants" 'may not read the variable nomad/jobs/shop' steppe job plan -namespace blue greedy.hcl
 as blue must steppe volume create - < <(volume_on c1)
 store blue
 until_text "its volume is a new one" '^blue$' inside blue db 'cat /data/* | xargs'

@@ -9,7 +9,6 @@ import { Card, Text } from "./basics";
 interface Needed {
   Policies: { Name: string; Rules: string; JobACL: { Group: string; Task: string } }[];
   Intentions: { SourceName: string; DestinationName: string }[];
-  ByTeam?: boolean;
   Refused?: string[];
   Wide?: string[];
 }
@@ -35,15 +34,12 @@ export function MissingRights({ job, planned, onGranted }: Props) {
   if (!needed || needed.Policies.length + needed.Intentions.length + (needed.Wide?.length ?? 0) === 0) return null;
 
   const grant = async () => {
-    if (!needed.ByTeam) for (const policy of needed.Policies) await put(api`/v1/acl/policy/${policy.Name}`, policy);
-    else if (needed.Policies.length > 0) await put(jobPath(job, "/grants"), { Job: draft });
+    if (needed.Policies.length > 0) await put(jobPath(job, "/grants"), { Job: draft });
     for (const intention of needed.Intentions) await put("/v1/connect/intentions", intention);
     setNeeded(undefined);
     await onGranted?.();
   };
-  const mayGivePolicies = needed.ByTeam
-    ? !needed.Refused?.length && rights.has("submit-job", "register-job")
-    : rights.has("management");
+  const mayGivePolicies = !needed.Refused?.length && rights.has("submit-job", "register-job");
   const allowed =
     (needed.Policies.length === 0 || mayGivePolicies) &&
     (needed.Intentions.length === 0 || rights.has("operator:write"));
