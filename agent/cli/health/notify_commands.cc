@@ -22,14 +22,20 @@ Result<std::string> text_or_file(const std::string& word) {
   return std::string(trim(text));
 }
 
-Result<> read_target_secrets(const Flags& flags, schema::NotificationSecrets& secrets) {
+Result<> read_target_secrets(const Flags& flags, schema::NotificationRequest& request) {
+  schema::NotificationSecrets& secrets = *request.mutable_secrets();
   STEPPE_TRY(*secrets.mutable_url(), text_or_file(flags.words()[1]));
-  STEPPE_TRY(*secrets.mutable_body_template(), text_or_file(flags.text("template")));
-  if (flags.given("target-ca")) {
+  if (flags.given("template")) {
+    STEPPE_TRY(*secrets.mutable_body_template(), text_or_file(flags.text("template")));
+  }
+  if (flags.given("target-ca")) secrets.set_ca_cert("");
+  if (!flags.text("target-ca").empty()) {
     STEPPE_TRY(*secrets.mutable_ca_cert(), read_unchecked_text(flags.text("target-ca"), kLongestTargetFile));
   }
 
+  request.set_clears_headers(flags.given("header"));
   for (const std::string& word : flags.list("header")) {
+    if (word.empty()) continue;
     STEPPE_TRY(const std::string header, text_or_file(word));
     const size_t colon = header.find(':');
     if (colon == std::string::npos) return {Code::kInvalid, "-header takes \"Name: value\""};
@@ -52,7 +58,7 @@ Result<schema::NotificationRequest> read_target(const Flags& flags) {
   STEPPE_TRY(const Duration interval, parse_duration(flags.text("interval", "0")).wrap("-interval"));
   target.set_interval(interval.count());
 
-  STEPPE_TRY_VOID(read_target_secrets(flags, *request.mutable_secrets()));
+  STEPPE_TRY_VOID(read_target_secrets(flags, request));
   return request;
 }
 
@@ -121,7 +127,7 @@ void add_notify_commands(std::vector<Command>& all) {
       {"kind", kList, "only conditions of this kind; takes *, may be repeated"},
       {"in-namespace", kList, "only jobs and volumes in this namespace; takes *, may be repeated"},
       {"job", kList, "only this job; takes *, may be repeated"},
-      {"header", kList, "\"Name: value\" or @FILE; may be repeated"},
+      {"header", kList, "\"Name: value\" or @FILE; may be repeated; an empty one clears them"},
       {"template", kText, "Go template of the body, or @FILE"},
       {"target-ca", kText, "file with the authority of the receiver's certificate"},
       {"chat-id", kText, "for telegram: the chat"},
@@ -131,7 +137,7 @@ void add_notify_commands(std::vector<Command>& all) {
            {{"notify", "", "send a message when a problem begins or ends"},
             {"notify delete", "<name>", "delete a target", {}, notify_delete},
             {"notify list", "", "list targets and their last delivery", {kJson, kTemplate}, notify_list},
-            {"notify set", "<name> <url>", "create or replace a target; the URL may be @FILE", settings, notify_set},
+            {"notify set", "<name> <url>", "create or change a target; the URL may be @FILE", settings, notify_set},
             {"notify test", "<name>", "send a test message", {}, notify_test}});
 }
 

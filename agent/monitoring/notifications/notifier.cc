@@ -58,7 +58,9 @@ Notifier::Done Notifier::list(const schema::EmptyRequest&, const endpoint::Call&
 
 Notifier::Done Notifier::apply(const schema::NotificationRequest& request, const endpoint::Call&,
                                schema::GenericReply& reply) {
-  STEPPE_CO_TRY(const Target target, checked_target(request));
+  schema::NotificationRequest whole = request;
+  if (const Result<Target> before = open_target(core_, request.name()); before.ok()) keep_secrets(*before, whole);
+  STEPPE_CO_TRY(const Target target, checked_target(whole));
   STEPPE_CO_TRY_VOID(try_template(target, core_.settings.region, core_.loop.wall()));
 
   const state::Snapshot snapshot = core_.store.snapshot();

@@ -65,6 +65,19 @@ TEST_F(Notifications, OneGroupedMessageLeavesAtOnceAndAnElectionRepeatsNothing) 
   for (const std::string& entry : cluster.log.entries) EXPECT_FALSE(entry.contains("s3cret"));
 }
 
+TEST_F(Notifications, OmittedSecretsStayUnlessTheyAreClearedOrTheReceiverChanges) {
+  const auto after = [&](const std::string& json) {
+    set_target(R"({"Secrets":{"Headers":{"Authorization":"a"},"BodyTemplate":"t"}})");
+    set_target(json);
+    const schema::NotificationSecrets secrets = open_target(cluster.server->core(), "ops")->secrets;
+    return std::to_string(secrets.headers_size()) + secrets.body_template();
+  };
+  EXPECT_EQ(after(R"({"Secrets":{"URL":"https://hooks.example/new"}})"), "1t");
+  EXPECT_EQ(after(R"({"Secrets":{"URL":"https://other.example/s3cret"}})"), "0t");
+  EXPECT_EQ(after(R"({"Secrets":{"BodyTemplate":""}})"), "1");
+  EXPECT_EQ(after(R"({"ClearHeaders":true})"), "0t");
+}
+
 TEST_F(Notifications, ADeadReceiverIsTriedLessOftenAndThenToldOnce) {
   set_target(R"({"Target":{"Jobs":["sh*"]},"Secrets":{"BodyTemplate":"{{ range .Begun }}{{ .JobID }}{{ end }}"}})");
   refuses = true;

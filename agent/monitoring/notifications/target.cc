@@ -66,7 +66,23 @@ Result<> check_secrets(Target& target) {
   return {};
 }
 
+bool is_same_receiver(const std::string& one, const std::string& other) {
+  const Result<Url> first = Url::parse(one), second = Url::parse(other);
+  return first.ok() && second.ok() && first->scheme == second->scheme && first->host == second->host &&
+         first->port == second->port;
+}
+
 }  // namespace
+
+void keep_secrets(const Target& before, schema::NotificationRequest& request) {
+  schema::NotificationSecrets& secrets = *request.mutable_secrets();
+  if (!secrets.has_body_template() && request.target().type() == before.settings.type())
+    secrets.set_body_template(before.secrets.body_template());
+  if (!is_same_receiver(secrets.url(), before.secrets.url())) return;
+
+  if (!secrets.has_ca_cert()) secrets.set_ca_cert(before.secrets.ca_cert());
+  if (secrets.headers().empty() && !request.clears_headers()) *secrets.mutable_headers() = before.secrets.headers();
+}
 
 Result<Target> checked_target(const schema::NotificationRequest& request) {
   if (!is_plain_name(request.name()))

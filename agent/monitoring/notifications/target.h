@@ -15,6 +15,10 @@ struct Target {
   schema::NotificationSecrets secrets;
 };
 
+// Fills in the secrets that the request leaves out. The headers and the CA are kept only for the same receiver, which
+// is the URL's scheme, host and port, and the template only for the same type.
+void keep_secrets(const Target& before, schema::NotificationRequest& request);
+
 // Fills in the defaults. kInvalid names the setting that is wrong, and never quotes a secret.
 Result<Target> checked_target(const schema::NotificationRequest& request);
 
