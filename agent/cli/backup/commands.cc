@@ -33,7 +33,7 @@ void add_backup_commands(std::vector<Command>& all) {
       {"keep-weekly", kText, "of this many weeks (default 4)"},
       {"keep-monthly", kText, "and of this many months (default 6)"},
       {"no-sample", kSwitch, "do not have each node save and restore a sample"},
-      {"yes", kSwitch, "do not ask before a change that removes backups"},
+      kConsent,
       kBackupDetach,
   });
   const std::vector<Spec> restore{
@@ -71,7 +71,11 @@ void add_backup_commands(std::vector<Command>& all) {
        {"backup rebuild", "<target>", "make this blank host the first server of a backup's cluster", rebuild,
         backup_rebuild},
        {"backup restore", "<job>", "bring a job's data back from a backup", restore, backup_restore},
-       {"backup resume", "", "write backups again, after a pause or a restore of the cluster", {}, backup_resume},
+       {"backup resume",
+        "",
+        "write backups again, after a pause or a restore of the cluster",
+        {kConsent},
+        backup_resume},
        {"backup run", "[job]", "back up a job, or everything, now", {kBackupDetach}, backup_run},
        {"backup setup", "[target]", "back up to a directory or s3://BUCKET/PREFIX, or change the given settings", setup,
         backup_setup},
@@ -133,7 +137,7 @@ Result<schema::BackupSetupRequest> backup_target_of(Environment environment, con
 
   keys.set_access_key_id(environment["AWS_ACCESS_KEY_ID"]);
   keys.set_secret_access_key(environment["AWS_SECRET_ACCESS_KEY"]);
-  keys.set_session_token(environment["AWS_SESSION_TOKEN"]);
+  if (!keys.access_key_id().empty()) keys.set_session_token(environment["AWS_SESSION_TOKEN"]);
   const bool keeps_key = is_same_target && settings.endpoint() == before.endpoint();
   if (keeps_key && keys.access_key_id().empty() && keys.secret_access_key().empty()) return request;
   if (keys.access_key_id().empty() || keys.secret_access_key().empty())

@@ -1,11 +1,8 @@
 // The commands that set up, start and show backups.
-#include <unistd.h>
-
 #include <algorithm>
 #include <format>
 
 #include "agent/cli/backup/commands.h"
-#include "agent/cli/core/terminal.h"
 #include "agent/model/advice/command_line.h"
 #include "agent/schema/backup_repositories.pb.h"
 #include "agent/schema/overview.pb.h"
@@ -86,22 +83,6 @@ std::string retention_text(const schema::BackupSettings& settings) {
                      settings.keep_weekly(), settings.keep_monthly());
 }
 
-io::Task<Result<schema::BackupSetupReply>> send_setup(Context& context, const Flags& flags,
-                                                      schema::BackupSetupRequest request) {
-  request.set_unless_removing(!flags.on("yes") && is_terminal(STDIN_FILENO));
-  schema::BackupSetupReply reply;
-  STEPPE_CO_TRY_VOID(co_await context.put_into(kBackupRoute, {}, request, &reply));
-  if (!reply.removal().empty()) context.ui().warn(printable(reply.removal()));
-  if (!reply.unchanged()) co_return reply;
-
-  STEPPE_CO_TRY(const bool agreed, co_await confirm(context, "Use this retention?"));
-  if (!agreed) co_return Error(Code::kCancelled, "backups are unchanged");
-  request.clear_unless_removing();
-  reply.Clear();
-  STEPPE_CO_TRY_VOID(co_await context.put_into(kBackupRoute, {}, request, &reply));
-  co_return reply;
-}
-
 std::string state_of_repository(const Repository& row) {
   if (!row.activity().empty()) return row.activity();
   if (!row.superseded_by().empty()) return "superseded";
@@ -154,46 +135,14 @@ void show_repositories(Context& context, const schema::BackupStatusReply& status
   if (!notes.empty()) context.ui().line("\n" + join(notes, "\n"));
 }
 
-// Only the leader knows whether the cluster was rebuilt from its target, and its checklist tells.
-io::Task<bool> is_rebuild_advised(Context& context) {
-  schema::ChecklistReply checklist;
-  const Result<> got = co_await context.get_into("/v1/operator/checklist", {}, &checklist);
-  const auto advises_it = [](const schema::ChecklistItem& item) { return item.command().contains("backup rebuild"); };
-  co_return got.ok() && std::ranges::any_of(checklist.items(), advises_it);
-}
-
-std::string foreign_target_warning(Context& context) {
-  CommandLine rebuild("backup rebuild -old-cluster-is-gone");
-  return std::format(
-      "The target may have another cluster's backups. To bring that cluster back, run this on a blank host:\n  {}\n"
-      "After `{} backup resume`, this cluster's state and data become the latest backups there, even if\n"
-      "they are empty, and the earlier ones are pruned in time.",
-      rebuild.option("-secret", "FILE").placeholder("TARGET").text(context.program()), context.program());
-}
-
-io::Task<void> warn_of_foreign_target(Context& context) {
-  if (co_await is_rebuild_advised(context)) context.ui().warn(foreign_target_warning(context));
-}
-
+// The checklist knows why they are paused, and what comes next.
 io::Task<void> explain_backup_pause(Context& context) {
-  if (co_await is_rebuild_advised(context)) {
-    context.ui().line("\nBackups are paused.\n" + foreign_target_warning(context));
-    co_return;
-  }
-  context.ui().line(
-      std::format("\nBackups are paused. Unless another cluster writes to this target, restore the data "
-                  "that is missing and run `{} backup resume`.",
-                  context.program()));
-}
+  schema::ChecklistReply checklist;
+  (void)co_await context.get_into("/v1/operator/checklist", {}, &checklist);
 
-io::Task<Result<>> confirm_backup_resume(Context& context) {
-  if (!co_await is_rebuild_advised(context)) co_return Result<>();
-  context.ui().warn(foreign_target_warning(context));
-  if (!is_terminal(STDIN_FILENO)) co_return Result<>();
-
-  STEPPE_CO_TRY(const bool agreed, co_await confirm(context, "Write to this target?"));
-  if (!agreed) co_return Error(Code::kCancelled, "backups stay paused");
-  co_return Result<>();
+  const auto item = std::ranges::find(checklist.items(), "backups", &schema::ChecklistItem::name);
+  if (item == checklist.items().end()) context.ui().line("\nBackups are paused");
+  else context.ui().line(std::format("\nBackups: {}\n  {}", printable(item->detail()), printable(item->command())));
 }
 
 // Waits for what has been requested, and for each first backup.
@@ -218,10 +167,6 @@ io::Task<int> follow_backups(Context& context, BackupScope scope) {
 
 io::Task<int> set_backups_paused(Context& context, const Flags& flags, schema::BackupChangeRequest request) {
   if (!flags.words().empty()) co_return misused(context, kNoArguments);
-  if (!request.paused()) {
-    const Result<> agreed = co_await confirm_backup_resume(context);
-    if (!agreed.ok()) co_return fail(context, "resuming backups", agreed.error());
-  }
 
   const Result<> set = co_await context.put_into(std::string(kBackupRoute) + "/pause", {}, request, nullptr);
   if (!set.ok()) co_return fail(context, "changing backups", set.error());
@@ -248,20 +193,18 @@ io::Task<int> backup_setup(Context& context, const Flags& flags) {
   if (const Result<> read = read_verify_flags(flags, before, *request->mutable_settings()); !read.ok())
     co_return misused(context, read.error().message());
 
-  const Result<schema::BackupSetupReply> reply = co_await send_setup(context, flags, *request);
-  if (!reply.ok()) co_return fail(context, "setting up backups", reply.error());
+  schema::BackupSetupReply reply;
+  const Result<> set = co_await context.put_into(kBackupRoute, {}, *request, &reply);
+  if (!set.ok()) co_return fail(context, "setting up backups", set.error());
 
-  const schema::BackupSettings& settings = reply->settings();
+  const schema::BackupSettings& settings = reply.settings();
   context.ui().text(std::format(
       "Backups go to {} every {}. Keep this secret outside the cluster.\n"
       "It opens all backups, and without it none can be read:\n\n    {}\n\nKept: {}\nTrial restores: {}\n\n",
-      printable(settings.target()), format_duration(Duration(settings.interval())), reply->secret(),
+      printable(settings.target()), format_duration(Duration(settings.interval())), reply.secret(),
       retention_text(settings), trials_text(settings)));
-  for (const std::string& warning : reply->warnings()) context.ui().warn(printable("Warning: " + warning));
-  if (flags.on("detach")) {
-    co_await warn_of_foreign_target(context);
-    co_return 0;
-  }
+  for (const std::string& warning : reply.warnings()) context.ui().warn(printable("Warning: " + warning));
+  if (flags.on("detach")) co_return 0;
 
   if (!flags.words().empty() && !flags.on("no-sample")) co_await try_backup_samples(context);
   co_return co_await follow_backups(context, BackupScope());
@@ -344,7 +287,6 @@ io::Task<int> backup_list(Context& context, const Flags& flags) {
   else if (status.paused() && status.repositories().empty())
     context.ui().line("No backups found: this cluster knows no data of that job, so the target was not read");
   else context.ui().line("No backups found");
-  if (status.paused()) co_await warn_of_foreign_target(context);
   co_return 0;
 }
 

@@ -37,6 +37,7 @@ std::vector<Command> schedule_rows() {
       {"s3-endpoint", kText, "URL of the S3 server (default: Amazon's)"},
       {"s3-region", kText, "the bucket's region (default us-east-1)"},
       {"s3-ca-file", kText, "certificate authority of the S3 server"},
+      kConsent,
   };
 
   return {

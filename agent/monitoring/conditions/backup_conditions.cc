@@ -111,13 +111,26 @@ void examine_restic(const state::Snapshot& snapshot, const schema::Node& node, F
           {"its " + one_line(too_old->second, 200), "install a newer restic, which the node finds within a minute"});
 }
 
+void examine_only_server(const state::Snapshot& snapshot, Findings& out) {
+  const std::optional<server::BackupState> schedule = server::backup_state(snapshot);
+  if (!schedule || schedule->on_server_disk) {
+    out.add(kDataUnprotected, "",
+            {std::format("the cluster has one server and no backup{}: its jobs, secrets and pushed images would be "
+                         "lost with that server, and no standby copy could take over",
+                         schedule ? " beyond its disk" : ""),
+             "set up backups to another host or to S3 with " + steps::set_up_backups()});
+  } else if (!schedule->owner_has_key) {
+    out.add(
+        kDataUnprotected, "",
+        {"the cluster has one server, and only that has the recovery key, without which no snapshot can be restored",
+         "store what `steppe operator root keyring recovery-key DATA_DIR` prints there outside the cluster; this "
+         "ends with the next scheduled snapshot"});
+  }
+}
+
 void examine_cluster_backups(const state::Snapshot& snapshot, size_t servers, Findings& out) {
   if (!snapshot.item(tables::kBackupSettings, server::kBackupSettingsRow)) {
-    if (servers != 1 || snapshot.job_count() == 0 || server::backup_state(snapshot)) return;
-    out.add(kDataUnprotected, "",
-            {"the cluster has one server and no backup: its jobs, secrets and pushed images would be lost with that "
-             "server, and no standby copy could take over",
-             "set up backups to another host or to S3 with " + steps::set_up_backups()});
+    if (servers == 1 && snapshot.job_count() != 0) examine_only_server(snapshot, out);
   } else if (server::target_may_be_foreign(snapshot)) {
     out.add(kBackupsPaused, "",
             {"no backups are made: the target may have another cluster's",

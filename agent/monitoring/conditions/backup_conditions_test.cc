@@ -2,10 +2,12 @@
 #include "agent/monitoring/conditions/recovery_advice.h"
 #include "agent/monitoring/conditions/standby_conditions.h"
 #include "agent/monitoring/conditions/test_watched_cluster.h"
+#include "agent/schema/backups.pb.h"
 #include "agent/schema/standby.pb.h"
 #include "agent/server/backups/backup_rules.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/keyring/keyring.h"
+#include "agent/server/snapshots/backup_state.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/rows.h"
@@ -143,12 +145,24 @@ TEST_F(BackupConditions, AnOnlyServerNeedsBackups) {
     pass(3s);
     const auto& pending = monitor.tracker().pending();
     return std::ranges::any_of(pending,
-                               [](const auto& one) { return one.second.cause().contains("one server and no backup"); });
+                               [](const auto& one) { return one.second.cause().contains("cluster has one server"); });
   };
   members.assign(3, {.voter = true, .stable_for = 1h});
   EXPECT_FALSE(is_asked());
   members.resize(1);
   EXPECT_TRUE(is_asked());
+
+  schema::SnapshotScheduleStatus schedule;
+  schedule.set_interval(Duration(1h).count());
+  const auto is_asked_with_schedule = [&] {
+    write(tables::kBackupStatus.put(server::kBackupRow, schedule));
+    return is_asked();
+  };
+  EXPECT_TRUE(is_asked_with_schedule()) << "nobody has the recovery key";
+  schedule.set_printed_key_id(cluster.server->core().keyring->recovery_key());
+  EXPECT_FALSE(is_asked_with_schedule());
+  schedule.set_on_server_disk(true);
+  EXPECT_TRUE(is_asked_with_schedule());
 
   write(*cluster.server->core().keyring->seal_item(tables::kBackupSettings, server::kBackupSettingsRow, "", ""));
   EXPECT_FALSE(is_asked());

@@ -66,6 +66,15 @@ Verdict judge_backups(const ClusterFacts& facts) {
             CommandLine("backup setup").placeholder("TARGET")};
   }
   if (server::backups_are_paused(facts.snapshot)) return judge_paused_backups(facts.snapshot);
+  if (!settings->owner_has_secret()) {
+    return {
+        "Their secret is not known to have left the cluster, and no backup can be read without it. Keep it elsewhere.",
+        CommandLine("backup setup -detach")};
+  }
+  if (settings->on_server_disk() && facts.members.size() == 1) {
+    return {"They are on the only server's own disk, and would be lost with it. Name a share or s3://BUCKET/PREFIX.",
+            CommandLine("backup setup").placeholder("TARGET")};
+  }
 
   bool is_absent = false, is_failing = false;
   for (const auto& [path, wanted] : server::wanted_repositories(facts.snapshot)) {

@@ -69,8 +69,8 @@ class Overview : public testing::Test {
     write(tables::kLogOrigin.put("log", origin));
   }
 
-  void set_up_backups() {
-    schema::BackupSettings settings;
+  void set_up_backups(schema::BackupSettings settings = {}) {
+    if (settings.ByteSizeLong() == 0) settings.set_owner_has_secret(true);
     settings.set_interval(Duration(1h).count());
     write(*core.keyring->seal_item(tables::kBackupSettings, server::kBackupSettingsRow, settings.SerializeAsString(),
                                    ""));
@@ -289,6 +289,20 @@ TEST_F(Overview, BackupsAreDoneWhileAllHaveSucceeded) {
 
   write(tables::kBackupWriter.erase(server::kBackupSettingsRow));
   EXPECT_EQ(item(1).command(), "steppe backup resume");
+}
+
+TEST_F(Overview, BackupsNeedTheirSecretOutsideAndAnotherDisk) {
+  members.resize(1);
+  schema::BackupSettings settings;
+  settings.set_on_server_disk(true);
+  set_up_backups(settings);
+  EXPECT_EQ(item(1).command(), "steppe backup setup -detach");
+
+  settings.set_owner_has_secret(true);
+  set_up_backups(settings);
+  EXPECT_EQ(item(1).command(), "steppe backup setup TARGET");
+  members.resize(3);
+  EXPECT_EQ(item(1).command(), "steppe backup run");
 }
 
 TEST_F(Overview, AServerCountsWhileItVotes) {

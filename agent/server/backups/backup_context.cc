@@ -73,6 +73,11 @@ io::Task<Result<bool>> BackupContext::has_repository(const BackupTarget& target,
   co_return config.has_value();
 }
 
+io::Task<Result<bool>> BackupContext::is_on_server_disk(const BackupTarget& target, std::stop_token stop) {
+  STEPPE_CO_TRY(const auto store, open_store(target, io::Deadline::in(core.loop, kBriefStepLimit, std::move(stop))));
+  co_return co_await store->is_on_server_disk();
+}
+
 io::Task<void> BackupContext::close(std::shared_ptr<RepositoryAccess> access) {
   const Result<> closed = co_await access->close(io::Deadline::in(core.loop, kUnlockLimit));
   if (!closed.ok()) core.log.warn("a lock of restic stays until it is stale", {{"error", closed.error()}});

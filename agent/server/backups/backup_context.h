@@ -37,6 +37,7 @@ class BackupContext {
   Result<BackupTarget> stored_target();
   std::shared_ptr<RepositoryAccess> open(const BackupTarget& target, std::string path, Rights rights);
   io::Task<Result<bool>> has_repository(const BackupTarget& target, std::string path, std::stop_token stop);
+  io::Task<Result<bool>> is_on_server_disk(const BackupTarget& target, std::stop_token stop);
 
   // Checks that this server has a restic that is new enough.
   io::Task<Result<>> check_restic(std::stop_token stop) const;

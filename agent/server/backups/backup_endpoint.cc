@@ -3,10 +3,11 @@
 #include <format>
 
 #include "agent/endpoint/data_rights.h"
+#include "agent/endpoint/harms.h"
 #include "agent/schema/node.pb.h"
 #include "agent/server/backups/backup_rules.h"
+#include "agent/server/backups/backup_setup.h"
 #include "agent/server/backups/restore_plan.h"
-#include "agent/server/backups/retention.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
 #include "agent/server/keyring/keyring.h"
@@ -15,6 +16,7 @@
 #include "agent/volumes/homes.h"
 #include "agent/volumes/restic/repository.h"
 #include "agent/volumes/restic/version.h"
+#include "init/base/text.h"
 
 namespace steppe::server {
 namespace {
@@ -79,35 +81,6 @@ void keep_one_need_for_each_unit(const state::Snapshot& snapshot, schema::Backup
       for (const schema::Home& home : unit.homes) covered.insert(repository_of(home).path());
     }
   }
-}
-
-bool is_same_place(const schema::BackupSettings& one, const schema::BackupSettings& other) {
-  return one.target() == other.target() && one.endpoint() == other.endpoint();
-}
-
-// What the request leaves out stays as it is.
-Result<BackupTarget> wanted_target(const schema::BackupSetupRequest& request, const Result<BackupTarget>& before,
-                                   Rng& rng) {
-  BackupTarget target{request.settings(), request.keys()};
-  if (before.ok()) keep_backup_settings(before->settings, target.settings);
-  else if (!target.settings.has_verify_interval())
-    target.settings.set_verify_interval(Duration(std::chrono::days(1)).count());
-  STEPPE_TRY_VOID(complete_backup_settings(target.settings));
-
-  const bool has_key = !target.keys.access_key_id().empty() || !target.keys.secret_access_key().empty();
-  if (!has_key && before.ok() && is_same_place(before->settings, target.settings)) target.keys = before->keys;
-
-  if (!request.keys().secret().empty()) {
-    STEPPE_TRY(const Secret given, restic::parse_secret(request.keys().secret()));
-    target.keys.set_secret(given.reveal());
-  } else if (before.ok()) {
-    target.keys.set_secret(before->keys.secret());
-  } else if (before.error().code() == Code::kNotFound) {
-    target.keys.set_secret(restic::new_secret(rng).reveal());
-  } else {
-    return before.error();
-  }
-  return target;
 }
 
 void warn_of_old_restics(const state::Snapshot& snapshot, schema::BackupSetupReply& reply) {
@@ -214,43 +187,31 @@ BackupEndpoint::Done BackupEndpoint::status_of_job(const schema::BackupReadReque
   co_return Outcome<>();
 }
 
-io::Task<Result<bool>> BackupEndpoint::open_target(const BackupTarget& target, std::stop_token stop) {
-  STEPPE_CO_TRY_VOID(co_await context_.check_restic(stop));
-  STEPPE_CO_TRY(const bool exists, co_await context_.has_repository(target, restic::kClusterRepository, stop));
-  if (exists) {
-    const auto listed = co_await context_.list(target, restic::kClusterRepository, stop);
-    if (listed.ok()) co_return true;
-
-    Error cause = listed.error();
-    if (cause.message().contains("wrong password")) cause = Error(cause.code(), "wrong password");
-    co_return cause.wrap(
-        "it has backups already. `steppe backup rebuild` on a blank host brings their cluster back. Otherwise choose "
-        "another target, or give their secret with -secret of `steppe backup setup`");
-  }
-
-  restic::Run init{.arguments = {"init", "--quiet"}};
-  STEPPE_CO_TRY_VOID(co_await context_.run_here(target, restic::kClusterRepository, BackupContext::Rights::kOwn,
-                                                std::move(init), stop));
-  co_return false;
-}
-
 BackupEndpoint::Done BackupEndpoint::setup(const schema::BackupSetupRequest& request, const Call& call,
                                            schema::BackupSetupReply& reply) {
   STEPPE_CO_TRY(const auto turn, co_await setups_.take(call.deadline()));
-  const Result<BackupTarget> before = context_.stored_target();
-  STEPPE_CO_TRY(BackupTarget target, wanted_target(request, before, core_.rng));
-
-  const Result<bool> existed = co_await open_target(target, call.deadline().stop);
-  if (!existed.ok()) {
-    co_return endpoint::bad_request(
-        std::format("backups are unchanged: {}: {}", target.settings.target(), existed.error().message()));
+  Result<BackupSetup> examined = co_await examine_setup(context_, request, call.deadline().stop);
+  if (request.has_plan()) {
+    if (examined.ok()) reply.mutable_harms()->Add(examined->harms.begin(), examined->harms.end());
+    else reply.set_refusal(to_utf8(examined.error().message()));
+    co_return Outcome<>();
   }
 
-  const bool is_known = *existed && before.ok() && is_same_place(before->settings, target.settings);
-  if (is_known ? keeps_fewer_backups(before->settings, target.settings) : *existed)
-    reply.set_removal(co_await describe_removal(context_, target, call.deadline().stop));
-  reply.set_unchanged(request.unless_removing() && !reply.removal().empty());
-  if (reply.unchanged()) co_return Outcome<>();
+  if (!examined.ok()) co_return examined.error();
+  STEPPE_CO_TRY_VOID(endpoint::require_consent(request.write(), examined->harms));
+  BackupTarget& target = examined->target;
+  const bool is_new = examined->content == BackupSetup::Content::kNone;
+  const bool is_known = examined->content == BackupSetup::Content::kOwn;
+
+  if (is_new) {
+    restic::Run init{.arguments = {"init", "--quiet"}};
+    const Result<std::string> made = co_await context_.run_here(
+        target, restic::kClusterRepository, BackupContext::Rights::kOwn, std::move(init), call.deadline().stop);
+    if (!made.ok()) {
+      co_return endpoint::bad_request(
+          std::format("backups are unchanged: {}: {}", target.settings.target(), made.error().message()));
+    }
+  }
 
   target.settings.set_configured_at(core_.loop.wall().unix_ns);
   STEPPE_CO_TRY(schema::ItemWrite sealed,
@@ -260,7 +221,7 @@ BackupEndpoint::Done BackupEndpoint::setup(const schema::BackupSetupRequest& req
   batch.add(std::move(sealed));
 
   // Backups that were there may be another cluster's, which still runs or whose data is yet to be restored.
-  if (!*existed) batch.put(tables::kBackupWriter, kBackupSettingsRow, "");
+  if (is_new) batch.put(tables::kBackupWriter, kBackupSettingsRow, "");
   else if (!is_known) batch.erase(tables::kBackupWriter, kBackupSettingsRow);
 
   // The saved state must have these settings, so it is saved again in any case.
@@ -274,7 +235,7 @@ BackupEndpoint::Done BackupEndpoint::setup(const schema::BackupSetupRequest& req
 
   core_.log.info("backups are set up", {{"target", target.settings.target()}});
   *reply.mutable_settings() = target.settings;
-  reply.set_secret(target.keys.secret());
+  if (!request.declared()) reply.set_secret(target.keys.secret());
   warn_of_old_restics(core_.store.snapshot(), reply);
   // The duty adds the rows if this fails, and the secret must reach the caller.
   (void)co_await duty_.update_all_rows();
@@ -289,7 +250,15 @@ BackupEndpoint::Done BackupEndpoint::disable(const Change&, const Call&, Status&
 }
 
 BackupEndpoint::Done BackupEndpoint::pause(const Change& request, const Call& call, Status& reply) {
-  STEPPE_CO_TRY_VOID(context_.stored_target());
+  STEPPE_CO_TRY(const auto turn, co_await setups_.take(call.deadline()));
+  STEPPE_CO_TRY(const BackupTarget target, context_.stored_target());
+  if (!request.paused()) {
+    // The cluster's own row tells whether it has written to this target.
+    STEPPE_CO_TRY_VOID(co_await duty_.update_all_rows());
+    if (target_may_be_foreign(core_.store.snapshot()))
+      STEPPE_CO_TRY_VOID(endpoint::require_consent(request.write(), {takeover_harm(target.settings)}));
+  }
+
   ItemBatch batch;
   if (request.paused()) batch.erase(tables::kBackupWriter, kBackupSettingsRow);
   else batch.put(tables::kBackupWriter, kBackupSettingsRow, "");

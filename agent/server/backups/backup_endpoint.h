@@ -29,8 +29,6 @@ class BackupEndpoint {
   Done cancel_restore(const Change& request, const Call& call, Status& reply);
   Done object(const schema::BackupObjectRequest& request, const Call& call, schema::BackupObjectReply& reply);
 
-  // Returns whether the target had the cluster's repository already.
-  io::Task<Result<bool>> open_target(const BackupTarget& target, std::stop_token stop);
   // Asks for backups, or for the trials or the pruning that the request names.
   Done request_work(const Change& request, std::vector<schema::BackupRepository> rows);
   Done try_sample(const std::string& node_id, const Call& call);

@@ -34,6 +34,13 @@ std::array<int64_t, 4> kept_counts(const schema::BackupSettings& settings) {
   return {settings.keep_last(), settings.keep_daily(), settings.keep_weekly(), settings.keep_monthly()};
 }
 
+void copy_retention(const schema::BackupSettings& from, schema::BackupSettings& to) {
+  to.set_keep_last(from.keep_last());
+  to.set_keep_daily(from.keep_daily());
+  to.set_keep_weekly(from.keep_weekly());
+  to.set_keep_monthly(from.keep_monthly());
+}
+
 // A copy that was released with its dead node is not rejected: its backup may be all that is left of the data.
 bool is_of_rejected_copy(const state::Snapshot& snapshot, const schema::BackupRepository& repository) {
   const schema::Home home = home_of(snapshot, repository);
@@ -55,6 +62,16 @@ std::string words_for_skipping(const state::Snapshot& snapshot, const volumes::D
 
 }  // namespace
 
+schema::BackupSettings first_backup_settings() {
+  schema::BackupSettings settings;
+  settings.set_verify_interval(Duration(24h).count());
+  settings.set_keep_last(8);
+  settings.set_keep_daily(7);
+  settings.set_keep_weekly(4);
+  settings.set_keep_monthly(6);
+  return settings;
+}
+
 void keep_backup_settings(const schema::BackupSettings& before, schema::BackupSettings& settings) {
   trim_target(settings);
   schema::BackupSettings merged = before;
@@ -66,12 +83,7 @@ void keep_backup_settings(const schema::BackupSettings& before, schema::BackupSe
   merged.MergeFrom(settings);
 
   // Four zeros are no retention: a program that knows of none sends them.
-  if (kept_counts(merged) == kept_counts({})) {
-    merged.set_keep_last(before.keep_last());
-    merged.set_keep_daily(before.keep_daily());
-    merged.set_keep_weekly(before.keep_weekly());
-    merged.set_keep_monthly(before.keep_monthly());
-  }
+  if (kept_counts(merged) == kept_counts({})) copy_retention(before, merged);
   settings = std::move(merged);
 }
 
@@ -92,12 +104,7 @@ Result<> complete_backup_settings(schema::BackupSettings& settings) {
     return {Code::kInvalid, "the interval of trial restores must be 0, or from 5s to a year"};
 
   const std::array kept = kept_counts(settings);
-  if (std::ranges::count(kept, 0) == std::ssize(kept)) {
-    settings.set_keep_last(8);
-    settings.set_keep_daily(7);
-    settings.set_keep_weekly(4);
-    settings.set_keep_monthly(6);
-  }
+  if (kept == kept_counts({})) copy_retention(first_backup_settings(), settings);
   if (std::ranges::min(kept) < 0 || std::ranges::max(kept) > kMaxKeptBackups)
     return {Code::kInvalid, std::format("each number of backups to keep must be from 0 to {}", kMaxKeptBackups)};
 

@@ -14,10 +14,12 @@ namespace steppe::server {
 inline constexpr std::string_view kBackupSettingsRow = "backups";
 inline constexpr const char *kRestoreRunning = "running", *kRestoreComplete = "complete", *kRestoreFailed = "failed";
 
-// Fills in what a repeated setup leaves out. The S3 settings are kept only for the same target.
+// Returns what a first setup has unless it says otherwise.
+schema::BackupSettings first_backup_settings();
+// Fills in what a setup leaves out. The S3 settings are kept only for the same target.
 void keep_backup_settings(const schema::BackupSettings& before, schema::BackupSettings& settings);
 bool keeps_fewer_backups(const schema::BackupSettings& before, const schema::BackupSettings& settings);
-// Fills in the default intervals and retention, and checks the rest.
+// Fills in what is 0 and may not be, and checks the rest.
 Result<> complete_backup_settings(schema::BackupSettings& settings);
 // Tells whether the cluster may neither write to the target nor prune it.
 bool backups_are_paused(const state::Snapshot& snapshot);

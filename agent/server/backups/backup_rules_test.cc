@@ -128,6 +128,15 @@ TEST(BackupRules, ASetupPrunesAFailingRepositoryOnce) {
   EXPECT_FALSE(check_is_due(settings, row, now));
 }
 
+TEST(BackupRules, AFirstSetupWithOneRuleHasTheOtherDefaults) {
+  schema::BackupSettings settings = settings_for("/mnt");
+  settings.set_keep_monthly(36);
+  keep_backup_settings(first_backup_settings(), settings);
+  EXPECT_EQ(settings.keep_monthly(), 36);
+  EXPECT_EQ(settings.keep_daily(), 7);
+  EXPECT_NE(settings.verify_interval(), 0);
+}
+
 TEST(BackupRules, RetentionAlwaysKeepsTheLatest) {
   schema::BackupSettings settings;
   settings.set_keep_daily(3);

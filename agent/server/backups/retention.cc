@@ -5,6 +5,7 @@
 
 #include "agent/server/backups/backup_rules.h"
 #include "agent/server/volumes/data_pieces.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::server {
 namespace {
@@ -55,6 +56,16 @@ io::Task<Result<std::vector<std::string>>> ids_to_forget(BackupContext& context,
   co_return ids;
 }
 
+// A repository that gets no new backups is pruned too, once after a setup.
+std::map<std::string, schema::BackupRepository> pruned_repositories(const state::Snapshot& snapshot) {
+  std::map<std::string, schema::BackupRepository> all = wanted_repositories(snapshot);
+  for (schema::BackupRepository& row : tables::kBackupRepositories.list(snapshot)) {
+    describe_repository(snapshot, row);
+    if (row.superseded_by().empty()) all.emplace(row.path(), row);
+  }
+  return all;
+}
+
 }  // namespace
 
 io::Task<Result<>> prune_repository(BackupContext& context, const BackupTarget& target,
@@ -79,24 +90,24 @@ io::Task<Result<>> prune_repository(BackupContext& context, const BackupTarget& 
   co_return Result<>();
 }
 
-io::Task<std::string> describe_removal(BackupContext& context, const BackupTarget& target, std::stop_token stop) {
+io::Task<endpoint::Harms> retention_harms(BackupContext& context, const BackupTarget& target, std::stop_token stop) {
   const MonoTime end = context.core.loop.now() + kCountingLimit;
-  const auto repositories = wanted_repositories(context.core.store.snapshot());
-  size_t expired = 0, counted = 0;
-  for (const auto& [path, repository] : repositories) {
-    if (context.core.loop.now() > end) break;
-    const Result<std::vector<int64_t>> times = co_await expired_times(context, target, repository, stop);
-    if (!times.ok()) continue;
-    expired += times->size();
-    ++counted;
-  }
-  if (expired == 0 && counted == repositories.size()) co_return std::string();
+  const auto repositories = pruned_repositories(context.core.store.snapshot());
 
-  std::string text =
-      std::format("This retention removes {} backup{} at the next pruning", expired, expired == 1 ? "" : "s");
-  if (counted < repositories.size())
-    text += std::format(", and perhaps more: only {} of {} repositories were counted", counted, repositories.size());
-  co_return text;
+  endpoint::Harms harms;
+  for (const auto& [path, repository] : repositories) {
+    Result<std::vector<int64_t>> times = Error(Code::kTimeout, "there was no time to count them");
+    if (context.core.loop.now() <= end) times = co_await expired_times(context, target, repository, stop);
+    if (times.ok() && times->empty()) continue;
+
+    const std::string removal = times.ok()
+                                    ? std::format("removes {} backup{}", times->size(), times->size() == 1 ? "" : "s")
+                                    : "may remove backups, which could not be counted,";
+    harms.push_back(endpoint::make_harm(
+        endpoint::HarmKind::kDeleteBackups, path,
+        std::format("This retention {} from the repository {} at its next pruning.", removal, path)));
+  }
+  co_return harms;
 }
 
 }  // namespace steppe::server

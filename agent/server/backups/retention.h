@@ -1,5 +1,6 @@
 #pragma once
 
+#include "agent/endpoint/harms.h"
 #include "agent/server/backups/backup_context.h"
 
 // Applies the retention, which spares the backups of a deleted namespace, and those around the shrinking of a volume.
@@ -10,7 +11,7 @@ namespace steppe::server {
 io::Task<Result<>> prune_repository(BackupContext& context, const BackupTarget& target,
                                     schema::BackupRepository& repository, std::stop_token stop);
 
-// Says how many backups these settings would remove at most, or returns "". It changes nothing.
-io::Task<std::string> describe_removal(BackupContext& context, const BackupTarget& target, std::stop_token stop);
+// Returns a harm for each repository from which these settings may remove backups. It changes nothing.
+io::Task<endpoint::Harms> retention_harms(BackupContext& context, const BackupTarget& target, std::stop_token stop);
 
 }  // namespace steppe::server

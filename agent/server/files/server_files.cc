@@ -15,6 +15,7 @@
 #include "agent/server/content/rows.h"
 #include "agent/server/hosts/restored_server.h"
 #include "agent/server/keyring/key_keeper.h"
+#include "agent/server/keyring/printed_keys.h"
 #include "agent/server/membership/recovery.h"
 #include "agent/server/membership/snapshot_file.h"
 #include "agent/state/packed.h"
@@ -227,7 +228,10 @@ io::Task<Result<std::vector<std::string>>> LocalServerFiles::recovery_keys(std::
   STEPPE_CO_TRY(const std::vector<Secret> keys, co_await server::read_recovery_keys(*directory));
   std::vector<std::string> out;
   out.reserve(keys.size());
-  for (const Secret& key : keys) out.push_back(base64(as_bytes(key.reveal())));
+  for (const Secret& key : keys) {
+    out.push_back(base64(as_bytes(key.reveal())));
+    (void)server::mark_key_as_printed(place, key);  // A full or read-only disk must still give its key.
+  }
   co_return out;
 }
 

@@ -16,6 +16,8 @@ struct BackupState {
   std::string target, error;
   Duration interval{};
   WallTime configured_at, last_success, failing_since;
+  bool owner_has_key = false;  // the cluster's present recovery key
+  bool on_server_disk = false;
 
   // When two snapshots in a row have been missed.
   WallTime stale_at() const;

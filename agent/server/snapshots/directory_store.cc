@@ -7,6 +7,7 @@
 #include <filesystem>
 #include <format>
 
+#include "agent/server/snapshots/shared_disk.h"
 #include "init/sys/bulk/pacer.h"
 #include "init/sys/kernel/file_access.h"
 #include "init/upgrade/sha256.h"
@@ -142,6 +143,11 @@ class DirectoryStore final : public SnapshotStore {
       STEPPE_TRY_VOID(add_files(directory, path, 1, files));
       return files;
     });
+  }
+
+  io::Task<Result<bool>> is_on_server_disk() override {
+    return in_directory<bool>(
+        [path = path_, server_dir = server_dir_](const Beneath&) { return share_a_disk(path, server_dir); });
   }
 
  private:

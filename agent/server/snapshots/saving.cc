@@ -16,6 +16,8 @@ std::string snapshot_prefix(const std::string& cluster_id) {
   return std::format("steppe-{}-", cluster_id.substr(0, 8));
 }
 
+bool is_whole_snapshot(const std::string& name) { return glob_match("*T??????Z-*.snap", name); }
+
 class Md5Sum {
  public:
   void add(std::string_view bytes) {
@@ -73,6 +75,11 @@ io::Task<Result<SnapshotStore::File>> save_verified(io::Loop& loop, SnapshotStor
   co_return Error(Code::kCorrupt, "the snapshot that was read back differs from the one that was written");
 }
 
+io::Task<Result<size_t>> count_snapshots(SnapshotStore& store, std::string cluster_id) {
+  STEPPE_CO_TRY(const std::vector<std::string> names, co_await store.list(snapshot_prefix(cluster_id)));
+  co_return static_cast<size_t>(std::ranges::count_if(names, is_whole_snapshot));
+}
+
 io::Task<Result<>> remove_old_snapshots(SnapshotStore& store, std::string cluster_id, std::string latest,
                                         size_t retain) {
   STEPPE_CO_TRY(std::vector<std::string> names, co_await store.list(snapshot_prefix(cluster_id)));
@@ -81,7 +88,7 @@ io::Task<Result<>> remove_old_snapshots(SnapshotStore& store, std::string cluste
 
   size_t seen = 1;
   for (const std::string& name : names) {
-    const bool whole = glob_match("*T??????Z-*.snap", name);
+    const bool whole = is_whole_snapshot(name);
     if (whole) ++seen;
     if (whole ? seen > retain : name.ends_with(".snap.part")) STEPPE_CO_TRY_VOID(co_await store.remove(name));
   }

@@ -23,6 +23,8 @@ http::BodySource pieces_on_pool(io::Loop& loop, const SnapshotContent& content);
 // Stores the snapshot as steppe-CLUSTER-TIME-INDEX.snap and reads it back. One that differs is removed.
 io::Task<Result<SnapshotStore::File>> save_verified(io::Loop& loop, SnapshotStore& store, SnapshotContent content);
 
+io::Task<Result<size_t>> count_snapshots(SnapshotStore& store, std::string cluster_id);
+
 // Removes the cluster's snapshots but the newest `retain`, of which `latest` is one whatever the clock said.
 io::Task<Result<>> remove_old_snapshots(SnapshotStore& store, std::string cluster_id, std::string latest,
                                         size_t retain);

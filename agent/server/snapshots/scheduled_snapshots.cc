@@ -1,37 +1,24 @@
 #include "agent/server/snapshots/scheduled_snapshots.h"
 
 #include <format>
+#include <utility>
 
 #include "agent/server/core/duty_list.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
 #include "agent/server/keyring/keyring.h"
+#include "agent/server/keyring/printed_keys.h"
 #include "agent/server/snapshots/backup_state.h"
 #include "agent/server/snapshots/directory_store.h"
 #include "agent/server/snapshots/s3_store.h"
+#include "agent/server/snapshots/schedule_rules.h"
 #include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 
 namespace steppe::server {
 namespace {
 
-constexpr Duration kShortestInterval = std::chrono::seconds(5), kLongestInterval = std::chrono::days(366);
 constexpr Duration kSaveLimit = std::chrono::minutes(15);
-constexpr int64_t kMostRetained = 900;  // with the next one, they fit into a page of S3's listing
-
-Result<> check_schedule(const schema::SnapshotSchedule& schedule) {
-  if (Duration(schedule.interval()) < kShortestInterval || Duration(schedule.interval()) > kLongestInterval)
-    return {Code::kInvalid, "the interval must be from 5s to a year"};
-  if (schedule.retain() < 1 || schedule.retain() > kMostRetained)
-    return {Code::kInvalid, std::format("retain must be from 1 to {}", kMostRetained)};
-
-  if (schedule.target().starts_with("s3://")) return {};
-  if (!schedule.target().starts_with('/'))
-    return {Code::kInvalid, "the target must be an absolute directory or s3://BUCKET/PREFIX"};
-  if (!(schedule.endpoint() + schedule.region() + schedule.access_key_id() + schedule.ca_certificate()).empty())
-    return {Code::kInvalid, "an endpoint, region, key or certificate needs an s3:// target"};
-  return {};
-}
 
 // Returns the row's modify index; 0 without one.
 uint64_t read_backup_status(const state::Snapshot& snapshot, schema::SnapshotScheduleStatus& status) {
@@ -53,24 +40,58 @@ void ScheduledSnapshots::add_methods(endpoint::Dispatcher& dispatcher) {
 ScheduledSnapshots::Done ScheduledSnapshots::get(const schema::SnapshotScheduleReadRequest&, const endpoint::Call&,
                                                  Reply& reply) {
   reply.mutable_meta()->set_index(read_backup_status(core_.store.snapshot(), *reply.mutable_status()));
-  if (reply.meta().index() == 0) reply.clear_status();
+  if (reply.meta().index() == 0) {
+    reply.clear_status();
+  } else if (const Result<schema::SnapshotSchedule> schedule = stored_schedule(); schedule.ok()) {
+    reply.mutable_status()->set_endpoint(schedule->endpoint());
+    reply.mutable_status()->set_region(schedule->region());
+    reply.mutable_status()->set_ca_certificate(schedule->ca_certificate());
+  }
   co_return endpoint::Outcome<>();
+}
+
+io::Task<Result<endpoint::Harms>> ScheduledSnapshots::retention_harms(schema::SnapshotSchedule before,
+                                                                      schema::SnapshotSchedule wanted,
+                                                                      std::stop_token stop) {
+  const bool stays = wanted.target() == before.target() && wanted.endpoint() == before.endpoint();
+  if (stays && wanted.retain() >= before.retain()) co_return endpoint::Harms();
+
+  STEPPE_CO_TRY(const std::unique_ptr<SnapshotStore> store, open_store(wanted, std::move(stop)));
+  STEPPE_CO_TRY(const size_t count, co_await count_snapshots(*store, capture_().cluster_id));
+  if (std::cmp_less_equal(count, wanted.retain())) co_return endpoint::Harms();
+
+  std::string text = std::format("{} has {} scheduled snapshots, and this retention removes all but {} at once.",
+                                 wanted.target(), count, wanted.retain());
+  co_return endpoint::Harms{endpoint::make_harm(endpoint::HarmKind::kDeleteBackups, "snapshots", std::move(text))};
 }
 
 // A schedule is stored only after it has worked once.
 ScheduledSnapshots::Done ScheduledSnapshots::set(const Request& request, const endpoint::Call& call, Reply& reply) {
-  const schema::SnapshotSchedule& schedule = request.schedule();
-  STEPPE_CO_TRY_VOID(check_schedule(schedule));
+  STEPPE_CO_TRY(const auto turn, co_await changes_.take(call.deadline()));
+  const schema::SnapshotSchedule before = stored_schedule().value_or(schema::SnapshotSchedule());
+  STEPPE_CO_TRY(const schema::SnapshotSchedule schedule,
+                completed_schedule(before, request.has_plan() ? request.plan() : request.schedule()));
+  const auto refuse = [&](const Error& error) {
+    return endpoint::bad_request(
+        std::format("the schedule is unchanged: save to {}: {}", schedule.target(), error.message()));
+  };
 
+  const Result<endpoint::Harms> harms = co_await retention_harms(before, schedule, call.deadline().stop);
+  if (!harms.ok()) co_return refuse(harms.error());
   Status& status = *reply.mutable_status();
+  if (request.has_plan()) {
+    status.mutable_harms()->Add(harms->begin(), harms->end());
+    co_return endpoint::Outcome<>();
+  }
+  STEPPE_CO_TRY_VOID(endpoint::require_consent(request.write(), *harms));
+
+  status.set_printed_key_id(tables::kBackupStatus.find_or_new(core_.store.snapshot(), kBackupRow).row.printed_key_id());
   status.set_target(schedule.target());
   status.set_interval(schedule.interval());
   status.set_retain(schedule.retain());
   status.set_configured_at(core_.loop.wall().unix_ns);
   const Result<> saved = co_await save(schedule, status, call.deadline().stop);
-  if (!saved.ok())
-    co_return endpoint::bad_request(
-        std::format("the schedule is unchanged: save to {}: {}", schedule.target(), saved.error().message()));
+  if (!saved.ok()) co_return refuse(saved.error());
 
   std::vector writes{tables::kBackupStatus.put(kBackupRow, status)};
   STEPPE_CO_TRY(writes.emplace_back(),
@@ -125,6 +146,13 @@ io::Task<Result<>> ScheduledSnapshots::save(schema::SnapshotSchedule schedule, S
   status.set_last_file(file.name);
   status.set_last_bytes(file.size);
   status.set_last_server(core_.settings.name);
+  STEPPE_CO_TRY(const bool on_server_disk, co_await store->is_on_server_disk());
+  status.set_on_server_disk(on_server_disk);
+
+  const std::string key_id = core_.keyring->recovery_key();
+  const auto look_for_mark = [&] { return was_key_printed(server_dir_, key_id); };
+  const bool is_printed = co_await io::run_blocking(core_.loop, look_for_mark);
+  if (is_printed) status.set_printed_key_id(key_id);
   core_.log.info("snapshot saved", {{"target", schedule.target()}, {"file", file.name}});
 
   Result<> removed =

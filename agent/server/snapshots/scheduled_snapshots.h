@@ -1,6 +1,7 @@
 #pragma once
 
 #include "agent/endpoint/dispatcher.h"
+#include "agent/endpoint/harms.h"
 #include "agent/schema/log.pb.h"
 #include "agent/server/core/core.h"
 #include "agent/server/snapshots/saving.h"
@@ -31,6 +32,8 @@ class ScheduledSnapshots {
 
   Result<schema::SnapshotSchedule> stored_schedule();
   Result<std::unique_ptr<SnapshotStore>> open_store(const schema::SnapshotSchedule& schedule, std::stop_token stop);
+  io::Task<Result<endpoint::Harms>> retention_harms(schema::SnapshotSchedule before, schema::SnapshotSchedule wanted,
+                                                    std::stop_token stop);
   io::Task<Result<>> save(schema::SnapshotSchedule schedule, Status& status, std::stop_token stop);
   Done save_as_scheduled(Status& status, std::stop_token stop);
   Done commit(std::vector<schema::ItemWrite> writes);
@@ -43,6 +46,7 @@ class ScheduledSnapshots {
 
   std::map<std::string, io::HangGuard> directories_;
   io::Permits turn_{core_.loop, 1};  // of those who save by the stored schedule
+  io::Permits changes_{core_.loop, 1};  // of those who set one
 };
 
 }  // namespace steppe::server

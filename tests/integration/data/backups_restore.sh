@@ -43,7 +43,7 @@ must steppe backup setup -detach -keep-monthly 36 -keep-weekly 0 "$restic_target
 expect_text "a repeated setup keeps what it is not given" 'the last 8, 7 daily, 0 weekly, 36 monthly' steppe backup setup -detach -interval 5h
 kept_after() { api operator/backup -X PUT -d "$1" | jq -c '.Settings | [.Interval / 3600e9, .KeepLast, .KeepDaily, .KeepMonthly]'; }
 expect_text "also by the API" '^\[5,8,0,36\]$' kept_after '{"Settings": {"KeepDaily": 0}}'
-expect_text "a shorter retention says first what it removes" 'removes [1-9] backup.*backups are unchanged' \
+expect_text "a shorter retention says first what it removes" 'removes [1-9] backup.*you have not agreed' \
   sh -c "echo n | script -qc '$bin/steppe backup setup -keep-last 1 -keep-monthly 0' /dev/null | tr -d '\n'"
 expect_text "and a no changes nothing" 'the last 8, 0 daily, 0 weekly, 36 monthly' steppe backup status
 

@@ -92,12 +92,13 @@ expect_text "a restored cluster is paused" 'backups are paused' steppe backup ru
 until_text "which is a condition" 'No backups are made' steppe health
 must steppe backup disable
 expect_text "a used target needs its secret" 'backup rebuild.*give their secret with -secret[^{]*wrong password' steppe backup setup "$restic_target"
-expect_text "with which it starts paused" 'Backups are paused' steppe backup setup -secret secret "$restic_target"
-for command in "backup setup" "backup setup -detach" "backup status" "backup list lost" "cluster checklist" health; do
+expect_text "with which, and with consent, it starts paused" 'They are paused' steppe backup setup -yes -secret secret "$restic_target"
+for command in "backup setup" "backup status" "cluster checklist" health; do
   # shellcheck disable=SC2086 # its words
   until_text "$command names the rebuild" 'steppe backup rebuild -old-cluster-is-gone' steppe $command
 done
-refused "resume asks on a terminal" 'backups stay paused' script -qec "$bin/steppe backup resume" /dev/null <<<n
-expect_text "and only warns a script" 'become the latest backups' steppe backup resume </dev/null
+refused "resume asks on a terminal" 'you have not agreed' script -qec "$bin/steppe backup resume" /dev/null <<<n
+refused "and refuses a script" 'become the latest.*take-over-target' steppe backup resume </dev/null
+expect "unless it agrees" steppe backup resume -yes
 expect_text "whose backups are resumed" '^false$' query operator/backup .Paused
 end_test

@@ -62,7 +62,7 @@ expect "and restores" steppe backup restore -overwrite -instance worker -backup 
 until_text "its files" '^old old$' files shop
 
 must steppe backup disable
-must steppe backup setup -secret secret "$work/target"
+must steppe backup setup -yes -secret secret "$work/target"
 expect_text "a new setup finds it too" "^${of_worker:0:8} " steppe backup list shop
 expect "and restores the latest" steppe backup restore -overwrite shop
 until_text "which is that of the whole project" '^new new$' files shop

@@ -95,18 +95,15 @@ function changeFields(settings: BackupSettings): Field[] {
     ...KEPT.map(kept),
     { name: "key", label: "Access key id", hint: "Leave both empty to keep the key.", when: hasKey },
     { name: "secret", label: "Secret access key", when: hasKey },
-    { name: "remove", label: "Remove the backups that are no longer kept", type: "checkbox" },
   ];
 }
 
 async function change(values: Values) {
   const kept = Object.fromEntries(KEPT.map((rule) => [`Keep${rule}`, Number(values[rule])]));
-  const { Unchanged, Removal } = await put<{ Unchanged?: boolean; Removal?: string }>(ROUTE, {
+  await put(ROUTE, {
     Settings: values.interval ? { ...kept, Interval: values.interval } : kept,
     Keys: { AccessKeyID: values.key, SecretAccessKey: values.secret },
-    UnlessRemoving: values.remove !== "on",
   });
-  if (Unchanged) throw new Error(`${Removal}. Nothing has changed: tick the box to go on.`);
 }
 
 const factsOf = (settings: BackupSettings) => ({
@@ -246,7 +243,6 @@ function Schedule({ of: { Settings, Paused, Repositories } }: { of: Overview }) 
         label={Paused ? "Resume" : "Pause"}
         allowed={rights.has("management")}
         ask={Paused ? "Write to the target and prune it?" : "Pause backups?"}
-        text={Paused && "No other cluster may write to the same target."}
         run={() => put(`${ROUTE}/pause`, { Paused: !Paused })}
       />
       <Action
