@@ -31,7 +31,9 @@ std::string value_words(const BlockKey& key) {
 
 std::string default_words(const BlockKey& key) {
   if (key.if_omitted == IfOmitted::kRefused) return "required";
-  if (key.if_omitted == IfOmitted::kKept) return "stays as it is";
+  if (key.if_omitted == IfOmitted::kKept && !key.fallback.empty())
+    return "stays as it is; at first `" + key.fallback + "`";
+  if (key.if_omitted == IfOmitted::kKept || key.is_write_only) return "stays as it is";
   return key.fallback.empty() ? "" : std::format("`{}`", key.fallback);
 }
 

@@ -4,6 +4,8 @@
 #include <format>
 #include <optional>
 
+#include "agent/cli/core/consent.h"
+#include "agent/cli/core/shared_flags.h"
 #include "agent/cli/declared/apply.h"
 #include "agent/cli/declared/export.h"
 #include "agent/cli/declared/prerequisites.h"
@@ -116,7 +118,7 @@ io::Task<int> cluster_export(Context& context, const Flags& flags) {
     co_return misused(context, "An export has all namespaces: leave out -namespace");
 
   const std::vector<Kind> kinds = all_kinds();
-  const Result<> done = co_await export_cluster(context, kinds, flags.words()[0]);
+  const Result<> done = co_await export_cluster(context, kinds, flags.words()[0], flags.list("public"));
   co_return done.ok() ? 0 : fail(context, "exporting the cluster", done.error());
 }
 
@@ -128,6 +130,7 @@ io::Task<int> cluster_plan(Context& context, const Flags& flags) {
   const Result<> prepared = co_await review.prepare(flags, pruning);
   if (!prepared.ok()) co_return review.finish(refuse(context, "Error planning the folder:", prepared.error()));
   review.show();
+  if (const endpoint::Harms harms = review.plan.harms(); !harms.empty()) context.ui().line(describe_harms(harms));
 
   if (flags.given("out")) {
     const Result<> written = write_saved_plan(flags.text("out"), SavedPlan::text_of(review.plan, pruning));
@@ -150,7 +153,8 @@ io::Task<Result<>> review_for_apply(Review& review, const Flags& flags) {
   STEPPE_CO_TRY_VOID(co_await review.prepare(flags, pruning));
   review.show();
   if (saved) STEPPE_CO_TRY_VOID(saved->covers(review.plan));
-  co_return review.check_applicable(flags);
+  STEPPE_CO_TRY_VOID(review.check_applicable(flags));
+  co_return co_await agree_to(review.session.context, review.plan.harms());
 }
 
 io::Task<int> carry_out(Review& review, const Flags& flags, Duration timeout) {
@@ -195,14 +199,16 @@ std::vector<Command> declared_commands() {
                                 {"adopt", kSwitch, "count the declared objects that exist as made by this folder"},
                                 {"allow-missing-variables", kSwitch, "also submit jobs that would wait for a variable"},
                                 {"timeout", kText, "how long to wait for health (default 15m)"},
-                                {"detach", kSwitch, "do not wait for health"}};
+                                {"detach", kSwitch, "do not wait for health"},
+                                kConsent};
+  const Spec shown{"public", kList, "write the values of inputs that match NAME or JOB/NAME; takes *, may be repeated"};
 
   return {{"cluster apply", "<folder>", "make the cluster match a folder, and wait until it is healthy", apply,
            declared::cluster_apply},
           {"cluster export",
            "<folder>",
            "write the declarations of a Steppe or Nomad cluster as files",
-           {},
+           {shown},
            declared::cluster_export},
           {"cluster plan", "<folder>", "compare a folder with the cluster; exits with 2 for drift, 1 for an error",
            plan, declared::cluster_plan}};

@@ -78,12 +78,13 @@ void show_sentences(Ui& ui, std::string_view title, const std::vector<std::strin
 
 }  // namespace
 
-io::Task<Result<>> export_cluster(Context& context, std::span<const Kind> kinds, std::string root) {
+io::Task<Result<>> export_cluster(Context& context, std::span<const Kind> kinds, std::string root,
+                                  std::vector<std::string> public_inputs) {
   STEPPE_CO_TRY_VOID(check_export_target(root));
 
   const Result<bool> sees_all = co_await has_management_token(context);
   if (!sees_all.ok() && sees_all.error().code() != Code::kNotFound) co_return sees_all.error();
-  Session session{.context = context, .is_nomad = !sees_all.ok()};
+  Session session{.context = context, .is_nomad = !sees_all.ok(), .public_inputs = std::move(public_inputs)};
   bool is_denied = !sees_all.value_or(true);
   if (session.is_nomad) {
     STEPPE_CO_TRY(const http::Response tokens, co_await context.exchange("GET", "/v1/acl/tokens", {}));
@@ -101,9 +102,7 @@ io::Task<Result<>> export_cluster(Context& context, std::span<const Kind> kinds,
     STEPPE_CO_TRY(records.emplace_back(), co_await Record::load(session, name));
   }
 
-  const std::string fresh_name = std::format("cluster-{:012x}", context.rng().next() >> 16);
-  Export out{.blocks = {folder_block(applied.size() == 1 ? *applied.begin() : fresh_name)}};
-
+  Export out;
   for (const Kind& kind : kinds) {
     if (session.is_nomad && !kind.in_nomad) continue;
 
@@ -114,6 +113,11 @@ io::Task<Result<>> export_cluster(Context& context, std::span<const Kind> kinds,
     STEPPE_CO_TRY_VOID((co_await kind.write(session, objects, out)).wrap(doing));
   }
   co_await name_variables(context, out);
+
+  // Under the recorded name, -prune would stop a job that is left out.
+  const bool keeps_name = applied.size() == 1 && !out.lacks_job;
+  const std::string name = keeps_name ? *applied.begin() : std::format("cluster-{:012x}", context.rng().next() >> 16);
+  out.blocks.insert(out.blocks.begin(), folder_block(name));
   STEPPE_CO_TRY_VOID(write_export(root, out));
 
   context.ui().line(std::format("Exported the {} at {} to {}: {} file{}.", session.is_nomad ? "Nomad" : "cluster",

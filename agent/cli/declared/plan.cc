@@ -216,6 +216,14 @@ size_t Plan::count(Action action) const {
   return static_cast<size_t>(std::ranges::count(steps, action, [](const Step& step) { return step.change.action; }));
 }
 
+endpoint::Harms Plan::harms() const {
+  endpoint::Harms all;
+  for (const Step& step : steps) {
+    if (step.change.action != Action::kNone) all.insert(all.end(), step.change.harms.begin(), step.change.harms.end());
+  }
+  return all;
+}
+
 io::Task<Result<Plan>> make_plan(Session& session, std::span<const Kind> kinds, const Declarations& declarations,
                                  Pruning pruning) {
   if (declarations.objects.empty() && (pruning == Pruning::kOn || declarations.folder_name.empty()))

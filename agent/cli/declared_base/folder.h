@@ -50,6 +50,7 @@ struct Export {
   std::vector<std::string> blocks;  // of kSharedFile, each with its last newline
   std::vector<std::string> left_out;  // a sentence each
   std::vector<std::string> notes;  // anything else that the owner has to know or do
+  bool lacks_job = false;
 };
 
 bool is_compose_file(std::string_view name);

@@ -10,6 +10,8 @@
 
 #include "agent/cli/core/context.h"
 #include "agent/cli/declared_base/folder.h"
+#include "agent/endpoint/harms.h"
+#include "agent/schema/rpc.pb.h"
 
 // What `cluster export`, `plan` and `apply` need to know about one kind of declaration. References that a kind's
 // functions take stay valid until their task has ended.
@@ -70,6 +72,7 @@ struct Change {
 
   std::vector<std::string> details;  // lines of the difference, filled from the fields
   std::vector<std::string> effects;  // "reboots 3 machines: a, b, c"
+  endpoint::Harms harms;  // which need consent
   std::vector<std::string> notes;  // shown also for kNone, and no drift
   std::vector<Call> calls;
   std::vector<std::string> lacks;  // missing rights that `calls` cannot express
@@ -84,6 +87,7 @@ struct Change {
 struct Session {
   Context& context;
   bool is_nomad = false;  // only in an export
+  std::vector<std::string> public_inputs = {};  // only in an export: the patterns of -public
   std::map<Key, const Object*> declared = {};  // the whole folder
   std::set<Key> to_create = {};  // declared, and absent when the plan was made
   std::set<Key> to_update = {};  // among the objects that are planned so far
@@ -108,8 +112,8 @@ struct Kind {
   Result<Objects> (*read)(Context&, Folder&) = nullptr;
   // Adds the files of the listed objects, which come sorted. May pass over built-in ones.
   io::Task<Result<>> (*write)(Session&, const Objects&, Export&) = nullptr;
-  // Called for every change, also kNone, and changes nothing in the cluster. Fills in calls and effects, and may
-  // correct `action` and `details` where equal fields do not decide. An error stops the plan.
+  // Called for every change, also kNone, and changes nothing in the cluster. Fills in calls, effects and harms, and
+  // may correct `action` and `details` where equal fields do not decide. An error stops the plan.
   io::Task<Result<>> (*plan)(Session&, Change&) = nullptr;
   // kCreate or kUpdate, by check-and-set on `live->index` where the API has it.
   io::Task<Result<>> (*apply)(Session&, const Change&) = nullptr;

@@ -118,7 +118,8 @@ class BlockReader {
     if (diagnostics_.error_count() != errors_before) return;
 
     for (const BlockKey& key : keys) {
-      if (!given.contains(key.name) && !key.fallback.empty()) slot(out, key.member) = key.default_value();
+      const bool takes_default = !key.fallback.empty() && key.if_omitted != IfOmitted::kKept;
+      if (!given.contains(key.name) && takes_default) slot(out, key.member) = key.default_value();
 
       const Json& value = at(out, key.member);
       const bool is_empty = is_absent(value) || (value.has_text() && value.text().empty()) ||
@@ -136,6 +137,7 @@ class BlockReader {
     if (key.takes != Takes::kPairs)
       return reject(block.header, "Unexpected block", std::format("Expected {} = VALUE.", key.name));
 
+    out.mutable_object();
     for (const hcl::Attribute& pair : block.body.attributes) add_pair(key, pair.name, *pair.expr, out);
   }
 
@@ -146,6 +148,10 @@ class BlockReader {
     BlockKey named = key;
     named.name = name;
     pairs[name] = read_scalar(named, value);
+  }
+
+  bool clears(const BlockKey& key, const hcl::Expr& expr) const {
+    return key.is_write_only && source_.slice(expr.range) == R"("")";
   }
 
   Json read_value(const BlockKey& key, const hcl::Expr& expr) {
@@ -160,6 +166,9 @@ class BlockReader {
       return out;
     }
 
+    out.mutable_object();
+    if (clears(key, expr)) return out;
+
     const auto* object = std::get_if<hcl::ObjectExpr>(&expr.node);
     if (object == nullptr) return refused(key, expr.range, R"(expected pairs such as { a = "b" })");
     for (const auto& item : object->items)
@@ -168,6 +177,7 @@ class BlockReader {
   }
 
   Json read_scalar(const BlockKey& key, const hcl::Expr& expr) {
+    if (clears(key, expr)) return json_text("");
     if (key.takes == Takes::kSecret || (key.is_write_only && is_variable_call(expr))) {
       const Result<VariableCall> call = VariableCall::parse(expr);
       return call.ok() ? call->json() : checked(key, expr.range, call.error());

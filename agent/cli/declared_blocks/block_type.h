@@ -30,7 +30,7 @@ enum class IfOmitted : uint8_t {
   kDefault,
   kRefused,
   kUnset,  // which differs from every value, also from 0
-  kKept,  // the cluster's value stays
+  kKept,  // the cluster's value stays; a new object gets the default
 };
 
 struct BlockKey {
@@ -43,7 +43,7 @@ struct BlockKey {
   std::string fallback = {};  // the default of a scalar, if that is not its zero
   std::vector<BlockKey> keys = {};  // of a block
   IfOmitted if_omitted = IfOmitted::kDefault;
-  bool is_write_only = false;  // The API does not show it. Its texts may come from variables.
+  bool is_write_only = false;  // The API does not show it, and keeps it if omitted. It may come from variables.
   Spelling spelling = {};
   std::vector<std::string> choices = {};
   std::string minimum = {};

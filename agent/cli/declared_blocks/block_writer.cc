@@ -41,7 +41,8 @@ std::string expression_of(Takes takes, const Json& value) {
 }
 
 bool differs_from(const BlockKey& key, const Json& value, const Json& usual) {
-  if (is_absent(value)) return false;
+  const bool is_cleared = key.if_omitted == IfOmitted::kKept && value.has_text() && value.text().empty();
+  if (is_absent(value) || is_cleared) return false;
   return key.if_omitted != IfOmitted::kDefault || expression_of(key.takes, value) != expression_of(key.takes, usual);
 }
 

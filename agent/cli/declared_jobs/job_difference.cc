@@ -4,7 +4,6 @@
 #include <format>
 
 #include "agent/cli/core/show.h"
-#include "agent/cli/declared_jobs/submitted_inputs.h"
 #include "agent/lib/content_names/content_names.h"
 #include "agent/model/diff.h"
 #include "agent/model/update_kind.h"
@@ -16,7 +15,6 @@ namespace {
 
 bool may_show(const std::string& field, const std::string& value, const Secrecy& secrecy) {
   if (value.empty() || value == "true" || value == "false" || field == "Count") return true;
-  if (looks_secret(field, value)) return false;
   if (!secrecy.has_secret_inputs) return true;
 
   const auto is_inside = [&](const auto& secret) { return !secret.second.empty() && value.contains(secret.second); };
@@ -32,10 +30,9 @@ std::string hidden(const std::string& field, const std::string& value) {
 template <class Diff>
 void hide_secrets(Diff& diff, const Secrecy& secrecy) {
   for (schema::FieldDiff& field : *diff.mutable_fields()) {
-    if (may_show(field.name(), field.old_value(), secrecy) && may_show(field.name(), field.new_value(), secrecy))
-      continue;
-    if (!field.old_value().empty()) field.set_old_value(hidden(field.name(), field.old_value()));
-    if (!field.new_value().empty()) field.set_new_value(hidden(field.name(), field.new_value()));
+    const std::string& name = field.name();
+    if (!may_show(name, field.old_value(), secrecy)) field.set_old_value(hidden(name, field.old_value()));
+    if (!may_show(name, field.new_value(), secrecy)) field.set_new_value(hidden(name, field.new_value()));
   }
   for (schema::ObjectDiff& object : *diff.mutable_objects()) hide_secrets(object, secrecy);
 }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <format>
+#include <set>
 
 #include "agent/cli/declared_blocks/block_writer.h"
 #include "agent/cli/declared_blocks/cluster_blocks.h"
@@ -12,6 +13,7 @@
 #include "agent/cli/declared_jobs/secret_inputs.h"
 #include "agent/cli/declared_jobs/submitted_inputs.h"
 #include "agent/cli/ingress/deployed_ingress.h"
+#include "agent/compose/interpolation.h"
 #include "agent/ingress/ingress_job.h"
 #include "agent/lib/content_names/content_names.h"
 #include "agent/model/advice/command_line.h"
@@ -21,8 +23,6 @@
 #include "agent/schema/codec.h"
 #include "agent/schema/rpc.pb.h"
 #include "init/base/text.h"
-#include "init/hcl/secret_values.h"
-#include "init/json/reader.h"
 
 namespace steppe::cli::declared {
 namespace {
@@ -41,32 +41,42 @@ std::string why_it_arrives_stopped(const schema::Job& job) {
   return "";
 }
 
-// Whether file() may have put a secret into the job, which its text does not have.
-bool includes_secret(const schema::Job& job, const std::string& text) {
-  if (!text.contains("file(") && !text.contains("filebase64(")) return false;
+// The inputs that the owner has named. All others are secret.
+class PublicInputs {
+ public:
+  explicit PublicInputs(std::vector<std::string> patterns) : patterns_(std::move(patterns)) {}
 
-  const std::string whole = schema::write_json(job);
-  json::Reader reader(whole);
-  std::string name;
-  for (json::Kind kind = reader.next(); kind != json::Kind::kEnd && kind != json::Kind::kError; kind = reader.next()) {
-    if (kind == json::Kind::kKey) name = reader.text();
-    if (kind != json::Kind::kString) continue;
-
-    for (const std::string_view line : split(reader.text(), '\n')) {
-      const bool is_secret =
-          hcl::names_secret(name) || line.contains("PRIVATE KEY") || hcl::secret_start(line) < line.size();
-      if (is_secret && !line.contains("{{") && !text.contains(trim(line))) return true;
+  bool has(const schema::Job& job, const std::string& name) {
+    bool is_public = false;
+    for (const std::string& pattern : patterns_) {
+      if (!glob_match(pattern, pattern.contains('/') ? job.id() + "/" + name : name)) continue;
+      is_public = true;
+      used_.insert(pattern);
     }
+    return is_public;
   }
-  return false;
-}
+
+  // Also what has no name: the content of file(), and the values of .env in a project's job.
+  bool has_all_of(const schema::Job& job) { return has(job, "*"); }
+
+  std::vector<std::string> unused() const {
+    std::vector<std::string> patterns = patterns_;
+    std::erase_if(patterns, [&](const std::string& pattern) { return used_.contains(pattern); });
+    return patterns;
+  }
+
+ private:
+  std::vector<std::string> patterns_;
+  std::set<std::string> used_;
+};
 
 class JobExport {
  public:
-  JobExport(Session& session, const schema::Job& stored, Export& out)
+  JobExport(Session& session, const schema::Job& stored, PublicInputs& public_inputs, Export& out)
       : session_(session),
         context_(session.context),
         stored_(stored),
+        public_(public_inputs),
         out_(out),
         what_(describe({"job", stored.namespace_(), stored.id()})),
         stem_((stored.namespace_() == "default" ? "" : file_name_of(stored.namespace_()) + "/") +
@@ -77,6 +87,14 @@ class JobExport {
     bool is_written = false;
     if (is_project && !stored_.stop()) {
       STEPPE_CO_TRY(is_written, co_await write_project());
+    }
+    if (is_project && !is_written && !public_.has_all_of(stored_)) {
+      out_.lacks_job = true;
+      out_.left_out.push_back(
+          std::format("The {}, a project that is stopped or has local files or flags: copy its folder to compose/{}. "
+                      "{} writes it as a plain job, with any values of .env in that.",
+                      what_, stem_, flag_for_all()));
+      co_return Result<>();
     }
     if (!is_written) STEPPE_CO_TRY_VOID(co_await write_job());
 
@@ -94,12 +112,19 @@ class JobExport {
   }
 
  private:
+  std::string flag_for_all() const { return std::format("-public '{}/*'", stored_.id()); }
+
   DeclaredJob draft(DeclaredJob::Form form, std::string path, std::string text) const {
     return {.form = form,
             .name = {stored_.id(), stored_.namespace_()},
             .space_is_fixed = true,
             .path = std::move(path),
             .text = std::move(text)};
+  }
+
+  // A folder has declared these as secret, which no pattern of -public overrides.
+  io::Task<Result<Inputs>> marked_inputs() {
+    return read_items(context_, "/v1/var/" + inputs_path(stored_.id()), stored_.namespace_());
   }
 
   io::Task<Result<bool>> write_project() {
@@ -114,9 +139,16 @@ class JobExport {
     if (!preview.ok() || !preview->changed_variables.empty()) co_return false;
     declared.job = preview->job;
     STEPPE_CO_TRY(const JobComparison compared, co_await compare_with_stored(context_, declared, stored_));
+    if (!compared.is_same) co_return false;
 
-    if (compared.is_same) write_text(declared);
-    co_return compared.is_same;
+    STEPPE_CO_TRY(const Inputs marked, co_await marked_inputs());
+    for (const auto& [name, value] : source.env) {
+      if (marked.contains(name) || !public_.has(stored_, name)) continue;
+      out_.files[std::format("compose/{}/.env", stem_)] += compose::env_line(name, value);
+      declared.secrets.erase(name);
+    }
+    write_text(declared);
+    co_return true;
   }
 
   // Nomad has no text for a version that a stop or a scaling has made.
@@ -165,20 +197,20 @@ class JobExport {
 
     Inputs marked;
     if (!session_.is_nomad && !stored_.meta().contains(job_settings::kCompose.key)) {
-      STEPPE_CO_TRY(marked,
-                    co_await read_items(context_, "/v1/var/" + inputs_path(stored_.id()), stored_.namespace_()));
+      STEPPE_CO_TRY(marked, co_await marked_inputs());
     }
     if (text.source().empty()) declared.secrets = marked;
 
     const Result<SubmittedInputs> read = submitted_inputs(text);
     const SubmittedInputs inputs = read.value_or(SubmittedInputs());
     for (const auto& [name, input] : inputs) {
-      if (marked.contains(name) || looks_secret(name, input.text)) declared.secrets[name] = input.text;
+      if (marked.contains(name) || !public_.has(stored_, name)) declared.secrets[name] = input.text;
       else declared.variables += std::format("{} = {}\n", name, input.expression);
     }
 
     STEPPE_CO_TRY(const bool is_complete, co_await gives_stored_job(declared));
-    if (!is_complete && read.ok() && declared.secrets.empty() && !includes_secret(stored_, declared.text)) {
+    const bool has_secret_files = !is_json && reads_files(declared.text) && !public_.has_all_of(stored_);
+    if (!is_complete && read.ok() && declared.secrets.empty() && !has_secret_files) {
       write_json(declared);
       co_return Result<>();
     }
@@ -187,8 +219,8 @@ class JobExport {
     if (!is_complete || !read.ok()) {
       out_.left_out.push_back(
           std::format("What {} needs to give the {} as it runs, such as local files or later "
-                      "edits. Add that before you apply. Its JSON would show secrets.",
-                      declared.path, what_));
+                      "edits. Add that before you apply. Its JSON has its inputs and files, and needs {}.",
+                      declared.path, what_, flag_for_all()));
     }
     co_return Result<>();
   }
@@ -229,14 +261,16 @@ class JobExport {
                       CommandLine("job start").in(stored_.namespace_()).operand(stored_.id()).quoted()));
     }
     if (!secret_inputs_.empty()) {
-      out_.left_out.push_back(std::format("The values of {} for the {}. They are read from the variable {}.",
-                                          join(secret_inputs_, ", "), what_, inputs_path(stored_.id())));
+      out_.left_out.push_back(
+          std::format("The values of {} for the {}. They are read from the variable {}, unless -public names them.",
+                      join(secret_inputs_, ", "), what_, inputs_path(stored_.id())));
     }
   }
 
   Session& session_;
   Context& context_;
   const schema::Job& stored_;
+  PublicInputs& public_;
   Export& out_;
   const std::string what_;
   const std::string stem_;
@@ -248,12 +282,9 @@ class JobExport {
 }  // namespace
 
 io::Task<Result<>> export_jobs(Session& session, const Objects& jobs, Export& out) {
-  if (!jobs.empty()) {
-    out.notes.emplace_back(
-        "Jobs' texts are verbatim, and so are the inputs that do not look secret. A password that was written into a "
-        "job is in its file: read the files before you commit them.");
-  }
+  if (!jobs.empty()) out.notes.emplace_back("Jobs' texts are verbatim, with any password that was written into them.");
 
+  PublicInputs public_inputs(session.public_inputs);
   for (const Object& object : jobs) {
     if (!session.is_nomad && object.space == ingress::kNamespace && object.name == ingress::kJob) {
       STEPPE_CO_TRY(const DeployedIngress found, co_await find_ingress(session.context));
@@ -264,9 +295,12 @@ io::Task<Result<>> export_jobs(Session& session, const Objects& jobs, Export& ou
     STEPPE_CO_TRY(const std::optional<schema::Job> stored, co_await fetch_job(session.context, name));
     if (!stored) continue;
 
-    JobExport one(session, *stored, out);
+    JobExport one(session, *stored, public_inputs, out);
     STEPPE_CO_TRY_VOID((co_await one.run()).wrap(describe({"job", object.space, object.name})));
   }
+
+  for (const std::string& pattern : public_inputs.unused())
+    out.notes.push_back(std::format("-public {} matches no input that may be written.", pattern));
   co_return Result<>();
 }
 

@@ -199,6 +199,10 @@ class JobPlanner {
     change_.effects.insert(change_.effects.end(), effects.begin(), effects.end());
   }
 
+  void add_harms(const schema::JobPlanReply& plan) {
+    change_.harms.insert(change_.harms.end(), plan.harms().begin(), plan.harms().end());
+  }
+
   bool awaits_volume(const std::string& name) const {
     const auto is_new = [&](const auto& volume) {
       const char* kind = volume.second.type() == "csi" ? "CSI volume" : "volume";
@@ -232,16 +236,27 @@ class JobPlanner {
 
   io::Task<Result<Secrecy>> secrecy_of(const schema::Job& stored) {
     STEPPE_CO_TRY(const schema::JobSubmission text, co_await fetch_submission(context_, stored));
+    Secrecy secrecy{.texts = declared_.text + declared_.variables, .values = declared_.secrets};
+    if (is_project()) {
+      // The text that it was submitted with has the earlier values of .env.
+      secrecy.has_secret_inputs = !declared_.project.looked_up.empty();
+      co_return secrecy;
+    }
+
+    schema::JobSubmission in_folder = text;
+    in_folder.set_variables(declared_.variables);
+    in_folder.clear_variable_flags();
+    const SubmittedInputs named_public = submitted_inputs(in_folder).value_or(SubmittedInputs());
     const Result<SubmittedInputs> read = submitted_inputs(text);
     const SubmittedInputs inputs = read.value_or(SubmittedInputs());
 
-    Secrecy secrecy{.texts = declared_.text + declared_.variables + text.source(), .values = declared_.secrets};
+    secrecy.texts += text.source();
     for (const auto& [name, input] : inputs) {
-      const bool is_secret = text.variable_flags().contains(name) || looks_secret(name, input.text);
-      if (is_secret || declared_.secrets.contains(name)) secrecy.values["former " + name] = input.text;
-      else secrecy.texts += input.text;
+      if (named_public.contains(name) && !declared_.secrets.contains(name)) secrecy.texts += input.text;
+      else secrecy.values["former " + name] = input.text;
     }
-    secrecy.has_secret_inputs = !read.ok() || !secrecy.values.empty();
+    secrecy.has_secret_inputs =
+        !read.ok() || !secrecy.values.empty() || reads_files(text.source()) || !declared_.included.empty();
     co_return secrecy;
   }
 
@@ -342,6 +357,9 @@ class JobPlanner {
     if (awaits_its_needs(session_, job())) co_return check_offline(job());
     if (is_project()) {
       STEPPE_CO_TRY_VOID(co_await preview_project(context_, declared_, NodeCheck::kRequire));
+      // The servers plan no change of a job's type.
+      const Result<schema::JobPlanReply> plan = co_await plan_of_servers(context_, job());
+      if (plan.ok()) add_harms(*plan);
       co_return Result<>();
     }
 
@@ -351,6 +369,7 @@ class JobPlanner {
     if (!plan.has_diff()) co_return check_offline(job());
     add_warnings(plan.warnings());
     if (job().stop()) co_return Result<>();
+    add_harms(plan);
 
     for (const auto& [group, metric] : sorted(plan.failed_tg_allocs())) {
       if (!awaits_volume(group))
@@ -379,6 +398,14 @@ class JobPlanner {
   std::set<std::string> in_place_;  // the groups whose change needs no restart by itself
 };
 
+// To the servers this is Nomad's `job stop`, which they never refuse.
+schema::Harm loss_of_sticky_disk(const schema::Job& job, const schema::TaskGroup& group) {
+  return endpoint::make_harm(
+      endpoint::HarmKind::kDeleteData, std::format("{}/{}/{}", job.namespace_(), job.id(), group.name()),
+      std::format("The job {} is pruned, and the sticky disk of its group {} is deleted when it is collected.",
+                  job.id(), group.name()));
+}
+
 io::Task<Result<>> plan_stop(Context& context, Change& change) {
   const JobName name{change.live->name, change.live->space};
   STEPPE_CO_TRY(const std::optional<schema::Job> stored, co_await fetch_job(context, name));
@@ -394,7 +421,10 @@ io::Task<Result<>> plan_stop(Context& context, Change& change) {
   std::set<std::string> data;
   for (const schema::TaskGroup& group : stored->task_groups()) {
     for (const model::GroupData& one : model::group_data(group)) {
-      if (one.writable && model::is_lasting(*stored, group, one)) data.emplace(trim(one.kind + " " + one.name));
+      if (!one.writable || !model::is_lasting(*stored, group, one)) continue;
+
+      if (one.kind == model::kStickyDisk) change.harms.push_back(loss_of_sticky_disk(*stored, group));
+      else data.emplace(trim(one.kind + " " + one.name));
     }
   }
   if (!data.empty()) {

@@ -21,7 +21,7 @@ std::string env_file_of(const Inputs& values) {
   return text;
 }
 
-// `compose up` acts in its context's namespace, and must ask nothing here.
+// `compose up` acts in its context's namespace.
 class ProjectCommand {
  public:
   ProjectCommand(Context& context, const DeclaredJob& declared, LaunchScope scope)
@@ -30,7 +30,6 @@ class ProjectCommand {
         flags_(declared.options),
         launch_(context, flags_, declared.project, std::move(scope), declared.project_files) {
     context_.set_namespace(declared.name.space);
-    flags_.turn_on("yes");
   }
   ~ProjectCommand() { context_.set_namespace(std::move(own_space_)); }
   ProjectCommand(const ProjectCommand&) = delete;

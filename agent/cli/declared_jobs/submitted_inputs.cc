@@ -1,12 +1,9 @@
 #include "agent/cli/declared_jobs/submitted_inputs.h"
 
-#include <algorithm>
-
 #include "agent/compose/hcl_block.h"
 #include "agent/schema/codec.h"
 #include "init/base/text.h"
 #include "init/hcl/parser.h"
-#include "init/hcl/secret_values.h"
 
 namespace steppe::cli::declared {
 namespace {
@@ -83,18 +80,6 @@ bool add_inputs(const hcl::Source& source, SubmittedInputs& inputs) {
   return true;
 }
 
-// Such as a key, or the last part of a webhook's address.
-bool has_random_word(std::string_view value) {
-  constexpr size_t kMinLength = 20;
-  constexpr std::string_view kAlphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";
-  while (!value.empty()) {
-    const std::string_view word = value.substr(0, value.find_first_not_of(kAlphabet));
-    if (word.size() >= kMinLength && word.find_first_of("0123456789") != std::string_view::npos) return true;
-    value.remove_prefix(std::min(word.size() + 1, value.size()));
-  }
-  return false;
-}
-
 }  // namespace
 
 Result<SubmittedInputs> submitted_inputs(const schema::JobSubmission& submission) {
@@ -117,19 +102,14 @@ Result<SubmittedInputs> submitted_inputs(const schema::JobSubmission& submission
   return inputs;
 }
 
-bool looks_secret(std::string_view name, std::string_view value) {
-  const std::string word = lower(name);
-  const auto names = [&](std::initializer_list<std::string_view> parts) {
-    return std::ranges::any_of(parts, [&](std::string_view part) { return word.contains(part); });
-  };
-  if (hcl::names_secret(name) || value.contains("PRIVATE KEY")) return true;
-  if (names({"pass", "pw", "secret", "token", "key", "cred", "auth", "hook", "dsn", "private", "salt"})) return true;
-
-  const auto has_secret = [](std::string_view line) { return hcl::secret_start(line) < line.size(); };
-  if (std::ranges::any_of(split(value, '\n'), has_secret)) return true;
-  if (names({"image", "tag", "version", "commit", "digest", "checksum"}) || value.starts_with("steppe://"))
-    return false;
-  return has_random_word(value);
+bool reads_files(std::string_view text) {
+  for (const std::string_view name : {"file", "filebase64"}) {
+    for (size_t at = text.find(name); at != std::string_view::npos; at = text.find(name, at + 1)) {
+      const size_t next = text.find_first_not_of(" \t\r\n", at + name.size());
+      if (next != std::string_view::npos && text[next] == '(') return true;
+    }
+  }
+  return false;
 }
 
 }  // namespace steppe::cli::declared

@@ -19,7 +19,7 @@ using SubmittedInputs = std::map<std::string, SubmittedInput>;
 // Only those that the text declares: a submission also has the other NOMAD_VAR_* of its shell. No error quotes a value.
 Result<SubmittedInputs> submitted_inputs(const schema::JobSubmission& submission);
 
-// Nothing marks an input as secret, so this goes by its name and its look, and errs towards secrecy.
-bool looks_secret(std::string_view name, std::string_view value);
+// Tells whether a job's text may call a function that returns a file's content.
+bool reads_files(std::string_view text);
 
 }  // namespace steppe::cli::declared

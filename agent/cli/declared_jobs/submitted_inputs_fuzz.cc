@@ -11,6 +11,6 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   submission.set_variables(text);
 
   (void)steppe::cli::declared::submitted_inputs(submission);
-  (void)steppe::cli::declared::looks_secret("name", text);
+  (void)steppe::cli::declared::reads_files(text);
   return 0;
 }

@@ -40,13 +40,10 @@ TEST(SubmittedInputs, AnyFlagMeansTheSameInAVarFile) {
   }
 }
 
-TEST(SubmittedInputs, SecretsAreKnownByNameOrByLook) {
-  EXPECT_TRUE(looks_secret("DbPassword2", "x"));
-  EXPECT_TRUE(looks_secret("database", "postgres://app:x@db/app"));
-  EXPECT_TRUE(looks_secret("settings", "{ api_token = \"x\" }"));
-  EXPECT_TRUE(looks_secret("chat", "https://chat.example.org/T0/a1B2c3D4e5F6g7H8i9J0k1L2"));
-  EXPECT_FALSE(looks_secret("image", "app@sha256:" + std::string(64, '1')));
-  EXPECT_FALSE(looks_secret("domain", "shop.example.org"));
+TEST(SubmittedInputs, ACallThatReadsAFileIsFound) {
+  for (const char* text : {"a = file(\"x\")", "a = trim(file (\"x\"))", "a = filebase64(\"x\")"})
+    EXPECT_TRUE(reads_files(text)) << text;
+  EXPECT_FALSE(reads_files("logs { max_files = 1 }\nprofile = \"a\" # file"));
 }
 
 }  // namespace

@@ -9,6 +9,7 @@
 #include "agent/cli/declared_blocks/variable_call.h"
 #include "agent/cli/declared_kinds/kinds.h"
 #include "agent/cli/declared_kinds/receipt.h"
+#include "agent/schema/codec.h"
 #include "init/base/text.h"
 
 namespace steppe::cli::declared::kinds {
@@ -74,13 +75,15 @@ io::Task<Result<Objects>> objects_of_rows(const ApiKind& kind, Session& session,
 // What the folder says, with what it leaves to the cluster.
 Json completed(const ApiKind& kind, const Change& change) {
   Json wanted = declaration(change.wanted);
-  if (change.live == nullptr) return wanted;
-
   const Json& live = declaration(change.live);
   for (const BlockKey& key : keys_of(kind)) {
-    if (key.if_omitted == IfOmitted::kKept && is_absent(at(wanted, key.member)) && !is_absent(at(live, key.member)))
-      slot(wanted, key.member) = at(live, key.member);
+    if (key.if_omitted != IfOmitted::kKept || !is_absent(at(wanted, key.member))) continue;
+
+    const Json kept = change.live == nullptr ? key.default_value() : at(live, key.member);
+    if (!is_absent(kept)) slot(wanted, key.member) = kept;
   }
+  if (change.live == nullptr) return wanted;
+
   for (const std::string_view member : split(kind.carried, ' ')) {
     if (!member.empty()) slot(wanted, member) = at(live, member);
   }
@@ -114,14 +117,35 @@ Step plan_unshown(const ApiKind& kind, Session& session, Change& change) {
   co_return Result<>();
 }
 
-void warn_of_unshown_keys(const ApiKind& kind, Change& change) {
-  std::vector<std::string> names;
-  for (const BlockKey& key : keys_of(kind)) {
-    if (key.is_write_only && is_absent(at(declaration(change.wanted), key.member))) names.push_back(key.name);
+// kNotFound if a variable is missing, whose value the servers would not keep.
+Result<Json> body_to_send(const ApiKind& kind, const Change& change, const Receipt& receipt) {
+  Json body = receipt.resolved;
+  if (receipt.lacks_variable) {
+    if (!servers_keep_secrets(kind, change)) return Error(Code::kNotFound, "one of its variables is missing");
+    body = completed(kind, change);
+    for (Json* place : variable_slots(body)) *place = json_text(kind.kept_secret);
   }
 
-  if (!names.empty() && kind.left_out != nullptr && !kind.left_out(declaration(change.live)).empty())
-    change.effects.push_back("clears these, if it has them: " + join(names, ", "));
+  if (kind.prepare != nullptr) kind.prepare(body);
+  return body;
+}
+
+// What keeps the servers from judging it now is a lack that the plan lists, or an error that its write will meet.
+Step ask_for_harms(const ApiKind& kind, Session& session, Change& change) {
+  const Result<Receipt> receipt = co_await receipt_for(kind, session, change);
+  const Result<Json> body = receipt.ok() ? body_to_send(kind, change, *receipt) : Result<Json>(receipt.error());
+
+  Result<Json> reply = body;
+  if (body.ok()) reply = co_await put_json(session, route_of(kind.put, *body), kind.plan_request(change, *body));
+  if (!reply.ok()) {
+    if (body.ok()) change.notes.push_back("the servers have not judged its harms: " + reply.error().message());
+    co_return Result<>();
+  }
+  if (!at(*reply, "Refusal").text().empty()) co_return Error(Code::kInvalid, at(*reply, "Refusal").text());
+
+  for (const Json& harm : items_at(*reply, "Harms"))
+    STEPPE_CO_TRY_VOID(schema::read_json(schema::write_json(harm), &change.harms.emplace_back()));
+  co_return Result<>();
 }
 
 }  // namespace
@@ -210,11 +234,12 @@ Step plan_change(const ApiKind& kind, Session& session, Change& change) {
       if (!compared.ok() && change.action != Action::kNone) change.lacks.emplace_back("reading its variables");
     }
 
-    if (change.action == Action::kUpdate) warn_of_unshown_keys(kind, change);
     if (change.action != Action::kNone) change.calls.push_back(call_of("PUT", route_of(kind.put, wanted)));
   }
 
   if (kind.check != nullptr) STEPPE_CO_TRY_VOID(co_await kind.check(session, change));
+  if (kind.plan_request != nullptr && change.wanted != nullptr && change.action != Action::kNone)
+    STEPPE_CO_TRY_VOID(co_await ask_for_harms(kind, session, change));
   co_return Result<>();
 }
 
@@ -222,13 +247,7 @@ Step apply_change(const ApiKind& kind, Session& session, const Change& change) {
   if (change.wanted == nullptr) co_return co_await delete_at(session, route_of(kind.remove, declaration(change.live)));
 
   STEPPE_CO_TRY(const Receipt receipt, co_await receipt_for(kind, session, change));
-  Json body = receipt.resolved;
-  if (receipt.lacks_variable) {
-    if (!servers_keep_secrets(kind, change)) co_return Error(Code::kNotFound, "one of its variables is missing");
-    body = completed(kind, change);
-    for (Json* place : variable_slots(body)) *place = json_text(kind.kept_secret);
-  }
-  if (kind.prepare != nullptr) kind.prepare(body);
+  STEPPE_CO_TRY(const Json body, body_to_send(kind, change, receipt));
 
   if (kind.send != nullptr) {
     STEPPE_CO_TRY_VOID(co_await kind.send(session, change, body));

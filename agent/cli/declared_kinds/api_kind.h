@@ -49,6 +49,8 @@ struct ApiKind {
   std::string_view kept_secret;
   Step (*check)(Session&, Change&) = nullptr;  // ends its plan
   void (*prepare)(Json& body) = nullptr;
+  // The request to `put` that changes nothing, and is answered by Harms or a Refusal.
+  Json (*plan_request)(const Change&, Json body) = nullptr;
   Step (*send)(Session&, const Change&, Json body) = nullptr;  // instead of `put`
   io::Task<Result<std::string>> (*pending)(Session&, const Object&) = nullptr;
 };

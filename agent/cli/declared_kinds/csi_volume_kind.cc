@@ -28,7 +28,7 @@ Json csi_volume_of(const Json& row) {
 }
 
 std::string unshown_of_csi_volume(const Json&) {
-  return "The secrets of CSI volumes, which the API does not show: add those they have.";
+  return "The secrets of CSI volumes, which the API does not show. Another cluster needs them added.";
 }
 
 Result<> validate_csi_volume(Json& volume) {
@@ -84,6 +84,7 @@ Step send_csi_volume(Session& session, const Change&, Json volume) {
       creates ? "/v1/volume/csi/{ID}/create?namespace={Namespace}" : "/v1/volume/csi/{ID}?namespace={Namespace}",
       volume);
   Json request;
+  slot(request, "KeepSecrets").set_boolean(true);
   *slot(request, "Volumes").mutable_list()->add_items() = std::move(volume);
   STEPPE_CO_TRY_VOID(co_await put_json(session, route, std::move(request)));
   co_return Result<>();

@@ -7,7 +7,7 @@
 namespace steppe::cli::declared {
 
 std::vector<Kind> cluster_kinds() {
-  // Backups come first, so that a target with another cluster's backups stops `apply` before any change.
+  // Backups come first, so that a target that cannot be written stops `apply` before any change.
   std::vector<Kind> all;
   for (const auto part : {kinds::safety_kinds, kinds::setting_kinds, kinds::tenancy_kinds, kinds::access_kinds,
                           kinds::network_kinds, kinds::machine_kinds}) {

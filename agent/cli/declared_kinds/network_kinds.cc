@@ -28,6 +28,15 @@ constexpr ApiKind kConnectName{
     .needs = [](const Json& name) { return std::vector<Key>{{"namespace", "", at(name, "Owner").text()}}; },
 };
 
+Step check_connect(Session&, Change& change) {
+  if (change.action == Action::kUpdate && !at(declaration(change.wanted), "Enabled").boolean()) {
+    change.harms.push_back(endpoint::make_harm(
+        endpoint::HarmKind::kTurnOffProtection, "bind-names",
+        "Any namespace can then offer a Connect service of any name. To prevent that, set bind_names = true."));
+  }
+  co_return Result<>();
+}
+
 constexpr ApiKind kConnect{
     .name = "connect",
     .stage = Stage::kAccess,
@@ -35,6 +44,7 @@ constexpr ApiKind kConnect{
     .list = "/v1/connect/status",
     .put = "/v1/connect/names",
     .declaration_of = [](const Json& status) { return json_with("Enabled", at(status, "BindsNames")); },
+    .check = check_connect,
 };
 
 constexpr ApiKind kIntention{

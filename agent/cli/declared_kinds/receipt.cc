@@ -25,14 +25,14 @@ std::string without_line_end(const std::string& text) {
 std::string literals_in(const std::string& name, const Json& value) {
   if (VariableCall::from_json(value)) return "";
 
-  std::string out = value.text().empty() ? "" : name + schema::write_json(value);
+  std::string out = value.has_text() ? name + schema::write_json(value) : "";
   for (const Json& item : value.list().items()) out += literals_in(name, item);
   for (const auto& [inner, item] : entries_at(value, "")) out += literals_in(std::format("{}.{}", name, inner), item);
   return out;
 }
 
 std::string write_only_literals(const BlockKeys& keys, const Json& declaration) {
-  std::string out;
+  std::string out = at(declaration, "ClearHeaders").boolean() ? "no headers" : "";
   for (const BlockKey& key : keys) {
     const Json& value = at(declaration, key.member);
     out += key.is_write_only ? literals_in(key.name, value) : write_only_literals(key.keys, value);

@@ -1,10 +1,8 @@
 // Backups, scheduled snapshots and notifications.
 #include <algorithm>
-#include <format>
 
+#include "agent/cli/declared_blocks/variable_call.h"
 #include "agent/cli/declared_kinds/api_kind.h"
-#include "agent/model/advice/command_line.h"
-#include "init/base/text.h"
 
 namespace steppe::cli::declared::kinds {
 namespace {
@@ -42,7 +40,10 @@ Json backup_of(const Json& status) {
 
 Result<> validate_backup(Json& backup) {
   const Json& settings = at(backup, "Settings");
-  if (std::ranges::all_of(kRetention, [&](std::string_view member) { return at(settings, member).integer() == 0; }))
+  const auto is_zero = [&](std::string_view member) {
+    return at(settings, member).has_integer() && at(settings, member).integer() == 0;
+  };
+  if (std::ranges::all_of(kRetention, is_zero))
     return {Code::kInvalid, "it keeps no backup: keep_last must be at least 1"};
   return check_s3_keys(settings, at(backup, "Keys"));
 }
@@ -50,22 +51,6 @@ Result<> validate_backup(Json& backup) {
 bool is_same_target(const Json& wanted, const Json& live) {
   return at(wanted, "Settings.Target").text() == at(live, "Settings.Target").text() &&
          at(wanted, "Settings.Endpoint").text() == at(live, "Settings.Endpoint").text();
-}
-
-std::string rebuild_advice(const Json& backup) {
-  CommandLine rebuild("backup rebuild -old-cluster-is-gone");
-  rebuild.option("-secret", "FILE");
-  for (const auto& [flag, member] :
-       {std::pair{"-s3-endpoint", "Settings.Endpoint"}, {"-s3-region", "Settings.Region"}}) {
-    if (!at(backup, member).text().empty()) rebuild.option(flag, at(backup, member).text());
-  }
-
-  return std::format(
-      "If the backup target has another cluster's backups, its jobs would start here without their data.\n"
-      "To bring that cluster back, run this on a blank host:\n  {}\n"
-      "On a blank machine, choose \"Restore a cluster\" on its set-up page instead.\n"
-      "For a second cluster, name another target in cluster.hcl.",
-      rebuild.operand(at(backup, "Settings.Target").text()).text());
 }
 
 // As after `backup setup -secret` on a blank cluster.
@@ -81,59 +66,53 @@ Step check_backup(Session& session, Change& change) {
   const Json& live = declaration(change.live);
   if (change.wanted == nullptr) co_return Result<>();
 
+  // A secret that the servers made would exist only in the cluster that it is to rebuild.
+  if (change.live == nullptr && !VariableCall::from_json(at(wanted, "Keys.Secret"))) {
+    co_return Error(Code::kInvalid,
+                    "the cluster has no backups yet, so the block must name their secret, of which you keep a copy "
+                    "elsewhere: add secret = variable(\"backup\", \"secret\"). `echo steppe-backup-$(openssl rand -hex "
+                    "32)` makes a new one. To bring back a lost cluster, begin with `steppe backup rebuild` instead");
+  }
+
   if (is_same_target(wanted, live) && has_only_read_target(live) &&
       std::ranges::any_of(session.to_create, may_hold_data)) {
     co_return Error(Code::kInvalid,
-                    "the target has backups that this cluster has not made. "
-                    "If it was rebuilt from them, finish that first: see `steppe backup status`.\n" +
-                        rebuild_advice(wanted));
+                    "the target has backups that this cluster has not made, so the folder's jobs would start without "
+                    "their data: see `steppe backup status`");
   }
 
-  // Only a setup can look into the target. An owner who has lost a cluster needs this before any other refusal.
-  if (change.live == nullptr && std::ranges::any_of(session.to_create, may_hold_data))
-    session.reminders.push_back(rebuild_advice(wanted));
-
   if (at(live, "Paused").boolean()) change.notes.emplace_back("backups are paused: see `steppe backup status`");
-  if (!is_same_target(wanted, live))
-    change.effects.emplace_back("opens the target first, and stops if that has another cluster's backups");
-
-  const auto shrinks = [&](std::string_view member) {
-    return at(at(wanted, "Settings"), member).integer() < at(at(live, "Settings"), member).integer();
-  };
-  if (std::ranges::any_of(kRetention, shrinks))
-    change.effects.emplace_back("keeps fewer backups: the next pruning removes the others");
   co_return Result<>();
 }
 
-// The request has no secret, so the servers refuse a target whose backups another cluster has made. The reply has the
-// secret, which must not get into the log of a pipeline.
-Step send_backup(Session& session, const Change& change, Json body) {
-  std::erase(session.reminders, rebuild_advice(body));
+void prepare_backup(Json& body) {
+  slot(body, "Declared").set_boolean(true);
 
   // The servers keep what a request leaves out.
   for (const char* member : {"Settings.Endpoint", "Settings.Region", "Settings.CACertificate"})
     slot(body, member).mutable_text();
+}
 
-  const Result<Json> reply = co_await put_json(session, kBackupPath, body);
-  if (!reply.ok()) {
-    if (reply.error().code() != Code::kInvalid || is_same_target(body, declaration(change.live)))
-      co_return reply.error();
+Json backup_plan_request(const Change&, Json body) {
+  Json request = json_with("Declared", at(body, "Declared"));
+  slot(request, "Plan") = std::move(body);
+  // UPGRADE-FROM(0.3.0): its leader knows no Plan, and would repeat its setup. It refuses this target.
+  slot(request, "Settings.Target").set_text("-");
+  return request;
+}
 
-    co_return Error(Code::kInvalid, std::format("the servers refuse it.\n{}\nTheir answer: {}", rebuild_advice(body),
-                                                reply.error().message()));
-  }
-
-  Ui& ui = session.context.ui();
-  for (const std::string& warning : texts_at(*reply, "Warnings")) ui.warn(printable("Warning: " + warning));
-  if (!is_absent(at(*reply, "Removal"))) ui.warn(printable(at(*reply, "Removal").text()));
-  if (change.live == nullptr)
-    session.reminders.emplace_back(
-        "No backup can be read without the new secret. Print it by `steppe backup setup -detach`, and keep it "
-        "outside the cluster.");
+Step send_backup(Session& session, const Change&, Json body) {
+  STEPPE_CO_TRY(const Json reply, co_await put_json(session, kBackupPath, std::move(body)));
+  for (const std::string& warning : texts_at(reply, "Warnings"))
+    session.context.ui().warn(printable("Warning: " + warning));
 
   STEPPE_CO_TRY(const Json status, co_await fetch_json(session, kBackupPath));
   if (at(status, "Paused").boolean()) session.reminders.emplace_back("Backups are paused: see `steppe backup status`.");
   co_return Result<>();
+}
+
+std::string unshown_of_backup(const Json&) {
+  return R"(The backups' secret. Another cluster needs secret = variable("backup", "secret") in their block.)";
 }
 
 constexpr ApiKind kBackup{
@@ -143,9 +122,12 @@ constexpr ApiKind kBackup{
     .list = kBackupPath,
     .put = kBackupPath,
     .declaration_of = backup_of,
+    .left_out = unshown_of_backup,
     .validate = validate_backup,
     .keeps_secrets = is_same_target,
     .check = check_backup,
+    .prepare = prepare_backup,
+    .plan_request = backup_plan_request,
     .send = send_backup,
 };
 
@@ -155,9 +137,10 @@ Json schedule_of(const Json& status) {
   return out;
 }
 
-std::string unshown_of_schedule(const Json& value) {
-  if (!is_s3(at(value, "Schedule"))) return "";
-  return "The s3_endpoint, s3_region and s3_ca of snapshot_schedule, which the API does not show: add those it has.";
+void drop_s3_settings_of_directory(Json& wanted, const Json&) {
+  if (is_s3(at(wanted, "Schedule"))) return;
+  for (const char* member : {"Schedule.Endpoint", "Schedule.Region", "Schedule.CACertificate"})
+    slot(wanted, member).Clear();
 }
 
 constexpr ApiKind kSnapshotSchedule{
@@ -167,8 +150,9 @@ constexpr ApiKind kSnapshotSchedule{
     .list = "/v1/operator/snapshot/schedule",
     .put = "/v1/operator/snapshot/schedule",
     .declaration_of = schedule_of,
-    .left_out = unshown_of_schedule,
     .validate = [](Json& value) { return check_s3_keys(at(value, "Schedule"), at(value, "Schedule")); },
+    .align = drop_s3_settings_of_directory,
+    .plan_request = [](const Change&, Json body) { return json_with("Plan", std::move(slot(body, "Schedule"))); },
 };
 
 bool is_heartbeat(const Json& target) { return at(target, "Target.Type").text() == "heartbeat"; }
@@ -197,12 +181,17 @@ Result<> validate_notification(Json& value) {
   if (!is_heartbeat(value) && Duration(at(target, "Interval").integer()) != std::chrono::minutes(1))
     return {Code::kInvalid, "only a heartbeat has an interval"};
 
+  // An empty map cannot be told from an omitted one.
+  const Json& headers = at(value, "Secrets.Headers");
+  if (headers.has_object() && headers.object().fields().empty()) slot(value, "ClearHeaders").set_boolean(true);
+
   drop_unused_default(value);
   return {};
 }
 
 std::string unshown_of_notification(const Json&) {
-  return "The headers, template and target_ca of notifications, which the API does not show: add those they have.";
+  return "The headers, template and target_ca of notifications, which the API does not show. Another cluster needs "
+         "them added.";
 }
 
 constexpr ApiKind kNotification{

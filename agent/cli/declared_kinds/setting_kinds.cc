@@ -82,14 +82,20 @@ Step check_settings(Session&, Change& change) {
 }
 
 // A setting that the folder does not name stays unchosen.
-Step send_settings(Session& session, const Change& change, Json) {
+Json settings_request(const Change& change, std::string_view member) {
   Json request;
+  slot(request, "Declared").set_boolean(true);
   for (const auto& [name, value] : entries_at(declaration(change.wanted), "Values")) {
     if (deleted_setting(name) != nullptr) continue;
-    slot(request, "Values." + at(declaration(change.live), "Known." + name + ".Name").text()) = value;
+    slot(slot(request, member), at(declaration(change.live), "Known." + name + ".Name").text()) = value;
   }
+  return request;
+}
 
-  STEPPE_CO_TRY_VOID(co_await put_json(session, "/v1/cluster/settings", std::move(request)));
+Json settings_plan_request(const Change& change, Json) { return settings_request(change, "Plan"); }
+
+Step send_settings(Session& session, const Change& change, Json) {
+  STEPPE_CO_TRY_VOID(co_await put_json(session, "/v1/cluster/settings", settings_request(change, "Values")));
   co_return Result<>();
 }
 
@@ -111,6 +117,7 @@ constexpr ApiKind kSettings{
     .left_out = stored_data_of_cluster,
     .align = align_settings,
     .check = check_settings,
+    .plan_request = settings_plan_request,
     .send = send_settings,
 };
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/endpoint/harms.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
 #include "agent/server/core/query.h"
@@ -33,11 +34,11 @@ Result<const Setting*> setting_named(const std::string& name) {
 }
 
 Result<Choices> choices_of(const schema::ClusterSettingsRequest& request) {
-  if (request.values().empty()) return Error(Code::kInvalid, "Values must name at least one setting");
+  const auto& values = request.plan().empty() ? request.values() : request.plan();
+  if (values.empty()) return Error(Code::kInvalid, "Values must name at least one setting");
 
   Choices choices;
-  for (const auto& [name, text] :
-       std::map<std::string, std::string>(request.values().begin(), request.values().end())) {
+  for (const auto& [name, text] : std::map<std::string, std::string>(values.begin(), values.end())) {
     STEPPE_TRY(const Setting* setting, setting_named(name));
     STEPPE_TRY(const uint64_t value, setting->parse(text));
     choices.push_back({setting, value});
@@ -69,14 +70,29 @@ uint64_t watch_settings(const state::Snapshot& snapshot, std::vector<state::Watc
   return index;
 }
 
-// Stores all of them or none. Settings share rows, so it starts again if another request came between.
-io::Task<endpoint::Outcome<uint64_t>> store_choices(Core& core, Result<Choices> choices) {
-  if (!choices.ok()) co_return endpoint::bad_request(choices.error().message());
+// Each setting protects something. Whoever names one in a request of its own means it, while a folder names them all.
+endpoint::Harms harms_of_choices(const state::Snapshot& snapshot, const schema::ClusterSettingsRequest& request,
+                                 const Choices& choices) {
+  endpoint::Harms harms;
+  for (const auto& [setting, value] : choices) {
+    if (!request.declared() || value != 0 || !setting->is_on(snapshot)) continue;
+    harms.push_back(endpoint::make_harm(
+        endpoint::HarmKind::kTurnOffProtection, setting->name,
+        std::format("The setting {} is turned off ({}). To keep it on, delete its key from the folder.", setting->name,
+                    setting->help)));
+  }
+  return harms;
+}
 
+// Stores all of them or none. Settings share rows, so it starts again if another request came between.
+io::Task<endpoint::Outcome<uint64_t>> store_choices(Core& core, const schema::ClusterSettingsRequest& request,
+                                                    Choices choices) {
   for (int attempt = 1;; ++attempt) {
+    const state::Snapshot snapshot = core.store.snapshot();
+    STEPPE_CO_TRY_VOID(endpoint::require_consent(request.write(), harms_of_choices(snapshot, request, choices)));
+
     ItemBatch batch;
-    for (schema::ItemWrite& write : cluster_settings::writes_for(core.store.snapshot(), *choices))
-      batch.add(std::move(write));
+    for (schema::ItemWrite& write : cluster_settings::writes_for(snapshot, choices)) batch.add(std::move(write));
 
     endpoint::Outcome<uint64_t> index = co_await batch.commit(core);
     if (index.ok() || index.error().code() != Code::kExists || attempt == kMaxSettingWrites) co_return index;
@@ -96,7 +112,17 @@ SettingsEndpoint::Done SettingsEndpoint::get(const schema::EmptyRequest& request
 
 SettingsEndpoint::Done SettingsEndpoint::set(const schema::ClusterSettingsRequest& request, const endpoint::Call&,
                                              schema::ClusterSettingsReply& reply) {
-  STEPPE_CO_TRY(const uint64_t index, co_await store_choices(core_, choices_of(request)));
+  const Result<Choices> choices = choices_of(request);
+  if (!choices.ok()) co_return endpoint::bad_request(choices.error().message());
+
+  uint64_t index = core_.store.snapshot().index();
+  if (request.plan().empty()) {
+    STEPPE_CO_TRY(index, co_await store_choices(core_, request, *choices));
+  } else {
+    const endpoint::Harms harms = harms_of_choices(core_.store.snapshot(), request, *choices);
+    reply.mutable_harms()->Add(harms.begin(), harms.end());
+  }
+
   show_settings(core_.store.snapshot(), reply);
   reply.mutable_meta()->set_index(index);
   co_return endpoint::Outcome<>();

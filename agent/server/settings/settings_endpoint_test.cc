@@ -42,6 +42,23 @@ TEST_F(ClusterSettingsTest, EachHasItsDefaultAndIsSetAlone) {
   }
 }
 
+TEST_F(ClusterSettingsTest, AFolderTurnsOneOffOnlyWithConsent) {
+  schema::ClusterSettingsRequest request = setting({{"standby-copies", "off"}, {"kept-pulls", "1GiB"}}), plan;
+  request.set_declared(true);
+  plan.set_declared(true);
+  *plan.mutable_plan() = request.values();
+
+  const schema::ClusterSettingsReply planned = cluster_.call<Method::kClusterSetSettings>(plan);
+  ASSERT_EQ(planned.harms_size(), 1);
+  EXPECT_THAT(cluster_.failure<Method::kClusterSetSettings>(request).message(), HasSubstr(planned.harms(0).id()));
+  EXPECT_EQ(changed(), "");
+
+  request.mutable_write()->add_accept(planned.harms(0).id());
+  cluster_.call<Method::kClusterSetSettings>(request);
+  EXPECT_EQ(changed(), "standby-copies=off kept-pulls=1GiB ");
+  EXPECT_EQ(cluster_.call<Method::kClusterSetSettings>(plan).harms_size(), 0) << "it is off already";
+}
+
 TEST_F(ClusterSettingsTest, TheFirstChoiceInASharedRowKeepsTheOtherDefault) {
   cluster_.call<Method::kClusterSetSettings>(setting({{"kept-pulls", "300MiB"}}));
   EXPECT_EQ(changed(), "kept-pulls=300MiB ");

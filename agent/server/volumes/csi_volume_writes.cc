@@ -77,6 +77,17 @@ Outcome<> continue_csi_volume(const CSIVolume& old, CSIVolume& volume) {
   return {};
 }
 
+Outcome<> keep_csi_secrets(VolumeContext& context, const state::Snapshot& snapshot, CSIVolume& volume) {
+  std::optional<CSIVolume> old = volumes::find_csi_volume(snapshot, volume.namespace_(), volume.id());
+  if (!old) return {};
+
+  STEPPE_TRY_VOID(context.unseal(*old));
+  if (volume.secrets().empty()) *volume.mutable_secrets() = old->secrets();
+  if (volume.mount_options().mount_flags().empty() && !old->mount_options().mount_flags().empty())
+    *volume.mutable_mount_options()->mutable_mount_flags() = old->mount_options().mount_flags();
+  return {};
+}
+
 template <class Request>
 void add_csi_capabilities(const CSIVolume& volume, Request& request) {
   for (const schema::VolumeCapability& one : volume.requested_capabilities()) {
@@ -271,6 +282,7 @@ io::Task<Outcome<>> VolumeEndpoint::put_csi(const schema::CSIVolumeRequest& requ
     STEPPE_CO_TRY_VOID(call.authorise(space_of_volume(sent.namespace_(), request.write())));
   for (const CSIVolume& sent : request.volumes()) {
     CSIVolume volume = wanted_csi_volume(sent, request.write());
+    if (request.keeps_secrets()) STEPPE_CO_TRY_VOID(keep_csi_secrets(context_, core_.store.snapshot(), volume));
     STEPPE_CO_TRY_VOID(co_await put_one_csi(volume, call));
     const state::Snapshot snapshot = core_.store.snapshot();
     if (auto stored = volumes::find_csi_volume(snapshot, volume.namespace_(), volume.id()))

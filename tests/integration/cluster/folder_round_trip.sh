@@ -25,7 +25,7 @@ for part in settings access safety workloads machines; do "declare_$part"; done
 
 expect_text "the export names what it leaves out" 'headers, template and target_ca' cluster export first
 expect_text "durations are as people write them" '^  interval = "30d"$' cat first/cluster.hcl
-no_match "defaults are left out" -E 'keep_last|binpack' first/cluster.hcl
+no_match "defaults are left out" -E 'prune_interval|binpack' first/cluster.hcl
 expect "the files are formatted" steppe fmt -check first/cluster.hcl first/{namespaces,quotas,volumes}/*.hcl
 expect "the plan against it is empty" cluster plan first
 expect_text "and lists the missing variables" 'namespace.steppe notify/phone url=' cluster plan first
@@ -44,39 +44,50 @@ power_off s1
 rm -r s1
 unset NOMAD_ADDR NOMAD_TOKEN NOMAD_CACERT
 form_cluster s1
-refused "a blank cluster needs the variables" 'namespace.steppe backup access_key_id=' cluster apply first
-expect "that first refusal names the rebuild" grep -q 'steppe backup rebuild' printed
+refused "a blank cluster needs the backups' secret" 'must name their secret.*steppe backup rebuild' cluster apply first
+edit '/^backup {/a secret = variable("backup", "secret")'
+refused "and the variables" 'namespace.steppe backup access_key_id=' cluster apply first
 must steppe namespace apply steppe
 must steppe container image push -namespace steppe caddy:1
 put_secrets
 
-refused "another cluster's backups stop apply" 'backup: the servers refuse it' cluster apply first
-expect_text "which names the rebuild" 'steppe backup rebuild .* s3://backups/first' sed -n '/the servers refuse it/,$p' printed
+must steppe var patch -namespace steppe backup "secret=steppe-backup-$(printf %064d 1)"
+refused "another cluster's backups stop the plan" 'steppe backup rebuild .* s3://backups/first.*wrong password' cluster plan first
+must steppe var patch -namespace steppe backup secret=@secret
+exits "with their secret it is made" 2 cluster plan first
+expect "and has the harm" grep -F '[take-over-target:s3://backups/first]' "$work/out"
+refused "which stops apply" 'take-over-target' cluster apply first
 expect_text "before any job" '^0$' query 'jobs?namespace=*' length
 expect_text "or volume" '^0$' query 'volumes?type=host&namespace=*' length
 AWS_ACCESS_KEY_ID=a AWS_SECRET_ACCESS_KEY=b \
-  must steppe backup setup -detach -secret secret -s3-endpoint "http://$gateway:8333" s3://backups/first
+  must steppe backup setup -yes -detach -secret secret -s3-endpoint "http://$gateway:8333" s3://backups/first
 refused "also if this cluster has their secret" 'backups that this cluster has not made' cluster apply first
 must steppe backup disable
 
 edit s,backups/first,backups/second,
-expect "with a target of its own, it is applied and healthy" cluster apply first
-expect_text "it ends with how to get the backups' secret" 'Print it by .steppe backup setup' tail -n 2 printed
-expect_text "which works" 'steppe-backup-[0-9a-f]{64}' steppe backup setup -detach
+refused "an apply turns no setting off" 'turn-off-protection:pin-images' cluster apply first
+expect "with consent and a target of its own, it is applied and healthy" cluster apply -yes first
+expect_text "the backups have the named secret" "$(<secret)" steppe backup setup -detach
 expect "the plan is empty" cluster plan first
 must cluster export second
-expect "the export is the same" diff -r first second
+expect "the export is the same" diff -r -I '^secret = ' first second
 expect_text "the job has its grant" '^db-sesame$' in_task web 'cat /secrets/password'
 
 # Secrets that change.
 must steppe var patch -namespace steppe notify/phone "url=http://$gateway:9000/new-sesame"
 must steppe var patch -namespace steppe profile/shop file_etc_steppe_key_content=new-sesame
 expect_text "changed variables are drift" '0 to create, 2 to change' cluster plan first
-expect_text "a write says what it may clear" 'clears these, if it has them: template, target_ca, headers' cluster apply -detach first
+must cluster apply -detach first
 edit '/^notify "phone"/a headers = { Priority = "high" }'
 expect_text "so is a key that the API does not show" '^Changed notification "phone"' cluster apply -detach first
+edit '/^headers = /d; /keep_monthly/d; /retain/d'
+expect_text "without that key it is written again, and omitted retention is no change" '0 to create, 1 to change' cluster apply -detach first
 must steppe notify test phone
 expect "the webhook has both" grep -qi 'new-sesame.*"Priority": "high"' posts
+edit '/^notify "phone"/a headers = ""'
+must cluster apply -detach first
+must steppe notify test phone
+lacks "an empty key clears" Priority tail -n 1 posts
 
 # Changes.
 edit 's/== green/== yellow/; s/= 321/= 322/; /memory_oversubscription/d; /pin_images/d; s/"1500MiB"/true/; /^  \(pin\|system\) /d; s/a role/staff/'

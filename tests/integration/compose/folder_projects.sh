@@ -57,7 +57,8 @@ expect "the tag moves" move_tag two
 expect "a service is scaled" steppe job scale -detach -namespace team shop web 2
 expect "neither is drift" steppe cluster plan site
 
-expect_text "the export names the local files that it lacks" 'local files of the job "pages"' steppe cluster export copy
+expect_text "the export leaves out a project with local files" 'job "pages".*copy its folder' steppe cluster export copy
+no_match "whose job may have values of .env" -r pages copy
 expect "it has the other Compose file" cmp {site,copy}/compose/team/shop/compose.yaml
 no_match "and not its secret" -r sesame copy
 expect "its plan is empty" steppe cluster plan -prune copy

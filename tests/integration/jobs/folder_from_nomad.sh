@@ -66,7 +66,7 @@ expect "and a run of the periodic job" old job periodic force -detach -namespace
 
 weak=$(old acl token create -policy shop -json | jq -r .SecretID)
 refused "a token that sees a part exports nothing" 'management token' steppe cluster export -address "$old_address" -token "$weak" site
-expect "Nomad is exported" steppe cluster export -address "$old_address" -token "$old_token" site
+expect "Nomad is exported" steppe cluster export -address "$old_address" -token "$old_token" -public colour -public 'pages/*' site
 said "the export names the variable" 'nomad/jobs/web@shop'
 no_match "it has no secret" -rE 'sesame|hunter22' site
 expect "it has the submitted text" cmp web.hcl site/jobs/shop/web.nomad.hcl

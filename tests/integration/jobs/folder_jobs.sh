@@ -48,7 +48,11 @@ expect "the plan is empty" plan
 # ---- Export ----
 { echo 'variable "db_password" {}'; job_text foreign '' '' 'env { A = var.db_password }'; } >foreign.hcl
 NOMAD_VAR_unrelated=swordfish expect "somebody runs a job" steppe job run -detach -var db_password=hunter22 foreign.hcl
-expect_text "the export says that texts are verbatim" verbatim steppe cluster export copy
+expect "the cluster is exported" steppe cluster export closed
+no_match "no input is written unasked" -rE '"red"|hunter22|"SETTINGS"' closed
+expect_text "the export says that texts are verbatim" verbatim \
+  steppe cluster export -public colour -public word -public 'later/*' copy
+said "a name that a folder keeps secret stays so" 'public word matches no input'
 never_said "it prints no secret" 'sesame|hunter22'
 no_match "and writes none" -rE 'sesame|c2VzYW1l|hunter22|swordfish' copy
 expect "a job has its text" cmp site/jobs/web.nomad.hcl copy/jobs/web.nomad.hcl
@@ -62,7 +66,7 @@ steppe job inspect later >copy/jobs/later.nomad.json
 expect "the output of job inspect is the same job" steppe cluster plan copy
 sed -i 's/"Count"/"Cuont"/' copy/jobs/later.nomad.json
 refused "a misspelt key in it is an error" 'unknown key "Cuont"' steppe cluster plan copy
-echo 'password = hunter22' >app.conf
+echo 'hunter22' >app.conf
 job_text foreign '' '' 'env { A = file("app.conf") }' >foreign.hcl
 expect "a job includes a secret file" steppe job run -detach foreign.hcl
 expect_text "which an export leaves out" 'foreign.nomad.hcl needs' steppe cluster export second
