@@ -8,9 +8,9 @@
 #include <string_view>
 #include <vector>
 
+#include "agent/cli/core/consent.h"
 #include "agent/cli/core/context.h"
 #include "agent/cli/declared_base/folder.h"
-#include "agent/endpoint/harms.h"
 #include "agent/schema/rpc.pb.h"
 
 // What `cluster export`, `plan` and `apply` need to know about one kind of declaration. References that a kind's

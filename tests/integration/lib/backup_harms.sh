@@ -1,13 +1,6 @@
-# Sourced after a harness that has `steppe` and $work, on a one-node cluster whose server has restic and sees $work.
-# Each of the harms delete_backups, take_over_target and turn_off_protection has:
-#
-#   set_up_HARM                 prepares it, also after it was done
-#   HARM_by_command [FLAG...]   these three try it without a terminal, and fail if it is refused
-#   HARM_by_apply [FLAG...]
-#   HARM_by_api [QUERY]         such as accept=delete-backups
-#   HARM_state                  prints what a refusal leaves unchanged, and consent changes
-#
-# shellcheck disable=SC2154 # the harness sets work
+# The harms delete-backups, take-over-target and turn-off-protection, as security/harms.sh calls them.
+# Sourced after lib/restic.sh, which gives the hosts restic.
+# shellcheck disable=SC2154 # lib/agent.sh sets work
 
 # harm_folder: its cluster.hcl is on standard input. It also has a namespace, which a refused apply must not create.
 harm_folder() {
@@ -16,31 +9,27 @@ harm_folder() {
   echo 'name = "bystander"' >"$work/harm-folder/namespaces/bystander.hcl"
   cat >"$work/harm-folder/cluster.hcl"
 }
-apply_harm_folder() { steppe cluster apply -detach "$@" "$work/harm-folder" </dev/null; }
+apply_harm_folder() { steppe cluster apply -detach "$@" "$work/harm-folder"; }
 
-# put_harm ROUTE BODY [QUERY]: a success is JSON, and a refusal is text.
-put_harm() {
-  local answer
-  answer=$(steppe operator api -X PUT "/v1/$1${3:+?$3}" <<<"$2")
-  echo "$answer"
-  jq -e 'has("Harms") | not' <<<"$answer" >/dev/null 2>&1
-}
+# put_harm ROUTE BODY QUERY
+put_harm() { api "$1?$3" -X PUT -H 'Accept: application/json' -d "$2"; }
 
 backups_state() {
-  steppe operator api /v1/operator/backup </dev/null | jq -c '{Settings, Paused}'
+  query operator/backup '{Settings, Paused}'
   steppe namespace list
 }
 
 # Leaves a new target in $harm_target, with one backup, and its secret in $work/harm-secret.
 new_harm_target() {
   harm_target=$(mktemp -d "$work/harm-target.XXXXXX")
-  steppe backup disable >/dev/null &&
-    steppe backup setup -no-sample "$harm_target" >"$work/harm-setup" &&
-    grep -oE 'steppe-backup-[0-9a-f]{64}' "$work/harm-setup" >"$work/harm-secret"
+  must steppe backup disable
+  must steppe backup setup -no-sample "$harm_target"
+  grep -oE 'steppe-backup-[0-9a-f]{64}' must.out >"$work/harm-secret"
 }
 
-set_up_delete_backups() {
-  new_harm_target && steppe backup run || return
+arm_delete_backups() {
+  new_harm_target
+  must steppe backup run
   harm_folder <<HCL
 backup {
   target       = "$harm_target"
@@ -51,19 +40,20 @@ backup {
 }
 HCL
 }
-delete_backups_by_command() {
-  steppe backup setup -detach -keep-last 1 -keep-daily 0 -keep-weekly 0 -keep-monthly 0 "$@" </dev/null
+command_delete_backups() {
+  steppe backup setup -detach -keep-last 1 -keep-daily 0 -keep-weekly 0 -keep-monthly 0 "$@"
 }
-delete_backups_by_apply() { apply_harm_folder "$@"; }
-delete_backups_by_api() {
-  put_harm operator/backup '{"Settings": {"KeepLast": 1, "KeepDaily": 0, "KeepWeekly": 0, "KeepMonthly": 0}}' "$@"
+apply_delete_backups() { apply_harm_folder "$@"; }
+request_delete_backups() {
+  put_harm operator/backup '{"Settings": {"KeepLast": 1, "KeepDaily": 0, "KeepWeekly": 0, "KeepMonthly": 0}}' "$1"
 }
-delete_backups_state() { backups_state; }
+state_delete_backups() { backups_state; }
 
 # A cluster that has forgotten its target cannot tell it from another's.
-set_up_take_over_target() {
-  new_harm_target && steppe backup disable || return
-  steppe var put -force -out none -namespace steppe backup "secret=@$work/harm-secret" || return
+arm_take_over_target() {
+  new_harm_target
+  must steppe backup disable
+  must steppe var put -force -out none -namespace steppe backup "secret=@$work/harm-secret"
   harm_folder <<HCL
 backup {
   target = "$harm_target"
@@ -71,23 +61,23 @@ backup {
 }
 HCL
 }
-take_over_target_by_command() { steppe backup setup -detach -secret "$work/harm-secret" "$@" "$harm_target" </dev/null; }
-take_over_target_by_apply() { apply_harm_folder "$@"; }
-take_over_target_by_api() {
+command_take_over_target() { steppe backup setup -detach -secret "$work/harm-secret" "$@" "$harm_target"; }
+apply_take_over_target() { apply_harm_folder "$@"; }
+request_take_over_target() {
   put_harm operator/backup \
-    "{\"Settings\": {\"Target\": \"$harm_target\"}, \"Keys\": {\"Secret\": \"$(<"$work/harm-secret")\"}}" "$@"
+    "{\"Settings\": {\"Target\": \"$harm_target\"}, \"Keys\": {\"Secret\": \"$(<"$work/harm-secret")\"}}" "$1"
 }
-take_over_target_state() { backups_state; }
+state_take_over_target() { backups_state; }
 
-set_up_turn_off_protection() {
-  steppe cluster settings standby-copies=on || return
+arm_turn_off_protection() {
+  must steppe cluster settings standby-copies=on
   harm_folder <<<'settings { standby_copies = "off" }'
 }
 # `cluster settings standby-copies=off` is its own consent, so only an apply and its requests can do this harm.
-turn_off_protection_by_command() { apply_harm_folder "$@"; }
-turn_off_protection_by_apply() { apply_harm_folder "$@"; }
-turn_off_protection_by_api() { put_harm cluster/settings '{"Declared": true, "Values": {"standby-copies": "off"}}' "$@"; }
-turn_off_protection_state() {
+command_turn_off_protection() { apply_harm_folder "$@"; }
+apply_turn_off_protection() { apply_harm_folder "$@"; }
+request_turn_off_protection() { put_harm cluster/settings '{"Declared": true, "Values": {"standby-copies": "off"}}' "$1"; }
+state_turn_off_protection() {
   steppe cluster settings
   steppe namespace list
 }
