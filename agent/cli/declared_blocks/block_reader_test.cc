@@ -46,8 +46,7 @@ TEST(ClusterFile, BlockIsTheRequestWithItsDefaults) {
       read_blocks({"cluster.hcl", "\nsnapshot_schedule {\ntarget = \"/srv/\"\ninterval = \"1d12h\"\n}"});
   ASSERT_TRUE(blocks.ok());
   EXPECT_EQ(blocks->at(0).origin, "cluster.hcl:2");
-  EXPECT_EQ(schema::write_json(blocks->at(0).value),
-            R"({"Schedule":{"Interval":129600000000000,"Retain":48,"Target":"/srv"}})");
+  EXPECT_EQ(schema::write_json(blocks->at(0).value), R"({"Schedule":{"Interval":129600000000000,"Target":"/srv"}})");
 }
 
 TEST(ClusterFile, OtherSpellingsMeanTheSame) {

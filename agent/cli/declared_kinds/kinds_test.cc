@@ -127,7 +127,8 @@ TEST(Kinds, NewMemberOfADeclarationNeedsAKey) {
   EXPECT_THAT(members_without_key<schema::ACLAuthConfig>("auth_method", "Config."), ElementsAre("OIDCClientAssertion"));
   EXPECT_THAT(members_without_key<schema::AutopilotConfiguration>("autopilot", ""),
               ElementsAre("EnableRedundancyZones", "DisableUpgradeMigration", "EnableCustomUpgrades"));
-  EXPECT_THAT(members_without_key<schema::BackupSettings>("backup", "Settings."), ElementsAre("ConfiguredAt"));
+  EXPECT_THAT(members_without_key<schema::BackupSettings>("backup", "Settings."),
+              ElementsAre("ConfiguredAt", "OwnerHasSecret", "OnServerDisk"));
   EXPECT_THAT(members_without_key<schema::ChannelSettings>("channel", "Settings."), IsEmpty());
   EXPECT_THAT(members_without_key<schema::NetbootEnableRequest>("netboot", ""), ElementsAre("Write"));
   EXPECT_THAT(members_without_key<schema::NetbootIdentity>("netboot", "Identity."), ElementsAre("Name"));

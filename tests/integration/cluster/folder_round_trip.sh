@@ -54,8 +54,7 @@ put_secrets
 must steppe var patch -namespace steppe backup "secret=steppe-backup-$(printf %064d 1)"
 refused "another cluster's backups stop the plan" 'steppe backup rebuild .* s3://backups/first.*wrong password' cluster plan first
 must steppe var patch -namespace steppe backup secret=@secret
-exits "with their secret it is made" 2 cluster plan first
-expect "and has the harm" grep -F '[take-over-target:s3://backups/first]' "$work/out"
+expect_text "with their secret it lists the harm" 'take-over-target:s3://backups/first' cluster plan first
 refused "which stops apply" 'take-over-target' cluster apply first
 expect_text "before any job" '^0$' query 'jobs?namespace=*' length
 expect_text "or volume" '^0$' query 'volumes?type=host&namespace=*' length
@@ -136,5 +135,5 @@ expect_text "except backups and settings" '^autopilot backup connect connect_nam
 for kept in namespaces quotas profiles; do expect "and $kept" diff -r second/$kept third/$kept; done
 expect "and volumes" ls third/volumes/{shop.data,srv}.hcl
 
-no_match "no secret was exported or printed" -rE 'sesame|steppe-backup-' first second third printed
+no_match "no secret was exported or printed" -rE 'sesame|steppe-backup-[0-9a-f]' first second third printed
 end_test

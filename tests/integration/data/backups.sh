@@ -14,6 +14,12 @@ expect_text "and too short an interval" 'interval must be from 5s' schedule set 
 expect_text "nothing is scheduled then" 'no snapshots are scheduled' schedule status
 expect_text "a schedule begins with a snapshot" 'Last Snapshot += steppe-.*read back' schedule set -interval 5s -retain 2 "$work/saved"
 first=$(ls saved)
+lacks "the recovery key is not known to have left" PrintedKeyID schedule run -json
+must steppe operator root keyring recovery-key s1/data
+expect_text "until it is printed" PrintedKeyID schedule run -json
+expect_text "the schedule knows that it shares the server's disk" '"OnServerDisk": true' schedule status -json
+refused "a shorter retention needs consent" 'delete-backups:snapshots' schedule set -retain 1 "$work/saved" </dev/null
+expect_text "an omitted one stays" 'Retain += 2' schedule set "$work/saved"
 
 expect "a volume is created" create_volume data c1
 data=$(volume_path data c1)

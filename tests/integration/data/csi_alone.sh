@@ -44,6 +44,8 @@ echo 'secrets { password = variable("share", "password", "default") }' >>"$work/
 printf sesame >"$share/password"
 expect_text "the folder registers it, with a secret" '^Created CSI volume' steppe cluster apply -detach "$work/folder"
 expect "and has no drift then" steppe cluster plan "$work/folder"
+sed -i '/^secrets /d; s/^name .*/name = "renamed"/' "$work/folder/volumes/share.hcl"
+expect_text "a change that omits the secret keeps it for the mounts below" '^Changed CSI volume' steppe cluster apply -detach "$work/folder"
 
 attempts=1 job user "$(script 'echo start >>/data/notes; until rm /data/fail 2>/dev/null; do sleep 0.2; done; exit 1')" 'volume_mount {
     volume      = "v"
