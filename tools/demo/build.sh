@@ -47,7 +47,7 @@ build_first_image() {
 
 # write_command PORT: the portable program needs no build root, so it sees the user's own files.
 write_command() {
-  local token=$PWD/$state/token program=$PWD/$tree/portable/steppe command=$state/bin/steppe
+  local token=$PWD/$state/admin.token program=$PWD/$tree/portable/steppe command=$state/bin/steppe
   mkdir -p "$state/bin"
   cat >"$command.new" <<SH
 #!/usr/bin/env bash

@@ -1,7 +1,6 @@
 # Makes the machines of tools/run a secure cluster: node-1 creates it, and the others join by tokens.
 #
-# In $state, admin.token is the administrator's token and ca.pem the cluster's root certificate. `--acl` copies the
-# token to the file `token`, and the forwarder then no longer adds it.
+# In $state, admin.token is the administrator's token and ca.pem the cluster's root certificate.
 # shellcheck disable=SC2154 # tools/demo/processes.sh sets the variables
 
 # on_node N ARGUMENT...: the administrator's `steppe` on that machine.
@@ -65,19 +64,19 @@ forwarder_alive() { alive forwarder forwarder.py; }
 # start_forwarder COUNT
 start_forwarder() {
   local n words=(--ca "$state/ca.pem")
-  [ -s "$state/token" ] || words+=(--token "$state/admin.token")
   for n in $(seq "$1"); do words+=("$(node_port "$n"):$(tls_port "$n")"); done
 
   end forwarder forwarder.py
   launch_server forwarder "$(node_port "$1")" tools/demo/forwarder.py "${words[@]}"
 }
 
-# The token is drawn here, so that a lost answer loses nothing.
+# The token is drawn here, so that a lost answer loses nothing. Only the user who has called tools/run can read it.
 draw_token() {
-  local source=/proc/sys/kernel/random/uuid
-  [ ! -s "$state/token" ] || source=$state/token
-  [ -s "$state/admin.token" ] || (umask 077; cat "$source" >"$state/admin.token")
+  [ -s "$state/admin.token" ] || (umask 077; cat /proc/sys/kernel/random/uuid >"$state/admin.token")
+  chown "${SUDO_UID:-$UID}" "$state/admin.token"
 }
+
+sign_in_link() { steppe ui -authenticate -show-url </dev/null | grep -o 'http://.*'; }
 
 # save FILE COMMAND...: the file gets the command's whole output, or stays as it is.
 save() { (umask 077; "${@:2}" >"$1.new") && mv "$1.new" "$1"; }

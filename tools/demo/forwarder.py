@@ -1,11 +1,10 @@
 #!/usr/bin/env python3
-"""Forwards plain HTTP on 127.0.0.1 to agents that listen there with TLS, and can add a token to each request.
+"""Forwards plain HTTP on 127.0.0.1 to agents that listen there with TLS.
 
-With a token, every program on this host is the cluster's administrator. Web pages are not: a request is refused if it
-names another host, as after DNS rebinding, or comes from another origin.
+A request is refused if it names another host, as after DNS rebinding, or comes from another origin.
 
 Only a request's head is read. Its body and the answer pass unchanged, so streams and WebSockets work. The agent is told
-to close the connection after one answer, and any further request on it would have no token.
+to close the connection after one answer, since a further request on it would not be checked.
 """
 
 import argparse
@@ -70,14 +69,11 @@ def check(head: Head) -> None:
         raise Refusal(HTTPStatus.FORBIDDEN, "Another site may not use this API")
 
 
-def rewrite(head: Head, token: str) -> bytes:
-    """Returns the head for the agent. A request keeps a token of its own, so that policies can be tried."""
+def rewrite(head: Head) -> bytes:
+    """Returns the head for the agent."""
     is_websocket = [value.lower() for value in head.values("upgrade")] == ["websocket"]
-    changes = {"connection": "Upgrade" if is_websocket else "close"}
-    if token and not any(head.values("x-nomad-token") + head.values("authorization")):
-        changes["x-nomad-token"] = token
-
-    headers = [(key, value) for key, value in head.headers if key.lower() not in changes] + list(changes.items())
+    headers = [(key, value) for key, value in head.headers if key.lower() != "connection"]
+    headers.append(("connection", "Upgrade" if is_websocket else "close"))
     return "\r\n".join([head.request_line, *(f"{key}: {value}" for key, value in headers), "", ""]).encode("latin-1")
 
 
@@ -108,9 +104,7 @@ async def copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> No
             await writer.drain()
 
 
-async def forward(
-    port: int, trust: ssl.SSLContext, token: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
-) -> None:
+async def forward(port: int, trust: ssl.SSLContext, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
     with contextlib.suppress(OSError, EOFError), contextlib.closing(writer):
         try:
             head = await read_head(reader)
@@ -120,7 +114,7 @@ async def forward(
             writer.write(refusal.answer())
             return
 
-        to_agent.write(rewrite(head, token))
+        to_agent.write(rewrite(head))
         await asyncio.gather(copy(reader, to_agent), copy(from_agent, writer))
 
 
@@ -132,17 +126,15 @@ def port_pair(text: str) -> tuple[int, int]:
 async def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--ca", type=Path, required=True, help="file with the cluster's root certificate")
-    parser.add_argument("--token", type=Path, help="file with the token to add")
     parser.add_argument("ports", type=port_pair, nargs="+", metavar="PORT:AGENT-PORT")
     arguments = parser.parse_args()
 
     trust = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     trust.load_verify_locations(arguments.ca)
-    token = arguments.token.read_text().strip() if arguments.token else ""
 
     async with asyncio.TaskGroup() as servers:
         for plain, secure in arguments.ports:
-            handler = functools.partial(forward, secure, trust, token)
+            handler = functools.partial(forward, secure, trust)
             server = await asyncio.start_server(handler, LOOPBACK, plain, limit=MAX_HEAD_BYTES)
             servers.create_task(server.serve_forever())
 

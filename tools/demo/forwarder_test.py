@@ -39,16 +39,6 @@ class Forwarder(unittest.TestCase):
     def test_other_sites_may_link_to_the_ui(self):
         self.assertEqual(status_of(request(HOST, "Sec-Fetch-Site: cross-site", target="/ui/jobs")), 200)
 
-    def test_adds_a_token_only_where_there_is_none(self):
-        for header, token, sent in [
-            ("A: b", "admin", ["admin"]),
-            ("X-Nomad-Token:", "admin", ["admin"]),
-            ("X-Nomad-Token: own", "admin", ["own"]),
-            ("Authorization: Bearer own", "admin", []),
-            ("A: b", "", []),
-        ]:
-            self.assertEqual(parse(rewrite(parse(request(HOST, header)), token)).values("x-nomad-token"), sent)
-
     def test_a_damaged_head_is_refused_or_keeps_its_meaning(self):
         chance = random.Random(1)
         passed = 0
@@ -60,7 +50,7 @@ class Forwarder(unittest.TestCase):
                 continue
 
             passed += 1
-            sent = rewrite(parse(bytes(data)), "admin")
+            sent = rewrite(parse(bytes(data)))
             self.assertEqual(status_of(sent), 200)
             self.assertEqual(sent.count(b"\n"), sent.count(b"\r\n"))
             self.assertEqual(parse(sent).values("connection"), ["close"])

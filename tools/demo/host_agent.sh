@@ -6,8 +6,9 @@ start_agent() {
   agent_alive && return 0
   end_left_behind '== '
   say "agent"
-  launch agent "/src/$tree/bin/steppe" agent -dev -http-port "$port"
+  launch agent "/src/$tree/bin/steppe" agent -dev -acl-enabled -http-port "$port"
   for _ in $(seq 300); do
+    agent_alive && NOMAD_TOKEN='' steppe acl bootstrap "$state/admin.token" >/dev/null 2>&1
     # Noted before the first job: where its tasks can be found should it be killed.
     if agent_alive && steppe node status 2>/dev/null | grep -q ready; then
       steppe operator api /v1/agent/self | sdk jq -r .config.DataDir >"$state/agent.data"

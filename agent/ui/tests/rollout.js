@@ -1,6 +1,6 @@
 // rollout.js VERSION: plans and starts the rollout of a published image in the browser, and follows it to its end.
 import assert from "node:assert/strict";
-import { agent, launch, openPage, person, sleep } from "./browser.js";
+import { agent, call, launch, openPage, person, sleep } from "./browser.js";
 import { photograph } from "./screenshots.js";
 
 const version = process.argv[2];
@@ -11,7 +11,8 @@ const { press, follow, see, status, confirm } = person(page);
 const findings = [];
 const shoot = async (name) => findings.push(...(await photograph(page, name)));
 
-await page.goto(`${agent}/ui/rollouts`);
+const { OneTimeToken } = await call("POST", "/v1/acl/token/onetime");
+await page.goto(`${agent}/ui/rollouts?ott=${OneTimeToken.OneTimeSecretID}`);
 await see(`${version} (`);
 await press("Roll out");
 await page.getByLabel("Soak time").fill("10s");

@@ -51,7 +51,7 @@ soon "the job is stopped" '[0-9a-f]{8}-' steppe job stop -detach caller
 next=$STEPPE_RUN_STATE/next
 says "the next image is built" . sdk "$bin/steppe-image" build image/steppe.hcl -var "bin=$bin" -var compression=fast -var version=99.0.0 -sign "$STEPPE_RUN_STATE/keys/image" -o "$next"
 says "and published" 'of 3 servers' steppe image publish "$next/steppe-99.0.0-amd64.efi"
-says "its rollout is planned, started and followed in the browser" 'followed to its end' sdk timeout 1500 node agent/ui/tests/rollout.js 99.0.0
+says "its rollout is planned, started and followed in the browser" 'followed to its end' sdk NOMAD_TOKEN="$(cat "$STEPPE_RUN_STATE/admin.token")" timeout 1500 node agent/ui/tests/rollout.js 99.0.0
 
 says "one machine loses its power" '^== whole again' tools/run --kill node-3
 refused "no second disk is erased then" 'no majority: its disk is not erased' tools/run --replace node-2

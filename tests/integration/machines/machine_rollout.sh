@@ -153,7 +153,7 @@ kills() {
 
 if ! speaker >/dev/null; then
   mkdir -p "$state"
-  says "$nodes machines" '^== whole after' tools/run --acl --nodes "$nodes"
+  says "$nodes machines" '^== whole after' tools/run --nodes "$nodes"
   [ "$failures" = 0 ] || exit 1
 fi
 NOMAD_TOKEN=$(cat "$state/admin.token")

@@ -23,7 +23,8 @@ cp "$work/out" "$work/first"
 pid=$(cat "$state/node-1/machine.pid")
 says "--status tells" "^machine: running, pid $pid, http://127.0.0.1:$STEPPE_HTTP_PORT" tools/run --status; ends "--status" 0
 grep -Eq '^hello +service +50 +running' "$work/out" && ok "and lists the job" || bad "and lists the job"
-machine() { curl -s -m 60 "http://127.0.0.1:$STEPPE_HTTP_PORT/v1/machine/$1"; }
+ask() { curl -s -m 60 -H "X-Nomad-Token: $(cat "$state/admin.token")" "http://127.0.0.1:$STEPPE_HTTP_PORT/v1/$1"; }
+machine() { ask "machine/$1"; }
 says "the machine tells about itself" '"Name":"node-1".*"Version":"[0-9.]+"' machine info
 says "about its services" '"Name":"agent","State":"ready"' machine services
 says "about its disks" '"Label":"STEPPE-ESP"' machine disks
@@ -33,7 +34,7 @@ says "about its clock" '"OlderThanImage":false' machine time
 says "its kernel's log" '"Text":"steppe: ready"' machine 'dmesg?lines=5000'
 says "its services' log" 'Steppe agent started' machine 'logs?lines=5000'
 says "an agent on this host beside it is refused" 'a machine of this checkout runs' tools/run --host; ends "that" 1
-for pattern in "^Its API, Nomad's, is at http://127.0.0.1:$STEPPE_HTTP_PORT" '^  steppe node status'; do
+for pattern in '^Its web UI is at .*ott=' "^Its API, Nomad's, is at http://127.0.0.1:$STEPPE_HTTP_PORT" '^  steppe node status'; do
   grep -Eq -- "$pattern" "$work/first" && ok "it told: $pattern" || { bad "it told: $pattern"; tail -n 12 "$work/first"; }
 done
 # A reboot is one: the same machine comes back with what it had, and the name that it was given meanwhile.
@@ -42,11 +43,11 @@ printf 'version = 1\nidentity {\n  hostname = "node-2"\n}\n' >"$state/node-2.hcl
 says "it takes another name" . steppe_machine config apply "$STEPPE_RUN_STATE/node-2.hcl"; ends "that" 0
 says "it reboots when told to" . steppe_machine reboot; ends "that" 0
 for _ in $(seq 900); do
-  [ "$(grep -ac '^steppe: ready' "$state/node-1/console.log")" -ge 2 ] && curl -s -m 60 "http://127.0.0.1:$STEPPE_HTTP_PORT/v1/jobs" 2>/dev/null | grep -q '"ID":"hello"' && break
+  [ "$(grep -ac '^steppe: ready' "$state/node-1/console.log")" -ge 2 ] && ask jobs 2>/dev/null | grep -q '"ID":"hello"' && break
   [ -d "/proc/$pid" ] || break
   sleep 0.5
 done
-says "and has its jobs afterwards" '"ID":"hello"' curl -s -m 60 "http://127.0.0.1:$STEPPE_HTTP_PORT/v1/jobs"
+says "and has its jobs afterwards" '"ID":"hello"' ask jobs
 says "a second tools/run goes on from there" '^script [0-9a-f]{16} on node-2' tools/run --nodes 1; ends "that" 0
 [ "$(cat "$state/node-1/machine.pid")" = "$pid" ] && ok "with the same machine" || bad "with the same machine"
 says "--stop ends it" '^stopped$' tools/run --stop; ends "that" 0
@@ -54,10 +55,10 @@ says "--stop ends it" '^stopped$' tools/run --stop; ends "that" 0
 grep -aq '^steppe: powering off: ' "$state/node-1/console.log" && ! grep -q 'power is cut' "$work/out" && ok "in order" || { bad "in order"; cat "$work/out" "$state/node-1/poweroff.log"; }
 
 # The machine is started again, not another one: each tools/run registers the job anew, so this is its third version.
-says "the next tools/run starts the same machine" '^script [0-9a-f]{16} on node-2' tools/run --acl --nodes 1; ends "that" 0
+says "the next tools/run starts the same machine" '^script [0-9a-f]{16} on node-2' tools/run --nodes 1; ends "that" 0
 grep -Eq '^== (image|the image has changed)' "$work/out" && bad "with the same image" || ok "with the same image"
 says "and its jobs" '"Version": 2,?$' "$state/bin/steppe" job inspect hello
-says "after --acl a request needs a token" '^Permission denied' curl -s -m 60 "http://127.0.0.1:$STEPPE_HTTP_PORT/v1/job/hello"
+says "a request needs a token" '^Permission denied' curl -s -m 60 "http://127.0.0.1:$STEPPE_HTTP_PORT/v1/job/hello"
 pid=$(cat "$state/node-1/machine.pid")
 kill -STOP "$pid"
 says "a machine that does not answer is stopped all the same" 'power is cut' tools/run --stop; ends "that" 0

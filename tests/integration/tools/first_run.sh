@@ -5,20 +5,20 @@ images='busybox guestbook'
 form_cluster s1
 expect "the forwarder's unit tests pass" python3 -B /src/tools/demo/forwarder_test.py
 
-# forward PORT CA [OPTION...]
+# forward PORT CA
 forward() {
-  on s1 setsid -f /src/tools/demo/forwarder.py --ca "${@:2}" "$1:4646" "$(($1 + 1)):1" >>agent.log 2>&1
+  on s1 setsid -f /src/tools/demo/forwarder.py --ca "$2" "$1:4646" "$(($1 + 1)):1" >>agent.log 2>&1
   await ask "$1" status/leader
 }
 ask() { on s1 curl -sS -m 20 "http://127.0.0.1:$1/v1/$2" "${@:3}"; }
 
-echo "$NOMAD_TOKEN" >admin.token
+mkdir run
+echo "$NOMAD_TOKEN" >run/admin.token
 must openssl req -x509 -newkey ed25519 -nodes -subj /CN=other -keyout other.key -out other.pem
-forward 5000 "$NOMAD_CACERT" --token admin.token
-forward 5010 "$NOMAD_CACERT"
-forward 5020 other.pem --token admin.token
-expect_text "plain HTTP gets the token" '"Name":"s1"' ask 5000 nodes
-expect_text "but not after --acl" '^Permission denied' ask 5010 nodes
+forward 5000 "$NOMAD_CACERT"
+forward 5020 other.pem
+expect_text "plain HTTP takes a token" '"Name":"s1"' ask 5000 nodes -H "X-Nomad-Token: $NOMAD_TOKEN"
+expect_text "and gets none by itself" '^Permission denied' ask 5000 nodes
 expect_text "another host's name is refused" 'must be 127.0.0.1' ask 5000 nodes -H 'Host: s1.lan'
 expect_text "and another origin" 'Another Origin' ask 5000 nodes -H 'Origin: http://127.0.0.1:8080'
 expect_text "the agent's certificate is verified" 'certificate is refused' ask 5020 nodes
@@ -39,7 +39,9 @@ guestbook() { curl -sSL -m 20 "http://${address[s1]}:8080/guestbook/" "$@"; }
 await guestbook -f
 expect_text "the guestbook answers from its database" 'PostgreSQL 17.* answers on s1. Entries: 0' guestbook
 expect_text "an entry stays text" ">&lt;b&gt;it's'\); -- é &amp;<" guestbook --data-urlencode "entry=<b>it's'); -- é &"
-expect "the web UI needs no sign-in" on s1 env STEPPE_ADDR=http://127.0.0.1:5000 node /src/agent/ui/tests/forwarded.js "$(live web ID)"
+link=$(demo sign_in_link)
+expect "its link signs a browser in" on s1 env STEPPE_ADDR=http://127.0.0.1:5000 node /src/agent/ui/tests/forwarded.js "$link" "$(live web ID)"
+lacks "and only once" '"SecretID"' ask 5000 acl/token/onetime/exchange -d "{\"OneTimeSecretID\": \"${link#*ott=}\"}"
 
 # chosen SDK: the accelerator, if the function `sdk` has that body. Emulation stands in for KVM, which a host may lack.
 chosen() { demo "sdk() { $1; }; choose_accelerator; choose_accelerator; echo \$accelerator"; }

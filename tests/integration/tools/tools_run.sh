@@ -25,6 +25,7 @@ pid=$(cat "$state/agent.pid")
 [ -d "/proc/$pid" ] && ok "its agent is the one of the pid file" || bad "its agent is the one of the pid file"
 says "--status tells" "^agent: running, pid $pid, http://127.0.0.1:$STEPPE_HTTP_PORT" tools/run --status; ends "--status" 0
 says "and lists the job" '^hello +service +50 +running' tools/run --status
+says "another user of the host has no rights" '^Permission denied' curl -s "http://127.0.0.1:$STEPPE_HTTP_PORT/v1/nodes"
 # What it says to type next works as it stands; a log that is followed has no end of its own.
 grep -E '^  steppe ' "$work/first" >"$work/next"
 [ "$(wc -l <"$work/next")" = 3 ] && ok "it names three commands to go on with" || bad "it names three commands to go on with"
