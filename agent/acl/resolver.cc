@@ -31,6 +31,17 @@ Proof proof_of(const endpoint::Asking& asking) {
   return proof_of(context.token);
 }
 
+// Anybody may ask for metrics, and a token gives more of them. One that is not accepted counts as none.
+bool has_optional_token(const endpoint::Asking& asking) {
+  return asking.row.method == endpoint::Method::kAgentMetrics && !asking.context.token.empty();
+}
+
+io::Task<Outcome<IdentityPtr>> found_or(io::Task<Outcome<IdentityPtr>> finding, IdentityPtr otherwise) {
+  Outcome<IdentityPtr> found = co_await std::move(finding);
+  if (!found.ok()) co_return otherwise;
+  co_return found;
+}
+
 }  // namespace
 
 endpoint::Failure token_not_found() { return endpoint::permission_denied(); }
@@ -98,7 +109,8 @@ Outcome<IdentityPtr> Resolver::resolve(const Secret& token) const {
 }
 
 Outcome<IdentityPtr> Resolver::known(const endpoint::Asking& asking) const {
-  if (const IdentityPtr& own = by_row_[static_cast<size_t>(asking.row.method)]) return own;
+  const IdentityPtr& own = by_row_[static_cast<size_t>(asking.row.method)];
+  if (own && !has_optional_token(asking)) return own;
   if (!loop_.on_thread()) return IdentityPtr();
   const Secret& token = asking.context.token;
   if (asking.row.any_of.has(endpoint::Capability::kNodeSelf) && !token.empty() && serves() &&
@@ -109,11 +121,15 @@ Outcome<IdentityPtr> Resolver::known(const endpoint::Asking& asking) const {
     const std::optional<NodeToken> node = read_node_token(token.reveal());
     if (node && records_->is_node(node->id, node->secret)) return node_reader_identity();
   }
-  return look_up(proof_of(asking), asking.context.fresh);
+  Outcome<IdentityPtr> found = look_up(proof_of(asking), asking.context.fresh);
+  if (own && !found.ok()) return own;
+  return found;
 }
 
 io::Task<Outcome<IdentityPtr>> Resolver::find(endpoint::Asking asking) const {
-  return io::call_on(loop_, *asking.context.home, ask(asking));
+  io::Task<Outcome<IdentityPtr>> finding = io::call_on(loop_, *asking.context.home, ask(asking));
+  if (!has_optional_token(asking)) return finding;
+  return found_or(std::move(finding), by_row_[static_cast<size_t>(asking.row.method)]);
 }
 
 io::Task<Outcome<IdentityPtr>> Resolver::ask(endpoint::Asking asking) const {

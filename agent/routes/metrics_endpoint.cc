@@ -39,7 +39,7 @@ MetricsEndpoint::MetricsEndpoint(const config::Telemetry& given, const std::stri
       filter_{options_.prefix_filter, options_.filter_default},
       parts_(std::move(parts)) {
   parts_.dispatcher.add<endpoint::Method::kAgentMetrics>(
-      parts_.loop, [this](const auto& request, const auto&, auto& reply) { return answer(request, reply); });
+      parts_.loop, [this](const auto& request, const auto& call, auto& reply) { return answer(request, call, reply); });
 }
 
 MetricsEndpoint::Gathered MetricsEndpoint::gather() {
@@ -64,17 +64,22 @@ MetricsEndpoint::Gathered MetricsEndpoint::gather() {
   return out;
 }
 
-io::Task<endpoint::Outcome<>> MetricsEndpoint::answer(const schema::AgentRequest& request, schema::AgentReply& reply) {
+io::Task<endpoint::Outcome<>> MetricsEndpoint::answer(const schema::AgentRequest& request, const endpoint::Call& call,
+                                                      schema::AgentReply& reply) {
+  // Nomad's series need no token. Steppe's own have tasks' numbers, and say which data is unprotected.
+  telemetry::NameFilter filter = filter_;
+  filter.only_nomads = !call.identity().allows(endpoint::Capability::kAgentRead, {});
+
   if (parts_.update_client) co_await parts_.update_client(parts_.loop);
   const Gathered gathered = gather();
   if (request.format() == "prometheus") {
     reply.set_content_type("text/plain; version=0.0.4");
-    auto encode = [&] { return telemetry::prometheus_text(gathered.all(), filter_); };
+    auto encode = [&] { return telemetry::prometheus_text(gathered.all(), filter); };
     reply.set_body(co_await io::run_blocking(parts_.loop, std::move(encode)));
   } else {
     auto encode = [&] {
       schema::MetricsSummary summary = parts_.registry.summary();
-      telemetry::complete_summary({&gathered.server, &gathered.link, gathered.client.get()}, filter_, summary);
+      telemetry::complete_summary({&gathered.server, &gathered.link, gathered.client.get()}, filter, summary);
       return schema::write_json(summary);
     };
     reply.set_content_type("application/json");

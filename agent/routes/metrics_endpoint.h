@@ -46,7 +46,8 @@ class MetricsEndpoint {
   };
 
   Gathered gather();
-  io::Task<endpoint::Outcome<>> answer(const schema::AgentRequest& request, schema::AgentReply& reply);
+  io::Task<endpoint::Outcome<>> answer(const schema::AgentRequest& request, const endpoint::Call& call,
+                                       schema::AgentReply& reply);
   io::Task<void> send_to(std::string address, telemetry::StatsdEncoder encoder, std::stop_token stop);
   io::Task<Result<>> send_once(const std::string& address, std::vector<std::string> datagrams, std::stop_token stop);
 

@@ -51,6 +51,8 @@ std::string statsd_word(std::string text) {
 }  // namespace
 
 bool NameFilter::passes(std::string_view name) const {
+  if (only_nomads && !name.starts_with("nomad.")) return false;
+
   size_t longest = 0;
   bool allowed = otherwise;
   for (const std::string_view rule : rules) {

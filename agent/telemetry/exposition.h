@@ -16,6 +16,7 @@ using Reports = std::vector<const Report*>;
 struct NameFilter {
   std::vector<std::string> rules;
   bool otherwise = true;
+  bool only_nomads = false;  // No rule lets another name pass than those that begin with "nomad.".
   bool passes(std::string_view name) const;
 };
 

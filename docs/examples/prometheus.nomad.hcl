@@ -1,6 +1,7 @@
 # Prometheus on port 9090. It scrapes every agent, and each service of the consul provider that has the tag "metrics".
 #
 #   steppe var put nomad/jobs/prometheus ca="$(steppe cluster ca show)"
+#   echo 'agent { policy = "read" }' | steppe acl policy apply -namespace default -job prometheus metrics -
 job "prometheus" {
   group "prometheus" {
     network {
@@ -12,6 +13,9 @@ job "prometheus" {
 
       # This gives the task a CONSUL_HTTP_TOKEN, which Prometheus reads.
       consul {}
+
+      # With this token it gets Steppe's own series.
+      identity { file = true }
 
       config {
         image        = "prom/prometheus:latest"
@@ -38,6 +42,7 @@ job "prometheus" {
             - job_name: steppe
               scheme: https
               tls_config: { ca_file: /local/ca.pem }
+              authorization: { credentials_file: /secrets/nomad_token }
               metrics_path: /v1/metrics
               params: { format: [prometheus] }
               consul_sd_configs:

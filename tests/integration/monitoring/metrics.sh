@@ -48,7 +48,7 @@ job "far" {
   }
 }
 HCL
-scrape() { curl -s "http://${address[$1]}:4646/v1/metrics?format=prometheus"; }
+scrape() { curl -s -H "X-Nomad-Token: $NOMAD_TOKEN" "http://${address[$1]}:4646/v1/metrics?format=prometheus"; }
 until_text "a running allocation is counted" '^nomad_client_allocations_running\{.*datacenter="dc1".*host="node-1"\} 1$' scrape s1
 expect_text "a task's memory, with its metadata" '^nomad_client_allocs_memory_usage\{job="nap",.*team="a \\"b\\""\} [1-9]' scrape s1
 expect_text "what it reserves" '^nomad_client_allocs_memory_allocated\{.*task="t".*\} 33554432$' scrape s1
@@ -65,6 +65,12 @@ until_text "statsd" '^nomad\.client\.allocations\.running\..*\.node-1:1\|g$' cat
 until_text "DogStatsD" '^nomad\.client\.allocations\.running:1\|g\|#.*host:node-1,env:test$' cat "$work/statsd"
 expect_text "a node's history" '"Memory":\[[1-9]' ask c1 steppe operator api /v1/client/stats/history
 until_text "a job's condition" '^steppe_job_conditions\{kind="unplaced",.*job="far".*\} 1$' scrape s1
+for host in s1 c1; do
+  for token in '' 00000000-0000-4000-8000-000000000000; do
+    expect "without a valid token, $host has only Nomad's series" \
+      test "$(NOMAD_TOKEN=$token scrape $host | grep -oE '^[a-z]+' | sort -u)" = nomad
+  done
+done
 kill "$writer"
 
 # This cluster has no certificates and follows no channel.
@@ -81,6 +87,7 @@ scrape_configs:
   - job_name: steppe
     metrics_path: /v1/metrics
     params: { format: [prometheus] }
+    authorization: { credentials: $NOMAD_TOKEN }
     static_configs: [{ targets: ["${address[s1]}:4646", "${address[c1]}:4646"] }]
 YAML
 "$1" --config.file="$work/prometheus.yml" --storage.tsdb.path="$work/tsdb" --web.listen-address="127.0.0.1:$port" >"$work/prometheus.log" 2>&1 &

@@ -7,6 +7,7 @@ peers="traefik prometheus" images="busybox traefik prometheus" harness=site
 
 form_cluster s1 c1
 must steppe var put nomad/jobs/prometheus ca="$(steppe cluster ca show)"
+must steppe acl policy apply -namespace default -job prometheus metrics - <<<'agent { policy = "read" }'
 for name in traefik-nomad prometheus; do must steppe job run -detach /src/docs/examples/$name.nomad.hcl; done
 
 server=$(container 'echo hello >/local/index.html; exec httpd -f -p $NOMAD_PORT_http -h /local')$'\nnetwork_mode = "host"'
@@ -20,5 +21,7 @@ targets() {
     jq -r '[.data.activeTargets[] | "\(.labels.job) \(.health)\(.lastError)"] | sort | join(", ")'
 }
 until_text "Prometheus finds the service, and scrapes each agent once" '^measured [^,]*, steppe up, steppe up$' targets
+until_text "with Steppe's own series" '"steppe_nodes"' \
+  curl -sS -m 5 "http://${address[$(query job/prometheus/allocations '.[0].NodeName')]}:9090/api/v1/query?query=steppe_nodes"
 expect_text "neither lacks a right" '^0$' query conditions '[.Conditions[] | select(.Kind == "access-denied")] | length'
 end_test
