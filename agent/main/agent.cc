@@ -39,6 +39,7 @@
 #include "agent/routes/metrics_endpoint.h"
 #include "agent/main/host_file_settings.h"
 #include "agent/main/host_shutdown.h"
+#include "agent/main/own_ports.h"
 #include "agent/telemetry/logging/repeated_warnings.h"
 #include "agent/routes/rights_endpoint.h"
 #include "agent/main/server_settings.h"
@@ -80,8 +81,6 @@ Result<> make_directories(const std::string& path, mode_t mode = 0700) {
   }
 }
 
-bool loopback(const std::string& address) { return address.starts_with("127.") || address == "::1"; }
-
 TaskEnvironment host_environment(const Settings& settings, const log::Logger& logger) {
   TaskEnvironment environment = task_environment(settings);
   if (!environment.withheld.empty()) {
@@ -91,11 +90,10 @@ TaskEnvironment host_environment(const Settings& settings, const log::Logger& lo
   return environment;
 }
 
-// A key keeps out other servers, but not clients and their calls.
 std::map<uint16_t, Ipv6Peers> ipv6_peers(const Settings& settings) {
   const auto peers = [](bool authenticated) { return authenticated ? Ipv6Peers::kAll : Ipv6Peers::kNearby; };
-  const Ipv6Peers agents = peers(!settings.join.authority.empty() || (settings.acl.enabled && !settings.join.key.empty()));
-  return {{settings.http_port, peers(settings.acl.enabled || !settings.tls.client_authority.empty())}, {settings.rpc_port, agents}, {settings.serf_port, agents}};
+  const Ipv6Peers agents = peers(authenticates_agents(settings));
+  return {{settings.http_port, peers(authenticates_api(settings))}, {settings.rpc_port, agents}, {settings.serf_port, agents}};
 }
 
 // Everything an agent has, in the order it is made; the destructor takes it apart the other way round.
@@ -299,7 +297,7 @@ Result<> Agent::listen() {
   options.extra_headers.assign(settings_.response_headers.begin(), settings_.response_headers.end());
   options.extra_headers.emplace_back("X-Content-Type-Options", "nosniff");  // a task's file is never run as a script
   options.host_names = settings_.host_names;
-  if (!loopback(settings_.bind_address)) options.other_names = http::OtherNames::kPrivate;
+  if (!is_loopback(settings_.bind_address)) options.other_names = http::OtherNames::kPrivate;
   options.connections_per_address = settings_.connections_per_address;
   options.in_pieces = [](std::string_view method, std::string_view path) {
     return http::Api::body_in_pieces(method, path) || content::is_blob_upload(method, path);
@@ -348,7 +346,11 @@ void Agent::announce() {
   if (settings_.drain_deadline && !settings_.leave_on_interrupt && !settings_.leave_on_terminate) {
     logger_.warn("drain_on_shutdown does nothing without leave_on_terminate or leave_on_interrupt");
   }
-  if (!loopback(http_address_.ip) && settings_.tls.client_authority.empty() && !settings_.acl.enabled) {
+  if (settings_.is_api_confined) {
+    logger_.info("the API listens on loopback only, since it has no ACLs or client certificates",
+                 {{"to_open_it", "bind_addr = \"0.0.0.0\""}});
+  }
+  if (!is_loopback(http_address_.ip) && !authenticates_api(settings_)) {
     logger_.warn("!!! THE API LISTENS BEYOND THIS MACHINE WITHOUT ACCESS CONTROL: whoever reaches it runs commands here as root. Bind to 127.0.0.1 or keep the port behind a firewall !!!", {{"http", http_address_.text()}});
   }
 }
@@ -448,9 +450,9 @@ std::string Agent::address_for_neighbours() const {
 
 rescue::AgentStatus Agent::console_status() const {
   rescue::AgentStatus status{.name = settings_.name, .region = settings_.region};
-  if (settings_.ui_enabled && !loopback(settings_.bind_address)) {
+  if (settings_.ui_enabled && !is_loopback(settings_.bind_address)) {
     const std::string host = address_for_neighbours();
-    if (!host.empty() && !loopback(host))
+    if (!host.empty() && !is_loopback(host))
       status.ui = std::format("{}://{}/ui/", identity_ ? "https" : "http", authority(host, http_address_.port));
   }
   if (!client_) return status;

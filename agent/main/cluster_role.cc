@@ -12,6 +12,7 @@
 #include "agent/cluster/enrollment/renewer.h"
 #include "agent/cluster/enrollment/server_search.h"
 #include "agent/lib/content_names/content_names.h"
+#include "agent/main/own_ports.h"
 #include "agent/main/server_settings.h"
 #include "agent/server/enrollment/peer_check.h"
 #include "agent/server/keyring/introduction.h"
@@ -189,7 +190,7 @@ Result<> ClusterRole::open_server(std::function<void(const Error&)> failed) {
   server_->core().find_service = find_service;
   server_->on_failure = std::move(failed);
   whole_server_ = assemble_server({*server_, *conn_pool_, parts_.dispatcher, parts_.router, parts_.ways, parts_.network,
-                                   settings_.server_dir, settings_.data_dir + "/images"});
+                                   settings_.server_dir, settings_.data_dir + "/images", exposure_of(settings_)});
   open_machine_services(find_service);
   return {};
 }

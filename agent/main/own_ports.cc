@@ -46,4 +46,27 @@ Result<> protect_own_ports(Settings& settings) {
   return {};
 }
 
+bool is_loopback(const std::string& address) { return address.starts_with("127.") || address == "::1"; }
+
+bool authenticates_api(const Settings& settings) {
+  return settings.acl.enabled || !settings.tls.client_authority.empty();
+}
+
+bool authenticates_agents(const Settings& settings) {
+  return !settings.join.authority.empty() || (settings.acl.enabled && !settings.join.key.empty());
+}
+
+std::string exposure_of(const Settings& settings) {
+  if (!is_loopback(settings.bind_address) && !authenticates_api(settings)) {
+    return std::format(
+        "the API of server {} has neither ACLs nor client certificates, so whoever reaches port {} can "
+        "read all secrets and run jobs",
+        settings.name, settings.http_port);
+  }
+  if (is_loopback(settings.join.rpc_bind) || authenticates_agents(settings)) return "";
+
+  return std::format("server {} has no TLS between agents and no {}, so whoever reaches port {} can join the cluster",
+                     settings.name, settings.acl.enabled ? "`encrypt` key" : "ACLs", settings.rpc_port);
+}
+
 }  // namespace steppe::agent

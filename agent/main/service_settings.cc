@@ -157,12 +157,14 @@ io::Task<void> advertise_to_consul(io::Loop& loop, io::Network& network, log::Lo
   const connections::ServerAddress& named = settings.join.advertise_serf;
   const io::HostAddress serf =
       named.host.empty() ? io::HostAddress{rpc.host, settings.serf_port} : io::HostAddress{named.host, named.port};
+  const io::HostAddress checked =
+      settings.is_api_confined ? io::HostAddress{settings.bind_address, settings.http_port} : http;
   std::vector<schema::ConsulRegistration> own;
-  if (settings.client) own.push_back(own_registration(settings, consul.client_service_name, "http", http, http));
+  if (settings.client) own.push_back(own_registration(settings, consul.client_service_name, "http", http, checked));
   if (settings.server) {
-    own.push_back(own_registration(settings, consul.server_service_name, "http", http, http));
-    own.push_back(own_registration(settings, consul.server_service_name, "rpc", rpc, http));
-    own.push_back(own_registration(settings, consul.server_service_name, "serf", serf, http));
+    own.push_back(own_registration(settings, consul.server_service_name, "http", http, checked));
+    own.push_back(own_registration(settings, consul.server_service_name, "rpc", rpc, checked));
+    own.push_back(own_registration(settings, consul.server_service_name, "serf", serf, checked));
   }
   providers::HttpPeer peer(loop, network, io::system_rng(), settings.services.consul);
   providers::ConsulAgent agent(loop, peer, std::move(logger), "");

@@ -15,6 +15,7 @@
 #include "agent/config/load.h"
 #include "agent/config/places.h"
 #include "agent/config/shown.h"
+#include "agent/config/unguarded_api.h"
 #include "agent/main/granted_settings.h"
 #include "agent/main/host_file_settings.h"
 #include "agent/main/own_ports.h"
@@ -165,9 +166,16 @@ void note_idle_edge_keys(const config::AgentConfig& config, Settings& settings) 
 }
 
 // Where the API listens, and by which addresses and names it is reached.
-Result<> set_places(config::AgentConfig& config, Settings& settings) {
+Result<> set_places(const Flags& flags, const std::vector<config::File>& files, config::AgentConfig& config,
+                    Settings& settings) {
   const std::vector<device::Interface> machine = device::enumerate_with_routes().value_or(std::vector<device::Interface>{});
   STEPPE_TRY_VOID(config::prepare_joins(config, &machine, settings.ignored));
+  settings.is_api_confined =
+      !settings.dev && !flags.given("bind") && config::is_api_unguarded_by_omission(files, config);
+  if (settings.is_api_confined) {
+    config.addresses.http = "127.0.0.1";
+    config.advertise.http = config.bind_addr;  // The node is still known by its own address.
+  }
   STEPPE_TRY(const std::vector<std::string> listens, config::listen_addresses(config, &machine));
   settings.bind_address = listens.front();
   settings.more_bind_addresses.assign(listens.begin() + 1, listens.end());
@@ -266,7 +274,7 @@ void set_leaving(const config::AgentConfig& config, Settings& settings) {
 // With the places that were found for those that the files leave open.
 Settings::Show shown_of(config::AgentConfig config, const Settings& settings, const std::vector<config::File>& files) {
   const std::string& own = settings.advertise_address.empty() ? settings.bind_address : settings.advertise_address;
-  config.bind_addr = settings.bind_address;
+  if (!settings.is_api_confined) config.bind_addr = settings.bind_address;
   if (config.cluster.enabled) config.tls.http = config.tls.rpc = true;
   config.addresses = {settings.bind_address, settings.join.rpc_bind, settings.join.serf_bind};
   config.advertise = {authority(own, settings.advertise_http_port), settings.advertise_rpc.empty() ? authority(own, settings.rpc_port) : settings.advertise_rpc,
@@ -328,7 +336,7 @@ Result<Settings> read_settings(const std::vector<std::string>& words, const std:
   settings.region = config.region;
   if (config.name.empty()) config.name = host_name();
   settings.name = config.name;
-  STEPPE_TRY_VOID(set_places(config, settings));
+  STEPPE_TRY_VOID(set_places(flags, files, config, settings));
   settings.join.introduction_token = bare_token(flags.text("client-intro-token"));
   for (const std::string_view name : {"NOMAD_CLIENT_INTRO_TOKEN", "STEPPE_CLIENT_INTRO_TOKEN"}) {
     if (const auto given = environment.find(name); given != environment.end() && !given->second.empty()) settings.join.introduction_token = bare_token(given->second);

@@ -46,6 +46,7 @@ struct Settings {
   std::string region = "global";
   std::string bind_address = "127.0.0.1";
   std::vector<std::string> more_bind_addresses;  // of the API
+  bool is_api_confined = false;     // to loopback, though the other ports are not: see config/unguarded_api.h
   std::string advertise_address;    // by which others reach this agent; empty: where it listens, or its interface's
   uint16_t advertise_http_port = 4646;
   uint16_t http_port = 4646;

@@ -8,6 +8,7 @@
 #include <fstream>
 
 #include "agent/config/load.h"
+#include "agent/main/own_ports.h"
 
 namespace steppe::agent {
 namespace {
@@ -80,6 +81,23 @@ TEST_F(SettingsTest, SeveralAddressesOfTheApi) {
   EXPECT_EQ(settings.bind_address, "10.0.0.5");
   EXPECT_EQ(settings.more_bind_addresses, (std::vector<std::string>{"127.0.0.1", "::1"}));
   EXPECT_FALSE(read("bind_addr = \"127.0.0.1 127.0.0.2\"").ok());
+}
+
+TEST_F(SettingsTest, AnUnguardedApiIsOnLoopbackUnlessTheFileAsks) {
+  const auto server_with = [&](const std::string& text) {
+    std::ofstream(directory_ + "/a.hcl") << text;
+    return read_settings({"-server", "-data-dir", directory_, "-config", directory_ + "/a.hcl"}, {}).value();
+  };
+
+  const Settings silent = server_with("");
+  EXPECT_EQ(silent.bind_address, "127.0.0.1");
+  EXPECT_EQ(silent.join.rpc_bind, "0.0.0.0");
+  EXPECT_TRUE(exposure_of(silent).contains("port 4647")) << exposure_of(silent);
+
+  for (const char* text : {"bind_addr = \"0.0.0.0\"", "addresses { http = \"0.0.0.0\" }", "advertise { http = \"10.0.0.5\" }", "acl { enabled = false }"})
+    EXPECT_TRUE(exposure_of(server_with(text)).contains("port 4646")) << text;
+  EXPECT_EQ(server_with("acl { enabled = true }").bind_address, "0.0.0.0");
+  EXPECT_EQ(exposure_of(server_with("bind_addr = \"127.0.0.1\"")), "");
 }
 
 TEST_F(SettingsTest, DevHasBothRolesWhateverAFileSays) {

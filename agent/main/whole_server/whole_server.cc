@@ -132,7 +132,7 @@ class AssembledServer final : public WholeServer {
   server::BackupEndpoint backups_{backup_context_, backup_duty_};
   content::Service content_{core_, parts_.reach, parts_.nodes, parts_.dispatcher};
 
-  conditions::Monitor monitor_{core_, [this] { return replica_.member_health(); }};
+  conditions::Monitor monitor_{core_, [this] { return replica_.member_health(); }, parts_.exposure};
   conditions::ConditionEndpoint conditions_{core_, monitor_, std::bind_front(predict_node_loss, std::ref(replica_))};
   notifications::Notifier notifier_{core_, monitor_,
                                     std::bind_front(notifications::send_post, std::ref(core_.loop),

@@ -30,6 +30,7 @@ class WholeServer {
     endpoint::Reach& reach;
     io::Network& network;
     std::string server_dir, images_dir;
+    std::string exposure = {};  // for the Monitor
   };
 
   virtual ~WholeServer() = default;

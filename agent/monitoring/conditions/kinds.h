@@ -160,6 +160,9 @@ inline constexpr Kind kServerStarved{"server-starved", kWarning, std::chrono::se
 // In the last day a server has dropped the garbled end of its log, and has not restarted since. See
 // docs/reference/outages.md#a-garbled-log.
 inline constexpr Kind kServerLogDamaged{"server-log-damaged", kWarning};
+// Anybody who reaches the leader's API or RPC port controls the cluster. See
+// docs/reference/manual-setup.md#what-each-setting-protects.
+inline constexpr Kind kClusterOpen{"cluster-open", kWarning};
 // The cluster has two servers, which tolerate no more failures than one.
 inline constexpr Kind kTwoServers{"two-servers", kInfo, std::chrono::seconds(5)};
 // In the last 15 minutes the servers turned away a removed member, a copy of a disk, or a machine whose token has
@@ -205,7 +208,7 @@ inline constexpr Kind kRoutePending{"route-pending", kWarning, std::chrono::minu
 inline constexpr Kind kRouteUnreachable{"route-unreachable", kCritical, std::chrono::seconds(15)};
 // The ingress reaches only some healthy instances of a route.
 inline constexpr Kind kRouteDegraded{"route-degraded", kWarning, std::chrono::seconds(30)};
-// A route has a login, and its port admits others than the ingress. See docs/reference/networking.md#private-ports.
+// A route has a login, and its node cannot close its port. See docs/reference/networking.md#private-ports.
 inline constexpr Kind kLoginBypassed{"login-bypassed", kWarning};
 // Caddy refuses its file, so new routes and logins are not in effect. See docs/reference/ingress.md#reloads.
 inline constexpr Kind kCaddyfileRefused{"caddyfile-refused", kCritical};
@@ -243,6 +246,7 @@ inline constexpr Kind kKinds[] = {kServiceDown,      kCheckFailing,     kService
                                   kLeaderUnstable,   kInstancesMissing, kPortReserved,        kVariableWithheld,
                                   kUpgradeNotFinal,  kServerDiskSlow,   kServerStarved,       kAddressUnanswered,
                                   kAddressConflict,  kRouteUnreachable, kRouteDegraded,       kLoginBypassed,
-                                  kMachineBehind,    kScheduleIgnored,  kMachineTakenBack,    kAgentTooOld};
+                                  kMachineBehind,    kScheduleIgnored,  kMachineTakenBack,    kAgentTooOld,
+                                  kClusterOpen};
 
 }  // namespace steppe::conditions

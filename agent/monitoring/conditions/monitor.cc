@@ -60,7 +60,8 @@ std::vector<Examined> examine_batch(const state::Snapshot& snapshot, std::vector
 
 }  // namespace
 
-Monitor::Monitor(server::Core& core, Members members) : core_(core), members_(std::move(members)) {}
+Monitor::Monitor(server::Core& core, Members members, std::string exposure)
+    : core_(core), members_(std::move(members)), exposure_(std::move(exposure)) {}
 
 void Monitor::mark_job(const state::Snapshot& snapshot, std::string_view space, std::string_view id) {
   const Subject subject = Subject::job(space, id);
@@ -216,6 +217,8 @@ void Monitor::update_cluster() {
   const std::vector<server::MemberHealth> members = members_();
   Findings findings = examine_cluster(snapshot, members, survey_.certificates, wall);
   examine_elections(elections_, now, findings);
+  if (!exposure_.empty())
+    findings.add(kClusterOpen, "", {exposure_, "turn on ACLs and TLS, as docs/reference/manual-setup.md says"});
   findings.found.insert(survey_.machines_behind.found.begin(), survey_.machines_behind.found.end());
   add_name_clashes(name_clashes_, findings);
   examine_cluster_backups(snapshot, members.size(), findings);

@@ -4,6 +4,7 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <string>
 #include <vector>
 
 #include "agent/monitoring/conditions/content_conditions.h"
@@ -25,7 +26,8 @@ class Monitor {
  public:
   using Members = std::function<std::vector<server::MemberHealth>()>;
 
-  Monitor(server::Core& core, Members members);
+  // `exposure` says what other hosts can do to this server without proving anything, or is empty.
+  Monitor(server::Core& core, Members members, std::string exposure = {});
   Monitor(const Monitor&) = delete;
 
   io::Task<void> run(std::stop_token stop);
@@ -73,6 +75,7 @@ class Monitor {
 
   server::Core& core_;
   const Members members_;
+  const std::string exposure_;
   Tracker tracker_;
   server::ElectionHistory elections_;
   std::map<Subject, JobHistory> histories_;

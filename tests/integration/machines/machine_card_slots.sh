@@ -16,7 +16,7 @@ truncate -s 2G "$card"
 printf 'label: gpt\nstart=2048, size=128MiB, uuid=%s\nsize=128MiB\nsize=128MiB\n' "$id" | sfdisk --quiet --no-reread --no-tell-kernel "$card"
 for partition in 1 2 3; do mformat -i "$(at $partition)" -F -T 262144 -h 64 -s 32 ::; done
 printf '[all]\ntryboot_a_b=1\nboot_partition=2\n[tryboot]\nboot_partition=3\n%512s' '' | head -c 512 | mcopy -i "$(at 1)" - ::/autoboot.txt
-printf 'version = 1\nagent {\n  server {\n    enabled = true\n    bootstrap_expect = 1\n  }\n}\n' | mcopy -i "$(at 1)" - ::/steppe.hcl
+printf 'version = 1\nagent {\n  bind_addr = "0.0.0.0"\n  server {\n    enabled = true\n    bootstrap_expect = 1\n  }\n}\n' | mcopy -i "$(at 1)" - ::/steppe.hcl
 mcopy -i "$(at 1)" "$work"/2.0/*.efi ::/new.efi
 for file in efi:steppe.efi vmlinuz:kernel.img initrd:initrd.img; do mcopy -i "$(at 2)" "$work"/1.0/*."${file%:*}" "::/${file#*:}"; done
 for file in config.txt start4.elf; do echo "$file" | mcopy -i "$(at 2)" - "::/$file"; done
