@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/client/network/forwarding.h"
 #include "init/base/text.h"
 #include "init/sys/kernel/host_file.h"
 #include "init/sys/kernel/network_namespace.h"
@@ -74,7 +75,7 @@ Result<> route_ipv6(kernel::RouteSocket& host, const BridgeSettings& bridge) {
   const IpPrefix subnet = ipv6_subnet_of(bridge);
   STEPPE_TRY_VOID(kernel::set_sysctl(std::format("net/ipv6/conf/{}/accept_dad", bridge.name), "0"));
   STEPPE_TRY_VOID(host.add_address(link_index(bridge.name), {address_in(subnet, 1), subnet.length}));
-  return kernel::set_sysctl("net/ipv6/conf/all/forwarding", "1");
+  return turn_on_forwarding(host, IpFamily::kIpv6);
 }
 
 }  // namespace
@@ -147,9 +148,9 @@ Result<> Bridge::bring_up(kernel::RouteSocket& host) {
   if (!exists()) STEPPE_TRY_VOID(host.add_bridge(settings_.name, hardware_address(address_in(settings_.ipv4, 1))));
   const int link = link_index(settings_.name);
   STEPPE_TRY_VOID(host.add_address(link, {address_in(settings_.ipv4, 1), settings_.ipv4.length}));
-  STEPPE_TRY_VOID(kernel::set_sysctl("net/ipv4/ip_forward", "1"));
   // For mapped ports on 127.0.0.1. The firewall keeps the bridge from the host's own listeners there.
   STEPPE_TRY_VOID(kernel::set_sysctl(std::format("net/ipv4/conf/{}/route_localnet", settings_.name), "1"));
+  STEPPE_TRY_VOID(turn_on_forwarding(host, IpFamily::kIpv4));
   // A task must not become the host's IPv6 router.
   (void)kernel::set_sysctl(std::format("net/ipv6/conf/{}/accept_ra", settings_.name), "0");
   if (settings_.ipv6.address.size != 0) STEPPE_TRY_VOID(route_ipv6(host, settings_));

@@ -62,6 +62,7 @@ Result<> prepare_inside(Attachment& attachment) {
   STEPPE_TRY(attachment.cookie, kernel::network_namespace_cookie());
   STEPPE_TRY_VOID(kernel::set_sysctl("net/ipv4/ip_unprivileged_port_start", "0"));
   (void)kernel::set_sysctl("net/ipv4/ping_group_range", "0 2147483647");  // a user namespace may lack those groups
+  normalize_inherited_forwarding();
   STEPPE_TRY(kernel::RouteSocket inside, kernel::RouteSocket::open());
   return inside.set_up(kLoopbackIndex, true);
 }
@@ -88,6 +89,8 @@ Networks::Networks(io::Loop& loop, log::Logger logger, Settings settings)
   if (const Result<> adopted = adopt(); !adopted.ok()) {
     logger_.error("the networks of running tasks were not all adopted", {{"error", adopted.error()}});
   }
+  (void)forwarding_.update();  // An agent that is not root cannot, and has no bridge either.
+  filters_forwarding_ = forwarding_.is_active();
 }
 
 Networks::~Networks() = default;
@@ -171,6 +174,7 @@ Result<> Networks::raise(Bridge& bridge) {
   STEPPE_TRY_VOID(open_host());
   if (raised_.contains(&bridge) && bridge.exists()) return {};
   STEPPE_TRY_VOID(bridge.bring_up(*host_).wrap("bridge " + bridge.settings().name));
+  STEPPE_TRY_VOID(forwarding_.update());
   raised_.insert(&bridge);
   return {};
 }
@@ -238,6 +242,7 @@ io::Task<Result<>> Networks::alone(std::function<Result<>()> work) {
     return work();
   });
   in_use_ = firewall_.has_value();
+  filters_forwarding_ = forwarding_.is_active();
   co_return done;
 }
 
@@ -424,10 +429,10 @@ std::string Networks::obstacles() const {
 
 io::Task<void> Networks::maintain(std::stop_token stop) {
   for (auto& attachment : std::exchange(ended_, {})) co_await remove(std::move(attachment));
-  std::string last_failure, last_guard_failure;
+  std::string last_failure, last_guard_failure, last_forwarding_failure;
   while (!stop.stop_requested()) {
     io::Deadline next{.stop = stop};
-    if (in_use_ || !guard_->is_idle()) next.at = loop_.now() + kRepairPeriod;
+    if (in_use_ || filters_forwarding_ || !guard_->is_idle()) next.at = loop_.now() + kRepairPeriod;
     (void)co_await work_.wait(next);
     (void)co_await io::sleep_for(loop_, kFlowDelay, stop);
     work_.reset();
@@ -435,6 +440,11 @@ io::Task<void> Networks::maintain(std::stop_token stop) {
       const Result<> guarded = co_await alone([this] { return guard_->update(); });
       if (!guarded.ok() && std::exchange(last_guard_failure, guarded.error().message()) != guarded.error().message())
         logger_.error("private ports may be open", {{"error", guarded.error()}});
+    }
+    if (in_use_ || filters_forwarding_) {
+      const Result<> kept = co_await alone([this] { return forwarding_.update(); });
+      if (!kept.ok() && std::exchange(last_forwarding_failure, kept.error().message()) != kept.error().message())
+        logger_.error("the host may forward between its networks", {{"error", kept.error()}});
     }
     if (!in_use_) continue;
 

@@ -10,6 +10,7 @@
 
 #include "agent/client/network/closed_namespaces.h"
 #include "agent/client/network/firewall.h"
+#include "agent/client/network/forwarding.h"
 #include "init/base/log.h"
 #include "init/io/child.h"
 
@@ -111,7 +112,7 @@ class Networks {
   std::map<Mode, Verdict> verdicts_;
   mutable std::mutex obstacles_mutex_;
   std::string obstacles_;  // guarded by obstacles_mutex_
-  bool in_use_ = false, container_bridge_raised_ = false;
+  bool in_use_ = false, filters_forwarding_ = false, container_bridge_raised_ = false;
 
   // Used by alone() only.
   Bridge group_bridge_, container_bridge_;
@@ -121,6 +122,7 @@ class Networks {
   std::vector<kernel::Fd> claims_;
   std::optional<kernel::RouteSocket> host_;
   std::optional<Firewall> firewall_;
+  ForwardingFilter forwarding_;
 };
 
 }  // namespace steppe::network

@@ -7,6 +7,7 @@
 #include <algorithm>
 
 #include "agent/client/network/firewall.h"
+#include "agent/client/network/forwarding.h"
 #include "agent/client/network/port_guard.h"
 #include "init/sys/kernel/network_namespace.h"
 
@@ -42,6 +43,7 @@ Result<> remove_from_host(const std::string& group_bridge, const std::string& co
   auto socket = netfilter::Netfilter::open();
   if (!socket.ok() || !socket->chains().ok()) return {};
 
+  STEPPE_TRY_VOID(release_forwarding(host, *socket));
   STEPPE_TRY_VOID(close_host_rules(*socket, names));
   STEPPE_TRY_VOID(remove_guard_tables(*socket, guard_table_name(group_bridge)));
   netfilter::Batch batch(NFPROTO_INET, table_name(group_bridge));

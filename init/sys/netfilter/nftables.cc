@@ -138,10 +138,10 @@ void Rule::mask(const void* bits, size_t size) {
   });
 }
 
-void Rule::require_family(uint8_t address_size) {
+Rule& Rule::ip_version(uint8_t address_size) {
   const uint8_t family = address_size == 4 ? NFPROTO_IPV4 : NFPROTO_IPV6;
   load_meta(NFT_META_NFPROTO, kFirst);
-  compare(Is::kEqual, &family, sizeof family);
+  return compare(Is::kEqual, &family, sizeof family);
 }
 
 Rule& Rule::interface(Side side, Is is, std::string_view name) {
@@ -169,7 +169,7 @@ Rule& Rule::sent_by(uint32_t user) {
 }
 
 Rule& Rule::address(Side side, const kernel::IpPrefix& prefix) {
-  require_family(prefix.address.size);
+  ip_version(prefix.address.size);
   return address_in_header(side, prefix);
 }
 
@@ -192,7 +192,7 @@ Rule& Rule::address_in_header(Side side, const kernel::IpPrefix& prefix) {
 }
 
 Rule& Rule::source_in(const std::string& set, uint8_t address_size) {
-  require_family(address_size);
+  ip_version(address_size);
   load_header(NFT_PAYLOAD_NETWORK_HEADER, address_offset(Side::kSource, address_size), address_size, kFirst);
   return add("lookup", [&](Message& m) {
     text(m, NFTA_LOOKUP_SET, set);
@@ -208,7 +208,7 @@ Rule& Rule::tcp_flags(uint8_t of_bits, uint8_t set) {
 }
 
 Rule& Rule::hop_limit_above(uint8_t address_size, uint8_t hops) {
-  require_family(address_size);
+  ip_version(address_size);
   load_header(NFT_PAYLOAD_NETWORK_HEADER, hop_limit_offset(address_size), 1, kFirst);
   return add("cmp", [&](Message& m) {
     big_endian(m, NFTA_CMP_SREG, kFirst);
@@ -327,7 +327,7 @@ Rule& Rule::redirect(uint16_t port) {
 
 Rule& Rule::translate_by(const PortTable& table) {
   const uint32_t words = table.address_size / 4, protocol = kFirst + (table.by_address ? words : 0);
-  require_family(table.address_size);
+  ip_version(table.address_size);
   if (table.by_address) {
     load_header(NFT_PAYLOAD_NETWORK_HEADER, address_offset(Side::kDestination, table.address_size), table.address_size,
                 kFirst);
@@ -362,6 +362,11 @@ void Batch::remove_table() {
 void Batch::replace_table() {
   remove_table();
   begin(NFT_MSG_NEWTABLE, NLM_F_CREATE);
+}
+
+void Batch::replace_owned_table() {
+  replace_table();
+  big_endian(messages_.back(), NFTA_TABLE_FLAGS, NFT_TABLE_F_OWNER);
 }
 
 void Batch::add_chain(const std::string& name) { text(begin(NFT_MSG_NEWCHAIN, NLM_F_CREATE), NFTA_CHAIN_NAME, name); }

@@ -51,6 +51,7 @@ struct ListedRule {
 class Rule {
  public:
   Rule& interface(Side side, Is is, std::string_view name);
+  Rule& ip_version(uint8_t address_size);
   Rule& tcp();
   Rule& protocol(uint8_t number);  // IPPROTO_*
   Rule& to_port(uint16_t port);  // after tcp() or protocol()
@@ -83,7 +84,6 @@ class Rule {
   Rule& add(const char* name, Fill fill);
   void load_meta(uint32_t key, uint32_t into);
   void load_header(uint32_t base, uint32_t offset, uint32_t size, uint32_t into);
-  void require_family(uint8_t address_size);
   Rule& compare(Is is, const void* value, size_t size);
   Rule& address_in_header(Side side, const kernel::IpPrefix& prefix);
   void mask(const void* bits, size_t size);
@@ -100,6 +100,9 @@ class Batch {
 
   void remove_table();  // if there is one
   void replace_table();  // with an empty one
+  // The new table belongs to the socket that commits it: `nft flush ruleset` skips it, and it ends with that socket.
+  // Needs Linux 5.12.
+  void replace_owned_table();
   void add_chain(const std::string& name);
   void add_base_chain(const std::string& name, const std::string& type, uint32_t hook, int32_t priority);
   void add_rule(const std::string& chain, const Rule& rule);

@@ -85,6 +85,22 @@ NFT
 until_text "ports answer again after a firewall reload, with dockerd's FORWARD policy" '^plain$' outside curl -s -m 1 http://$node_ip:8001/
 expect_text "the guard is back" 'ip daddr 127\.0\.0\.0/8 drop' nft list chain inet steppe guard
 
+# A device on a second network of the host.
+unshare --net sleep 100000 &
+device=$!; started+=($!)
+while [ "/proc/$device/ns/net" -ef /proc/self/ns/net ]; do sleep 0.05; done
+ip link add second type veth peer name eth0 netns $device
+ip addr add 10.95.0.1/24 dev second; ip link set second up
+nsenter --net=/proc/$device/ns/net sh -c 'ip addr add 10.95.0.2/24 dev eth0; ip link set eth0 up; ip route add default via 10.95.0.1'
+outside ip route add 10.95.0.0/24 via $node_ip
+nft delete table ip filter
+until_text "the host's filter of forwarding is back too" 'drop' nft list table inet steppe-forwarding
+exits "the host is no router between its networks" $curl_timed_out outside curl -s -m 1 http://10.95.0.2/
+exits "though a task reaches both" $curl_not_connected nsenter --net="/proc/$pid/ns/net" curl -s -m 5 http://10.95.0.2/
+sysctl -qw net.ipv4.ip_forward=1
+until_text "until another program makes it one" 'refused|connect to server' outside curl -sS -m 1 http://10.95.0.2/
+nft -f - <<<'table ip filter { chain FORWARD { type filter hook forward priority 0; policy drop; }; }'
+
 # One sender that never pauses, and so keeps its entry in the connection table.
 outside python3 -c '
 import socket, time
