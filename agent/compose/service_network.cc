@@ -4,6 +4,7 @@
 
 #include "agent/compose/service.h"
 #include "agent/ingress/tags/route_tags.h"
+#include "agent/model/groups/name_servers.h"
 #include "agent/model/settings/job_settings.h"
 #include "init/base/text.h"
 #include "init/sys/kernel/ip_prefix.h"
@@ -103,6 +104,17 @@ void read_networks(Translator& all, Service& service, Keys& service_keys) {
   service_keys.refuse({{"mac_address", kByName}});
 }
 
+// The node's name server answers for the other services, and forwards to those that are listed behind it.
+void read_upstream_servers(Translator& all, Service& service, Keys& keys) {
+  std::vector<std::string> servers{hcl_config_text(model::kDockerNameServer)};
+  for (const std::string& server : keys.texts("dns")) {
+    if (server.starts_with("127.") || server == "::1")
+      all.report.no_effect(*service.node.find("dns"), "the node forwards no query to the service's own " + server);
+    else servers.push_back(hcl_config_text(server));
+  }
+  if (servers.size() > 1) service.config.set("dns_servers", hcl_list(servers));
+}
+
 void read_names(Translator& all, Service& service, Keys& keys) {
   add_alias(all, service, service.node, service.node.key, "");
   if (const Node* name = keys.scalar("container_name"); name != nullptr && !name->text.empty())
@@ -131,7 +143,7 @@ void read_names(Translator& all, Service& service, Keys& keys) {
       !service.group_settings.contains(job_settings::kSharedNetworks.key) &&
       std::ranges::all_of(all.services, [&](const Service& other) { return other.group == service.group; });
   if (is_alone || service.network_mode == "host") set_list("dns", "dns_servers");
-  else keys.no_effect({{"dns", "the node's name server answers for the other services, and forwards the rest"}});
+  else read_upstream_servers(all, service, keys);
   keys.no_effect({{"domainname", "write the whole name in hostname"},
                   {"external_links", "share a network with the other project, and use its service's name"}});
 }
@@ -172,7 +184,7 @@ void add_routed(Service& service, const Node& at, uint16_t port, const std::vect
   found->tags.insert(found->tags.end(), tags.begin(), tags.end());
 }
 
-// steppe.https: HOST[:PORT][/PATH], ...
+// steppe.https: HOST[:PORT][/PATH] [OPTION], ...
 void read_https_label(Translator& all, Service& service, const Node& label) {
   if (label.text.size() > ingress::kMaxTagBytes) return all.report.refuse(label, "the label has more than 16 KiB");
 
@@ -180,7 +192,8 @@ void read_https_label(Translator& all, Service& service, const Node& label) {
   const uint16_t usual_port = only_port(service);
   for (std::string_view address : split(label.text, ',')) {
     address = trim(address);
-    const size_t slash = std::min(address.find('/'), address.size()), colon = std::min(address.find(':'), slash);
+    const size_t slash = std::min(address.find_first_of("/ "), address.size()),
+                 colon = std::min(address.find(':'), slash);
     const uint16_t port = colon == slash ? usual_port : port_number(address.substr(colon + 1, slash - colon - 1));
     if (port == 0 && (colon != slash || !leaves_port_to_image(service)))
       return all.report.refuse(label, "write the name with the container's port, as in app.example.org:8000");
@@ -210,8 +223,14 @@ bool has_servable_route(const std::vector<ingress::Route>& routes) {
   return std::ranges::any_of(routes, [](const ingress::Route& route) { return route.refusal.empty(); });
 }
 
-// A rule without a port may be a left-over that no proxy has served. So the file must ask for a proxy, and a route that
-// was deployed unserved stays so until the file changes.
+// A rule may be a left-over that no proxy has served, so the file must ask for a proxy. What is served stays so.
+bool asks_for_proxy(const Translator& all, const Service& service, const std::vector<std::string>& labels) {
+  // Beside steppe.https, a router may be the login of one of its paths.
+  return enables_traefik(labels) || !service.routed.empty() ||
+         all.options.deployed_labels.routed_tasks.contains(service.name);
+}
+
+// A route that was deployed unserved for want of a port stays so until the file changes.
 bool may_route_to_image(Translator& all, const Service& service, const std::vector<std::string>& labels) {
   if (!leaves_port_to_image(service)) return false;
 
@@ -219,9 +238,7 @@ bool may_route_to_image(Translator& all, const Service& service, const std::vect
   const auto unserved = deployed.unserved.find(service.name);
   if (unserved != deployed.unserved.end() && has_servable_route(read_routes(all, service.node, unserved->second)))
     return enables_traefik(labels) && !enables_traefik(unserved->second);
-
-  // Beside steppe.https, a router may be the login of one of its paths.
-  return enables_traefik(labels) || !service.routed.empty() || deployed.routed_tasks.contains(service.name);
+  return true;
 }
 
 void read_traefik_labels(Translator& all, Service& service, std::span<const Node> labels) {
@@ -241,6 +258,8 @@ void read_traefik_labels(Translator& all, Service& service, std::span<const Node
   if (first == nullptr || runs_own_traefik(all)) return;
   const std::vector<ingress::Route> routes = read_routes(all, *first, tags);
   if (routes.empty()) return;
+  if (!asks_for_proxy(all, service, tags))
+    return all.report.note(*first, "its routes are not served: give it the label traefik.enable=true");
   for (const ingress::Route& route : routes) {
     if (!route.refusal.empty())
       all.report.note(*first, std::format("the route {}{} is not served: {}", route.host, route.path, route.refusal));
@@ -249,10 +268,15 @@ void read_traefik_labels(Translator& all, Service& service, std::span<const Node
   // A port is opened only for a route that is served.
   if (!has_servable_route(routes) && service.routed.empty()) return;
   const uint16_t port = ports.empty() ? only_port(service) : ports.size() == 1 ? *ports.begin() : 0;
-  if (port == 0 && (!ports.empty() || !may_route_to_image(all, service, tags)))
-    all.report.note(*first,
-                    "its routes are not served: give it one label traefik.http.services.NAME.loadbalancer.server.port");
-  else add_routed(service, *first, port, tags);
+  if (port == 0 && (!ports.empty() || !may_route_to_image(all, service, tags))) {
+    return all.report.note(
+        *first, "its routes are not served: give it one label traefik.http.services.NAME.loadbalancer.server.port");
+  }
+
+  // Each port has a service of its own, and the ingress does not look for steppe.https in another.
+  if (!enables_traefik(tags) && !service.routed.empty() && !std::ranges::contains(service.routed, port, &Routed::port))
+    tags.emplace_back("traefik.enable=true");
+  add_routed(service, *first, port, tags);
 }
 
 void read_labels(Translator& all, Service& service, Keys& keys) {

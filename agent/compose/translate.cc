@@ -225,7 +225,7 @@ std::string catalog_name(const Translator& all, const Service& service, const Ro
 // As under Docker, a project runs although Traefik's labels lead to no port. Its deployment then waits for no check.
 bool may_lack_port(const Routed& routed) { return routed.port == 0 && routed.at->key != ingress::kHttpsTag; }
 
-// Each of these two returns the port's label. Nodes know a private port by its "to_" (model/groups/private_ports.cc).
+// Each of these two returns the port's label. Nodes know a private port by its "to_" (agent/ingress/port_scopes.cc).
 std::string add_image_port(Service& service, const Routed& routed, HclBlock& network) {
   std::string label = "to_image_" + service.name;
   network.add("port " + hcl_text(label));
@@ -241,7 +241,7 @@ std::string add_routed_port(Translator& all, const Service& owner, const Routed&
   const bool is_on_host = owner.network_mode == "host";
   network.add("port " + hcl_text(label->second)).set(is_on_host ? "static" : "to", std::to_string(routed.port));
   all.report.note(*routed.at, std::format("the ingress reaches port {} by a port of the node, which {}", routed.port,
-                                          is_on_host ? "is open to the node's network"
+                                          is_on_host ? "is open to the node's network unless the route has a login"
                                                      : "is closed to others while the ingress serves it"));
   return label->second;
 }

@@ -395,9 +395,13 @@ TEST(Translation, GivesRoutesToTheIngress) {
               HasSubstr("to_image_a:optional"));
   EXPECT_THAT(of_service("ports: ['81:80']\n    x-steppe: {private_ports: [80]}"),
               HasSubstr(R"(steppe_private_ports = "port_81")"));
+  EXPECT_THAT(of_service("ports: ['81:80']\n    x-steppe: {private_ports: ['80:open']}"), HasSubstr("port_81:open"));
+  EXPECT_THAT(of_service("labels: ['steppe.https=a.lan:80 public']"), HasSubstr("steppe.https=a.lan public"));
+  EXPECT_THAT(of_service("dns: [192.0.2.53]\n  b: {image: b}"), HasSubstr(R"(["127.0.0.11", "192.0.2.53"])"));
   EXPECT_THAT(of_service("x-steppe: {private_ports: 80}"), HasSubstr("is no port of the container"));
 
-  const std::string labels = "expose: [80]\n    labels: ['traefik.http.routers.a.rule=Host(`a.org`)'";
+  const std::string labels =
+      "expose: [80]\n    labels: [traefik.enable=true, 'traefik.http.routers.a.rule=Host(`a.org`)'";
   EXPECT_THAT(of_service(labels + "]"), HasSubstr(R"(port = "to_80")"));
   EXPECT_THAT(of_service(labels + ", traefik.http.routers.a.middlewares=sso]"),
               testing::AllOf(Not(HasSubstr("to_80")), HasSubstr("is not served")));
@@ -497,7 +501,7 @@ TEST(RecordedRoutes, AnUpdatePublishesNoneThatHasLackedItsPort) {
   EXPECT_THAT(all_of(translated(file(""))), HasSubstr("its routes are not served"));
   EXPECT_THAT(updated(deployed(""), ""), Not(HasSubstr("to_image_a")));
   EXPECT_THAT(updated(deployed(""), enabled), HasSubstr("to_image_a"));
-  EXPECT_THAT(updated(deployed(""), with_port), HasSubstr("to_80"));
+  EXPECT_THAT(updated(deployed(""), with_port), Not(HasSubstr("to_80")));
 
   // What is served stays so.
   schema::Job job = deployed(enabled);

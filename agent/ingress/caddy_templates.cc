@@ -1,9 +1,26 @@
 #include "agent/ingress/caddy_templates.h"
 
+#include <string_view>
+
+#include "agent/ingress/ingress_job.h"
+
 namespace steppe::ingress {
 namespace {
 
 constexpr std::string_view kCaddyTemplates = R"hcl(
+      # A root that can certify only private names. Caddy's volume keeps the one that it has.
+      template {
+        destination = "secrets/root.crt"
+        change_mode = "noop"
+        data        = "{{ with nomadVar \"nomad/jobs/ingress\" }}{{ with .root }}{{ .Value }}{{ end }}{{ end }}"
+      }
+
+      template {
+        destination = "secrets/root.key"
+        change_mode = "noop"
+        data        = "{{ with nomadVar \"nomad/jobs/ingress\" }}{{ with .root_key }}{{ .Value }}{{ end }}{{ end }}"
+      }
+
       # The leader reads the reports in the task's log. A route is served once a file that has it is loaded.
       template {
         destination = "local/caddy.sh"
@@ -21,6 +38,28 @@ constexpr std::string_view kCaddyTemplates = R"hcl(
             v2.[0-6].* | 2.[0-6].*) ;;
             v[0-9]* | [0-9]*) export KEEP_STREAMS="stream_close_delay 720h" ;;
           esac
+
+          authority=/data/caddy/pki/authorities/local
+          takes_root() {
+            [ -s /secrets/root.key ] && [ ! -e $authority/by-steppe ] &&
+              { [ ! -e $authority/root.crt ] || [ -n "$NOMAD_META_rotate_root" ]; }
+          }
+          if [ "$1" = start ] && takes_root; then
+            (
+              set -e
+              umask 077
+              mkdir -p $authority.new
+              for name in root.crt root.key; do cat /secrets/$name >$authority.new/$name; done
+              : >$authority.new/by-steppe
+              sync $authority.new/*
+              rm -rf $authority /data/caddy/certificates/local
+              mv $authority.new $authority
+            )
+          fi
+
+          # No constraint can allow all names without a dot, so those have an authority of their own.
+          export PRIVATE_ISSUER="Caddy Local Authority - ECC Intermediate" DOTLESS_AUTHORITY=local
+          [ ! -e $authority/by-steppe ] || export PRIVATE_ISSUER="Steppe Private Intermediate" DOTLESS_AUTHORITY=dotless
 
           try() { output=$(caddy $1 --config $file --adapter caddyfile 2>&1); }
           report() { printf 'Caddyfile report: %s %s %s\n' "$1" "$index" "$2" >>/proc/1/fd/2; }
@@ -74,6 +113,12 @@ constexpr std::string_view kCaddyTemplates = R"hcl(
             acme_ca {{ env "NOMAD_META_acme_directory" }}
             {{ if env "NOMAD_META_acme_ca" }}acme_ca_root /local/acme-ca.pem{{ end }}
             {{ with env "NOMAD_META_email" }}email {{ . }}{{ end }}
+            pki {
+              ca local {
+                intermediate_cn "{$PRIVATE_ISSUER}"
+              }
+              ca dotless
+            }
           }
 
           :80 {
@@ -89,12 +134,29 @@ constexpr std::string_view kCaddyTemplates = R"hcl(
           }
           {{ with nomadVar "nomad/jobs/ingress" }}
           # Routes of index {{ .sites.Metadata.ModifyIndex }}
-          {{ range .sites.Value | parseJSON }}
+          (private_name) {
+            @outside not remote_ip PRIVATE_RANGES {{ with .node_networks }}{{ .Value }}{{ end }}
+          }
+          {{ range $site := .sites.Value | parseJSON }}
           https://{{ .Host }} {
-            {{ if .Private }}tls internal{{ end }}
+            {{- if index . "Dotless" }}
+            tls {
+              issuer internal {
+                ca {$DOTLESS_AUTHORITY}
+              }
+            }
+            {{- else if .Private }}
+            tls internal
+            {{- end }}
+            {{- if .Private }}
+            import private_name
+            {{- end }}
             route {
               {{- range .Routes }}
               route {{ .Path }}* {
+                {{- if and $site.Private (not (index . "Public")) }}
+                respond @outside "This name answers only private addresses" 403
+                {{- end }}
                 {{- if .Logins }}
                 basicauth {
                   {{- range .Logins }}
@@ -140,6 +202,10 @@ constexpr std::string_view kCaddyTemplates = R"hcl(
 
 }  // namespace
 
-std::string_view caddy_templates() { return kCaddyTemplates; }
+std::string caddy_templates() {
+  constexpr std::string_view kPlaceholder = "PRIVATE_RANGES";
+  std::string text(kCaddyTemplates);
+  return text.replace(text.find(kPlaceholder), kPlaceholder.size(), kPrivateRanges);
+}
 
 }  // namespace steppe::ingress

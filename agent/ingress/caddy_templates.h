@@ -1,10 +1,10 @@
 #pragma once
 
-#include <string_view>
+#include <string>
 
 namespace steppe::ingress {
 
 // Returns the `template` blocks of the ingress's task that make its script and its Caddyfile, as HCL.
-std::string_view caddy_templates();
+std::string caddy_templates();
 
 }  // namespace steppe::ingress

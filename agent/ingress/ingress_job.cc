@@ -127,6 +127,8 @@ Result<> check_settings(const JobSettings& settings) {
     return {Code::kInvalid, std::format("\"{}\" is no IP address", settings.floating_address)};
   if (!settings.all_addresses.empty() && settings.all_addresses != "on")
     return {Code::kInvalid, "all_addresses must be \"on\" or empty"};
+  if (!settings.rotate_root.empty() && settings.rotate_root != "on")
+    return {Code::kInvalid, "rotate_root must be \"on\" or empty"};
   return {};
 }
 

@@ -13,8 +13,16 @@ namespace steppe::ingress {
 inline constexpr std::string_view kNamespace = "steppe", kJob = "ingress", kTask = "caddy";
 // Its service, whose port is that of HTTPS.
 inline constexpr std::string_view kService = "steppe-ingress";
-// The leader writes the sites into this item.
-inline constexpr std::string_view kVariablePath = "nomad/jobs/ingress", kVariableItem = "sites";
+// The leader writes these items of the variable, and the job's templates read them.
+inline constexpr std::string_view kVariablePath = "nomad/jobs/ingress";
+inline constexpr const char *kSitesItem = "sites", *kNetworksItem = "node_networks";
+inline constexpr const char *kRootItem = "root", *kRootKeyItem = "root_key";
+
+// A private name answers these source addresses, and the nodes' networks.
+inline constexpr std::string_view kPrivateRanges =
+    "10.0.0.0/8 100.64.0.0/10 127.0.0.0/8 169.254.0.0/16 172.16.0.0/12 192.168.0.0/16 ::1/128 fc00::/7 fe80::/10";
+// Is in the issuer of a private name's certificate while the ingress has the root that Caddy has made.
+inline constexpr std::string_view kCaddysOwnIssuer = "Caddy Local Authority";
 
 struct JobSettings {
   std::string image = "caddy:2.10.2-alpine@sha256:4c6e91c6ed0e2fa03efd5b44747b625fec79bc9cd06ac5235a779726618e530d";
@@ -25,6 +33,7 @@ struct JobSettings {
   std::string standby;  // the interval of its standby copies; empty: the cluster's setting
   std::string floating_address;  // With one, it moves by itself.
   std::string all_addresses;  // "on": it answers on all addresses of its node; empty: on the one of its ports
+  std::string rotate_root;  // "on": a root that Caddy has made gives way to Steppe's
 
   // The job's meta has each under its key.
   struct Key {
@@ -40,7 +49,8 @@ inline constexpr JobSettings::Key kSettingKeys[] = {{"image", &JobSettings::imag
                                                     {"node", &JobSettings::node},
                                                     {job_settings::kStandby.key, &JobSettings::standby},
                                                     {"floating_address", &JobSettings::floating_address},
-                                                    {"all_addresses", &JobSettings::all_addresses}};
+                                                    {"all_addresses", &JobSettings::all_addresses},
+                                                    {"rotate_root", &JobSettings::rotate_root}};
 
 // An empty value restores the default. kInvalid if no setting has that name.
 Result<> change_setting(JobSettings& settings, std::string_view name, std::string value);

@@ -8,7 +8,7 @@
 namespace steppe::ingress {
 namespace {
 
-using Admits = NodePort::Admits;
+using model::PortScope;
 
 constexpr size_t kMaxNamedInstances = 3;
 
@@ -84,43 +84,31 @@ struct Bypass {
   std::string text;
 };
 
-// The cause is empty if only the ingress gets in.
-Bypass bypass_at(const NodePort& port, const Instance& instance, const IngressFacts& facts,
-                 const std::set<std::string>& unserved) {
-  const std::string place = std::format("port {} of node {}", port.number, instance.node_name);
-  if (port.admits == Admits::kAll) return {bypass_cause::kPort, place + " is open"};
-  if (port.admits == Admits::kIngressBySetting && !facts.closes_label_ports)
-    return {bypass_cause::kSetting, place + " is open, since the cluster's setting private-ports is off"};
-  if (port.admits == Admits::kIngressBySetting && unserved.contains(instance.service))
-    return {bypass_cause::kUnserved, place + " is open, since the ingress does not serve its routes"};
-  if (!instance.node_guards) return {bypass_cause::kNode, place + " is open, since that node does not filter ports"};
-  if (port.admits == Admits::kMembers) return {bypass_cause::kPort, place + " admits all tasks of the cluster"};
+// The cause is empty if only the ingress gets in, or the job has chosen whom the port admits.
+Bypass bypass_at(const Backend& backend, const IngressFacts& facts) {
+  const std::vector<NodePort>& ports = backend.instance->node_ports;
+  const auto port = std::ranges::find(ports, backend.port(), &NodePort::number);
+  if (port == ports.end())
+    return {bypass_cause::kPort, to_utf8(backend.address().substr(0, 100)) + " is not one of its group's ports"};
+  if (!port->scope) return {bypass_cause::kPort, backend.place() + " is open"};
+  if (port->scope == PortScope::kOpen || port->scope == PortScope::kMembers) return {};
+
+  if (!backend.instance->node_guards)
+    return {bypass_cause::kNode, backend.place() + " is open, since that node does not filter it"};
   if (facts.unmarked_node.empty()) return {};
-  return {bypass_cause::kIngress, std::format("{} admits all tasks of node {}", place, facts.unmarked_node)};
+  return {bypass_cause::kIngress, std::format("{} admits all tasks of node {}", backend.place(), facts.unmarked_node)};
 }
 
-void observe_login(schema::IngressRoute& route, const std::vector<Backend>& backends, const IngressFacts& facts,
-                   const std::set<std::string>& unserved) {
+void observe_login(schema::IngressRoute& route, const std::vector<Backend>& backends, const IngressFacts& facts) {
   if (std::ranges::all_of(backends, [](const Backend& one) { return one.route->treatment.logins.empty(); })) return;
 
   std::vector<std::string> texts;
   for (const Backend& backend : backends) {
-    const std::vector<NodePort>& ports = backend.instance->node_ports;
-    const auto own = std::ranges::find(ports, backend.port(), &NodePort::number);
-    if (own == ports.end()) {
-      texts.push_back(to_utf8(backend.address().substr(0, 100)) + " is no private port");
-      route.set_bypass_cause(std::string(bypass_cause::kPort));
-      continue;
-    }
+    Bypass bypass = bypass_at(backend, facts);
+    if (bypass.cause.empty()) continue;
 
-    for (const NodePort& port : ports) {
-      if (&port != &*own && (port.inside == 0 || port.inside != own->inside)) continue;
-      Bypass bypass = bypass_at(port, *backend.instance, facts, unserved);
-      if (bypass.cause.empty()) continue;
-
-      texts.push_back(std::move(bypass.text));
-      route.set_bypass_cause(std::string(bypass.cause));
-    }
+    texts.push_back(std::move(bypass.text));
+    route.set_bypass_cause(std::string(bypass.cause));
   }
   route.set_bypass(first_few(std::move(texts)));
 }
@@ -164,7 +152,8 @@ void refuse_foreign_ports(std::vector<AskingJob>& jobs, const IngressFacts& fact
   for (const AskingJob& job : jobs) {
     for (const Instance& instance : job.instances) {
       for (const NodePort& port : instance.node_ports) {
-        if (port.admits == Admits::kIngress || (port.admits == Admits::kIngressBySetting && facts.closes_label_ports))
+        const bool follows_route = port.scope == PortScope::kRouted || port.scope == PortScope::kLogin;
+        if (port.scope == PortScope::kIngress || (follows_route && facts.closes_label_ports))
           guarded.emplace(port.number, std::pair(&job, &port));
       }
     }
@@ -197,11 +186,11 @@ void observe_routes(Rows& rows, const Rows& before, const std::vector<AskingJob>
     const auto row = rows.find(job.space + "/" + job.id);
     if (row == rows.end()) continue;
 
-    const std::set<std::string> unserved = unserved_services(row->second);
     for (schema::IngressRoute& route : *row->second.mutable_routes()) {
-      const std::vector<Backend> backends = backends_of(job, route);
-      if (route.state() != route_state::kStopped) observe_login(route, backends, facts, unserved);
       if (!is_told_to_caddy(route)) continue;
+
+      const std::vector<Backend> backends = backends_of(job, route);
+      if (facts.closes_label_ports) observe_login(route, backends, facts);
 
       const auto is_wanted = [&](const Declared::Service& service) {
         return !service.has_count_zero && (service.name == route.service() || service.name.contains("${"));

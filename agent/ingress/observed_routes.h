@@ -17,8 +17,7 @@ inline constexpr std::string_view kBlocked = "blocked", kUnhealthy = "unhealthy"
 }  // namespace reach_state
 
 namespace bypass_cause {
-inline constexpr std::string_view kPort = "port", kSetting = "setting", kNode = "node", kIngress = "ingress";
-inline constexpr std::string_view kUnserved = "unserved";
+inline constexpr std::string_view kPort = "port", kNode = "node", kIngress = "ingress";
 }  // namespace bypass_cause
 
 struct IngressFacts {
@@ -43,7 +42,8 @@ std::set<std::string> addresses_to_try(const std::vector<AskingJob>& jobs, const
 // Refuses the routes that would lead the ingress to a private port of another namespace.
 void refuse_foreign_ports(std::vector<AskingJob>& jobs, const IngressFacts& facts);
 
-// Fills in `reach`, `obstacle` and `bypass`. What `before` says holds while no instance has been tried.
+// Fills in `reach` and `obstacle`, and `bypass` where a login's port should be closed and no filter can close it. What
+// `before` says holds while no instance has been tried.
 void observe_routes(Rows& rows, const Rows& before, const std::vector<AskingJob>& jobs, const IngressFacts& facts,
                     const Connections& connections);
 

@@ -16,8 +16,6 @@ using testing::IsEmpty;
 
 class ObservedRoutes : public testing::Test {
  protected:
-  using Admits = NodePort::Admits;
-
   static schema::Job tagged(const std::string& id, const std::vector<std::string>& tags) {
     schema::Job job;
     job.set_id(id);
@@ -29,7 +27,7 @@ class ObservedRoutes : public testing::Test {
   }
 
   static AskingJob running(const std::string& space, const std::vector<std::string>& tags, uint16_t port = 20001) {
-    const NodePort own{"10.0.0.1", port, 80, true, Admits::kIngressBySetting};
+    const NodePort own{"10.0.0.1", port, true, model::PortScope::kLogin};
     return {.space = space,
             .id = "shop",
             .declared = Declared::of(tagged("shop", tags)),
@@ -37,7 +35,7 @@ class ObservedRoutes : public testing::Test {
   }
 
   static std::vector<std::string> with_middleware(const std::string& setting) {
-    return {"traefik.http.routers.a.rule=Host(`a.org`)", "traefik.http.routers.a.middlewares=m",
+    return {"traefik.enable=true", "traefik.http.routers.a.rule=Host(`a.org`)", "traefik.http.routers.a.middlewares=m",
             "traefik.http.middlewares.m." + setting};
   }
 
@@ -84,34 +82,27 @@ TEST_F(ObservedRoutes, ARouteWithoutAHealthyInstanceSaysWhy) {
   EXPECT_EQ(shown().reach(), "idle");
 }
 
-TEST_F(ObservedRoutes, EachWayPastALoginIsNamed) {
+TEST_F(ObservedRoutes, ALoginIsNamedOnlyIfNoFilterCanCloseItsPort) {
   Instance& instance = job_.instances[0];
-  instance.node_ports.push_back({"10.0.0.1", 8080, 81});
   EXPECT_EQ(shown().bypass(), "");
-  instance.node_ports[1].inside = 80;
-  EXPECT_EQ(shown().bypass(), "port 8080 of node c1 is open");
-  instance.node_ports[1].admits = Admits::kMembers;
-  EXPECT_THAT(shown().bypass(), HasSubstr("all tasks of the cluster"));
-  instance.node_ports.pop_back();
-
   facts_.unmarked_node = "s1";
   EXPECT_EQ(shown().bypass_cause(), "ingress");
   instance.node_guards = false;
   EXPECT_EQ(shown().bypass_cause(), "node");
-  facts_.closes_label_ports = false;
-  EXPECT_EQ(shown().bypass_cause(), "setting");
+
+  instance.node_ports[0].scope = model::PortScope::kOpen;
+  EXPECT_EQ(shown().bypass(), "");
+  instance.node_ports[0].scope.reset();
+  EXPECT_EQ(shown().bypass(), "port 20001 of node c1 is open");
 
   job_ = running("prod", {"steppe.https=a.org"});
   EXPECT_EQ(shown().bypass(), "");
 }
 
-TEST_F(ObservedRoutes, TheOpenPortOfATakenNameIsAWayPastItsLogin) {
-  const std::vector<AskingJob> jobs{running("first", {"steppe.https=a.org"}, 20002), job_};
-  Rows rows = make_route_table(jobs, {}, {}).rows;
-  observe_routes(rows, {}, jobs, facts_, {});
+TEST_F(ObservedRoutes, AServiceWhoseNameIsTakenIsUnserved) {
+  const Rows rows = make_route_table({running("first", {"steppe.https=a.org"}, 20002), job_}, {}, {}).rows;
   EXPECT_THAT(unserved_services(rows.at("first/shop")), ElementsAre());
   EXPECT_THAT(unserved_services(rows.at("prod/shop")), ElementsAre("web"));
-  EXPECT_EQ(rows.at("prod/shop").routes(0).bypass_cause(), "unserved");
 }
 
 TEST_F(ObservedRoutes, NoRouteLeadsToAPrivatePortOfAnotherNamespace) {

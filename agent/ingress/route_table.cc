@@ -13,6 +13,7 @@ namespace steppe::ingress {
 namespace {
 
 constexpr size_t kMaxRoutesOfJob = 100, kMaxRoutes = 2000, kMaxUpstreams = 64;
+constexpr std::string_view kNotEnabled = "its service lacks traefik.enable=true";
 
 // One job's wish for one route, by its text or by one of its instances.
 struct Ask {
@@ -49,8 +50,31 @@ void remember(const AskingJob& job, const Rows& before, std::vector<Ask>& asks) 
     if (!ask.route.host.empty()) known.insert(ask.service);
   }
   for (const schema::IngressRoute& old : row->second.routes()) {
-    if (old.state() != route_state::kTaken && !old.host().empty() && !known.contains(old.service()))
+    if (old.state() == route_state::kTaken || old.refusal() == kNotEnabled) continue;
+    if (!old.host().empty() && !known.contains(old.service()))
       asks.push_back({&job, old.service(), {.host = old.host(), .path = old.path()}, nullptr, false, true});
+  }
+}
+
+// Many owners run Traefik with exposedByDefault=false, and leave the rules of services that they have taken off it. A
+// route that the ingress has accepted stays without traefik.enable=true.
+void refuse_unless_enabled(const AskingJob& job, const Rows& before, std::vector<Ask>& asks) {
+  const auto row = before.find(job.space + "/" + job.id);
+  const auto is_barred = [&](const Ask& ask) {
+    const auto has_accepted = [&](const schema::IngressRoute& old) {
+      return old.host() == ask.route.host && old.path() == ask.route.path && old.state() != route_state::kRefused &&
+             old.state() != route_state::kTaken;
+    };
+    return !ask.route.is_enabled && (row == before.end() || std::ranges::none_of(row->second.routes(), has_accepted));
+  };
+
+  // The state "stopped" would count as accepted.
+  if (job.is_stopped) std::erase_if(asks, is_barred);
+  for (Ask& ask : asks) {
+    if (!is_barred(ask)) continue;
+
+    ask.route.refusal = kNotEnabled;
+    if (!ask.route.treatment.logins.empty()) ask.route.closes = std::max(ask.route.closes, Closes::kPath);
   }
 }
 
@@ -65,6 +89,7 @@ std::vector<Ask> asks_of(const AskingJob& job, const Rows& before) {
       out.push_back({&job, instance.service, route, &instance, has_canary_tags});
   }
 
+  refuse_unless_enabled(job, before, out);
   if (job.declared.has_variables) remember(job, before, out);
   return out;
 }
@@ -97,6 +122,10 @@ struct Target {
 
   bool is_closed() const {
     return std::ranges::any_of(asks, [](const Ask* ask) { return ask->route.closes != Closes::kNothing; });
+  }
+
+  bool is_public() const {
+    return std::ranges::any_of(asks, [](const Ask* ask) { return ask->route.is_public; });
   }
 
   // While an update adds a login, instances with and without it are asked for. The job's text comes first.
@@ -185,6 +214,10 @@ void write_target(json::Writer& out, const std::string& path, const Target& targ
   out.text(lookup);
   write_texts(out, "Upstreams", is_closed || !lookup.empty() ? std::set<std::string>() : target.upstreams());
   write_strips(out, treatment);
+  if (target.is_public()) {
+    out.key("Public");
+    out.boolean(true);
+  }
 
   out.key("Logins");
   out.begin_array();
@@ -232,6 +265,10 @@ std::string sites_json(const std::map<std::string, Site>& sites, const InstanceC
     out.text(unlike_a_directive(host));
     out.key("Private");
     out.boolean(is_private_name(host));
+    if (!host.contains('.')) {
+      out.key("Dotless");
+      out.boolean(true);
+    }
     out.key("Routes");
     out.begin_array();
     for (const auto& [path, target] : site) write_target(out, path, target, counts);
@@ -326,6 +363,7 @@ RouteTable make_route_table(std::vector<AskingJob> jobs, const InstanceCounts& c
   for (const std::string& host : closed_hosts) sites.erase(host);
 
   RouteTable out{.sites = sites_json(sites, counts, withheld)};
+  out.has_private_names = std::ranges::any_of(sites, [](const auto& entry) { return is_private_name(entry.first); });
   for (const Ask& ask : asks) {
     const std::string holder = holder_of(ask);
     if (is_idle(ask)) {

@@ -1,12 +1,14 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "agent/ingress/tags/route_tags.h"
+#include "agent/model/groups/private_ports.h"
 #include "agent/schema/ingress.pb.h"
 
 namespace steppe::schema {
@@ -47,13 +49,10 @@ struct Declared {
 
 // A port of an instance's allocation.
 struct NodePort {
-  enum class Admits : uint8_t { kAll, kMembers, kIngress, kIngressBySetting };
-
   std::string address;
   uint16_t number = 0;
-  uint16_t inside = 0;  // where it leads in the group's network namespace; 0 without one
   bool is_dynamic = false;
-  Admits admits = Admits::kAll;
+  std::optional<model::PortScope> scope = {};  // absent: it is open
 };
 
 struct Instance {
@@ -84,6 +83,7 @@ using InstanceCounts = std::map<std::string, size_t>;
 struct RouteTable {
   Rows rows;  // without probes, and as if Caddy had loaded `sites`
   std::string sites;  // JSON, for the job's template
+  bool has_private_names = false;
 };
 
 std::string lookup_name(std::string_view space, std::string_view service);

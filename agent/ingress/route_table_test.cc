@@ -64,6 +64,33 @@ TEST(RouteTable, ARefusedPathIsNotServedByAShorterOne) {
   EXPECT_EQ(state_of(table, "prod/job2"), "refused");
 }
 
+TEST(RouteTable, ATraefikRuleMustBeEnabledUnlessItIsServedAlready) {
+  const std::string rule = "traefik.http.routers.a.rule=Host(`a.org`)";
+  AskingJob job = asking("prod", 1, {rule});
+  RouteTable table = make_route_table({job}, {}, {});
+  EXPECT_THAT(table.rows.at("prod/job1").routes(0).refusal(), HasSubstr("traefik.enable=true"));
+
+  const auto state_after_restart = [&] {
+    for (const bool is_stopped : {true, false}) {
+      job.is_stopped = is_stopped;
+      table = make_route_table({job}, {}, table.rows);
+    }
+    return state_of(table, "prod/job1");
+  };
+  EXPECT_EQ(state_after_restart(), "refused");
+  EXPECT_EQ(table.sites, "[]");
+
+  table = make_route_table({asking("prod", 1, {rule, "traefik.enable=true"})}, {}, {});
+  EXPECT_EQ(state_after_restart(), "served");
+}
+
+TEST(RouteTable, APathOfAPrivateNameIsPublicOnlyByItsOption) {
+  const std::string sites = make_route_table({asking("a", 1, {"steppe.https=a.lan, a.lan/x public"})}, {}, {}).sites;
+  EXPECT_THAT(sites, HasSubstr(R"("Public":true,"Logins":[]},{"Path":"")"));
+  EXPECT_EQ(sites.find("Public"), sites.rfind("Public"));
+  EXPECT_EQ(state_of(make_route_table({asking("a", 1, {"steppe.https=a.lan publik"})}, {}, {}), "a/job1"), "refused");
+}
+
 TEST(RouteTable, AnotherNamespaceCannotCloseAName) {
   const RouteTable table = make_route_table(
       {asking("prod", 1, {"steppe.https=a.org"}), asking("test", 2, {"urlprefix-a.org/ auth=staff"})}, {}, {});

@@ -76,6 +76,12 @@ bool add_extensions(X509* certificate, X509* issuer, const Order& order) {
                          name);
   }
   if (!names.empty() && !add(NID_subject_alt_name, names)) return false;
+  if (!order.permitted_domains.empty()) {
+    // A kind of name that the extension does not mention is not constrained.
+    std::string subtrees = "critical,excluded;IP:0.0.0.0/0.0.0.0,excluded;IP:::/::";
+    for (const std::string& domain : order.permitted_domains) subtrees += ",permitted;DNS:" + domain;
+    if (!add(NID_name_constraints, subtrees) || !add(NID_ext_key_usage, "serverAuth")) return false;
+  }
   switch (order.kind) {
     case Order::Kind::kPlain: return true;
     case Order::Kind::kEnd:

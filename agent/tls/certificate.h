@@ -43,6 +43,8 @@ struct Order {
   // may be anything.
   WallTime from{};
   WallTime until{};
+  // Of an authority: it may then certify only servers, by DNS names below these (RFC 5280, section 4.2.1.10).
+  std::vector<std::string> permitted_domains = {};
 };
 // Over the public half of `key`, signed by the issuer, or by itself when that is null.
 Result<Certificate> make_certificate(EVP_PKEY* key, const Order& order, X509* issuer = nullptr,

@@ -99,6 +99,7 @@ Json ingress_of(const ingress::JobSettings& settings) {
   const ingress::JobSettings defaults;
   Json out;
   for (const auto& [name, member] : ingress::kSettingKeys) {
+    if (member == &ingress::JobSettings::rotate_root) continue;  // It acts once.
     if (settings.*member != defaults.*member) slot(out, name).set_text(settings.*member);
   }
   slot(out, "all_addresses").set_boolean(!settings.all_addresses.empty());

@@ -23,8 +23,8 @@ namespace {
 using ingress::JobSettings;
 
 constexpr Duration kAddressWait = std::chrono::seconds(20), kAddressPoll = std::chrono::milliseconds(300);
-constexpr std::string_view kSettingFlags[] = {"acme-directory", "acme-ca",          "email",        "image",
-                                              "node",           "floating-address", "all-addresses"};
+constexpr std::string_view kSettingFlags[] = {"acme-directory", "acme-ca",          "email",         "image",
+                                              "node",           "floating-address", "all-addresses", "rotate-root"};
 
 bool is_settled(const schema::IngressStatusReply& status, uint64_t job_modify_index, Duration waited) {
   if (status.jobs().empty() || status.jobs(0).job_modify_index() < job_modify_index) return false;
@@ -58,7 +58,8 @@ Result<> apply_flags(const Flags& flags, JobSettings& settings) {
     if (!flags.given(flag)) continue;
 
     std::string value = flags.text(flag);
-    if (key.member == &JobSettings::all_addresses) value = flags.on(flag) ? "on" : "";
+    if (key.member == &JobSettings::all_addresses || key.member == &JobSettings::rotate_root)
+      value = flags.on(flag) ? "on" : "";
     if (key.member == &JobSettings::acme_ca && !value.empty()) {
       STEPPE_TRY(value, read_unchecked_text(value, Bytes::kib(32)));
     }
@@ -152,6 +153,7 @@ void tell_how_to_enable(Context& context, const JobSettings& settings) {
       if (settings.all_addresses.empty()) command += " -all-addresses=false";
       continue;
     }
+    if (key.member == &JobSettings::rotate_root) continue;  // The volume has the new root.
     if (!std::ranges::contains(kSettingFlags, flag) || settings.*key.member == defaults.*key.member) continue;
     command += std::format(" -{} {}", flag,
                            key.member == &JobSettings::acme_ca ? "acme-ca.pem" : as_shell_word(settings.*key.member));
@@ -265,6 +267,7 @@ void add_ingress_commands(std::vector<Command>& all) {
       {"floating-address", kText, "a free address of the nodes' network, with which the ingress moves by itself"},
       {"all-addresses", kSwitch, "answer on all addresses of the node (default for a new ingress)"},
       {"image", kText, "another image of Caddy, such as a pushed one"},
+      {"rotate-root", kSwitch, "replace a root that Caddy has made by one that certifies only private names"},
       {"print", kSwitch, "print the job file, and run nothing"},
       {"replace", kSwitch, "drop changes that were made to the job file"},
       kDetach,

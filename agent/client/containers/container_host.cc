@@ -15,6 +15,7 @@
 #include "agent/client/network/networks.h"
 #include "agent/client/network/port_guard.h"
 #include "agent/fetch/registry/image_puller.h"
+#include "agent/model/groups/name_servers.h"
 #include "agent/model/groups/private_ports.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
@@ -83,6 +84,16 @@ DnsSettings host_dns(bool own_namespace, bool ipv6, const NodeNameServer& node =
 void report_obstacle(const NodeNetworks::Request& request, const NodeNameServer& node, const DnsSettings& wanted) {
   if (node.obstacle.empty() || !wanted.servers.empty()) return;
   request.emit_event("The task uses the host's name servers, and cannot resolve services. " + node.obstacle);
+}
+
+// musl would ask the listed servers too, and they deny the names of peers.
+void leave_to_node(const network::Attachment* attachment, const NodeNameServer& node, DnsSettings& wanted) {
+  if (attachment == nullptr || attachment->spec.member.name_servers.empty() || wanted.servers.empty() ||
+      wanted.servers.front() != model::kDockerNameServer)
+    return;
+
+  if (!node.address.empty() && node.obstacle.empty()) wanted.servers = {node.address};
+  else wanted.servers = attachment->spec.member.name_servers;
 }
 
 DnsSettings group_dns(const NodeNetworks::Request& request) {
@@ -291,6 +302,7 @@ io::Task<Result<>> ContainerHost::add_names(const NodeNetworks::Request& request
   if (!config.dns_searches.empty()) wanted.searches = config.dns_searches;
   if (!config.dns_options.empty()) wanted.options = config.dns_options;
   const NodeNameServer node = co_await own_name_server(prepared.network_id);
+  leave_to_node(networks_->find(prepared.network_id), node, wanted);
   report_obstacle(request, node, wanted);
   const bool has_servers = co_await io::run_blocking(loop_, [&] {
     if (container.hostname.empty())

@@ -33,6 +33,7 @@ class ImageStore;
 
 namespace steppe::schema {
 class AllocatedResources;
+class GuardedPorts;
 class PortRules;
 }  // namespace steppe::schema
 
@@ -98,8 +99,13 @@ class ContainerHost final : public NodeImages, public NodeNetworks {
   // Recalled rules are of a copy of the catalogue on disk, and count only if the node has saved none.
   enum class RulesAre : uint8_t { kRecalled, kCurrent };
   void set_port_rules(const schema::PortRules& rules, const std::string& node_id, RulesAre age);
-  // For an allocation whose network an agent of an earlier release may have made.
-  void adopt_private_ports(const schema::Allocation& alloc);
+  // For an allocation that has not finished: an update in place can change its routes, and an agent of an earlier
+  // release may have started it.
+  void follow_private_ports(const schema::Allocation& alloc);
+  void drop_private_ports(const std::string& alloc_id);
+  // Returns when set_port_rules() has been called, or the servers are out of reach. May be empty.
+  std::function<io::Task<void>()> await_port_rules;
+  bool has_real_consul = false;  // The ingress does not serve its services.
 
   // ---- For services ----
 
@@ -128,6 +134,7 @@ class ContainerHost final : public NodeImages, public NodeNetworks {
  private:
   ContainerHost(io::Loop& loop, log::Logger logger, Settings settings);
   io::Task<Result<std::string>> join_network(const NodeNetworks::Request& request, drivers::Container& container);
+  std::optional<schema::GuardedPorts> guarded_ports_of(const schema::Allocation& alloc) const;
   io::Task<Result<>> guard_ports(const schema::Allocation& alloc);
   io::Task<Result<>> map_image_port(const NodeNetworks::Request& request, std::vector<uint16_t> exposed);
   io::Task<void> report_covered_listeners(const NodeNetworks::Request& request);
@@ -147,6 +154,7 @@ class ContainerHost final : public NodeImages, public NodeNetworks {
   std::vector<std::string> modes_;
   std::vector<kernel::IpPrefix> subnets_;
   std::string gateway_;
+  std::map<std::string, uint64_t> guarded_versions_;  // by allocation: the job_modify_index that its filter has
 };
 
 }  // namespace steppe::client

@@ -12,6 +12,7 @@
 #include "agent/fetch/registry/reference.h"
 #include "agent/model/alloc_status.h"
 #include "agent/model/groups/docker_networks.h"
+#include "agent/model/groups/name_servers.h"
 #include "agent/model/groups/together.h"
 #include "agent/model/settings/job_settings.h"
 #include "agent/schema/alloc.pb.h"
@@ -126,6 +127,7 @@ network::Membership membership_of(const schema::Allocation& alloc, const schema:
   network::Membership member{.role = std::format("{}/{}", alloc.namespace_(), alloc.name()),
                              .is_like_docker = model::has_docker_networking(alloc.job()),
                              .is_internal = job_settings::kInternal.of(group).is_on()};
+  if (member.is_like_docker) member.name_servers = model::upstream_name_servers(group);
 
   // A name is looked up in the job's own networks first.
   std::vector<std::string> networks = model::networks_of(group);

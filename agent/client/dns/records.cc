@@ -107,6 +107,7 @@ void add_dns_records(const network::Attachment& attachment, const std::string& s
   for (const std::string& network : attachment.spec.member.networks) task.tags += network + '\n';
   task.asks_networks_in_turn = attachment.spec.member.is_like_docker;
   task.is_internal = attachment.spec.member.is_internal;
+  task.upstreams = attachment.spec.member.name_servers;
   records.push_back(std::move(task));
 
   const std::string ipv6 = attachment.ipv6.size == 0 ? "" : attachment.ipv6.text();

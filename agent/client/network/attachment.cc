@@ -22,6 +22,7 @@ Membership membership_in(const document::Document& record) {
     member.checked_ports.push_back(static_cast<uint16_t>(parse_uint(port).value_or(0)));
   member.is_like_docker = record.first("like_docker") == "1";
   member.is_internal = record.first("internal") == "1";
+  member.name_servers = lines_in(record, "name_servers");
   return member;
 }
 
@@ -68,6 +69,7 @@ std::string Attachment::encode() const {
     field("checked_ports", join(ports, "\n"));
     if (spec.member.is_like_docker) field("like_docker", 1U);
     if (spec.member.is_internal) field("internal", 1U);
+    if (!spec.member.name_servers.empty()) field("name_servers", join(spec.member.name_servers, "\n"));
   }
   field("boot_id", boot_id);
   field("inode", inode);

@@ -32,6 +32,7 @@ struct Membership {
   std::vector<uint16_t> checked_ports;  // The host reaches these too.
   bool is_like_docker = false;  // 127.0.0.11 answers, and it reaches its own mapped ports.
   bool is_internal = false;  // It opens connections only to its peers and to the host.
+  std::vector<std::string> name_servers = {};  // get its queries for other names, in place of the host's
 
   bool closed() const { return !networks.empty(); }
 };

@@ -61,18 +61,22 @@ GuardPlan plan_guard(const schema::PortGuardRecord& record, const GuardLinks& li
   const schema::PortRules& rules = record.rules();
   const bool closes_labels = !record.has_rules() || rules.closes_label_ports();
   GuardPlan plan;
-  plan.removes_marks = rules.has_ingress() && !rules.guarding_members().empty();
+  plan.removes_marks = rules.has_ingress() && (!rules.guarding_members().empty() || rules.has_marking_edge_ingress());
 
   const std::map<std::string, schema::GuardedPorts> sorted(record.allocations().begin(), record.allocations().end());
   for (const auto& [owner, ports] : sorted) {
     for (const uint32_t number : ports.for_members()) plan.ports.push_back(guarded_port(links, owner, number));
 
-    std::vector<uint32_t> for_ingress(ports.for_ingress().begin(), ports.for_ingress().end());
-    for (const uint32_t number : ports.for_labels()) {
-      if (closes_labels && !is_unserved(rules, owner, number)) for_ingress.push_back(number);
-    }
-    for (const uint32_t number : for_ingress)
+    for (const uint32_t number : ports.for_ingress())
       plan.ports.emplace_back(guarded_port(links, owner, number)).is_for_ingress = true;
+
+    for (const uint32_t number : ports.for_labels()) {
+      if (!closes_labels || is_unserved(rules, owner, number)) continue;
+
+      GuardPlan::Port& port = plan.ports.emplace_back(guarded_port(links, owner, number));
+      port.is_for_ingress = true;
+      port.admits_host = ports.calls_own_ports() && port.inside.empty();
+    }
 
     if (!ports.is_ingress()) continue;
     for (const GuardLink* link : links_of(links, owner)) {
@@ -86,9 +90,10 @@ GuardPlan plan_guard(const schema::PortGuardRecord& record, const GuardLinks& li
   add_parsed(rules.guarding_members(), plan.guarding);
   plan.members = plan.guarding;
   add_parsed(rules.other_members(), plan.members);
-  add_parsed(rules.unmarked_addresses(), plan.unmarked);
+  add_parsed(rules.unmarked_addresses(), rules.has_marking_edge_ingress() ? plan.guarding : plan.unmarked);
   if (!rules.has_ingress()) plan.guarding.clear();
-  plan.is_unmarked_here = std::ranges::contains(rules.unmarked_node_ids(), record.node_id());
+  plan.is_unmarked_here =
+      !rules.has_marking_edge_ingress() && std::ranges::contains(rules.unmarked_node_ids(), record.node_id());
   return plan;
 }
 

@@ -34,6 +34,7 @@ struct GuardPlan {
     bool is_for_ingress = false;
     uint32_t pass = 0;
     std::vector<Inside> inside = {};
+    bool admits_host = false;  // all programs on the host's network
     bool operator==(const Port&) const = default;
   };
 
@@ -47,7 +48,7 @@ struct GuardPlan {
   bool operator==(const GuardPlan&) const = default;
 };
 
-// Until the record has rules, the ports of labels are closed. `links` are by their ids.
+// Until the record has rules, the ports of routes are closed. `links` are by their ids.
 GuardPlan plan_guard(const schema::PortGuardRecord& record, const std::map<std::string, GuardLink>& links);
 
 // The SO_PRIORITY with which the agent reaches the ports of that allocation. Setting it needs CAP_NET_ADMIN or

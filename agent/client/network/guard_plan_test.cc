@@ -62,6 +62,23 @@ TEST_F(GuardPlanTest, MarksCountOnlyWhileNodesRemoveForgedOnes) {
   EXPECT_TRUE(plan_guard(record_, {}) == GuardPlan());
 }
 
+TEST_F(GuardPlanTest, TheIngressOfAnEdgeNodeIsKnownByItsMarkAndMakesNoMember) {
+  record_.mutable_rules()->set_has_marking_edge_ingress(true);
+  const GuardPlan plan = plan_guard(record_, {});
+  EXPECT_FALSE(plan.is_unmarked_here);
+  EXPECT_EQ(std::tuple(plan.guarding.size(), plan.members.size(), plan.unmarked.size()), std::tuple(3U, 3U, 0U));
+}
+
+TEST_F(GuardPlanTest, OnlyARoutesPortOnTheHostsNetworkAdmitsTheHost) {
+  record_.mutable_allocations()->at("web").set_calls_own_ports(true);
+  const GuardPlan plan = plan_guard(record_, {});
+  EXPECT_FALSE(plan.ports[1].admits_host);
+  EXPECT_TRUE(plan.ports[2].admits_host);
+
+  const GuardLink link{{.id = "web", .ports = {{.port = 20001, .to = 80}}}, "web", {{4, {10}}}};
+  EXPECT_FALSE(plan_guard(record_, {{"web", link}}).ports[2].admits_host);
+}
+
 TEST_F(GuardPlanTest, PeersAndTheIngressAreKnownByTheirLinks) {
   std::map<std::string, GuardLink> links;
   for (const char* id : {"web", "peer", "stranger", "caddy.task"}) links[id] = {{.id = id}, id, {{4, {10}}}};

@@ -59,7 +59,9 @@ void add_admissions(const GuardPlan& plan, const std::vector<std::string>& bridg
     // The leader takes a silent node for dead if its ports neither accept nor refuse.
     batch.add_rule("for_ingress", opening_packet().source_in(members, size).reset());
   }
-  for (const char* chain : {"for_members", "for_ingress", "for_bridges"}) batch.add_rule(chain, Rule().drop());
+  for (const char* chain : {"for_members", "for_ingress"}) batch.add_rule(chain, Rule().drop());
+  // A service may offer its address on the bridge.
+  batch.add_rule("for_bridges", Rule().jump("for_ingress"));
 }
 
 void jump_at_inside(Batch& batch, const std::string& chain, const GuardPlan::Port& port, const std::string& target) {
@@ -72,7 +74,7 @@ void jump_at_inside(Batch& batch, const std::string& chain, const GuardPlan::Por
 void add_guarded_port(const GuardPlan& plan, const GuardPlan::Port& port, Batch& batch) {
   jump_at_port(batch, "arriving_here", Rule(), port.number, port.is_for_ingress ? "for_ingress" : "for_members");
   jump_at_inside(batch, "arriving", port, port.is_for_ingress ? "for_bridges" : "for_members");
-  if (!port.is_for_ingress || plan.is_unmarked_here) return;
+  if (!port.is_for_ingress || port.admits_host || plan.is_unmarked_here) return;
 
   // Tasks on the host's network and other jobs' checks are programs of the host too.
   const std::string for_agent = std::format("for_agent_{}_{:x}", port.number, port.pass);
@@ -137,6 +139,7 @@ void add_link_rules(const GuardPlan& plan, Batch& batch) {
       const std::string for_peers = std::format("for_peers_{}", ++chains);
       batch.add_chain(for_peers);
       for (const std::string& veth : inside.peer_veths) batch.add_rule(for_peers, arriving_by(veth).leave());
+      for (const auto& [veth, address] : plan.ingress) batch.add_rule(for_peers, arriving_by(veth).leave());
       batch.add_rule(for_peers, Rule().drop());
 
       for (const kernel::IpAddress& address : inside.addresses) {

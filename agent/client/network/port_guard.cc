@@ -29,6 +29,17 @@ Result<> remove_if_there(netfilter::Netfilter& socket, uint8_t family, const std
   return socket.commit(std::move(batch));
 }
 
+bool needs_table(const GuardPlan& plan, const std::string& table) {
+  return table == kHopLimitTable ? plan.removes_marks : plan.filters();
+}
+
+void fill_table(const GuardPlan& plan, const std::vector<std::string>& bridges, uint8_t family,
+                const std::string& table, netfilter::Batch& batch) {
+  if (table == kHopLimitTable) add_hop_limit_rules(batch);
+  else if (family == NFPROTO_BRIDGE) add_link_rules(plan, batch);
+  else add_guard_rules(plan, bridges, batch);
+}
+
 }  // namespace
 
 std::string guard_table_name(const std::string& group_bridge) { return table_name(group_bridge) + "-private"; }
@@ -126,6 +137,27 @@ Result<std::vector<uint64_t>> PortGuard::read_handles() {
   return handles;
 }
 
+Result<> PortGuard::write_table(uint8_t family, const std::string& name) {
+  if (!needs_table(plan_, name)) return claim_ ? remove_if_there(*socket_, family, name) : Result<>();
+
+  netfilter::Batch batch(family, name);
+  batch.replace_table();
+  fill_table(plan_, settings_.bridges, family, name, batch);
+  return socket_->commit(std::move(batch));
+}
+
+// An older kernel refuses the copy. After a reload, its ports are open until the next update().
+void PortGuard::write_owned_copy(uint8_t family, const std::string& name) {
+  const std::string copy = settings_.table + (name == kHopLimitTable ? "-hops-owned" : "-owned");
+  if (needs_table(plan_, name)) {
+    netfilter::Batch batch(family, copy);
+    batch.replace_owned_table();
+    fill_table(plan_, settings_.bridges, family, name, batch);
+    if (socket_->commit(std::move(batch)).ok()) return;
+  }
+  (void)remove_if_there(*socket_, family, copy);
+}
+
 Result<> PortGuard::write_tables() {
   // Two agents with one table would open each other's ports.
   if (!claim_) {
@@ -136,18 +168,8 @@ Result<> PortGuard::write_tables() {
   }
 
   for (const auto& [family, name] : guard_tables(settings_.table)) {
-    const bool is_shared = name == kHopLimitTable;
-    if (is_shared ? !plan_.removes_marks : !plan_.filters()) {
-      if (claim_) STEPPE_TRY_VOID(remove_if_there(*socket_, family, name));
-      continue;
-    }
-
-    netfilter::Batch batch(family, name);
-    batch.replace_table();
-    if (is_shared) add_hop_limit_rules(batch);
-    else if (family == NFPROTO_BRIDGE) add_link_rules(plan_, batch);
-    else add_guard_rules(plan_, settings_.bridges, batch);
-    STEPPE_TRY_VOID(socket_->commit(std::move(batch)));
+    STEPPE_TRY_VOID(write_table(family, name));
+    write_owned_copy(family, name);
   }
 
   if (!plan_.filters()) claim_ = {};

@@ -11,7 +11,8 @@
 namespace steppe::network {
 
 // Keeps the tables of guard_tables.h. They last while the agent is down, and a file lets the next agent write the same
-// ones without a server. A node that has nothing to guard gets neither.
+// ones without a server. A node that has nothing to guard gets neither. While the agent runs, each table has a copy that
+// a reload of the host's firewall cannot remove.
 //
 // The setters only note a change, on any thread. update() blocks, and takes one thread at a time.
 class PortGuard {
@@ -44,6 +45,8 @@ class PortGuard {
  private:
   Result<> save(const schema::PortGuardRecord& record);
   Result<> write_tables();
+  Result<> write_table(uint8_t family, const std::string& name);
+  void write_owned_copy(uint8_t family, const std::string& name);
   Result<> keep_tables();
   Result<std::vector<uint64_t>> read_handles();
 

@@ -96,6 +96,11 @@ io::Task<ProbeResult> probe_with_pass(Prober with, const CheckSpec& spec, io::De
   co_return co_await probe_network(own, spec, std::move(deadline));
 }
 
+// Until a node has the rules of private ports, it keeps the ports of routes closed.
+io::Task<void> await_copy(io::Loop& loop, catalog::NodeCopy& copy) {
+  (void)co_await copy.wait_known(io::Deadline::in(loop, kCatalogNameLimit));
+}
+
 std::vector<std::string> topics_of_sidecar(const schema::SidecarRoutes& routes) {
   std::vector<std::string> topics{topic::kIntentions};
   if (!routes.outbound().empty()) topics.emplace_back(topic::kMesh);
@@ -204,6 +209,7 @@ ServiceHost::ServiceHost(io::Loop& loop, Rng& rng, log::Logger logger, endpoint:
     containers_->name_server_fault = [this] { return parts_->dns.fault(); };
     containers_->resolve_by(catalog_lookup());
     containers_->on_release = [this] { announce_own_tasks(); };
+    containers_->await_port_rules = [this] { return await_copy(loop_, parts_->copy); };
   }
   parts_->dns.fault_changed = [this] {
     if (parts_->dns.fault().empty()) attributes_.erase(model::kDnsFaultAttribute);
@@ -252,7 +258,9 @@ io::Task<void> ServiceHost::choose_catalog(std::stop_token stop) {
   std::vector<std::string> features{model::kDockerFeature, model::kCheckFeature, model::kOrderFeature};
   if (built_in_ && settings_.resolves_for_tasks) features.emplace_back(model::kTogetherFeature);
   if (containers_ != nullptr && !containers_->network_modes().empty())
-    features.insert(features.end(), {model::kImagePortFeature, model::kPrivatePortsFeature});
+    features.insert(features.end(),
+                    {model::kImagePortFeature, model::kPrivatePortsFeature, model::kRoutedPortsFeature});
+  if (containers_ != nullptr) containers_->has_real_consul = !built_in_;
   attributes_[model::kJobFeaturesAttribute] = join(features, ",");
   attributes_[model::kSchedulesAttribute] = "true";
   if (!built_in_) co_return;
@@ -340,7 +348,6 @@ void ServiceHost::enroll(const std::string& alloc_id, const AllocChecks* checks)
     return;
   }
   allocs_[alloc_id] = checks;
-  if (containers_ != nullptr) containers_->adopt_private_ports(checks->alloc());
   const auto lacks_space = [](const network::Attachment* attachment) { return attachment->spec.tenant.empty(); };
   if (containers_ != nullptr && std::ranges::any_of(containers_->attachments(), lacks_space)) announce_own_tasks();
 
@@ -351,6 +358,11 @@ void ServiceHost::enroll(const std::string& alloc_id, const AllocChecks* checks)
 
 void ServiceHost::reserve(const std::string& alloc_id, std::vector<uint16_t> ports) {
   if (parts_->listeners) parts_->listeners->reserve(alloc_id, std::move(ports));
+  if (containers_ == nullptr) return;
+
+  const AllocChecks& own = *allocs_.at(alloc_id);
+  if (own.finished()) containers_->drop_private_ports(alloc_id);
+  else containers_->follow_private_ports(own.alloc());
 }
 
 Result<> ServiceHost::publish(const std::string& alloc_id, std::vector<ServiceSpec> services) {

@@ -4,7 +4,7 @@
 #include <format>
 
 #include "agent/client/context/task_group.h"
-#include "agent/model/groups/private_ports.h"
+#include "agent/ingress/port_scopes.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/services/catalog/consul/objects.h"
 #include "drivers/api/container_config.h"
@@ -106,7 +106,7 @@ Result<CheckSpec> check_spec(const schema::Service& service, const schema::Servi
   check.set_type(lower(check.type()));
   out.passes_on_3xx = service.provider() == "nomad";
   const schema::TaskGroup* group = group_of(place.alloc);
-  if (group != nullptr && !model::private_ports_of(place.alloc.job(), *group).empty())
+  if (group != nullptr && !ingress::port_scopes_of(place.alloc.job(), *group).empty())
     out.private_alloc_id = place.alloc.id();
   if (check.task_name().empty()) check.set_task_name(place.task.empty() ? service.task_name() : place.task);
   if (check.type() != "script") {

@@ -92,10 +92,15 @@ void add_strip(Route& route, const std::vector<std::string>& prefixes) {
 }
 
 void read_native(std::string_view value, std::vector<PortRoute>& out) {
-  for (std::string_view address : split(value, ',')) {
-    address = trim(address);
-    const size_t slash = std::min(address.find('/'), address.size());
-    out.push_back({route_to(address.substr(0, slash), address.substr(slash))});
+  for (const std::string_view address : split(value, ',')) {
+    const std::vector<std::string_view> words = split(trim(address), ' ');
+    const size_t slash = std::min(words[0].find('/'), words[0].size());
+    Route route = route_to(words[0].substr(0, slash), words[0].substr(slash));
+    for (size_t i = 1; i < words.size(); ++i) {
+      if (words[i] == "public") route.is_public = true;
+      else if (!words[i].empty()) refuse(route, "its option " + shown(words[i]) + " is unknown", Closes::kNothing);
+    }
+    out.push_back({std::move(route)});
   }
 }
 
@@ -336,8 +341,10 @@ std::vector<Route> unknown_rule(const std::string& rule) {
   return out;
 }
 
-void read_traefik(const Settings& all, std::vector<PortRoute>& out) {
-  if (lower(value_of(all, "enable")) == "false") return;
+// `has_https_tag` stands for traefik.enable=true, since a router may be the login of a path of that tag's name.
+void read_traefik(const Settings& all, bool has_https_tag, std::vector<PortRoute>& out) {
+  const std::string enable = lower(value_of(all, "enable"));
+  if (enable == "false") return;
 
   const Settings routers = below(all, "http.routers.");
   for (const auto& [key, rule] : routers) {
@@ -352,15 +359,20 @@ void read_traefik(const Settings& all, std::vector<PortRoute>& out) {
 
     const Settings router = below(routers, key.substr(0, key.find('.') + 1));
     const Route middlewares = read_middlewares(all, router);
-    for (Route& route : routes) apply_router(all, router, middlewares, out.emplace_back(std::move(route)));
+    for (Route& route : routes) {
+      route.is_enabled = enable == "true" || has_https_tag;
+      apply_router(all, router, middlewares, out.emplace_back(std::move(route)));
+    }
   }
 }
 
 }  // namespace
 
+bool is_https_tag(std::string_view tag) { return trim(tag.substr(0, tag.find('='))) == kHttpsTag; }
+
 bool is_route_tag(std::string_view tag) {
   return tag.starts_with(kFabioPrefix) || lower(tag.substr(0, kTraefikPrefix.size())) == kTraefikPrefix ||
-         trim(tag.substr(0, tag.find('='))) == kHttpsTag;
+         is_https_tag(tag);
 }
 
 std::vector<Route> routes_of(const std::vector<std::string>& tags) {
@@ -379,7 +391,7 @@ std::vector<Route> routes_of(const std::vector<std::string>& tags) {
     else if (key == kHttpsTag) read_native(value, found);
     else traefik[lower(key.substr(kTraefikPrefix.size()))] = value;
   }
-  read_traefik(traefik, found);
+  read_traefik(traefik, std::ranges::any_of(tags, is_https_tag), found);
   if (found.size() > kMaxRoutesOfService) return {{.refusal = "the service has too many routes"}};
 
   // Port 80 only redirects here, so what was written for it gives way to a route for HTTPS.
@@ -407,11 +419,8 @@ std::vector<Route> routes_of(const std::vector<std::string>& tags) {
 }
 
 bool is_private_name(std::string_view host) {
-  constexpr std::string_view kEndings[] = {".localhost", ".local", ".internal",   ".home.arpa", ".lan",
-                                           ".home",      ".corp",  ".intranet",   ".private",   ".test",
-                                           ".consul",    ".nomad", ".localdomain"};
-  return !host.contains('.') ||
-         std::ranges::any_of(kEndings, [&](std::string_view end) { return host.ends_with(end); });
+  const auto is_below = [&](std::string_view domain) { return host.ends_with("." + std::string(domain)); };
+  return !host.contains('.') || std::ranges::any_of(kPrivateDomains, is_below);
 }
 
 }  // namespace steppe::ingress

@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-// Three spellings are read: `steppe.https=HOST[/PATH]`, Fabio's `urlprefix-` and Traefik's HTTP routers. Pure.
+// Three spellings are read: `steppe.https=HOST[/PATH] [OPTION]`, Fabio's `urlprefix-` and Traefik's HTTP routers. Pure.
 //
 // Tags are written by any job, and their values end up in the proxy's configuration. So every text of a Route that is
 // not refused consists of characters that need no quoting there.
@@ -38,13 +38,20 @@ struct Route {
   uint16_t port = 0;  // in place of the service's own
   std::string refusal;  // why it is not served, as a clause
   Closes closes = Closes::kNothing;
+  bool is_public = false;  // It answers any source address, although its name may be private.
+  bool is_enabled = true;  // false: a router of a service that has neither traefik.enable=true nor steppe.https
   friend auto operator<=>(const Route&, const Route&) = default;
 };
 
 // Whether the tag is in one of the three spellings.
 bool is_route_tag(std::string_view tag);
+bool is_https_tag(std::string_view tag);
 // Returns them sorted, each once.
 std::vector<Route> routes_of(const std::vector<std::string>& tags);
+
+inline constexpr std::string_view kPrivateDomains[] = {"localhost", "local", "internal",   "home.arpa", "lan",
+                                                       "home",      "corp",  "intranet",   "private",   "test",
+                                                       "consul",    "nomad", "localdomain"};
 // Whether no public authority may certify the name.
 bool is_private_name(std::string_view host);
 

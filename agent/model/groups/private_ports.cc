@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <format>
+#include <set>
 
 #include "agent/model/groups/docker_networks.h"
 #include "agent/model/groups/together.h"
@@ -19,36 +20,25 @@ std::pair<std::string, bool> label_before(std::string_view ending, std::string_v
   return {std::string(entry.substr(0, entry.size() - (has_ending ? ending.size() : 0))), has_ending};
 }
 
-// Compose names a dynamic port to_PORT, and lists in steppe_ports those that the file publishes.
-void add_label_ports(const schema::TaskGroup& group, std::map<std::string, PortScope>& scopes) {
-  const std::vector<PortForward> published = port_forwards_of(group);
-  for (const schema::NetworkResource& network : group.networks()) {
-    for (const schema::Port& port : network.dynamic_ports()) {
-      if (network.mode() == "bridge" && port.label().starts_with("to_") &&
-          std::ranges::contains(group.services(), port.label(), &schema::Service::port_label) &&
-          !std::ranges::contains(published, port.label(), &PortForward::label))
-        scopes[port.label()] = PortScope::kLabel;
-    }
-  }
+std::pair<std::string, PortScope> scope_in(std::string_view entry) {
+  if (const auto [label, is_open] = label_before(":open", entry); is_open) return {label, PortScope::kOpen};
+
+  const auto [label, is_for_ingress] = label_before(":ingress", entry);
+  return {label, is_for_ingress ? PortScope::kIngress : PortScope::kMembers};
 }
 
 }  // namespace
 
-std::map<std::string, PortScope> private_ports_of(const schema::Job& job, const schema::TaskGroup& group) {
+std::map<std::string, PortScope> private_ports_of(const schema::TaskGroup& group) {
   std::map<std::string, PortScope> scopes;
-  if (job_settings::kCompose.of(job).is_on()) add_label_ports(group, scopes);
-
-  for (const std::string_view entry : job_settings::kPrivatePorts.of(group).list()) {
-    const auto [label, is_for_ingress] = label_before(":ingress", entry);
-    scopes[label] = is_for_ingress ? PortScope::kIngress : PortScope::kMembers;
-  }
+  for (const std::string_view entry : job_settings::kPrivatePorts.of(group).list()) scopes.insert(scope_in(entry));
   return scopes;
 }
 
-bool guards_ports(const schema::Node& node) {
+bool guards_ports(const schema::Node& node, std::string_view feature) {
   const auto features = node.attributes().find(kJobFeaturesAttribute);
   return features != node.attributes().end() && !node.attributes().contains(kPortGuardFaultAttribute) &&
-         std::ranges::contains(split(features->second, ','), std::string_view(kPrivatePortsFeature));
+         std::ranges::contains(split(features->second, ','), feature);
 }
 
 std::optional<ImagePort> image_port_of(const schema::Task& task) {
@@ -80,11 +70,12 @@ std::vector<std::string> port_setting_errors(const schema::TaskGroup& group) {
 
   std::set<std::string> seen;
   for (const std::string_view entry : job_settings::kPrivatePorts.of(group).list()) {
-    const auto [label, is_for_ingress] = label_before(":ingress", entry);
+    const auto [label, scope] = scope_in(entry);
     if (!has_port(group, label))
-      refuse(job_settings::kPrivatePorts, label, "is no port of the group's network: write LABEL or LABEL:ingress");
+      refuse(job_settings::kPrivatePorts, label,
+             "is no port of the group's network: write LABEL, LABEL:ingress or LABEL:open");
     else if (!seen.insert(label).second) refuse(job_settings::kPrivatePorts, label, "is listed twice");
-    else if (mode.starts_with("cni/"))
+    else if (mode.starts_with("cni/") && scope != PortScope::kOpen)
       refuse(job_settings::kPrivatePorts, label, "is on a CNI network, which the node cannot filter: use a bridge");
   }
 

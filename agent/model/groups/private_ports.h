@@ -4,10 +4,10 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace steppe::schema {
-class Job;
 class Node;
 class Task;
 class TaskGroup;
@@ -18,19 +18,24 @@ namespace steppe::model {
 
 // In kJobFeaturesAttribute.
 inline constexpr const char* kPrivatePortsFeature = "private-ports";
+inline constexpr const char* kRoutedPortsFeature = "routed-ports";  // It closes those of job files too.
 inline constexpr const char* kImagePortFeature = "image-port";
 // Says why a node could not write its filter.
 inline constexpr const char* kPortGuardFaultAttribute = "unique.firewall.private_ports_fault";
 
 enum class PortScope : uint8_t {
+  kOpen,  // by the job's own word
   kMembers,
   kIngress,
-  kLabel,  // Compose has made it for a label. It is as kIngress while the cluster's setting is on, and otherwise open.
+  // These follow from routes (agent/ingress/port_scopes.h), and are open while no ingress is in service.
+  kRouted,  // as kIngress, unless the ingress refuses the port's routes
+  kLogin,  // as kIngress
 };
 
-// By label. Other ports are open.
-std::map<std::string, PortScope> private_ports_of(const schema::Job& job, const schema::TaskGroup& group);
-bool guards_ports(const schema::Node& node);
+// What the group's steppe_private_ports says, by label.
+std::map<std::string, PortScope> private_ports_of(const schema::TaskGroup& group);
+// Whether the node has a working filter, and that feature.
+bool guards_ports(const schema::Node& node, std::string_view feature = kPrivatePortsFeature);
 
 struct ImagePort {
   std::string label;

@@ -83,14 +83,9 @@ void examine_reach(const state::Snapshot& snapshot, const schema::IngressRoute& 
 }
 
 Advice how_to_close_bypass(const std::string& cause) {
-  if (cause == ingress::bypass_cause::kSetting)
-    return "close it with " + Advice(CommandLine("cluster settings private-ports=on"));
-  if (cause == ingress::bypass_cause::kUnserved) return "correct the route, or remove its label";
   if (cause == ingress::bypass_cause::kNode) return "upgrade that node, or see its log for why it has no filter";
-  if (cause == ingress::bypass_cause::kIngress)
-    return "run the ingress on a bridge, on a node of this release that is no edge node";
-  return "in a Compose file, do not publish that port; in a job file, add steppe_private_ports = \"LABEL:ingress\" to "
-         "the group's meta";
+  if (cause == ingress::bypass_cause::kIngress) return "run the ingress on a bridge, on a node that filters ports";
+  return "name a port of the group in the service by its plain label, and use no CNI network";
 }
 
 void examine_login(const schema::IngressRoute& route, Findings& out) {

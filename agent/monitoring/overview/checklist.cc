@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/ingress/ingress_job.h"
 #include "agent/model/advice/command_line.h"
 #include "agent/monitoring/notifications/courier.h"
 #include "agent/server/backups/backup_rules.h"
@@ -121,6 +122,19 @@ Verdict judge_address(const ClusterFacts& facts) {
           CommandLine("address list").in("*")};
 }
 
+// Is listed only while the leader sees a certificate from that root.
+Verdict judge_root(const ClusterFacts& facts) {
+  const auto has_caddys_root = [](const schema::IngressRoute& route) {
+    return route.host().contains('.') && route.probe().issuer().contains(ingress::kCaddysOwnIssuer);
+  };
+  for (const schema::IngressRoutes& row : tables::kIngressRoutes.list(facts.snapshot)) {
+    if (std::ranges::none_of(row.routes(), has_caddys_root)) continue;
+    return {"The ingress's root can certify any name to the browsers that trust it. They must then import the new one.",
+            CommandLine("ingress enable -rotate-root")};
+  }
+  return {};
+}
+
 struct ItemRule {
   std::string_view name, title;
   Verdict (*judge)(const ClusterFacts&);
@@ -128,7 +142,8 @@ struct ItemRule {
 constexpr ItemRule kItems[] = {{"servers", "Three servers", judge_servers},
                                {"backups", "Backups", judge_backups},
                                {"notification", "A notification", judge_notification},
-                               {"address", "An address", judge_address}};
+                               {"address", "An address", judge_address},
+                               {"root", "A root for private names", judge_root}};
 
 // Each item has its own empty row of tables::kClusterFacts, so two dismissals cannot conflict.
 std::string dismissal_row(std::string_view item) { return std::format("dismissed/{}", item); }
@@ -140,6 +155,8 @@ schema::ChecklistReply checklist_of(const state::Snapshot& snapshot, const std::
   schema::ChecklistReply reply;
   for (const ItemRule& rule : kItems) {
     const Verdict verdict = rule.judge({snapshot, members, now});
+    if (verdict.detail.empty()) continue;
+
     schema::ChecklistItem& item = *reply.add_items();
     item.set_name(std::string(rule.name));
     item.set_title(std::string(rule.title));
@@ -155,7 +172,8 @@ schema::ChecklistReply checklist_of(const state::Snapshot& snapshot, const std::
 
 Result<schema::ItemWrite> dismissal_write(const schema::ChecklistRequest& request) {
   if (!std::ranges::contains(kItems, std::string_view(request.name()), &ItemRule::name))
-    return Error(Code::kInvalid, "the checklist has no such item: name servers, backups, notification or address");
+    return Error(Code::kInvalid,
+                 "the checklist has no such item: name servers, backups, notification, address or root");
   if (!request.has_dismissed()) return Error(Code::kInvalid, "set Dismissed to true or false");
 
   const std::string id = dismissal_row(request.name());

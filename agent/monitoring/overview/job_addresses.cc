@@ -4,13 +4,13 @@
 #include <format>
 #include <set>
 
+#include "agent/ingress/port_scopes.h"
 #include "agent/ingress/route_table.h"
 #include "agent/ingress/route_text.h"
 #include "agent/model/advice/command_line.h"
 #include "agent/model/floating/floating_address.h"
 #include "agent/model/group_index.h"
 #include "agent/model/groups/docker_networks.h"
-#include "agent/model/groups/private_ports.h"
 #include "agent/model/schedule/pause.h"
 #include "agent/state/addresses/address_rows.h"
 #include "agent/state/tables/tables.h"
@@ -73,13 +73,13 @@ void add_floating(const state::Snapshot& snapshot, const schema::Job& job, Addre
 }
 
 void add_ports(const schema::Job& job, const schema::TaskGroup& group, const schema::Allocation& alloc,
-               Addresses& all) {
-  const auto scopes = model::private_ports_of(job, group);
+               const schema::IngressStatusReply& routes, Addresses& all) {
+  const auto scopes = routes.enabled() ? ingress::port_scopes_of(job, group) : model::private_ports_of(group);
   const std::vector<model::PortForward> forwards = model::port_forwards_of(group);
 
   for (const schema::AllocatedPortMapping& port : alloc.allocated_resources().shared().ports()) {
     const auto scope = scopes.find(port.label());
-    const bool is_private = scope != scopes.end();
+    const bool is_private = scope != scopes.end() && scope->second != model::PortScope::kOpen;
     if ((is_private && scope->second != model::PortScope::kMembers) || port.label().starts_with("connect-proxy-"))
       continue;
 
@@ -113,7 +113,7 @@ void describe_addresses(const state::Snapshot& snapshot, const schema::Job& job,
     if (view.terminal() || view.client_status() != state::ClientStatus::kRunning) continue;
     const schema::Allocation alloc = view.decode(state::WithJob::kNo);
     const schema::TaskGroup* group = groups.find(alloc.task_group());
-    if (group != nullptr && !model::rests_completed(alloc)) add_ports(job, *group, alloc, all);
+    if (group != nullptr && !model::rests_completed(alloc)) add_ports(job, *group, alloc, routes, all);
   }
 
   std::set<std::string> seen;

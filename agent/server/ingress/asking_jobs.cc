@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <ranges>
 
+#include "agent/ingress/port_scopes.h"
 #include "agent/model/groups/docker_networks.h"
 #include "agent/model/groups/private_ports.h"
+#include "agent/model/settings/job_settings.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
@@ -13,18 +15,13 @@
 namespace steppe::ingress {
 namespace {
 
-NodePort::Admits admitted_by(model::PortScope scope) {
-  if (scope == model::PortScope::kMembers) return NodePort::Admits::kMembers;
-  return scope == model::PortScope::kIngress ? NodePort::Admits::kIngress : NodePort::Admits::kIngressBySetting;
-}
-
 // Leaves out those that take no TCP connection from another host.
 std::vector<NodePort> node_ports_of(const schema::Allocation& alloc, const schema::Job& job) {
   const auto group = std::ranges::find(job.task_groups(), alloc.task_group(), &schema::TaskGroup::name);
   if (group == job.task_groups().end() || group->networks().empty()) return {};
 
   const schema::NetworkResource& network = group->networks(0);
-  const std::map<std::string, model::PortScope> scopes = model::private_ports_of(job, *group);
+  const std::map<std::string, model::PortScope> scopes = port_scopes_of(job, *group);
   std::map<std::string, bool> takes_tcp;
   for (const model::PortForward& forward : model::port_forwards_of(*group))
     takes_tcp[forward.label] |= forward.address.empty() && !forward.is_udp;
@@ -34,9 +31,8 @@ std::vector<NodePort> node_ports_of(const schema::Allocation& alloc, const schem
     if (takes_tcp.contains(given.label()) && !takes_tcp.at(given.label())) continue;
 
     NodePort& port = ports.emplace_back(given.host_ip(), static_cast<uint16_t>(given.value()));
-    if (network.mode() == "bridge") port.inside = given.to() > 0 ? static_cast<uint16_t>(given.to()) : port.number;
     port.is_dynamic = std::ranges::contains(network.dynamic_ports(), given.label(), &schema::Port::label);
-    if (scopes.contains(given.label())) port.admits = admitted_by(scopes.at(given.label()));
+    if (scopes.contains(given.label())) port.scope = scopes.at(given.label());
   }
   return ports;
 }
@@ -50,8 +46,14 @@ void add_node_ports(const state::Snapshot& snapshot, const state::AllocView& all
 
   const auto has_login = [](const Route& route) { return !route.treatment.logins.empty(); };
   const auto node = snapshot.node(alloc.node_id());
+  if (!node || std::ranges::none_of(instance.routes, has_login)) return;
+
+  // UPGRADE-FROM(0.3.0): its nodes close only the ports that a job lists, or that Compose has made.
+  const auto own = std::ranges::find(instance.node_ports, instance.port, &NodePort::number);
+  const bool is_listed = own != instance.node_ports.end() && own->scope == model::PortScope::kIngress;
+  const bool is_closed_by_all = is_listed || job_settings::kCompose.of(job->second).is_on();
   instance.node_guards =
-      node && (std::ranges::none_of(instance.routes, has_login) || model::guards_ports(node->decode()));
+      model::guards_ports(node->decode(), is_closed_by_all ? model::kPrivatePortsFeature : model::kRoutedPortsFeature);
 }
 
 // They are ordered by name and allocation, so that every leader derives the same rows.

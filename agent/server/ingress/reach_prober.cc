@@ -32,7 +32,7 @@ std::string outage_of(const state::Snapshot& snapshot, const state::AllocView& v
 IngressFacts facts_of_ingress(const state::Snapshot& snapshot, const std::optional<Place>& place) {
   IngressFacts facts;
   facts.closes_label_ports = cluster_settings::kPrivatePorts.is_on(snapshot);
-  for (const NodeId& id : server::nodes_of_unmarked_ingress(snapshot)) {
+  for (const NodeId& id : server::unusual_ingress_nodes(snapshot).unmarked) {
     if (const auto node = snapshot.node(id)) facts.unmarked_node = node->name();
   }
 

@@ -11,6 +11,7 @@
 #include "agent/server/core/led.h"
 #include "agent/server/core/query.h"
 #include "agent/server/ingress/mobility.h"
+#include "agent/server/ingress/private_root.h"
 #include "agent/server/tenancy/variable_rules.h"
 #include "agent/services/catalog/catalog.h"
 #include "agent/state/tables/tables.h"
@@ -51,19 +52,38 @@ void add_jobs_on_nodes(const state::Snapshot& snapshot, server::Changes& changes
   }
 }
 
+// Returns whether one has changed. The root is only offered: Caddy's volume keeps the one that it has.
+Result<bool> set_own_items(const std::string& sites, const std::string& networks, schema::Variable& variable) {
+  auto& items = *variable.mutable_items();
+  const bool has_root = items.contains(kRootKeyItem);
+  if (!has_root) {
+    STEPPE_TRY(const PrivateRoot root, make_private_root());
+    items[kRootItem] = root.certificate;
+    items[kRootKeyItem] = root.key.reveal();
+  }
+
+  const bool has_new_sites = std::exchange(items[kSitesItem], sites) != sites;
+  const bool has_new_networks = std::exchange(items[kNetworksItem], networks) != networks;
+  return !has_root || has_new_sites || has_new_networks;
+}
+
 // The variable may be larger than a user's. Other items in it are the owner's, and stay.
-Result<> write_sites(server::Core& core, const state::Snapshot& snapshot, const std::string& sites,
-                     server::ItemBatch& batch) {
-  const std::string id = server::variable_id(kNamespace, kVariablePath), item(kVariableItem);
+Result<> write_sites(server::Core& core, const state::Snapshot& snapshot, const RouteTable& table,
+                     const NodePrefixes& networks, server::ItemBatch& batch) {
+  const std::string id = server::variable_id(kNamespace, kVariablePath);
   const std::optional<server::VariableRow> row = server::find_variable(snapshot, kNamespace, kVariablePath);
   schema::Variable variable;
   if (row) STEPPE_TRY_VOID(server::open_variable(*core.keyring, *row, variable));
 
   if (!snapshot.job(kNamespace, kJob)) {
-    if (variable.items().size() == 1 && variable.items().contains(item)) batch.erase(tables::kVariables, id);
+    for (const char* own : {kSitesItem, kNetworksItem, kRootItem, kRootKeyItem}) variable.mutable_items()->erase(own);
+    if (row && variable.items().empty()) batch.erase(tables::kVariables, id);
     return {};
   }
-  if (std::exchange((*variable.mutable_items())[item], sites) == sites) return {};
+
+  STEPPE_TRY(const bool has_changed,
+             set_own_items(table.sites, table.has_private_names ? networks.text() : "", variable));
+  if (!has_changed) return {};
 
   schema::VariableRecord record = row ? row->record() : schema::VariableRecord();
   record.set_modify_time(std::max(core.loop.wall().unix_ns, record.modify_time() + 1));
@@ -196,15 +216,20 @@ RouteKeeper::Done RouteKeeper::pass(server::DutyPass& pass) {
   const uint64_t variable_index = index_of_sites(snapshot);
   const auto own_job = snapshot.job(kNamespace, kJob);
 
-  if (const std::optional<Place> place = place_of_ingress(core_.services())) prober_.start_round(*place, pass.tasks);
+  if (const std::optional<Place> place = place_of_ingress(core_.services())) {
+    prober_.start_round(*place, pass.tasks);
+    ingress_node_id_ = place->node_id;
+  }
+  prefixes_.update(snapshot, ingress_node_id_);
   loads_.look_if_due(snapshot, pass.tasks);
   reach_.look(snapshot, pass.tasks);
-  const std::array<uint64_t, 6> sources{own_job ? own_job->job_modify_index() : 0,
+  const std::array<uint64_t, 7> sources{own_job ? own_job->job_modify_index() : 0,
                                         asking_->version(),
                                         variable_index,
                                         prober_.version(),
                                         loads_.version(),
-                                        reach_.version()};
+                                        reach_.version(),
+                                        prefixes_.version()};
   if (sources == stored_for_ && !failing_.is_due(core_.loop.now())) co_return endpoint::Outcome<>();
   stored_for_ = {};
 
@@ -214,7 +239,7 @@ RouteKeeper::Done RouteKeeper::pass(server::DutyPass& pass) {
 
   // One entry has the rows and the sites, so no name is served that is not held.
   server::ItemBatch batch;
-  STEPPE_CO_TRY_VOID(write_sites(core_, snapshot, table.sites, batch));
+  STEPPE_CO_TRY_VOID(write_sites(core_, snapshot, table, prefixes_, batch));
   if (is_enabled(snapshot))
     mark_unloaded_routes(table.rows, before, loads_.seen(), batch.empty() ? variable_index : snapshot.index() + 1);
 

@@ -9,6 +9,7 @@
 #include "agent/server/ingress/asking_jobs.h"
 #include "agent/server/ingress/load_watcher.h"
 #include "agent/server/ingress/name_prober.h"
+#include "agent/server/ingress/node_prefixes.h"
 #include "agent/server/ingress/reach_prober.h"
 
 namespace steppe::ingress {
@@ -39,8 +40,10 @@ class RouteKeeper {
   LoadWatcher loads_;
   ReachProber reach_;
   FailingNames failing_;
+  NodePrefixes prefixes_;
+  std::string ingress_node_id_;  // where it has last run
   std::optional<AskingJobs> asking_;  // absent while the cluster has no ingress
-  std::array<uint64_t, 6> stored_for_{};  // the versions of all that the stored routes were derived from
+  std::array<uint64_t, 7> stored_for_{};  // the versions of all that the stored routes were derived from
 };
 
 // The routes in the call's namespace that the caller may read. An empty `job_id` asks for all jobs. Loop thread only.

@@ -5,6 +5,7 @@
 
 #include "agent/ingress/ingress_job.h"
 #include "agent/ingress/observed_routes.h"
+#include "agent/ingress/port_scopes.h"
 #include "agent/model/groups/private_ports.h"
 #include "agent/model/update_kind.h"
 #include "agent/schema/alloc.pb.h"
@@ -32,20 +33,25 @@ bool is_in_service(const state::Snapshot& snapshot, const RouteRows& rows) {
   });
 }
 
-// Services that share a network can share a port, which stays closed while one of them is served.
-std::set<uint32_t> unserved_ports_of(const schema::Allocation& alloc, const std::set<std::string>& unserved) {
+// Several services can share a port, which stays closed while one of them is served.
+std::set<uint32_t> unserved_ports_of(const schema::Allocation& alloc, const schema::IngressRoutes& row) {
   const schema::TaskGroup* group = model::find_group(alloc.job(), alloc.task_group());
   if (group == nullptr) return {};
 
-  std::map<std::string, model::PortScope> scopes = model::private_ports_of(alloc.job(), *group);
-  for (const schema::Service& service : group->services()) {
-    if (!unserved.contains(service.name())) scopes.erase(service.port_label());
-  }
+  const std::set<std::string> unserved = ingress::unserved_services(row);
+  const bool serves_any = std::ranges::any_of(
+      row.routes(), [&](const schema::IngressRoute& route) { return !unserved.contains(route.service()); });
+  const auto is_served = [&](const schema::Service& service) {
+    return service.name().contains("${") ? serves_any : !unserved.contains(service.name());
+  };
+  const auto scopes = ingress::port_scopes_of(alloc.job(), *group);
+  const auto of_served = ingress::port_scopes_of(alloc.job(), *group, is_served);
 
   std::set<uint32_t> numbers;
   for (const schema::AllocatedPortMapping& port : alloc.allocated_resources().shared().ports()) {
     const auto scope = scopes.find(port.label());
-    if (scope != scopes.end() && scope->second == model::PortScope::kLabel) numbers.insert(port.value());
+    if (scope != scopes.end() && scope->second == model::PortScope::kRouted && !of_served.contains(port.label()))
+      numbers.insert(port.value());
   }
   return numbers;
 }
@@ -78,12 +84,11 @@ void LabelPorts::write(const state::Snapshot& snapshot, schema::PortRules& rules
 
   std::map<std::string, std::set<uint32_t>> open;  // by allocation, so that all servers derive the same list
   for (const schema::IngressRoutes& row : rows) {
-    const std::set<std::string> unserved = ingress::unserved_services(row);
-    if (unserved.empty()) continue;
+    if (ingress::unserved_services(row).empty()) continue;
 
     unserved_jobs_.insert({row.namespace_(), row.job_id()});
     for (const auto& alloc : snapshot.allocs_by_job(row.namespace_(), row.job_id(), state::Incarnation::kAny)) {
-      if (!alloc.terminal()) open[alloc.id().text()] = unserved_ports_of(alloc.decode(state::WithJob::kYes), unserved);
+      if (!alloc.terminal()) open[alloc.id().text()] = unserved_ports_of(alloc.decode(state::WithJob::kYes), row);
     }
   }
 

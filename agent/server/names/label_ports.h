@@ -8,8 +8,8 @@
 
 namespace steppe::server {
 
-// Decides which ports of Compose labels are closed: those for which the ingress serves a route. Another proxy may serve
-// the others (decision 0506). Pure.
+// Decides whether the ports of routes are closed, and which stay open because the ingress refuses their routes. Another
+// proxy may serve those (decision 0506). Pure.
 class LabelPorts {
  public:
   // Returns whether write() may now give another result.

@@ -54,7 +54,7 @@ class LabelPortsTest : public testing::Test {
     apply(schema::LOG_JOB_STABILITY, command);
   }
 
-  void run_project() {
+  void run_project(const std::vector<std::string>& tags = {}) {
     schema::Job job = scheduler::TestCluster::job("shop", 1);
     (*job.mutable_meta())["steppe_compose"] = "true";
     schema::TaskGroup& group = *job.mutable_task_groups(0);
@@ -62,6 +62,7 @@ class LabelPortsTest : public testing::Test {
     group.mutable_networks(0)->add_dynamic_ports()->set_label("to_80");
     group.add_services()->set_name("shop-web");
     group.mutable_services(0)->set_port_label("to_80");
+    group.mutable_services(0)->mutable_tags()->Add(tags.begin(), tags.end());
     cluster_.run(cluster_.submit(job));
   }
 
@@ -131,6 +132,18 @@ TEST_F(LabelPortsTest, OneOpensOnlyIfAllItsRoutesAreRefused) {
   ended.add_allocs()->set_id(alloc.id());
   ended.mutable_allocs(0)->set_client_status("failed");
   apply(schema::LOG_ALLOC_CLIENT_UPDATE, ended);
+  EXPECT_EQ(rules().unserved_label_ports_size(), 0);
+}
+
+TEST_F(LabelPortsTest, ALoginsPortStaysClosedThoughItsNameIsTaken) {
+  register_ingress(false);
+  mark_ingress_stable();
+  run_project({"traefik.enable=true", "traefik.http.routers.a.rule=Host(`a.org`)",
+               "traefik.http.routers.a.middlewares=m",
+               "traefik.http.middlewares.m.basicauth.users=ann:$2a$04$" + std::string(53, 'a')});
+  ASSERT_EQ(cluster_.live("shop").size(), 1U);
+
+  store_routes({"taken"});
   EXPECT_EQ(rules().unserved_label_ports_size(), 0);
 }
 

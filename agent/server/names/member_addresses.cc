@@ -17,6 +17,16 @@ namespace {
 
 std::string ip_before_port(const std::string& address) { return or_default(io::Address::parse(address)).ip; }
 
+bool has_caddy_on_bridge(const schema::TaskGroup& group) {
+  const std::string mode = group.networks().empty() ? "" : group.networks(0).mode();
+  const auto caddy = std::ranges::find(group.tasks(), ingress::kTask, &schema::Task::name);
+  if (caddy == group.tasks().end()) return mode == "bridge";
+  if (caddy->config().contains("network_mode")) return false;
+  return mode == "bridge" || (!mode.starts_with("cni/") && caddy->config().contains("image"));
+}
+
+}  // namespace
+
 std::set<std::string> own_addresses_of(const schema::Node& node) {
   std::set<std::string> addresses{ip_before_port(node.http_addr())};
   if (const auto main = node.attributes().find("unique.network.ip-address"); main != node.attributes().end())
@@ -29,21 +39,11 @@ std::set<std::string> own_addresses_of(const schema::Node& node) {
   return addresses;
 }
 
-bool has_caddy_on_bridge(const schema::TaskGroup& group) {
-  const std::string mode = group.networks().empty() ? "" : group.networks(0).mode();
-  const auto caddy = std::ranges::find(group.tasks(), ingress::kTask, &schema::Task::name);
-  if (caddy == group.tasks().end()) return mode == "bridge";
-  if (caddy->config().contains("network_mode")) return false;
-  return mode == "bridge" || (!mode.starts_with("cni/") && caddy->config().contains("image"));
-}
-
-}  // namespace
-
-std::set<NodeId> nodes_of_unmarked_ingress(const state::Snapshot& snapshot) {
+IngressNodes unusual_ingress_nodes(const state::Snapshot& snapshot) {
   const auto allocs = snapshot.allocs_by_job(ingress::kNamespace, ingress::kJob, state::Incarnation::kAny);
   const bool runs_nowhere = std::ranges::all_of(allocs, &state::AllocView::client_terminal);
 
-  std::set<NodeId> nodes;
+  IngressNodes nodes;
   for (const state::AllocView& alloc : allocs) {
     // Caddy runs on while only its node's agent is down.
     const bool may_run =
@@ -53,9 +53,9 @@ std::set<NodeId> nodes_of_unmarked_ingress(const state::Snapshot& snapshot) {
 
     const schema::Node node = view->decode();
     const schema::Job job = alloc.job().decode();
-    if (!model::guards_ports(node) || model::is_edge(node) ||
-        std::ranges::none_of(job.task_groups(), has_caddy_on_bridge))
-      nodes.insert(alloc.node_id());
+    if (!model::guards_ports(node) || std::ranges::none_of(job.task_groups(), has_caddy_on_bridge))
+      nodes.unmarked.insert(alloc.node_id());
+    else if (model::is_edge(node)) nodes.on_edge.insert(alloc.node_id());
   }
   return nodes;
 }
@@ -97,7 +97,11 @@ void MemberAddresses::write(const state::Snapshot& snapshot, schema::PortRules& 
   for (const ServerInfo& server : stored_servers(snapshot)) others.insert(ip_before_port(server.rpc_address));
   std::erase_if(others, [&](const std::string& address) { return address.empty() || guarding.contains(address); });
 
-  for (const NodeId& id : nodes_of_unmarked_ingress(snapshot)) {
+  // UPGRADE-FROM(0.3.0): its nodes admit the ingress of an edge node only if that is listed as unmarked.
+  IngressNodes nodes = unusual_ingress_nodes(snapshot);
+  rules.set_has_marking_edge_ingress(nodes.unmarked.empty() && !nodes.on_edge.empty());
+  nodes.unmarked.merge(nodes.on_edge);
+  for (const NodeId& id : nodes.unmarked) {
     rules.add_unmarked_node_ids(id.text());
     if (const auto node = snapshot.node(id)) unmarked.merge(own_addresses_of(node->decode()));
   }

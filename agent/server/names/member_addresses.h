@@ -7,6 +7,10 @@
 #include "agent/schema/ports.pb.h"
 #include "agent/state/store.h"
 
+namespace steppe::schema {
+class Node;
+}
+
 namespace steppe::server {
 
 // Derives the addresses of PortRules. A node that is down stays a member, since its tasks may run on. Edge nodes are
@@ -31,8 +35,14 @@ class MemberAddresses {
   std::map<NodeId, Member> members_;
 };
 
-// The nodes that run the ingress and cannot mark its connections: one without a filter, an edge node, or any if
-// Caddy is not on a bridge.
-std::set<NodeId> nodes_of_unmarked_ingress(const state::Snapshot& snapshot);
+// The node's advertised, `network_interface` and `host_network` addresses.
+std::set<std::string> own_addresses_of(const schema::Node& node);
+
+// The nodes that run the ingress, and are not known by its mark as members.
+struct IngressNodes {
+  std::set<NodeId> unmarked;  // The node has no filter, or Caddy is not on a bridge.
+  std::set<NodeId> on_edge;  // It marks, and is no member.
+};
+IngressNodes unusual_ingress_nodes(const state::Snapshot& snapshot);
 
 }  // namespace steppe::server

@@ -58,7 +58,7 @@ constexpr Setting kKeptPulls{
 constexpr Setting kPrivatePorts{
     .name = "private-ports",
     .field = field_of<tables::kCatalogSettings>("ports", schema::CatalogSettings::kPrivatePortsFieldNumber),
-    .help = "the port of a Compose label admits only the ingress, and logins' hashes are hidden",
+    .help = "a route's private port admits only the ingress, and logins' hashes are hidden",
 };
 
 constexpr Setting kCatchUp{

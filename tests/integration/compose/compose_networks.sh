@@ -25,7 +25,7 @@ project data <<'YAML'
 YAML
 project wiki <<'YAML'
   app: {<<: *web, networks: [default, edge], ports: ["8053:80", "127.0.0.1:8054:80"]}
-  db: {<<: *web, ports: ["8053:53/udp"]}
+  db: {<<: *web, ports: ["8053:53/udp"], dns: 10.96.0.253}
   inner: {<<: *web, networks: [back]}
 YAML
 project blog <<'YAML'
@@ -47,6 +47,11 @@ expect_text "but its own service of one name comes first" '^1$' at wiki app 'nsl
 expect_text "a container's host name resolves" '^wiki$' fetch wiki app "$(at wiki db hostname)"
 NOMAD_NAMESPACE=other expect_text "another namespace stays out" '^0$' \
   at blog blog 'timeout 1 nslookup -type=a data-db-1. | grep -c ^Name:; true'
+must ip addr add 10.96.0.253/24 dev lan
+must dnsmasq --no-resolv --no-hosts --host-record=own.example.org,192.0.2.7 --listen-address=10.96.0.253 --bind-interfaces \
+  --user=root --pid-file="$work/own-dnsmasq.pid"
+expect_text "a service's queries go to the server that it names" '192.0.2.7' at wiki db 'nslookup -type=a own.example.org.'
+expect_text "and it still finds its peers" '^wiki$' fetch wiki db app
 expect "127.0.0.11 takes TCP" at wiki app 'nc -w 5 127.0.0.11 53 </dev/null'
 expect_text "and answers on an internal network" '^Name:' at wiki inner 'nslookup -type=a inner. 127.0.0.11'
 expect "ping works" at wiki app 'ping -c1 db'

@@ -31,7 +31,14 @@ expect_text "a name that is not Punycode is refused" 'xn--0.test is not served: 
 for name in ${names//,/ }; do until_text "the name $name is served" '^words 200$' ask "$name"; done
 expect_text "port 80 redirects it" '^308$' curl -s -H 'Host: log' -w '%{http_code}' "http://${address[s1]}"
 
-rule="\"traefik.http.routers.wiki.rule=Host(\`wiki.test\`)\""
+in_ingress() { steppe alloc exec -namespace steppe -i=false -t=false -job ingress "$@"; }
+authority=/data/caddy/pki/authorities/local
+# trusts_root NAME
+trusts_root() { curl -sS -m 5 --cacert <(in_ingress cat $authority/root.crt) --resolve "$1:443:${address[s1]}" "https://$1/"; }
+expect_text "a new ingress has Steppe's root" '^words$' trusts_root xn--bcher-kva.test
+expect_text "which has name constraints" 'DNS:internal' openssl x509 -noout -ext nameConstraints -in <(in_ingress cat $authority/root.crt)
+
+rule="\"traefik.enable=true\", \"traefik.http.routers.wiki.rule=Host(\`wiki.test\`)\""
 login="\"traefik.http.routers.wiki.middlewares=login\",
   \"traefik.http.middlewares.login.basicauth.users=ann:$(caddy/caddy hash-password --plaintext sesame)\""
 upgrade='HTTP/1.1 101 OK\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n'
@@ -60,8 +67,15 @@ power_on s1
 until_text "after a reboot, the ingress has the last file that it took" '^words 200$' ask metrics
 until_text "and the route has still failed" 'wiki.test .* failed ' steppe ingress status
 
+# The volume of an earlier release has a root that Caddy has made.
+must in_ingress sh -c "rm -r $authority /data/caddy/certificates/local; cp -r ${authority%local}dotless $authority; rm $authority/intermediate.*"
 expect "the file that ships is restored" steppe ingress enable -replace
 until_text "the route is served" 'wiki.test .* served ' steppe ingress status
 until_text "with its login" '^401$' ask wiki.test
 until_text "and the conditions end" '^0$' query 'conditions?namespace=*' '[.. | objects | select(.Kind == "caddyfile-refused")] | length'
+
+until_text "Caddy's root stays, and the checklist offers another" 'steppe ingress enable -rotate-root' steppe cluster checklist
+expect "which that command installs" steppe ingress enable -rotate-root
+until_text "names have certificates from it" '^words$' trusts_root xn--bcher-kva.test
+until_text "and the item is gone" '^0$' query operator/checklist '[.Items[] | select(.Name == "root")] | length'
 end_test

@@ -48,20 +48,28 @@ in_ingress() { steppe alloc exec -namespace steppe -i=false -t=false -job ingres
 
 must site older '"none"' '' -detach -namespace other
 # shellcheck disable=SC2016 # the node expands it
-expect_text "without the ingress, job run says what a tag needs" 'needs .*steppe ingress enable' site own '"steppe.https=${NOMAD_META_host},wiki.internal"'
+expect_text "without the ingress, job run says what a tag needs" 'needs .*steppe ingress enable' site own '"steppe.https=${NOMAD_META_host},wiki.internal,wiki.internal/admin public"'
 expect_text "a bad setting is refused" 'must be a URL' not steppe ingress enable -acme-directory example.org
 push_caddy
 expect "the web UI enables the ingress" on_https_page enable "https://$gateway:14000/dir" "$work/pebble.pem"
 until_text "a tag gives a name" '^own$' visit own.example.org
 until_text "a private name has a certificate" '^own$' visit wiki.internal -k
 in_ingress cat /data/caddy/pki/authorities/local/root.crt >own-authority.pem
-expect_text "from Caddy's own authority" '^own$' curl -sS --cacert own-authority.pem https://wiki.internal
+expect_text "from the ingress's own authority" '^own$' curl -sS --cacert own-authority.pem https://wiki.internal
+for source in 203.0.113.7 100.64.0.7; do
+  must ip addr add $source/32 dev lan
+  must on s1 ip route add $source dev eth0
+done
+expect_text "it refuses a public address" '^403$' status_of wiki.internal -k --interface 203.0.113.7
+expect_text "but not at a path that says so" '^own$' visit wiki.internal/admin/ -k --interface 203.0.113.7
+expect_text "a public name answers that address" '^own$' visit own.example.org --interface 203.0.113.7
+expect_text "and a VPN's address is private" '^own$' visit wiki.internal -k --interface 100.64.0.7
 expect_text "the admin API has no port" '^443 80$' in_ingress sh -c "netstat -ltn | sed -n 's/.*:\([0-9]\+\) .*LISTEN.*/\1/p' | sort -u | xargs"
 
 router=traefik.http.routers
 hash=$(/tmp/acme/usr/bin/caddy hash-password --plaintext sesame)
 must site fabio '"urlprefix-fabio.example.org/shop strip=/shop"' 'canary_tags = ["canary"]' -detach
-must site traefik "\"$router.open.rule=Host(\`traefik.example.org\`)\",
+must site traefik "\"traefik.enable=true\", \"$router.open.rule=Host(\`traefik.example.org\`)\",
   \"$router.staff.rule=Host(\`traefik.example.org\`) && PathPrefix(\`/index\`)\", \"$router.staff.middlewares=login\",
   \"traefik.http.middlewares.login.basicauth.users=ann:$hash\",
   \"$router.admin.rule=Host(\`traefik.example.org\`) && PathPrefix(\`/admin\`)\", \"$router.admin.middlewares=sso@file\"" '' -detach
@@ -74,7 +82,7 @@ for path in admin/ /admin/ x/../admin/ %61dmin/; do
   expect_text "/$path has an unknown middleware, and is closed" '^403$' status_of "traefik.example.org/$path" --path-as-is
 done
 until_text "health says why" 'route-refused: The route traefik.example.org/admin .*"sso@file" is not defined' conditions_of traefik
-expect "job run fails for such a route" not site unknown "\"$router.x.rule=Host(\`traefik.example.org\`) && PathPrefix(\`/x\`)\", \"$router.x.middlewares=sso@file\""
+expect "job run fails for such a route" not site unknown "\"traefik.enable=true\", \"$router.x.rule=Host(\`traefik.example.org\`) && PathPrefix(\`/x\`)\", \"$router.x.middlewares=sso@file\""
 must steppe job stop -purge -detach unknown
 
 expect_text "an older job of another namespace cannot take a name" 'own.example.org/admin is not served: the namespace default has' \

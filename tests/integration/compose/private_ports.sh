@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Only the ingress reaches the port of a label that it serves, only members reach a private port, and other teams see no hashes.
+# Only the ingress reaches the port of a label or a login that it serves, only members reach a private port, and other teams see no hashes.
 # With the argument "outages", also across restarts, and routes that are not reached have their conditions.
 [ $$ = 1 ] || /src/tools/stand_ins/debian.py /tmp/acme caddy pebble || exit 1
 . "$(dirname "$0")/../lib/site.sh"
@@ -56,19 +56,20 @@ job "stranger" {
     }')
 }
 HCL
-# plain_job NAME SETTING: prints a job with a login.
+# plain_job NAME [SETTING]: prints a job with a login.
 plain_job() {
   printf 'job "%s" {\n%s\n%s\n}\n' "$1" "$(pinned_to c1)" "$(ports='port "http" { to = 80 }' member g "$(serve plain)" "
-    meta { steppe_private_ports = \"$2\" }
+    $([ $# = 1 ] || meta "private_ports=$2")
     service {
       name = \"$1\"
       port = \"http\"
       tags = [\"traefik.http.routers.a.rule=Host(\`plain.test\`)\", \"traefik.http.routers.a.middlewares=login\",
-              \"traefik.http.middlewares.login.basicauth.users=ann:$hash\"]
+              \"traefik.enable=true\", \"traefik.http.middlewares.login.basicauth.users=ann:$hash\"]
     }")"
 }
 refused "a wrong label is refused" '"htp" is no port' steppe job run - <<<"$(plain_job plain htp)"
-must steppe job run -detach - <<<"$(plain_job plain http)"
+# Its login comes later, by an update in place.
+must steppe job run -detach - <<<"$(plain_job plain | sed 's/"traefik.http.routers.a.middlewares=login",//')"
 
 fetch=/src/tests/integration/programs/fetch_page.py
 ask() { curl -sSk -m 5 --resolve "$1:443:${address[s1]}" -u ann:sesame "https://$1/${2:-}"; }
@@ -105,8 +106,18 @@ closed "the ingress's address is of no use to another task" beside s1 stranger $
 must beside s1 stranger ip addr del "$caddy/32" dev eth0
 must on s1 ip neigh flush to "$caddy"
 
-until_text "health names a login that tasks can bypass" 'login-bypassed: .*plain.test.* of node c1 admits all tasks' conditions_of plain
-lacks "and no other" login-bypassed conditions_of far
+until_text "the ingress serves a job file's route" '^plain$' ask plain.test
+plain=$(query "allocation/$(live_in plain g ID)" '.AllocatedResources.Shared.Ports[0].Value')
+expect_text "whose port is open to Traefik" '^plain$' $fetch 10.96.0.11 "$plain"
+must steppe job run -detach - <<<"$(plain_job plain)"
+until_text "until it has a login" '^closed$' $fetch 10.96.0.11 "$plain"
+expect_text "which the ingress still serves" '^plain$' ask plain.test
+for job in plain far; do lacks "health has nothing against $job" login-bypassed conditions_of $job; done
+# The agent would restore its tables.
+kill -STOP "$(agent_on c1)"
+must on c1 nft flush ruleset
+closed "a reload of the firewall opens no port" $fetch "$web" 80
+kill -CONT "$(agent_on c1)"
 in_stranger() { NOMAD_NAMESPACE=other in_group stranger g "$1"; }
 # shellcheck disable=SC2016 # the task expands it
 token=$(in_stranger 'echo $NOMAD_TOKEN')
@@ -125,11 +136,11 @@ expect_text "a second job for a name needs consent" 'plain.test is in use by the
 until_text "status says so too" 'plain.test .* plain .* served .*the job copy shares' steppe ingress status
 
 # A refused route that may guard the whole name closes the project's routes.
-must steppe job run -detach - <<<"$(plain_job guard http | sed 's/plain.test/near.test/; s/middlewares=login",/middlewares=sso", "traefik.http.routers.a.priority=9",/')"
-until_text "a port opens when the ingress refuses its routes" '^secret$' $fetch 10.96.0.1 "$near"
-closed "and no other does" $fetch 10.96.0.11 "$far"
+must steppe job run -detach - <<<"$(plain_job guard http:open | sed 's/plain.test/near.test/; s/middlewares=login",/middlewares=sso", "traefik.http.routers.a.priority=9",/')"
+until_text "the ingress refuses a project's routes" 'near.test .* near .* refused ' steppe ingress status
+closed "and the port of its login stays closed" $fetch 10.96.0.1 "$near"
 must steppe job stop -purge -detach guard
-until_text "it closes when they are served again" '^closed$' $fetch 10.96.0.1 "$near"
+until_text "until they are served again" '^secret$' ask near.test
 if [ "${1:-}" != outages ]; then
   must steppe ingress disable
   until_text "without the ingress, a label's port is open to another proxy" '^secret$' $fetch 10.96.0.11 "$far"
@@ -161,7 +172,6 @@ must steppe cluster settings private-ports=off
 until_text "without the setting, the label's port is open" '^secret$' $fetch 10.96.0.11 "$far"
 until_text "so is the container's address" '^secret$' $fetch "$web" 80
 for own in $(addresses_of c1 role-web); do until_text "also to a task, at $own" '^secret$' beside c1 stranger $fetch "$own" 80; done
-until_text "and health says so" "login-bypassed: .*port $far of node c1 is open.*private-ports=on" conditions_of far
 closed "the members' port is not" $fetch 10.96.0.11 5432
 must steppe cluster settings private-ports=on
 until_text "the setting closes it under its task" '^closed$' $fetch 10.96.0.11 "$far"

@@ -71,7 +71,14 @@ std::string encode_record(const Record& record) {
   if (record.node_local) frame.integer(kNodeLocal, 1);
   if (record.asks_networks_in_turn) frame.integer(kAsksInTurn, 1);
   if (record.is_internal) frame.integer(kInternalTask, 1);
+  if (!record.upstreams.empty()) frame.text(kUpstreams, join(record.upstreams, " "));
   return frame.finish();
+}
+
+std::vector<std::string> words_in(std::string_view text) {
+  if (text.empty()) return {};
+  const std::vector<std::string_view> words = split(text, ' ');
+  return {words.begin(), words.end()};
 }
 
 Record record_in(const frame::Message& frame) {
@@ -89,13 +96,8 @@ Record record_in(const frame::Message& frame) {
           .tags = std::string(frame.text(kTags)),
           .node_local = frame.integer(kNodeLocal) != 0,
           .asks_networks_in_turn = frame.integer(kAsksInTurn) != 0,
-          .is_internal = frame.integer(kInternalTask) != 0};
-}
-
-std::vector<std::string> words_in(std::string_view text) {
-  if (text.empty()) return {};
-  const std::vector<std::string_view> words = split(text, ' ');
-  return {words.begin(), words.end()};
+          .is_internal = frame.integer(kInternalTask) != 0,
+          .upstreams = words_in(frame.text(kUpstreams))};
 }
 
 Result<Settings> settings_in(const frame::Message& frame) {

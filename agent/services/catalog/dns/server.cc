@@ -107,11 +107,14 @@ io::Task<Result<std::string>> Server::ask(io::Address upstream, const std::strin
   }
 }
 
-io::Task<std::string> Server::forward(const std::string& packet, bool stream) {
+std::vector<std::string> Server::upstreams_of_host() const {
   std::vector<std::string> upstreams = sources_.settings.upstreams;
   // Without the redirect, the host's server on this bridge would have got the query.
   if (std::ranges::contains(sources_.settings.bridge_servers, own_ip_)) upstreams.insert(upstreams.begin(), own_ip_);
+  return upstreams;
+}
 
+io::Task<std::string> Server::forward(std::vector<std::string> upstreams, const std::string& packet, bool stream) {
   for (const std::string& ip : upstreams) {
     const io::Address upstream{.ip = ip, .port = kDnsPort};
     Result<std::string> reply = co_await ask(upstream, packet, stream);
@@ -122,14 +125,16 @@ io::Task<std::string> Server::forward(const std::string& packet, bool stream) {
 
 io::Task<void> Server::look_up(const std::string& host, Type type, std::vector<std::string>& addresses) {
   const std::string packet = make_query(host, type);
-  const std::string reply = co_await forward(packet, false);
+  const std::string reply = co_await forward(upstreams_of_host(), packet, false);
   std::ranges::move(addresses_in(reply), std::back_inserter(addresses));
 }
 
 io::Task<std::string> Server::answer_later(std::string packet, std::string from, bool stream) {
   const Query query = Query::parse(packet).value_or(Query());
   if (!is_in_zone(query)) {
-    const std::string reply = co_await forward(packet, stream);
+    std::vector<std::string> upstreams = upstreams_of_asker(zone_for(from));
+    if (upstreams.empty()) upstreams = upstreams_of_host();
+    const std::string reply = co_await forward(std::move(upstreams), packet, stream);
     co_return reply.empty() ? refusal(query, Status::kFailure) : reply;
   }
 

@@ -39,7 +39,9 @@ class Server {
   Zone zone_for(const std::string& from) const;
   std::string answer_from_table(const Query& query, const std::string& from, bool stream, OutsideHosts& hosts);
   io::Task<void> look_up(const std::string& host, Type type, std::vector<std::string>& addresses);
-  io::Task<std::string> forward(const std::string& packet, bool stream);  // empty: no name server has answered
+  std::vector<std::string> upstreams_of_host() const;
+  // Empty: none has answered.
+  io::Task<std::string> forward(std::vector<std::string> upstreams, const std::string& packet, bool stream);
   io::Task<Result<std::string>> ask(io::Address upstream, const std::string& packet, bool stream);
   io::Task<void> serve_datagrams();
   io::Task<void> reply_later(std::string packet, io::Address to);

@@ -32,6 +32,7 @@ struct Record {
   bool node_local = false;  // only this node and its tasks reach the address
   bool asks_networks_in_turn = false;  // kTask: only the first of its networks that has a name answers
   bool is_internal = false;  // kTask: its queries are not forwarded
+  std::vector<std::string> upstreams = {};  // kTask: get its queries in place of the host's name servers
 
   bool operator==(const Record&) const = default;
 };

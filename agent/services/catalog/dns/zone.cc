@@ -297,6 +297,11 @@ bool is_asker_internal(const Zone& zone) {
   return task != nullptr && task->is_internal;
 }
 
+std::vector<std::string> upstreams_of_asker(const Zone& zone) {
+  const Record* task = asking_task(zone);
+  return task == nullptr ? std::vector<std::string>() : task->upstreams;
+}
+
 std::string answer_reverse(const Table& table, const Query& query, size_t limit) {
   const std::string address = query.type == Type::kPtr ? reversed_address(query.labels) : "";
   const Record* record = address.empty() ? nullptr : table.at_address(address);

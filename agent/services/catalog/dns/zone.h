@@ -43,6 +43,8 @@ std::string answer_peer(const Zone& zone, const Query& query, size_t limit, Rng&
 
 // Whether the asker is a task that must not reach the outside, which a forwarded query would.
 bool is_asker_internal(const Zone& zone);
+// The name servers that the asker's job has named. Empty: the host's serve.
+std::vector<std::string> upstreams_of_asker(const Zone& zone);
 
 // The answer to a PTR query for the address of a node or an instance. Empty for any other query.
 std::string answer_reverse(const Table& table, const Query& query, size_t limit);

@@ -14,6 +14,7 @@ const SETTINGS = [
   "steppe_standby",
   "floating_address",
   "all_addresses",
+  "rotate_root",
 ];
 const MAX_VERSIONS_BACK = 5;
 
