@@ -6,6 +6,7 @@ import sys
 
 from checks import CHECKS, Before
 from expected_failures import ends_story, work_around
+from neighbour import reaches_only_what_is_published
 from owner import Failure, Owner
 from steps import STEPS
 from world import World
@@ -40,6 +41,11 @@ def parse_arguments() -> argparse.Namespace:
 
 
 def play(world: World, step: str) -> None:
+    if step == "scan":
+        reaches_only_what_is_published(world)
+        print("ok      scan")
+        return
+
     name, _, project = step.partition(":")
     world.played.append(name)
     before = Before.of(world)
@@ -70,7 +76,7 @@ def main() -> int:
     if any(step.startswith("slow-disk:") for step in steps):
         world.owner.site("need_fuse")
 
-    for step in ["set-up", *steps]:
+    for step in ["set-up", *steps, "scan"]:
         try:
             play(world, step)
         except Failure as failure:
