@@ -119,6 +119,7 @@ must steppe job stop -detach -purge db
 until_text "a team deletes its own volume" '^Removed db' as trial steppe container volume remove -node c1 db
 until_text "a deleted namespace's backups are named" 'homes/trial/db.g.0 stay' steppe namespace delete trial
 must steppe namespace apply trial
+must steppe acl policy apply trial - <<<"$(team trial)"
 expect_text "a new one of that name has none" 'The job has no backups' as trial steppe backup status db
 keeper db "$(named_volume db)" "$patient"
 await in_group db g true
