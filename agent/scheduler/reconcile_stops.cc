@@ -4,7 +4,6 @@
 #include <set>
 
 #include "agent/model/alloc_status.h"
-#include "agent/model/groups/docker_life_cycle.h"
 #include "agent/scheduler/reconciler.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/state/encoding/carried_scores.h"
@@ -68,10 +67,12 @@ void Reconciler::stop_canaries(GroupState& g) {
   if (old_ != nullptr) unwanted.merge(unpromoted_canaries(*old_, g.name));
   if (current_ != nullptr && failed_) unwanted.merge(unpromoted_canaries(*current_, g.name));
   AllocSet stopping;
-  for (const JobAlloc& item : by_ids(g.all, unwanted)) {
-    // One that stays failed would count as the newer of two with one name, and displace the one that runs.
-    const bool stays_failed = !model::server_terminal(*item.alloc) && model::has_docker_life_cycle(*in_.job);
-    if (!model::terminal(*item.alloc) || stays_failed) stopping.push_back(item);
+  for (const JobAlloc& item : g.all) {
+    // A failed canary that stayed would count as one more instance, and displace the one of its name that runs.
+    const schema::Allocation& alloc = *item.alloc;
+    const bool is_left_over = alloc.deployment_status().canary() && alloc.client_status() == "failed" &&
+                              (current_ == nullptr || alloc.deployment_id() != current_->id());
+    if (!model::server_terminal(alloc) && (is_left_over || unwanted.contains(alloc.id()))) stopping.push_back(item);
   }
   stop_all(stopping, model::kAllocNotNeeded);
   g.desired->set_stop(g.desired->stop() + stopping.size());

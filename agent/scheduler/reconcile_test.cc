@@ -339,6 +339,28 @@ TEST(Reconcile, ARollingUpdateForgetsWhatIsOver) {
   });
 }
 
+TEST(Reconcile, CrashedCanaries) {
+  check({
+      {"failed: a canary that has crashed stops too",
+       [](World& w) {
+         w.rolling(1, 1), w.running(3), w.use(1), w.deploy(1, "failed");
+         w.alloc("c0", 0, 1, "failed").set_deployment_id("dep");
+         w.state().set_desired_canaries(1);
+         w.state().add_placed_canaries("c0");
+       },
+       "stop: c0 (alloc not needed due to job update)\n"},
+      {"the crashed canary of an earlier deployment displaces no instance",
+       [](World& w) {
+         w.rolling(1, 1), w.running(3), w.use(2), w.deploy(2);
+         w.alloc("c0", 0, 1, "failed").mutable_deployment_status()->set_canary(true);
+         w.alloc("d0", 0, 2).set_deployment_id("dep");
+         w.state().set_desired_canaries(1);
+         w.state().add_placed_canaries("d0");
+       },
+       "stop: c0 (alloc not needed due to job update)\n"},
+  });
+}
+
 TEST(Reconcile, Canaries) {
   check({
       {"placed beside the old ones, under their names",
