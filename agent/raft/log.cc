@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <format>
+#include <utility>
 
 #include "init/base/assert.h"
 
@@ -32,6 +33,15 @@ Error broken(uint64_t segment, std::string_view what) {
   return {Code::kCorrupt, std::format("log segment {}: {}. Nothing was altered", segment, what)};
 }
 
+io::Task<Result<>> write_zeros(io::File& file, uint64_t from, uint64_t to) {
+  const std::string zeros(std::min<uint64_t>(kZeroChunk, to - from), '\0');
+  for (uint64_t at = from; at < to; at += zeros.size()) {
+    const size_t count = std::min<uint64_t>(zeros.size(), to - at);
+    STEPPE_CO_TRY_VOID(co_await file.write_at(at, as_bytes(zeros).first(count)));
+  }
+  co_return co_await file.sync();
+}
+
 io::Task<Result<std::string>> read_all(io::File& file) {
   STEPPE_CO_TRY(const uint64_t size, co_await file.size());
   if (size > (uint64_t{1} << 30)) co_return Error(Code::kCorrupt, "a log segment of more than 1 GiB");
@@ -53,6 +63,11 @@ struct DiskLog::Replay {
   bool torn = false;
   std::string garbled;  // the dropped bytes, if they may have been a whole batch
   uint64_t unused = 0;  // the newest segment when it has no header
+  struct Newest {
+    uint64_t size = 0;
+    uint64_t last_batch = 0;  // where it begins
+    bool has_remains = false;  // Bytes other than zeros follow its last record.
+  } newest;
 
   Index last_index() const { return entries.empty() ? base.index : entries.back().index; }
   Term last_term() const { return entries.empty() ? base.term : entries.back().term; }
@@ -148,7 +163,7 @@ io::Task<Result<>> DiskLog::read_segments(DiskLog& log, Replay& replay) {
     SegmentScan& scan = scans[i].second;
     if (bytes->size() < kMinSegmentSize) co_return broken(number, "it has been cut short");
     if (scan.garbled) replay.garbled = bytes->substr(scan.end, kMostGarbledKept);
-    // Only what is in use is kept while the others are read: each start leaves a segment that is mostly empty.
+    // Only what is in use is kept while the others are read.
     scans[i].first = bytes->substr(0, scan.end);
     for (Record& record : scan.records) {
       record.payload = std::string_view(scans[i].first).substr(static_cast<size_t>(record.payload.data() - bytes->data()), record.payload.size());
@@ -167,6 +182,7 @@ io::Task<Result<>> DiskLog::read_segments(DiskLog& log, Replay& replay) {
     if (!end) log.end_ = log.durable_end_ = scan.end;
     STEPPE_CO_TRY(const SegmentHeader header, SegmentHeader::decode(scan.records[0].payload));
     if (bytes->size() < header.size) co_return broken(number, "it has been cut short");
+    if (!end) replay.newest = {header.size, scan.records.back().batch, scan.torn};
     end = header.previous_end;
   }
   for (size_t i = 0; i < scans.size(); ++i) {
@@ -181,6 +197,15 @@ io::Task<Result<>> DiskLog::read_segments(DiskLog& log, Replay& replay) {
 // Everything here may be done again by the next start.
 io::Task<Result<>> DiskLog::clean_up(const std::vector<uint64_t>& remnants) {
   for (const uint64_t number : remnants) STEPPE_CO_TRY_VOID(co_await directory_.remove(segment_name(number)));
+
+  // A crash may have left a spare half made, and another setting too small. It would pass for room that is not there.
+  const std::vector<std::string> found = std::exchange(spares_, {});
+  for (const std::string& name : found) {
+    STEPPE_CO_TRY(const std::unique_ptr<io::File> file, co_await directory_.open(name, io::OpenMode::kRead));
+    STEPPE_CO_TRY(const uint64_t size, co_await file->size());
+    if (size >= settings_.segment.count) spares_.push_back(name);
+    else STEPPE_CO_TRY_VOID(co_await directory_.remove(name));
+  }
   co_return {};
 }
 
@@ -231,7 +256,30 @@ io::Task<Result<DiskLog::Opened>> DiskLog::open(io::Directory& directory, Settin
   // A full disk must not keep the server from starting.
   if (garbled) (void)co_await io::replace_file(directory, kGarbledFile, std::move(replay.garbled));
   STEPPE_CO_TRY_VOID(co_await log->clean_up(remnants));
+
+  // A garbled end stays until the next write, so that each start before it is in doubt too. Without a resumed segment,
+  // the first write begins a new one.
+  if (replay.any && !garbled && replay.newest.size == settings.segment.count) (void)co_await log->resume(replay);
   co_return Opened{std::move(log), std::move(saved), replay.torn, garbled ? kGarbledFile : ""};
+}
+
+// Later records of a write that a crash has cut may still be valid, and must not come to follow a new batch. So they are
+// erased first. Then the last page is filled as a part of its batch, so that no later write can garble that page.
+io::Task<Result<>> DiskLog::resume(const Replay& replay) {
+  STEPPE_CO_TRY(std::unique_ptr<io::File> file,
+                co_await directory_.open(segment_name(segments_.back().number), io::OpenMode::kReadWrite));
+  if (end_ >= settings_.segment.count) co_return {};
+  if (replay.newest.has_remains) STEPPE_CO_TRY_VOID(co_await write_zeros(*file, end_, settings_.segment.count));
+
+  durable_end_ = replay.newest.last_batch;
+  fill_page();
+  durable_end_ = end_;
+  const std::string filling = std::exchange(pending_, {});
+  if (!filling.empty()) STEPPE_CO_TRY_VOID(co_await file->write_and_sync(end_, as_bytes(filling)));
+
+  durable_end_ = end_ += filling.size();
+  file_ = std::move(file);
+  co_return {};
 }
 
 void DiskLog::put(Record record) {
@@ -258,13 +306,7 @@ io::Task<Result<>> DiskLog::make_file(std::string name) {
   const std::unique_ptr<io::File> file = *std::move(opened);
   STEPPE_CO_TRY_VOID(co_await file->allocate(settings_.segment.count));
   // Zeros are written, not only reserved: an overwrite then changes no metadata.
-  const std::string zeros(std::min<uint64_t>(kZeroChunk, settings_.segment.count), '\0');
-  for (uint64_t at = 0; at < settings_.segment.count; at += zeros.size()) {
-    const size_t count = std::min<uint64_t>(zeros.size(), settings_.segment.count - at);
-    STEPPE_CO_TRY_VOID(co_await file->write_at(at, as_bytes(zeros).first(count)));
-  }
-  STEPPE_CO_TRY_VOID(co_await file->sync());
-  co_return {};
+  co_return co_await write_zeros(*file, 0, settings_.segment.count);
 }
 
 io::Task<Result<>> DiskLog::prepare() {
@@ -288,9 +330,6 @@ io::Task<Result<>> DiskLog::roll() {
   auto opened = co_await directory_.open(spare, io::OpenMode::kReadWrite);
   if (!opened.ok()) co_return std::move(opened).error();
   std::unique_ptr<io::File> file = *std::move(opened);
-  // A crash may have left it half made, and another setting too small. A log name has its full size.
-  STEPPE_CO_TRY(const uint64_t size, co_await file->size());
-  if (size < settings_.segment.count) STEPPE_CO_TRY_VOID(co_await file->allocate(settings_.segment.count));
 
   // The header is durable before the file gets its name. It says where the segment before it ends, so that damage to
   // that segment's last batch is never taken for a cut write.
@@ -310,6 +349,18 @@ io::Task<Result<>> DiskLog::roll() {
   end_ = durable_end_ = first.size();
   counters_.bytes += first.size();
   ++counters_.segments;
+  co_return {};
+}
+
+uint64_t DiskLog::reserve_for(const LogBatch& batch) const {
+  return spares_.empty() && !batch.may_use_reserve ? settings_.reserve.count : 0;
+}
+
+io::Task<Result<>> DiskLog::make_room(const LogBatch& batch) {
+  constexpr size_t kBeside = 8 * kRecordHeaderSize;  // two resets, a hard state, a truncation
+  const size_t needed = kBeside + (batch.entries.empty() ? 0 : record_size(batch.entries.front().data.size()));
+  if (!file_ || needed > room() || durable_end_ % kLogPageSize != 0) co_return co_await roll();
+  if (needed + reserve_for(batch) > room()) co_return co_await prepare();
   co_return {};
 }
 
@@ -337,7 +388,7 @@ void DiskLog::take_fitting(LogBatch& batch) {
   }
   size_t taken = 0;
   for (const Entry& entry : batch.entries) {
-    if (record_size(entry.data.size()) + kRecordHeaderSize > room()) break;
+    if (record_size(entry.data.size()) + kRecordHeaderSize + (taken == 0 ? 0 : reserve_for(batch)) > room()) break;
     put({.kind = RecordKind::kEntry, .type = entry.type, .index = entry.index, .term = entry.term, .payload = entry.data});
     last_index_ = entry.index;
     last_term_ = entry.term;
@@ -350,14 +401,10 @@ void DiskLog::take_fitting(LogBatch& batch) {
 io::Task<Result<>> DiskLog::write(LogBatch& batch) {
   if (failed_) co_return Error(Code::kIo, "the raft log failed earlier; its state on disk is unknown until the next start");
   while (!batch.empty()) {
-    const size_t first = batch.entries.empty() ? 0 : record_size(batch.entries.front().data.size());
-    constexpr size_t kBeside = 8 * kRecordHeaderSize;  // two resets, a hard state, a truncation
-    if (!file_ || first + kBeside > room() || durable_end_ % kLogPageSize != 0) {
-      const Result<> rolled = co_await roll();
-      if (!rolled.ok()) {
-        failed_ = rolled.error().code() != Code::kExhausted;
-        co_return Error(rolled.error()).wrap("next raft log segment");
-      }
+    const Result<> has_room = co_await make_room(batch);
+    if (!has_room.ok()) {
+      failed_ = has_room.error().code() != Code::kExhausted;
+      co_return Error(has_room.error()).wrap("next raft log segment");
     }
     failed_ = true;  // until these are durable; a failed write is never repeated
     take_fitting(batch);

@@ -21,6 +21,7 @@ struct LogBatch {
   std::vector<Entry> entries;          // replace any suffix from the first one's index on
   std::optional<HardState> hard;
   io::Meanwhile meanwhile = io::Meanwhile::kNothing;
+  bool may_use_reserve = false;        // see DiskLog::Settings
   bool empty() const { return !reset && entries.empty() && !hard; }
 };
 
@@ -30,7 +31,7 @@ class LogStore {
  public:
   virtual ~LogStore() = default;
   // Returns once the batch is durable; one fdatasync unless it crosses a segment's end. What became
-  // durable is taken out of `batch`. kExhausted with no space for the next segment: nothing else is
+  // durable is taken out of `batch`. kExhausted when it needs a next segment that has no space: nothing else is
   // harmed, the same batch may be tried again. After any other error the log is not usable any more.
   virtual io::Task<Result<>> write(LogBatch& batch) = 0;
   // Deletes segments that hold nothing after `index`, which a durable snapshot covers.
@@ -56,13 +57,15 @@ class LogStore {
 };
 
 // A log of fixed-size, preallocated segments in one directory: log-<number>.seg, numbers in 16 hex
-// digits, consecutive; spare-<number>.seg are recycled or prepared files without meaning.
+// digits, consecutive; spare-<number>.seg are recycled or prepared files without meaning. A start goes on in
+// the newest segment, so it needs no space of the disk.
 class DiskLog final : public LogStore {
  public:
   struct Settings {
     Bytes segment = Bytes::mib(8);  // at least max_entry + 4 KiB
     Bytes max_entry = Bytes::mib(4);
     SealFn seal = &position_seal;
+    Bytes reserve = {};  // While there is no space for a next segment, only some batches may use so much of the last.
   };
   struct Opened;
 
@@ -95,7 +98,11 @@ class DiskLog final : public LogStore {
   io::Task<Result<>> clean_up(const std::vector<uint64_t>& remnants);
   void adopt(const Saved& saved);
   io::Task<Result<>> make_file(std::string name);
+  io::Task<Result<>> resume(const Replay& replay);
   io::Task<Result<>> roll();
+  // Makes room for the batch's first entry.
+  io::Task<Result<>> make_room(const LogBatch& batch);
+  uint64_t reserve_for(const LogBatch& batch) const;
   // Moves records from the front of `batch` into pending_ while the segment has room.
   void take_fitting(LogBatch& batch);
   void put(Record record);

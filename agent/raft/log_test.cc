@@ -236,6 +236,46 @@ TEST(DiskLog, NoSpaceForTheNextSegmentHarmsNothingAndMayBeTriedAgain) {
   EXPECT_EQ(again->saved.entries.size(), 6u);
 }
 
+TEST(DiskLog, AStartNeedsNoSpaceHoweverTheLastOneEnded) {
+  for (uint64_t seed = 1; seed <= 100; ++seed) {
+    Bench bench(seed);
+    bench.segment = 64 * kLogPageSize;
+    std::vector<Entry> all;
+    for (int life = 0; life < 12; ++life) {
+      auto opened = bench.open();
+      ASSERT_TRUE(opened.ok()) << "seed " << seed << ": " << opened.error().message();
+      const std::vector<Entry>& found = opened->saved.entries;
+      ASSERT_TRUE(found.size() >= all.size() && std::equal(all.begin(), all.end(), found.begin())) << "seed " << seed;
+      all = found;
+
+      all.push_back(entry(all.size() + 1, 1, std::format("life {}", life)));
+      ASSERT_TRUE(bench.write(*opened->log, batch_of({all.back()}, HardState{1, 1, 0})).ok()) << "seed " << seed;
+      bench.disk.faults.capacity = 1;
+
+      if (life % 3 == 0) ASSERT_TRUE(bench.run(opened->log->close()).ok());
+      if (life % 3 == 1) ASSERT_TRUE(bench.run(opened->log->mark()).ok());
+      bench.disk.crash();
+    }
+  }
+}
+
+// A crash has kept the second page of a batch, and lost its first.
+TEST(DiskLog, WhatACutWriteLeftNeverFollowsALaterBatch) {
+  Bench bench(26);
+  auto opened = bench.open();
+  ASSERT_TRUE(bench.write(*opened->log, batch_of({entry(1, 1, "kept")}, HardState{1, 1, 0})).ok());
+  const std::string page(kLogPageSize - kRecordHeaderSize, 'x');
+  ASSERT_TRUE(bench.write(*opened->log, batch_of({entry(2, 1, page), entry(3, 1, "cut")})).ok());
+  sim::SimInode& segment = *bench.disk.files().begin()->second;
+  segment.durable = segment.content.replace(kLogPageSize, kLogPageSize, kLogPageSize, '\0');
+
+  auto again = bench.open();
+  ASSERT_TRUE(bench.write(*again->log, batch_of({entry(2, 1, "later")})).ok());
+  bench.disk.crash();
+  EXPECT_EQ(bench.disk.files().size(), 1U);
+  EXPECT_EQ(bench.open()->saved.entries, (std::vector<Entry>{entry(1, 1, "kept"), entry(2, 1, "later")}));
+}
+
 TEST(DiskLog, AFailedSyncIsNeverRepeated) {
   Bench bench(9);
   auto opened = bench.open();
@@ -597,6 +637,14 @@ TEST(DiskLog, CrashesLoseNothingAcknowledged) {
     Acked acked;
     bool alive = true;
     for (int life = 0; life < 6; ++life) {
+      // A start writes too, and the power may go meanwhile.
+      uint64_t left = 1 + bench.rng.below(40);
+      bench.disk.on_operation = [&] {
+        if (--left == 0) bench.disk.crash();
+      };
+      if (seed % 2 == 0) (void)bench.open();
+      bench.disk.on_operation = nullptr;
+
       auto opened = bench.open();
       ASSERT_TRUE(opened.ok()) << "seed " << seed << " life " << life << ": " << opened.error().message();
       torn += opened->torn ? 1 : 0;
@@ -611,7 +659,7 @@ TEST(DiskLog, CrashesLoseNothingAcknowledged) {
       ASSERT_TRUE(bench.loop.run_until([&] { return ended; }, std::chrono::seconds(10)));
     }
   }
-  EXPECT_GT(torn, 100);
+  EXPECT_GT(torn, 50);
 }
 
 }  // namespace

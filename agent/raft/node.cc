@@ -28,6 +28,7 @@ std::string id_list(const std::vector<PeerId>& ids) {
 }
 
 constexpr Duration kSpaceRetry = std::chrono::seconds(1);
+constexpr Duration kReserveOpenFor = std::chrono::minutes(5);
 // A disk that a task saturates takes seconds for a sync. One that takes longer than this has failed.
 constexpr Duration kStalledAfter = std::chrono::seconds(10);
 constexpr Duration kSnapshotRetry = std::chrono::minutes(1);  // kSpaceRetry, when a follower waits for one
@@ -81,7 +82,8 @@ Node::~Node() { STEPPE_ASSERT(state_ != State::kRunning); }
 io::Task<Result<>> Node::start() {
   STEPPE_ASSERT(state_ == State::kNew);
   STEPPE_CO_TRY(const SnapshotPoint point, co_await find_newest_snapshot(parts_.directory));
-  const DiskLog::Settings log_settings{.segment = settings_.segment, .max_entry = settings_.max_entry, .seal = settings_.seal};
+  const DiskLog::Settings log_settings{
+      .segment = settings_.segment, .max_entry = settings_.max_entry, .seal = settings_.seal, .reserve = {settings_.segment.count / 4}};
   ConfState boot;
   boot.voters = settings_.boot;
   auto opened = co_await DiskLog::open(parts_.directory, log_settings, point, std::move(boot));
@@ -315,6 +317,13 @@ io::Task<Result<>> Node::on_disk(io::Task<Result<>> operation) {
   co_return done;
 }
 
+// Among several voters, one that held writes back would miss its heartbeats, and the elections would use the reserve up.
+bool Node::may_use_reserve() const {
+  const ConfState members = engine_->conf_state();
+  const bool is_alone = members.voters == std::vector<PeerId>{settings_.id} && members.voters_outgoing.empty();
+  return !is_alone || !leadership_.established || (reserve_opened_ && parts_.loop.now() - *reserve_opened_ < kReserveOpenFor);
+}
+
 io::Task<Result<>> Node::write_log(LogBatch batch) {
   while (!batch.empty()) {
     const MonoTime began = parts_.loop.now();
@@ -325,6 +334,10 @@ io::Task<Result<>> Node::write_log(LogBatch batch) {
 
     if (written.ok()) break;
     if (written.error().code() != Code::kExhausted) co_return Error(written.error());
+    const bool had_reserve = batch.may_use_reserve;
+    batch.may_use_reserve = may_use_reserve();
+    if (batch.may_use_reserve && !had_reserve) continue;
+
     starve(written.error());
     STEPPE_CO_TRY_VOID(co_await io::sleep_for(parts_.loop, kSpaceRetry, scope_.token()));
   }
@@ -337,7 +350,8 @@ io::Task<Result<>> Node::write_log(LogBatch batch) {
 // Those who asked for it hear at once that their write waits for space; it may still be committed.
 void Node::starve(const Error& error) {
   if (!starved_) parts_.logger.error("no space for the raft log: writes wait until there is", {{"error", error}});
-  starved_ = Error(Code::kExhausted, std::format("no space for the raft log, free some on the disk of the data directory: {}", error.message()));
+  const char* way_out = may_use_reserve() ? "" : ". `job stop` still works";
+  starved_ = Error(Code::kExhausted, std::format("no space for the raft log, free some on the disk of the data directory: {}{}", error.message(), way_out));
   refuse_starved();
 }
 
@@ -416,6 +430,7 @@ Result<> Node::check_running() const {
 io::Task<Result<Index>> Node::propose(std::string data, io::Deadline deadline, OnFullDisk full) {
   STEPPE_CO_TRY_VOID(check_running());
   if (starved_ && (full == OnFullDisk::kRefuse || !patient_)) co_return Error(*starved_);
+  if (full == OnFullDisk::kUseReserve) reserve_opened_ = parts_.loop.now();
   if (data.empty()) co_return Error(Code::kInvalid, "an empty log entry");
   if (data.size() > settings_.max_entry.count) {
     co_return Error(Code::kInvalid, std::format("a log entry of {} bytes: at most {} are allowed", data.size(), settings_.max_entry.count));

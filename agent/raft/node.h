@@ -42,7 +42,7 @@ struct NodeSettings {
   size_t max_pending = 4096;               // proposals that wait: kExhausted beyond it
   Bytes max_uncommitted = Bytes::mib(64);
   uint64_t snapshot_entries = 8192;        // applied since the last snapshot
-  Bytes snapshot_bytes = Bytes::mib(64);   // of log since the last snapshot, or of its segments: each start begins one
+  Bytes snapshot_bytes = Bytes::mib(64);   // of log since the last snapshot, or of its segments
   uint64_t keep_entries = 1024;            // behind a snapshot, for followers that are a little late
   Bytes keep_bytes = Bytes::mib(32);       // of those, about
   Bytes large_state = Bytes::mib(16);      // snapshot_entries counts once for each so much of the last snapshot
@@ -123,7 +123,9 @@ class Node {
   // kUncertain: it stands in the log, and whether it commits is unknown; kExhausted: too much is waiting.
   // With OnFullDisk::kRefuse it is kExhausted as long as the log has no space to grow; a write that met
   // the full disk may still be committed later.
-  enum class OnFullDisk : uint8_t { kWait, kRefuse };
+  // A sole voter keeps the last quarter of its log's room for its own starts, and for a write with kUseReserve: one that
+  // leads to free space. All writes may use the reserve for five minutes after that, since its effects need some.
+  enum class OnFullDisk : uint8_t { kWait, kRefuse, kUseReserve };
   io::Task<Result<Index>> propose(std::string data, io::Deadline deadline = {}, OnFullDisk full = OnFullDisk::kWait);
   // From now on every proposal is one with OnFullDisk::kRefuse, those that wait already, too: for the time before stop().
   void refuse_without_space();
@@ -193,6 +195,7 @@ class Node {
   void diverge(const Error& error);
   io::Task<void> succeed_leader(Duration delay);
   io::Task<Result<Index>> wait_for(Result<Index> index, io::Deadline deadline, OnFullDisk full);
+  bool may_use_reserve() const;
   void starve(const Error& error);
   void refuse_starved();
   io::Task<Result<>> on_disk(io::Task<Result<>> operation);
@@ -224,6 +227,7 @@ class Node {
   io::Event work_;
   std::optional<Error> failed_;
   std::optional<Error> starved_;  // why the log cannot grow now
+  std::optional<MonoTime> reserve_opened_;
   std::optional<MonoTime> on_disk_since_;
   bool stalled_ = false;
   std::map<PeerId, OutgoingMessage> last_heartbeats_;

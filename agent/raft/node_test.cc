@@ -146,7 +146,7 @@ size_t log_segments(sim::SimDisk& disk) {
   return static_cast<size_t>(std::ranges::count_if(disk.files(), [](const auto& file) { return file.first.starts_with("log-"); }));
 }
 
-// Each life begins a segment of its own. A machine that restarts often and writes little would fill its disk with them.
+// A start takes pages of the log, and adds almost no entries.
 TEST(Node, RestartsDoNotPileUpSegments) {
   Solo solo;
   solo.settings.snapshot_bytes = {4 * solo.settings.segment.count};
@@ -265,6 +265,37 @@ TEST(Node, WhoMeetsTheFullDiskHearsOfItAtOnce) {
   solo.loop.run_for(std::chrono::seconds(5));
   EXPECT_TRUE(solo.run(solo.node->propose(Solo::write_of(++id), {}, Node::OnFullDisk::kRefuse)).ok());
   EXPECT_EQ(solo.machine->seen().size(), id) << "what met the full disk was committed when there was space";
+  solo.stop();
+}
+
+TEST(Node, OnAFullDiskASoleVoterLeadsAfterEachStartAndTakesAWriteThatFreesSpace) {
+  Solo solo;
+  solo.settings.segment = Bytes::mib(1);
+  const auto lead = [&] {
+    ASSERT_TRUE(solo.start().ok());
+    ASSERT_TRUE(solo.loop.run_until([&] { return solo.node->leadership().established; }, std::chrono::seconds(5)));
+  };
+  const auto write = [&](uint64_t id, Node::OnFullDisk full) { return solo.run(solo.node->propose(Solo::write_of(id), {}, full)); };
+  lead();
+  solo.loop.run_for(std::chrono::seconds(1));
+  solo.disk.faults.capacity = 1;
+  uint64_t acknowledged = 0;
+  while (write(acknowledged + 1, Node::OnFullDisk::kRefuse).ok()) ASSERT_LT(++acknowledged, 1000u);
+
+  for (int life = 0; life < 15; ++life) {
+    solo.disk.crash();
+    solo.stop();
+    lead();
+    ASSERT_EQ(solo.machine->seen().size(), acknowledged);
+    const Result<Index> refused = write(2000, Node::OnFullDisk::kRefuse);
+    ASSERT_FALSE(refused.ok());
+    EXPECT_TRUE(refused.error().message().ends_with("`job stop` still works")) << refused.error().message();
+  }
+
+  EXPECT_TRUE(write(2001, Node::OnFullDisk::kUseReserve).ok());
+  EXPECT_TRUE(write(2002, Node::OnFullDisk::kRefuse).ok());
+  solo.loop.run_for(std::chrono::minutes(6));
+  EXPECT_FALSE(write(2003, Node::OnFullDisk::kRefuse).ok());
   solo.stop();
 }
 

@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/schema/cluster.pb.h"
+#include "agent/schema/log.pb.h"
 #include "agent/schema/nodes.pb.h"
 #include "agent/server/core/core.h"
 #include "agent/server/core/duty_list.h"
@@ -75,7 +76,10 @@ class Replica::Proposals final : public Proposer {
   explicit Proposals(raft::Node& node) : node_(node) {}
   io::Task<Result<uint64_t>> propose(std::string entry, Patience patience) override {
     io::Deadline forever;
-    const auto full = patience == Patience::kRefuse ? raft::Node::OnFullDisk::kRefuse : raft::Node::OnFullDisk::kWait;
+    using enum raft::Node::OnFullDisk;
+    // The job that the owner stops may be the one that fills the disk.
+    const bool stops_job = load_le<uint32_t>(entry.data() + 4) == schema::LOG_JOB_DEREGISTER;
+    const auto full = patience == Patience::kWait ? kWait : stops_job ? kUseReserve : kRefuse;
     return node_.propose(std::move(entry), std::move(forever), full);
   }
 
@@ -210,7 +214,13 @@ io::Task<Result<>> Replica::find_identity() {
   std::erase_if(identity_.servers, [this](const ServerInfo& server) { return server.id == own_.id; });
   identity_.servers.push_back(own_);
   server_->core().servers = identity_.servers;
-  co_return co_await write_identity(parts_.directory, identity_);
+  const Result<> written = co_await write_identity(parts_.directory, identity_);
+  if (written.ok() || written.error().code() != Code::kExhausted) co_return written;
+
+  // A full disk must not keep a member from starting. Its list of servers is only a help in finding them.
+  STEPPE_CO_TRY(std::optional<ServerIdentity> on_disk, co_await read_identity(parts_.directory));
+  if (on_disk) on_disk->servers = identity_.servers;
+  co_return on_disk == identity_ ? Result<>() : written;
 }
 
 io::Task<Result<>> Replica::start() {

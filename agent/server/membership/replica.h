@@ -108,6 +108,7 @@ class Replica {
   raft::NodeMetrics metrics() const;
   raft::ConfState members() const;
   bool reaches(const ServerInfo& server) const;
+  bool is_disk_full() const { return node_ != nullptr && node_->starved(); }
   // Why this server cannot serve now: no leader, a full disk, a log that is behind. Empty: it can.
   std::string trouble() const;
   // On the leader: every server of the state.

@@ -44,8 +44,8 @@ io::Task<void> Replica::watch_trouble() {
   while ((co_await io::sleep_for(parts_.loop, kLookForTrouble, scope_.token())).ok()) {
     core().heartbeats.set_extra_grace(paced(Duration::zero()));
 
-    // /v1/status/leader names no leader that cannot commit.
-    if (established_ && wanted_) server_->set_leader(node_->starved() ? "" : own_.rpc_address);
+    // /v1/status/leader names no leader that cannot commit. A sole server still commits the stop of a job.
+    if (established_ && wanted_) server_->set_leader(node_->starved() && servers().size() > 1 ? "" : own_.rpc_address);
     const std::string why = servers().size() > 1 ? trouble() : std::string();
     const std::optional<Duration> lasts = streak_of(since, !why.empty(), parts_.loop.now());
     if (!lasts) released = false;

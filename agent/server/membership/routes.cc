@@ -6,6 +6,27 @@
 #include "agent/server/membership/federation.h"
 
 namespace steppe::server {
+namespace {
+
+// Stands in for the leader that a full disk prevents, so that a caller hears the cause.
+class NoLeader final : public endpoint::Caller {
+ public:
+  explicit NoLeader(std::string why) : failure_(500, Code::kNotHere, std::move(why)) {}
+
+  io::Task<endpoint::Outcome<std::unique_ptr<endpoint::Message>>> call(endpoint::Method, const endpoint::Message&,
+                                                                       endpoint::CallContext) override {
+    co_return failure_;
+  }
+  io::Task<endpoint::Outcome<std::unique_ptr<endpoint::Stream>>> open(endpoint::Method, const endpoint::Message&,
+                                                                      endpoint::CallContext) override {
+    co_return failure_;
+  }
+
+ private:
+  const endpoint::Failure failure_;
+};
+
+}  // namespace
 
 std::shared_ptr<endpoint::Caller> Routes::leader() {
   if (!serves()) {
@@ -13,7 +34,8 @@ std::shared_ptr<endpoint::Caller> Routes::leader() {
     return servers.empty() ? nullptr : servers.front()->caller;
   }
   const ServerInfo* leader = replica_->leader();
-  if (leader == nullptr || leader->id == replica_->identity().id) return nullptr;
+  if (leader == nullptr || leader->id == replica_->identity().id)
+    return replica_->is_disk_full() ? std::make_shared<NoLeader>(replica_->trouble()) : nullptr;
   const connections::ConnectionPtr there = conn_pool_->server(leader->id);
   return there == nullptr ? nullptr : there->caller;
 }

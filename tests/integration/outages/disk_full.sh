@@ -66,7 +66,7 @@ expect_text "a write without space is refused, with the reason and what to do" '
 put $((number += 1)); expect_text "the next one too" 'no space for the raft log' cat "$work/answer"
 expect_text "the command line says so" 'Error submitting job: Unexpected response code: 500 \(no space for the raft log' steppe job run -detach "$work/steady.hcl"
 expect_text "reads are served" '"steady"' curl -s -m 5 "$api/v1/jobs"
-until_text "it names no leader while it cannot commit" '^No cluster leader' curl -s -m 5 "$api/v1/status/leader"
+expect_text "it still leads" '^"127' curl -s -m 5 "$api/v1/status/leader"
 expect_text "and its health says why" 'no space for the raft log' curl -s -m 5 "$api/v1/agent/health"
 [ "$(steady_pid)" = "$pid" ] && ok "the running task goes on" || bad "the running task goes on"
 expect_text "the log tells an operator once" '^1$' grep -c 'no space for the raft log: writes wait until there is' "$work/agent.log"
@@ -95,14 +95,10 @@ kill -KILL "$agent_pid"; wait "$agent_pid" 2>/dev/null; agent_pid=
 agent_pid=$!
 # An agent that fails to start may still answer a request.
 while [ -d "/proc/$agent_pid" ] && ! grep -qs 'Steppe agent started' "$work/agent2.log"; do sleep 0.1; done
-if [ -d "/proc/$agent_pid" ]; then
-  ok "an agent starts on the full disk"
-else
-  wait "$agent_pid"; agent_pid=
-  expect_text "an agent that cannot start on the full disk says why" 'No space left on device' tail -n 3 "$work/agent2.log"
-fi
+expect "an agent starts on the full disk" test -d "/proc/$agent_pid"
+until_text "and leads" '^"127' curl -s -m 5 "$api/v1/status/leader"
+expect "the owner can stop a job" steppe job stop -detach n-1
 rm "$small/filler"
-[ -n "$agent_pid" ] || start_agent "${config[@]}"
 ready() { steppe node status; }
 until_text "with space it is ready" 'ready' ready
 kept "after kill -9 on a full disk"
