@@ -93,6 +93,7 @@ struct ImageUse {
   FormerImage former = {};
   bool is_redeployed = false, has_home = false;
   bool always_pulls = false, never_pulls = false;
+  std::string pulled_digest = {};
 
   bool is_held() const { return !is_redeployed && !always_pulls && (has_home || never_pulls); }
 
@@ -106,8 +107,21 @@ struct ImageUse {
     has_home = has_home || other.has_home;
     always_pulls = always_pulls || other.always_pulls;
     never_pulls = never_pulls || other.never_pulls;
+    if (pulled_digest.empty()) pulled_digest = other.pulled_digest;
   }
 };
+
+// Returns the digest that a submitted task comes with, unless it is the one that it has had.
+std::string new_digest_in(const schema::Job& submitted, const std::string& group_name, const std::string& task_name,
+                          const std::string& image, const FormerImage& former) {
+  const schema::TaskGroup* group = model::find_group(submitted, group_name);
+  if (group == nullptr) return "";
+  const auto task = std::ranges::find(group->tasks(), task_name, &schema::Task::name);
+  if (task == group->tasks().end() || task->image_pin().image() != image) return "";
+
+  const std::string& digest = task->image_pin().digest();
+  return registry::is_digest(digest) && (!former.pin || former.pin->digest() != digest) ? digest : "";
+}
 
 std::string image_key(const registry::Reference& name) {
   return std::format("{}/{}:{}", name.host, name.repository, name.tag);
@@ -124,6 +138,14 @@ schema::TagLookupReply look_up_pushed(const state::Snapshot& snapshot, const std
     found.set_failure(std::format("namespace \"{}\" has no such image: {} or `docker push` stores it", space,
                                   CommandLine("container image push").in(space).quoted()));
   return found;
+}
+
+// The cluster may have collected a pushed image since it was pulled.
+bool takes_pulled(const state::Snapshot& snapshot, const std::string& space, registry::Reference name,
+                  const ImageUse& use) {
+  name.digest = use.pulled_digest;
+  return !name.digest.empty() &&
+         (name.host != content::kRegistryHost || !look_up_pushed(snapshot, space, name).digest().empty());
 }
 
 std::string about_task(const schema::Task& task, std::string_view image, std::string_view what) {
@@ -151,11 +173,14 @@ struct ImagePinning::Context {
                    const std::string& image) {
     const auto is_it = [&](const auto& named) { return named.group() == group.name() && named.task() == task.name(); };
     const std::string_view policy = job_settings::kPull.of(task).word;
-    return {.former = former_image(version_before(job), group.name(), task.name(), image),
-            .is_redeployed = std::ranges::any_of(request.redeploy(), is_it),
-            .has_home = task_has_home(snapshot, job, group, task),
-            .always_pulls = policy == "always" || forces_pull(task),
-            .never_pulls = policy == "missing"};
+    ImageUse use{.former = former_image(version_before(job), group.name(), task.name(), image),
+                 .is_redeployed = std::ranges::any_of(request.redeploy(), is_it),
+                 .has_home = task_has_home(snapshot, job, group, task),
+                 .always_pulls = policy == "always" || forces_pull(task),
+                 .never_pulls = policy == "missing"};
+    if (use.is_redeployed)
+      use.pulled_digest = new_digest_in(request.job(), group.name(), task.name(), image, use.former);
+    return use;
   }
 
   ImageUse shared_use(const schema::Job& job, const registry::Reference& wanted) {
@@ -184,6 +209,7 @@ struct ImagePinning::Context {
 endpoint::Outcome<ImagePinning> ImagePinning::begin(const state::Snapshot& snapshot,
                                                     const schema::JobRegisterRequest& request, schema::Job& job) {
   ImagePinning pinning;
+  pinning.is_plan_ = !request.has_job();
   Context context{snapshot, request};
   for (int group = 0; group < job.task_groups_size(); ++group) {
     for (int task = 0; task < job.task_groups(group).tasks_size(); ++task)
@@ -233,7 +259,12 @@ endpoint::Outcome<> ImagePinning::add(Context& context, schema::Job& job, int gr
   if (context.request.keep_images() && !subject.is_redeployed && !needs_first_pin) {
     if (subject.last) *task.mutable_image_pin() = *subject.last;
   } else if (is_pushed || context.pins || is_shared || subject.is_redeployed) {
-    if (!is_pushed) ask_node(context, job, subject);
+    if (takes_pulled(context.snapshot, job.namespace_(), *name, use)) subject.answer.set_digest(use.pulled_digest);
+    else if (!is_pushed) ask_node(context, job, subject);
+
+    // A job's first version may be stored before any node is there to ask.
+    if (subject.question && !subject.is_held && !subject.lacks_credentials && !context.request.keep_images())
+      subject.needs_lookup = subject.last || (use.always_pulls && !questions_[*subject.question].nodes.empty());
     subjects_.push_back(std::move(subject));
   } else if (subject.last) {
     warnings_.push_back(about_task(task, image,
@@ -283,18 +314,27 @@ endpoint::Outcome<> ImagePinning::settle(const Subject& subject, schema::Job& jo
   if (found.empty() && subject.is_redeployed)
     return endpoint::rpc_error(about_task(task, subject.image, "was not looked up: " + why));
 
+  if (found.empty() && subject.needs_lookup && !answer.local_build()) {
+    const std::string way_out = shares_digests(job) ? "give `-pull missing`"
+                                                    : std::format("set meta {} = \"missing\"", job_settings::kPull.key);
+    const std::string fault =
+        std::format("was not looked up: {}. To deploy without following the tag, {}", why, way_out);
+    if (!is_plan_) return endpoint::rpc_error(about_task(task, subject.image, fault));
+    warn(fault);
+  }
+
   const bool stays = subject.is_held && (subject.last || (subject.ran_unpinned && subject.question));
   std::string digest = found;
   if (stays) digest = former;
-  else if (found.empty() && subject.last && !answer.local_build()) digest = former;
+  else if (found.empty() && subject.last && !answer.local_build() && !subject.lacks_credentials) digest = former;
 
   if (digest.empty() && stays && !found.empty()) why = "the task has a home, and no node says which digest it runs";
   if (digest.empty()) {
     warn("is not pinned: " + why);
     return {};
   }
-  if (found.empty() && !stays)
-    warn(std::format("keeps its last digest {:.19}, as its tag was not looked up: {}", digest, why));
+  if (found.empty() && !stays && !subject.question)
+    warn(std::format("keeps its last digest {:.19}, as its tag is gone", digest));
 
   schema::ImagePin& pin = *task.mutable_image_pin();
   pin.set_image(subject.image);
@@ -310,8 +350,8 @@ endpoint::Outcome<> ImagePinning::settle(const Subject& subject, schema::Job& jo
   moved.set_digest(found);
   moved.set_held(stays);
   if (stays && shares_digests(job))
-    warn("has moved, and the project keeps its digest: " +
-         CommandLine("compose pull").in(job.namespace_()).option("-p", job.id()).quoted() + " updates it");
+    warn("has moved, and the project keeps its digest until an `up` after " +
+         CommandLine("compose pull").in(job.namespace_()).option("-p", job.id()).quoted());
   else if (stays && job_settings::kPull.of(task).word != "missing")
     warn("has moved, and the task keeps its digest because it has a home: " +
          CommandLine("job redeploy").in(job.namespace_()).operand(job.id()).quoted() + " updates it");

@@ -14,7 +14,8 @@
 //   names a digest, or its name depends on the node     none
 //   the request keeps its image                         the last one
 //   a pushed image                                      the tag's, from the state
-//   any other, if the cluster pins or it is redeployed  the tag's, from a node; the last one if that fails
+//   is redeployed, and comes with a new pin             that pin's, which `compose pull` has found
+//   any other, if the cluster pins or it is redeployed  the tag's, from a node
 //   has a home, and is not redeployed                   the last one, or what it runs
 namespace steppe::server {
 
@@ -28,7 +29,7 @@ struct TagQuestion {
 class ImagePinning {
  public:
   // Takes the job as it was admitted, and drops the pins that came with it. Reads `keep_images` and `redeploy` of the
-  // request. 400: a pushed image does not exist, or a task cannot be redeployed.
+  // request, which has no job for a plan. 400: a pushed image does not exist, or a task cannot be redeployed.
   static endpoint::Outcome<ImagePinning> begin(const state::Snapshot& snapshot,
                                                const schema::JobRegisterRequest& request, schema::Job& job);
 
@@ -39,7 +40,7 @@ class ImagePinning {
     std::vector<std::string> warnings = {};
     std::vector<schema::MovedImage> moved = {};
   };
-  // Sets the pins in the same job. Fails if the tag of a task that is redeployed was not found.
+  // Sets the pins in the same job. Fails if a tag that must be followed was not found. A plan gets that as a warning.
   endpoint::Outcome<Report> finish(schema::Job& job) const;
 
  private:
@@ -49,6 +50,7 @@ class ImagePinning {
     std::optional<schema::ImagePin> last = {};
     bool ran_unpinned = false;  // the version before has this name and no digest
     bool is_redeployed = false, is_held = false, follows_tag = false;
+    bool needs_lookup = false;  // without it, the new version might run the image of an old one
     bool lacks_credentials = false;  // they come from a template or secret, which only an allocation can read
     std::optional<size_t> question = {};
     schema::TagLookupReply answer = {};  // without a question
@@ -62,6 +64,7 @@ class ImagePinning {
   std::vector<Subject> subjects_;
   std::vector<TagQuestion> questions_;
   std::vector<std::string> warnings_;
+  bool is_plan_ = false;
 };
 
 }  // namespace steppe::server

@@ -109,12 +109,26 @@ TEST_F(Pinning, OnlyAMovedTagMakesAVersionAndARevertAsksNobody) {
   EXPECT_TRUE(asked.empty());
 }
 
-TEST_F(Pinning, AFailedLookupKeepsTheLastDigestOfTheSameName) {
+TEST_F(Pinning, ATagThatIsFollowedAndNotFoundMakesNoVersion) {
   run(job_with("app"));
   answer.clear_digest();
   answer.set_failure("no route");
-  EXPECT_THAT(run(job_with("docker.io/library/app:latest")).warnings(), HasSubstr("keeps its last digest"));
+  schema::Job changed = job_with("docker.io/library/app:latest");
+  EXPECT_THAT(cluster.failure<Method::kJobRegister>(registration(changed)).message(),
+              HasSubstr("was not looked up: no route"));
+  EXPECT_EQ(stored().version(), 0U);
+
+  schema::JobPlanRequest plan;
+  *plan.mutable_job() = changed;
+  EXPECT_THAT(cluster.call<Method::kJobPlan>(plan).warnings(), HasSubstr("was not looked up: no route"));
+
+  (*task_of(changed).mutable_meta())["steppe_pull"] = "missing";
+  EXPECT_FALSE(run(changed).unchanged());
   EXPECT_EQ(pin().digest(), digest_of("one"));
+
+  schema::Job forced = job_with("app:3");
+  (*task_of(forced).mutable_config())["force_pull"].set_boolean(true);
+  EXPECT_THAT(cluster.failure<Method::kJobRegister>(registration(forced)).message(), HasSubstr("was not looked up"));
 
   schema::Job forged = job_with("app:2");
   *task_of(forged).mutable_image_pin() = pin();
@@ -180,6 +194,23 @@ TEST_F(Pinning, InAProjectATaskWithAHomeHoldsTheImageOfAll) {
   (*job.mutable_task_groups(1)->mutable_tasks(0)->mutable_meta())["steppe_pull"] = "always";
   run(job);
   both_have("three");
+}
+
+TEST_F(Pinning, ARedeployedTaskTakesTheDigestThatWasPulled) {
+  run(job_with("app"));
+  tag_is("three");
+  asked.clear();
+
+  schema::JobRegisterRequest request = registration(stored());
+  task_of(*request.mutable_job()).mutable_image_pin()->set_digest(digest_of("two"));
+  request.add_redeploy()->set_group("web");
+  request.mutable_redeploy(0)->set_task("main");
+  cluster.call<Method::kJobRegister>(request);
+  EXPECT_EQ(pin().digest(), digest_of("two"));
+  EXPECT_TRUE(asked.empty());
+
+  cluster.call<Method::kJobRegister>(request);
+  EXPECT_EQ(pin().digest(), digest_of("three"));
 }
 
 TEST_F(Pinning, ThePolicyMissingHoldsATaskWithoutAHome) {

@@ -35,7 +35,8 @@ expect_text "redeploy takes the new build" 'app has moved to' steppe job redeplo
 expect_text "and keeps the job's source" '^job "app"' steppe job inspect -hcl app
 expect_text "a second one does nothing" 'No tag has moved' steppe job redeploy app
 kill "$registry_pid"
-setting=2 expect_text "without the registry a run keeps the digest" 'keeps its last digest' deploy
+setting=2 refused "without the registry a run fails" 'was not looked up' deploy
+setting=2 expect "unless it follows no tag" deploy '' 'meta { steppe_pull = "missing" }'
 expect_text "so the redeployed build stays" '^two$' builds
 refused "a redeploy needs the registry" 'was not looked up' steppe job redeploy app
 expect "a revert does not" steppe job revert app 3
