@@ -7,7 +7,8 @@
 #include "agent/state/snapshot.h"
 
 // steppe_revert = "stateless": an older program may damage what a newer one has written, so a failed version is reverted
-// only if no group that has changed since the stable version has data or is a migration. Pure.
+// only if no group that has changed since the stable version has data, depends on one with data, or is a
+// migration. Pure.
 namespace steppe::server {
 
 // `versions` are newest first. `stateful` are the groups that have a home with data, or have completed.

@@ -44,6 +44,15 @@ TEST_F(StatelessRevert, GoesByTheGroupsThatHaveChangedSinceTheStableVersion) {
   EXPECT_FALSE(is_revert_harmless({changed(kWeb)}, {}));
 }
 
+TEST_F(StatelessRevert, ADependencyWithDataPreventsIt) {
+  (*stable_.mutable_task_groups(kWeb)->mutable_meta())[job_settings::kAfter.key] = "db:started";
+  EXPECT_FALSE(is_revert_harmless({changed(kWeb), stable_}, {}));
+
+  stable_.mutable_task_groups(kDb)->clear_ephemeral_disk();
+  EXPECT_TRUE(is_revert_harmless({changed(kWeb), stable_}, {}));
+  EXPECT_FALSE(is_revert_harmless({changed(kWeb), stable_}, {"db"}));
+}
+
 TEST_F(StatelessRevert, AMigrationPreventsIt) {
   stable_.mutable_task_groups(kDb)->clear_ephemeral_disk();
   (*stable_.mutable_task_groups(kDb)->mutable_meta())[job_settings::kOnce.key] = "true";
