@@ -11,6 +11,7 @@
 #include "agent/schema/codec.h"
 #include "agent/schema/value.pb.h"
 #include "init/base/text.h"
+#include "init/hcl/diagnostic.h"
 #include "init/hcl/parser.h"
 
 namespace steppe::acl {
@@ -264,14 +265,21 @@ struct Parsed {
   std::vector<std::string> warnings;
 };
 
-bool has_key(const BlockForm& form, std::string_view key) {
-  return (key == "policy" && form.area != Area::kVariable) || (key == "capabilities" && !form.words.empty()) ||
-         (key == "variables" && form.area == Area::kNamespace);
+std::vector<std::string_view> keys_of(const BlockForm& form) {
+  std::vector<std::string_view> keys;
+  if (form.area != Area::kVariable) keys.emplace_back("policy");
+  if (!form.words.empty()) keys.emplace_back("capabilities");
+  if (form.area == Area::kNamespace) keys.emplace_back("variables");
+  return keys;
 }
 
-// Nomad passes over the keys that it does not know, except at the top.
-void pass_over(const Item& item, std::string_view block, Parsed& out) {
-  out.warnings.push_back(std::format("the key '{}' in {} has no effect", item.key, block));
+bool has_key(const BlockForm& form, std::string_view key) { return std::ranges::contains(keys_of(form), key); }
+
+// Nomad passes over the keys that it does not know, except at the top. So a stored policy may have them.
+void pass_over(const Item& item, std::string_view block, const std::vector<std::string_view>& known, Parsed& out) {
+  std::string& sentence = out.warnings.emplace_back(std::format("the key '{}' in {} is unknown", item.key, block));
+  const std::string_view meant = hcl::nearest_name(lower(item.key), known);
+  if (!meant.empty()) sentence += std::format(". Did you mean '{}'?", meant);
 }
 
 Result<> add_labelled(const BlockForm& form, const Item& block, const std::string& space, Parsed& out);
@@ -280,7 +288,7 @@ Result<> add_variables(const Item& block, const std::string& space, Parsed& out)
   const size_t before = out.rules.size();
   for (const Item& item : block.items) {
     if (lower(item.key) == kPathForm.key) STEPPE_TRY_VOID(add_labelled(kPathForm, item, space, out));
-    else pass_over(item, "variables", out);
+    else pass_over(item, "variables", {kPathForm.key}, out);
   }
   if (out.rules.size() > before) return {};
   return faulty(std::format("Invalid variable policy: no variable paths in namespace {}", space));
@@ -291,7 +299,7 @@ Result<> add_rule(const BlockForm& form, const Item& block, Rule rule, Parsed& o
   for (const Item& item : block.items) {
     const std::string key = lower(item.key);
     if (!has_key(form, key)) {
-      pass_over(item, form.key, out);
+      pass_over(item, form.key, keys_of(form), out);
     } else if (key == "policy" && item.kind == Item::Kind::kText) {
       STEPPE_TRY(const Rights rights, rights_of_policy(form, block, item.texts[0]));
       rule.rights |= rights;
@@ -405,6 +413,18 @@ Result<std::vector<Rule>> parse_policy(std::string_view text, std::vector<std::s
   if (parsed.rules.empty()) return faulty("Invalid policy: it has no rules");
   if (warnings != nullptr) *warnings = std::move(parsed.warnings);
   return std::move(parsed.rules);
+}
+
+Result<> check_new_policy(std::string_view text, std::string_view stored) {
+  std::vector<std::string> unknown, excused;
+  STEPPE_TRY_VOID(parse_policy(text, &unknown));
+  if (!unknown.empty()) (void)parse_policy(stored, &excused);
+
+  const std::set<std::string> known(excused.begin(), excused.end());
+  for (const std::string& sentence : unknown) {
+    if (!known.contains(sentence)) return faulty(sentence);
+  }
+  return {};
 }
 
 }  // namespace steppe::acl

@@ -34,8 +34,11 @@ inline constexpr size_t kLongestPolicy = size_t{1} << 20;
 
 // The rules of a policy in Nomad's language, as HCL or JSON, with `policy = "read"` and its like spelt out. kInvalid for
 // what Nomad refuses too: an unknown block or capability, an expression. Nothing is evaluated, so time and memory are
-// linear in the text. An empty text has no rules. `warnings` gets a sentence for each key that has no effect.
+// linear in the text. An empty text has no rules. `warnings` gets a sentence for each unknown key, which has no effect.
 Result<std::vector<Rule>> parse_policy(std::string_view text, std::vector<std::string>* warnings = nullptr);
+
+// For a policy that is to replace the text `stored`: it parses, and has no unknown key that that one lacks.
+Result<> check_new_policy(std::string_view text, std::string_view stored);
 
 // The same as the API's RulesJSON: an object for each block, with its `policy` spelt out among its capabilities.
 Result<std::string> policy_json(std::string_view text);

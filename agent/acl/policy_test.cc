@@ -87,7 +87,7 @@ TEST(Policy, WhatIsNotUnderstoodIsRefused) {
 }
 
 // Nomad 1.11.3 takes each of these.
-TEST(Policy, AKeyThatNomadPassesOverIsAWarning) {
+TEST(Policy, AnUnknownKeyIsRefusedUnlessTheStoredPolicyHasIt) {
   const std::pair<const char*, const char*> cases[] = {
       {R"(namespace "a" { name = "b" policy = "read" })", "'name' in namespace"},
       {R"(namespace "a" { polcy = "deny" })", "'polcy' in namespace"},
@@ -100,9 +100,14 @@ TEST(Policy, AKeyThatNomadPassesOverIsAWarning) {
   for (const auto& [text, warning] : cases) {
     std::vector<std::string> warnings;
     ASSERT_TRUE(parse_policy(text, &warnings).ok()) << text;
-    EXPECT_EQ(join(warnings, "; "), std::format("the key {} has no effect", warning));
+    EXPECT_TRUE(join(warnings, "; ").starts_with(std::format("the key {} is unknown", warning))) << text;
+    EXPECT_FALSE(check_new_policy(text, "").ok()) << text;
+    EXPECT_TRUE(check_new_policy(text, text).ok()) << text;
     EXPECT_TRUE(policy_json(text).ok()) << text;
   }
+
+  EXPECT_EQ(check_new_policy(R"(namespace "a" { capabilites = ["deny"] })", cases[0].first).error().message(),
+            "the key 'capabilites' in namespace is unknown. Did you mean 'capabilities'?");
 
   const IdentityPtr who = holder_of({cases[0].first});
   EXPECT_TRUE(who->allows(kReadJob, "a") && !who->sees_namespace("b"));

@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <format>
 
-#include "agent/acl/policy.h"
 #include "agent/cli/acl/commands.h"
 #include "agent/cli/core/input_file.h"
 #include "agent/cli/core/show.h"
@@ -160,9 +159,6 @@ io::Task<int> acl_policy_apply(Context& context, const Flags& flags) {
   writer.end_object();
   const Result<http::Response> done = co_await context.request("POST", policy_path(name), {}, std::move(body));
   if (!done.ok()) co_return fail(context, "writing ACL policy", done.error());
-  std::vector<std::string> warnings;
-  (void)acl::parse_policy(*rules, &warnings);  // The servers have taken it.
-  for (const std::string& warning : warnings) context.ui().warn("Warning: " + printable(warning));
   context.ui().line(std::format("Successfully wrote \"{}\" ACL policy!", name));
   co_return 0;
 }

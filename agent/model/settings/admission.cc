@@ -1,7 +1,6 @@
 #include "agent/model/settings/admission.h"
 
 #include <format>
-#include <set>
 
 #include "agent/model/settings/job_settings.h"
 #include "agent/model/settings/retired_keys.h"
@@ -12,8 +11,6 @@ namespace steppe::job_settings {
 namespace {
 
 using MetaMap = google::protobuf::Map<std::string, std::string>;
-
-constexpr size_t kMaxUnknownKeys = 20;
 
 struct MetaBlock {
   Places place;
@@ -42,7 +39,8 @@ bool looks_like_setting(std::string_view key) {
   if (prefix == "steppe") return true;
 
   // The slip may be in the prefix, as in "stepe_backup".
-  const Setting* meant = prefix.starts_with("ste") && prefix.contains('p') ? nearest(after_prefix(key)) : nullptr;
+  const bool is_slip = prefix.starts_with("ste") && prefix.contains('p') && prefix != "step" && prefix != "steps";
+  const Setting* meant = is_slip ? nearest(after_prefix(key)) : nullptr;
   return meant != nullptr && meant->name() == after_prefix(key);
 }
 
@@ -78,21 +76,24 @@ std::vector<std::string> errors_of(const schema::Job& job) {
   return errors;
 }
 
+std::map<std::string, std::string> unknown_keys_of(const schema::Job& job) {
+  std::map<std::string, std::string> unknown;
+  for (const MetaBlock& block : meta_blocks(job)) {
+    for (const auto& [key, text] : *block.meta) {
+      if (find(key) != nullptr || key == kRetiredEditionKey || unknown.contains(key) || !looks_like_setting(key))
+        continue;
+
+      std::string& sentence = unknown[key] = std::format("{}meta {} is not a setting", block.prefix, key);
+      if (const Setting* meant = nearest(after_prefix(key))) sentence += std::format(". Did you mean {}?", meant->key);
+    }
+  }
+  return unknown;
+}
+
 std::vector<std::string> warnings_of(const schema::Job& job) {
   std::vector<std::string> warnings;
-  for (const MetaBlock& block : meta_blocks(job)) {
-    std::set<std::string_view> unknown;
-    for (const auto& [key, text] : *block.meta) {
-      if (find(key) == nullptr && key != kRetiredEditionKey && looks_like_setting(key)) unknown.insert(key);
-    }
-
-    for (const std::string_view key : unknown) {
-      if (warnings.size() == kMaxUnknownKeys) return warnings;
-
-      warnings.push_back(std::format("{}meta {} is not a setting, and has no effect", block.prefix, key));
-      if (const Setting* meant = nearest(after_prefix(key)))
-        warnings.back() += std::format(". Did you mean {}?", meant->key);
-    }
+  for (const auto& [key, sentence] : unknown_keys_of(job)) {
+    if (warnings.size() < kMaxUnknownKeys) warnings.push_back(sentence);
   }
   return warnings;
 }

@@ -1,5 +1,7 @@
 #pragma once
 
+#include <cstddef>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -14,7 +16,11 @@ namespace steppe::job_settings {
 // several settings.
 std::vector<std::string> errors_of(const schema::Job& job);
 
-// One for each key that looks like a setting and is none, with the nearest match. At most 20.
+// The keys that look like a setting and are none, each with a sentence that has the nearest match.
+std::map<std::string, std::string> unknown_keys_of(const schema::Job& job);
+
+// The first of those sentences. Only a job that was stored with such keys may keep them.
+inline constexpr size_t kMaxUnknownKeys = 20;
 std::vector<std::string> warnings_of(const schema::Job& job);
 
 // Rewrites the values of the settings that have `is_respelled`.

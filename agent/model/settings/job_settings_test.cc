@@ -132,7 +132,7 @@ TEST(JobSettings, AValueIsStoredSoThatThePreviousReleaseReadsIt) {
   EXPECT_EQ(stored(kBackup, "Off"), "Off");
 }
 
-TEST(JobSettings, ASlipInAnyKeyIsAWarningThatNamesIt) {
+TEST(JobSettings, ASlipInAnyKeyIsFoundWithWhatWasMeant) {
   for (uint64_t seed = 1; seed <= 500; ++seed) {
     SeededRng rng(seed);
     const Setting& setting = *kAll[rng.below(std::size(kAll))];
@@ -148,7 +148,7 @@ TEST(JobSettings, ASlipInAnyKeyIsAWarningThatNamesIt) {
 
   for (const char* key : {"steppe.standby", "STEPPE_STANDBY", "stepe_standby", "steppe_standby_refresh_interval"})
     EXPECT_THAT(warnings_of(job_having(kJob, key, "1")), ElementsAre(HasSubstr("mean steppe_standby?"))) << key;
-  for (const char* key : {"steppe", "owner", "step_count", "steppe_standby"})
+  for (const char* key : {"steppe", "owner", "step_count", "step_cache", "steppe_standby"})
     EXPECT_THAT(warnings_of(job_having(kJob, key, "1")), IsEmpty()) << key;
 }
 

@@ -127,7 +127,8 @@ AclMethods::Done AclMethods::put_policy(const schema::ACLPolicyRequest& request,
   if (policy.name() != request.id()) co_return bad_request("ACL policy name does not match request path");
   std::vector<std::string> faults;
   if (!acl::is_plain_name(policy.name())) faults.push_back(std::format("invalid name '{}'", policy.name()));
-  if (const auto rules = acl::parse_policy(policy.rules()); !rules.ok())
+  const auto stored = tables::kAclPolicies.find(core_.store.snapshot(), policy.name());
+  if (const Result<> rules = acl::check_new_policy(policy.rules(), stored ? stored->rules() : ""); !rules.ok())
     faults.push_back("failed to parse rules: " + rules.error().message());
   if (policy.description().size() > kLongestAclText)
     faults.push_back(std::format("description longer than {}", kLongestAclText));

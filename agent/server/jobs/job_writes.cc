@@ -36,6 +36,7 @@
 #include "agent/server/jobs/project_warnings.h"
 #include "agent/server/jobs/schedule_admission.h"
 #include "agent/server/jobs/tag_lookups.h"
+#include "agent/server/jobs/unknown_keys.h"
 #include "agent/server/core/namespace_rules.h"
 #include "agent/server/core/off_loop.h"
 #include "agent/server/jobs/port_admission.h"
@@ -156,6 +157,7 @@ std::vector<std::string> check_places(const state::Snapshot& snapshot, const sch
   if (const Result<> backup = model::check_backup_policies(job); !backup.ok())
     errors.push_back(backup.error().message());
   std::ranges::move(model::check_group_keys(job), std::back_inserter(errors));
+  std::ranges::move(unknown_key_errors(snapshot, job), std::back_inserter(errors));
   std::ranges::move(addresses::errors_of(snapshot, job), std::back_inserter(errors));
   if (!known_pool(snapshot, job.node_pool())) errors.push_back(std::format("job \"{}\" is in nonexistent node pool \"{}\"", job.id(), job.node_pool()));
   return errors;

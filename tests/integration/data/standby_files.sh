@@ -126,12 +126,11 @@ keeper path 'volumes = ["/srv/app:/data"]' 'meta { steppe_standby = "5s" }'
 until_text "a job that asks gets copies of a host path by itself" 'host path' \
   query job/path/standby '.Standbys[0].Moment.Volumes[0].Data.Kind'
 first=$(live path ID)
-keeper path 'volumes = ["/srv/app:/data"]' "$(meta standby=off fail_over=auto)"
-expect_text "a mistyped key is named" 'steppe_fail_over is not a setting.* mean steppe_failover' cat must.out
+keeper path 'volumes = ["/srv/app:/data"]' "$(meta standby=off failover=manual)"
 await replaced path "$first"
 until_text "the job turns its copies off" '^0$' query job/path/standby '.Standbys | length'
 first=$(live path ID)
-keeper path 'volumes = ["/srv/app:/data"]' "$(meta standby=6s fail_over=auto)"
+keeper path 'volumes = ["/srv/app:/data"]' "$(meta standby=6s failover=manual)"
 until_text "and on again" 'host path' query job/path/standby '.Standbys[0].Moment.Volumes[0].Data.Kind'
 expect_text "without a new task" "^$first\$" live path ID
 expect_text "a wrong setting is refused" 'steppe_standby = "hourly" must be' not steppe job run -detach - <<'HCL'

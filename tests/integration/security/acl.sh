@@ -49,9 +49,8 @@ namespace "default" {
 }
 HCL
 expect_text "a policy" 'Successfully wrote "deploy" ACL policy!' steppe acl policy apply deploy deploy.hcl
-expect_text "a key that Nomad passes over is a warning" "^Warning: the key 'name' in namespace has no effect" \
-  steppe acl policy apply named - <<<'namespace "a" { name = "b" policy = "read" }'
-steppe acl policy delete named >/dev/null
+refused "an unknown key is refused" "Did you mean 'capabilities'" \
+  steppe acl policy apply slip - <<<'namespace "a" { policy = "write" capabilites = ["deny"] }'
 expect_text "a slip in one comes with what may stand there" '^Hint: policy is "read", "write", "scale"' steppe acl policy apply slip - <<<'namespace "a" { policy = "wirte" }'
 expect_text "a role" 'Policies *= deploy' steppe acl role create -name dev -policy deploy
 expect_text "is listed" 'dev .*deploy' steppe acl role list
