@@ -10,6 +10,7 @@
 #include "agent/client/context/tick.h"
 #include "agent/client/disk_transfer/disk_migration.h"
 #include "agent/client/floating/floating_addresses.h"
+#include "agent/client/groups/docker_life_hook.h"
 #include "agent/client/hardware/hardware_watch.h"
 #include "agent/client/homes/start_gate.h"
 #include "agent/client/hooks/log_keeper.h"
@@ -18,6 +19,7 @@
 #include "agent/client/updates/node_updates.h"
 #include "agent/client/updates/way_back.h"
 #include "agent/model/alloc_status.h"
+#include "agent/model/disks/filling_disk.h"
 #include "agent/model/dns_fault.h"
 #include "agent/model/edge.h"
 #include "agent/model/node_boot.h"
@@ -165,6 +167,8 @@ void Client::fill_meta(schema::Node& node) const {
     if (disk_users_.empty()) node.mutable_attributes()->erase(std::string(key));
     else (*node.mutable_attributes())[std::string(key)] = key == model::kDiskFullAttribute ? "true" : disk_users_;
   }
+  if (!filling_ || filling_->sentence.empty()) node.mutable_attributes()->erase(model::kDiskFillingAttribute);
+  else (*node.mutable_attributes())[model::kDiskFillingAttribute] = filling_->sentence;
   node.set_computed_class(model::computed_class(node));
 }
 
@@ -719,6 +723,7 @@ std::vector<std::string> Client::finished_oldest_first() const {
   for (const auto& [id, alloc] : allocs_) {
     if (!waiting_.empty() || history_.orphans.contains(id) || reserves.contains(id)) continue;
     if (alloc->disk().over() == 0 && gate_->records().holds_sticky_disk(alloc->alloc())) continue;
+    if (alloc->disk().over() == 0 && holds_stopped_layers(gate_->node(), alloc->alloc())) continue;
     if (gate_->keeps_disk(id)) continue;
     if (alloc->finished() && !alloc->disk().wanted() && reported(id) && !collecting_.contains(id)) found.emplace_back(alloc->finished_at().unix_ns, id);
   }

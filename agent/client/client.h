@@ -184,7 +184,11 @@ class Client {
   io::Task<void> start_volumes();
   void disk_health_changed();
   io::Task<void> measure_allocs();
+  std::vector<DiskUser> allocs_as_disk_users() const;
+  io::Task<std::vector<DiskUser>> measure_disk_users();
   io::Task<void> name_disk_users(uint64_t available);
+  void watch_filling(const kernel::FileSystemUsage& disk);
+  io::Task<void> name_growth(uint64_t available);
   void follow_disk(const kernel::FileSystemUsage& disk);
   io::Task<bool> make_room(kernel::FileSystemUsage disk);
   io::Task<Result<>> vouch_for_servers();
@@ -232,6 +236,13 @@ class Client {
   std::optional<DiskHealth> disk_health_;
   std::optional<DiskOffer> disk_offer_;
   std::string disk_users_;  // while the disk is nearly full
+  struct FillingDisk {
+    std::string sentence = {};
+    std::vector<DiskUser> users = {};  // at the last measurement
+    MonoTime next_at = {};
+    Duration pause = {};
+  };
+  std::optional<FillingDisk> filling_;  // from well before that
   std::string log_trouble_;
   Duration idle_pings_{};
   std::unique_ptr<StartGate> gate_;

@@ -14,9 +14,14 @@ namespace {
 
 constexpr Duration kQuickestDiskLook = std::chrono::milliseconds(100);
 constexpr Duration kMeasureLimit = std::chrono::seconds(5), kNamingLimit = std::chrono::seconds(10);
+constexpr Duration kLongestGrowthPause = std::chrono::hours(1);
 constexpr uint64_t kFastestWriter = 1 << 30;  // bytes a second
 
 uint64_t disk_reserve(const kernel::FileSystemUsage& disk) { return std::min(disk.total / 20, Bytes::gib(1).count); }
+
+uint64_t warning_level(const kernel::FileSystemUsage& disk) {
+  return std::min(disk.total / 100 * 15, Bytes::gib(10).count);
+}
 
 // The next look comes before a task can have used up the reserve, going by how fast the disk is filling.
 Duration time_to_next_look(const kernel::FileSystemUsage& disk, uint64_t available_before, Duration since) {
@@ -42,24 +47,56 @@ io::Task<void> Client::measure_allocs() {
   }
 }
 
-io::Task<void> Client::name_disk_users(uint64_t available) {
+std::vector<DiskUser> Client::allocs_as_disk_users() const {
   std::vector<DiskUser> users;
   users.reserve(allocs_.size());
   for (const auto& [id, alloc] : allocs_) {
     if (alloc->destroyed()) continue;
     users.push_back({std::format("allocation {:.8} of job {}", id, alloc->alloc().job_id()), alloc->disk().used()});
   }
-  disk_users_ = describe_full_disk(Bytes(available), users);
-  refresh_node();
+  return users;
+}
 
-  // Volumes take longer to measure.
+io::Task<std::vector<DiskUser>> Client::measure_disk_users() {
+  std::vector<DiskUser> users = allocs_as_disk_users();
   io::HangGuard guard(loop_);
   auto measure = [places = config_.disk_places, on = config_.alloc_dir]() -> Result<std::vector<DiskUser>> {
     return measure_places(places, on);
   };
   const auto more = co_await guard.run(std::move(measure), io::Deadline::in(loop_, kNamingLimit, scope_.token()));
   if (more.ok()) users.insert(users.end(), more->begin(), more->end());
+  co_return users;
+}
 
+io::Task<void> Client::name_growth(uint64_t available) {
+  std::vector<DiskUser> users = co_await measure_disk_users();
+  if (!filling_) co_return;
+
+  const std::string sentence = describe_filling_disk(Bytes(available), filling_->users, users);
+  filling_->users = std::move(users);
+  if (std::exchange(filling_->sentence, sentence) != sentence) refresh_node();
+}
+
+// Each measurement reads all volumes, and makes the node register again. So they become rarer.
+void Client::watch_filling(const kernel::FileSystemUsage& disk) {
+  if (filling_ && disk.available > warning_level(disk) / 10 * 11) {
+    filling_.reset();
+    refresh_node();
+  }
+  if (!filling_ && disk.available < warning_level(disk)) filling_ = FillingDisk{.pause = config_.disk_interval};
+  if (!filling_ || runs_short(disk) || loop_.now() < filling_->next_at) return;
+
+  filling_->next_at = loop_.now() + filling_->pause;
+  filling_->pause = std::min(2 * filling_->pause, kLongestGrowthPause);
+  scope_.spawn(name_growth(disk.available));
+}
+
+io::Task<void> Client::name_disk_users(uint64_t available) {
+  disk_users_ = describe_full_disk(Bytes(available), allocs_as_disk_users());
+  refresh_node();
+
+  // Volumes take longer to measure.
+  const std::vector<DiskUser> users = co_await measure_disk_users();
   const std::string sentence = describe_full_disk(Bytes(available), users);
   logger_.error("the node takes no new work", {{"why", sentence}});
   if (disk_users_.empty() || std::exchange(disk_users_, sentence) == sentence) co_return;
@@ -116,6 +153,7 @@ io::Task<void> Client::keep_room() {
     if (!disk.ok()) continue;
     const uint64_t before = std::exchange(available, disk->available);
     if (config_.offer_follows_disk) follow_disk(*disk);
+    watch_filling(*disk);
 
     if (!runs_short(*disk)) {
       pause = std::min(usual, time_to_next_look(*disk, before, pause));

@@ -29,6 +29,19 @@ void add_users(const kernel::Beneath& directory, const std::string& name, int de
   }
 }
 
+// Each is "NAME (SIGN SIZE MiB)".
+std::vector<std::string> name_largest(std::vector<DiskUser> users, std::string_view sign) {
+  std::erase_if(users, [](const DiskUser& user) { return user.used < Bytes::mib(1); });
+  std::ranges::stable_sort(users, std::greater(), &DiskUser::used);
+  users.resize(std::min(users.size(), kUsersNamed));
+
+  std::vector<std::string> named;
+  named.reserve(users.size());
+  for (const DiskUser& user : users)
+    named.push_back(std::format("{} ({}{} MiB)", to_utf8(user.name), sign, user.used.count >> 20));
+  return named;
+}
+
 }  // namespace
 
 std::vector<DiskUser> measure_places(const std::vector<DiskPlaces>& places, const std::string& on) {
@@ -42,17 +55,23 @@ std::vector<DiskUser> measure_places(const std::vector<DiskPlaces>& places, cons
 }
 
 std::string describe_full_disk(Bytes available, std::vector<DiskUser> users) {
-  std::erase_if(users, [](const DiskUser& user) { return user.used < Bytes::mib(1); });
-  std::ranges::stable_sort(users, std::greater(), &DiskUser::used);
-  users.resize(std::min(users.size(), kUsersNamed));
-
-  std::vector<std::string> named;
-  named.reserve(users.size());
-  for (const DiskUser& user : users)
-    named.push_back(std::format("{} ({} MiB)", to_utf8(user.name), user.used.count >> 20));
+  const std::vector<std::string> named = name_largest(std::move(users), "");
   return std::format(
       "the data disk has {} MiB left; {}", available.count >> 20,
       named.empty() ? "no allocation, volume or image takes the space" : "the largest users are " + join(named, ", "));
+}
+
+std::string describe_filling_disk(Bytes available, const std::vector<DiskUser>& before, std::vector<DiskUser> users) {
+  std::vector<DiskUser> growth;
+  for (const DiskUser& user : users) {
+    const auto earlier = std::ranges::find(before, user.name, &DiskUser::name);
+    if (earlier != before.end() && earlier->used < user.used)
+      growth.push_back({user.name, {user.used.count - earlier->used.count}});
+  }
+
+  const std::vector<std::string> growing = name_largest(std::move(growth), "+");
+  const std::string largest = describe_full_disk(available, std::move(users));
+  return growing.empty() ? largest : std::format("{}; growing: {}", largest, join(growing, ", "));
 }
 
 }  // namespace steppe::client

@@ -24,5 +24,7 @@ std::vector<DiskUser> measure_places(const std::vector<DiskPlaces>& places, cons
 
 // One sentence with the largest three. Pure.
 std::string describe_full_disk(Bytes available, std::vector<DiskUser> users);
+// The same, followed by the three that have grown most since `before`. Pure.
+std::string describe_filling_disk(Bytes available, const std::vector<DiskUser>& before, std::vector<DiskUser> users);
 
 }  // namespace steppe::client

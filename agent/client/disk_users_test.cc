@@ -18,5 +18,12 @@ TEST(DiskUsers, the_largest_come_first) {
             "the data disk has 5 MiB left; the largest users are an allocation (9 MiB), volume default/db (3 MiB)");
 }
 
+TEST(DiskUsers, a_small_one_that_grows_is_named) {
+  EXPECT_EQ(
+      describe_filling_disk(Bytes::mib(500), {{"images", Bytes::mib(900)}, {"spool", Bytes::mib(1)}},
+                            {{"images", Bytes::mib(900)}, {"spool", Bytes::mib(8)}}),
+      "the data disk has 500 MiB left; the largest users are images (900 MiB), spool (8 MiB); growing: spool (+7 MiB)");
+}
+
 }  // namespace
 }  // namespace steppe::client

@@ -29,6 +29,7 @@
 #include "agent/client/task_hooks/lease_hook.h"
 #include "agent/client/task_hooks/network_hook.h"
 #include "agent/client/task_hooks/port_hook.h"
+#include "agent/client/task_hooks/reference_check.h"
 #include "agent/client/task_hooks/secret_checks.h"
 #include "agent/client/task_hooks/secrets_hook.h"
 #include "agent/client/task_hooks/sidecar_hook.h"
@@ -55,7 +56,7 @@ AllocHooks alloc_hooks(const NodeFeatures& node, const std::shared_ptr<ImageChec
   AllocHooks hooks;
   add_hook(hooks, "image_use", make_image_use_hook(input, node.containers));
   add_hook(hooks, "group_ports", make_group_ports_hook(context, input, node.gate));
-  add_hook(hooks, "docker_life", make_docker_life_hook(input, node.gate));
+  add_hook(hooks, "docker_life", make_docker_life_hook(context, input, node.gate));
   add_hook(hooks, "address", make_address_hook(context, input, node.gate, node.networks));
   add_hook(hooks, "group_network", make_group_network_hook(input, node.networks));
 
@@ -90,6 +91,7 @@ TaskHooks task_hooks(const NodeFeatures& node, const std::shared_ptr<ImageChecks
   add_hook(hooks, "secret_check", make_secret_check_hook(input));
   add_hook(hooks, "withheld_env", make_withheld_env_hook(context, input, node.withheld_env));
   add_hook(hooks, "csi_plugin", make_csi_plugin_hook(context, input, node.plugins));
+  add_hook(hooks, "reference_check", make_reference_check_hook());
   add_hook(hooks, "container_config", make_container_config_hook(input, driver));
   if (node.logs != nullptr) add_hook(hooks, "logs", node.logs->make_hook(context, input));
   add_hook(hooks, "docker_listing", docker::make_listing_hook(context, input, node.docker_sockets, node.containers));

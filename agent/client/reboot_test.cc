@@ -3,6 +3,7 @@
 #include "agent/client/alloc/reboot_rules.h"
 #include "agent/client/client_test_world.h"
 #include "agent/client/task/task_policy.h"
+#include "agent/model/edge.h"
 
 namespace steppe::client::test::reboots {
 
@@ -139,9 +140,9 @@ TEST(RebootRules, KillTimeoutsComeBeforeTheShutdownDelay) {
   EXPECT_EQ(machine_shutdown_delay(alloc, 1s), 0s);
 }
 
-bool outlives_ten_crashes(schema::Allocation alloc, const Moment& now) {
+bool outlives_ten_crashes(schema::Allocation alloc, const Moment& now, const schema::Node& node = {}) {
   SeededRng rng(1);
-  TaskMachine machine(task_policy(alloc, group_in(alloc).tasks(0), 30s), rng);
+  TaskMachine machine(task_policy(alloc, group_in(alloc).tasks(0), node, 30s), rng);
   machine.open_gate(now);
   for (int crash = 0; crash < 10 && machine.phase() != TaskPhase::kDead; ++crash) {
     machine.prepared(now);
@@ -163,6 +164,28 @@ TEST(Offline, OnlyTheDefaultPolicyKeepsRestarting) {
 
   alloc.mutable_job()->set_type("batch");
   EXPECT_FALSE(outlives_ten_crashes(alloc, offline));
+}
+
+TEST(Restarts, AServiceWithoutARuleEndsAtItsFailureExceptOnAnEdgeNode) {
+  const Moment now{.wall = {1}};
+  auto alloc = make_alloc(1, "service", {"web"});
+  group_in(alloc).mutable_restart_policy()->set_attempts(0);
+  schema::RestartPolicy& own = *group_in(alloc).mutable_tasks(0)->mutable_restart_policy();
+  own.set_attempts(10);
+  own.set_mode("delay");
+  EXPECT_TRUE(outlives_ten_crashes(alloc, now));
+
+  (*alloc.mutable_job()->mutable_meta())["steppe_life_cycle"] = "docker";
+  EXPECT_FALSE(outlives_ten_crashes(alloc, now));
+  schema::Node edge;
+  model::describe_edge({.enabled = true}, edge);
+  EXPECT_TRUE(outlives_ten_crashes(alloc, now, edge));
+
+  SeededRng rng(1);
+  TaskMachine machine(task_policy(alloc, group_in(alloc).tasks(0), {}, 30s), rng);
+  machine.open_gate(now);
+  machine.prepare_failed({}, true, now);
+  EXPECT_NE(machine.phase(), TaskPhase::kDead) << "after a failed pull";
 }
 
 }  // namespace steppe::client::test::reboots

@@ -89,6 +89,19 @@ BoundPaths bound_paths(Translator& all) {
   return paths;
 }
 
+void note_withheld_env(Translator& all, const BoundPaths& paths) {
+  const std::string env_file = all.project.directory + "/.env";
+  const auto holds_it = [&](const auto& entry) {
+    return entry.second.kind == Bind::Kind::kTree && path_lies_in(env_file, entry.first);
+  };
+  const auto outer = std::ranges::find_if(paths, holds_it);
+  if (outer == paths.end() || paths.contains(env_file) || all.options.is_pasted || !all.files.is_file(env_file)) return;
+
+  all.report.note(
+      *all.project.root.find("services"),
+      std::format("{} is sent without .env. If a service reads that file, bind ./.env too", outer->second.name));
+}
+
 bool meets_writer(const BoundPaths& paths, const Bind& bind) {
   return std::ranges::any_of(paths, [&](const auto& entry) {
     const auto& [path, other] = entry;
@@ -172,6 +185,7 @@ void place_binds(Translator& all) {
   }
 
   BoundPaths bound = bound_paths(all);
+  note_withheld_env(all, bound);
   BoundPaths kept;
   for (auto& [path, bind] : bound) {
     bind.meets_writer = meets_writer(bound, bind);

@@ -22,6 +22,11 @@ class Files {
   virtual Result<std::string> read(const std::string& path) = 0;
   virtual Kind kind(const std::string& path) = 0;
 
+  struct Access {
+    uint32_t mode = 0444, uid = 0, gid = 0;
+  };
+  virtual Access access(const std::string&) { return {}; }
+
   bool is_file(const std::string& path) { return kind(path) == Kind::kFile; }
 };
 

@@ -31,6 +31,7 @@ struct PublishedPort {
 // What `restart` and `deploy.update_config` ask for.
 struct LifeCycle {
   std::optional<int64_t> max_restarts;  // absent: no limit
+  bool has_no_rule = false;
   const Node* restart_at = nullptr;
   std::optional<int64_t> parallelism;  // 0: all at once
   Duration watch_time{};  // between two steps of an update

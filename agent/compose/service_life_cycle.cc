@@ -70,16 +70,25 @@ void read_update_config(Translator& all, LifeCycle& life, Keys& deploy) {
   }
 }
 
-void add_restart(Translator& all, const Group& group, const Placement& placement, HclBlock& block) {
-  const Service& owner = *group[0];
-  const std::optional<int64_t> limit = group.size() > 1 ? std::nullopt
-                                       : owner.is_once  ? owner.retries
-                                                        : owner.life.max_restarts;
-  block.add("restart")
+void add_restart_block(std::optional<int64_t> limit, HclBlock& owner) {
+  owner.add("restart")
       .set("attempts", std::to_string(limit.value_or(10)))
       .set_text("delay", "3s")
       .set_text("interval", limit ? "24h" : "1m")
       .set_text("mode", limit ? "fail" : "delay");
+}
+
+void add_restart(Translator& all, const Group& group, const Placement& placement, HclBlock& block) {
+  Service& owner = *group[0];
+  std::optional<int64_t> limit;
+  if (group.size() == 1) limit = owner.is_once ? owner.retries : owner.life.max_restarts;
+
+  // See model::ends_at_failure().
+  if (group.size() == 1 && owner.life.has_no_rule) {
+    limit = 0;
+    add_restart_block(std::nullopt, owner.task);
+  }
+  add_restart_block(limit, block);
   if (limit && !placement.every_node) block.add("reschedule").set("attempts", "0").set("unlimited", "false");
 
   for (const Service* service : group) {
@@ -135,6 +144,7 @@ void read_life_cycle(Translator& all, Service& service, Keys& keys, Keys& deploy
 
   service.meta.set_text(job_settings::kCompletes.key, "true");
   service.life.restart_at = rule.at;
+  service.life.has_no_rule = rule.when == kUnsaid;
   // Docker takes a limit of 0 for none.
   if (rule.when == kNever || rule.retries.value_or(0) > 0) service.life.max_restarts = service.retries;
 }

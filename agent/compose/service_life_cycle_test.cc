@@ -46,7 +46,10 @@ struct KeyOutcome {
 };
 
 constexpr KeyOutcome kKeyOutcomes[] = {
-    {"", "steppe_completes = true", "mode = fail"},
+    {"", "steppe_completes = true"},
+    {"", "mode = fail } reschedule { attempts = 0"},
+    {"", "restart { attempts = 10"},
+    {"restart: on-failure", "steppe_completes = true", "mode = fail"},
     {"restart: always", "mode = delay", "steppe_completes"},
     {"restart: 'no'", "restart { attempts = 0"},
     {"restart: on-failure:2", "restart { attempts = 2"},

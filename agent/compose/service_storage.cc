@@ -6,6 +6,7 @@
 #include "agent/compose/bind_places.h"
 #include "agent/compose/long_forms.h"
 #include "agent/compose/service.h"
+#include "agent/model/groups/bound_uploads.h"
 #include "agent/model/groups/image_volumes.h"
 #include "agent/model/groups/project_tree.h"
 #include "init/base/text.h"
@@ -93,13 +94,22 @@ void add_bind(Translator& all, Service& service, const Mount& mount, const std::
       hcl_config_text(std::format("{}:{}{}{}", source, mount.target, options.empty() ? "" : ":", join(options, ","))));
 }
 
-std::string upload_place(const Mount& mount) { return "local/binds/" + name_for_path(mount.target); }
+std::string upload_place(const Mount& mount) { return std::string(model::kBoundUploads) + name_for_path(mount.target); }
 
 void mount_upload(Translator& all, Service& service, const Mount& mount, const StorageOptions::Upload& files) {
   HclBlock& artifact = service.files.emplace_back("artifact");
   artifact.set_text("source", files.source).set_text("destination", upload_place(mount));
   if (files.is_file) artifact.set_text("mode", "file").add("options").set_text("archive", "false");
   add_bind(all, service, mount, upload_place(mount));
+}
+
+void keep_access_list(const Translator& all, Service& service, const Mount& mount) {
+  const std::string place = model::access_list_of(upload_place(mount));
+  const auto list = all.options.storage.uploads.find({service.name, place});
+  if (list == all.options.storage.uploads.end()) return;
+
+  HclBlock& artifact = service.files.emplace_back("artifact");
+  artifact.set_text("source", list->second.source).set_text("destination", place).set_text("mode", "file");
 }
 
 void upload(Translator& all, Service& service, const Mount& mount) {
@@ -190,7 +200,8 @@ void mount_bind(Translator& all, Service& service, const Mount& mount, Bind& bin
       all.report.note(
           mount.at,
           std::format("{0} has no files here, so it keeps its last upload. -delete {0} empties it", bind.name));
-      return mount_upload(all, service, mount, uploaded->second);
+      mount_upload(all, service, mount, uploaded->second);
+      return keep_access_list(all, service, mount);
     }
   }
 
@@ -389,12 +400,14 @@ void read_secret_or_config(Translator& all, Service& service, const Node& use, c
   const bool is_stored =
       !content->text.empty() && (content->is_private || content->text.contains("{{") || content->text.contains("${"));
   const std::string place = std::format("{}/{}", is_stored ? "secrets" : "local", name_for_path(mount.target));
+  // Docker binds a secret's file, which so keeps its owner and mode.
+  const Files::Access access = mount.source.empty() ? Files::Access() : all.files.access(mount.source);
   HclBlock& file = service.files.emplace_back("template");
   file.set_text("destination", place)
-      .set_text("perms", std::format("{:o}", mode.value_or(0444)))
+      .set_text("perms", std::format("{:o}", mode.value_or(access.mode)))
       .set_text("change_mode", "noop");
-  if (uid) file.set("uid", std::to_string(*uid));
-  if (gid) file.set("gid", std::to_string(*gid));
+  if (uid || access.uid != 0) file.set("uid", std::to_string(uid.value_or(access.uid)));
+  if (gid || access.gid != 0) file.set("gid", std::to_string(gid.value_or(access.gid)));
   file.set_text("data", is_stored               ? template_of_item(service, "file_" + name, content->text)
                         : content->text.empty() ? "{{ \"\" }}"
                                                 : content->text);

@@ -28,6 +28,7 @@ Result<> convert_and_plan(const schema::ComposeConvertRequest& request, schema::
   reply.set_name(job.id());
   reply.set_job_hcl(done.job_text);
   reply.mutable_notes()->Add(done.notes.begin(), done.notes.end());
+  for (const std::string& note : compose::notes_of_update(request.job(), job)) reply.add_notes(note);
   for (const std::string& loss : compose::losses_of_update(request.job(), job)) reply.add_losses(loss);
   for (const auto& [path, items] : done.variables) {
     schema::ComposeVariable& variable = *reply.add_variables();

@@ -6,6 +6,7 @@
 
 #include "agent/model/alloc_status.h"
 #include "agent/model/group_index.h"
+#include "agent/model/groups/stopped_service.h"
 #include "agent/scheduler/reconciler.h"
 #include "agent/scheduler/update_turn.h"
 #include "agent/schema/alloc.pb.h"
@@ -108,6 +109,8 @@ void Reconciler::stop_whole_job() {
 void Reconciler::stop_group(const std::string& name, const AllocSet& allocs, model::StopReason reason) {
   auto& desired = out_.desired[name];
   for (const JobAlloc& item : allocs) {
+    // The new cause tells its node that the writable layers are no longer wanted.
+    if (item.job != nullptr && model::leaves_layers(*item.job, *item.alloc)) stop(item, reason);
     if (model::server_terminal(*item.alloc)) continue;
     const auto fate = in_.tainted.find(item.alloc->node_id());
     const bool down = fate != in_.tainted.end() && fate->second == NodeFate::kDown;

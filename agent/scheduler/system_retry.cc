@@ -2,7 +2,11 @@
 
 #include <algorithm>
 
+#include "agent/model/groups/docker_life_cycle.h"
 #include "agent/model/reschedule.h"
+#include "agent/model/update_kind.h"
+#include "agent/state/edge/edge_nodes.h"
+#include "agent/volumes/homes.h"
 
 namespace steppe::scheduler {
 namespace {
@@ -34,9 +38,20 @@ bool replaces_at_once(const EvalRun& run, const schema::Allocation& failed) {
   return trigger == "job-register" || trigger == "alloc-stop";
 }
 
+// With Docker's life cycle, a service that has used up its restarts waits for its owner, except on an edge node.
+bool stays_failed(const EvalRun& run, const schema::Allocation& failed) {
+  const std::string& trigger = run.eval.triggered_by();
+  if (!model::has_docker_life_cycle(*run.job) || trigger == "job-register" || trigger == "alloc-stop") return false;
+
+  const schema::TaskGroup* group = model::find_group(*run.job, failed.task_group());
+  const auto node = volumes::find_node(run.snapshot, failed.node_id());
+  return group != nullptr && group->restart_policy().mode() == "fail" && node && !state::is_edge(*node);
+}
+
 }  // namespace
 
 bool SystemRetries::waits(const schema::Allocation& failed) {
+  if (stays_failed(run_, failed)) return true;
   if (replaces_at_once(run_, failed)) return false;
 
   const WallTime due = WallTime{failed.modify_time()} + pause_after(failed);

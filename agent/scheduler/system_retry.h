@@ -10,7 +10,7 @@ class SystemRetries {
  public:
   explicit SystemRetries(EvalRun& run) : run_(run) {}
 
-  // Whether the replacement has to wait. If so, finish() sees to an evaluation at the end of the pause.
+  // Whether the replacement has to wait. If so, finish() sees to an evaluation at the end of the pause, if it has one.
   bool waits(const schema::Allocation& failed);
   // Notes the pause in the replacement, so that the next one is longer.
   void track(const schema::Allocation& failed, schema::Allocation& replacement) const;

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "agent/model/alloc_status.h"
+#include "agent/model/groups/stopped_service.h"
 #include "agent/model/update_kind.h"
 #include "agent/scheduler/device_turns.h"
 #include "agent/scheduler/system_retry.h"
@@ -209,6 +210,9 @@ class SystemRun {
   void stop_unwanted() {
     const bool stopped = model::job_stopped(run_.job);
     for (const JobAlloc& item : allocs_) {
+      // The new cause tells its node that the writable layers are no longer wanted.
+      if (stopped && item.job != nullptr && model::leaves_layers(*item.job, *item.alloc))
+        run_.plan.stop(*item.alloc, model::kAllocOfStoppedJob, {}, {});
       if (model::terminal(*item.alloc)) continue;
       const schema::TaskGroup* group = stopped ? nullptr : run_.group_of(turns_->target_of(item), item.alloc->task_group());
       const bool waits = !stopped && turns_->holds(item);

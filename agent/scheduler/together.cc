@@ -8,6 +8,7 @@
 #include "agent/model/groups/docker_life_cycle.h"
 #include "agent/model/groups/service_state.h"
 #include "agent/model/groups/start_order.h"
+#include "agent/model/groups/stopped_service.h"
 #include "agent/model/groups/together.h"
 #include "agent/scheduler/shared_networks.h"
 #include "agent/volumes/homes.h"
@@ -147,6 +148,18 @@ void Together::find_members(const AllocSet& allocs, const ReconcileResult& resul
     const bool drained = previous->desired_transition().migrate() && node && node->draining();
     instance.torn = instance.torn || drained || (!model::terminal(*previous) && !leaving.contains(previous));
     leaving.insert(previous);
+  }
+
+  // A project that was stopped as a whole starts where its writable layers are.
+  std::map<uint64_t, const JobAlloc*> newest;
+  for (const JobAlloc& item : allocs) {
+    const JobAlloc*& known = newest[model::instance_of_alloc(*run_.job, item.alloc->name())];
+    if (known == nullptr || known->alloc->create_index() < item.alloc->create_index()) known = &item;
+  }
+  for (auto& [index, instance] : instances_) {
+    const JobAlloc* last = newest[index];
+    if (instance.preferred.empty() && last != nullptr && model::leaves_layers(*run_.job, *last->alloc))
+      instance.preferred = last->alloc->node_id();
   }
 
   for (const JobAlloc& item : allocs) {

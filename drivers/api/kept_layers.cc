@@ -32,6 +32,23 @@ Result<kernel::Beneath> open_kept_layer(const kernel::Beneath& data_root, std::s
   return kept;
 }
 
+Result<> hand_over_kept_layers(const std::string& roots, std::string_view from_alloc, std::string_view to_alloc) {
+  const Result<kernel::Beneath> directory = kernel::Beneath::at(roots);
+  if (!directory.ok()) return {};
+
+  STEPPE_TRY(const auto entries, directory->list(""));
+  for (const kernel::DirectoryEntry& entry : entries) {
+    if (!entry.name.starts_with(from_alloc) || !entry.name.ends_with(kKeptSuffix)) continue;
+    const std::string name = std::string(to_alloc) + entry.name.substr(from_alloc.size());
+    if (directory->stat(name).ok()) continue;
+
+    // The start of another task may have moved it meanwhile.
+    const Result<> moved = directory->move(entry.name, *directory, name);
+    if (!moved.ok() && moved.error().code() != Code::kNotFound) return moved;
+  }
+  return {};
+}
+
 Result<> remove_kept_layers(const std::string& roots, std::string_view alloc_id) {
   const Result<kernel::Beneath> directory = kernel::Beneath::at(roots);
   if (!directory.ok()) return {};

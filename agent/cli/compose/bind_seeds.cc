@@ -195,6 +195,10 @@ Result<seeds::LocalSeed> BindSeeds::scan(const Bind& bind, const seeds::Seed& pr
       options.nested.insert(other.bind.local_path.substr(bind.local_path.size() + 1));
   }
 
+  // A bind that names this file has it in a seed of its own.
+  const std::string env_file = project_.directory + "/.env";
+  if (env_file.starts_with(bind.local_path + "/")) options.nested.insert(env_file.substr(bind.local_path.size() + 1));
+
   constexpr uint64_t kBytesPerLine = Bytes::gib(1).count;
   uint64_t read = 0;
   options.on_read = [&](uint64_t bytes) {

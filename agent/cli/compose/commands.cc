@@ -71,7 +71,7 @@ void add_deploying_commands(std::vector<Command>& all) {
 
   add_rows(all, {{"compose convert", "", "print the project as a job file", convert, compose_convert},
                  {"compose down", "", "stop the project, and delete its variables", down, compose_down},
-                 {"compose pull", "[service...]", "replace the services whose tags have moved", pull, compose_pull},
+                 {"compose pull", "[service...]", "look the tags up, for the next `up`", pull, compose_pull},
                  {"compose up", "[service...]", "build, run or update the project, and wait until it is healthy", up,
                   compose_up}});
 }

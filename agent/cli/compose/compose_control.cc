@@ -8,8 +8,11 @@
 #include "agent/cli/compose/namesakes.h"
 #include "agent/cli/compose/one_off.h"
 #include "agent/cli/compose/project_history.h"
+#include "agent/cli/compose/pulled_images.h"
+#include "agent/cli/compose/trial_plan.h"
 #include "agent/cli/job/commands.h"
 #include "agent/model/groups/service_state.h"
+#include "agent/model/pinned_image.h"
 
 namespace steppe::cli {
 namespace {
@@ -128,26 +131,34 @@ io::Task<Result<int>> start_services(Context& context, const Flags& flags, IfRun
   co_return 0;
 }
 
-io::Task<Result<int>> pull_services(Context& context, const Flags& flags, schema::Job job) {
+io::Task<Result<>> pull_services(Context& context, const Flags& flags, schema::Job job) {
   STEPPE_CO_TRY_VOID(co_await refuse_other_project(context, flags, job));
   STEPPE_CO_TRY(const compose::Names tasks, tasks_named(job, flags.words()));
   const compose::Names awaited =
       flags.on("include-deps") ? compose::with_dependencies(job, groups_with_tasks(job, tasks)) : compose::Names();
 
-  schema::JobRegisterRequest request;
-  *request.mutable_job() = job;
+  std::vector<const schema::Task*> tagged;
   for (const schema::TaskGroup& group : job.task_groups()) {
     for (const schema::Task& task : group.tasks()) {
-      if (tasks.contains(task.name()) || awaited.contains(group.name())) follow_tag(group, task, request);
+      const bool is_meant = tasks.contains(task.name()) || awaited.contains(group.name());
+      if (is_meant && !model::image_of(task).contains('@')) tagged.push_back(&task);
     }
   }
 
-  const bool is_quiet = flags.on("q") || flags.on("quiet");
-  STEPPE_CO_TRY(const schema::JobRegisterReply reply, co_await resubmit_job(context, std::move(request)));
-  if (!is_quiet && reply.unchanged()) context.ui().line("No tag has moved");
-  if (!is_quiet) tell_moved_images(context, reply);
-  if (reply.unchanged() || job.stop()) co_return 0;
-  co_return co_await monitor_eval(context, reply.eval_id(), false);
+  STEPPE_CO_TRY(const auto digests, co_await look_up_tags(context, job, tagged));
+  STEPPE_CO_TRY(PulledImages pulled, co_await PulledImages::read(context, job));
+  std::vector<std::string> lines;
+  for (const schema::Task* task : tagged) {
+    const std::string& digest = digests.at(task->name());
+    if (pulled.add(*task, digest))
+      lines.push_back(std::format("{}: {} has moved to {}", task->name(), model::image_of(*task), digest));
+  }
+  STEPPE_CO_TRY_VOID(co_await pulled.store(context));
+  if (flags.on("q") || flags.on("quiet")) co_return Result<>();
+
+  for (const std::string& line : lines) context.ui().line(printable(line));
+  context.ui().line(lines.empty() ? "No tag has moved" : "The next `compose up` deploys that");
+  co_return Result<>();
 }
 
 }  // namespace
@@ -175,8 +186,8 @@ io::Task<int> compose_pull(Context& context, const Flags& flags) {
   }
   if (!job.ok()) co_return fail(context, "looking for the project's job", job.error());
 
-  const Result<int> status = co_await pull_services(context, flags, *std::move(job));
-  co_return status.ok() ? *status : fail(context, "pulling images", status.error());
+  const Result<> pulled = co_await pull_services(context, flags, *std::move(job));
+  co_return pulled.ok() ? 0 : fail(context, "pulling images", pulled.error());
 }
 
 }  // namespace steppe::cli

@@ -9,6 +9,7 @@
 #include "agent/cli/ingress/commands.h"
 #include "agent/cli/job/job_ties.h"
 #include "agent/model/group_data.h"
+#include "agent/model/groups/service_state.h"
 #include "agent/model/groups/start_order.h"
 #include "agent/model/update_kind.h"
 #include "init/base/text.h"
@@ -46,7 +47,15 @@ io::Task<Result<>> renew_unchanged(Context& context, const Flags& flags, const P
   STEPPE_CO_TRY(const compose::Names named, tasks_named(launch.job(), flags.words()));
   const compose::Names groups = groups_with_tasks(launch.job(), named);
 
-  for (const schema::AllocListStub& alloc : launch.allocations_before().allocations()) {
+  // A service that was stopped has come back with its writable layer.
+  std::vector<schema::AllocListStub> kept(launch.allocations_before().allocations().begin(),
+                                          launch.allocations_before().allocations().end());
+  for (const schema::AllocListStub& alloc : now.allocations()) {
+    const schema::TaskGroup* before = model::find_group(launch.job_before(), alloc.task_group());
+    if (flags.on("force-recreate") && before != nullptr && model::is_stopped(*before)) kept.push_back(alloc);
+  }
+
+  for (const schema::AllocListStub& alloc : kept) {
     const std::string& name = alloc.task_group();
     if (!groups.contains(name) || !std::ranges::contains(now.allocations(), alloc.id(), &schema::AllocListStub::id))
       continue;

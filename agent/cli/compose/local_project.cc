@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/cli/content/folder_archive.h"
 #include "agent/cli/core/input_file.h"
 #include "agent/model/settings/job_settings.h"
 #include "init/base/text.h"
@@ -25,6 +26,14 @@ compose::Files::Kind ProjectFiles::kind(const std::string& path) {
   const Result<std::vector<std::string>> names = io::list_path(path);
   const auto is_placeholder = [](const std::string& name) { return name.starts_with(".git") || name == ".keep"; };
   return names.ok() && std::ranges::all_of(*names, is_placeholder) ? Kind::kEmptyFolder : Kind::kFolder;
+}
+
+compose::Files::Access ProjectFiles::access(const std::string& path) {
+  const Result<std::filesystem::path> real = UploadBounds().resolve(path);
+  if (!real.ok() || in_memory.contains(path)) return {};
+
+  const Result<seeds::Access> found = seeds::access_of(*real);
+  return found.ok() ? Access{found->mode, found->uid, found->gid} : Access();
 }
 
 Result<compose::Project> read_project(const Context& context, const Flags& flags, std::vector<std::string> services) {

@@ -15,6 +15,7 @@ class ProjectFiles final : public compose::Files {
  public:
   Result<std::string> read(const std::string& path) override;
   Kind kind(const std::string& path) override;
+  Access access(const std::string& path) override;
 
   std::map<std::string, std::string> in_memory;  // by path; they hide those on the disk
 };

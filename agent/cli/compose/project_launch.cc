@@ -8,6 +8,7 @@
 #include "agent/cli/compose/namesakes.h"
 #include "agent/cli/compose/project_history.h"
 #include "agent/cli/compose/project_variables.h"
+#include "agent/cli/compose/pulled_images.h"
 #include "agent/cli/compose/trial_plan.h"
 #include "agent/cli/compose/written_uploads.h"
 #include "agent/cli/job/commands.h"
@@ -207,6 +208,7 @@ io::Task<Result<endpoint::Harms>> ProjectLaunch::harms_of_new_type() {
 
 std::vector<std::string> ProjectLaunch::notes() const {
   std::vector<std::string> all = storage_.notes();
+  std::ranges::copy(compose::notes_of_update(before_, job()), std::back_inserter(all));
   if (carries_over())
     all.push_back(std::format("{}. They keep their volumes, and what they have written to binds", kCarriedOver));
   return all;
@@ -307,6 +309,12 @@ io::Task<Result<>> ProjectLaunch::register_job() {
     }
   }
 
+  PulledImages pulled;
+  if (policy != "always" && !scope_.keeps_running && !scope_.keeps_images) {
+    STEPPE_CO_TRY(pulled, co_await PulledImages::read(context_, before_));
+    pulled.deploy(chosen_, request_);
+  }
+
   // Groups that were copied from the job must not undo what somebody else has changed since.
   if (std::cmp_greater(job().task_groups_size(), chosen_.size()) || is_partial() || scope_.expected_index) {
     request_.set_enforce_index(true);
@@ -318,7 +326,9 @@ io::Task<Result<>> ProjectLaunch::register_job() {
     STEPPE_CO_TRY_VOID(co_await await_stop(context_, before_, {}, std::nullopt));
     STEPPE_CO_TRY_VOID(co_await purge_project(context_, project_.name));
   }
-  co_return co_await context_.put_into("/v1/jobs", {}, request_, &reply_);
+  STEPPE_CO_TRY_VOID(co_await context_.put_into("/v1/jobs", {}, request_, &reply_));
+  (void)co_await pulled.store(context_);  // What stays is for a digest that the job no longer has.
+  co_return Result<>();
 }
 
 io::Task<std::optional<int>> ProjectLaunch::submit() {

@@ -5,8 +5,10 @@
 
 #include "agent/cli/compose/built_images.h"
 #include "agent/cli/compose/local_project.h"
+#include "agent/cli/compose/pulled_images.h"
 #include "agent/model/groups/service_state.h"
 #include "agent/model/pinned_image.h"
+#include "agent/model/settings/job_settings.h"
 #include "agent/schema/rpc.pb.h"
 #include "init/base/text.h"
 
@@ -69,7 +71,54 @@ std::string action_of(const schema::TaskGroup& group, const schema::DesiredUpdat
   return own != diff.task_groups().end() && std::ranges::any_of(own->tasks(), replaces) ? "replace" : "keep";
 }
 
+// Returns the digest that a new task gets, or "".
+std::string digest_in(const schema::JobDiff& diff, const std::string& group_name) {
+  const auto group = std::ranges::find(diff.task_groups(), group_name, &schema::TaskGroupDiff::name);
+  if (group == diff.task_groups().end() || group->tasks().empty()) return "";
+
+  const auto& objects = group->tasks(0).objects();
+  const auto pin = std::ranges::find(objects, "ImagePin", &schema::ObjectDiff::name);
+  if (pin == objects.end()) return "";
+  const auto digest = std::ranges::find(pin->fields(), "Digest", &schema::FieldDiff::name);
+  return digest == pin->fields().end() ? "" : digest->new_value();
+}
+
 }  // namespace
+
+// The servers look up all tags of a new project, so this plans one that has only the images.
+io::Task<Result<std::map<std::string, std::string>>> look_up_tags(Context& context, const schema::Job& job,
+                                                                  std::vector<const schema::Task*> tasks) {
+  schema::Job trial;
+  trial.set_id(job.id() + "-trial");
+  trial.set_node_pool(job.node_pool());
+  *trial.mutable_datacenters() = job.datacenters();
+  *trial.mutable_constraints() = job.constraints();
+  (*trial.mutable_meta())[job_settings::kCompose.key] = "true";
+  (*trial.mutable_meta())[job_settings::kLifeCycle.key] = "docker";
+  for (const schema::Task* task : tasks) {
+    schema::TaskGroup& group = *trial.add_task_groups();
+    group.set_name(task->name());
+    group.set_count(0);
+
+    schema::Task& bare = *group.add_tasks();
+    bare.set_name(task->name());
+    bare.set_driver(task->driver());
+    *bare.mutable_constraints() = task->constraints();
+    *bare.mutable_resources() = task->resources();
+    (*bare.mutable_config())["image"].set_text(model::image_of(*task));
+  }
+
+  std::map<std::string, std::string> digests;
+  if (tasks.empty()) co_return digests;
+  STEPPE_CO_TRY(const schema::JobPlanReply plan, co_await plan_of(context, trial));
+  for (const schema::Task* task : tasks) {
+    digests[task->name()] = digest_in(plan.diff(), task->name());
+    if (digests[task->name()].empty())
+      co_return Error(Code::kUnavailable,
+                      std::format("{} was not looked up. {}", model::image_of(*task), plan.warnings()));
+  }
+  co_return digests;
+}
 
 io::Task<Result<endpoint::Harms>> check_needs(Context& context, schema::Job job, std::string origin,
                                               std::vector<compose::Need> needs) {
@@ -132,11 +181,18 @@ io::Task<void> show_trial(Context& context, schema::Job job, std::vector<compose
   // The servers refuse to plan with an image or a file that they lack.
   const Result<schema::JobPlanReply> plan = co_await plan_of(context, job);
 
+  const Result<std::optional<schema::Job>> deployed = co_await find_project_job(context, job.id());
+  Result<PulledImages> pulled = PulledImages();
+  if (deployed.ok() && deployed->has_value()) pulled = co_await PulledImages::read(context, **deployed);
+
   std::vector<Row> rows{{"Service", "Would"}};
   for (const schema::TaskGroup& group : job.task_groups()) {
     std::string action = "start, or replace if it differs";
     if (plan.ok() && plan->annotations().desired_tg_updates().contains(group.name()))
       action = action_of(group, plan->annotations().desired_tg_updates().at(group.name()), plan->diff());
+
+    const auto was_pulled = [&](const schema::Task& task) { return pulled.ok() && !pulled->digest_for(task).empty(); };
+    if (action == "keep" && std::ranges::any_of(group.tasks(), was_pulled)) action = "replace by what was pulled";
 
     const auto is_its = [&](const compose::Build& build) { return runs_build(job, {group.name()}, build); };
     if (std::ranges::any_of(builds, is_its))

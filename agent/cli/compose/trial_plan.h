@@ -1,5 +1,7 @@
 #pragma once
 
+#include <map>
+#include <string>
 #include <vector>
 
 #include "agent/cli/core/command.h"
@@ -19,5 +21,9 @@ io::Task<Result<bool>> may_have_host_paths(Context& context, schema::Job job);
 
 // Prints what would happen to each service.
 io::Task<void> show_trial(Context& context, schema::Job job, std::vector<compose::Build> builds);
+
+// Returns the digests that the tags of these tasks of the job stand for now, by task. Fails if one is not found.
+io::Task<Result<std::map<std::string, std::string>>> look_up_tags(Context& context, const schema::Job& job,
+                                                                  std::vector<const schema::Task*> tasks);
 
 }  // namespace steppe::cli

@@ -30,7 +30,7 @@ class FolderArchive {
 
     STEPPE_TRY(const std::vector<std::string> names, io::list_path(folder));
     for (const std::string& name : names) {
-      if (name != ".git") STEPPE_TRY_VOID(add(folder / name, prefix + name));
+      if (name != ".git" && folder / name != bounds_.withheld) STEPPE_TRY_VOID(add(folder / name, prefix + name));
     }
     open_folders_.pop_back();
     return {};
@@ -43,7 +43,7 @@ class FolderArchive {
     return kernel::write_all(into_, "the folder's archive", as_bytes(bytes));
   }
 
-  uint64_t entries() const { return entries_; }
+  const seeds::AccessList& access() const { return access_; }
 
  private:
   Result<> add(const fs::path& path, const std::string& name) {
@@ -56,6 +56,7 @@ class FolderArchive {
       return write(copy::tar_header({.type = '2', .name = name, .link = link, .mode = 0777}));
 
     STEPPE_TRY(const fs::path real, failed ? Result<fs::path>(path) : bounds_.resolve(path));
+    STEPPE_TRY(access_[name], seeds::access_of(real));
     const fs::file_status status = fs::status(real, failed);
     if (fs::is_regular_file(status))
       return add_file(real, name, (status.permissions() & fs::perms::owner_exec) != fs::perms::none);
@@ -90,6 +91,7 @@ class FolderArchive {
   const UploadBounds& bounds_;
   const kernel::Fd& into_;
   std::vector<fs::path> open_folders_;
+  seeds::AccessList access_;
   uint64_t entries_ = 0, written_ = 0;
 };
 
@@ -105,11 +107,12 @@ Result<fs::path> UploadBounds::resolve(const fs::path& path) const {
                                      path.string(), real.string(), folder->string())};
 }
 
-Result<uint64_t> write_folder_archive(const fs::path& folder, const UploadBounds& bounds, const kernel::Fd& into) {
+Result<seeds::AccessList> write_folder_archive(const fs::path& folder, const UploadBounds& bounds,
+                                               const kernel::Fd& into) {
   FolderArchive archive(folder, bounds, into);
   STEPPE_TRY_VOID(archive.add_content(folder, ""));
   STEPPE_TRY_VOID(archive.write(copy::tar_end()));
-  return archive.entries();
+  return archive.access();
 }
 
 }  // namespace steppe::cli

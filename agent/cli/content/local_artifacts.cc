@@ -6,6 +6,8 @@
 #include "agent/cli/content/program_kind.h"
 #include "agent/cli/core/command.h"
 #include "agent/lib/content_names/content_names.h"
+#include "agent/model/groups/bound_uploads.h"
+#include "agent/model/groups/project_job.h"
 #include "agent/schema/job.pb.h"
 
 namespace steppe::cli {
@@ -66,10 +68,19 @@ std::vector<ConfigBlock*> blocks_below(const std::vector<ConfigBlock*>& parents,
   return blocks;
 }
 
+bool binds_env_file(const schema::Job& job) {
+  const auto is_it = [](const schema::TaskArtifact& artifact) { return artifact.getter_source() == "./.env"; };
+  return std::ranges::any_of(job.task_groups(), [&](const schema::TaskGroup& group) {
+    return std::ranges::any_of(group.tasks(),
+                               [&](const schema::Task& task) { return std::ranges::any_of(task.artifacts(), is_it); });
+  });
+}
+
 struct JobFolder {
   fs::path path;
   UploadBounds bounds;
   const Environment& environment;
+  bool is_project = false;
   std::vector<LocalArtifact> artifacts = {};
 
   Result<> take_seeds(schema::Task& task) {
@@ -79,11 +90,29 @@ struct JobFolder {
       if (written.empty() || !content::is_local_path(written)) continue;
 
       STEPPE_TRY(const fs::path real, bounds.resolve(path / written));
-      STEPPE_TRY(seeds::LocalSeed local, seeds::LocalSeed::scan({.path = real}, {}));
+      seeds::ScanOptions options{.path = real};
+      if (bounds.withheld.string().starts_with(options.path + "/"))
+        options.nested.insert(bounds.withheld.lexically_relative(real));
+      STEPPE_TRY(seeds::LocalSeed local, seeds::LocalSeed::scan(options, {}));
       STEPPE_TRY(SeedUpload seed, SeedUpload::of(std::move(local), environment));
       block->at("source").set_text(seed.source());
       artifacts.push_back({.written = "the seed " + written, .real = real, .seed = std::move(seed)});
     }
+    return {};
+  }
+
+  Result<> add_access_list(const LocalArtifact& upload, const std::string& place, schema::Task& task) {
+    LocalArtifact list{.written = "the owners and modes of " + upload.written, .file_name = "files.access"};
+    STEPPE_TRY(kernel::Fd file, temporary_file(environment));
+    STEPPE_TRY_VOID(kernel::write_all(file, "a temporary file", as_bytes(seeds::access_text(upload.access))));
+    STEPPE_TRY(list.blob, LocalBlob::of_file(std::move(file), list.file_name));
+    STEPPE_TRY_VOID(list.blob.compute_digest());
+
+    schema::TaskArtifact& artifact = *task.add_artifacts();
+    artifact.set_getter_source(list.source());
+    artifact.set_getter_mode("file");
+    artifact.set_relative_dest(place);
+    if (!std::ranges::contains(artifacts, list.source(), &LocalArtifact::source)) artifacts.push_back(std::move(list));
     return {};
   }
 
@@ -103,7 +132,10 @@ struct JobFolder {
     artifact.set_getter_source(known->source() + written.substr(query));
 
     const std::optional<fs::path> program = program_in(task, artifact, *known);
-    return program ? constrain_to_program(task, *program) : Result<>();
+    if (program) STEPPE_TRY_VOID(constrain_to_program(task, *program));
+
+    const std::string list = is_project ? model::access_list_of(artifact.relative_dest()) : "";
+    return list.empty() ? Result<>() : add_access_list(*known, list, task);
   }
 };
 
@@ -125,11 +157,12 @@ Result<LocalArtifact> LocalArtifact::read(const fs::path& path, const UploadBoun
 
   if (out.is_folder) {
     STEPPE_TRY(kernel::Fd archive, temporary_file(environment));
-    STEPPE_TRY_VOID(write_folder_archive(out.real, bounds, archive));
+    STEPPE_TRY(out.access, write_folder_archive(out.real, bounds, archive));
     STEPPE_TRY(out.blob, LocalBlob::of_file(std::move(archive), out.file_name));
   } else {
     STEPPE_TRY(out.blob, LocalBlob::of_path(out.real));
   }
+  STEPPE_TRY(out.access[""], seeds::access_of(out.real));
   STEPPE_TRY_VOID(out.blob.compute_digest());
   return out;
 }
@@ -141,11 +174,16 @@ Result<std::vector<LocalArtifact>> read_local_artifacts(const Environment& envir
   JobFolder folder{.path = job_file == "-" ? "" : fs::path(job_file).parent_path(), .environment = environment};
   std::error_code failed;
   if (!flags.on(kUploadOutside.name)) folder.bounds.folder = fs::canonical(folder.path / ".", failed);
+  folder.is_project = model::is_docker_project(job);
+  if (folder.is_project && !binds_env_file(job))
+    folder.bounds.withheld = fs::canonical(folder.path / ".", failed) / ".env";
 
   for (schema::TaskGroup& group : *job.mutable_task_groups()) {
     for (schema::Task& task : *group.mutable_tasks()) {
       if (!failed) STEPPE_TRY_VOID(folder.take_seeds(task).wrap(std::format("task \"{}\": seed", task.name())));
-      for (schema::TaskArtifact& artifact : *task.mutable_artifacts()) {
+      // take() may append an artifact.
+      for (int index = 0; index < task.artifacts_size(); ++index) {
+        schema::TaskArtifact& artifact = *task.mutable_artifacts(index);
         const std::string source = artifact.getter_source();
         if (!content::is_local_path(source)) continue;
 

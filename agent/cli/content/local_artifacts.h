@@ -23,6 +23,7 @@ struct LocalArtifact {
   LocalBlob blob;
   bool is_folder = false;
   std::optional<SeedUpload> seed = {};
+  seeds::AccessList access = {};  // of a file or a folder
 
   // Blocks.
   static Result<LocalArtifact> read(const std::filesystem::path& path, const UploadBounds& bounds,
@@ -32,7 +33,8 @@ struct LocalArtifact {
 
 // Reads the artifacts whose sources are paths, which count from the folder of `job_file`, and gives them the sources that
 // they will have in the cluster. A task whose command is one of these programs is constrained to its architecture.
-// kNotFound if a file does not exist. Blocks.
+// In a Compose project, a bound upload gets the list of its owners and modes, and no folder brings `.env` along unless
+// that is bound itself. kNotFound if a file does not exist. Blocks.
 Result<std::vector<LocalArtifact>> read_local_artifacts(const Environment& environment, const Flags& flags,
                                                         const std::string& job_file, schema::Job& job);
 

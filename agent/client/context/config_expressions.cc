@@ -1,5 +1,8 @@
 #include "agent/client/context/config_expressions.h"
 
+#include <algorithm>
+#include <cctype>
+
 #include "agent/jobspec/functions.h"
 #include "init/base/or_default.h"
 #include "init/base/text.h"
@@ -44,6 +47,14 @@ hcl::Value::Mapping nested(const EnvMap& names, int depth) {
   return out;
 }
 
+// A shell's ${NOMAD_NAME:-default} is no plain name.
+bool is_reserved_name(std::string_view name) {
+  const bool is_plain = std::ranges::all_of(
+      name, [](unsigned char c) { return std::isalnum(c) != 0 || c == '_' || c == '-' || c == '.'; });
+  return is_plain && (name.starts_with("meta.") || name.starts_with("attr.") || name.starts_with("node.") ||
+                      name.starts_with("NOMAD_"));
+}
+
 }  // namespace
 
 std::optional<std::string> ConfigExpressions::evaluate(std::string_view text) {
@@ -83,6 +94,8 @@ size_t ConfigExpressions::expand_one(std::string_view text, std::string& out) {
       out += *value;
       return end + 1;
     }
+
+    if (is_reserved_name(inside)) unknown_names_.emplace(inside);
 
     // Only a string or an object can hold a brace that does not end the expression.
     if (inside.find_first_of("\"{") == std::string_view::npos) break;

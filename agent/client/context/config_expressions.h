@@ -2,6 +2,7 @@
 
 #include <functional>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "agent/client/context/task_env.h"
@@ -19,6 +20,8 @@ class ConfigExpressions {
       : lookup_(std::move(lookup)), names_(std::move(names)) {}
 
   std::string expand(std::string_view text);
+  // The names of the node's or of Nomad's own variables that expand() has not found, such as "meta.rack".
+  const std::set<std::string>& unknown_names() const { return unknown_names_; }
 
  private:
   std::optional<std::string> evaluate(std::string_view text);
@@ -27,6 +30,7 @@ class ConfigExpressions {
   model::TokenLookup lookup_;
   std::function<EnvMap()> names_;
   std::optional<hcl::Scope> scope_;
+  std::set<std::string> unknown_names_;
   hcl::Budget budget_{100'000, 4 << 20};
 };
 

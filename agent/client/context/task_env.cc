@@ -239,6 +239,7 @@ std::optional<std::string> TaskEnv::lookup(std::string_view key) const {
   if (key.starts_with("NOMAD_")) {
     if (auto found = variables_.find(model::clean_env_name(key)); found != variables_.end()) return found->second;
   }
+  if (key == "NOMAD_CPU_CORES") return "";  // Nomad sets it also for a task without cores.
   if (key == "node.region") return region_;
   if (!key.starts_with("node.") && !key.starts_with("attr.") && !key.starts_with("meta.")) return std::nullopt;
   auto value = model::resolve_target(*node_, std::format("${{{}}}", key));
@@ -260,10 +261,11 @@ EnvMap TaskEnv::all_names() const {
   return out;
 }
 
-drivers::ConfigMap TaskEnv::config(const schema::Task& task) const {
+drivers::ConfigMap TaskEnv::config(const schema::Task& task, std::set<std::string>* unknown) const {
   ConfigExpressions strings([this](std::string_view key) { return lookup(key); }, [this] { return all_names(); });
   drivers::ConfigMap out;
   for (const auto& [key, value] : task.config()) out[key] = convert_value(strings, value, 0);
+  if (unknown != nullptr) *unknown = strings.unknown_names();
   return out;
 }
 

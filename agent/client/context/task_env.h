@@ -51,7 +51,8 @@ class TaskEnv {
   // Replaces ${NAME} of the environment, ${node...}, ${attr...}, ${meta...}; what is unknown stays as it is.
   std::string replace(std::string_view text) const;
   // A driver's config with every string evaluated (config_expressions.h), and its keys as they stand.
-  drivers::ConfigMap config(const schema::Task& task) const;
+  // `unknown` gets the names below meta., attr., node. and NOMAD_ that have stayed as text.
+  drivers::ConfigMap config(const schema::Task& task, std::set<std::string>* unknown = nullptr) const;
 
   // What {{ env "K" }} of a template sees.
   std::optional<std::string> lookup(std::string_view key) const;

@@ -3,8 +3,10 @@
 #include <algorithm>
 
 #include "agent/model/alloc_status.h"
+#include "agent/model/edge.h"
 #include "agent/model/groups/docker_life_cycle.h"
 #include "agent/model/groups/start_order.h"
+#include "agent/model/groups/stopped_service.h"
 #include "agent/model/settings/job_settings.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
@@ -40,6 +42,11 @@ bool must_complete(const schema::Allocation& alloc) {
 
 bool may_complete(const schema::Allocation& alloc, const schema::Task& task) {
   return model::may_complete(alloc.job(), task);
+}
+
+bool is_failure_final(const schema::Allocation& alloc, const schema::Task& task, const schema::Node& node) {
+  const schema::TaskGroup* group = group_of(alloc);
+  return group != nullptr && model::ends_at_failure(alloc.job(), *group, task) && !model::is_edge(node);
 }
 
 bool sidecars_outlive_main(const schema::Allocation& alloc) {

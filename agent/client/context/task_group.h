@@ -6,6 +6,7 @@
 
 namespace steppe::schema {
 class Allocation;
+class Node;
 class Task;
 class TaskGroup;
 }  // namespace steppe::schema
@@ -29,6 +30,8 @@ inline constexpr const char* kWaitsForGroup = "waits_for_group";
 bool must_complete(const schema::Allocation& alloc);
 // Whether the task may end well, and is not restarted then.
 bool may_complete(const schema::Allocation& alloc, const schema::Task& task);
+// Whether the task is not restarted after its program has failed, whatever its own `restart` block says.
+bool is_failure_final(const schema::Allocation& alloc, const schema::Task& task, const schema::Node& node);
 bool sidecars_outlive_main(const schema::Allocation& alloc);
 
 // Zero: none.

@@ -6,7 +6,9 @@
 #include "agent/client/homes/start_gate.h"
 #include "agent/model/groups/docker_life_cycle.h"
 #include "agent/model/groups/start_order.h"
+#include "agent/model/groups/stopped_service.h"
 #include "agent/model/groups/together.h"
+#include "agent/model/update_kind.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "drivers/api/kept_layers.h"
@@ -55,9 +57,40 @@ bool is_starting_up(const TaskRunner& task, MonoTime now) {
   return task.snapshot().phase == TaskPhase::kPreparing && awaited_group(task.snapshot()).empty();
 }
 
+bool is_same_service(const schema::Allocation& one, const schema::Allocation& other) {
+  return one.name() == other.name() && one.namespace_() == other.namespace_() &&
+         one.job().create_index() == other.job().create_index();
+}
+
+// Returns the allocation that was stopped and is now started as this one, or null.
+const AllocRunner* stopped_predecessor(const HomeNode& node, const schema::Allocation& alloc) {
+  const AllocRunner* last = nullptr;
+  for (const auto& [id, runner] : node.allocs) {
+    const schema::Allocation& other = runner->alloc();
+    if (!is_same_service(other, alloc) || other.create_index() >= alloc.create_index()) continue;
+    if (last == nullptr || last->alloc().create_index() < other.create_index()) last = runner.get();
+  }
+
+  if (last == nullptr || !model::leaves_layers(last->alloc().job(), last->alloc())) return nullptr;
+  const model::UpdateKind change = model::update_kind(last->alloc().job(), alloc.job(), alloc.task_group());
+  return change == model::UpdateKind::kDestructive ? nullptr : last;
+}
+
 class DockerLifeHook final : public AllocHook {
  public:
-  DockerLifeHook(std::string alloc_id, const HomeNode& node) : alloc_id_(std::move(alloc_id)), node_(node) {}
+  DockerLifeHook(std::string alloc_id, const HomeNode& node, std::stop_token stop)
+      : alloc_id_(std::move(alloc_id)), node_(node), stop_(std::move(stop)) {}
+
+  io::Task<Result<>> prepare(const AllocInput& input) override {
+    const AllocRunner* stopped = stopped_predecessor(node_, *input.alloc);
+    if (stopped == nullptr) co_return Result<>();
+
+    const ClientContext& context = node_.context;
+    const std::string from = stopped->alloc().id();
+    while (context.unfinished(from)) STEPPE_CO_TRY_VOID(co_await io::sleep_for(context.loop, kDependentsPeriod, stop_));
+    co_return co_await io::run_blocking(
+        context.loop, [&] { return drivers::hand_over_kept_layers(context.container_roots, from, alloc_id_); });
+  }
 
   bool delays_stop(const AllocInput& input) const override {
     return model::others_wait_for(input.alloc->job(), input.alloc->task_group());
@@ -86,7 +119,10 @@ class DockerLifeHook final : public AllocHook {
   bool has_restarted_too_often(const AllocInput& input, uint64_t restarts) const override {
     const schema::Allocation& alloc = *input.alloc;
     const schema::TaskGroup* group = group_of(alloc);
-    if (restarts < kMaxCrashes || group == nullptr || group->restart_policy().mode() == "fail") return false;
+    if (restarts < kMaxCrashes || group == nullptr) return false;
+    const auto restarts_for_ever = [](const schema::Task& task) { return task.restart_policy().mode() == "delay"; };
+    if (group->restart_policy().mode() == "fail" && std::ranges::none_of(group->tasks(), restarts_for_ever))
+      return false;
 
     const std::set<std::string> dependents = model::dependents_of(alloc.job(), alloc.task_group());
     const auto is_starting = [&](const auto& task) { return is_starting_up(*task, node_.context.loop.now()); };
@@ -106,13 +142,24 @@ class DockerLifeHook final : public AllocHook {
  private:
   const std::string alloc_id_;
   const HomeNode& node_;
+  const std::stop_token stop_;
 };
 
 }  // namespace
 
-std::unique_ptr<AllocHook> make_docker_life_hook(const AllocInput& input, StartGate& gate) {
+std::unique_ptr<AllocHook> make_docker_life_hook(const AllocHookContext& context, const AllocInput& input,
+                                                 StartGate& gate) {
   if (!model::has_docker_life_cycle(input.alloc->job())) return nullptr;
-  return std::make_unique<DockerLifeHook>(input.alloc->id(), gate.node());
+  return std::make_unique<DockerLifeHook>(input.alloc->id(), gate.node(), context.scope.token());
+}
+
+bool holds_stopped_layers(const HomeNode& node, const schema::Allocation& alloc) {
+  const auto has_followed = [&](const auto& entry) {
+    const schema::Allocation& other = entry.second->alloc();
+    return is_same_service(other, alloc) && other.create_index() > alloc.create_index() &&
+           (entry.second->finished() || has_running_task(*entry.second));
+  };
+  return model::leaves_layers(alloc.job(), alloc) && std::ranges::none_of(node.allocs, has_followed);
 }
 
 }  // namespace steppe::client

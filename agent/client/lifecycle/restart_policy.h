@@ -21,6 +21,7 @@ struct RestartPolicy {
   Duration delay{};
   bool delay_mode = false;       // "delay" instead of "fail"
   bool on_success = false;       // the kind of task that a clean exit restarts
+  bool failure_is_final = false; // of the program itself; failed starts are still tried again
   bool persists_alone = false;   // used-up attempts do not end it while no server could replace it
 };
 

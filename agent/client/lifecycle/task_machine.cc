@@ -236,6 +236,11 @@ TaskEffects TaskMachine::exited(const TaskExit& exit, Moment now) {
     wait_for_restart(out, Duration(0), "", now);
     return out;
   }
+  const bool has_failed_itself = !exit.success() && exit.error.empty() && !unhealthy && !exit.lease_ended;
+  if (has_failed_itself && policy_.restart.failure_is_final) {
+    decide(out, {RestartVerdict::kFail, {}, "The service has no restart policy"}, now);
+    return out;
+  }
   decide(out, tracker_.after_exit(exit.success() && !unhealthy && !exit.lease_ended, now.wall, rng_), now);
   return out;
 }

@@ -29,7 +29,8 @@ void merge(RestartPolicy& into, const schema::RestartPolicy& from) {
 
 }  // namespace
 
-TaskPolicy task_policy(const schema::Allocation& alloc, const schema::Task& task, Duration max_kill_timeout) {
+TaskPolicy task_policy(const schema::Allocation& alloc, const schema::Task& task, const schema::Node& node,
+                       Duration max_kill_timeout) {
   bool batch = alloc.job().type() == "batch" || alloc.job().type() == "sysbatch";
   RestartPolicy restart;
   restart.attempts = batch ? 3 : 2;
@@ -44,6 +45,7 @@ TaskPolicy task_policy(const schema::Allocation& alloc, const schema::Task& task
   bool hook = task.has_lifecycle() && !task.lifecycle().hook().empty();
   restart.on_success = hook ? task.lifecycle().sidecar() : !ends;
   if (may_complete(alloc, task)) restart.on_success = false;
+  restart.failure_is_final = is_failure_final(alloc, task, node);
 
   TaskPolicy out;
   out.restart = restart;

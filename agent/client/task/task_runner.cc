@@ -44,7 +44,7 @@ TaskRunner::TaskRunner(ClientContext& context, const TaskHookFactory& make_hooks
       task_(alloc_, &task),
       name_(task.name()),
       logger_(context.logger.with({{"alloc_id", alloc_->id()}, {"task", name_}})),
-      machine_(task_policy(*alloc_, task, context.max_kill_timeout), context.rng),
+      machine_(task_policy(*alloc_, task, *context.node, context.max_kill_timeout), context.rng),
       process_(context.loop, driver_named(context.drivers, task.driver())),
       files_(context.loop, parent_.directory),
       hooks_(context.loop, logger_, [this] { return facts(); }),
@@ -105,7 +105,7 @@ void TaskRunner::fail(TaskEvent why, TaskMachine::KillMode mode) {
 void TaskRunner::update(std::shared_ptr<const schema::Allocation> alloc, const schema::Task& task) {
   alloc_ = std::move(alloc);
   task_ = {alloc_, &task};
-  machine_.set_policy(task_policy(*alloc_, task, context_.max_kill_timeout));
+  machine_.set_policy(task_policy(*alloc_, task, *context_.node, context_.max_kill_timeout));
 }
 
 void TaskRunner::restart_listed(std::string reason) {

@@ -1,11 +1,14 @@
 #include "agent/client/task_hooks/artifact_hook.h"
 
+#include <algorithm>
 #include <format>
 
 #include "agent/client/context/task_group.h"
 #include "agent/fetch/artifact_plan.h"
 #include "agent/fetch/staged_artifacts.h"
+#include "agent/model/groups/bound_uploads.h"
 #include "agent/schema/job.pb.h"
+#include "agent/volumes/seeds/access_list.h"
 
 namespace steppe::client {
 namespace {
@@ -15,12 +18,34 @@ bool is_needed(const TaskInput& input, const TaskFile& target) {
   return !input.prepared_once || (secret && input.secrets_lost);
 }
 
+// Returns the destinations of the task's bound uploads that come with their owners and modes.
+std::vector<std::string> uploads_with_access(const schema::Task& task) {
+  std::vector<std::string> uploads;
+  for (const schema::TaskArtifact& artifact : task.artifacts()) {
+    const std::string list = model::access_list_of(artifact.relative_dest());
+    if (!list.empty() && std::ranges::contains(task.artifacts(), list, &schema::TaskArtifact::relative_dest))
+      uploads.push_back(artifact.relative_dest());
+  }
+  return uploads;
+}
+
+// The process that unpacks has no privileges, so it could not replace what an earlier attempt has given away.
+Result<> remove_upload(const kernel::Beneath& task_dir, const std::string& upload) {
+  return task_dir.remove_tree(upload);
+}
+
+Result<> give_access(const kernel::Beneath& task_dir, const std::string& upload) {
+  STEPPE_TRY(const std::string text, task_dir.read(model::access_list_of(upload), seeds::kMaxSeedText));
+  return seeds::apply_access(text, task_dir, upload);
+}
+
 class ArtifactHook final : public TaskHook {
  public:
   ArtifactHook(const TaskHookContext& context, ArtifactFetcher& fetcher, ArtifactLimit limit)
       : context_(context), fetcher_(fetcher), limit_(limit) {}
 
   io::Task<Result<HookOutput>> prepare(const TaskInput& input, std::stop_token stop) override {
+    STEPPE_CO_TRY_VOID(co_await for_bound_uploads(input, &remove_upload));
     bool announced = false;
     for (const schema::TaskArtifact& artifact : input.task->artifacts()) {
       const TaskFile target = input.locate(artifact.relative_dest());
@@ -29,6 +54,7 @@ class ArtifactHook final : public TaskHook {
       if (!std::exchange(announced, true)) context_.task.emit_event(event::plain(event::kDownloadingArtifacts));
       STEPPE_CO_TRY_VOID(co_await fetch(input, artifact, target, stop));
     }
+    STEPPE_CO_TRY_VOID(co_await for_bound_uploads(input, &give_access));
     co_return HookOutput();
   }
 
@@ -44,6 +70,18 @@ class ArtifactHook final : public TaskHook {
     if (error.code() != Code::kExhausted || disk.count == 0) return {Code::kUnavailable, error.message()};
     return {Code::kExhausted,
             std::format("{}; the group's ephemeral_disk is {} MiB", error.message(), disk.count >> 20)};
+  }
+
+  io::Task<Result<>> for_bound_uploads(const TaskInput& input,
+                                       Result<> (*change)(const kernel::Beneath&, const std::string&)) const {
+    if (input.prepared_once) co_return Result<>();
+
+    for (const std::string& upload : uploads_with_access(*input.task)) {
+      STEPPE_CO_TRY(const kernel::Beneath task_dir, input.directory->root().sub(input.name()));
+      const Result<> changed = co_await io::run_blocking(context_.loop, [&] { return change(task_dir, upload); });
+      if (!changed.ok()) co_return changed.error().wrap(upload);
+    }
+    co_return Result<>();
   }
 
   io::Task<bool> take_staged(const TaskInput& input, const ArtifactFetcher::Request& request,

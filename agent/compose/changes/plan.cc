@@ -10,6 +10,7 @@
 #include "agent/model/group_data.h"
 #include "agent/model/groups/project_tree.h"
 #include "agent/model/groups/service_state.h"
+#include "agent/model/groups/stopped_service.h"
 #include "agent/model/groups/together.h"
 #include "agent/model/update_kind.h"
 #include "init/base/text.h"
@@ -150,6 +151,23 @@ std::vector<std::string> losses_of_update(const schema::Job& before, const schem
   add_lost("Data that no service writes to any more, and that stays on its node", had.data, has.data, losses);
   add_lost_binds(before, after, losses);
   return losses;
+}
+
+std::vector<std::string> notes_of_update(const schema::Job& before, const schema::Job& after) {
+  std::vector<std::string> ending;
+  for (const schema::TaskGroup& group : after.task_groups()) {
+    const schema::TaskGroup* old = model::find_group(before, group.name());
+    if (old == nullptr || old->restart_policy().mode() != "delay") continue;
+
+    for (const schema::Task& task : group.tasks()) {
+      if (model::ends_at_failure(after, group, task)) ending.push_back(task.name());
+    }
+  }
+  if (ending.empty()) return {};
+  return {
+      std::format("Services without `restart` that are no longer restarted after a failure, except on edge nodes: {}. "
+                  "To keep that, write `restart: on-failure`",
+                  join(ending, ", "))};
 }
 
 std::vector<std::string> losses_of_removal(const schema::Job& before, const Names& deleted_volumes) {

@@ -21,4 +21,7 @@ bool have_other_addresses(const schema::Job& first, const schema::Job& second);
 // The servers cannot change a job's type, so such an update purges the job first.
 bool changes_type(const schema::Job& before, const schema::Job& after);
 
+// What an update changes although nothing is lost.
+std::vector<std::string> notes_of_update(const schema::Job& before, const schema::Job& after);
+
 }  // namespace steppe::compose

@@ -32,6 +32,13 @@ schema::Job shop_of(const std::string& image) {
                 "depends_on: {migrate: {condition: service_completed_successfully}}}");
 }
 
+TEST(Plan, NamesAServiceThatIsNoLongerRestarted) {
+  const schema::Job restarted = job_of("web: {image: a, restart: on-failure}"), ending = job_of("web: {image: a}");
+  EXPECT_THAT(notes_of_update(restarted, ending), ElementsAre(HasSubstr("except on edge nodes: web.")));
+  EXPECT_THAT(notes_of_update(ending, ending), IsEmpty());
+  EXPECT_THAT(notes_of_update({}, ending), IsEmpty());
+}
+
 TEST(Plan, NamesServicesNamesPortsAndData) {
   EXPECT_THAT(losses_of_update({}, shop_of("a")), IsEmpty());
   EXPECT_THAT(losses_of_update(shop_of("a"), shop_of("b")), IsEmpty());

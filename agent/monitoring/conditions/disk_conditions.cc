@@ -4,7 +4,9 @@
 #include <format>
 
 #include "agent/model/disks/disk_fault.h"
+#include "agent/model/disks/filling_disk.h"
 #include "agent/model/hardware/hardware_faults.h"
+#include "agent/model/node_class.h"
 #include "agent/monitoring/conditions/recovery_advice.h"
 #include "agent/monitoring/conditions/steps.h"
 #include "agent/schema/node.pb.h"
@@ -50,6 +52,13 @@ bool can_move_data_off(const schema::Node& node) {
 }
 
 void examine_disks(const state::Snapshot& snapshot, const schema::Node& node, Findings& out) {
+  const auto filling = node.attributes().find(model::kDiskFillingAttribute);
+  if (filling != node.attributes().end() && !node.attributes().contains(model::kDiskUsersAttribute)) {
+    out.add(kNodeFilling, "",
+            {filling->second,
+             "stop what grows, delete data, or remove unused images with " + steps::prune_images(node.id())});
+  }
+
   const std::vector<model::FailingDisk> disks = model::failing_disks(node);
   for (const model::FailingDisk& disk : disks) {
     // A damaged partition is not mounted, and has a condition of its own.

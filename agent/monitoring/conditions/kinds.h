@@ -108,6 +108,8 @@ inline constexpr Kind kNodeDown{"node-down", kCritical};
 inline constexpr Kind kNodeDisconnected{"node-disconnected", kWarning};
 // A node's agent is older than the previous release, and gets no new work. See docs/reference/rollouts.md#the-floor.
 inline constexpr Kind kAgentTooOld{"agent-too-old", kWarning};
+// A node's data disk has less than 15% and less than 10 GiB left.
+inline constexpr Kind kNodeFilling{"node-filling", kWarning};
 // A node's data disk is full.
 inline constexpr Kind kNodeFull{"node-full", kCritical};
 // A host volume on a file system of its own has used 90% of its space or inodes.
@@ -247,6 +249,6 @@ inline constexpr Kind kKinds[] = {kServiceDown,      kCheckFailing,     kService
                                   kUpgradeNotFinal,  kServerDiskSlow,   kServerStarved,       kAddressUnanswered,
                                   kAddressConflict,  kRouteUnreachable, kRouteDegraded,       kLoginBypassed,
                                   kMachineBehind,    kScheduleIgnored,  kMachineTakenBack,    kAgentTooOld,
-                                  kClusterOpen};
+                                  kClusterOpen,      kNodeFilling};
 
 }  // namespace steppe::conditions

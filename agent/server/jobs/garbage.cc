@@ -8,6 +8,8 @@
 #include "agent/ingress/route_table.h"
 #include "agent/model/group_data.h"
 #include "agent/model/groups/project_job.h"
+#include "agent/model/groups/service_state.h"
+#include "agent/model/groups/stopped_service.h"
 #include "agent/model/reschedule.h"
 #include "agent/model/update_kind.h"
 #include "agent/schema/alloc.pb.h"
@@ -104,6 +106,24 @@ class Collector {
     return std::ranges::none_of(snapshot_.allocs_by_node(alloc.node_id()), took_it_later);
   }
 
+  // So too the writable layers of a stopped service, until the allocation that starts it again has taken them over.
+  bool holds_stopped_layers(const state::JobView& job, const state::AllocView& alloc) const {
+    if (!snapshot_.node(alloc.node_id()) || alloc.job().create_index() != job.create_index()) return false;
+    const schema::Allocation whole = alloc.decode(state::WithJob::kNo);
+    if (whole.stop_cause() != schema::STOP_SURPLUS) return false;
+    const schema::Job spec = job.decode();
+    const schema::TaskGroup* group = model::find_group(spec, alloc.task_group());
+    if (group == nullptr || !model::leaves_layers(spec, whole)) return false;
+
+    bool is_wanted = model::is_stopped(*group);
+    for (const state::AllocView& other : snapshot_.allocs_by_node(alloc.node_id())) {
+      if (other.create_index() <= alloc.create_index() || other.ns() != alloc.ns() || other.name() != alloc.name()) continue;
+      if (other.client_status() != state::ClientStatus::kPending) return false;
+      is_wanted = true;
+    }
+    return is_wanted;
+  }
+
   // Removing a node ends the wait for it and the conditions about its data, which only the owner may do.
   bool holds_data(const state::NodeView& node) const {
     const std::string id = node.id().text();
@@ -140,6 +160,7 @@ class Collector {
     if (!aged(view.modify_time(), threshold)) return false;
     const auto job = snapshot_.job(view.ns(), view.job_id());
     if (job && !job->stop() && holds_sticky_disk(view)) return false;
+    if (job && !job->stop() && holds_stopped_layers(*job, view)) return false;
     if (job && !job->stop() && is_open_failure(*job, view)) return false;
     if (job && !job->stop() && is_fallback(view)) return false;
     if (!forced_ && may_keep_lost(snapshot_, view)) return false;

@@ -9,6 +9,7 @@
 #include <format>
 #include <ranges>
 
+#include "agent/volumes/seeds/access_list.h"
 #include "init/base/text.h"
 #include "init/sys/bulk/tree_sync.h"
 #include "init/sys/kernel/file_access.h"
@@ -58,10 +59,9 @@ Result<kernel::Fd> open_staged(const Beneath& volume, const std::string& path) {
   return kernel::open_host(std::format("/proc/self/fd/{}", place.get()), O_WRONLY);
 }
 
-// A change of the owner clears the set-id bits, so it comes first.
 Result<> set_access(const Beneath& volume, const std::string& path, const Entry& wanted) {
   STEPPE_TRY_VOID(kernel::change_owner(volume, path, wanted.access.uid, wanted.access.gid));
-  return wanted.type == Entry::Type::kLink ? Result<>() : kernel::change_mode(volume, path, wanted.access.mode);
+  return wanted.type == Entry::Type::kLink ? Result<>() : kernel::change_mode(volume, path, harmless_mode(wanted));
 }
 
 // A directory in which a service has files stays.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/volumes/seeds/access_list.h"
 #include "init/sys/kernel/host_path.h"
 #include "init/upgrade/sha256.h"
 
@@ -84,6 +85,7 @@ class Scan {
     if (entry.type == Entry::Type::kAbsent || entry.type == Entry::Type::kSpecial || is_left_out(path, entry))
       return {};
 
+    entry.access.mode = harmless_mode(entry);
     const auto found = previous_.entries.find(path);
     const Entry known = found == previous_.entries.end() ? Entry() : found->second;
     const Access own = entry.access;

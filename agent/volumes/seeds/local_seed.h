@@ -13,7 +13,7 @@ namespace steppe::seeds {
 struct ScanOptions {
   std::string path;  // absolute, and without links
   std::string origin = {};  // one word
-  std::set<std::string> nested = {};  // paths below it that have seeds of their own
+  std::set<std::string> nested = {};  // paths below it that have seeds of their own, or are not to be sent
   bool deletes = false;  // Otherwise what is missing here stays as it was sent.
   uint64_t pack_bytes = kPackSize.count;
   std::function<void(uint64_t bytes)> on_read = {};

@@ -21,6 +21,8 @@ services:
     volumes: [./data:/data, ./conf:/conf:ro, $work/media:/media, /etc/localtime:/zone:ro, /var/run/docker.sock:/docker.sock,
       /dev/shm:/dev/shm]
 YAML
+chown 33:44 shop/conf/c
+chmod 4710 shop/conf/c shop/data/a
 cd shop || exit 1
 refused "the owner must choose whether an absolute folder's files come along" 'give -seed .* or -no-seed' up
 echo 'services: {app: {image: busybox:1, volumes: [/var/log:/logs]}}' >system.yaml
@@ -32,6 +34,7 @@ expect_text "up says what the folder becomes" 'media becomes storage of the name
 cp "$work/out" said
 expect_text "and counts no folder as a file" 'Sending ./data: 2 files' cat said
 shows "all binds have their files" 'first first first TZif' 'cat /data/a /conf/c /media/film; head -c 4 /zone'
+shows "and their owners and modes, but no set-id bit" '33:44 710 0:0 710' 'stat -c "%u:%g %a" /conf/c /data/a'
 expect "/dev/shm is larger than the usual 64 MiB" in_task shop 'head -c 70000000 /dev/zero >/dev/shm/x && rm /dev/shm/x'
 must in_task shop 'echo theirs | tee /data/a >/media/film'
 expect_text "the host's folder is untouched" first cat "$work/media/film"
@@ -85,4 +88,18 @@ until_text "a service's link is not mounted" 'a symlink is in the way' events_of
 
 expect "down -binds deletes them" steppe compose down -binds -yes
 lacks "from the node" 'shop.files|folder.at' steppe container volume list -node s1
+
+mkdir ../whole
+cd ../whole || exit 1
+echo WORD=sesame >.env
+touch key
+chmod 640 key
+chown 7:8 key
+for bind in .:/all .:/all:ro; do
+  echo "{secrets: {key: {file: key}}, services: {app: {image: busybox:1, command: sleep 9999, stop_signal: SIGKILL,
+    secrets: [key], volumes: ['$bind']}}}" >compose.yaml
+  must up -yes
+  expect_text "$bind leaves .env out" '^compose.yaml key$' in_task whole 'echo $(ls -A /all)'
+done
+expect_text "a secret has its file's owner and mode" '^7:8 640$' in_task whole 'stat -c "%u:%g %a" /run/secrets/key'
 end_test

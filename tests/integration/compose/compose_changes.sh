@@ -66,7 +66,10 @@ release two
 expect_text "up says that a tag has moved" 'compose pull' compose up
 expect_text "and the service with data holds it for both" '^one one$' versions
 must compose pull worker
-expect_text "pull moves both" '^two two$' versions
+expect_text "pull deploys nothing" '^one one$' versions
+release three
+must compose up
+expect_text "the next up deploys what was pulled, for both" '^two two$' versions
 expect_text "run has a terminal" 'on-terminal' script -qec "$bin/steppe compose run --rm -it db sh -c 'test -t 1 && echo on-terminal'" /dev/null
 must steppe alloc signal "$(compose ps -q worker)"
 until_text "a service fails" '^worker .* failed' compose ps

@@ -47,16 +47,21 @@ expect "run has the network, the secrets and standard input, and prints nothing 
   diff <(echo early first piped) <(echo piped | steppe compose run -T --rm web sh -c 'echo $(wget -qO- db) $WORD $(cat)')
 lacks "and leaves no variable" web-run steppe var list
 
+must compose exec db touch /layer
 must compose stop db
+must steppe system gc
 expect_text "a service that others wait for can stop" '^db .* stopped' compose ps
 refused "exec says so" 'db is not running' compose exec db true
 expect_text "start brings it back" '^db .* running' compose start db
+expect "with its writable layer" compose exec db test -e /layer
 expect_text "restart waits for the new process" '^db .* running +1 ' compose restart db
 expect_text "pull finds nothing new" 'No tag has moved' compose pull
 expect_text "none of these has run the migration again" '^1$' compose exec web grep -c ran /rows/migrations
 
 echo WORD=second >.env
+must compose stop db
 must compose up db
+expect "a changed service has a new layer" compose exec db test ! -e /layer
 expect_text "up SERVICE updates that service" '^second$' compose exec db sh -c 'echo $WORD'
 expect "and the others have run all along" test "$web" = "$(compose ps -q web)"
 
@@ -70,6 +75,11 @@ answer() { script -qec "$bin/steppe compose ${*:2}" /dev/null <<<"$1"; }
 refused "down asks on a terminal" 'deleted with their data: shop_rows' answer n down -v
 expect_text "a dry run only prints" 'Ports that are no longer published: 8080' compose down -dry-run
 expect "so the project still runs" compose exec web true
+must compose exec web touch /layer
+must compose stop web
+must compose down -yes
+must compose up
+expect "down discards the layer of a stopped service" compose exec web test ! -e /layer
 expect_text "y goes on" 'The project shop is down' answer y down -v
 
 echo 'services: {a: {build: ., privileged: true}, b: {image: "busybox:1", cap_add: [NET_ADMIN], gpus: all}}' >compose.yaml

@@ -178,7 +178,7 @@ until_text "with what it wrote" '^local key$' in_task applied 'echo $(cat /etc/a
 
 # ---- Release 0.3.0, as after going back ----
 
-project new ./conf:/etc/app
+project new ./conf:/etc/app 'restart: always'
 must up new
 first=$(state_of new)
 switch_to "$release_3"
@@ -195,6 +195,7 @@ services:
   app:
     build: .
     command: httpd -f -h /data
+    restart: always
     stop_signal: SIGKILL
     volumes: [./data:/data]
     depends_on: {seed: {condition: service_completed_successfully}}

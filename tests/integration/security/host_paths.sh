@@ -45,6 +45,9 @@ until_text "its space comes back" '^room$' full
 expect_text "its neighbour is unharmed" '^running$' status_of both
 
 rm "$host/srv/steppe-notes/large"
+fallocate -l $(($(df --output=avail -k "$host" | tail -n 1) - $(df --output=size -k "$host" | tail -n 1) / 10))KiB "$host/srv/steppe-notes/large"
+until_text "health warns before the disk is full" 'node-filling.*host path /srv/steppe-notes' eval 'steppe health -json | jq -c .; true'
+rm "$host/srv/steppe-notes/large"
 fill
 until_text "a volume that fills the disk is named" 'largest users are host path /srv/steppe-notes [^,]*, container images [^,]*$' full
 job late "$(script 'echo placed')"
