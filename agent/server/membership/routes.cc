@@ -11,7 +11,7 @@ namespace {
 // Stands in for the leader that a full disk prevents, so that a caller hears the cause.
 class NoLeader final : public endpoint::Caller {
  public:
-  explicit NoLeader(std::string why) : failure_(500, Code::kNotHere, std::move(why)) {}
+  explicit NoLeader(std::string why) : failure_(500, Code::kUnavailable, std::move(why)) {}
 
   io::Task<endpoint::Outcome<std::unique_ptr<endpoint::Message>>> call(endpoint::Method, const endpoint::Message&,
                                                                        endpoint::CallContext) override {
