@@ -113,8 +113,11 @@ Step check_policy(Session& session, Change& change) {
   }
 
   STEPPE_CO_TRY(const Json token, co_await check_access_change(session, change));
-  if (change.action == Action::kCreate || change.action == Action::kUpdate)
-    STEPPE_CO_TRY_VOID(acl::parse_policy(at(declaration(change.wanted), "Rules").text(), &change.notes));
+  if (change.action == Action::kCreate || change.action == Action::kUpdate) {
+    const std::string rules = at(declaration(change.wanted), "Rules").text();
+    STEPPE_CO_TRY_VOID(acl::check_new_policy(rules, at(declaration(change.live), "Rules").text()));
+    STEPPE_CO_TRY_VOID(acl::parse_policy(rules, &change.notes));
+  }
   if (change.action != Action::kRemove || at(token, "Type").text() == "management") co_return Result<>();
 
   // Any other token is shown only its own policies.
