@@ -8,16 +8,7 @@
 
 namespace steppe::endpoint {
 
-schema::Harm make_harm(HarmKind kind, std::string_view subject, std::string text) {
-  schema::Harm harm;
-  harm.set_id(std::format("{}:{}", harm_name(kind), subject));
-  harm.set_kind(std::string(harm_name(kind)));
-  harm.set_subject(std::string(subject));
-  harm.set_text(std::move(text));
-  return harm;
-}
-
-Outcome<> require_consent(const schema::WriteRequest& write, const Harms& harms) {
+Outcome<> require_consent(const schema::WriteRequest& write, const schema::Harms& harms) {
   const std::set<std::string_view> named(write.accept().begin(), write.accept().end());
   schema::HarmRefusal refusal;
   for (const schema::Harm& harm : harms) {

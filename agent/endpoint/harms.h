@@ -1,50 +1,16 @@
 #pragma once
 
-#include <array>
-#include <cstdint>
-#include <string>
-#include <string_view>
-#include <vector>
-
 #include "agent/endpoint/failure.h"
+#include "agent/schema/harms.h"
 
 namespace steppe::schema {
-class Harm;
 class WriteRequest;
-}  // namespace steppe::schema
+}
 
-// What a write may do only if its request names it (decision 0512). A handler lists the harms from the state that it
-// is about to change, and calls require_consent() before it changes anything. A plan returns the same list.
 namespace steppe::endpoint {
 
-enum class HarmKind : uint8_t {
-  kDeleteData,
-  kDeleteBackups,
-  kReplaceProject,
-  kShareName,
-  kMoveSecrets,
-  kTakeOverTarget,
-  kLoseQuorum,
-  kLoseManagement,
-  kDrainOldNode,
-  kTurnOffProtection,
-};
-
-// By HarmKind. Scripts name them, so a name never changes. tests/integration/security/harms.sh fails until it tries each.
-inline constexpr std::array<std::string_view, 10> kHarmNames{
-    "delete-data",      "delete-backups", "replace-project", "share-name",     "move-secrets",
-    "take-over-target", "lose-quorum",    "lose-management", "drain-old-node", "turn-off-protection",
-};
-
-constexpr std::string_view harm_name(HarmKind kind) { return kHarmNames[static_cast<size_t>(kind)]; }
-
-using Harms = std::vector<schema::Harm>;
-
-// `subject` is what is harmed, such as "default/shop". Consent to an ID covers that subject alone, so a harm that can
-// grow has one entry for each part. `text` is a sentence or two: what would happen, and how to avoid it.
-schema::Harm make_harm(HarmKind kind, std::string_view subject, std::string text);
-
-// Fails with 409 and the harms that the request has not named, if there are any.
-Outcome<> require_consent(const schema::WriteRequest& write, const Harms& harms);
+// Fails with 409 and the harms that the request has not named, if there are any. A handler lists the harms from the
+// state that it is about to change, and calls this before it changes anything. A plan returns the same list.
+Outcome<> require_consent(const schema::WriteRequest& write, const schema::Harms& harms);
 
 }  // namespace steppe::endpoint

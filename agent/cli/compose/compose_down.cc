@@ -171,7 +171,7 @@ class ProjectRemoval {
   }
 
   // After a stopped job is collected, only the homes say whose the volumes are.
-  endpoint::Harms harms_to_other_writers(const schema::HomeListReply& homes) const {
+  schema::Harms harms_to_other_writers(const schema::HomeListReply& homes) const {
     const auto is_doomed = [&](const schema::HomeData& data) { return volumes_.own.contains(data.name()); };
     for (const schema::Home& home : homes.homes()) {
       if (home.copies().empty() || volumes_.services.contains(home.task_group())) continue;
@@ -191,7 +191,7 @@ class ProjectRemoval {
   std::optional<Duration> timeout_;
   ProjectVolumes volumes_;
   BindsAtRemoval binds_;
-  endpoint::Harms harms_;
+  schema::Harms harms_;
 };
 
 }  // namespace

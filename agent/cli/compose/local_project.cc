@@ -94,7 +94,7 @@ void tell_losses(Context& context, const std::string& project, const std::vector
   for (const std::string& loss : losses) context.ui().line("  " + printable(loss));
 }
 
-int end_dry_run(Context& context, const endpoint::Harms& harms) {
+int end_dry_run(Context& context, const schema::Harms& harms) {
   if (!harms.empty()) context.ui().line(describe_harms(harms));
   context.ui().line("This was a dry run, so nothing was changed");
   return 0;

@@ -26,7 +26,7 @@ Result<compose::Project> read_project(const Context& context, const Flags& flags
 // Prints what the files or the flags take away from the project, if anything.
 void tell_losses(Context& context, const std::string& project, const std::vector<std::string>& losses);
 // Prints the harms that would need consent, and returns the exit code.
-int end_dry_run(Context& context, const endpoint::Harms& harms);
+int end_dry_run(Context& context, const schema::Harms& harms);
 
 Result<compose::TranslateOptions> translate_options(const Flags& flags);
 // With -p, no file is read.

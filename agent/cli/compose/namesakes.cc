@@ -29,13 +29,13 @@ compose::Origin origin_of(const compose::Project& project) {
 
 schema::Harm namesake_harm(const Context& context, const std::string& project, const std::string& doubt) {
   const std::string& space = context.options().space;
-  return endpoint::make_harm(endpoint::HarmKind::kReplaceProject,
-                             std::format("{}/{}", space.empty() ? "default" : space, project),
-                             compose::namesake_harm_text(project, doubt));
+  return schema::make_harm(schema::HarmKind::kReplaceProject,
+                           std::format("{}/{}", space.empty() ? "default" : space, project),
+                           compose::namesake_harm_text(project, doubt));
 }
 
-io::Task<Result<endpoint::Harms>> namesake_harms(Context& context, const compose::Project& project,
-                                                 const schema::Job& job, compose::ProjectChange change) {
+io::Task<Result<schema::Harms>> namesake_harms(Context& context, const compose::Project& project,
+                                               const schema::Job& job, compose::ProjectChange change) {
   compose::ServiceImages in_file;
   for (const compose::Node& service : project.root.find("services")->items)
     in_file[compose::task_name(service.key)] = service.text_at("image");
@@ -43,14 +43,14 @@ io::Task<Result<endpoint::Harms>> namesake_harms(Context& context, const compose
   STEPPE_CO_TRY(const compose::Origin of_job, co_await origin_of_job(context, job));
   const compose::Likeness likeness = compose::likeness_of(origin_of(project), in_file, of_job, job);
   const std::string doubt = compose::namesake_doubt(likeness, change);
-  co_return doubt.empty() ? endpoint::Harms() : endpoint::Harms{namesake_harm(context, job.id(), doubt)};
+  co_return doubt.empty() ? schema::Harms() : schema::Harms{namesake_harm(context, job.id(), doubt)};
 }
 
 io::Task<Result<>> refuse_other_project(Context& context, const Flags& flags, const schema::Job& job) {
   if (flags.given("p") || flags.given("project-name")) co_return Result<>();
 
   STEPPE_CO_TRY(const compose::Project project, read_project(context, flags, flags.words()));
-  STEPPE_CO_TRY(endpoint::Harms harms, co_await namesake_harms(context, project, job, compose::ProjectChange::kStop));
+  STEPPE_CO_TRY(schema::Harms harms, co_await namesake_harms(context, project, job, compose::ProjectChange::kStop));
   co_return co_await agree_to(context, std::move(harms));
 }
 

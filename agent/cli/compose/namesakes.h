@@ -16,8 +16,8 @@ compose::Origin origin_of(const compose::Project& project);
 schema::Harm namesake_harm(const Context& context, const std::string& project, const std::string& doubt);
 
 // Empty unless the job may be another project's.
-io::Task<Result<endpoint::Harms>> namesake_harms(Context& context, const compose::Project& project,
-                                                 const schema::Job& job, compose::ProjectChange change);
+io::Task<Result<schema::Harms>> namesake_harms(Context& context, const compose::Project& project,
+                                               const schema::Job& job, compose::ProjectChange change);
 
 // For a command that only takes the name from the files, and reads none with -p. Fails as agree_to() does.
 io::Task<Result<>> refuse_other_project(Context& context, const Flags& flags, const schema::Job& job);

@@ -192,16 +192,16 @@ io::Task<Result<>> ProjectLaunch::check() {
 }
 
 // The servers see only a purge, which is Nomad's, and then a new job.
-io::Task<Result<endpoint::Harms>> ProjectLaunch::harms_of_new_type() {
-  if (!compose::changes_type(before_, job())) co_return endpoint::Harms();
+io::Task<Result<schema::Harms>> ProjectLaunch::harms_of_new_type() {
+  if (!compose::changes_type(before_, job())) co_return schema::Harms();
 
   const auto change = was_running() ? compose::ProjectChange::kReplace : compose::ProjectChange::kReplaceStopped;
-  STEPPE_CO_TRY(endpoint::Harms harms, co_await namesake_harms(context_, project_, before_, change));
+  STEPPE_CO_TRY(schema::Harms harms, co_await namesake_harms(context_, project_, before_, change));
   const char* effect = before_.type() == "system"
                            ? "would no longer run on every node, and each node's volumes would stay behind"
                            : "would stop, and then start on every node, with separate volumes on each";
-  harms.push_back(endpoint::make_harm(
-      endpoint::HarmKind::kDeleteData, std::format("{}/{}", before_.namespace_(), before_.id()),
+  harms.push_back(schema::make_harm(
+      schema::HarmKind::kDeleteData, std::format("{}/{}", before_.namespace_(), before_.id()),
       std::format("The project {} {}. The job's earlier versions would be deleted.", before_.id(), effect)));
   co_return harms;
 }
@@ -261,7 +261,7 @@ io::Task<std::optional<int>> ProjectLaunch::show_plan() {
   if (flags_.on("dry-run")) co_return end_dry_run(context_, harms_);
 
   if (flags_.given("node-pool") && context_.command() != "cluster apply")
-    context_.consent().accept(endpoint::HarmKind::kMoveSecrets);
+    context_.consent().accept(schema::HarmKind::kMoveSecrets);
   const Result<> agreed = co_await agree_to(context_, harms_);
   if (!agreed.ok()) co_return fail(context_, "deploying the project", agreed.error());
   co_return std::nullopt;

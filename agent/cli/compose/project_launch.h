@@ -36,7 +36,7 @@ struct LaunchPreview {
   std::vector<std::string> built_services;
   std::vector<std::string> notes;
   std::vector<std::string> losses;
-  endpoint::Harms harms;  // only those that the servers cannot see in the job
+  schema::Harms harms;  // only those that the servers cannot see in the job
 };
 
 // Deploys a project's files. Nothing changes before a node is known to allow it and the user has seen the plan, and
@@ -82,7 +82,7 @@ class ProjectLaunch {
 
   std::vector<std::string> notes() const;
   std::vector<std::string> losses() const;
-  io::Task<Result<endpoint::Harms>> harms_of_new_type();
+  io::Task<Result<schema::Harms>> harms_of_new_type();
   io::Task<std::optional<int>> show_plan();
   io::Task<Result<>> send();
   io::Task<Result<>> keep_written_files();
@@ -104,7 +104,7 @@ class ProjectLaunch {
   compose::Names chosen_;
   BuiltDigests new_digests_;  // also for the other services that run those images
   std::vector<LocalArtifact> artifacts_;
-  endpoint::Harms harms_;  // from check()
+  schema::Harms harms_;  // from check()
   schema::JobRegisterRequest request_;
   schema::JobRegisterReply reply_;
 };

@@ -113,15 +113,20 @@ io::Task<Result<std::map<std::string, std::string>>> look_up_tags(Context& conte
   STEPPE_CO_TRY(const schema::JobPlanReply plan, co_await plan_of(context, trial));
   for (const schema::Task* task : tasks) {
     digests[task->name()] = digest_in(plan.diff(), task->name());
-    if (digests[task->name()].empty())
-      co_return Error(Code::kUnavailable,
-                      std::format("{} was not looked up. {}", model::image_of(*task), plan.warnings()));
+    if (!digests[task->name()].empty()) continue;
+
+    // The plan's other warnings are not about the user's project.
+    std::string why = model::image_of(*task) + " was not looked up";
+    for (const std::string_view line : split(plan.warnings(), '\n')) {
+      if (line.contains(model::image_of(*task))) why += std::format("\n{}", line);
+    }
+    co_return Error(Code::kUnavailable, why);
   }
   co_return digests;
 }
 
-io::Task<Result<endpoint::Harms>> check_needs(Context& context, schema::Job job, std::string origin,
-                                              std::vector<compose::Need> needs) {
+io::Task<Result<schema::Harms>> check_needs(Context& context, schema::Job job, std::string origin,
+                                            std::vector<compose::Need> needs) {
   for (schema::TaskGroup& group : *job.mutable_task_groups()) {
     for (schema::Task& task : *group.mutable_tasks()) {
       drop_content(task);
@@ -133,7 +138,7 @@ io::Task<Result<endpoint::Harms>> check_needs(Context& context, schema::Job job,
 
   // A node is counted under the first constraint that it fails, so the plan is made again without that one.
   std::vector<std::string> unmet;
-  endpoint::Harms harms;
+  schema::Harms harms;
   for (bool has_found = true; has_found;) {
     STEPPE_CO_TRY(const schema::JobPlanReply plan, co_await plan_of(context, job, origin));
     harms.assign(plan.harms().begin(), plan.harms().end());

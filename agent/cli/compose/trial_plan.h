@@ -13,8 +13,8 @@ namespace steppe::cli {
 
 // kDenied names each need and each device that no node meets. Other reasons why the job is not placed may pass.
 // Otherwise returns the harms that the servers see in the job. `origin` is the comment that its file will begin with.
-io::Task<Result<endpoint::Harms>> check_needs(Context& context, schema::Job job, std::string origin,
-                                              std::vector<compose::Need> needs);
+io::Task<Result<schema::Harms>> check_needs(Context& context, schema::Job job, std::string origin,
+                                            std::vector<compose::Need> needs);
 
 // Whether a node that the job could get allows host paths. Unlike reading the nodes, this needs no further right.
 io::Task<Result<bool>> may_have_host_paths(Context& context, schema::Job job);

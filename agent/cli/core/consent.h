@@ -7,15 +7,15 @@
 #include <vector>
 
 #include "agent/cli/core/flags.h"
-#include "agent/endpoint/harms.h"
 #include "agent/http/client.h"
+#include "agent/schema/harms.h"
 #include "init/io/task.h"
 
 namespace steppe::cli {
 
 class Context;
 
-// The harms (agent/endpoint/harms.h) that the user of a command has agreed to, by its flags or by an answer.
+// The harms (agent/schema/harms.h) that the user of a command has agreed to, by its flags or by an answer.
 class Consent {
  public:
   enum class Yes : uint8_t { kCounts, kDoesNotCount };
@@ -24,10 +24,10 @@ class Consent {
   static Result<Consent> of_command(const Flags& flags, Yes yes);
 
   // For a flag that asks for the harm in its own words, such as -force.
-  void accept(endpoint::HarmKind kind) { names_.emplace(endpoint::harm_name(kind)); }
+  void accept(schema::HarmKind kind) { names_.emplace(schema::harm_name(kind)); }
 
  private:
-  friend io::Task<Result<>> agree_to(Context& context, endpoint::Harms harms);
+  friend io::Task<Result<>> agree_to(Context& context, schema::Harms harms);
 
   bool covers(const schema::Harm& harm) const;
 
@@ -39,15 +39,15 @@ class Consent {
 
 // Prints the harms, and succeeds if flags cover them or the user agrees at a terminal. kDenied otherwise: no terminal
 // is no consent. A harm that was agreed to once is neither printed nor asked about again.
-io::Task<Result<>> agree_to(Context& context, endpoint::Harms harms);
+io::Task<Result<>> agree_to(Context& context, schema::Harms harms);
 
 // The list as agree_to() and plans print it, without a newline at its end. Empty for no harms.
-std::string describe_harms(const endpoint::Harms& harms);
+std::string describe_harms(const schema::Harms& harms);
 
 // Empty unless the response is the refusal of endpoint::require_consent().
-endpoint::Harms harms_of_refusal(const http::Response& response);
+schema::Harms harms_of_refusal(const http::Response& response);
 
 // The harms' IDs, or their kinds if the IDs would not fit into a URL.
-std::vector<std::string> names_for_request(const endpoint::Harms& harms);
+std::vector<std::string> names_for_request(const schema::Harms& harms);
 
 }  // namespace steppe::cli

@@ -213,7 +213,7 @@ io::Task<Result<http::Response>> Context::exchange(std::string method, std::stri
   request.headers.emplace_back("Accept", "application/json");
   for (int round = 0;; ++round) {
     STEPPE_CO_TRY(http::Response response, co_await send(request));
-    const endpoint::Harms harms = harms_of_refusal(response);
+    const schema::Harms harms = harms_of_refusal(response);
     if (harms.empty()) co_return response;
     if (round == kMaxConsentRounds) co_return Error(Code::kUnavailable, "the harms of this change keep changing: try again");
 

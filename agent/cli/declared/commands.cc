@@ -130,7 +130,7 @@ io::Task<int> cluster_plan(Context& context, const Flags& flags) {
   const Result<> prepared = co_await review.prepare(flags, pruning);
   if (!prepared.ok()) co_return review.finish(refuse(context, "Error planning the folder:", prepared.error()));
   review.show();
-  if (const endpoint::Harms harms = review.plan.harms(); !harms.empty()) context.ui().line(describe_harms(harms));
+  if (const schema::Harms harms = review.plan.harms(); !harms.empty()) context.ui().line(describe_harms(harms));
 
   if (flags.given("out")) {
     const Result<> written = write_saved_plan(flags.text("out"), SavedPlan::text_of(review.plan, pruning));

@@ -216,8 +216,8 @@ size_t Plan::count(Action action) const {
   return static_cast<size_t>(std::ranges::count(steps, action, [](const Step& step) { return step.change.action; }));
 }
 
-endpoint::Harms Plan::harms() const {
-  endpoint::Harms all;
+schema::Harms Plan::harms() const {
+  schema::Harms all;
   for (const Step& step : steps) {
     if (step.change.action != Action::kNone) all.insert(all.end(), step.change.harms.begin(), step.change.harms.end());
   }

@@ -31,7 +31,7 @@ struct Plan {
   std::vector<Step> steps;  // in the order in which they are applied
 
   size_t count(Action action) const;
-  endpoint::Harms harms() const;
+  schema::Harms harms() const;
   bool has_changes() const { return count(Action::kNone) != steps.size(); }
 };
 

@@ -72,7 +72,7 @@ struct Change {
 
   std::vector<std::string> details;  // lines of the difference, filled from the fields
   std::vector<std::string> effects;  // "reboots 3 machines: a, b, c"
-  endpoint::Harms harms;  // which need consent
+  schema::Harms harms;  // which need consent
   std::vector<std::string> notes;  // shown also for kNone, and no drift
   std::vector<Call> calls;
   std::vector<std::string> lacks;  // missing rights that `calls` cannot express

@@ -225,6 +225,7 @@ class JobPlanner {
     declared_.job = preview.job;
     declared_.warnings += "\n" + join(preview.notes, "\n");
     add_effects(preview.losses);
+    std::ranges::copy(preview.harms, std::back_inserter(change_.harms));
 
     for (const std::string& path : preview.variables)
       change_.calls.push_back({"PUT", "/v1/var/" + path, declared_.name.space});
@@ -400,8 +401,8 @@ class JobPlanner {
 
 // To the servers this is Nomad's `job stop`, which they never refuse.
 schema::Harm loss_of_sticky_disk(const schema::Job& job, const schema::TaskGroup& group) {
-  return endpoint::make_harm(
-      endpoint::HarmKind::kDeleteData, std::format("{}/{}/{}", job.namespace_(), job.id(), group.name()),
+  return schema::make_harm(
+      schema::HarmKind::kDeleteData, std::format("{}/{}/{}", job.namespace_(), job.id(), group.name()),
       std::format("The job {} is pruned, and the sticky disk of its group {} is deleted when it is collected.",
                   job.id(), group.name()));
 }

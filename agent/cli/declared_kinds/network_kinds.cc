@@ -30,8 +30,8 @@ constexpr ApiKind kConnectName{
 
 Step check_connect(Session&, Change& change) {
   if (change.action == Action::kUpdate && !at(declaration(change.wanted), "Enabled").boolean()) {
-    change.harms.push_back(endpoint::make_harm(
-        endpoint::HarmKind::kTurnOffProtection, "bind-names",
+    change.harms.push_back(schema::make_harm(
+        schema::HarmKind::kTurnOffProtection, "bind-names",
         "Any namespace can then offer a Connect service of any name. To prevent that, set bind_names = true."));
   }
   co_return Result<>();

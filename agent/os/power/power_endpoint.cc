@@ -211,7 +211,7 @@ PowerEndpoint::Done PowerEndpoint::cycle(const schema::PowerRequest& request, co
     if (const std::string why = why_quorum_needs(seats, *seat); !why.empty()) {
       const std::string text = why + ". Until it is back, the cluster has no leader.";
       STEPPE_CO_TRY_VOID(endpoint::require_consent(
-          request.write(), {endpoint::make_harm(endpoint::HarmKind::kLoseQuorum, target.name, text)}));
+          request.write(), {schema::make_harm(schema::HarmKind::kLoseQuorum, target.name, text)}));
     }
   }
 

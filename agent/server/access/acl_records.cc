@@ -69,7 +69,7 @@ Result<> put_token(Keyring& keyring, ItemBatch& batch, schema::ACLToken token, s
   return {};
 }
 
-endpoint::Harms harms_without_token(const state::Snapshot& snapshot, const schema::ACLToken& token) {
+schema::Harms harms_without_token(const state::Snapshot& snapshot, const schema::ACLToken& token) {
   if (token.type() != "management") return {};
 
   const auto end_of = [](const schema::ACLToken& one) {
@@ -82,9 +82,9 @@ endpoint::Harms harms_without_token(const state::Snapshot& snapshot, const schem
   });
   if (has_successor) return {};
 
-  return {endpoint::make_harm(endpoint::HarmKind::kLoseManagement, token.accessor_id(),
-                              "No other management token lasts as long as this one, so nobody could manage the cluster "
-                              "without root on a server. Create another one first.")};
+  return {schema::make_harm(schema::HarmKind::kLoseManagement, token.accessor_id(),
+                            "No other management token lasts as long as this one, so nobody could manage the cluster "
+                            "without root on a server. Create another one first.")};
 }
 
 void erase_token(ItemBatch& batch, const schema::ACLToken& token) {

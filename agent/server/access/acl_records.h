@@ -41,7 +41,7 @@ uint64_t acl_version(const state::Snapshot& snapshot);
 Result<> put_token(Keyring& keyring, ItemBatch& batch, schema::ACLToken token, std::string_view secret);
 void erase_token(ItemBatch& batch, const schema::ACLToken& token);
 // `lose-management`, if this is a management token and no other one lasts as long.
-endpoint::Harms harms_without_token(const state::Snapshot& snapshot, const schema::ACLToken& token);
+schema::Harms harms_without_token(const state::Snapshot& snapshot, const schema::ACLToken& token);
 
 class AclRecords final : public acl::Records {
  public:

@@ -165,7 +165,7 @@ AclMethods::Done AclMethods::upsert_token(const schema::ACLTokenRequest& request
   }
 
   const state::Snapshot snapshot = core_.store.snapshot();
-  endpoint::Harms harms;
+  schema::Harms harms;
   if (const auto item = snapshot.item(tables::kAclTokens, token.accessor_id())) {
     const schema::ACLToken old = tables::kAclTokens.decode_or_blank(*item);
     if (token.type() != "management") harms = harms_without_token(snapshot, old);

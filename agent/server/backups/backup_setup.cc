@@ -84,8 +84,8 @@ bool is_same_place(const schema::BackupSettings& one, const schema::BackupSettin
 }
 
 schema::Harm takeover_harm(const schema::BackupSettings& settings) {
-  return endpoint::make_harm(
-      endpoint::HarmKind::kTakeOverTarget, settings.target(),
+  return schema::make_harm(
+      schema::HarmKind::kTakeOverTarget, settings.target(),
       std::format("{} has backups that another cluster may have made. Once backups are resumed, this cluster's state "
                   "and data become the latest there, even if they are empty, and the earlier ones are pruned in time. "
                   "To bring a lost cluster back, run {} on a blank host instead.",
@@ -114,14 +114,14 @@ io::Task<Result<BackupSetup>> examine_setup(BackupContext& context, schema::Back
   const bool is_foreign = setup.content == TargetContent::kForeign;
   if (is_foreign) setup.harms.push_back(takeover_harm(settings));
   if (is_foreign || (setup.content == TargetContent::kOwn && keeps_fewer_backups(before->settings, settings))) {
-    endpoint::Harms removals = co_await retention_harms(context, setup.target, stop);
+    schema::Harms removals = co_await retention_harms(context, setup.target, stop);
     std::ranges::move(removals, std::back_inserter(setup.harms));
   }
 
   const bool ends_trials = before.ok() && before->settings.verify_interval() != 0 && settings.verify_interval() == 0;
   if (request.declared() && ends_trials) {
-    setup.harms.push_back(endpoint::make_harm(
-        endpoint::HarmKind::kTurnOffProtection, "verify-interval",
+    setup.harms.push_back(schema::make_harm(
+        schema::HarmKind::kTurnOffProtection, "verify-interval",
         "Backups are no longer tried by regular restores. To keep those, delete verify_interval from the folder."));
   }
   co_return setup;

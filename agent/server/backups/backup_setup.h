@@ -15,7 +15,7 @@ struct BackupSetup {
 
   BackupTarget target;  // with all that the request leaves out
   Content content = Content::kNone;
-  endpoint::Harms harms;
+  schema::Harms harms;
 };
 
 // A request with a Plan is judged by that. An error says why the setup cannot be made.

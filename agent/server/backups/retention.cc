@@ -90,11 +90,11 @@ io::Task<Result<>> prune_repository(BackupContext& context, const BackupTarget& 
   co_return Result<>();
 }
 
-io::Task<endpoint::Harms> retention_harms(BackupContext& context, const BackupTarget& target, std::stop_token stop) {
+io::Task<schema::Harms> retention_harms(BackupContext& context, const BackupTarget& target, std::stop_token stop) {
   const MonoTime end = context.core.loop.now() + kCountingLimit;
   const auto repositories = pruned_repositories(context.core.store.snapshot());
 
-  endpoint::Harms harms;
+  schema::Harms harms;
   for (const auto& [path, repository] : repositories) {
     Result<std::vector<int64_t>> times = Error(Code::kTimeout, "there was no time to count them");
     if (context.core.loop.now() <= end) times = co_await expired_times(context, target, repository, stop);
@@ -103,9 +103,9 @@ io::Task<endpoint::Harms> retention_harms(BackupContext& context, const BackupTa
     const std::string removal = times.ok()
                                     ? std::format("removes {} backup{}", times->size(), times->size() == 1 ? "" : "s")
                                     : "may remove backups, which could not be counted,";
-    harms.push_back(endpoint::make_harm(
-        endpoint::HarmKind::kDeleteBackups, path,
-        std::format("This retention {} from the repository {} at its next pruning.", removal, path)));
+    harms.push_back(
+        schema::make_harm(schema::HarmKind::kDeleteBackups, path,
+                          std::format("This retention {} from the repository {} at its next pruning.", removal, path)));
   }
   co_return harms;
 }

@@ -12,6 +12,6 @@ io::Task<Result<>> prune_repository(BackupContext& context, const BackupTarget& 
                                     schema::BackupRepository& repository, std::stop_token stop);
 
 // Returns a harm for each repository from which these settings may remove backups. It changes nothing.
-io::Task<endpoint::Harms> retention_harms(BackupContext& context, const BackupTarget& target, std::stop_token stop);
+io::Task<schema::Harms> retention_harms(BackupContext& context, const BackupTarget& target, std::stop_token stop);
 
 }  // namespace steppe::server

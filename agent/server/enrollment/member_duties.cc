@@ -44,7 +44,7 @@ io::Task<Outcome<>> MemberDuties::update(const schema::MemberUpdateRequest& requ
   if (!before.present()) co_return member_not_found();
   STEPPE_CO_TRY(const StoredMember after, updated_member(core_, before, request));
 
-  endpoint::Harms harms;
+  schema::Harms harms;
   for (const NodeId& node : request.node_pool().empty() ? std::vector<NodeId>() : nodes_of_member(core_, before.row))
     std::ranges::move(harms_of_pool_change(core_.store.snapshot(), node, request.node_pool()),
                       std::back_inserter(harms));

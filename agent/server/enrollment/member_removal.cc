@@ -80,8 +80,8 @@ Outcome<> check_departure(Replica& replica, const schema::ClusterMember& member)
       "no server but {} has all pushed images and artifacts yet: try again when another has fetched them", seat->name));
 }
 
-endpoint::Harms harms_of_departure(Core& core, const schema::ClusterMember& member) {
-  endpoint::Harms harms;
+schema::Harms harms_of_departure(Core& core, const schema::ClusterMember& member) {
+  schema::Harms harms;
   for (const NodeId& node : nodes_of_member(core, member))
     std::ranges::move(harms_of_removal(core.store.snapshot(), node, nullptr), std::back_inserter(harms));
   return harms;

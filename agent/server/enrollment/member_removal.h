@@ -15,7 +15,7 @@ endpoint::Outcome<> check_quorum_without(const std::vector<MemberHealth>& server
 endpoint::Outcome<> check_departure(Replica& replica, const schema::ClusterMember& member);
 
 // What jobs would lose with the member's nodes.
-endpoint::Harms harms_of_departure(Core& core, const schema::ClusterMember& member);
+schema::Harms harms_of_departure(Core& core, const schema::ClusterMember& member);
 
 // Takes the member's server out of the Raft configuration. Requires Core::member_changes. A leader that is itself
 // concerned hands over and fails with 500: the caller then repeats its request.

@@ -59,7 +59,7 @@ class HostMethods {
     }
     STEPPE_CO_TRY_VOID(check_departure(replica_, member.row));
 
-    endpoint::Harms harms = harms_of_departure(core_, member.row);
+    schema::Harms harms = harms_of_departure(core_, member.row);
     for (const NodeId& node : nodes_of_member(core_, member.row))
       std::ranges::move(harms_of_drain(core_.store.snapshot(), node), std::back_inserter(harms));
     if (request.dry_run()) reply.mutable_harms()->Add(harms.begin(), harms.end());

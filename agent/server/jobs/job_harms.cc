@@ -20,7 +20,7 @@
 namespace steppe::server {
 namespace {
 
-using endpoint::HarmKind;
+using schema::HarmKind;
 
 bool is_project(const schema::Job& job) { return job.meta().contains(job_settings::kCompose.key); }
 
@@ -46,7 +46,7 @@ ingress::AddressUsers live_addresses(const state::Snapshot& snapshot, const std:
   return users;
 }
 
-void add_shared_names(const state::Snapshot& snapshot, const schema::Job& job, endpoint::Harms& harms) {
+void add_shared_names(const state::Snapshot& snapshot, const schema::Job& job, schema::Harms& harms) {
   const auto proxy = snapshot.job(ingress::kNamespace, ingress::kJob);
   if (!proxy || proxy->stop() || job.stop()) return;
   const std::set<std::string> wanted = ingress::unshared_addresses_in(job);
@@ -58,9 +58,9 @@ void add_shared_names(const state::Snapshot& snapshot, const schema::Job& job, e
     if (jobs == users.end() || jobs->second.contains(job.id())) continue;
 
     harms.push_back(
-        endpoint::make_harm(HarmKind::kShareName, address,
-                            std::format("https://{} is in use by the job {}, and {} would get a share of its visitors.",
-                                        address, *jobs->second.begin(), job.id())));
+        schema::make_harm(HarmKind::kShareName, address,
+                          std::format("https://{} is in use by the job {}, and {} would get a share of its visitors.",
+                                      address, *jobs->second.begin(), job.id())));
   }
 }
 
@@ -88,7 +88,7 @@ std::string doubt_of_replacement(const state::Snapshot& snapshot, const state::J
 }
 
 void add_project_harms(const state::Snapshot& snapshot, const schema::Job& job, const schema::JobSubmission& submission,
-                       endpoint::Harms& harms) {
+                       schema::Harms& harms) {
   const auto stored = snapshot.job(job.namespace_(), job.id());
   if (!stored || (!is_project(job) && !may_mention(*stored, job_settings::kCompose.key))) return;
   const schema::Job old = stored->decode();
@@ -97,13 +97,13 @@ void add_project_harms(const state::Snapshot& snapshot, const schema::Job& job, 
   const std::string subject = std::format("{}/{}", job.namespace_(), job.id());
   if (const std::string doubt = doubt_of_replacement(snapshot, *stored, old, job, submission); !doubt.empty()) {
     harms.push_back(
-        endpoint::make_harm(HarmKind::kReplaceProject, subject, compose::namesake_harm_text(job.id(), doubt)));
+        schema::make_harm(HarmKind::kReplaceProject, subject, compose::namesake_harm_text(job.id(), doubt)));
   }
 
   // A plain job's pool is as Nomad defines it.
   const bool leaves_pool = is_project(old) && old.node_pool() != job.node_pool() && old.node_pool() != "all";
   if (leaves_pool && std::ranges::any_of(job.task_groups(), needs_secrets_to_start)) {
-    harms.push_back(endpoint::make_harm(
+    harms.push_back(schema::make_harm(
         HarmKind::kMoveSecrets, subject,
         std::format("The project {} would leave the pool {}, and the nodes of the pool {} would get its secrets.",
                     job.id(), old.node_pool(), job.node_pool())));
@@ -118,9 +118,9 @@ bool may_do_harm(const state::Snapshot& snapshot, const schema::Job& job) {
   return snapshot.job(ingress::kNamespace, ingress::kJob) && !ingress::Declared::of(job).services.empty();
 }
 
-endpoint::Harms harms_of_job(const state::Snapshot& snapshot, const schema::Job& job,
-                             const schema::JobSubmission& submission) {
-  endpoint::Harms harms;
+schema::Harms harms_of_job(const state::Snapshot& snapshot, const schema::Job& job,
+                           const schema::JobSubmission& submission) {
+  schema::Harms harms;
   add_project_harms(snapshot, job, submission, harms);
   add_shared_names(snapshot, job, harms);
   return harms;

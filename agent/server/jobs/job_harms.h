@@ -15,7 +15,7 @@ bool may_do_harm(const state::Snapshot& snapshot, const schema::Job& job);
 
 // What registering the admitted job would do: share a live name, replace another project, or move a project's secrets
 // out of their pool. Pure.
-endpoint::Harms harms_of_job(const state::Snapshot& snapshot, const schema::Job& job,
-                             const schema::JobSubmission& submission);
+schema::Harms harms_of_job(const state::Snapshot& snapshot, const schema::Job& job,
+                           const schema::JobSubmission& submission);
 
 }  // namespace steppe::server

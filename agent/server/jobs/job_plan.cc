@@ -123,7 +123,7 @@ io::Task<Outcome<>> JobEndpoint::plan(const schema::JobPlanRequest& request, con
   auto finish = [&] { return finish_plan(run, old, reply); };
   STEPPE_CO_TRY_VOID(co_await run_by_size(core_, bytes, finish));
   auto judge = [&] { return harms_of_job(run.snapshot, job, request.submission()); };
-  const endpoint::Harms harms = co_await run_by_size(core_, bytes, judge);
+  const schema::Harms harms = co_await run_by_size(core_, bytes, judge);
   reply.mutable_harms()->Add(harms.begin(), harms.end());
   if (has_own_work(job)) {
     run.eval = new_eval(core_, job.namespace_(), job.id(), job.type(), job.priority(), "job-register");

@@ -336,7 +336,7 @@ io::Task<Outcome<>> JobEndpoint::register_prepared(schema::Job job, const schema
       STEPPE_CO_TRY(io::Permits::Held held, co_await core_.harm_checks.take(call.deadline()));
       turn.emplace(std::move(held));
       auto judge = [&, snapshot = core_.store.snapshot()] { return harms_of_job(snapshot, job, request.submission()); };
-      const endpoint::Harms harms = co_await run_by_size(core_, bytes, std::move(judge));
+      const schema::Harms harms = co_await run_by_size(core_, bytes, std::move(judge));
       STEPPE_CO_TRY_VOID(endpoint::require_consent(request.write(), harms));
     }
     job.set_submit_time(now);

@@ -38,7 +38,7 @@ endpoint::Failure no_such_peer(const schema::RaftPeerRequest& request, int statu
                       by_id ? request.id() : request.address())};
 }
 
-endpoint::Harms harms_without(const std::vector<MemberHealth>& servers, const ServerInfo& leaving) {
+schema::Harms harms_without(const std::vector<MemberHealth>& servers, const ServerInfo& leaving) {
   size_t voters = 0, answering = 0;
   for (const MemberHealth& one : servers) {
     if (!one.voter || one.server.id == leaving.id) continue;
@@ -46,8 +46,8 @@ endpoint::Harms harms_without(const std::vector<MemberHealth>& servers, const Se
     if (!one.unreachable_for) ++answering;
   }
   if (answering > voters / 2) return {};
-  return {endpoint::make_harm(
-      endpoint::HarmKind::kLoseQuorum, leaving.name,
+  return {schema::make_harm(
+      schema::HarmKind::kLoseQuorum, leaving.name,
       std::format("Without {}, only {} of {} servers would answer, which is no quorum. Remove the dead ones first.",
                   leaving.name, answering, voters))};
 }

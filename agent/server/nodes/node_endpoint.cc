@@ -244,7 +244,7 @@ io::Task<Outcome<>> NodeEndpoint::update_alloc(const schema::AllocUpdateRequest&
 }
 
 io::Task<Outcome<>> NodeEndpoint::deregister(const schema::NodeDeregisterRequest& request, const Call& call, schema::NodeUpdateReply& reply) {
-  endpoint::Harms harms;
+  schema::Harms harms;
   for (const std::string& text : request.node_ids()) {
     STEPPE_CO_TRY(const Uuid id, parse_id("node", text));
     std::ranges::move(harms_of_removal(core_.store.snapshot(), NodeId(id), &call.identity()), std::back_inserter(harms));

@@ -53,8 +53,8 @@ bool runs_with_possible_data(const state::AllocView& alloc) {
 
 }  // namespace
 
-endpoint::Harms harms_of_removal(const state::Snapshot& snapshot, const NodeId& id, const endpoint::Identity* reader) {
-  endpoint::Harms harms;
+schema::Harms harms_of_removal(const state::Snapshot& snapshot, const NodeId& id, const endpoint::Identity* reader) {
+  schema::Harms harms;
   const auto node = snapshot.node(id);
   if (!node) return harms;
 
@@ -64,42 +64,42 @@ endpoint::Harms harms_of_removal(const state::Snapshot& snapshot, const NodeId& 
       has_unreadable = true;
       continue;
     }
-    harms.push_back(endpoint::make_harm(
-        endpoint::HarmKind::kDeleteData, one.subject(),
+    harms.push_back(schema::make_harm(
+        schema::HarmKind::kDeleteData, one.subject(),
         std::format("{} has its {} on {}. Without that node, {}. First move the data by `node drain -move-data`, or "
                     "fail over or restore the job if the node is dead.",
                     one.name, one.rule.data, node->name(), one.fate())));
   }
   if (has_unreadable) {
     harms.push_back(
-        endpoint::make_harm(endpoint::HarmKind::kDeleteData, id.text(),
-                            std::format("{} has the data of jobs that this token may not read.", node->name())));
+        schema::make_harm(schema::HarmKind::kDeleteData, id.text(),
+                          std::format("{} has the data of jobs that this token may not read.", node->name())));
   }
   return harms;
 }
 
-endpoint::Harms harms_of_pool_change(const state::Snapshot& snapshot, const NodeId& id, std::string_view pool) {
-  endpoint::Harms harms;
+schema::Harms harms_of_pool_change(const state::Snapshot& snapshot, const NodeId& id, std::string_view pool) {
+  schema::Harms harms;
   const auto node = snapshot.node(id);
   if (!node || node->pool() == pool) return harms;
 
   for (const InstanceAtHome& one : instances_at_home(snapshot, id)) {
     if (scheduler::job_admits(one.job, node->datacenter(), pool)) continue;
-    harms.push_back(endpoint::make_harm(
-        endpoint::HarmKind::kDeleteData, one.subject(),
+    harms.push_back(schema::make_harm(
+        schema::HarmKind::kDeleteData, one.subject(),
         std::format("{} runs in the pool {}, and has its {} on {}. With that node in the pool {}, {}.", one.name,
                     one.job.node_pool(), one.rule.data, node->name(), pool, one.fate())));
   }
   return harms;
 }
 
-endpoint::Harms harms_of_drain(const state::Snapshot& snapshot, const NodeId& id) {
+schema::Harms harms_of_drain(const state::Snapshot& snapshot, const NodeId& id) {
   const auto node = snapshot.node(id);
   if (!node || node->draining() || !state::is_below_floor(*node)) return {};
   if (std::ranges::none_of(snapshot.allocs_by_node(id), runs_with_possible_data)) return {};
 
-  return {endpoint::make_harm(
-      endpoint::HarmKind::kDrainOldNode, id.text(),
+  return {schema::make_harm(
+      schema::HarmKind::kDrainOldNode, id.text(),
       std::format("The agent of {} is older than {}, and may delete its tasks' data in a drain. Upgrade it in place "
                   "first, which keeps the data.",
                   node->name(), model::kPreviousRelease))};

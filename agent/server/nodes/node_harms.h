@@ -14,12 +14,12 @@ class Identity;
 namespace steppe::server {
 
 // `delete-data`, for each instance whose data would leave the cluster with the node.
-endpoint::Harms harms_of_removal(const state::Snapshot& snapshot, const NodeId& id, const endpoint::Identity* reader);
+schema::Harms harms_of_removal(const state::Snapshot& snapshot, const NodeId& id, const endpoint::Identity* reader);
 
 // `delete-data`, for each instance that could not start on its data if the node were in this pool.
-endpoint::Harms harms_of_pool_change(const state::Snapshot& snapshot, const NodeId& id, std::string_view pool);
+schema::Harms harms_of_pool_change(const state::Snapshot& snapshot, const NodeId& id, std::string_view pool);
 
 // `drain-old-node`, if the node is below the floor and runs a task that may have data.
-endpoint::Harms harms_of_drain(const state::Snapshot& snapshot, const NodeId& id);
+schema::Harms harms_of_drain(const state::Snapshot& snapshot, const NodeId& id);
 
 }  // namespace steppe::server

@@ -71,13 +71,13 @@ uint64_t watch_settings(const state::Snapshot& snapshot, std::vector<state::Watc
 }
 
 // Each setting protects something. Whoever names one in a request of its own means it, while a folder names them all.
-endpoint::Harms harms_of_choices(const state::Snapshot& snapshot, const schema::ClusterSettingsRequest& request,
-                                 const Choices& choices) {
-  endpoint::Harms harms;
+schema::Harms harms_of_choices(const state::Snapshot& snapshot, const schema::ClusterSettingsRequest& request,
+                               const Choices& choices) {
+  schema::Harms harms;
   for (const auto& [setting, value] : choices) {
     if (!request.declared() || value != 0 || !setting->is_on(snapshot)) continue;
-    harms.push_back(endpoint::make_harm(
-        endpoint::HarmKind::kTurnOffProtection, setting->name,
+    harms.push_back(schema::make_harm(
+        schema::HarmKind::kTurnOffProtection, setting->name,
         std::format("The setting {} is turned off ({}). To keep it on, delete its key from the folder.", setting->name,
                     setting->help)));
   }
@@ -119,7 +119,7 @@ SettingsEndpoint::Done SettingsEndpoint::set(const schema::ClusterSettingsReques
   if (request.plan().empty()) {
     STEPPE_CO_TRY(index, co_await store_choices(core_, request, *choices));
   } else {
-    const endpoint::Harms harms = harms_of_choices(core_.store.snapshot(), request, *choices);
+    const schema::Harms harms = harms_of_choices(core_.store.snapshot(), request, *choices);
     reply.mutable_harms()->Add(harms.begin(), harms.end());
   }
 

@@ -50,19 +50,19 @@ ScheduledSnapshots::Done ScheduledSnapshots::get(const schema::SnapshotScheduleR
   co_return endpoint::Outcome<>();
 }
 
-io::Task<Result<endpoint::Harms>> ScheduledSnapshots::retention_harms(schema::SnapshotSchedule before,
-                                                                      schema::SnapshotSchedule wanted,
-                                                                      std::stop_token stop) {
+io::Task<Result<schema::Harms>> ScheduledSnapshots::retention_harms(schema::SnapshotSchedule before,
+                                                                    schema::SnapshotSchedule wanted,
+                                                                    std::stop_token stop) {
   const bool stays = wanted.target() == before.target() && wanted.endpoint() == before.endpoint();
-  if (stays && wanted.retain() >= before.retain()) co_return endpoint::Harms();
+  if (stays && wanted.retain() >= before.retain()) co_return schema::Harms();
 
   STEPPE_CO_TRY(const std::unique_ptr<SnapshotStore> store, open_store(wanted, std::move(stop)));
   STEPPE_CO_TRY(const size_t count, co_await count_snapshots(*store, capture_().cluster_id));
-  if (std::cmp_less_equal(count, wanted.retain())) co_return endpoint::Harms();
+  if (std::cmp_less_equal(count, wanted.retain())) co_return schema::Harms();
 
   std::string text = std::format("{} has {} scheduled snapshots, and this retention removes all but {} at once.",
                                  wanted.target(), count, wanted.retain());
-  co_return endpoint::Harms{endpoint::make_harm(endpoint::HarmKind::kDeleteBackups, "snapshots", std::move(text))};
+  co_return schema::Harms{schema::make_harm(schema::HarmKind::kDeleteBackups, "snapshots", std::move(text))};
 }
 
 // A schedule is stored only after it has worked once.
@@ -76,7 +76,7 @@ ScheduledSnapshots::Done ScheduledSnapshots::set(const Request& request, const e
         std::format("the schedule is unchanged: save to {}: {}", schedule.target(), error.message()));
   };
 
-  const Result<endpoint::Harms> harms = co_await retention_harms(before, schedule, call.deadline().stop);
+  const Result<schema::Harms> harms = co_await retention_harms(before, schedule, call.deadline().stop);
   if (!harms.ok()) co_return refuse(harms.error());
   Status& status = *reply.mutable_status();
   if (request.has_plan()) {

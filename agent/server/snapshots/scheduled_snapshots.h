@@ -32,8 +32,8 @@ class ScheduledSnapshots {
 
   Result<schema::SnapshotSchedule> stored_schedule();
   Result<std::unique_ptr<SnapshotStore>> open_store(const schema::SnapshotSchedule& schedule, std::stop_token stop);
-  io::Task<Result<endpoint::Harms>> retention_harms(schema::SnapshotSchedule before, schema::SnapshotSchedule wanted,
-                                                    std::stop_token stop);
+  io::Task<Result<schema::Harms>> retention_harms(schema::SnapshotSchedule before, schema::SnapshotSchedule wanted,
+                                                  std::stop_token stop);
   io::Task<Result<>> save(schema::SnapshotSchedule schedule, Status& status, std::stop_token stop);
   Done save_as_scheduled(Status& status, std::stop_token stop);
   Done commit(std::vector<schema::ItemWrite> writes);
