@@ -88,7 +88,10 @@ def next_advice(world: World, before: Before, conditions: list[Any], tried: list
 
 def follow(world: World, command: Any) -> None:
     """Advice is judged by health, and not by its exit status."""
-    output = world.owner.run(*command["Args"], given=command["Input"] or "y", accept=(0, 1, 2))
+    words = list(command["Args"])
+    if words[:3] == ["cluster", "member", "remove"]:
+        words.insert(3, "-yes")  # The host is destroyed, and the owner has no terminal here.
+    output = world.owner.run(*words, given=command["Input"] or "y", accept=(0, 1, 2))
     world.owner.note("# " + output.strip().rpartition("\n")[2])
     world.record_losses(output)
     if world.prediction:

@@ -86,12 +86,16 @@ apply_share_name() { steppe cluster apply -detach "$@" copy; }
 request_share_name() { as_request <copy/jobs/trial.nomad.hcl | put "jobs?$1" -d @-; }
 
 own_token() { query acl/token/self .AccessorID; }
-state_lose_management() { query acl/tokens 'map([.AccessorID, .Type])' 2>&1; }
+state_lose_management() { api acl/tokens; }
 command_lose_management() { steppe acl token delete "$@" "$(own_token)"; }
-request_lose_management() { put "acl/token/$(own_token)?$1" -d "{\"AccessorID\": \"$(own_token)\", \"Type\": \"client\", \"Policies\": [\"none\"]}"; }
+request_lose_management() {
+  put "acl/token/$(own_token)?$1" -d "$(query acl/token/self '{AccessorID, Global, Type: "client", Policies: ["none"]}')"
+}
 arm_lose_management() {
   steppe acl token list >/dev/null 2>&1 && return
-  NOMAD_TOKEN=$(steppe_on s1 cluster admin-token -config-dir "$work/s1/config" 2>/dev/null | grep -oE '[0-9a-f-]{36}' | tail -n 1)
+  must steppe_on s1 cluster admin-token -config-dir "$work/s1/config"
+  eval "$(steppe_on s1 context env)"
+  talk_to s1
 }
 
 arm_drain_old_node() {
