@@ -23,29 +23,37 @@ std::string public_network_of(const std::string& address) {
   return network.text();
 }
 
-void NodePrefixes::update(const state::Snapshot& snapshot, const std::string& ingress_node_id) {
-  const uint64_t index = snapshot.table_index(state::Table::kNodes);
-  if (index == nodes_index_ && ingress_node_id == ingress_node_id_) return;
-  nodes_index_ = index;
-  ingress_node_id_ = ingress_node_id;
-
-  std::map<std::string, Known> before = std::exchange(nodes_, {});
-  std::set<std::string> all;
+void NodePrefixes::read_all(const state::Snapshot& snapshot) {
+  nodes_.clear();
+  has_changed_ = true;
   snapshot.each_node({}, state::Order::kForward, [&](const state::NodeView& view) {
-    const std::string id = view.id().text();
-    Known& known = nodes_[id] = std::move(before[id]);
-    if (known.modify_index != view.modify_index()) {
-      const schema::Node node = view.decode();
-      known = {view.modify_index(), model::is_edge(node), {}};
-      for (const std::string& address : server::own_addresses_of(node))
-        known.prefixes.insert(public_network_of(address));
-    }
-
-    if (!known.is_edge || id == ingress_node_id) all.insert(known.prefixes.begin(), known.prefixes.end());
+    read_node(snapshot, view.id());
     return true;
   });
+}
 
-  all.erase("");
+void NodePrefixes::read_node(const state::Snapshot& snapshot, const NodeId& id) {
+  Known now;
+  if (const auto view = snapshot.node(id)) {
+    const schema::Node node = view->decode();
+    now.is_edge = model::is_edge(node);
+    for (const std::string& address : server::own_addresses_of(node)) now.prefixes.insert(public_network_of(address));
+    now.prefixes.erase("");
+  }
+
+  const bool differs =
+      now.prefixes.empty() ? nodes_.erase(id.text()) > 0 : std::exchange(nodes_[id.text()], now) != now;
+  has_changed_ = has_changed_ || differs;
+}
+
+void NodePrefixes::update(const std::string& ingress_node_id) {
+  if (!std::exchange(has_changed_, false) && ingress_node_id == ingress_node_id_) return;
+  ingress_node_id_ = ingress_node_id;
+
+  std::set<std::string> all;
+  for (const auto& [id, known] : nodes_) {
+    if (!known.is_edge || id == ingress_node_id) all.insert(known.prefixes.begin(), known.prefixes.end());
+  }
   const std::string text = join({all.begin(), all.end()}, " ");
   if (std::exchange(text_, text) != text) ++version_;
 }

@@ -142,11 +142,13 @@ RouteKeeper::Done RouteKeeper::follow_changes(server::DutyPass& pass) {
   if (!asking_) {
     asking_.emplace();
     stored_for_ = {};
+    prefixes_.read_all(core_.store.snapshot());
     co_await pass.add_all(server::watch::jobs_of(state::Table::kJobs));
   }
 
   server::Changes changes = std::exchange(pass.changes, {});
   add_jobs_on_nodes(core_.store.snapshot(), changes);
+  for (const NodeId& node : changes.nodes) prefixes_.read_node(core_.store.snapshot(), node);
   for (const state::JobName& job : changes.jobs) {
     STEPPE_CO_TRY_VOID(co_await pass.yield());
     asking_->update(core_.store.snapshot(), core_.services(), job);
@@ -157,6 +159,7 @@ RouteKeeper::Done RouteKeeper::follow_changes(server::DutyPass& pass) {
   if (snapshot.restored_index() != restored) co_return Error(Code::kCancelled, "a snapshot was restored");
   changes = core_.duties.take_changes(server::Duty::kIngress);
   add_jobs_on_nodes(snapshot, changes);
+  for (const NodeId& node : changes.nodes) prefixes_.read_node(snapshot, node);
   for (const state::JobName& job : changes.jobs) asking_->update(snapshot, core_.services(), job);
 
   asking_->count_instances(core_.services());
@@ -220,7 +223,7 @@ RouteKeeper::Done RouteKeeper::pass(server::DutyPass& pass) {
     prober_.start_round(*place, pass.tasks);
     ingress_node_id_ = place->node_id;
   }
-  prefixes_.update(snapshot, ingress_node_id_);
+  prefixes_.update(ingress_node_id_);
   loads_.look_if_due(snapshot, pass.tasks);
   reach_.look(snapshot, pass.tasks);
   const std::array<uint64_t, 7> sources{own_job ? own_job->job_modify_index() : 0,
