@@ -261,6 +261,9 @@ io::Task<Result<>> Replica::begin() {
                                                          .pace = &parts_.conn_pool.pace()},
                                        std::move(settings));
   if (const Result<> started = co_await node_->start(); !started.ok()) co_return with_way_back(started.error());
+  // Before the next wait, during which a sole server may begin to lead, and has to migrate its rows.
+  proposals_ = std::make_unique<Proposals>(*node_);
+  server_->set_proposer(proposals_.get());
   if (node_->log_was_damaged()) own_.log_damaged_at = parts_.loop.wall().unix_ns;
   // Of a log that was there already; a founder's has entries from the start that no disk holds yet.
   if (!identity_.began && !files.empty()) {
@@ -268,8 +271,6 @@ io::Task<Result<>> Replica::begin() {
     identity_.began = true;
     STEPPE_CO_TRY_VOID(co_await keep(identity_));
   }
-  proposals_ = std::make_unique<Proposals>(*node_);
-  server_->set_proposer(proposals_.get());
   lanes_->attach(*node_, identity_.cluster_id);
   learn_servers();
   scope_.spawn(watch_servers());
