@@ -210,6 +210,7 @@ void Reconciler::compute_updates(GroupState& g) {
     }
   }
   g.desired->set_in_place_update(g.in_place.size());
+  leave_failed_out_of_deployment(g);
   out_.in_place.insert(out_.in_place.end(), g.in_place.begin(), g.in_place.end());
 }
 

@@ -1,5 +1,7 @@
 #include <algorithm>
 
+#include "agent/model/groups/docker_life_cycle.h"
+#include "agent/model/reschedule.h"
 #include "agent/scheduler/reconciler.h"
 #include "agent/schema/alloc.pb.h"
 #include "init/base/ids.h"
@@ -20,6 +22,18 @@ void Reconciler::begin_deployment_state(GroupState& g) {
   g.deployment.set_auto_promote(update.auto_promote());
   g.deployment.set_progress_deadline(update.progress_deadline());
   g.deployment.set_desired_total(g.group->count());
+}
+
+// A version that only starts or stops other services leaves a failed one as it is, and must not wait for it.
+void Reconciler::leave_failed_out_of_deployment(GroupState& g) const {
+  if (g.existing_deployment || !model::has_docker_life_cycle(*in_.job)) return;
+  if (model::reschedule_enabled(g.group->reschedule_policy())) return;
+
+  const auto stays_failed = [&](const JobAlloc& item) {
+    return item.alloc->client_status() == "failed" && !contains(g.destructive, *item.alloc);
+  };
+  const int64_t failed = std::ranges::count_if(g.untainted, stays_failed);
+  g.deployment.set_desired_total(std::max<int64_t>(g.deployment.desired_total() - failed, 0));
 }
 
 void Reconciler::place_canaries(GroupState& g, NameIndex& names) {

@@ -68,6 +68,7 @@ class Reconciler {
   void begin_deployment_state(GroupState& g);
   void place_canaries(GroupState& g, NameIndex& names);
   uint64_t update_limit(const GroupState& g) const;
+  void leave_failed_out_of_deployment(GroupState& g) const;
   void create_deployment(const GroupState& g);
   bool group_complete(const GroupState& g) const;
 
