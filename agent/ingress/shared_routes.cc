@@ -1,6 +1,7 @@
 #include "agent/ingress/shared_routes.h"
 
 #include <algorithm>
+#include <functional>
 
 #include "agent/schema/job.pb.h"
 #include "init/base/text.h"
@@ -34,16 +35,20 @@ std::vector<std::string> other_jobs(const std::set<std::string>& jobs, const std
   return others;
 }
 
-std::set<std::string> addresses_but_for(const schema::Job& job, const std::set<std::string>& left_out) {
-  std::set<std::string> addresses;
-  const Declared declared = Declared::of(job);
-  for (const Declared::Service& service : declared.services) {
-    if (left_out.contains(service.name)) continue;
-    for (const Route& route : service.routes) {
-      if (route.refusal.empty()) addresses.insert(route.host + lower(route.path));
+// Unlike Declared, this also reads the jobs whose children have the routes, and the tags of canaries.
+void each_route(const schema::Job& job, const std::function<void(const schema::Service&, const Route&)>& visit) {
+  const auto visit_services = [&](const auto& owner) {
+    for (const schema::Service& service : owner.services()) {
+      for (const auto* tags : {&service.tags(), &service.canary_tags()}) {
+        for (const Route& route : routes_of({tags->begin(), tags->end()})) visit(service, route);
+      }
     }
+  };
+
+  for (const schema::TaskGroup& group : job.task_groups()) {
+    visit_services(group);
+    std::ranges::for_each(group.tasks(), visit_services);
   }
-  return addresses;
 }
 
 }  // namespace
@@ -58,21 +63,28 @@ std::set<std::string> addresses_in(const schema::IngressRoutes& row) {
   return addresses;
 }
 
-std::set<std::string> addresses_in(const schema::Job& job) { return addresses_but_for(job, {}); }
+std::set<std::string> addresses_in(const schema::Job& job) {
+  std::set<std::string> addresses;
+  each_route(job, [&](const schema::Service&, const Route& route) {
+    if (route.refusal.empty()) addresses.insert(route.host + lower(route.path));
+  });
+  return addresses;
+}
 
 std::set<std::string> unshared_addresses_in(const schema::Job& job) {
-  std::set<std::string> sharing;
-  const auto add_sharing = [&](const auto& owner) {
-    for (const schema::Service& service : owner.services()) {
-      if (std::ranges::contains(service.tags(), kShareTag)) sharing.insert(service.name());
-    }
-  };
+  std::set<std::string> addresses;
+  each_route(job, [&](const schema::Service& service, const Route& route) {
+    if (route.refusal.empty() && !std::ranges::contains(service.tags(), kShareTag))
+      addresses.insert(route.host + lower(route.path));
+  });
+  return addresses;
+}
 
-  for (const schema::TaskGroup& group : job.task_groups()) {
-    add_sharing(group);
-    std::ranges::for_each(group.tasks(), add_sharing);
-  }
-  return addresses_but_for(job, sharing);
+bool has_login(const schema::Job& job) {
+  bool found = false;
+  each_route(job,
+             [&](const schema::Service&, const Route& route) { found = found || !route.treatment.logins.empty(); });
+  return found;
 }
 
 bool may_have_route_tags(std::string_view encoded_job) {

@@ -23,6 +23,9 @@ std::set<std::string> addresses_in(const schema::Job& job);
 // The same without the services that have kShareTag.
 std::set<std::string> unshared_addresses_in(const schema::Job& job);
 
+// Whether a route in the job's text has a login.
+bool has_login(const schema::Job& job);
+
 // False if a job with these bytes has no route.
 bool may_have_route_tags(std::string_view encoded_job);
 

@@ -95,9 +95,13 @@ Result<> ProjectLaunch::keep_deployed_services() {
   const auto is_deployed = [&](const std::string& task) { return load.deployed_tasks.contains(task); };
   if (std::ranges::none_of(project_.inactive_tasks, is_deployed)) return {};
 
-  const bool is_named_by_folder = project_.is_named_by_folder;
-  STEPPE_TRY(project_, compose::load_project(load, files_));
-  project_.is_named_by_folder = is_named_by_folder;
+  // The command may have changed services, as for -scale, or added one of its own.
+  STEPPE_TRY(compose::Project wider, compose::load_project(load, files_));
+  compose::Node& services = *wider.root.find("services");
+  for (const compose::Node& service : project_.root.find("services")->items) services.set(service.key, service);
+
+  *project_.root.find("services") = std::move(services);
+  project_.looked_up = std::move(wider.looked_up);
   return {};
 }
 

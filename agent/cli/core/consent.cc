@@ -57,7 +57,9 @@ io::Task<Result<>> agree_to(Context& context, schema::Harms harms) {
     for (const std::string& kind : kinds_of(unnamed)) flags += " -accept " + printable(kind);
     co_return Error(Code::kDenied, "refused, since nobody has agreed to that harm. To agree, add" + flags);
   }
-  if (!unnamed.empty()) {
+  if (unnamed.empty()) {
+    context.ui().warn("The command's flags agree to that.");
+  } else {
     STEPPE_CO_TRY(const bool agrees, co_await confirm(context, "Go on?"));
     if (!agrees) co_return Error(Code::kDenied, "refused, since you have not agreed to that harm");
   }

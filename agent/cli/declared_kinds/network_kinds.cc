@@ -4,6 +4,7 @@
 
 #include "agent/cli/declared_kinds/api_kind.h"
 #include "agent/cli/ingress/deployed_ingress.h"
+#include "agent/schema/rpc.pb.h"
 
 namespace steppe::cli::declared::kinds {
 namespace {
@@ -138,6 +139,19 @@ Step note_unknown_node(Session& session, Change& change) {
   co_return Result<>();
 }
 
+Step add_harms_of_stop(Session& session, Change& change) {
+  STEPPE_CO_TRY(const DeployedIngress deployed, co_await find_ingress(session.context));
+  schema::JobPlanRequest request;
+  *request.mutable_job() = deployed.job;
+  request.mutable_job()->set_stop(true);
+
+  schema::JobPlanReply plan;
+  STEPPE_CO_TRY_VOID(co_await session.context.put_into(std::format("/v1/job/{}/plan", ingress::kJob),
+                                                       in_space(std::string(ingress::kNamespace)), request, &plan));
+  change.harms.assign(plan.harms().begin(), plan.harms().end());
+  co_return Result<>();
+}
+
 Step check_ingress(Session& session, Change& change) {
   if (change.action == Action::kUpdate) change.effects.emplace_back("restarts the task caddy");
   if (change.action == Action::kRemove) change.effects.emplace_back("stops serving HTTPS; the certificates stay");
@@ -146,6 +160,8 @@ Step check_ingress(Session& session, Change& change) {
     if (change.wanted != nullptr) co_return Error(Code::kInvalid, "the folder also has it as a job: keep one of them");
     change.kept_because = "the folder has it as a job";
   }
+  if (change.action == Action::kRemove && change.kept_because.empty())
+    (void)co_await add_harms_of_stop(session, change);  // A token that may not plan it cannot stop it either.
   if (change.wanted == nullptr || change.action == Action::kNone) co_return Result<>();
 
   (void)co_await note_unknown_node(session, change);  // The token need not read nodes.

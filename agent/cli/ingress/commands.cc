@@ -179,7 +179,7 @@ io::Task<int> disable_ingress(Context& context, const Flags& flags) {
 
   const Result<http::Response> stopped = co_await context.request("DELETE", ingress_job_path(), in_ingress_space());
   if (!stopped.ok()) co_return fail(context, "stopping the ingress's job", stopped.error());
-  context.ui().line("The ingress is stopped. Its certificates stay on its node");
+  context.ui().line("The ingress is stopped, and its routes' ports are open. Its certificates stay on its node");
   tell_how_to_enable(context, deployed->settings);
   co_return 0;
 }
@@ -274,7 +274,7 @@ void add_ingress_commands(std::vector<Command>& all) {
       kVerbose};
   add_rows(all,
            {{"ingress", "", "HTTPS for services, by a job that runs Caddy"},
-            {"ingress disable", "", "stop serving HTTPS; the certificates stay", {}, disable_ingress},
+            {"ingress disable", "", "stop serving HTTPS; the certificates stay", {kConsent}, disable_ingress},
             {"ingress enable", "", "run the job that serves HTTPS, or change its settings", enable, enable_ingress},
             {"ingress status", "", "show where it runs, and each name", {kJson}, show_ingress}});
 }

@@ -171,7 +171,7 @@ io::Task<int> job_revert(Context& context, const Flags& flags) {
   request.set_job_version(*version);
   schema::JobRegisterReply reply;
   Result<> put = co_await context.put_into(job_path(*name, "/revert"), in_space(name->space), request, &reply);
-  if (!put.ok()) co_return fail(context, "retrieving job versions", put.error());
+  if (!put.ok()) co_return fail(context, "reverting the job", put.error());
   if (!reply.warnings().empty()) context.ui().warn("Job Warnings:\n" + reply.warnings() + "\n");
   co_return co_await follow(context, flags, reply.eval_id());
 }

@@ -95,7 +95,7 @@ std::string namesake_doubt(const Likeness& likeness, ProjectChange change) {
 std::string namesake_harm_text(std::string_view project, std::string_view doubt) {
   return std::format(
       "The cluster's {} may be another application of that name: {}. To keep the two apart, give this one another "
-      "name, as by -p.",
+      "name. For a project, -p does that.",
       project, doubt);
 }
 

@@ -13,6 +13,7 @@
 #include "agent/server/jobs/job_items.h"
 #include "agent/server/jobs/project_warnings.h"
 #include "agent/state/job_key.h"
+#include "agent/state/settings/cluster_settings.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "init/base/text.h"
@@ -27,12 +28,22 @@ bool is_project(const schema::Job& job) { return job.meta().contains(job_setting
 // Spares the decoding of most jobs.
 bool may_mention(const state::JobView& job, std::string_view text) { return job.spec().encoded().contains(text); }
 
+// A service with the count 0 is dead too, and may be scaled up at any time.
+bool has_ended(const state::JobView& job) {
+  const bool is_batch = job.type() == state::JobType::kBatch || job.type() == state::JobType::kSysBatch;
+  return job.stop() || (is_batch && job.status() == state::JobStatus::kDead);
+}
+
+bool is_ingress(std::string_view space, std::string_view id) {
+  return space == ingress::kNamespace && id == ingress::kJob;
+}
+
 // The routes' rows follow their jobs a moment later, so a job whose row is behind is read itself.
 ingress::AddressUsers live_addresses(const state::Snapshot& snapshot, const std::string& space) {
   ingress::AddressUsers users;
   snapshot.each_job(state::job_key(space, ""), state::Order::kForward, [&](const state::JobView& job) {
     if (job.ns() != space) return false;
-    if (job.stop() || job.status() == state::JobStatus::kDead) return true;
+    if (has_ended(job)) return true;
 
     const std::string id(job.id());
     const auto row = tables::kIngressRoutes.find(snapshot, std::format("{}/{}", space, id));
@@ -114,13 +125,34 @@ void add_project_harms(const state::Snapshot& snapshot, const schema::Job& job, 
 
 bool may_do_harm(const state::Snapshot& snapshot, const schema::Job& job) {
   const auto stored = snapshot.job(job.namespace_(), job.id());
+  if (is_ingress(job.namespace_(), job.id()) && job.stop()) return true;
   if (is_project(job) || (stored && may_mention(*stored, job_settings::kCompose.key))) return true;
-  return snapshot.job(ingress::kNamespace, ingress::kJob) && !ingress::Declared::of(job).services.empty();
+  return snapshot.job(ingress::kNamespace, ingress::kJob) && !ingress::addresses_in(job).empty();
+}
+
+schema::Harms harms_of_stop(const state::Snapshot& snapshot, std::string_view space, std::string_view id) {
+  const auto proxy = is_ingress(space, id) ? snapshot.job(space, id) : std::nullopt;
+  if (!proxy || proxy->stop() || !cluster_settings::kPrivatePorts.is_on(snapshot)) return {};
+
+  size_t guarded = 0;
+  snapshot.each_job({}, state::Order::kForward, [&](const state::JobView& job) {
+    if (!has_ended(job) && ingress::may_have_route_tags(job.spec().encoded()) && ingress::has_login(job.decode()))
+      ++guarded;
+    return true;
+  });
+  if (guarded == 0) return {};
+
+  // The caller may not be allowed to read those jobs, so they are only counted.
+  return {schema::make_harm(
+      HarmKind::kTurnOffProtection, "ingress",
+      std::format("Without the ingress, any host reaches the ports behind the logins of {} {}. To keep a port closed, "
+                  "list it in steppe_private_ports.",
+                  guarded, guarded == 1 ? "job" : "jobs"))};
 }
 
 schema::Harms harms_of_job(const state::Snapshot& snapshot, const schema::Job& job,
                            const schema::JobSubmission& submission) {
-  schema::Harms harms;
+  schema::Harms harms = job.stop() ? harms_of_stop(snapshot, job.namespace_(), job.id()) : schema::Harms();
   add_project_harms(snapshot, job, submission, harms);
   add_shared_names(snapshot, job, harms);
   return harms;

@@ -1,5 +1,7 @@
 #pragma once
 
+#include <string_view>
+
 #include "agent/endpoint/harms.h"
 #include "agent/state/snapshot.h"
 
@@ -17,5 +19,8 @@ bool may_do_harm(const state::Snapshot& snapshot, const schema::Job& job);
 // out of their pool. Pure.
 schema::Harms harms_of_job(const state::Snapshot& snapshot, const schema::Job& job,
                            const schema::JobSubmission& submission);
+
+// What stopping the job would do. Only the ingress's has a harm: the ports behind logins open. Pure.
+schema::Harms harms_of_stop(const state::Snapshot& snapshot, std::string_view space, std::string_view id);
 
 }  // namespace steppe::server

@@ -380,6 +380,7 @@ io::Task<Outcome<>> JobEndpoint::deregister(const schema::JobDeregisterRequest& 
       reply.mutable_meta()->set_index(snapshot.index());
       co_return Outcome<>();
     }
+    STEPPE_CO_TRY_VOID(endpoint::require_consent(request.write(), harms_of_stop(snapshot, call.space(), request.job_id())));
     const schema::Job job = existing->decode();
     STEPPE_CO_TRY(const int64_t priority, eval_priority(core_, request.eval_priority(), job.priority()));
     if (has_own_work(job)) {
