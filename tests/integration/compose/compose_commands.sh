@@ -71,8 +71,6 @@ must compose exec web touch /tmp/ill
 until_text "a check fails" unhealthy compose ps
 refused "and an unchanged up names its service" 'web is unhealthy' compose up
 
-answer() { script -qec "$bin/steppe compose ${*:2}" /dev/null <<<"$1"; }
-refused "down asks on a terminal" 'deleted with their data: shop_rows' answer n down -v
 expect_text "a dry run only prints" 'Ports that are no longer published: 8080' compose down -dry-run
 expect "so the project still runs" compose exec web true
 must compose exec web touch /layer
@@ -80,7 +78,7 @@ must compose stop web
 must compose down -yes
 must compose up
 expect "down discards the layer of a stopped service" compose exec web test ! -e /layer
-expect_text "y goes on" 'The project shop is down' answer y down -v
+expect_text "down -v says what it deletes" 'deleted with their data: shop_rows' compose down -v
 
 echo 'services: {a: {build: ., privileged: true}, b: {image: "busybox:1", cap_add: [NET_ADMIN], gpus: all}}' >compose.yaml
 refused "what no node allows is told before a build" 'nothing was started' compose up

@@ -33,6 +33,14 @@ secrets:
 YAML
 expect_text "ps shows a passing check" '^web .* running \(healthy\)' steppe compose up -profile extra
 web=$(ids web)
+expect_text "a running service stays without its profile" '^extra .* running' steppe compose up
+expect_text "and run works beside it" '^hello' steppe compose run -T --no-deps web echo hello
+must steppe alloc signal -s KILL "$(ids extra)"
+until_text "without restart, a killed service stays down" '^extra .* failed' steppe compose ps
+must steppe compose stop web
+expect "start does not wait for it" timeout 60 "$bin/steppe" compose start web
+web=$(ids web)
+must steppe compose stop extra
 must inside web 'touch /data/kept /data/locked'
 expect_text "up names a service that it removes" 'Services that are removed: extra' not steppe compose up
 must inside web 'rm /data/locked'

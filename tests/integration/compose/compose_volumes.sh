@@ -50,7 +50,7 @@ lacks "a plain job gets no such volume" plain_ steppe container volume list -nod
 cp compose.yaml "$work/copy/deploy"
 cd "$work/blog/deploy" || exit 1
 echo 'services: {blog: {image: busybox:1}}' >compose.yaml
-expect_text "down refuses a namesake" 'none of its services \(db\).*-yes' not steppe compose down
+expect_text "down refuses a namesake" 'none of its services \(db\).*replace-project' not steppe compose down
 echo 'services: {blog: {image: busybox:1}, db: {image: busybox:1}}' >compose.yaml
 expect_text "also one that shares a service" 'deployed from .*/shop/deploy' not steppe compose down
 cd "$work/copy/deploy" || exit 1

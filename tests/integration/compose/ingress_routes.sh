@@ -134,7 +134,7 @@ expect "the web UI keeps it too" on_https_page edited
 
 issued=$(certificates_issued)
 expect_text "disable prints the command with the settings" \
-  'ingress enable -image steppe.internal/caddy.* -acme-directory https://.* -acme-ca acme-ca.pem' steppe ingress disable
+  'ingress enable -image steppe.internal/caddy.* -acme-directory https://.* -acme-ca acme-ca.pem' steppe ingress disable -yes
 lacks "no name is served then" ' served ' steppe ingress status
 until_text "its conditions end" '^0$' query 'conditions?pending=true' '[.. | objects | select(.JobID == "lost")] | length'
 expect "and enabled again" steppe ingress enable

@@ -142,7 +142,9 @@ closed "and the port of its login stays closed" $fetch 10.96.0.1 "$near"
 must steppe job stop -purge -detach guard
 until_text "until they are served again" '^secret$' ask near.test
 if [ "${1:-}" != outages ]; then
-  must steppe ingress disable
+  refused "stopping the ingress would open the ports of logins" turn-off-protection:ingress steppe ingress disable </dev/null
+  refused "also by its job" turn-off-protection:ingress steppe job stop -yes -namespace steppe ingress </dev/null
+  must steppe ingress disable -yes
   until_text "without the ingress, a label's port is open to another proxy" '^secret$' $fetch 10.96.0.11 "$far"
   NOMAD_TOKEN=$token until_text "which gets the hashes" 'users=ann:' api service/far-web
   closed "a members' port is not" $fetch 10.96.0.11 5432

@@ -75,7 +75,7 @@ for host in s1 c1; do
   until_text "whose port closes" '^closed$' at_port $host
 done
 expect_text "the manual's job keeps its ports" 'from PostgreSQL' curl -sS -m 5 "http://${address[s1]}:8080/"
-must steppe ingress disable
+must steppe ingress disable -yes
 sites_work "once the ingress is disabled"
 
 switch_to c1 "$bin/steppe"

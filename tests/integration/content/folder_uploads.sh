@@ -29,10 +29,10 @@ add_host s2
 must cluster_on s2 restore -data-dir /var/lib/steppe -name s2 -recovery-key recovery.key -old-cluster-is-gone backup.snap
 eval "$(steppe_on s2 context env)"
 talk_to s2
-until_text "the restored cluster lacks both uploads" '^2$' query content 'map(select(.Missing)) | length'
+until_text "the restored cluster lacks both uploads, and the bind's owners" '^3$' query content 'map(select(.Missing)) | length'
 
 steppe cluster plan site >planned
-expect_text "the plan names them" '^2$' grep -c 'an upload that no server has' planned
+expect_text "the plan names them" '^3$' grep -c 'an upload that no server has' planned
 expect "the folder is applied again" steppe cluster apply -detach site
 expect_text "which stores them" '^0$' query content 'map(select(.Missing)) | length'
 expect "and leaves no drift" steppe cluster plan site

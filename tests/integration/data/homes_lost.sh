@@ -55,7 +55,7 @@ await node_is c1 down
 on_volume backup batch true 'grep precious /data/rows'
 must steppe job stop -detach blog
 must steppe cluster member remove -yes c1
-expect_text "a removal names the jobs that exist" '^blog notes slow wiki$' xargs < <(grep -oP 'delete-data:default/\K\w+' must.out)
+expect_text "a removal names the jobs that exist" '^blog notes slow wiki zine$' xargs < <(grep -oP 'delete-data:default/\K\w+' must.out)
 until_text "each has a condition" 'data-lost: .* named volume wiki: node c1 was removed' conditions_of wiki
 until_text "also a stopped one" 'data-lost: ' conditions_of blog
 until_text "the row of a purged job ends" '^0$' query job/purged/homes '.Homes | length'

@@ -87,7 +87,7 @@ def both_sides(what: str, old: str, new: str) -> tuple[set[str], set[str]]:
 def is_in_changelog(entry: str, new: set[str]) -> bool:
     newest = (Path(__file__).parents[3] / "CHANGELOG.md").read_text().split("\n## ")[1]
     if " /v1/" in entry:
-        return f"`{entry.split()[1].partition('?')[0]}`" in newest
+        return f"`{entry.split()[1].partition('?')[0]}`" in re.sub(r"/:\w+", "/:", newest)
 
     command, _, flag = entry.partition(" -")
     return f"-{flag.rstrip('=')}`" in newest if command in new else f"`{command}`" in newest

@@ -197,6 +197,13 @@ at_terminal() { script -qec "$bin/steppe job run -detach $1" /dev/null; }
 refused "a terminal asks" 'you have not agreed' at_terminal copy/jobs/trial.nomad.hcl <<<n
 expect "a tag shares the name" steppe job run -detach - <<<"$(routed green shop.test steppe.share)"
 
+as_batch() { routed "$1" shop.test | sed "1a type = \"batch\"\n$2"; }
+refused "a periodic job would share it" share-name steppe job run - <<<"$(as_batch nightly 'periodic { crons = ["@daily"] }')"
+refused "or a parameterized one" share-name steppe job run - <<<"$(as_batch asked 'parameterized {}')"
+refused "or a canary" share-name steppe job run - <<<"$(routed canary shop.test | sed 's/ tags =/ canary_tags =/')"
+must steppe job run -detach - <<<"$(routed idle idle.test | sed 's/group "g" {/&\ncount = 0/')"
+refused "a job without instances has its name" share-name steppe job run - <<<"$(routed eager idle.test)"
+
 routed both shop.test,late.test >both.hcl
 answer_late() {
   await grep -q 'Go on' asked
