@@ -19,6 +19,7 @@
 #include "agent/server/content/pull_task.h"
 #include "agent/server/content/rows.h"
 #include "agent/server/jobs/tag_lookups.h"
+#include "agent/state/edge/edge_nodes.h"
 #include "agent/state/settings/cluster_settings.h"
 #include "agent/volumes/homes.h"
 
@@ -148,6 +149,13 @@ bool takes_pulled(const state::Snapshot& snapshot, const std::string& space, reg
          (name.host != content::kRegistryHost || !look_up_pushed(snapshot, space, name).digest().empty());
 }
 
+bool has_only_devices(const state::Snapshot& snapshot, const std::vector<std::pair<std::string, std::string>>& nodes) {
+  return std::ranges::all_of(nodes, [&](const auto& asked) {
+    const auto node = snapshot.node(NodeId::parse(asked.first).value_or(NodeId()));
+    return node && state::is_edge(*node);
+  });
+}
+
 std::string about_task(const schema::Task& task, std::string_view image, std::string_view what) {
   return std::format("task \"{}\": image {} {}", task.name(), image, what);
 }
@@ -263,8 +271,11 @@ endpoint::Outcome<> ImagePinning::add(Context& context, schema::Job& job, int gr
     else if (!is_pushed) ask_node(context, job, subject);
 
     // A job's first version may be stored before any node is there to ask.
-    if (subject.question && !subject.is_held && !subject.lacks_credentials && !context.request.keep_images())
-      subject.needs_lookup = subject.last || (use.always_pulls && !questions_[*subject.question].nodes.empty());
+    if (subject.question && !subject.is_held && !subject.lacks_credentials && !context.request.keep_images()) {
+      const auto& nodes = questions_[*subject.question].nodes;
+      subject.needs_lookup = subject.last || (use.always_pulls && !nodes.empty());
+      subject.may_find_no_node = !use.always_pulls && has_only_devices(context.snapshot, nodes);
+    }
     subjects_.push_back(std::move(subject));
   } else if (subject.last) {
     warnings_.push_back(about_task(task, image,
@@ -314,7 +325,8 @@ endpoint::Outcome<> ImagePinning::settle(const Subject& subject, schema::Job& jo
   if (found.empty() && subject.is_redeployed)
     return endpoint::rpc_error(about_task(task, subject.image, "was not looked up: " + why));
 
-  if (found.empty() && subject.needs_lookup && !answer.local_build()) {
+  const bool are_all_away = subject.may_find_no_node && !questions_[*subject.question].is_answered;
+  if (found.empty() && subject.needs_lookup && !are_all_away && !answer.local_build()) {
     const std::string way_out = shares_digests(job) ? "give `-pull missing`"
                                                     : std::format("set meta {} = \"missing\"", job_settings::kPull.key);
     const std::string fault =
@@ -333,8 +345,10 @@ endpoint::Outcome<> ImagePinning::settle(const Subject& subject, schema::Job& jo
     warn("is not pinned: " + why);
     return {};
   }
-  if (found.empty() && !stays && !subject.question)
-    warn(std::format("keeps its last digest {:.19}, as its tag is gone", digest));
+  if (found.empty() && !stays && (!subject.question || are_all_away)) {
+    const char* cause = are_all_away ? "no node is there to look its tag up" : "its tag is gone";
+    warn(std::format("keeps its last digest {:.19}, as {}", digest, cause));
+  }
 
   schema::ImagePin& pin = *task.mutable_image_pin();
   pin.set_image(subject.image);

@@ -24,6 +24,7 @@ struct TagQuestion {
   schema::TagLookupRequest request;
   std::vector<std::pair<std::string, std::string>> nodes = {};  // to ask in turn, each with its allocation or ""
   schema::TagLookupReply answer = {};
+  bool is_answered = false;  // by a node, also with a failure
 };
 
 class ImagePinning {
@@ -51,6 +52,7 @@ class ImagePinning {
     bool ran_unpinned = false;  // the version before has this name and no digest
     bool is_redeployed = false, is_held = false, follows_tag = false;
     bool needs_lookup = false;  // without it, the new version might run the image of an old one
+    bool may_find_no_node = false;  // It has only devices, which may be away for days, and does not ask to pull.
     bool lacks_credentials = false;  // they come from a template or secret, which only an allocation can read
     std::optional<size_t> question = {};
     schema::TagLookupReply answer = {};  // without a question

@@ -36,6 +36,7 @@ io::Task<void> ask_about_tag(TagLookups& lookups, TagQuestion& question) {
         co_await lookups.nodes->call<endpoint::Method::kClientContainersLookUpTag>(question.request, context);
     if (reply.ok()) {
       question.answer = **reply;
+      question.is_answered = true;
       co_return;
     }
     question.answer.set_failure(std::format("node {:.8} does not answer: {}", node_id, reply.error().message()));

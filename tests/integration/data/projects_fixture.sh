@@ -19,10 +19,13 @@ until_text "a bind with a volume of its own" '^first$' in_group old db 'cat /dat
 until_text "a named volume" '^second$' in_group shop db 'cat /data/note'
 until_text "and the tree of binds, from the same backup" '^written$' in_group shop web 'cat /data/note'
 
-# The plan has only a setting. It would also name a project or a receipt that seemed to have changed.
+# The plan has only a setting and the project's restarts. It would also name a file or a receipt that seemed to have changed.
 refused "a saved plan opens, and the upgrade has changed its settings" '^settings was changed in the cluster' \
   steppe cluster apply -plan site.plan site
-expect_text "a new plan has only that setting" 'Plan: 0 to create, 1 to change, 0 to remove' steppe cluster apply site
+expect_text "a new plan has that setting, and the project" 'Plan: 0 to create, 2 to change, 0 to remove' steppe cluster apply site
+cp out applied
+expect "in which it names the services that are no longer restarted" grep -q 'no longer restarted.*: db, web' applied
+no_match "and replaces no task" -E '[+-] +Task: ' applied
 expect_text "which takes effect" 'kept-pulls +2GiB' steppe cluster settings
 
 echo edited >site/compose/shop/pages/index
