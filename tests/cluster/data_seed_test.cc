@@ -41,7 +41,7 @@ TEST(DataCluster, EachRuleFindsItsPlantedFault) {
   EXPECT_TRUE(breaks_rule(Mutant::kEndedTaskStillWrites, "two writers"));
   EXPECT_TRUE(breaks_rule(Mutant::kVolumeIsDeletedWithItsTask, "lost"));
   EXPECT_TRUE(breaks_rule(Mutant::kHomesAreNotStored, "stale start"));
-  EXPECT_TRUE(breaks_rule(Mutant::kLeaseIsNotEnforced, "two leases", 34));
+  EXPECT_TRUE(breaks_rule(Mutant::kLeaseIsNotEnforced, "two leases", 74));
   EXPECT_TRUE(breaks_rule(Mutant::kTaskWritesToItsMoment, "torn copy"));
   EXPECT_TRUE(breaks_rule(Mutant::kBackupMissesChanges, "understated loss"));
   EXPECT_TRUE(breaks_rule(Mutant::kRestoreBlanksAVolume, "partial start"));

@@ -49,6 +49,11 @@ for (const project of ["app", "app-2"]) {
   await page.getByLabel("Project name").fill("pasted");
   await press("Plan");
   await see("this file has none of its services (web)");
+  await press("Run");
+  await page.getByRole("dialog", { name: "This does harm" }).getByRole("button", { name: "Cancel" }).click();
+  await see("You have not agreed");
+  await press("Dismiss");
+  await press("Back");
   await page.getByLabel("Project name").fill("");
   await press("Plan");
   await press("Run");

@@ -99,6 +99,7 @@ arm_lose_management() {
 }
 
 arm_drain_old_node() {
+  until_text "no drain is under way" '^false$' query "node/$(node_id c2)" .Drain
   must steppe node drain -disable -yes "$(node_id c2)"
   await runs_on old c2
 }
