@@ -299,7 +299,7 @@ inline constexpr Setting kAddress{
 inline constexpr Setting kPrivatePorts{
     .key = "steppe_private_ports",
     .places = kGroup,
-    .type = {.text = "a list of LABEL or LABEL:ingress"},
+    .type = {.text = "a list of LABEL, LABEL:ingress or LABEL:open"},
     .author = Author::kJobOrComposeFile,
     .help = "The [ports that admit](networking.md#private-ports) only the cluster's members, or only the ingress",
 };
