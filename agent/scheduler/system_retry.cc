@@ -7,6 +7,7 @@
 #include "agent/model/update_kind.h"
 #include "agent/state/edge/edge_nodes.h"
 #include "agent/volumes/homes.h"
+#include "agent/volumes/rows.h"
 
 namespace steppe::scheduler {
 namespace {

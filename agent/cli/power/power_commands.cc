@@ -5,6 +5,7 @@
 #include <format>
 
 #include "agent/cli/core/input_file.h"
+#include "agent/cli/core/shared_flags.h"
 #include "agent/cli/core/terminal.h"
 #include "agent/model/advice/command_line.h"
 #include "agent/schema/alloc.pb.h"

@@ -57,9 +57,9 @@ bool is_starting_up(const TaskRunner& task, MonoTime now) {
   return task.snapshot().phase == TaskPhase::kPreparing && awaited_group(task.snapshot()).empty();
 }
 
-bool is_same_service(const schema::Allocation& one, const schema::Allocation& other) {
-  return one.name() == other.name() && one.namespace_() == other.namespace_() &&
-         one.job().create_index() == other.job().create_index();
+bool is_same_service(const schema::Allocation& left, const schema::Allocation& right) {
+  return left.name() == right.name() && left.namespace_() == right.namespace_() &&
+         left.job().create_index() == right.job().create_index();
 }
 
 // Returns the allocation that was stopped and is now started as this one, or null.

@@ -6,6 +6,7 @@
 #include "agent/ingress/ingress_job.h"
 #include "agent/model/advice/command_line.h"
 #include "agent/monitoring/notifications/courier.h"
+#include "agent/schema/ingress.pb.h"
 #include "agent/server/backups/backup_rules.h"
 #include "agent/state/addresses/address_rows.h"
 #include "agent/state/tables/tables.h"

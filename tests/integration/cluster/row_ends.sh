@@ -104,7 +104,7 @@ must steppe cluster settings kept-pulls=off
 owned='ACL.*|QuotaSpec|NodePool|JoinToken|Key|Session|Intention|Notification.*|SnapshotSchedule.*|Netboot.*|Channel|MachineProfile.*|PowerControl'
 own='Cluster.*|RootKey|SchedulerConfig|KeyMetadata|MemberMetadata|Condition|Index|Checksum|Total'
 rest() { steppe system gc && tables | grep -Ev "^($owned|$own) " | xargs; }
-# These are the settings of the catalogue, ports, schedules, Connect names, content, homes and standby copies, and the server's own node
+# These are the settings of Connect names and content, and the server's own node
 # with its introduction, holder and certificate.
-until_text "nothing of a job, a node or a namespace is left" '^CatalogMetadata 3 ConnectName 1 ContentMetadata 2 HomeMetadata 2 Node 1 NodeMetadata 3$' rest
+until_text "nothing of a job, a node or a namespace is left" '^ConnectName 1 ContentMetadata 2 Node 1 NodeMetadata 3$' rest
 end_test

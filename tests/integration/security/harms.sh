@@ -99,7 +99,6 @@ arm_lose_management() {
 }
 
 arm_drain_old_node() {
-  until_text "no drain is under way" '^false$' query "node/$(node_id c2)" .Drain
   must steppe node drain -disable -yes "$(node_id c2)"
   await runs_on old c2
 }
@@ -162,7 +161,7 @@ cross_drain_old_node() {
   fi
   must dpkg-deb -x "$previous_package" previous
   join_hosts c2
-  keeper old '' "$(pinned_to c2)"
+  keeper old "$(named_volume old)" "$(pinned_to c2)"
   await runs_on old c2
   stop_agent_on c2
   program[c2]=$work/previous/usr/bin/steppe

@@ -1,5 +1,5 @@
 import { useEffect, useState } from "preact/hooks";
-import { api, put } from "../api/http";
+import { put } from "../api/http";
 import { useRights } from "../api/session";
 import type { Job } from "../api/types";
 import { jobPath } from "../model/job_actions";
