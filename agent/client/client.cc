@@ -133,6 +133,10 @@ io::Task<Result<>> Client::open() {
   co_return Result<>();
 }
 
+io::Task<void> Client::note_removed_volume(std::string space, std::string name) {
+  return gate_->records().note_removal(std::move(space), std::move(name), {});
+}
+
 void Client::make_gate() {
   DataRoots roots{config_.named_volume_dir, config_.host_path_root};
   const auto in_step = [this] { return compared_ && waiting_.empty() && !refused_; };

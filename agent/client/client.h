@@ -128,6 +128,7 @@ class Client {
 
   AllocRunner* find(std::string_view alloc_id);
   const std::map<std::string, std::unique_ptr<AllocRunner>, std::less<>>& allocs() const { return allocs_; }
+  io::Task<void> note_removed_volume(std::string space, std::string name);
   // Forgets one finished alloc (kUnavailable while it runs), or all of them.
   io::Task<Result<>> collect(std::string alloc_id);
   io::Task<void> collect_all();

@@ -72,6 +72,7 @@ schema::DeviceRecord judge_device(schema::DeviceRecord record, const DeviceSight
   else if (sight.working && !record.has_good_version()) record.set_good_version(*sight.working);
 
   for (const Setback& setback : sight.setbacks) note_setback(record, sight, setback, now);
+  if (sight.stays_for_its_data) decide_blame(record, Failure::VERSION);
   if (!sight.can_go_back) decide_blame(record, Failure::DEVICE);
 
   const int64_t retry_at = record.failure().retry_at();

@@ -21,6 +21,7 @@
 //     and the device was broken               the failure is forgotten, so the device tries again as a sound one
 //   the good version fails                    broken, and UNDECIDED becomes DEVICE
 //   the device cannot go back                 UNDECIDED becomes DEVICE
+//     since its data may have been migrated   UNDECIDED becomes VERSION, so that no further device risks its own
 namespace steppe::fleets {
 
 struct Setback {
@@ -38,6 +39,7 @@ struct DeviceSight {
   std::optional<uint64_t> working = {};  // All that the device runs is of this version, and healthy.
   std::vector<Setback> setbacks = {};  // that are not dealt with, the oldest first
   bool can_go_back = true;
+  bool stays_for_its_data = false;
   bool wanted_is_stopped = false;
 };
 

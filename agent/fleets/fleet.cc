@@ -2,15 +2,19 @@
 
 #include <algorithm>
 #include <format>
+#include <ranges>
 #include <set>
 
 #include "agent/fleets/selector.h"
+#include "agent/model/group_data.h"
 #include "agent/model/groups/service_state.h"
 #include "agent/model/groups/together.h"
 #include "agent/model/settings/job_settings.h"
+#include "agent/model/updates/data_reverts.h"
 #include "agent/model/updates/protocol.h"
 #include "agent/state/edge/edge_nodes.h"
 #include "agent/state/job_key.h"
+#include "agent/state/tables/item_index.h"
 #include "agent/state/tables/tables.h"
 
 namespace steppe::fleets {
@@ -190,7 +194,51 @@ uint64_t Fleet::target(const state::NodeView& node) const {
   const bool works_here = own.has_good_version() && own.good_version() == want;
   const bool is_barred = own.has_failure() && own.failure().version() == want;
   if (!is_barred && (stop == nullptr || (works_here && !stop->revert()))) return want;
-  return way_back(own, want).value_or(want);
+  return stays_for_its_data(node) ? want : way_back(own, want).value_or(want);
+}
+
+std::set<std::string> Fleet::groups_with_data_on(const NodeId& node) const {
+  const auto is_there = [&](const schema::Home& home) {
+    const schema::HomeCopy& copy = home.copies(0);
+    return copy.node_id() == node.text() && !copy.released() && std::ranges::any_of(copy.data(), [](const auto& data) {
+             return data.kind() == model::kNamedVolume && (data.held_files() || data.in_use());
+           });
+  };
+  if (!homes_) {
+    homes_ = tables::kHomes.list(snapshot_, job_prefix(job_.namespace_(), job_.id()));
+    std::ranges::move(tables::kHomesByUser.list(snapshot_, state::job_key(job_.namespace_(), job_.id())),
+                      std::back_inserter(*homes_));
+  }
+
+  std::set<std::string> groups;
+  for (const schema::Home& home : *homes_ | std::views::filter(is_there)) {
+    for (const schema::TaskGroup& group : job_.task_groups()) {
+      const auto is_of_image = [&](const schema::HomeData& data) {
+        const std::optional<model::GroupData> mount = model::image_volume_data(job_, group, data.name());
+        return mount && model::is_worth_keeping(job_, group, *mount);
+      };
+      if (std::ranges::any_of(home.copies(0).data(), is_of_image)) groups.insert(group.name());
+    }
+  }
+  return groups;
+}
+
+// A revert is the owner's word to go back.
+bool Fleet::stays_for_its_data(const state::NodeView& node) const {
+  const uint64_t want = wanted(node);
+  const schema::DeviceRecord& own = record(node.id());
+  if (const schema::StoppedVersion* stop = stopped(want); stop != nullptr && stop->revert()) return false;
+
+  const auto has_run_it = [&](const state::AllocView& alloc) {
+    return alloc.job().version() == want && alloc.client_status() != state::ClientStatus::kPending;
+  };
+  const auto there = allocs_.find(node.id());
+  const bool has_failure = own.has_failure() && own.failure().version() == want;
+  const bool has_run = has_failure ? own.failure().kind() == Failure::UNHEALTHY
+                                   : there != allocs_.end() && std::ranges::any_of(there->second, has_run_it);
+
+  const std::optional<uint64_t> back = has_run ? way_back(own, want) : std::nullopt;
+  return back && !model::may_go_back(*version(want), *version(*back), groups_with_data_on(node.id()));
 }
 
 bool Fleet::is_unjudged(const state::AllocView& alloc) const {

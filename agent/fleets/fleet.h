@@ -2,11 +2,13 @@
 
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "agent/fleets/device_verdict.h"
 #include "agent/model/updates/verdict_policy.h"
+#include "agent/schema/homes.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/state/snapshot.h"
 
@@ -59,6 +61,8 @@ class Fleet {
   const schema::VersionRule* rule_for(const state::NodeView& node) const;
   uint64_t wanted(const state::NodeView& node) const;
   uint64_t target(const state::NodeView& node) const;
+  // Whether the device has run the wanted version, and its former one must not start on what that has written.
+  bool stays_for_its_data(const state::NodeView& node) const;
   // Null if that version is no longer kept. It lives as long as this.
   const schema::Job* version(uint64_t number) const;
   // Null unless it was stopped.
@@ -80,6 +84,7 @@ class Fleet {
 
   void load(const std::vector<state::AllocView>& allocs);
   std::optional<uint64_t> way_back(const schema::DeviceRecord& record, uint64_t from) const;
+  std::set<std::string> groups_with_data_on(const NodeId& node) const;  // in their images' VOLUMEs
   void count_device(const state::NodeView& node, const std::vector<state::AllocView>& allocs) const;
 
   const state::Snapshot& snapshot_;
@@ -89,6 +94,7 @@ class Fleet {
   std::map<NodeId, std::vector<state::AllocView>> allocs_;
   mutable std::map<uint64_t, std::optional<schema::Job>> versions_;
   mutable std::optional<std::map<uint64_t, Tally>> tallies_;
+  mutable std::optional<std::vector<schema::Home>> homes_;
 };
 
 // A version that no device has proved is given up when this many sound ones were unable to take it.

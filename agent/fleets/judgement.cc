@@ -125,6 +125,7 @@ DeviceSight sight_of(const Fleet& fleet, const state::NodeView& node, const std:
                         });
   const bool has_no_way = record.failure().version() == sight.target && sight.setbacks.empty();
   const bool is_in_pool = target.node_pool() == "all" || target.node_pool() == node.pool();
+  sight.stays_for_its_data = fleet.stays_for_its_data(node);
   sight.can_go_back = node.eligible() && !node.draining() && is_in_pool && !has_left && !has_no_way;
   return sight;
 }

@@ -3,6 +3,7 @@
 #include <string>
 
 #include "agent/model/canonicalize_parts.h"
+#include "agent/model/group_data.h"
 #include "agent/model/time_units.h"
 #include "agent/schema/job.pb.h"
 
@@ -129,6 +130,12 @@ void canonicalize_policies(const schema::Job& job, schema::TaskGroup* group) {
   const std::string& type = job.type();
   const bool takes_update = type == "service" || type == "system";
   if (takes_update || group->has_update() || job.has_update()) {
+    // A canary would write to the old version's files beside it. Only the group's own word allows that.
+    if (type == "service" && job.update().canary() > 0 && !group->update().has_canary() &&
+        writes_lasting_files(job, *group)) {
+      group->mutable_update()->set_canary(0);
+      group->mutable_update()->set_auto_promote(false);
+    }
     if (job.has_update()) merge_under(group->mutable_update(), job.update());
     // A batch job without an update block keeps none; one that has it is told so by validate().
     if (takes_update || group->update().ByteSizeLong() > 0) merge_under(group->mutable_update(), default_update());

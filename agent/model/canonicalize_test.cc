@@ -268,5 +268,17 @@ TEST(Canonicalize, AsStoredNamesTasksAndDropsWhatIsIgnored) {
   EXPECT_EQ(update_kind(given, stored, "g"), UpdateKind::kNone) << "the same file after an upgrade restarts nothing";
 }
 
+TEST(Canonicalize, AGroupThatWritesAVolumeInheritsNoCanary) {
+  const std::string task = R"("Tasks":[{"Name":"t","Driver":"docker","Config":{"volumes":["/srv/pg:/data"]}}])";
+  const schema::Job job = canonical(R"({"ID":"shop","Update":{"Canary":1},"TaskGroups":[
+    {"Name":"web","Tasks":[{"Name":"t","Driver":"exec"}]},
+    {"Name":"db",)" + task + R"(},
+    {"Name":"asks","Update":{"Canary":1},)" + task + "}]}");
+
+  EXPECT_EQ(job.task_groups(0).update().canary(), 1);
+  EXPECT_EQ(job.task_groups(1).update().canary(), 0);
+  EXPECT_EQ(job.task_groups(2).update().canary(), 1);
+}
+
 }  // namespace
 }  // namespace steppe::model

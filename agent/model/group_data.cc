@@ -45,10 +45,12 @@ constexpr std::array kTransientTrees{"/dev",
                                      "/etc/passwd",
                                      "/etc/group"};
 
-// Some databases keep their files below /tmp by default, so only /tmp itself counts.
+// Some databases keep their files below /tmp by default, so only /tmp itself counts. Many images declare a VOLUME for
+// their sockets.
 bool is_transient_target(std::string_view target) {
-  return target == "/tmp" || target == "/var/tmp" || kernel::path_lies_in(target, "/var/log") ||
-         kernel::path_lies_in(target, "/var/cache");
+  constexpr std::array kTrees{"/var/log", "/var/cache", "/run", "/var/run"};
+  return target == "/tmp" || target == "/var/tmp" ||
+         std::ranges::any_of(kTrees, [&](const char* tree) { return kernel::path_lies_in(target, tree); });
 }
 
 const schema::Value& config_field(const ConfigFields& fields, const char* key) {
@@ -211,18 +213,24 @@ bool is_transient_path(std::string_view path) {
          std::ranges::any_of(kTransientTrees, [&](const char* tree) { return kernel::path_lies_in(path, tree); });
 }
 
-bool is_lasting(const schema::Job& job, const schema::TaskGroup& group, const GroupData& data) {
+bool is_worth_keeping(const schema::Job& job, const schema::TaskGroup& group, const GroupData& data) {
   if (data.sticky || data.kind == kStickyDisk) return true;
-  if (is_transient_target(data.target) || (data.kind == kHostPath && is_transient_path(data.name))) return false;
-
-  // A job with several instances has no homes, and many images declare a VOLUME for their sockets.
-  const bool is_for_sockets =
-      kernel::path_lies_in(data.target, "/run") || kernel::path_lies_in(data.target, "/var/run");
-  if ((is_for_sockets || instance_count(job) > 1) && image_volume_data(job, group, data.name)) return false;
-  if (instance_count(job) > 1 && is_tree_of(job, data.name)) return false;
+  if (data.kind == kHostPath && is_transient_path(data.name)) return false;
+  if (is_transient_target(data.target) && image_volume_data(job, group, data.name)) return false;
 
   return !marks_as_cache(job, data) && !marks_as_cache(group, data) &&
          std::ranges::none_of(group.tasks(), [&](const schema::Task& task) { return marks_as_cache(task, data); });
+}
+
+bool is_lasting(const schema::Job& job, const schema::TaskGroup& group, const GroupData& data) {
+  if (!is_worth_keeping(job, group, data)) return false;
+  return instance_count(job) == 1 || (!is_tree_of(job, data.name) && !image_volume_data(job, group, data.name));
+}
+
+bool writes_lasting_files(const schema::Job& job, const schema::TaskGroup& group) {
+  return std::ranges::any_of(group_data(group), [&](const GroupData& data) {
+    return data.writable && data.kind != kStickyDisk && is_lasting(job, group, data);
+  });
 }
 
 bool tolerates_overlap(const schema::Job& job, const schema::TaskGroup& group) {

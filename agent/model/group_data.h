@@ -42,8 +42,13 @@ bool has_sticky_volume(const schema::TaskGroup& group);
 
 // Whether a host path is the system's own, or a usual place of logs, caches or temporary files.
 bool is_transient_path(std::string_view path);
-// False for a transient place, and for what the meta key `steppe_cache` of the job, group or a task names.
+// False for what the meta key `steppe_cache` of the job, group or a task names, and for a host path or an image's VOLUME
+// in a transient place. A volume that the owner has named is worth keeping wherever it is mounted.
+bool is_worth_keeping(const schema::Job& job, const schema::TaskGroup& group, const GroupData& data);
+// The same, but false for the binds and VOLUMEs of a project with several instances, which tie none of them to a node.
 bool is_lasting(const schema::Job& job, const schema::TaskGroup& group, const GroupData& data);
+// Whether the group's text has a writable volume or host path that lasts.
+bool writes_lasting_files(const schema::Job& job, const schema::TaskGroup& group);
 
 // Whether a drain may run two instances of this group of one for a while.
 bool tolerates_overlap(const schema::Job& job, const schema::TaskGroup& group);
@@ -51,9 +56,8 @@ bool tolerates_overlap(const schema::Job& job, const schema::TaskGroup& group);
 // Warns of storage that does not do what the job's author probably expects.
 std::vector<std::string> data_warnings(const schema::Job& job);
 
-// Details of task events: what a task waits for before it may start, and a VOLUME of its image below one of its mounts.
+// A detail of task events: what a task waits for before it may start.
 inline constexpr const char* kHeldBackFor = "held_back_for";
-inline constexpr const char* kHiddenByImage = "hidden_by_image";
 // Beside kHeldBackFor: the task waits for data that its node no longer finds.
 inline constexpr const char* kDataMissing = "data_missing";
 // A task event has this detail when its allocation was stopped before it had taken over its sticky disk.

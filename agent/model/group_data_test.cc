@@ -35,7 +35,9 @@ TEST(GroupData, OnlyLastingPlacesThatAreWrittenCount) {
       {R"("volumes": ["/var/logs:/data"])", "host path /var/logs;"},
       {R"("volumes": ["pg:/data", "local/conf:/conf", "${NOMAD_ALLOC_DIR}/x:/x", "/anonymous"])", ""},
       {R"("volumes": ["/srv/pg:/data:z,ro", "/var/run/docker.sock:/s", "/etc/localtime:/t", "/:/host"])", ""},
-      {R"("volumes": ["/var/log/app:/logs", "/srv/nginx:/var/cache/nginx", "/dev/shm:/shm"])", ""},
+      {R"("volumes": ["/var/log/app:/logs", "/dev/shm:/shm"])", ""},
+      {R"("volumes": ["/srv/bind:/var/cache/bind"])", "host path /srv/bind;"},
+      {R"("mount": [{"source": "zones", "target": "/var/cache/bind"}])", "named volume zones;"},
       {R"("mount": [{"source": "pg", "target": "/d", "readonly": true}, {"type": "tmpfs", "target": "/t"}])", ""},
   };
   for (const auto& [config, wanted] : rows) EXPECT_EQ(written_and_lasting(container_job(config)), wanted) << config;

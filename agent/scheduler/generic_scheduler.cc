@@ -51,6 +51,7 @@ class GenericRun {
     input.batch = run_.eval.type() == "batch";
     input.now = run_.options.now;
     input.update_kind = [this](const JobAlloc& item, const schema::TaskGroup& group) { return judge(item, group); };
+    input.has_one_writer = [this](const schema::TaskGroup& group) { return has_image_volume(run_.snapshot, *run_.job, group); };
     if (run_.fleet) {
       input.standing = [this](const JobAlloc& item) { return standing_of(item); };
       input.held_up = !turns_->paces() && run_.fleet->is_held_up(run_.job->version());

@@ -9,11 +9,13 @@
 #include "agent/model/groups/together.h"
 #include "agent/model/standby/standby_policy.h"
 #include "agent/model/update_kind.h"
+#include "agent/model/volume_owner.h"
 #include "agent/schema/node.pb.h"
 #include "agent/state/floor/node_floor.h"
 #include "agent/state/settings/cluster_settings.h"
 #include "agent/state/tables/item_index.h"
 #include "agent/state/tables/tables.h"
+#include "agent/volumes/home_users.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/imports.h"
 #include "agent/volumes/rows.h"
@@ -39,7 +41,6 @@ bool is_absent(const state::Snapshot& snapshot, std::string_view node_id) {
 // A `disconnect` block says what happens while a node is absent. It says nothing of drains and updates.
 bool waits_by_default(const HomeSeeker& seeker, std::string_view node_id) {
   if (model::standby_policy(seeker.job, seeker.group).is_automatic()) return true;
-  if (seeker.group.count() != 1 && !model::stays_together(seeker.job)) return false;
   if (!cluster_settings::kWaitForHomes.is_on(seeker.snapshot)) return false;
   return !seeker.group.has_disconnect() || !is_absent(seeker.snapshot, node_id);
 }
@@ -190,8 +191,19 @@ HomeRule own_or_sharer_rule(const HomeSeeker& seeker, model::ConstraintChecker& 
   return own;
 }
 
-// A backup or a restore follows the service that writes the data. A service that writes is drawn here only to a named
-// volume from before homes. Of several copies, one on a node that takes work is chosen. A backup waits while the only
+// A host path or configured volume is the node's, and so is what a system job has written.
+bool attracts_jobs(const state::Snapshot& snapshot, const schema::Home& home) {
+  return !volumes::is_of_every_node(home) &&
+         std::ranges::any_of(volumes::data_at_stake(snapshot, home), volumes::is_managed_volume);
+}
+
+bool is_user(const HomeSeeker& seeker, const schema::Home& home) {
+  const std::string& job_id = seeker.job.parent_id().empty() ? seeker.job.id() : seeker.job.parent_id();
+  return std::ranges::contains(home.users(), job_id, &schema::HomeUser::job_id);
+}
+
+// A backup or a restore follows the service that writes the data. Any job is drawn to a volume that no service writes
+// to, and waits for it once it has used it. Of several copies, one on a node that takes work is chosen. A backup waits while the only
 // data of that name is lost, since it would save an empty volume.
 HomeRule visitor_rule(const HomeSeeker& seeker, model::ConstraintChecker& checker, const model::GroupData& data) {
   const bool visits = !data.writable || seeker.job.type() == "batch";
@@ -199,14 +211,22 @@ HomeRule visitor_rule(const HomeSeeker& seeker, model::ConstraintChecker& checke
   HomeRule for_loss;
   HomeRule rule;
   bool found_in_use = false;
+  int unowned = 0;
   for (const schema::Home& home : volumes::homes_with(seeker.snapshot, seeker.job.namespace_(), data)) {
     const schema::HomeCopy* copy = volumes::home_copy(seeker.snapshot, home);
     const bool owned = !home.job_id().empty();
+    if (!owned && !attracts_jobs(seeker.snapshot, home)) continue;
+
     const volumes::Loss loss = volumes::loss_of(seeker.snapshot, home);
-    if (backs_up && loss != volumes::Loss::kNone) {
-      for_loss = {.binding = true, .data = data.kind + " " + data.name, .writer = home.job_id(), .lost = true};
+    const bool is_its = !owned && is_user(seeker, home);
+    // The node of a volume that is there holds the task back itself, and a release is the owner's word to go on.
+    const bool misses_it = is_its && (loss == volumes::Loss::kNodeRemoved || loss == volumes::Loss::kVolumeDeleted);
+    if (misses_it || (owned && backs_up && loss != volumes::Loss::kNone)) {
+      for_loss = {
+          .binding = true, .data = data.kind + " " + data.name, .writer = volumes::owner_of(home), .lost = true};
       continue;
     }
+    unowned += !owned && copy != nullptr;
     if (copy == nullptr || (owned && !visits) || (!owned && !rule.node_id.empty())) continue;
     if (loss == volumes::Loss::kVolumeDeleted || !suits(seeker, checker, copy->node_id())) continue;
 
@@ -215,11 +235,14 @@ HomeRule visitor_rule(const HomeSeeker& seeker, model::ConstraintChecker& checke
     found_in_use = in_use;
 
     rule = {.node_id = copy->node_id(),
-            .binding = owned && waits_by_default(seeker, copy->node_id()),
+            .binding = (owned || is_its) && waits_by_default(seeker, copy->node_id()),
             .data = data.kind + " " + data.name,
-            .writer = home.job_id()};
+            .writer = owned || is_its ? volumes::owner_of(home) : ""};
     if (in_use && volumes::find_node(seeker.snapshot, copy->node_id())->placeable()) break;
   }
+
+  // A job that has filled a volume of this name on several nodes needs none of them.
+  if (unowned > 1 && model::volume_of_owner(rule.writer)) rule.binding = false;
   return for_loss.lost && !found_in_use ? for_loss : rule;
 }
 
@@ -419,6 +442,17 @@ const schema::HomeCopy* held_back_copy(const state::Snapshot& snapshot, const sc
       return &copy;
   }
   return nullptr;
+}
+
+bool has_image_volume(const state::Snapshot& snapshot, const schema::Job& job, const schema::TaskGroup& group) {
+  if (!model::keeps_image_volumes(job)) return false;
+
+  return std::ranges::any_of(volumes::homes_named(snapshot, job.namespace_(), job.id()).homes, [&](const auto& home) {
+    const auto is_of_image = [&](const schema::HomeData& data) {
+      return model::image_volume_data(job, group, data.name()).has_value();
+    };
+    return std::ranges::any_of(volumes::data_at_stake(snapshot, home), is_of_image);
+  });
 }
 
 std::vector<std::string> stranding_warnings(const state::Snapshot& snapshot, const schema::Job& job) {

@@ -28,7 +28,7 @@ struct HomeRule {
   bool binding = false;  // the instance waits for that node
   std::vector<std::string> outdated;  // the nodes that it must not use, if it has no home to wait for
   std::string data;  // what is on that node, for people
-  std::string writer;  // the job whose home that is, if the instance follows another's data
+  std::string writer;  // volumes::owner_of() that home, if the instance follows another's data
   bool shares = false;  // it is a service that writes to that data too
   bool lost = false;  // the data is lost, so no node will do until the owner has restored it or accepted that
   bool same_content = false;  // it would wait, but any node with the content of its host paths will do
@@ -49,6 +49,9 @@ std::vector<schema::Home> other_writers(const state::Snapshot& snapshot, const s
 // The copy on which a node holds the instance back for missing data, or null. It points into `home`. It is an older
 // copy if the instance does not wait for its home, and was placed there.
 const schema::HomeCopy* held_back_copy(const state::Snapshot& snapshot, const schema::Home& home);
+
+// Whether a node keeps a VOLUME of one of the group's images. The job's text does not show that.
+bool has_image_volume(const state::Snapshot& snapshot, const schema::Job& job, const schema::TaskGroup& group);
 
 // Warns of the instances that this version of a job would keep from their data, or that would leave it behind.
 std::vector<std::string> stranding_warnings(const state::Snapshot& snapshot, const schema::Job& job);

@@ -57,6 +57,7 @@ struct ReconcileInput {
   // What an untainted alloc needs to come under `job`; in-place is already known to fit its node.
   std::function<model::UpdateKind(const JobAlloc&, const schema::TaskGroup&)> update_kind;
   std::function<Standing(const JobAlloc&)> standing;  // empty: the job is judged as a whole
+  std::function<bool(const schema::TaskGroup&)> has_one_writer;  // so it gets no canaries; may be empty
   bool held_up = false;  // as fleets::Fleet::is_held_up() says of the job's version
 };
 

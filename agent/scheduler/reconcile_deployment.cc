@@ -37,7 +37,10 @@ void Reconciler::leave_failed_out_of_deployment(GroupState& g) const {
 }
 
 void Reconciler::place_canaries(GroupState& g, NameIndex& names) {
-  const auto wanted = static_cast<uint64_t>(g.has_update() ? std::max<int64_t>(g.group->update().canary(), 0) : 0);
+  auto wanted = static_cast<uint64_t>(g.has_update() ? std::max<int64_t>(g.group->update().canary(), 0) : 0);
+  const bool awaits_canaries = g.existing_deployment && g.deployment.desired_canaries() > 0;
+  if (wanted > 0 && !g.destructive.empty() && !awaits_canaries && in_.has_one_writer && in_.has_one_writer(*g.group))
+    wanted = 0;
   const bool promoted = g.existing_deployment && g.deployment.promoted();
   g.require_canary = !in_.batch && !g.destructive.empty() && g.canaries.size() < wanted && !promoted;
   if (g.require_canary) {

@@ -7,6 +7,7 @@
 
 #include "agent/model/alloc_status.h"
 #include "agent/model/update_kind.h"
+#include "agent/model/volume_owner.h"
 #include "agent/schema/node.pb.h"
 #include "agent/state/tables/item_index.h"
 #include "agent/state/tables/tables.h"
@@ -47,33 +48,6 @@ std::vector<schema::Home> indexed_homes(const state::Snapshot& snapshot, const s
 
 std::string_view without_last_slash(std::string_view path) { return path.substr(0, path.find_last_not_of('/') + 1); }
 
-bool names_data(const model::GroupData& asked, const schema::HomeData& data) {
-  if (asked.kind != data.kind()) return false;
-  if (asked.per_alloc) return data.name().starts_with(asked.name + "[");
-
-  const size_t variable = asked.name.find("${");
-  if (variable != std::string::npos) return data.name().starts_with(asked.name.substr(0, variable));
-  return without_last_slash(asked.name) == without_last_slash(data.name());
-}
-
-// A restore can drop the row of a volume that its node still offers.
-bool was_deleted(const state::Snapshot& snapshot, std::string_view space, const schema::HomeCopy& copy,
-                 const schema::HomeData& data) {
-  if (data.kind() != model::kHostVolume || (data.volume_id().empty() && !data.path().empty())) return false;
-  if (!data.volume_id().empty() && snapshot.item(tables::kHostVolumes, data.volume_id())) return false;
-
-  const auto node = find_node(snapshot, copy.node_id());
-  if (node && find_own_offer(node->decode(), space, data.name()) != nullptr) return false;
-  return std::ranges::none_of(tables::kHostVolumesByNode.list(snapshot, copy.node_id()), [&](const auto& volume) {
-    return volume.name() == data.name() && volume.namespace_() == space;
-  });
-}
-
-// Only a move leaves a host volume without a path.
-bool is_movable(const schema::HomeData& data) {
-  return data.kind() == model::kNamedVolume || !data.volume_id().empty() || data.path().empty();
-}
-
 std::vector<schema::HomeData> data_in_use(const state::Snapshot& snapshot, const schema::Home& home) {
   const schema::HomeCopy& copy = home.copies(0);
   const auto view = snapshot.job(home.namespace_(), home.job_id());
@@ -113,8 +87,53 @@ std::vector<schema::HomeData> named_data(const schema::HomeCopy& copy, const sch
 
 bool has_fault(const schema::HomeData& data) { return !data.fault().empty(); }
 
-bool is_same_place(const schema::HomeData& a, const schema::HomeData& b) {
-  return a.kind() == b.kind() && a.name() == b.name();
+// Returns the other homes that are on this one's node, and have the data there.
+std::vector<schema::Home> rivals_for(const state::Snapshot& snapshot, const schema::Home& home,
+                                     const schema::HomeData& data) {
+  const std::string& node_id = home.copies(0).node_id();
+  std::vector<schema::Home> rivals = namesakes_on(snapshot, node_id, home, data);
+  std::erase_if(rivals, [&](const schema::Home& other) {
+    return other.copies(0).node_id() != node_id || other.copies(0).released();
+  });
+  return rivals;
+}
+
+// A node also finds the volumes that a move is filling or has left, and those that a failover has brought for another home.
+bool is_own_volume(const state::Snapshot& snapshot, const schema::Home& home, const schema::HomeData& data) {
+  if (!may_have_files(data) || !data.moved_to().empty()) return false;
+  if (!data.volume_id().empty()) {
+    const std::string state = tables::kHostVolumes.find_or_new(snapshot, data.volume_id()).row.state();
+    if (state == kIncoming || state == kMoved || was_deleted(snapshot, home.namespace_(), home.copies(0), data))
+      return false;
+  }
+
+  return std::ranges::none_of(rivals_for(snapshot, home, data), [&](const schema::Home& other) {
+    return !other.job_id().empty() || other.copies(0).generation() > home.copies(0).generation();
+  });
+}
+
+bool is_cache_of_its_group(const state::Snapshot& snapshot, const schema::Home& home, const schema::HomeData& data) {
+  const auto view = snapshot.job(home.namespace_(), home.job_id());
+  const schema::Job job = view ? view->decode() : schema::Job();
+  const schema::TaskGroup* group = model::find_group(job, home.task_group());
+  if (group == nullptr) return false;
+
+  std::vector<model::GroupData> mounts = model::group_data(*group);
+  if (auto of_image = model::image_volume_data(job, *group, data.name())) mounts.push_back(*std::move(of_image));
+  return std::ranges::any_of(mounts, [&](const model::GroupData& mount) {
+    return names_data(mount, data) && !model::is_worth_keeping(job, *group, mount);
+  });
+}
+
+// The job is gone, has fewer instances, or no longer mounts the volume, and no other instance has taken it.
+bool is_left_over(const state::Snapshot& snapshot, const schema::Home& home, const schema::HomeData& data) {
+  if (!is_managed_volume(data) || !may_have_files(data) || !data.moved_to().empty()) return false;
+  if (was_deleted(snapshot, home.namespace_(), home.copies(0), data) || is_cache_of_its_group(snapshot, home, data))
+    return false;
+
+  return std::ranges::none_of(rivals_for(snapshot, home, data), [&](const schema::Home& other) {
+    return std::ranges::any_of(data_at_stake(snapshot, other), std::bind_front(is_same_data, data));
+  });
 }
 
 // The lost data that an import of another volume on this node leaves to be restored.
@@ -139,6 +158,42 @@ std::vector<schema::HomeData> still_lost(const state::Snapshot& snapshot, const 
 
 }  // namespace
 
+bool names_data(const model::GroupData& asked, const schema::HomeData& data) {
+  if (asked.kind != data.kind()) return false;
+  if (asked.per_alloc) return data.name().starts_with(asked.name + "[");
+
+  const size_t variable = asked.name.find("${");
+  if (variable != std::string::npos) return data.name().starts_with(asked.name.substr(0, variable));
+  return without_last_slash(asked.name) == without_last_slash(data.name());
+}
+
+// A restore can drop the row of a volume that its node still offers.
+bool was_deleted(const state::Snapshot& snapshot, std::string_view space, const schema::HomeCopy& copy,
+                 const schema::HomeData& data) {
+  if (data.kind() != model::kHostVolume || (data.volume_id().empty() && !data.path().empty())) return false;
+  if (!data.volume_id().empty() && snapshot.item(tables::kHostVolumes, data.volume_id())) return false;
+
+  const auto node = find_node(snapshot, copy.node_id());
+  if (node && find_own_offer(node->decode(), space, data.name()) != nullptr) return false;
+  return std::ranges::none_of(tables::kHostVolumesByNode.list(snapshot, copy.node_id()), [&](const auto& volume) {
+    return volume.name() == data.name() && volume.namespace_() == space;
+  });
+}
+
+// Only a move leaves a dynamic volume without an id, and then it has no path either.
+bool is_managed_volume(const schema::HomeData& data) {
+  return data.kind() == model::kNamedVolume ||
+         (data.kind() == model::kHostVolume && (!data.volume_id().empty() || data.path().empty()));
+}
+
+bool may_have_files(const schema::HomeData& data) {
+  return data.held_files() || data.in_use() || data.inode() == 0 || has_fault(data);
+}
+
+bool is_same_data(const schema::HomeData& one, const schema::HomeData& other) {
+  return one.kind() == other.kind() && one.name() == other.name();
+}
+
 std::string home_key(const schema::Home& home) { return key_of({home.namespace_(), home.job_id(), home.name()}); }
 
 std::optional<schema::Home> find_home(const state::Snapshot& snapshot, const state::AllocView& alloc) {
@@ -146,8 +201,15 @@ std::optional<schema::Home> find_home(const state::Snapshot& snapshot, const sta
   return tables::kHomes.find(snapshot, key_of({alloc.ns(), alloc.job_id(), alloc.name()}));
 }
 
+std::string owner_of(const schema::Home& home) { return model::owner_of_home(home.job_id(), home.name()); }
+
 std::vector<schema::Home> homes_of_job(const state::Snapshot& snapshot, std::string_view space, std::string_view job) {
-  return tables::kHomes.list(snapshot, key_of({space, job, ""}));
+  const std::optional<std::string> volume = model::volume_of_owner(job);
+  if (!volume) return tables::kHomes.list(snapshot, key_of({space, job, ""}));
+
+  std::vector<schema::Home> homes = tables::kHomes.list(snapshot, key_of({space, "", *volume + "@"}));
+  std::erase_if(homes, [&](const schema::Home& home) { return owner_of(home) != job; });
+  return homes;
 }
 
 std::vector<schema::Home> homes_on(const state::Snapshot& snapshot, std::string_view node_id) {
@@ -157,6 +219,19 @@ std::vector<schema::Home> homes_on(const state::Snapshot& snapshot, std::string_
 std::vector<schema::Home> homes_of_job_on(const state::Snapshot& snapshot, std::string_view node_id,
                                           std::string_view space, std::string_view job) {
   return indexed_homes(snapshot, node_prefix(node_id) + key_of({space, job, ""}));
+}
+
+// A name may be on a thousand nodes, so the search begins with the node.
+std::vector<schema::Home> namesakes_on(const state::Snapshot& snapshot, std::string_view node_id,
+                                       const schema::Home& home, const schema::HomeData& data) {
+  const std::string own = home_key(home), of_data = data_prefix(home.namespace_(), data.kind(), data.name());
+  std::vector<schema::Home> homes;
+  for (const std::string& key :
+       tables::kHomeIndex.list(snapshot, node_prefix(node_id) + key_of({home.namespace_(), ""}))) {
+    if (key == own || !snapshot.item(tables::kHomeIndex, of_data + key)) continue;
+    if (auto other = tables::kHomes.find(snapshot, key)) homes.push_back(*std::move(other));
+  }
+  return homes;
 }
 
 std::vector<schema::Home> homes_with(const state::Snapshot& snapshot, std::string_view space,
@@ -209,13 +284,20 @@ bool is_unchanged(const schema::HomeData& data) { return !data.digest().empty() 
 
 bool has_same_content(const schema::HomeData& data, const schema::HomeCopy& other) {
   return is_unchanged(data) && std::ranges::any_of(other.data(), [&](const schema::HomeData& there) {
-           return is_same_place(there, data) && there.digest() == data.digest();
+           return is_same_data(data, there) && there.digest() == data.digest();
          });
 }
 
 std::vector<schema::HomeData> data_at_stake(const state::Snapshot& snapshot, const schema::Home& home) {
+  if (home.copies().empty()) return {};
+  if (home.job_id().empty()) {
+    std::vector<schema::HomeData> data(home.copies(0).data().begin(), home.copies(0).data().end());
+    std::erase_if(data, [&](const schema::HomeData& one) { return !is_own_volume(snapshot, home, one); });
+    return data;
+  }
+
   const auto view = snapshot.job(home.namespace_(), home.job_id());
-  if (!view || home.copies().empty()) return {};
+  if (!view) return {};
 
   const schema::Job job = view->decode();
   const schema::TaskGroup* group = model::find_group(job, home.task_group());
@@ -226,6 +308,20 @@ std::vector<schema::HomeData> data_at_stake(const state::Snapshot& snapshot, con
   std::vector<schema::HomeData> data = named_data(home.copies(0), job, *group);
   std::erase_if(data, [](const schema::HomeData& one) { return one.kind() == model::kStickyDisk; });
   return data;
+}
+
+std::vector<schema::HomeData> data_to_save(const state::Snapshot& snapshot, const schema::Home& home) {
+  if (home.copies().empty()) return {};
+  const schema::HomeCopy& newest = home.copies(0);
+  if (home.job_id().empty() && newest.released() && (newest.accepted() || !newest.moved_to().empty())) return {};
+
+  std::vector<schema::HomeData> all = data_at_stake(snapshot, home);
+  if (home.job_id().empty() || newest.released()) return all;
+  for (const schema::HomeData& data : newest.data()) {
+    if (std::ranges::none_of(all, std::bind_front(is_same_data, data)) && is_left_over(snapshot, home, data))
+      all.push_back(data);
+  }
+  return all;
 }
 
 bool task_may_have_emptied(const schema::HomeData& known, uint64_t inode) {
@@ -366,7 +462,7 @@ std::vector<schema::ItemWrite> writes_after_import(const state::Snapshot& snapsh
     const std::vector<schema::HomeData> lost = still_lost(snapshot, home, node_id);
     put_restored_copy(snapshot, home, arrived);
     for (const schema::HomeData& data : lost) {
-      if (!is_same_place(data, volume)) put_data(*home.mutable_copies(0), data);
+      if (!is_same_data(data, volume)) put_data(*home.mutable_copies(0), data);
     }
     std::ranges::move(home_writes(snapshot, home), std::back_inserter(writes));
   }
@@ -401,7 +497,9 @@ std::vector<schema::ItemWrite> rehome(const state::Snapshot& snapshot, std::span
     std::vector<schema::HomeData> left = data_in_use(snapshot, home);
     std::erase_if(left,
                   [&](const auto& data) { return data.moved_to() == to_node || data.kind() == model::kStickyDisk; });
-    const auto will_follow = [&](const auto& data) { return is_movable(data) || is_on_its_way(snapshot, home, data); };
+    const auto will_follow = [&](const auto& data) {
+      return is_managed_volume(data) || is_on_its_way(snapshot, home, data);
+    };
     if (std::ranges::none_of(left, will_follow)) {
       home.mutable_copies(0)->set_moved_to(to_node);
       home.mutable_copies(0)->set_released(left.empty());  // A host path that is left behind stays a condition.

@@ -17,6 +17,9 @@
 // storage. The copy with the highest generation is its home, unless the owner has released it or removed its node. All
 // other copies are outdated. Nodes record their own copies and report them again when the rows differ, so a restore
 // cannot turn a home back.
+//
+// A volume or changed host path that no service has written to on its node has a home without a job. It takes the place
+// of an instance (decision 0550).
 namespace steppe::volumes {
 
 // The values of HomeData.fault.
@@ -29,11 +32,17 @@ inline constexpr const char* kUnconfirmed = "unconfirmed";
 
 std::string home_key(const schema::Home& home);
 std::optional<schema::Home> find_home(const state::Snapshot& snapshot, const state::AllocView& alloc);
+// Returns the id of its job, or model::volume_owner() of its volume.
+std::string owner_of(const schema::Home& home);
+// Takes what owner_of() returns.
 std::vector<schema::Home> homes_of_job(const state::Snapshot& snapshot, std::string_view space, std::string_view job);
 // Those with a copy on the node, also an outdated one. copy_on() gives its data.
 std::vector<schema::Home> homes_on(const state::Snapshot& snapshot, std::string_view node_id);
 std::vector<schema::Home> homes_of_job_on(const state::Snapshot& snapshot, std::string_view node_id,
                                           std::string_view space, std::string_view job);
+// The other homes of its namespace with a copy on the node, whose newest copy has this data too.
+std::vector<schema::Home> namesakes_on(const state::Snapshot& snapshot, std::string_view node_id,
+                                       const schema::Home& home, const schema::HomeData& data);
 // Those whose newest copy has this data.
 std::vector<schema::Home> homes_with(const state::Snapshot& snapshot, std::string_view space,
                                      const model::GroupData& data);
@@ -48,6 +57,13 @@ bool is_at_home(const state::Snapshot& snapshot, const state::AllocView& alloc);
 // The part of a copy that this version of the group still uses, and that the owner has not deleted.
 std::vector<schema::HomeData> used_data(const state::Snapshot& snapshot, const schema::HomeCopy& copy,
                                         const schema::Job& job, const schema::TaskGroup& group);
+bool is_same_data(const schema::HomeData& one, const schema::HomeData& other);
+// Whether a mount in a group's text may mean this data.
+bool names_data(const model::GroupData& asked, const schema::HomeData& data);
+// Whether it is a named or dynamic volume.
+bool is_managed_volume(const schema::HomeData& data);
+// False if its node has found it empty, and no task has been able to write to it since.
+bool may_have_files(const schema::HomeData& data);
 // "named volume pg and sticky disk"
 std::string describe_data(std::span<const schema::HomeData> data);
 
@@ -75,8 +91,14 @@ Loss loss_of(const state::Snapshot& snapshot, const schema::Home& home);
 // Nothing may copy or back up the volumes of such a home.
 bool has_lost_data(const state::Snapshot& snapshot, const schema::Home& home);
 // The volumes and host paths of the newest copy that the instance's job names, also deleted ones. Empty if no job has
-// the instance. A job that is stopped or scaled to 0 has its first.
+// the instance. A job that is stopped or scaled to 0 has its first. A home without a job has its volume, unless that is
+// empty or another home's.
 std::vector<schema::HomeData> data_at_stake(const state::Snapshot& snapshot, const schema::Home& home);
+// What its copies and backups are to hold: the data at stake, and the volumes that its job has left there.
+std::vector<schema::HomeData> data_to_save(const state::Snapshot& snapshot, const schema::Home& home);
+// Whether the owner has deleted this dynamic volume.
+bool was_deleted(const state::Snapshot& snapshot, std::string_view space, const schema::HomeCopy& copy,
+                 const schema::HomeData& data);
 
 // ---- Changes ----
 

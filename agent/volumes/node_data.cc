@@ -9,6 +9,7 @@
 #include "agent/schema/node.pb.h"
 #include "agent/state/tables/item_index.h"
 #include "agent/state/tables/tables.h"
+#include "agent/volumes/home_users.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/moves.h"
 #include "agent/volumes/rows.h"
@@ -127,10 +128,15 @@ void join_groups_kept_together(const state::Snapshot& snapshot, const schema::Ho
 
 void add_left_behind(const schema::Node& node, const schema::Home& home, NodeData& out) {
   for (const schema::HomeData& data : copy_on(home, node.id())->data()) {
-    if (is_path_of_the_host(node, data) && !can_leave_as_path(node, data))
-      out.left_behind.emplace_back(home.namespace_(),
-                                   std::format("{} {} of {}", data.kind(), data.name(), home.name()));
+    if (is_path_of_the_host(node, data) && (!can_leave_as_path(node, data) || home.job_id().empty()))
+      out.left_behind.emplace_back(home.namespace_(), std::format("{} {} of {}", data.kind(), data.name(),
+                                                                  home.job_id().empty() ? "no service" : home.name()));
   }
+}
+
+// Only a service takes a host path along.
+bool is_path_without_job(const schema::Home& home) {
+  return home.job_id().empty() && std::ranges::none_of(home.copies(0).data(), is_managed_volume);
 }
 
 // A move would stop the instance, and a handover to its standby copy does not.
@@ -212,7 +218,8 @@ NodeData node_data(const state::Snapshot& snapshot, const schema::Node& node) {
   for (const schema::Home& home : homes_on(snapshot, node.id())) {
     add_left_behind(node, home, out);
     const schema::HomeCopy* copy = home_copy(snapshot, home);
-    if (copy != nullptr && copy->node_id() == node.id()) homes.push_back(without_unused_paths(snapshot, node, home));
+    if (copy != nullptr && copy->node_id() == node.id() && !is_path_without_job(home))
+      homes.push_back(without_unused_paths(snapshot, node, home));
   }
   for (const schema::Home& home : homes) add_home_to_groups(node, homes, home, out);
   for (const schema::Home& home : homes) join_groups_kept_together(snapshot, home, out);
@@ -220,7 +227,8 @@ NodeData node_data(const state::Snapshot& snapshot, const schema::Node& node) {
   std::erase_if(out.groups, [&](const VolumeGroup& group) {
     const schema::VolumeMove& volume = group.volumes[0];
     const bool of_service = std::ranges::any_of(group.homes, [](const auto& home) { return !home.job_id().empty(); });
-    if (of_service || !system_job_writes(snapshot, volume)) return false;
+    if (of_service || (std::ranges::none_of(group.homes, is_of_every_node) && !system_job_writes(snapshot, volume)))
+      return false;
 
     out.left_behind.emplace_back(volume.space(),
                                  std::format("{} {} of a system job", moved_kind(volume), volume.name()));

@@ -4,13 +4,41 @@
 
 #include "agent/model/settings/job_settings.h"
 #include "agent/model/standby/standby_policy.h"
-#include "agent/model/update_kind.h"
 #include "agent/state/tables/item_index.h"
 #include "agent/state/tables/tables.h"
+#include "agent/volumes/home_users.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/rows.h"
 
 namespace steppe::volumes {
+namespace {
+
+// Of the limits that jobs have set, the shortest counts.
+void limit_pause(const GroupOfJob& user, schema::MomentRequest& request) {
+  if (!job_settings::kStandbyPause.of(user.job, user.group()).is_given) return;
+
+  const int64_t limit = model::standby_policy(user.job, user.group()).max_pause.count();
+  request.set_max_pause(request.pause_is_explicit() ? std::min(limit, request.max_pause()) : limit);
+  request.set_pause_is_explicit(true);
+}
+
+void add_volume(const state::Snapshot& snapshot, const schema::Home& home, const schema::HomeData& data,
+                schema::MomentRequest& request) {
+  const auto is_it = [&](const schema::MomentVolume& volume) { return is_same_data(volume.data(), data); };
+  if (std::ranges::any_of(request.volumes(), is_it) || was_deleted(snapshot, home.namespace_(), home.copies(0), data))
+    return;
+
+  schema::MomentVolume& volume = *request.add_volumes();
+  *volume.mutable_data() = data;
+  if (data.kind() != model::kHostVolume) return;
+
+  for (const schema::HostVolume& dynamic : tables::kHostVolumesByNode.list(snapshot, home.copies(0).node_id())) {
+    if (dynamic.name() == data.name() && dynamic.namespace_() == home.namespace_())
+      volume.set_host_volume(dynamic.SerializeAsString());
+  }
+}
+
+}  // namespace
 
 std::string instance_key(const schema::InstanceName& instance) {
   return key_of({instance.namespace_(), instance.job_id(), instance.name()});
@@ -25,28 +53,15 @@ schema::InstanceName instance_of(const schema::Home& home) {
   return instance;
 }
 
-schema::MomentRequest moment_request(const state::Snapshot& snapshot, const schema::Home& home) {
+schema::MomentRequest moment_request(const state::Snapshot& snapshot, const std::vector<schema::Home>& homes) {
   schema::MomentRequest request;
-  *request.mutable_instance() = instance_of(home);
+  request.set_max_pause(model::StandbyPolicy().max_pause.count());
+  if (!homes.empty()) *request.mutable_instance() = instance_of(homes.front());
 
-  const schema::HomeCopy* copy = home_copy(snapshot, home);
-  const auto view = snapshot.job(home.namespace_(), home.job_id());
-  const schema::Job job = view ? view->decode() : schema::Job();
-  const schema::TaskGroup* group = model::find_group(job, home.task_group());
-  if (copy == nullptr || group == nullptr) return request;
-
-  request.set_max_pause(model::standby_policy(job, *group).max_pause.count());
-  request.set_pause_is_explicit(job_settings::kStandbyPause.of(job, *group).is_given);
-  for (const schema::HomeData& data : used_data(snapshot, *copy, job, *group)) {
-    if (data.kind() == model::kStickyDisk) continue;
-    schema::MomentVolume& volume = *request.add_volumes();
-    *volume.mutable_data() = data;
-    if (data.kind() != model::kHostVolume) continue;
-
-    for (const schema::HostVolume& dynamic : tables::kHostVolumesByNode.list(snapshot, copy->node_id())) {
-      if (dynamic.name() == data.name() && dynamic.namespace_() == job.namespace_())
-        volume.set_host_volume(dynamic.SerializeAsString());
-    }
+  for (const schema::Home& home : homes) {
+    if (home_copy(snapshot, home) == nullptr) continue;
+    for (const GroupOfJob& user : groups_using(snapshot, home)) limit_pause(user, request);
+    for (const schema::HomeData& data : data_to_save(snapshot, home)) add_volume(snapshot, home, data, request);
   }
   return request;
 }

@@ -3,6 +3,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "agent/schema/standby.pb.h"
 #include "agent/state/snapshot.h"
@@ -32,7 +33,7 @@ inline constexpr const char *kList = "list", *kDiscard = "discard";
 
 // Why a copy was not made. These words are stored and sent.
 namespace standby_fault {
-inline constexpr const char* kTooLarge = "too-large";  // for a copy that the job has not asked for
+inline constexpr const char* kTooLarge = "too-large";  // a host path, for a copy that the job has not asked for
 inline constexpr const char* kPauseTooLong = "pause-too-long";
 inline constexpr const char* kNoNode = "no-node";  // no other node could run the job
 inline constexpr const char* kNoRoom = "no-room";
@@ -50,14 +51,15 @@ inline constexpr const char* kHasStandbyAttribute = "unique.storage.has_standby"
 // A node has this one if it keeps generations, and obeys a CopyChoice and all fields of a MomentRequest.
 inline constexpr const char* kKeepsGenerationsAttribute = "storage.generations";
 
-inline constexpr Bytes kLargestDefaultCopy = Bytes::gib(10);
+// A larger host path or configured volume, such as a media library, is saved only if its job asks for that.
+inline constexpr Bytes kLargestUnaskedPath = Bytes::gib(10);
 
 // The same as home_key() of its home.
 std::string instance_key(const schema::InstanceName& instance);
 schema::InstanceName instance_of(const schema::Home& home);
 
-// What a node needs in order to take a moment of the home's volumes and host paths that its job uses. It has no volumes
-// if there are none, or if the job or the home's node is gone.
-schema::MomentRequest moment_request(const state::Snapshot& snapshot, const schema::Home& home);
+// What a node needs in order to take one moment of these homes' data_to_save(), with each volume once. The first
+// home names it. A home whose node is gone adds no volumes.
+schema::MomentRequest moment_request(const state::Snapshot& snapshot, const std::vector<schema::Home>& homes);
 
 }  // namespace steppe::volumes

@@ -279,6 +279,18 @@ Result<kernel::DetachedMount> make_mount(const Start& start, const Wanted& wante
   return make_bind(source, attributes, mount.propagation);
 }
 
+// Whether the mount is above the path, is writable, and outlasts the allocation.
+bool keeps_files_at(const Start& start, const Wanted& one, const std::string& path) {
+  const ContainerMount& mount = one.mount;
+  if (mount.read_only || !kernel::path_lies_in(path, mount.target)) return false;
+  if (mount.type == ContainerMount::Type::kVolume) return !mount.source.empty();
+
+  const auto is_of_job = [&](const drivers::Mount& given) { return normal_path(given.destination) == mount.target; };
+  const std::string allocation = std::filesystem::path(start.task.alloc_dir_path).parent_path();
+  return std::ranges::any_of(start.task.mounts, is_of_job) ||
+         (mount.source.starts_with('/') && !kernel::path_lies_in(normal_path(mount.source), allocation));
+}
+
 }  // namespace
 
 Result<std::vector<kernel::Fd>> mount_volumes(const Start& start, MountTree& tree) {
@@ -307,6 +319,9 @@ Result<std::vector<kernel::Fd>> mount_volumes(const Start& start, MountTree& tre
   for (const std::string& path : start.task.container->process.volumes) {
     // Images with systemd declare this one so that the host's is bound there.
     if (start.systemd && normal_path(path) == "/sys/fs/cgroup") continue;
+    // It would hide a part of the job's own mount, and be emptied whenever the task stops.
+    if (std::ranges::any_of(wanted, [&](const Wanted& one) { return keeps_files_at(start, one, normal_path(path)); }))
+      continue;
     add_unless_mounted({.type = ContainerMount::Type::kVolume, .target = normal_path(path)});
   }
 

@@ -32,6 +32,7 @@ void add_backup_commands(std::vector<Command>& all) {
       {"keep-daily", kText, "and the last one of this many days (default 7)"},
       {"keep-weekly", kText, "of this many weeks (default 4)"},
       {"keep-monthly", kText, "and of this many months (default 6)"},
+      {"edge", kSwitch, "back up the volumes of edge nodes; -edge=false leaves them out"},
       {"no-sample", kSwitch, "do not have each node save and restore a sample"},
       kConsent,
       kBackupDetach,
@@ -39,7 +40,7 @@ void add_backup_commands(std::vector<Command>& all) {
   const std::vector<Spec> restore{
       {"all", kSwitch, "restore each instance whose data no node has, in all namespaces"},
       kBackupId,
-      {"instance", kText, "only this group, or GROUP[INDEX]"},
+      {"instance", kText, "only this group, GROUP[INDEX], or the volume of this node"},
       {"node", kText, "restore onto this node (default: the home if it is up)"},
       {"overwrite", kSwitch, "replace the data that the job has now"},
       {"partial", kSwitch, "accept a backup that lacks a volume"},
@@ -64,19 +65,19 @@ void add_backup_commands(std::vector<Command>& all) {
       all,
       {{"backup", "", "back up the cluster's state and all data with restic"},
        {"backup disable", "", "stop making backups; the saved ones stay", {}, backup_disable},
-       {"backup list", "[job]", "list the backups of a job, or of the cluster's state", {kJson}, backup_list},
+       {"backup list", "[job]", "list the backups of a job or volume, or of the cluster's state", {kJson}, backup_list},
        {"backup password", "<repository>", "print a repository's password, offline", {kBackupSecret}, backup_password},
        {"backup pause", "", "neither write to the target nor prune it", {}, backup_pause},
        {"backup prune", "<job>", "remove the expired backups that stay because a volume shrank", {}, backup_prune},
        {"backup rebuild", "<target>", "make this blank host the first server of a backup's cluster", rebuild,
         backup_rebuild},
-       {"backup restore", "<job>", "bring a job's data back from a backup", restore, backup_restore},
+       {"backup restore", "<job>", "bring a job's data, or a volume, back from a backup", restore, backup_restore},
        {"backup resume",
         "",
         "write backups again, after a pause or a restore of the cluster",
         {kConsent},
         backup_resume},
-       {"backup run", "[job]", "back up a job, or everything, now", {kBackupDetach}, backup_run},
+       {"backup run", "[job]", "back up a job or volume, or everything, now", {kBackupDetach}, backup_run},
        {"backup setup", "[target]", "back up to a directory or s3://BUCKET/PREFIX, or change the given settings", setup,
         backup_setup},
        {"backup status", "[job]", "show the latest backups, and what has failed", {kJson}, backup_show_status},
@@ -99,7 +100,9 @@ io::Task<Result<schema::BackupStatusReply>> await_backups(Context& context, Back
     const Result<> got = co_await context.get_into(scope.path, scope.query, &status);
     if (got.ok() && done(status)) co_return status;
     if (got.ok()) answered = context.loop().now();
-    else if (got.error().code() == Code::kDenied || context.loop().now() - answered > kPatience) co_return got.error();
+
+    const bool is_refused = !got.ok() && (got.error().code() == Code::kDenied || got.error().code() == Code::kInvalid);
+    if (is_refused || context.loop().now() - answered > kPatience) co_return got.error();
     STEPPE_CO_TRY_VOID(co_await io::sleep_for(context.loop(), std::chrono::milliseconds(500), {}));
   }
 }

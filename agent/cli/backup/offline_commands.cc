@@ -69,7 +69,6 @@ Step rebuild_from(Context& context, const Flags& flags, const schema::BackupSetu
   std::vector<std::string> words{flags.on("drill") ? "-drill" : "-old-cluster-is-gone",
                                  std::format("-recovery-key={}/state/{}", scratch, restic::kRecoveryKeyFile),
                                  std::format("-content={}/state", scratch)};
-  words.emplace_back("-hold-jobs");
   if (flags.on("replace-member")) words.emplace_back("-replace-member");
   for (const char* name : {"config-dir", "data-dir", "advertise", "name"}) {
     if (flags.given(name)) words.push_back(std::format("-{}={}", name, flags.text(name)));
@@ -89,7 +88,8 @@ Step rebuild_from(Context& context, const Flags& flags, const schema::BackupSetu
 io::Task<int> backup_password(Context& context, const Flags& flags) {
   std::string_view path = flags.words().size() == 1 ? std::string_view(flags.words()[0]) : "";
   if (path.ends_with('/')) path.remove_suffix(1);
-  if (path != restic::kClusterRepository && (!path.starts_with("homes/") || split(path, '/').size() != 3)) {
+  const size_t depth = split(path, '/').size();
+  if (path != restic::kClusterRepository && (!path.starts_with("homes/") || depth < 3 || depth > 4)) {
     co_return misused(context,
                       "This command takes one argument: a repository's path below the target, such as "
                       "cluster or homes/default/db.main.0");

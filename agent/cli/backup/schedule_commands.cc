@@ -113,12 +113,14 @@ void show_repositories(Context& context, const schema::BackupStatusReply& status
     note("the last restore failed", row.restore().error());
     note("the last trial restore failed", row.trial().error());
     for (const std::string& volume : row.latest().left_out()) note("the latest backup lacks", volume);
+    note("device files are left out", join({latest.skipped_files().begin(), latest.skipped_files().end()}, ", "));
 
     std::vector<std::string> spared;
     for (const std::string& id : row.spared_ids()) spared.push_back(short_id(id, false));
     const std::string prune =
         CommandLine("backup prune").in(row.namespace_()).operand(row.job_id()).quoted(context.program());
-    if (row.superseded_by().empty()) note("kept because a volume shrank, until " + prune, join(spared, " "));
+    if (row.superseded_by().empty() && !row.job_id().empty())
+      note("kept because a volume shrank or another cluster made it, until " + prune, join(spared, " "));
   }
 
   context.ui().line(table(rows));
@@ -192,6 +194,7 @@ io::Task<int> backup_setup(Context& context, const Flags& flags) {
     co_return misused(context, read.error().message());
   if (const Result<> read = read_verify_flags(flags, before, *request->mutable_settings()); !read.ok())
     co_return misused(context, read.error().message());
+  if (flags.given("edge")) request->mutable_settings()->set_edge(flags.on("edge"));
 
   schema::BackupSetupReply reply;
   const Result<> set = co_await context.put_into(kBackupRoute, {}, *request, &reply);

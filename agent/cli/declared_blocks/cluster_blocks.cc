@@ -195,6 +195,7 @@ std::vector<BlockType> safety_blocks() {
           key("keep_monthly", "Settings.KeepMonthly", kCount, "6").omitted(IfOmitted::kKept),
           key("verify_interval", "Settings.VerifyInterval", kDuration, "1d"),
           key("verify_size", "Settings.VerifyBytes", kSize).omitted(IfOmitted::kKept).at_least("1MiB"),
+          key("edge", "Settings.Edge", kFlag).omitted(IfOmitted::kKept),
           key("s3_endpoint", "Settings.Endpoint"),
           key("s3_region", "Settings.Region"),
           key("s3_ca", "Settings.CACertificate").spelled(spelling::certificates),

@@ -128,7 +128,7 @@ TEST(Kinds, NewMemberOfADeclarationNeedsAKey) {
   EXPECT_THAT(members_without_key<schema::AutopilotConfiguration>("autopilot", ""),
               ElementsAre("EnableRedundancyZones", "DisableUpgradeMigration", "EnableCustomUpgrades"));
   EXPECT_THAT(members_without_key<schema::BackupSettings>("backup", "Settings."),
-              ElementsAre("ConfiguredAt", "OwnerHasSecret", "OnServerDisk"));
+              ElementsAre("ConfiguredAt", "OwnerHasSecret", "OnServerDisk", "TakenOverAt"));
   EXPECT_THAT(members_without_key<schema::ChannelSettings>("channel", "Settings."), IsEmpty());
   EXPECT_THAT(members_without_key<schema::NetbootEnableRequest>("netboot", ""), ElementsAre("Write"));
   EXPECT_THAT(members_without_key<schema::NetbootIdentity>("netboot", "Identity."), ElementsAre("Name"));

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/cli/core/command.h"
 #include "agent/cli/declared_kinds/api_kind.h"
 #include "agent/cli/ingress/deployed_ingress.h"
 #include "agent/schema/rpc.pb.h"

@@ -92,6 +92,7 @@ Json settings_request(const Change& change, std::string_view member) {
   return request;
 }
 
+// NOLINTNEXTLINE(performance-unnecessary-value-param): other kinds move their body into the request
 Json settings_plan_request(const Change& change, Json) { return settings_request(change, "Plan"); }
 
 Step send_settings(Session& session, const Change& change, Json) {

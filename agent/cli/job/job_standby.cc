@@ -50,6 +50,20 @@ void print_losses(Context& context, const schema::StandbyReply& reply) {
   }
 }
 
+void print_notes(Context& context, const schema::StandbyReply& reply) {
+  for (const schema::Standby& standby : reply.standbys()) {
+    if (standby.stretched_interval() != 0) {
+      context.ui().line(printable(
+          std::format("{} is copied only every {}, since that has paused its tasks for {}", standby.set_name(),
+                      format_duration(Duration(standby.stretched_interval())),
+                      format_duration(std::chrono::ceil<std::chrono::milliseconds>(Duration(standby.paused()))))));
+    }
+    const auto& skipped = standby.moment().skipped_files();
+    if (!skipped.empty())
+      context.ui().line(printable("Device files are left out: " + join({skipped.begin(), skipped.end()}, ", ")));
+  }
+}
+
 void print_generations(Context& context, const schema::StandbyReply& reply) {
   std::vector<std::vector<std::string>> rows{{"ID", "Instance", "Node Name", "Taken", "Kept Until", "Kept For"}};
   for (const schema::Standby& standby : reply.standbys()) {
@@ -177,6 +191,7 @@ void print_standbys(Context& context, const schema::StandbyReply& reply) {
   context.ui().line("\n" + context.ui().bold("Standby Copies"));
   context.ui().line(table(rows));
   print_losses(context, reply);
+  print_notes(context, reply);
   print_generations(context, reply);
 }
 

@@ -167,7 +167,6 @@ std::vector<Command> leaving_and_recovery_rows() {
         {"recovery-key", kText, "the file with the snapshot's recovery key; - is standard input"},
         {"content", kText, "a folder with the files of pushed images and artifacts, such as a restored backup"},
         {"old-cluster-is-gone", kSwitch, "take the old cluster's place: its members come here"},
-        {"hold-jobs", kSwitch, "start no job without its data until that is restored or given up"},
         {"replace-member", kSwitch, "take the name of a lost client, which locks that client out"},
         {"drill", kSwitch, "only try the backup: attract no member, and run no task"}},
        as_command<cluster_restore, 1>},

@@ -86,7 +86,6 @@ Step cluster_restore(Context& context, const Flags& flags) {
 
   const enrollment::Applicant who = agent.applicant();
   server_files::ServerFiles::RestoreOrder order{.snapshot = flags.words()[0], .server = &who, .drill = drill};
-  order.holds_jobs = flags.on("hold-jobs");
   order.replaces_member = flags.on("replace-member");
   STEPPE_CO_TRY(order.recovery_keys, read_key_file(flags.text("recovery-key")));
   STEPPE_CO_TRY(server_files::ServerFiles::PreparedRestore restore,

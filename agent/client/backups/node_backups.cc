@@ -95,6 +95,7 @@ io::Task<endpoint::Outcome<>> NodeBackups::take_order(const schema::BackupOrder&
   // With the error's own code, the leader might take it for a lost call and ask again.
   if (!run->result.ok()) co_return Error(Code::kIo, to_utf8(run->result.error().message()));
   *progress.mutable_part() = *run->result;
+  progress.mutable_skipped_files()->Assign(run->skipped_files.begin(), run->skipped_files.end());
   co_return endpoint::Outcome<>();
 }
 
@@ -193,8 +194,10 @@ io::Task<Result<schema::BackupTrialPart>> NodeBackups::try_restore(const schema:
 
 NodeBackups::Done NodeBackups::save_files(const schema::BackupOrder& order, schema::MomentRequest request,
                                           std::stop_token stop) {
-  request.clear_max_bytes();
   STEPPE_CO_TRY(const HomeCopies::Moment moment, co_await copies_.take_for_backup(std::move(request), stop));
+  const auto& skipped = moment.manifest.skipped_files();
+  runs_.at(order.ticket())->skipped_files.assign(skipped.begin(), skipped.end());
+
   schema::Backup backup = order.backup();
   backup.set_partial(!moment.manifest.left_out().empty());
   restic::Run run{.arguments = restic::backup_arguments(backup), .directory = moment.directory};

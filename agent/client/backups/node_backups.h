@@ -27,6 +27,7 @@ class NodeBackups {
 
     io::Event ended;
     Result<schema::BackupTrialPart> result;
+    std::vector<std::string> skipped_files;
     MonoTime asked_at;
     std::stop_source stop;
   };

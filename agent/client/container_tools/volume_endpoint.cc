@@ -189,14 +189,17 @@ io::Task<Outcome<>> remove_volume(ContainerTools& tools, const schema::Container
     STEPPE_TRY_VOID(found.move(name, found, doomed));
     return found;
   });
-  if (!parent.ok() && parent.error().code() == Code::kNotFound)
+  if (!parent.ok() && parent.error().code() == Code::kNotFound) {
+    co_await tools.client.note_removed_volume(space, name);  // Its directory may have vanished.
     co_return endpoint::not_found(std::format("volume \"{}\" of namespace \"{}\"", name, space));
+  }
   if (!parent.ok()) co_return parent.error();
 
   // A task may have mounted it just before the rename.
   const Outcome<> unused = require_unused(tools, space, name);
   const auto finish = [&] { return unused.ok() ? parent->remove_tree(doomed) : parent->move(doomed, *parent, name); };
   STEPPE_CO_TRY_VOID(co_await io::run_blocking(loop, finish));
+  if (unused.ok()) co_await tools.client.note_removed_volume(space, name);
   co_return unused;
 }
 

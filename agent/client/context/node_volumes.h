@@ -28,8 +28,9 @@ class NodeVolumes : public TaskVolumes {
     // from now. `alloc` has its job. Returns at once: true when all are here, false while they are on their way. An error
     // ends the download, and the next call begins it again.
     std::function<Result<bool>(const schema::Allocation& alloc, Duration keep)> download_ahead = {};
-    // Records that an import has filled this named volume.
-    std::function<io::Task<void>(std::string space, std::string name, std::stop_token stop)> note_import = {};
+    // Records that an import has filled this volume or host path.
+    std::function<io::Task<void>(std::string space, std::string kind, std::string name, std::stop_token stop)>
+        note_import = {};
   };
   // Finds what an earlier agent left, and spawns the upkeep. Returns when all is mounted again, or after a few seconds.
   virtual io::Task<void> start(Owner owner) = 0;

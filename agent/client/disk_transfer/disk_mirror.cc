@@ -26,8 +26,7 @@ Result<> DiskSourcePass::take(const kernel::Beneath& alloc, const std::string& a
     answer.set_missing(!directory.ok());
     if (answer.missing()) return {};
 
-    STEPPE_TRY(source_, volumes::MirrorSource::begin(alloc_path + "/" + step.directory(), volumes::Writers::kStopped,
-                                                     {}, volumes::DeviceFiles::kLeftOut));
+    STEPPE_TRY(source_, volumes::MirrorSource::begin(alloc_path + "/" + step.directory(), volumes::Writers::kStopped));
     answer.set_disk_bytes(source_->listing().disk_bytes);
     answer.set_files(source_->listing().files.size());
     for (const std::string& path : source_->listing().left_out | std::views::take(kMaxFilesNamed))

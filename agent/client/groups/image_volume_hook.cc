@@ -1,11 +1,14 @@
 #include "agent/client/groups/image_volume_hook.h"
 
 #include <algorithm>
+#include <format>
 
 #include "agent/client/containers/container_host.h"
 #include "agent/client/containers/image_volumes.h"
 #include "agent/client/context/leftovers.h"
+#include "agent/client/context/task_group.h"
 #include "agent/fetch/registry/image_store.h"
+#include "agent/model/group_data.h"
 #include "agent/model/groups/image_volumes.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
@@ -21,6 +24,17 @@ Result<drivers::ContainerConfig> mounts_alone(const TaskInput& input) {
   return drivers::ContainerConfig::parse(config, input.task->driver());
 }
 
+Result<> check_all_may_be_lost(const schema::Allocation& alloc, const std::vector<ImageVolume>& volumes) {
+  for (const ImageVolume& volume : volumes) {
+    if (!model::is_worth_keeping(alloc.job(), *group_of(alloc), {model::kNamedVolume, volume.name, volume.path}))
+      continue;
+    return {Code::kInvalid, std::format("this machine has no data partition for the image's VOLUME {}: run the project "
+                                        "on one that has, or list that path in the setting `cache`",
+                                        volume.path)};
+  }
+  return {};
+}
+
 class ImageVolumeHook final : public TaskHook {
  public:
   ImageVolumeHook(const TaskHookContext& context, ContainerHost& host) : context_(context), host_(host) {}
@@ -32,8 +46,7 @@ class ImageVolumeHook final : public TaskHook {
 
     const bool has_disk = co_await io::run_blocking(context_.loop, [&] { return can_keep_volumes(host_.options()); });
     if (!has_disk) {
-      context_.task.emit_event(
-          driver_message("This machine has no data partition, so the image's VOLUMEs are emptied when the task stops"));
+      STEPPE_CO_TRY_VOID(check_all_may_be_lost(*input.alloc, std::exchange(volumes_, {})));
       co_return HookOutput();
     }
 

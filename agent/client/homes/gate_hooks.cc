@@ -25,18 +25,14 @@ std::string describe_fault(const schema::HomeData& data) {
                      data.fault() == volumes::kPathEmpty ? "is empty" : "is on another file system than before");
 }
 
-// Only services have homes. A system job's instance cannot leave its node anyway.
+// What other tasks mount has a home without a job.
 bool has_home(const TaskInput& input) {
   return input.alloc->job().type() == "service" && input.task->lifecycle().hook() != "poststop";
 }
 
-TaskEvent hidden_data_event(const std::string& path) {
-  TaskEvent event = driver_message(std::format(
-      "The image's VOLUME {} hides that part of the task's mount, and is emptied whenever the task stops. Mount the "
-      "volume at that path",
-      path));
-  event.details[model::kHiddenByImage] = path;
-  return event;
+std::vector<TaskData> of_instance(std::vector<TaskData> all) {
+  std::erase_if(all, [](const TaskData& data) { return !data.of_instance; });
+  return all;
 }
 
 std::vector<std::string> writable_paths(const std::vector<TaskData>& all) {
@@ -68,17 +64,13 @@ class GateHook final : public TaskHook {
       if (!ended.ok() && ended.error().code() != Code::kUnsupported) co_return ended.error();
     }
 
-    if (has_home(input)) {
-      emptied_.clear();
-      const StartGate::Look look = [&] { return enter_home(input, stop); };
-      STEPPE_CO_TRY_VOID(co_await gate_.until_free(alloc_id_, look, report, stop));
-    } else {
-      co_await gate_.records().begin_writing(task_, data);
-    }
+    emptied_.clear();
+    has_noted_mounts_ = false;
+    const StartGate::Look look = [&] { return enter_data(input, stop); };
+    STEPPE_CO_TRY_VOID(co_await gate_.until_free(alloc_id_, look, report, stop));
 
     STEPPE_CO_TRY_VOID(co_await gate_.await_stopping(alloc_id_, paths, report, stop));
     gate_.add_written(alloc_id_, paths);
-    for (const std::string& path : hidden_by_image_volumes(input)) context_.task.emit_event(hidden_data_event(path));
     co_return HookOutput();
   }
 
@@ -130,9 +122,9 @@ class GateHook final : public TaskHook {
     context_.task.emit_event(std::move(event));
   }
 
-  // Returns what the task has to wait for. The paths are probed anew each time, since a predecessor may have written
-  // to them, or a disk may have been mounted.
-  io::Task<Result<std::string>> enter_home(const TaskInput& input, std::stop_token stop) {
+  // Decides whether a task of any job may start on its data, and returns what it has to wait for. The paths are probed
+  // anew each time, since a predecessor may have written to them, or a disk may have been mounted.
+  io::Task<Result<std::string>> enter_data(const TaskInput& input, std::stop_token stop) {
     HomeRecords& records = gate_.records();
     std::vector<TaskData> data = co_await probe(task_data(input, gate_.node().roots), stop);
 
@@ -141,22 +133,20 @@ class GateHook final : public TaskHook {
     if (data_missing_ && std::ranges::any_of(data, is_unprobed))
       co_return std::string("its data: a disk does not answer");
 
-    HomeRecords::Use faulty{input.alloc, records.faults(*input.alloc, data, emptied_)};
-    data_missing_ = !faulty.data.empty();
-    if (data_missing_) {
-      records.end_writing(task_);
-      for (const schema::HomeData& one : faulty.data) {
-        if (one.fault() == volumes::kPathEmpty) emptied_.insert(one.path());
-      }
-      const std::string waiting_for = describe_fault(faulty.data.front());
-      co_await records.note_faults(std::move(faulty), stop);
-      co_return waiting_for;
+    const std::vector<schema::HomeData> faulty = co_await find_faults(input, data, stop);
+    data_missing_ = !faulty.empty();
+    for (const schema::HomeData& one : faulty) {
+      if (one.fault() == volumes::kPathEmpty) emptied_.insert(one.path());
     }
+    if (data_missing_) co_return describe_fault(faulty.front());
 
     records.ask_for_digests(*input.alloc, data);
     if (std::ranges::any_of(data, &TaskData::digested)) data = co_await probe(std::move(data), stop);
 
     co_await records.begin_writing(task_, data);
+    if (!std::exchange(has_noted_mounts_, true)) records.note_mounts(*input.alloc, data);
+    if (!has_home(input)) co_return std::string();
+
     HomeRecords::Use use = use_of(input, data);
     if (!use.shares.empty()) context_.scope.spawn(records.note_shares(use, context_.scope.token()));
     if (use.data.empty()) co_return std::string();
@@ -166,8 +156,23 @@ class GateHook final : public TaskHook {
     co_return std::string();
   }
 
+  // A poststop task runs when its allocation is no longer wanted, so nothing would end its wait.
+  io::Task<std::vector<schema::HomeData>> find_faults(const TaskInput& input, const std::vector<TaskData>& data,
+                                                      std::stop_token stop) {
+    if (input.task->lifecycle().hook() == "poststop") co_return std::vector<schema::HomeData>();
+
+    HomeRecords& records = gate_.records();
+    HomeRecords::Use own{input.alloc, records.faults(*input.alloc, of_instance(data), emptied_)};
+    std::vector<schema::HomeData> faulty = own.data;
+    if (faulty.empty()) faulty = co_await records.check_mounts(input.alloc, data, emptied_, stop);
+
+    if (!faulty.empty()) records.end_writing(task_);
+    if (!own.data.empty()) co_await records.note_faults(std::move(own), stop);
+    co_return faulty;
+  }
+
   HomeRecords::Use use_of(const TaskInput& input, const std::vector<TaskData>& all) const {
-    HomeRecords::Use use = gate_.records().use_of(input.alloc, all);
+    HomeRecords::Use use = gate_.records().use_of(input.alloc, of_instance(all));
     if (model::has_sticky_disk(*group_of(*input.alloc))) {
       use.data.emplace_back().set_kind(model::kStickyDisk);
       use.data.back().set_path(input.directory->path());
@@ -184,6 +189,7 @@ class GateHook final : public TaskHook {
 
     gate_.add_written(alloc_id_, writable_paths(probed));
     if (!has_ended_) co_await gate_.records().begin_writing(task_, probed);
+    gate_.records().note_mounts(*input.alloc, probed);
     if (!has_home(input)) co_return;
     HomeRecords::Use use = use_of(input, probed);
     gate_.records().keep_findings(use);
@@ -198,7 +204,7 @@ class GateHook final : public TaskHook {
   io::HangGuard disks_;
   HomeRecords::TaskName task_;
   bool has_ended_ = false;  // an attempt has ended under this agent
-  bool data_missing_ = false;
+  bool data_missing_ = false, has_noted_mounts_ = false;
   std::set<std::string> emptied_;  // the paths that this start has found empty
 };
 

@@ -1,5 +1,5 @@
-// The part of HomeRecords that looks at paths while their tasks run. A path that has held files and has changed needs no
-// further look, so a database costs a few in its first minute.
+// The part of HomeRecords that looks at paths while their tasks run. Of a path that has held files and has changed, a look
+// reads only the first entry, to see whether its task ever empties it.
 #include <algorithm>
 
 #include "agent/client/homes/data_check.h"
@@ -25,6 +25,8 @@ PathLook look_at_path(const schema::HomeData& known, uint64_t last_stamp) {
     look.stamp = content_stamp(known.path());
     if (look.stamp != 0 && look.stamp == last_stamp) return look;
     look.data.digested = true;
+  } else if (known.held_files() && holds_files(known.path())) {
+    return look;
   }
 
   std::vector<TaskData> probed = probe_data({look.data});
@@ -35,14 +37,21 @@ PathLook look_at_path(const schema::HomeData& known, uint64_t last_stamp) {
 }  // namespace
 
 bool HomeRecords::needs_look(const std::string& key, const schema::HomeCopy& copy) const {
-  return !copy.released() && !settled_.contains(key) && node_.allocs.contains(copy.alloc_id()) &&
+  const bool has_no_job = records_.contains(key) && records_.at(key).job_id().empty();
+  return !copy.released() && !settled_.contains(key) && (has_no_job || node_.allocs.contains(copy.alloc_id())) &&
          std::ranges::any_of(copy.data(), is_worth_a_look);
+}
+
+bool HomeRecords::is_active(const schema::Home& record) const {
+  const schema::HomeCopy& copy = record.copies(0);
+  if (!record.job_id().empty()) return node_.context.unfinished(copy.alloc_id());
+  return std::ranges::any_of(copy.data(), std::bind_front(&HomeRecords::has_writer, this));
 }
 
 io::Task<void> HomeRecords::look_at(std::string key, std::stop_token stop) {
   if (!records_.contains(key)) co_return;
   const schema::Home before = records_.at(key);
-  const bool ended = !node_.context.unfinished(before.copies(0).alloc_id());
+  const bool ended = !is_active(before);
 
   schema::Home after = before;
   std::map<std::string, uint64_t> stamps;
@@ -75,9 +84,8 @@ io::Task<void> HomeRecords::keep_looking(std::stop_token stop) {
   Duration pause = kFirstLookPause;
   while (!stop.stop_requested()) {
     started_.reset();
-    std::erase_if(settled_, [&](const std::string& key) {
-      return !records_.contains(key) || node_.context.unfinished(records_.at(key).copies(0).alloc_id());
-    });
+    std::erase_if(settled_,
+                  [&](const std::string& key) { return !records_.contains(key) || is_active(records_.at(key)); });
 
     std::vector<std::string> keys;
     for (const auto& [key, record] : records_) {

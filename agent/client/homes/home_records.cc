@@ -5,7 +5,6 @@
 #include <format>
 #include <set>
 
-#include "agent/client/homes/data_check.h"
 #include "agent/client/homes/home_file.h"
 #include "agent/client/homes/mounted_paths.h"
 #include "agent/volumes/homes.h"
@@ -45,10 +44,12 @@ void erase_places(schema::HomeCopy& copy, const std::vector<schema::HomeData>& p
   data.erase(std::remove_if(data.begin(), data.end(), is_among), data.end());
 }
 
-// A missing host path or configured volume may be on a disk that is not mounted.
+// A missing host path or configured volume may be on a disk that is not mounted. A named volume in use may have vanished:
+// the owner's removal clears `held_files`.
 bool ends_with_its_files(const schema::HomeCopy& copy, const schema::HomeData& data) {
   if (!data.fault().empty() && !copy.released()) return false;
-  const bool ours = data.kind() == model::kNamedVolume || data.kind() == model::kStickyDisk;
+  const bool is_missed = data.held_files() && data.moved_to().empty() && copy.newer_on().empty();
+  const bool ours = (data.kind() == model::kNamedVolume && !is_missed) || data.kind() == model::kStickyDisk;
   return !data.path().empty() && (ours || !data.volume_id().empty() || copy.released());
 }
 
@@ -64,43 +65,9 @@ std::set<std::string> deleted_paths(const std::vector<schema::HomeData>& all) {
     (is_deleted ? deleted : kept).insert(data.path());
   }
 
-// Two records may have found one path on different disks.
+  // Two records may have found one path on different disks.
   for (const std::string& path : kept) deleted.erase(path);
   return deleted;
-}
-
-struct UnownedVolume {
-  std::string space, name;
-};
-
-schema::Home unowned_record(const std::string& root, const UnownedVolume& volume, const std::string& node_id) {
-  schema::Home record;
-  record.set_namespace_(volume.space);
-  record.set_name(std::format("{}@{}", volume.name, node_id));
-  record.add_copies()->set_generation(1);
-
-  schema::HomeData& data = *record.mutable_copies(0)->add_data();
-  data.set_kind(model::kNamedVolume);
-  data.set_name(volume.name);
-  data.set_path(std::format("{}/{}/{}", root, volume.space, volume.name));
-  return record;
-}
-
-// (blocks)
-Result<std::vector<schema::Home>> unowned_records(const std::string& root, const std::string& node_id) {
-  STEPPE_TRY(const kernel::Beneath volumes, kernel::Beneath::at(root));
-  STEPPE_TRY(const auto spaces, volumes.list(""));
-
-  std::vector<schema::Home> records;
-  for (const kernel::DirectoryEntry& space : spaces) {
-    const auto entries = volumes.list(space.name);
-    if (!entries.ok() || space.name.starts_with('.')) continue;
-
-    for (const kernel::DirectoryEntry& entry : *entries) {
-      if (!entry.name.starts_with('.')) records.push_back(unowned_record(root, {space.name, entry.name}, node_id));
-    }
-  }
-  return records;
 }
 
 }  // namespace
@@ -120,7 +87,7 @@ io::Task<void> HomeRecords::load() {
   const auto files = io::open_posix_directory(loop_, node_.context.alloc_root_path, io::DiskCalls::kOnPool);
   if (!files.ok()) co_return;
   const Result<std::string> bytes = co_await io::read_file(**files, kHomeFileName, Bytes{kLargestHomeFile});
-  if (!bytes.ok() && bytes.error().code() == Code::kNotFound) co_return co_await adopt_named_volumes();
+  if (!bytes.ok() && bytes.error().code() == Code::kNotFound) co_return;
 
   const Result<schema::HomeFile> file = bytes.ok() ? decode_home_file(*bytes) : bytes.error();
   if (!file.ok()) {
@@ -132,21 +99,16 @@ io::Task<void> HomeRecords::load() {
   saved_ = *bytes;
   shares_.assign(file->shares().begin(), file->shares().end());
   for (const schema::Home& record : file->homes()) records_[volumes::home_key(record)] = record;
-  if (file->tracks_use()) co_return;
+  caches_.assign(file->caches().begin(), file->caches().end());
 
-  // An earlier release has not looked at a path when its task ended.
+  const bool has_rebooted = !file->boot_id().empty() && file->boot_id() != node_.context.boot_id;
   for (auto& [key, record] : records_) {
-    for (schema::HomeData& data : *record.mutable_copies(0)->mutable_data())
-      data.set_in_use(data.kind() != model::kStickyDisk && !data.path().empty());
+    for (schema::HomeData& data : *record.mutable_copies(0)->mutable_data()) {
+      // An earlier release has not looked at a path when its task ended.
+      if (!file->tracks_use()) data.set_in_use(data.kind() != model::kStickyDisk && !data.path().empty());
+      if (has_rebooted) data = data_after_reboot(data);
+    }
   }
-}
-
-io::Task<void> HomeRecords::adopt_named_volumes() {
-  if (node_.roots.named_volumes.empty()) co_return;
-  auto list = [root = node_.roots.named_volumes, id = node_.context.node->id()] { return unowned_records(root, id); };
-  const auto found = co_await disks_.run(std::move(list), io::Deadline::in(loop_, kDiskLookLimit));
-  if (!found.ok()) co_return;
-  for (const schema::Home& record : *found) records_[volumes::home_key(record)] = record;
 }
 
 // A full disk keeps no task from starting: the servers have the row, and the next change writes the file again.
@@ -157,6 +119,8 @@ io::Task<void> HomeRecords::save() {
 
   schema::HomeFile file;
   file.set_tracks_use(true);
+  file.set_boot_id(node_.context.boot_id);
+  file.mutable_caches()->Assign(caches_.begin(), caches_.end());
   for (const auto& [key, record] : records_) *file.add_homes() = record;
   file.mutable_shares()->Assign(shares_.begin(), shares_.end());
   std::string bytes = encode_home_file(file);
@@ -210,7 +174,9 @@ const schema::HomeData* HomeRecords::known_share(const schema::Allocation& alloc
 
 void HomeRecords::ask_for_digests(const schema::Allocation& alloc, std::vector<TaskData>& all) const {
   for (TaskData& data : all) {
-    const schema::HomeData* known = known_data(alloc, data.place);
+    const schema::Home* record = data.of_instance ? nullptr : record_of(alloc.namespace_(), data.place);
+    const schema::HomeData* known =
+        record != nullptr ? find_place(record->copies(0), data.place) : known_data(alloc, data.place);
     data.digested =
         data.lasting && data.place.kind() == model::kHostPath && (known == nullptr || volumes::is_unchanged(*known));
   }
@@ -218,7 +184,6 @@ void HomeRecords::ask_for_digests(const schema::Allocation& alloc, std::vector<T
 
 std::vector<schema::HomeData> HomeRecords::faults(const schema::Allocation& alloc, const std::vector<TaskData>& all,
                                                   const std::set<std::string>& emptied) const {
-  const DataStart start = copy_of(alloc).alloc_id() == alloc.id() ? DataStart::kRestart : DataStart::kFirst;
   std::vector<schema::HomeData> found;
   for (const TaskData& now : all) {
     const schema::HomeData* known = known_data(alloc, now.place);
@@ -226,7 +191,7 @@ std::vector<schema::HomeData> HomeRecords::faults(const schema::Allocation& allo
     if (known == nullptr || (!now.lasting && !now.shared)) continue;
 
     const bool stays = known->fault() == volumes::kPathEmpty && emptied.contains(now.place.path());
-    const std::string fault = stays ? known->fault() : fault_of(*known, now, start);
+    const std::string fault = stays ? known->fault() : fault_of(*known, now);
     if (fault.empty()) continue;
 
     schema::HomeData& data = found.emplace_back(*known);
@@ -337,10 +302,8 @@ io::Task<void> HomeRecords::keep(const schema::Home& record) {
     if (!other.job_id().empty() || other.namespace_() != record.namespace_() || other.copies(0).data().empty())
       continue;
 
-    // A named volume from an import, or from before homes, has found its writer.
-    const std::string& name = other.copies(0).data(0).name();
-    if (std::ranges::contains(record.copies(0).data(), name, &schema::HomeData::name))
-      other.mutable_copies(0)->clear_data();
+    // A volume without a job has found its writer.
+    if (find_place(record.copies(0), other.copies(0).data(0)) != nullptr) other.mutable_copies(0)->clear_data();
   }
 
   co_await save();
@@ -369,28 +332,6 @@ io::Task<void> HomeRecords::note(Use use, std::stop_token stop) {
   started_.set();
 }
 
-io::Task<void> HomeRecords::note_import(std::string space, std::string name, std::stop_token stop) {
-  schema::Home record = unowned_record(node_.roots.named_volumes, {space, name}, node_.context.node->id());
-  schema::HomeCopy& imported = *record.mutable_copies(0);
-  imported.set_restored(true);
-
-  {
-    const Result<io::Permits::Held> turn = co_await turn_.take({.stop = stop});
-    if (!turn.ok()) co_return;
-
-    for (const auto& [key, other] : records_) {
-      const schema::HomeCopy& copy = other.copies(0);
-      if (other.namespace_() != space || find_place(copy, imported.data(0)) == nullptr) continue;
-      if (other.job_id().empty()) imported.set_generation(copy.generation() + 1);
-      else if (!copy.released()) co_return;
-    }
-    co_await keep(record);
-  }
-
-  // keep_in_step() repeats a report that fails.
-  (void)co_await report(stop);
-}
-
 io::Task<Result<std::string>> HomeRecords::claim(Use use, std::stop_token stop) {
   STEPPE_CO_TRY(const io::Permits::Held turn, co_await turn_.take({.stop = stop}));
   schema::HomeReportRequest request;
@@ -416,15 +357,16 @@ io::Task<std::set<std::string>> HomeRecords::drop_deleted(std::stop_token stop) 
   const std::set<std::string> ended = std::exchange(ended_, {});
   std::set<std::string> with_deleted;
 
-// The driver makes a named volume only when the task starts.
-  const auto may_end = [&](const schema::HomeCopy& copy, const schema::HomeData& data) {
-    return !node_.context.unfinished(copy.alloc_id()) &&
+  // The driver makes a named volume only when the task starts.
+  const auto may_end = [&](const schema::Home& record, const schema::HomeData& data) {
+    const schema::HomeCopy& copy = record.copies(0);
+    return !node_.context.unfinished(copy.alloc_id()) && !is_mounted(record) &&
            (ends_with_its_files(copy, data) || !data.mount_point().empty());
   };
   std::vector<schema::HomeData> idle;
   for (const auto& [key, record] : records_) {
     for (const schema::HomeData& data : record.copies(0).data()) {
-      if (!may_end(record.copies(0), data)) continue;
+      if (!may_end(record, data)) continue;
       idle.push_back(data);
 
       // The directory of all named volumes may be on a disk that is not mounted.
@@ -444,7 +386,7 @@ io::Task<std::set<std::string>> HomeRecords::drop_deleted(std::stop_token stop) 
   for (auto& [key, record] : records_) {
     schema::HomeCopy& copy = *record.mutable_copies(0);
     const auto is_deleted = [&](const schema::HomeData& data) {
-      return may_end(copy, data) && deleted->contains(data.path());
+      return may_end(record, data) && deleted->contains(data.path());
     };
     const auto ends = [&](const schema::HomeData& data) {
       return is_deleted(data) && (ends_with_its_files(copy, data) || ended.contains(key));
@@ -489,7 +431,9 @@ io::Task<Result<>> HomeRecords::report(std::stop_token stop) {
 
   std::erase_if(records_, [](const auto& entry) { return entry.second.copies(0).data().empty(); });
   for (const schema::Home& record : reply.homes()) {
+    // The servers have another record for the volume of one that comes back without a copy.
     if (record.copies_size() == 1) records_[volumes::home_key(record)] = record;
+    else if (record.job_id().empty()) records_.erase(volumes::home_key(record));
   }
   co_await save();
   may_rest_.set();
@@ -500,6 +444,7 @@ io::Task<void> HomeRecords::run(std::stop_token stop) {
   io::Scope looking(loop_);
   looking.spawn(keep_looking(stop));
   looking.spawn(keep_noting_rests(stop));
+  looking.spawn(keep_finding_volumes(stop));
   co_await keep_in_step(stop);
   co_await looking.join();
 }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <deque>
 #include <map>
 #include <memory>
 #include <optional>
@@ -8,12 +9,13 @@
 #include <string>
 #include <vector>
 
+#include "agent/client/homes/data_check.h"
 #include "agent/client/homes/home_node.h"
 #include "init/io/hang_guard.h"
 
 namespace steppe::client {
 
-// The instances that have written data on this node (agent/volumes/homes.h). A record outlives allocation, job and the
+// The instances that have written data on this node, and its other volumes (agent/volumes/homes.h). A record outlives allocation, job and the
 // servers' rows. It ends when its files are deleted. For a directory of the host, the instance must be gone as well.
 // Loop thread only.
 class HomeRecords {
@@ -27,7 +29,7 @@ class HomeRecords {
 
   explicit HomeRecords(const HomeNode& node);
 
-  // Reads the file, before any task is recovered. Without one, it records the named volumes that are there already.
+  // Reads the file, before any task is recovered.
   io::Task<void> load();
   // Keeps records and rows equal until `stop`, and notes when a path gets its first files or changes. A node without
   // records makes no calls.
@@ -38,9 +40,16 @@ class HomeRecords {
   io::Task<Result<std::string>> claim(Use use, std::stop_token stop);
   // Records an allocation that has started already, without the servers.
   io::Task<void> note(Use use, std::stop_token stop);
-  // Records an imported named volume (agent/volumes/imports.h), unless it is an instance's here. The servers know of it
-  // by the time this returns, if they answer.
-  io::Task<void> note_import(std::string space, std::string name, std::stop_token stop);
+  // Records an import (agent/volumes/imports.h). The servers know of it by the time this returns, if they answer.
+  io::Task<void> note_import(std::string space, std::string kind, std::string name, std::stop_token stop);
+  // Records soon what a task mounts outside its instance's home.
+  void note_mounts(const schema::Allocation& alloc, const std::vector<TaskData>& all);
+  // Returns the recorded data, with its fault, that keeps a task from starting on such mounts. It records the faults.
+  io::Task<std::vector<schema::HomeData>> check_mounts(std::shared_ptr<const schema::Allocation> alloc,
+                                                       std::vector<TaskData> all, std::set<std::string> emptied,
+                                                       std::stop_token stop);
+  // Records that the owner has removed a named volume, so that its tasks start on a new one.
+  io::Task<void> note_removal(std::string space, std::string name, std::stop_token stop);
 
   // Marks the host paths whose content is worth a digest before this allocation's task starts.
   void ask_for_digests(const schema::Allocation& alloc, std::vector<TaskData>& all) const;
@@ -80,14 +89,32 @@ class HomeRecords {
   io::Task<void> note_with_turn(const Use& use);
   io::Task<void> keep(const schema::Home& record);
   io::Task<void> save();
-  io::Task<void> adopt_named_volumes();
   // Drops the data that ends with its files. Returns the keys of the records that have other deleted data.
   io::Task<std::set<std::string>> drop_deleted(std::stop_token stop);
   io::Task<Result<bool>> differs(std::set<std::string> with_deleted, std::stop_token stop);
   io::Task<Result<>> report(std::stop_token stop);
   io::Task<void> keep_in_step(std::stop_token stop);
 
+  // home_volumes.cc
+  struct Mount {
+    std::string space;
+    TaskData data;
+    std::optional<schema::HomeUser> user = {};  // absent: the node has found the volume, or an import has filled it
+    bool is_imported = false;
+  };
+  // Returns the record that has this data, or null. That of an instance comes first.
+  const schema::Home* record_of(std::string_view space, const schema::HomeData& place) const;
+  bool is_mounted(const schema::Home& record) const;
+  io::Task<void> note_cache(const Mount& mount);
+  io::Task<void> note_mount(Mount mount, std::stop_token stop);
+  std::vector<Mount> unknown_dynamic_volumes() const;
+  bool needs_record(const Mount& found) const;
+  io::Task<void> find_volumes(std::stop_token stop);
+  io::Task<void> keep_finding_volumes(std::stop_token stop);
+
   // home_looks.cc
+  // Whether a task may write to the record's data.
+  bool is_active(const schema::Home& record) const;
   // Whether the record's allocation may have written something that no look has seen.
   bool needs_look(const std::string& key, const schema::HomeCopy& copy) const;
   io::Task<void> look_at(std::string key, std::stop_token stop);
@@ -95,6 +122,9 @@ class HomeRecords {
 
   // home_writers.cc
   bool has_writer(const schema::HomeData& data) const;
+  bool knows_its_tasks() const;
+  // Counts a task without a home in the records of the instances whose data it writes to. Returns whether there are any.
+  bool count_visit(const std::vector<TaskData>& all);
   bool awaits_rest(const schema::HomeData& data) const;
   // Returns whether that has changed a record.
   bool mark_used_data();
@@ -119,6 +149,12 @@ class HomeRecords {
   io::Permits saving_{loop_, 1};
   io::Event may_rest_{loop_};
   io::HangGuard rests_{loop_};
+
+  std::deque<Mount> mounts_;  // that have yet to be recorded
+  std::vector<std::string> caches_;  // as in HomeFile
+  MonoTime search_at_;
+  io::Event may_find_{loop_};
+  io::HangGuard finds_{loop_};
 };
 
 }  // namespace steppe::client

@@ -3,7 +3,8 @@
 //   state     event                                  next
 //   at rest   a task that can write to it starts     in use; saved before the task starts
 //   in use    its last writer has ended              at rest, with what a look finds then
-//   in use    the agent leaves, or the power fails   in use; the next agent looks once it knows what runs
+//   in use    the agent leaves                       in use; the next agent looks once it knows what runs
+//   in use    the power fails                        at rest, unless the node has seen a task empty the path
 #include <algorithm>
 
 #include "agent/client/homes/data_check.h"
@@ -31,6 +32,10 @@ bool HomeRecords::has_writer(const schema::HomeData& data) const {
                              [&](const auto& writer) { return std::ranges::any_of(writer.second, writes_to_it); });
 }
 
+bool HomeRecords::knows_its_tasks() const {
+  return std::ranges::none_of(node_.allocs, [](const auto& entry) { return entry.second->recovering(); });
+}
+
 bool HomeRecords::awaits_rest(const schema::HomeData& data) const {
   return data.in_use() && data.fault().empty() && data.moved_to().empty() && !has_writer(data);
 }
@@ -42,7 +47,25 @@ bool HomeRecords::mark_used_data() {
       if (data.in_use() || !has_writer(data)) continue;
       data.set_in_use(true);
       changed = true;
+      if (record.job_id().empty() && settled_.erase(key) > 0) started_.set();
     }
+  }
+  return changed;
+}
+
+bool HomeRecords::count_visit(const std::vector<TaskData>& all) {
+  bool changed = false;
+  for (auto& [key, record] : records_) {
+    schema::HomeCopy& copy = *record.mutable_copies(0);
+    const auto is_visited = [&](const schema::HomeData& data) {
+      return !data.path().empty() && data.kind() != model::kStickyDisk &&
+             std::ranges::any_of(all, [&](const TaskData& one) {
+               return !one.of_instance && paths_overlap(one.place.path(), data.path());
+             });
+    };
+    if (record.job_id().empty() || std::ranges::none_of(copy.data(), is_visited)) continue;
+    copy.set_visits(copy.visits() + 1);
+    changed = true;
   }
   return changed;
 }
@@ -55,14 +78,19 @@ io::Task<void> HomeRecords::begin_writing(TaskName task, std::vector<TaskData> a
     if (written_during_look_) written_during_look_->insert(data.place.path());
   }
   std::erase_if(writers_, [&](const auto& writer) { return !node_.allocs.contains(writer.first.first); });
+  const bool visits = count_visit(all);
   writers_[std::move(task)] = std::move(all);
 
-  if (mark_used_data()) watching_.request_stop();
+  if (mark_used_data() || visits) watching_.request_stop();
   if (!records_.empty()) co_await save();
 }
 
 void HomeRecords::end_writing(const TaskName& task) {
-  if (writers_.erase(task) > 0) may_rest_.set();
+  const auto writer = writers_.extract(task);
+  if (writer.empty()) return;
+
+  if (count_visit(writer.mapped())) watching_.request_stop();
+  may_rest_.set();
 }
 
 io::Task<void> HomeRecords::note_rest(std::string key, std::stop_token stop) {
@@ -100,8 +128,7 @@ io::Task<void> HomeRecords::keep_noting_rests(std::stop_token stop) {
         keys.push_back(key);
     }
 
-    const bool knows_writers =
-        std::ranges::none_of(node_.allocs, [](const auto& entry) { return entry.second->recovering(); });
+    const bool knows_writers = knows_its_tasks();
     for (const std::string& key : keys) {
       if (knows_writers) co_await note_rest(key, stop);
     }

@@ -144,7 +144,7 @@ TEST(DataCheck, Faults) {
   const Change share = [](schema::HomeData&, TaskData& now) { now.shared = true; };
   const Change hangs = [](schema::HomeData&, TaskData& now) { now.probed = false; };
   const Change new_volume = [](schema::HomeData& known, TaskData&) { known.set_volume_id("old"); };
-  const Change no_parent = [](schema::HomeData&, TaskData& now) { now.has_parent = false; };
+  const Change moved = [](schema::HomeData& known, TaskData&) { known.set_moved_to("b"); };
   const Change in_use = [](schema::HomeData& known, TaskData&) { known.set_in_use(true); };
   const Change replaced = [](schema::HomeData&, TaskData& now) { now.place.set_inode(13); };
 
@@ -165,21 +165,17 @@ TEST(DataCheck, Faults) {
       {{unmount, share, unseen}, ""},
       {{empty, hangs}, ""},
       {{empty, new_volume}, ""},
-      {{remove}, ""},
-      {{remove, no_parent}, volumes::kPathEmpty},
+      {{remove}, volumes::kPathEmpty},
+      {{remove, unseen}, ""},
+      {{remove, moved}, ""},
       {{remove, unmount}, volumes::kOtherFileSystem},
   };
   for (size_t i = 0; i < cases.size(); ++i) {
     schema::HomeData known = recorded_path();
     TaskData now{.place = known, .probed = true};
     for (const Change change : cases[i].first) change(known, now);
-    EXPECT_EQ(fault_of(known, now, DataStart::kFirst), cases[i].second) << "case " << i;
+    EXPECT_EQ(fault_of(known, now), cases[i].second) << "case " << i;
   }
-
-  schema::HomeData known = recorded_path();
-  TaskData now{.place = known, .probed = true};
-  remove(known, now);
-  EXPECT_EQ(fault_of(known, now, DataStart::kRestart), volumes::kPathEmpty);
 }
 
 TEST(DataCheck, ALookForgetsNeitherFilesNorAChange) {
@@ -204,14 +200,14 @@ TEST(DataCheck, APathRestsWithWhatItsTaskHasLeft) {
   known.set_in_use(true);
   const TaskData full{.place = known, .probed = true};
   const TaskData empty{.place = known, .has_files = false, .probed = true};
-  EXPECT_EQ(fault_of(rested_data(known, full), empty, DataStart::kRestart), volumes::kPathEmpty);
-  EXPECT_EQ(fault_of(rested_data(known, empty), empty, DataStart::kRestart), "");
+  EXPECT_EQ(fault_of(rested_data(known, full), empty), volumes::kPathEmpty);
+  EXPECT_EQ(fault_of(rested_data(known, empty), empty), "");
 
   // Its disk is mounted late after a power cut.
   TaskData unmounted = empty;
   unmounted.place.set_file_system("bb");
-  EXPECT_EQ(fault_of(rested_data(known, unmounted), unmounted, DataStart::kRestart), volumes::kOtherFileSystem);
-  EXPECT_EQ(fault_of(rested_data(known, unmounted), empty, DataStart::kRestart), "");
+  EXPECT_EQ(fault_of(rested_data(known, unmounted), unmounted), volumes::kOtherFileSystem);
+  EXPECT_EQ(fault_of(rested_data(known, unmounted), empty), "");
 }
 
 TEST(HomeFile, WhatPathsHeldAndSharesOpen) {
@@ -241,6 +237,17 @@ TEST(HomeFile, VersionOneOpensAndNoDamagedCopyDoes) {
     EXPECT_FALSE(decode_home_file(damaged).ok()) << at;
     EXPECT_FALSE(decode_home_file(bytes->substr(0, at)).ok()) << at;
   }
+}
+
+TEST(DataCheck, APowerCutLosesFilesUnlessTheTaskIsKnownToEmptyThePath) {
+  schema::HomeData database = recorded_path();
+  database.set_in_use(true);
+  const TaskData empty{.place = database, .has_files = false, .probed = true};
+  EXPECT_EQ(fault_of(database, empty), "");
+  EXPECT_EQ(fault_of(data_after_reboot(database), empty), volumes::kPathEmpty);
+
+  const schema::HomeData queue = observed_data(database, empty);
+  EXPECT_EQ(fault_of(data_after_reboot(queue), empty), "");
 }
 
 }  // namespace

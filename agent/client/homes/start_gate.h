@@ -14,7 +14,7 @@ namespace steppe::client {
 //
 //   wait                  who knows     when
 //   for predecessors      the servers   before a task's first start
-//   for its data          this node     before every start of a service's task, if a path no longer has what it held
+//   for its data          this node     before every start, if a path no longer has what it held
 //   for the home          the servers   before the first start of a service's task with lasting data
 //   for stopping ones     this node     before every start. It also covers what the servers have given up as lost
 //

@@ -7,12 +7,12 @@
 #include <algorithm>
 #include <array>
 #include <filesystem>
-#include <map>
 
 #include "agent/client/context/task_group.h"
 #include "agent/client/homes/mounted_paths.h"
 #include "agent/client/homes/path_content.h"
 #include "agent/model/group_data.h"
+#include "agent/model/groups/project_tree.h"
 #include "agent/schema/node.pb.h"
 #include "agent/volumes/access.h"
 #include "agent/volumes/offers.h"
@@ -34,12 +34,20 @@ std::string plain_path(const std::string& path) {
   return plain;
 }
 
+bool holds_binds(std::string_view volume) { return volume.ends_with(model::tree_volume("")); }
+
 TaskData data_at(const TaskInput& input, const model::GroupData& named, const std::string& path) {
   TaskData data{.writable = named.writable};
   data.place.set_kind(named.kind);
   data.place.set_name(named.name);
   data.place.set_path(plain_path(path));
-  data.lasting = model::is_lasting(input.alloc->job(), *group_of(*input.alloc), named);
+
+  const schema::Job& job = input.alloc->job();
+  const schema::TaskGroup& group = *group_of(*input.alloc);
+  // The servers have what a project only reads of its binds.
+  data.lasting = model::is_worth_keeping(job, group, named) && (named.writable || !holds_binds(named.name));
+  data.of_instance = job.type() == "service" && input.task->lifecycle().hook() != "poststop" &&
+                     (named.writable || named.sticky) && model::is_lasting(job, group, named);
   return data;
 }
 
@@ -57,7 +65,7 @@ void add_host_volumes(const TaskInput& input, const DataRoots& roots, std::vecto
                                  .target = mount.destination(),
                                  .writable = !block->second.read_only() && !mount.read_only(),
                                  .sticky = block->second.sticky()};
-    if (!named.writable && !named.sticky) continue;
+    if (!named.writable && !named.sticky && offered->id().empty()) continue;
 
     TaskData& data = all.emplace_back(data_at(input, named, offered->path()));
     data.place.set_volume_id(offered->id());
@@ -70,14 +78,15 @@ void add_host_volumes(const TaskInput& input, const DataRoots& roots, std::vecto
 
 void add_container_mount(const TaskInput& input, const DataRoots& roots, const ContainerMount& mount,
                          std::vector<TaskData>& all) {
-  if (mount.read_only || mount.source.empty() || mount.type == ContainerMount::Type::kTmpfs) return;
+  if (mount.source.empty() || mount.type == ContainerMount::Type::kTmpfs) return;
+  if (mount.read_only && (mount.type != ContainerMount::Type::kVolume || !mount.options.empty())) return;
 
   if (mount.type == ContainerMount::Type::kVolume) {
     // With options it is a mount of something else, which is local only if that is a bind.
     const auto option = [&](const char* key) { return mount.options.contains(key) ? mount.options.at(key) : ""; };
     if (!mount.options.empty() && !option("o").contains("bind")) return;
     const std::string own = roots.named_volumes + "/" + input.alloc->namespace_() + "/" + mount.source;
-    all.push_back(data_at(input, {model::kNamedVolume, mount.source, mount.target},
+    all.push_back(data_at(input, {model::kNamedVolume, mount.source, mount.target, !mount.read_only},
                           mount.options.empty() ? own : roots.host_paths + option("device")));
     return;
   }
@@ -98,12 +107,10 @@ bool is_on_shared_file_system(std::filesystem::path path) {
 
 void probe_lasting(TaskData& data) {
   const std::string& path = data.place.path();
-  std::error_code failure;
   data.probed = true;
   data.shared = is_on_shared_file_system(path);
   data.lasting = !data.shared;
   data.has_files = holds_files(path);
-  data.has_parent = std::filesystem::exists(std::filesystem::path(path).parent_path(), failure);
 
   struct stat found{};
   data.place.set_inode(::stat(path.c_str(), &found) == 0 ? found.st_ino : 0);
@@ -147,24 +154,6 @@ std::vector<TaskData> probe_data(std::vector<TaskData> all) {
 
 bool paths_overlap(std::string_view a, std::string_view b) {
   return a == "/" || b == "/" || kernel::path_lies_in(a, b) || kernel::path_lies_in(b, a);
-}
-
-std::vector<std::string> hidden_by_image_volumes(const TaskInput& input) {
-  std::vector<std::string> hidden;
-  if (!input.container || input.container->process.volumes.empty()) return hidden;
-
-  std::map<std::string, bool> keeps_data;  // by target
-  for (const ContainerMount& mount : input.container->config->mounts)
-    keeps_data[plain_path(mount.target)] = !mount.read_only && !mount.source.empty();
-  for (const schema::VolumeMount& mount : input.task->volume_mounts())
-    keeps_data[plain_path(input.env().replace(mount.destination()))] = !mount.read_only();
-
-  for (const std::string& declared : input.container->process.volumes) {
-    const std::string path = plain_path(declared);
-    const auto is_above = [&](const auto& mount) { return mount.second && kernel::path_lies_in(path, mount.first); };
-    if (!keeps_data.contains(path) && std::ranges::any_of(keeps_data, is_above)) hidden.push_back(path);
-  }
-  return hidden;
 }
 
 }  // namespace steppe::client

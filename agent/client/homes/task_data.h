@@ -6,7 +6,7 @@
 #include "agent/client/hooks/task_input.h"
 #include "agent/schema/homes.pb.h"
 
-// Where on the node a task can write, outside its allocation's directory.
+// Where on the node a task can write outside its allocation's directory, and which volumes it reads.
 namespace steppe::client {
 
 struct DataRoots {
@@ -17,11 +17,11 @@ struct DataRoots {
 struct TaskData {
   schema::HomeData place;
   bool writable = true;
-  bool lasting = true;  // it makes this node the instance's home
+  bool lasting = true;  // It is worth a home on this node.
+  bool of_instance = true;  // That is the home of the task's instance. Otherwise it is one without a job.
   bool has_files = true;
   bool shared = false;  // It would be lasting, but is on a network or FUSE file system.
   bool probed = false;  // probe_data() has filled in what the path holds, and where it is.
-  bool has_parent = true;
   bool digested = false;  // It asks probe_data() for the digest of the path's content.
 };
 
@@ -34,8 +34,5 @@ std::vector<TaskData> probe_data(std::vector<TaskData> all);
 
 // Whether one path is the other, or lies below it.
 bool paths_overlap(std::string_view a, std::string_view b);
-
-// The image's VOLUMEs that lie below a writable mount of the job, and so hide a part of it.
-std::vector<std::string> hidden_by_image_volumes(const TaskInput& input);
 
 }  // namespace steppe::client

@@ -63,8 +63,11 @@ Result<> seal_spare(const Beneath& tree, const schema::InstanceName& instance, O
 
   STEPPE_TRY_VOID(write_tally(spare, manifest));
   if (origin == Origin::kBackup) STEPPE_TRY_VOID(spare.write(kRestoredFile, {}, 0600));
-  if (tree.stat(kSpareChecksums).ok()) STEPPE_TRY_VOID(tree.move(kSpareChecksums, spare, kChecksumsFile));
-  return bulk::sync_tree(spare);
+  if (!tree.stat(kSpareChecksums).ok()) return bulk::sync_tree(spare);
+
+  // The pass that has written the checksums has ended by syncing the volumes.
+  STEPPE_TRY_VOID(tree.move(kSpareChecksums, spare, kChecksumsFile));
+  return bulk::sync_files(spare, {kTallyFile, kChecksumsFile});
 }
 
 Result<> invalidate_complete(const std::string& directory) {

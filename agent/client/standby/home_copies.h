@@ -58,13 +58,14 @@ class HomeCopies {
   // Adds the generations and the damage that the node has of the instance.
   void describe(const schema::InstanceName& instance, schema::StandbyAnswer& answer) const;
 
-  // volumes::moment_request() makes the request. The error's code tells the cause:
+  // volumes::moment_request() makes the request. If the default pause is too short it takes a longer one, and gives the
+  // tasks an event for that. The error's code tells the cause:
   //   kTimeout      the pause would be too long
   //   kExhausted    the disk has no room for the moment
-  //   kDenied       the volumes are larger than the request allows
+  //   kDenied       a host path is larger than the request allows
   //   kNotFound     a volume is missing, or has lost its files
   io::Task<Result<Moment>> take(schema::MomentRequest request, std::stop_token stop);
-  // The same, but if the default pause is too short it takes a longer one, and gives the tasks an event for that.
+  // The same, but it waits for a refresh that holds the moment.
   io::Task<Result<Moment>> take_for_backup(schema::MomentRequest request, std::stop_token stop);
 
   // Checks the copy that the order means. kNotFound: there is none. kCorrupt: it is damaged. kDenied: it is partial, and
@@ -105,6 +106,7 @@ class HomeCopies {
 
   std::string directory_of(const schema::InstanceName& instance) const;
   io::Task<Result<>> take_into(Moment& moment, schema::MomentRequest request, int max_tries, std::stop_token stop);
+  io::Task<Result<>> take_with_any_pause(Moment& moment, schema::MomentRequest request, std::stop_token stop);
   io::Task<Result<>> remove_interim(std::string directory, io::Deadline turn_deadline);
   void report_long_pause(const Moment& moment, Duration usual);
   io::Task<Result<Duration>> finish_paused(std::shared_ptr<Stage> stage, Duration limit, std::stop_token stop);

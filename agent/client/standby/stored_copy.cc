@@ -12,8 +12,6 @@ namespace {
 
 using kernel::Beneath;
 
-constexpr const char* kTallyFile = "tally";
-
 Result<std::string> tally_of(const Beneath& copy, const schema::MomentManifest& manifest) {
   std::string tally;
   for (const schema::MomentVolume& volume : manifest.volumes()) {

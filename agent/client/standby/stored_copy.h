@@ -18,7 +18,7 @@
 // All calls block.
 namespace steppe::client::copy_files {
 
-inline constexpr const char *kChecksumsFile = "checksums", *kRestoredFile = "restored";
+inline constexpr const char *kTallyFile = "tally", *kChecksumsFile = "checksums", *kRestoredFile = "restored";
 inline constexpr const char *kDamagedFile = "damaged", *kUnreadableFile = "unreadable";
 
 Result<> write_tally(const kernel::Beneath& copy, const schema::MomentManifest& manifest);

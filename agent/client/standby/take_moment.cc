@@ -18,7 +18,7 @@ namespace {
 
 // A task that starts, or a busy moment of the disk, spoils one try. A volume that is too large spoils no pause at all.
 constexpr int kMomentTries = 3;
-constexpr Duration kLongBackupPause = std::chrono::seconds(10);
+constexpr Duration kLongPause = std::chrono::seconds(10);
 constexpr Duration kWaitForBackup = std::chrono::seconds(10);  // A short backup is not worth a second clone.
 
 std::string real_path_of(const std::string& path) {
@@ -173,13 +173,13 @@ io::Task<Result<HomeCopies::Moment>> HomeCopies::take(schema::MomentRequest requ
     STEPPE_CO_TRY(moment.turn, co_await moment_turns_.take(interim, {.stop = stop}));
   }
 
-  STEPPE_CO_TRY_VOID(co_await take_into(moment, std::move(request), kMomentTries, stop));
+  STEPPE_CO_TRY_VOID(co_await take_with_any_pause(moment, std::move(request), stop));
   co_return moment;
 }
 
 void HomeCopies::report_long_pause(const Moment& moment, Duration usual) {
   const std::string paused = format_duration(std::chrono::ceil<std::chrono::milliseconds>(moment.paused));
-  node_.logger.warn("a backup has needed a longer pause than the default",
+  node_.logger.warn("a copy or backup has needed a longer pause than the default",
                     {{"instance", moment.manifest.instance().name()}, {"paused", paused}});
 
   std::vector<std::string> paths;
@@ -189,23 +189,27 @@ void HomeCopies::report_long_pause(const Moment& moment, Duration usual) {
 
   const TaskEvent note = event::with_message(
       "Long Pause",
-      std::format("A backup paused the task for {}, since {} was not enough", paused, format_duration(usual)));
+      std::format("A copy or backup paused the task for {}, since {} was not enough", paused, format_duration(usual)));
   for (const RunningTask& task : *tasks) node_.client->allocs.at(task.alloc_id)->task(task.name)->emit_event(note);
+}
+
+io::Task<Result<>> HomeCopies::take_with_any_pause(Moment& moment, schema::MomentRequest request,
+                                                   std::stop_token stop) {
+  const Duration usual(request.max_pause());
+  Result<> taken = co_await take_into(moment, request, kMomentTries, stop);
+  if (taken.ok() || taken.error().code() != Code::kTimeout || request.pause_is_explicit() || usual >= kLongPause)
+    co_return taken;
+
+  request.set_max_pause(kLongPause.count());
+  STEPPE_CO_TRY_VOID(co_await take_into(moment, std::move(request), 1, stop));
+  if (moment.paused > usual) report_long_pause(moment, usual);
+  co_return Result<>();
 }
 
 io::Task<Result<HomeCopies::Moment>> HomeCopies::take_for_backup(schema::MomentRequest request, std::stop_token stop) {
   Moment moment{.directory = directory_of(request.instance()) + "/" + copy_files::kMoment};
   STEPPE_CO_TRY(moment.turn, co_await moment_turns_.take(moment.directory, {.stop = stop}));
-
-  const Duration usual(request.max_pause());
-  const Result<> taken = co_await take_into(moment, request, kMomentTries, stop);
-  if (taken.ok()) co_return moment;
-  if (taken.error().code() != Code::kTimeout || request.pause_is_explicit() || usual >= kLongBackupPause)
-    co_return taken.error();
-
-  request.set_max_pause(kLongBackupPause.count());
-  STEPPE_CO_TRY_VOID(co_await take_into(moment, std::move(request), 1, stop));
-  if (moment.paused > usual) report_long_pause(moment, usual);
+  STEPPE_CO_TRY_VOID(co_await take_with_any_pause(moment, std::move(request), stop));
   co_return moment;
 }
 

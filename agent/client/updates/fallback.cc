@@ -1,10 +1,13 @@
 #include "agent/client/updates/fallback.h"
 
+#include <algorithm>
 #include <format>
 
 #include "agent/client/hooks/update_lock.h"
+#include "agent/model/group_data.h"
 #include "agent/model/groups/start_order.h"
 #include "agent/model/groups/together.h"
+#include "agent/model/updates/data_reverts.h"
 #include "agent/model/updates/protocol.h"
 #include "agent/schema/alloc.pb.h"
 
@@ -45,6 +48,18 @@ struct Retreat {
   AllocRunner *from, *to;
 };
 
+bool may_meet_newer_data(const Retreat& retreat) {
+  const schema::Allocation& failed = retreat.from->alloc();
+  std::set<std::string> stateful;
+  for (const auto& task : retreat.from->tasks()) {
+    for (const auto& [path, name] : task->input().hook_env.image_volumes) {
+      if (model::is_worth_keeping(failed.job(), *group_of(failed), {model::kNamedVolume, name, path}))
+        stateful.insert(failed.task_group());
+    }
+  }
+  return !model::may_go_back(failed.job(), retreat.to->alloc().job(), stateful);
+}
+
 // Returns what goes back if `doubted` fails.
 std::vector<Retreat> retreats_of(const AllocRunner& doubted, const AllocRunners& allocs) {
   std::vector<Retreat> retreats;
@@ -54,6 +69,7 @@ std::vector<Retreat> retreats_of(const AllocRunner& doubted, const AllocRunners&
     if (runner.get() != &doubted && !is_of_same_turn(doubted.alloc(), runner->alloc())) continue;
     if (AllocRunner* reserve = reserve_of(*runner, allocs)) retreats.push_back({runner.get(), reserve});
   }
+  if (std::ranges::any_of(retreats, may_meet_newer_data)) retreats.clear();
   return retreats;
 }
 

@@ -18,6 +18,7 @@
 #include "agent/volumes/archive/replacement.h"
 #include "agent/volumes/offers.h"
 #include "agent/volumes/rows.h"
+#include "init/base/text.h"
 #include "init/sys/bulk/priority.h"
 #include "init/sys/bulk/tree_sync.h"
 #include "init/sys/kernel/file_access.h"
@@ -105,6 +106,7 @@ Result<schema::MoveAnswer> MoveOrders::Pass::step(const schema::MoveOrder& order
     answer.set_content_bytes(source->listing().content_bytes);
     answer.set_disk_bytes(source->listing().disk_bytes);
     answer.set_files(source->listing().files.size());
+    for (const std::string& device : source->listing().left_out) answer.add_skipped_files(to_utf8(device));
     if (struct stat root{}; ::stat(path.c_str(), &root) == 0) answer.set_root_inode(root.st_ino);
   } else if (verb == verbs::kDescribe && source) {
     STEPPE_TRY(*answer.mutable_batch(), source->describe());

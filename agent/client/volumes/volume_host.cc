@@ -272,8 +272,10 @@ class WholeVolumeHost final : public VolumeHost {
 
     const auto keyed = with_key_as_name(request, request.write().namespace_());
     STEPPE_CO_TRY_VOID(co_await transfers_.write(keyed, reply, errand.deadline));
-    if (reply.done() && request.kind() == model::kNamedVolume && node_.client->note_import)
-      co_await node_.client->note_import(request.write().namespace_(), request.name(), errand.deadline.stop);
+    if (reply.done() && node_.client->note_import) {
+      co_await node_.client->note_import(request.write().namespace_(), request.kind(), request.name(),
+                                         errand.deadline.stop);
+    }
     co_return Outcome<>();
   }
 

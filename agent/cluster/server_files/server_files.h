@@ -67,7 +67,6 @@ class ServerFiles {
     bool drill = false;
     std::vector<Secret> recovery_keys;
     Secret admin_token;  // is added to the snapshot's tokens, unless it is empty
-    bool holds_jobs = false;  // every instance with data waits for its node, a restore or a release
     bool replaces_member = false;  // the server may take a client's name
   };
   struct PreparedRestore {

@@ -139,7 +139,6 @@ Result<> restore_if_ordered(server_files::MakeServerFiles files, const std::stri
   if (const std::string header = machine::restore_key_header(first_token); key_file.starts_with(header)) {
     server_files::ServerFiles::RestoreOrder order{.snapshot = place / machine::kRestoreSnapshot, .server = &who};
     order.admin_token = first_token;
-    order.holds_jobs = true;
     STEPPE_TRY(order.recovery_keys, server_files::parse_recovery_keys(key_file.substr(header.size())));
     STEPPE_TRY_VOID(run_to_end([&](io::Loop& loop) { return restore_server(loop, files(loop), order, data_dir); }));
     std::fputs("==> The cluster is restored from the snapshot of the set-up page\n", stderr);

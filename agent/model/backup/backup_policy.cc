@@ -26,7 +26,8 @@ Result<BackupPolicy> parse_backup_policy(const schema::Job& job, const schema::T
   BackupPolicy policy{.wanted = job_settings::kBackup.of(job, group).is_on()};
   for (const schema::Task& task : group.tasks()) STEPPE_TRY_VOID(read_dump_commands(task, policy));
   if (job.type() != "service" && !policy.task.empty())
-    return {Code::kInvalid, std::format("only a service is backed up: remove meta {}", job_settings::kBackupDump.key)};
+    return {Code::kInvalid,
+            std::format("only a service has a task for a dump: remove meta {}", job_settings::kBackupDump.key)};
   return policy;
 }
 

@@ -26,7 +26,7 @@ inline constexpr Setting kStandbyPause{
     .fallback = "250ms",
     .change = Change::kInPlace,
     .author = Author::kJobOrComposeFile,
-    .help = "The longest pause of the tasks for a copy, and if it is set also for a backup",
+    .help = "The longest pause of the tasks for a copy or backup. If it is not set, a pause may grow to 10s",
 };
 
 inline constexpr Setting kFailover{
@@ -46,7 +46,7 @@ inline constexpr Setting kFailoverLoss{
     .key = "steppe_failover_loss",
     .places = kJob | kGroup,
     .type = {.words = {"any"}, .min_duration = std::chrono::seconds(10), .max_duration = std::chrono::hours(720)},
-    .otherwise = "three intervals, and at least 2m",
+    .otherwise = "three intervals, or two and the lease, and at least 2m",
     .change = Change::kInPlace,
     .author = Author::kJobOrComposeFile,
     .help = "The [most that an automatic failover may lose](failover.md#automatic-failover)",
@@ -68,7 +68,7 @@ inline constexpr Setting kBackupDump{
     .type = {.text = "a shell command"},
     .change = Change::kInPlace,
     .author = Author::kJobOrComposeFile,
-    .help = "Prints a dump, which is backed up instead of the files",
+    .help = "Prints a dump, which is backed up beside the files",
 };
 
 inline constexpr Setting kBackupLoad{

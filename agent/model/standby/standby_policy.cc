@@ -5,6 +5,7 @@
 
 #include "agent/model/settings/job_settings.h"
 #include "agent/schema/job.pb.h"
+#include "init/base/text.h"
 
 namespace steppe::model {
 namespace {
@@ -14,9 +15,18 @@ constexpr Duration kLeastDefaultLoss = std::chrono::minutes(2);
 
 Result<> check_group_standby(const schema::Job& job, const schema::TaskGroup& group) {
   STEPPE_TRY(const StandbyPolicy policy, parse_standby_policy(job, group));
-  if (job.type() != "service" && policy.wanted.value_or(false))
-    return {Code::kInvalid, std::format("only a service has standby copies: remove meta {} and {}",
-                                        job_settings::kStandby.key, job_settings::kFailover.key)};
+  if (job.type() != "service" && policy.is_automatic())
+    return {Code::kInvalid,
+            std::format("only a service fails over by itself: remove meta {}", job_settings::kFailover.key)};
+
+  // A task that is cut off writes until its lease ends, and its copy may be an interval old by then.
+  if (policy.max_loss && policy.lease && *policy.max_loss < policy.interval + *policy.lease) {
+    return {Code::kInvalid,
+            std::format("meta {} cannot be kept: a failover may lose the interval of {} and the lease of {}. Raise it "
+                        "to {}, or shorten those",
+                        job_settings::kFailoverLoss.key, format_duration(policy.interval),
+                        format_duration(*policy.lease), format_duration(policy.interval + *policy.lease))};
+  }
   if (!policy.overlaps) return {};
 
   if (group.count() > 1 || job_settings::kTogether.of(job).is_on())
@@ -54,7 +64,8 @@ Result<StandbyPolicy> parse_standby_policy(const schema::Job& job, const schema:
   policy.lease = failover.duration.value_or(kDefaultFailoverLease);
   if (loss.word == "any") return policy;
 
-  policy.max_loss = loss.duration.value_or(std::max(3 * policy.interval, kLeastDefaultLoss));
+  policy.max_loss =
+      loss.duration.value_or(std::max({3 * policy.interval, 2 * policy.interval + *policy.lease, kLeastDefaultLoss}));
   if (*policy.max_loss < 2 * policy.interval)
     return Error(Code::kInvalid, std::format("meta {} must be at least two intervals of {}: raise it, or lower that",
                                              job_settings::kFailoverLoss.key, job_settings::kStandby.key));
@@ -62,7 +73,8 @@ Result<StandbyPolicy> parse_standby_policy(const schema::Job& job, const schema:
 }
 
 StandbyPolicy standby_policy(const schema::Job& job, const schema::TaskGroup& group) {
-  return job.type() == "service" ? parse_standby_policy(job, group).value_or(StandbyPolicy()) : StandbyPolicy();
+  const StandbyPolicy policy = parse_standby_policy(job, group).value_or(StandbyPolicy());
+  return job.type() == "service" || !policy.is_automatic() ? policy : StandbyPolicy();
 }
 
 Result<> check_standby_policies(const schema::Job& job) {

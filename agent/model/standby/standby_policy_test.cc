@@ -45,7 +45,7 @@ TEST(StandbyPolicy, AutomaticFailoverAsksForACopyAndALease) {
 }
 
 TEST(StandbyPolicy, WhatCouldNotBeActedOnIsRefused) {
-  schema::Job batch = job_with({{job_settings::kStandby.key, "on"}});
+  schema::Job batch = job_with({{job_settings::kFailover.key, "auto"}});
   batch.set_type("batch");
 
   const std::pair<schema::Job, const char*> cases[] = {
@@ -69,6 +69,16 @@ TEST(StandbyPolicy, TheLimitOnLossFollowsTheInterval) {
   EXPECT_EQ(policy_of(job_with({{kFailover.key, "auto"}, {kStandby.key, "5s"}})).max_loss, std::chrono::minutes(2));
   EXPECT_FALSE(check_standby_policies(job_with({{kFailover.key, "auto"}, {kFailoverLoss.key, "9m"}})).ok());
   EXPECT_FALSE(check_standby_policies(job_with({{kFailoverLoss.key, "1h"}})).ok());
+}
+
+TEST(StandbyPolicy, ALimitThatTheLeaseCannotKeepIsRefused) {
+  using job_settings::kFailover, job_settings::kFailoverLoss, job_settings::kStandby;
+  const auto with_limit = [](const char* limit) {
+    return check_standby_policies(
+        job_with({{kFailover.key, "30s"}, {kStandby.key, "10s"}, {kFailoverLoss.key, limit}}));
+  };
+  EXPECT_THAT(with_limit("20s").error().message(), testing::HasSubstr("Raise it to 40s"));
+  EXPECT_TRUE(with_limit("40s").ok());
 }
 
 }  // namespace

@@ -53,8 +53,10 @@ void examine_repository(const schema::BackupRepository& row, const std::string& 
 
 // Returns when the standby copy is no longer recent. That is in the past without one.
 WallTime copy_stale_at(const state::Snapshot& snapshot, const volumes::DataSet& set) {
-  if (set.standby.node_id().empty() || !state::check_floor(snapshot, set.standby.node_id()).ok()) return {};
-  return WallTime{set.standby.copied_at()} + std::max(kRecentCopy, 2 * set.policy.interval);
+  if (set.standby.node_id().empty() || !set.standby.moment().left_out().empty() ||
+      !state::check_floor(snapshot, set.standby.node_id()).ok())
+    return {};
+  return WallTime{set.standby.copied_at()} + std::max(kRecentCopy, 2 * volumes::copy_interval(set));
 }
 
 Advice how_to_protect(const state::Snapshot& snapshot, const volumes::DataSet& set, bool has_backups) {
@@ -65,10 +67,15 @@ Advice how_to_protect(const state::Snapshot& snapshot, const volumes::DataSet& s
          ", or set the meta key steppe_backup to \"off\" if the data may be lost";
 }
 
+bool is_in_use(const state::Snapshot& snapshot, const schema::Home& home) {
+  const auto runs = [](const volumes::GroupOfJob& user) { return !user.job.stop(); };
+  return std::ranges::any_of(volumes::groups_using(snapshot, home), runs);
+}
+
 std::string changed_data_of(const state::Snapshot& snapshot, const volumes::BackupUnit& unit) {
   std::vector<schema::HomeData> all;
   for (const schema::Home& home : unit.homes) {
-    for (const schema::HomeData& data : volumes::data_at_stake(snapshot, home)) {
+    for (const schema::HomeData& data : volumes::data_to_save(snapshot, home)) {
       if (!volumes::is_unchanged(data) && std::ranges::none_of(all, std::bind_front(volumes::is_same_data, data)))
         all.push_back(data);
     }
@@ -78,27 +85,34 @@ std::string changed_data_of(const state::Snapshot& snapshot, const volumes::Back
 
 }  // namespace
 
-void examine_job_backups(const state::Snapshot& snapshot, const schema::Job& job, WallTime now, Findings& out) {
+void examine_data_backups(const state::Snapshot& snapshot, WallTime now, Findings& out) {
   for (const volumes::DataSet& set :
-       volumes::data_sets(snapshot, volumes::homes_of_job(snapshot, job.namespace_(), job.id()))) {
+       volumes::data_sets(snapshot, volumes::homes_of_job(snapshot, out.subject.space, out.subject.id))) {
     // Other conditions tell of data that is lost or out of reach.
     if (set.lacks_its_data()) continue;
     const auto settings = tables::kBackupSettings.find(snapshot, server::kBackupSettingsRow);
 
     for (const volumes::BackupUnit& unit : volumes::backup_units(snapshot, set)) {
       const schema::Home& home = unit.homes.front();
-      const std::string what = (unit.name == home.name() ? "instance " : "job ") + unit.name;
-      const auto row = tables::kBackupRepositories.find(snapshot, volumes::repository_of(home).path());
+      const std::string what = (unit.name == home.name() ? "instance "
+                                : home.job_id().empty()  ? ""
+                                                         : "job ") +
+                               unit.name;
+      const auto row = tables::kBackupRepositories.find(snapshot, unit.repository().path());
       if (settings && row) examine_repository(*row, what, out);
+      if (unit.is_dump || std::ranges::none_of(unit.homes, std::bind_front(is_in_use, std::cref(snapshot)))) continue;
 
       WallTime safe_until = copy_stale_at(snapshot, set);
       if (settings && row && row->has_latest())
         safe_until = std::max(safe_until, server::backup_stale_at(*settings, *row));
-      if (job.stop() || out.before(now, safe_until)) continue;
+      if (out.before(now, safe_until)) continue;
 
-      out.add(kDataUnprotected, home.name(),
-              {std::format("{} has its {} only on node {}, without a recent standby copy or backup", what,
-                           changed_data_of(snapshot, unit), home.copies(0).node_name()),
+      // A system job has a volume on each node, and one condition counts them.
+      const std::string data = changed_data_of(snapshot, unit), &node = home.copies(0).node_name();
+      const std::string cause =
+          home.job_id().empty() ? std::format("the {} is", data) : std::format("{} has its {}", what, data);
+      out.add(kDataUnprotected, home.job_id().empty() ? "" : home.name(),
+              {std::format("{} only on node {}, without a recent standby copy or backup", cause, node),
                how_to_protect(snapshot, set, settings.has_value())});
     }
   }

@@ -7,7 +7,7 @@
 namespace steppe::conditions {
 
 // Adds each instance whose backups fail, or whose data has neither a recent standby copy nor a recent backup.
-void examine_job_backups(const state::Snapshot& snapshot, const schema::Job& job, WallTime now, Findings& out);
+void examine_data_backups(const state::Snapshot& snapshot, WallTime now, Findings& out);
 // Adds a restic that is too old, once backups are set up.
 void examine_restic(const state::Snapshot& snapshot, const schema::Node& node, Findings& out);
 // Adds a pause, a failure of the backups of the cluster's state, and an only server whose state is saved nowhere.

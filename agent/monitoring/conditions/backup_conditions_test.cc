@@ -108,10 +108,9 @@ TEST_F(BackupConditions, ACopyIsStaleAfterTwoIntervalsWithoutAnyFault) {
   write(tables::kStandbys.put(volumes::home_key(home), standby));
 
   const state::Snapshot snapshot = cluster.snapshot();
-  job.set_namespace_("default");
-  Findings early, late;
-  examine_standbys(snapshot, job, copied_at + 9min, early);
-  examine_standbys(snapshot, job, copied_at + 10min, late);
+  Findings early{Subject::job("default", job.id()), ""}, late = early;
+  examine_standbys(snapshot, copied_at + 9min, early);
+  examine_standbys(snapshot, copied_at + 10min, late);
   EXPECT_TRUE(early.found.empty());
   ASSERT_EQ(late.found.size(), 1U);
   EXPECT_TRUE(late.found.begin()->second.condition.cause().contains("is due one every 5m"));
@@ -265,7 +264,7 @@ TEST_F(ProjectBackups, FilesShareARepositoryAndADumpHasItsOwn) {
 
   const schema::BackupRepository first = save(homes[2], 1), second = save(homes[3], 1);
   EXPECT_EQ(first.set_name(), "shop");
-  EXPECT_EQ(first.lacking_instances_size(), 2);
+  EXPECT_EQ(first.lacking_instances_size(), 3);
   EXPECT_TRUE(server::has_outdated_backup(cluster.snapshot(), first));
   EXPECT_EQ(second.superseded_by(), first.path());
   EXPECT_FALSE(second.needs_restore());

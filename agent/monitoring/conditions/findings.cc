@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/model/volume_owner.h"
 #include "init/base/bytes.h"
 #include "init/base/text.h"
 
@@ -82,7 +83,7 @@ std::string title_in(std::string_view space, std::string_view title) {
 }
 
 std::vector<std::string> jobs_concerned(const schema::Condition& condition) {
-  if (!condition.job_id().empty()) return {condition.job_id()};
+  if (!condition.job_id().empty() && !model::volume_of_owner(condition.job_id())) return {condition.job_id()};
   return {condition.used_by().begin(), condition.used_by().end()};
 }
 

@@ -7,6 +7,7 @@
 
 #include "agent/model/alloc_status.h"
 #include "agent/model/update_kind.h"
+#include "agent/model/volume_owner.h"
 #include "agent/monitoring/conditions/disk_conditions.h"
 #include "agent/monitoring/conditions/edge_fleet.h"
 #include "agent/monitoring/conditions/hardware_conditions.h"
@@ -76,7 +77,8 @@ bool has_left(const state::NodeView& view) {
 HomeWait wait_for_node(const state::Snapshot& snapshot, const schema::Job& job, const std::string& name,
                        const scheduler::HomeRule& rule, const state::NodeView& node) {
   const std::string state = why_takes_no_work(snapshot, node);
-  const std::string whose = rule.writer.empty() ? "its" : std::format("job {}'s", rule.writer);
+  const bool is_volume = model::volume_of_owner(rule.writer).has_value();
+  const std::string whose = rule.writer.empty() || is_volume ? "its" : std::format("job {}'s", rule.writer);
   std::string cause = std::format("instance {} waits for node {}, which has {} {}{}", name, node.name(), whose,
                                   rule.data, state.empty() ? "" : " and " + state);
   if (rule.same_content) cause += ". No other node with room has the same files there";
@@ -102,6 +104,13 @@ HomeWait wait_for_node(const state::Snapshot& snapshot, const schema::Job& job, 
               steps::release_copy(copy_of(snapshot, job, name, rule.node_id));
     }
     step += how_to_avoid_tie(job, name);
+  } else if (is_volume && node.status() == state::NodeStatus::kReady) {
+    step += ", or take the data along with " + steps::drain_with_data(rule.node_id);
+  } else if (is_volume) {
+    for (const schema::Home& home : volumes::homes_of_job(snapshot, job.namespace_(), rule.writer)) {
+      const auto recovery = home.copies(0).node_id() == rule.node_id ? how_to_recover(snapshot, home) : std::nullopt;
+      if (recovery) step += ", or " + *recovery;
+    }
   } else if (rule.shares) {
     step += ", or give the volume another name if the jobs are not meant to share it";
   }
@@ -125,7 +134,7 @@ Advice how_to_undo_move(const state::Snapshot& snapshot, const schema::Job& job,
 }
 
 HomeWait wait_for_restore(const schema::Job& job, const std::string& name, const scheduler::HomeRule& rule) {
-  if (rule.writer.empty()) return {.diagnosis = {}, .has_own_condition = true};
+  if (rule.writer.empty() || model::volume_of_owner(rule.writer)) return {.diagnosis = {}, .has_own_condition = true};
 
   return {{std::format("instance {} waits because job {} has lost the data of its {}, and a backup would be empty",
                        name, rule.writer, rule.data),
@@ -150,12 +159,13 @@ void examine_faults(const state::Snapshot& snapshot, const schema::Job& job, con
 
   const bool unmounted = data.fault() == volumes::kOtherFileSystem;
   const std::string path = data.path().empty() || data.path() == data.name() ? "" : " at " + data.path();
-  const std::string state = unmounted ? "is not on the file system that was mounted at " + data.mount_point()
-                                      : "is empty, although it had files";
+  const std::string state = describe_fault(data);
   Advice first = unmounted ? "mount that file system, and the task starts by itself"
                            : "stop the job, restore the files and start it again";
   const std::optional<Advice> recovery = how_to_recover(snapshot, home);
   if (recovery) first += ". You can also " + *recovery;
+  else if (!unmounted && data.mount_point().empty())
+    first = "restore it with " + steps::restore_backup({home.namespace_(), home.job_id()}, home.name(), "");
   first = how_to_repair(snapshot, copy->node_id(), recovery).value_or(first);
   out.add(kDataMissing, home.name(),
           {std::format("instance {} does not start: its {} {}{} on node {} {}", home.name(), data.kind(), data.name(),
@@ -261,6 +271,12 @@ void examine_other_writers(const state::Snapshot& snapshot, const schema::Job& j
 }
 
 }  // namespace
+
+std::string describe_fault(const schema::HomeData& data) {
+  if (data.fault() == volumes::kOtherFileSystem)
+    return "is not on the file system that was mounted at " + data.mount_point();
+  return "is empty, although it had files";
+}
 
 std::string why_takes_no_work(const state::Snapshot& snapshot, const state::NodeView& node) {
   if (node.status() != state::NodeStatus::kReady) return std::format("is {}", state::text(node.status()));
@@ -373,19 +389,6 @@ bool examine_task_data(const schema::Allocation& alloc, const std::string& task,
     out.add(kTaskHeldBack, part,
             {std::format("task \"{}\" waits for {}", task, held->second),
              "see why with " + steps::some_alloc_status() + " of that allocation; the task starts by itself afterwards",
-             alloc.id()});
-    return true;
-  }
-
-  for (const schema::TaskEvent& event : state.events()) {
-    const auto hidden = event.details().find(model::kHiddenByImage);
-    if (hidden == event.details().end()) continue;
-    out.add(kDataNotKept, part,
-            {std::format("what task \"{}\" writes to {} is deleted when it stops: the image's VOLUME there hides the "
-                         "job's mount",
-                         task, hidden->second),
-             "save the files with " + steps::copy_files(alloc.namespace_()) + ", and then mount the volume at " +
-                 as_prose(hidden->second),
              alloc.id()});
     return true;
   }

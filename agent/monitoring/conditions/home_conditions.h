@@ -3,6 +3,7 @@
 #include <optional>
 
 #include "agent/monitoring/conditions/findings.h"
+#include "agent/schema/homes.pb.h"
 #include "agent/state/snapshot.h"
 
 // What is wrong between a job and its data (agent/volumes/homes.h).
@@ -25,8 +26,11 @@ std::optional<HomeWait> why_waits_for_home(const state::Snapshot& snapshot, cons
 
 // Whether the task's node holds it back for missing data, which examine_copies() reports.
 bool waits_for_missing_data(const schema::TaskState& state);
-// Adds what the events of a live task say of its wait for another, and of its image's volumes. True: there was something.
+// Adds what the events of a live task say of its wait for another. True: there was something.
 bool examine_task_data(const schema::Allocation& alloc, const std::string& task, Findings& out);
+
+// "is empty, although it had files". Requires a fault.
+std::string describe_fault(const schema::HomeData& data);
 
 // "is down", "is draining" and so on; empty for a node that takes work.
 std::string why_takes_no_work(const state::Snapshot& snapshot, const state::NodeView& node);

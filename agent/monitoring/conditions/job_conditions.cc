@@ -11,6 +11,7 @@
 #include "agent/model/schedule/pause.h"
 #include "agent/model/settings/job_settings.h"
 #include "agent/model/updates/protocol.h"
+#include "agent/model/volume_owner.h"
 #include "agent/monitoring/conditions/backup_conditions.h"
 #include "agent/monitoring/conditions/check_diagnosis.h"
 #include "agent/monitoring/conditions/device_conditions.h"
@@ -23,6 +24,7 @@
 #include "agent/monitoring/conditions/standby_conditions.h"
 #include "agent/monitoring/conditions/steps.h"
 #include "agent/monitoring/conditions/task_diagnosis.h"
+#include "agent/monitoring/conditions/unowned_volumes.h"
 #include "agent/scheduler/shared_networks.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/plan.pb.h"
@@ -90,8 +92,8 @@ class JobExamination {
     examine_networks();
     if (job_.status() != state::JobStatus::kDead) examine_upstreams(snapshot_, spec_, history_.acls, out_);
     examine_copies(snapshot_, spec_, now_, out_);
-    examine_standbys(snapshot_, spec_, now_, out_);
-    examine_job_backups(snapshot_, spec_, now_, out_);
+    examine_standbys(snapshot_, now_, out_);
+    examine_data_backups(snapshot_, now_, out_);
     if (job_.status() != state::JobStatus::kDead) examine_schedules(spec_, out_);
     examine_instances();
     return std::move(suspects_);
@@ -616,6 +618,8 @@ void examine_addresses(const state::Snapshot& snapshot, const state::JobView& jo
 }  // namespace
 
 Findings examine_job(const state::Snapshot& snapshot, const Subject& subject, WallTime now, JobHistory& history) {
+  if (model::volume_of_owner(subject.id)) return examine_volume(snapshot, subject, now);
+
   Findings out{subject, title_in(subject.space, "job " + subject.id)};
   const auto job = snapshot.job(subject.space, subject.id);
   if (job) examine_addresses(snapshot, *job, now, out);

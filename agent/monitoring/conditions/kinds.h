@@ -72,8 +72,6 @@ inline constexpr Kind kDataLost{"data-lost", kCritical};
 inline constexpr Kind kDataMissing{"data-missing", kCritical};
 // Two instances write to a named volume or host path of one name, on different nodes.
 inline constexpr Kind kDataNotShared{"data-not-shared", kInfo};
-// A `VOLUME` of the image lies below a mount of the task, and is emptied at each stop.
-inline constexpr Kind kDataNotKept{"data-not-kept", kWarning};
 // An earlier release has stored a job whose `schedule` it ignored. See docs/reference/jobs.md#schedules.
 inline constexpr Kind kScheduleIgnored{"schedule-ignored", kInfo};
 // The standby copy of an instance cannot be made, or has been older than two intervals for a minute. See
@@ -226,29 +224,29 @@ inline constexpr Kind kAddressConflict{"address-conflict", kCritical, std::chron
 // scheduled snapshots. See docs/reference/backups.md#health.
 inline constexpr Kind kDataUnprotected{"data-unprotected", kWarning, std::chrono::minutes(15)};
 
-inline constexpr Kind kKinds[] = {kServiceDown,      kCheckFailing,     kServiceStarting,     kPortUnpublished,
-                                  kItemMissing,      kNetworkSplit,     kAskerUnknown,        kTaskFailing,
-                                  kTaskWaiting,      kAccessDenied,     kCallDenied,          kUnplaced,
-                                  kTaskHeldBack,     kWaitsForHome,     kDataSplit,           kDataLost,
-                                  kDataMissing,      kDataNotShared,    kDataNotKept,         kStandbyStale,
-                                  kFailoverFailed,   kRunsSkipped,      kDownloadFailing,     kDevicesLeftBehind,
-                                  kDevicesIdle,      kVersionStopped,   kUpdateWaits,         kUpdateLocked,
-                                  kDeploymentFailed, kRunFailed,        kRestartFailed,       kNodeDown,
-                                  kNodeDisconnected, kNodeFull,         kVolumeFull,          kVolumeMoving,
-                                  kVolumeMoveFailed, kDiskFailing,      kDriveWorn,           kDriveFailing,
-                                  kArrayDegraded,    kBondDegraded,     kMemoryErrors,        kMemoryFailing,
-                                  kOverheating,      kUndervoltage,     kConnectionsFull,     kPartitionDamaged,
-                                  kDiskBypassed,     kDeviceUnhealthy,  kMachineCrashed,      kServerDown,
-                                  kQuorumAtRisk,     kServerLogDamaged, kTwoServers,          kAgentRefused,
-                                  kProfileFailed,    kRolloutPaused,    kCertificateExpiring, kChannelFailing,
-                                  kLogsFailing,      kLinkCostly,       kNotificationFailing, kBackupStale,
-                                  kBackupFailing,    kBackupsPaused,    kResticTooOld,        kContentMissing,
-                                  kRouteRefused,     kRoutePending,     kCaddyfileRefused,    kCertificateMissing,
-                                  kNameMisdirected,  kDataUnprotected,  kPortSilent,          kDnsFailing,
-                                  kLeaderUnstable,   kInstancesMissing, kPortReserved,        kVariableWithheld,
-                                  kUpgradeNotFinal,  kServerDiskSlow,   kServerStarved,       kAddressUnanswered,
-                                  kAddressConflict,  kRouteUnreachable, kRouteDegraded,       kLoginBypassed,
-                                  kMachineBehind,    kScheduleIgnored,  kMachineTakenBack,    kAgentTooOld,
-                                  kClusterOpen,      kNodeFilling};
+inline constexpr Kind kKinds[] = {kServiceDown,      kCheckFailing,        kServiceStarting,    kPortUnpublished,
+                                  kItemMissing,      kNetworkSplit,        kAskerUnknown,       kTaskFailing,
+                                  kTaskWaiting,      kAccessDenied,        kCallDenied,         kUnplaced,
+                                  kTaskHeldBack,     kWaitsForHome,        kDataSplit,          kDataLost,
+                                  kDataMissing,      kDataNotShared,       kStandbyStale,       kFailoverFailed,
+                                  kRunsSkipped,      kDownloadFailing,     kDevicesLeftBehind,  kDevicesIdle,
+                                  kVersionStopped,   kUpdateWaits,         kUpdateLocked,       kDeploymentFailed,
+                                  kRunFailed,        kRestartFailed,       kNodeDown,           kNodeDisconnected,
+                                  kNodeFull,         kVolumeFull,          kVolumeMoving,       kVolumeMoveFailed,
+                                  kDiskFailing,      kDriveWorn,           kDriveFailing,       kArrayDegraded,
+                                  kBondDegraded,     kMemoryErrors,        kMemoryFailing,      kOverheating,
+                                  kUndervoltage,     kConnectionsFull,     kPartitionDamaged,   kDiskBypassed,
+                                  kDeviceUnhealthy,  kMachineCrashed,      kServerDown,         kQuorumAtRisk,
+                                  kServerLogDamaged, kTwoServers,          kAgentRefused,       kProfileFailed,
+                                  kRolloutPaused,    kCertificateExpiring, kChannelFailing,     kLogsFailing,
+                                  kLinkCostly,       kNotificationFailing, kBackupStale,        kBackupFailing,
+                                  kBackupsPaused,    kResticTooOld,        kContentMissing,     kRouteRefused,
+                                  kRoutePending,     kCaddyfileRefused,    kCertificateMissing, kNameMisdirected,
+                                  kDataUnprotected,  kPortSilent,          kDnsFailing,         kLeaderUnstable,
+                                  kInstancesMissing, kPortReserved,        kVariableWithheld,   kUpgradeNotFinal,
+                                  kServerDiskSlow,   kServerStarved,       kAddressUnanswered,  kAddressConflict,
+                                  kRouteUnreachable, kRouteDegraded,       kLoginBypassed,      kMachineBehind,
+                                  kScheduleIgnored,  kMachineTakenBack,    kAgentTooOld,        kClusterOpen,
+                                  kNodeFilling};
 
 }  // namespace steppe::conditions

@@ -15,6 +15,7 @@
 #include "agent/server/core/duty_list.h"
 #include "agent/server/nodes/member_nodes.h"
 #include "agent/services/catalog/catalog.h"
+#include "agent/state/tables/item_index.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "init/base/text.h"
@@ -74,9 +75,8 @@ void Monitor::mark_job(const state::Snapshot& snapshot, std::string_view space, 
 
 void Monitor::mark_node(const state::Snapshot& snapshot, const NodeId& id, const server::Changes& changes) {
   marked_.insert(Subject::node(id.text()));
-  for (const schema::Home& home : volumes::homes_on(snapshot, id.text())) {
-    if (!home.job_id().empty()) mark_job(snapshot, home.namespace_(), home.job_id());
-  }
+  for (const schema::Home& home : volumes::homes_on(snapshot, id.text()))
+    mark_job(snapshot, home.namespace_(), volumes::owner_of(home));
 
   const bool has_new_agent_ports = changes.keys(state::Table::kNodes).contains(id.text());
   if (!has_new_agent_ports) return;
@@ -92,7 +92,12 @@ io::Task<Result<>> Monitor::mark_changes(server::DutyPass& pass) {
 
   for (const state::JobName& job : changes.jobs) {
     STEPPE_CO_TRY_VOID(co_await pass.yield());
-    if (!job.id.empty()) mark_job(core_.store.snapshot(), job.space, job.id);
+    if (job.id.empty()) continue;
+
+    const state::Snapshot snapshot = core_.store.snapshot();
+    mark_job(snapshot, job.space, job.id);
+    for (const schema::Home& home : tables::kHomesByUser.list(snapshot, job.key()))
+      mark_job(snapshot, job.space, volumes::owner_of(home));
   }
   for (const NodeId& node : changes.nodes) {
     STEPPE_CO_TRY_VOID(co_await pass.yield());

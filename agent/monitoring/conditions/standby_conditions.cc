@@ -4,7 +4,6 @@
 
 #include "agent/model/settings/job_settings.h"
 #include "agent/model/standby/standby_policy.h"
-#include "agent/model/update_kind.h"
 #include "agent/monitoring/conditions/steps.h"
 #include "agent/server/standby/standby_rules.h"
 #include "agent/state/tables/tables.h"
@@ -26,7 +25,10 @@ std::string time_of_copy(const schema::Standby& standby) {
 
 steps::Copy standby_as_copy(const schema::Standby& standby) {
   const schema::InstanceName& instance = standby.instance();
-  return {{instance.namespace_(), instance.job_id()}, instance.name(), ""};
+  const std::string_view name = instance.name();
+  return {{instance.namespace_(), instance.job_id().empty() ? name.substr(0, name.rfind('@')) : instance.job_id()},
+          instance.name(),
+          ""};
 }
 
 // A cluster's default asks for copies only where they can be made. A home that is unfit has a condition of its own.
@@ -90,12 +92,14 @@ void examine_age(const schema::Standby& standby, Duration interval, WallTime now
 
 }  // namespace
 
-void examine_standbys(const state::Snapshot& snapshot, const schema::Job& job, WallTime now, Findings& out) {
+void examine_standbys(const state::Snapshot& snapshot, WallTime now, Findings& out) {
   if (snapshot.item_index(tables::kStandbys) == 0) return;
 
-  for (const auto& standby : tables::kStandbys.list(snapshot, volumes::key_of({job.namespace_(), job.id(), ""}))) {
-    const schema::TaskGroup* group = model::find_group(job, standby.instance().task_group());
-    if (group == nullptr) continue;
+  for (const volumes::DataSet& set :
+       volumes::data_sets(snapshot, volumes::homes_of_job(snapshot, out.subject.space, out.subject.id))) {
+    const schema::Standby& standby = set.standby;
+    const auto has_data = [&](const schema::Home& home) { return !volumes::data_to_save(snapshot, home).empty(); };
+    if (!standby.has_instance() || std::ranges::none_of(set.homes, has_data)) continue;
     const std::string& name = standby.instance().name();
 
     if (standby.failover().status() == volumes::kFailoverFailed) {
@@ -105,9 +109,10 @@ void examine_standbys(const state::Snapshot& snapshot, const schema::Job& job, W
                "remove the cause, and run " + steps::fail_over(standby_as_copy(standby), "")});
     }
 
-    const model::StandbyPolicy policy = model::standby_policy(job, *group);
+    const model::StandbyPolicy& policy = set.policy;
     if (!policy.wanted.value_or(true)) continue;
-    if (standby.fault().empty() && !examine_flaws(standby, out)) examine_age(standby, policy.interval, now, out);
+    if (standby.fault().empty() && !examine_flaws(standby, out))
+      examine_age(standby, volumes::copy_interval(set), now, out);
     if (!is_worth_a_warning(snapshot, standby, policy.wanted.has_value())) continue;
 
     const std::string has = standby.has_moment() ? "has no newer standby copy than that of " + time_of_copy(standby)
@@ -142,8 +147,14 @@ std::string describe_stake(const state::Snapshot& snapshot, std::string_view key
 
   // The loss of a home that is away no longer depends on the time.
   const WallTime any_time{INT64_MAX};
-  const std::optional<Duration> loss = volumes::data_loss(snapshot, set, any_time).least();
-  std::string text = loss ? ". Going on without that node would lose " + volumes::describe_loss(loss) : "";
+  const volumes::DataLoss loss = volumes::data_loss(snapshot, set, any_time);
+  std::vector<std::string> ways;
+  if (loss.by_failover) ways.push_back(volumes::describe_loss(loss.by_failover) + " by a failover");
+  if (loss.by_restore) ways.push_back(volumes::describe_loss(loss.by_restore) + " by a restore");
+  std::string text = ways.empty() ? "" : ". Going on without that node would lose " + join(ways, ", or ");
+  if (!ways.empty() && !set.policy.lease && loss.least() != Duration())
+    text += ", and what its tasks have written since if the node is only cut off";
+
   const Result<> agreed = volumes::check_loss_is_agreed(snapshot, set, any_time);
   if (set.policy.is_automatic() && !agreed.ok())
     text += ". It does not fail over by itself, since " + agreed.error().message();

@@ -7,7 +7,7 @@
 namespace steppe::conditions {
 
 // Adds each instance whose copy is late or cannot be made, or whose failover has failed.
-void examine_standbys(const state::Snapshot& snapshot, const schema::Job& job, WallTime now, Findings& out);
+void examine_standbys(const state::Snapshot& snapshot, WallTime now, Findings& out);
 
 // "start it on its copy of TIME on node NAME with COMMAND", if the instance has one that can be used.
 std::optional<Advice> how_to_fail_over(const state::Snapshot& snapshot, std::string_view key);

@@ -27,13 +27,14 @@ void report_data_sets(const state::Snapshot& state, WallTime now, const telemetr
                       telemetry::Report& out) {
   std::vector<schema::Home> homes = tables::kHomes.list(state);
   std::erase_if(homes, [&](const schema::Home& home) {
-    return std::ranges::all_of(volumes::data_at_stake(state, home), volumes::is_unchanged);
+    return std::ranges::all_of(volumes::data_to_save(state, home), volumes::is_unchanged);
   });
 
   report_repository(state, restic::kClusterRepository, labels, out);
   for (const volumes::DataSet& set : volumes::data_sets(state, homes)) {
-    telemetry::LabelPairs pairs{
-        {"namespace", set.anchor.namespace_()}, {"job", set.anchor.job_id()}, {"data", set.name}};
+    // Several nodes may have a volume of one name.
+    const std::string& name = set.anchor.job_id().empty() ? set.anchor.name() : set.name;
+    telemetry::LabelPairs pairs{{"namespace", set.anchor.namespace_()}, {"job", set.anchor.job_id()}, {"data", name}};
     pairs.insert(pairs.end(), labels.begin(), labels.end());
     const telemetry::Labels own = telemetry::make_labels(std::move(pairs));
 
@@ -42,7 +43,7 @@ void report_data_sets(const state::Snapshot& state, WallTime now, const telemetr
     if (loss) out.gauge("steppe.data.loss_seconds", own, std::chrono::duration<double>(*loss).count());
 
     for (const volumes::BackupUnit& unit : volumes::backup_units(state, set))
-      report_repository(state, volumes::repository_of(unit.homes.front()).path(), labels, out);
+      report_repository(state, unit.repository().path(), labels, out);
   }
 }
 

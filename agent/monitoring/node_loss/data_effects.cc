@@ -17,13 +17,14 @@ namespace {
 
 using volumes::DataSet;
 
-// Data counts also when no job mounts it any more.
+// A host path counts also when no job mounts it any more.
 std::vector<schema::HomeData> written_data(const Death& death, const schema::Home& home) {
   const schema::HomeCopy* copy = volumes::home_copy(death.before, home);
   if (copy == nullptr || copy->node_id() != death.node.id().text()) return {};
 
-  std::vector<schema::HomeData> data = volumes::data_at_stake(death.before, home);
-  if (data.empty()) data.assign(copy->data().begin(), copy->data().end());
+  std::vector<schema::HomeData> data = volumes::data_to_save(death.before, home);
+  if (data.empty() && !home.job_id().empty())
+    std::ranges::copy_if(copy->data(), std::back_inserter(data), std::not_fn(volumes::is_managed_volume));
   std::erase_if(data, [](const auto& one) { return one.kind() == model::kStickyDisk || volumes::is_unchanged(one); });
   return data;
 }
@@ -39,9 +40,17 @@ std::string describe_volumes(const Death& death, const DataSet& set) {
 }
 
 void add_lost_volume(const Death& death, const std::string& space, const std::string& name) {
-  death.add(kLostForGood, {{.space = space}, conditions::title_in(space, "volume " + name)},
-            {std::format("volume {} would be lost: no service writes to it, so it has no copy and no backup", name),
-             "export it beforehand"});
+  death.add(
+      kLostForGood, {{.space = space}, conditions::title_in(space, "volume " + name)},
+      {std::format("volume {} would be lost: its node has reported no files in it, so it has no copy and no backup",
+                   name),
+       "export it beforehand"});
+}
+
+conditions::Findings about_set(const DataSet& set) {
+  const std::string& space = set.anchor.namespace_();
+  if (!set.anchor.job_id().empty()) return about_job(space, set.anchor.job_id());
+  return {{.space = space}, conditions::title_in(space, set.name)};
 }
 
 bool fails_over_unasked(const Death& death, const state::Snapshot& after, const DataSet& set) {
@@ -51,8 +60,9 @@ bool fails_over_unasked(const Death& death, const state::Snapshot& after, const 
 }
 
 schema::NodeLossEffect& add_recovery(const Death& death, const state::Snapshot& after, const DataSet& set) {
-  const conditions::Findings job = about_job(set.anchor.namespace_(), set.anchor.job_id());
-  const std::string what = std::format("the {} of {}", describe_volumes(death, set), set.name);
+  const conditions::Findings job = about_set(set);
+  const std::string what =
+      "the " + describe_volumes(death, set) + (set.anchor.job_id().empty() ? "" : " of " + set.name);
   const std::optional<conditions::Advice> recovery = conditions::how_to_recover(after, set.homes.front());
   const volumes::DataLoss loss = volumes::data_loss(death.before, set, death.now);
   if (!loss.least()) {
@@ -87,7 +97,7 @@ schema::NodeLossEffect& add_recovery(const Death& death, const state::Snapshot& 
 
 std::vector<DataSet> sets_at_stake(const Death& death) {
   std::vector<schema::Home> homes = volumes::homes_on(death.before, death.node.id().text());
-  std::erase_if(homes, [&](const auto& home) { return home.job_id().empty() || written_data(death, home).empty(); });
+  std::erase_if(homes, [&](const auto& home) { return written_data(death, home).empty(); });
   return volumes::data_sets(death.before, homes);
 }
 
@@ -98,12 +108,6 @@ void add_set_effect(const Death& death, const state::Snapshot& after, const Data
 
 void add_other_data_effects(const Death& death) {
   const std::string node_id = death.node.id().text();
-  for (const schema::Home& home : volumes::homes_on(death.before, node_id)) {
-    if (!home.job_id().empty()) continue;
-    for (const schema::HomeData& data : written_data(death, home))
-      add_lost_volume(death, home.namespace_(), data.name());
-  }
-
   const auto is_here = [&](const schema::Home& home) { return volumes::copy_on(home, node_id) != nullptr; };
   for (const schema::HostVolume& volume : tables::kHostVolumesByNode.list(death.before, node_id)) {
     const auto homes = volumes::homes_with(death.before, volume.namespace_(), {model::kHostVolume, volume.name()});
@@ -117,7 +121,7 @@ void add_other_data_effects(const Death& death) {
     if (set.node_id() == node_id) continue;
 
     const bool is_last = set.lacks_its_data() && !volumes::data_loss(death.before, set, death.now).by_restore;
-    death.add(is_last ? kLostForGood : kCopyEnds, about_job(set.anchor.namespace_(), set.anchor.job_id()),
+    death.add(is_last ? kLostForGood : kCopyEnds, about_set(set),
               {std::format("the standby copy of {} would be lost{}", set.name,
                            is_last ? ". There is no backup, and " + set.cause : "")});
   }

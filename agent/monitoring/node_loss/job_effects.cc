@@ -131,7 +131,7 @@ Result<> rehearse_failover(rollout::Rehearsal& rehearsal, const volumes::DataSet
 io::Task<Result<>> try_standby_node(const Death& death, rollout::Rehearsal& rehearsal, const volumes::DataSet& set,
                                     std::vector<std::string> waiting) {
   std::erase_if(waiting, [&](const std::string& name) {
-    return !set.is_whole_job && !std::ranges::contains(set.homes, name, &schema::Home::name);
+    return set.whole_jobs.empty() && !std::ranges::contains(set.homes, name, &schema::Home::name);
   });
   if (waiting.empty() || !can_rehearse_failover(death, set)) co_return Result<>();
 

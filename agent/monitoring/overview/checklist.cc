@@ -90,6 +90,16 @@ Verdict judge_backups(const ClusterFacts& facts) {
 
   if (is_failing) return {"They are set up, but one has failed.", CommandLine("backup status")};
   if (is_absent) return {"They are set up, but some data has no recent backup.", CommandLine("backup run")};
+
+  const auto awaits_choice = [&](const schema::Home& home) {
+    return volumes::awaits_edge_choice(facts.snapshot, home);
+  };
+  if (std::ranges::any_of(tables::kHomes.list(facts.snapshot), awaits_choice)) {
+    return {"Choose whether the volumes of edge nodes are backed up over their links. -edge=false leaves them out.",
+            CommandLine("backup setup -edge")};
+  }
+  if (settings->has_edge() && !settings->edge())
+    return {"The cluster and its data have recent backups, except for the volumes of edge nodes."};
   return {"The cluster and its data have recent backups."};
 }
 

@@ -9,8 +9,6 @@
 #include "agent/model/alloc_status.h"
 #include "agent/model/update_kind.h"
 #include "agent/server/backups/backup_rules.h"
-#include "agent/state/job_key.h"
-#include "agent/state/tables/item_index.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/rows.h"
@@ -49,16 +47,17 @@ Contents contents_of(const state::Snapshot& snapshot, const schema::Job& job, co
   Pieces saved;
   for (const schema::Home& home : set.homes) {
     const schema::TaskGroup* group = model::find_group(job, home.task_group());
-    if (home.namespace_() != job.namespace_() || home.job_id() != job.id() || group == nullptr) continue;
-    if (std::cmp_greater_equal(model::alloc_index(home.name()).value_or(0), std::max<int64_t>(group->count(), 1)))
-      continue;
+    const bool is_its =
+        home.job_id() == job.id() && group != nullptr &&
+        std::cmp_less(model::alloc_index(home.name()).value_or(0), std::max<int64_t>(group->count(), 1));
+    if (!is_its && !home.job_id().empty()) continue;
 
     const bool wants_backups = volumes::wants_backups(snapshot, home);
     if (wants_backups) out.backed_up.push_back(home);
     out.is_lost = out.is_lost || volumes::has_lost_data(snapshot, home);
 
     Pieces pieces = volumes::data_at_stake(snapshot, home);
-    for (const schema::HomeData& piece : volumes::used_data(snapshot, home.copies(0), job, *group))
+    for (const schema::HomeData& piece : is_its ? volumes::used_data(snapshot, home.copies(0), job, *group) : Pieces())
       add_piece(pieces, piece);
     for (const schema::HomeData& piece : pieces) {
       add_piece(out.by_node[home.copies(0).node_name()], piece);
@@ -112,8 +111,7 @@ schema::BackupRepository row_of(const state::Snapshot& snapshot, const volumes::
 
   std::string path = volumes::repository_of(home).path();
   for (const volumes::BackupUnit& unit : volumes::backup_units(snapshot, set)) {
-    if (std::ranges::contains(unit.homes, home.name(), &schema::Home::name))
-      path = volumes::repository_of(unit.homes.front()).path();
+    if (std::ranges::contains(unit.homes, home.name(), &schema::Home::name)) path = unit.repository().path();
   }
 
   schema::BackupRepository row = tables::kBackupRepositories.find_or_new(snapshot, path).row;
@@ -214,7 +212,7 @@ std::string nodes_of(const state::Snapshot& snapshot, const schema::Job& job, co
   return names.empty() ? "" : " on node " + join({names.begin(), names.end()}, ", ");
 }
 
-// Only the local data of a service that has started has a home.
+// A volume has a home once a node has reported it.
 void add_untracked(const state::Snapshot& snapshot, const schema::Job& job,
                    const std::set<std::string>& groups_with_home, std::vector<schema::OverviewData>& all) {
   for (const schema::TaskGroup& group : job.task_groups()) {
@@ -237,8 +235,7 @@ void add_untracked(const state::Snapshot& snapshot, const schema::Job& job,
     if (!external.empty()) add(external, "", "unknown: it depends on the storage system");
     if (local.empty() || groups_with_home.contains(group.name())) continue;
     add(local, nodes_of(snapshot, job, group.name()),
-        job.type() == "service" ? "unknown: no node has reported it on its own disks"
-                                : "everything, unless a service uses it too: only services have copies and backups");
+        "unknown: no node has reported it as this job's. Shares have no copies and no backups");
   }
 }
 
@@ -246,7 +243,7 @@ void add_untracked(const state::Snapshot& snapshot, const schema::Job& job,
 
 void describe_job_data(const state::Snapshot& snapshot, const Unheard& unheard, const schema::Job& job, WallTime now,
                        schema::JobOverviewReply& out) {
-  const std::vector<schema::Home> homes = volumes::homes_of_job(snapshot, job.namespace_(), job.id());
+  const std::vector<schema::Home> homes = volumes::homes_named(snapshot, job.namespace_(), job.id()).homes;
   std::vector<schema::OverviewData> all;
   for (const volumes::DataSet& set : volumes::data_sets(snapshot, homes)) {
     const Contents contents = contents_of(snapshot, job, set);
@@ -272,7 +269,12 @@ void describe_job_data(const state::Snapshot& snapshot, const Unheard& unheard, 
   }
 
   std::set<std::string> groups_with_home;
-  for (const schema::Home& home : homes) groups_with_home.insert(home.task_group());
+  for (const schema::Home& home : homes) {
+    groups_with_home.insert(home.task_group());
+    for (const schema::HomeUser& user : home.users()) {
+      if (user.job_id() == job.id()) groups_with_home.insert(user.task_group());
+    }
+  }
   add_untracked(snapshot, job, groups_with_home, all);
 
   std::ranges::stable_sort(all, std::greater(),
@@ -281,8 +283,7 @@ void describe_job_data(const state::Snapshot& snapshot, const Unheard& unheard, 
     if (out.data_size() < kMaxDataRows) *out.add_data() = std::move(one);
     else out.set_more_data(out.more_data() + 1);
   }
-  out.set_has_backups(
-      !tables::kBackupRepositoriesByJob.list(snapshot, state::job_key(job.namespace_(), job.id())).empty());
+  out.set_has_backups(!server::repositories_named(snapshot, job.namespace_(), job.id()).empty());
 }
 
 }  // namespace steppe::overview

@@ -1,17 +1,18 @@
 #include "agent/server/backups/backup_context.h"
 
 #include "agent/lib/cipher/cipher.h"
+#include "agent/model/alloc_status.h"
 #include "agent/schema/codec.h"
 #include "agent/server/backups/backup_rules.h"
 #include "agent/server/keyring/keyring.h"
 #include "agent/server/snapshots/directory_store.h"
-#include "agent/server/snapshots/s3_store.h"
 #include "agent/server/volumes/move_link.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/moment/manifest_file.h"
 #include "agent/volumes/restic/gateway.h"
 #include "agent/volumes/restic/repository.h"
 #include "agent/volumes/restic/version.h"
+#include "init/base/text.h"
 
 namespace steppe::server {
 namespace {
@@ -31,6 +32,37 @@ BackupContext::BackupContext(Core& of_server, endpoint::Caller& nodes, io::Netwo
       network_(network),
       server_dir_(std::move(server_dir)) {
   volumes_.nodes = &nodes;
+  core.has_foreign_backups = std::bind_front(&BackupContext::has_foreign_backups, this);
+}
+
+BackupContext::~BackupContext() { core.has_foreign_backups = nullptr; }
+
+// An instance that has had a home or a backup in this cluster has lost its files by the owner's word.
+io::Task<Result<bool>> BackupContext::has_foreign_backups(std::string home_key) {
+  const state::Snapshot snapshot = core.store.snapshot();
+  const auto settings = tables::kBackupSettings.find(snapshot, kBackupSettingsRow);
+  if (!settings || settings->taken_over_at() == 0 || snapshot.item(tables::kHomes, home_key)) co_return false;
+
+  const volumes::DataSet set = volumes::data_set(snapshot, home_key);
+  if (std::ranges::any_of(set.repositories, &schema::BackupRepository::has_latest)) co_return false;
+
+  // A project's backups are under the name of one of its services.
+  const schema::InstanceName& anchor = set.anchor;
+  std::set<std::string> instances{std::string(split(home_key, '\0').back())};
+  if (const auto view = snapshot.job(anchor.namespace_(), anchor.job_id()); view && !set.whole_jobs.empty()) {
+    const schema::Job job = view->decode();
+    for (const schema::TaskGroup& group : job.task_groups())
+      instances.insert(model::alloc_name(job.id(), group.name(), 0));
+  }
+
+  STEPPE_CO_TRY(const BackupTarget target, stored_target());
+  STEPPE_CO_TRY(const auto store, open_store(target, io::Deadline::in(core.loop, kUnlockLimit)));
+  for (const std::string& instance : instances) {
+    const std::string path = restic::home_repository(anchor.namespace_(), anchor.job_id(), instance);
+    STEPPE_CO_TRY(const auto backups, co_await store->files_below(path + "/snapshots"));
+    if (!backups.empty()) co_return true;
+  }
+  co_return false;
 }
 
 Result<BackupTarget> BackupContext::stored_target() {
@@ -58,7 +90,10 @@ Result<std::unique_ptr<SnapshotStore>> BackupContext::open_store(const BackupTar
   bucket.set_access_key_id(target.keys.access_key_id());
   bucket.set_secret_access_key(target.keys.secret_access_key());
   bucket.set_session_token(target.keys.session_token());
-  return make_s3_store(core.loop, network_, core.rng, core.find_service, bucket, std::move(deadline));
+
+  const std::string server = bucket.endpoint() + " " + bucket.region() + " " + bucket.ca_certificate();
+  if (std::exchange(connected_to_, server) != server) connections_ = std::make_shared<providers::KeptConnections>();
+  return make_s3_store(core.loop, network_, core.rng, core.find_service, bucket, std::move(deadline), connections_);
 }
 
 std::shared_ptr<RepositoryAccess> BackupContext::open(const BackupTarget& target, std::string path, Rights rights) {
@@ -70,7 +105,10 @@ io::Task<Result<bool>> BackupContext::has_repository(const BackupTarget& target,
                                                      std::stop_token stop) {
   STEPPE_CO_TRY(const auto store, open_store(target, io::Deadline::in(core.loop, kBriefStepLimit, std::move(stop))));
   STEPPE_CO_TRY(const auto config, co_await store->read(path + "/config", 0, 1));
-  co_return config.has_value();
+  if (config) co_return true;
+
+  STEPPE_CO_TRY(const auto superseded, co_await store->read(path + "/" + restic::kSupersededConfig, 0, 1));
+  co_return superseded.has_value();
 }
 
 io::Task<Result<bool>> BackupContext::is_on_server_disk(const BackupTarget& target, std::stop_token stop) {
@@ -154,12 +192,21 @@ io::Task<Result<schema::BackupProgress>> BackupContext::follow(schema::BackupOrd
 
 io::Task<Result<schema::BackupProgress>> BackupContext::run_on_node(const BackupTarget& target,
                                                                     std::shared_ptr<RepositoryAccess> access,
-                                                                    schema::BackupOrder order, std::stop_token stop) {
+                                                                    schema::BackupOrder order, std::stop_token stop,
+                                                                    std::string run_name) {
+  const bool outlasts_term = !run_name.empty();
+  if (!outlasts_term) run_name = hex(as_bytes(cipher::random_key(core.rng).reveal()));
+
   std::map<std::string, Ticket> issued;
   const auto issue = [&](auto& holder, const std::shared_ptr<RepositoryAccess>& opened) -> Result<> {
     STEPPE_TRY(const Secret password, restic::password_of(Secret(target.keys.secret()), opened->path()));
     holder.set_password(password.reveal());
-    holder.set_ticket(hex(as_bytes(cipher::random_key(core.rng).reveal())));
+
+    // No repository has a space in its path, so this is no repository's password.
+    const std::string name =
+        std::format("ticket {} {} {} {}", issued.size(), order.node_id(), opened->path(), run_name);
+    STEPPE_TRY(const Secret ticket, restic::password_of(Secret(target.keys.secret()), name));
+    holder.set_ticket(ticket.reveal());
     issued[holder.ticket()] = {order.node_id(), opened, access->path()};
     return {};
   };
@@ -170,7 +217,7 @@ io::Task<Result<schema::BackupProgress>> BackupContext::run_on_node(const Backup
   tickets_.insert(issued.begin(), issued.end());
   Result<schema::BackupProgress> done = co_await follow(order, std::move(stop));
   for (const auto& [name, ticket] : issued) tickets_.erase(name);
-  if (!done.ok()) {
+  if (!done.ok() && (core.leader || !outlasts_term)) {
     // Else the node holds its directories until it misses the leader's calls.
     order.set_action(schema::BackupOrder::STOP);
     schema::BackupProgress progress;

@@ -4,6 +4,7 @@
 
 #include "agent/schema/standby.pb.h"
 #include "agent/server/backups/repository_access.h"
+#include "agent/server/snapshots/s3_store.h"
 #include "agent/server/snapshots/saving.h"
 #include "agent/server/volumes/volume_context.h"
 #include "agent/volumes/restic/program.h"
@@ -26,6 +27,7 @@ class BackupContext {
   // What is handed in outlives it.
   BackupContext(Core& of_server, endpoint::Caller& nodes, io::Network& network, std::string server_dir,
                 std::function<SnapshotContent()> capture);
+  ~BackupContext();
 
   Core& core;
   const std::function<SnapshotContent()> capture_state;
@@ -53,10 +55,11 @@ class BackupContext {
                                                      std::stop_token stop);
 
   // Has the order's node run restic, to its end. Only that node gets `access`, and may read the order's sources, and only
-  // until then.
+  // until then. A run with a name outlasts this leader's term: the next leader takes it over by the same name.
   io::Task<Result<schema::BackupProgress>> run_on_node(const BackupTarget& target,
                                                        std::shared_ptr<RepositoryAccess> access,
-                                                       schema::BackupOrder order, std::stop_token stop);
+                                                       schema::BackupOrder order, std::stop_token stop,
+                                                       std::string run_name = {});
   // Checks that the node answers, and has restic.
   io::Task<Result<>> probe(std::string node_id, std::stop_token stop);
   // Returns null unless this ticket is open for this node.
@@ -79,6 +82,7 @@ class BackupContext {
   };
 
   Result<std::unique_ptr<SnapshotStore>> open_store(const BackupTarget& target, io::Deadline deadline);
+  io::Task<Result<bool>> has_foreign_backups(std::string home_key);
   io::Task<Result<schema::BackupProgress>> follow(schema::BackupOrder order, std::stop_token stop);
 
   VolumeContext volumes_;
@@ -86,6 +90,8 @@ class BackupContext {
   const std::string server_dir_;
   std::map<std::string, io::HangGuard> directories_;
   std::map<std::string, Ticket> tickets_;
+  std::shared_ptr<providers::KeptConnections> connections_;  // to the S3 server
+  std::string connected_to_;
 };
 
 }  // namespace steppe::server

@@ -26,8 +26,16 @@ constexpr Duration kLongestBackupLook = std::chrono::minutes(1);  // The wall cl
 std::map<std::string, schema::BackupRepository> wanted_by_job(const state::Snapshot& snapshot,
                                                               const state::JobName& job) {
   auto wanted = repositories_for(snapshot, volumes::homes_of_job(snapshot, job.space, job.id));
+  std::erase_if(wanted, [&](const auto& entry) { return entry.second.job_id() != job.id; });
   if (job == state::JobName()) wanted[restic::kClusterRepository].set_path(restic::kClusterRepository);
   return wanted;
+}
+
+// A repository belongs to only one of the jobs that share a volume.
+void add_related_jobs(const state::Snapshot& snapshot, const state::JobName& job, std::set<state::JobName>& all) {
+  for (const volumes::DataSet& set : volumes::data_sets(snapshot, volumes::homes_of_job(snapshot, job.space, job.id))) {
+    for (const schema::Home& home : set.homes) all.insert({job.space, volumes::owner_of(home)});
+  }
 }
 
 std::vector<schema::ItemWrite> repository_writes(const state::Snapshot& snapshot, const state::JobName& job,
@@ -104,7 +112,13 @@ io::Task<endpoint::Outcome<>> BackupDuty::update_rows(std::set<state::JobName> j
 }
 
 io::Task<endpoint::Outcome<>> BackupDuty::update_rows_of(std::string_view space, std::string_view job_id) {
-  return update_rows({state::JobName{std::string(space), std::string(job_id)}});
+  const state::Snapshot snapshot = core_.store.snapshot();
+  std::set<state::JobName> jobs{{std::string(space), std::string(job_id)}};
+  for (const volumes::DataSet& set :
+       volumes::data_sets(snapshot, volumes::homes_named(snapshot, space, job_id).homes)) {
+    for (const schema::Home& home : set.homes) jobs.insert({home.namespace_(), volumes::owner_of(home)});
+  }
+  return update_rows(std::move(jobs));
 }
 
 io::Task<endpoint::Outcome<>> BackupDuty::update_all_rows() {
@@ -150,8 +164,10 @@ std::optional<schema::BackupRepository> BackupDuty::idle_repository(const std::s
 std::optional<BackupDuty::Kind> BackupDuty::work_due(const schema::BackupSettings& settings,
                                                      const schema::BackupRepository& repository) const {
   const state::Snapshot snapshot = core_.store.snapshot();
-  if (repository.restore().status() == kRestoreRunning)
-    return waits_for_files(snapshot, repository) ? std::nullopt : std::optional(Kind::kRestore);
+  if (repository.restore().status() == kRestoreRunning) {
+    const bool waits = waits_for_files(snapshot, repository) || awaits_failover(snapshot, repository);
+    return waits ? std::nullopt : std::optional(Kind::kRestore);
+  }
   if (repository.trial().requested_at() != 0) return Kind::kTrial;
 
   const WallTime now = core_.loop.wall();
@@ -180,7 +196,9 @@ void BackupDuty::look_at(const schema::BackupSettings& settings, const std::stri
   }
   looks_.set(path, core_.loop.now() + wait);
 
-  if (const std::optional<Kind> kind = work_due(settings, *row)) waiting_[*kind].emplace(row->attempted_at(), path);
+  // A node may still be at the backup that an earlier leader has begun.
+  if (const std::optional<Kind> kind = work_due(settings, *row))
+    waiting_[*kind].emplace(row->saving_since() != 0 ? -1 : row->attempted_at(), path);
 }
 
 void BackupDuty::start_waiting(const BackupTarget& target, Kind kind, DutyPass& pass) {
@@ -200,8 +218,8 @@ void BackupDuty::start_waiting(const BackupTarget& target, Kind kind, DutyPass& 
       continue;
     }
 
-    const bool checks_first =
-        kind == Kind::kSave && has_room_for(Kind::kCheck) && needs_check(target.settings, *row, core_.loop.wall());
+    const bool checks_first = kind == Kind::kSave && row->saving_since() == 0 && has_room_for(Kind::kCheck) &&
+                              needs_check(target.settings, *row, core_.loop.wall());
     workers_[path] = {checks_first ? Kind::kCheck : kind, target.settings.configured_at(), row->restore().id()};
     pass.tasks.spawn(work(target, *std::move(row), pass.tasks.token()));
   }
@@ -247,7 +265,13 @@ io::Task<void> BackupDuty::find_changed_jobs(DutyPass& pass) {
   for (const NodeId& node : changes.nodes) {
     if (!(co_await pass.yield()).ok()) break;
     for (const schema::Home& home : volumes::homes_on(core_.store.snapshot(), node.text()))
-      changes.jobs.insert({home.namespace_(), home.job_id()});
+      changes.jobs.insert({home.namespace_(), volumes::owner_of(home)});
+  }
+
+  if (!core_.store.snapshot().item(tables::kBackupSettings, kBackupSettingsRow)) co_return;
+  for (const state::JobName& job : std::set(changes.jobs)) {
+    if (!(co_await pass.yield()).ok()) break;
+    add_related_jobs(core_.store.snapshot(), job, changes.jobs);
   }
 }
 

@@ -32,11 +32,9 @@ bool may_use_repository(const state::Snapshot& snapshot, const endpoint::Call& c
 }
 
 Repositories repositories_of_job(const state::Snapshot& snapshot, const endpoint::Call& call, std::string_view job) {
-  Repositories rows = tables::kBackupRepositories.list(snapshot, "homes/");
+  Repositories rows = repositories_named(snapshot, call.space(), job);
   const auto use = call.row().kind == endpoint::Kind::kRead ? endpoint::DataUse::kList : endpoint::DataUse::kManage;
-  std::erase_if(rows, [&](const auto& row) {
-    return row.namespace_() != call.space() || row.job_id() != job || !may_use_repository(snapshot, call, use, row);
-  });
+  std::erase_if(rows, [&](const auto& row) { return !may_use_repository(snapshot, call, use, row); });
   return rows;
 }
 
@@ -44,7 +42,7 @@ Outcome<Repositories> some_repositories_of_job(const state::Snapshot& snapshot, 
                                                std::string_view job) {
   Repositories rows = repositories_of_job(snapshot, call, job);
   if (!rows.empty()) return rows;
-  return Error(Code::kNotFound, std::format("job \"{}\" has no instance with backups, or with data to back up", job));
+  return Error(Code::kNotFound, std::format("no job or volume \"{}\" has backups, or data to back up", job));
 }
 
 Outcome<> check_not_paused(const state::Snapshot& snapshot) {
@@ -78,9 +76,23 @@ void keep_one_need_for_each_unit(const state::Snapshot& snapshot, schema::Backup
 
     for (const volumes::BackupUnit& unit : volumes::backup_units(snapshot, set_of(snapshot, row))) {
       if (!std::ranges::contains(unit.homes, row.instance(), &schema::Home::name)) continue;
+      covered.insert(unit.repository().path());
       for (const schema::Home& home : unit.homes) covered.insert(repository_of(home).path());
     }
   }
+}
+
+bool latest_has_files(const state::Snapshot& snapshot, const schema::Home& home) {
+  const auto latest = latest_repository(snapshot, home);
+  return !latest || !latest->latest().dump();
+}
+
+// After an election, a node's run asks the new leader before that has taken it over.
+bool may_take_over_run(const state::Snapshot& snapshot, const std::string& node_id) {
+  return std::ranges::any_of(tables::kBackupRepositories.list(snapshot), [&](const schema::BackupRepository& row) {
+    return row.saving_node_id() == node_id ||
+           (row.restore().status() == kRestoreRunning && row.restore().node_id() == node_id);
+  });
 }
 
 void warn_of_old_restics(const state::Snapshot& snapshot, schema::BackupSetupReply& reply) {
@@ -118,7 +130,7 @@ void BackupEndpoint::show(const Repositories& rows, Status& reply) const {
   reply.set_paused(snapshot.item(tables::kBackupSettings, kBackupSettingsRow) && backups_are_paused(snapshot));
   for (const schema::BackupRepository& row : rows) {
     schema::BackupRepository& shown = *reply.add_repositories() = row;
-    shown.set_activity(duty_.activity(row.path()));
+    shown.set_activity(awaits_failover(snapshot, row) ? "restoring" : duty_.activity(row.path()));
     context_.describe_node_run(shown);
     describe_repository(snapshot, shown);
   }
@@ -155,7 +167,9 @@ BackupEndpoint::Done BackupEndpoint::status(const schema::BackupReadRequest& req
 
     const schema::Home home = home_of(core_.store.snapshot(), row);
     if (volumes::lacks_its_data(core_.store.snapshot(), home)) {
-      row.set_needs_restore(row.superseded_by().empty() && wants_backups(core_.store.snapshot(), home));
+      const auto unit = row.superseded_by().empty() ? unit_of(core_.store.snapshot(), row) : std::nullopt;
+      // The restore of an instance's files needs none of its dump.
+      row.set_needs_restore(unit && (!unit->is_dump || !latest_has_files(core_.store.snapshot(), home)));
       continue;
     }
     const std::string& node_id = home.copies(0).node_id();
@@ -178,7 +192,7 @@ BackupEndpoint::Done BackupEndpoint::status_of_job(const schema::BackupReadReque
     STEPPE_CO_TRY_VOID(co_await add_backups(row, call));
 
   // A setup with a target that had backups already makes no rows for the repositories that get no new ones.
-  for (const schema::Home& home : volumes::homes_of_job(snapshot, call.space(), request.job_id())) {
+  for (const schema::Home& home : volumes::homes_named(snapshot, call.space(), request.job_id()).homes) {
     schema::BackupRepository row = repository_of(home);
     if (snapshot.item(tables::kBackupRepositories, row.path())) continue;
     STEPPE_CO_TRY_VOID(co_await add_backups(row, call));
@@ -357,9 +371,11 @@ BackupEndpoint::Done BackupEndpoint::restore(const schema::BackupRestoreRequest&
                                              Status& reply) {
   STEPPE_CO_TRY(const schema::BackupRestoreRequest asked, with_restored_job(request));
   STEPPE_CO_TRY(const BackupTarget target, context_.stored_target());
-  if (!core_.store.snapshot().job(call.space(), asked.job_id()))
-    co_return Error(Code::kNotFound, "job not found: run the job first, and then restore it with -overwrite");
   STEPPE_CO_TRY_VOID(co_await duty_.update_rows_of(call.space(), asked.job_id()));
+  if (!core_.store.snapshot().job(call.space(), asked.job_id()) &&
+      repositories_of_job(core_.store.snapshot(), call, asked.job_id()).empty())
+    co_return Error(Code::kNotFound,
+                    "no such job or volume is known: run the job first, and then restore it with -overwrite");
 
   STEPPE_CO_TRY(const auto turn, co_await listings_.take(call.deadline()));
   STEPPE_CO_TRY(Repositories rows,
@@ -407,11 +423,16 @@ BackupEndpoint::Done BackupEndpoint::object(const schema::BackupObjectRequest& r
                                             schema::BackupObjectReply& reply) {
   STEPPE_CO_TRY_VOID(node_of_request(core_.store.snapshot(), request.node_id(), request.secret_id()));
   const std::shared_ptr<RepositoryAccess> access = context_.access_for(request.ticket(), request.node_id());
-  if (access == nullptr) co_return Error(Code::kDenied, "the leader has no such run of restic for this node");
+  if (access == nullptr) {
+    const bool may_pass = may_take_over_run(core_.store.snapshot(), request.node_id());
+    co_return Error(may_pass ? Code::kUnavailable : Code::kDenied,
+                    "the leader has no such run of restic for this node");
+  }
 
   const io::Deadline deadline = io::Deadline::in(core_.loop, std::chrono::minutes(4), call.deadline().stop);
   Result<schema::BackupObjectReply> handled = co_await access->handle(request, deadline);
   access->last_step_failed = !handled.ok();
+  if (!handled.ok() && !core_.leader) co_return Error(Code::kUnavailable, "this server no longer leads");
   STEPPE_CO_TRY(reply, std::move(handled));
   co_return Outcome<>();
 }

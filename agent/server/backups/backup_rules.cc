@@ -4,8 +4,11 @@
 #include <format>
 
 #include "agent/model/settings/job_settings.h"
+#include "agent/model/volume_owner.h"
 #include "agent/server/volumes/data_pieces.h"
 #include "agent/state/floor/node_floor.h"
+#include "agent/state/job_key.h"
+#include "agent/state/tables/item_index.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/restic/repository.h"
@@ -51,6 +54,27 @@ bool is_of_rejected_copy(const state::Snapshot& snapshot, const schema::BackupRe
     const auto node = volumes::find_node(snapshot, copy.node_id());
     return copy.node_name() == node_name && copy.released() && node && node->status() == state::NodeStatus::kReady;
   });
+}
+
+// Returns the unit of another instance that has taken over all volumes of the latest backup on their node.
+std::optional<volumes::BackupUnit> heir_of_volumes(const state::Snapshot& snapshot,
+                                                   const schema::BackupRepository& repository) {
+  const schema::Backup& latest = repository.latest();
+  if (latest.volumes().empty()) return std::nullopt;
+
+  const std::string word = model::volume_owner(latest.volumes(0));
+  for (const schema::Home& home : volumes::homes_named(snapshot, repository.namespace_(), word).homes) {
+    if (home.job_id().empty() || home.copies(0).node_name() != latest.node_name()) continue;
+    for (volumes::BackupUnit& unit :
+         volumes::backup_units(snapshot, volumes::data_set(snapshot, volumes::home_key(home)))) {
+      const schema::MomentRequest saved = volumes::moment_request(snapshot, unit.homes);
+      const auto is_saved = [&](const std::string& name) {
+        return std::ranges::any_of(saved.volumes(), [&](const auto& volume) { return volume.data().name() == name; });
+      };
+      if (!unit.is_dump && std::ranges::all_of(latest.volumes(), is_saved)) return std::move(unit);
+    }
+  }
+  return std::nullopt;
 }
 
 // Scripts match these words of the field Skipped.
@@ -134,7 +158,7 @@ std::map<std::string, schema::BackupRepository> repositories_for(const state::Sn
   std::map<std::string, schema::BackupRepository> wanted;
   for (const volumes::DataSet& set : volumes::data_sets(snapshot, homes)) {
     for (const volumes::BackupUnit& unit : volumes::backup_units(snapshot, set)) {
-      const schema::BackupRepository repository = repository_of(unit.homes.front());
+      const schema::BackupRepository repository = unit.repository();
       wanted[repository.path()] = repository;
     }
   }
@@ -155,7 +179,7 @@ bool is_of_former_namespace(const state::Snapshot& snapshot, const schema::Backu
 schema::Home home_of(const state::Snapshot& snapshot, const schema::BackupRepository& repository) {
   schema::Home home;
   home.set_namespace_(repository.namespace_());
-  home.set_job_id(repository.job_id());
+  if (!model::volume_of_owner(repository.job_id())) home.set_job_id(repository.job_id());
   home.set_task_group(repository.task_group());
   home.set_name(repository.instance());
   return tables::kHomes.find(snapshot, volumes::home_key(home)).value_or(home);
@@ -165,10 +189,43 @@ volumes::DataSet set_of(const state::Snapshot& snapshot, const schema::BackupRep
   return volumes::data_set(snapshot, volumes::home_key(home_of(snapshot, repository)));
 }
 
+std::vector<schema::BackupRepository> repositories_named(const state::Snapshot& snapshot, std::string_view space,
+                                                         std::string_view word) {
+  std::map<std::string, schema::BackupRepository> rows;
+  const auto add = [&](const std::vector<schema::BackupRepository>& more) {
+    for (const schema::BackupRepository& row : more) rows.try_emplace(row.path(), row);
+  };
+  if (word.empty()) return {};
+  add(tables::kBackupRepositoriesByJob.list(snapshot, state::job_key(space, word)));
+
+  const volumes::NamedHomes named = volumes::homes_named(snapshot, space, word);
+  if (!named.volume.empty() && (rows.empty() || model::volume_of_owner(word))) {
+    add(tables::kBackupRepositoriesByJob.list(snapshot, state::job_key(space, model::volume_owner(named.volume))));
+    add(tables::kBackupRepositoriesByVolume.list(snapshot, state::job_key(space, named.volume)));
+  }
+  for (const volumes::DataSet& set : volumes::data_sets(snapshot, named.homes)) add(set.repositories);
+
+  std::vector<schema::BackupRepository> all;
+  all.reserve(rows.size());
+  for (auto& [path, row] : rows) all.push_back(std::move(row));
+  return all;
+}
+
+bool awaits_failover(const state::Snapshot& snapshot, const schema::BackupRepository& repository) {
+  const schema::BackupRestore& restore = repository.restore();
+  if (restore.status() != kRestoreRunning || restore.failover_id().empty()) return false;
+
+  const std::string key = volumes::home_key(home_of(snapshot, repository));
+  const schema::Failover failover = tables::kStandbys.find_or_new(snapshot, key).row.failover();
+  return failover.id() == restore.failover_id() && failover.status() == volumes::kFailoverRunning;
+}
+
+// The dump of an instance comes before the files of its set.
 std::optional<volumes::BackupUnit> unit_of(const state::Snapshot& snapshot,
                                            const schema::BackupRepository& repository) {
   if (repository.job_id().empty()) return std::nullopt;
   for (volumes::BackupUnit& unit : volumes::backup_units(snapshot, set_of(snapshot, repository))) {
+    if (unit.is_dump && repository.beside_dumps()) continue;
     if (std::ranges::contains(unit.homes, repository.instance(), &schema::Home::name)) return std::move(unit);
   }
   return std::nullopt;
@@ -187,17 +244,19 @@ std::string why_no_backup(const state::Snapshot& snapshot, const schema::BackupR
   if (repository.job_id().empty()) return {};
 
   const schema::Home home = home_of(snapshot, repository);
-  const model::BackupPolicy policy = backup_policy_of(snapshot, home);
-  if (!policy.wanted) return std::format("its job has {} = \"off\"", job_settings::kBackup.key);
+  if (volumes::owners_word(snapshot, home).backups == false)
+    return std::format("its job has {} = \"off\"", job_settings::kBackup.key);
   const std::optional<volumes::BackupUnit> unit = unit_of(snapshot, repository);
+  if (!unit && !std::ranges::all_of(volumes::data_to_save(snapshot, home), volumes::is_unchanged))
+    return "the volumes of edge nodes are not backed up";
   if (!unit) return "no job has this instance and its data";
-  if (unit->homes.front().name() != home.name()) return "it is backed up with " + unit->name;
+  if (unit->repository().path() != repository.path()) return "it is backed up with " + unit->name;
 
   const volumes::DataSet set = set_of(snapshot, repository);
   if (!set.allows(volumes::DataAction::kBackUp)) return words_for_skipping(snapshot, set);
   if (const Result<> current = state::check_floor(snapshot, set.node_id()); !current.ok())
     return current.error().message();
-  if (!policy.task.empty() && alloc_at_home(snapshot, home).empty()) return "its dump command needs a running task";
+  if (unit->is_dump && alloc_at_home(snapshot, home).empty()) return "its dump command needs a running task";
   return {};
 }
 
@@ -224,8 +283,9 @@ void describe_repository(const state::Snapshot& snapshot, schema::BackupReposito
     *repository.mutable_restore()->mutable_backup() = repository.restore().sources(0).backup();
 
   const std::optional<volumes::BackupUnit> unit = unit_of(snapshot, repository);
-  const bool is_of_project = volumes::keeps_groups_together(snapshot, repository.namespace_(), repository.job_id());
-  repository.set_set_name(unit ? unit->name : is_of_project ? repository.job_id() : repository.instance());
+  const bool goes_by_owner = model::volume_of_owner(repository.job_id()) ||
+                             volumes::keeps_groups_together(snapshot, repository.namespace_(), repository.job_id());
+  repository.set_set_name(unit ? unit->name : goes_by_owner ? repository.job_id() : repository.instance());
 
   // A service that was removed from the job has no unit, but the others in its backups may.
   std::optional<volumes::BackupUnit> successor = unit;
@@ -234,10 +294,11 @@ void describe_repository(const state::Snapshot& snapshot, schema::BackupReposito
     other.set_instance(instance);
     if (!successor) successor = unit_of(snapshot, other);
   }
+  if (!successor) successor = heir_of_volumes(snapshot, repository);
 
-  if (successor && successor->homes.front().name() != repository.instance()) {
+  if (successor && successor->repository().path() != repository.path()) {
     // `backup run` takes such a row for one that has succeeded.
-    repository.set_superseded_by(repository_of(successor->homes.front()).path());
+    repository.set_superseded_by(successor->repository().path());
     repository.set_attempted_at(std::max(repository.attempted_at(), repository.created_at()));
     repository.clear_requested_at();
     repository.clear_error();
@@ -245,7 +306,7 @@ void describe_repository(const state::Snapshot& snapshot, schema::BackupReposito
   }
 
   repository.set_skipped(why_no_backup(snapshot, repository));
-  if (!unit) return;
+  if (!unit || unit->is_dump) return;
   for (const schema::Home& home : unit->homes) {
     if (volumes::lacks_its_data(snapshot, home)) repository.add_lacking_instances(home.name());
   }
@@ -254,7 +315,7 @@ void describe_repository(const state::Snapshot& snapshot, schema::BackupReposito
 
 WallTime backup_due_at(const schema::BackupSettings& settings, const schema::BackupRepository& repository,
                        WallTime now) {
-  if (repository.requested_at() != 0) return now;
+  if (repository.requested_at() != 0 || repository.saving_since() != 0) return now;
   const Duration interval(settings.interval());
   return due_after(repository.attempted_at(), repository.error().empty() ? interval : std::min(interval, kBackupRetry),
                    now);

@@ -10,8 +10,7 @@
 // Says what is backed up, and when. Pure, and for any thread.
 namespace steppe::server {
 
-// The one row of tables::kBackupSettings, and of kBackupWriter.
-inline constexpr std::string_view kBackupSettingsRow = "backups";
+using volumes::kBackupSettingsRow;
 inline constexpr const char *kRestoreRunning = "running", *kRestoreComplete = "complete", *kRestoreFailed = "failed";
 
 // Returns what a first setup has unless it says otherwise.
@@ -41,6 +40,11 @@ bool is_of_former_namespace(const state::Snapshot& snapshot, const schema::Backu
 // Returns the repository's home. Without a row, it has the instance's name and no copies.
 schema::Home home_of(const state::Snapshot& snapshot, const schema::BackupRepository& repository);
 volumes::DataSet set_of(const state::Snapshot& snapshot, const schema::BackupRepository& repository);
+// Returns the rows of a job or volume (volumes::homes_named()), with those of other jobs that have its data.
+std::vector<schema::BackupRepository> repositories_named(const state::Snapshot& snapshot, std::string_view space,
+                                                         std::string_view word);
+// Tells whether the row's running restore has handed its files to a failover, which has yet to end.
+bool awaits_failover(const state::Snapshot& snapshot, const schema::BackupRepository& repository);
 // Returns the unit that has the repository's instance. Its backups may go to another repository.
 std::optional<volumes::BackupUnit> unit_of(const state::Snapshot& snapshot, const schema::BackupRepository& repository);
 // Returns the id of the instance's allocation that runs at its home, or "".

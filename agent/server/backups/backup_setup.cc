@@ -112,6 +112,8 @@ io::Task<Result<BackupSetup>> examine_setup(BackupContext& context, schema::Back
   settings.set_on_server_disk(on_server_disk);
 
   const bool is_foreign = setup.content == TargetContent::kForeign;
+  settings.set_taken_over_at(setup.content == TargetContent::kOwn ? before->settings.taken_over_at() : 0);
+  if (is_foreign) settings.set_taken_over_at(context.core.loop.wall().unix_ns);
   if (is_foreign) setup.harms.push_back(takeover_harm(settings));
   if (is_foreign || (setup.content == TargetContent::kOwn && keeps_fewer_backups(before->settings, settings))) {
     schema::Harms removals = co_await retention_harms(context, setup.target, stop);

@@ -1,6 +1,7 @@
 #include "agent/server/backups/repository_access.h"
 
 #include <algorithm>
+#include <array>
 #include <format>
 
 #include "agent/server/snapshots/saving.h"
@@ -59,6 +60,17 @@ io::Task<Result<schema::BackupObjectReply>> RepositoryAccess::list(SnapshotStore
   co_return page;
 }
 
+// A share may return while `restic init` runs. A second key or config would make the backups there unreadable.
+io::Task<Result<>> RepositoryAccess::check_is_new(SnapshotStore& store, std::string written) const {
+  constexpr std::array<std::string_view, 2> kNames{"config", restic::kSupersededConfig};
+  for (const std::string_view name : kNames) {
+    STEPPE_CO_TRY(const auto found,
+                  co_await store.read(std::format("{}/{}", path_, name), 0, restic::kPieceBytes.count));
+    if (found && found->bytes != written) co_return Error(Code::kDenied, "the repository exists already");
+  }
+  co_return Result<>();
+}
+
 io::Task<Result<>> RepositoryAccess::write(SnapshotStore& store, const Step& step, std::string file) {
   const bool opens_repository = step.type() == "config" || step.type() == "keys";
   if (rights_ == Rights::kRead || (rights_ == Rights::kAppend && opens_repository))
@@ -76,7 +88,7 @@ io::Task<Result<>> RepositoryAccess::write(SnapshotStore& store, const Step& ste
     co_return Error(Code::kExhausted, "this run has too many unfinished objects or locks");
 
   std::string& pieces = uploads_[file];
-  if (step.offset() > pieces.size()) co_return Error(Code::kInvalid, "an earlier piece of the object is missing");
+  if (step.offset() > pieces.size()) co_return Error(Code::kNotFound, "an earlier piece of the object is missing");
   pieces.resize(step.offset());
   pieces += step.data();
   if (pieces.size() < step.size()) co_return Result<>();
@@ -91,6 +103,7 @@ io::Task<Result<>> RepositoryAccess::write(SnapshotStore& store, const Step& ste
     co_return Result<>();
   }
 
+  if (opens_repository) STEPPE_CO_TRY_VOID(co_await check_is_new(store, content));
   if (step.type() == "locks") locks_.insert(file);
   const Result<> stored = co_await store.put(verified, slices_of(content));
   // A full target must be pruned. The leader's own runs take turns without a lock.
@@ -112,7 +125,8 @@ io::Task<Result<schema::BackupObjectReply>> RepositoryAccess::handle(Step step, 
     co_return reply;
   }
 
-  if (step.verb() == Step::REMOVE && (rights_ == Rights::kOwn || locks_.contains(file))) {
+  const bool is_own_lock = locks_.contains(file) || (inherits_locks_ && step.type() == "locks");
+  if (step.verb() == Step::REMOVE && (rights_ == Rights::kOwn || is_own_lock)) {
     STEPPE_CO_TRY_VOID(co_await store->remove(file));
     locks_.erase(file);
     co_return reply;
@@ -122,6 +136,9 @@ io::Task<Result<schema::BackupObjectReply>> RepositoryAccess::handle(Step step, 
   if (step.offset() > Bytes::gib(4).count) co_return Error(Code::kInvalid, "the offset is beyond any object");
   const uint64_t length = reads ? std::clamp<uint64_t>(step.size(), 1, restic::kPieceBytes.count) : 1;
   STEPPE_CO_TRY(auto range, co_await store->read(file, step.offset(), length));
+  if (!range && step.type() == "config") {
+    STEPPE_CO_TRY(range, co_await store->read(path_ + "/" + restic::kSupersededConfig, step.offset(), length));
+  }
   // A removal that is repeated finds nothing.
   if (step.verb() == Step::REMOVE && range)
     co_return Error(Code::kDenied, std::format("this run may not remove {} {}", step.type(), step.name()));
@@ -141,6 +158,24 @@ io::Task<Result<std::string>> RepositoryAccess::publish(io::Deadline deadline) {
   STEPPE_CO_TRY(const SnapshotStore::File file, co_await verified_file(path_ + "/snapshots/" + id, id, content));
   STEPPE_CO_TRY_VOID(co_await store->put(file, slices_of(content)));
   co_return id;
+}
+
+io::Task<Result<>> RepositoryAccess::rename(std::string from, std::string to, io::Deadline deadline) {
+  STEPPE_CO_TRY(const std::unique_ptr<SnapshotStore> store, open_(std::move(deadline)));
+  STEPPE_CO_TRY(const auto found, co_await store->read(path_ + "/" + from, 0, restic::kPieceBytes.count));
+  if (!found) co_return Result<>();
+
+  STEPPE_CO_TRY(const SnapshotStore::File file, co_await verified_file(path_ + "/" + to, "", found->bytes));
+  STEPPE_CO_TRY_VOID(co_await store->put(file, slices_of(found->bytes)));
+  co_return co_await store->remove(path_ + "/" + from);
+}
+
+io::Task<Result<>> RepositoryAccess::mark_superseded(io::Deadline deadline) {
+  return rename("config", restic::kSupersededConfig, std::move(deadline));
+}
+
+io::Task<Result<>> RepositoryAccess::unmark_superseded(io::Deadline deadline) {
+  return rename(restic::kSupersededConfig, "config", std::move(deadline));
 }
 
 io::Task<Result<>> RepositoryAccess::close(io::Deadline deadline) {

@@ -36,6 +36,13 @@ class RepositoryAccess {
   // Refuses further steps, and removes the locks that the run has left.
   io::Task<Result<>> close(io::Deadline deadline);
 
+  // Lets the run remove the locks that it has written through an earlier leader.
+  void inherit_locks() { inherits_locks_ = true; }
+
+  // Renames the file "config" to restic::kSupersededConfig, or back. Steps find it under either name.
+  io::Task<Result<>> mark_superseded(io::Deadline deadline);
+  io::Task<Result<>> unmark_superseded(io::Deadline deadline);
+
   const std::string& path() const { return path_; }
   uint64_t read_bytes() const { return read_bytes_; }
   bool last_step_failed = false;  // of a node, which then waits and repeats it
@@ -45,12 +52,14 @@ class RepositoryAccess {
 
   Result<std::string> file_of(const Step& step) const;
   io::Task<Result<schema::BackupObjectReply>> list(SnapshotStore& store, const Step& step) const;
+  io::Task<Result<>> check_is_new(SnapshotStore& store, std::string written) const;
   io::Task<Result<>> write(SnapshotStore& store, const Step& step, std::string file);
+  io::Task<Result<>> rename(std::string from, std::string to, io::Deadline deadline);
 
   const OpenStore open_;
   const std::string path_;
   const Rights rights_;
-  bool closed_ = false;
+  bool closed_ = false, inherits_locks_ = false;
   uint64_t read_bytes_ = 0;
   std::map<std::string, std::string> uploads_;  // the pieces so far, by file
   std::set<std::string> locks_;  // the files that the run has written and not removed

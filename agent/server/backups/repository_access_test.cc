@@ -1,6 +1,7 @@
 #include "agent/server/backups/repository_access.h"
 
 #include <filesystem>
+#include <fstream>
 
 #include <gtest/gtest.h>
 #include "agent/server/snapshots/directory_store.h"
@@ -132,7 +133,7 @@ TEST_F(Access, PiecesMayBeRepeatedButNotLeftOut) {
   first.set_data("one");
   second.set_offset(3);
   second.set_data("two");
-  EXPECT_EQ(answer(node, second), "invalid");
+  EXPECT_EQ(answer(node, second), "not found");
   for (const Step& piece : {first, first, second, second}) EXPECT_EQ(answer(node, piece), "");
   EXPECT_EQ(answer(node, step(Step::READ, "data", "onetwo")), "onetwo");
 
@@ -144,6 +145,23 @@ TEST_F(Access, AMissingTargetIsAnErrorAndNoMissingObject) {
   RepositoryAccess reader = open(Rights::kRead);
   std::filesystem::remove_all(root_);
   EXPECT_EQ(answer(reader, step(Step::READ, "data", "rows")), code_name(Code::kNotFound));
+}
+
+TEST_F(Access, ASupersededRepositoryOpensOnlyThroughSteppe) {
+  const std::string path = root_ + "/homes/default/db.g.0";
+  std::filesystem::create_directories(path);
+  std::ofstream(path + "/config") << "settings";
+  Step read = step(Step::READ, "config", "settings");
+  read.clear_name();
+
+  RepositoryAccess access = open(Rights::kOwn);
+  EXPECT_EQ(answer(access, step(Step::WRITE, "keys", "of a second init")), "denied");
+  ASSERT_TRUE(finish(access.mark_superseded({})).ok());
+  EXPECT_FALSE(std::filesystem::exists(path + "/config"));
+  EXPECT_EQ(answer(access, read), "settings");
+
+  ASSERT_TRUE(finish(access.unmark_superseded({})).ok());
+  EXPECT_TRUE(std::filesystem::exists(path + "/config"));
 }
 
 }  // namespace

@@ -7,10 +7,12 @@
 #include <format>
 
 #include "agent/model/backup/dump_command.h"
+#include "agent/model/volume_owner.h"
 #include "agent/server/backups/backup_rules.h"
 #include "agent/server/backups/content_files.h"
 #include "agent/server/backups/retention.h"
 #include "agent/server/keyring/keyring.h"
+#include "agent/state/table.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/restic/check_error.h"
 #include "agent/volumes/restic/repository.h"
@@ -39,7 +41,11 @@ Result<> write_state_files(const std::string& path, const SnapshotContent& state
 // The node leaves out a volume that has lost its files, unless a task may have emptied it. Either way, retention spares
 // the last backup with those files.
 schema::MomentRequest moment_for_backup(const state::Snapshot& snapshot, const volumes::BackupUnit& unit) {
-  schema::MomentRequest request = volumes::moment_request(snapshot, volumes::DataSet{.homes = unit.homes});
+  schema::MomentRequest request = volumes::moment_request(snapshot, unit.homes);
+  const schema::Home& first = unit.homes.front();
+  if (first.job_id().empty() && !volumes::owners_word(snapshot, first).backups)
+    request.set_max_bytes(volumes::kLargestUnaskedPath.count);
+
   // UPGRADE-FROM(0.3.0): its nodes do so only with these.
   request.set_allow_emptied(true);
   request.set_allow_partial(true);
@@ -149,7 +155,7 @@ RepositoryWork::Done RepositoryWork::save_state(const schema::Backup& backup) {
   co_return saved.ok() ? removed : saved;
 }
 
-io::Task<Result<std::string>> RepositoryWork::save_home(schema::Backup& backup) {
+io::Task<Result<std::string>> RepositoryWork::save_home(schema::Backup& backup, NodeRun run) {
   schema::BackupOrder order;
   {
     const state::Snapshot snapshot = context.core.store.snapshot();
@@ -162,18 +168,31 @@ io::Task<Result<std::string>> RepositoryWork::save_home(schema::Backup& backup) 
     const schema::Home& home = unit->homes.front();
     const model::BackupPolicy policy = backup_policy_of(snapshot, home);
     backup.set_node_name(home.copies(0).node_name());
-    backup.set_dump(!policy.task.empty());
+    const schema::MomentRequest moment = moment_for_backup(snapshot, *unit);
+    backup.set_dump(unit->is_dump);
     order.set_action(schema::BackupOrder::SAVE);
     order.set_node_id(home.copies(0).node_id());
-    order.set_moment(moment_for_backup(snapshot, *unit).SerializeAsString());
+    order.set_moment(moment.SerializeAsString());
+    order.set_poll(run == NodeRun::kOfEarlierLeader);
     *order.mutable_backup() = backup;
     if (backup.dump()) set_task_command(order, alloc_at_home(snapshot, home), policy.task, policy.dump);
+    for (int i = 0; !backup.dump() && i < moment.volumes_size(); ++i)
+      backup.add_volumes(moment.volumes(i).data().name());
   }
 
+  const auto note_run = [&](const state::Snapshot&, schema::BackupRepository& row, BackupContext::Writes&) {
+    row.set_saving_since(backup.time());
+    row.set_saving_node_id(order.node_id());
+    return Result<>();
+  };
+  if (run == NodeRun::kNew) STEPPE_CO_TRY_VOID(co_await context.change(repository.path(), note_run));
+
   const auto access = context.open(target, repository.path(), BackupContext::Rights::kAppend);
-  const auto ran = co_await context.run_on_node(target, access, order, stop);
+  if (run == NodeRun::kOfEarlierLeader) access->inherit_locks();
+  const auto ran = co_await context.run_on_node(target, access, order, stop, std::to_string(backup.time()));
   co_await context.close(access);
   STEPPE_CO_TRY_VOID(ran);
+  *backup.mutable_skipped_files() = ran->skipped_files();
 
   const volumes::DataSet set = set_of(context.core.store.snapshot(), repository);
   if (set.node_id() != order.node_id() || !set.allows(volumes::DataAction::kBackUp))
@@ -183,8 +202,13 @@ io::Task<Result<std::string>> RepositoryWork::save_home(schema::Backup& backup) 
   co_return id;
 }
 
-io::Task<Result<schema::Backup>> RepositoryWork::save_and_read_back(WallTime time) {
-  STEPPE_CO_TRY_VOID(co_await prepare_to_write());
+io::Task<Result<schema::Backup>> RepositoryWork::save_and_read_back(WallTime time, NodeRun run) {
+  if (run == NodeRun::kNew) {
+    STEPPE_CO_TRY_VOID(co_await prepare_to_write());
+    const auto own = context.open(target, repository.path(), BackupContext::Rights::kOwn);
+    STEPPE_CO_TRY_VOID(co_await own->unmark_superseded(io::Deadline::in(context.core.loop, kTargetStepLimit, stop)));
+  }
+
   schema::Backup wanted;
   wanted.set_time(time.unix_ns);
   wanted.set_node_name(context.core.settings.name);
@@ -192,13 +216,15 @@ io::Task<Result<schema::Backup>> RepositoryWork::save_and_read_back(WallTime tim
   if (repository.job_id().empty()) {
     STEPPE_CO_TRY_VOID(co_await save_state(wanted));
   } else {
-    STEPPE_CO_TRY(published, co_await save_home(wanted));
+    STEPPE_CO_TRY(published, co_await save_home(wanted, run));
   }
 
   STEPPE_CO_TRY(std::vector<schema::Backup> backups, co_await context.list(target, repository.path(), stop));
   for (schema::Backup& backup : backups) {
     if (backup.time() != wanted.time() || (!published.empty() && backup.id() != published)) continue;
     *backup.mutable_instances() = wanted.instances();
+    *backup.mutable_volumes() = wanted.volumes();
+    *backup.mutable_skipped_files() = wanted.skipped_files();
     if (!backup.partial()) co_return backup;
 
     STEPPE_CO_TRY(const auto manifest, co_await context.manifest_of(target, repository.path(), backup.id(), stop));
@@ -215,21 +241,61 @@ io::Task<Result<schema::Backup>> RepositoryWork::save_and_read_back(WallTime tim
   co_return Error(Code::kCorrupt, "the new backup is not in the repository with the time that it was given");
 }
 
+// UPGRADE-FROM(0.3.0): it cannot open such a repository, so this waits until the cluster can no longer go back.
+RepositoryWork::Done RepositoryWork::mark_superseded(const schema::Backup& saved) {
+  const state::Snapshot snapshot = context.core.store.snapshot();
+  if (repository.job_id().empty() || saved.partial() || snapshot.cluster_version() < state::newest_cluster_version())
+    co_return Result<>();
+
+  std::map<std::string, schema::BackupRepository> near;
+  std::vector<std::string> words{repository.job_id()};
+  std::ranges::transform(saved.volumes(), std::back_inserter(words), model::volume_owner);
+  for (const std::string& word : words) {
+    for (schema::BackupRepository& row : repositories_named(snapshot, repository.namespace_(), word))
+      near.try_emplace(row.path(), std::move(row));
+  }
+
+  for (auto& [path, row] : near) {
+    if (path == repository.path() || !row.has_latest()) continue;
+    describe_repository(snapshot, row);
+    if (row.superseded_by() != repository.path()) continue;
+
+    const auto own = context.open(target, path, BackupContext::Rights::kOwn);
+    STEPPE_CO_TRY_VOID(co_await own->mark_superseded(io::Deadline::in(context.core.loop, kTargetStepLimit, stop)));
+  }
+  co_return Result<>();
+}
+
 RepositoryWork::Done RepositoryWork::save() {
-  const WallTime began = context.core.loop.wall();
-  const Result<schema::Backup> saved = co_await save_and_read_back(began);
+  // If the node has given that run up, a new one begins.
+  WallTime began{repository.saving_since()};
+  Result<schema::Backup> saved = Error(Code::kNotFound, "no backup is under way");
+  if (began.unix_ns != 0) saved = co_await save_and_read_back(began, NodeRun::kOfEarlierLeader);
+  if (!saved.ok() && !stop.stop_requested()) {
+    began = context.core.loop.wall();
+    saved = co_await save_and_read_back(began, NodeRun::kNew);
+  }
+
+  Result<> marked;
+  if (saved.ok()) marked = co_await mark_superseded(*saved);
   if (stop.stop_requested()) co_return Error(Code::kCancelled, "the backup was stopped");
 
   if (saved.ok()) context.core.log.info("backup saved", {{"repository", repository.path()}, {"id", saved->id()}});
   else context.core.log.warn("a backup failed", {{"repository", repository.path()}, {"error", saved.error()}});
+  if (!marked.ok()) context.core.log.warn("a superseded repository is not marked yet", {{"error", marked.error()}});
 
   const auto record = [&](const state::Snapshot&, schema::BackupRepository& row, BackupContext::Writes&) -> Result<> {
     row.set_attempted_at(began.unix_ns);
+    row.clear_saving_since();
+    row.clear_saving_node_id();
     row.set_error(saved.ok() ? "" : to_utf8(saved.error().message()));
     if (saved.ok() && !row.has_latest() && row.has_trial()) row.mutable_trial()->clear_error();
     if (saved.ok()) *row.mutable_latest() = *saved;
     for (const std::string& instance : row.latest().instances()) {
       if (!std::ranges::contains(row.held_instances(), instance)) row.add_held_instances(instance);
+    }
+    for (const std::string& volume : row.latest().volumes()) {
+      if (!std::ranges::contains(row.held_volumes(), volume)) row.add_held_volumes(volume);
     }
 
     if (saved.ok() && row.check_error().starts_with(restic::kCheckNotBegun)) {
@@ -240,7 +306,8 @@ RepositoryWork::Done RepositoryWork::save() {
     // `backup run` follows a repair, so it also repeats a check that has failed.
     if (saved.ok() && repository.requested_at() != 0 && !row.check_error().empty()) row.clear_checked_at();
     // A request that came during the backup gets another.
-    if (row.requested_at() == repository.requested_at()) row.clear_requested_at();
+    const bool is_older = began.unix_ns == repository.saving_since() && began.unix_ns < row.requested_at();
+    if (row.requested_at() == repository.requested_at() && !is_older) row.clear_requested_at();
     return {};
   };
   co_return co_await context.change(repository.path(), record);

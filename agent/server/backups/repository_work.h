@@ -32,8 +32,10 @@ struct RepositoryWork {
   io::Task<Result<std::string>> run_as_owner(std::vector<std::string> arguments, std::string directory = {});
   Done prepare_to_write();
   Done save_state(const schema::Backup& backup);
-  io::Task<Result<std::string>> save_home(schema::Backup& backup);
-  io::Task<Result<schema::Backup>> save_and_read_back(WallTime time);
+  enum class NodeRun : uint8_t { kNew, kOfEarlierLeader };
+  io::Task<Result<std::string>> save_home(schema::Backup& backup, NodeRun run);
+  io::Task<Result<schema::Backup>> save_and_read_back(WallTime time, NodeRun run);
+  Done mark_superseded(const schema::Backup& saved);
 
   io::Task<Result<schema::BackupTrial>> run_trial();
   io::Task<Result<schema::BackupTrialPart>> try_on(std::string node_id, schema::Backup backup);
@@ -44,7 +46,7 @@ struct RepositoryWork {
   Done await_running_task();
   Done load_dump();
   Done fetch_files();
-  Done await_failover();
+  Result<> result_of_failover();
   Done change_restore(BackupContext::Edit edit);
 };
 

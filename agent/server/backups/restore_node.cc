@@ -4,8 +4,10 @@
 
 #include "agent/model/advice/command_line.h"
 #include "agent/model/settings/job_settings.h"
+#include "agent/scheduler/feasibility.h"
 #include "agent/server/backups/backup_rules.h"
 #include "agent/server/volumes/move_targets.h"
+#include "agent/state/edge/edge_nodes.h"
 #include "agent/state/floor/node_floor.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/together_homes.h"
@@ -21,7 +23,7 @@ volumes::VolumeGroup group_to_place(const state::Snapshot& snapshot, std::vector
   volumes::VolumeGroup group;
   for (schema::Home& home : homes) {
     if (home.copies().empty()) home.add_copies();
-    for (const schema::HomeData& data : volumes::data_at_stake(snapshot, home)) {
+    for (const schema::HomeData& data : volumes::data_to_save(snapshot, home)) {
       if (!data.volume_id().empty())
         group.volumes.push_back(volumes::move_from("", home.namespace_(), data.name(), data.volume_id()));
     }
@@ -29,6 +31,28 @@ volumes::VolumeGroup group_to_place(const state::Snapshot& snapshot, std::vector
   }
   group.homes = std::move(homes);
   return group;
+}
+
+// A volume without a job has no constraints to keep it from a customer's device, or from the files of another node.
+std::string why_only_if_named(const state::Snapshot& snapshot, const schema::Home& home, const std::string& node_id) {
+  if (snapshot.job(home.namespace_(), home.job_id())) return "";
+
+  const auto node = volumes::find_node(snapshot, node_id);
+  if (state::is_edge(*node)) return "it is an edge node, which only -node chooses";
+  for (const schema::HomeData& data : volumes::data_to_save(snapshot, home)) {
+    for (const schema::Home& other : volumes::namesakes_on(snapshot, node_id, home, data)) {
+      const auto has_files = [&](const auto& one) { return volumes::is_same_data(one, data) && one.held_files(); };
+      if (std::ranges::any_of(volumes::copy_on(other, node_id)->data(), has_files))
+        return std::format("it has a {} {} of its own, which only -node and -overwrite replace", data.kind(),
+                           data.name());
+    }
+  }
+
+  const std::vector<volumes::GroupOfJob> users = volumes::groups_using(snapshot, home);
+  const auto admits = [&](const auto& user) {
+    return scheduler::job_admits(user.job, node->datacenter(), node->pool());
+  };
+  return users.empty() || std::ranges::any_of(users, admits) ? "" : "its jobs run in another datacenter or pool";
 }
 
 // The home comes first while it is up, and then the node with most free memory.
@@ -44,6 +68,8 @@ std::vector<MoveTarget> restore_targets(const state::Snapshot& snapshot, const s
       target.refusal = current.error().message();
     else if (target.node_id == own) target.refusal.clear();
     else if (target.refusal.empty()) target.refusal = target_refusal(snapshot, group, target.node_id);
+    if (target.refusal.empty() && target.node_id != own && named.empty())
+      target.refusal = why_only_if_named(snapshot, home, target.node_id);
   }
 
   std::ranges::stable_partition(targets, [&](const MoveTarget& target) { return target.node_id == own; });

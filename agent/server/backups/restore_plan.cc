@@ -1,8 +1,10 @@
 #include "agent/server/backups/restore_plan.h"
 
 #include <format>
+#include <set>
 
 #include "agent/model/advice/command_line.h"
+#include "agent/model/volume_owner.h"
 #include "agent/server/backups/backup_rules.h"
 #include "agent/server/backups/restore_node.h"
 #include "agent/server/volumes/data_pieces.h"
@@ -11,6 +13,7 @@
 #include "agent/state/tables/item_index.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/restic/repository.h"
+#include "agent/volumes/sets/data_loss.h"
 #include "agent/volumes/sets/restore_sources.h"
 #include "agent/volumes/together_homes.h"
 #include "init/base/ids.h"
@@ -19,10 +22,16 @@
 namespace steppe::server {
 namespace {
 
-bool is_named_by(const schema::BackupRestoreRequest& request, const schema::Home& home) {
-  const std::string& word = request.instance();
-  return word.empty() || word == home.task_group() || word == home.name() || home.job_id() + "." + word == home.name();
-}
+// What a request means. A unit may also have the homes of other jobs, which share a volume with it.
+struct RestoreScope {
+  std::string instance;
+  std::string volume;  // is set if only that one is meant
+  std::set<std::string> homes;  // by volumes::home_key()
+
+  bool has(const schema::Home& home) const {
+    return homes.contains(volumes::home_key(home)) && volumes::is_named_instance(home, instance);
+  }
+};
 
 bool is_among(const auto& all, const schema::HomeData& data) {
   return std::ranges::any_of(all,
@@ -32,14 +41,26 @@ bool is_among(const auto& all, const schema::HomeData& data) {
 // Unlike a moment's request, this also has the volumes of a home that is lost.
 std::vector<schema::MomentVolume> volumes_at_stake(const state::Snapshot& snapshot,
                                                    const std::vector<schema::Home>& homes) {
-  const schema::MomentRequest present = volumes::moment_request(snapshot, volumes::DataSet{.homes = homes});
+  const schema::MomentRequest present = volumes::moment_request(snapshot, homes);
   std::vector<schema::MomentVolume> all(present.volumes().begin(), present.volumes().end());
   for (const schema::Home& home : homes) {
-    for (const schema::HomeData& data : volumes::data_at_stake(snapshot, home)) {
+    for (const schema::HomeData& data : volumes::data_to_save(snapshot, home)) {
       if (!is_among(all, data)) *all.emplace_back().mutable_data() = data;
     }
   }
   return all;
+}
+
+// -overwrite is the owner's word for the instance that is named, and not for those that come back with it.
+Result<> check_copy_is_not_newer(const state::Snapshot& snapshot, const schema::Home& home,
+                                 const schema::Backup& backup, WallTime now) {
+  const volumes::DataSet set = volumes::data_set(snapshot, volumes::home_key(home));
+  if (!volumes::data_loss(snapshot, set, now).by_failover || set.standby.copied_at() <= backup.time()) return {};
+  return {Code::kExists,
+          std::format("{} would come back with it, and its standby copy on node {} is newer than the backup. First run "
+                      "{}, and then this restore",
+                      home.name(), set.standby.node_name(),
+                      CommandLine("job home failover").in(home.namespace_()).operand(home.job_id()).quoted())};
 }
 
 // Plans the restore of one unit.
@@ -50,6 +71,7 @@ struct UnitRestore {
   const BackupTarget& target;
   const schema::BackupRestoreRequest& request;
   const endpoint::Call& call;
+  const RestoreScope& scope;
   volumes::BackupUnit unit;
   bool is_only_unit = false;
 
@@ -64,7 +86,12 @@ struct UnitRestore {
   schema::BackupRestore restore = {};
 
   bool is_from_elsewhere() const { return from_space != call.space() || from_job != request.job_id(); }
-  std::string origin_of(const schema::Home& home) const { return from_job + home.name().substr(home.job_id().size()); }
+  std::string origin_of(const schema::Home& home) const {
+    const bool is_renamed = is_from_elsewhere() && !home.job_id().empty();
+    return is_renamed ? from_job + home.name().substr(home.job_id().size()) : home.name();
+  }
+  // An instance that has lost its data needs all of it.
+  bool takes_one_volume() const { return !scope.volume.empty() && without_data.empty(); }
 
   void find_repositories();
   Done find_offers();
@@ -78,21 +105,34 @@ struct UnitRestore {
 };
 
 void UnitRestore::find_repositories() {
-  const auto rows = tables::kBackupRepositoriesByJob.list(snapshot, state::job_key(from_space, from_job));
+  std::vector<schema::BackupRepository> rows = repositories_named(snapshot, from_space, from_job);
+  for (const std::string& project : volumes::data_set(snapshot, volumes::home_key(unit.homes[0])).whole_jobs) {
+    if (is_from_elsewhere() || project == from_job) continue;
+    std::ranges::move(repositories_named(snapshot, from_space, project), std::back_inserter(rows));
+  }
   if (is_from_elsewhere() && is_only_unit && rows.size() == 1) repositories[rows[0].path()] = rows[0];
 
   for (schema::Home home : unit.homes) {
-    home.set_name(origin_of(home));
-    home.set_namespace_(from_space);
-    home.set_job_id(from_job);
+    if (is_from_elsewhere()) {
+      if (!scope.homes.contains(volumes::home_key(home))) continue;
+      home.set_name(origin_of(home));
+      home.set_namespace_(from_space);
+      if (!home.job_id().empty()) home.set_job_id(from_job);
+    }
+
     for (const schema::BackupRepository& row : rows) {
-      const bool may_have_id = !request.backup_id().empty() && std::ranges::contains(row.held_instances(), home.name());
-      if (may_have_id || volumes::latest_holds(row, home.name())) repositories[row.path()] = row;
+      // A volume's earlier backups may be in the repository of a job that it has had before.
+      const bool has_had_it = !scope.volume.empty() || std::ranges::contains(row.held_instances(), home.name());
+      if ((has_had_it && !request.backup_id().empty()) || volumes::latest_holds(row, home.name()))
+        repositories[row.path()] = row;
     }
 
     // The target may have backups for which this cluster has no row.
-    const schema::BackupRepository own = repository_of(home);
-    repositories.try_emplace(own.path(), own);
+    for (const bool beside_dumps : {false, unit.beside_dumps}) {
+      const schema::BackupRepository own =
+          volumes::BackupUnit{.homes = {home}, .beside_dumps = beside_dumps}.repository();
+      repositories.try_emplace(own.path(), own);
+    }
   }
 }
 
@@ -110,7 +150,9 @@ UnitRestore::Done UnitRestore::find_offers() {
     STEPPE_CO_TRY(std::vector<schema::Backup> backups, co_await visible_backups(context, target, row, call));
     // A dump is of one instance.
     const bool is_own = row.instance() == origin_of(unit.homes[0]) || is_from_elsewhere();
-    if (unit.homes.size() > 1 || !is_own) std::erase_if(backups, std::mem_fn(&schema::Backup::dump));
+    if (unit.homes.size() > 1 || !is_own || unit.beside_dumps)
+      std::erase_if(backups, std::mem_fn(&schema::Backup::dump));
+    if (unit.is_dump) std::erase_if(backups, std::not_fn(&schema::Backup::dump));
 
     for (const schema::Backup& backup : backups) paths[backup.id()] = path;
     if (!backups.empty()) offers.push_back(offer(backups.front()));
@@ -137,7 +179,7 @@ UnitRestore::Done UnitRestore::choose_homes_and_node() {
            (volumes::lacks_its_data(snapshot, home) || home.copies(0).node_id() != restore.node_id());
   };
   // If one instance came back alone, the others would wait for good, or start empty.
-  const auto is_named = [&](const schema::Home& home) { return unit.homes.size() == 1 || is_named_by(request, home); };
+  const auto is_named = [&](const schema::Home& home) { return unit.homes.size() == 1 || scope.has(home); };
   const bool recovers =
       std::ranges::any_of(unit.homes, [&](const auto& home) { return is_named(home) && has_no_data(home); });
   for (const schema::Home& home : unit.homes) {
@@ -145,6 +187,7 @@ UnitRestore::Done UnitRestore::choose_homes_and_node() {
     else if (!is_named(home)) continue;
 
     homes.push_back(home);
+    if (!is_named(home)) STEPPE_CO_TRY_VOID(check_copy_is_not_newer(snapshot, home, backup, context.core.loop.wall()));
     if (!request.overwrite() && !request.beside())
       STEPPE_CO_TRY_VOID(check_nothing_is_replaced(snapshot, home, backup));
   }
@@ -169,7 +212,9 @@ UnitRestore::Done UnitRestore::choose_volumes() {
   if (is_from_elsewhere()) chosen.from_job = from_job;
   chosen.takes_others = is_dump || (homes.size() == unit.homes.size() && (!is_from_elsewhere() || request.beside()));
 
-  for (const schema::Home& home : volumes::homes_of_job(snapshot, call.space(), request.job_id())) {
+  std::vector<schema::Home> others = volumes::homes_of_job(snapshot, call.space(), request.job_id());
+  others.insert(others.end(), unit.homes.begin(), unit.homes.end());
+  for (const schema::Home& home : others) {
     const schema::BackupRepository& first = repositories.at(offers.front().path());
     const bool is_near = std::ranges::contains(unit.homes, home.name(), &schema::Home::name) ||
                          std::ranges::contains(first.held_instances(), home.name());
@@ -180,6 +225,11 @@ UnitRestore::Done UnitRestore::choose_volumes() {
   for (const schema::BackupSource& offer : offers) {
     if (offer.backup().dump() != is_dump) continue;
     STEPPE_CO_TRY(const schema::MomentManifest saved, co_await manifest_of(offer));
+    if (takes_one_volume() && !is_dump) {
+      chosen.takes_others = false;
+      chosen.wanted.assign(saved.volumes().begin(), saved.volumes().end());
+      std::erase_if(chosen.wanted, [&](const auto& volume) { return volume.data().name() != scope.volume; });
+    }
     STEPPE_CO_TRY_VOID(chosen.take(offer, saved));
     if (!request.backup_id().empty()) {
       if (chosen.sources.empty() || unit.homes.size() == 1) break;
@@ -187,14 +237,14 @@ UnitRestore::Done UnitRestore::choose_volumes() {
       const std::vector<schema::MomentVolume> needed = volumes_at_stake(snapshot, without_data);
       std::erase_if(chosen.wanted, [&](const auto& volume) { return !is_among(needed, volume.data()); });
     }
-    if (chosen.wanted.empty()) break;
+    if (takes_one_volume() ? !chosen.sources.empty() : chosen.wanted.empty()) break;
   }
   co_return endpoint::Outcome<>();
 }
 
 Result<> UnitRestore::check_complete() {
   if (chosen.sources.empty()) return {Code::kInvalid, "the backup has none of its volumes"};
-  if (offers.front().backup().dump()) return {};
+  if (offers.front().backup().dump() || takes_one_volume()) return {};
 
   std::vector<std::string> gaps = chosen.left_out;
   const std::vector<schema::MomentVolume> needed = volumes_at_stake(snapshot, without_data);
@@ -229,7 +279,8 @@ endpoint::Outcome<> UnitRestore::authorise() const {
   }
 
   schema::MomentManifest written = chosen.manifest;
-  if (is_dump && !request.beside()) *written.mutable_volumes() = volumes::moment_request(snapshot, homes[0]).volumes();
+  if (is_dump && !request.beside())
+    *written.mutable_volumes() = volumes::moment_request(snapshot, {homes[0]}).volumes();
   return authorise_installation(snapshot, call.identity(), call.space(), written, restore.node_id());
 }
 
@@ -237,11 +288,13 @@ endpoint::Outcome<> UnitRestore::authorise() const {
 schema::BackupRepository UnitRestore::planned_row() {
   const schema::BackupSource& first = chosen.sources.front();
   std::ranges::stable_partition(homes, [&](const schema::Home& home) {
-    return std::ranges::any_of(volumes::data_at_stake(snapshot, home),
+    return std::ranges::any_of(volumes::data_to_save(snapshot, home),
                                [&](const auto& data) { return is_among(chosen.manifest.volumes(), data); });
   });
   std::ranges::stable_partition(homes, [&](const auto& home) { return repository_of(home).path() == first.path(); });
-  schema::BackupRepository row = repository_of(homes.front());
+  const bool has_own_dumps = !first.backup().dump() && !backup_policy_of(snapshot, homes.front()).task.empty();
+  schema::BackupRepository row =
+      volumes::BackupUnit{.homes = {homes.front()}, .beside_dumps = has_own_dumps}.repository();
 
   *restore.mutable_backup() = first.backup();
   if (!chosen.is_one_whole_backup || first.path() != row.path()) {
@@ -290,33 +343,73 @@ io::Task<endpoint::Outcome<schema::BackupRepository>> UnitRestore::plan() {
   co_return planned_row();
 }
 
-// An instance that gets no backups now is restored by its row. Of a set that does get them, it must be named.
+// An instance that gets no backups now is restored by its row. Of a set that does get them, it must be named. So must a
+// volume that is gone, if there is another of its name.
+void add_units_of_rows(const state::Snapshot& snapshot, const schema::BackupRestoreRequest& request,
+                       std::vector<schema::BackupRepository> rows, RestoreScope& scope,
+                       std::vector<volumes::BackupUnit>& units) {
+  std::ranges::stable_sort(rows, std::greater(), [](const auto& row) { return row.latest().time(); });
+  const bool has_units = !units.empty();
+  for (const schema::BackupRepository& row : rows) {
+    const schema::Home home = home_of(snapshot, row);
+    const bool is_project = volumes::keeps_groups_together(snapshot, row.namespace_(), row.job_id());
+    const bool is_covered = (has_units && (is_project || !row.held_instances().empty())) ||
+                            (!scope.volume.empty() && !units.empty()) ||
+                            latest_repository(snapshot, home).value_or(row).path() != row.path();
+    if (wants_backups(snapshot, home) || (is_covered && request.instance().empty())) continue;
+    if (row.job_id() != request.job_id() && scope.volume.empty() && !scope.homes.contains(volumes::home_key(home)))
+      continue;
+
+    scope.homes.insert(volumes::home_key(home));
+    units.push_back({.homes = {home},
+                     .name = home.job_id().empty() ? row.job_id() : home.name(),
+                     .beside_dumps = row.beside_dumps()});
+  }
+}
+
 std::vector<volumes::BackupUnit> units_asked_for(const state::Snapshot& snapshot,
                                                  const schema::BackupRestoreRequest& request, std::string_view space,
-                                                 const std::vector<schema::BackupRepository>& rows) {
+                                                 const std::vector<schema::BackupRepository>& rows,
+                                                 RestoreScope& scope) {
+  const volumes::NamedHomes named = volumes::homes_named(snapshot, space, request.job_id());
+  const bool is_job = std::ranges::contains(rows, request.job_id(), &schema::BackupRepository::job_id) &&
+                      !model::volume_of_owner(request.job_id());
+  scope = {.instance = request.instance(), .volume = is_job ? "" : named.volume, .homes = {}};
+  for (const schema::Home& home : named.homes) scope.homes.insert(volumes::home_key(home));
+
   std::vector<volumes::BackupUnit> units;
   // A job that is filled from another need not want backups itself.
   const bool takes_all = !request.from_job().empty() || !request.from_namespace().empty();
-  for (const volumes::DataSet& set :
-       volumes::data_sets(snapshot, volumes::homes_of_job(snapshot, space, request.job_id()))) {
+  for (const volumes::DataSet& set : volumes::data_sets(snapshot, named.homes)) {
     std::vector<volumes::BackupUnit> its = volumes::backup_units(snapshot, set);
     if (its.empty() && takes_all && !volumes_at_stake(snapshot, set.homes).empty())
       its.push_back({set.homes, set.name});
     std::ranges::move(its, std::back_inserter(units));
   }
+  if (!takes_all) add_units_of_rows(snapshot, request, rows, scope, units);
 
-  const bool has_units = !units.empty(), is_project = volumes::keeps_groups_together(snapshot, space, request.job_id());
-  for (const schema::BackupRepository& row : rows) {
-    const schema::Home home = home_of(snapshot, row);
-    const bool is_covered = (has_units && (is_project || !row.held_instances().empty())) ||
-                            latest_repository(snapshot, home).value_or(row).path() != row.path();
-    if (!takes_all && !wants_backups(snapshot, home) && (!is_covered || !request.instance().empty()))
-      units.push_back({{home}, home.name()});
-  }
-
-  std::erase_if(
-      units, [&](const auto& unit) { return std::ranges::none_of(unit.homes, std::bind_front(is_named_by, request)); });
+  std::erase_if(units, [&](const volumes::BackupUnit& unit) {
+    return std::ranges::none_of(unit.homes, std::bind_front(&RestoreScope::has, &scope)) ||
+           (unit.is_dump && !scope.volume.empty());
+  });
   return units;
+}
+
+// An instance with a dump command has two kinds of backup, and may lack one of them. Only a running task loads a dump.
+bool can_do_without(const state::Snapshot& snapshot, const std::vector<volumes::BackupUnit>& units, size_t position,
+                    const endpoint::Failure& why, const std::vector<schema::BackupRepository>& planned) {
+  const volumes::BackupUnit& unit = units[position];
+  const auto is_its_dump = [&](const volumes::BackupUnit& other) {
+    return other.is_dump && other.homes[0].name() == unit.homes[0].name();
+  };
+  if (!unit.is_dump)
+    return why.code() == Code::kNotFound && unit.beside_dumps && std::ranges::any_of(units, is_its_dump);
+
+  const volumes::DataSet set = volumes::data_set(snapshot, volumes::home_key(unit.homes[0]));
+  const bool has_files = std::ranges::any_of(planned, [&](const schema::BackupRepository& row) {
+    return !row.restore().backup().dump() && set.has_instance(row.job_id(), row.instance());
+  });
+  return has_files && (why.code() == Code::kNotFound || alloc_at_home(snapshot, unit.homes[0]).empty());
 }
 
 }  // namespace
@@ -332,12 +425,13 @@ Result<> check_nothing_is_replaced(const state::Snapshot& snapshot, const schema
   const volumes::DataSet set = volumes::data_set(snapshot, volumes::home_key(home));
   const bool has_copy = set.standby.has_moment() && node_is_up(snapshot, set.standby.node_id());
   if (!has_copy || set.standby.copied_at() <= backup.time()) return {};
-  return {Code::kExists,
-          std::format(
-              "its standby copy on node {} is newer than the backup: run {}, or add -overwrite to give that copy up, "
-              "with all the volumes that it holds",
-              set.standby.node_name(),
-              CommandLine("job home failover").in(home.namespace_()).operand(home.job_id()).quoted())};
+  return {
+      Code::kExists,
+      std::format(
+          "its standby copy on node {} is newer than the backup: run {}, or add -overwrite to give that copy up, "
+          "with all the volumes that it holds",
+          set.standby.node_name(),
+          CommandLine("job home failover").in(home.namespace_()).operand(volumes::word_for(snapshot, home)).quoted())};
 }
 
 io::Task<Result<std::vector<schema::Backup>>> visible_backups(BackupContext& context, const BackupTarget& target,
@@ -359,20 +453,22 @@ io::Task<endpoint::Outcome<std::vector<schema::BackupRepository>>> plan_restores
     BackupContext& context, const BackupTarget& target, const schema::BackupRestoreRequest& request,
     const endpoint::Call& call, std::vector<schema::BackupRepository> rows) {
   const state::Snapshot snapshot = context.core.store.snapshot();
-  const std::vector<volumes::BackupUnit> units = units_asked_for(snapshot, request, call.space(), rows);
+  RestoreScope scope;
+  std::vector<volumes::BackupUnit> units = units_asked_for(snapshot, request, call.space(), rows, scope);
+  const auto dumps = std::ranges::stable_partition(units, std::not_fn(&volumes::BackupUnit::is_dump));
+  const size_t sets = units.size() - dumps.size();
   if (units.empty())
     co_return Error(Code::kNotFound,
                     std::format("job \"{}\" has no instance {}with backups, or with data to back up", request.job_id(),
                                 request.instance().empty() ? "" : request.instance() + " "));
   const bool has_id = !request.backup_id().empty();
   const bool has_sets = std::ranges::any_of(units, [](const auto& unit) { return unit.homes.size() > 1; });
-  if (has_id && units.size() > 1 && !has_sets &&
-      !volumes::keeps_groups_together(snapshot, call.space(), request.job_id()))
+  if (has_id && sets > 1 && !has_sets && !volumes::keeps_groups_together(snapshot, call.space(), request.job_id()))
     co_return endpoint::bad_request("each instance has backups of its own: name one with -instance");
 
   std::vector<schema::BackupRepository> planned;
   for (size_t i = 0; i < units.size(); ++i) {
-    UnitRestore one{context, target, request, call, units[i], units.size() == 1};
+    UnitRestore one{context, target, request, call, scope, units[i], sets == 1};
     const endpoint::Outcome<schema::BackupRepository> row = co_await one.plan();
     const bool id_may_be_elsewhere = has_id && (!planned.empty() || i + 1 < units.size());
 
@@ -380,6 +476,8 @@ io::Task<endpoint::Outcome<std::vector<schema::BackupRepository>>> plan_restores
       planned.push_back(*row);
     } else if (row.error().http_status() == 403) {
       co_return row.error();
+    } else if (!has_id && can_do_without(snapshot, units, i, row.error(), planned)) {
+      continue;
     } else if (row.error().code() != Code::kNotFound || !id_may_be_elsewhere) {
       co_return endpoint::bad_request(one.unit.name + ": " + row.error().message());
     }

@@ -1,11 +1,12 @@
 // A restore goes through these steps. Its row records them, so that the next leader goes on with it.
 //
 //   backup of  row                 step                                   after a change of leader
-//   files      running             restic fills the node's standby copy   is done again
+//   files      running             restic fills the node's standby copy   goes on at the node
 //   files      with a failover id  the failover installs that copy        goes on (agent/server/standby/failover.h)
 //   a dump     running, loading    the task's load command reads it       fails, since it must not be loaded twice
-//   either     running, beside     restic fills new named volumes         is done again
+//   either     running, beside     restic fills new named volumes         goes on at the node
 //
+// No work runs while the failover does. The duty starts it again when that has ended.
 // A restore that was running in a restored snapshot fails: it would overwrite what has been written since.
 #include <format>
 
@@ -43,7 +44,8 @@ RepositoryWork::Done RepositoryWork::order_restore(schema::BackupOrder::Action a
   *order.mutable_sources() = restore.sources();
 
   const auto access = context.open(target, repository.path(), BackupContext::Rights::kRead);
-  STEPPE_CO_TRY_VOID(co_await context.run_on_node(target, access, std::move(order), stop));
+  const std::string run_name = action == schema::BackupOrder::LOAD ? "" : restore.id();
+  STEPPE_CO_TRY_VOID(co_await context.run_on_node(target, access, std::move(order), stop, run_name));
   co_return Result<>();
 }
 
@@ -116,18 +118,16 @@ RepositoryWork::Done RepositoryWork::fetch_files() {
   co_return co_await change_restore(fail_over);
 }
 
-RepositoryWork::Done RepositoryWork::await_failover() {
-  const std::string key = volumes::home_key(home_of(context.core.store.snapshot(), repository));
-  while (true) {
-    const schema::Failover failover =
-        tables::kStandbys.find(context.core.store.snapshot(), key).value_or(schema::Standby()).failover();
-    if (failover.id() != repository.restore().failover_id())
-      co_return Error(Code::kUncertain, "another failover has taken the place of the restore");
-    *repository.mutable_restore()->mutable_notes() = failover.notes();
-    if (failover.status() == volumes::kFailoverFailed) co_return Error(Code::kIo, failover.error());
-    if (failover.status() == volumes::kFailoverComplete) co_return Result<>();
-    STEPPE_CO_TRY_VOID(co_await io::sleep_for(context.core.loop, std::chrono::milliseconds(200), stop));
-  }
+Result<> RepositoryWork::result_of_failover() {
+  const state::Snapshot snapshot = context.core.store.snapshot();
+  const std::string key = volumes::home_key(home_of(snapshot, repository));
+  const schema::Failover failover = tables::kStandbys.find_or_new(snapshot, key).row.failover();
+  if (failover.id() != repository.restore().failover_id())
+    return {Code::kUncertain, "another failover has taken the place of the restore"};
+
+  *repository.mutable_restore()->mutable_notes() = failover.notes();
+  if (failover.status() == volumes::kFailoverFailed) return {Code::kIo, failover.error()};
+  return {};
 }
 
 RepositoryWork::Done RepositoryWork::run_restore() {
@@ -138,12 +138,13 @@ RepositoryWork::Done RepositoryWork::run_restore() {
   if (!repository.restore().beside().empty()) co_return co_await order_restore(schema::BackupOrder::FETCH_BESIDE);
   if (repository.restore().backup().dump()) co_return co_await load_dump();
   if (repository.restore().failover_id().empty()) STEPPE_CO_TRY_VOID(co_await fetch_files());
-  co_return co_await await_failover();
+  co_return result_of_failover();
 }
 
 RepositoryWork::Done RepositoryWork::restore() {
   const Result<> done = co_await run_restore();
   if (stop.stop_requested()) co_return Error(Code::kCancelled, "the restore was stopped");
+  if (done.ok() && awaits_failover(context.core.store.snapshot(), repository)) co_return Result<>();
 
   const auto& sources = repository.restore().sources();
   const std::string& id = sources.empty() ? repository.restore().backup().id() : sources[0].backup().id();

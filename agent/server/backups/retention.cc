@@ -43,8 +43,14 @@ io::Task<Result<std::vector<std::string>>> ids_to_forget(BackupContext& context,
     if (backup != backups.end()) ids.push_back(backup->id());
   }
 
+  // This cluster may have begun without the data of the one whose target it has taken over.
+  std::erase_if(backups, [&](const schema::Backup& backup) { return backup.time() < repository.spare_after(); });
+  const auto is_foreign = [&](const schema::Backup& backup) { return backup.time() < target.settings.taken_over_at(); };
+  if (const auto last = std::ranges::find_if(backups, is_foreign);
+      last != backups.end() && std::erase(ids, last->id()) != 0)
+    repository.add_spared_ids(last->id());
+
   if (!repository.job_id().empty()) {
-    std::erase_if(backups, [&](const schema::Backup& backup) { return backup.time() < repository.spare_after(); });
     restic::SizesByBackup& sizes = context.known_sizes[repository.path()];
     STEPPE_CO_TRY_VOID(co_await restic::measure_backups(
         context.core.loop, context.reader(target, repository.path(), stop), backups, sizes));

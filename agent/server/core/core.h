@@ -136,6 +136,8 @@ struct Core {
   std::function<io::Task<std::string>(std::string, io::Deadline)> find_service;
   std::shared_ptr<acl::DenialLog> denials;  // is set by whoever reports them
   std::function<void(const VersionOrigin&)> on_job_version;  // version_origin.h; may be empty
+  // Whether the backups' target has another cluster's data of the instance with this home_key(); may be empty.
+  std::function<io::Task<Result<bool>>(std::string)> has_foreign_backups;
   std::function<bool(const schema::Node&)> must_await_profiles;  // of a new node (node_holds.h); may be empty
   gossip::Keyring shared_keys;  // shared_keys.h; a node whose agent has one needs no introduction
 

@@ -279,7 +279,7 @@ io::Task<Result<server_files::ServerFiles::PreparedRestore>> LocalServerFiles::p
   const Purpose purpose = order.drill ? Purpose::kDrill : Purpose::kReplacement;
   if (order.replaces_member) restored->allow_replacing_client();
   STEPPE_CO_TRY(prepared.own, restored->take_over(*order.server, purpose, loop_.wall()));
-  if (order.holds_jobs) STEPPE_CO_TRY_VOID(restored->hold_jobs_with_data());
+  STEPPE_CO_TRY_VOID(restored->hold_jobs_with_data());
   if (!order.admin_token.empty())
     STEPPE_CO_TRY_VOID(restored->add_admin_token("restore on " + order.server->name, order.admin_token, loop_.wall()));
   prepared.write = std::bind_front(write_restored, std::ref(loop_), restored);

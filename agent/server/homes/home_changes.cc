@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <format>
+#include <map>
 #include <set>
 
 #include "agent/model/advice/command_line.h"
@@ -12,7 +13,9 @@
 #include "agent/server/core/item_batch.h"
 #include "agent/server/keyring/members.h"
 #include "agent/state/tables/tables.h"
+#include "agent/volumes/home_users.h"
 #include "agent/volumes/rows.h"
+#include "agent/volumes/sets/backup_unit.h"
 #include "agent/volumes/sets/data_set.h"
 #include "init/base/text.h"
 
@@ -92,11 +95,6 @@ Result<> check_not_moved(const state::Snapshot& snapshot, std::string_view space
 
 bool has_only_disk(const HomeCopy& copy) {
   return std::ranges::all_of(copy.data(), [](const auto& data) { return data.kind() == model::kStickyDisk; });
-}
-
-bool names_instance(const schema::Home& home, const std::string& instance) {
-  return instance.empty() || instance == home.task_group() || instance == home.name() ||
-         home.job_id() + "." + instance == home.name();
 }
 
 model::NamedNode as_named_node(const state::NodeView& node) {
@@ -249,14 +247,36 @@ void release_copy(const state::Snapshot& snapshot, schema::Home& home, const std
 }
 
 void add_rest_of_sets(const state::Snapshot& snapshot, std::vector<schema::Home>& homes) {
-  std::set<std::string> names;
-  for (const schema::Home& home : homes) names.insert(home.name());
+  std::set<std::string> keys;
+  for (const schema::Home& home : homes) keys.insert(volumes::home_key(home));
 
   for (const volumes::DataSet& set : volumes::data_sets(snapshot, homes)) {
     for (const schema::Home& member : set.homes) {
-      if (names.insert(member.name()).second) homes.push_back(member);
+      if (keys.insert(volumes::home_key(member)).second) homes.push_back(member);
     }
   }
+}
+
+std::optional<schema::Home> arrived_home(const state::Snapshot& snapshot, const std::string& node_id,
+                                         const schema::Home& record, const std::set<std::string>& recorded) {
+  if (!record.job_id().empty() || record.copies(0).data().empty()) return std::nullopt;
+
+  for (schema::Home& home : volumes::namesakes_on(snapshot, node_id, record, record.copies(0).data(0))) {
+    const HomeCopy& newest = home.copies(0);
+    if (newest.node_id() == node_id && !newest.released() && !recorded.contains(volumes::home_key(home)) &&
+        !snapshot.job(home.namespace_(), home.job_id()))
+      return std::move(home);
+  }
+  return std::nullopt;
+}
+
+// Without its home, a job that is run again would start empty. A system job's volume ends with its node.
+bool awaits_restore(const state::Snapshot& snapshot, const schema::Home& home) {
+  if (home.copies(0).released() || volumes::is_of_every_node(home)) return false;
+  if (volumes::data_to_save(snapshot, home).empty()) return false;
+
+  const volumes::DataSet set = volumes::data_set(snapshot, volumes::home_key(home));
+  return (home.job_id().empty() && set.standby.has_moment()) || volumes::latest_repository(snapshot, home).has_value();
 }
 
 }  // namespace
@@ -268,6 +288,7 @@ schema::Home merge_record(const state::Snapshot& snapshot, const state::NodeView
   reported.set_node_id(node_id);
   reported.set_node_name(std::string(node.name()));
   reported.clear_status();
+  for (const schema::HomeUser& user : record.users()) volumes::add_user(home, user);
 
   HomeCopy* own = volumes::copy_on(home, node_id);
   if (reported.data().empty()) {
@@ -300,9 +321,41 @@ schema::Home merge_record(const state::Snapshot& snapshot, const state::NodeView
   return home;
 }
 
+bool adopt_arrived_homes(const state::Snapshot& snapshot, const std::string& node_id,
+                         std::vector<schema::Home>& records) {
+  std::set<std::string> recorded;
+  for (const schema::Home& record : records) recorded.insert(volumes::home_key(record));
+
+  std::map<std::string, schema::Home> adopted;
+  for (schema::Home& record : records) {
+    const std::optional<schema::Home> home = arrived_home(snapshot, node_id, record, recorded);
+    if (!home) continue;
+
+    schema::Home& its = adopted.try_emplace(volumes::home_key(*home), record_for(*home, node_id)).first->second;
+    volumes::put_data(*its.mutable_copies(0), record.copies(0).data(0));
+    for (const schema::HomeUser& user : record.users()) volumes::add_user(its, user);
+    record.mutable_copies(0)->clear_data();
+  }
+
+  for (auto& [key, record] : adopted) records.push_back(std::move(record));
+  return !adopted.empty();
+}
+
+void note_visits(const state::Snapshot& snapshot, schema::Home& merged, WallTime now) {
+  const auto stored = tables::kHomes.find(snapshot, volumes::home_key(merged));
+  if (!stored || merged.copies().empty()) return;
+
+  const HomeCopy* before = volumes::copy_on(*stored, merged.copies(0).node_id());
+  if (before != nullptr && merged.copies(0).visits() > before->visits()) merged.set_visited_at(now.unix_ns);
+}
+
 schema::Home record_for(const schema::Home& home, const std::string& node_id) {
   schema::Home record = home;
   record.clear_differing_nodes();
+  record.clear_visited_at();
+  record.clear_wants_backups();
+  record.clear_wants_copy();
+  record.clear_stays_together();
   erase_copies(record, [&](const HomeCopy& copy) { return copy.node_id() != node_id; });
   return record;
 }
@@ -365,6 +418,15 @@ void grant_claim(const state::Snapshot& snapshot, schema::Home& home, const stat
   if (first_start) volumes::make_newest(home, request.node_id(), claimant.create_index());
 }
 
+// With a fault and without a mount point, the node takes the servers' word for it.
+void await_restore(schema::Home& home) {
+  for (schema::HomeData& data : *home.mutable_copies(0)->mutable_data()) {
+    if (data.kind() == model::kStickyDisk) continue;
+    data.set_fault(volumes::kPathEmpty);
+    data.clear_mount_point();
+  }
+}
+
 bool wants_disk(const state::Snapshot& snapshot, const schema::CollectedDisk& disk) {
   const auto view = snapshot.job(disk.namespace_(), disk.job_id());
   if (!view || view->stop() || view->create_index() != disk.job_create_index()) return false;
@@ -381,13 +443,17 @@ Result<std::vector<schema::Home>> owners_choice(const state::Snapshot& snapshot,
   if (!keeps && !accepts && request.action() != "release")
     return Error(Code::kInvalid, R"(Action must be "release", "keep" or "accept")");
 
-  std::vector<schema::Home> homes = volumes::homes_of_job(snapshot, space, request.job_id());
-  std::erase_if(homes, [&](const schema::Home& home) { return !names_instance(home, request.instance()); });
+  std::vector<schema::Home> homes = volumes::homes_named(snapshot, space, request.job_id()).homes;
+  std::erase_if(homes, [&](const schema::Home& home) { return !volumes::is_named_instance(home, request.instance()); });
   if (homes.empty()) {
     return Error(Code::kNotFound, std::format("no node has data of job {}{}{}", request.job_id(),
                                               request.instance().empty() ? "" : ", instance ", request.instance()));
   }
 
+  for (const volumes::DataSet& set : volumes::data_sets(snapshot, homes)) {
+    if (!set.allows(volumes::DataAction::kChoose))
+      return Error(Code::kInvalid, std::format("{} cannot be changed now: {}", set.name, set.cause));
+  }
   if (accepts) return accept_losses(snapshot, std::move(homes), request);
 
   STEPPE_TRY(const std::string node_id, named_node(snapshot, homes, request));
@@ -411,12 +477,14 @@ Result<std::vector<schema::Home>> owners_choice(const state::Snapshot& snapshot,
 
 void drop_removed_nodes(const state::Snapshot& snapshot, schema::Home& home) {
   const auto is_removed = [&](const HomeCopy& copy) { return !volumes::find_node(snapshot, copy.node_id()); };
-  const bool ends = std::ranges::all_of(home.copies(), is_removed) && !snapshot.job(home.namespace_(), home.job_id());
+  const bool ends = std::ranges::all_of(home.copies(), is_removed) && !snapshot.job(home.namespace_(), home.job_id()) &&
+                    !awaits_restore(snapshot, home);
   const std::string kept = ends ? "" : home.copies(0).node_id();
   erase_copies(home, [&](const HomeCopy& copy) { return is_removed(copy) && copy.node_id() != kept; });
 }
 
-std::vector<schema::ItemWrite> writes_for(const state::Snapshot& snapshot, const schema::Home& home) {
+std::vector<schema::ItemWrite> writes_for(const state::Snapshot& snapshot, schema::Home home) {
+  volumes::note_owners_word(snapshot, home);
   std::vector<schema::ItemWrite> writes = volumes::home_writes(snapshot, home);
   if (writes.empty()) return writes;
 

@@ -1,13 +1,16 @@
 #include "agent/server/homes/homes.h"
 
 #include <algorithm>
+#include <set>
 
 #include "agent/schema/plan.pb.h"
 #include "agent/server/core/duty_list.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
 #include "agent/server/homes/home_changes.h"
+#include "agent/state/tables/item_index.h"
 #include "agent/state/tables/tables.h"
+#include "agent/volumes/home_users.h"
 #include "agent/volumes/rows.h"
 
 namespace steppe::server {
@@ -45,7 +48,7 @@ void Homes::add_methods(endpoint::Dispatcher& dispatcher) {
 }
 
 void Homes::lead() {
-  core_.duties.start(Duty::kHomes, std::bind_front(&Homes::forget_removed_nodes, this));
+  core_.duties.start(Duty::kHomes, std::bind_front(&Homes::follow_nodes_and_jobs, this));
 
   // An earlier leader may have gone between a change and what follows from it.
   const state::Snapshot snapshot = core_.store.snapshot();
@@ -113,11 +116,15 @@ Homes::Done Homes::send_home(AllocId id) {
   co_return endpoint::Outcome<>();
 }
 
-Homes::Done Homes::forget_removed_nodes(DutyPass& pass) {
+Homes::Done Homes::follow_nodes_and_jobs(DutyPass& pass) {
   const state::Snapshot snapshot = core_.store.snapshot();
   for (const NodeId& node : pass.changes.nodes) {
     for (const schema::Home& home : volumes::homes_on(snapshot, node.text()))
-      pass.changes.jobs.insert({home.namespace_(), home.job_id()});
+      pass.changes.jobs.insert({home.namespace_(), volumes::owner_of(home)});
+  }
+  for (const state::JobName& job : std::set(pass.changes.jobs)) {
+    for (const schema::Home& home : tables::kHomesByUser.list(snapshot, job.key()))
+      pass.changes.jobs.insert({home.namespace_(), volumes::owner_of(home)});
   }
 
   std::vector<schema::Home> changed;
@@ -126,7 +133,7 @@ Homes::Done Homes::forget_removed_nodes(DutyPass& pass) {
     for (schema::Home& home : volumes::homes_of_job(snapshot, job.space, job.id)) {
       const int copies = home.copies_size();
       drop_removed_nodes(snapshot, home);
-      if (home.copies_size() != copies) changed.push_back(std::move(home));
+      if (volumes::note_owners_word(snapshot, home) || home.copies_size() != copies) changed.push_back(std::move(home));
     }
   }
 

@@ -47,7 +47,8 @@ class Homes {
   Done store(const state::Snapshot& read_at, const std::vector<schema::Home>& homes);
   // Has the scheduler place the allocation anew, as `alloc stop` does.
   Done send_home(AllocId id);
-  Done forget_removed_nodes(DutyPass& pass);
+  // Forgets the copies of removed nodes, and notes what jobs say of their data.
+  Done follow_nodes_and_jobs(DutyPass& pass);
 
   Core& core_;
   MonoTime claims_from_;  // after a restore, the nodes get time to report before any task starts on data

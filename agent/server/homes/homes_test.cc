@@ -224,10 +224,10 @@ TEST_F(HomeRules, ADisconnectBlockDecidesOnlyWhileTheNodeIsAbsent) {
   EXPECT_EQ(evaluate(), "b");
 }
 
-TEST_F(HomeRules, ALargerGroupMoves) {
+TEST_F(HomeRules, OnlyTheInstanceWithTheHomeWaitsInALargerGroup) {
   group().set_count(2);
   set_status(a_, "down");
-  EXPECT_EQ(update(), "bb");
+  EXPECT_EQ(update(), "b");
 }
 
 TEST_F(HomeRules, AStickyInstanceWaitsAndHoldsUpNoOther) {

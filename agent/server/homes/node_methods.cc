@@ -12,7 +12,9 @@
 #include "agent/server/homes/predecessors.h"
 #include "agent/server/nodes/node_drains.h"
 #include "agent/server/nodes/node_endpoint.h"
+#include "agent/state/tables/item_index.h"
 #include "agent/state/tables/tables.h"
+#include "agent/volumes/home_users.h"
 #include "agent/volumes/imports.h"
 #include "agent/volumes/rows.h"
 #include "agent/volumes/sets/data_set.h"
@@ -52,6 +54,8 @@ bool report_would_change(const state::Snapshot& snapshot, const state::NodeView&
 
 // A stopped job still has its instances.
 bool instance_exists(const state::Snapshot& snapshot, const schema::Home& home) {
+  if (home.job_id().empty()) return !volumes::groups_using(snapshot, home).empty();
+
   const auto view = snapshot.job(home.namespace_(), home.job_id());
   if (!view) return false;
 
@@ -74,11 +78,36 @@ bool is_misplaced(const scheduler::HomeRule& rule, const state::AllocView& alloc
   return (rule.writer.empty() || rule.shares) && !rule.allows(alloc.node_id().text());
 }
 
+// It was placed just before a failover ended. Its node holds it back for missing data, so it would never make its claim.
+bool waits_at_former_home(const state::Snapshot& snapshot, const AllocId& id) {
+  const auto alloc = snapshot.alloc(id);
+  const std::optional<schema::Home> home = alloc ? volumes::find_home(snapshot, *alloc) : std::nullopt;
+  const schema::HomeCopy* here = home ? volumes::copy_on(*home, alloc->node_id().text()) : nullptr;
+  if (here == nullptr || here == &home->copies(0)) return false;
+
+  const auto has_fault = [](const schema::HomeData& data) { return !data.fault().empty(); };
+  return std::ranges::any_of(here->data(), has_fault) && is_misplaced(rule_of(snapshot, *alloc), *alloc);
+}
+
 // A restore can bring back an allocation whose sticky disk a successor has taken. Only a new one inherits that disk.
 bool has_lost_its_disk(const state::Snapshot& snapshot, const state::AllocView& alloc, const schema::HomeCopy& copy) {
   return alloc.create_index() <= snapshot.restored_index() && copy.generation() > alloc.create_index() &&
          copy.alloc_id() != alloc.id().text() &&
          std::ranges::contains(copy.data(), std::string(model::kStickyDisk), &schema::HomeData::kind);
+}
+
+// An instance's own allocation learns that by its claim.
+bool visits_replaced_data(const state::Snapshot& snapshot, const state::AllocView& alloc) {
+  if (alloc.job().type() == state::JobType::kService || snapshot.item_index(tables::kStandbys) == 0) return false;
+
+  const std::string node_id = alloc.node_id().text();
+  for (const schema::Standby& row : tables::kStandbysByFailoverNode.list(snapshot, node_id)) {
+    if (row.instance().namespace_() != alloc.ns()) continue;
+    const volumes::DataSet set = volumes::data_set(snapshot, volumes::instance_key(row.instance()));
+    const auto visitors = volumes::visitors_of(snapshot, set, node_id, volumes::Access::kAny);
+    if (std::ranges::contains(visitors, alloc.id(), &state::AllocView::id)) return true;
+  }
+  return false;
 }
 
 void add_disk_source(const state::Snapshot& snapshot, const state::AllocView& alloc, schema::PredecessorReply& reply) {
@@ -109,8 +138,10 @@ Homes::Done Homes::report(const schema::HomeReportRequest& request, const Call&,
   STEPPE_CO_TRY(const state::NodeView node, node_of_request(snapshot, request.node_id(), request.secret_id()));
   STEPPE_CO_TRY_VOID(check_records(request.homes()));
 
-  std::vector<schema::Home> merged;
-  for (const schema::Home& record : request.homes()) merged.push_back(merge_record(snapshot, node, record));
+  std::vector<schema::Home> records(request.homes().begin(), request.homes().end()), merged;
+  adopt_arrived_homes(snapshot, request.node_id(), records);
+  for (const schema::Home& record : records)
+    note_visits(snapshot, merged.emplace_back(merge_record(snapshot, node, record)), core_.loop.wall());
   STEPPE_CO_TRY_VOID(co_await store(snapshot, merged));
   if (!request.claimant().empty()) co_return co_await claim(request, reply);
 
@@ -123,6 +154,10 @@ Homes::Done Homes::report(const schema::HomeReportRequest& request, const Call&,
 
 // The placement may be older than what the servers have learnt since, so it is judged again.
 Homes::Done Homes::claim(const schema::HomeReportRequest& request, schema::HomeReportReply& reply) {
+  Result<bool> has_backups = false;
+  if (core_.has_foreign_backups && request.blank() && request.homes_size() == 1)
+    has_backups = co_await core_.has_foreign_backups(volumes::home_key(request.homes(0)));
+
   const state::Snapshot snapshot = core_.store.snapshot();
   const auto alloc = volumes::find_alloc(snapshot, request.claimant());
   if (!alloc || alloc->terminal()) {
@@ -143,6 +178,8 @@ Homes::Done Homes::claim(const schema::HomeReportRequest& request, schema::HomeR
     co_return Outcome<>();
   }
 
+  if (!has_backups.ok()) co_return has_backups.error().wrap("the target may have backups of its data");
+
   const scheduler::HomeRule rule = rule_of(snapshot, *alloc);
   if (is_misplaced(rule, *alloc) || has_lost_its_disk(snapshot, *alloc, request.homes(0).copies(0))) {
     reply.set_waiting_for("another placement, since newer data of this instance is elsewhere");
@@ -159,6 +196,11 @@ Homes::Done Homes::claim(const schema::HomeReportRequest& request, schema::HomeR
 
   if (mark_missing_data(homes[0], request)) reply.set_waiting_for("its data, which this node no longer has");
   else grant_claim(snapshot, homes[0], *alloc, request);
+  if (*has_backups && !volumes::find_home(snapshot, *alloc)) {
+    await_restore(homes[0]);
+    reply.set_waiting_for("its data, of which the target has backups");
+  }
+
   std::ranges::move(volumes::imports_taken_by(snapshot, homes[0]), std::back_inserter(homes));
   STEPPE_CO_TRY_VOID(co_await store(snapshot, homes));
   *reply.add_homes() = record_for(homes[0], request.node_id());
@@ -171,7 +213,9 @@ Homes::Done Homes::watch(const schema::HomeWatchRequest& request, const Call& ca
   auto look = [&](const state::Snapshot& snapshot, std::vector<state::WatchKey>& keys) -> Outcome<uint64_t> {
     STEPPE_TRY(const state::NodeView node, node_of_request(snapshot, request.node_id(), request.secret_id()));
     const auto changes = [&](const schema::Home& record) { return report_would_change(snapshot, node, record); };
-    reply.set_differs(std::ranges::any_of(request.homes(), changes));
+    std::vector<schema::Home> records(request.homes().begin(), request.homes().end());
+    reply.set_differs(std::ranges::any_of(records, changes) ||
+                      adopt_arrived_homes(snapshot, request.node_id(), records));
     if (reply.differs()) return snapshot.index();
 
     for (const uint32_t position : request.deleted()) {
@@ -217,6 +261,9 @@ Homes::Done Homes::predecessors(const schema::PredecessorRequest& request, const
                                         snapshot.node(before->node_id())->name()));
       keys = {state::WatchKey::row(state::Table::kAllocs, before->id()),
               state::WatchKey::row(state::Table::kNodes, before->node_id())};
+    } else if (request.by_name() && visits_replaced_data(snapshot, *alloc)) {
+      reply.set_waiting_for("the end of a failover or restore");
+      keys = {state::WatchKey::item(tables::kStandbys, "")};
     } else {
       reply.clear_waiting_for();
       if (request.by_name()) add_disk_source(snapshot, *alloc, reply);
@@ -226,7 +273,10 @@ Homes::Done Homes::predecessors(const schema::PredecessorRequest& request, const
     return snapshot.index();
   };
   const schema::QueryOptions options = until_answered(request.query());
-  co_return co_await answer(core_, options, call, reply.mutable_meta(), look);
+  STEPPE_CO_TRY_VOID(co_await answer(core_, options, call, reply.mutable_meta(), look));
+  if (reply.waiting_for().empty() && waits_at_former_home(core_.store.snapshot(), AllocId(id)))
+    co_return co_await send_home(AllocId(id));
+  co_return Outcome<>();
 }
 
 }  // namespace steppe::server

@@ -8,6 +8,7 @@
 #include "agent/server/homes/home_changes.h"
 #include "agent/server/homes/homes.h"
 #include "agent/state/tables/tables.h"
+#include "agent/volumes/home_users.h"
 #include "agent/volumes/rows.h"
 
 namespace steppe::server {
@@ -51,7 +52,7 @@ void show_home(const state::Snapshot& snapshot, const schema::Home& home, schema
 Homes::Done Homes::list_of_job(const schema::HomeListRequest& request, const Call& call, schema::HomeListReply& reply) {
   auto look = [&](const state::Snapshot& snapshot, std::vector<state::WatchKey>& keys) -> Outcome<uint64_t> {
     reply.clear_homes();
-    for (const schema::Home& home : volumes::homes_of_job(snapshot, call.space(), request.job_id()))
+    for (const schema::Home& home : volumes::homes_named(snapshot, call.space(), request.job_id()).homes)
       show_home(snapshot, home, reply);
 
     keys = {state::WatchKey::item(tables::kHomes, "")};

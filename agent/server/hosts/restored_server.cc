@@ -161,9 +161,8 @@ Result<schema::Enrollment> RestoredServer::take_over(const enrollment::Applicant
 Result<> RestoredServer::hold_jobs_with_data() {
   ItemBatch batch;
   for (schema::Home& home : tables::kHomes.list(snapshot())) {
-    if (home.job_id().empty()) continue;
     home.mutable_copies(0)->set_status(volumes::kUnconfirmed);
-    batch.put(tables::kHomes, volumes::home_key(home), home);
+    for (schema::ItemWrite& write : volumes::home_writes(snapshot(), home)) batch.add(std::move(write));
   }
   return batch.empty() ? Result<>() : apply(schema::LOG_ITEMS, batch.command());
 }

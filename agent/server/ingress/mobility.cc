@@ -6,9 +6,7 @@
 #include "agent/ingress/ingress_job.h"
 #include "agent/model/floating/floating_address.h"
 #include "agent/schema/job.pb.h"
-#include "agent/state/tables/tables.h"
-#include "agent/volumes/rows.h"
-#include "agent/volumes/standby.h"
+#include "agent/server/standby/standbys.h"
 
 namespace steppe::ingress {
 namespace {
@@ -36,11 +34,7 @@ void copy_new_certificates(const state::Snapshot& snapshot, const Rows& rows, co
                            server::ItemBatch& batch) {
   if (std::ranges::includes(seen_certificates(before), seen_certificates(rows))) return;
 
-  for (schema::Standby& row : tables::kStandbys.list(snapshot, volumes::key_of({kNamespace, kJob, ""}))) {
-    const std::string key = volumes::instance_key(row.instance());
-    row.set_requests(row.requests() + 1);
-    batch.add(tables::kStandbys.put(key, row, tables::kStandbys.row_index(snapshot, key)));
-  }
+  for (schema::ItemWrite& write : server::request_copies(snapshot, kNamespace, kJob)) batch.add(std::move(write));
 }
 
 }  // namespace steppe::ingress

@@ -26,6 +26,7 @@
 #include "agent/state/edge/edge_nodes.h"
 #include "agent/state/job_key.h"
 #include "agent/state/tables/tables.h"
+#include "agent/volumes/home_users.h"
 #include "agent/volumes/homes.h"
 
 namespace steppe::server {
@@ -129,7 +130,8 @@ class Collector {
     const std::string id = node.id().text();
     return std::ranges::any_of(volumes::homes_on(snapshot_, id), [&](const schema::Home& home) {
       const schema::HomeCopy& copy = *volumes::copy_on(home, id);
-      return !home.job_id().empty() && !copy.released() &&
+      const bool has_no_use = volumes::is_of_every_node(home) || volumes::data_to_save(snapshot_, home).empty();
+      return !(home.job_id().empty() && has_no_use) && !copy.released() &&
              std::ranges::any_of(copy.data(), [](const auto& data) {
                return data.kind() != model::kStickyDisk && !volumes::is_unchanged(data);
              });

@@ -2,12 +2,12 @@
 
 #include <algorithm>
 
-#include "agent/model/group_data.h"
 #include "agent/model/groups/docker_life_cycle.h"
 #include "agent/model/groups/service_state.h"
 #include "agent/model/groups/start_order.h"
 #include "agent/model/settings/job_settings.h"
 #include "agent/model/update_kind.h"
+#include "agent/model/updates/data_reverts.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/volumes/homes.h"
@@ -15,33 +15,15 @@
 namespace steppe::server {
 namespace {
 
-bool mounts_data(const schema::Job& job, const schema::TaskGroup& group) {
-  const auto is_kept = [&](const model::GroupData& data) {
-    return data.writable && model::is_lasting(job, group, data);
-  };
-  const auto is_writable = [](const auto& volume) { return !volume.second.read_only(); };
-  return std::ranges::any_of(model::group_data(group), is_kept) || std::ranges::any_of(group.volumes(), is_writable);
-}
-
 bool is_written_stateless(const schema::Job& job, const schema::TaskGroup& group) {
   return job_settings::kRevert.of(job, group).word == "stateless" && !model::runs_once(job, group) &&
-         !mounts_data(job, group);
-}
-
-// A service may migrate the database that it depends on when it starts.
-std::set<std::string> groups_that_reach_data(const schema::Job& job, const std::set<std::string>& stateful) {
-  std::set<std::string> found = stateful;
-  for (const schema::TaskGroup& group : job.task_groups()) {
-    if (stateful.contains(group.name()) || mounts_data(job, group))
-      found.merge(model::dependents_of(job, group.name()));
-  }
-  return found;
+         !model::mounts_data(job, group);
 }
 
 bool differ_only_in_stateless(const schema::Job& stable, const schema::Job& newer,
                               const std::set<std::string>& stateful) {
   for (const schema::Job* job : {&stable, &newer}) {
-    const std::set<std::string> with_data = groups_that_reach_data(*job, stateful);
+    const std::set<std::string> with_data = model::groups_that_reach_data(*job, stateful);
     for (const schema::TaskGroup& group : job->task_groups()) {
       if (is_written_stateless(*job, group) && !with_data.contains(group.name())) continue;
       if (model::update_kind(stable, newer, group.name()) == model::UpdateKind::kDestructive) return false;

@@ -12,6 +12,7 @@
 #include "agent/schema/job.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/state/floor/node_floor.h"
+#include "agent/volumes/home_users.h"
 #include "agent/volumes/homes.h"
 
 namespace steppe::server {
@@ -44,6 +45,17 @@ std::vector<InstanceAtHome> instances_at_home(const state::Snapshot& snapshot, c
   return out;
 }
 
+// Returns the homes whose volumes no instance would miss. That of a system job belongs to its node.
+std::vector<schema::Home> volumes_at_home(const state::Snapshot& snapshot, const NodeId& node) {
+  std::vector<schema::Home> homes = volumes::homes_on(snapshot, node.text());
+  std::erase_if(homes, [&](const schema::Home& home) {
+    return !home.job_id().empty() || volumes::is_of_every_node(home) || home.copies(0).node_id() != node.text() ||
+           home.copies(0).released() ||
+           std::ranges::none_of(volumes::data_at_stake(snapshot, home), volumes::is_managed_volume);
+  });
+  return homes;
+}
+
 bool runs_with_possible_data(const state::AllocView& alloc) {
   if (alloc.terminal()) return false;
   const schema::Job job = alloc.job().decode();
@@ -69,6 +81,18 @@ schema::Harms harms_of_removal(const state::Snapshot& snapshot, const NodeId& id
         std::format("{} has its {} on {}. Without that node, {}. First move the data by `node drain -move-data`, or "
                     "fail over or restore the job if the node is dead.",
                     one.name, one.rule.data, node->name(), one.fate())));
+  }
+  for (const schema::Home& home : volumes_at_home(snapshot, id)) {
+    if (reader != nullptr && !reader->allows(endpoint::Capability::kReadJob, home.namespace_())) {
+      has_unreadable = true;
+      continue;
+    }
+    harms.push_back(schema::make_harm(
+        schema::HarmKind::kDeleteData, std::format("{}/{}", home.namespace_(), home.name()),
+        std::format(
+            "The {} has its files on {}. First move it by `node drain -move-data`, or fail it over or restore it "
+            "if the node is dead.",
+            volumes::owner_of(home), node->name())));
   }
   if (has_unreadable) {
     harms.push_back(

@@ -3,7 +3,6 @@
 #include <format>
 
 #include "agent/fetch/s3_signature.h"
-#include "agent/services/providers/http_peer.h"
 #include "init/base/text.h"
 #include "init/upgrade/sha256.h"
 
@@ -63,6 +62,7 @@ class S3Store final : public SnapshotStore {
     client::S3Source key;
     std::string bucket;  // its path, below that of the endpoint
     std::string prefix;  // is empty or ends with a slash
+    std::shared_ptr<providers::KeptConnections> connections;
   };
 
   S3Store(const Clock& clock, providers::HttpPeer peer, Place place, io::Deadline deadline)
@@ -105,7 +105,8 @@ class S3Store final : public SnapshotStore {
   io::Task<Result<std::optional<Range>>> read(std::string name, uint64_t offset, uint64_t length) override {
     http::Request request = signed_request({}, path_of(name));
     request.headers.emplace_back("Range", std::format("bytes={}-{}", offset, offset + length - 1));
-    STEPPE_CO_TRY(http::Response response, s3_answer(co_await peer_.call(std::move(request), deadline_)));
+    STEPPE_CO_TRY(http::Response response,
+                  s3_answer(co_await peer_.call_keeping(*place_.connections, std::move(request), deadline_)));
     if (response.status == 404 && response.body.contains("<Code>NoSuchKey")) co_return std::optional<Range>();
     if (response.status == 416) co_return std::optional(Range());
 
@@ -121,7 +122,10 @@ class S3Store final : public SnapshotStore {
   }
 
   io::Task<Result<>> remove(std::string name) override {
-    STEPPE_CO_TRY_VOID(s3_body(co_await peer_.call(signed_request({"DELETE"}, path_of(name)), deadline_)));
+    Result<http::Response> response = co_await peer_.call(signed_request({"DELETE"}, path_of(name)), deadline_);
+    // Amazon answers a repeated deletion with 204, and Google with 404.
+    if (response.ok() && response->status == 404 && response->body.contains("<Code>NoSuchKey")) co_return Result<>();
+    STEPPE_CO_TRY_VOID(s3_body(std::move(response)));
     co_return Result<>();
   }
 
@@ -175,8 +179,10 @@ class S3Store final : public SnapshotStore {
 
 Result<std::unique_ptr<SnapshotStore>> make_s3_store(io::Loop& loop, io::Network& network, Rng& rng,
                                                      const resolver::CatalogLookup& catalog,
-                                                     const schema::SnapshotSchedule& schedule, io::Deadline deadline) {
+                                                     const schema::SnapshotSchedule& schedule, io::Deadline deadline,
+                                                     std::shared_ptr<providers::KeptConnections> connections) {
   S3Store::Place place;
+  place.connections = connections ? std::move(connections) : std::make_shared<providers::KeptConnections>();
   place.key = {schedule.region().empty() ? "us-east-1" : schedule.region(), schedule.access_key_id(),
                schedule.secret_access_key(), schedule.session_token()};
   if (place.key.key_id.empty() || place.key.secret.empty())

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <format>
+#include <ranges>
+#include <set>
 
 #include "agent/model/advice/command_line.h"
 #include "agent/scheduler/leaving/leaving.h"
@@ -34,17 +36,42 @@ bool may_overlap(const state::Snapshot& snapshot, const schema::InstanceName& in
   return failover.automatic() && set_of(snapshot, instance).policy.overlaps;
 }
 
-// The scheduler replaces them, as after `alloc stop`.
-StandbyLink::Done replace_allocs(const StandbyLink& link, std::function<bool(const state::AllocView&)> is_meant) {
+// Returns the set's own allocations, and the others that mount its data on the node that gets the copy, or on one that it
+// leaves. A system job's stay where they are unless their files are replaced.
+std::vector<state::AllocView> allocs_in_failover(const state::Snapshot& snapshot, const volumes::DataSet& set,
+                                                 const std::string& node_id) {
+  std::set<std::string> nodes{node_id};
+  for (const schema::Home& home : set.homes) {
+    for (const schema::HomeCopy& copy : home.copies() | std::views::take(2)) nodes.insert(copy.node_id());
+  }
+
+  std::vector<state::AllocView> allocs = allocs_of(snapshot, set);
+  for (const std::string& id : node_id.empty() ? std::set<std::string>() : nodes) {
+    for (const state::AllocView& alloc : volumes::visitors_of(snapshot, set, id, volumes::Access::kAny)) {
+      const bool follows =
+          alloc.job().type() == state::JobType::kService || alloc.job().type() == state::JobType::kBatch;
+      // A service with a home of its own there has a volume of the same name, and not this one.
+      const auto home = volumes::find_home(snapshot, alloc);
+      if ((follows || id == node_id) && (!home || volumes::data_at_stake(snapshot, *home).empty()))
+        allocs.push_back(alloc);
+    }
+  }
+  return allocs;
+}
+
+// The scheduler replaces them, as after `alloc stop`. Without `node_id`, only the set's own are meant.
+StandbyLink::Done replace_allocs(const StandbyLink& link, std::string node_id,
+                                 std::function<bool(const state::AllocView&)> is_meant) {
   Core& core = link.context.core;
   schema::LogAllocDesiredTransition command;
   command.set_unix_ns(core.loop.wall().unix_ns);
 
   const state::Snapshot snapshot = core.store.snapshot();
-  for (const state::AllocView& alloc : allocs_of(snapshot, set_of(snapshot, link.instance))) {
+  for (const state::AllocView& alloc : allocs_in_failover(snapshot, set_of(snapshot, link.instance), node_id)) {
     if (alloc.terminal() || alloc.migrate() || !is_meant(alloc)) continue;
     (*command.mutable_transitions())[alloc.id().text()].set_migrate(true);
-    *command.add_evals() = new_eval(core, alloc.ns(), alloc.job_id(), "service", alloc.job().priority(), "alloc-stop");
+    *command.add_evals() = new_eval(core, alloc.ns(), alloc.job_id(), state::text(alloc.job().type()),
+                                    alloc.job().priority(), "alloc-stop");
   }
 
   if (!command.evals().empty())
@@ -70,11 +97,11 @@ StandbyLink::Done ask_for_successor(const StandbyLink& link) {
 Result<> check_ended(const state::Snapshot& snapshot, const schema::Standby& standby, Duration since_renewal) {
   const volumes::DataSet set = set_of(snapshot, standby.instance());
   bool may_run = false;
-  for (const state::AllocView& alloc : allocs_of(snapshot, set)) {
+  for (const state::AllocView& alloc : allocs_in_failover(snapshot, set, standby.failover().node_id())) {
     if (alloc.create_index() > standby.failover().start_index()) continue;
     if (alloc.client_terminal() && alloc.client_status() != state::ClientStatus::kLost) continue;
 
-    may_run = true;
+    may_run = may_run || set.has_instance(alloc.job_id(), alloc.name());
     if (!alloc.client_terminal() && alloc.node_id().text() == standby.failover().node_id())
       return waits_for(std::format("allocation {} to stop", alloc.id().short_text()));
   }
@@ -172,7 +199,7 @@ void move_home(const state::Snapshot& snapshot, schema::Home& home, const schema
 std::vector<schema::Home> homes_with_arrival(const state::Snapshot& snapshot, schema::Home own,
                                              const schema::HomeCopy& arrived) {
   volumes::DataSet set = volumes::data_set(snapshot, volumes::home_key(own));
-  if (!set.is_whole_job && set.homes.size() == 1) set.homes.clear();
+  if (set.whole_jobs.empty() && set.homes.size() == 1) set.homes.clear();
 
   std::vector<schema::Home> homes;
   for (schema::Home& home : set.homes) {
@@ -187,7 +214,7 @@ std::vector<schema::Home> homes_with_arrival(const state::Snapshot& snapshot, sc
     move_home(snapshot, home, its);
     homes.push_back(std::move(home));
   }
-  if (std::ranges::contains(homes, own.name(), &schema::Home::name)) return homes;
+  if (std::ranges::contains(homes, volumes::home_key(own), volumes::home_key)) return homes;
 
   move_home(snapshot, own, arrived);
   homes.push_back(std::move(own));
@@ -272,7 +299,7 @@ StandbyLink::Done install_copy(const StandbyLink& link, const schema::Standby& s
     return alloc.create_index() <= failover.start_index() &&
            (!overlaps || alloc.node_id().text() == failover.node_id());
   };
-  STEPPE_CO_TRY_VOID(co_await replace_allocs(link, is_in_the_way));
+  STEPPE_CO_TRY_VOID(co_await replace_allocs(link, failover.node_id(), is_in_the_way));
   STEPPE_CO_TRY_VOID(check_ended(snapshot(), standby, since_renewal));
 
   for (const schema::MomentVolume& volume : inspected.moments(0).volumes()) {
@@ -305,9 +332,11 @@ StandbyLink::Done finish_failover(const StandbyLink& link, const schema::Failove
   const state::Snapshot snapshot = link.context.core.store.snapshot();
   const bool overlaps = may_overlap(snapshot, link.instance, failover);
   const auto must_go = [&](const state::AllocView& alloc) {
+    // A task without a home has waited on this node before it looked at the files.
+    if (alloc.job().type() != state::JobType::kService) return alloc.node_id().text() != failover.node_id();
     return !overlaps || !scheduler::hands_over(snapshot, alloc);
   };
-  STEPPE_CO_TRY_VOID(co_await replace_allocs(link, must_go));
+  STEPPE_CO_TRY_VOID(co_await replace_allocs(link, failover.node_id(), must_go));
   if (overlaps) STEPPE_CO_TRY_VOID(co_await ask_for_successor(link));
 
   STEPPE_CO_TRY_VOID(co_await record_progress(link, volumes::kFailoverComplete, ""));
@@ -380,7 +409,7 @@ StandbyLink::Done take_home_back(VolumeContext& context, schema::InstanceName in
 StandbyLink::Done stop_relieved(VolumeContext& context, schema::InstanceName instance, std::vector<AllocId> allocs) {
   const StandbyLink link{context, std::move(instance), "", {}};
   const auto is_listed = [&](const state::AllocView& alloc) { return std::ranges::contains(allocs, alloc.id()); };
-  co_return co_await replace_allocs(link, is_listed);
+  co_return co_await replace_allocs(link, "", is_listed);
 }
 
 }  // namespace steppe::server

@@ -257,7 +257,10 @@ StandbyLink::Done adopt_standbys(VolumeContext& context, std::string node_id, st
   for (const schema::MomentManifest& moment : listed.moments()) {
     // With a row, the copy of an unknown job would be deleted. That job may yet be run again.
     link.instance = moment.instance();
-    if (!context.core.store.snapshot().job(link.instance.namespace_(), link.instance.job_id())) continue;
+    const state::Snapshot snapshot = context.core.store.snapshot();
+    if (!snapshot.job(link.instance.namespace_(), link.instance.job_id()) &&
+        !snapshot.item(tables::kHomes, volumes::instance_key(link.instance)))
+      continue;
 
     STEPPE_CO_TRY_VOID(co_await link.change_row([&](schema::Standby& row) {
       add_holder(row, node_id);

@@ -37,9 +37,13 @@ bool is_failing_over(const state::Snapshot& snapshot, std::string_view key) {
   return volumes::data_set(snapshot, key).state == volumes::DataState::kInstalling;
 }
 
-// After a stop or a restore, only a newer copy allows an automatic failover. The node may be shut down next.
+// After a stop or a restore, only a newer copy allows an automatic failover. The node may be shut down next. A stopped
+// job's copy also follows at once when another job or an import has written to its volumes.
 std::optional<WallTime> outdated_at(const state::Snapshot& snapshot, const volumes::DataSet& set) {
-  std::optional<WallTime> stopped_at = set.policy.lease ? volumes::stopped_at(snapshot, set) : std::nullopt;
+  const bool was_visited = std::ranges::any_of(
+      set.homes, [&](const schema::Home& home) { return home.visited_at() > set.standby.copied_at(); });
+  std::optional<WallTime> stopped_at =
+      set.policy.lease || was_visited ? volumes::stopped_at(snapshot, set) : std::nullopt;
   if (stopped_at <= WallTime{set.standby.copied_at()}) stopped_at.reset();
   return std::max(stopped_at, volumes::restored_after_copy(set));
 }
@@ -188,7 +192,8 @@ bool StandbyDuty::refresh_is_due(const state::Snapshot& snapshot, const StandbyP
 
   const bool has_grown =
       standby.fault().empty() && standby.moment().left_out().empty() && volumes::has_partial_copy(snapshot, plan.set);
-  Duration wait = watch.retries_soon || has_grown ? std::min(policy.interval, kFirstCopyDelay) : policy.interval;
+  Duration wait =
+      watch.retries_soon || has_grown ? std::min(policy.interval, kFirstCopyDelay) : volumes::copy_interval(plan.set);
   if (needs_copy_urgently(snapshot, plan.set)) wait = kUrgentCopyDelay;
   if (now >= *watch.refreshed_at + wait) return standby.has_moment() || !volumes::is_starting_up(snapshot, plan.set);
 

@@ -12,6 +12,7 @@
 #include "agent/scheduler/leaving/leaving.h"
 #include "agent/schema/node.pb.h"
 #include "agent/server/volumes/move_targets.h"
+#include "agent/state/edge/edge_nodes.h"
 #include "agent/state/floor/node_floor.h"
 #include "agent/state/row_facts.h"
 #include "agent/state/settings/cluster_settings.h"
@@ -28,17 +29,13 @@ namespace {
 
 constexpr size_t kMaxStandbyCandidates = 3;
 
-bool is_copied_by_default(const schema::MomentVolume& volume) {
-  return volume.data().kind() == model::kNamedVolume || !volume.host_volume().empty();
-}
-
-// Returns whether the rest is copied without the job's asking.
-bool keep_default_volumes(schema::MomentRequest& request) {
-  auto& all = *request.mutable_volumes();
-  const auto is_unchanged = [](const schema::MomentVolume& volume) { return volumes::is_unchanged(volume.data()); };
-  all.erase(std::remove_if(all.begin(), all.end(), is_unchanged), all.end());
-  request.set_max_bytes(volumes::kLargestDefaultCopy.count);
-  return !all.empty() && std::ranges::all_of(all, is_copied_by_default);
+// The copy of a volume without a job stays until the owner has accepted the loss of its home.
+bool has_owner(const state::Snapshot& snapshot, const volumes::DataSet& set) {
+  const auto is_wanted = [&](const schema::Home& home) {
+    return home.job_id().empty() ? volumes::has_lost_data(snapshot, home)
+                                 : snapshot.job(home.namespace_(), home.job_id()).has_value();
+  };
+  return snapshot.job(set.anchor.namespace_(), set.anchor.job_id()) || std::ranges::any_of(set.homes, is_wanted);
 }
 
 std::string why_unfit(const state::Snapshot& snapshot, const volumes::DataSet& set) {
@@ -92,7 +89,7 @@ StandbyPlan plan_standby(const state::Snapshot& snapshot, std::string_view key) 
   using enum StandbyPlan::Need;
   StandbyPlan plan{.set = volumes::data_set(snapshot, key)};
   const volumes::DataSet& set = plan.set;
-  if (set.home_state == volumes::DataState::kHomeless && !snapshot.job(set.anchor.namespace_(), set.anchor.job_id())) {
+  if (set.home_state == volumes::DataState::kHomeless && !has_owner(snapshot, set)) {
     plan.need = kDelete;
     return plan;
   }
@@ -101,10 +98,11 @@ StandbyPlan plan_standby(const state::Snapshot& snapshot, std::string_view key) 
   plan.wanted = set.policy.wanted.value_or(cluster_settings::kStandbyCopies.is_on(snapshot));
   if (!plan.unfit.empty()) return plan;
 
-  plan.request = volumes::moment_request(snapshot, set);
+  // On any other node, a system job has its own volume in the copy's place.
+  plan.request = volumes::copy_request(snapshot, set);
   if (plan.wanted && !set.policy.wanted) {
-    const auto node = volumes::find_node(snapshot, set.node_id());
-    plan.wanted = keep_default_volumes(plan.request) && !model::is_edge(node->decode());
+    plan.wanted =
+        !state::is_edge(*volumes::find_node(snapshot, set.node_id())) && !volumes::is_of_every_node(set.homes.front());
   }
   plan.wanted = plan.wanted && !plan.request.volumes().empty();
   plan.need = plan.wanted ? kRefresh : kDelete;
@@ -123,7 +121,7 @@ Duration time_without_copy(const state::Snapshot& snapshot, const StandbyPlan& p
   if (!set.standby.has_moment() && !alloc) return set.policy.interval;
 
   const WallTime since{set.standby.has_moment() ? set.standby.copied_at() : alloc->create_time()};
-  return std::clamp(now - since, Duration(), set.policy.interval);
+  return std::clamp(now - since, Duration(), volumes::copy_interval(set));
 }
 
 std::vector<std::string> standby_candidates(const state::Snapshot& snapshot, const StandbyPlan& plan,
@@ -189,10 +187,10 @@ bool holds_only_released_data(const state::Snapshot& snapshot, const volumes::Da
 bool is_on_dead_disk(const state::Snapshot& snapshot, const volumes::DataSet& set) {
   if (set.home_state != volumes::DataState::kFailing && set.home_state != volumes::DataState::kLost) return false;
 
-  const schema::MomentRequest request = volumes::moment_request(snapshot, set);
+  const schema::MomentRequest request = volumes::copy_request(snapshot, set);
   for (const model::FailingDisk& disk : model::failing_disks(volumes::find_node(snapshot, set.node_id())->decode())) {
     const auto is_on_it = [&](const schema::MomentVolume& volume) {
-      if (disk.volume.empty()) return is_copied_by_default(volume);
+      if (disk.volume.empty()) return volumes::is_managed_volume(volume.data());
       return volume.data().kind() == model::kHostVolume && volume.data().name() == disk.volume;
     };
     if (std::ranges::any_of(request.volumes(), is_on_it)) return true;
@@ -205,17 +203,21 @@ std::optional<schema::Failover> automatic_failover(const state::Snapshot& snapsh
   if (!set.policy.is_automatic() || !set.allows(volumes::DataAction::kFailOverUnasked)) return std::nullopt;
   if (node_is_up(snapshot, set.node_id()) && !is_on_dead_disk(snapshot, set)) return std::nullopt;
 
-  const schema::Home& home = set.homes.front();
-  if (snapshot.job(home.namespace_(), home.job_id())->stop()) return std::nullopt;
-  if (volumes::data_at_stake(snapshot, home).empty()) return std::nullopt;
+  const auto is_missed = [&](const schema::Home& one) {
+    return !volumes::data_at_stake(snapshot, one).empty() && !snapshot.job(one.namespace_(), one.job_id())->stop();
+  };
+  if (std::ranges::none_of(set.homes, is_missed)) return std::nullopt;
   if (!volumes::check_loss_is_agreed(snapshot, set, now).ok()) return std::nullopt;
   if (set.policy.overlaps) return unasked_failover(snapshot, set);
   if (waits_out_a_rollout(snapshot, set)) return std::nullopt;
 
   // Only a lease shows that the instance runs no longer. A node below the floor may not enforce it.
-  const std::string& writer = home.copies(0).alloc_id();
+  const auto is_known = [&](const schema::Home& one) {
+    const std::string& writer = one.copies(0).alloc_id();
+    return writer.empty() || volumes::find_alloc(snapshot, writer) || !is_to_run(snapshot, one);
+  };
   const bool enforced = state::check_floor(snapshot, set.node_id()).ok();
-  const bool known = writer.empty() || volumes::find_alloc(snapshot, writer);
+  const bool known = std::ranges::all_of(set.homes, is_known);
   if (!enforced || !known || !open_leases(snapshot, set).all_leased) return std::nullopt;
   return unasked_failover(snapshot, set);
 }

@@ -13,9 +13,11 @@
 #include "agent/server/volumes/move_writes.h"
 #include "agent/state/settings/cluster_settings.h"
 #include "agent/state/tables/tables.h"
+#include "agent/volumes/home_users.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/moves.h"
 #include "agent/volumes/node_data.h"
+#include "agent/volumes/sets/backup_unit.h"
 #include "agent/volumes/sets/data_loss.h"
 #include "agent/volumes/sets/handover.h"
 
@@ -119,6 +121,32 @@ class StandbyRules : public testing::Test, public scheduler::TestCluster {
     return volumes::home_key(home);
   }
 
+  // Adds a job like "db" with its volume on node a.
+  schema::Home add_sharer(const std::string& id, const std::map<std::string, std::string>& meta = {}) {
+    schema::Job other = db_;
+    other.set_id(id);
+    other.clear_meta();
+    other.mutable_meta()->insert(meta.begin(), meta.end());
+    submit(other);
+
+    schema::Home home = home_;
+    home.set_job_id(id);
+    home.set_name(id + ".web[0]");
+    write(volumes::home_writes(snapshot(), home));
+    return home;
+  }
+
+  // Adds a volume with files on node a that no service writes to.
+  schema::Home add_volume(const std::string& name) {
+    schema::Home home = home_;
+    home.clear_job_id();
+    home.clear_task_group();
+    home.set_name(name + "@0123abcd");
+    home.mutable_copies(0)->mutable_data(0)->set_name(name);
+    write(volumes::home_writes(snapshot(), home));
+    return home;
+  }
+
   Result<> lease() { return check_lease(snapshot(), set(), *volumes::find_alloc(snapshot(), alloc_)); }
 
   schema::Job db_ = job("db", 1);
@@ -127,10 +155,10 @@ class StandbyRules : public testing::Test, public scheduler::TestCluster {
   schema::Standby standby_;
 };
 
-TEST_F(StandbyRules, TheDefaultCopiesANamedVolumeUpToItsLimit) {
+TEST_F(StandbyRules, TheDefaultCopiesANamedVolumeOfAnySize) {
   begin();
   ASSERT_EQ(plan().need, Need::kRefresh);
-  EXPECT_EQ(plan().request.max_bytes(), Bytes::gib(10).count);
+  EXPECT_EQ(plan().request.max_bytes(), 0U);
   EXPECT_EQ(Duration(plan().request.max_pause()), 250ms);
   EXPECT_TRUE(plan().request.volumes(0).has_files());
 }
@@ -335,7 +363,7 @@ TEST_F(StandbyRules, AnOrderlyShutdownIsWaitedOut) {
 TEST_F(StandbyRules, TheLimitCountsFromTheCopyToTheLastContact) {
   begin({{job_settings::kFailover.key, "20s"}});
   const WallTime later = placed() + 24h;
-  EXPECT_EQ(volumes::data_loss(snapshot(), set(), later).least(), 24h + 10s);
+  EXPECT_EQ(volumes::data_loss(snapshot(), set(), later).least(), 24h + 10s + 20s);
 
   go_down_at(placed() + 14min);
   EXPECT_TRUE(automatic_failover(snapshot(), set(), later));
@@ -354,7 +382,7 @@ TEST_F(StandbyRules, AnOutageOfTheServersIsNoLoss) {
   store_standby();
 
   go_down_at(placed() + 8h);
-  EXPECT_EQ(volumes::data_loss(snapshot(), set(), placed() + 9h).by_failover, 160s);
+  EXPECT_EQ(volumes::data_loss(snapshot(), set(), placed() + 9h).by_failover, 160s + 20s);
 }
 
 TEST_F(StandbyRules, ALeaseOfANodeThatCountsAsDownIsAContact) {
@@ -364,7 +392,7 @@ TEST_F(StandbyRules, ALeaseOfANodeThatCountsAsDownIsAContact) {
   volumes::note_renewal(set(), placed() + 1min, standby_);
   store_standby();
 
-  EXPECT_EQ(volumes::data_loss(snapshot(), set(), placed() + 9h).by_failover, 70s);
+  EXPECT_EQ(volumes::data_loss(snapshot(), set(), placed() + 9h).by_failover, 70s + 20s);
 }
 
 TEST_F(StandbyRules, APartialOrDamagedCopyNeverStartsUnasked) {
@@ -497,6 +525,64 @@ TEST_F(StandbyRules, AFailoverEndsTheLease) {
   write({begin_failover(snapshot(), standby_.instance(), *failover, rng).value()});
   EXPECT_THAT(lease().error().message(), HasSubstr("is failing over"));
   EXPECT_THAT(begin_failover(snapshot(), standby_.instance(), *failover, rng).error().message(), HasSubstr("already"));
+}
+
+TEST_F(StandbyRules, JobsOnOneVolumeHaveOneCopyAndOneBackup) {
+  begin({{job_settings::kFailover.key, "20s"}});
+  const schema::Home other = add_sharer("worker");
+  EXPECT_EQ(volumes::data_set(snapshot(), volumes::home_key(other)).key(), key());
+  EXPECT_EQ(volumes::backup_units(snapshot(), set()).size(), 1U);
+
+  set_status(a_, "down");
+  EXPECT_FALSE(automatic()) << "the other writer has no lease";
+}
+
+TEST_F(StandbyRules, OneJobDoesNotTurnOffTheCopyOfAnother) {
+  begin();
+  add_sharer("worker", {{job_settings::kStandby.key, "off"}});
+  EXPECT_EQ(plan().need, Need::kRefresh);
+
+  (*db_.mutable_meta())[job_settings::kStandby.key] = "off";
+  submit(db_);
+  EXPECT_EQ(plan().need, Need::kDelete);
+}
+
+TEST_F(StandbyRules, AVolumeWithoutAJobIsCopiedAndBackedUpUnderItsName) {
+  begin();
+  const std::string its_key = volumes::home_key(add_volume("reports"));
+  EXPECT_EQ(plan_standby(snapshot(), its_key).need, Need::kRefresh);
+
+  const auto units = volumes::backup_units(snapshot(), volumes::data_set(snapshot(), its_key));
+  ASSERT_EQ(units.size(), 1U);
+  EXPECT_EQ(units[0].repository().path(), "homes/default/volumes/reports.0123abcd");
+  EXPECT_EQ(volumes::homes_named(snapshot(), "default", "reports").homes.size(), 1U);
+  EXPECT_EQ(volumes::homes_named(snapshot(), "default", "pg").homes.size(), 1U);
+}
+
+TEST_F(StandbyRules, AVolumeOfAnInstanceHasNoSecondHistory) {
+  begin();
+  EXPECT_TRUE(volumes::data_to_save(snapshot(), add_volume("pg")).empty());
+}
+
+TEST_F(StandbyRules, AVolumeWithTheNameOfAJobIsNamedAsAVolume) {
+  begin();
+  const schema::Home volume = add_volume("db");
+  EXPECT_EQ(volumes::word_for(snapshot(), volume), "volume db");
+  EXPECT_EQ(volumes::homes_named(snapshot(), "default", "db").homes.at(0).name(), home_.name());
+  EXPECT_EQ(volumes::homes_named(snapshot(), "default", "volume db").homes.at(0).name(), volume.name());
+}
+
+TEST_F(StandbyRules, LongerPausesAreRarer) {
+  begin();
+  EXPECT_EQ(volumes::copy_interval(set()), 5min);
+
+  standby_.set_paused(Duration(1s).count());
+  store_standby();
+  EXPECT_EQ(volumes::copy_interval(set()), 20min);
+
+  standby_.set_paused(Duration(10s).count());
+  store_standby();
+  EXPECT_EQ(volumes::copy_interval(set()), 1h);
 }
 
 }  // namespace

@@ -25,15 +25,17 @@ using endpoint::bad_request;
 using endpoint::Outcome;
 
 bool is_named_by(const volumes::DataSet& set, const std::string& word) {
-  const auto is_meant = [&](const auto& instance) {
-    return word == instance.task_group() || word == instance.name() ||
-           instance.job_id() + "." + word == instance.name();
-  };
-  return word.empty() || set.is_whole_job || is_meant(set.anchor) || std::ranges::any_of(set.homes, is_meant);
+  schema::Home anchor;
+  anchor.set_job_id(set.anchor.job_id());
+  anchor.set_task_group(set.anchor.task_group());
+  anchor.set_name(set.anchor.name());
+
+  const auto is_meant = [&](const schema::Home& home) { return volumes::is_named_instance(home, word); };
+  return !set.whole_jobs.empty() || is_meant(anchor) || std::ranges::any_of(set.homes, is_meant);
 }
 
 void name_gained_volumes(const state::Snapshot& snapshot, const volumes::DataSet& set, schema::MomentManifest& moment) {
-  const schema::MomentRequest wanted = volumes::moment_request(snapshot, set);
+  const schema::MomentRequest wanted = volumes::copy_request(snapshot, set);
   for (const schema::MomentVolume& volume : wanted.volumes()) {
     const auto is_it = [&](const auto& part) { return volumes::is_same_data(part.data(), volume.data()); };
     if (std::ranges::any_of(moment.volumes(), is_it) || std::ranges::any_of(moment.left_out(), is_it)) continue;
@@ -45,25 +47,6 @@ void name_gained_volumes(const state::Snapshot& snapshot, const volumes::DataSet
   }
 }
 
-// Jobs that share a volume have a copy each, and fail over one by one.
-Outcome<> check_no_sharer_is_there(const state::Snapshot& snapshot, const volumes::DataSet& set) {
-  for (const schema::MomentVolume& volume : set.standby.moment().volumes()) {
-    const schema::HomeData& data = volume.data();
-    for (const schema::Home& other :
-         volumes::homes_with(snapshot, set.anchor.namespace_(), {data.kind(), data.name()})) {
-      const schema::HomeCopy* copy = volumes::home_copy(snapshot, other);
-      if (other.job_id() == set.anchor.job_id() || copy == nullptr || !volume.has_files()) continue;
-      if (!copy->restored() || copy->node_id() != set.standby.node_id()) continue;
-
-      return bad_request(
-          std::format("job {} already uses {} {} on node {}, and -replace would take back what it has written "
-                      "there. Stop that job, export the volume, fail over with -replace, and import it again",
-                      other.job_id(), data.kind(), data.name(), set.standby.node_name()));
-    }
-  }
-  return {};
-}
-
 schema::Standby shown_standby(const state::Snapshot& snapshot, const volumes::DataSet& set, WallTime now) {
   schema::Standby shown = set.standby;
   *shown.mutable_instance() = set.anchor;
@@ -71,17 +54,23 @@ schema::Standby shown_standby(const state::Snapshot& snapshot, const volumes::Da
   shown.set_set_name(set.name);
   shown.set_state(std::string(name_of(set.state)));
   if (const auto loss = volumes::data_loss(snapshot, set, now).by_failover) shown.set_loss(loss->count());
+  if (const Duration interval = volumes::copy_interval(set); interval != set.policy.interval)
+    shown.set_stretched_interval(interval.count());
   return shown;
 }
 
 std::string describe_request(const schema::StandbyChangeRequest& request) {
-  return std::format("job {}{}{}", request.job_id(), request.instance().empty() ? "" : ", instance ",
-                     request.instance());
+  return std::format("{}{}{}", request.job_id(), request.instance().empty() ? "" : ", instance ", request.instance());
 }
 
+// A set's row may be under the name of another job that shares a volume with this one.
 std::vector<schema::Standby> standbys_of_job(const state::Snapshot& snapshot, std::string_view space,
                                              std::string_view job) {
-  return tables::kStandbys.list(snapshot, volumes::key_of({space, job, ""}));
+  std::vector<schema::Standby> rows = tables::kStandbys.list(snapshot, volumes::key_of({space, job, ""}));
+  for (const volumes::DataSet& set : volumes::data_sets(snapshot, volumes::homes_named(snapshot, space, job).homes)) {
+    if (set.anchor.job_id() != job && set.standby.has_instance()) rows.push_back(set.standby);
+  }
+  return rows;
 }
 
 // Returns the set as if the generation with this id were its standby copy.
@@ -108,7 +97,8 @@ Outcome<std::vector<volumes::DataSet>> choose_generation(const state::Snapshot& 
 // Without -instance only a job's single copy is meant, or those whose home cannot be copied now.
 Outcome<std::vector<volumes::DataSet>> choose_for_failover(const state::Snapshot& snapshot, std::string_view space,
                                                            const schema::StandbyChangeRequest& request) {
-  if (!snapshot.job(space, request.job_id())) return endpoint::not_found("job");
+  if (!snapshot.job(space, request.job_id()) && volumes::homes_named(snapshot, space, request.job_id()).homes.empty())
+    return endpoint::not_found("job");
   if (!request.choice().generation().empty()) return choose_generation(snapshot, space, request);
 
   std::vector<volumes::DataSet> chosen;
@@ -151,8 +141,6 @@ Outcome<schema::Failover> plan_failover(const state::Snapshot& snapshot, const v
         std::format("the copy of {} is on node {}, which is down or removed", set.name, set.standby.node_name()));
   }
 
-  if (!request.replace()) STEPPE_TRY_VOID(check_no_sharer_is_there(snapshot, set));
-
   schema::Failover failover;
   failover.set_node_id(set.standby.node_id());
   failover.set_copied_at(set.standby.copied_at());
@@ -164,6 +152,17 @@ Outcome<schema::Failover> plan_failover(const state::Snapshot& snapshot, const v
 }
 
 }  // namespace
+
+std::vector<schema::ItemWrite> request_copies(const state::Snapshot& snapshot, std::string_view space,
+                                              std::string_view job_id) {
+  std::vector<schema::ItemWrite> writes;
+  for (schema::Standby& row : standbys_of_job(snapshot, space, job_id)) {
+    const std::string key = volumes::instance_key(row.instance());
+    row.set_requests(row.requests() + 1);
+    writes.push_back(tables::kStandbys.put(key, row, tables::kStandbys.row_index(snapshot, key)));
+  }
+  return writes;
+}
 
 void Standbys::add_methods(endpoint::Dispatcher& dispatcher) {
   using enum endpoint::Method;
@@ -198,7 +197,7 @@ Standbys::Done Standbys::refresh(const schema::StandbyChangeRequest& request, co
   const state::Snapshot snapshot = core_.store.snapshot();
   bool has_home = false;
   for (const auto& set :
-       volumes::data_sets(snapshot, volumes::homes_of_job(snapshot, call.space(), request.job_id()))) {
+       volumes::data_sets(snapshot, volumes::homes_named(snapshot, call.space(), request.job_id()).homes)) {
     if (!is_named_by(set, request.instance())) continue;
     has_home = true;
     if (!plan_standby(snapshot, set.key()).wanted) continue;
@@ -214,8 +213,8 @@ Standbys::Done Standbys::refresh(const schema::StandbyChangeRequest& request, co
   if (!has_home) co_return bad_request(std::format("no node has data of {}", describe_request(request)));
   if (reply.standbys().empty()) {
     co_return bad_request(
-        std::format("{} gets no standby copies: add meta {{ {} = \"on\" }} to it. Without that, only "
-                    "named and dynamic volumes get them, where the cluster's setting is on",
+        std::format("{} gets no standby copies: add meta {{ {} = \"on\" }} to its job. Without that, there are "
+                    "none of edge nodes, system jobs and unchanged host paths, or where the cluster's setting is off",
                     describe_request(request), job_settings::kStandby.key));
   }
   co_return Outcome<>();

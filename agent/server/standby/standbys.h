@@ -29,4 +29,8 @@ class Standbys {
   StandbyDuty duty_{context_};
 };
 
+// Returns the writes that ask for a refresh of the copies that the job has. Pure.
+std::vector<schema::ItemWrite> request_copies(const state::Snapshot& snapshot, std::string_view space,
+                                              std::string_view job_id);
+
 }  // namespace steppe::server

@@ -9,15 +9,18 @@
 #include "agent/model/advice/command_line.h"
 #include "agent/model/constraint.h"
 #include "agent/model/update_kind.h"
+#include "agent/scheduler/feasibility.h"
 #include "agent/schema/node.pb.h"
 #include "agent/schema/tenancy.pb.h"
 #include "agent/server/core/namespace_rules.h"
 #include "agent/server/volumes/move_writes.h"
 #include "agent/server/volumes/volume_endpoint.h"
+#include "agent/state/edge/edge_nodes.h"
 #include "agent/state/floor/node_floor.h"
 #include "agent/state/tables/item_index.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/access.h"
+#include "agent/volumes/home_users.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/offers.h"
 #include "init/base/text.h"
@@ -109,6 +112,8 @@ std::string unfit_for_volume(const state::NodeView& view, const schema::HostVolu
   if (state::is_below_floor(view)) return "has an agent that is too old: upgrade it first";
   if (!volume.node_pool().empty() && volume.node_pool() != "all" && volume.node_pool() != view.pool())
     return "is not in node pool " + volume.node_pool();
+  if (!named && volume.node_pool().empty() && state::is_edge(view))
+    return "is an edge node, which only node_id or node_pool chooses";
   const schema::Node node = view.decode();
   if (volumes::find_own_offer(node, volume.namespace_(), volume.name()) != nullptr)
     return "has a volume of this name (-id changes it)";
@@ -121,7 +126,50 @@ std::string unfit_for_volume(const state::NodeView& view, const schema::HostVolu
   return {};
 }
 
-// The nodes to try, those with the fewest volumes first.
+// Returns the jobs that mount the volume. Without any, returns one that names no pool.
+std::vector<schema::Job> jobs_for_volume(const Snapshot& snapshot, const schema::HostVolume& volume) {
+  schema::HomeData data;
+  data.set_kind(model::kHostVolume);
+  data.set_name(volume.name());
+
+  std::vector<schema::Job> jobs;
+  snapshot.each_job(volumes::key_of({volume.namespace_(), ""}), state::Order::kForward,
+                    [&](const state::JobView& view) {
+                      if (view.ns() != volume.namespace_()) return false;
+                      if (view.stop() || !view.parent_id().empty()) return true;
+
+                      schema::Job job = view.decode();
+                      const auto mounts_it = [&](const auto& group) {
+                        return volumes::mounts(job, group, data, volumes::Access::kAny);
+                      };
+                      if (std::ranges::any_of(job.task_groups(), mounts_it)) jobs.push_back(std::move(job));
+                      return true;
+                    });
+  if (!jobs.empty()) return jobs;
+
+  const auto space = find_namespace(snapshot, volume.namespace_());
+  const std::string pool = space ? space->node_pool_configuration().default_pool() : "";
+  jobs.emplace_back().set_node_pool(pool.empty() ? "default" : pool);
+  jobs.back().add_datacenters("*");
+  return jobs;
+}
+
+// Counts the jobs that could not run on the node. The volumes that they lack there do not count.
+int64_t jobs_kept_from(const state::NodeView& view, const std::vector<schema::Job>& jobs,
+                       model::ConstraintChecker& checker) {
+  const schema::Node node = view.decode();
+  const auto fits = [&](const auto& owner) {
+    return std::ranges::all_of(owner.constraints(), [&](const schema::Constraint& one) {
+      return one.operand().starts_with("distinct_") || checker.check(one, node);
+    });
+  };
+  return std::ranges::count_if(jobs, [&](const schema::Job& job) {
+    return !scheduler::job_admits(job, view.datacenter(), view.pool()) || !fits(job) ||
+           (!job.task_groups().empty() && std::ranges::none_of(job.task_groups(), fits));
+  });
+}
+
+// The nodes to try. Those on which its jobs can run are first, and of those the ones with the fewest volumes.
 Outcome<std::vector<std::string>> nodes_for_volume(const Snapshot& snapshot, const schema::HostVolume& volume) {
   std::map<std::string, int64_t> held, refusals;
   std::set<std::string> namesakes;
@@ -131,17 +179,24 @@ Outcome<std::vector<std::string>> nodes_for_volume(const Snapshot& snapshot, con
   }
   model::ConstraintChecker checker;
   std::vector<std::string> nodes;
+  std::map<std::string, int64_t> kept_jobs;
+  const std::vector<schema::Job> jobs =
+      volume.node_id().empty() ? jobs_for_volume(snapshot, volume) : std::vector<schema::Job>();
   snapshot.each_node({}, state::Order::kForward, [&](const state::NodeView& view) {
     const std::string id = view.id().text();
     const bool named = !volume.node_id().empty();
     if (named && id != volume.node_id()) return true;
     const std::string why = namesakes.contains(id) ? "has a volume of this name (-id changes it)"
                                                    : unfit_for_volume(view, volume, named, checker);
-    if (why.empty()) nodes.push_back(id);
-    else ++refusals[why];
+    if (!why.empty()) {
+      ++refusals[why];
+      return true;
+    }
+    nodes.push_back(id);
+    kept_jobs[id] = jobs_kept_from(view, jobs, checker);
     return true;
   });
-  std::ranges::stable_sort(nodes, {}, [&](const std::string& id) { return held.contains(id) ? held.at(id) : 0; });
+  std::ranges::stable_sort(nodes, {}, [&](const std::string& id) { return std::pair(kept_jobs[id], held[id]); });
   nodes.resize(std::min(nodes.size(), kMostNodesTried));
   if (!nodes.empty()) return nodes;
   if (refusals.empty()) return bad_request(std::format("no such node {}", volume.node_id()));

@@ -1,6 +1,7 @@
 #include "agent/server/volumes/mirror_pass.h"
 
 #include "agent/volumes/archive/mirror.h"
+#include "init/base/text.h"
 
 namespace steppe::server {
 
@@ -39,6 +40,11 @@ MoveLink::Done MirrorPass::run(const char* step) {
   using enum MoveLink::End;
   schema::MoveAnswer described, wanted;
   STEPPE_CO_TRY_VOID(co_await order(kSource, volumes::order::kBeginPass, listed_));
+  if (!listed_.skipped_files().empty()) {
+    link_.context.core.log.warn(
+        "device files stay behind on a volume's node",
+        {{"files", join({listed_.skipped_files().begin(), listed_.skipped_files().end()}, ", ")}});
+  }
   STEPPE_CO_TRY_VOID(co_await link_.side_by_side(order(kTarget, volumes::order::kBeginPass, wanted),
                                                  order(kSource, volumes::order::kDescribe, described)));
 

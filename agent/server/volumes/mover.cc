@@ -344,7 +344,10 @@ Mover::Done Mover::complete(const schema::VolumeMove& move, volumes::CopyState t
 }
 
 Mover::Done Mover::fail(schema::VolumeMove move, std::string why) {
-  STEPPE_CO_TRY_VOID(co_await context_.commit(fail_writes(core_.store.snapshot(), move, why, core_.loop.wall())));
+  const auto make = [&](const state::Snapshot& snapshot) {
+    return fail_writes(snapshot, move, why, core_.loop.wall());
+  };
+  STEPPE_CO_TRY_VOID(co_await context_.commit_anew(make));
   core_.log.warn("a volume stays on its node", {{"volume", move.name()}, {"why", why}});
   co_return Outcome<>();
 }

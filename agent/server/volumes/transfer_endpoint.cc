@@ -17,6 +17,7 @@
 #include "agent/volumes/homes.h"
 #include "agent/volumes/node_data.h"
 #include "agent/volumes/offers.h"
+#include "agent/volumes/sets/data_set.h"
 #include "agent/volumes/together_homes.h"
 
 namespace steppe::server {
@@ -178,6 +179,18 @@ Outcome<schema::VolumeMove> volume_to_move(const state::Snapshot& snapshot, cons
   return *std::move(move);
 }
 
+Outcome<> check_import(const state::Snapshot& snapshot, std::string_view space, const std::string& node_id,
+                       const schema::HomeData& volume) {
+  schema::Home none;
+  none.set_namespace_(std::string(space));
+  for (const volumes::DataSet& set :
+       volumes::data_sets(snapshot, volumes::namesakes_on(snapshot, node_id, none, volume))) {
+    if (!set.allows(volumes::DataAction::kImport))
+      return endpoint::bad_request(std::format("{} takes no import now: {}", set.name, set.cause));
+  }
+  return {};
+}
+
 }  // namespace
 
 void TransferEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
@@ -206,6 +219,11 @@ TransferEndpoint::Done TransferEndpoint::import_range(const schema::VolumeImport
                                                       schema::VolumeImportReply& reply) {
   STEPPE_CO_TRY_VOID(authorise_archive(core_.store.snapshot(), call, VolumeAccess::kReadWrite, request));
 
+  schema::HomeData volume;
+  volume.set_kind(request.kind().empty() ? model::kHostVolume : request.kind());
+  volume.set_name(request.name());
+  STEPPE_CO_TRY_VOID(check_import(core_.store.snapshot(), call.space(), request.node_id(), volume));
+
   schema::VolumeImportRequest order = request;
   order.clear_write();
   order.mutable_write()->set_namespace_(std::string(call.space()));
@@ -216,13 +234,10 @@ TransferEndpoint::Done TransferEndpoint::import_range(const schema::VolumeImport
   if (!reply.done()) co_return Outcome<>();
 
   // An import restores the volume for the instances that have lost it.
-  schema::HomeData volume;
-  volume.set_kind(request.kind().empty() ? model::kHostVolume : request.kind());
-  volume.set_name(request.name());
-  const state::Snapshot snapshot = core_.store.snapshot();
-  std::vector<schema::ItemWrite> writes =
-      volumes::writes_after_import(snapshot, call.space(), request.node_id(), volume);
-  if (!writes.empty()) STEPPE_CO_TRY_VOID(co_await context_.commit(std::move(writes)));
+  const auto make = [&](const state::Snapshot& snapshot) {
+    return volumes::writes_after_import(snapshot, call.space(), request.node_id(), volume);
+  };
+  STEPPE_CO_TRY_VOID(co_await context_.commit_anew(make));
   co_return Outcome<>();
 }
 

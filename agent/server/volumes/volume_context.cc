@@ -32,6 +32,13 @@ io::Task<Outcome<uint64_t>> VolumeContext::commit(schema::ItemWrite write) {
   return commit(std::vector{std::move(write)});
 }
 
+io::Task<Outcome<uint64_t>> VolumeContext::commit_anew(MakeWrites make) {
+  for (int tries_left = 2;; --tries_left) {
+    Outcome<uint64_t> index = co_await commit(make(core.store.snapshot()));
+    if (index.ok() || index.error().code() != Code::kExists || tries_left == 0) co_return index;
+  }
+}
+
 io::Task<Outcome<schema::CSIVolume>> VolumeContext::change(std::string space, std::string id, Edit edit) {
   while (true) {  // each further round follows somebody else's commit
     std::optional<schema::CSIVolume> found = volumes::find_csi_volume(core.store.snapshot(), space, id);

@@ -4,6 +4,7 @@
 
 #include "agent/fetch/dialler.h"
 #include "init/base/text.h"
+#include "init/io/resolve.h"
 
 namespace steppe::providers {
 namespace {
@@ -13,6 +14,8 @@ bool breaks_a_line(std::string_view text) {
 }
 
 constexpr int kMostPeerRedirects = 10;
+constexpr size_t kMaxIdleConnections = 4;
+constexpr Duration kIdleConnectionLife = std::chrono::seconds(15);  // A firewall may drop one in silence.
 
 bool is_redirect(int status) { return (status >= 301 && status <= 303) || status == 307 || status == 308; }
 
@@ -94,6 +97,37 @@ io::Task<Result<http::Response>> HttpPeer::call(http::Request request, io::Deadl
   STEPPE_CO_TRY(http::Target to, co_await target(request, deadline));
   http::Client client(loop_, network_, rng_, std::move(to), {.body = sink ? Bytes::mib(1) : Bytes::mib(32)});
   co_return co_await client.stream(std::move(request), std::move(sink), std::move(deadline));
+}
+
+io::Task<Result<http::Response>> HttpPeer::call_keeping(KeptConnections& kept, http::Request request,
+                                                        io::Deadline deadline) {
+  STEPPE_CO_TRY_VOID(complete(request));
+  STEPPE_CO_TRY(const http::Target to, co_await target(request, deadline));
+  http::Client client(loop_, network_, rng_, to, {.body = Bytes::mib(32)});
+  std::erase_if(kept.idle, [&](const auto& one) { return loop_.now() - one.since > kIdleConnectionLife; });
+
+  std::unique_ptr<io::Stream> stream;
+  Result<http::Response> response = Error(Code::kUnavailable, "no connection is kept");
+  if (!kept.idle.empty()) {
+    stream = std::move(kept.idle.back().stream);
+    kept.idle.pop_back();
+    response = co_await client.call_on(*stream, request, deadline);
+  }
+
+  // The server may have closed the one that was kept.
+  if (!response.ok()) {
+    STEPPE_CO_TRY(stream, co_await io::connect_any(loop_, network_, to.addresses, deadline));
+    if (to.secure) {
+      STEPPE_CO_TRY(stream, co_await to.secure(std::move(stream), deadline));
+    }
+    response = co_await client.call_on(*stream, std::move(request), deadline);
+  }
+
+  if (!response.ok()) co_return response;
+  const std::string* connection = http::find_header(response->headers, "Connection");
+  const bool closes = connection != nullptr && lower(*connection).contains("close");
+  if (!closes && kept.idle.size() < kMaxIdleConnections) kept.idle.push_back({std::move(stream), loop_.now()});
+  co_return response;
 }
 
 io::Task<Result<http::Response>> HttpPeer::call_following(http::Request request, Redirects rule, io::Deadline deadline,

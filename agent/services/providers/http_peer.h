@@ -1,7 +1,9 @@
 #pragma once
 
 #include <functional>
+#include <memory>
 #include <string>
+#include <vector>
 
 #include "agent/http/client.h"
 #include "agent/lib/resolver/resolver.h"
@@ -24,7 +26,16 @@ enum class Redirects : uint8_t {
   kWithinOneService,  // the same request each time, as to Vault's leader; never from HTTPS to HTTP
 };
 
-// One HTTP server, asked on a new connection each time. Loop thread only.
+// Connections to one server that are idle between requests.
+struct KeptConnections {
+  struct Idle {
+    std::unique_ptr<io::Stream> stream;
+    MonoTime since;
+  };
+  std::vector<Idle> idle;
+};
+
+// One HTTP server, asked on a new connection each time unless the caller keeps some. Loop thread only.
 class HttpPeer {
  public:
   HttpPeer(io::Loop& loop, io::Network& network, Rng& rng, PeerSettings settings)
@@ -33,7 +44,9 @@ class HttpPeer {
 
   // Any status is a success. `request.path` is sent as it is. With a sink, as http::Client::stream().
   io::Task<Result<http::Response>> call(http::Request request, io::Deadline deadline, http::BodySink sink = {});
-  // The same, after ten redirects at most. One without a Location is an answer.
+  // The same on a kept connection, or a new one that is kept. The request may be sent twice, so it must change nothing.
+  io::Task<Result<http::Response>> call_keeping(KeptConnections& kept, http::Request request, io::Deadline deadline);
+  // As call(), after ten redirects at most. One without a Location is an answer.
   io::Task<Result<http::Response>> call_following(http::Request request, Redirects rule, io::Deadline deadline,
                                                   http::BodySink sink = {});
   // As call(), with a body of `size` bytes from `source`.

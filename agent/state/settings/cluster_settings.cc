@@ -38,7 +38,7 @@ constexpr Setting kWaitForHomes{
 constexpr Setting kStandbyCopies{
     .name = "standby-copies",
     .field = field_of<tables::kStandbySettings>("standby", schema::StandbySettings::kStandbyCopiesFieldNumber),
-    .help = "named and dynamic volumes get a copy on another node",
+    .help = "volumes get a copy on another node",
 };
 
 constexpr Setting kPinImages{

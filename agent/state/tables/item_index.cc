@@ -1,7 +1,9 @@
 #include "agent/state/tables/item_index.h"
 
 #include "agent/schema/backup_repositories.pb.h"
+#include "agent/schema/homes.pb.h"
 #include "agent/schema/rollout.pb.h"
+#include "agent/schema/standby.pb.h"
 #include "agent/schema/volumes.pb.h"
 #include "agent/state/root.h"
 
@@ -30,6 +32,23 @@ std::vector<std::string> job_of_repository(const schema::BackupRepository& row) 
   return {state::job_key(row.namespace_(), row.job_id())};
 }
 
+std::vector<std::string> volumes_of_repository(const schema::BackupRepository& row) {
+  std::vector<std::string> keys;
+  for (const std::string& name : row.held_volumes()) keys.push_back(state::job_key(row.namespace_(), name));
+  return keys;
+}
+
+std::vector<std::string> users_of_home(const schema::Home& home) {
+  std::vector<std::string> keys;
+  for (const schema::HomeUser& user : home.users()) keys.push_back(state::job_key(home.namespace_(), user.job_id()));
+  return keys;
+}
+
+std::vector<std::string> node_of_running_failover(const schema::Standby& row) {
+  if (row.failover().status() != "running") return {};
+  return {row.failover().node_id()};
+}
+
 std::vector<std::string> awaited_failover(const schema::BackupRepository& row) {
   if (row.restore().ended_at() != 0 || row.restore().failover_id().empty()) return {};
   return {row.restore().failover_id()};
@@ -51,6 +70,10 @@ constexpr state::ItemIndex<schema::BackupRepository> kBackupRepositoriesByJob{kB
                                                                               job_of_repository};
 constexpr state::ItemIndex<schema::BackupRepository> kBackupRepositoriesByFailover{kBackupRepositories, "failover",
                                                                                    awaited_failover};
+constexpr state::ItemIndex<schema::BackupRepository> kBackupRepositoriesByVolume{kBackupRepositories, "volume",
+                                                                                 volumes_of_repository};
+constexpr state::ItemIndex<schema::Home> kHomesByUser{kHomes, "user", users_of_home};
+constexpr state::ItemIndex<schema::Standby> kStandbysByFailoverNode{kStandbys, "failover", node_of_running_failover};
 constexpr state::ItemIndex<schema::MachineReport> kMachinesByCard{kMachines, "card", reported_cards};
 
 }  // namespace steppe::tables
@@ -87,7 +110,10 @@ std::vector<uint64_t> index_hashes(std::string_view kind, const ItemView& item) 
   if (kind == kStickyClaims) return hashes_in(item, {kStickyClaimsByVolume});
   if (kind == kCsiVolumes) return hashes_in(item, {kCsiVolumesByClaimingNode, kCsiVolumesByClaimingAlloc});
   if (kind == kCsiPlugins) return hashes_in(item, {kCsiPluginsByAlloc});
-  if (kind == kBackupRepositories) return hashes_in(item, {kBackupRepositoriesByJob, kBackupRepositoriesByFailover});
+  if (kind == kBackupRepositories)
+    return hashes_in(item, {kBackupRepositoriesByJob, kBackupRepositoriesByFailover, kBackupRepositoriesByVolume});
+  if (kind == kStandbys) return hashes_in(item, {kStandbysByFailoverNode});
+  if (kind == kHomes) return hashes_in(item, {kHomesByUser});
   if (kind == kMachines) return hashes_in(item, {kMachinesByCard});
   return {};
 }

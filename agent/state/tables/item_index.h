@@ -53,6 +53,9 @@ extern const state::ItemIndex<schema::CSIVolume> kCsiVolumesByClaimingAlloc;
 extern const state::ItemIndex<schema::CSIPluginInstance> kCsiPluginsByAlloc;
 extern const state::ItemIndex<schema::BackupRepository> kBackupRepositoriesByJob;  // job_key()
 extern const state::ItemIndex<schema::BackupRepository> kBackupRepositoriesByFailover;  // of an unfinished restore
+extern const state::ItemIndex<schema::BackupRepository> kBackupRepositoriesByVolume;  // job_key() of the volume's name
+extern const state::ItemIndex<schema::Home> kHomesByUser;  // job_key()
+extern const state::ItemIndex<schema::Standby> kStandbysByFailoverNode;  // of a running failover
 extern const state::ItemIndex<schema::MachineReport> kMachinesByCard;  // "02:00:5e:10:00:01"
 
 }  // namespace steppe::tables

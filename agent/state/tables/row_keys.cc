@@ -1,5 +1,6 @@
 #include "agent/state/tables/row_keys.h"
 
+#include "agent/model/volume_owner.h"
 #include "agent/schema/backup_repositories.pb.h"
 #include "agent/schema/enrollment.pb.h"
 #include "agent/state/job_key.h"
@@ -25,7 +26,10 @@ std::string JobName::key() const { return job_key(space, id); }
 
 RowOwners keyed_by::Job::owners(const Snapshot&, const ItemView& item) {
   if (!item.id().contains('\0')) return {};
-  return {.jobs = {JobName::of_key(item.id())}};
+
+  JobName job = JobName::of_key(item.id());
+  if (job.id.empty()) job.id = model::owner_of_home("", item.id().substr(item.id().rfind('\0') + 1));
+  return {.jobs = {std::move(job)}};
 }
 
 RowOwners keyed_by::JobPath::owners(const Snapshot&, const ItemView& item) {

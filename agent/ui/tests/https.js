@@ -46,7 +46,10 @@ if (part === "enable") {
   await see("The job differs from the one that ships");
   await press("Cancel");
 
-  await confirm("Disable");
+  await press("Disable");
+  await button("Disable", dialog).click();
+  await press("Do it anyway");
+  await dialog.first().waitFor({ state: "detached" });
   await confirm("Enable");
   await see("Point your names to");
   const after = await call("GET", "/v1/job/ingress?namespace=steppe");

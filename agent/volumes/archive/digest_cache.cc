@@ -40,8 +40,34 @@ void DigestCache::begin_pass() {
   device_ = touched.st_dev;
   if (device_ != former_device || nanoseconds_of(touched.st_ctim) < began_ns_) {
     for (auto& [range, entry] : entries_) entry.uses_left = 0;
+    small_files_.clear();
   }
   began_ns_ = nanoseconds_of(touched.st_ctim);
+  ++pass_starts_;
+}
+
+void DigestCache::SmallFile::set_digest(std::string_view text) {
+  digest.reset();
+  if (text.size() == kBlockDigestSize) std::ranges::copy(text, digest.emplace().begin());
+}
+
+// Entries run out in different passes, so that each pass reads a small part.
+uint32_t DigestCache::next_uses() { return kMinDigestUses + static_cast<uint32_t>(stores_++ % kMinDigestUses); }
+
+DigestCache::SmallFile* DigestCache::small_file(const ListedFile& file) {
+  if (!S_ISREG(file.type) || file.hard_link || file.content_size > kMirrorBlock) return nullptr;
+  if (device_ != file.info.device || file.changed_ns >= began_ns_) return nullptr;
+
+  SmallEntry& entry = small_files_[file.info.inode];
+  if (std::exchange(entry.last_start, pass_starts_) != pass_starts_ && entry.uses_left > 0) --entry.uses_left;
+  if (entry.uses_left == 0 || entry.changed_ns != file.changed_ns || entry.size != file.content_size)
+    entry = {.file = {},
+             .changed_ns = file.changed_ns,
+             .size = file.content_size,
+             .last_start = pass_starts_,
+             .uses_left = next_uses()};
+  entry.last_pass = passes_;
+  return &entry.file;
 }
 
 std::optional<std::string> DigestCache::load(const Entry& entry) const {
@@ -63,8 +89,7 @@ void DigestCache::store(const std::string& digests, Entry& entry) {
     unused.pop_back();
   }
 
-  // Entries run out in different passes, so that each pass reads a small part.
-  entry.uses_left = kMinDigestUses + static_cast<uint32_t>(stores_++ % kMinDigestUses);
+  entry.uses_left = next_uses();
   entry.checksum = std::hash<std::string>()(digests);
 
   const Result<kernel::Fd> file = kernel::open_host(path_, O_WRONLY);
@@ -76,7 +101,8 @@ Result<std::string> DigestCache::digests(const kernel::Fd& file, uint64_t offset
   struct stat status{};
   if (::fstat(file.get(), &status) != 0) return Error::from_errno(errno, "stat a file of the copy");
   const int64_t changed_ns = nanoseconds_of(status.st_ctim);
-  if (length == 0 || device_ != status.st_dev || changed_ns >= began_ns_) {
+  const bool is_small = static_cast<uint64_t>(status.st_size) <= kMirrorBlock;
+  if (length == 0 || is_small || device_ != status.st_dev || changed_ns >= began_ns_) {
     read_bytes_ += length;
     return block_digests(file, offset, length);
   }
@@ -102,6 +128,10 @@ void DigestCache::end_pass() {
     if (is_unused(one)) free_positions_[one.second.size].push_back(one.second.position);
   }
   std::erase_if(entries_, is_unused);
+
+  std::erase_if(small_files_, is_unused);
+  for (auto& [inode, entry] : small_files_)
+    entry.file.is_synced = entry.file.is_synced || entry.last_start == pass_starts_;
   ++passes_;
 }
 

@@ -13,12 +13,7 @@
 namespace steppe::volumes {
 namespace {
 
-Result<struct stat> status_of(const kernel::Beneath& tree, const std::string& path) {
-  STEPPE_TRY(const kernel::Fd file, tree.open(path, O_PATH | O_NOFOLLOW));
-  struct stat status;
-  if (::fstat(file.get(), &status) != 0) return Error::from_errno(errno, "stat " + path);
-  return status;
-}
+constexpr size_t kMaxDevicesNamed = 5;
 
 int64_t change_time(const struct stat& status) {
   return status.st_ctim.tv_sec * std::nano::den + status.st_ctim.tv_nsec;
@@ -26,7 +21,7 @@ int64_t change_time(const struct stat& status) {
 
 struct Lister {
   const kernel::Beneath& volume;
-  DeviceFiles devices;
+  StatusReader statuses{volume};
   kernel::TreeWalk walk{{"."}};
   Listing listing = {};
   std::map<std::pair<uint64_t, uint64_t>, size_t> first_names = {};  // The key is a device and an inode.
@@ -35,16 +30,11 @@ struct Lister {
     ListedFile file{.path = walk.next()};
     if (!is_volume_data(file.path)) return {};
 
-    STEPPE_TRY(const struct stat status, status_of(volume, file.path));
+    STEPPE_TRY(const struct stat status, statuses.of(file.path));
     file.type = status.st_mode & S_IFMT;
     file.changed_ns = change_time(status);
-    if (S_ISSOCK(file.type)) return {};
-    if (S_ISCHR(file.type) || S_ISBLK(file.type)) {
-      if (devices == DeviceFiles::kRefused)
-        return {Code::kUnsupported, file.path + " is a device file, which cannot leave its node: remove it"};
-      listing.left_out.push_back(std::move(file.path));
-      return {};
-    }
+    file.info = kernel::file_info(status);
+    if (is_skipped(status, file.path, listing.left_out)) return {};
 
     if (S_ISDIR(file.type)) STEPPE_TRY_VOID(walk.enter(volume, file.path, kMostFiles));
     if (S_ISLNK(file.type)) {
@@ -57,7 +47,7 @@ struct Lister {
     }
 
     if (S_ISREG(file.type) && !file.hard_link) file.content_size = static_cast<uint64_t>(status.st_size);
-    if (!file.hard_link) listing.disk_bytes += kernel::file_info(status).disk.count;
+    if (!file.hard_link) listing.disk_bytes += file.info.disk.count;
     listing.content_bytes += file.content_size;
     if (listing.content_bytes > INT64_MAX / 4) return {Code::kExhausted, file.path + " is too large"};
     listing.files.push_back(std::move(file));
@@ -66,6 +56,27 @@ struct Lister {
 };
 
 }  // namespace
+
+Result<struct stat> StatusReader::of(const std::string& path) {
+  const size_t slash = path.rfind('/');
+  const std::string_view directory = slash == std::string::npos ? "." : std::string_view(path).substr(0, slash);
+  if (!opened_ || directory != directory_) {
+    STEPPE_TRY(opened_, tree_.open_directory(directory));
+    directory_ = directory;
+  }
+
+  struct stat status{};
+  const char* name = path.c_str() + (slash == std::string::npos ? 0 : slash + 1);
+  if (::fstatat(opened_.get(), name, &status, AT_SYMLINK_NOFOLLOW) != 0)
+    return Error::from_errno(errno, "stat " + path);
+  return status;
+}
+
+bool is_skipped(const struct stat& status, const std::string& path, std::vector<std::string>& named) {
+  const bool is_device = S_ISCHR(status.st_mode) || S_ISBLK(status.st_mode);
+  if (is_device && named.size() < kMaxDevicesNamed) named.push_back(path);
+  return is_device || S_ISSOCK(status.st_mode);
+}
 
 Error volume_changed() {
   return {Code::kExists, "the volume changed while it was read: stop the job that writes to it"};
@@ -76,8 +87,8 @@ bool was_replaced(const Error& error) {
   return error.code() == Code::kNotFound || error.sys_errno() == ELOOP || (error.code() == Code::kDenied && !forbidden);
 }
 
-Result<Listing> list_volume(const kernel::Beneath& volume, Writers writers, DeviceFiles devices) {
-  Lister lister{volume, devices};
+Result<Listing> list_volume(const kernel::Beneath& volume, Writers writers) {
+  Lister lister{volume};
   STEPPE_TRY_VOID(lister.add_next());
 
   while (lister.walk.waiting() > 0) {
@@ -92,7 +103,7 @@ Result<Listing> list_volume(const kernel::Beneath& volume, Writers writers, Devi
 }
 
 Result<> check_as_listed(const kernel::Beneath& volume, const ListedFile& file) {
-  const Result<struct stat> status = status_of(volume, file.path);
+  const Result<struct stat> status = StatusReader(volume).of(file.path);
   if (!status.ok() && !was_replaced(status.error())) return status.error();
   if (!status.ok() || change_time(*status) != file.changed_ns) return volume_changed();
   return {};

@@ -1,5 +1,7 @@
 #pragma once
 
+#include <sys/stat.h>
+
 #include <deque>
 #include <string>
 #include <vector>
@@ -12,8 +14,21 @@ namespace steppe::volumes {
 // While writers run, files may come, go and change at any moment. Once they are stopped, that is an error.
 enum class Writers : uint8_t { kRunning, kStopped };
 
-// A device file cannot leave its node.
-enum class DeviceFiles : uint8_t { kRefused, kLeftOut };
+// Reads the status of a walk's files, with one system call for most. It follows no link.
+class StatusReader {
+ public:
+  explicit StatusReader(const kernel::Beneath& tree) : tree_(tree) {}
+
+  Result<struct stat> of(const std::string& path);
+
+ private:
+  const kernel::Beneath& tree_;
+  std::string directory_;
+  kernel::Fd opened_;
+};
+
+// Tells whether it is a socket or a device file, which cannot leave its node. Adds the first few devices to `named`.
+bool is_skipped(const struct stat& status, const std::string& path, std::vector<std::string>& named);
 
 struct ListedFile {
   std::string path;
@@ -22,17 +37,17 @@ struct ListedFile {
   int64_t changed_ns = 0;
   uint32_t type = 0;  // These are the S_IFMT bits.
   bool hard_link = false;
+  kernel::FileInfo info = {};
 };
 
 struct Listing {
   std::deque<ListedFile> files;  // They are in the order of a kernel::TreeWalk, and the first is ".".
-  std::vector<std::string> left_out;  // the device files
+  std::vector<std::string> left_out;  // the first few device files
   uint64_t content_bytes = 0, disk_bytes = 0;
 };
 
-// Sockets are left out. kUnsupported for a refused device file, kExhausted above kMostFiles.
-Result<Listing> list_volume(const kernel::Beneath& volume, Writers writers,
-                            DeviceFiles devices = DeviceFiles::kRefused);
+// Sockets and device files are left out. kExhausted above kMostFiles.
+Result<Listing> list_volume(const kernel::Beneath& volume, Writers writers);
 
 // Fails with volume_changed() if the file's change time is another by now.
 Result<> check_as_listed(const kernel::Beneath& volume, const ListedFile& file);

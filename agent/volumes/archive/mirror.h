@@ -1,6 +1,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -38,8 +39,7 @@ class DigestCache;
 class MirrorSource {
  public:
   static Result<MirrorSource> begin(const std::string& directory, Writers writers,
-                                    std::shared_ptr<DigestCache> cache = {},
-                                    DeviceFiles devices = DeviceFiles::kRefused);
+                                    std::shared_ptr<DigestCache> cache = {});
 
   const Listing& listing() const { return listing_; }
   Result<schema::MirrorBatch> describe();
@@ -77,13 +77,18 @@ class MirrorTarget {
  private:
   Result<> remove_unvisited(const kernel::Beneath& tree);
   Result<bool> can_stay(const kernel::Beneath& tree, const schema::MirroredFile& file, const ListedFile& old);
-  Result<> make_entry(const kernel::Beneath& tree, const schema::MirroredFile& file);
+  // Returns the file as it was listed, if it stays.
+  Result<std::optional<ListedFile>> make_entry(const kernel::Beneath& tree, const schema::MirroredFile& file);
+  Result<> compare_entry(const kernel::Beneath& tree, const schema::MirroredFile& file, schema::MirrorBatch& wanted);
+  Result<> finish_entry(const kernel::Beneath& tree, const schema::MirroredFile& file);
   Result<> finish_entries(const kernel::Beneath& tree, const schema::MirrorBatch& described);
 
   std::string directory_;
   Writers writers_ = Writers::kStopped;
   std::shared_ptr<DigestCache> cache_;
   std::deque<ListedFile> unvisited_;  // The directory had these when the pass began.
+  std::deque<ListedFile> unchanged_;  // small files with the right content, whose attributes are yet to come
+  std::vector<std::string> unsynced_;
   std::set<uint64_t> kept_inodes_;    // Only files with several names are noted.
   uint64_t batches_ = 0, bytes_owed_ = 0;
   bool may_simplify_ = false;

@@ -47,7 +47,7 @@ std::vector<schema::MirrorBatch> split_into_pieces(const schema::MirrorBatch& wa
 }
 
 Result<MirrorSource> MirrorSource::begin(const std::string& directory, Writers writers,
-                                         std::shared_ptr<DigestCache> cache, DeviceFiles devices) {
+                                         std::shared_ptr<DigestCache> cache) {
   STEPPE_TRY(const kernel::Beneath tree, kernel::Beneath::at(directory));
   if (cache) cache->begin_pass();
 
@@ -55,7 +55,7 @@ Result<MirrorSource> MirrorSource::begin(const std::string& directory, Writers w
   source.cache_ = std::move(cache);
   source.directory_ = directory;
   source.writers_ = writers;
-  STEPPE_TRY(source.listing_, list_volume(tree, writers, devices));
+  STEPPE_TRY(source.listing_, list_volume(tree, writers));
   source.next_content_ = 1;  // The top directory exists on both sides.
   return source;
 }
@@ -93,7 +93,16 @@ Result<> MirrorSource::describe_content(const kernel::Beneath& tree, schema::Mir
   out.set_size(file.content_size);
   out.set_offset(offset_);
 
-  Result<> described = file.content_size == 0 ? Result<>() : describe_range(tree, out);
+  Result<> described;
+  DigestCache::SmallFile* known = cache_ ? cache_->small_file(file) : nullptr;
+  if (known != nullptr && known->digest) {
+    out.set_digests(std::string(known->digest_text()));
+    out.set_length(file.content_size);
+  } else if (file.content_size != 0) {
+    described = describe_range(tree, out);
+    if (known != nullptr) known->set_digest(out.digests());
+  }
+
   offset_ += out.length();
   if (offset_ == file.content_size || !described.ok()) {
     ++next_content_;
@@ -104,10 +113,15 @@ Result<> MirrorSource::describe_content(const kernel::Beneath& tree, schema::Mir
 
 Result<> MirrorSource::describe_attributes(const kernel::Beneath& tree, schema::MirroredFile& out) {
   const ListedFile& file = listing_.files[next_attributes_++];
-  if (writers_ == Writers::kStopped) STEPPE_TRY_VOID(check_as_listed(tree, file));
-  if (file.hard_link) return {};
+  DigestCache::SmallFile* known = cache_ ? cache_->small_file(file) : nullptr;
+  Attributes attributes{file.info};
+  if (known == nullptr || !known->has_no_attributes) {
+    if (writers_ == Writers::kStopped) STEPPE_TRY_VOID(check_as_listed(tree, file));
+    if (file.hard_link) return {};
+    STEPPE_TRY(attributes, read_attributes(tree, file.path));
+    if (known != nullptr) known->has_no_attributes = attributes.extended.empty();
+  }
 
-  STEPPE_TRY(const Attributes attributes, read_attributes(tree, file.path));
   out.set_path(file.path);
   out.set_mode(file.type | attributes.info.mode);
   out.set_uid(attributes.info.uid);

@@ -84,15 +84,31 @@ bool same_attributes(const Attributes& a, const Attributes& b) {
   return a.info.type == kernel::FileType::kSymlink || (a.info.mode == b.info.mode && a.extended == b.extended);
 }
 
-Result<> mirror_attributes(const kernel::Beneath& tree, const schema::MirroredFile& file) {
-  STEPPE_TRY(const Attributes before, read_attributes(tree, file.path()));
-  Attributes wanted{{.type = before.info.type,
+Attributes wanted_attributes(const schema::MirroredFile& file, kernel::FileType type) {
+  Attributes wanted{{.type = type,
                      .mode = file.mode() & 07777,
                      .uid = file.uid(),
                      .gid = file.gid(),
                      .modified_ns = file.modified_ns()}};
   for (const schema::MirroredAttribute& attribute : file.attributes())
     wanted.extended[attribute.name()] = attribute.value();
+  return wanted;
+}
+
+Result<> create_entry(const kernel::Beneath& tree, const schema::MirroredFile& file) {
+  const std::string& path = file.path();
+  if (file.hard_link()) return make_hard_link(tree, file.link(), path);
+  if (S_ISDIR(file.mode())) return tree.make_directories(path, 0700);
+  if (S_ISLNK(file.mode())) return tree.symlink(file.link(), path);
+  if (S_ISFIFO(file.mode())) return make_fifo(tree, path);
+  if (!S_ISREG(file.mode())) return {Code::kCorrupt, path + " is not a file, directory, link or FIFO"};
+  STEPPE_TRY_VOID(tree.open(path, O_WRONLY | O_CREAT | O_EXCL, 0600));
+  return {};
+}
+
+Result<> mirror_attributes(const kernel::Beneath& tree, const schema::MirroredFile& file) {
+  STEPPE_TRY(const Attributes before, read_attributes(tree, file.path()));
+  const Attributes wanted = wanted_attributes(file, before.info.type);
   if (same_attributes(before, wanted)) return {};
 
   STEPPE_TRY_VOID(write_attributes(tree, file.path(), wanted));
@@ -141,7 +157,7 @@ Result<bool> MirrorTarget::can_stay(const kernel::Beneath& tree, const schema::M
   if (old.type != file.mode()) return false;
   if (S_ISDIR(old.type)) return true;
 
-  STEPPE_TRY(const kernel::FileInfo info, tree.stat(file.path()));
+  const kernel::FileInfo& info = old.info;
   if (file.hard_link()) {
     STEPPE_TRY(const kernel::FileInfo first, tree.stat(file.link()));
     return first.inode == info.inode;
@@ -152,7 +168,8 @@ Result<bool> MirrorTarget::can_stay(const kernel::Beneath& tree, const schema::M
   return info.links == 1 || kept_inodes_.insert(info.inode).second;
 }
 
-Result<> MirrorTarget::make_entry(const kernel::Beneath& tree, const schema::MirroredFile& file) {
+Result<std::optional<ListedFile>> MirrorTarget::make_entry(const kernel::Beneath& tree,
+                                                           const schema::MirroredFile& file) {
   const std::string& path = file.path();
   while (!unvisited_.empty() && kernel::walked_before(unvisited_.front().path, path))
     STEPPE_TRY_VOID(remove_unvisited(tree));
@@ -160,18 +177,54 @@ Result<> MirrorTarget::make_entry(const kernel::Beneath& tree, const schema::Mir
   if (!unvisited_.empty() && unvisited_.front().path == path) {
     STEPPE_TRY(const bool stays, can_stay(tree, file, unvisited_.front()));
     if (stays) {
+      std::optional old(std::move(unvisited_.front()));
       unvisited_.pop_front();
-      return {};
+      return old;
     }
     STEPPE_TRY_VOID(remove_unvisited(tree));
   }
 
-  if (file.hard_link()) return make_hard_link(tree, file.link(), path);
-  if (S_ISDIR(file.mode())) return tree.make_directories(path, 0700);
-  if (S_ISLNK(file.mode())) return tree.symlink(file.link(), path);
-  if (S_ISFIFO(file.mode())) return make_fifo(tree, path);
-  if (!S_ISREG(file.mode())) return {Code::kCorrupt, path + " is not a file, directory, link or FIFO"};
-  STEPPE_TRY_VOID(tree.open(path, O_WRONLY | O_CREAT | O_EXCL, 0600));
+  STEPPE_TRY_VOID(create_entry(tree, file));
+  return std::optional<ListedFile>();
+}
+
+Result<> MirrorTarget::compare_entry(const kernel::Beneath& tree, const schema::MirroredFile& file,
+                                     schema::MirrorBatch& wanted) {
+  std::optional<ListedFile> old;
+  if (file.offset() == 0) {
+    STEPPE_TRY(old, make_entry(tree, file));
+  }
+  if (!S_ISREG(file.mode()) || file.hard_link()) return {};
+
+  const bool is_whole = old && old->content_size == file.size() && file.length() == file.size() && !file.hole();
+  DigestCache::SmallFile* known = cache_ && is_whole ? cache_->small_file(*old) : nullptr;
+  if (known == nullptr || known->digest_text() != file.digests()) {
+    const int differing = wanted.files_size();
+    STEPPE_TRY_VOID(add_differing_ranges(tree, file, cache_.get(), wanted));
+    if (wanted.files_size() != differing) known = nullptr;
+    if (known != nullptr) known->set_digest(file.digests());
+  }
+
+  if (file.offset() == 0 && (known == nullptr || !known->is_synced)) unsynced_.push_back(file.path());
+  if (known != nullptr) unchanged_.push_back(*std::move(old));
+  return {};
+}
+
+Result<> MirrorTarget::finish_entry(const kernel::Beneath& tree, const schema::MirroredFile& file) {
+  while (!unchanged_.empty() && kernel::walked_before(unchanged_.front().path, file.path())) unchanged_.pop_front();
+  const bool is_unchanged = !unchanged_.empty() && unchanged_.front().path == file.path();
+  DigestCache::SmallFile* known = is_unchanged ? cache_->small_file(unchanged_.front()) : nullptr;
+  if (known != nullptr && known->has_no_attributes &&
+      same_attributes({unchanged_.front().info}, wanted_attributes(file, kernel::FileType::kFile)))
+    return {};
+
+  // A change moves the file's change time, which ends what is known of it.
+  Result<> kept = mirror_attributes(tree, file);
+  if (known != nullptr) known->has_no_attributes = kept.ok() && file.attributes().empty();
+  if (kept.ok() || !may_simplify_) return kept;
+
+  STEPPE_TRY_VOID(mirror_mode_and_time(tree, file));
+  simplified_.push_back(file.path());
   return {};
 }
 
@@ -180,15 +233,13 @@ Result<> MirrorTarget::finish_entries(const kernel::Beneath& tree, const schema:
 
   for (const schema::MirroredFile& file : described.files()) {
     if (file.path() != ".") STEPPE_TRY_VOID(check_mirrored(file));
-    Result<> kept = mirror_attributes(tree, file);
-    if (kept.ok()) continue;
-    if (!may_simplify_) return kept;
-
-    STEPPE_TRY_VOID(mirror_mode_and_time(tree, file));
-    simplified_.push_back(file.path());
+    STEPPE_TRY_VOID(finish_entry(tree, file));
   }
-  if (described.last() && cache_) cache_->end_pass();
-  return described.last() ? bulk::sync_tree(tree) : Result<>();
+  if (!described.last()) return {};
+
+  STEPPE_TRY_VOID(bulk::sync_files(tree, unsynced_));
+  if (cache_) cache_->end_pass();
+  return {};
 }
 
 Result<schema::MirrorBatch> MirrorTarget::compare(const schema::MirrorBatch& described) {
@@ -204,9 +255,7 @@ Result<schema::MirrorBatch> MirrorTarget::compare(const schema::MirrorBatch& des
 
   for (const schema::MirroredFile& file : described.files()) {
     STEPPE_TRY_VOID(check_mirrored(file));
-    if (file.offset() == 0) STEPPE_TRY_VOID(make_entry(tree, file));
-    if (S_ISREG(file.mode()) && !file.hard_link())
-      STEPPE_TRY_VOID(add_differing_ranges(tree, file, cache_.get(), wanted));
+    STEPPE_TRY_VOID(compare_entry(tree, file, wanted));
   }
   for (const schema::MirroredFile& range : wanted.files()) bytes_owed_ += range.length();
   return wanted;

@@ -216,7 +216,7 @@ TEST_F(CachedMirror, ADamagedCacheCostsOnlyReads) {
   fs::remove(caches_ / "target");
   EXPECT_EQ(pass(Writers::kStopped).value(), 0U);
   EXPECT_EQ(source_cache_->read_bytes(), kMirrorPiece);
-  EXPECT_EQ(target_cache_->read_bytes(), kPhoto + 1);
+  EXPECT_EQ(target_cache_->read_bytes(), kPhoto);  // A small file's digest is kept in memory.
 }
 
 TEST_F(CachedMirror, ReadsEverythingAgainAPartAtATime) {

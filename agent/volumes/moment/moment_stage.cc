@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/model/group_data.h"
 #include "agent/volumes/moment/disk_encryption.h"
 #include "agent/volumes/moment/manifest_file.h"
 #include "init/base/assert.h"
@@ -23,7 +24,8 @@ bool was_emptied_by_task(const schema::HomeData& known, uint64_t inode) {
 }
 
 bool is_fault_of_volume(const Error& error) {
-  return error.code() == Code::kUnsupported || error.code() == Code::kNotFound || error.code() == Code::kIo;
+  return error.code() == Code::kUnsupported || error.code() == Code::kNotFound || error.code() == Code::kIo ||
+         (error.code() == Code::kDenied && error.sys_errno() == 0);
 }
 
 // No link is followed, since a task may own a directory above the path.
@@ -88,7 +90,7 @@ Result<TreeScan> MomentStage::scan_volume(const Volume& volume, Extent extent) {
 Result<TreeClone::Match> MomentStage::note_scan(const schema::MomentVolume& volume, const TreeScan& scan) {
   const std::string& name = volume.directory();
   if (scan.scope) unconfirmed_.insert(name);
-  else sizes_[name] = {scan.files.size(), scan.disk_bytes};
+  else sizes_[name] = {scan.files.size(), scan.disk_bytes, scan.skipped};
 
   const bool has_files = scan.files.size() > 1 || (scan.scope && clones_.at(name).has_files());
   const bool may_be_empty = was_emptied_by_task(volume.data(), scan.files.front().stamp.inode);
@@ -100,6 +102,8 @@ Result<TreeClone::Match> MomentStage::note_scan(const schema::MomentVolume& volu
   listed = volume;
   listed.set_has_files(has_files);
   scanned_.set_disk_bytes(scanned_.disk_bytes() + sizes_.at(name).disk_bytes);
+  for (const std::string& path : sizes_.at(name).skipped)
+    scanned_.add_skipped_files(to_utf8(volume.data().name() + "/" + path));
   return clones_.at(name).match(scan);
 }
 
@@ -128,6 +132,14 @@ Result<TreeClone::Match> MomentStage::survey_volume(const schema::MomentVolume& 
   if (!moment.stat(volume.directory()).ok()) clones_.erase(volume.directory());
   clones_.try_emplace(volume.directory(), clock_);
   STEPPE_TRY(const TreeScan scan, scan_tree(source).wrap(volume_title(volume.data())));
+
+  const bool is_of_host = volume.data().kind() != model::kNamedVolume && volume.host_volume().empty();
+  if (is_of_host && request_.max_bytes() != 0 && scan.disk_bytes > request_.max_bytes()) {
+    return Error(Code::kDenied,
+                 std::format("{} has more than {} MiB, so its job must say whether it is saved: set meta steppe_backup "
+                             "and steppe_standby to \"on\" or \"off\"",
+                             volume_title(volume.data()), request_.max_bytes() >> 20));
+  }
   return note_scan(volume, scan);
 }
 
@@ -230,11 +242,6 @@ Result<MomentStage::Next> MomentStage::prepare(const schema::MomentRequest& requ
 
   STEPPE_TRY(const TreeClone::Match match, survey(request));
   STEPPE_TRY_VOID(arrange_directories());
-  if (request.max_bytes() != 0 && scanned_.disk_bytes() > request.max_bytes()) {
-    return Error(Code::kDenied, std::format("its volumes have {} MiB, which is more than {} MiB",
-                                            scanned_.disk_bytes() >> 20, request.max_bytes() >> 20));
-  }
-
   if (match == TreeClone::Match::kSameContent) return Next::kSeal;
 
   STEPPE_TRY(const std::vector<Volume> all, open_volumes());
@@ -335,6 +342,7 @@ Result<schema::MomentManifest> MomentStage::seal(schema::MomentManifest fresh) {
   STEPPE_TRY(const std::vector<Volume> all, open_volumes());
   *fresh.mutable_instance() = request_.instance();
   *fresh.mutable_volumes() = scanned_.volumes();
+  *fresh.mutable_skipped_files() = scanned_.skipped_files();
   fresh.mutable_left_out()->Assign(left_out_.begin(), left_out_.end());
   fresh.set_disk_bytes(scanned_.disk_bytes());
   fresh.set_encrypted(std::ranges::any_of(all, [](const Volume& one) { return is_on_encrypted_disk(one.source); }));

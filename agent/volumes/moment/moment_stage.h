@@ -60,6 +60,7 @@ class MomentStage {
   };
   struct Size {
     uint64_t files = 0, disk_bytes = 0;
+    std::vector<std::string> skipped = {};
   };
   enum class Extent : uint8_t { kChanges, kEverything };
 

@@ -149,11 +149,15 @@ TEST_F(Moments, AChangeCountsAlsoIfItsPauseWasTooShort) {
 
 TEST_F(Moments, RefuseWhatMustNotReplaceACopy) {
   request_.set_max_bytes(1);
-  EXPECT_EQ(take("large").error().code(), Code::kDenied);
-  request_.clear_max_bytes();
+  EXPECT_TRUE(take("named volumes have no limit").ok());
 
   // With a second volume, the moment would be partial.
   request_.mutable_volumes()->RemoveLast();
+  request_.mutable_volumes(0)->mutable_data()->set_kind("host path");
+  EXPECT_EQ(take("large").error().code(), Code::kDenied);
+  request_.mutable_volumes(0)->mutable_data()->set_kind("named volume");
+  request_.clear_max_bytes();
+
   fs::remove(volumes_ / "one/rows");
   EXPECT_TRUE(take("never had files").ok());
   request_.mutable_volumes(0)->set_has_files(true);

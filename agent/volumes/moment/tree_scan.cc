@@ -26,6 +26,7 @@ struct TreeScanner {
   const kernel::Beneath& tree;
   ScanVisitor visit = {};
   kernel::TreeWalk walk{{"."}};
+  StatusReader statuses{tree};
   TreeScan scan = {};
   std::map<std::pair<uint64_t, uint64_t>, size_t> first_names = {};  // by device and inode
 
@@ -33,12 +34,15 @@ struct TreeScanner {
     ScannedFile file{.path = walk.next()};
     if (!is_volume_data(file.path)) return {};
 
-    STEPPE_TRY(const kernel::Fd opened, tree.open(file.path, O_PATH | O_NOFOLLOW));
+    kernel::Fd opened;
     struct stat status{};
-    if (::fstat(opened.get(), &status) != 0) return Error::from_errno(errno, "stat " + file.path);
-    if (S_ISSOCK(status.st_mode)) return {};
-    if (S_ISCHR(status.st_mode) || S_ISBLK(status.st_mode))
-      return {Code::kUnsupported, file.path + " is a device file, which cannot be copied: remove it"};
+    if (visit) {
+      STEPPE_TRY(opened, tree.open(file.path, O_PATH | O_NOFOLLOW));
+      if (::fstat(opened.get(), &status) != 0) return Error::from_errno(errno, "stat " + file.path);
+    } else {
+      STEPPE_TRY(status, statuses.of(file.path));
+    }
+    if (is_skipped(status, file.path, scan.skipped)) return {};
 
     file.stamp = stamp_of(status);
     file.modified_ns = kernel::file_info(status).modified_ns;

@@ -41,12 +41,13 @@ struct TreeScan {
   std::vector<ScannedFile> files;  // in the order of a kernel::TreeWalk; the first is "."
   uint64_t disk_bytes = 0;
   std::optional<ScanScope> scope = {};  // absent for the whole tree
+  std::vector<std::string> skipped = {};  // the first few device files
 };
 
 // Returns "." for a name in the top directory.
 std::string directory_of(const std::string& path);
 
-// Leaves out sockets, and files that vanish meanwhile. kUnsupported for a device file, or above kMostFiles.
+// Leaves out sockets, device files, and files that vanish meanwhile. kUnsupported above kMostFiles.
 Result<TreeScan> scan_tree(const kernel::Beneath& tree);
 // The same, and calls `visit` for each file. A directory is stamped and listed after that call.
 using ScanVisitor = std::function<void(const ScannedFile& file, const kernel::Fd& opened)>;

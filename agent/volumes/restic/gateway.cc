@@ -17,6 +17,8 @@ using Step = schema::BackupObjectRequest;
 // restic gives a silent request five minutes.
 constexpr Duration kStepLimit = std::chrono::minutes(4), kOutageLimit = std::chrono::minutes(4);
 
+constexpr int kMaxRestarts = 5;  // of one object
+
 bool may_pass(const Error& error) {
   const Code code = error.code();
   return code == Code::kUnavailable || code == Code::kUncertain || code == Code::kNotHere || code == Code::kIo ||
@@ -106,10 +108,17 @@ Gateway::Answer Gateway::read(Step step, std::string range, std::stop_token stop
 Gateway::Answer Gateway::write(Step step, std::string content, std::stop_token stop) {
   step.set_verb(Step::WRITE);
   step.set_size(content.size());
-  for (uint64_t at = 0; at < content.size(); at += kPieceBytes.count) {
+  int restarts = 0;
+  for (uint64_t at = 0; at < content.size();) {
     step.set_offset(at);
     step.set_data(content.substr(at, kPieceBytes.count));
-    STEPPE_CO_TRY_VOID(co_await call(step, stop));
+    const Result<schema::BackupObjectReply> written = co_await call(step, stop);
+
+    // A new leader lacks the pieces that the last one has got.
+    const bool begins_anew =
+        !written.ok() && written.error().code() == Code::kNotFound && at > 0 && ++restarts <= kMaxRestarts;
+    if (!written.ok() && !begins_anew) co_return written.error();
+    at = begins_anew ? 0 : at + kPieceBytes.count;
   }
   co_return http::Response();
 }

@@ -48,6 +48,17 @@ std::string home_repository(std::string_view space, std::string_view job, std::s
                      path_segment(plain, 2, std::format("{}{}{}", job, '\0', instance)));
 }
 
+std::string volume_repository(std::string_view space, std::string_view home) {
+  std::string plain(home);
+  if (const size_t at = plain.rfind('@'); at != std::string::npos) plain[at] = '.';
+  return std::format("homes/{}/volumes/{}", path_segment(std::string(space), 0, space), path_segment(plain, 1, home));
+}
+
+std::string repository_beside_dumps(std::string_view own) {
+  const size_t slash = own.rfind('/');
+  return std::format("{}/files{}", own.substr(0, slash), own.substr(slash));
+}
+
 Secret new_secret(Rng& rng) {
   return Secret(std::string(kSecretPrefix) + hex(as_bytes(cipher::random_key(rng).reveal())));
 }

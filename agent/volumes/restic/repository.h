@@ -32,6 +32,14 @@ inline constexpr Bytes kSampleBytes = Bytes::kib(64);
 // Returns "homes/NAMESPACE/JOB.GROUP.INDEX". A digest is appended if the job's or the group's name has more than
 // letters, digits, '-' and '_', so that no two instances share a path.
 std::string home_repository(std::string_view space, std::string_view job, std::string_view instance);
+// Returns "homes/NAMESPACE/volumes/VOLUME.ID" for a home without a job, by the same rule.
+std::string volume_repository(std::string_view space, std::string_view home);
+// Returns "homes/NAMESPACE/files/JOB.GROUP.INDEX", for the files of an instance whose own repository has its dumps.
+std::string repository_beside_dumps(std::string_view own);
+
+// A repository that another has superseded has its file "config" under this name, so that restic alone finds no stale
+// "latest" there.
+inline constexpr const char* kSupersededConfig = "config.superseded";
 
 Secret new_secret(Rng& rng);
 // Accepts what new_secret() makes, with white space around it. The error never quotes the text.

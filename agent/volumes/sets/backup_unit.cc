@@ -3,26 +3,47 @@
 #include <algorithm>
 
 #include "agent/model/update_kind.h"
+#include "agent/state/edge/edge_nodes.h"
 #include "agent/state/job_key.h"
 #include "agent/state/tables/item_index.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/restic/repository.h"
+#include "agent/volumes/rows.h"
 
 namespace steppe::volumes {
 namespace {
 
 // A project's backups may be in the repository of a service that it no longer has.
 std::vector<schema::BackupRepository> repositories_of_set(const state::Snapshot& snapshot, const DataSet& set) {
-  if (!set.is_whole_job) return set.repositories;
-  return tables::kBackupRepositoriesByJob.list(snapshot, state::job_key(set.anchor.namespace_(), set.anchor.job_id()));
+  std::vector<schema::BackupRepository> rows = set.repositories;
+  for (const std::string& job : set.whole_jobs) {
+    std::ranges::move(tables::kBackupRepositoriesByJob.list(snapshot, state::job_key(set.anchor.namespace_(), job)),
+                      std::back_inserter(rows));
+  }
+  return rows;
+}
+
+bool has_changes(const state::Snapshot& snapshot, const schema::Home& home) {
+  return !std::ranges::all_of(data_to_save(snapshot, home), is_unchanged);
+}
+
+bool is_on_edge(const state::Snapshot& snapshot, const schema::Home& home) {
+  const auto node = find_node(snapshot, home.copies(0).node_id());
+  return node && state::is_edge(*node);
+}
+
+std::optional<bool> edge_choice(const state::Snapshot& snapshot) {
+  const auto settings = tables::kBackupSettings.find(snapshot, kBackupSettingsRow);
+  return settings && settings->has_edge() ? std::optional(settings->edge()) : std::nullopt;
 }
 
 std::optional<schema::BackupRepository> newest_with(const std::vector<schema::BackupRepository>& rows,
                                                     const std::string& instance) {
   std::optional<schema::BackupRepository> newest;
   for (const schema::BackupRepository& row : rows) {
-    if (latest_holds(row, instance) && (!newest || newest->latest().time() < row.latest().time())) newest = row;
+    const auto rank = [](const schema::Backup& backup) { return std::pair(!backup.dump(), backup.time()); };
+    if (latest_holds(row, instance) && (!newest || rank(newest->latest()) < rank(row.latest()))) newest = row;
   }
   return newest;
 }
@@ -35,11 +56,19 @@ std::vector<std::string> BackupUnit::instances() const {
   return names;
 }
 
+schema::BackupRepository BackupUnit::repository() const {
+  schema::BackupRepository row = repository_of(homes.front());
+  if (beside_dumps) row.set_path(restic::repository_beside_dumps(row.path()));
+  row.set_beside_dumps(beside_dumps);
+  return row;
+}
+
 schema::BackupRepository repository_of(const schema::Home& home) {
   schema::BackupRepository repository;
-  repository.set_path(restic::home_repository(home.namespace_(), home.job_id(), home.name()));
+  repository.set_path(home.job_id().empty() ? restic::volume_repository(home.namespace_(), home.name())
+                                            : restic::home_repository(home.namespace_(), home.job_id(), home.name()));
   repository.set_namespace_(home.namespace_());
-  repository.set_job_id(home.job_id());
+  repository.set_job_id(owner_of(home));
   repository.set_task_group(home.task_group());
   repository.set_instance(home.name());
   return repository;
@@ -52,20 +81,34 @@ model::BackupPolicy backup_policy_of(const state::Snapshot& snapshot, const sche
   return group == nullptr ? model::BackupPolicy() : model::backup_policy(job, *group);
 }
 
+// An edge node's link may be metered. Until the owner has chosen, it carries only the backups of services.
 bool wants_backups(const state::Snapshot& snapshot, const schema::Home& home) {
-  return !std::ranges::all_of(data_at_stake(snapshot, home), is_unchanged) && backup_policy_of(snapshot, home).wanted;
+  if (!has_changes(snapshot, home)) return false;
+  if (const std::optional<bool> word = owners_word(snapshot, home).backups) return *word;
+  return !is_on_edge(snapshot, home) || edge_choice(snapshot).value_or(!home.job_id().empty());
+}
+
+bool awaits_edge_choice(const state::Snapshot& snapshot, const schema::Home& home) {
+  return !home.copies().empty() && is_on_edge(snapshot, home) && !edge_choice(snapshot) &&
+         has_changes(snapshot, home) && !owners_word(snapshot, home).backups;
 }
 
 std::vector<BackupUnit> backup_units(const state::Snapshot& snapshot, const DataSet& set) {
   std::vector<BackupUnit> units;
-  std::vector<schema::Home> with_files;
+  std::vector<schema::Home> homes;
   for (const schema::Home& home : set.homes) {
     if (!wants_backups(snapshot, home)) continue;
-    if (backup_policy_of(snapshot, home).task.empty()) with_files.push_back(home);
-    else units.push_back({{home}, home.name()});
+    if (backup_policy_of(snapshot, home).task.empty()) homes.push_back(home);
+    else units.push_back({.homes = {home}, .name = home.name(), .is_dump = true});
   }
 
-  if (!with_files.empty()) units.push_back({with_files, set.is_whole_job ? set.name : with_files.front().name()});
+  const bool beside_dumps = homes.empty();
+  for (const BackupUnit& dump : units) homes.push_back(dump.homes.front());
+  if (homes.empty()) return units;
+
+  const schema::Home& first = homes.front();
+  std::string name = first.job_id().empty() || set.whole_jobs.contains(first.job_id()) ? owner_of(first) : first.name();
+  units.push_back({.homes = std::move(homes), .name = std::move(name), .beside_dumps = beside_dumps});
   return units;
 }
 

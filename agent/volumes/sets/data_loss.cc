@@ -18,14 +18,16 @@ Duration renewal_span(const DataSet& set) {
   return set.policy.max_loss.value_or(std::chrono::minutes(15)) / kRenewalNotesPerLimit;
 }
 
-// A home that is away counts until its last contact. A task that is only cut off may write on, at most for its lease.
+// A task that is only cut off writes on until its lease ends. Without a lease, a home that is away counts until its last
+// contact, since nothing is known of the time after that.
 WallTime writes_until(const state::Snapshot& snapshot, const DataSet& set, WallTime now) {
   const auto is_elsewhere = [&](const schema::Home& home) { return home.copies(0).node_id() != set.node_id(); };
   if (std::ranges::any_of(set.homes, is_elsewhere)) return now;
 
   if (const std::optional<WallTime> stopped = stopped_at(snapshot, set)) return *stopped;
   const auto node = find_node(snapshot, set.node_id());
-  if (!node || set.home_state != DataState::kAway) return now;
+  const Duration lease = set.policy.lease.value_or(Duration());
+  if (!node || set.home_state != DataState::kAway) return now + lease;
 
   WallTime until{(node->status_updated_at() + 1) * std::nano::den};
   if (set.policy.lease && set.standby.leased_until() > set.standby.copied_at()) {
@@ -34,7 +36,7 @@ WallTime writes_until(const state::Snapshot& snapshot, const DataSet& set, WallT
     const WallTime leased_until{set.standby.leased_until()};
     until = std::clamp(until, leased_until + -renewal_span(set), leased_until);
   }
-  return std::min(now, until);
+  return std::min(now, until) + lease;
 }
 
 // When the repository's last restore replaced the live data, or 0.
@@ -94,6 +96,12 @@ std::optional<WallTime> stopped_at(const state::Snapshot& snapshot, const DataSe
     if (!alloc.client_terminal() || (was_lost && alloc.modify_index() > writer->modify_index())) return std::nullopt;
     ended_at = std::max(ended_at, alloc.modify_time());
   }
+
+  for (const state::AllocView& alloc : visitors_of(snapshot, set, set.node_id(), Access::kWrite)) {
+    if (!alloc.client_terminal() || alloc.client_status() == state::ClientStatus::kLost) return std::nullopt;
+    ended_at = std::max(ended_at, alloc.modify_time());
+  }
+  for (const schema::Home& home : set.homes) ended_at = std::max(ended_at, home.visited_at());
   return WallTime{ended_at};
 }
 

@@ -22,7 +22,8 @@ DataLoss data_loss(const state::Snapshot& snapshot, const DataSet& set, WallTime
 // Enters a renewal of the set's lease into its row.
 void note_renewal(const DataSet& set, WallTime now, schema::Standby& row);
 
-// If the servers have stopped all its allocations at its home, returns when the last one ended.
+// If the servers have stopped all its allocations at its home, returns when the last writer of any job, or the last
+// import, ended.
 std::optional<WallTime> stopped_at(const state::Snapshot& snapshot, const DataSet& set);
 
 // If a backup has replaced its data since its standby copy was made, returns when. That copy would undo the restore.

@@ -2,10 +2,10 @@
 
 #include <algorithm>
 #include <format>
+#include <map>
 #include <set>
 
 #include "agent/model/disks/disk_fault.h"
-#include "agent/model/groups/together.h"
 #include "agent/model/update_kind.h"
 #include "agent/state/floor/node_floor.h"
 #include "agent/state/tables/tables.h"
@@ -14,7 +14,8 @@
 #include "agent/volumes/node_data.h"
 #include "agent/volumes/restic/repository.h"
 #include "agent/volumes/rows.h"
-#include "agent/volumes/together_homes.h"
+#include "agent/volumes/sets/backup_unit.h"
+#include "agent/volumes/sets/set_members.h"
 #include "init/base/text.h"
 
 namespace steppe::volumes {
@@ -25,77 +26,11 @@ bool is_present(const state::Snapshot& snapshot, std::string_view node_id) {
   return node && node->status() != state::NodeStatus::kDown && node->status() != state::NodeStatus::kDisconnected;
 }
 
-// Only a move leaves a dynamic volume without an id, and then it has no path either.
-bool is_managed_volume(const schema::HomeData& data) {
-  return data.kind() == model::kNamedVolume ||
-         (data.kind() == model::kHostVolume && (!data.volume_id().empty() || data.path().empty()));
-}
-
 bool has_volume(const auto& volumes, const schema::HomeData& data) {
   return std::ranges::any_of(volumes, [&](const schema::MomentVolume& one) { return is_same_data(one.data(), data); });
 }
 
-model::StandbyPolicy policy_of_group(const schema::Job& job, std::string_view name) {
-  const schema::TaskGroup* group = model::find_group(job, name);
-  return group == nullptr ? model::StandbyPolicy() : model::standby_policy(job, *group);
-}
-
-// ---- Members ----
-
-struct VolumeUser {
-  schema::Home home;
-  std::vector<schema::HomeData> volumes;
-
-  VolumeUser(const state::Snapshot& snapshot, schema::Home its_home)
-      : home(std::move(its_home)), volumes(data_at_stake(snapshot, home)) {
-    std::erase_if(volumes, std::not_fn(is_managed_volume));
-  }
-
-  bool shares_with(const VolumeUser& other) const {
-    return std::ranges::find_first_of(volumes, other.volumes, is_same_data) != volumes.end();
-  }
-};
-
-// Returns the job's other homes on the same node. A drain moves volumes one by one, so one that has partly followed counts.
-std::vector<schema::Home> neighbours_of(const state::Snapshot& snapshot, const schema::Home& own) {
-  const std::string& node_id = own.copies(0).node_id();
-  const auto has_moved_here = [&](const schema::HomeCopy& copy) {
-    return std::ranges::contains(copy.data(), node_id, &schema::HomeData::moved_to);
-  };
-
-  std::vector<schema::Home> homes;
-  for (const schema::HomeCopy& copy : own.copies()) {
-    if (copy.node_id() != node_id && !has_moved_here(copy)) continue;
-    for (schema::Home& home : homes_of_job_on(snapshot, copy.node_id(), own.namespace_(), own.job_id())) {
-      if (home.name() == own.name() || home.copies(0).node_id() != copy.node_id()) continue;
-      if (copy.node_id() == node_id || has_moved_here(home.copies(0))) homes.push_back(std::move(home));
-    }
-  }
-  return homes;
-}
-
-// Returns the home with all that share a volume with it, also by way of others, sorted by name.
-std::vector<schema::Home> homes_that_share(const state::Snapshot& snapshot, const schema::Job& job,
-                                           const schema::Home& own) {
-  std::vector<VolumeUser> others;
-  for (schema::Home& home : neighbours_of(snapshot, own)) {
-    if (policy_of_group(job, home.task_group()) == policy_of_group(job, own.task_group()))
-      others.emplace_back(snapshot, std::move(home));
-  }
-  if (others.empty()) return {own};
-
-  std::vector<schema::Home> homes;
-  for (std::vector pending{VolumeUser(snapshot, own)}; !pending.empty();) {
-    VolumeUser next = std::move(pending.back());
-    pending.pop_back();
-    const auto shares = [&](const VolumeUser& other) { return next.shares_with(other); };
-    std::ranges::copy_if(others, std::back_inserter(pending), shares);
-    std::erase_if(others, shares);
-    homes.push_back(std::move(next.home));
-  }
-  std::ranges::sort(homes, {}, &schema::Home::name);
-  return homes;
-}
+constexpr Duration kLongestCopyInterval = std::chrono::hours(1);
 
 void put_anchor_first(const state::Snapshot& snapshot, std::vector<schema::Home>& homes) {
   if (homes.size() < 2) return;
@@ -132,7 +67,8 @@ bool has_left_its_data(const schema::Home& home, const schema::Standby& standby)
 
 void note_state_of_home(const state::Snapshot& snapshot, const schema::Home& home, DataSet& set) {
   using enum DataState;
-  const std::string who = set.homes.size() == 1 ? "the instance" : home.name();
+  const char* alone = home.job_id().empty() ? "the volume" : "the instance";
+  const std::string who = set.homes.size() == 1 ? alone : home.name();
   const schema::HomeCopy* copy = home_copy(snapshot, home);
   if (copy == nullptr) return note_state(set, kHomeless, who + " has no home");
 
@@ -147,9 +83,9 @@ void note_state_of_home(const state::Snapshot& snapshot, const schema::Home& hom
 // The restore of a backup of one instance is installed under the key of that instance, which need not be the anchor.
 bool is_being_installed(const state::Snapshot& snapshot, const DataSet& set) {
   const auto runs = [](const schema::Standby& row) { return row.failover().status() == kFailoverRunning; };
-  if (set.is_whole_job) {
-    const std::string job = key_of({set.anchor.namespace_(), set.anchor.job_id(), ""});
-    return std::ranges::any_of(tables::kStandbys.list(snapshot, job), runs);
+  for (const std::string& job : set.whole_jobs) {
+    if (std::ranges::any_of(tables::kStandbys.list(snapshot, key_of({set.anchor.namespace_(), job, ""})), runs))
+      return true;
   }
   return runs(set.standby) || std::ranges::any_of(set.homes, [&](const schema::Home& home) {
            return runs(tables::kStandbys.find_or_new(snapshot, home_key(home)).row);
@@ -171,9 +107,25 @@ void find_state(const state::Snapshot& snapshot, DataSet& set) {
   if (is_being_installed(snapshot, set)) note_state(set, kInstalling, "it is failing over already");
 }
 
-void add_repository(const state::Snapshot& snapshot, const std::string& instance, DataSet& set) {
-  const std::string path = restic::home_repository(set.anchor.namespace_(), set.anchor.job_id(), instance);
-  if (auto row = tables::kBackupRepositories.find(snapshot, path)) set.repositories.push_back(*std::move(row));
+void add_repositories(const state::Snapshot& snapshot, const schema::Home& home, DataSet& set) {
+  const std::string own = repository_of(home).path();
+  for (const std::string& path : {own, restic::repository_beside_dumps(own)}) {
+    if (auto row = tables::kBackupRepositories.find(snapshot, path)) set.repositories.push_back(*std::move(row));
+  }
+}
+
+// Returns a home without copies if there is no row.
+schema::Home home_by_key(const state::Snapshot& snapshot, std::string_view key) {
+  if (auto home = tables::kHomes.find(snapshot, key); home && !home->copies().empty()) return *std::move(home);
+
+  std::vector<std::string_view> parts = split(key, '\0');
+  parts.resize(3);
+  schema::Home home;
+  home.set_namespace_(std::string(parts[0]));
+  home.set_job_id(std::string(parts[1]));
+  home.set_name(std::string(parts[2]));
+  home.set_task_group(tables::kStandbys.find_or_new(snapshot, key).row.instance().task_group());
+  return home;
 }
 
 }  // namespace
@@ -183,29 +135,26 @@ Result<> DataSet::check(DataAction action) const {
   return {Code::kDenied, cause};
 }
 
-DataSet data_set(const state::Snapshot& snapshot, std::string_view key) {
-  std::vector<std::string_view> parts = split(key, '\0');
-  parts.resize(3);
-  const auto view = snapshot.job(parts[0], parts[1]);
-  const schema::Job job = view ? view->decode() : schema::Job();
+bool DataSet::has_instance(std::string_view job_id, std::string_view alloc_name) const {
+  const auto is_it = [&](const auto& one) { return one.job_id() == job_id && one.name() == alloc_name; };
+  return whole_jobs.contains(std::string(job_id)) || is_it(anchor) || std::ranges::any_of(homes, is_it);
+}
 
-  DataSet set{.is_whole_job = view && model::stays_together(job)};
-  if (set.is_whole_job) set.homes = homes_kept_together(snapshot, parts[0], parts[1]);
-  if (const auto own = tables::kHomes.find(snapshot, key); own && !own->copies().empty() && set.homes.empty())
-    set.homes = homes_that_share(snapshot, job, *own);
+DataSet data_set(const state::Snapshot& snapshot, std::string_view key) {
+  const schema::Home own = home_by_key(snapshot, key);
+  SetMembers members = members_with(snapshot, own);
+  DataSet set{.whole_jobs = std::move(members.whole_jobs), .homes = std::move(members.homes)};
   put_anchor_first(snapshot, set.homes);
 
-  set.anchor.set_namespace_(std::string(parts[0]));
-  set.anchor.set_job_id(std::string(parts[1]));
-  set.anchor.set_name(std::string(parts[2]));
-  if (!set.homes.empty()) set.anchor = instance_of(set.homes.front());
+  const std::vector<schema::Home> alone{own};
+  const std::vector<schema::Home>& homes = set.homes.empty() ? alone : set.homes;
+  set.anchor = instance_of(homes.front());
   set.standby = tables::kStandbys.find_or_new(snapshot, set.key()).row;
-  if (set.homes.empty()) set.anchor.set_task_group(set.standby.instance().task_group());
-  set.name = set.is_whole_job ? job.id() : set.anchor.name();
-  set.policy = policy_of_group(job, set.anchor.task_group());
+  const bool goes_by_owner = set.anchor.job_id().empty() || set.whole_jobs.contains(set.anchor.job_id());
+  set.name = goes_by_owner ? owner_of(homes.front()) : set.anchor.name();
+  set.policy = common_policy(snapshot, homes);
 
-  add_repository(snapshot, set.anchor.name(), set);
-  for (size_t i = 1; i < set.homes.size(); ++i) add_repository(snapshot, set.homes[i].name(), set);
+  for (const schema::Home& home : homes) add_repositories(snapshot, home, set);
   find_state(snapshot, set);
   return set;
 }
@@ -235,27 +184,70 @@ bool lacks_its_data(const state::Snapshot& snapshot, const schema::Home& home) {
   return alone.lacks_its_data();
 }
 
-schema::MomentRequest moment_request(const state::Snapshot& snapshot, const DataSet& set) {
-  schema::MomentRequest request;
-  *request.mutable_instance() = set.anchor;
-  if (!set.homes.empty()) request = moment_request(snapshot, set.homes.front());
+schema::MomentRequest copy_request(const state::Snapshot& snapshot, const DataSet& set) {
+  std::vector<schema::Home> homes = set.homes;
+  if (homes.size() > 1 && set.policy.wanted != false)
+    std::erase_if(homes, [&](const schema::Home& home) { return owners_word(snapshot, home).copy == false; });
 
-  for (size_t i = 1; i < set.homes.size(); ++i) {
-    const schema::MomentRequest its = moment_request(snapshot, set.homes[i]);
-    for (const schema::MomentVolume& volume : its.volumes()) {
-      if (!has_volume(request.volumes(), volume.data())) *request.add_volumes() = volume;
-    }
-  }
+  schema::MomentRequest request = moment_request(snapshot, homes);
+  *request.mutable_instance() = set.anchor;
+  if (set.policy.wanted == true) return request;
+
+  auto& all = *request.mutable_volumes();
+  const auto has_no_changes = [](const schema::MomentVolume& volume) { return is_unchanged(volume.data()); };
+  all.erase(std::remove_if(all.begin(), all.end(), has_no_changes), all.end());
+  if (!std::ranges::all_of(all, is_managed_volume, &schema::MomentVolume::data))
+    request.set_max_bytes(kLargestUnaskedPath.count);
   return request;
 }
 
-std::vector<state::AllocView> allocs_of(const state::Snapshot& snapshot, const DataSet& set) {
-  auto allocs = snapshot.allocs_by_job(set.anchor.namespace_(), set.anchor.job_id(), state::Incarnation::kAny);
-  if (set.is_whole_job) return allocs;
+// The share of the time for which tasks are paused stays the same, as far as a limit on the loss allows.
+Duration copy_interval(const DataSet& set) {
+  const model::StandbyPolicy& policy = set.policy;
+  if (Duration(set.standby.paused()) <= policy.max_pause) return policy.interval;
 
+  const int64_t factor = (set.standby.paused() + policy.max_pause.count() - 1) / policy.max_pause.count();
+  Duration longest = kLongestCopyInterval;
+  if (policy.max_loss) longest = std::min(longest, (*policy.max_loss - policy.lease.value_or(Duration())) / 2);
+  return std::max(policy.interval, std::min(factor * policy.interval, longest));
+}
+
+std::vector<state::AllocView> allocs_of(const state::Snapshot& snapshot, const DataSet& set) {
+  std::set<std::string> jobs = set.whole_jobs;
+  jobs.insert(set.anchor.job_id());
+  for (const schema::Home& home : set.homes) jobs.insert(home.job_id());
+  jobs.erase("");
+
+  std::vector<state::AllocView> allocs;
+  for (const std::string& job : jobs) {
+    for (const state::AllocView& alloc :
+         snapshot.allocs_by_job(set.anchor.namespace_(), job, state::Incarnation::kAny)) {
+      if (set.has_instance(job, alloc.name())) allocs.push_back(alloc);
+    }
+  }
+  return allocs;
+}
+
+std::vector<state::AllocView> visitors_of(const state::Snapshot& snapshot, const DataSet& set, std::string_view node_id,
+                                          Access access) {
+  const Result<NodeId> node = NodeId::parse(node_id);
+  if (!node.ok()) return {};
+
+  std::vector<schema::HomeData> all;
+  for (const schema::Home& home : set.homes) std::ranges::move(data_to_save(snapshot, home), std::back_inserter(all));
+
+  std::map<const void*, schema::Job> jobs;  // by identity; never iterated
+  std::vector<state::AllocView> allocs = snapshot.allocs_by_node(*node);
   std::erase_if(allocs, [&](const state::AllocView& alloc) {
-    const std::string name = alloc.name();
-    return name != set.anchor.name() && !std::ranges::contains(set.homes, name, &schema::Home::name);
+    if (alloc.ns() != set.anchor.namespace_() || set.has_instance(alloc.job_id(), alloc.name())) return true;
+    const auto [known, added] = jobs.try_emplace(alloc.job().identity());
+    if (added) known->second = alloc.job().decode();
+
+    const schema::Job& job = known->second;
+    const schema::TaskGroup* group = model::find_group(job, alloc.task_group());
+    return group == nullptr || std::ranges::none_of(all, [&](const schema::HomeData& data) {
+             return !is_unchanged(data) && mounts(job, *group, data, access);
+           });
   });
   return allocs;
 }
@@ -268,9 +260,9 @@ bool has_usable_copy(const state::Snapshot& snapshot, const DataSet& set) {
 bool has_partial_copy(const state::Snapshot& snapshot, const DataSet& set) {
   if (!set.standby.has_moment()) return false;
   const schema::MomentManifest& moment = set.standby.moment();
-  const schema::MomentRequest wanted = moment_request(snapshot, set);
+  const schema::MomentRequest wanted = copy_request(snapshot, set);
   return !moment.left_out().empty() || std::ranges::any_of(wanted.volumes(), [&](const schema::MomentVolume& volume) {
-    return is_managed_volume(volume.data()) && !has_volume(moment.volumes(), volume.data());
+    return !is_unchanged(volume.data()) && !has_volume(moment.volumes(), volume.data());
   });
 }
 
@@ -280,10 +272,6 @@ bool is_starting_up(const state::Snapshot& snapshot, const DataSet& set) {
     const auto deployment = snapshot.deployment(alloc.deployment_id());
     return deployment && deployment->active();
   });
-}
-
-bool is_same_data(const schema::HomeData& one, const schema::HomeData& other) {
-  return one.kind() == other.kind() && one.name() == other.name();
 }
 
 }  // namespace steppe::volumes

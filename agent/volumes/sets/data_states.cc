@@ -24,14 +24,14 @@ constexpr auto state_table() {
   using enum DataAction;
   using enum DataState;
   return std::to_array<StateRow>({
-      {kSound, "sound", {kRun, kCopy, kBackUp, kMove, kFailOver, kHandOver, kRestore}},
-      {kMoving, "moving", {kRun, kCopy, kBackUp, kMove, kFailOver}},
-      {kStrayed, "strayed", {kRun, kBackUp, kMove, kFailOver, kRestore}},
-      {kFailing, "failing", {kRun, kBackUp, kMove, kFailOver, kFailOverUnasked, kRestore}},
-      {kSplit, "split", {kRun, kMove, kFailOver, kRestore}},
-      {kLost, "lost", {kRun, kMove, kFailOver, kFailOverUnasked, kRestore}},
-      {kAway, "away", {kRun, kMove, kFailOver, kFailOverUnasked, kRestore}},
-      {kHomeless, "homeless", {kRun, kMove, kFailOver, kRestore}},
+      {kSound, "sound", {kRun, kCopy, kBackUp, kMove, kFailOver, kHandOver, kRestore, kImport, kChoose}},
+      {kMoving, "moving", {kRun, kCopy, kBackUp, kMove, kFailOver, kImport, kChoose}},
+      {kStrayed, "strayed", {kRun, kBackUp, kMove, kFailOver, kRestore, kImport, kChoose}},
+      {kFailing, "failing", {kRun, kBackUp, kMove, kFailOver, kFailOverUnasked, kRestore, kImport, kChoose}},
+      {kSplit, "split", {kRun, kMove, kFailOver, kRestore, kImport, kChoose}},
+      {kLost, "lost", {kRun, kMove, kFailOver, kFailOverUnasked, kRestore, kImport, kChoose}},
+      {kAway, "away", {kRun, kMove, kFailOver, kFailOverUnasked, kRestore, kImport, kChoose}},
+      {kHomeless, "homeless", {kRun, kMove, kFailOver, kRestore, kImport, kChoose}},
       {kRestoring, "restoring", {kRun}},
       {kInstalling, "installing", {}},
   });
@@ -53,6 +53,8 @@ static_assert(only_before(DataState::kSplit, DataAction::kBackUp));
 static_assert(only_before(DataState::kRestoring, DataAction::kMove));
 static_assert(only_before(DataState::kRestoring, DataAction::kFailOver));
 static_assert(only_before(DataState::kRestoring, DataAction::kRestore));
+static_assert(only_before(DataState::kRestoring, DataAction::kImport));
+static_assert(only_before(DataState::kRestoring, DataAction::kChoose));
 static_assert(only_before(DataState::kInstalling, DataAction::kRun));
 static_assert(only_before(DataState::kMoving, DataAction::kHandOver));
 // A home that can still be copied is never given up unasked, except by a handover, which copies it first.

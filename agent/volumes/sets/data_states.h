@@ -20,7 +20,18 @@ enum class DataState : uint8_t {
   kInstalling,  // A standby copy or a fetched backup is taking the place of its volumes.
 };
 
-enum class DataAction : uint8_t { kRun, kCopy, kBackUp, kMove, kFailOver, kFailOverUnasked, kHandOver, kRestore };
+enum class DataAction : uint8_t {
+  kRun,
+  kCopy,
+  kBackUp,
+  kMove,
+  kFailOver,
+  kFailOverUnasked,
+  kHandOver,
+  kRestore,
+  kImport,
+  kChoose,  // `job home keep`, `release` or `accept`
+};
 
 bool allows(DataState state, DataAction action);
 // The names are part of the API.

@@ -33,6 +33,15 @@ class TreeWriter {
     return written_;
   }
 
+  Result<WrittenTree> run_on(const std::vector<std::string>& paths) {
+    for (const std::string& path : paths) {
+      const Result<kernel::FileInfo> info = tree_.stat(path);
+      if (is_reached(info) && info->device == device_) STEPPE_TRY_VOID(begin_file(path, info->size.count));
+    }
+    STEPPE_TRY_VOID(await_all_but(0));
+    return written_;
+  }
+
  private:
   template <class T>
   bool is_reached(const Result<T>& found) {
@@ -125,6 +134,13 @@ Result<> sync_names(const kernel::Beneath& tree) {
 
   if (::fsync(top.get()) != 0 || ::fsync(last.get()) != 0) return Error::from_errno(errno, "sync " + tree.name());
   return {};
+}
+
+Result<> sync_files(const kernel::Beneath& tree, const std::vector<std::string>& paths) {
+  STEPPE_TRY(const kernel::Fd top, tree.open_directory("."));
+  STEPPE_TRY(const kernel::FileInfo info, kernel::stat_fd(top, tree.name()));
+  STEPPE_TRY(const WrittenTree written, TreeWriter(tree, info.device).run_on(paths));
+  return written.is_whole ? sync_names(tree) : sync_file_system(tree);
 }
 
 Result<> sync_tree(const kernel::Beneath& tree) {

@@ -1,5 +1,8 @@
 #pragma once
 
+#include <string>
+#include <vector>
+
 #include "init/sys/kernel/beneath.h"
 
 // Makes one tree durable without writing what others have left unsynced on its file system.
@@ -11,6 +14,8 @@ namespace steppe::bulk {
 
 // After it, all below `tree` survives a power cut. Mounts below it are left out.
 Result<> sync_tree(const kernel::Beneath& tree);
+// The same if the content of all regular files but these is on the disk already.
+Result<> sync_files(const kernel::Beneath& tree, const std::vector<std::string>& paths);
 // The same for names and attributes, anywhere on the tree's file system, and not for the content of files.
 Result<> sync_names(const kernel::Beneath& tree);
 

@@ -20,7 +20,8 @@ export function Advice({ of }: { of: Condition }) {
 }
 
 export function subjectLink({ JobID, Namespace, NodeID, Kind }: Condition): string {
-  if (JobID) return jobLink(JobID, Namespace);
+  // A volume without a job has "volume NAME" in place of an id.
+  if (JobID && !JobID.startsWith("volume ")) return jobLink(JobID, Namespace);
   if (Namespace) return "storage";
   if (NodeID) return nodeLink(NodeID);
   if (Kind === "backup-failing" || Kind === "backups-paused") return "backups";
