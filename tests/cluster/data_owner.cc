@@ -43,7 +43,11 @@ constexpr std::array kKeepers{
     Keeper{"pair", "",
            R"("Driver": "docker",
               "Config": {"image": "db", "volume_driver": "local", "volumes": ["part${NOMAD_ALLOC_INDEX}:/data"]})",
-           2, false}};
+           2}};
+
+// One run follows the other, and each writes until the owner ends it.
+constexpr Keeper kNightly{"nightly", "", R"("Driver": "docker",
+    "Config": {"image": "db", "volume_driver": "local", "volumes": ["archive:/data"]})"};
 
 // Its instance is not in the ledger's records (twin_volumes.h).
 constexpr Keeper kTwin{TwinVolumes::kJob, R"("Meta": {"steppe_standby": "5s", "steppe_failover": "10s"},)",
@@ -55,6 +59,7 @@ constexpr Keeper kTwinSibling{TwinVolumes::kJob, "", R"("Driver": "docker",
 
 const Keeper& keeper_of(std::string_view job_or_instance) {
   if (job_or_instance.starts_with(kTwin.job)) return kTwin;
+  if (job_or_instance.starts_with(kNightly.job)) return kNightly;
   return *std::ranges::find(kKeepers, job_or_instance.substr(0, job_or_instance.find('.')), &Keeper::job);
 }
 
@@ -68,6 +73,18 @@ schema::JobRegisterRequest keeper_job(const Keeper& keeper, int version, Duratio
   schema::JobRegisterRequest request;
   const Result<> read = schema::read_json(text, &request);
   STEPPE_ASSERT(read.ok());
+  return request;
+}
+
+schema::JobRegisterRequest nightly_job() {
+  schema::JobRegisterRequest request = keeper_job(kNightly, 0, {});
+  schema::Job& job = *request.mutable_job();
+  job.set_type("batch");
+  job.mutable_task_groups(0)->clear_update();
+  job.mutable_task_groups(0)->clear_migrate();
+  job.mutable_periodic()->set_enabled(true);
+  job.mutable_periodic()->set_prohibit_overlap(true);
+  job.mutable_periodic()->add_specs("*/10 * * * * * *");
   return request;
 }
 
@@ -114,7 +131,31 @@ void DataOwner::submit(const std::string& job) {
   site_.tell(std::format("job {} is run, version {}", job, version));
   schema::JobRegisterRequest request = keeper_job(keeper_of(job), version, version % 3 * 3s);
   if (job == kTwin.job) shape_twin(site_.ledger.twins.shape, version, *request.mutable_job());
+  if (job != kTwin.job || site_.ledger.twins.shape != TwinVolumes::Shape::kWithOtherJob) {
+    ask<Method::kJobRegister>(request);
+    return;
+  }
+
+  schema::JobRegisterRequest other = request;
+  other.mutable_job()->set_id(TwinVolumes::kOtherJob);
+  other.mutable_job()->set_name(TwinVolumes::kOtherJob);
+  other.mutable_job()->mutable_task_groups()->DeleteSubrange(0, 1);
+  request.mutable_job()->mutable_task_groups()->RemoveLast();
   ask<Method::kJobRegister>(request);
+  ask<Method::kJobRegister>(other);
+}
+
+void DataOwner::end_nightly_run() {
+  const state::Snapshot snapshot = site_.leader()->replica().snapshot();
+  schema::JobDeregisterRequest request;
+  snapshot.each_job({}, state::Order::kForward, [&](const state::JobView& job) {
+    if (job.parent_id() == kNightly.job && !job.stop()) request.set_job_id(std::string(job.id()));
+    return request.job_id().empty();
+  });
+  if (request.job_id().empty()) return;
+
+  site_.tell(std::format("the run {} ends", request.job_id()));
+  ask<Method::kJobDeregister>(request);
 }
 
 // A sticky disk belongs to its allocations, so it ends with a stopped job.
@@ -267,6 +308,7 @@ void DataOwner::act() {
     case 9: return fail_over();
     case 11: return lose_disk();
     case 12: return restore_backup();
+    case 13: return end_nightly_run();
     case 10: ++versions_[kTwin.job]; return submit(kTwin.job);
     default: ++versions_[job]; return submit(job);
   }
@@ -322,6 +364,11 @@ std::string DataOwner::await_instances() {
         quiet = 0;
       }
     }
+    if (site_.ledger.writers_of("nightly.g[0]") != 1) {
+      missing = "nightly.g[0]";
+      quiet = 0;
+    }
+
     const bool lacks_disk = site_.ledger.twins.has_lost_its_disk();
     if (lacks_disk && second % 60 == 0 && site_.leader() != nullptr) fail_over();
     if (lacks_disk && second % 60 == 30) restore_backup();
@@ -364,6 +411,7 @@ std::string DataOwner::begin() {
 
   for (const Keeper& keeper : kKeepers) submit(keeper.job);
   submit(kTwin.job);
+  ask<Method::kJobRegister>(nightly_job());
   return await_instances();
 }
 

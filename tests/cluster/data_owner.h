@@ -41,6 +41,7 @@ class DataOwner {
   void act();
   void submit(const std::string& job);
   void stop_job(const std::string& job);
+  void end_nightly_run();
   void stop_alloc(const std::string& job);
   void drain(const SimNode& node);
   void reopen(const SimNode& node);

@@ -89,6 +89,7 @@ SeedReport run_data_seed(World::Options options) {
   TwinVolumes& twins = ledger.twins;
   twins.enable(options.seed);
   twins.shape = static_cast<TwinVolumes::Shape>(options.seed % 3);
+  if (options.seed % 6 == 4) twins.shape = TwinVolumes::Shape::kWithOtherJob;
   const SimRestic restic(options.mutant);
   World world(options);
   twins.clock = [&world] { return world.loop.wall(); };

@@ -9,6 +9,7 @@ namespace {
 
 constexpr uint64_t kSeeds[] = {
     1,    2, 3, 4, 5, 6,
+    130,  // An allocation is placed at a home without files, just before a failover ends.
     667,  // A copy is due while a drain has moved half of a set.
     754,  // A restored allocation waits at the unfinished copy of a move that the servers have forgotten.
     1066,  // A node's report overtakes an earlier one.

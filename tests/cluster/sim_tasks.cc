@@ -196,7 +196,7 @@ std::shared_ptr<SimTasks::Process> SimTasks::begin(const std::string& driver, co
                                         .alloc = key,
                                         .fd = machine_.loop().new_descriptor()});
   processes_[config.id] = process;
-  const bool is_twin = storage.ledger != nullptr && config.job_id == TwinVolumes::kJob;
+  const bool is_twin = storage.ledger != nullptr && config.job_id.starts_with(TwinVolumes::kJob);
   if (is_twin && config.group == TwinVolumes::kSibling) {
     storage.ledger->twins.begin_sibling(config.id, machine_.ip(), storage.named_volumes + "/default");
   } else if (is_twin) {
@@ -209,7 +209,11 @@ std::shared_ptr<SimTasks::Process> SimTasks::begin(const std::string& driver, co
   for (const std::string& entry : config.env) {
     if (storage.ledger == nullptr || is_twin || !entry.starts_with("NOMAD_ALLOC_NAME=")) continue;
     process->data = data_directory(config);
-    storage.ledger->begin(config.id, entry.substr(entry.find('=') + 1), machine_.ip(), process->data);
+
+    // All runs of a periodic job are one instance.
+    std::string instance = entry.substr(entry.find('=') + 1);
+    if (const size_t run = instance.find('/'); run != std::string::npos) instance.erase(run, instance.rfind('.') - run);
+    storage.ledger->begin(config.id, instance, machine_.ip(), process->data);
   }
 
   if (machine_.device != nullptr) {

@@ -15,11 +15,9 @@ std::string understated_loss(const state::Snapshot& snapshot, const volumes::Dat
   const std::string alloc_id = writer == set.homes.end() ? "" : writer->copies(0).alloc_id();
   if (set.state != set.home_state || alloc_id.empty() || !twins.last_task().starts_with(alloc_id)) return "";
 
-  // A task that is cut off writes on until its lease ends.
-  const Duration unseen = set.state == volumes::DataState::kAway ? set.policy.lease.value_or(Duration()) : Duration();
   const auto compare = [&](const char* source, Duration stated, const TwinVolumes::State& saved) -> std::string {
     const std::optional<Duration> real = twins.writes_after(saved);
-    if (real && *real <= stated + unseen) return "";
+    if (real && *real <= stated) return "";
     return std::format("understated loss: the {} lacks {}, and is said to lack {}", source,
                        volumes::describe_loss(real), format_duration(stated));
   };

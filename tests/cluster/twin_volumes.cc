@@ -132,6 +132,8 @@ std::string TwinVolumes::fault() {
       const std::filesystem::path copy = instance.path() / "complete";
       if (!std::filesystem::exists(copy / "manifest.json") || !std::filesystem::exists(copy / "named-volume-left"))
         continue;
+      // Servers that are restored from before a failover find its volumes without a job, and copy each by itself.
+      if (kernel::Beneath::at(copy)->read("manifest.json", Bytes::mib(1)).value_or("").contains("left@")) continue;
 
       const size_t state = hash_of({pages_in(copy / "named-volume-left"), pages_in(copy / "named-volume-right")});
       copied_.insert(state);

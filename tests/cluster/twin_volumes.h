@@ -18,13 +18,13 @@ namespace steppe::cluster {
 // and backups, and fails over by itself.
 class TwinVolumes {
  public:
-  static constexpr const char* kJob = "twin";
+  static constexpr const char *kJob = "twin", *kOtherJob = "twin-neighbour";
   static constexpr const char *kWriter = "g", *kSibling = "a";  // its groups
 
   using State = std::pair<std::string, std::string>;
 
-  // The sibling mounts the volume "right" too, and has the volume "side" for itself.
-  enum class Shape : uint8_t { kAlone, kWithSibling, kProject };
+  // The sibling mounts the volume "right" too, and has the volume "side" for itself. It may be a job of its own.
+  enum class Shape : uint8_t { kAlone, kWithSibling, kProject, kWithOtherJob };
   Shape shape = Shape::kAlone;
   std::function<WallTime()> clock;
 

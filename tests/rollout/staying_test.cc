@@ -66,6 +66,8 @@ TEST(Staying, RecordsOutliveARolloutAmidAllThatOwnersDo) {
       ASSERT_EQ(site.owner.work_for(50s), "") << "seed " << seed << "\n" << site.story;
       if (site.rack.servers.rng.chance(1, 2)) machine->power_off(cluster::End::kPowerCut, 30s);
     }
+    // A volume that arrives on a node in its turn holds its instance until the drain's deadline.
+    site.rack.run_to_rest();
     ASSERT_EQ(site.owner.finish(), "") << "seed " << seed << "\n" << site.story;
   }
 }

@@ -9,6 +9,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from office import checklist_matches_disks
 from owner import ADMINISTRATOR, Failure, retry
 from prediction import Prediction, commands_of, running_instances
 from project import Project
@@ -283,5 +284,6 @@ CHECKS: list[Callable[[World, Before], None]] = [
     no_unstated_loss,
     copies_restore,
     backups_restore,
+    lambda world, _: checklist_matches_disks(world),
     teams_are_apart,
 ]

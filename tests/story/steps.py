@@ -5,6 +5,7 @@ import tempfile
 import time
 from collections.abc import Callable
 
+from office import open_office
 from owner import Failure, retry
 from prediction import Prediction
 from project import Project, Storage
@@ -335,6 +336,7 @@ STEPS: dict[str, Callable[[World, Project], None]] = {
     "odd-name": odd_name,
     "image-volume": image_volume,
     "empty-queue": empty_queue,
+    "office": lambda world, _: open_office(world),
     "copy": copy,
     "back-up": back_up,
     "verify": verify,

@@ -41,6 +41,7 @@ class World:
         self.prediction: Prediction | None = None
         self.backup_target = str(Path("backups").resolve())
         self.verified_backups: set[str] = set()
+        self.manifests: dict[str, list[str]] = {}  # the names of the volumes, by the backup's id
 
     def found(self) -> None:
         owner = self.owner

@@ -85,10 +85,7 @@ expect_text "nothing is imported under it" 'uses the volume: stop its job' stepp
 expect_text "a move needs another node" 'on that node already' steppe volume move data c1
 
 mknod "$data/private/null" c 1 3
-expect_text "a move fails" 'null is a device file.*stays on its node' steppe volume move data c2
-until_text "its copy is deleted" '^ready$' volume_states data
-until_text "and the job runs where it did" '^c1$' running_on user
-rm "$data/private/null"; described "$data" >original
+described "$data" | grep -v /null >original
 
 kill -STOP "$(agent_on c2)"
 expect "a move to a node that hangs begins" steppe volume move -detach data c2
@@ -96,10 +93,10 @@ expect "it is cancelled" steppe volume move -cancel data
 kill -CONT "$(agent_on c2)"
 until_text "which leaves the one volume" '^ready$' volume_states data
 
-expect_text "a volume moves" 'The old copy is kept' steppe volume move data c2
+expect_text "a volume moves, without its device file" 'The old copy is kept' steppe volume move data c2
 until_text "its job follows, with its sticky claim" '^c2$' running_on user
 expect "the files are the same" same_files "$(volume_path data c2)"
-expect "the source is whole" same_files "$data"
+expect_text "the source keeps its device file" '^< ./private/null c' not same_files "$data"
 until_text "but out of use" '^moved ready$' volume_states data
 expect "it is deleted on request" steppe volume delete -type host "$(volume_id data c1)"
 

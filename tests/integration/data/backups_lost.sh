@@ -76,10 +76,8 @@ must steppe job home release released c1
 await runs_on released s1
 comes_back released -overwrite
 
-expect_text "a dump needs a running task" 'only a running task can load' steppe backup restore -overwrite dumped
-must steppe job home release dumped c1
-await runs_on dumped s1
-comes_back dumped -overwrite
+expect "the files beside a dump need no running task" steppe backup restore dumped
+until_text "and have the data" '^precious$' in_task dumped 'cat /data/note'
 
 must steppe cluster member remove -yes c1
 comes_back removed

@@ -55,7 +55,7 @@ expect_text "so does one whose restic is too old" 'c1.*restic 0.12 is too old' s
 old_restics() { query 'conditions?pending=true' '[.Conditions[] | select(.Kind == "restic-too-old").Subject] | join(",")'; }
 until_text "health names it" '^node c1$' old_restics
 expect_text "and so does setup" 'Warning: node c1: restic 0.12 is too old' steppe backup setup -detach
-printf '#!/bin/sh\n[ $1 = version ] || exec /bin/sleep 777\n' | install /dev/stdin other/restic
+printf '#!/bin/sh\ncase "$*" in version) ;; *restore*) exec /bin/sleep 777 ;; *) exit 1 ;; esac\n' | install /dev/stdin other/restic
 alloc=$(live notes ID)
 steppe backup restore -overwrite notes >restore.out 2>&1 &
 following=$!

@@ -50,7 +50,7 @@ must steppe backup run shop
 second=$(files_row .Latest.ID)
 expect_text "a new first group has the repository" 'shop.api.0$' files_row .Path
 expect "a backup in the former one restores" restore -backup "$first" shop
-until_text "all groups that it has" '^3 3 1 1$' notes
+until_text "all groups that it has" '^3 1 1 1$' notes
 project shop cache db web worker
 expect "backups go on without that group" steppe backup run shop
 expect "and its repository stays within reach" restore -backup "$second" shop
@@ -59,9 +59,9 @@ until_text "for the others" '^3 3 3 3$' notes
 # shellcheck disable=SC2016 # the container expands it
 must in_group shop web 'for name in "a[0]*" "b\\ c" "$(printf "d\377")"; do head -c 700000 /dev/urandom >"/media/$name"; done'
 must steppe backup run shop
-for part in '1 to 2' '3 to 3' '4 to 6' '1 to 2'; do
-  expect_text "a trial takes files $part" "^shop: verified files $part of 6" steppe backup verify shop
-  [ "$part" != '3 to 3' ] || { stop_agent_on s1; start_agent_on s1; await in_group shop web true; }
+for part in '1 to 3' '4 to 4' '5 to 7' '1 to 3'; do
+  expect_text "a trial takes files $part" "^shop: verified files $part of 7" steppe backup verify shop
+  [ "$part" != '4 to 4' ] || { stop_agent_on s1; start_agent_on s1; await in_group shop web true; }
 done
 must steppe backup setup -detach -verify-interval 5s
 until_text "trials come by themselves, also for the cluster's state" '^true$' query operator/backup '.Repositories[0].RestoredAt != null'
@@ -69,11 +69,11 @@ until_text "and a metric has their time" 'backup_restored_timestamp_seconds.*sho
 expect_text "the schedule can be ended" 'on request only' steppe backup setup -detach -verify-interval 0
 until_text "they leave no files" '^0$' on s1 sh -c 'find /var/lib/steppe -name "restic-*" | wc -l'
 
-device=$(query job/shop/homes '[.Homes[].Copies[0].Data[] | select(.Name == "shop_worker")][0].Path')/null
-must on s1 mknod "$device" c 1 3
+folder=$(query job/shop/homes '[.Homes[].Copies[0].Data[] | select(.Name == "shop_worker")][0].Path')
+add_endless_path s1 "$folder"
 refused "a volume that cannot be copied is named" 'the latest backup lacks: named volume shop_worker' steppe backup run shop
 write 4
 refused "that backup is not restored unasked" 'lacks named volume shop_worker.*-partial' restore shop
 expect "but on request" restore -partial -backup "$(files_row .Latest.ID)" shop
-until_text "which leaves that volume alone" '^4 4 3 4$' notes
+until_text "which leaves that volume alone" '^4 3 3 4$' notes
 end_test

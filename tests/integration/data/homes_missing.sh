@@ -16,7 +16,7 @@ await recorded db
 await recorded notes
 
 # A new allocation records at once that the queue has files.
-for job in spool inbox; do
+for job in spool inbox ledger; do
   keeper $job "$(named_volume $job /queue)"
   await in_task $job 'echo message >/queue/1; sync -f /queue'
   alloc=$(live $job ID)
@@ -29,13 +29,19 @@ alloc=$(live inbox ID)
 version=3 keeper inbox "$(named_volume inbox /queue)"
 expect "a task that has emptied its volume is updated" await replaced inbox "$alloc"
 
-# The agent is away, so it cannot have seen the queue empty.
-queue=/var/lib/steppe/containers/volumes/default/spool
+must in_task spool 'rm /queue/1'
+until_text "its node sees a task empty its volume" '^true$' query job/spool/homes '.Homes[0].Copies[0].Data[0].Empties'
+must in_task spool 'echo message >/queue/1; sync -f /queue'
+
+# The agent is away, so it cannot tell which of the two a task has emptied.
+volumes=/var/lib/steppe/containers/volumes/default
 stop_agent_on s1
-must on s1 sh -c "rm $queue/1; sync -f $queue"
+must on s1 sh -c "rm $volumes/spool/1 $volumes/ledger/1; sync -f $volumes"
 power_off s1
 power_on s1
-until_text "a volume that was emptied under its task is not missing after a power cut" 'start$' rows_of spool
+until_text "a queue that is empty after a power cut is not missing" 'start$' rows_of spool
+until_text "other files that vanish in it are" 'data-missing: .*named volume ledger' conditions_of ledger
+must steppe job stop -detach -purge ledger
 until_text "after a reboot without its disk, a task waits" \
   'data-missing: .*host path /srv/disk/db on node s1 is not on the file system that was mounted at /srv/disk' conditions_of db
 expect_text "that is critical" '"critical"' condition data-missing 'job db'

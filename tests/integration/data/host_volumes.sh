@@ -120,7 +120,7 @@ expect "a directory is registered" steppe volume register "$work/volume.hcl"
 
 on follower known 'echo up; until cat /data/later/file; do sleep 0.1; done' '' 'propagation_mode = "host-to-task"'
 prints "a task follows the host's mounts" follower '^up$'
-mkdir "$work/existing/later"; echo arrived >"$work/elsewhere/file"; mount --bind "$work/elsewhere" "$work/existing/later"
+touch "$work/existing/own"; mkdir "$work/existing/later"; echo arrived >"$work/elsewhere/file"; mount --bind "$work/elsewhere" "$work/existing/later"
 prints "and sees a new one" follower '^arrived$'
 umount "$work/existing/later"
 on both known true '' 'propagation_mode = "bidirectional"'

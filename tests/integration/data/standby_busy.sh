@@ -78,6 +78,6 @@ if [ "$disk_type" = ext4 ]; then
   must in_task big 'dd if=/dev/zero of=/data/pages bs=1M count=3000 conv=notrunc'
   keeper big "$(named_volume big)" "$(meta standby=off)"
   expect "without the setting, a backup takes a longer one" steppe backup run big
-  until_text "and says so" 'Long Pause: A backup paused the task for .*, since 250ms was not enough' events_of big
+  until_text "and says so" 'Long Pause: A copy or backup paused the task for .*, since 250ms was not enough' events_of big
 fi
 end_test

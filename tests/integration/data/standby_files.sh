@@ -108,8 +108,8 @@ must in_task pair 'echo early | tee /data/word /part/word'
 must copy pair
 whole=$(query job/pair/standby '.Standbys[0].Moment.ID')
 must in_task pair 'echo late | tee /data/word /part/word'
-must on c1 mknod "${volume%/*}/part/device" c 0 0
-expect_text "a volume that cannot be copied is named" 'part is as of .*is a device file' not copy pair
+add_endless_path c1 "${volume%/*}/part"
+expect_text "a volume that cannot be copied is named" 'part is as of .*too long' not copy pair
 expect_text "a failover takes its last copy" 'part are older than the others' steppe job home failover -yes pair
 await runs_on pair c2
 until_text "beside the newest of the rest" '^late early$' in_task pair 'cat /data/word /part/word | xargs'

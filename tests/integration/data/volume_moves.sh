@@ -88,10 +88,10 @@ first=$(live db ID)
 tar -cf some.tar db.hcl
 expect_text "nothing is imported above a path in use" "allocation ${first:0:8} uses" steppe volume import -node c1 -replace all some.tar
 
-must on c1 mknod $named/null c 1 3
-expect_text "a device file fails the drain" 'Volume files: not moved.*null is a device file' drain c1
+add_endless_path c1 $named
+expect_text "a file that cannot be copied fails the drain" 'Volume files: not moved.*too long' drain c1
 expect "before the job is stopped" test "$(live db ID)" = "$first"
-must on c1 rm $named/null
+must on c1 rm -r $named/endless
 
 drain_until_stopping c1
 expect "the files were copied while the job ran" on c2 test -s $named/pages

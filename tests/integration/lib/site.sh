@@ -231,6 +231,10 @@ pinned_to() { printf 'constraint {\nattribute = "${node.unique.name}"\nvalue = "
 live() {
   query "job/$1/allocations" "map(select(.DesiredStatus == \"run\" and .ClientStatus == \"running\").$2) | sort | join(\" \")"
 }
+# add_endless_path HOST FOLDER: puts "endless" there, with a path that is too long for any copy.
+add_endless_path() {
+  must on "$1" sh -ec 'cd "$0"; mkdir endless; for _ in $(seq 20); do mkdir up; mv endless "up/$(printf %0250d 0)"; mv up endless; done' "$2"
+}
 runs_on() { [ "$(live "$1" NodeName)" = "${*:2}" ]; }
 events_of() { query "job/$1/allocations" 'sort_by(.CreateIndex)[].TaskStates[]?.Events[] | .Type + ": " + .DisplayMessage'; }
 # in_task JOB SCRIPT
