@@ -143,8 +143,6 @@ TEST(DutyResults, AFullPassFindsNothingThatTheChangesHaveMissed) {
   for (int seed = 1; seed <= kSeeds; ++seed) {
     SeededRng rng(seed);
     PlayedCluster cluster(seed);
-    // A copy that fails is tried again as time passes, and that is no missed change.
-    cluster.write(cluster_settings::writes_for(cluster.snapshot(), {{&cluster_settings::kStandbyCopies, 0}}));
     for (int site = 0; site < kSites; ++site) {
       cluster.add_site(site);
       cluster.report_service(site, std::format("web{}", site), std::format("urlprefix-{}.test/", site % 2), "passing");

@@ -15,6 +15,7 @@
 #include "agent/server/backups/backup_rules.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/keyring/keyring.h"
+#include "agent/state/settings/cluster_settings.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/standby.h"
@@ -32,6 +33,8 @@ class PlayedCluster {
   explicit PlayedCluster(uint64_t seed) : servers_(seed, 1) {
     start();
     run_for(std::chrono::seconds(5));
+    // No played node can take a copy, so each would be tried again as time passes, which no change causes.
+    write(cluster_settings::writes_for(snapshot(), {{&cluster_settings::kStandbyCopies, 0}}));
     for (const char* name : {"steppe", "other"}) {
       schema::NamespaceView space;
       space.set_name(name);
