@@ -7,6 +7,7 @@ on_exit '[ -z "$waits" ] || kill "$waits" 2>/dev/null; wait 2>/dev/null; rm -rf 
 mkdir -p "$work/root/state/config" "$work/run/maintenance"
 printf 'version = 1\nidentity {\n  hostname = "rig-7"\n}\nagent {\n  bind_addr = "0.0.0.0"\n}\n' >"$work/steppe.hcl"
 wait_for_one() {
+  : >"$work/console"  # or the previous machine's code may be read
   "$bin/steppe" maintenance -root "$work/root" -run "$work/run" -port "$port" >"$work/console" 2>"$work/maintenance.log" & waits=$!
   until_text "a machine waits" '^code ' cat "$work/console"
   pin=$(sed -n 's/^pin //p' "$work/console") code=$(sed -n 's/^code //p' "$work/console")
@@ -33,6 +34,5 @@ expect "with that document" cmp "$work/steppe.hcl" "$work/root/state/config/step
 
 wait_for_one
 expect_text "scripts give both" 'has its configuration and goes on' told -pin "$pin" -code "$code" "127.0.0.1:$port" "$work/steppe.hcl"
-waits=
 [ $failures = 0 ] || cat "$work/console" "$work/maintenance.log"
 end_test
