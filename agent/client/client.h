@@ -77,6 +77,8 @@ struct ClientConfig {
   bool rejoins_unasked = false;  // the operator has said beforehand that the tasks of an earlier cluster may be stopped
   std::string boot_id = {};  // as in ClientContext
   Duration reboot_wait = std::chrono::seconds(30);  // for a server, before services start without one
+  // Fails while another node may have taken the allocation's data over. Absent: nobody is asked.
+  std::function<io::Task<Result<>>(schema::Allocation, std::stop_token)> check_not_failed_over = {};
 };
 
 // Little enough room that the next writer may find none: under 5 %, and under 1 GiB.
@@ -159,6 +161,7 @@ class Client {
 
   // client_return.cc
   io::Task<void> start_without_servers();
+  io::Task<void> start_unless_failed_over(std::string alloc_id);
   void allow_confirmed(const std::set<std::string>& listed);
   io::Task<void> mark_live_allocs();
   bool should_reclaim(const schema::Allocation& theirs);

@@ -15,6 +15,30 @@ constexpr Duration kRecoveryPatience = std::chrono::seconds(2), kRecoveryLook = 
 
 }  // namespace
 
+// An edge node may be without any other for weeks.
+io::Task<void> Client::start_unless_failed_over(std::string alloc_id) {
+  constexpr Duration kHolderRetry = std::chrono::seconds(3);
+  const auto waits = [&] {
+    return find(alloc_id) != nullptr && (find(alloc_id)->held() || find(alloc_id)->recovering());
+  };
+
+  for (std::string logged; config_.check_not_failed_over && !model::is_edge(node()) && waits();) {
+    const Result<> checked = co_await config_.check_not_failed_over(find(alloc_id)->alloc(), scope_.token());
+    if (checked.ok()) break;
+
+    const std::string why = checked.error().message();
+    if (std::exchange(logged, why) != why)
+      logger_.warn("an allocation waits for a server", {{"alloc_id", alloc_id}, {"why", why}});
+    if (!(co_await io::sleep_for(loop_, kHolderRetry, scope_.token())).ok()) co_return;
+  }
+
+  AllocRunner* alloc = find(alloc_id);
+  if (alloc == nullptr || collecting_.contains(alloc_id) || awaits_reconnect_verdict(alloc->alloc())) co_return;
+  if (alloc->held())
+    logger_.warn("no server has answered since the reboot: an allocation starts", {{"alloc_id", alloc_id}});
+  alloc->allow_start();
+}
+
 io::Task<void> Client::start_without_servers() {
   const MonoTime began = loop_.now();
   const Duration brief = std::min(kBriefRebootWait, config_.reboot_wait);
@@ -30,9 +54,7 @@ io::Task<void> Client::start_without_servers() {
         continue;
       if (awaits_reconnect_verdict(alloc->alloc())) continue;
 
-      if (alloc->held())
-        logger_.warn("no server has answered since the reboot: an allocation starts", {{"alloc_id", id}});
-      alloc->allow_start();
+      scope_.spawn(start_unless_failed_over(id));
     }
   }
 }

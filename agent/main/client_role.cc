@@ -82,6 +82,11 @@ void set_collection(const Settings& settings, client::ClientConfig& config) {
 }
 
 // Also describes the drivers anew when an extension with programs has come.
+auto ask_holders(const Settings& settings, client::CopyHolders& holders) {
+  if (!settings.tls.client_authority.empty()) holders.identify_by(settings.tls.certificate, settings.tls.key);
+  return std::bind_front(&client::CopyHolders::check_not_failed_over, &holders);
+}
+
 std::function<bool(schema::Node&)> network_refresher(const client::NodeConfig& about, const client::ContainerHost& containers, const client::DriverTable& drivers) {
   const std::string extensions = kernel::machine_programs().value_or(kernel::ProgramSources()).extensions;
   return [about, &containers, &drivers, extensions, layers = kernel::program_layers(extensions), without_ipv4 = 0](schema::Node& known) mutable {
@@ -315,6 +320,7 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
   role->volumes_ = client::VolumeHost::make(*role->loop_, role->logger_, servers, std::move(volumes), settings.region);
   config.volumes = role->volumes_.get();
   role->standby_ = std::make_unique<client::StandbyOrders>(*role->volumes_);
+  config.check_not_failed_over = ask_holders(settings, role->standby_->holders());
   config.refresh_network = network_refresher(about, *role->containers_, role->table_);
   role->open_downloads(settings, places, servers);
   role->open_link(settings, servers);

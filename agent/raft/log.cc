@@ -121,6 +121,10 @@ struct DiskLog::Replay {
   }
 };
 
+bool holds_log(const std::vector<io::Directory::Entry>& files) {
+  return std::ranges::any_of(files, [](const io::Directory::Entry& file) { return !number_of(file.name, "spare-"); });
+}
+
 Result<Saved> reconcile(SnapshotPoint base, HardState hard, std::vector<Entry> entries, SnapshotPoint snapshot) {
   if (base.index > snapshot.index) {
     return Error(Code::kCorrupt,

@@ -137,6 +137,9 @@ struct DiskLog::Opened {
   std::string garbled_file = {};
 };
 
+// Tells whether a directory has more than the spare files of a log. Those hold nothing, and opening may remove them.
+bool holds_log(const std::vector<io::Directory::Entry>& files);
+
 // Puts together what the log says and where the newest snapshot stands: the entries after it, or none
 // when the snapshot replaced them. `base`: the last entry before the log's first.
 Result<Saved> reconcile(SnapshotPoint base, HardState hard, std::vector<Entry> entries, SnapshotPoint snapshot);

@@ -145,9 +145,9 @@ HomeRule heir_rule(const HomeSeeker& seeker, const model::GroupData& data, std::
 
     const bool same_job = home.job_id() == seeker.job.id();
     const std::vector<schema::HomeData> used = volumes::used_data(seeker.snapshot, *copy, seeker.job, seeker.group);
-    if (used.empty() || std::pair(same_job, copy->generation()) < best) continue;
+    if (used.empty() || std::pair(same_job, copy->revision()) < best) continue;
 
-    best = {same_job, copy->generation()};
+    best = {same_job, copy->revision()};
     rule = own_rule(seeker, home, used);
     rule.binding = rule.binding && same_job;
   }

@@ -92,7 +92,7 @@ class VolumeCheck::Checker {
       const bool on_source = proposed_.cluster().columns().id(ordinal).text() == move.source_node_id();
       if (move.status() == volumes::kMoveRunning && (on_source || job_.type() != "system"))
         return std::format("{}: volume {} is being moved", kMissingVolumes, move.name());
-      if (on_source && (move.unsettled() || volumes::has_spare_copy(proposed_.cluster().node(ordinal), move)))
+      if (on_source && (move.unsettled() || volumes::has_unusable_copy(proposed_.cluster().node(ordinal), move)))
         return std::format("{}: volume {} was moved to another node", kMissingVolumes, move.name());
     }
     return {};

@@ -2,6 +2,7 @@
 
 #include "agent/server/access/acl_endpoint.h"
 #include "agent/server/cluster_endpoint.h"
+#include "agent/server/core/duty_list.h"
 #include "agent/server/fleets/fleet_watcher.h"
 #include "agent/server/fleets/release_endpoint.h"
 #include "agent/server/homes/homes.h"
@@ -135,7 +136,7 @@ void Server::establish() {
   parts_->leader.start();
   parts_->volumes.lead();
   parts_->homes.lead();
-  parts_->standbys.lead();
+  parts_->core.duties.start(Duty::kData, std::bind_front(&DataDuty::pass, &parts_->core.data));
   parts_->fleets.lead();
   parts_->tenancy.lead();
   parts_->services.lead();

@@ -108,7 +108,7 @@ bool is_own_volume(const state::Snapshot& snapshot, const schema::Home& home, co
   }
 
   return std::ranges::none_of(rivals_for(snapshot, home, data), [&](const schema::Home& other) {
-    return !other.job_id().empty() || other.copies(0).generation() > home.copies(0).generation();
+    return !other.job_id().empty() || other.copies(0).revision() > home.copies(0).revision();
   });
 }
 
@@ -368,17 +368,17 @@ void put_data(schema::HomeCopy& copy, const schema::HomeData& data) {
 
 void sort_copies(schema::Home& home) {
   std::stable_sort(home.mutable_copies()->pointer_begin(), home.mutable_copies()->pointer_end(),
-                   [](const auto* a, const auto* b) { return a->generation() > b->generation(); });
+                   [](const auto* a, const auto* b) { return a->revision() > b->revision(); });
 }
 
 void make_newest(schema::Home& home, const std::string& node_id, uint64_t floor) {
   for (schema::HomeCopy& other : *home.mutable_copies()) {
-    floor = std::max(floor, other.generation() + 1);
+    floor = std::max(floor, other.revision() + 1);
     other.set_newer_on(other.node_id() == node_id ? "" : node_id);
   }
 
   schema::HomeCopy& copy = *copy_on(home, node_id);
-  copy.set_generation(floor);
+  copy.set_revision(floor);
   copy.clear_released();
   copy.clear_accepted();
   copy.clear_status();
@@ -388,13 +388,13 @@ void make_newest(schema::Home& home, const std::string& node_id, uint64_t floor)
 
 void follow_move(const state::Snapshot& snapshot, schema::Home& home, const schema::HomeCopy& source) {
   schema::HomeCopy* target = copy_on(home, source.moved_to());
-  if (target != nullptr && target->generation() > source.generation()) return;
+  if (target != nullptr && target->revision() > source.revision()) return;
   if (target == nullptr) target = home.add_copies();
 
   target->Clear();
   target->set_node_id(source.moved_to());
   if (const auto node = find_node(snapshot, source.moved_to())) target->set_node_name(std::string(node->name()));
-  target->set_generation(source.generation() + 1);
+  target->set_revision(source.revision() + 1);
   target->set_emptied(source.emptied());
   for (const schema::HomeData& data : source.data()) {
     if (data.moved_to() != source.moved_to()) continue;
@@ -410,7 +410,7 @@ void follow_move(const state::Snapshot& snapshot, schema::Home& home, const sche
   }
   schema::HomeOrigin& origin = *target->add_moved_from();
   origin.set_node_id(source.node_id());
-  origin.set_generation(source.generation());
+  origin.set_revision(source.revision());
   sort_copies(home);
 }
 
@@ -423,7 +423,7 @@ void put_restored_copy(const state::Snapshot& snapshot, schema::Home& home, cons
   // What the node holds besides stays its data.
   schema::HomeCopy* copy = copy_on(home, arrived.node_id());
   if (copy == nullptr) copy = home.add_copies();
-  restored.set_generation(copy->generation());
+  restored.set_revision(copy->revision());
   for (const schema::HomeData& data : copy->data()) {
     if (data.moved_to().empty() && !copy->released()) *restored.add_data() = data;
   }

@@ -14,7 +14,7 @@
 // The servers' rows about where data is (decision 0240). Pure, and for any thread.
 //
 // An instance is the allocations of one name in a service job. It has a copy on each node where it has written to local
-// storage. The copy with the highest generation is its home, unless the owner has released it or removed its node. All
+// storage. The copy with the highest revision is its home, unless the owner has released it or removed its node. All
 // other copies are outdated. Nodes record their own copies and report them again when the rows differ, so a restore
 // cannot turn a home back.
 //
@@ -105,7 +105,7 @@ bool was_deleted(const state::Snapshot& snapshot, std::string_view space, const 
 // Replaces the entry of the same kind and name, or adds one.
 void put_data(schema::HomeCopy& copy, const schema::HomeData& data);
 void sort_copies(schema::Home& home);
-// Makes the copy on this node the home. Its generation is at least `floor` afterwards. Requires that it exists.
+// Makes the copy on this node the home. Its revision is at least `floor` afterwards. Requires that it exists.
 void make_newest(schema::Home& home, const std::string& node_id, uint64_t floor = 0);
 // Adds the copy that the move of `source` has made, unless that node has a newer one. `source` is not part of `home`.
 void follow_move(const state::Snapshot& snapshot, schema::Home& home, const schema::HomeCopy& source);

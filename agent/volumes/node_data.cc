@@ -101,7 +101,7 @@ void add_home_to_groups(const schema::Node& node, const std::vector<schema::Home
       const std::string name =
           data.kind() == model::kHostPath ? outermost_path(node, homes, home, data.name()) : data.name();
       schema::VolumeMove volume = rowless_move_from(node.id(), home.namespace_(), data.kind(), name);
-      if (!has_spare_copy(node, volume)) joined.volumes.push_back(std::move(volume));
+      if (!has_unusable_copy(node, volume)) joined.volumes.push_back(std::move(volume));
     }
   }
   if (!joined.volumes.empty()) out.groups.push_back(std::move(joined));
@@ -178,7 +178,7 @@ schema::VolumeMove rowless_move_from(const std::string& node_id, const std::stri
   return move;
 }
 
-bool has_spare_copy(const schema::Node& node, const schema::VolumeMove& move) {
+bool has_unusable_copy(const schema::Node& node, const schema::VolumeMove& move) {
   const auto record = node.attributes().find(copy_attribute(move));
   if (!move.named() || record == node.attributes().end()) return false;
   return record->second.starts_with(name_of(CopyState::kMoved)) ||

@@ -39,7 +39,7 @@ schema::VolumeMove move_from(const std::string& node_id, const std::string& spac
 schema::VolumeMove rowless_move_from(const std::string& node_id, const std::string& space, const std::string& kind,
                                      const std::string& name);
 // Tells whether the node reports an outdated or unfinished copy of the move's data, which has no row.
-bool has_spare_copy(const schema::Node& node, const schema::VolumeMove& move);
+bool has_unusable_copy(const schema::Node& node, const schema::VolumeMove& move);
 // Tells whether the home's data is the volume of this move, or a host path inside it.
 bool is_moved_data(const schema::VolumeMove& move, const schema::Home& home, const schema::HomeData& data);
 // Tells whether a running move is taking this data from the home's newest copy.

@@ -16,16 +16,17 @@
 //
 //   node     order      effect
 //   home     kTake      pauses the writers, clones what has changed, and holds the moment
-//   standby  kReceive   makes a spare directory equal to the complete copy
-//   both     kPass      the mover's steps, which make the spare equal to the moment
-//   standby  kComplete  exchanges the spare and the complete copy
+//   standby  kReceive   makes the next copy equal to the complete copy
+//   both     kPass      the mover's steps, which make the next copy equal to the moment
+//   standby  kComplete  exchanges the next copy and the complete copy
+//   home     kNote      records who has the complete copy (agent/client/standby/copy_holders.h)
 //   home     kRelease   lets go of the moment
 //
 // A failover sends kInstall, which puts the complete copy or a generation into the standby node's own volumes.
 namespace steppe::volumes {
 
 namespace standby_order {
-inline constexpr const char *kTake = "take", *kRelease = "release";
+inline constexpr const char *kTake = "take", *kNote = "note", *kRelease = "release";
 inline constexpr const char *kReceive = "receive", *kPass = "pass", *kComplete = "complete";
 inline constexpr const char *kInspect = "inspect", *kInstall = "install";
 inline constexpr const char *kList = "list", *kDiscard = "discard";

@@ -120,7 +120,8 @@ bool DataOwner::ask(const typename endpoint::Messages<M>::Request& request) {
 
   const auto outlives_the_call = leader->program();
   const auto reply = leader->call<M>(request, 1h);
-  if (!reply.ok()) site_.tell("  refused: " + reply.error().message());
+  last_refusal_ = reply.ok() ? "" : reply.error().message();
+  if (!reply.ok()) site_.tell("  refused: " + last_refusal_);
   return reply.ok();
 }
 
@@ -285,6 +286,12 @@ void DataOwner::restore_backup() {
   request.set_overwrite(true);
   if (site_.rng.chance(1, 2)) request.set_node_id(site_.nodes[site_.rng.below(site_.nodes.size())]->node_id());
   site_.tell("the twin's backup is restored");
+  if (ask<Method::kBackupRestore>(request)) return;
+
+  constexpr std::string_view kAdvice = "last whole one with -backup ";
+  const size_t advised = last_refusal_.find(kAdvice);
+  if (advised == std::string::npos) return;
+  request.set_backup_id(last_refusal_.substr(advised + kAdvice.size(), 8));
   ask<Method::kBackupRestore>(request);
 }
 

@@ -60,7 +60,7 @@ class DataOwner {
 
   Site site_;
   std::map<std::string, int> versions_;  // by job
-  std::string snapshot_;
+  std::string snapshot_, last_refusal_;
   bool was_restored_ = false, saw_wrong_clock_ = false;
 };
 

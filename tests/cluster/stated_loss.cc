@@ -2,7 +2,7 @@
 
 #include <format>
 
-#include "agent/volumes/sets/backup_unit.h"
+#include "agent/volumes/sets/backup_payload.h"
 #include "agent/volumes/sets/data_loss.h"
 #include "init/base/text.h"
 

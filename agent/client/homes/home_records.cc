@@ -268,9 +268,9 @@ io::Task<void> HomeRecords::note_faults(Use use, std::stop_token stop) {
   if (std::ranges::all_of(use.data, is_recorded)) co_return;
 
   // The record may be replaced by one in which the owner has accepted the loss.
-  const uint64_t judged = copy.generation();
+  const uint64_t judged = copy.revision();
   const Result<io::Permits::Held> turn = co_await turn_.take({.stop = std::move(stop)});
-  if (!turn.ok() || copy_of(*use.alloc).generation() != judged) co_return;
+  if (!turn.ok() || copy_of(*use.alloc).revision() != judged) co_return;
 
   for (const schema::HomeData& data : use.data) {
     node_.context.logger.error("a path that held a task's data is empty or on another file system",
@@ -315,9 +315,9 @@ io::Task<void> HomeRecords::keep(const schema::Home& record) {
 io::Task<void> HomeRecords::note_with_turn(const Use& use) {
   schema::Home record = record_with(use);
   schema::HomeCopy& copy = *record.mutable_copies(0);
-  if (use.alloc->create_index() > copy.generation()) {
+  if (use.alloc->create_index() > copy.revision()) {
     copy.set_alloc_id(use.alloc->id());
-    copy.set_generation(use.alloc->create_index());
+    copy.set_revision(use.alloc->create_index());
     copy.clear_released();
     copy.clear_accepted();
     copy.clear_moved_to();

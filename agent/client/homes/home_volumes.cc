@@ -64,7 +64,7 @@ const schema::HomeData& data_in(const schema::Home& record, const schema::HomeDa
 
 const schema::Home* HomeRecords::record_of(std::string_view space, const schema::HomeData& place) const {
   const auto rank = [](const schema::Home& record) {
-    return std::tuple(!is_outdated(record.copies(0)), !record.job_id().empty(), record.copies(0).generation());
+    return std::tuple(!is_outdated(record.copies(0)), !record.job_id().empty(), record.copies(0).revision());
   };
 
   const schema::Home* best = nullptr;
@@ -124,9 +124,9 @@ io::Task<std::vector<schema::HomeData>> HomeRecords::check_mounts(std::shared_pt
 
     // The record may be replaced by one in which the owner has accepted the loss.
     const std::string key = volumes::home_key(*record);
-    const uint64_t judged = record->copies(0).generation();
+    const uint64_t judged = record->copies(0).revision();
     const Result<io::Permits::Held> turn = co_await turn_.take({.stop = stop});
-    if (!turn.ok() || !records_.contains(key) || records_.at(key).copies(0).generation() != judged) continue;
+    if (!turn.ok() || !records_.contains(key) || records_.at(key).copies(0).revision() != judged) continue;
 
     schema::Home changed = records_.at(key);
     volumes::put_data(*changed.mutable_copies(0), known);
@@ -169,7 +169,7 @@ io::Task<void> HomeRecords::note_mount(Mount mount, std::stop_token stop) {
   if (known == nullptr) {
     record.set_namespace_(mount.space);
     record.set_name(std::format("{}@{:.8}", mount.data.place.name(), Uuid::random(node_.context.rng).text()));
-    record.add_copies()->set_generation(1);
+    record.add_copies()->set_revision(1);
   }
 
   schema::HomeCopy& copy = *record.mutable_copies(0);
@@ -188,7 +188,7 @@ io::Task<void> HomeRecords::note_mount(Mount mount, std::stop_token stop) {
   if (mount.user) volumes::add_user(record, *mount.user);
   if (mount.is_imported) {
     copy.set_restored(true);
-    copy.set_generation(copy.generation() + 1);
+    copy.set_revision(copy.revision() + 1);
   }
 
   if (known == nullptr || known->SerializeAsString() != record.SerializeAsString()) co_await keep(record);
@@ -265,7 +265,7 @@ bool HomeRecords::needs_record(const Mount& found) const {
 
   const schema::Node& node = *node_.context.node;
   return !place.name().ends_with(model::tree_volume("")) &&
-         !volumes::has_spare_copy(node, volumes::move_from(node.id(), found.space, place.name(), ""));
+         !volumes::has_unusable_copy(node, volumes::move_from(node.id(), found.space, place.name(), ""));
 }
 
 io::Task<void> HomeRecords::find_volumes(std::stop_token stop) {

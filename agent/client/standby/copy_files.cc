@@ -23,7 +23,7 @@ namespace {
 
 using kernel::Beneath;
 
-constexpr const char* kReceivingFile = "receiving";  // exists while the spare is ahead of the complete copy
+constexpr const char* kReceivingFile = "receiving";  // exists while the next copy is ahead of the complete copy
 
 bool has_mark(const Beneath& instance, const char* tree, const char* mark) {
   return instance.stat(std::format("{}/{}", tree, mark)).ok();
@@ -55,19 +55,19 @@ Result<Handover> prepare_handover(const std::string& directory, const schema::Mo
   return handover;
 }
 
-Result<> seal_spare(const Beneath& tree, const schema::InstanceName& instance, Origin origin) {
-  STEPPE_TRY(const Beneath spare, tree.sub(kSpare));
-  STEPPE_TRY(const schema::MomentManifest manifest, volumes::read_manifest(spare));
+Result<> seal_next_copy(const Beneath& tree, const schema::InstanceName& instance, Origin origin) {
+  STEPPE_TRY(const Beneath filled, tree.sub(kNext));
+  STEPPE_TRY(const schema::MomentManifest manifest, volumes::read_manifest(filled));
   if (volumes::instance_key(manifest.instance()) != volumes::instance_key(instance))
     return {Code::kCorrupt, "the copy is of another instance, " + manifest.instance().name()};
 
-  STEPPE_TRY_VOID(write_tally(spare, manifest));
-  if (origin == Origin::kBackup) STEPPE_TRY_VOID(spare.write(kRestoredFile, {}, 0600));
-  if (!tree.stat(kSpareChecksums).ok()) return bulk::sync_tree(spare);
+  STEPPE_TRY_VOID(write_tally(filled, manifest));
+  if (origin == Origin::kBackup) STEPPE_TRY_VOID(filled.write(kRestoredFile, {}, 0600));
+  if (!tree.stat(kNextChecksums).ok()) return bulk::sync_tree(filled);
 
   // The pass that has written the checksums has ended by syncing the volumes.
-  STEPPE_TRY_VOID(tree.move(kSpareChecksums, spare, kChecksumsFile));
-  return bulk::sync_files(spare, {kTallyFile, kChecksumsFile});
+  STEPPE_TRY_VOID(tree.move(kNextChecksums, filled, kChecksumsFile));
+  return bulk::sync_files(filled, {kTallyFile, kChecksumsFile});
 }
 
 Result<> invalidate_complete(const std::string& directory) {
@@ -176,54 +176,54 @@ Result<> clone_directory(const Clock& clock, const std::string& from, const std:
   return {};
 }
 
-Result<> prepare_spare(const Clock& clock, const std::string& directory, const std::stop_token& stop) {
-  STEPPE_TRY_VOID(make_subdirectory(directory, kSpare));
+Result<> prepare_next_copy(const Clock& clock, const std::string& directory, const std::stop_token& stop) {
+  STEPPE_TRY_VOID(make_subdirectory(directory, kNext));
   STEPPE_TRY(const Beneath tree, Beneath::at(directory));
   if (tree.stat(kReceivingFile).ok() || !read_copy(directory + "/" + kComplete).ok()) return {};
 
-  // With reflinks, the spare shares the blocks that cannot be read.
+  // With reflinks, the next copy shares the blocks that cannot be read.
   if (has_mark(tree, kComplete, kUnreadableFile)) {
-    STEPPE_TRY_VOID(remove_spare(directory));
-    STEPPE_TRY_VOID(make_subdirectory(directory, kSpare));
+    STEPPE_TRY_VOID(remove_next_copy(directory));
+    STEPPE_TRY_VOID(make_subdirectory(directory, kNext));
     return tree.write(kReceivingFile, {}, 0600);
   }
 
   STEPPE_TRY(const volumes::CloneLimits limits, limits_for_copy(directory, stop));
   STEPPE_TRY(const Beneath complete, tree.sub(kComplete));
-  STEPPE_TRY(const Beneath spare, tree.sub(kSpare));
+  STEPPE_TRY(const Beneath filled, tree.sub(kNext));
 
   volumes::TreeClone clone(clock);
-  STEPPE_TRY_VOID(clone.trust_sizes_and_times(complete, spare));
-  STEPPE_TRY_VOID(clone.update(complete, spare, volumes::Writers::kStopped, limits));
+  STEPPE_TRY_VOID(clone.trust_sizes_and_times(complete, filled));
+  STEPPE_TRY_VOID(clone.update(complete, filled, volumes::Writers::kStopped, limits));
   return tree.write(kReceivingFile, {}, 0600);
 }
 
-Result<> remove_spare(const std::string& directory) {
+Result<> remove_next_copy(const std::string& directory) {
   STEPPE_TRY_VOID(remove_path(directory + "/" + kReceivingFile));
-  STEPPE_TRY_VOID(remove_path(directory + "/" + kSpareChecksums));
-  return remove_with_digests(directory + "/" + kSpare);
+  STEPPE_TRY_VOID(remove_path(directory + "/" + kNextChecksums));
+  return remove_with_digests(directory + "/" + kNext);
 }
 
-Result<schema::MomentManifest> promote_spare(const std::string& directory, const schema::InstanceName& instance,
-                                             Origin origin, WallTime now) {
+Result<schema::MomentManifest> promote_next_copy(const std::string& directory, const schema::InstanceName& instance,
+                                                 Origin origin, WallTime now) {
   STEPPE_TRY(const Beneath tree, Beneath::at(directory));
-  STEPPE_TRY_VOID(seal_spare(tree, instance, origin));
-  STEPPE_TRY(const schema::MomentManifest next, read_copy(directory + "/" + kSpare));
+  STEPPE_TRY_VOID(seal_next_copy(tree, instance, origin));
+  STEPPE_TRY(const schema::MomentManifest next, read_copy(directory + "/" + kNext));
   const Succession why = origin == Origin::kBackup ? Succession::kGivenUp : Succession::kRefreshed;
   STEPPE_TRY(const Handover handover, prepare_handover(directory, next, why, now));
   STEPPE_TRY_VOID(tree.remove_tree(kReceivingFile));
 
-  // The spare first takes the generation's name, so that one exchange both completes the copy and keeps the former.
-  const std::string from = handover.path.empty() ? kSpare : handover.path;
-  if (from != kSpare) STEPPE_TRY_VOID(tree.move(kSpare, tree, from));
+  // The next copy first takes the generation's name, so that one exchange both completes the copy and keeps the former.
+  const std::string from = handover.path.empty() ? kNext : handover.path;
+  if (from != kNext) STEPPE_TRY_VOID(tree.move(kNext, tree, from));
   const unsigned how = tree.stat(kComplete).ok() ? RENAME_EXCHANGE : 0;
   if (::renameat2(tree.fd(), from.c_str(), tree.fd(), kComplete, how) != 0)
     return Error::from_errno(errno, "complete the copy in " + directory);
 
   // Until this is on disk, a power cut could give the name back to files that the next refresh overwrites.
   STEPPE_TRY_VOID(bulk::sync_names(tree));
-  STEPPE_TRY_VOID(keep_only(tree, handover.kept, kSpare));
-  if (has_mark(tree, kSpare, kDamagedFile)) STEPPE_TRY_VOID(tree.remove_tree(kSpare));
+  STEPPE_TRY_VOID(keep_only(tree, handover.kept, kNext));
+  if (has_mark(tree, kNext, kDamagedFile)) STEPPE_TRY_VOID(tree.remove_tree(kNext));
 
   STEPPE_TRY(Copy copy, find_copy(directory));
   return std::move(copy.manifest);

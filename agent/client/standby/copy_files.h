@@ -12,9 +12,9 @@
 // The files below an instance's directory of copies, which home_copies.h describes. All calls block.
 namespace steppe::client::copy_files {
 
-inline constexpr const char *kMoment = "moment", *kInterim = "interim", *kComplete = "complete", *kSpare = "spare";
+inline constexpr const char *kMoment = "moment", *kInterim = "interim", *kComplete = "complete", *kNext = "spare";
 inline constexpr const char* kDigestsSuffix = ".digests";  // names the file of a tree's volumes::DigestCache
-inline constexpr const char* kSpareChecksums = "spare.checksums";  // A pass would remove it from the spare itself.
+inline constexpr const char* kNextChecksums = "spare.checksums";  // A pass would remove it from the next copy itself.
 
 volumes::CloneLimits stoppable_limits(uint64_t keep_free, std::stop_token stop);
 // Copies leave twice the node's reserve free, so that they cause no eviction. Ends with kCancelled at `stop`.
@@ -45,14 +45,14 @@ Result<Copy> find_copy(const std::string& directory, const std::string& generati
 Result<> clone_directory(const Clock& clock, const std::string& from, const std::string& to,
                          const volumes::CloneLimits& limits);
 
-// Makes the spare the base for a refresh: the complete copy, or what an interrupted refresh has left. That only saves
+// Makes the next copy the base for a refresh: the complete copy, or what an interrupted refresh has left. That only saves
 // traffic, since the refresh verifies every block.
-Result<> prepare_spare(const Clock& clock, const std::string& directory, const std::stop_token& stop);
-Result<> remove_spare(const std::string& directory);
-// Syncs the spare and exchanges it with the complete copy. A power cut leaves one of the two whole under that name.
+Result<> prepare_next_copy(const Clock& clock, const std::string& directory, const std::stop_token& stop);
+Result<> remove_next_copy(const std::string& directory);
+// Syncs the next copy and exchanges it with the complete copy. A power cut leaves one of the two whole under that name.
 // The former copy may become a generation. Returns the manifest that find_copy() would.
 enum class Origin : uint8_t { kRefresh, kBackup };
-Result<schema::MomentManifest> promote_spare(const std::string& directory, const schema::InstanceName& instance,
-                                             Origin origin, WallTime now);
+Result<schema::MomentManifest> promote_next_copy(const std::string& directory, const schema::InstanceName& instance,
+                                                 Origin origin, WallTime now);
 
 }  // namespace steppe::client::copy_files

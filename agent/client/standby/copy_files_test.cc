@@ -9,14 +9,14 @@ namespace steppe::client::copy_files {
 namespace {
 
 // The complete copy is one that an earlier release has stored.
-class Spare : public testing::Test {
+class NextCopy : public testing::Test {
  protected:
-  Spare() {
+  NextCopy() {
     std::filesystem::create_directories(directory_);
     std::filesystem::copy("tests/data/standby-1", directory_, std::filesystem::copy_options::recursive);
   }
 
-  bool prepare() const { return prepare_spare(io::system_clock(), directory_, {}).ok(); }
+  bool prepare() const { return prepare_next_copy(io::system_clock(), directory_, {}).ok(); }
   void receive(const std::string& text) const { node_.append("copies/db/spare/named-volume-pg/rows", text); }
   std::string rows(const std::string& copy) const { return node_.read("copies/db/" + copy + "/named-volume-pg/rows"); }
 
@@ -24,38 +24,39 @@ class Spare : public testing::Test {
   const std::string directory_ = node_ / "copies/db";
 };
 
-TEST_F(Spare, KeepsWhatAnInterruptedRefreshHasReceived) {
+TEST_F(NextCopy, KeepsWhatAnInterruptedRefreshHasReceived) {
   const std::string before = rows(kComplete);
   ASSERT_TRUE(prepare());
   receive("more");
 
   ASSERT_TRUE(prepare());
-  EXPECT_EQ(rows(kSpare), before + "more");
+  EXPECT_EQ(rows(kNext), before + "more");
   EXPECT_EQ(rows(kComplete), before);
 }
 
-TEST_F(Spare, StartsFromTheCompleteCopyAfterARefreshOrItsRemoval) {
+TEST_F(NextCopy, StartsFromTheCompleteCopyAfterARefreshOrItsRemoval) {
   const std::string after = rows(kComplete) + "more";
   ASSERT_TRUE(prepare());
   receive("more");
-  ASSERT_TRUE(promote_spare(directory_, find_copy(directory_).value().manifest.instance(), Origin::kRefresh, {}).ok());
+  ASSERT_TRUE(
+      promote_next_copy(directory_, find_copy(directory_).value().manifest.instance(), Origin::kRefresh, {}).ok());
 
   ASSERT_TRUE(prepare());
-  EXPECT_EQ(rows(kSpare), after);
+  EXPECT_EQ(rows(kNext), after);
 
-  ASSERT_TRUE(remove_spare(directory_).ok());
+  ASSERT_TRUE(remove_next_copy(directory_).ok());
   ASSERT_TRUE(prepare());
-  EXPECT_EQ(rows(kSpare), after);
+  EXPECT_EQ(rows(kNext), after);
 }
 
-TEST_F(Spare, LeavesAFileOfTheSameSizeAndTimeToTheRefresh) {
+TEST_F(NextCopy, LeavesAFileOfTheSameSizeAndTimeToTheRefresh) {
   const std::string other(rows(kComplete).size(), '?');
   receive(other);
   std::filesystem::last_write_time(directory_ + "/spare/named-volume-pg/rows",
                                    std::filesystem::last_write_time(directory_ + "/complete/named-volume-pg/rows"));
 
   ASSERT_TRUE(prepare());
-  EXPECT_EQ(rows(kSpare), other);
+  EXPECT_EQ(rows(kNext), other);
 }
 
 }  // namespace

@@ -152,6 +152,16 @@ void HomeCopies::describe(const schema::InstanceName& instance, schema::StandbyA
   }
 }
 
+io::Task<bool> HomeCopies::has_unused_copy(std::string name, std::string home_node_id, std::stop_token stop) {
+  const std::string directory = root() + "/" + name;
+  if (!kept_.contains(directory)) co_return false;
+
+  const Result<Found> found = co_await disk_of(directory).run(std::bind_front(Found::in, directory),
+                                                              io::Deadline::in(node_.loop, kCopyLookLimit, stop));
+  co_return found.ok() && found->complete && found->complete->node_id() == home_node_id &&
+      found->installation.id().empty();
+}
+
 io::Task<Result<>> HomeCopies::remove_interim(std::string directory, io::Deadline turn_deadline) {
   const std::string path = directory + "/" + copy_files::kInterim;
   STEPPE_CO_TRY(const auto turn, co_await moment_turns_.take(path, turn_deadline));
@@ -171,10 +181,10 @@ io::Task<void> HomeCopies::remove_work_files(std::string directory, std::stop_to
   if (!moment_turn.ok() || !copy_turn.ok()) co_return;
 
   forget_tree(moment);
-  forget_tree(directory + "/" + copy_files::kSpare);
+  forget_tree(directory + "/" + copy_files::kNext);
   auto remove = [directory, moment]() -> Result<> {
     STEPPE_TRY_VOID(copy_files::remove_with_digests(moment));
-    STEPPE_TRY_VOID(copy_files::remove_spare(directory));
+    STEPPE_TRY_VOID(copy_files::remove_next_copy(directory));
     std::error_code has_more;
     std::filesystem::remove(directory, has_more);
     return {};
@@ -230,7 +240,7 @@ io::Task<void> HomeCopies::run(std::stop_token stop) {
 io::Task<Result<HomeCopies::Filling>> HomeCopies::begin_fill(schema::InstanceName instance, Base base,
                                                              std::stop_token stop) {
   const std::string directory = directory_of(instance);
-  Filling filling{.directory = directory + "/" + copy_files::kSpare, .instance = std::move(instance)};
+  Filling filling{.directory = directory + "/" + copy_files::kNext, .instance = std::move(instance)};
   STEPPE_CO_TRY(filling.turn, co_await copy_turns_.take(directory, {.stop = stop}));
   if (base == Base::kEmpty) filling.origin = copy_files::Origin::kBackup;
   note_use(directory);
@@ -239,9 +249,9 @@ io::Task<Result<HomeCopies::Filling>> HomeCopies::begin_fill(schema::InstanceNam
   if (kept_.contains(directory) && !kept_.at(directory).damage.empty()) forget_tree(filling.directory);
 
   auto arrange = [&clock = node_.loop, directory, base, stop]() -> Result<> {
-    if (base == Base::kCompleteCopy) return copy_files::prepare_spare(clock, directory, stop);
-    STEPPE_TRY_VOID(copy_files::remove_spare(directory));
-    return copy_files::make_subdirectory(directory, copy_files::kSpare);
+    if (base == Base::kCompleteCopy) return copy_files::prepare_next_copy(clock, directory, stop);
+    STEPPE_TRY_VOID(copy_files::remove_next_copy(directory));
+    return copy_files::make_subdirectory(directory, copy_files::kNext);
   };
   STEPPE_CO_TRY_VOID(co_await disk_of(directory).run(bulk::at_low_priority(std::move(arrange)), {.stop = stop}));
   co_return filling;
@@ -250,7 +260,7 @@ io::Task<Result<HomeCopies::Filling>> HomeCopies::begin_fill(schema::InstanceNam
 io::Task<Result<schema::MomentManifest>> HomeCopies::complete_fill(Filling filling, std::stop_token stop) {
   const std::string directory = directory_of(filling.instance);
   auto promote =
-      std::bind_front(copy_files::promote_spare, directory, filling.instance, filling.origin, node_.loop.wall());
+      std::bind_front(copy_files::promote_next_copy, directory, filling.instance, filling.origin, node_.loop.wall());
   Result<schema::MomentManifest> manifest = co_await disk_of(directory).run(std::move(promote), {.stop = stop});
 
   note_use(directory);
@@ -286,7 +296,7 @@ io::Task<Result<>> HomeCopies::discard(schema::StandbyOrder order, std::stop_tok
   STEPPE_CO_TRY(const auto moment_turn, co_await moment_turns_.take(moment, {.stop = stop}));
   STEPPE_CO_TRY(const auto interim_turn, co_await moment_turns_.take(interim, {.stop = stop}));
   STEPPE_CO_TRY(const auto copy_turn, co_await copy_turns_.take(directory, {.stop = stop}));
-  for (const std::string& tree : {moment, interim, directory + "/" + copy_files::kSpare}) forget_tree(tree);
+  for (const std::string& tree : {moment, interim, directory + "/" + copy_files::kNext}) forget_tree(tree);
   STEPPE_CO_TRY_VOID(co_await settle(directory));
 
   auto remove = std::bind_front(discard_files, directory, std::move(order), node_.loop.wall());

@@ -20,10 +20,10 @@ namespace steppe::client {
 //   moment    the last moment of its volumes here. It stays, so that the next one clones only what has changed
 //   interim   the moment for standby copies while a backup reads that one. It goes with the first copy afterwards
 //   complete  its standby copy, with the manifest. It is only ever replaced whole
-//   spare     the copy before that, which the next refresh or a restore fills
+//   spare     the next copy: the one before that, which a refresh or a restore fills
 //   generations/NAME  earlier copies that are kept (generation_rules.h)
 //
-// Each has a subdirectory for each volume and a manifest (agent/volumes/moment/manifest_file.h).
+// On the home's node, the file `holder` is beside them (copy_holders.h). Each of the trees has a subdirectory for each volume and a manifest (agent/volumes/moment/manifest_file.h).
 // Loop thread of the client. The calls may take minutes, and end with kCancelled at `stop`.
 class HomeCopies {
  public:
@@ -72,6 +72,9 @@ class HomeCopies {
   // the order is of a failover that does not accept that.
   io::Task<Result<schema::MomentManifest>> inspect(schema::StandbyOrder order, std::stop_token stop);
 
+  // Tells whether the directory of this name has a complete copy from that node, of which no installation has begun.
+  io::Task<bool> has_unused_copy(std::string name, std::string home_node_id, std::stop_token stop);
+
   // Gives a directory in which the caller puts a moment's files, with its manifest.
   io::Task<Result<Filling>> begin_fill(schema::InstanceName instance, Base base, std::stop_token stop);
   // Syncs that directory and makes it the instance's complete copy. Returns its manifest.
@@ -87,6 +90,7 @@ class HomeCopies {
   io::Task<Result<>> discard(schema::StandbyOrder order, std::stop_token stop);
 
   std::string root() const { return node_.settings.volumes_dir + "/.copies"; }
+  std::string directory_of(const schema::InstanceName& instance) const;
   // For all blocking calls on the directories of a Moment or a Filling.
   io::HangGuard& disk_of(const schema::InstanceName& instance) { return disk_of(directory_of(instance)); }
   // For the passes over the directory of a Moment or a Filling.
@@ -104,7 +108,6 @@ class HomeCopies {
   };
   using Reservations = std::vector<std::shared_ptr<const schema::CopyRecord>>;
 
-  std::string directory_of(const schema::InstanceName& instance) const;
   io::Task<Result<>> take_into(Moment& moment, schema::MomentRequest request, int max_tries, std::stop_token stop);
   io::Task<Result<>> take_with_any_pause(Moment& moment, schema::MomentRequest request, std::stop_token stop);
   io::Task<Result<>> remove_interim(std::string directory, io::Deadline turn_deadline);
@@ -130,9 +133,9 @@ class HomeCopies {
   std::map<std::string, std::shared_ptr<Stage>> stages_;  // likewise
   volumes::Turns pause_turns_{node_.loop}, copy_turns_{node_.loop};  // by the instance's directory
   std::map<std::string, io::HangGuard> disks_;  // likewise
-  std::map<std::string, MonoTime> used_;  // likewise, of those that may have a moment or a spare
+  std::map<std::string, MonoTime> used_;  // likewise, of those that may have a moment or a next copy
   std::map<std::string, schema::MomentManifest> complete_;
-  std::map<std::string, std::shared_ptr<volumes::DigestCache>> digests_;  // by the directory of a moment or spare
+  std::map<std::string, std::shared_ptr<volumes::DigestCache>> digests_;  // by the directory of a moment or a next copy
   std::map<std::string, Kept> kept_;  // by the instance's directory, of those with a copy or a generation
   std::map<std::string, Reservations> unsettled_;  // likewise: the volumes of an installation
   io::Event has_files_{node_.loop};

@@ -88,9 +88,9 @@ struct CopyNode : Clock {
     auto source = volumes::MirrorSource::begin(directory + "/spare", volumes::Writers::kStopped).value();
     for (schema::MirrorBatch batch; origin == Origin::kRefresh && !batch.last();) {
       batch = source.describe().value();
-      EXPECT_TRUE(volumes::append_checksums(directory + "/" + kSpareChecksums, batch).ok());
+      EXPECT_TRUE(volumes::append_checksums(directory + "/" + kNextChecksums, batch).ok());
     }
-    EXPECT_TRUE(promote_spare(directory, {}, origin, time).ok());
+    EXPECT_TRUE(promote_next_copy(directory, {}, origin, time).ok());
   }
   void store(const std::string& id, const Rows& all, Origin origin = Origin::kRefresh) {
     fill(id, all);
@@ -295,9 +295,9 @@ TEST_F(StoredMarkers, ARestoredBackupBecomesNoGeneration) {
   EXPECT_THAT(generations(), ElementsAre());
 }
 
-TEST_F(StoredMarkers, AnInterruptedRefreshKeepsItsSpare) {
+TEST_F(StoredMarkers, AnInterruptedRefreshKeepsItsNextCopy) {
   load("receiving");
-  ASSERT_TRUE(prepare_spare(*this, directory, {}).ok());
+  ASSERT_TRUE(prepare_next_copy(*this, directory, {}).ok());
   EXPECT_EQ(disk.read("copies/db/spare/v-a/rows"), "first\nsecond\n");
 }
 
@@ -306,7 +306,7 @@ TEST_F(StoredMarkers, AnUnreadableCopyIsDamagedAndNoBaseForARefresh) {
   EXPECT_THAT(damage_of(copy), HasSubstr("Input/output error"));
   EXPECT_EQ(check_copy(copy, Depth::kTally, {}).error().code(), Code::kCorrupt);
 
-  ASSERT_TRUE(prepare_spare(*this, directory, {}).ok());
+  ASSERT_TRUE(prepare_next_copy(*this, directory, {}).ok());
   EXPECT_TRUE(fs::is_empty(directory + "/spare"));
 }
 

@@ -48,6 +48,15 @@ void StandbyOrders::serve(endpoint::Dispatcher& dispatcher) {
   dispatcher.add<endpoint::Method::kClientStandby>(
       node_.loop,
       [this](const auto& order, const endpoint::Call& call, auto& answer) { return obey(order, call, answer); });
+  dispatcher.add<endpoint::Method::kClientStandbyConfirm>(
+      node_.loop, [this](const auto& question, const endpoint::Call& call, auto&) { return confirm(question, call); });
+}
+
+io::Task<endpoint::Outcome<>> StandbyOrders::confirm(const schema::CopyQuestion& question, const endpoint::Call& call) {
+  if (!started_) co_return Error(Code::kUnavailable, "the node is starting");
+  const bool is_unused = co_await copies_.has_unused_copy(question.copy(), question.home(), call.deadline().stop);
+  if (!is_unused) co_return endpoint::not_found("copy");
+  co_return endpoint::Outcome<>();
 }
 
 io::Task<void> StandbyOrders::start() {
@@ -124,7 +133,7 @@ StandbyOrders::Done StandbyOrders::step_pass(Errand& errand, const schema::Stand
   auto work = [pass = errand.pass, step = std::move(step), path, state]() -> Result<schema::MoveAnswer> {
     STEPPE_TRY(schema::MoveAnswer done, pass->step(step, path, state));
     if (step.verb() == volumes::order::kCompare) {
-      const std::string checksums = std::filesystem::path(path).replace_filename(copy_files::kSpareChecksums);
+      const std::string checksums = std::filesystem::path(path).replace_filename(copy_files::kNextChecksums);
       STEPPE_TRY_VOID(volumes::append_checksums(checksums, step.batch()));
     }
     return done;
@@ -142,6 +151,8 @@ StandbyOrders::Done StandbyOrders::work(Errand& errand, const schema::StandbyOrd
   if (verb == verbs::kPass) co_return co_await step_pass(errand, order, answer);
   if (verb == verbs::kReceive) co_return co_await receive(errand, order);
   if (verb == verbs::kDiscard) co_return co_await copies_.discard(order, stop);
+  if (verb == verbs::kNote)
+    co_return co_await holders_.note(copies_.directory_of(order.instance()), order.holder(), stop);
 
   if (verb == verbs::kTake) {
     STEPPE_CO_TRY(errand.moment, co_await copies_.take(order.take(), stop));

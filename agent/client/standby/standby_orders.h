@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 
+#include "agent/client/standby/copy_holders.h"
 #include "agent/client/standby/home_copies.h"
 #include "agent/client/volumes/move_orders.h"
 #include "agent/client/volumes/volume_host.h"
@@ -20,6 +21,7 @@ class StandbyOrders final : public VolumeHost::Extension {
 
   void serve(endpoint::Dispatcher& dispatcher);
   HomeCopies& copies() { return copies_; }
+  CopyHolders& holders() { return holders_; }
 
   io::Task<void> start() override;
   void describe(schema::Node& node) const override;
@@ -46,6 +48,7 @@ class StandbyOrders final : public VolumeHost::Extension {
 
   io::Task<endpoint::Outcome<>> obey(const schema::StandbyOrder& order, const endpoint::Call& call,
                                      schema::StandbyAnswer& answer);
+  io::Task<endpoint::Outcome<>> confirm(const schema::CopyQuestion& question, const endpoint::Call& call);
   std::shared_ptr<Errand> errand_for(const schema::StandbyOrder& order);
   void end_errand(const std::string& key);
   io::Task<void> carry_out(std::shared_ptr<Errand> errand, schema::StandbyOrder order);
@@ -56,6 +59,7 @@ class StandbyOrders final : public VolumeHost::Extension {
 
   NodeLink& node_;
   HomeCopies copies_;
+  CopyHolders holders_{node_, copies_.root()};
   std::map<std::string, std::shared_ptr<Errand>> errands_;  // by volumes::instance_key()
   io::Event has_errands_{node_.loop};
   bool started_ = false;

@@ -10,6 +10,7 @@
 #include "agent/os/profiles/keeper.h"
 #include "agent/server/addresses/address_endpoint.h"
 #include "agent/server/backups/backup_endpoint.h"
+#include "agent/server/backups/restore_planner.h"
 #include "agent/server/enrollment/enrollment_endpoint.h"
 #include "agent/server/enrollment/member_duties.h"
 #include "agent/server/hosts/host_methods.h"
@@ -129,6 +130,7 @@ class AssembledServer final : public WholeServer {
   server::BackupContext backup_context_{core_, parts_.nodes, parts_.network, parts_.server_dir,
                                         std::bind_front(capture_snapshot, std::ref(replica_))};
   server::BackupDuty backup_duty_{backup_context_};
+  server::RestorePlanner restores_{backup_context_, backup_duty_};
   server::BackupEndpoint backups_{backup_context_, backup_duty_};
   content::Service content_{core_, parts_.reach, parts_.nodes, parts_.dispatcher};
 

@@ -72,9 +72,9 @@ bool is_in_use(const state::Snapshot& snapshot, const schema::Home& home) {
   return std::ranges::any_of(volumes::groups_using(snapshot, home), runs);
 }
 
-std::string changed_data_of(const state::Snapshot& snapshot, const volumes::BackupUnit& unit) {
+std::string changed_data_of(const state::Snapshot& snapshot, const volumes::BackupPayload& payload) {
   std::vector<schema::HomeData> all;
-  for (const schema::Home& home : unit.homes) {
+  for (const schema::Home& home : payload.homes) {
     for (const schema::HomeData& data : volumes::data_to_save(snapshot, home)) {
       if (!volumes::is_unchanged(data) && std::ranges::none_of(all, std::bind_front(volumes::is_same_data, data)))
         all.push_back(data);
@@ -92,15 +92,16 @@ void examine_data_backups(const state::Snapshot& snapshot, WallTime now, Finding
     if (set.lacks_its_data()) continue;
     const auto settings = tables::kBackupSettings.find(snapshot, server::kBackupSettingsRow);
 
-    for (const volumes::BackupUnit& unit : volumes::backup_units(snapshot, set)) {
-      const schema::Home& home = unit.homes.front();
-      const std::string what = (unit.name == home.name() ? "instance "
-                                : home.job_id().empty()  ? ""
-                                                         : "job ") +
-                               unit.name;
-      const auto row = tables::kBackupRepositories.find(snapshot, unit.repository().path());
+    for (const volumes::BackupPayload& payload : volumes::backup_payloads(snapshot, set)) {
+      const schema::Home& home = payload.homes.front();
+      const std::string what = (payload.name == home.name() ? "instance "
+                                : home.job_id().empty()     ? ""
+                                                            : "job ") +
+                               payload.name;
+      const auto row = tables::kBackupRepositories.find(snapshot, payload.repository().path());
       if (settings && row) examine_repository(*row, what, out);
-      if (unit.is_dump || std::ranges::none_of(unit.homes, std::bind_front(is_in_use, std::cref(snapshot)))) continue;
+      if (payload.is_dump || std::ranges::none_of(payload.homes, std::bind_front(is_in_use, std::cref(snapshot))))
+        continue;
 
       WallTime safe_until = copy_stale_at(snapshot, set);
       if (settings && row && row->has_latest())
@@ -108,7 +109,7 @@ void examine_data_backups(const state::Snapshot& snapshot, WallTime now, Finding
       if (out.before(now, safe_until)) continue;
 
       // A system job has a volume on each node, and one condition counts them.
-      const std::string data = changed_data_of(snapshot, unit), &node = home.copies(0).node_name();
+      const std::string data = changed_data_of(snapshot, payload), &node = home.copies(0).node_name();
       const std::string cause =
           home.job_id().empty() ? std::format("the {} is", data) : std::format("{} has its {}", what, data);
       out.add(kDataUnprotected, home.job_id().empty() ? "" : home.name(),

@@ -5,7 +5,7 @@
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/restic/repository.h"
-#include "agent/volumes/sets/backup_unit.h"
+#include "agent/volumes/sets/backup_payload.h"
 #include "agent/volumes/sets/data_loss.h"
 
 namespace steppe::server {
@@ -33,8 +33,9 @@ void report_data_sets(const state::Snapshot& state, WallTime now, const telemetr
   report_repository(state, restic::kClusterRepository, labels, out);
   for (const volumes::DataSet& set : volumes::data_sets(state, homes)) {
     // Several nodes may have a volume of one name.
-    const std::string& name = set.anchor.job_id().empty() ? set.anchor.name() : set.name;
-    telemetry::LabelPairs pairs{{"namespace", set.anchor.namespace_()}, {"job", set.anchor.job_id()}, {"data", name}};
+    const std::string& name = set.instance.job_id().empty() ? set.instance.name() : set.name;
+    telemetry::LabelPairs pairs{
+        {"namespace", set.instance.namespace_()}, {"job", set.instance.job_id()}, {"data", name}};
     pairs.insert(pairs.end(), labels.begin(), labels.end());
     const telemetry::Labels own = telemetry::make_labels(std::move(pairs));
 
@@ -42,8 +43,8 @@ void report_data_sets(const state::Snapshot& state, WallTime now, const telemetr
     out.gauge("steppe.data.unprotected", own, loss ? 0 : 1);
     if (loss) out.gauge("steppe.data.loss_seconds", own, std::chrono::duration<double>(*loss).count());
 
-    for (const volumes::BackupUnit& unit : volumes::backup_units(state, set))
-      report_repository(state, unit.repository().path(), labels, out);
+    for (const volumes::BackupPayload& payload : volumes::backup_payloads(state, set))
+      report_repository(state, payload.repository().path(), labels, out);
   }
 }
 

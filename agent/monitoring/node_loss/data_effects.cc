@@ -9,7 +9,7 @@
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/rows.h"
-#include "agent/volumes/sets/backup_unit.h"
+#include "agent/volumes/sets/backup_payload.h"
 #include "agent/volumes/sets/data_loss.h"
 
 namespace steppe::node_loss {
@@ -48,8 +48,8 @@ void add_lost_volume(const Death& death, const std::string& space, const std::st
 }
 
 conditions::Findings about_set(const DataSet& set) {
-  const std::string& space = set.anchor.namespace_();
-  if (!set.anchor.job_id().empty()) return about_job(space, set.anchor.job_id());
+  const std::string& space = set.instance.namespace_();
+  if (!set.instance.job_id().empty()) return about_job(space, set.instance.job_id());
   return {{.space = space}, conditions::title_in(space, set.name)};
 }
 
@@ -62,7 +62,7 @@ bool fails_over_unasked(const Death& death, const state::Snapshot& after, const 
 schema::NodeLossEffect& add_recovery(const Death& death, const state::Snapshot& after, const DataSet& set) {
   const conditions::Findings job = about_set(set);
   const std::string what =
-      "the " + describe_volumes(death, set) + (set.anchor.job_id().empty() ? "" : " of " + set.name);
+      "the " + describe_volumes(death, set) + (set.instance.job_id().empty() ? "" : " of " + set.name);
   const std::optional<conditions::Advice> recovery = conditions::how_to_recover(after, set.homes.front());
   const volumes::DataLoss loss = volumes::data_loss(death.before, set, death.now);
   if (!loss.least()) {

@@ -135,7 +135,7 @@ io::Task<Result<>> try_standby_node(const Death& death, rollout::Rehearsal& rehe
   });
   if (waiting.empty() || !can_rehearse_failover(death, set)) co_return Result<>();
 
-  const JobName job(set.anchor.namespace_(), set.anchor.job_id());
+  const JobName job(set.instance.namespace_(), set.instance.job_id());
   const std::vector<NodeId> none;
   STEPPE_CO_TRY_VOID(rehearse_failover(rehearsal, set));
   STEPPE_CO_TRY(const Placements placed, co_await rehearsal.evaluate(job, none));
@@ -167,7 +167,7 @@ io::Task<Result<>> add_job_effects(const Death& death, rollout::Rehearsal& rehea
   }
 
   for (const volumes::DataSet& set : sets) {
-    const JobName job(set.anchor.namespace_(), set.anchor.job_id());
+    const JobName job(set.instance.namespace_(), set.instance.job_id());
     STEPPE_CO_TRY_VOID(co_await try_standby_node(death, rehearsal, set, waiting[job]));
   }
 

@@ -110,8 +110,8 @@ schema::BackupRepository row_of(const state::Snapshot& snapshot, const volumes::
   if (auto latest = volumes::latest_repository(snapshot, home)) return *std::move(latest);
 
   std::string path = volumes::repository_of(home).path();
-  for (const volumes::BackupUnit& unit : volumes::backup_units(snapshot, set)) {
-    if (std::ranges::contains(unit.homes, home.name(), &schema::Home::name)) path = unit.repository().path();
+  for (const volumes::BackupPayload& payload : volumes::backup_payloads(snapshot, set)) {
+    if (std::ranges::contains(payload.homes, home.name(), &schema::Home::name)) path = payload.repository().path();
   }
 
   schema::BackupRepository row = tables::kBackupRepositories.find_or_new(snapshot, path).row;

@@ -47,9 +47,9 @@ io::Task<Result<bool>> BackupContext::has_foreign_backups(std::string home_key) 
   if (std::ranges::any_of(set.repositories, &schema::BackupRepository::has_latest)) co_return false;
 
   // A project's backups are under the name of one of its services.
-  const schema::InstanceName& anchor = set.anchor;
+  const schema::InstanceName& first = set.instance;
   std::set<std::string> instances{std::string(split(home_key, '\0').back())};
-  if (const auto view = snapshot.job(anchor.namespace_(), anchor.job_id()); view && !set.whole_jobs.empty()) {
+  if (const auto view = snapshot.job(first.namespace_(), first.job_id()); view && !set.whole_jobs.empty()) {
     const schema::Job job = view->decode();
     for (const schema::TaskGroup& group : job.task_groups())
       instances.insert(model::alloc_name(job.id(), group.name(), 0));
@@ -58,7 +58,7 @@ io::Task<Result<bool>> BackupContext::has_foreign_backups(std::string home_key) 
   STEPPE_CO_TRY(const BackupTarget target, stored_target());
   STEPPE_CO_TRY(const auto store, open_store(target, io::Deadline::in(core.loop, kUnlockLimit)));
   for (const std::string& instance : instances) {
-    const std::string path = restic::home_repository(anchor.namespace_(), anchor.job_id(), instance);
+    const std::string path = restic::home_repository(first.namespace_(), first.job_id(), instance);
     STEPPE_CO_TRY(const auto backups, co_await store->files_below(path + "/snapshots"));
     if (!backups.empty()) co_return true;
   }
@@ -252,18 +252,17 @@ void BackupContext::describe_node_run(schema::BackupRepository& repository) cons
 }
 
 io::Task<Result<>> BackupContext::change(std::string path, Edit edit) {
-  while (true) {
-    const state::Snapshot snapshot = core.store.snapshot();
+  const auto make = [&](const state::Snapshot& snapshot) -> endpoint::Outcome<Writes> {
     auto stored = tables::kBackupRepositories.find_or_new(snapshot, path);
-    if (stored.index == 0) co_return Error(Code::kNotFound, "the settings of backups have changed");
+    if (stored.index == 0) return Error(Code::kNotFound, "the settings of backups have changed");
 
     Writes writes;
-    STEPPE_CO_TRY_VOID(edit(snapshot, stored.row, writes));
+    STEPPE_TRY_VOID(edit(snapshot, stored.row, writes));
     writes.push_back(tables::kBackupRepositories.put(path, stored.row, stored.index));
-    const endpoint::Outcome<uint64_t> done = co_await volumes_.commit(std::move(writes));
-    if (done.ok()) co_return Result<>();
-    if (done.error().code() != Code::kExists) co_return Error(done.error());
-  }
+    return writes;
+  };
+  const endpoint::Outcome<> done = co_await core.data.change(make);
+  co_return done.ok() ? Result<>() : Error(done.error());
 }
 
 }  // namespace steppe::server

@@ -17,8 +17,7 @@ namespace steppe::server {
 namespace {
 
 // Each run holds up to two objects in the leader's memory, and a check runs restic there.
-constexpr ptrdiff_t kMaxSaves = 2, kMaxChecks = 1,
-                    kMaxRestores = 4;  // Trials have a limit of their own, as high as checks.
+constexpr ptrdiff_t kMaxSaves = 2, kMaxChecks = 1;  // Trials have a limit of their own, as high as checks.
 constexpr int kMaxRowChanges = 500, kMaxRowAttempts = 5, kJobsPerTurn = 32;
 constexpr Duration kLongestBackupLook = std::chrono::minutes(1);  // The wall clock may jump.
 
@@ -73,14 +72,6 @@ std::vector<schema::ItemWrite> repository_writes(const state::Snapshot& snapshot
 bool needs_check(const schema::BackupSettings& settings, const schema::BackupRepository& repository, WallTime now) {
   return repository.requested_at() == 0 && check_is_due(settings, repository, now) &&
          repository.checked_at() < std::max(repository.latest().time(), settings.configured_at());
-}
-
-// A restore of a set's files restarts all its tasks, which would cut the load of a dump short.
-bool waits_for_files(const state::Snapshot& snapshot, const schema::BackupRepository& repository) {
-  return repository.restore().backup().dump() &&
-         std::ranges::any_of(set_of(snapshot, repository).repositories, [](const schema::BackupRepository& other) {
-           return other.restore().status() == kRestoreRunning && !other.restore().backup().dump();
-         });
 }
 
 }  // namespace
@@ -139,13 +130,10 @@ void BackupDuty::stop_outdated(const state::Snapshot& snapshot) {
   for (auto& [path, worker] : workers_) {
     const auto row = tables::kBackupRepositories.find(snapshot, path);
     const bool restores = row && row->restore().status() == kRestoreRunning;
-    bool goes_on = restores && row->restore().id() == worker.restore_id;
-    if (worker.kind != Kind::kRestore) {
-      // The restore of one service reads the repository of its project. A trial only reads, too.
-      const bool may_write =
-          row && !backups_are_paused(snapshot) && set_of(snapshot, *row).state != volumes::DataState::kRestoring;
-      goes_on = !restores && (may_write || worker.kind == Kind::kTrial);
-    }
+    // The restore of one service reads the repository of its project. A trial only reads, too.
+    const bool may_write =
+        row && !backups_are_paused(snapshot) && set_of(snapshot, *row).state != volumes::DataState::kRestoring;
+    const bool goes_on = !restores && (may_write || worker.kind == Kind::kTrial);
     if (!goes_on || !settings || settings->configured_at() != worker.configured_at) worker.stop.request_stop();
   }
 }
@@ -164,10 +152,7 @@ std::optional<schema::BackupRepository> BackupDuty::idle_repository(const std::s
 std::optional<BackupDuty::Kind> BackupDuty::work_due(const schema::BackupSettings& settings,
                                                      const schema::BackupRepository& repository) const {
   const state::Snapshot snapshot = core_.store.snapshot();
-  if (repository.restore().status() == kRestoreRunning) {
-    const bool waits = waits_for_files(snapshot, repository) || awaits_failover(snapshot, repository);
-    return waits ? std::nullopt : std::optional(Kind::kRestore);
-  }
+  if (repository.restore().status() == kRestoreRunning) return std::nullopt;
   if (repository.trial().requested_at() != 0) return Kind::kTrial;
 
   const WallTime now = core_.loop.wall();
@@ -220,13 +205,13 @@ void BackupDuty::start_waiting(const BackupTarget& target, Kind kind, DutyPass& 
 
     const bool checks_first = kind == Kind::kSave && row->saving_since() == 0 && has_room_for(Kind::kCheck) &&
                               needs_check(target.settings, *row, core_.loop.wall());
-    workers_[path] = {checks_first ? Kind::kCheck : kind, target.settings.configured_at(), row->restore().id()};
+    workers_[path] = {checks_first ? Kind::kCheck : kind, target.settings.configured_at()};
     pass.tasks.spawn(work(target, *std::move(row), pass.tasks.token()));
   }
 }
 
 bool BackupDuty::has_room_for(Kind kind) const {
-  const ptrdiff_t limit = kind == Kind::kSave ? kMaxSaves : kind == Kind::kRestore ? kMaxRestores : kMaxChecks;
+  const ptrdiff_t limit = kind == Kind::kSave ? kMaxSaves : kMaxChecks;
   return std::ranges::count(workers_, kind, [](const auto& entry) { return entry.second.kind; }) < limit;
 }
 
@@ -240,12 +225,10 @@ io::Task<void> BackupDuty::work(BackupTarget target, schema::BackupRepository re
   Result<> recorded;
   if (kind == Kind::kSave) recorded = co_await steps.save();
   else if (kind == Kind::kCheck) recorded = co_await steps.prune_and_check();
-  else if (kind == Kind::kTrial) recorded = co_await steps.verify();
-  else recorded = co_await steps.restore();
+  else recorded = co_await steps.verify();
 
   if (!recorded.ok() && !stop.stop_requested()) {
-    core_.log.warn("the result of a backup or restore was not stored",
-                   {{"repository", path}, {"error", recorded.error()}});
+    core_.log.warn("the result of a backup was not stored", {{"repository", path}, {"error", recorded.error()}});
     (void)co_await io::sleep_for(core_.loop, std::chrono::seconds(5), stop.get_token());
   }
   workers_.erase(path);
@@ -294,7 +277,7 @@ io::Task<endpoint::Outcome<>> BackupDuty::pass(DutyPass& pass) {
   look_at(*settings, restic::kClusterRepository);
 
   STEPPE_CO_TRY(const BackupTarget target, context_.stored_target());
-  for (const Kind kind : {Kind::kRestore, Kind::kCheck, Kind::kSave, Kind::kTrial}) start_waiting(target, kind, pass);
+  for (const Kind kind : {Kind::kCheck, Kind::kSave, Kind::kTrial}) start_waiting(target, kind, pass);
   pass.again_at(looks_.next());
   co_return endpoint::Outcome<>();
 }
@@ -303,7 +286,7 @@ std::string BackupDuty::activity(const std::string& path) const {
   const auto worker = workers_.find(path);
   if (worker == workers_.end()) return {};
   if (worker->second.kind == Kind::kTrial) return "verifying";
-  return worker->second.kind == Kind::kSave ? "saving" : worker->second.kind == Kind::kCheck ? "checking" : "restoring";
+  return worker->second.kind == Kind::kSave ? "saving" : "checking";
 }
 
 io::Task<void> BackupDuty::run(std::stop_token stop) {

@@ -8,8 +8,8 @@
 
 namespace steppe::server {
 
-// The leader's duty "backups": it keeps a row for each repository, and starts the work that is due on each. All times are
-// in the rows, so an election neither repeats nor skips a backup. Loop thread.
+// The leader's duty "backups": it keeps a row for each repository, and starts the backups, checks and trials that are due.
+// These change no volume. All times are in the rows, so an election neither repeats nor skips a backup. Loop thread.
 class BackupDuty {
  public:
   explicit BackupDuty(BackupContext& context) : context_(context), core_(context.core) {}
@@ -22,11 +22,10 @@ class BackupDuty {
   std::string activity(const std::string& path) const;
 
  private:
-  enum class Kind : uint8_t { kSave, kCheck, kTrial, kRestore };
+  enum class Kind : uint8_t { kSave, kCheck, kTrial };
   struct Worker {
     Kind kind = Kind::kSave;
     int64_t configured_at = 0;
-    std::string restore_id;
     std::stop_source stop = {};
   };
 

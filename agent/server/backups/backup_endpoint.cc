@@ -67,17 +67,17 @@ Outcome<schema::BackupRestoreRequest> with_restored_job(schema::BackupRestoreReq
   return request;
 }
 
-// `backup restore -all` restores each row that needs it, and the first of a unit brings the others back.
-void keep_one_need_for_each_unit(const state::Snapshot& snapshot, schema::BackupStatusReply& reply) {
+// `backup restore -all` restores each row that needs it, and the first of a payload brings the others back.
+void keep_one_need_for_each_payload(const state::Snapshot& snapshot, schema::BackupStatusReply& reply) {
   std::set<std::string> covered;
   for (schema::BackupRepository& row : *reply.mutable_repositories()) {
     if (covered.contains(row.path())) row.clear_needs_restore();
     if (!row.needs_restore()) continue;
 
-    for (const volumes::BackupUnit& unit : volumes::backup_units(snapshot, set_of(snapshot, row))) {
-      if (!std::ranges::contains(unit.homes, row.instance(), &schema::Home::name)) continue;
-      covered.insert(unit.repository().path());
-      for (const schema::Home& home : unit.homes) covered.insert(repository_of(home).path());
+    for (const volumes::BackupPayload& payload : volumes::backup_payloads(snapshot, set_of(snapshot, row))) {
+      if (!std::ranges::contains(payload.homes, row.instance(), &schema::Home::name)) continue;
+      covered.insert(payload.repository().path());
+      for (const schema::Home& home : payload.homes) covered.insert(repository_of(home).path());
     }
   }
 }
@@ -93,6 +93,27 @@ bool may_take_over_run(const state::Snapshot& snapshot, const std::string& node_
     return row.saving_node_id() == node_id ||
            (row.restore().status() == kRestoreRunning && row.restore().node_id() == node_id);
   });
+}
+
+// All instances are restored, or none.
+Outcome<DataDuty::Writes> begin_restores(const state::Snapshot& snapshot, const Repositories& rows) {
+  DataDuty::Writes writes;
+  for (const schema::BackupRepository& row : rows) {
+    auto stored = tables::kBackupRepositories.find_or_new(snapshot, row.path());
+    const volumes::DataSet set = set_of(snapshot, row);
+    if (stored.row.restore().status() == kRestoreRunning)
+      return endpoint::bad_request(row.restore().name() + " is being restored: wait, or end that with -cancel");
+    if (row.restore().beside().empty() && !set.allows(volumes::DataAction::kRestore))
+      return endpoint::bad_request(std::format("{} cannot be restored now: {}", set.name, set.cause));
+
+    if (stored.index == 0) {
+      stored.row = row;
+      stored.row.set_created_at(row.restore().started_at());
+    }
+    *stored.row.mutable_restore() = row.restore();
+    writes.push_back(tables::kBackupRepositories.put(row.path(), stored.row, stored.index));
+  }
+  return writes;
 }
 
 void warn_of_old_restics(const state::Snapshot& snapshot, schema::BackupSetupReply& reply) {
@@ -130,7 +151,7 @@ void BackupEndpoint::show(const Repositories& rows, Status& reply) const {
   reply.set_paused(snapshot.item(tables::kBackupSettings, kBackupSettingsRow) && backups_are_paused(snapshot));
   for (const schema::BackupRepository& row : rows) {
     schema::BackupRepository& shown = *reply.add_repositories() = row;
-    shown.set_activity(awaits_failover(snapshot, row) ? "restoring" : duty_.activity(row.path()));
+    shown.set_activity(row.restore().status() == kRestoreRunning ? "restoring" : duty_.activity(row.path()));
     context_.describe_node_run(shown);
     describe_repository(snapshot, shown);
   }
@@ -167,9 +188,9 @@ BackupEndpoint::Done BackupEndpoint::status(const schema::BackupReadRequest& req
 
     const schema::Home home = home_of(core_.store.snapshot(), row);
     if (volumes::lacks_its_data(core_.store.snapshot(), home)) {
-      const auto unit = row.superseded_by().empty() ? unit_of(core_.store.snapshot(), row) : std::nullopt;
+      const auto payload = row.superseded_by().empty() ? payload_of(core_.store.snapshot(), row) : std::nullopt;
       // The restore of an instance's files needs none of its dump.
-      row.set_needs_restore(unit && (!unit->is_dump || !latest_has_files(core_.store.snapshot(), home)));
+      row.set_needs_restore(payload && (!payload->is_dump || !latest_has_files(core_.store.snapshot(), home)));
       continue;
     }
     const std::string& node_id = home.copies(0).node_id();
@@ -179,7 +200,7 @@ BackupEndpoint::Done BackupEndpoint::status(const schema::BackupReadRequest& req
     }
     row.set_home_is_silent(is_silent[node_id]);
   }
-  if (request.probe()) keep_one_need_for_each_unit(core_.store.snapshot(), reply);
+  if (request.probe()) keep_one_need_for_each_payload(core_.store.snapshot(), reply);
   co_return Outcome<>();
 }
 
@@ -344,29 +365,6 @@ BackupEndpoint::Done BackupEndpoint::run_of_job(const Change& request, const Cal
   co_return Outcome<>();
 }
 
-// All instances are restored, or none.
-BackupEndpoint::Done BackupEndpoint::begin_restores(const Repositories& rows) {
-  const state::Snapshot snapshot = core_.store.snapshot();
-  ItemBatch batch;
-  for (const schema::BackupRepository& row : rows) {
-    auto stored = tables::kBackupRepositories.find_or_new(snapshot, row.path());
-    const volumes::DataSet set = set_of(snapshot, row);
-    if (stored.row.restore().status() == kRestoreRunning)
-      co_return endpoint::bad_request(row.restore().name() + " is being restored: wait, or end that with -cancel");
-    if (row.restore().beside().empty() && !set.allows(volumes::DataAction::kRestore))
-      co_return endpoint::bad_request(std::format("{} cannot be restored now: {}", set.name, set.cause));
-
-    if (stored.index == 0) {
-      stored.row = row;
-      stored.row.set_created_at(row.restore().started_at());
-    }
-    *stored.row.mutable_restore() = row.restore();
-    batch.update(stored);
-  }
-  STEPPE_CO_TRY_VOID(co_await batch.commit(core_));
-  co_return Outcome<>();
-}
-
 BackupEndpoint::Done BackupEndpoint::restore(const schema::BackupRestoreRequest& request, const Call& call,
                                              Status& reply) {
   STEPPE_CO_TRY(const schema::BackupRestoreRequest asked, with_restored_job(request));
@@ -382,12 +380,13 @@ BackupEndpoint::Done BackupEndpoint::restore(const schema::BackupRestoreRequest&
                 co_await plan_restores(context_, target, asked, call,
                                        repositories_of_job(core_.store.snapshot(), call, asked.job_id())));
 
-  // Two requests for one set may write different rows, so they take turns.
-  STEPPE_CO_TRY(const auto only_one, co_await restores_.take(call.deadline()));
-  STEPPE_CO_TRY(const BackupTarget present, context_.stored_target());
-  if (!is_same_place(present.settings, target.settings))
-    co_return endpoint::bad_request("the settings of backups have changed: try again");
-  STEPPE_CO_TRY_VOID(co_await begin_restores(rows));
+  const auto make = [&](const state::Snapshot& snapshot) -> Outcome<DataDuty::Writes> {
+    STEPPE_TRY(const BackupTarget present, context_.stored_target());
+    if (!is_same_place(present.settings, target.settings))
+      return endpoint::bad_request("the settings of backups have changed: try again");
+    return begin_restores(snapshot, rows);
+  };
+  STEPPE_CO_TRY_VOID(co_await core_.data.begin(make, call.deadline()));
 
   for (schema::BackupRepository& row : rows)
     row = tables::kBackupRepositories.find(core_.store.snapshot(), row.path()).value_or(row);

@@ -32,7 +32,6 @@ class BackupEndpoint {
   // Asks for backups, or for the trials or the pruning that the request names.
   Done request_work(const Change& request, std::vector<schema::BackupRepository> rows);
   Done try_sample(const std::string& node_id, const Call& call);
-  Done begin_restores(const std::vector<schema::BackupRepository>& rows);
   Done add_backups(schema::BackupRepository& row, const Call& call);
   void show(const std::vector<schema::BackupRepository>& rows, Status& reply) const;
   void show_all(const Call& call, Status& reply) const;
@@ -40,7 +39,7 @@ class BackupEndpoint {
   BackupContext& context_;
   Core& core_;
   BackupDuty& duty_;
-  io::Permits setups_{core_.loop, 1}, restores_{core_.loop, 1};
+  io::Permits setups_{core_.loop, 1};
   io::Permits listings_{core_.loop, 2};  // each runs restic, which takes about 70 MiB
 };
 

@@ -56,22 +56,22 @@ bool is_of_rejected_copy(const state::Snapshot& snapshot, const schema::BackupRe
   });
 }
 
-// Returns the unit of another instance that has taken over all volumes of the latest backup on their node.
-std::optional<volumes::BackupUnit> heir_of_volumes(const state::Snapshot& snapshot,
-                                                   const schema::BackupRepository& repository) {
+// Returns the payload of another instance that has taken over all volumes of the latest backup on their node.
+std::optional<volumes::BackupPayload> heir_of_volumes(const state::Snapshot& snapshot,
+                                                      const schema::BackupRepository& repository) {
   const schema::Backup& latest = repository.latest();
   if (latest.volumes().empty()) return std::nullopt;
 
   const std::string word = model::volume_owner(latest.volumes(0));
   for (const schema::Home& home : volumes::homes_named(snapshot, repository.namespace_(), word).homes) {
     if (home.job_id().empty() || home.copies(0).node_name() != latest.node_name()) continue;
-    for (volumes::BackupUnit& unit :
-         volumes::backup_units(snapshot, volumes::data_set(snapshot, volumes::home_key(home)))) {
-      const schema::MomentRequest saved = volumes::moment_request(snapshot, unit.homes);
+    for (volumes::BackupPayload& payload :
+         volumes::backup_payloads(snapshot, volumes::data_set(snapshot, volumes::home_key(home)))) {
+      const schema::MomentRequest saved = volumes::moment_request(snapshot, payload.homes);
       const auto is_saved = [&](const std::string& name) {
         return std::ranges::any_of(saved.volumes(), [&](const auto& volume) { return volume.data().name() == name; });
       };
-      if (!unit.is_dump && std::ranges::all_of(latest.volumes(), is_saved)) return std::move(unit);
+      if (!payload.is_dump && std::ranges::all_of(latest.volumes(), is_saved)) return std::move(payload);
     }
   }
   return std::nullopt;
@@ -157,8 +157,8 @@ std::map<std::string, schema::BackupRepository> repositories_for(const state::Sn
                                                                  const std::vector<schema::Home>& homes) {
   std::map<std::string, schema::BackupRepository> wanted;
   for (const volumes::DataSet& set : volumes::data_sets(snapshot, homes)) {
-    for (const volumes::BackupUnit& unit : volumes::backup_units(snapshot, set)) {
-      const schema::BackupRepository repository = unit.repository();
+    for (const volumes::BackupPayload& payload : volumes::backup_payloads(snapshot, set)) {
+      const schema::BackupRepository repository = payload.repository();
       wanted[repository.path()] = repository;
     }
   }
@@ -221,12 +221,12 @@ bool awaits_failover(const state::Snapshot& snapshot, const schema::BackupReposi
 }
 
 // The dump of an instance comes before the files of its set.
-std::optional<volumes::BackupUnit> unit_of(const state::Snapshot& snapshot,
-                                           const schema::BackupRepository& repository) {
+std::optional<volumes::BackupPayload> payload_of(const state::Snapshot& snapshot,
+                                                 const schema::BackupRepository& repository) {
   if (repository.job_id().empty()) return std::nullopt;
-  for (volumes::BackupUnit& unit : volumes::backup_units(snapshot, set_of(snapshot, repository))) {
-    if (unit.is_dump && repository.beside_dumps()) continue;
-    if (std::ranges::contains(unit.homes, repository.instance(), &schema::Home::name)) return std::move(unit);
+  for (volumes::BackupPayload& payload : volumes::backup_payloads(snapshot, set_of(snapshot, repository))) {
+    if (payload.is_dump && repository.beside_dumps()) continue;
+    if (std::ranges::contains(payload.homes, repository.instance(), &schema::Home::name)) return std::move(payload);
   }
   return std::nullopt;
 }
@@ -246,34 +246,34 @@ std::string why_no_backup(const state::Snapshot& snapshot, const schema::BackupR
   const schema::Home home = home_of(snapshot, repository);
   if (volumes::owners_word(snapshot, home).backups == false)
     return std::format("its job has {} = \"off\"", job_settings::kBackup.key);
-  const std::optional<volumes::BackupUnit> unit = unit_of(snapshot, repository);
-  if (!unit && !std::ranges::all_of(volumes::data_to_save(snapshot, home), volumes::is_unchanged))
+  const std::optional<volumes::BackupPayload> payload = payload_of(snapshot, repository);
+  if (!payload && !std::ranges::all_of(volumes::data_to_save(snapshot, home), volumes::is_unchanged))
     return "the volumes of edge nodes are not backed up";
-  if (!unit) return "no job has this instance and its data";
-  if (unit->repository().path() != repository.path()) return "it is backed up with " + unit->name;
+  if (!payload) return "no job has this instance and its data";
+  if (payload->repository().path() != repository.path()) return "it is backed up with " + payload->name;
 
   const volumes::DataSet set = set_of(snapshot, repository);
   if (!set.allows(volumes::DataAction::kBackUp)) return words_for_skipping(snapshot, set);
   if (const Result<> current = state::check_floor(snapshot, set.node_id()); !current.ok())
     return current.error().message();
-  if (unit->is_dump && alloc_at_home(snapshot, home).empty()) return "its dump command needs a running task";
+  if (payload->is_dump && alloc_at_home(snapshot, home).empty()) return "its dump command needs a running task";
   return {};
 }
 
 bool has_outdated_backup(const state::Snapshot& snapshot, const schema::BackupRepository& repository) {
-  const auto unit = repository.has_latest() ? unit_of(snapshot, repository) : std::nullopt;
-  return unit && (!std::ranges::is_permutation(unit->instances(), repository.latest().instances()) ||
-                  is_of_rejected_copy(snapshot, repository));
+  const auto payload = repository.has_latest() ? payload_of(snapshot, repository) : std::nullopt;
+  return payload && (!std::ranges::is_permutation(payload->instances(), repository.latest().instances()) ||
+                     is_of_rejected_copy(snapshot, repository));
 }
 
 bool is_initialising(const state::Snapshot& snapshot, const schema::BackupSettings& settings,
                      const schema::BackupRepository& repository) {
   const auto deployment = snapshot.latest_deployment(repository.namespace_(), repository.job_id());
-  const auto unit = deployment && deployment->active() ? unit_of(snapshot, repository) : std::nullopt;
-  return unit &&
+  const auto payload = deployment && deployment->active() ? payload_of(snapshot, repository) : std::nullopt;
+  return payload &&
          std::ranges::any_of(snapshot.allocs_by_deployment(deployment->id()), [&](const state::AllocView& alloc) {
            return !alloc.terminal() && !alloc.healthy().has_value() && alloc.create_time() > settings.configured_at() &&
-                  std::ranges::contains(unit->homes, alloc.name(), &schema::Home::name) &&
+                  std::ranges::contains(payload->homes, alloc.name(), &schema::Home::name) &&
                   !volumes::latest_holds(repository, alloc.name());
          });
 }
@@ -282,17 +282,17 @@ void describe_repository(const state::Snapshot& snapshot, schema::BackupReposito
   if (!repository.restore().sources().empty())
     *repository.mutable_restore()->mutable_backup() = repository.restore().sources(0).backup();
 
-  const std::optional<volumes::BackupUnit> unit = unit_of(snapshot, repository);
+  const std::optional<volumes::BackupPayload> payload = payload_of(snapshot, repository);
   const bool goes_by_owner = model::volume_of_owner(repository.job_id()) ||
                              volumes::keeps_groups_together(snapshot, repository.namespace_(), repository.job_id());
-  repository.set_set_name(unit ? unit->name : goes_by_owner ? repository.job_id() : repository.instance());
+  repository.set_set_name(payload ? payload->name : goes_by_owner ? repository.job_id() : repository.instance());
 
-  // A service that was removed from the job has no unit, but the others in its backups may.
-  std::optional<volumes::BackupUnit> successor = unit;
+  // A service that was removed from the job has no payload, but the others in its backups may.
+  std::optional<volumes::BackupPayload> successor = payload;
   schema::BackupRepository other = repository;
   for (const std::string& instance : repository.latest().instances()) {
     other.set_instance(instance);
-    if (!successor) successor = unit_of(snapshot, other);
+    if (!successor) successor = payload_of(snapshot, other);
   }
   if (!successor) successor = heir_of_volumes(snapshot, repository);
 
@@ -306,8 +306,8 @@ void describe_repository(const state::Snapshot& snapshot, schema::BackupReposito
   }
 
   repository.set_skipped(why_no_backup(snapshot, repository));
-  if (!unit || unit->is_dump) return;
-  for (const schema::Home& home : unit->homes) {
+  if (!payload || payload->is_dump) return;
+  for (const schema::Home& home : payload->homes) {
     if (volumes::lacks_its_data(snapshot, home)) repository.add_lacking_instances(home.name());
   }
   repository.set_needs_restore(!repository.lacking_instances().empty());

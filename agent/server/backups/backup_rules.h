@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "agent/volumes/sets/backup_unit.h"
+#include "agent/volumes/sets/backup_payload.h"
 
 // Says what is backed up, and when. Pure, and for any thread.
 namespace steppe::server {
@@ -45,15 +45,16 @@ std::vector<schema::BackupRepository> repositories_named(const state::Snapshot& 
                                                          std::string_view word);
 // Tells whether the row's running restore has handed its files to a failover, which has yet to end.
 bool awaits_failover(const state::Snapshot& snapshot, const schema::BackupRepository& repository);
-// Returns the unit that has the repository's instance. Its backups may go to another repository.
-std::optional<volumes::BackupUnit> unit_of(const state::Snapshot& snapshot, const schema::BackupRepository& repository);
+// Returns the payload that has the repository's instance. Its backups may go to another repository.
+std::optional<volumes::BackupPayload> payload_of(const state::Snapshot& snapshot,
+                                                 const schema::BackupRepository& repository);
 // Returns the id of the instance's allocation that runs at its home, or "".
 std::string alloc_at_home(const state::Snapshot& snapshot, const schema::Home& home);
 
 // Says why no backup may be made now, or returns "".
 std::string why_no_backup(const state::Snapshot& snapshot, const schema::BackupRepository& repository);
 
-// Tells whether the latest backup is of other instances than its unit has now, or of a copy that the owner has rejected
+// Tells whether the latest backup is of other instances than its payload has now, or of a copy that the owner has rejected
 // for another by `job home keep`.
 bool has_outdated_backup(const state::Snapshot& snapshot, const schema::BackupRepository& repository);
 // Tells whether an instance without a backup, placed since the setup, has yet to become healthy. It may be creating its

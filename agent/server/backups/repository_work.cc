@@ -40,9 +40,9 @@ Result<> write_state_files(const std::string& path, const SnapshotContent& state
 
 // The node leaves out a volume that has lost its files, unless a task may have emptied it. Either way, retention spares
 // the last backup with those files.
-schema::MomentRequest moment_for_backup(const state::Snapshot& snapshot, const volumes::BackupUnit& unit) {
-  schema::MomentRequest request = volumes::moment_request(snapshot, unit.homes);
-  const schema::Home& first = unit.homes.front();
+schema::MomentRequest moment_for_backup(const state::Snapshot& snapshot, const volumes::BackupPayload& payload) {
+  schema::MomentRequest request = volumes::moment_request(snapshot, payload.homes);
+  const schema::Home& first = payload.homes.front();
   if (first.job_id().empty() && !volumes::owners_word(snapshot, first).backups)
     request.set_max_bytes(volumes::kLargestUnaskedPath.count);
 
@@ -161,15 +161,15 @@ io::Task<Result<std::string>> RepositoryWork::save_home(schema::Backup& backup, 
     const state::Snapshot snapshot = context.core.store.snapshot();
     if (std::string why = why_no_backup(snapshot, repository); !why.empty()) co_return Error(Code::kUnavailable, why);
 
-    const std::optional<volumes::BackupUnit> unit = unit_of(snapshot, repository);
-    STEPPE_ASSERT(unit.has_value());
-    for (const std::string& instance : unit->instances()) backup.add_instances(instance);
+    const std::optional<volumes::BackupPayload> payload = payload_of(snapshot, repository);
+    STEPPE_ASSERT(payload.has_value());
+    for (const std::string& instance : payload->instances()) backup.add_instances(instance);
 
-    const schema::Home& home = unit->homes.front();
+    const schema::Home& home = payload->homes.front();
     const model::BackupPolicy policy = backup_policy_of(snapshot, home);
     backup.set_node_name(home.copies(0).node_name());
-    const schema::MomentRequest moment = moment_for_backup(snapshot, *unit);
-    backup.set_dump(unit->is_dump);
+    const schema::MomentRequest moment = moment_for_backup(snapshot, *payload);
+    backup.set_dump(payload->is_dump);
     order.set_action(schema::BackupOrder::SAVE);
     order.set_node_id(home.copies(0).node_id());
     order.set_moment(moment.SerializeAsString());

@@ -22,7 +22,7 @@
 namespace steppe::server {
 namespace {
 
-// What a request means. A unit may also have the homes of other jobs, which share a volume with it.
+// What a request means. A payload may also have the homes of other jobs, which share a volume with it.
 struct RestoreScope {
   std::string instance;
   std::string volume;  // is set if only that one is meant
@@ -63,8 +63,8 @@ Result<> check_copy_is_not_newer(const state::Snapshot& snapshot, const schema::
                       CommandLine("job home failover").in(home.namespace_()).operand(home.job_id()).quoted())};
 }
 
-// Plans the restore of one unit.
-struct UnitRestore {
+// Plans the restore of one payload.
+struct PayloadRestore {
   using Done = io::Task<endpoint::Outcome<>>;
 
   BackupContext& context;
@@ -72,15 +72,16 @@ struct UnitRestore {
   const schema::BackupRestoreRequest& request;
   const endpoint::Call& call;
   const RestoreScope& scope;
-  volumes::BackupUnit unit;
-  bool is_only_unit = false;
+  volumes::BackupPayload payload;
+  bool is_only_payload = false;
 
   state::Snapshot snapshot = context.core.store.snapshot();
   std::string from_space = request.from_namespace().empty() ? std::string(call.space()) : request.from_namespace();
   std::string from_job = request.from_job().empty() ? request.job_id() : request.from_job();
   std::map<std::string, schema::BackupRepository> repositories = {};  // that may have its data, by their paths
   std::vector<schema::BackupSource> offers = {};  // the named backup, and then each repository's latest, newest first
-  std::vector<schema::Home> homes = {};  // those of the unit that are restored
+  std::string last_whole = {};  // the id of the newest backup of files that is not partial
+  std::vector<schema::Home> homes = {};  // those of the payload that are restored
   std::vector<schema::Home> without_data = {};  // those of them that have no data on the chosen node
   volumes::RestoreSources chosen = {};
   schema::BackupRestore restore = {};
@@ -104,15 +105,15 @@ struct UnitRestore {
   io::Task<endpoint::Outcome<schema::BackupRepository>> plan();
 };
 
-void UnitRestore::find_repositories() {
+void PayloadRestore::find_repositories() {
   std::vector<schema::BackupRepository> rows = repositories_named(snapshot, from_space, from_job);
-  for (const std::string& project : volumes::data_set(snapshot, volumes::home_key(unit.homes[0])).whole_jobs) {
+  for (const std::string& project : volumes::data_set(snapshot, volumes::home_key(payload.homes[0])).whole_jobs) {
     if (is_from_elsewhere() || project == from_job) continue;
     std::ranges::move(repositories_named(snapshot, from_space, project), std::back_inserter(rows));
   }
-  if (is_from_elsewhere() && is_only_unit && rows.size() == 1) repositories[rows[0].path()] = rows[0];
+  if (is_from_elsewhere() && is_only_payload && rows.size() == 1) repositories[rows[0].path()] = rows[0];
 
-  for (schema::Home home : unit.homes) {
+  for (schema::Home home : payload.homes) {
     if (is_from_elsewhere()) {
       if (!scope.homes.contains(volumes::home_key(home))) continue;
       home.set_name(origin_of(home));
@@ -128,15 +129,15 @@ void UnitRestore::find_repositories() {
     }
 
     // The target may have backups for which this cluster has no row.
-    for (const bool beside_dumps : {false, unit.beside_dumps}) {
+    for (const bool beside_dumps : {false, payload.beside_dumps}) {
       const schema::BackupRepository own =
-          volumes::BackupUnit{.homes = {home}, .beside_dumps = beside_dumps}.repository();
+          volumes::BackupPayload{.homes = {home}, .beside_dumps = beside_dumps}.repository();
       repositories.try_emplace(own.path(), own);
     }
   }
 }
 
-UnitRestore::Done UnitRestore::find_offers() {
+PayloadRestore::Done PayloadRestore::find_offers() {
   std::vector<schema::Backup> all;
   std::map<std::string, std::string> paths;  // by the backup's id
   const auto offer = [&](const schema::Backup& backup) {
@@ -149,10 +150,10 @@ UnitRestore::Done UnitRestore::find_offers() {
   for (const auto& [path, row] : repositories) {
     STEPPE_CO_TRY(std::vector<schema::Backup> backups, co_await visible_backups(context, target, row, call));
     // A dump is of one instance.
-    const bool is_own = row.instance() == origin_of(unit.homes[0]) || is_from_elsewhere();
-    if (unit.homes.size() > 1 || !is_own || unit.beside_dumps)
+    const bool is_own = row.instance() == origin_of(payload.homes[0]) || is_from_elsewhere();
+    if (payload.homes.size() > 1 || !is_own || payload.beside_dumps)
       std::erase_if(backups, std::mem_fn(&schema::Backup::dump));
-    if (unit.is_dump) std::erase_if(backups, std::not_fn(&schema::Backup::dump));
+    if (payload.is_dump) std::erase_if(backups, std::not_fn(&schema::Backup::dump));
 
     for (const schema::Backup& backup : backups) paths[backup.id()] = path;
     if (!backups.empty()) offers.push_back(offer(backups.front()));
@@ -160,18 +161,22 @@ UnitRestore::Done UnitRestore::find_offers() {
   }
 
   std::ranges::stable_sort(offers, std::greater(), [](const auto& one) { return one.backup().time(); });
+  std::ranges::stable_sort(all, std::greater(), &schema::Backup::time);
+  const auto whole = std::ranges::find_if(all, [](const schema::Backup& one) { return !one.partial() && !one.dump(); });
+  if (whole != all.end()) last_whole = whole->id();
+
   STEPPE_CO_TRY(const schema::Backup named, restic::choose_backup(all, request.backup_id()));
   if (!request.backup_id().empty()) offers.insert(offers.begin(), offer(named));
   co_return endpoint::Outcome<>();
 }
 
-UnitRestore::Done UnitRestore::choose_homes_and_node() {
+PayloadRestore::Done PayloadRestore::choose_homes_and_node() {
   const schema::Backup& backup = offers.front().backup();
   if (backup.dump() && !request.beside()) {
-    STEPPE_CO_TRY(*restore.mutable_node_id(), node_for_dump(snapshot, unit.homes[0], request.node_id()));
+    STEPPE_CO_TRY(*restore.mutable_node_id(), node_for_dump(snapshot, payload.homes[0], request.node_id()));
   } else {
     STEPPE_CO_TRY(*restore.mutable_node_id(),
-                  co_await choose_restore_node(context, unit.homes, request.node_id(), call.deadline().stop));
+                  co_await choose_restore_node(context, payload.homes, request.node_id(), call.deadline().stop));
   }
 
   const auto has_no_data = [&](const schema::Home& home) {
@@ -179,10 +184,10 @@ UnitRestore::Done UnitRestore::choose_homes_and_node() {
            (volumes::lacks_its_data(snapshot, home) || home.copies(0).node_id() != restore.node_id());
   };
   // If one instance came back alone, the others would wait for good, or start empty.
-  const auto is_named = [&](const schema::Home& home) { return unit.homes.size() == 1 || scope.has(home); };
+  const auto is_named = [&](const schema::Home& home) { return payload.homes.size() == 1 || scope.has(home); };
   const bool recovers =
-      std::ranges::any_of(unit.homes, [&](const auto& home) { return is_named(home) && has_no_data(home); });
-  for (const schema::Home& home : unit.homes) {
+      std::ranges::any_of(payload.homes, [&](const auto& home) { return is_named(home) && has_no_data(home); });
+  for (const schema::Home& home : payload.homes) {
     if (recovers && has_no_data(home)) without_data.push_back(home);
     else if (!is_named(home)) continue;
 
@@ -195,7 +200,7 @@ UnitRestore::Done UnitRestore::choose_homes_and_node() {
 }
 
 // A dump has no manifest. Beside the live data, it becomes a file in one volume.
-io::Task<Result<schema::MomentManifest>> UnitRestore::manifest_of(const schema::BackupSource& offer) const {
+io::Task<Result<schema::MomentManifest>> PayloadRestore::manifest_of(const schema::BackupSource& offer) const {
   if (!offer.backup().dump())
     co_return co_await context.manifest_of(target, offer.path(), offer.backup().id(), call.deadline().stop);
 
@@ -205,18 +210,18 @@ io::Task<Result<schema::MomentManifest>> UnitRestore::manifest_of(const schema::
   co_return manifest;
 }
 
-UnitRestore::Done UnitRestore::choose_volumes() {
+PayloadRestore::Done PayloadRestore::choose_volumes() {
   const bool is_dump = offers.front().backup().dump();
   *chosen.manifest.mutable_instance() = volumes::instance_of(homes.front());
   if (!is_dump) chosen.wanted = volumes_at_stake(snapshot, homes);
   if (is_from_elsewhere()) chosen.from_job = from_job;
-  chosen.takes_others = is_dump || (homes.size() == unit.homes.size() && (!is_from_elsewhere() || request.beside()));
+  chosen.takes_others = is_dump || (homes.size() == payload.homes.size() && (!is_from_elsewhere() || request.beside()));
 
   std::vector<schema::Home> others = volumes::homes_of_job(snapshot, call.space(), request.job_id());
-  others.insert(others.end(), unit.homes.begin(), unit.homes.end());
+  others.insert(others.end(), payload.homes.begin(), payload.homes.end());
   for (const schema::Home& home : others) {
     const schema::BackupRepository& first = repositories.at(offers.front().path());
-    const bool is_near = std::ranges::contains(unit.homes, home.name(), &schema::Home::name) ||
+    const bool is_near = std::ranges::contains(payload.homes, home.name(), &schema::Home::name) ||
                          std::ranges::contains(first.held_instances(), home.name());
     if (is_near && !std::ranges::contains(homes, home.name(), &schema::Home::name))
       std::ranges::move(volumes::data_at_stake(snapshot, home), std::back_inserter(chosen.untouched));
@@ -232,7 +237,7 @@ UnitRestore::Done UnitRestore::choose_volumes() {
     }
     STEPPE_CO_TRY_VOID(chosen.take(offer, saved));
     if (!request.backup_id().empty()) {
-      if (chosen.sources.empty() || unit.homes.size() == 1) break;
+      if (chosen.sources.empty() || payload.homes.size() == 1) break;
       // Other backups than the named one only give what would otherwise be missing.
       const std::vector<schema::MomentVolume> needed = volumes_at_stake(snapshot, without_data);
       std::erase_if(chosen.wanted, [&](const auto& volume) { return !is_among(needed, volume.data()); });
@@ -242,8 +247,11 @@ UnitRestore::Done UnitRestore::choose_volumes() {
   co_return endpoint::Outcome<>();
 }
 
-Result<> UnitRestore::check_complete() {
-  if (chosen.sources.empty()) return {Code::kInvalid, "the backup has none of its volumes"};
+Result<> PayloadRestore::check_complete() {
+  const bool has_whole = offers.front().backup().partial() && !last_whole.empty();
+  const std::string other =
+      has_whole ? std::format("Take the last whole one with -backup {:.8}", last_whole) : "Name another with -backup";
+  if (chosen.sources.empty()) return {Code::kInvalid, "the backup has none of its volumes. " + other};
   if (offers.front().backup().dump() || takes_one_volume()) return {};
 
   std::vector<std::string> gaps = chosen.left_out;
@@ -260,12 +268,11 @@ Result<> UnitRestore::check_complete() {
 
   if (gaps.empty() || request.partial()) return {};
   return {Code::kInvalid,
-          std::format("the backup lacks {}. Name another with -backup, or add -partial to restore the rest",
-                      join(gaps, "; "))};
+          std::format("the backup lacks {}. {}, or add -partial to restore the rest", join(gaps, "; "), other)};
 }
 
 // A dump stands for the volumes of the task that has made it, and for those of the task that loads it.
-endpoint::Outcome<> UnitRestore::authorise() const {
+endpoint::Outcome<> PayloadRestore::authorise() const {
   const bool is_dump = offers.front().backup().dump();
   if (is_from_elsewhere() || request.beside()) {
     const schema::Home origin = home_of(snapshot, repositories.at(offers.front().path()));
@@ -285,7 +292,7 @@ endpoint::Outcome<> UnitRestore::authorise() const {
 }
 
 // The restore is stored with the home whose repository it reads, or else with the first that gets a volume.
-schema::BackupRepository UnitRestore::planned_row() {
+schema::BackupRepository PayloadRestore::planned_row() {
   const schema::BackupSource& first = chosen.sources.front();
   std::ranges::stable_partition(homes, [&](const schema::Home& home) {
     return std::ranges::any_of(volumes::data_to_save(snapshot, home),
@@ -294,7 +301,7 @@ schema::BackupRepository UnitRestore::planned_row() {
   std::ranges::stable_partition(homes, [&](const auto& home) { return repository_of(home).path() == first.path(); });
   const bool has_own_dumps = !first.backup().dump() && !backup_policy_of(snapshot, homes.front()).task.empty();
   schema::BackupRepository row =
-      volumes::BackupUnit{.homes = {homes.front()}, .beside_dumps = has_own_dumps}.repository();
+      volumes::BackupPayload{.homes = {homes.front()}, .beside_dumps = has_own_dumps}.repository();
 
   *restore.mutable_backup() = first.backup();
   if (!chosen.is_one_whole_backup || first.path() != row.path()) {
@@ -317,7 +324,7 @@ schema::BackupRepository UnitRestore::planned_row() {
 
   const auto node = volumes::find_node(snapshot, restore.node_id());
   restore.set_node_name(node ? std::string(node->name()) : restore.node_id());
-  restore.set_name(homes.size() == 1 && unit.homes.size() > 1 ? row.instance() : unit.name);
+  restore.set_name(homes.size() == 1 && payload.homes.size() > 1 ? row.instance() : payload.name);
   restore.set_id(Uuid::random(context.core.rng).text());
   restore.set_status(kRestoreRunning);
   restore.set_overwrite(request.overwrite());
@@ -326,8 +333,8 @@ schema::BackupRepository UnitRestore::planned_row() {
   return row;
 }
 
-// kNotFound: the unit has no such backup.
-io::Task<endpoint::Outcome<schema::BackupRepository>> UnitRestore::plan() {
+// kNotFound: the payload has no such backup.
+io::Task<endpoint::Outcome<schema::BackupRepository>> PayloadRestore::plan() {
   if (is_from_elsewhere()) {
     for (const endpoint::DataUse use : {endpoint::DataUse::kList, endpoint::DataUse::kRead})
       STEPPE_CO_TRY_VOID(endpoint::authorise_data(call.identity(), use, {.space = from_space}));
@@ -345,71 +352,73 @@ io::Task<endpoint::Outcome<schema::BackupRepository>> UnitRestore::plan() {
 
 // An instance that gets no backups now is restored by its row. Of a set that does get them, it must be named. So must a
 // volume that is gone, if there is another of its name.
-void add_units_of_rows(const state::Snapshot& snapshot, const schema::BackupRestoreRequest& request,
-                       std::vector<schema::BackupRepository> rows, RestoreScope& scope,
-                       std::vector<volumes::BackupUnit>& units) {
+void add_payloads_of_rows(const state::Snapshot& snapshot, const schema::BackupRestoreRequest& request,
+                          std::vector<schema::BackupRepository> rows, RestoreScope& scope,
+                          std::vector<volumes::BackupPayload>& payloads) {
   std::ranges::stable_sort(rows, std::greater(), [](const auto& row) { return row.latest().time(); });
-  const bool has_units = !units.empty();
+  const bool has_payloads = !payloads.empty();
   for (const schema::BackupRepository& row : rows) {
     const schema::Home home = home_of(snapshot, row);
     const bool is_project = volumes::keeps_groups_together(snapshot, row.namespace_(), row.job_id());
-    const bool is_covered = (has_units && (is_project || !row.held_instances().empty())) ||
-                            (!scope.volume.empty() && !units.empty()) ||
+    const bool is_covered = (has_payloads && (is_project || !row.held_instances().empty())) ||
+                            (!scope.volume.empty() && !payloads.empty()) ||
                             latest_repository(snapshot, home).value_or(row).path() != row.path();
     if (wants_backups(snapshot, home) || (is_covered && request.instance().empty())) continue;
     if (row.job_id() != request.job_id() && scope.volume.empty() && !scope.homes.contains(volumes::home_key(home)))
       continue;
 
     scope.homes.insert(volumes::home_key(home));
-    units.push_back({.homes = {home},
-                     .name = home.job_id().empty() ? row.job_id() : home.name(),
-                     .beside_dumps = row.beside_dumps()});
+    payloads.push_back({.homes = {home},
+                        .name = home.job_id().empty() ? row.job_id() : home.name(),
+                        .beside_dumps = row.beside_dumps()});
   }
 }
 
-std::vector<volumes::BackupUnit> units_asked_for(const state::Snapshot& snapshot,
-                                                 const schema::BackupRestoreRequest& request, std::string_view space,
-                                                 const std::vector<schema::BackupRepository>& rows,
-                                                 RestoreScope& scope) {
+std::vector<volumes::BackupPayload> payloads_asked_for(const state::Snapshot& snapshot,
+                                                       const schema::BackupRestoreRequest& request,
+                                                       std::string_view space,
+                                                       const std::vector<schema::BackupRepository>& rows,
+                                                       RestoreScope& scope) {
   const volumes::NamedHomes named = volumes::homes_named(snapshot, space, request.job_id());
   const bool is_job = std::ranges::contains(rows, request.job_id(), &schema::BackupRepository::job_id) &&
                       !model::volume_of_owner(request.job_id());
   scope = {.instance = request.instance(), .volume = is_job ? "" : named.volume, .homes = {}};
   for (const schema::Home& home : named.homes) scope.homes.insert(volumes::home_key(home));
 
-  std::vector<volumes::BackupUnit> units;
+  std::vector<volumes::BackupPayload> payloads;
   // A job that is filled from another need not want backups itself.
   const bool takes_all = !request.from_job().empty() || !request.from_namespace().empty();
   for (const volumes::DataSet& set : volumes::data_sets(snapshot, named.homes)) {
-    std::vector<volumes::BackupUnit> its = volumes::backup_units(snapshot, set);
+    std::vector<volumes::BackupPayload> its = volumes::backup_payloads(snapshot, set);
     if (its.empty() && takes_all && !volumes_at_stake(snapshot, set.homes).empty())
       its.push_back({set.homes, set.name});
-    std::ranges::move(its, std::back_inserter(units));
+    std::ranges::move(its, std::back_inserter(payloads));
   }
-  if (!takes_all) add_units_of_rows(snapshot, request, rows, scope, units);
+  if (!takes_all) add_payloads_of_rows(snapshot, request, rows, scope, payloads);
 
-  std::erase_if(units, [&](const volumes::BackupUnit& unit) {
-    return std::ranges::none_of(unit.homes, std::bind_front(&RestoreScope::has, &scope)) ||
-           (unit.is_dump && !scope.volume.empty());
+  std::erase_if(payloads, [&](const volumes::BackupPayload& payload) {
+    return std::ranges::none_of(payload.homes, std::bind_front(&RestoreScope::has, &scope)) ||
+           (payload.is_dump && !scope.volume.empty());
   });
-  return units;
+  return payloads;
 }
 
 // An instance with a dump command has two kinds of backup, and may lack one of them. Only a running task loads a dump.
-bool can_do_without(const state::Snapshot& snapshot, const std::vector<volumes::BackupUnit>& units, size_t position,
-                    const endpoint::Failure& why, const std::vector<schema::BackupRepository>& planned) {
-  const volumes::BackupUnit& unit = units[position];
-  const auto is_its_dump = [&](const volumes::BackupUnit& other) {
-    return other.is_dump && other.homes[0].name() == unit.homes[0].name();
+bool can_do_without(const state::Snapshot& snapshot, const std::vector<volumes::BackupPayload>& payloads,
+                    size_t position, const endpoint::Failure& why,
+                    const std::vector<schema::BackupRepository>& planned) {
+  const volumes::BackupPayload& payload = payloads[position];
+  const auto is_its_dump = [&](const volumes::BackupPayload& other) {
+    return other.is_dump && other.homes[0].name() == payload.homes[0].name();
   };
-  if (!unit.is_dump)
-    return why.code() == Code::kNotFound && unit.beside_dumps && std::ranges::any_of(units, is_its_dump);
+  if (!payload.is_dump)
+    return why.code() == Code::kNotFound && payload.beside_dumps && std::ranges::any_of(payloads, is_its_dump);
 
-  const volumes::DataSet set = volumes::data_set(snapshot, volumes::home_key(unit.homes[0]));
+  const volumes::DataSet set = volumes::data_set(snapshot, volumes::home_key(payload.homes[0]));
   const bool has_files = std::ranges::any_of(planned, [&](const schema::BackupRepository& row) {
     return !row.restore().backup().dump() && set.has_instance(row.job_id(), row.instance());
   });
-  return has_files && (why.code() == Code::kNotFound || alloc_at_home(snapshot, unit.homes[0]).empty());
+  return has_files && (why.code() == Code::kNotFound || alloc_at_home(snapshot, payload.homes[0]).empty());
 }
 
 }  // namespace
@@ -454,32 +463,32 @@ io::Task<endpoint::Outcome<std::vector<schema::BackupRepository>>> plan_restores
     const endpoint::Call& call, std::vector<schema::BackupRepository> rows) {
   const state::Snapshot snapshot = context.core.store.snapshot();
   RestoreScope scope;
-  std::vector<volumes::BackupUnit> units = units_asked_for(snapshot, request, call.space(), rows, scope);
-  const auto dumps = std::ranges::stable_partition(units, std::not_fn(&volumes::BackupUnit::is_dump));
-  const size_t sets = units.size() - dumps.size();
-  if (units.empty())
+  std::vector<volumes::BackupPayload> payloads = payloads_asked_for(snapshot, request, call.space(), rows, scope);
+  const auto dumps = std::ranges::stable_partition(payloads, std::not_fn(&volumes::BackupPayload::is_dump));
+  const size_t sets = payloads.size() - dumps.size();
+  if (payloads.empty())
     co_return Error(Code::kNotFound,
                     std::format("job \"{}\" has no instance {}with backups, or with data to back up", request.job_id(),
                                 request.instance().empty() ? "" : request.instance() + " "));
   const bool has_id = !request.backup_id().empty();
-  const bool has_sets = std::ranges::any_of(units, [](const auto& unit) { return unit.homes.size() > 1; });
+  const bool has_sets = std::ranges::any_of(payloads, [](const auto& payload) { return payload.homes.size() > 1; });
   if (has_id && sets > 1 && !has_sets && !volumes::keeps_groups_together(snapshot, call.space(), request.job_id()))
     co_return endpoint::bad_request("each instance has backups of its own: name one with -instance");
 
   std::vector<schema::BackupRepository> planned;
-  for (size_t i = 0; i < units.size(); ++i) {
-    UnitRestore one{context, target, request, call, scope, units[i], sets == 1};
+  for (size_t i = 0; i < payloads.size(); ++i) {
+    PayloadRestore one{context, target, request, call, scope, payloads[i], sets == 1};
     const endpoint::Outcome<schema::BackupRepository> row = co_await one.plan();
-    const bool id_may_be_elsewhere = has_id && (!planned.empty() || i + 1 < units.size());
+    const bool id_may_be_elsewhere = has_id && (!planned.empty() || i + 1 < payloads.size());
 
     if (row.ok()) {
       planned.push_back(*row);
     } else if (row.error().http_status() == 403) {
       co_return row.error();
-    } else if (!has_id && can_do_without(snapshot, units, i, row.error(), planned)) {
+    } else if (!has_id && can_do_without(snapshot, payloads, i, row.error(), planned)) {
       continue;
     } else if (row.error().code() != Code::kNotFound || !id_may_be_elsewhere) {
-      co_return endpoint::bad_request(one.unit.name + ": " + row.error().message());
+      co_return endpoint::bad_request(one.payload.name + ": " + row.error().message());
     }
   }
   co_return planned;

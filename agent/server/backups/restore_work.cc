@@ -6,7 +6,7 @@
 //   a dump     running, loading    the task's load command reads it       fails, since it must not be loaded twice
 //   either     running, beside     restic fills new named volumes         goes on at the node
 //
-// No work runs while the failover does. The duty starts it again when that has ended.
+// The failover is an operation of its own. restore_planner.h goes on with the restore when that has ended.
 // A restore that was running in a restored snapshot fails: it would overwrite what has been written since.
 #include <format>
 
@@ -107,7 +107,8 @@ RepositoryWork::Done RepositoryWork::fetch_files() {
     failover.set_copied_at(row.restore().backup().time());
     failover.set_replace(row.restore().overwrite());
     failover.mutable_choice()->set_partial(row.restore().backup().partial());  // Its plan has needed -partial.
-    STEPPE_TRY(writes.emplace_back(), begin_failover(snapshot, volumes::instance_of(home), failover, context.core.rng));
+    Core& core = context.core;
+    STEPPE_TRY(writes, begin_failover(snapshot, volumes::instance_of(home), failover, core.rng, core.loop.wall()));
 
     schema::Standby begun;
     STEPPE_ASSERT(begun.ParseFromString(writes.back().value()));

@@ -13,6 +13,7 @@
 #include "agent/raft/node.h"
 #include "agent/server/core/blocked_evals.h"
 #include "agent/server/core/commands.h"
+#include "agent/server/core/data_duty.h"
 #include "agent/server/core/eval_broker.h"
 #include "agent/server/core/heartbeat_table.h"
 #include "agent/server/core/leader_duty.h"
@@ -130,6 +131,7 @@ struct Core {
   HeartbeatTable heartbeats;
   Suspects suspects;
   LeaderDuties duties;
+  DataDuty data{*this, loop};
   Keyring* keyring = nullptr;  // set by whoever owns this, before any method is called
   std::function<const catalog::Catalog&()> services;  // the catalogue as it is now
   // Resolves service names for outgoing requests, as a resolver::CatalogLookup. May be empty.

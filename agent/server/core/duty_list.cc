@@ -16,6 +16,10 @@ using state::Table;
 constexpr auto kLasting = LeaderDuty::Warns::kLasting;
 constexpr io::Backoff::Steps kEachSecond{1s, 1s};
 
+bool follows_a_restore(const state::Snapshot&, const state::Snapshot& after, const state::Change&) {
+  return after.restored_index() != 0;
+}
+
 bool erases_row(const Snapshot&, const Snapshot&, const state::Change& change) {
   return change.kind == state::Change::Kind::kDelete;
 }
@@ -251,11 +255,12 @@ std::vector<LeaderDuty> data_duties() {
                    jobs_of(tables::kHomes)},
        .delay = 1s,
        .gather = 1s},
-      {.id = Duty::kStandby,
-       .name = "standby",
-       .watches = {keys_of(tables::kHomes), keys_of(tables::kStandbys), keys_of(tables::kHomeSettings).changes_only()},
-       .follows = {nodes_of(Table::kNodes)},
-       .rest = 50ms},
+      {.id = Duty::kData,
+       .name = "data",
+       .watches = {keys_of(tables::kHomes), keys_of(tables::kStandbys), keys_of(tables::kHomeSettings).changes_only(),
+                   keys_of(tables::kVolumeMoves), keys_of(tables::kBackupRepositories),
+                   keys_of(Table::kNodes).only_if(follows_a_restore)},
+       .rest = 10ms},
   };
 }
 

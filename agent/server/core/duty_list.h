@@ -40,7 +40,7 @@ enum class Duty : uint8_t {
   kVolumeAdoption,
   kDrainMoves,
   kHomes,
-  kStandby,
+  kData,
   kSnapshots,
   kBackups,
   kContent,

@@ -35,6 +35,20 @@ void shorten(schema::Evaluation& eval) {
 
 }  // namespace
 
+io::Task<Outcome<>> replace_allocs(Core& core, std::vector<state::AllocView> allocs) {
+  if (allocs.empty()) co_return Outcome<>();
+
+  schema::LogAllocDesiredTransition command;
+  command.set_unix_ns(core.loop.wall().unix_ns);
+  for (const state::AllocView& alloc : allocs) {
+    (*command.mutable_transitions())[alloc.id().text()].set_migrate(true);
+    *command.add_evals() = new_eval(core, alloc.ns(), alloc.job_id(), state::text(alloc.job().type()),
+                                    alloc.job().priority(), "alloc-stop");
+  }
+  STEPPE_CO_TRY_VOID(co_await core.commands.request(schema::LOG_ALLOC_DESIRED_TRANSITION, command));
+  co_return Outcome<>();
+}
+
 size_t bytes_of_groups(const schema::Evaluation& eval) {
   constexpr size_t kFailure = 128, kCounts = 32;
   return eval.failed_tg_allocs().size() * kFailure + eval.queued_allocations().size() * kCounts;

@@ -12,6 +12,9 @@ namespace steppe::server {
 io::Task<endpoint::Outcome<state::Outcome>> store_evals(Core& core, std::vector<schema::Evaluation> evals,
                                                         Proposer::Patience patience = Proposer::Patience::kWait);
 
+// Has the scheduler replace the allocations, as `alloc stop` does. The caller holds their snapshot.
+io::Task<endpoint::Outcome<>> replace_allocs(Core& core, std::vector<state::AllocView> allocs);
+
 // About the encoded size of what the evaluation holds for each group of its job, without measuring it.
 size_t bytes_of_groups(const schema::Evaluation& eval);
 

@@ -15,7 +15,7 @@
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/home_users.h"
 #include "agent/volumes/rows.h"
-#include "agent/volumes/sets/backup_unit.h"
+#include "agent/volumes/sets/backup_payload.h"
 #include "agent/volumes/sets/data_set.h"
 #include "init/base/text.h"
 
@@ -65,7 +65,7 @@ void expect_newer_copy(const state::Snapshot& snapshot, schema::Home& home, Home
 void note_forgotten_moves(schema::Home& home, const HomeCopy& target) {
   for (const schema::HomeOrigin& origin : target.moved_from()) {
     HomeCopy* source = volumes::copy_on(home, origin.node_id());
-    if (source == nullptr || source->generation() >= origin.generation() || !source->moved_to().empty()) continue;
+    if (source == nullptr || source->revision() >= origin.revision() || !source->moved_to().empty()) continue;
 
     bool all_moved = true;
     for (schema::HomeData& data : *source->mutable_data()) {
@@ -76,7 +76,7 @@ void note_forgotten_moves(schema::Home& home, const HomeCopy& target) {
     }
     source->set_moved_to(target.node_id());
     source->set_released(all_moved);
-    source->set_generation(origin.generation());  // The node's record from before the move must not undo this.
+    source->set_revision(origin.revision());  // The node's record from before the move must not undo this.
   }
 }
 
@@ -192,7 +192,7 @@ void forget_faults(HomeCopy& copy) {
   }
 }
 
-// A new generation makes the choice outlast the node's own record.
+// A new revision makes the choice outlast the node's own record.
 void take_as_it_is(const state::Snapshot& snapshot, schema::Home& home, const std::string& node_id) {
   volumes::make_newest(home, node_id, snapshot.index());
   home.mutable_copies(0)->clear_emptied();
@@ -292,24 +292,24 @@ schema::Home merge_record(const state::Snapshot& snapshot, const state::NodeView
 
   HomeCopy* own = volumes::copy_on(home, node_id);
   if (reported.data().empty()) {
-    if (own != nullptr && own->generation() <= reported.generation())
+    if (own != nullptr && own->revision() <= reported.revision())
       erase_copies(home, [&](const HomeCopy& copy) { return copy.node_id() == node_id; });
     return home;
   }
-  // A record that no start has given a generation is only a question.
-  if (reported.generation() == 0 || (own == nullptr && !may_have_run_on(snapshot, node, home))) return home;
+  // A record that no start has given a revision is only a question.
+  if (reported.revision() == 0 || (own == nullptr && !may_have_run_on(snapshot, node, home))) return home;
 
   if (own == nullptr) {
     erase_copies(home, [&](const HomeCopy& copy) { return is_same_disk(snapshot, copy, reported); });
     own = home.add_copies();
   }
-  const bool knew_of_newer = own->generation() >= reported.generation() && !own->newer_on().empty();
-  if (reported.generation() == own->generation()) {
+  const bool knew_of_newer = own->revision() >= reported.revision() && !own->newer_on().empty();
+  if (reported.revision() == own->revision()) {
     if (knew_of_newer) reported.set_newer_on(own->newer_on());
     reported.set_released(reported.released() || own->released());
     reported.set_accepted(reported.accepted() || own->accepted());
     *own = reported;
-  } else if (reported.generation() > own->generation()) {
+  } else if (reported.revision() > own->revision()) {
     *own = reported;
     if (!reported.moved_to().empty()) volumes::follow_move(snapshot, home, reported);
   }
@@ -371,8 +371,8 @@ bool content_differs(const schema::Home& home, const schema::HomeReportRequest& 
 
 bool mark_missing_data(schema::Home& home, const schema::HomeReportRequest& request) {
   HomeCopy* own = volumes::copy_on(home, request.node_id());
-  const uint64_t recorded = request.homes(0).copies(0).generation();
-  if (!request.checks_data() || own == nullptr || own->released() || recorded >= own->generation()) return false;
+  const uint64_t recorded = request.homes(0).copies(0).revision();
+  if (!request.checks_data() || own == nullptr || own->released() || recorded >= own->revision()) return false;
 
   bool any = false;
   for (schema::HomeData& data : *own->mutable_data()) {
@@ -404,7 +404,7 @@ void grant_claim(const state::Snapshot& snapshot, schema::Home& home, const stat
     own->set_emptied(without_data);
     own->clear_restored();
   }
-  if (first_start && had_files && request.blank() && reported.generation() == 0) own->set_emptied(true);
+  if (first_start && had_files && request.blank() && reported.revision() == 0) own->set_emptied(true);
   home.clear_differing_nodes();
 
   own->set_node_id(request.node_id());
@@ -412,7 +412,7 @@ void grant_claim(const state::Snapshot& snapshot, schema::Home& home, const stat
   own->set_alloc_id(request.claimant());
   for (schema::HomeData data : reported.data()) {
     // A node that has lost its record takes what the instance has written for the original content.
-    if (had_files && reported.generation() == 0) data.clear_digest();
+    if (had_files && reported.revision() == 0) data.clear_digest();
     volumes::put_data(*own, data);
   }
   if (first_start) volumes::make_newest(home, request.node_id(), claimant.create_index());

@@ -11,7 +11,7 @@
 namespace steppe::server {
 
 // The stored home with one record of this node merged in. Of the two versions of the node's copy, the one with the
-// higher generation counts. `record` has exactly one copy.
+// higher revision counts. `record` has exactly one copy.
 schema::Home merge_record(const state::Snapshot& snapshot, const state::NodeView& node, const schema::Home& record);
 // A node records each volume that it finds under a new name. If the volume has come with a home that no task will claim,
 // this moves it to a record of that home, which so keeps its copy and its backups. Returns whether there was any.

@@ -5,6 +5,7 @@
 
 #include "agent/schema/plan.pb.h"
 #include "agent/server/core/duty_list.h"
+#include "agent/server/core/eval_writes.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
 #include "agent/server/homes/home_changes.h"
@@ -107,13 +108,7 @@ Homes::Done Homes::send_home(AllocId id) {
   if (!alloc || alloc->terminal() || alloc->migrate()) co_return endpoint::Outcome<>();
 
   core_.log.info("an allocation is not where its data is, and is placed anew", {{"alloc_id", id}});
-  schema::LogAllocDesiredTransition command;
-  (*command.mutable_transitions())[id.text()].set_migrate(true);
-  *command.add_evals() =
-      new_eval(core_, alloc->ns(), alloc->job_id(), "service", alloc->job().priority(), "alloc-stop");
-  command.set_unix_ns(core_.loop.wall().unix_ns);
-  STEPPE_CO_TRY_VOID(co_await core_.commands.request(schema::LOG_ALLOC_DESIRED_TRANSITION, command));
-  co_return endpoint::Outcome<>();
+  co_return co_await replace_allocs(core_, std::vector(1, *alloc));
 }
 
 Homes::Done Homes::follow_nodes_and_jobs(DutyPass& pass) {

@@ -300,7 +300,7 @@ TEST_F(HomeRules, RowsEndWithTheFiles) {
 
 TEST_F(HomeRules, ANodeOfAnotherPoolCannotTakeAHome) {
   schema::Home record = home();
-  record.mutable_copies(0)->set_generation(1'000'000);
+  record.mutable_copies(0)->set_revision(1'000'000);
   report_record(add_node([](schema::Node& node) { node.set_node_pool("edge"); }), record);
   EXPECT_EQ(home().copies_size(), 1);
 }
@@ -398,7 +398,7 @@ TEST_F(HomeRules, ANodeWithoutItsRecordIsToldWhatItHeld) {
   request.set_node_id(a_);
   *request.add_homes() = home();
   schema::HomeCopy& reported = *request.mutable_homes(0)->mutable_copies(0);
-  reported.clear_generation();
+  reported.clear_revision();
   reported.mutable_data(0)->clear_held_files();
   reported.mutable_data(0)->set_mount_point("/");
 
@@ -551,7 +551,7 @@ class ImportedVolumes : public HomeRules {
     if (!job_id.empty()) record.set_task_group("web");
 
     schema::HomeCopy& copy = *record.add_copies();
-    copy.set_generation(1);
+    copy.set_revision(1);
     copy.set_restored(job_id.empty());
     copy.add_data()->set_kind(model::kNamedVolume);
     copy.mutable_data(0)->set_name(volume);

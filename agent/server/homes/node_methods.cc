@@ -91,7 +91,7 @@ bool waits_at_former_home(const state::Snapshot& snapshot, const AllocId& id) {
 
 // A restore can bring back an allocation whose sticky disk a successor has taken. Only a new one inherits that disk.
 bool has_lost_its_disk(const state::Snapshot& snapshot, const state::AllocView& alloc, const schema::HomeCopy& copy) {
-  return alloc.create_index() <= snapshot.restored_index() && copy.generation() > alloc.create_index() &&
+  return alloc.create_index() <= snapshot.restored_index() && copy.revision() > alloc.create_index() &&
          copy.alloc_id() != alloc.id().text() &&
          std::ranges::contains(copy.data(), std::string(model::kStickyDisk), &schema::HomeData::kind);
 }

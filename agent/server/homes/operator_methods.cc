@@ -89,11 +89,18 @@ Homes::Done Homes::list_of_node(const schema::HomeListRequest& request, const Ca
 Homes::Done Homes::change(const schema::HomeChangeRequest& request, const Call& call, schema::HomeListReply& reply) {
   STEPPE_CO_TRY_VOID(
       endpoint::authorise_data(call.identity(), endpoint::DataUse::kManage, {.space = std::string(call.space())}));
-  const state::Snapshot snapshot = core_.store.snapshot();
-  const Result<std::vector<schema::Home>> homes = owners_choice(snapshot, call.space(), request);
-  if (!homes.ok()) co_return endpoint::bad_request(homes.error().message());
+  state::Snapshot snapshot = core_.store.snapshot();
+  Result<std::vector<schema::Home>> homes = std::vector<schema::Home>();
+  const auto choose = [&](const state::Snapshot& latest) -> Outcome<DataDuty::Writes> {
+    snapshot = latest;
+    homes = owners_choice(snapshot, call.space(), request);
+    if (!homes.ok()) return endpoint::bad_request(homes.error().message());
 
-  STEPPE_CO_TRY_VOID(co_await store(snapshot, *homes));
+    DataDuty::Writes writes;
+    for (const schema::Home& home : *homes) std::ranges::move(writes_for(snapshot, home), std::back_inserter(writes));
+    return writes;
+  };
+  STEPPE_CO_TRY_VOID(co_await core_.data.begin(choose, call.deadline()));
   core_.log.info("the owner has decided about a job's data",
                  {{"job", request.job_id()}, {"action", request.action()}, {"node", request.node()}});
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/raft/log.h"
 #include "agent/schema/cluster.pb.h"
 #include "agent/schema/log.pb.h"
 #include "agent/schema/nodes.pb.h"
@@ -179,7 +180,7 @@ io::Task<Result<>> Replica::find_identity() {
                     "the recovery of this server was begun and not ended: run `operator cluster recover` again");
   }
   STEPPE_CO_TRY(const std::vector<io::Directory::Entry> files, co_await parts_.raft_directory.list());
-  const bool has_log = !files.empty();
+  const bool has_log = raft::holds_log(files);
   if (std::ranges::contains(files, "peers.json", &io::Directory::Entry::name)) {
     co_return Error(
         Code::kUnsupported,
@@ -266,7 +267,7 @@ io::Task<Result<>> Replica::begin() {
   server_->set_proposer(proposals_.get());
   if (node_->log_was_damaged()) own_.log_damaged_at = parts_.loop.wall().unix_ns;
   // Of a log that was there already; a founder's has entries from the start that no disk holds yet.
-  if (!identity_.began && !files.empty()) {
+  if (!identity_.began && raft::holds_log(files)) {
     STEPPE_CO_TRY_VOID(co_await parts_.raft_directory.sync());
     identity_.began = true;
     STEPPE_CO_TRY_VOID(co_await keep(identity_));

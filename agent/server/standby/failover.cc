@@ -8,12 +8,12 @@
 #include "agent/model/advice/command_line.h"
 #include "agent/scheduler/leaving/leaving.h"
 #include "agent/schema/node.pb.h"
-#include "agent/schema/plan.pb.h"
 #include "agent/server/core/eval_writes.h"
 #include "agent/server/homes/home_changes.h"
 #include "agent/server/standby/standby_rules.h"
 #include "agent/server/volumes/move_link.h"
 #include "agent/server/volumes/move_targets.h"
+#include "agent/server/volumes/move_writes.h"
 #include "agent/server/volumes/volume_endpoint.h"
 #include "agent/state/tables/item_index.h"
 #include "agent/state/tables/tables.h"
@@ -60,23 +60,12 @@ std::vector<state::AllocView> allocs_in_failover(const state::Snapshot& snapshot
 }
 
 // The scheduler replaces them, as after `alloc stop`. Without `node_id`, only the set's own are meant.
-StandbyLink::Done replace_allocs(const StandbyLink& link, std::string node_id,
-                                 std::function<bool(const state::AllocView&)> is_meant) {
-  Core& core = link.context.core;
-  schema::LogAllocDesiredTransition command;
-  command.set_unix_ns(core.loop.wall().unix_ns);
-
-  const state::Snapshot snapshot = core.store.snapshot();
-  for (const state::AllocView& alloc : allocs_in_failover(snapshot, set_of(snapshot, link.instance), node_id)) {
-    if (alloc.terminal() || alloc.migrate() || !is_meant(alloc)) continue;
-    (*command.mutable_transitions())[alloc.id().text()].set_migrate(true);
-    *command.add_evals() = new_eval(core, alloc.ns(), alloc.job_id(), state::text(alloc.job().type()),
-                                    alloc.job().priority(), "alloc-stop");
-  }
-
-  if (!command.evals().empty())
-    STEPPE_CO_TRY_VOID(co_await core.commands.request(schema::LOG_ALLOC_DESIRED_TRANSITION, command));
-  co_return Outcome<>();
+StandbyLink::Done replace_meant(const StandbyLink& link, std::string node_id,
+                                std::function<bool(const state::AllocView&)> is_meant) {
+  const state::Snapshot snapshot = link.context.core.store.snapshot();
+  std::vector<state::AllocView> allocs = allocs_in_failover(snapshot, set_of(snapshot, link.instance), node_id);
+  std::erase_if(allocs, [&](const auto& alloc) { return alloc.terminal() || alloc.migrate() || !is_meant(alloc); });
+  co_return co_await replace_allocs(link.context.core, std::move(allocs));
 }
 
 // Nothing else tells the scheduler to place a successor beside an allocation that runs on.
@@ -299,7 +288,7 @@ StandbyLink::Done install_copy(const StandbyLink& link, const schema::Standby& s
     return alloc.create_index() <= failover.start_index() &&
            (!overlaps || alloc.node_id().text() == failover.node_id());
   };
-  STEPPE_CO_TRY_VOID(co_await replace_allocs(link, failover.node_id(), is_in_the_way));
+  STEPPE_CO_TRY_VOID(co_await replace_meant(link, failover.node_id(), is_in_the_way));
   STEPPE_CO_TRY_VOID(check_ended(snapshot(), standby, since_renewal));
 
   for (const schema::MomentVolume& volume : inspected.moments(0).volumes()) {
@@ -336,7 +325,7 @@ StandbyLink::Done finish_failover(const StandbyLink& link, const schema::Failove
     if (alloc.job().type() != state::JobType::kService) return alloc.node_id().text() != failover.node_id();
     return !overlaps || !scheduler::hands_over(snapshot, alloc);
   };
-  STEPPE_CO_TRY_VOID(co_await replace_allocs(link, failover.node_id(), must_go));
+  STEPPE_CO_TRY_VOID(co_await replace_meant(link, failover.node_id(), must_go));
   if (overlaps) STEPPE_CO_TRY_VOID(co_await ask_for_successor(link));
 
   STEPPE_CO_TRY_VOID(co_await record_progress(link, volumes::kFailoverComplete, ""));
@@ -351,8 +340,8 @@ StandbyLink::Done finish_failover(const StandbyLink& link, const schema::Failove
 
 }  // namespace
 
-Outcome<schema::ItemWrite> begin_failover(const state::Snapshot& snapshot, const schema::InstanceName& instance,
-                                          schema::Failover failover, Rng& rng) {
+Outcome<DataDuty::Writes> begin_failover(const state::Snapshot& snapshot, const schema::InstanceName& instance,
+                                         schema::Failover failover, Rng& rng, WallTime now) {
   const auto node = volumes::find_node(snapshot, failover.node_id());
   if (!node) return endpoint::not_found("node");
 
@@ -372,7 +361,14 @@ Outcome<schema::ItemWrite> begin_failover(const state::Snapshot& snapshot, const
   *standby.row.mutable_instance() = instance;
   add_holder(standby.row, failover.node_id());
   *standby.row.mutable_failover() = std::move(failover);
-  return tables::kStandbys.put(standby.id, standby.row, standby.index);
+
+  DataDuty::Writes writes;
+  for (const std::string& key : set_of(snapshot, instance).moves) {
+    const char* why = "a failover or a restore has taken its place";
+    std::ranges::move(fail_writes(snapshot, *move_row(snapshot, key), why, now), std::back_inserter(writes));
+  }
+  writes.push_back(tables::kStandbys.put(standby.id, standby.row, standby.index));
+  return writes;
 }
 
 io::Task<Outcome<>> advance_failover(VolumeContext& context, schema::Standby standby, Duration since_renewal,
@@ -409,7 +405,7 @@ StandbyLink::Done take_home_back(VolumeContext& context, schema::InstanceName in
 StandbyLink::Done stop_relieved(VolumeContext& context, schema::InstanceName instance, std::vector<AllocId> allocs) {
   const StandbyLink link{context, std::move(instance), "", {}};
   const auto is_listed = [&](const state::AllocView& alloc) { return std::ranges::contains(allocs, alloc.id()); };
-  co_return co_await replace_allocs(link, "", is_listed);
+  co_return co_await replace_meant(link, "", is_listed);
 }
 
 }  // namespace steppe::server

@@ -22,11 +22,12 @@
 // scheduler places the successor beside an allocation that still runs, and the duty stops that one later.
 namespace steppe::server {
 
-// The write that begins a failover, of which the caller sets node_id, and replace or automatic. The duty "standby"
-// does the rest. The row need not exist, or name that copy. 400: another failover runs. Pure.
-endpoint::Outcome<schema::ItemWrite> begin_failover(const state::Snapshot& snapshot,
-                                                    const schema::InstanceName& instance, schema::Failover failover,
-                                                    Rng& rng);
+// The writes that begin a failover, of which the caller sets node_id, and replace or automatic. They end the set's
+// running moves, and the last is the instance's row. That need not exist, or name that copy. 400: another failover
+// runs. Pure.
+endpoint::Outcome<DataDuty::Writes> begin_failover(const state::Snapshot& snapshot,
+                                                   const schema::InstanceName& instance, schema::Failover failover,
+                                                   Rng& rng, WallTime now);
 
 // Takes the next steps of the running failover in `standby`. After an error it is called again. `since_renewal` is
 // the least time that has passed since the instance's lease was renewed. Loop thread.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/schema/node.pb.h"
 #include "agent/server/volumes/mirror_pass.h"
 #include "agent/server/volumes/move_targets.h"
 #include "agent/state/floor/node_floor.h"
@@ -23,11 +24,6 @@ schema::Standby row_of(const StandbyLink& link) {
   return tables::kStandbys.find_or_new(link.context.core.store.snapshot(), volumes::instance_key(link.instance)).row;
 }
 
-std::string name_of_node(const state::Snapshot& snapshot, const std::string& node_id) {
-  const auto node = volumes::find_node(snapshot, node_id);
-  return node ? std::string(node->name()) : node_id.substr(0, 8);
-}
-
 // Replaces what the row says of that node's generations.
 void note_generations(schema::Standby& row, const std::string& node_id, const schema::StandbyAnswer& answer) {
   auto& all = *row.mutable_generations();
@@ -36,6 +32,22 @@ void note_generations(schema::Standby& row, const std::string& node_id, const sc
   for (const schema::Generation& one : answer.generations()) {
     if (is_its(one)) *all.Add() = one;
   }
+}
+
+// An instance that may overlap starts without asking, and so does one whose holder was removed.
+schema::CopyHolder copy_holder(const state::Snapshot& snapshot, const volumes::DataSet& set,
+                               const std::string& node_id) {
+  schema::CopyHolder holder;
+  const auto view = volumes::find_node(snapshot, node_id);
+  if (!view || set.policy.overlaps || node_id == set.node_id()) return holder;
+
+  const schema::Node node = view->decode();
+  holder.set_node_name(node.name());
+  holder.set_url((node.tls_enabled() ? "https://" : "http://") + node.http_addr());
+  for (const schema::Home& home : set.homes) {
+    if (!home.job_id().empty()) *holder.add_instances() = volumes::instance_of(home);
+  }
+  return holder;
 }
 
 // A node that was removed has nothing to delete. One that is down, is below the floor or keeps a generation is asked again
@@ -71,7 +83,7 @@ class Refresh {
     const schema::Standby before = row_of(link_);
     const WallTime began = core_.loop.wall();
     const Outcome<> copied = co_await copy(before);
-    if (taken_.moments_size() == 1) co_await link_.release(source_);
+    co_await name_holder(copied.ok() ? target_ : before.node_id());
 
     STEPPE_CO_TRY_VOID(co_await link_.change_row([&](schema::Standby& row) {
       row.set_served_requests(std::max(row.served_requests(), before.requests()));
@@ -84,6 +96,7 @@ class Refresh {
 
     co_await download_ahead();
     co_await discard_others(before);
+    if (before.node_id() == source_) co_await name_holder(target_);  // Its record has gone with its copy.
     co_return Outcome<>();
   }
 
@@ -112,6 +125,17 @@ class Refresh {
     if (!answer.damage().empty() && node_id == plan_.set.standby.node_id()) damage_ = answer.damage();
     if (!done.ok()) fault_ = answer.fault().empty() ? standby_faults::kInterrupted : answer.fault();
     co_return done;
+  }
+
+  // Ends the home's part of the refresh. If it does not hear this, the next refresh tells it.
+  io::Task<void> name_holder(std::string node_id) {
+    schema::StandbyOrder details;
+    *details.mutable_holder() = copy_holder(core_.store.snapshot(), plan_.set, node_id);
+    const bool is_reached = fault_ != standby_faults::kInterrupted;
+
+    schema::StandbyAnswer unused;
+    if (is_reached) (void)co_await link_.order(source_, standby_verbs::kNote, unused, std::move(details));
+    co_await link_.release(source_);
   }
 
   StandbyLink::Done copy(const schema::Standby& before) {
@@ -246,33 +270,6 @@ StandbyLink::Done delete_standby(const StandbyLink& link) {
   const auto stored = tables::kStandbys.find_or_new(link.context.core.store.snapshot(), key);
   if (stored.index == 0 || stored.row.failover().status() == volumes::kFailoverRunning) co_return Outcome<>();
   STEPPE_CO_TRY_VOID(co_await link.context.commit(tables::kStandbys.erase(key, stored.index)));
-  co_return Outcome<>();
-}
-
-StandbyLink::Done adopt_standbys(VolumeContext& context, std::string node_id, std::stop_token stop) {
-  StandbyLink link{context, {}, "", std::move(stop)};
-  schema::StandbyAnswer listed;
-  STEPPE_CO_TRY_VOID(co_await link.order(node_id, standby_verbs::kList, listed));
-
-  for (const schema::MomentManifest& moment : listed.moments()) {
-    // With a row, the copy of an unknown job would be deleted. That job may yet be run again.
-    link.instance = moment.instance();
-    const state::Snapshot snapshot = context.core.store.snapshot();
-    if (!snapshot.job(link.instance.namespace_(), link.instance.job_id()) &&
-        !snapshot.item(tables::kHomes, volumes::instance_key(link.instance)))
-      continue;
-
-    STEPPE_CO_TRY_VOID(co_await link.change_row([&](schema::Standby& row) {
-      add_holder(row, node_id);
-      if (row.moment().id() == moment.id() || (row.has_moment() && row.copied_at() >= moment.taken_at())) return;
-
-      forget_complete_copy(row);
-      row.set_node_id(node_id);
-      row.set_node_name(name_of_node(context.core.store.snapshot(), node_id));
-      *row.mutable_moment() = moment;
-      row.set_copied_at(moment.taken_at());
-    }));
-  }
   co_return Outcome<>();
 }
 

@@ -13,7 +13,4 @@ StandbyLink::Done refresh_standby(const StandbyLink& link, const StandbyPlan& pl
 // Has all nodes delete their files of the instance, and erases its row once they have.
 StandbyLink::Done delete_standby(const StandbyLink& link);
 
-// Enters the complete copies of a node into the rows, which a restore may have turned back.
-StandbyLink::Done adopt_standbys(VolumeContext& context, std::string node_id, std::stop_token stop);
-
 }  // namespace steppe::server

@@ -48,18 +48,22 @@ io::Task<void> StandbyLink::release(std::string node_id) const {
 }
 
 StandbyLink::Done StandbyLink::change_row(std::function<void(schema::Standby&)> edit) const {
-  while (!stop.stop_requested()) {
-    auto stored = tables::kStandbys.find_or_new(context.core.store.snapshot(), volumes::instance_key(instance));
+  const auto make = [&](const state::Snapshot& snapshot) -> endpoint::Outcome<DataDuty::Writes> {
+    if (stop.stop_requested()) return Error(Code::kCancelled, "the copy was interrupted");
+    auto stored = tables::kStandbys.find_or_new(snapshot, volumes::instance_key(instance));
     const std::string before = stored.row.SerializeAsString();
     *stored.row.mutable_instance() = instance;
     edit(stored.row);
-    if (stored.row.SerializeAsString() == before) co_return endpoint::Outcome<>();
 
-    const auto written = co_await context.commit(tables::kStandbys.put(stored.id, stored.row, stored.index));
-    if (written.ok()) co_return endpoint::Outcome<>();
-    if (written.error().code() != Code::kExists) co_return written.error();
-  }
-  co_return Error(Code::kCancelled, "the copy was interrupted");
+    if (stored.row.SerializeAsString() == before) return DataDuty::Writes();
+    return DataDuty::Writes{tables::kStandbys.put(stored.id, stored.row, stored.index)};
+  };
+  co_return co_await context.core.data.change(make);
+}
+
+std::string name_of_node(const state::Snapshot& snapshot, const std::string& node_id) {
+  const auto node = volumes::find_node(snapshot, node_id);
+  return node ? std::string(node->name()) : node_id.substr(0, 8);
 }
 
 void add_holder(schema::Standby& standby, const std::string& node_id) {

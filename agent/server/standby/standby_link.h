@@ -27,6 +27,8 @@ struct StandbyLink {
   Done change_row(std::function<void(schema::Standby&)> edit) const;
 };
 
+// Returns the first digits of the id if the node is gone.
+std::string name_of_node(const state::Snapshot& snapshot, const std::string& node_id);
 // Notes that the node may have files of the instance, before it gets any.
 void add_holder(schema::Standby& standby, const std::string& node_id);
 void drop_holder(schema::Standby& standby, const std::string& node_id);

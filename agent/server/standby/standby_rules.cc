@@ -35,7 +35,7 @@ bool has_owner(const state::Snapshot& snapshot, const volumes::DataSet& set) {
     return home.job_id().empty() ? volumes::has_lost_data(snapshot, home)
                                  : snapshot.job(home.namespace_(), home.job_id()).has_value();
   };
-  return snapshot.job(set.anchor.namespace_(), set.anchor.job_id()) || std::ranges::any_of(set.homes, is_wanted);
+  return snapshot.job(set.instance.namespace_(), set.instance.job_id()) || std::ranges::any_of(set.homes, is_wanted);
 }
 
 std::string why_unfit(const state::Snapshot& snapshot, const volumes::DataSet& set) {

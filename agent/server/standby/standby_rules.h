@@ -27,7 +27,7 @@ struct StandbyPlan {
   std::string unfit = {};  // why the home must not be copied now
 };
 
-// Only the key of a set's anchor gets a refresh.
+// Only a set's own key gets a refresh.
 StandbyPlan plan_standby(const state::Snapshot& snapshot, std::string_view key);
 
 // The time that the instance has waited for its next copy, up to its interval: since the last copy, or else since its

@@ -17,7 +17,7 @@
 #include "agent/volumes/homes.h"
 #include "agent/volumes/moves.h"
 #include "agent/volumes/node_data.h"
-#include "agent/volumes/sets/backup_unit.h"
+#include "agent/volumes/sets/backup_payload.h"
 #include "agent/volumes/sets/data_loss.h"
 #include "agent/volumes/sets/handover.h"
 
@@ -522,16 +522,17 @@ TEST_F(StandbyRules, AFailoverEndsTheLease) {
   EXPECT_FALSE(failover->replace());
 
   SeededRng rng(1);
-  write({begin_failover(snapshot(), standby_.instance(), *failover, rng).value()});
+  write(begin_failover(snapshot(), standby_.instance(), *failover, rng, {}).value());
   EXPECT_THAT(lease().error().message(), HasSubstr("is failing over"));
-  EXPECT_THAT(begin_failover(snapshot(), standby_.instance(), *failover, rng).error().message(), HasSubstr("already"));
+  EXPECT_THAT(begin_failover(snapshot(), standby_.instance(), *failover, rng, {}).error().message(),
+              HasSubstr("already"));
 }
 
 TEST_F(StandbyRules, JobsOnOneVolumeHaveOneCopyAndOneBackup) {
   begin({{job_settings::kFailover.key, "20s"}});
   const schema::Home other = add_sharer("worker");
   EXPECT_EQ(volumes::data_set(snapshot(), volumes::home_key(other)).key(), key());
-  EXPECT_EQ(volumes::backup_units(snapshot(), set()).size(), 1U);
+  EXPECT_EQ(volumes::backup_payloads(snapshot(), set()).size(), 1U);
 
   set_status(a_, "down");
   EXPECT_FALSE(automatic()) << "the other writer has no lease";
@@ -552,9 +553,9 @@ TEST_F(StandbyRules, AVolumeWithoutAJobIsCopiedAndBackedUpUnderItsName) {
   const std::string its_key = volumes::home_key(add_volume("reports"));
   EXPECT_EQ(plan_standby(snapshot(), its_key).need, Need::kRefresh);
 
-  const auto units = volumes::backup_units(snapshot(), volumes::data_set(snapshot(), its_key));
-  ASSERT_EQ(units.size(), 1U);
-  EXPECT_EQ(units[0].repository().path(), "homes/default/volumes/reports.0123abcd");
+  const auto payloads = volumes::backup_payloads(snapshot(), volumes::data_set(snapshot(), its_key));
+  ASSERT_EQ(payloads.size(), 1U);
+  EXPECT_EQ(payloads[0].repository().path(), "homes/default/volumes/reports.0123abcd");
   EXPECT_EQ(volumes::homes_named(snapshot(), "default", "reports").homes.size(), 1U);
   EXPECT_EQ(volumes::homes_named(snapshot(), "default", "pg").homes.size(), 1U);
 }

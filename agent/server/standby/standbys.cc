@@ -5,7 +5,6 @@
 
 #include "agent/model/advice/command_line.h"
 #include "agent/model/settings/job_settings.h"
-#include "agent/server/core/duty_list.h"
 #include "agent/server/core/led.h"
 #include "agent/server/core/query.h"
 #include "agent/server/nodes/node_endpoint.h"
@@ -25,13 +24,13 @@ using endpoint::bad_request;
 using endpoint::Outcome;
 
 bool is_named_by(const volumes::DataSet& set, const std::string& word) {
-  schema::Home anchor;
-  anchor.set_job_id(set.anchor.job_id());
-  anchor.set_task_group(set.anchor.task_group());
-  anchor.set_name(set.anchor.name());
+  schema::Home first;
+  first.set_job_id(set.instance.job_id());
+  first.set_task_group(set.instance.task_group());
+  first.set_name(set.instance.name());
 
   const auto is_meant = [&](const schema::Home& home) { return volumes::is_named_instance(home, word); };
-  return !set.whole_jobs.empty() || is_meant(anchor) || std::ranges::any_of(set.homes, is_meant);
+  return !set.whole_jobs.empty() || is_meant(first) || std::ranges::any_of(set.homes, is_meant);
 }
 
 void name_gained_volumes(const state::Snapshot& snapshot, const volumes::DataSet& set, schema::MomentManifest& moment) {
@@ -49,7 +48,7 @@ void name_gained_volumes(const state::Snapshot& snapshot, const volumes::DataSet
 
 schema::Standby shown_standby(const state::Snapshot& snapshot, const volumes::DataSet& set, WallTime now) {
   schema::Standby shown = set.standby;
-  *shown.mutable_instance() = set.anchor;
+  *shown.mutable_instance() = set.instance;
   if (volumes::has_partial_copy(snapshot, set)) name_gained_volumes(snapshot, set, *shown.mutable_moment());
   shown.set_set_name(set.name);
   shown.set_state(std::string(name_of(set.state)));
@@ -68,7 +67,7 @@ std::vector<schema::Standby> standbys_of_job(const state::Snapshot& snapshot, st
                                              std::string_view job) {
   std::vector<schema::Standby> rows = tables::kStandbys.list(snapshot, volumes::key_of({space, job, ""}));
   for (const volumes::DataSet& set : volumes::data_sets(snapshot, volumes::homes_named(snapshot, space, job).homes)) {
-    if (set.anchor.job_id() != job && set.standby.has_instance()) rows.push_back(set.standby);
+    if (set.instance.job_id() != job && set.standby.has_instance()) rows.push_back(set.standby);
   }
   return rows;
 }
@@ -81,7 +80,7 @@ Outcome<std::vector<volumes::DataSet>> choose_generation(const state::Snapshot& 
     for (const schema::Generation& kept : row.generations()) {
       if (!kept.moment().id().starts_with(request.choice().generation())) continue;
       volumes::DataSet& set = chosen.emplace_back(volumes::data_set(snapshot, volumes::instance_key(row.instance())));
-      set.anchor = row.instance();
+      set.instance = row.instance();
       set.standby.set_node_id(kept.node_id());
       set.standby.set_node_name(kept.node_name());
       set.standby.set_copied_at(kept.moment().taken_at());
@@ -104,7 +103,7 @@ Outcome<std::vector<volumes::DataSet>> choose_for_failover(const state::Snapshot
   std::vector<volumes::DataSet> chosen;
   for (const schema::Standby& row : standbys_of_job(snapshot, space, request.job_id())) {
     volumes::DataSet set = volumes::data_set(snapshot, volumes::instance_key(row.instance()));
-    if (row.has_moment() && set.anchor.name() == row.instance().name() && is_named_by(set, request.instance()))
+    if (row.has_moment() && set.instance.name() == row.instance().name() && is_named_by(set, request.instance()))
       chosen.push_back(std::move(set));
   }
   if (chosen.empty()) {
@@ -173,15 +172,13 @@ void Standbys::add_methods(endpoint::Dispatcher& dispatcher) {
   methods.add<kStandbyLease>(&Standbys::renew_lease);
 }
 
-void Standbys::lead() { core_.duties.start(Duty::kStandby, std::bind_front(&StandbyDuty::pass, &duty_)); }
-
 Standbys::Done Standbys::list(const schema::StandbyListRequest& request, const Call& call,
                               schema::StandbyReply& reply) {
   auto look = [&](const state::Snapshot& snapshot, std::vector<state::WatchKey>& keys) -> Outcome<uint64_t> {
     reply.clear_standbys();
     for (const schema::Standby& row : standbys_of_job(snapshot, call.space(), request.job_id())) {
       const volumes::DataSet set = volumes::data_set(snapshot, volumes::instance_key(row.instance()));
-      const bool is_of_set = set.anchor.name() == row.instance().name();
+      const bool is_of_set = set.instance.name() == row.instance().name();
       *reply.add_standbys() = is_of_set ? shown_standby(snapshot, set, core_.loop.wall()) : row;
     }
     keys = {state::WatchKey::item(tables::kStandbys, "")};
@@ -202,7 +199,7 @@ Standbys::Done Standbys::refresh(const schema::StandbyChangeRequest& request, co
     has_home = true;
     if (!plan_standby(snapshot, set.key()).wanted) continue;
 
-    const StandbyLink link{context_, set.anchor, "", call.deadline().stop};
+    const StandbyLink link{context_, set.instance, "", call.deadline().stop};
     schema::Standby& requested = *reply.add_standbys();
     STEPPE_CO_TRY_VOID(co_await link.change_row([&](schema::Standby& row) {
       row.set_requests(row.requests() + 1);
@@ -222,36 +219,32 @@ Standbys::Done Standbys::refresh(const schema::StandbyChangeRequest& request, co
 
 Standbys::Done Standbys::fail_over(const schema::StandbyChangeRequest& request, const Call& call,
                                    schema::StandbyReply& reply) {
-  // Each further round follows a commit of the duty.
-  while (true) {
-    const state::Snapshot snapshot = core_.store.snapshot();
-    STEPPE_CO_TRY(const std::vector<volumes::DataSet> chosen, choose_for_failover(snapshot, call.space(), request));
-
+  const auto make = [&](const state::Snapshot& snapshot) -> Outcome<DataDuty::Writes> {
+    STEPPE_TRY(const std::vector<volumes::DataSet> chosen, choose_for_failover(snapshot, call.space(), request));
     reply.clear_standbys();
-    std::vector<schema::ItemWrite> writes;
+
+    DataDuty::Writes all;
     for (const volumes::DataSet& set : chosen) {
-      STEPPE_CO_TRY_VOID(authorise_failover(snapshot, call, set.standby));
-      STEPPE_CO_TRY(const schema::Failover failover, plan_failover(snapshot, set, request));
-      STEPPE_CO_TRY(schema::ItemWrite write, begin_failover(snapshot, set.anchor, failover, core_.rng));
+      STEPPE_TRY_VOID(authorise_failover(snapshot, call, set.standby));
+      STEPPE_TRY(const schema::Failover failover, plan_failover(snapshot, set, request));
+      STEPPE_TRY(auto writes, begin_failover(snapshot, set.instance, failover, core_.rng, core_.loop.wall()));
+      std::ranges::move(writes, std::back_inserter(all));
 
       // The row's fault may be a few seconds old, and the command tells by it whether the home is sound.
       schema::Standby& shown = *reply.add_standbys() = shown_standby(snapshot, set, core_.loop.wall());
       if (!set.allows(volumes::DataAction::kCopy)) shown.set_fault(volumes::standby_fault::kSourceUnfit);
-      writes.push_back(std::move(write));
     }
-    if (request.dry_run()) co_return Outcome<>();
+    return request.dry_run() ? DataDuty::Writes() : all;
+  };
+  STEPPE_CO_TRY_VOID(co_await core_.data.begin(make, call.deadline()));
+  if (request.dry_run()) co_return Outcome<>();
 
-    const Outcome<uint64_t> written = co_await context_.commit(std::move(writes));
-    if (!written.ok() && written.error().code() == Code::kExists) continue;
-    if (!written.ok()) co_return written.error();
-
-    for (schema::Standby& standby : *reply.mutable_standbys()) {
-      const std::string key = volumes::instance_key(standby.instance());
-      *standby.mutable_failover() = tables::kStandbys.find_or_new(core_.store.snapshot(), key).row.failover();
-    }
-    core_.log.info("the owner has begun a failover", {{"job", request.job_id()}});
-    co_return Outcome<>();
+  for (schema::Standby& standby : *reply.mutable_standbys()) {
+    const std::string key = volumes::instance_key(standby.instance());
+    *standby.mutable_failover() = tables::kStandbys.find_or_new(core_.store.snapshot(), key).row.failover();
   }
+  core_.log.info("the owner has begun a failover", {{"job", request.job_id()}});
+  co_return Outcome<>();
 }
 
 // led() confirms afterwards that this server still leads.
@@ -264,17 +257,17 @@ Standbys::Done Standbys::renew_lease(const schema::FailoverLeaseRequest& request
 
   const volumes::DataSet set = volumes::data_set(snapshot, *alloc);
   if (set.policy.overlaps && request.shuts_down()) {
-    const Result<> waits = duty_.note_shutdown(snapshot, set, *alloc);
+    const Result<> waits = planner_.note_shutdown(snapshot, set, *alloc);
     if (!waits.ok()) co_return bad_request(waits.error().message());
     co_return Outcome<>();
   }
 
-  const Result<> renewed = duty_.renew_lease(snapshot, set, *alloc);
+  const Result<> renewed = planner_.renew_lease(snapshot, set, *alloc);
   if (!renewed.ok()) co_return bad_request(renewed.error().message());
   if (!set.standby.has_instance() || set.node_id() != request.node_id()) co_return Outcome<>();
 
   // Servers that cannot store this, as with a full disk, must not end the task.
-  const StandbyLink link{context_, set.anchor, "", call.deadline().stop};
+  const StandbyLink link{context_, set.instance, "", call.deadline().stop};
   const Outcome<> noted = co_await link.change_row([&](schema::Standby& row) {
     volumes::note_renewal(set, core_.loop.wall(), row);
     row.set_shut_down(request.shuts_down());

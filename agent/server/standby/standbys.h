@@ -1,11 +1,12 @@
 #pragma once
 
 #include "agent/endpoint/dispatcher.h"
-#include "agent/server/standby/standby_duty.h"
+#include "agent/server/standby/copy_adoption.h"
+#include "agent/server/standby/copy_planner.h"
 
 namespace steppe::server {
 
-// Standby copies in one server (agent/volumes/standby.h): their methods, and the leader's duty. Loop thread.
+// Standby copies in one server (agent/volumes/standby.h): their methods, and the leader's planners. Loop thread.
 class Standbys {
  public:
   explicit Standbys(Core& core) : core_(core), context_(core) {}
@@ -13,7 +14,6 @@ class Standbys {
   void add_methods(endpoint::Dispatcher& dispatcher);
   // By what the leader calls nodes. It outlives this.
   void reach_nodes_by(endpoint::Caller& nodes) { context_.nodes = &nodes; }
-  void lead();
 
  private:
   using Done = io::Task<endpoint::Outcome<>>;
@@ -26,7 +26,8 @@ class Standbys {
 
   Core& core_;
   VolumeContext context_;
-  StandbyDuty duty_{context_};
+  CopyPlanner planner_{context_};
+  CopyAdoption adoption_{context_};
 };
 
 // Returns the writes that ask for a refresh of the copies that the job has. Pure.

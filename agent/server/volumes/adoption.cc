@@ -4,6 +4,7 @@
 
 #include "agent/schema/node.pb.h"
 #include "agent/server/core/duty_list.h"
+#include "agent/server/core/eval_writes.h"
 #include "agent/server/volumes/move_link.h"
 #include "agent/server/volumes/move_writes.h"
 #include "agent/server/volumes/restore_repairs.h"
@@ -116,7 +117,7 @@ Adoption::Done Adoption::look_at(NodeId id, std::stop_token stop) {
   if (was_restored && core_.store.snapshot().item_index(tables::kVolumeMoves) != 0) {
     const state::Snapshot snapshot = core_.store.snapshot();
     if (const auto view = snapshot.node(id))
-      STEPPE_CO_TRY_VOID(co_await context_.replace_allocs(stranded_allocs(snapshot, *view)));
+      STEPPE_CO_TRY_VOID(co_await replace_allocs(core_, stranded_allocs(snapshot, *view)));
   }
 
   const auto node = core_.store.snapshot().node(id).transform(&state::NodeView::decode);

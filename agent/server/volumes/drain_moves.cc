@@ -208,9 +208,10 @@ io::Task<endpoint::Outcome<>> DrainMoves::look_at(NodeId id, std::stop_token sto
     co_return endpoint::Outcome<>();
   }
 
-  STEPPE_CO_TRY_VOID(
-      co_await context_.commit(next_drain_writes(core_.store.snapshot(), *node, core_.rng, core_.loop.wall())));
-  co_return endpoint::Outcome<>();
+  const auto make = [&](const state::Snapshot& snapshot) -> endpoint::Outcome<MoveWrites> {
+    return next_drain_writes(snapshot, *node, core_.rng, core_.loop.wall());
+  };
+  co_return co_await core_.data.begin(make, {.stop = std::move(stop)});
 }
 
 io::Task<endpoint::Outcome<>> DrainMoves::advance(DutyPass& pass) {

@@ -2,7 +2,7 @@
 
 #include <set>
 
-#include "agent/server/volumes/volume_context.h"
+#include "agent/server/core/core.h"
 
 namespace steppe::server {
 
@@ -10,7 +10,7 @@ namespace steppe::server {
 // other nodes, and then not until the drain is set again. Loop thread of the leader.
 class DrainMoves {
  public:
-  explicit DrainMoves(VolumeContext& context) : context_(context), core_(context.core) {}
+  explicit DrainMoves(Core& core) : core_(core) {}
 
   // The node is draining.
   void note(const NodeId& id);
@@ -19,7 +19,6 @@ class DrainMoves {
  private:
   io::Task<endpoint::Outcome<>> look_at(NodeId id, std::stop_token stop);
 
-  VolumeContext& context_;
   Core& core_;
   std::set<NodeId> draining_;
 };

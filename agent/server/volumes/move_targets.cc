@@ -117,7 +117,7 @@ std::string clash_with_data(const state::Snapshot& snapshot, const schema::Node&
                return volumes::is_moved_data(volume, home, data);
              });
     };
-    if (volumes::has_spare_copy(node, volume) ||
+    if (volumes::has_unusable_copy(node, volume) ||
         std::ranges::any_of(volumes::homes_on(snapshot, node.id()), has_namesake))
       return std::format("it has a {} {} already", volumes::moved_kind(volume), volume.name());
   }

@@ -315,12 +315,12 @@ MoveWrites settle_writes(const Snapshot& snapshot, schema::VolumeMove move, cons
   if (!source_is_deleted(move, facts)) move.clear_delete_source();
   MoveWrites writes{put_move(move)};
 
-  // A spare copy that is still there stays out of use, and its owner can export or delete it.
+  // An outdated or unfinished copy that is still there stays out of use, and its owner can export or delete it.
   const bool complete = move.status() == volumes::kMoveComplete;
-  const auto spare = host_volume_row(snapshot, complete ? move.source_id() : move.target_id());
-  if (!spare || !volumes::is_fenced(spare->state())) return writes;
-  if (copy_is_gone(complete ? facts.source : facts.target)) writes.push_back(tables::kHostVolumes.erase(spare->id()));
-  else if (spare->state() == volumes::kIncoming) writes.push_back(put_in_state(*spare, volumes::kMoved));
+  const auto unused = host_volume_row(snapshot, complete ? move.source_id() : move.target_id());
+  if (!unused || !volumes::is_fenced(unused->state())) return writes;
+  if (copy_is_gone(complete ? facts.source : facts.target)) writes.push_back(tables::kHostVolumes.erase(unused->id()));
+  else if (unused->state() == volumes::kIncoming) writes.push_back(put_in_state(*unused, volumes::kMoved));
   return writes;
 }
 

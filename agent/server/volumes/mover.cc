@@ -5,6 +5,7 @@
 
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/node.pb.h"
+#include "agent/server/core/eval_writes.h"
 #include "agent/server/volumes/emptied_source.h"
 #include "agent/server/volumes/mirror_pass.h"
 #include "agent/server/volumes/move_starts.h"
@@ -17,7 +18,6 @@
 #include "agent/volumes/node_data.h"
 #include "agent/volumes/together_homes.h"
 #include "init/base/text.h"
-#include "init/io/backoff.h"
 
 namespace steppe::server {
 
@@ -26,7 +26,7 @@ using endpoint::Outcome;
 namespace {
 
 constexpr int kMostMoveFaults = 3;
-constexpr Duration kMovePollPeriod = std::chrono::milliseconds(100), kMoveWatchPeriod = std::chrono::milliseconds(250);
+constexpr Duration kMovePollPeriod = std::chrono::milliseconds(100), kMoveDownloadPoll = std::chrono::milliseconds(250);
 // Passes beside the running job are repeated until one sends this little, or no longer halves what is left.
 constexpr uint64_t kSmallPass = Bytes::mib(64).count;
 // The target is asked for the images again before the job stops, so this need not cover the copy.
@@ -118,12 +118,21 @@ std::vector<std::string> allocs_to_follow(const state::Snapshot& snapshot, const
 
 }  // namespace
 
-void Mover::resume(io::Scope& duties, const std::stop_token& stop) {
-  for (const auto& move : tables::kVolumeMoves.list(core_.store.snapshot())) {
-    const std::string& key = volumes::move_key(move);
-    if (move.id().empty()) continue;  // former_moves.h ends it.
-    if (volumes::has_work_left(move) && progress_.try_emplace(key).second) duties.spawn(drive(key, stop));
+DataPlan Mover::plan(const state::Snapshot& snapshot, const std::string& key) {
+  const auto move = move_row(snapshot, key);
+  if (!move || move->id().empty() || !volumes::has_work_left(*move)) {  // former_moves.h ends one without an id.
+    progress_.erase(key);
+    return {};
   }
+
+  Progress& progress = progress_[key];
+  if (progress.target_id != move->target_id() || progress.move_id != move->id())
+    progress = {move->target_id(), move->id()};
+
+  auto goes_on = [move = *move, grounds = grounds_of_step(snapshot, *move)](const state::Snapshot& later) {
+    return !move_has_changed(later, move) && grounds == grounds_of_step(later, move);
+  };
+  return {DataOperation{DataOperation::Kind::kMove, "", std::bind_front(&Mover::advance, this, *move), goes_on}};
 }
 
 void Mover::add_progress(schema::VolumeMove& move) const {
@@ -132,19 +141,8 @@ void Mover::add_progress(schema::VolumeMove& move) const {
   add_starts(core_.store.snapshot(), core_.loop.wall(), move);
 }
 
-io::Task<void> Mover::watch(const MoveLink& link, std::stop_source step, std::stop_token office) {
-  const std::stop_callback with_office(office, [&step] { step.request_stop(); });
-  const auto grounds = grounds_of_step(core_.store.snapshot(), link.move);
-
-  while ((co_await io::sleep_for(core_.loop, kMoveWatchPeriod, step.get_token())).ok()) {
-    const state::Snapshot snapshot = core_.store.snapshot();
-    if (move_has_changed(snapshot, link.move) || grounds != grounds_of_step(snapshot, link.move)) step.request_stop();
-  }
-}
-
-io::Task<void> Mover::drive(std::string key, std::stop_token stop) {
-  io::Backoff backoff(core_.loop, core_.rng, {std::chrono::milliseconds(250), std::chrono::seconds(5)});
-  Progress& progress = progress_[key];
+Mover::Done Mover::advance(schema::VolumeMove move, std::stop_token stop) {
+  Progress& progress = progress_.at(volumes::move_key(move));
   const auto report = [&progress](const char* step, uint64_t done_bytes, uint64_t total_bytes) {
     progress.shown.clear_waiting();
     progress.shown.set_step(step);
@@ -152,33 +150,15 @@ io::Task<void> Mover::drive(std::string key, std::stop_token stop) {
     progress.shown.set_total_bytes(total_bytes);
   };
 
-  while (!stop.stop_requested()) {
-    const auto move = move_row(core_.store.snapshot(), key);
-    if (!move || !volumes::has_work_left(*move)) break;
-    if (progress.target_id != move->target_id() || progress.move_id != move->id())
-      progress = {move->target_id(), move->id()};
+  const MoveLink link{context_, std::move(move), std::move(stop), report};
+  const Outcome<> done = co_await take_step(link);
+  if (done.ok()) progress.shown.clear_waiting();
+  if (done.ok() || link.stop.stop_requested()) co_return done;
 
-    std::stop_source step;
-    const MoveLink link{context_, *move, step.get_token(), report};
-    io::Scope watching(core_.loop);
-    watching.spawn(watch(link, step, stop));
-    const Outcome<> done = co_await take_step(link);
-
-    if (done.ok()) {
-      backoff.reset();
-      progress.shown.clear_waiting();
-    } else if (!step.stop_requested()) {
-      progress.shown.set_waiting(to_utf8(done.error().message()));
-      if (!is_passing(done.error())) ++progress.faults;
-      if (move->status() == volumes::kMoveRunning && progress.faults >= kMostMoveFaults)
-        (void)co_await fail(*move, progress.shown.waiting());  // The next attempt tries this again.
-      (void)co_await backoff.wait(link.stop);
-    }
-
-    step.request_stop();
-    co_await watching.join();
-  }
-  progress_.erase(key);
+  progress.shown.set_waiting(to_utf8(done.error().message()));
+  if (!is_passing(done.error())) ++progress.faults;
+  if (link.move.status() != volumes::kMoveRunning || progress.faults < kMostMoveFaults) co_return done;
+  co_return co_await fail(link.move, progress.shown.waiting());
 }
 
 Mover::Done Mover::take_step(const MoveLink& link) {
@@ -244,7 +224,7 @@ Mover::Done Mover::await_downloads(const MoveLink& link) {
       STEPPE_CO_TRY_VOID(co_await link.order(MoveLink::End::kTarget, volumes::order::kDownload, answer, details));
       if (answer.downloaded()) break;
       link.report("downloading the images and artifacts of its jobs", 0, 0);
-      STEPPE_CO_TRY_VOID(co_await io::sleep_for(core_.loop, kMoveWatchPeriod, link.stop));
+      STEPPE_CO_TRY_VOID(co_await io::sleep_for(core_.loop, kMoveDownloadPoll, link.stop));
     }
   }
   co_return Outcome<>();
@@ -314,7 +294,7 @@ Mover::Done Mover::stop_users(const MoveLink& link, std::set<std::string> ids) {
   }
 
   if (move.instances_size() != link.move.instances_size()) STEPPE_CO_TRY_VOID(co_await context_.commit(put_move(move)));
-  STEPPE_CO_TRY_VOID(co_await context_.replace_allocs(std::move(stopping)));
+  STEPPE_CO_TRY_VOID(co_await replace_allocs(core_, std::move(stopping)));
   STEPPE_CO_TRY_VOID(co_await io::sleep_for(core_.loop, kMovePollPeriod, link.stop));
   co_return Outcome<>();
 }
@@ -334,9 +314,12 @@ Mover::Done Mover::complete(const schema::VolumeMove& move, volumes::CopyState t
   if (!move.named() && !copy_is_gone(target) && !host_volume_row(core_.store.snapshot(), move.target_id()))
     co_return Error(Code::kUnavailable, "the new node has not reported its copy yet");
 
-  // The moves of a group change the same homes.
-  STEPPE_CO_TRY(const auto turn, co_await context_.turns.take("complete a move", {}));
-  const auto written = co_await context_.commit(complete_writes(core_.store.snapshot(), move, core_.loop.wall()));
+  const auto make = [&](const state::Snapshot& snapshot) -> Outcome<MoveWrites> {
+    if (move_has_changed(snapshot, move)) return Error(Code::kCancelled, "the move has changed");
+    return complete_writes(snapshot, move, core_.loop.wall());
+  };
+  // The moves of a group change the same homes, and so they take turns.
+  const Outcome<> written = co_await core_.data.begin(make);
   if (!written.ok()) co_return Error(Code::kUnavailable, written.error().message());
 
   core_.log.info("volume moved", {{"volume", move.name()}, {"node_id", move.target_node_id()}});
@@ -344,10 +327,11 @@ Mover::Done Mover::complete(const schema::VolumeMove& move, volumes::CopyState t
 }
 
 Mover::Done Mover::fail(schema::VolumeMove move, std::string why) {
-  const auto make = [&](const state::Snapshot& snapshot) {
+  const auto make = [&](const state::Snapshot& snapshot) -> Outcome<MoveWrites> {
+    if (move_has_changed(snapshot, move)) return Error(Code::kExists, "the move has changed: try again");
     return fail_writes(snapshot, move, why, core_.loop.wall());
   };
-  STEPPE_CO_TRY_VOID(co_await context_.commit_anew(make));
+  STEPPE_CO_TRY_VOID(co_await core_.data.change(make));
   core_.log.warn("a volume stays on its node", {{"volume", move.name()}, {"why", why}});
   co_return Outcome<>();
 }

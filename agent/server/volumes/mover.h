@@ -6,16 +6,19 @@
 
 #include "agent/server/volumes/move_link.h"
 #include "agent/server/volumes/move_rules.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::server {
 
-// Drives the moves of volumes on the leader: it gathers the facts for move_rules.h, and takes the step. Loop thread.
-class Mover {
+// Plans the moves of volumes: each operation gathers the facts for move_rules.h, and takes one step. Loop thread.
+class Mover final : public DataPlanner {
  public:
-  explicit Mover(VolumeContext& context) : context_(context), core_(context.core) {}
+  explicit Mover(VolumeContext& context) : context_(context), core_(context.core) {
+    core_.data.add(*this, {tables::kVolumeMoves});
+  }
 
-  // Spawns the work on each move that has some left.
-  void resume(io::Scope& duties, const std::stop_token& stop);
+  void begin_term() override { progress_.clear(); }
+  DataPlan plan(const state::Snapshot& snapshot, const std::string& key) override;
   void add_progress(schema::VolumeMove& move) const;
   // Makes the source usable again, unless it has just been handed over.
   io::Task<endpoint::Outcome<>> fail(schema::VolumeMove move, std::string why);
@@ -30,8 +33,7 @@ class Mover {
     int faults = 0;
   };
 
-  io::Task<void> drive(std::string key, std::stop_token stop);
-  io::Task<void> watch(const MoveLink& link, std::stop_source step, std::stop_token office);
+  Done advance(schema::VolumeMove move, std::stop_token stop);
   Done take_step(const MoveLink& link);
   Done make_target(const MoveLink& link);
   Done await_downloads(const MoveLink& link);
@@ -44,7 +46,7 @@ class Mover {
 
   VolumeContext& context_;
   Core& core_;
-  std::map<std::string, Progress> progress_;  // It has the moves that are being driven, by their keys.
+  std::map<std::string, Progress> progress_;  // of the moves with work left, by their keys.
 };
 
 }  // namespace steppe::server

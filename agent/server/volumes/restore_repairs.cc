@@ -58,7 +58,7 @@ bool is_decided_by_moves(const state::Snapshot& snapshot, const schema::HostVolu
 bool has_left(const state::Snapshot& snapshot, const schema::Node& node, const schema::VolumeMove& move,
               const state::AllocView& alloc) {
   return move.status() == volumes::kMoveComplete && move.source_node_id() == node.id() && move.space() == alloc.ns() &&
-         volumes::has_spare_copy(node, move) &&
+         volumes::has_unusable_copy(node, move) &&
          (std::ranges::contains(move.instances(), alloc.name()) || has_moved_data(snapshot, move, alloc));
 }
 

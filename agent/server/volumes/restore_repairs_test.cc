@@ -41,7 +41,7 @@ class RestoreRepairs : public testing::Test {
     home.set_name("db.g[0]");
     schema::HomeCopy& copy = *home.add_copies();
     copy.set_node_id(here_);
-    copy.set_generation(1);
+    copy.set_revision(1);
     schema::HomeData& data = *copy.add_data();
     data.set_kind(model::kHostVolume);
     data.set_name("data");

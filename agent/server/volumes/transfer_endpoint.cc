@@ -234,10 +234,11 @@ TransferEndpoint::Done TransferEndpoint::import_range(const schema::VolumeImport
   if (!reply.done()) co_return Outcome<>();
 
   // An import restores the volume for the instances that have lost it.
-  const auto make = [&](const state::Snapshot& snapshot) {
+  const auto make = [&](const state::Snapshot& snapshot) -> Outcome<MoveWrites> {
+    STEPPE_TRY_VOID(check_import(snapshot, call.space(), request.node_id(), volume));
     return volumes::writes_after_import(snapshot, call.space(), request.node_id(), volume);
   };
-  STEPPE_CO_TRY_VOID(co_await context_.commit_anew(make));
+  STEPPE_CO_TRY_VOID(co_await core_.data.begin(make, call.deadline()));
   co_return Outcome<>();
 }
 
@@ -269,12 +270,14 @@ TransferEndpoint::Done TransferEndpoint::begin_move(const schema::VolumeMoveRequ
   if (const auto source = host_volume_row(snapshot, move.source_id()); source && source->state() != "ready")
     co_return bad_request(std::format("the volume is {}, and only a ready one can be moved", source->state()));
   if (const auto node = volumes::find_node(snapshot, move.source_node_id());
-      node && volumes::has_spare_copy(node->decode(), move))
+      node && volumes::has_unusable_copy(node->decode(), move))
     co_return bad_request("this copy of the volume is outdated or unfinished: move the one on the other node");
 
-  STEPPE_CO_TRY(MoveWrites writes, begin_with_group(snapshot, call, move, core_));
-  STEPPE_CO_TRY_VOID(co_await context_.commit(std::move(writes)));
-  co_return Outcome<>();
+  const auto make = [&, asked = move](const state::Snapshot& latest) {
+    move = asked;
+    return begin_with_group(latest, call, move, core_);
+  };
+  co_return co_await core_.data.begin(make, call.deadline());
 }
 
 // The old copy can be used again only when all newer ones are deleted.

@@ -32,13 +32,6 @@ io::Task<Outcome<uint64_t>> VolumeContext::commit(schema::ItemWrite write) {
   return commit(std::vector{std::move(write)});
 }
 
-io::Task<Outcome<uint64_t>> VolumeContext::commit_anew(MakeWrites make) {
-  for (int tries_left = 2;; --tries_left) {
-    Outcome<uint64_t> index = co_await commit(make(core.store.snapshot()));
-    if (index.ok() || index.error().code() != Code::kExists || tries_left == 0) co_return index;
-  }
-}
-
 io::Task<Outcome<schema::CSIVolume>> VolumeContext::change(std::string space, std::string id, Edit edit) {
   while (true) {  // each further round follows somebody else's commit
     std::optional<schema::CSIVolume> found = volumes::find_csi_volume(core.store.snapshot(), space, id);
@@ -121,20 +114,6 @@ std::string node_for_people(const state::Snapshot& snapshot, std::string_view no
 bool node_is_gone(const state::Snapshot& snapshot, std::string_view node_id) {
   const auto node = volumes::find_node(snapshot, node_id);
   return !node || node->status() == state::NodeStatus::kDown;
-}
-
-io::Task<endpoint::Outcome<>> VolumeContext::replace_allocs(std::vector<state::AllocView> allocs) {
-  if (allocs.empty()) co_return endpoint::Outcome<>();
-
-  schema::LogAllocDesiredTransition command;
-  command.set_unix_ns(core.loop.wall().unix_ns);
-  for (const state::AllocView& alloc : allocs) {
-    (*command.mutable_transitions())[alloc.id().text()].set_migrate(true);
-    *command.add_evals() = new_eval(core, alloc.ns(), alloc.job_id(), state::text(alloc.job().type()),
-                                    alloc.job().priority(), "alloc-stop");
-  }
-  STEPPE_CO_TRY_VOID(co_await core.commands.request(schema::LOG_ALLOC_DESIRED_TRANSITION, command));
-  co_return endpoint::Outcome<>();
 }
 
 }  // namespace steppe::server

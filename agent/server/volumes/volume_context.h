@@ -27,11 +27,6 @@ class VolumeContext {
   // All or nothing. Gives the index; kExists when a row has changed.
   io::Task<endpoint::Outcome<uint64_t>> commit(std::vector<schema::ItemWrite> writes);
   io::Task<endpoint::Outcome<uint64_t>> commit(schema::ItemWrite write);
-  // Makes the writes again, up to twice, if a row has changed: a node may report a home at any time.
-  using MakeWrites = std::function<std::vector<schema::ItemWrite>(const state::Snapshot&)>;
-  io::Task<endpoint::Outcome<uint64_t>> commit_anew(MakeWrites make);
-  // Works as `alloc stop` does. The caller holds their snapshot.
-  io::Task<endpoint::Outcome<>> replace_allocs(std::vector<state::AllocView> allocs);
 
   // Reads a CSI volume, lets `edit` change it and stores it, again and again until nobody has written in between. An edit
   // that changes nothing writes nothing. Gives the volume as stored.

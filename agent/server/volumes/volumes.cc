@@ -60,9 +60,8 @@ struct Volumes::Parts {
   Mover mover{context};
   TransferEndpoint transfers{context, mover};
   Adoption adoption{context};
-  DrainMoves drains{context};
+  DrainMoves drains{context.core};
   Touched touched;
-  uint64_t moves_index = 0;  // of their table, when the mover last read it
 };
 
 Volumes::Volumes(Core& core) : core_(core), parts_(std::make_unique<Parts>(core)) {}
@@ -104,10 +103,6 @@ io::Task<endpoint::Outcome<>> Volumes::keep_up(DutyPass& pass) {
 
   const state::Snapshot snapshot = core_.store.snapshot();
   Touched touched = std::exchange(parts_->touched, {});
-
-  const uint64_t moves_index = snapshot.item_index(tables::kVolumeMoves);
-  if (touched.everything || moves_index != parts_->moves_index) parts_->mover.resume(pass.tasks, pass.stop);
-  parts_->moves_index = moves_index;
 
   std::vector<schema::ItemWrite> writes = host_volume_upkeep(snapshot, touched, core_.rng);
   std::ranges::move(plugin_upkeep(snapshot, touched), std::back_inserter(writes));

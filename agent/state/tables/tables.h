@@ -248,7 +248,7 @@ inline constexpr ItemTable<schema::HomeSettings> kHomeSettings{
 inline constexpr auto kStandbySettings = kHomeSettings.as<schema::StandbySettings>();  // "standby"
 // By home_key(). A row ends when the nodes that it names have deleted their copies, or are removed.
 inline constexpr KeyedTable<keyed_by::Job, schema::Standby> kStandbys{
-    "standby", "Standby", kBookkeeping, ends::by_duty("standby"), kRestored};
+    "standby", "Standby", kBookkeeping, ends::by_duty("data"), kRestored};
 // By {namespace, id}.
 inline constexpr ItemTable<schema::CSIVolume> kCsiVolumes{
     "csi_volume", "CSIVolume", kUserData, ends::kByOwner, kRestored};

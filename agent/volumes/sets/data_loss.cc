@@ -5,7 +5,7 @@
 
 #include "agent/volumes/homes.h"
 #include "agent/volumes/rows.h"
-#include "agent/volumes/sets/backup_unit.h"
+#include "agent/volumes/sets/backup_payload.h"
 #include "init/base/text.h"
 
 namespace steppe::volumes {

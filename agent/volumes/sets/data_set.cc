@@ -14,7 +14,7 @@
 #include "agent/volumes/node_data.h"
 #include "agent/volumes/restic/repository.h"
 #include "agent/volumes/rows.h"
-#include "agent/volumes/sets/backup_unit.h"
+#include "agent/volumes/sets/backup_payload.h"
 #include "agent/volumes/sets/set_members.h"
 #include "init/base/text.h"
 
@@ -32,12 +32,12 @@ bool has_volume(const auto& volumes, const schema::HomeData& data) {
 
 constexpr Duration kLongestCopyInterval = std::chrono::hours(1);
 
-void put_anchor_first(const state::Snapshot& snapshot, std::vector<schema::Home>& homes) {
+void put_copied_home_first(const state::Snapshot& snapshot, std::vector<schema::Home>& homes) {
   if (homes.size() < 2) return;
-  const auto anchor = std::ranges::find_if(homes, [&](const schema::Home& home) {
+  const auto copied = std::ranges::find_if(homes, [&](const schema::Home& home) {
     return tables::kStandbys.find_or_new(snapshot, home_key(home)).row.has_moment();
   });
-  if (anchor != homes.end()) std::rotate(homes.begin(), anchor, anchor + 1);
+  if (copied != homes.end()) std::rotate(homes.begin(), copied, copied + 1);
 }
 
 // ---- State ----
@@ -48,14 +48,20 @@ void note_state(DataSet& set, DataState state, std::string cause) {
   set.cause = std::move(cause);
 }
 
-bool is_being_moved(const state::Snapshot& snapshot, const schema::Home& home) {
+// Returns whether there are any.
+bool add_running_moves(const state::Snapshot& snapshot, const schema::Home& home, DataSet& set) {
   const schema::HomeCopy& copy = home.copies(0);
-  return std::ranges::any_of(copy.data(), [&](const schema::HomeData& data) {
-    if (data.kind() == model::kStickyDisk) return false;
+  bool found = false;
+  for (const schema::HomeData& data : copy.data()) {
+    if (data.kind() == model::kStickyDisk) continue;
     std::string id = data.volume_id();
     if (id.empty()) id = rowless_move_from(copy.node_id(), home.namespace_(), data.kind(), data.name()).source_id();
-    return tables::kVolumeMoves.find_or_new(snapshot, id).row.status() == kMoveRunning;
-  });
+    if (tables::kVolumeMoves.find_or_new(snapshot, id).row.status() != kMoveRunning) continue;
+
+    set.moves.insert(std::move(id));
+    found = true;
+  }
+  return found;
 }
 
 // An instance that does not wait for its home starts empty on another node.
@@ -77,14 +83,14 @@ void note_state_of_home(const state::Snapshot& snapshot, const schema::Home& hom
   if (copy->node_id() != set.node_id()) note_state(set, kSplit, who + " has its data on another node");
   if (has_left_its_data(home, set.standby))
     note_state(set, kStrayed, who + " has started without its data of node " + set.standby.moment().node_name());
-  if (is_being_moved(snapshot, home)) note_state(set, kMoving, "a volume of " + who + " is being moved");
+  if (add_running_moves(snapshot, home, set)) note_state(set, kMoving, "a volume of " + who + " is being moved");
 }
 
-// The restore of a backup of one instance is installed under the key of that instance, which need not be the anchor.
+// The restore of a backup of one instance is installed under the key of that instance, which need not be the set's key.
 bool is_being_installed(const state::Snapshot& snapshot, const DataSet& set) {
   const auto runs = [](const schema::Standby& row) { return row.failover().status() == kFailoverRunning; };
   for (const std::string& job : set.whole_jobs) {
-    if (std::ranges::any_of(tables::kStandbys.list(snapshot, key_of({set.anchor.namespace_(), job, ""})), runs))
+    if (std::ranges::any_of(tables::kStandbys.list(snapshot, key_of({set.instance.namespace_(), job, ""})), runs))
       return true;
   }
   return runs(set.standby) || std::ranges::any_of(set.homes, [&](const schema::Home& home) {
@@ -137,21 +143,21 @@ Result<> DataSet::check(DataAction action) const {
 
 bool DataSet::has_instance(std::string_view job_id, std::string_view alloc_name) const {
   const auto is_it = [&](const auto& one) { return one.job_id() == job_id && one.name() == alloc_name; };
-  return whole_jobs.contains(std::string(job_id)) || is_it(anchor) || std::ranges::any_of(homes, is_it);
+  return whole_jobs.contains(std::string(job_id)) || is_it(instance) || std::ranges::any_of(homes, is_it);
 }
 
 DataSet data_set(const state::Snapshot& snapshot, std::string_view key) {
   const schema::Home own = home_by_key(snapshot, key);
   SetMembers members = members_with(snapshot, own);
   DataSet set{.whole_jobs = std::move(members.whole_jobs), .homes = std::move(members.homes)};
-  put_anchor_first(snapshot, set.homes);
+  put_copied_home_first(snapshot, set.homes);
 
   const std::vector<schema::Home> alone{own};
   const std::vector<schema::Home>& homes = set.homes.empty() ? alone : set.homes;
-  set.anchor = instance_of(homes.front());
+  set.instance = instance_of(homes.front());
   set.standby = tables::kStandbys.find_or_new(snapshot, set.key()).row;
-  const bool goes_by_owner = set.anchor.job_id().empty() || set.whole_jobs.contains(set.anchor.job_id());
-  set.name = goes_by_owner ? owner_of(homes.front()) : set.anchor.name();
+  const bool goes_by_owner = set.instance.job_id().empty() || set.whole_jobs.contains(set.instance.job_id());
+  set.name = goes_by_owner ? owner_of(homes.front()) : set.instance.name();
   set.policy = common_policy(snapshot, homes);
 
   for (const schema::Home& home : homes) add_repositories(snapshot, home, set);
@@ -190,7 +196,7 @@ schema::MomentRequest copy_request(const state::Snapshot& snapshot, const DataSe
     std::erase_if(homes, [&](const schema::Home& home) { return owners_word(snapshot, home).copy == false; });
 
   schema::MomentRequest request = moment_request(snapshot, homes);
-  *request.mutable_instance() = set.anchor;
+  *request.mutable_instance() = set.instance;
   if (set.policy.wanted == true) return request;
 
   auto& all = *request.mutable_volumes();
@@ -214,14 +220,14 @@ Duration copy_interval(const DataSet& set) {
 
 std::vector<state::AllocView> allocs_of(const state::Snapshot& snapshot, const DataSet& set) {
   std::set<std::string> jobs = set.whole_jobs;
-  jobs.insert(set.anchor.job_id());
+  jobs.insert(set.instance.job_id());
   for (const schema::Home& home : set.homes) jobs.insert(home.job_id());
   jobs.erase("");
 
   std::vector<state::AllocView> allocs;
   for (const std::string& job : jobs) {
     for (const state::AllocView& alloc :
-         snapshot.allocs_by_job(set.anchor.namespace_(), job, state::Incarnation::kAny)) {
+         snapshot.allocs_by_job(set.instance.namespace_(), job, state::Incarnation::kAny)) {
       if (set.has_instance(job, alloc.name())) allocs.push_back(alloc);
     }
   }
@@ -239,7 +245,7 @@ std::vector<state::AllocView> visitors_of(const state::Snapshot& snapshot, const
   std::map<const void*, schema::Job> jobs;  // by identity; never iterated
   std::vector<state::AllocView> allocs = snapshot.allocs_by_node(*node);
   std::erase_if(allocs, [&](const state::AllocView& alloc) {
-    if (alloc.ns() != set.anchor.namespace_() || set.has_instance(alloc.job_id(), alloc.name())) return true;
+    if (alloc.ns() != set.instance.namespace_() || set.has_instance(alloc.job_id(), alloc.name())) return true;
     const auto [known, added] = jobs.try_emplace(alloc.job().identity());
     if (added) known->second = alloc.job().decode();
 

@@ -21,21 +21,23 @@ namespace steppe::volumes {
 
 struct DataSet {
   // The instance under whose key the standby copy is stored. It keeps that role while it has the copy.
-  schema::InstanceName anchor = {};
-  std::string name = {};  // for people: the id of a job whose groups stay together, "volume NAME", or the anchor's name
+  schema::InstanceName instance = {};
+  std::string name =
+      {};  // for people: the id of a job whose groups stay together, "volume NAME", or the name of `instance`
   std::set<std::string> whole_jobs = {};  // those of its jobs whose groups stay together
   model::StandbyPolicy policy = {};  // It fails over by itself only if all its instances ask for that.
 
-  std::vector<schema::Home> homes = {};  // The anchor's is first. Empty before the first start.
+  std::vector<schema::Home> homes = {};  // That of `instance` is first. Empty before the first start.
   schema::Standby standby = {};  // blank without a row
   std::vector<schema::BackupRepository> repositories = {};  // those of its homes that have a row
+  std::set<std::string> moves = {};  // the keys of the running moves of its volumes
 
   DataState state = DataState::kSound;
   DataState home_state = DataState::kSound;  // what `state` would be without a restore or failover
   std::string cause = {};  // of `state`, for people
 
-  std::string key() const { return instance_key(anchor); }
-  // The node with the anchor's newest data. Empty without a home.
+  std::string key() const { return instance_key(instance); }
+  // The node with the newest data of `instance`. Empty without a home.
   std::string node_id() const { return homes.empty() ? "" : homes.front().copies(0).node_id(); }
   // Tells whether the allocations of this job and name are its own.
   bool has_instance(std::string_view job_id, std::string_view alloc_name) const;

@@ -1,4 +1,4 @@
-#include "agent/volumes/sets/backup_unit.h"
+#include "agent/volumes/sets/backup_payload.h"
 
 #include <algorithm>
 
@@ -18,7 +18,7 @@ namespace {
 std::vector<schema::BackupRepository> repositories_of_set(const state::Snapshot& snapshot, const DataSet& set) {
   std::vector<schema::BackupRepository> rows = set.repositories;
   for (const std::string& job : set.whole_jobs) {
-    std::ranges::move(tables::kBackupRepositoriesByJob.list(snapshot, state::job_key(set.anchor.namespace_(), job)),
+    std::ranges::move(tables::kBackupRepositoriesByJob.list(snapshot, state::job_key(set.instance.namespace_(), job)),
                       std::back_inserter(rows));
   }
   return rows;
@@ -50,13 +50,13 @@ std::optional<schema::BackupRepository> newest_with(const std::vector<schema::Ba
 
 }  // namespace
 
-std::vector<std::string> BackupUnit::instances() const {
+std::vector<std::string> BackupPayload::instances() const {
   std::vector<std::string> names;
   if (homes.size() > 1) std::ranges::transform(homes, std::back_inserter(names), &schema::Home::name);
   return names;
 }
 
-schema::BackupRepository BackupUnit::repository() const {
+schema::BackupRepository BackupPayload::repository() const {
   schema::BackupRepository row = repository_of(homes.front());
   if (beside_dumps) row.set_path(restic::repository_beside_dumps(row.path()));
   row.set_beside_dumps(beside_dumps);
@@ -93,23 +93,23 @@ bool awaits_edge_choice(const state::Snapshot& snapshot, const schema::Home& hom
          has_changes(snapshot, home) && !owners_word(snapshot, home).backups;
 }
 
-std::vector<BackupUnit> backup_units(const state::Snapshot& snapshot, const DataSet& set) {
-  std::vector<BackupUnit> units;
+std::vector<BackupPayload> backup_payloads(const state::Snapshot& snapshot, const DataSet& set) {
+  std::vector<BackupPayload> payloads;
   std::vector<schema::Home> homes;
   for (const schema::Home& home : set.homes) {
     if (!wants_backups(snapshot, home)) continue;
     if (backup_policy_of(snapshot, home).task.empty()) homes.push_back(home);
-    else units.push_back({.homes = {home}, .name = home.name(), .is_dump = true});
+    else payloads.push_back({.homes = {home}, .name = home.name(), .is_dump = true});
   }
 
   const bool beside_dumps = homes.empty();
-  for (const BackupUnit& dump : units) homes.push_back(dump.homes.front());
-  if (homes.empty()) return units;
+  for (const BackupPayload& dump : payloads) homes.push_back(dump.homes.front());
+  if (homes.empty()) return payloads;
 
   const schema::Home& first = homes.front();
   std::string name = first.job_id().empty() || set.whole_jobs.contains(first.job_id()) ? owner_of(first) : first.name();
-  units.push_back({.homes = std::move(homes), .name = std::move(name), .beside_dumps = beside_dumps});
-  return units;
+  payloads.push_back({.homes = std::move(homes), .name = std::move(name), .beside_dumps = beside_dumps});
+  return payloads;
 }
 
 bool latest_holds(const schema::BackupRepository& repository, const std::string& instance) {

@@ -5,14 +5,14 @@
 
 // Divides a data set into what one backup holds. Pure, and for any thread.
 //
-// The files of all its homes are one unit, in the repository of the first of them. The dump of a home is a unit of its
+// The files of all its homes are one payload, in the repository of the first of them. The dump of a home is a payload of its
 // own, and a home with backups off is in none. A repository keeps its backups when another home becomes the first.
 namespace steppe::volumes {
 
 // The one row of tables::kBackupSettings, and of kBackupWriter.
 inline constexpr std::string_view kBackupSettingsRow = "backups";
 
-struct BackupUnit {
+struct BackupPayload {
   std::vector<schema::Home> homes;  // never empty
   std::string name;  // for people
   bool is_dump = false;
@@ -32,7 +32,7 @@ bool wants_backups(const state::Snapshot& snapshot, const schema::Home& home);
 // Tells whether it has such data on an edge node, and neither its job nor the settings say whether that is backed up.
 bool awaits_edge_choice(const state::Snapshot& snapshot, const schema::Home& home);
 
-std::vector<BackupUnit> backup_units(const state::Snapshot& snapshot, const DataSet& set);
+std::vector<BackupPayload> backup_payloads(const state::Snapshot& snapshot, const DataSet& set);
 
 // Tells whether the row's latest backup was made for this instance.
 bool latest_holds(const schema::BackupRepository& repository, const std::string& instance);
