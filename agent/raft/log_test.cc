@@ -585,6 +585,17 @@ Verdict swap_segments(SealFn seal) {
 }
 TEST(DiskLog, MisdirectedWritesAreRefused) { EXPECT_EQ(swap_segments(&position_seal), Verdict::kRefused); }
 
+TEST(DiskLog, ASpareFileIsNoLog) {
+  Bench bench(1);
+  const DiskLog::Opened opened = bench.open().value();
+  ASSERT_TRUE(bench.run(opened.log->prepare()).ok());
+  ASSERT_FALSE(bench.run(bench.directory->list()).value().empty());
+  EXPECT_FALSE(holds_log(bench.run(bench.directory->list()).value()));
+
+  ASSERT_TRUE(bench.write(*opened.log, {.hard = HardState{1, 0, 0}}).ok());
+  EXPECT_TRUE(holds_log(bench.run(bench.directory->list()).value()));
+}
+
 TEST(DiskLog, AMissingSegmentIsRefused) {
   for (const char* name : {"log-0000000000000001.seg", "log-0000000000000002.seg"}) {
     Bench bench(15);

@@ -73,9 +73,9 @@ FNR == 1 {
   }
   if (!test && path ~ /^agent\// && path !~ /^agent\/state\/tables\// && text ~ /ParseFromString\([a-z_]+(\.|->)value\(\)\)/)
     report(FNR, "hand-decoded", "rows are decoded by their table (agent/state/tables/tables.h)")
-  if (!test && match(text, /k(Homes|Standbys|BackupRepositories)\.(put|erase)\(|(put|erase)\(tables::k(Homes|Standbys|BackupRepositories),/)) {
+  if (!test && match(text, /k(Homes|Standbys|VolumeMoves|BackupRepositories)\.(put|erase)\(|(put|erase)\(tables::k(Homes|Standbys|VolumeMoves|BackupRepositories),/)) {
     table = substr(text, RSTART, RLENGTH)
-    writer = table ~ /kHomes/ ? "agent/volumes/homes.cc" : table ~ /kStandbys/ ? "agent/server/standby/" : "agent/server/backups/"
+    writer = table ~ /kHomes/ ? "agent/volumes/homes.cc" : table ~ /kStandbys/ ? "agent/server/standby/" : table ~ /kVolumeMoves/ ? "agent/server/volumes/" : "agent/server/backups/"
     if (index(path, writer) != 1) report(FNR, "second-writer", "only " writer " writes this table of a data set")
   }
   # A whole command, or one with a value, will be pasted. Its bare name in backticks is only a mention.

@@ -184,7 +184,7 @@ class PlayedCluster {
     schema::Home home = empty_home(site);
     schema::HomeCopy& copy = *home.add_copies();
     copy.set_node_id(node_id(site));
-    copy.set_generation(snapshot().index());
+    copy.set_revision(snapshot().index());
     schema::HomeData& data = *copy.add_data();
     data.set_kind(model::kHostVolume);
     data.set_name(home.job_id());

@@ -509,6 +509,20 @@ TEST_F(StandbyRules, ARestoreAndAMoveExcludeEachOther) {
   EXPECT_TRUE(lease().ok());
 }
 
+TEST_F(StandbyRules, AFailoverEndsARunningMove) {
+  begin();
+  schema::VolumeMove move = volumes::move_from(a_, "default", "pg", "");
+  move.set_status(volumes::kMoveRunning);
+  write({put_move(move)});
+
+  schema::Failover failover;
+  failover.set_node_id(b_);
+  SeededRng rng(1);
+  write(begin_failover(snapshot(), standby_.instance(), failover, rng, placed()).value());
+  EXPECT_EQ(move_row(snapshot(), move.source_id()).value().status(), volumes::kMoveFailed);
+  EXPECT_EQ(set().state, volumes::DataState::kInstalling);
+}
+
 TEST_F(StandbyRules, AFailoverEndsTheLease) {
   begin({{job_settings::kFailover.key, "20s"}});
   EXPECT_FALSE(automatic());
