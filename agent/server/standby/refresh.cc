@@ -131,10 +131,14 @@ class Refresh {
   io::Task<void> name_holder(std::string node_id) {
     schema::StandbyOrder details;
     *details.mutable_holder() = copy_holder(core_.store.snapshot(), plan_.set, node_id);
-    const bool is_reached = fault_ != standby_faults::kInterrupted;
+
+    const auto note_files = [&](schema::Standby& row) { add_holder(row, source_); };
+    Outcome<> listed;
+    if (!details.holder().instances().empty()) listed = co_await link_.change_row(note_files);
 
     schema::StandbyAnswer unused;
-    if (is_reached) (void)co_await link_.order(source_, standby_verbs::kNote, unused, std::move(details));
+    if (listed.ok() && fault_ != standby_faults::kInterrupted)
+      (void)co_await link_.order(source_, standby_verbs::kNote, unused, std::move(details));
     co_await link_.release(source_);
   }
 
