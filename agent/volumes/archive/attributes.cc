@@ -32,6 +32,9 @@ bool travels(std::string_view name) {
 
 Result<std::map<std::string, std::string>> read_extended(const kernel::Fd& file, const std::string& path) {
   std::map<std::string, std::string> out;
+  // The kernel allocates as much as the buffer holds, which costs more than this call. Most files have none.
+  if (::flistxattr(file.get(), nullptr, 0) == 0) return out;
+
   char names[XATTR_LIST_MAX], value[XATTR_SIZE_MAX];
   const ssize_t listed = ::flistxattr(file.get(), names, sizeof names);
   if (listed < 0 && errno == ENOTSUP) return out;

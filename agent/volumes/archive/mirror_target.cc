@@ -56,8 +56,12 @@ Result<> add_differing_ranges(const kernel::Beneath& tree, const schema::Mirrore
   if (info.size.count != file.size() && ::ftruncate(opened.get(), static_cast<off_t>(file.size())) != 0)
     return Error::from_errno(errno, "set the size of " + file.path());
   if (file.hole()) return make_hole(opened, file.path(), {file.offset(), file.offset() + file.length()});
-  STEPPE_TRY(const std::string own, cache != nullptr ? cache->digests(opened, file.offset(), file.length())
-                                                     : block_digests(opened, file.offset(), file.length()));
+
+  std::string own(file.digests().size(), '\0');  // The file has only zeros beyond its former end.
+  if (file.offset() < info.size.count) {
+    STEPPE_TRY(own, cache != nullptr ? cache->digests(opened, file.offset(), file.length())
+                                     : block_digests(opened, file.offset(), file.length()));
+  }
 
   schema::MirroredFile* range = nullptr;
   for (uint64_t at = 0; at < file.length(); at += kMirrorBlock) {

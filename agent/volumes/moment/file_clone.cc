@@ -50,7 +50,9 @@ struct BlockCopier {
   const kernel::Fd& target;
   const std::string& name;
   const CloneLimits& limits;
-  std::unique_ptr<std::byte[]> buffers = std::make_unique_for_overwrite<std::byte[]>(2 * kCompareStep);
+  const uint64_t former_size;  // of the target, which has only zeros from there on
+  const uint64_t step;
+  std::unique_ptr<std::byte[]> buffers = std::make_unique_for_overwrite<std::byte[]>(2 * step);
   bool changed = false;
 
   Result<> write_run(uint64_t offset, ByteView data) {
@@ -67,9 +69,10 @@ struct BlockCopier {
   }
 
   Result<> copy_step(uint64_t offset, uint64_t size) {
-    const ByteSpan wanted(buffers.get(), size), present(buffers.get() + kCompareStep, size);
+    const ByteSpan wanted(buffers.get(), size), present(buffers.get() + step, size);
     STEPPE_TRY_VOID(read_padded(source, offset, wanted));
-    STEPPE_TRY_VOID(read_padded(target, offset, present));
+    if (offset < former_size) STEPPE_TRY_VOID(read_padded(target, offset, present));
+    else std::ranges::fill(present, std::byte{});
 
     const auto differs = [&](uint64_t at) {
       return at < size && std::memcmp(&wanted[at], &present[at], std::min(kCompareBlock, size - at)) != 0;
@@ -83,9 +86,9 @@ struct BlockCopier {
   }
 
   Result<> copy_range(uint64_t offset, uint64_t end) {
-    for (; offset < end; offset += kCompareStep) {
+    for (; offset < end; offset += step) {
       STEPPE_TRY_VOID(limits.may_go_on());
-      STEPPE_TRY_VOID(copy_step(offset, std::min(kCompareStep, end - offset)));
+      STEPPE_TRY_VOID(copy_step(offset, std::min(step, end - offset)));
     }
     return {};
   }
@@ -126,7 +129,7 @@ Result<bool> copy_changed_blocks(const kernel::Fd& source, const kernel::Fd& tar
   STEPPE_TRY(const kernel::FileInfo present, kernel::stat_fd(target, name));
   const uint64_t size = wanted.size.count;
 
-  BlockCopier copier{source, target, name, limits};
+  BlockCopier copier{source, target, name, limits, present.size.count, std::min(kCompareStep, size)};
   copier.changed = size != present.size.count;
   if (copier.changed && ::ftruncate(target.get(), static_cast<off_t>(size)) != 0)
     return Error::from_errno(errno, "set the size of the copy of " + name);
