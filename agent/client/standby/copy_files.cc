@@ -13,10 +13,12 @@
 #include "agent/client/standby/generation_files.h"
 #include "agent/client/standby/stored_copy.h"
 #include "agent/client/volumes/host_tools.h"
+#include "agent/volumes/archive/checksums.h"
 #include "agent/volumes/moment/manifest_file.h"
 #include "agent/volumes/moment/tree_clone.h"
 #include "agent/volumes/standby.h"
 #include "init/sys/bulk/tree_sync.h"
+#include "init/sys/tree/tree_walk.h"
 
 namespace steppe::client::copy_files {
 namespace {
@@ -61,13 +63,37 @@ Result<> seal_next_copy(const Beneath& tree, const schema::InstanceName& instanc
   if (volumes::instance_key(manifest.instance()) != volumes::instance_key(instance))
     return {Code::kCorrupt, "the copy is of another instance, " + manifest.instance().name()};
 
+  const bool has_checksums = tree.stat(kNextChecksums).ok();
+  STEPPE_TRY_VOID(has_checksums ? tree.move(kNextChecksums, filled, kChecksumsFile)
+                                : filled.remove_tree(kChecksumsFile));
   STEPPE_TRY_VOID(write_tally(filled, manifest));
   if (origin == Origin::kBackup) STEPPE_TRY_VOID(filled.write(kRestoredFile, {}, 0600));
-  if (!tree.stat(kNextChecksums).ok()) return bulk::sync_tree(filled);
+  if (!has_checksums) return bulk::sync_tree(filled);
 
   // The pass that has written the checksums has ended by syncing the volumes.
-  STEPPE_TRY_VOID(tree.move(kNextChecksums, filled, kChecksumsFile));
   return bulk::sync_files(filled, {kTallyFile, kChecksumsFile});
+}
+
+// Returns the files whose checksums differ, with their directories. Absent unless both copies have checksums.
+// Hard links are left to the refresh, which needs no traffic for them.
+std::optional<volumes::ScanScope> differing_files(const Beneath& complete, const Beneath& next) {
+  const auto newer = volumes::list_checksummed(complete, kChecksumsFile);
+  const auto older = volumes::list_checksummed(next, kChecksumsFile);
+  if (!newer.ok() || !older.ok()) return std::nullopt;
+
+  const auto before = [](const volumes::ChecksummedFile& a, const volumes::ChecksummedFile& b) {
+    return a.path == b.path ? a.fingerprint < b.fingerprint : kernel::walked_before(a.path, b.path);
+  };
+  volumes::ChecksummedFiles differing;
+  std::ranges::set_symmetric_difference(*newer, *older, std::back_inserter(differing), before);
+
+  volumes::ScanScope scope;
+  for (const volumes::ChecksummedFile& file : differing) {
+    if (file.hard_link) continue;
+    if (!kernel::is_plain_path(file.path)) return std::nullopt;
+    for (std::string path = file.path; scope.files.insert(path).second;) path = volumes::directory_of(path);
+  }
+  return scope;
 }
 
 Result<> invalidate_complete(const std::string& directory) {
@@ -192,9 +218,17 @@ Result<> prepare_next_copy(const Clock& clock, const std::string& directory, con
   STEPPE_TRY(const Beneath complete, tree.sub(kComplete));
   STEPPE_TRY(const Beneath filled, tree.sub(kNext));
 
+  const std::optional<volumes::ScanScope> scope = differing_files(complete, filled);
+  const auto scan = [&](const Beneath& copy) {
+    return scope ? volumes::scan_part(copy, *scope) : volumes::scan_tree(copy);
+  };
+  STEPPE_TRY(volumes::TreeScan wanted, scan(complete));
+  STEPPE_TRY(const volumes::TreeScan present, scan(filled));
+
   volumes::TreeClone clone(clock);
-  STEPPE_TRY_VOID(clone.trust_sizes_and_times(complete, filled));
-  STEPPE_TRY_VOID(clone.update(complete, filled, volumes::Writers::kStopped, limits));
+  clone.trust_sizes_and_times(wanted, present);
+  const auto scanned = [&](const Beneath&) { return std::move(wanted); };
+  STEPPE_TRY_VOID(clone.update(complete, filled, volumes::Writers::kStopped, limits, scanned));
   return tree.write(kReceivingFile, {}, 0600);
 }
 

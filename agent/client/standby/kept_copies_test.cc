@@ -258,6 +258,39 @@ TEST_F(KeptCopies, AScrubTakesOnePartAtATime) {
   EXPECT_EQ(damage_of(copy), "v-b/rows differs from its checksum");
 }
 
+TEST_F(KeptCopies, TheNextCopyCatchesUpOnlyWhereTheChecksumsDiffer) {
+  fill("1", {{"a", "old"}, {"b", "same"}, {"gone", "rows"}});
+  disk.append("copies/db/spare/v-a/retyped/file", "below");
+  complete();
+  fill("2", {{"a", "newer"}, {"b", "same"}, {"new", "rows"}});
+  disk.append("copies/db/spare/v-a/retyped", "file");
+  complete();
+
+  // The refresh repairs this loss. A lost directory must not stop the files below it.
+  fs::remove(directory + "/spare/v-b/rows");
+  fs::remove_all(directory + "/spare/v-a");
+  ASSERT_TRUE(prepare_next_copy(*this, directory, {}).ok());
+  EXPECT_EQ(disk.read("copies/db/spare/v-a/rows"), "newer");
+  EXPECT_EQ(disk.read("copies/db/spare/v-a/retyped"), "file");
+  EXPECT_EQ(disk.read("copies/db/spare/v-new/rows"), "rows");
+  EXPECT_FALSE(fs::exists(directory + "/spare/v-gone"));
+  EXPECT_TRUE(fs::is_empty(directory + "/spare/v-b"));
+}
+
+TEST_F(KeptCopies, TheTallyFromTheChecksumsEqualsThatOfAWalk) {
+  fill("1", {{"a", "rows"}, {"a-b", ""}});
+  const std::string volume = directory + "/spare/v-a";
+  disk.append("copies/db/spare/v-a/below/large", std::string(3 << 20, 'x'));
+  disk.append("copies/db/spare/v-a/empty", "");
+  fs::resize_file(volume + "/rows", 5 << 20);
+  fs::create_hard_link(volume + "/rows", volume + "/second");
+  fs::create_symlink("rows", volume + "/link");
+  complete();
+
+  EXPECT_EQ(disk.read("copies/db/complete/tally"), "7 8388608 v-a\n1 0 v-a-b\n");
+  EXPECT_TRUE(check_copy(copy, Depth::kChecksums, {}).ok());
+}
+
 TEST_F(KeptCopies, OfVersionOneAreInstalledWithoutChecksums) {
   fs::create_directories(directory);
   fs::copy("tests/data/standby-1", directory, fs::copy_options::recursive);

@@ -6,18 +6,39 @@
 #include "agent/volumes/archive/checksums.h"
 #include "agent/volumes/moment/manifest_file.h"
 #include "init/base/text.h"
+#include "init/sys/tree/tree_walk.h"
 
 namespace steppe::client::copy_files {
 namespace {
 
 using kernel::Beneath;
 
-Result<std::string> tally_of(const Beneath& copy, const schema::MomentManifest& manifest) {
+struct Count {
+  uint64_t files = 0, content_bytes = 0;
+};
+
+Result<Count> count_on_disk(const Beneath& volume) {
+  STEPPE_TRY(const volumes::Listing listing, volumes::list_volume(volume, volumes::Writers::kStopped));
+  return Count{listing.files.size(), listing.content_bytes};
+}
+
+Count count_in_list(const volumes::ChecksummedFiles& listed, const std::string& directory) {
+  Count count{.files = 1};
+  for (const volumes::ChecksummedFile& file : listed) {
+    if (!kernel::lies_below(file.path, directory)) continue;
+    ++count.files;
+    count.content_bytes += file.content_size;
+  }
+  return count;
+}
+
+Result<std::string> tally_of(const Beneath& copy, const schema::MomentManifest& manifest,
+                             const volumes::ChecksummedFiles& listed = {}) {
   std::string tally;
   for (const schema::MomentVolume& volume : manifest.volumes()) {
     STEPPE_TRY(const Beneath files, copy.sub(volume.directory()));
-    STEPPE_TRY(const volumes::Listing listing, volumes::list_volume(files, volumes::Writers::kStopped));
-    tally += std::format("{} {} {}\n", listing.files.size(), listing.content_bytes, volume.directory());
+    STEPPE_TRY(const Count count, listed.empty() ? count_on_disk(files) : count_in_list(listed, volume.directory()));
+    tally += std::format("{} {} {}\n", count.files, count.content_bytes, volume.directory());
   }
   return manifest.left_out().empty() ? tally : tally + "partial\n";
 }
@@ -60,7 +81,8 @@ Error record_damage(const Beneath& copy, const Error& error) {
 }  // namespace
 
 Result<> write_tally(const Beneath& copy, const schema::MomentManifest& manifest) {
-  STEPPE_TRY(const std::string tally, tally_of(copy, manifest));
+  const auto listed = volumes::list_checksummed(copy, kChecksumsFile);
+  STEPPE_TRY(const std::string tally, listed.ok() ? tally_of(copy, manifest, *listed) : tally_of(copy, manifest));
   return copy.write(kTallyFile, as_bytes(tally), 0600);
 }
 

@@ -21,6 +21,7 @@ namespace steppe::client::copy_files {
 inline constexpr const char *kTallyFile = "tally", *kChecksumsFile = "checksums", *kRestoredFile = "restored";
 inline constexpr const char *kDamagedFile = "damaged", *kUnreadableFile = "unreadable";
 
+// Counts the files that the checksums name. It walks a copy that has none.
 Result<> write_tally(const kernel::Beneath& copy, const schema::MomentManifest& manifest);
 // Returns the manifest, with the sizes of the tally. kNotFound if there is no copy.
 Result<schema::MomentManifest> read_copy(const std::string& tree);

@@ -89,21 +89,40 @@ Result<> ChecksumReader::skip(uint64_t parts) {
   return {};
 }
 
-Result<> ChecksumReader::check_next(const kernel::Beneath& tree) {
+Result<schema::MirrorBatch> ChecksumReader::read_next() {
   STEPPE_TRY(const uint64_t length, next_length());
   STEPPE_TRY(const std::string bytes, kernel::read_range(file_, offset_ + kPartLengthDigits, length));
   schema::MirrorBatch part;
   if (bytes.size() != length || !part.ParseFromString(bytes)) return damaged_checksums();
 
+  offset_ += kPartLengthDigits + length;
+  at_end_ = part.last();
+  return part;
+}
+
+Result<> ChecksumReader::check_next(const kernel::Beneath& tree) {
+  STEPPE_TRY(const schema::MirrorBatch part, read_next());
   for (const schema::MirroredFile& file : part.files()) {
     const Result<bool> matches = matches_checksum(tree, file);
     if (!matches.ok() && !was_replaced(matches.error())) return matches.error().wrap(file.path());
     if (!matches.value_or(false)) return {Code::kCorrupt, file.path() + " differs from its checksum"};
   }
-
-  offset_ += kPartLengthDigits + length;
-  at_end_ = part.last();
   return {};
+}
+
+Result<ChecksummedFiles> list_checksummed(const kernel::Beneath& directory, const std::string& path) {
+  STEPPE_TRY(kernel::Fd opened, directory.open_file(path));
+  ChecksummedFiles files;
+  std::string encoded;
+  for (ChecksumReader reader(std::move(opened)); !reader.at_end();) {
+    STEPPE_TRY(const schema::MirrorBatch part, reader.read_next());
+    for (const schema::MirroredFile& range : part.files()) {
+      if (range.offset() == 0) files.push_back({range.path(), range.size(), 0, range.hard_link()});
+      if (files.empty() || !range.SerializeToString(&encoded)) return damaged_checksums();
+      files.back().fingerprint ^= std::hash<std::string>()(encoded);
+    }
+  }
+  return files;
 }
 
 }  // namespace steppe::volumes

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <deque>
 #include <string>
 
 #include "agent/volumes/archive/mirror.h"
@@ -14,6 +15,17 @@ namespace steppe::volumes {
 // Takes each batch of a pass in turn. The first starts the file anew. Nothing is synced.
 Result<> append_checksums(const std::string& path, schema::MirrorBatch described);
 
+struct ChecksummedFile {
+  std::string path;
+  uint64_t content_size = 0;
+  size_t fingerprint = 0;  // of its type, link, size and content; may collide
+  bool hard_link = false;
+};
+using ChecksummedFiles = std::deque<ChecksummedFile>;  // in the order of a kernel::TreeWalk, without "."
+
+// Lists the tree that the file of checksums at `path` describes, which is quicker than a walk of that tree.
+Result<ChecksummedFiles> list_checksummed(const kernel::Beneath& directory, const std::string& path);
+
 class ChecksumReader {
  public:
   explicit ChecksumReader(kernel::Fd file) : file_(std::move(file)) {}
@@ -21,6 +33,7 @@ class ChecksumReader {
   bool at_end() const { return at_end_; }
   // Stops before the final part.
   Result<> skip(uint64_t parts);
+  Result<schema::MirrorBatch> read_next();
   // Reads about kMirrorWindow bytes of the tree from its disk. kCorrupt names what differs.
   Result<> check_next(const kernel::Beneath& tree);
 

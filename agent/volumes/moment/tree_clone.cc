@@ -56,10 +56,8 @@ Result<> TreeClone::adopt_target(const kernel::Beneath& target) {
   return {};
 }
 
-Result<> TreeClone::trust_sizes_and_times(const kernel::Beneath& source, const kernel::Beneath& target) {
+void TreeClone::trust_sizes_and_times(const TreeScan& wanted, const TreeScan& present) {
   STEPPE_ASSERT(cloned_.empty());
-  STEPPE_TRY(const TreeScan wanted, scan_tree(source));
-  STEPPE_TRY(const TreeScan present, scan_tree(target));
 
   auto other = std::next(wanted.files.begin());
   for (const ScannedFile& file : present.files) {
@@ -72,7 +70,6 @@ Result<> TreeClone::trust_sizes_and_times(const kernel::Beneath& source, const k
     if (other->stamp.size == file.stamp.size && other->modified_ns == file.modified_ns)
       cloned = {other->stamp, file.first_name, true};
   }
-  return {};
 }
 
 Result<> TreeClone::remove(Pass& pass, const std::string& path) {

@@ -43,8 +43,9 @@ class TreeClone {
                         const CloneLimits& limits, const Scanner& scanner = scan_tree);
 
   // Lets the first update skip the files that have the same size and modification time in both trees. That proves
-  // nothing, so it is only for a target whose content is verified afterwards.
-  Result<> trust_sizes_and_times(const kernel::Beneath& source, const kernel::Beneath& target);
+  // nothing, so it is only for a target whose content is verified afterwards. Both scans have the scope of that
+  // update.
+  void trust_sizes_and_times(const TreeScan& wanted, const TreeScan& present);
 
   enum class Match : uint8_t {
     kDiffers,
