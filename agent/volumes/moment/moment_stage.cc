@@ -131,7 +131,7 @@ Result<TreeClone::Match> MomentStage::survey_volume(const schema::MomentVolume& 
 
   if (!moment.stat(volume.directory()).ok()) clones_.erase(volume.directory());
   clones_.try_emplace(volume.directory(), clock_);
-  STEPPE_TRY(const TreeScan scan, scan_tree(source).wrap(volume_title(volume.data())));
+  STEPPE_TRY(TreeScan scan, scan_tree(source).wrap(volume_title(volume.data())));
 
   const bool is_of_host = volume.data().kind() != model::kNamedVolume && volume.host_volume().empty();
   if (is_of_host && request_.max_bytes() != 0 && scan.disk_bytes > request_.max_bytes()) {
@@ -140,7 +140,10 @@ Result<TreeClone::Match> MomentStage::survey_volume(const schema::MomentVolume& 
                              "and steppe_standby to \"on\" or \"off\"",
                              volume_title(volume.data()), request_.max_bytes() >> 20));
   }
-  return note_scan(volume, scan);
+
+  STEPPE_TRY(const TreeClone::Match match, note_scan(volume, scan));
+  surveyed_[volume.directory()] = std::move(scan);
+  return match;
 }
 
 // The first scan of a moment, which decides what is left out.
@@ -188,7 +191,9 @@ Result<TreeClone::Update> MomentStage::clone_volume(const Volume& volume, Writer
   const std::string& name = volume.described.directory();
   TreeClone& clone = clones_.at(name);
   const bool begins_watch = writers == Writers::kRunning && !watches_.contains(name) && needs_watch(volume);
-  const auto scan = [&](const kernel::Beneath& source) {
+  auto surveyed = surveyed_.extract(name);
+  const auto scan = [&](const kernel::Beneath& source) -> Result<TreeScan> {
+    if (surveyed) return std::move(surveyed.mapped());
     return begins_watch ? watches_[name].begin(source) : scan_volume(volume, Extent::kChanges);
   };
   STEPPE_TRY(const TreeClone::Update update, clone.update(volume.source, volume.target, writers, limits, scan));
@@ -227,6 +232,10 @@ bool MomentStage::uses_reflinks() const {
   return std::ranges::all_of(clones_, [](const auto& entry) { return entry.second.uses_reflinks(); });
 }
 
+bool MomentStage::is_settled() const {
+  return std::ranges::all_of(clones_, [](const auto& entry) { return entry.second.is_settled(); });
+}
+
 Error MomentStage::pause_too_long(Duration limit) const {
   return {
       Code::kTimeout,
@@ -240,14 +249,22 @@ Result<MomentStage::Next> MomentStage::prepare(const schema::MomentRequest& requ
   may_watch_ = misses_ < kMaxMisses;
   if (!may_watch_) misses_ = 0;
 
+  Result<Next> next = survey_and_clone(request, limits);
+  surveyed_.clear();
+  if (!next.ok() || *next == Next::kSeal) stop_watching();
+  return next;
+}
+
+Result<MomentStage::Next> MomentStage::survey_and_clone(const schema::MomentRequest& request,
+                                                        const CloneLimits& limits) {
   STEPPE_TRY(const TreeClone::Match match, survey(request));
   STEPPE_TRY_VOID(arrange_directories());
   if (match == TreeClone::Match::kSameContent) return Next::kSeal;
 
+  // A watch must begin with a scan of its own.
   STEPPE_TRY(const std::vector<Volume> all, open_volumes());
-  Result<Next> next = clone_in_rounds(all, limits);
-  if (!next.ok() || *next == Next::kSeal) stop_watching();
-  return next;
+  if (std::ranges::any_of(all, [this](const Volume& one) { return needs_watch(one); })) surveyed_.clear();
+  return clone_in_rounds(all, limits);
 }
 
 Result<MomentStage::Next> MomentStage::clone_in_rounds(const std::vector<Volume>& all, const CloneLimits& limits) {
@@ -261,10 +278,16 @@ Result<MomentStage::Next> MomentStage::clone_in_rounds(const std::vector<Volume>
     });
 
     // The first round has the bulk. The later ones must be as quick as the pause, whose length they foretell.
-    STEPPE_TRY(const Round done, clone_all(all, Writers::kRunning, round == 0 ? limits : unpaced));
+    const Duration listed_before = surveyed_.empty() ? Duration() : listing_time_;
+    STEPPE_TRY(Round done, clone_all(all, Writers::kRunning, round == 0 ? limits : unpaced));
+    done.took += listed_before;
     shortest = std::min(shortest, done.took - done.flushing);
 
-    STEPPE_TRY(TreeClone::Match match, scan_all(all, Extent::kChanges));
+    // No scan can prove a moment while a stamp is unsettled. A watch needs the scan to measure its scope.
+    auto match = TreeClone::Match::kDiffers;
+    if (is_settled() || !watches_.empty()) {
+      STEPPE_TRY(match, scan_all(all, Extent::kChanges));
+    }
     if (match == TreeClone::Match::kSameContent && !unconfirmed_.empty()) {
       STEPPE_TRY(match, scan_all(all, Extent::kEverything));
     }

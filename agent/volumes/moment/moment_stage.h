@@ -71,12 +71,14 @@ class MomentStage {
   Result<TreeClone::Match> note_scan(const schema::MomentVolume& volume, const TreeScan& scan);
   Result<Round> clone_all(const std::vector<Volume>& all, Writers writers, const CloneLimits& limits);
   Result<TreeClone::Update> clone_volume(const Volume& volume, Writers writers, const CloneLimits& limits);
+  Result<Next> survey_and_clone(const schema::MomentRequest& request, const CloneLimits& limits);
   Result<Next> clone_in_rounds(const std::vector<Volume>& all, const CloneLimits& limits);
   Result<TreeScan> scan_volume(const Volume& volume, Extent extent);
   Result<TreeClone::Match> scan_all(const std::vector<Volume>& all, Extent extent);
   bool note_open_files(const FindOpenFiles& find_open);
   bool needs_watch(const Volume& volume) const;
   bool uses_reflinks() const;
+  bool is_settled() const;
 
   const Clock& clock_;
   const std::string directory_;
@@ -87,6 +89,7 @@ class MomentStage {
   std::map<std::string, TreeClone> clones_;  // by the volume's directory
   std::map<std::string, ChangeWatch> watches_;  // likewise
   std::map<std::string, Size> sizes_;  // likewise, as of the last scan of everything
+  std::map<std::string, TreeScan> surveyed_;  // likewise: the first scans, which the first round takes over
   std::set<std::string> unconfirmed_;  // likewise: the last scan has left files out
   Duration listing_time_{};  // of the last scan of all files
   int misses_ = 0;  // how often in a row confirm() has failed

@@ -258,6 +258,10 @@ std::vector<std::string> TreeClone::differences(const TreeScan& scan) const {
   return paths;
 }
 
+bool TreeClone::is_settled() const {
+  return std::ranges::all_of(cloned_, [](const auto& entry) { return entry.second.settled; });
+}
+
 std::vector<std::string> TreeClone::unsettled_paths() const {
   std::vector<std::string> paths;
   for (const auto& [path, cloned] : cloned_) {

@@ -57,6 +57,7 @@ class TreeClone {
   // Returns the paths that have come, gone or got another stamp since.
   std::vector<std::string> differences(const TreeScan& scan) const;
   std::vector<std::string> unsettled_paths() const;
+  bool is_settled() const;
   bool has_files() const { return cloned_.size() > 1; }
 
   bool uses_reflinks() const { return reflinks_.value_or(false); }
