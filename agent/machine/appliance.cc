@@ -161,6 +161,16 @@ io::Task<std::string> Appliance::failed_start() {
   co_return co_await io::run_blocking(api_.loop_, work);
 }
 
+io::Task<endpoint::Outcome<>> Appliance::write_ahead(const schema::Lease& lease, std::stop_token stop) {
+  auto work = [&] { return downloads_.find(images::Downloads::Kind::kImage, lease.digest()); };
+  STEPPE_CO_TRY(const std::string path, co_await io::run_blocking(api_.loop_, work));
+  std::vector<std::string> words{"stage", path, lease.is_proven() ? "-ahead-replacing" : "-ahead"};
+  if (lease.downgrade()) words.emplace_back("-downgrade");
+
+  schema::MachineSlotsChangeReply reply;
+  co_return co_await api_.change(std::move(words), std::move(stop), reply);
+}
+
 io::Task<endpoint::Outcome<>> Appliance::stage(const schema::Lease& lease, std::stop_token stop) {
   auto work = [&] { return downloads_.find(images::Downloads::Kind::kImage, lease.digest()); };
   STEPPE_CO_TRY(const std::string path, co_await io::run_blocking(api_.loop_, work));

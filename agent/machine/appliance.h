@@ -16,6 +16,7 @@ class Appliance final : public Replaceable {
   io::Task<bool> on_trial() override;
   io::Task<std::string> failed_start() override;
   Done stage(const schema::Lease& lease, std::stop_token stop) override;
+  Done write_ahead(const schema::Lease& lease, std::stop_token stop) override;
   Done revert(std::stop_token stop) override;
   Done reboot(std::string why) override;
   io::Task<void> excuse(std::string digest) override;

@@ -151,6 +151,17 @@ io::Task<Outcome<bool>> LeaseFollower::fetch_all() {
   co_return co_await fetch_.extensions(settings_.needs.extensions);
 }
 
+// After a failure, the order "stage" writes the slot and reports what is wrong.
+io::Task<void> LeaseFollower::write_ahead() {
+  const schema::Lease& lease = told_.lease();
+  const std::pair attempt(lease.id(), lease.is_proven());
+  if (lease.keeps_slots() || std::exchange(written_ahead_, attempt) == attempt) co_return;
+
+  const Outcome<> written = co_await parts_.machine.write_ahead(lease, stop_);
+  if (!written.ok()) parts_.logger.info("the idle slot is not written before its turn", {{"why", written.error()}});
+  if (lease.is_proven()) looked_ = false;
+}
+
 io::Task<Outcome<Duration>> LeaseFollower::obey() {
   update_locks_.clear();
   if (!asked_at_start_ && parts_.machine.profiles() != nullptr) {
@@ -175,6 +186,7 @@ io::Task<Outcome<Duration>> LeaseFollower::obey() {
     co_return Error(Code::kUnavailable,
                     "the image is in a slot, but the loader would start another: see steppe machine slots");
   }
+  if (lease.order() == "fetch" && own.update_lock().empty()) co_await write_ahead();
   if (lease.order() == "revert" && !lease.keeps_slots() && runs_it && starts_it) {
     looked_ = false;
     STEPPE_CO_TRY_VOID(co_await parts_.machine.revert(stop_));

@@ -25,6 +25,8 @@ class Replaceable : public Receiver {
   // What the machine has kept of its last starts, for one that has fallen back.
   virtual io::Task<std::string> failed_start() = 0;
   virtual Done stage(const schema::Lease& lease, std::stop_token stop) = 0;
+  // Writes the image so that stage() has little left to do. No start takes it before that.
+  virtual Done write_ahead(const schema::Lease& lease, std::stop_token stop) = 0;
   virtual Done revert(std::stop_token stop) = 0;
   virtual Done reboot(std::string why) = 0;
   // Lets a reverted image be staged again without `machine forgive`.
@@ -74,6 +76,7 @@ class LeaseFollower {
   // Gives how long nothing is left to do unless the lease changes.
   io::Task<endpoint::Outcome<Duration>> obey();
   io::Task<bool> await_update_locks();
+  io::Task<void> write_ahead();
   io::Task<endpoint::Outcome<schema::ImageReadReply>> read_from_servers(schema::ImageReadRequest request);
   io::Task<endpoint::Outcome<Duration>> round(Duration wait);
   io::Task<endpoint::Outcome<bool>> fetch_all();
@@ -103,6 +106,7 @@ class LeaseFollower {
   ImageFetch fetch_;
   Settings settings_;  // as fetched last
   bool asked_at_start_ = false;
+  std::pair<std::string, bool> written_ahead_;  // for this lease, and with this Lease.is_proven
   std::vector<kernel::Fd> update_locks_;  // are held while the machine goes down
 };
 

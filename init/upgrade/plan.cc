@@ -173,7 +173,7 @@ Result<Plan> count_start(const Facts& facts) {
 }
 
 Result<Plan> stage(const Facts& facts, const Candidate& candidate, Downgrade downgrade) {
-  Planner planner(facts);
+  Planner planner(facts, &candidate);
   STEPPE_TRY_VOID(check_version(candidate.manifest.version));
   Running running = planner.running();
   if (running.trial) return trial_runs(planner, *running.file);
@@ -189,11 +189,31 @@ Result<Plan> stage(const Facts& facts, const Candidate& candidate, Downgrade dow
   drop_pending(planner);
   // The file itself and clusters that the directory may take for a longer list of names.
   uint64_t cluster = facts.cluster_bytes;
-  STEPPE_TRY_VOID(planner.make_room((candidate.size + cluster - 1) / cluster * cluster + 2 * cluster));
+  const uint64_t unwritten = planner.has_written_part() ? 0 : (candidate.size + cluster - 1) / cluster * cluster;
+  STEPPE_TRY_VOID(planner.make_room(unwritten + 2 * cluster));
   planner.write(candidate);
   STEPPE_TRY_VOID(planner.put_first(planner.files().size() - 1, downgrade));
   tidy_up(planner);
   return planner.finish("version " + candidate.manifest.version + " staged", Reboot::kFirmware);
+}
+
+Result<Plan> write_ahead(const Facts& facts, const Candidate& candidate, Downgrade downgrade, OlderImages older) {
+  STEPPE_TRY(Plan plan, stage(facts, candidate, downgrade));
+  const auto write = std::ranges::find(plan.steps, StepKind::kWrite, &Step::kind);
+  if (write == plan.steps.end()) return Plan{.summary = "version " + candidate.manifest.version + " is written already"};
+  plan.steps.erase(write + 1, plan.steps.end());
+
+  const auto gives_one_up = [](const Step& step) {
+    const std::optional<SlotName> slot = parse_slot_name(step.name);
+    return step.kind == StepKind::kRemove && slot && !slot->bad();
+  };
+  if (older == OlderImages::kKeep && std::ranges::any_of(plan.steps, gives_one_up))
+    return Plan{.summary = "version " + candidate.manifest.version + " is not written yet: an older image has its room"};
+
+  plan.steps.push_back({.kind = StepKind::kSync});
+  plan.reboot = Reboot::kNone;
+  plan.summary = "version " + candidate.manifest.version + " is written, and is not started until it is staged";
+  return plan;
 }
 
 Result<Plan> try_version(const Facts& facts, std::string_view version, Downgrade downgrade) {

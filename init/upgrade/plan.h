@@ -72,6 +72,10 @@ Result<Plan> count_start(const Facts& facts);
 // they are what the machine falls back to); kExists when the version is there with other bytes; kExhausted with the numbers when
 // the whole rotation has no room. Staged already: an empty plan.
 Result<Plan> stage(const Facts& facts, const Candidate& candidate, Downgrade downgrade);
+// Does what stage() does until the image is written under a name that no loader starts. A stage() of the same image then only renames
+// it. Any other plan removes it, as does the next start. With kKeep, nothing is written if an image would have to go for it.
+enum class OlderImages : uint8_t { kKeep, kMayGo };
+Result<Plan> write_ahead(const Facts& facts, const Candidate& candidate, Downgrade downgrade, OlderImages older);
 // The next start tries an image that is there already: one that failed (its digest is no longer refused), was set aside, or is
 // older and good. Armed already: only the way to restart. kDenied, too, for one that the firmware would not start: a loader that is refused the image
 // of its choice tries no other.

@@ -48,6 +48,29 @@ TEST(Stage, WritesThenNames) {
             "write steppe-2.efi.part, steppe-2.efi.part > steppe-2+3.efi, sync");
 }
 
+TEST(Stage, OnlyRenamesWhatWasWrittenAhead) {
+  Facts facts = facts_of({file("steppe-1.efi")});
+  EXPECT_EQ(text(write_ahead(facts, candidate("2"), Downgrade::kRefuse, OlderImages::kKeep)), "write steppe-2.efi.part, sync");
+
+  facts.files.push_back({.name = "steppe-2.efi.part", .size = 1000, .digest = digest_of("2")});
+  facts.free_bytes = 1024;
+  EXPECT_EQ(text(write_ahead(facts, candidate("2"), Downgrade::kRefuse, OlderImages::kKeep)), "");
+  EXPECT_EQ(text(stage(facts, candidate("2"), Downgrade::kRefuse)), "steppe-2.efi.part > steppe-2+3.efi, sync");
+  EXPECT_EQ(text(recover(facts)), "remove steppe-2.efi.part, sync");
+
+  facts.files.back().digest = digest_of("cut short");
+  EXPECT_EQ(text(stage(facts, candidate("2"), Downgrade::kRefuse)),
+            "remove steppe-2.efi.part, sync, write steppe-2.efi.part, steppe-2.efi.part > steppe-2+3.efi, sync");
+}
+
+TEST(Stage, GivesUpNoWayBackForAnUnprovenImage) {
+  Facts facts = facts_of({file("steppe-1.efi"), file("steppe-2.efi")}, "2");
+  facts.free_bytes = 1024;
+  EXPECT_EQ(text(write_ahead(facts, candidate("3"), Downgrade::kRefuse, OlderImages::kKeep)), "");
+  EXPECT_EQ(text(write_ahead(facts, candidate("3"), Downgrade::kRefuse, OlderImages::kMayGo)),
+            "remove steppe-1.efi, sync, write steppe-3.efi.part, sync");
+}
+
 TEST(Stage, TheFirstImageOfADiskIsGoodWhenItIsTheOneRunning) {
   EXPECT_EQ(text(stage(facts_of({}, "2"), candidate("2"), Downgrade::kRefuse)), "write steppe-2.efi.part, steppe-2.efi.part > steppe-2.efi, sync");
   EXPECT_EQ(text(stage(facts_of({}, "1"), candidate("2"), Downgrade::kRefuse)), "write steppe-2.efi.part, steppe-2.efi.part > steppe-2+3.efi, sync");

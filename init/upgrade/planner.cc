@@ -17,7 +17,7 @@ std::optional<SlotName> loader_value(const std::optional<std::string>& value) {
 
 }  // namespace
 
-Planner::Planner(const Facts& facts) : facts_(facts) { recover(); }
+Planner::Planner(const Facts& facts, const Candidate* coming) : facts_(facts) { recover(coming); }
 
 Running Planner::running() const {
   Result<Running> found = find_running(facts_);
@@ -79,11 +79,13 @@ void Planner::write(const Candidate& candidate) {
   if (loader_order(files()).empty() && facts_.running_section == candidate.section) to.counter.reset();
   std::string part = part_name(candidate.manifest.version);
   sync();
-  plan_.steps.push_back({.kind = StepKind::kWrite, .name = part, .digest = candidate.digest, .size = candidate.size});
+  if (!written_part_) {
+    plan_.steps.push_back({.kind = StepKind::kWrite, .name = part, .digest = candidate.digest, .size = candidate.size});
+    facts_.free_bytes -= std::min(facts_.free_bytes, in_clusters(candidate.size, facts_.cluster_bytes));
+  }
   plan_.steps.push_back({.kind = StepKind::kRename, .name = part, .to = slot_file_name(to)});
   facts_.files.push_back({.name = slot_file_name(to), .size = candidate.size, .digest = candidate.digest,
                           .section = candidate.section, .manifest = candidate.manifest});
-  facts_.free_bytes -= std::min(facts_.free_bytes, in_clusters(candidate.size, facts_.cluster_bytes));
   unsynced_ = true;
 }
 
@@ -162,9 +164,17 @@ bool Planner::keep_last_resort() {
   return true;
 }
 
-void Planner::recover() {
+void Planner::recover(const Candidate* coming) {
   merge_names();
   for (size_t i = files().size(); i-- > 0;) {
+    const SlotFile& file = files()[i];
+    if (coming != nullptr && file.name == part_name(coming->manifest.version) && file.digest == coming->digest &&
+        file.size == coming->size && !shares_clusters(i) && !find(coming->manifest.version)) {
+      facts_.files.erase(facts_.files.begin() + static_cast<ptrdiff_t>(i));
+      written_part_ = true;
+      continue;
+    }
+
     bool empty_image = files()[i].size == 0 && parse_slot_name(files()[i].name);
     if (is_part_name(files()[i].name) || empty_image) drop(i);
   }

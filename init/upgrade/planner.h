@@ -11,7 +11,8 @@ namespace steppe::upgrade {
 class Planner {
  public:
   // With the steps of recover() already in it.
-  explicit Planner(const Facts& facts);
+  // What write_ahead() has left of `coming` stays.
+  explicit Planner(const Facts& facts, const Candidate* coming = nullptr);
 
   const Facts& facts() const { return facts_; }
   const std::vector<SlotFile>& files() const { return facts_.files; }
@@ -22,6 +23,7 @@ class Planner {
   std::optional<size_t> find(std::string_view version) const;
   // The good file that the loader would take without counted ones; nullopt when there is none.
   std::optional<size_t> last_good() const;
+  bool has_written_part() const { return written_part_; }
   bool is_protected(size_t file) const;  // what runs, what the loader says it started, the last good one
 
   void drop(size_t file);  // kRemove, or kForget when another name has its clusters
@@ -41,7 +43,7 @@ class Planner {
 
  private:
   Result<> check_way(size_t file);
-  void recover();
+  void recover(const Candidate* coming);
   // Whether what runs took back its place as the good one.
   bool keep_last_resort();
   void merge_names();
@@ -52,6 +54,7 @@ class Planner {
   Facts facts_;
   Plan plan_;
   bool unsynced_ = false;
+  bool written_part_ = false;  // It is on the disk, and not among the files.
 };
 
 }  // namespace steppe::upgrade

@@ -1,6 +1,7 @@
 #include "tests/rollout/model_fleet.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace steppe::rollout_sim {
 namespace {
@@ -40,6 +41,7 @@ void ModelFleet::tell(Machine& machine, bool gave_up) const {
   report.set_fetched(machine.fetched);
   report.set_boot_id(std::to_string(machine.boots));
   report.set_gave_up(gave_up);
+  report.set_crash(machine.crashed_at ? "kernel panic" : "");
   if (gave_up) report.set_error("it refuses the image");
   if (machine.refuses && report.refused().empty()) report.add_refused(kNewDigest);
 }
@@ -68,6 +70,7 @@ Sight ModelFleet::look(const rollout::Member& member) {
     if (bug_ == Bug::kFallbackCountsAsDone) twisted_.set_digest(kNewDigest);
     sight.report = &twisted_;
   }
+  if (bug_ == Bug::kLateCrashesAreHidden && member.phase == rollout::Phase::kDone) return {.exists = false};
   return sight;
 }
 
@@ -85,17 +88,37 @@ void ModelFleet::elect() {
   ++term_;
 }
 
+int64_t ModelFleet::room_beside(size_t at, bool with_other_turns) const {
+  int64_t room = 0;
+  for (const Machine& other : machines_) {
+    if (&other == &machines_[at] || other.faulty) continue;
+    if (other.held && with_other_turns) room -= other.allocs;
+    else if (!other.draining) room += std::max<int64_t>(0, other.capacity - other.allocs - other.staying);
+  }
+  return std::max<int64_t>(0, room);
+}
+
+bool ModelFleet::is_crowded_out(size_t at) const {
+  const int64_t room = room_beside(at, true);
+  return !machines_[at].held && room < machines_[at].allocs && room < room_beside(at, false);
+}
+
 void ModelFleet::carry_out(Act act) {
   Machine& machine = machines_[act.member];
   awake_.insert(act.member);
   switch (act.kind) {
     case Act::Kind::kDrain:
+      if (!machine.held) {
+        machine.staying += std::max<int64_t>(0, machine.allocs - room_beside(act.member, true));
+        machine.allocs = std::min(machine.allocs, room_beside(act.member, true));
+      }
       if (!machine.draining && machine.allocs > 0) ++machine.evictions;
       machine.held = machine.draining = true;
       break;
     case Act::Kind::kRelease:
       if (bug_ == Bug::kNodesStayHeld && machine.refuses) break;
       machine.held = machine.faulty = machine.draining = false;
+      machine.allocs += std::exchange(machine.staying, 0);
       break;
     case Act::Kind::kFault:
       machine.faulty = machine.faulty || machine.held;
@@ -138,6 +161,11 @@ void ModelFleet::boot(Machine& machine) {
   }
   machine.on_trial = machine.starts_new && (!machine.runs_new || machine.on_trial);
   machine.runs_new = machine.starts_new;
+  if (machine.runs_new && !machine.runs_new_since) {
+    machine.runs_new_since = now_;
+    if (machine.fate == Fate::kCrashesLate) machine.crashes_at = now_ + some(560);
+    if (machine.crashes_at) doomed_.insert(static_cast<size_t>(&machine - machines_.data()));
+  }
   machine.up = true;
   machine.rebooted = machine.fetched = false;
   ++machine.boots;
@@ -170,10 +198,15 @@ void ModelFleet::drain(size_t at) {
   Machine& machine = machines_[at];
   if (machine.fate == Fate::kDrainSticks && machine.allocs > 0) return;
   while (machine.allocs > 0 && rng_.chance(2, 3)) {
-    Machine& other = machines_[rng_.below(machines_.size())];
-    if (other.held || other.faulty || !other.up) continue;
+    size_t to = rng_.below(machines_.size());
+    const auto takes_it = [&] {
+      const Machine& other = machines_[to];
+      return !other.held && !other.faulty && other.up && other.allocs < other.capacity;
+    };
+    for (size_t tried = 0; tried < machines_.size() && !takes_it(); ++tried) to = (to + 1) % machines_.size();
+
     --machine.allocs;
-    ++other.allocs;
+    ++(takes_it() ? machines_[to].allocs : machine.staying);
   }
   machine.draining = machine.allocs > 0;
   if (bug_ == Bug::kDrainsTwice && machine.allocs == 0 && machine.evictions == 1)
@@ -191,6 +224,15 @@ void ModelFleet::live(size_t at) {
 
 void ModelFleet::tick(MonoTime now) {
   now_ = now;
+  for (const size_t at : std::set(doomed_)) {
+    Machine& machine = machines_[at];
+    if (now_ < *machine.crashes_at || !machine.up) continue;
+    doomed_.erase(at);
+    if (!machine.runs_new) continue;
+    machine.crashed_at = now_;
+    machine.crashed_at_work = !machine.held && !machine.faulty && machine.order != "reboot" && !machine.on_trial;
+    cut_power(at, 20s);
+  }
   for (auto next = awake_.begin(); next != awake_.end();) live(*next++);
   if (!machines_[leader_].up && has_leader()) elect();
 }

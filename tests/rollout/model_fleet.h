@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -27,11 +28,14 @@ enum class Bug : uint8_t {
   kNodesStayHeld,
   kLostNodesAreForgotten,
   kDrainsTwice,
+  kGrowsWithoutProof,
+  kLateCrashesAreHidden,
+  kRoomIsIgnored,
   kCount,
 };
 
 // What the image does on a machine.
-enum class Fate : uint8_t { kWorks, kFailsTrial, kHangs, kBreaksJobs, kIsRefused, kDrainSticks };
+enum class Fate : uint8_t { kWorks, kFailsTrial, kHangs, kBreaksJobs, kIsRefused, kDrainSticks, kCrashesLate };
 
 // A machine as it is in truth, whatever the servers believe.
 struct Machine {
@@ -44,9 +48,12 @@ struct Machine {
   bool runs_new = false, starts_new = false, on_trial = false, refuses = false, fetched = false;
   int64_t boots = 0;
   MonoTime busy_until, silent_since;
+  std::optional<MonoTime> runs_new_since, crashes_at, crashed_at;
+  bool crashed_at_work = false;  // A crash in the trial only costs one of its tries.
 
   bool held = false, faulty = false, draining = false;
-  int64_t allocs = 0;
+  int64_t allocs = 0, capacity = 1000;
+  int64_t staying = 0;  // allocations that found no room, and are not among `allocs` until its release
   int64_t evictions = 0;  // drains that took work away
 
   std::string lease, order, order_boot;  // as stored
@@ -66,6 +73,8 @@ class ModelFleet final : public rollout::Fleet {
   void before_soak(schema::RolloutNode&) override {}
   std::string drain_waits_for(const rollout::Member&) override { return "waits for a job"; }
 
+  // Tells whether the machine's allocations have no room now, and would have more after the other turns.
+  bool is_crowded_out(size_t at) const;
   void carry_out(rollout::Act act);
   void take_order(size_t at, const schema::RolloutNode& row);
   void cut_power(size_t at, Duration for_how_long);
@@ -82,6 +91,7 @@ class ModelFleet final : public rollout::Fleet {
   void live(size_t at);
   void boot(Machine& machine);
   void obey(size_t at);
+  int64_t room_beside(size_t at, bool with_other_turns) const;
   void drain(size_t at);
   void tell(Machine& machine, bool gave_up = false) const;
   void elect();
@@ -91,7 +101,7 @@ class ModelFleet final : public rollout::Fleet {
   std::vector<Machine> machines_;
   const Bug bug_;
   std::vector<size_t> servers_;
-  std::set<size_t> awake_;
+  std::set<size_t> awake_, doomed_;
   size_t leader_ = 0;
   uint64_t term_ = 1;
   MonoTime now_;

@@ -262,7 +262,8 @@ TEST(Profiles, AnyMixOfChangesRolloutsAndPowerCutsEndsAtTheTarget) {
     rack.apply(live_setting("first"));
     rack.watch = [&] {
       const schema::RolloutReply now = rack.status();
-      EXPECT_LE(std::ranges::count_if(now.nodes(), [](const auto& node) { return !node.order().empty(); }), 1);
+      const auto has_turn = [](const auto& node) { return !node.order().empty() && node.state() != "pending"; };
+      EXPECT_LE(std::ranges::count_if(now.nodes(), has_turn), 1);
       EXPECT_LE(rack.sum([](const RackMachine& one) { return one.settings().contains("bad") ? 1 : 0; }), 1);
     };
 

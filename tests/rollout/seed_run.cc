@@ -1,4 +1,5 @@
 #include "tests/rollout/seed_run.h"
+#include "agent/os/rollout/pace.h"
 
 #include <algorithm>
 #include <cstdio>
@@ -34,9 +35,9 @@ schema::Rollout draw_rollout(Rng& rng, size_t classes) {
   schema::RolloutSpec& spec = *out.mutable_spec();
   spec.set_image("2");
   spec.set_canaries(one_of<int64_t>(rng, {0, 1, 1, 3}));
-  spec.set_max_unavailable(one_of(rng, {"1", "3", "10", "2%", "5%", "10%", "25%"}));
+  spec.set_max_unavailable(one_of(rng, {"", "", "", "", "", "", "1", "3", "10", "2%", "5%", "10%", "25%"}));
   spec.set_max_unavailable_per_rack(one_of(rng, {"", "", "1", "2", "20%"}));
-  if (rng.chance(1, 3)) {
+  if (rng.chance(1, spec.max_unavailable().empty() ? 10 : 3)) {
     for (const char* wave : {"2", "10%", "50%"}) spec.add_waves(wave);
     spec.set_wave_pause(Duration(10min).count());
   }
@@ -49,11 +50,12 @@ schema::Rollout draw_rollout(Rng& rng, size_t classes) {
 }
 
 std::vector<Machine> draw_machines(Rng& rng, size_t count, size_t classes) {
-  const auto bad = [&] { return static_cast<Fate>(1 + rng.below(5)); };
+  const auto bad = [&] { return static_cast<Fate>(1 + rng.below(6)); };
   std::vector<Fate> fates(classes, Fate::kWorks);
   for (Fate& fate : fates) fate = rng.chance(1, 8) ? bad() : Fate::kWorks;
   const auto racks = one_of<size_t>(rng, {0, 12, 40}), servers = one_of<size_t>(rng, {1, 3, 3, 5});
   const auto flukes = one_of<uint64_t>(rng, {0, 0, 2, 5});
+  const bool is_full = rng.chance(1, 3);
   std::vector<Machine> all(count);
   for (size_t at = 0; at < count; ++at) {
     Machine& machine = all[at];
@@ -62,6 +64,7 @@ std::vector<Machine> draw_machines(Rng& rng, size_t count, size_t classes) {
     machine.serves = at + servers >= count;
     machine.fate = rng.chance(flukes, count) ? bad() : fates[machine.hardware];
     machine.allocs = static_cast<int64_t>(rng.below(4));
+    if (is_full) machine.capacity = machine.allocs + (rng.chance(1, 12) ? 1 : 0);
   }
   return all;
 }
@@ -95,7 +98,9 @@ class Run {
       fleet_.tick(now_.mono);
       if (!fleet_.has_leader()) continue;
       if (!rules_ || term_ != fleet_.term()) take_over();
-      if (!operate()) carry_out(rules_->step(fleet_, now_));
+      if (operate()) continue;
+      carry_out(rules_->step(fleet_, now_));
+      if (rules_) judge_late_crashes();
     }
     judge_the_end();
     result_.status = stored_.status();
@@ -131,6 +136,9 @@ class Run {
     if (options_.bug == Bug::kOneTooMany) spec.set_max_unavailable(std::to_string(most_away() + 1));
     if (options_.bug == Bug::kRacksAreIgnored) spec.clear_max_unavailable_per_rack();
     if (options_.bug == Bug::kNoCanaries) spec.set_canaries(0);
+    for (schema::RolloutHardware& hardware : *rollout.mutable_hardware()) {
+      if (options_.bug == Bug::kGrowsWithoutProof) hardware.set_proven(true);
+    }
     std::vector<schema::RolloutNode> rows = rows_;
     for (schema::RolloutNode& row : rows) {
       if (options_.bug == Bug::kLostNodesAreForgotten) row.set_written_off(true);
@@ -167,14 +175,23 @@ class Run {
       if (result_.leaders < 40 && rng_.chance(storm_, 400)) rules_.reset();
       return !rules_;
     };
+    std::vector<size_t> crowded;
     for (const rollout::Act act : step.acts) {
       if (dies()) return;
       if (act.kind == rollout::Act::Kind::kHandOver) continue;
+      if (act.kind == rollout::Act::Kind::kDrain && fleet_.is_crowded_out(act.member)) {
+        if (options_.bug != Bug::kRoomIsIgnored && rules_->may_await_room(act.member)) {
+          crowded.push_back(act.member);
+          continue;
+        }
+        judge_drain_without_room(act.member);
+      }
       fleet_.carry_out(act);
       judge_availability();
     }
     if (step.idle() || dies()) return;
     if (!rows_first) store(step);
+    if (!crowded.empty()) store(rules_->await_room(crowded, now_));
     for (const rollout::Act act : step.acts) {
       if (act.kind == rollout::Act::Kind::kHandOver) fleet_.carry_out(act);
     }
@@ -183,6 +200,10 @@ class Run {
   void store(const Step& step) {
     const schema::RolloutSpec spec = stored_.spec();
     const bool was_paused = stored_.status() == "paused";
+    const auto has_failure = [](const schema::RolloutHardware& one) { return one.failures() > 0; };
+    if (rules_->rollout().pace() > stored_.pace() && std::ranges::any_of(stored_.hardware(), has_failure) &&
+        std::ranges::any_of(rules_->rollout().hardware(), has_failure))
+      violate("the pace grows after a failure");
     stored_ = rules_->rollout();
     *stored_.mutable_spec() = spec;
     std::vector<size_t> begun;
@@ -206,8 +227,32 @@ class Run {
     for (const size_t at : begun) judge_lease(at, was_paused);
   }
 
-  int64_t most_away() const {
-    return rollout::amount_of(stored_.spec().max_unavailable(), static_cast<int64_t>(rows_.size()));
+  int64_t most_away() const { return rollout::full_pace(stored_.spec(), std::ssize(rows_)); }
+  bool pace_grows() const { return rollout::pace_grows(stored_.spec(), std::ssize(rows_)); }
+
+  void judge_drain_without_room(size_t at) {
+    const auto has_turn = [&](size_t other) { return other != at && fleet_.machines()[other].held; };
+    if (pace_grows() && !rows_[at].going_back() && rows_[at].order() == "wait" &&
+        std::ranges::any_of(touched_, has_turn))
+      violate(rows_[at].name() + " is drained while other turns have the room for its work");
+  }
+
+  void judge_late_crashes() {
+    if (stored_.aborting() || stored_.turning_back() || !rollout::is_open(stored_) || !has_late_crashes_) return;
+    for (size_t at = 0; at < rows_.size(); ++at) {
+      const Machine& machine = fleet_.machines()[at];
+      const bool is_known = machine.crashed_at_work && machine.up && now_.mono - *machine.crashed_at > 20min;
+      if (is_known && rows_[at].state() == "done" && !rows_[at].blamed())
+        violate(rows_[at].name() + " has crashed, and that is no failure");
+    }
+  }
+
+  // `hardware` is absent for any class.
+  bool has_proof(std::optional<size_t> hardware) const {
+    return std::ranges::any_of(fleet_.machines(), [&](const Machine& one) {
+      return hardware.value_or(one.hardware) == one.hardware && one.runs_new_since &&
+             now_.mono - *one.runs_new_since >= 10min && !one.crashed_at_work;
+    });
   }
 
   void judge_availability() {
@@ -229,9 +274,10 @@ class Run {
   void judge_lease(size_t at, bool was_paused) {
     const Machine& machine = fleet_.machines()[at];
     if (was_paused) violate(rows_[at].name() + " begins while the rollout is paused");
-    int64_t same = 0, servers = 0;
+    int64_t all = 0, same = 0, servers = 0;
     for (const size_t other : touched_) {
-      if (rows_[other].order().empty()) continue;
+      if (rows_[other].order().empty() || rows_[other].state() == "pending") continue;
+      ++all;
       same += fleet_.machines()[other].hardware == machine.hardware ? 1 : 0;
       servers += fleet_.machines()[other].serves ? 1 : 0;
       if (at == fleet_.leader() && other != at) violate("the leader goes beside " + rows_[other].name());
@@ -240,6 +286,9 @@ class Run {
     if (rows_[at].going_back()) return;
     if (stored_.hardware(static_cast<int>(machine.hardware)).paused())
       violate(rows_[at].name() + " begins on paused hardware");
+    if (pace_grows() && ((all > 1 && !has_proof(std::nullopt)) || (same > 1 && !has_proof(machine.hardware))))
+      violate(rows_[at].name() + " goes beside another before the image has run for ten minutes");
+
     const int64_t canaries = stored_.spec().canaries(), done = done_[machine.hardware];
     if (done < canaries && done + same > canaries) violate(rows_[at].name() + " begins before the canaries are done");
   }
@@ -290,6 +339,7 @@ class Run {
   std::vector<schema::RolloutNode> rows_;  // as stored
   ModelFleet fleet_;
   const uint64_t storm_;
+  const bool has_late_crashes_ = std::ranges::contains(fleet_.machines(), Fate::kCrashesLate, &Machine::fate);
   std::vector<int64_t> done_;  // by hardware
   std::map<size_t, int64_t> in_rack_;
   std::set<size_t> touched_;  // that have an order, or are held

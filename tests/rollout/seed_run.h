@@ -26,6 +26,8 @@ struct SeedResult {
 //   - a machine is told to restart only when nothing runs on it, and its work is taken away once each way
 //   - a server is told to restart only when the quorum holds without it, never the leader, and the leader goes last
 //   - hardware beyond its canaries begins only when those are done; paused hardware, and a paused rollout, begin nothing
+//   - without max_unavailable, two go at once only after ten minutes on the image, two of a class likewise, and no drain
+//     begins while other turns have its room; a failure ends the growth, and a late crash is one
 //   - what is called done runs the image, which is good; what is called reverted does not run it
 //   - it ends, or pauses with a reason, and leaves no node held
 SeedResult run_seed(const SeedOptions& options);

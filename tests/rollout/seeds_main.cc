@@ -1,10 +1,11 @@
-// steppe-sim-rollout seeds FIRST LAST STEP | trace SEED | mutants | mutant N: what tests/sim/run asks.
+// steppe-sim-rollout seeds FIRST LAST STEP | trace SEED | mutants | mutant N | timed MACHINES [AT-ONCE]: what tests/sim/run asks.
 #include <cstdio>
 #include <string>
 #include <vector>
 
 #include "init/base/text.h"
 #include "tests/rollout/seed_run.h"
+#include "tests/rollout/timed_run.h"
 
 namespace {
 
@@ -33,6 +34,15 @@ int find_bug(uint64_t bug) {
   return 1;
 }
 
+int tell_time(const std::vector<uint64_t>& numbers) {
+  const auto result =
+      steppe::rollout_sim::run_timed({numbers[0], numbers.size() > 1 ? std::to_string(numbers[1]) : ""});
+  const auto minutes = [](steppe::Duration time) { return std::chrono::duration<double>(time).count() / 60; };
+  std::printf("%ld machines in %.1f minutes, at most %ld at once; the plan said %.1f\n", result.reached,
+              minutes(result.took), result.most_at_once, minutes(result.expected));
+  return 0;
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -41,10 +51,11 @@ int main(int argc, char** argv) {
   for (int i = 2; i < argc; ++i) numbers.push_back(steppe::parse_uint(argv[i]).value_or(0));
   if (verb == "mutants") return std::printf("%d\n", static_cast<int>(Bug::kCount) - 1) < 0 ? 1 : 0;
   if (verb == "mutant" && numbers.size() == 1) return find_bug(numbers[0]);
+  if (verb == "timed" && !numbers.empty() && numbers[0] >= 10) return tell_time(numbers);
   if (verb == "trace" && numbers.size() == 1)
     return tell(numbers[0], run_seed({.seed = numbers[0], .trace = true})) ? 0 : 1;
   if (verb != "seeds" || numbers.size() != 3 || numbers[2] == 0) {
-    std::fputs("expected: seeds FIRST LAST STEP, trace SEED, mutants, or mutant N\n", stderr);
+    std::fputs("expected: seeds FIRST LAST STEP, trace SEED, mutants, mutant N, or timed MACHINES [AT-ONCE]\n", stderr);
     return 2;
   }
   bool good = true;

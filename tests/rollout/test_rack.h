@@ -43,6 +43,7 @@ class RackMachine final : public machine_api::Replaceable {
   io::Task<bool> on_trial() override;
   io::Task<std::string> failed_start() override { co_return "Kernel panic - not syncing\n"; }
   Done stage(const schema::Lease& lease, std::stop_token stop) override;
+  Done write_ahead(const schema::Lease& lease, std::stop_token stop) override;
   Done revert(std::stop_token stop) override;
   Done reboot(std::string why) override;
   io::Task<endpoint::Outcome<std::vector<Extension>>> extensions_of(std::string image) override;
@@ -66,6 +67,8 @@ class RackMachine final : public machine_api::Replaceable {
   std::string product = "usual", arch = "x86-64";
   enum class Trial : uint8_t { kPasses, kFails, kHangs } trial = Trial::kPasses;
   int boots = 0;
+  std::string written_ahead;  // the digest, until the next start
+  bool was_proven = false;  // when it was written
   bool locked = false;  // A task holds its update lock.
   machine_api::LeaseFollower* follower = nullptr;  // of the last start
   bool ignores_staged = false;  // Its loader keeps to the image that runs.

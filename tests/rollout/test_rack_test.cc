@@ -193,8 +193,15 @@ std::string RackMachine::WatchedDownloads::read_so_far(const std::string& prefix
 
 std::string RackMachine::file_of(const std::string& digest) const { return rack_.folder / (node.ip() + "-" + digest); }
 
-io::Task<Outcome<>> RackMachine::stage(const schema::Lease& lease, std::stop_token stop) {
+io::Task<Outcome<>> RackMachine::write_ahead(const schema::Lease& lease, std::stop_token stop) {
   STEPPE_CO_TRY_VOID(co_await io::sleep_for(node.loop(), 3s, std::move(stop)));
+  written_ahead = lease.digest();
+  was_proven = lease.is_proven();
+  co_return Outcome<>();
+}
+
+io::Task<Outcome<>> RackMachine::stage(const schema::Lease& lease, std::stop_token stop) {
+  if (written_ahead != lease.digest()) STEPPE_CO_TRY_VOID(co_await io::sleep_for(node.loop(), 3s, std::move(stop)));
   STEPPE_CO_TRY(const std::string path, downloads_.find(images::Downloads::Kind::kImage, lease.digest()));
   if (std::ranges::contains(refused, lease.digest())) co_return Error(Code::kDenied, "this image failed here before");
   EXPECT_EQ(digest_of(*io::read_path(path, Bytes::mib(64))), lease.digest());

@@ -17,6 +17,10 @@ std::string seconds_between(int64_t from_ns, int64_t to_ns) {
   return format_duration(std::chrono::seconds(std::max<int64_t>(0, to_ns - from_ns) / 1'000'000'000));
 }
 
+std::string about_time(int64_t nanoseconds) {
+  return "about " + format_duration(std::chrono::ceil<std::chrono::minutes>(Duration(nanoseconds)));
+}
+
 std::string failed_starts(const schema::RolloutReply& reply, Detail detail) {
   std::string out;
   size_t shown = 0;
@@ -26,6 +30,14 @@ std::string failed_starts(const schema::RolloutReply& reply, Detail detail) {
     for (const std::string_view line : split(trim(node.failed_start()), '\n')) out += "\n" + printable(line);
   }
   return out;
+}
+
+std::vector<Row> other_nodes(const schema::RolloutPlanReply& plan) {
+  std::vector<Row> rows{{"Name", "Why"}};
+  for (const std::string& name : plan.not_machines()) rows.push_back({name, "it is not a machine"});
+  for (const std::string& name : plan.not_selected()) rows.push_back({name, "it is not selected"});
+  for (const std::string& name : plan.up_to_date()) rows.push_back({name, "it is up to date"});
+  return rows;
 }
 
 }  // namespace
@@ -66,6 +78,16 @@ std::string show_rollout(const schema::RolloutReply& reply, int64_t now_ns, Deta
   if (!rollout.catches_up_with().empty())
     about.push_back({"Repeats", short_id(rollout.catches_up_with(), detail == Detail::kAll)});
   if (rollout.end_time() != 0) about.push_back({"Took", seconds_between(rollout.create_time(), rollout.end_time())});
+  if (rollout.time_left() != 0) {
+    const auto has_ended = [](const schema::RolloutNode& node) {
+      return node.state() == "done" || node.state() == "reverted" || node.state() == "lost" ||
+             node.state() == "skipped";
+    };
+    about.push_back(
+        {"Progress", std::format("{} of {}{}", std::ranges::count_if(reply.nodes(), has_ended), reply.nodes_size(),
+                                 rollout.pace() > 1 ? std::format(", {} at once", rollout.pace()) : "")});
+    about.push_back({"Time Left", about_time(rollout.time_left())});
+  }
   if (rollout.spec().waves_size() > 1)
     about.push_back({"Wave", std::format("{} of {}", rollout.wave() + 1, rollout.spec().waves_size())});
   if (rollout.status() == "paused")
@@ -116,11 +138,14 @@ std::string show_rollout_plan(const schema::RolloutPlanReply& plan, Detail detai
   std::string out =
       key_values({{"Image", std::format("{} ({})", plan.rollout().version(), plan.rollout().digest().substr(0, 12))},
                   {"Nodes", std::format("{} in {} steps, {} skipped", nodes, plan.batches_size(), plan.skipped_size())},
+                  {"Other Nodes", std::format("{} up to date, {} not selected, {} not machines", plan.up_to_date_size(),
+                                              plan.not_selected_size(), plan.not_machines_size())},
+                  {"Expected Time", about_time(plan.rollout().time_left())},
                   {"Moves", std::to_string(moves.size() - 1)},
                   {"Would Be Down", std::to_string(down.size() - 1)}});
   out += titled_table("Order", std::move(order), detail) + titled_table("Moves", std::move(moves), detail) +
          titled_table("Staying, and Down for the Reboot", std::move(down), detail) +
-         titled_table("Skipped", std::move(skipped), detail);
+         titled_table("Skipped", std::move(skipped), detail) + titled_table("Other Nodes", other_nodes(plan), detail);
   if (!warnings.empty()) out += "\n";
   for (const std::string& warning : warnings) out += "\nNote: " + printable(warning);
   return out;

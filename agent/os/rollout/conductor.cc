@@ -45,6 +45,9 @@ schema::Lease lease_of(const schema::Rollout& rollout, const schema::RolloutNode
   lease.set_downgrade(rollout.spec().downgrade());
   lease.set_bandwidth(rollout.spec().bandwidth());
   lease.set_boot_id(row.boot_id());
+
+  const auto hardware = std::ranges::find(rollout.hardware(), row.hardware(), &schema::RolloutHardware::name);
+  lease.set_is_proven(row.order() == "fetch" && hardware != rollout.hardware().end() && hardware->proven());
   return lease;
 }
 
@@ -237,9 +240,20 @@ io::Task<Outcome<>> Conductor::cycle_power(size_t member) {
 }
 
 io::Task<Outcome<>> Conductor::drain(NodeId node, size_t member) {
-  Rehearsal rehearsal(core_.loop, core_.store,
-                      {.now = core_.loop.wall(), .config = server::scheduler_config(core_.store.snapshot())});
+  const scheduler::Options options{.now = core_.loop.wall(),
+                                   .config = server::scheduler_config(core_.store.snapshot())};
+  Rehearsal rehearsal(core_.loop, core_.store, options);
   STEPPE_CO_TRY(std::vector<AllocId> staying, co_await rehearsal.staying(node));
+
+  const bool has_begun = server::holding_rollout(core_.store.snapshot(), node) == rules_->rollout().id();
+  if (rehearsal.left_unplaced() && !has_begun && rules_->may_await_room(member)) {
+    Rehearsal alone(core_.loop, core_.store, options);
+    STEPPE_CO_TRY(const auto staying_alone, co_await alone.staying_without_other_turns(node, rules_->rollout().id()));
+    if (staying_alone.size() < staying.size()) {
+      crowded_.push_back(member);
+      co_return Outcome<>();
+    }
+  }
   if (rules_->members()[member].row.diskless()) staying.clear();  // It returns as another node.
 
   const schema::RolloutSpec& spec = rules_->rollout().spec();
@@ -310,6 +324,8 @@ io::Task<Outcome<>> Conductor::carry_out(Step step) {
   for (auto one = step.acts.begin(); done.ok() && one != cycles.begin(); ++one) done = co_await act(*one);
   if (done.ok() && (step.rollout || !step.members.empty())) done = co_await store(step);
   if (done.ok() && step.rollout) tell_schedulers();
+  if (const auto crowded = std::exchange(crowded_, {}); done.ok() && !crowded.empty())
+    done = co_await carry_out(rules_->await_room(crowded, now()));
   for (auto one = cycles.begin(); done.ok() && one != cycles.end(); ++one) done = co_await act(*one);
   if (done.ok() && !last.empty()) done = co_await act(last.front());
   if (!done.ok()) rules_.reset();

@@ -53,6 +53,7 @@ class Conductor {
   server::Replica& replica_;
   server::Core& core_;
   io::Permits turn_;
+  std::vector<size_t> crowded_;  // members whose drain has found no room in this step
   std::optional<Rules> rules_;
   uint64_t stored_at_ = 0;  // the modify index of its row
 };

@@ -9,7 +9,6 @@
 #include <format>
 
 #include "agent/os/rollout/rules.h"
-#include "agent/os/rollout/spec.h"
 
 namespace steppe::rollout {
 namespace {
@@ -71,7 +70,7 @@ bool Rules::edge_waits(size_t at, const Sight& sight) {
     return true;
   }
 
-  const bool full = std::ssize(away_) >= amount_of(spec.max_unavailable(), taking_part_);
+  const bool full = std::ssize(away_) >= most_away();
   if (member.row.set_aside() && full) {
     if (!member.absent_since) member.absent_since = now_.mono;
     return true;

@@ -3,9 +3,12 @@
 #include <algorithm>
 #include <format>
 #include <map>
+#include <set>
 
 #include "agent/ingress/ingress_job.h"
+#include "agent/os/rollout/pace.h"
 #include "agent/os/rollout/rehearsal.h"
+#include "agent/state/tables/tables.h"
 #include "agent/volumes/sets/handover.h"
 #include "init/io/wait.h"
 
@@ -54,7 +57,8 @@ std::vector<std::vector<NodeId>> find_batches(const state::Snapshot& snapshot, S
                                               std::vector<Seat> seats, schema::RolloutPlanReply& reply) {
   schema::RolloutSpec& spec = *selection.rollout.mutable_spec();
   spec.clear_window();
-  spec.set_soak(0);
+  const Duration turn = usual_turn(spec);
+  spec.set_soak(turn.count());
   spec.set_wave_pause(0);
   const Duration patience(spec.lease_deadline());
   for (schema::RolloutHardware& hardware : *selection.rollout.mutable_hardware()) hardware.set_paused(false);
@@ -65,7 +69,7 @@ std::vector<std::vector<NodeId>> find_batches(const state::Snapshot& snapshot, S
   std::vector<std::vector<NodeId>> batches;
   while (rules.rollout().status() == "running") {
     const Step step = rules.step(fleet, now);
-    if (step.idle()) now.mono = now.mono + patience;
+    if (step.idle()) now.mono = now.mono + (rules.rollout().nodes().contains("soaking") ? turn : patience);
     bool first = true;
     for (const size_t at : step.members) {
       const Member& member = rules.members()[at];
@@ -85,6 +89,23 @@ std::vector<std::vector<NodeId>> find_batches(const state::Snapshot& snapshot, S
   return batches;
 }
 
+void name_other_nodes(const state::Snapshot& snapshot, const Selection& selection, schema::RolloutPlanReply& reply) {
+  std::set<std::string> named;
+  for (const schema::RolloutNode& row : selection.nodes) named.insert(row.node_id());
+  each_machine(snapshot, [&](const KnownMachine& machine) {
+    if (!named.insert(machine.id).second) return;
+    const bool is_selected = selects(selection.rollout.spec(), machine);
+    *(is_selected ? reply.add_up_to_date() : reply.add_not_selected()) = machine.node.name();
+  });
+
+  // The former nodes of machines are left out.
+  snapshot.each_node({}, state::Order::kForward, [&](const state::NodeView& node) {
+    if (named.contains(node.id().text()) || snapshot.item(tables::kMachines, node.id().text())) return true;
+    *(runs_on_machine(node.decode()) ? reply.add_not_selected() : reply.add_not_machines()) = node.name();
+    return true;
+  });
+}
+
 void warn_of_sites(const state::Snapshot& snapshot, const std::vector<NodeId>& rebooting,
                    schema::RolloutPlanReply& reply) {
   for (const state::AllocView& alloc :
@@ -102,6 +123,15 @@ void warn_of_sites(const state::Snapshot& snapshot, const std::vector<NodeId>& r
 
 }  // namespace
 
+Duration expected_time_left(const state::Snapshot& snapshot, const schema::Rollout& rollout,
+                            std::span<const schema::RolloutNode> nodes, WallTime now) {
+  const std::vector<server::ServerInfo> servers = server::stored_servers(snapshot);
+  const auto is_waiting_server = [&](const schema::RolloutNode& node) {
+    return node.state() == "pending" && std::ranges::contains(servers, node.name(), &server::ServerInfo::name);
+  };
+  return time_left(rollout, nodes, std::ranges::count_if(nodes, is_waiting_server), now);
+}
+
 io::Task<endpoint::Outcome<schema::RolloutPlanReply>> forecast(io::Loop& loop, state::Store& store,
                                                                schema::RolloutSpec spec, std::vector<Seat> seats,
                                                                scheduler::Options options) {
@@ -109,8 +139,12 @@ io::Task<endpoint::Outcome<schema::RolloutPlanReply>> forecast(io::Loop& loop, s
   Rehearsal rehearsal(loop, store, std::move(options));
   schema::RolloutPlanReply reply;
   auto order = [&]() -> endpoint::Outcome<std::vector<std::vector<NodeId>>> {
+    STEPPE_TRY_VOID(check_patterns_match(snapshot, spec));
     STEPPE_TRY(Selection selection, select_nodes(snapshot, std::move(spec)));
     *reply.mutable_rollout() = selection.rollout;
+    reply.mutable_rollout()->set_time_left(
+        expected_time_left(snapshot, selection.rollout, selection.nodes, {}).count());
+    name_other_nodes(snapshot, selection, reply);
     reply.mutable_warnings()->Assign(selection.warnings.begin(), selection.warnings.end());
     return find_batches(snapshot, std::move(selection), std::move(seats), reply);
   };

@@ -8,6 +8,7 @@
 #include "agent/scheduler/leaving/leaving.h"
 #include "agent/schema/log.pb.h"
 #include "agent/server/core/commands.h"
+#include "agent/server/nodes/node_holds.h"
 #include "agent/server/scheduling/leaving_nodes.h"
 #include "agent/server/scheduling/plan_applier.h"
 #include "agent/state/edge/edge_nodes.h"
@@ -167,6 +168,35 @@ io::Task<Result<bool>> Rehearsal::replace(const std::vector<NodeId>& nodes, cons
 }
 
 io::Task<Result<std::vector<AllocId>>> Rehearsal::staying(NodeId node) {
+  std::vector<NodeId> draining;
+  store_.snapshot().each_node({}, state::Order::kForward, [&](const state::NodeView& other) {
+    if (other.draining() && other.id() != node) draining.push_back(other.id());
+    return true;
+  });
+  return staying_after(node, std::move(draining));
+}
+
+io::Task<Result<std::vector<AllocId>>> Rehearsal::staying_without_other_turns(NodeId node, std::string rollout_id) {
+  const state::Snapshot before = store_.snapshot();
+  std::vector<NodeId> away;
+  before.each_node({}, state::Order::kForward, [&](const state::NodeView& other) {
+    if (!other.eligible() && !other.draining() && server::holding_rollout(before, other.id()) == rollout_id)
+      away.push_back(other.id());
+    return true;
+  });
+
+  for (const NodeId& id : away) {
+    schema::LogNodeStatus command;
+    command.set_node_id(id.text());
+    command.set_status("ready");
+    if (before.node(id)->status() != state::NodeStatus::kReady)
+      STEPPE_CO_TRY_VOID(apply(schema::LOG_NODE_STATUS, command));
+  }
+  STEPPE_CO_TRY_VOID(co_await set_eligibility(away, "eligible"));
+  co_return co_await staying_after(node, {});
+}
+
+io::Task<Result<std::vector<AllocId>>> Rehearsal::staying_after(NodeId node, std::vector<NodeId> draining) {
   const state::Snapshot before = store_.snapshot();
   std::vector<AllocId> staying;
   if (!before.node(node)) co_return staying;
@@ -178,12 +208,6 @@ io::Task<Result<std::vector<AllocId>>> Rehearsal::staying(NodeId node) {
   schema::RolloutBatch own;
   if (std::ranges::any_of(here, is_service)) {
     const std::vector<NodeId> just_this{node}, none;
-    std::vector<NodeId> draining;
-    before.each_node({}, state::Order::kForward, [&](const state::NodeView& other) {
-      if (other.draining() && other.id() != node) draining.push_back(other.id());
-      return true;
-    });
-
     schema::RolloutBatch others;
     STEPPE_CO_TRY_VOID(co_await set_eligibility(just_this, "ineligible"));
     STEPPE_CO_TRY_VOID(co_await replace(draining, none, kEvalsForOtherDrains, others));
@@ -196,7 +220,10 @@ io::Task<Result<std::vector<AllocId>>> Rehearsal::staying(NodeId node) {
   }
   for (const state::AllocView& alloc : here) {
     const bool stays = alloc.job().type() == state::JobType::kSystem || unmoved.contains({alloc.ns(), alloc.name()});
-    if (stays && !alloc.terminal()) staying.push_back(alloc.id());
+    if (!stays || alloc.terminal()) continue;
+
+    staying.push_back(alloc.id());
+    left_unplaced_ = left_unplaced_ || (is_service(alloc) && !volumes::is_at_home(before, alloc));
   }
   co_return staying;
 }

@@ -29,6 +29,11 @@ class Rehearsal {
   // have no other place once the drains that are under way have ended.
   io::Task<Result<std::vector<AllocId>>> staying(NodeId node);
 
+  // The same if the rollout's other turns were over, and had moved nothing more.
+  io::Task<Result<std::vector<AllocId>>> staying_without_other_turns(NodeId node, std::string rollout_id);
+  // Tells whether an allocation of the last staying() could have moved, and found no place.
+  bool left_unplaced() const { return left_unplaced_; }
+
   // The steps of the above, for other rehearsals.
   using JobName = std::pair<std::string, std::string>;  // namespace, id
   state::Snapshot snapshot() { return store_.snapshot(); }
@@ -41,12 +46,15 @@ class Rehearsal {
  private:
   io::Task<Result<>> set_eligibility(const std::vector<NodeId>& nodes, std::string_view eligibility);
 
+  io::Task<Result<std::vector<AllocId>>> staying_after(NodeId node, std::vector<NodeId> draining);
+
   io::Loop& loop_;
   const scheduler::Options options_;
   state::Store store_;
   scheduler::Scheduler scheduler_;
   SeededRng rng_{1};
   size_t evals_ = 0;
+  bool left_unplaced_ = false;
   std::vector<std::string> preempted_;
 };
 

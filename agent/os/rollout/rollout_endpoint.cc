@@ -29,10 +29,15 @@ constexpr size_t kLargestReport = 48 << 10;
 constexpr size_t kLargestCertificate = 8 << 10;
 constexpr int kSecondsForFirstReport = 10;
 
-Outcome<uint64_t> show_rollout(const Snapshot& snapshot, std::string_view name, schema::RolloutReply& reply) {
+Outcome<uint64_t> show_rollout(const Snapshot& snapshot, std::string_view name, WallTime now,
+                               schema::RolloutReply& reply) {
   STEPPE_TRY(*reply.mutable_rollout(), find_rollout(snapshot, name));
+  std::vector<schema::RolloutNode> nodes = stored_members(snapshot, reply.rollout().id());
+  if (is_open(reply.rollout()) && !reply.rollout().awaits_edge())
+    reply.mutable_rollout()->set_time_left(expected_time_left(snapshot, reply.rollout(), nodes, now).count());
+
   reply.clear_nodes();
-  for (schema::RolloutNode& row : stored_members(snapshot, reply.rollout().id())) *reply.add_nodes() = std::move(row);
+  for (schema::RolloutNode& row : nodes) *reply.add_nodes() = std::move(row);
   reply.mutable_meta()->set_index(reply.rollout().modify_index());
   return reply.rollout().modify_index();
 }
@@ -137,12 +142,13 @@ io::Task<Outcome<>> RolloutEndpoint::plan(const schema::RolloutStartRequest& req
 
 io::Task<Outcome<>> RolloutEndpoint::start(const schema::RolloutStartRequest& request, const Call& call,
                                            schema::RolloutReply& reply) {
+  STEPPE_CO_TRY_VOID(check_patterns_match(core_.store.snapshot(), request.spec()));
   co_await await_first_reports(core_, request.spec(), call.deadline().stop);
 
   auto work = [&request, snapshot = core_.store.snapshot()] { return select_nodes(snapshot, request.spec()); };
   STEPPE_CO_TRY(Selection selection, co_await io::run_blocking(core_.loop, std::move(work)));
   STEPPE_CO_TRY(const std::string id, co_await conductor_.start(std::move(selection), call.deadline()));
-  STEPPE_CO_TRY_VOID(show_rollout(core_.store.snapshot(), id, reply));
+  STEPPE_CO_TRY_VOID(show_rollout(core_.store.snapshot(), id, core_.loop.wall(), reply));
   co_return Outcome<>();
 }
 
@@ -152,7 +158,7 @@ io::Task<Outcome<>> RolloutEndpoint::catch_up(const schema::RolloutCatchUpReques
   auto work = [&nodes, snapshot = core_.store.snapshot()] { return requested_catch_up(snapshot, nodes); };
   STEPPE_CO_TRY(Selection selection, co_await io::run_blocking(core_.loop, std::move(work)));
   STEPPE_CO_TRY(const std::string id, co_await conductor_.start(std::move(selection), call.deadline()));
-  STEPPE_CO_TRY_VOID(show_rollout(core_.store.snapshot(), id, reply));
+  STEPPE_CO_TRY_VOID(show_rollout(core_.store.snapshot(), id, core_.loop.wall(), reply));
   co_return Outcome<>();
 }
 
@@ -165,7 +171,7 @@ io::Task<Outcome<>> RolloutEndpoint::change(const schema::RolloutChangeRequest& 
     return method == Method::kRolloutPause ? rules.pause(now) : rules.resume(now);
   };
   STEPPE_CO_TRY_VOID(co_await conductor_.tell(rollout.id(), words, call.deadline()));
-  STEPPE_CO_TRY_VOID(show_rollout(core_.store.snapshot(), rollout.id(), reply));
+  STEPPE_CO_TRY_VOID(show_rollout(core_.store.snapshot(), rollout.id(), core_.loop.wall(), reply));
   co_return Outcome<>();
 }
 
@@ -173,7 +179,7 @@ io::Task<Outcome<>> RolloutEndpoint::get(const schema::RolloutRequest& request, 
                                          schema::RolloutReply& reply) {
   auto look = [&](const Snapshot& snapshot, Keys& keys) {
     keys = {WatchKey::item(tables::kRollouts, "")};
-    return show_rollout(snapshot, request.rollout_id(), reply);
+    return show_rollout(snapshot, request.rollout_id(), core_.loop.wall(), reply);
   };
   co_return co_await server::answer(core_, request.query(), call, reply.mutable_meta(), look);
 }

@@ -4,6 +4,7 @@
 #include <format>
 #include <map>
 
+#include "agent/os/rollout/pace.h"
 #include "agent/os/rollout/spec.h"
 #include "init/base/text.h"
 
@@ -36,6 +37,9 @@ Rules::Rules(schema::Rollout rollout, std::vector<schema::RolloutNode> nodes, No
       ++by_rack_[member.rack].all;
     }
     if (!row.lease().empty() && (member.phase != Phase::kPending || row.going_back())) ++begun_;
+    if (member.phase == Phase::kPending && row.order() == "fetch" && row.start_time() == 0)
+      ahead_.insert(members_.size());
+    member.soaks_since = now.mono;
     member.row = std::move(row);
     members_.push_back(std::move(member));
     count(members_.size() - 1, +1);
@@ -46,8 +50,14 @@ void Rules::count(size_t at, int sign) {
   const Member& member = members_[at];
   const auto keep = [&](std::set<size_t>& set) { sign > 0 ? (void)set.insert(at) : (void)set.erase(at); };
   in_phase_[static_cast<size_t>(member.phase)] += sign;
-  if (member.phase == Phase::kPending) keep(pending_);
-  if (member.phase == Phase::kDone) by_hardware_[member.hardware].done += sign;
+  if (member.phase == Phase::kPending) {
+    keep(pending_);
+    by_hardware_[member.hardware].pending += sign;
+  }
+  if (member.phase == Phase::kDone) {
+    keep(done_);
+    by_hardware_[member.hardware].done += sign;
+  }
   if (has_turn(member.phase) && member.row.set_aside()) {
     keep(aside_);
     if (!member.row.written_off()) by_hardware_[member.hardware].unheard += sign;
@@ -61,6 +71,9 @@ void Rules::count(size_t at, int sign) {
 void Rules::enter(size_t at, Phase phase, std::string reason) {
   count(at, -1);
   Member& member = members_[at];
+  if (phase == Phase::kSoaking) member.soaks_since = now_.mono;
+  ahead_.erase(at);
+  silent_since_.erase(at);
   member.phase = phase;
   member.since = now_.mono;
   member.fine_since.reset();
@@ -114,6 +127,7 @@ void Rules::blame(size_t at, const std::string& why) {
   const std::string told = std::format("{}: {}", member.row.name(), why);
   if (member.row.going_back()) return halt(told);
   members_[at].row.set_blamed(true);
+  step_.members.insert(at);
   schema::RolloutHardware& hardware = *rollout_.mutable_hardware(static_cast<int>(member.hardware));
   hardware.set_failures(hardware.failures() + 1);
   step_.rollout = true;
@@ -152,14 +166,30 @@ bool Rules::wave_allows() {
   return false;
 }
 
+int64_t Rules::most_away() const {
+  const int64_t pace = present_pace(rollout_, taking_part_);
+  return std::min(pace, room_for_.value_or(pace));
+}
+
+bool Rules::may_await_room(size_t at) const {
+  return pace_grows(rollout_.spec(), taking_part_) && away_.size() > 1 && members_[at].phase == Phase::kDraining &&
+         members_[at].row.order() == "wait" && !members_[at].row.going_back();
+}
+
+void Rules::name_lease(size_t at) {
+  schema::RolloutNode& row = members_[at].row;
+  if (row.has_profile() && !row.going_back())
+    row.mutable_profile()->set_attempt(std::format("{}/{}", rollout_.id(), row.retries()));
+  row.set_lease(rollout_.id() + (row.going_back() ? "/back" : ""));
+}
+
 void Rules::lease(size_t at, const Sight& sight) {
   schema::RolloutNode& row = members_[at].row;
   if (!row.going_back()) {
     ++begun_;
     row.set_start_time(now_.wall.unix_ns);
-    if (row.has_profile()) row.mutable_profile()->set_attempt(std::format("{}/{}", rollout_.id(), row.retries()));
   }
-  row.set_lease(rollout_.id() + (row.going_back() ? "/back" : ""));
+  name_lease(at);
   if (!row.going_back() && sight.report != nullptr) row.set_from_version(sight.report->version());
   enter(at, Phase::kLeased);
   if (!row.going_back()) order(at, "fetch");
@@ -176,6 +206,7 @@ Rules::Hindrance Rules::try_lease(Fleet& fleet, size_t at, std::optional<size_t>
     // The image may be why they are silent.
     if (same.unheard > same.done) return Hindrance::kUnheard;
     if (same.done < spec.canaries() && same.done + same.away >= spec.canaries()) return Hindrance::kTurn;
+    if (awaits_proof(at)) return Hindrance::kTurn;
 
     // Bad settings fail on any hardware, so the first canaries go alone.
     const bool untested = !rollout_.profiles().empty() && in_phase_[static_cast<size_t>(Phase::kDone)] == 0;
@@ -220,12 +251,21 @@ Rules::Hindrance Rules::try_lease(Fleet& fleet, size_t at, std::optional<size_t>
 void Rules::lease_some(Fleet& fleet) {
   if (pending_.empty() || rollout_.status() != "running") return;
   const bool back = rollout_.turning_back();
-  const auto most = static_cast<size_t>(amount_of(rollout_.spec().max_unavailable(), taking_part_));
+  const auto most = static_cast<size_t>(most_away());
   if (away_.size() >= most) return;
   if (!back && !window_is_open(rollout_.spec(), now_.wall)) {
     stuck_since_.reset();
     return describe("running", std::format("waits for its window ({})", rollout_.spec().window()));
   }
+  if (!silent_since_.empty()) {
+    const std::string& name = members_[silent_since_.begin()->first].row.name();
+    return describe("running", std::format("waits for {}, which has fallen silent since its turn", name));
+  }
+  if (!back) {
+    begin_new_classes(fleet, most);
+    begin_servers(fleet, most);
+  }
+
   Hindrance worst = Hindrance::kNone;
   std::optional<size_t> leader;
   for (auto next = pending_.begin(); next != pending_.end() && away_.size() < most;) {
@@ -297,6 +337,7 @@ void Rules::settle() {
 }
 
 Step Rules::finish() {
+  if (rollout_.status() != "running") end_fetching_ahead();
   if (rollout_.awaits_edge() && (!away_.empty() || rollout_.status() != "running")) {
     rollout_.clear_awaits_edge();
     step_.rollout = true;
@@ -322,7 +363,9 @@ Step Rules::step(Fleet& fleet, Now now) {
     // That it turns back is stored before any node is let go for it: the next leader would drain that node again.
     if (rollout_.turning_back() == back) advance(fleet, at);
   }
+  watch_done(fleet);
   lease_some(fleet);
+  fetch_ahead(fleet);
   settle();
   return finish();
 }
@@ -339,6 +382,7 @@ Step Rules::resume(Now now) {
     hardware.set_failures(0);
     hardware.set_paused(false);
   }
+  if (rollout_.pace() < 2 && std::ranges::any_of(rollout_.hardware(), &schema::RolloutHardware::proven)) grow_pace();
   for (const size_t at : std::vector(away_.begin(), away_.end())) {
     if (members_[at].phase == Phase::kStaged) members_[at].since = now.mono;
     if (members_[at].phase != Phase::kLost) continue;

@@ -2,6 +2,7 @@
 
 #include <array>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -30,7 +31,7 @@
 // and counts as unavailable until it is heard again, or an operator resumes without it.
 //
 // Edge nodes may be absent in any phase: edge_turn.cc has their rules. settings_turn.cc has those for profiles and for
-// diskless machines.
+// diskless machines, and evidence.cc those for machines before and after their turn.
 //
 // Whoever drives it does a step's acts first and stores its rows afterwards. Acts follow from phases that are stored
 // already and may be repeated, so a leader may die between any two of them. Deadlines count from when this object first
@@ -68,6 +69,7 @@ struct Member {
   bool edge = false;  // as last seen
   Duration notice{};
   std::optional<MonoTime> absent_since = {};
+  MonoTime soaks_since = {};  // It took work again then.
 };
 
 // What the leader sees of one node.
@@ -146,6 +148,8 @@ class Rules {
   Step supersede(Now now);
   // Loses the member at once, since its Act::kPowerCycle could not be done.
   Step power_cycle_failed(size_t at, const std::string& why, Now now);
+  // Puts these members back in line, since their Act::kDrain was not done: the other turns have the room.
+  Step await_room(const std::vector<size_t>& crowded, Now now);
   // Ends a rollout that only awaits edge nodes, for a newer one that has all of them. Otherwise it does nothing.
   // One of profiles gives way to any other, because its machines catch up later. So does a catch-up in which no node
   // has its turn.
@@ -154,10 +158,12 @@ class Rules {
   const schema::Rollout& rollout() const { return rollout_; }
   const std::vector<Member>& members() const { return members_; }
   const std::set<size_t>& pending() const { return pending_; }
+  // Tells whether the member's drain is to wait if other turns have taken the room for its allocations.
+  bool may_await_room(size_t at) const;
 
  private:
   struct Tally {
-    int64_t all = 0, away = 0, done = 0;
+    int64_t all = 0, away = 0, done = 0, pending = 0;
     int64_t unheard = 0;  // set aside, and not written off
   };
   // Why no further node begins its turn.
@@ -174,6 +180,8 @@ class Rules {
   void lease_some(Fleet& fleet);
   bool wave_allows();
   Hindrance try_lease(Fleet& fleet, size_t at, std::optional<size_t>& leader);
+  int64_t most_away() const;
+  void name_lease(size_t at);
   void lease(size_t at, const Sight& sight);
   void be_stuck(Hindrance hindrance);
   void settle();
@@ -195,6 +203,19 @@ class Rules {
   void lose(size_t at, const std::string& why);
   void send_back(size_t at, const std::string& why);
 
+  // evidence.cc
+  std::string crash_of(size_t at, const Sight& sight) const;
+  void begin_soak(Fleet& fleet, size_t at, const Sight& sight);
+  void pass_gates(size_t at);
+  void grow_pace();
+  void watch_one(Fleet& fleet, size_t at);
+  void watch_done(Fleet& fleet);
+  bool awaits_proof(size_t at) const;
+  void begin_new_classes(Fleet& fleet, size_t most);
+  void begin_servers(Fleet& fleet, size_t most);
+  void fetch_ahead(Fleet& fleet);
+  void end_fetching_ahead();
+
   // settings_turn.cc
   bool runs_goal_image(size_t at, const schema::MachineReport& report) const;
   bool runs_goal(size_t at, const schema::MachineReport& report) const;
@@ -215,13 +236,17 @@ class Rules {
 
   schema::Rollout rollout_;
   std::vector<Member> members_;
-  std::set<size_t> pending_;
+  std::set<size_t> pending_, done_;
+  std::set<size_t> ahead_;  // pending, and told to fetch; no edge nodes
   std::set<size_t> away_;  // in their turn, or lost and not written off
   std::set<size_t> aside_;  // in their turn, but not counted as unavailable
   std::array<int64_t, kPhaseNames.size()> in_phase_{};
   std::vector<Tally> by_hardware_, by_rack_;
   int64_t taking_part_ = 0;  // all that were not skipped from the beginning
   int64_t begun_ = 0;  // that had a turn, and do not wait for another
+  std::map<size_t, MonoTime> silent_since_;  // of those that are done, and not yet blamed for it
+  size_t watched_ = 0;  // the last of `done_` that was looked at
+  std::optional<int64_t> room_for_;  // so many turns, since a drain last found no room
   std::optional<MonoTime> wave_ended_, stuck_since_;
   Now now_;
   Step step_;

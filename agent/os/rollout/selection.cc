@@ -101,6 +101,29 @@ endpoint::Outcome<> check_the_check_job(const state::Snapshot& snapshot, const s
                   spec.check_job(), spec.check_namespace(), job ? "is of another kind" : "is not registered"));
 }
 
+endpoint::Outcome<> check_patterns_match(const state::Snapshot& snapshot, const schema::RolloutSpec& spec) {
+  std::set<std::string> pools, classes, datacenters;
+  snapshot.each_node({}, state::Order::kForward, [&](const state::NodeView& node) {
+    pools.emplace(node.pool());
+    classes.emplace(node.node_class());
+    datacenters.emplace(node.datacenter());
+    return true;
+  });
+
+  const auto check = [](const char* what, const auto& patterns, std::set<std::string>& known) -> endpoint::Outcome<> {
+    for (const std::string& pattern : patterns) {
+      if (std::ranges::any_of(known, [&](const std::string& name) { return glob_match(pattern, name); })) continue;
+      known.erase("");
+      const std::string others = known.empty() ? "none" : join({known.begin(), known.end()}, ", ");
+      return endpoint::bad_request(std::format("no node has the {} \"{}\". Nodes have: {}", what, pattern, others));
+    }
+    return {};
+  };
+  STEPPE_TRY_VOID(check("pool", spec.node_pools(), pools));
+  STEPPE_TRY_VOID(check("class", spec.node_classes(), classes));
+  return check("datacenter", spec.datacenters(), datacenters);
+}
+
 const schema::Image& build_for(const std::vector<schema::Image>& builds, const schema::MachineReport& machine) {
   const auto fitting = std::ranges::find(builds, machine.arch(), &schema::Image::arch);
   return fitting == builds.end() ? builds.front() : *fitting;

@@ -47,6 +47,9 @@ class TurnMaker {
 const schema::Image& build_for(const std::vector<schema::Image>& builds, const schema::MachineReport& machine);
 endpoint::Outcome<> check_the_check_job(const state::Snapshot& snapshot, const schema::RolloutSpec& spec);
 
+// 400 if no node has one of the spec's pools, classes or datacenters, as after a typing error. Pure.
+endpoint::Outcome<> check_patterns_match(const state::Snapshot& snapshot, const schema::RolloutSpec& spec);
+
 // 400 for a spec that is wrong, and when no machine would get the image: each reason with a node that has it. Pure.
 endpoint::Outcome<Selection> select_nodes(const state::Snapshot& snapshot, schema::RolloutSpec spec);
 // The same for these builds of one version, among the nodes of these ids. Null stands for all. `spec` is complete.

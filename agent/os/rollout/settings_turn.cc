@@ -62,8 +62,7 @@ void Rules::applying(Fleet& fleet, size_t at, const Sight& sight) {
 
   if (report != nullptr && sight.ready && !report->profile().trial()) {
     if (is_goal_stamp(member.row, report->profile().stamp())) {
-      if (!back) fleet.before_soak(member.row);
-      return let_go(at, back ? Phase::kReverted : Phase::kSoaking, "");
+      return back ? let_go(at, Phase::kReverted, "") : begin_soak(fleet, at, sight);
     }
 
     const bool failed = settings_have_failed(member.row, *report);

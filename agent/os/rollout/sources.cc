@@ -14,7 +14,8 @@ namespace {
 
 bool passes_the_file_on(const Member& member) {
   constexpr std::array kPhases = {Phase::kLeased, Phase::kDraining, Phase::kTrial, Phase::kSoaking, Phase::kDone};
-  return !member.row.going_back() && std::ranges::contains(kPhases, member.phase);
+  const bool fetches_ahead = member.phase == Phase::kPending && member.row.order() == "fetch" && !member.edge;
+  return fetches_ahead || (!member.row.going_back() && std::ranges::contains(kPhases, member.phase));
 }
 
 }  // namespace

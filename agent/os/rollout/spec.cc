@@ -63,8 +63,8 @@ Result<> complete_spec(schema::RolloutSpec& spec) {
 
 Result<> complete_limits(schema::RolloutSpec& spec) {
   if (!spec.has_canaries()) spec.set_canaries(1);
-  if (spec.max_unavailable().empty()) spec.set_max_unavailable("1");
-  if (spec.waves().empty() || *spec.waves().rbegin() != "100%") spec.add_waves("100%");
+  if (spec.max_unavailable().empty() && !spec.waves().empty()) spec.set_max_unavailable("1");
+  if (!spec.waves().empty() && *spec.waves().rbegin() != "100%") spec.add_waves("100%");
   if (spec.time_zone().empty()) spec.set_time_zone("UTC");
   if (!spec.has_soak()) spec.set_soak(Duration(1min).count());
   if (spec.healthy_deadline() == 0) spec.set_healthy_deadline(Duration(10min).count());
@@ -78,7 +78,7 @@ Result<> complete_limits(schema::RolloutSpec& spec) {
   if (spec.bandwidth() != 0 && spec.bandwidth() < kLeastBandwidth) {
     return bad_setting("bandwidth", R"(expected bytes a second, 1 KiB at least, such as "10MiB")");
   }
-  STEPPE_TRY_VOID(check_amount("max_unavailable", spec.max_unavailable()));
+  if (!spec.max_unavailable().empty()) STEPPE_TRY_VOID(check_amount("max_unavailable", spec.max_unavailable()));
   if (!spec.max_unavailable_per_rack().empty()) {
     STEPPE_TRY_VOID(check_amount("max_unavailable_per_rack", spec.max_unavailable_per_rack()));
   }

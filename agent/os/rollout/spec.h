@@ -10,7 +10,7 @@
 // What an operator asks of a rollout. Pure.
 namespace steppe::rollout {
 
-// Fills in the defaults. kInvalid names the setting and what it takes.
+// Fills in the defaults. max_unavailable stays empty if the pace is to grow (pace.h). kInvalid names the setting and what it takes.
 Result<> complete_spec(schema::RolloutSpec& spec);
 // Does the same for a profile, which need not name an image.
 Result<> complete_limits(schema::RolloutSpec& spec);

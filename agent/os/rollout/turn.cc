@@ -259,8 +259,7 @@ void Rules::restarting(Fleet& fleet, size_t at, const Sight& sight) {
     } else if (member.row.diskless() && member.row.has_profile()) {
       return begin_live(at);
     } else {
-      fleet.before_soak(member.row);
-      return let_go(at, Phase::kSoaking, "");
+      return begin_soak(fleet, at, sight);
     }
   } else if (heard && member.row.has_profile() && !member.row.diskless() && !member.row.going_back()) {
     // It can go back only once its trials are over.
@@ -305,11 +304,13 @@ void Rules::soaking(Fleet& fleet, size_t at, const Sight& sight) {
     return enter(at, Phase::kReverted, "it left the image again");
   }
   if (rollout_.turning_back()) return send_back(at, "the rollout turned back");
-  const Gates gates =
-      sight.ready ? fleet.gates(member) : Gates{Gates::Kind::kWaitForNode, "its heartbeats do not come"};
+
+  Gates gates{Gates::Kind::kFailed, crash_of(at, sight)};
+  if (gates.why.empty())
+    gates = sight.ready ? fleet.gates(member) : Gates{Gates::Kind::kWaitForNode, "its heartbeats do not come"};
   if (gates.kind == Gates::Kind::kHold) {
     if (!member.fine_since) member.fine_since = now_.mono;
-    if (now_.mono - *member.fine_since >= Duration(spec.soak())) return enter(at, Phase::kDone);
+    if (now_.mono - *member.fine_since >= Duration(spec.soak())) return pass_gates(at);
     return note(at, "");
   }
   member.fine_since.reset();

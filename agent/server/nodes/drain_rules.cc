@@ -13,8 +13,10 @@
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
+#include "agent/schema/rollout.pb.h"
 #include "agent/state/job_key.h"
 #include "agent/state/row_facts.h"
+#include "agent/state/tables/tables.h"
 #include "agent/volumes/access.h"
 #include "agent/volumes/node_data.h"
 #include "agent/volumes/offers.h"
@@ -42,6 +44,12 @@ bool counts_for_drain(DrainWorth worth) { return worth >= DrainWorth::kUnhealthy
 bool node_is_silent(const state::Snapshot& snapshot, const NodeId& id) {
   const auto node = snapshot.node(id);
   return !node || node->status() == state::NodeStatus::kDown || node->status() == state::NodeStatus::kDisconnected;
+}
+
+// Its allocations look healthy until the machine has gone down and been missed.
+bool is_told_to_reboot(const state::Snapshot& snapshot, const NodeId& id) {
+  return snapshot.item_index(tables::kLeases) != 0 &&
+         tables::kLeases.find_or_new(snapshot, id.text()).row.order() == "reboot";
 }
 
 // A silent node never says that what it was told to stop has stopped.
@@ -80,6 +88,7 @@ DrainWorth drain_worth(const state::Snapshot& snapshot, const AllocView& alloc, 
   if (alloc.client_status() == state::ClientStatus::kPending) return DrainWorth::kStarting;
   if (alloc.client_status() != state::ClientStatus::kRunning || node_is_silent(snapshot, alloc.node_id()))
     return DrainWorth::kUndecided;
+  if (is_told_to_reboot(snapshot, alloc.node_id())) return DrainWorth::kUndecided;
   if (std::ranges::binary_search(unheard, alloc.node_id())) return DrainWorth::kUnheard;
   if (!alloc.healthy()) {
     // A node that judges by the migrate block says so with an empty status. Where nobody judges, running is healthy.

@@ -170,6 +170,7 @@ std::string plan_text(const upgrade::Plan& plan) {
 struct Asked {
   std::string verb, word;
   upgrade::Downgrade downgrade = upgrade::Downgrade::kRefuse;
+  std::optional<upgrade::OlderImages> ahead = {};  // "stage" only writes the image
 };
 
 // Nullopt: not words that this command knows.
@@ -187,6 +188,8 @@ std::optional<Asked> read_words(const std::vector<std::string>& words) {
   Asked asked{.verb = words[0], .word = {}};
   for (size_t i = 1; i < words.size(); ++i) {
     if (verb->takes_downgrade && words[i] == "-downgrade") asked.downgrade = upgrade::Downgrade::kAllow;
+    else if (asked.verb == "stage" && words[i] == "-ahead") asked.ahead = upgrade::OlderImages::kKeep;
+    else if (asked.verb == "stage" && words[i] == "-ahead-replacing") asked.ahead = upgrade::OlderImages::kMayGo;
     else if (verb->takes_word && asked.word.empty() && !words[i].empty()) asked.word = words[i];
     else return std::nullopt;
   }
@@ -230,6 +233,7 @@ Result<upgrade::Plan> make_plan(const Asked& asked, const upgrade::Facts& facts,
   if (asked.verb == "stage") {
     STEPPE_TRY(const upgrade::Candidate candidate, slots.judge_new(asked.word, upgrade::security_floor(facts)).wrap("the new image"));
     STEPPE_TRY_VOID(have_extensions(candidate.manifest, places));
+    if (asked.ahead) return upgrade::write_ahead(facts, candidate, asked.downgrade, *asked.ahead);
     return upgrade::stage(facts, candidate, asked.downgrade);
   }
   if (asked.verb == "try") {
@@ -283,6 +287,8 @@ Result<upgrade::Plan> change_esp(const Asked& asked, MachineSlots& slots, const 
 
 // The plan that is returned has no steps.
 Result<upgrade::Plan> change_card(const Asked& asked, const MachineSlots& slots, const Places& places, upgrade::ImageSource* source) {
+  // The next start would try an image on the idle side (continue_trial()).
+  if (asked.ahead) return upgrade::Plan{.summary = "a card's side is written only when the image is staged"};
   STEPPE_TRY(const auto card, CardSlots::open(places, slots, CardSlots::Access::kChange));
   STEPPE_TRY(const tryboot::Facts facts, card->survey());
   STEPPE_TRY(const tryboot::Plan plan, make_plan(asked, facts, slots, places));
@@ -525,7 +531,7 @@ int slots_command(const std::vector<std::string>& given, Places places) {
   const std::optional<Asked> asked = take_places(words, places) ? read_words(words) : std::nullopt;
   if (words.size() == 5 && words[0] == "rebuild") return run_rebuild(words, places);
   if (!asked) {
-    std::fprintf(stderr, "steppe-node slots: expected [-efi DIR] [-efivars DIR] [-run DIR] and one of boot, list, stage FILE [-downgrade], try VERSION [-downgrade], bless, revert, return-try, forgive DIGEST, rebuild BASE DELTA FILE SIZE or remove EXTENSION\n");
+    std::fprintf(stderr, "steppe-node slots: expected [-efi DIR] [-efivars DIR] [-run DIR] and one of boot, list, stage FILE [-downgrade] [-ahead | -ahead-replacing], try VERSION [-downgrade], bless, revert, return-try, forgive DIGEST, rebuild BASE DELTA FILE SIZE or remove EXTENSION\n");
     return 2;
   }
   if (asked->verb == "boot") {

@@ -21,9 +21,7 @@ const FIELDS: Field[] = [
   {
     name: "unavailable",
     label: "Nodes at once",
-    value: 1,
-    required: true,
-    hint: "A number, or a percentage such as 10%",
+    hint: "A number, or a percentage such as 10%. Empty: it grows from one node to a tenth",
   },
   { name: "canaries", label: "Canaries", type: "number", value: 1, required: true, hint: "Of each hardware class" },
   { name: "soak", label: "Soak time", value: "1m", required: true, hint: "How long each node must stay healthy" },
