@@ -31,7 +31,7 @@ network {
     addresses = ["10.0.0.7/24", "fd00::7/64"]     # none; of several cards that fit, the first with a cable in it has them
     gateway   = "10.0.0.1"                        # none; IPv4
     gateway6  = "fd00::1"                         # none; IPv6
-    mtu       = 9000                              # as it is
+    mtu       = 9000                              # what DHCP announces, or as it is
     route "192.168.0.0/16" {
       gateway = "10.0.0.2" # without: what is there is on this link
       metric  = 50         # 0; the lower one is taken

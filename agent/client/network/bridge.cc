@@ -140,10 +140,10 @@ Result<> Bridge::bring_up(kernel::RouteSocket& host) {
     if (link.name == settings_.name && link.kind != "bridge")
       return {Code::kInvalid, link.name + " exists and is no bridge"};
     // Packets that are too large for the way out would depend on ICMP getting through.
-    const auto leads_out = [&](const kernel::Route& route) {
-      return route.destination.length == 0 && route.link == link.index;
-    };
-    if (std::ranges::any_of(routes, leads_out)) mtu_ = std::clamp(link.mtu, 1280U, mtu_);
+    for (const kernel::Route& route : routes) {
+      if (route.destination.length != 0 || route.link != link.index) continue;
+      mtu_ = std::clamp(route.mtu == 0 ? link.mtu : std::min(link.mtu, route.mtu), 1280U, mtu_);
+    }
   }
   if (!exists()) STEPPE_TRY_VOID(host.add_bridge(settings_.name, hardware_address(address_in(settings_.ipv4, 1))));
   const int link = link_index(settings_.name);

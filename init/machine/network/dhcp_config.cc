@@ -37,6 +37,14 @@ std::string dhcp_config(const std::vector<std::string>& links, std::string_view 
   return out + (probing == Probing::kYes ? "noipv4ll\n" : "noarp\n");  // an address of nobody's network helps nobody
 }
 
+std::string without_announced_mtu(const std::set<std::string>& links) {
+  std::string out;
+  for (const std::string& link : links) {
+    if (is_plain(link)) out += std::format("interface {}\nnooption interface_mtu\n", link);
+  }
+  return out;
+}
+
 std::string client_duid(const Settings& settings, const Observed& observed, const std::string& own_card) {
   constexpr size_t kEthernetAddress = 17;
   std::string card;

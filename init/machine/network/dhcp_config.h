@@ -1,5 +1,6 @@
 #pragma once
 
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -17,6 +18,8 @@ enum class Probing : uint8_t { kNo, kYes };
 // the servers; "": none. Names that hold more than letters, digits, '.', '-' and '_' are left out: they would be another
 // setting of the file.
 std::string dhcp_config(const std::vector<std::string>& links, std::string_view host_name, Probing probing = Probing::kNo);
+// The end of that file, by which dhcpcd ignores the MTU of the leases of these links.
+std::string without_announced_mtu(const std::set<std::string>& links);
 
 // Where dhcpcd has its files. A machine keeps them in memory.
 inline constexpr const char* kDhcpState = "/var/lib/dhcpcd";

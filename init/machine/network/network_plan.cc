@@ -49,6 +49,15 @@ std::vector<Action> renamings(const Settings& settings, const Observed& observed
   return {};
 }
 
+// dhcpcd puts the MTU of a lease on its routes, and leaves the card as it is. Below 1280, a link would lose IPv6.
+uint32_t announced_mtu(const Observed& observed, const NetworkLink& link) {
+  constexpr uint32_t kLeastForIpv6 = 1280;
+  for (const kernel::Route& route : observed.routes) {
+    if (route.link == link.index && route.mtu != 0 && route.destination.address.size == 4) return std::max(route.mtu, kLeastForIpv6);
+  }
+  return 0;
+}
+
 class Planner {
  public:
   Planner(const Settings& settings, const Observed& observed) : settings_(settings), observed_(observed) {
@@ -226,7 +235,8 @@ class Planner {
     const LinkSettings* wanted = of(link);
     const bool ours = link.loopback || wanted != nullptr || (settings_.others_by_dhcp && is_device(settings_, link));
     if (!ours) return;
-    if (wanted != nullptr && wanted->mtu != 0 && wanted->mtu != link.mtu) out_.push_back(SetMtu{link.index, wanted->mtu});
+    const uint32_t mtu = wanted != nullptr && wanted->mtu != 0 ? wanted->mtu : announced_mtu(observed_, link);
+    if (mtu != 0 && mtu != link.mtu) out_.push_back(SetMtu{link.index, mtu});
     if (!link.up) {
       // A VLAN goes up after its parent, a bond once a member can carry it or not at all.
       out_.push_back(SetUp{link.index, true});
@@ -257,6 +267,14 @@ std::vector<Action> next_actions(const Settings& settings, const Observed& obser
 std::vector<Action> leftovers(const Settings& before, const Settings& settings, const Observed& observed) {
   return Planner(settings, observed).leftovers_of(Planner(before, observed));
 }
+std::vector<std::string> links_below_their_mtu(const Observed& observed) {
+  std::vector<std::string> names;
+  for (const NetworkLink& link : observed.links) {
+    if (announced_mtu(observed, link) > link.mtu) names.push_back(link.name);
+  }
+  return names;
+}
+
 std::vector<std::string> dhcp_links(const Settings& settings, const Observed& observed) { return Planner(settings, observed).by_dhcp(); }
 
 }  // namespace steppe::network

@@ -92,6 +92,9 @@ std::vector<Action> next_actions(const Settings& settings, const Observed& obser
 // anew. Pure.
 std::vector<Action> leftovers(const Settings& before, const Settings& settings, const Observed& observed);
 
+// The names of the links whose routes have a larger MTU than they have themselves. TCP would ask for segments that the card drops.
+std::vector<std::string> links_below_their_mtu(const Observed& observed);
+
 // The names of the links on which addresses are asked for by DHCP, sorted: real devices and what was made, without loopback,
 // without members of a bond or bridge.
 std::vector<std::string> dhcp_links(const Settings& settings, const Observed& observed);

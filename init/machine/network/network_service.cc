@@ -166,7 +166,7 @@ io::Task<Result<>> NetworkService::serve_dhcp(const std::vector<std::string>& li
     dhcp_pause_ = std::clamp<Duration>(dhcp_pause_ * 2, kFirstPause, kLookAgain);
     dhcp_not_before_ = loop_.now() + dhcp_pause_;
   }
-  std::string config = dhcp_config(links, options_.host_name, looking_ == Looking::kFirst ? Probing::kYes : Probing::kNo);
+  std::string config = dhcp_config(links, options_.host_name, looking_ == Looking::kFirst ? Probing::kYes : Probing::kNo) + without_announced_mtu(too_small_);
   const bool same = config == dhcp_config_;
   if (same && (dhcp_ || links.empty() || loop_.now() < dhcp_not_before_)) co_return Result<>();
   co_await end_dhcp();
@@ -271,6 +271,9 @@ io::Task<Result<>> NetworkService::run(Settings settings, std::stop_token stop) 
     if (!observed.ok()) {
       result = std::move(observed).error();
       break;
+    }
+    for (const std::string& link : links_below_their_mtu(*observed)) {
+      if (too_small_.insert(link).second) logger_.warn("a card does not take the MTU that DHCP announces, and keeps its own", {{"link", link}});
     }
     const std::vector<std::string> refused = complaints_;
     const std::vector<std::string> links = dhcp_links(settings_, *observed);

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <functional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -98,6 +99,7 @@ class NetworkService {
   std::optional<kernel::LinkAddress> contested_;  // until its link has another address
   MonoTime patient_until_;                        // with that
   std::string dhcp_config_, resolv_;
+  std::set<std::string> too_small_;  // links, for the MTU of their leases
   std::vector<std::string> complaints_;  // of the last round, so that each is said once
   Status status_;
 };

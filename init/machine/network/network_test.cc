@@ -150,6 +150,20 @@ TEST(NetworkPlan, WithoutSettingsEveryDeviceIsAskedFor) {
   EXPECT_EQ(dhcp_links({}, kernel.state), (std::vector<std::string>{"eth0", "eth1"}));
 }
 
+TEST(NetworkPlan, TheMtuOfALeaseGoesOntoTheCard) {
+  ModelKernel kernel;
+  const int card = kernel.plug("eth0", "02:00:00:00:00:01");
+  kernel.state.routes.push_back({.destination = prefix("10.0.0.0/24"), .link = card, .mtu = 9000});
+  EXPECT_EQ(links_below_their_mtu(kernel.state), std::vector<std::string>{"eth0"});
+  settle({}, kernel);
+  EXPECT_EQ(kernel.link(card)->mtu, 9000U);
+  EXPECT_TRUE(links_below_their_mtu(kernel.state).empty());
+
+  kernel.state.routes.front().mtu = 576;
+  settle({}, kernel);
+  EXPECT_EQ(kernel.link(card)->mtu, 1280U);
+}
+
 TEST(NetworkPlan, AStaticLinkNeedsNoServer) {
   Settings settings;
   settings.others_by_dhcp = false;

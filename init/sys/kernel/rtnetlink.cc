@@ -235,6 +235,7 @@ Result<std::vector<Route>> RouteSocket::routes() {
       route.gateway = have.ip(RTA_GATEWAY);
       route.link = static_cast<int>(have.value(RTA_OIF));
       route.metric = have.value(RTA_PRIORITY);
+      route.mtu = Attributes(have.find(RTA_METRICS)).value(RTAX_MTU);
       out.push_back(route);
     });
     STEPPE_TRY_VOID(std::move(done));

@@ -37,6 +37,7 @@ struct Route {
   IpAddress gateway;     // size 0: on the link itself
   int link = 0;          // index; 0: the kernel finds it by the gateway
   uint32_t metric = 0;   // lower wins; 0: the kernel's choice
+  uint32_t mtu = 0;      // is only read; 0: that of its link
   bool operator==(const Route&) const = default;
 };
 

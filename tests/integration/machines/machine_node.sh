@@ -27,16 +27,18 @@ document=/run/sources/sys/firmware/qemu_fw_cfg/by_name/opt/steppe/config/raw
 printf 'version = 1\nagent {\n  log_level = "DEBUG"\n}\n' >$document
 
 # One server is there from the start, the other only later: the first lease serves meanwhile.
-dns 0 zero.test
+dns 0 zero.test --dhcp-option=option:mtu,1450
 "$bin/steppe-node" machine -root /run/sources -agent "$bin/steppe" -run /run/node -kind veth >"$work/node.log" 2>&1 & node=$!
 until_text "eth0 has its address" 'inet 192\.168\.70\.5[0-9]/24' ip addr show eth0
 until_text "and the default route" '^default via 192\.168\.70\.1 dev eth0' ip route
 until_text "resolv.conf has the lease's server" '^nameserver 192\.168\.70\.1$' cat /run/node/network/resolv.conf.d/resolv.conf
 until_text "and its domain" '^search zero\.test$' cat /run/node/network/resolv.conf.d/resolv.conf
 expect_text "loopback is up" 'UNKNOWN +127\.0\.0\.1/8' ip -br addr show lo
-dns 1 'one.test'
+dns 1 'one.test' --dhcp-option=option:mtu,9000
 until_text "eth1 gets its own when its server comes" 'inet 192\.168\.71\.5[0-9]/24' ip addr show eth1
 until_text "its server is added" '^nameserver 192\.168\.71\.1$' cat /run/node/network/resolv.conf.d/resolv.conf
+until_text "a smaller MTU from DHCP goes onto the card" 'mtu 1450' ip -o link show eth0
+until_text "and so does a larger one" 'mtu 9000' ip -o link show eth1
 expect_text "in order" '^nameserver 192.168.70.1,nameserver 192.168.71.1,search zero.test one.test,$' bash -c "tr '\n' ',' </run/node/network/resolv.conf.d/resolv.conf"
 
 # A device that is plugged in later.
@@ -73,6 +75,11 @@ network {
     addresses = ["192.168.70.40/24"]
     gateway   = "192.168.70.1"
   }
+  link "small" {
+    name = "eth1"
+    dhcp = true
+    mtu  = 1500
+  }
 }
 agent {
   log_level = "DEBUG"
@@ -83,6 +90,9 @@ until_text "the fixed address is there" 'inet 192\.168\.70\.40/24' ip addr show 
 expect_text "and no other one" '^1$' bash -c "ip -4 -o addr show eth0 | wc -l"
 until_text "one default route leads out by it" '^1$' bash -c "ip route show default dev eth0 | wc -l"
 expect_text "the other links keep theirs" 'inet 192\.168\.71\.5[0-9]/24' ip addr show eth1
+until_text "a card below the announced MTU has routes without it" '^1 0$' bash -c \
+  'echo $(ip route show default dev eth1 | wc -l) $(ip route show dev eth1 | grep -c mtu)'
+expect_text "and keeps its own" 'mtu 1500' ip -o link show eth1
 rm /run/sources/run/steppe/applied/steppe.hcl
 kill -HUP $node
 until_text "back to DHCP" 'inet 192\.168\.70\.5[0-9]/24' ip addr show eth0
