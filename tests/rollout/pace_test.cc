@@ -83,6 +83,7 @@ TEST(RolloutPace, AMachineThatFallsSilentAfterItsTurnIsAFailure) {
 
   rack.machines[0]->power_off(cluster::End::kPowerCut, 1h);
   const schema::Rollout rollout = rack.run_to_rest().rollout();
+  EXPECT_EQ(rollout.nodes().at("pending"), 3);
   EXPECT_EQ(rollout.status(), "paused");
   EXPECT_THAT(rollout.status_description(), HasSubstr("it has fallen silent since its turn"));
 }

@@ -313,6 +313,14 @@ TEST_F(KeptCopies, OfVersionTwoOpen) {
 
 std::string fixture_text(const std::string& name) { return opened("tests/data").read(name, Bytes::kib(64)).value(); }
 
+TEST(StoredHolder, NamesItsInstancesAndTheNodeToAsk) {
+  schema::CopyHolder holder;
+  ASSERT_TRUE(holder.ParseFromString(fixture_text("copy-holder-1")));
+  ASSERT_EQ(holder.instances_size(), 1);
+  EXPECT_EQ(holder.instances(0).name(), "db.g[0]");
+  EXPECT_EQ(holder.url(), "https://10.96.0.3:4646");
+}
+
 class StoredMarkers : public KeptCopies {
  protected:
   void load(const std::string& name) const {

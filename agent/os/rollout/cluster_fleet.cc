@@ -84,7 +84,7 @@ Sight ClusterFleet::look(const Member& member) {
   if (sight.edge)
     sight.notice =
         kPingsUntilNoticed * std::min<Duration>(state::edge_settings(*node).ping_interval, std::chrono::days(1));
-  if (member.phase == Phase::kPending) return sight;
+  if (member.phase == Phase::kPending || member.phase == Phase::kDone) return sight;
   sight.held = server::holding_rollout(snapshot_, node->id()) == rollout_.id();
   const std::set<AllocId> staying = scheduler::staying_on(snapshot_, node->id());
   const auto is_settled = [&](const AllocView& one) { return one.client_terminal() || staying.contains(one.id()); };

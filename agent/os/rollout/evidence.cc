@@ -14,10 +14,9 @@
 namespace steppe::rollout {
 namespace {
 
-// With the leader's two steps a second, each of 10,000 machines is seen every ten seconds.
-constexpr size_t kDoneWatchedInAStep = 500;
-// A reboot or a broken link takes less. No turn begins meanwhile.
-constexpr Duration kSilenceOfAFailure = std::chrono::minutes(2);
+// Each of 10,000 machines is seen every ten seconds.
+constexpr size_t kDoneWatchedAtOnce = 500;
+constexpr Duration kDoneWatchPeriod = std::chrono::milliseconds(450);
 
 }  // namespace
 
@@ -60,7 +59,8 @@ void Rules::watch_one(Fleet& fleet, size_t at) {
   if (!is_there) return;
 
   std::string why = crash_of(at, sight);
-  if (silent_since_.contains(at) && now_.mono - silent_since_.at(at) >= kSilenceOfAFailure)
+  // No turn begins during a silence, so it may be as long as the reboot of a large server.
+  if (silent_since_.contains(at) && now_.mono - silent_since_.at(at) >= Duration(rollout_.spec().healthy_deadline()))
     why = "it has fallen silent since its turn";
   if (!why.empty()) {
     silent_since_.erase(at);
@@ -81,8 +81,10 @@ void Rules::watch_one(Fleet& fleet, size_t at) {
 }
 
 void Rules::watch_done(Fleet& fleet) {
-  if (rollout_.aborting()) return;
-  for (size_t left = std::min(done_.size(), kDoneWatchedInAStep); left > 0 && !rollout_.turning_back(); --left) {
+  if (rollout_.aborting() || now_.mono < watch_at_) return;
+  watch_at_ = now_.mono + kDoneWatchPeriod;
+
+  for (size_t left = std::min(done_.size(), kDoneWatchedAtOnce); left > 0 && !rollout_.turning_back(); --left) {
     const auto next = done_.upper_bound(watched_);
     watched_ = next == done_.end() ? *done_.begin() : *next;
     watch_one(fleet, watched_);

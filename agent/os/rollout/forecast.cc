@@ -19,9 +19,12 @@ namespace {
 class WillingFleet final : public Fleet {
  public:
   WillingFleet(ClusterFleet& cluster, const schema::Rollout& rollout)
-      : cluster_(cluster), digest_(rollout.digest()), version_(rollout.version()) {}
+      : cluster_(cluster), rollout_(rollout) {}
 
   Sight look(const Member& member) override {
+    // Nothing more is to be learnt from such a machine, and the rules look at hundreds in each round.
+    if (member.phase == Phase::kDone && rollout_.hardware(static_cast<int>(member.hardware)).proven()) return {};
+
     auto [known, first] = seen_.try_emplace(member.row.position());
     if (first) known->second = cluster_.look(member);
     Sight sight = known->second;
@@ -31,9 +34,9 @@ class WillingFleet final : public Fleet {
     sight.draining = sight.has_successor = false;
     sight.report = &report_;
     report_.set_lease(member.row.lease());
-    report_.set_version(member.phase >= Phase::kRebooting ? version_ : member.row.from_version());
+    report_.set_version(member.phase >= Phase::kRebooting ? rollout_.version() : member.row.from_version());
     report_.set_fetched(true);
-    const std::string& digest = member.row.digest().empty() ? digest_ : member.row.digest();
+    const std::string& digest = digest_for(rollout_, member.row);
     report_.set_next(digest);
     report_.set_digest(member.phase >= Phase::kRebooting ? digest : "");
     report_.set_boot_id(member.phase >= Phase::kRebooting ? "after" : "before");
@@ -47,7 +50,7 @@ class WillingFleet final : public Fleet {
 
  private:
   ClusterFleet& cluster_;
-  const std::string digest_, version_;
+  const schema::Rollout& rollout_;
   std::map<int64_t, Sight> seen_;
   schema::MachineReport report_;
 };

@@ -245,6 +245,7 @@ class Rules {
   int64_t taking_part_ = 0;  // all that were not skipped from the beginning
   int64_t begun_ = 0;  // that had a turn, and do not wait for another
   std::map<size_t, MonoTime> silent_since_;  // of those that are done, and not yet blamed for it
+  MonoTime watch_at_;
   size_t watched_ = 0;  // the last of `done_` that was looked at
   std::optional<int64_t> room_for_;  // so many turns, since a drain last found no room
   std::optional<MonoTime> wave_ended_, stuck_since_;
