@@ -35,8 +35,7 @@ void Rules::begin_soak(Fleet& fleet, size_t at, const Sight& sight) {
 
 void Rules::pass_gates(size_t at) {
   enter(at, Phase::kDone);
-  const bool has_evidence = rollout_.hardware(static_cast<int>(members_[at].hardware)).proven();
-  if (has_evidence) grow_pace();
+  if (std::ranges::any_of(rollout_.hardware(), &schema::RolloutHardware::proven)) grow_pace();
   if (room_for_) ++*room_for_;
 }
 
