@@ -27,6 +27,8 @@ namespace steppe::build {
 namespace {
 
 constexpr Bytes kMaxContent = Bytes::gib(2);
+// Servers take it from the image that they offer. It comes from the build host, as the stub does.
+constexpr const char* kIpxeForBios = "/usr/lib/ipxe/undionly.kpxe";
 
 std::string table(const std::vector<Share>& shares) {
   std::string out;
@@ -184,6 +186,7 @@ struct Parts {
   BootPrograms boot;
   std::string microcode;
   BiosLoader bios;
+  std::string ipxe;
 };
 
 // What a build takes from, and where it notes what it took.
@@ -194,8 +197,9 @@ struct Shelf {
 
 // A machine that booted from the network installs this boot loader. It is signed only for Secure Boot, so that any other
 // image is the same whether it is signed here or later.
-Result<> add_loader(const spec::Spec& spec, std::string loader, fs::Tree& root) {
+Result<> add_loader(const spec::Spec& spec, std::string loader, const BiosLoader& bios, fs::Tree& root) {
   if (root.find("usr/bin/steppe-node") == nullptr) return {};
+  if (!bios.disk.empty()) STEPPE_TRY_VOID(root.add_file("usr/share/steppe/loader.bios", bios.disk));
   if (spec.signing.enroll != spec::Signing::Enroll::kOff) {
     STEPPE_TRY(loader, finish_loader(spec, loader));
   }
@@ -233,7 +237,8 @@ Result<Parts> make_parts(const spec::Spec& spec, Shelf shelf, const Shop& shop, 
   report.step("root");
   STEPPE_TRY(parts.boot, take_boot_programs(spec, packages));
   STEPPE_TRY(fs::Tree root, host_root(spec, parts.kernel, table, packages, shop));
-  STEPPE_TRY_VOID(add_loader(spec, parts.boot.loader, root));
+  STEPPE_TRY(parts.bios, make_bios_loader(spec, packages, shop));
+  STEPPE_TRY_VOID(add_loader(spec, parts.boot.loader, parts.bios, root));
   STEPPE_TRY_VOID(whole.add_tree(boot::kHostSide, root));
   STEPPE_TRY(std::string squashfs, make_squashfs(whole, spec.compression, spec.image.date_s, scratch, bench, report));
   report.step("scan of the finished root");
@@ -251,7 +256,11 @@ Result<Parts> make_parts(const spec::Spec& spec, Shelf shelf, const Shop& shop, 
   add_share(outcome.shares, "kernel", parts.kernel.program->size());
   shelf.parts.add_file("./linux", parts.kernel.program, spec::Role::kKernel);
   if (!spec.boot.package.empty()) shelf.parts.add_file("./stub", fs::make_content(parts.boot.stub), spec::Role::kBoot);
-  STEPPE_TRY(parts.bios, make_bios_loader(spec, packages, shop));
+  if (spec.boot.bios) {
+    STEPPE_TRY(parts.ipxe, io::read_path(kIpxeForBios, Bytes::mib(1)).wrap("boot.bios needs Debian's package ipxe"));
+    add_share(outcome.shares, "iPXE", parts.ipxe.size());
+    shelf.parts.add_file("./ipxe", fs::make_content(parts.ipxe), std::nullopt);
+  }
   STEPPE_TRY(parts.microcode, make_microcode(spec, packages));
   if (!parts.microcode.empty()) add_share(outcome.shares, "microcode", parts.microcode.size());
   outcome.kernel = parts.kernel.release;
@@ -269,6 +278,7 @@ Result<std::string> make_image(const spec::Spec& spec, const Parts& parts, Outco
       {".uname", parts.kernel.release},   {".sbat", uki::merge_sbat(as_bytes(stub), sbat)},
       {".steppe", parts.initrd.manifest}, {".initrd", parts.initrd.bytes},
       {".linux", *parts.kernel.program}};
+  if (!parts.ipxe.empty()) sections.insert(sections.begin(), {".kpxe", parts.ipxe});
   if (!parts.microcode.empty()) sections.push_back({".ucode", parts.microcode});
   STEPPE_TRY(uki::Part padding, uki::padding_for(*parts.kernel.program));
   if (spec.image.architecture == spec::Architecture::kAmd64 && !padding.content.empty()) {

@@ -264,6 +264,7 @@ Result<std::string> run_install(const Asked& asked, const Secret& key, StepListe
   }
   if (Result<std::string> settings = kernel::read_host_file(places.efi + "/loader/loader.conf", Bytes::kib(16)); settings.ok()) request.loader_settings = *std::move(settings);
   request.bios_loader = kernel::read_host_file(std::format("{}/{}/{}", places.efi, upgrade::grub::kDirectory, upgrade::grub::kBootCodeFile), Bytes::mib(1)).value_or("");
+  if (request.bios_loader.empty()) request.bios_loader = kernel::read_host_file("/usr/share/steppe/loader.bios", Bytes::mib(1)).value_or("");
   STEPPE_TRY(request.configuration, configuration(asked, places));
   request.loader_files = hardware::BootArguments("/").files_for_installation(request.version);
   request.applied = asked.admitted;
