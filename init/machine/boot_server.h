@@ -22,20 +22,34 @@ inline constexpr std::string_view kAdmittedImage = "image.efi", kAdmittedInstall
 struct BootServer {
   std::string url;  // "http://10.0.0.3:4650"; empty: whoever answers on the machine's networks
   std::string key;  // the cluster's enrolment key; empty: none
+  bool must_confirm = false;  // only a server that says it has started this machine is asked
 };
 
-// kOverNetwork: whoever answers on its network could have given it any program.
-enum class Started : uint8_t { kOtherwise, kOverNetwork };
+enum class Started : uint8_t {
+  kOtherwise,
+  kWithoutMedium,  // The firmware has loaded the image from no file system, and does not say from where.
+  kOverNetwork,  // Whoever answers on its network could have given it any program.
+};
 
-// By steppe.netboot (a URL, "off", or nothing behind it) and steppe.netboot_key. Without either, only a machine that
-// was started over the network asks: one from a stick does not give itself to whoever answers. kInvalid names the
-// setting that is wrong.
+// By steppe.netboot (a URL, "off", or nothing behind it) and steppe.netboot_key. Without either, a machine asks only if
+// it was started without a medium: one from a stick does not give itself to whoever answers. kInvalid names the setting
+// that is wrong.
 Result<std::optional<BootServer>> boot_server(const std::vector<Setting>& settings, Started started);
 
 // "Boot0003" for the variable BootCurrent, as efivarfs shows it; "" for what is none.
 std::string boot_option_name(std::string_view boot_current);
-// By such a variable (UEFI 2.10, 3.1.3, EFI_LOAD_OPTION): over the network when its path leads through a network card
-// and to no disk behind that, as iSCSI's does, and the variable SecureBoot is not 1.
-Started started_by(std::string_view boot_option, std::string_view secure_boot = {});
+// Whether such a variable (UEFI 2.10, 3.1.3, EFI_LOAD_OPTION) is known to start from the network, and from no disk
+// behind that, as iSCSI does. Vendors may use nodes of their own, so false proves nothing.
+bool is_network_option(std::string_view boot_option);
+
+// Variables as efivarfs shows them. One that does not exist is empty.
+struct StartVariables {
+  std::string boot_option;  // the one that BootCurrent names
+  std::string partition;  // LoaderDevicePartUUID
+  std::string image;  // LoaderImageIdentifier
+  std::string secure_boot;
+};
+// kOtherwise under Secure Boot, where a stranger could not have given the machine a program.
+Started started_by(const StartVariables& variables);
 
 }  // namespace steppe::machine

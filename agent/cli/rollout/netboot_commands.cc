@@ -231,7 +231,7 @@ io::Task<int> netboot_machines(Context& context, const Flags& flags) {
 }
 
 // dnsmasq(8). Firmware gets iPXE by TFTP, and iPXE the server's script. The numbers are the processors of DHCP's option
-// 93; a UEFI client for which there is one service is told its file without a menu.
+// 93; a client for which there is one service is told its file without a menu.
 std::vector<std::string> dnsmasq_words(const std::string& network, const std::string& ipxe, const std::string& url) {
   std::vector<std::string> words{"dnsmasq",
                                  "--no-daemon",
@@ -242,7 +242,8 @@ std::vector<std::string> dnsmasq_words(const std::string& network, const std::st
                                  "--dhcp-userclass=set:ipxe,iPXE",
                                  "--enable-tftp",
                                  "--tftp-root=" + ipxe};
-  for (const auto& [arch, file] : {std::pair{7, "snponly.efi"}, {9, "snponly.efi"}, {11, "ipxe-arm64.efi"}}) {
+  for (const auto& [arch, file] :
+       {std::pair{0, "undionly.kpxe"}, {7, "snponly.efi"}, {9, "snponly.efi"}, {11, "ipxe-arm64.efi"}}) {
     words.push_back(std::format("--pxe-service=tag:!ipxe,{},Steppe,{}", arch, file));
     words.push_back(std::format("--pxe-service=tag:ipxe,{},Steppe,{}/boot.ipxe", arch, url));
   }

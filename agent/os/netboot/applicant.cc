@@ -40,7 +40,9 @@ void Applicant::say(std::string line) {
 io::Task<std::set<std::string>> Applicant::find_servers(std::stop_token stop) {
   std::set<std::string> urls;
   const auto transaction = static_cast<uint32_t>(rng_.next());
-  const std::string query = server_query(transaction);
+  std::vector<std::string> macs;
+  if (options_.must_confirm) macs.assign(options_.ask.macs().begin(), options_.ask.macs().end());
+  const std::string query = server_query(transaction, macs);
   const io::Address everybody{.ip = "255.255.255.255", .port = kBootServerPort};
   const std::vector<io::Link> links = links_.list().value_or(std::vector<io::Link>());
   std::string packet(1500, '\0');
@@ -95,9 +97,15 @@ io::Task<Result<schema::NetbootDocuments>> Applicant::run(std::stop_token stop) 
   while (true) {
     std::set<std::string> urls{options_.url};
     if (options_.url.empty()) urls = co_await find_servers(stop);
-    if (urls.empty())
+    if (!urls.empty()) {
+      options_.must_confirm = false;  // A server forgets it when it restarts.
+    } else if (options_.must_confirm) {
+      say("no server on these networks says that it has started this machine; reboot it, or give the image the "
+          "kernel argument steppe.netboot=URL");
+    } else {
       say("no server answers on these networks yet; behind a DHCP relay the image needs the kernel argument "
           "steppe.netboot=URL");
+    }
     for (const std::string& url : urls) {
       const Result<schema::NetbootAnswer> answer = co_await ask(url, stop);
       if (!answer.ok()) {

@@ -20,6 +20,7 @@ class Applicant {
     schema::NetbootAsk ask;  // but for key and proof
     Secret enrolment_key;
     std::function<void(const std::string& line)> say;  // for the console: printable, and each line once
+    bool must_confirm = false;  // until a server says that it has started this machine, none is asked
   };
   // What is handed in by reference outlives it.
   Applicant(io::Loop& loop, io::Network& network, io::Links& links, Rng& rng, Options options)

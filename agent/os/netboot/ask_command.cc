@@ -80,8 +80,8 @@ Result<> ask_confined(const std::string& path, Applicant::Options options) {
 }  // namespace
 
 int run_ask_command(const std::vector<std::string>& words) {
-  if (words.size() != 6 && words.size() != 7) {
-    std::fprintf(stderr, "expected: ask-admission DIRECTORY URL MACS UUID HARDWARE [NAMING-MACS]\n");
+  if (words.size() < 6 || words.size() > 8) {
+    std::fprintf(stderr, "expected: ask-admission DIRECTORY URL MACS UUID HARDWARE [NAMING-MACS [confirm]]\n");
     return 2;
   }
   ::signal(SIGPIPE, SIG_IGN);
@@ -89,7 +89,8 @@ int run_ask_command(const std::vector<std::string>& words) {
   Applicant::Options options{.url = words[2], .say = print_line};
   for (const std::string_view mac : split(words[3], ',')) options.ask.add_macs(std::string(mac));
   options.ask.set_uuid(words[4]);
-  if (words.size() == 7) options.ask.set_naming_macs(parse_int(words[6]).value_or(0));
+  options.must_confirm = words.size() == 8;
+  if (words.size() >= 7) options.ask.set_naming_macs(parse_int(words[6]).value_or(0));
   options.ask.set_hardware(to_utf8(trim(words[5]).substr(0, 200)));
   if (const char* key = std::getenv("STEPPE_NETBOOT_KEY")) options.enrolment_key = Secret(key);
   const Result<> done = ask_confined(words[1], std::move(options));

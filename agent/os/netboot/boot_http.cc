@@ -58,18 +58,25 @@ bool is_plain_host(std::string_view host) {
   return !host.empty() && host.size() <= 260 && host.find_first_not_of(kLetters) == std::string_view::npos;
 }
 
-}  // namespace
-
 Result<schema::NetbootImage> image_at(const state::Snapshot& snapshot, std::string_view path) {
   if (path.starts_with('/')) path.remove_prefix(1);
   if (path.starts_with("image/")) path.remove_prefix(6);
   const std::optional<schema::NetbootSettings> settings = stored_settings(snapshot);
-  if (settings && path.ends_with(".efi")) {
-    path.remove_suffix(4);
+  if (settings && path.contains('.')) {
+    path = path.substr(0, path.rfind('.'));
     if (const schema::NetbootImage* image = offered_image(*settings, path)) return *image;
     if (std::optional<schema::NetbootImage> image = rolled_out_image(snapshot, path)) return *std::move(image);
   }
   return Error(Code::kNotFound, "no such image is offered: `steppe netboot status` names them");
+}
+
+}  // namespace
+
+io::Task<Result<std::shared_ptr<const std::string>>> open_offered_file(server::Core& core, ImageFiles& files,
+                                                                       std::string path) {
+  STEPPE_CO_TRY(schema::NetbootImage image, image_at(core.store.snapshot(), path));
+  if (path.ends_with(".efi")) co_return co_await files.open(std::move(image));
+  co_return co_await files.open_part(std::move(image), path.substr(path.rfind('.')));
 }
 
 io::Task<http::Response> BootHttp::script(const http::Request& request, const schema::NetbootSettings& settings) {
@@ -121,14 +128,15 @@ io::Task<http::SharedResponse> BootHttp::answer(const http::Request& request, st
     co_return http::SharedResponse::of(co_await script(request, *settings));
   const Result<schema::NetbootImage> image = image_at(core_.store.snapshot(), request.path);
   if (!image.ok()) co_return say(404, image.error().message());
-  const Result<std::shared_ptr<const std::string>> file = co_await files_.open(*image);
-  if (!file.ok()) co_return say(503, file.error().message());
-  if (request.method == "GET") {
+  const Result<std::shared_ptr<const std::string>> file = co_await open_offered_file(core_, files_, request.path);
+  if (!file.ok()) co_return say(file.error().code() == Code::kNotFound ? 404 : 503, file.error().message());
+  if (request.method == "GET" && !request.path.ends_with(".initrd")) {
     core_.log.info("an image is fetched by HTTP", {{"by", request.remote}, {"version", image->version()}});
   }
   // Firmware asks for the length with HEAD, and takes the type for the kind of file (UEFI 2.10, 24.7.4).
   http::SharedResponse response;
-  response.headers.emplace_back("Content-Type", "application/efi");
+  response.headers.emplace_back("Content-Type",
+                                request.path.ends_with(".efi") ? "application/efi" : "application/octet-stream");
   response.body.push_back(*file);
   co_return response;
 }

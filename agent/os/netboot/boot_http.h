@@ -14,6 +14,7 @@ namespace steppe::netboot {
 // Plain HTTP on a port of its own, since firmware has no token and trusts none of our certificates. Anybody may ask:
 //
 //   GET /amd64.efi, /arm64.efi, /image/DIGEST.efi    an image that is offered, and no other
+//   GET /image/DIGEST.linux, .initrd, .kpxe          its parts, for a BIOS
 //   GET /boot.ipxe, /ipxe/ID?arch=&uuid=             iPXE's first script, and that of one machine
 //   POST /admission                                  exchange.h
 //
@@ -39,7 +40,8 @@ class BootHttp {
   const std::vector<std::string> host_names_;
 };
 
-// The image that a path of HTTP or TFTP names; kNotFound.
-Result<schema::NetbootImage> image_at(const state::Snapshot& snapshot, std::string_view path);
+// The image, or the part of one, that a path of HTTP or TFTP names. kNotFound: there is no such file.
+io::Task<Result<std::shared_ptr<const std::string>>> open_offered_file(server::Core& core, ImageFiles& files,
+                                                                       std::string path);
 
 }  // namespace steppe::netboot

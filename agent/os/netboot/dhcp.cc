@@ -7,6 +7,7 @@
 #include "agent/os/netboot/machine_id.h"
 #include "init/base/assert.h"
 #include "init/base/bytes.h"
+#include "init/base/text.h"
 #include "init/sys/kernel/ip_prefix.h"
 
 namespace steppe::netboot {
@@ -23,24 +24,29 @@ constexpr std::string_view kCookie = "\x63\x82\x53\x63";
 
 enum Tag : uint8_t {
   kPadTag = 0,
+  kVendorDataTag = 43,
   kKindTag = 53,
   kServerTag = 54,
   kVendorTag = 60,
   kUserTag = 77,
   kArchTag = 93,
   kUuidTag = 97,
+  kIpxeTag = 175,
   kEndTag = 255,
 };
 constexpr std::string_view kOffer = "\x02", kAcknowledge = "\x05", kInform = "\x08";
 constexpr std::string_view kPxeVendor = "PXEClient", kHttpVendor = "HTTPClient", kSteppeVendor = "SteppeMachine";
 
+// PXE_DISCOVERY_CONTROL: load the file at once. Without it a BIOS looks for a menu (PXE specification 2.1, table 2-1).
+constexpr std::string_view kLoadAtOnce = "\x06\x01\x08\xff";
+constexpr uint8_t kIpxeHasHttp = 0x13, kIpxeStartsLinux = 0x18;  // inside kIpxeTag (iPXE's features.h)
+
 using DhcpOptions = std::map<uint8_t, std::string_view>;
 
 // Of an option that comes twice the first counts.
-std::optional<DhcpOptions> options_of(std::string_view packet, std::string_view begin) {
-  if (packet.size() < kOptionsAt || !packet.starts_with(begin) || packet.substr(kCookieAt, 4) != kCookie) return {};
+std::optional<DhcpOptions> parse_options(std::string_view rest) {
   DhcpOptions options;
-  for (std::string_view rest = packet.substr(kOptionsAt); !rest.empty();) {
+  while (!rest.empty()) {
     const auto tag = static_cast<uint8_t>(rest[0]);
     rest.remove_prefix(1);
     if (tag == kEndTag) break;
@@ -51,6 +57,17 @@ std::optional<DhcpOptions> options_of(std::string_view packet, std::string_view 
     rest.remove_prefix(1 + length);
   }
   return options;
+}
+
+std::optional<DhcpOptions> options_of(std::string_view packet, std::string_view begin) {
+  if (packet.size() < kOptionsAt || !packet.starts_with(begin) || packet.substr(kCookieAt, 4) != kCookie) return {};
+  return parse_options(packet.substr(kOptionsAt));
+}
+
+// An iPXE in a card's ROM may be built without these.
+bool can_start_kernel(std::string_view ipxe_option) {
+  const DhcpOptions features = parse_options(ipxe_option).value_or(DhcpOptions());
+  return features.contains(kIpxeHasHttp) && features.contains(kIpxeStartsLinux);
 }
 
 void add_option(std::string& packet, Tag tag, std::string_view value) {
@@ -64,9 +81,10 @@ std::string ended(std::string packet) {
 }
 
 // IANA's "Processor Architecture Types". Firmware for x86-64 says 7 or 9: RFC 4578 had the two exchanged.
+// A BIOS says 0, whatever its processor.
 std::string arch_of_option(std::string_view option) {
   if (option.size() < 2 || option[0] != 0) return "";
-  if (option[1] == 7 || option[1] == 9 || option[1] == 16) return "x86-64";
+  if (option[1] == 0 || option[1] == 7 || option[1] == 9 || option[1] == 16) return "x86-64";
   return option[1] == 11 || option[1] == 19 ? "arm64" : "";
 }
 
@@ -98,6 +116,14 @@ std::optional<BootRequest> parse_boot_request(std::string_view packet) {
   else if (vendor.starts_with(kHttpVendor)) request.client = kHttp;
   else if (vendor == kSteppeVendor) request.client = kSteppe;
   else return {};
+
+  request.has_bios = options[kArchTag].starts_with("\0\0"sv);
+  if (request.has_bios && request.client == kIpxe && !can_start_kernel(options[kIpxeTag])) request.client = kPxe;
+  if (request.client == kSteppe && !options[kVendorDataTag].empty()) {
+    for (const std::string_view mac : split(options[kVendorDataTag], ','))
+      request.cards_to_confirm.push_back(machine_id(mac).value_or(""));
+  }
+
   std::string card = "mac";
   for (const char byte : packet.substr(kCardAt, 6)) card += std::format("-{:02x}", static_cast<uint8_t>(byte));
   request.ids.push_back(std::move(card));
@@ -133,17 +159,19 @@ std::string boot_reply(const BootRequest& request, const std::string& server_ip,
   add_option(packet, kKindTag, offer ? kOffer : kAcknowledge);
   add_option(packet, kServerTag, server);
   add_option(packet, kVendorTag, vendor_of(request.client));
+  if (request.has_bios && request.client == BootRequest::Client::kPxe) add_option(packet, kVendorDataTag, kLoadAtOnce);
   if (!request.uuid.empty()) add_option(packet, kUuidTag, request.uuid);
   return ended(std::move(packet));
 }
 
-std::string server_query(uint32_t transaction) {
+std::string server_query(uint32_t transaction, const std::vector<std::string>& macs) {
   std::string packet(kEthernetRequest);
   packet.resize(kCookieAt);
   store_le(packet.data() + kTransactionAt, transaction);
   packet += kCookie;
   add_option(packet, kKindTag, kInform);
   add_option(packet, kVendorTag, kSteppeVendor);
+  if (!macs.empty()) add_option(packet, kVendorDataTag, join(macs, ",").substr(0, UINT8_MAX));
   return ended(std::move(packet));
 }
 

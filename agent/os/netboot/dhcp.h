@@ -11,6 +11,7 @@
 //
 //   who             asks                                     is told
 //   UEFI PXE        DISCOVER to all; REQUEST to our 4011     a file for TFTP
+//   BIOS PXE        the same                                 iPXE, for TFTP
 //   UEFI HTTP boot  DISCOVER to all                          the image's URL
 //   iPXE            DISCOVER to all                          the script's URL
 //   a Steppe image  INFORM to all at 4011                    the server's URL: firmware does not pass on where it was
@@ -24,8 +25,10 @@ struct BootRequest {
 
   Kind kind = Kind::kDiscover;
   Client client = Client::kPxe;
-  std::string arch;  // as images name it; empty: a BIOS, or a processor that there are no images for
+  std::string arch;  // as images name it; empty: a processor that there are no images for
+  bool has_bios = false;
   std::vector<std::string> ids;  // machine_id()
+  std::vector<std::string> cards_to_confirm;  // machine_id() of the `macs` of server_query()
   std::string relay;  // the address of the agent that passed it on; empty: none did
   std::string head, uuid;  // what an answer repeats: the fields up to the hardware address, and option 97
 };
@@ -37,8 +40,8 @@ std::optional<BootRequest> parse_boot_request(std::string_view packet);
 // bytes.
 std::string boot_reply(const BootRequest& request, const std::string& server_ip, std::string_view file);
 
-// The side of a Steppe image.
-std::string server_query(uint32_t transaction);
+// The side of a Steppe image. With `macs`, only a server answers that has told one of these cards what to start.
+std::string server_query(uint32_t transaction, const std::vector<std::string>& macs = {});
 std::optional<std::string> server_in_reply(std::string_view packet, uint32_t transaction);  // "http://…"
 
 }  // namespace steppe::netboot

@@ -84,10 +84,14 @@ std::string start_script(const schema::NetbootImage& image, std::string_view ser
       "#!ipxe\n"
       "iseq ${{platform}} efi || goto bios\n"
       "chain {0}/image/{1}.efi steppe.netboot={0}{2} ||\n"
-      "echo Steppe: the image cannot be started\n"
-      "exit 1\n"
+      "goto failed\n"
       ":bios\n"
-      "echo Steppe: the image needs UEFI firmware\n"
+      "imgfree\n"
+      "kernel {0}/image/{1}.linux steppe.netboot={0}{2} || goto failed\n"
+      "initrd {0}/image/{1}.initrd || goto failed\n"
+      "boot ||\n"
+      ":failed\n"
+      "echo Steppe: the image cannot be started\n"
       "exit 1\n",
       server, image.digest(), kernels_own(image.arguments()));
 }

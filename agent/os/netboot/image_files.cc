@@ -34,6 +34,22 @@ Result<std::string> kernel_arguments_in(std::shared_ptr<const std::string> file)
   return to_utf8(steppe::trim(std::string_view(text).substr(0, text.find('\0'))));
 }
 
+Result<std::string> part_in(const std::shared_ptr<const std::string>& file, const std::string& part) {
+  LoadedBytes bytes(file);
+  STEPPE_TRY(const verify::PeImage program, verify::read_pe(bytes));
+  const bool is_served = part == ".kpxe" || part == ".linux" || part == ".initrd";
+  const verify::PeSection* section = is_served ? program.find(part) : nullptr;
+  if (section == nullptr) return Error(Code::kNotFound, "the image has no such part for a BIOS");
+
+  std::string out;
+  if (const verify::PeSection* microcode = program.find(".ucode"); microcode != nullptr && part == ".initrd") {
+    out.append(*file, microcode->offset, microcode->used);
+    out.resize((out.size() + 3) / 4 * 4);  // The kernel looks for the next archive at a multiple of four.
+  }
+  out.append(*file, section->offset, section->used);
+  return out;
+}
+
 }  // namespace
 
 io::Task<Result<std::shared_ptr<const std::string>>> ImageFiles::open(schema::NetbootImage image) {
@@ -58,6 +74,18 @@ io::Task<Result<std::shared_ptr<const std::string>>> ImageFiles::open(schema::Ne
   Loaded& loaded = loaded_[image.digest()];
   loaded.asked = loop_.now();
   co_return loaded.bytes;
+}
+
+io::Task<Result<std::shared_ptr<const std::string>>> ImageFiles::open_part(schema::NetbootImage image,
+                                                                           std::string part) {
+  STEPPE_CO_TRY(const std::shared_ptr<const std::string> file, co_await open(image));
+  auto& parts = loaded_.at(image.digest()).parts;
+  if (const auto kept = parts.find(part); kept != parts.end() && !kept->second.expired()) co_return kept->second.lock();
+
+  STEPPE_CO_TRY(std::string bytes, part_in(file, part));
+  auto shared = std::make_shared<const std::string>(std::move(bytes));
+  parts[part] = shared;
+  co_return shared;
 }
 
 io::Task<bool> ImageFiles::has(std::string digest) {

@@ -18,6 +18,9 @@ class ImageFiles {
 
   // kUnavailable while this server has no copy.
   io::Task<Result<std::shared_ptr<const std::string>>> open(schema::NetbootImage image);
+  // What a BIOS loads in its place: ".kpxe" is iPXE, ".linux" the kernel, and ".initrd" the initrd behind the microcode.
+  // kNotFound: the image has no such part.
+  io::Task<Result<std::shared_ptr<const std::string>>> open_part(schema::NetbootImage image, std::string part);
   io::Task<bool> has(std::string digest);
   // Those that the image has for its kernel.
   io::Task<Result<std::string>> arguments_of(schema::NetbootImage image);
@@ -28,6 +31,7 @@ class ImageFiles {
   struct Loaded {
     std::shared_ptr<const std::string> bytes;
     MonoTime asked;
+    std::map<std::string, std::weak_ptr<const std::string>> parts;
   };
 
   io::Loop& loop_;

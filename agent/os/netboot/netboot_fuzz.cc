@@ -22,6 +22,6 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   }
   if (const auto id = netboot::machine_id(input); id.ok() && netboot::machine_id(*id).value_or("") != *id) std::abort();
   static_cast<void>(machine::boot_option_name(input));
-  static_cast<void>(machine::started_by(input));
+  static_cast<void>(machine::started_by({.boot_option = std::string(input), .image = std::string(input)}));
   return 0;
 }

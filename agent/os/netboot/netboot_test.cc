@@ -126,11 +126,13 @@ class Netboot : public testing::Test {
     cluster.run(keep(std::move(task), out));
     return *std::move(out);
   }
-  void publish(const std::string& digest, const std::string& version, const std::string& arguments) {
+  void publish(const std::string& digest, const std::string& version, const std::string& arguments,
+               std::vector<uki::Part> parts = {}) {
     const std::string stub = *io::read_path("/usr/lib/systemd/boot/efi/linuxx64.efi.stub", Bytes::mib(8));
-    std::string initrd(500'000, '\0');
+    initrd.assign(500'000, '\0');
     cluster.rng.fill(std::as_writable_bytes(std::span(initrd)));
-    file = *uki::assemble(as_bytes(stub), {{".linux", stub}, {".initrd", initrd}, {".cmdline", arguments}});
+    parts.insert(parts.end(), {{".linux", stub}, {".initrd", initrd}, {".cmdline", arguments}});
+    file = *uki::assemble(as_bytes(stub), parts);
     std::ofstream(directory + "/data/images/" + digest) << file;
     schema::Image image;
     image.set_digest(digest);
@@ -219,7 +221,7 @@ class Netboot : public testing::Test {
   }
   Started& start(const std::string& key = "", const std::string& url = "") {
     Started& one = started.emplace_back();
-    Applicant::Options options{.url = url, .enrolment_key = Secret(key)};
+    Applicant::Options options{.url = url, .enrolment_key = Secret(key), .must_confirm = must_confirm};
     options.ask.add_macs(kMac);
     options.ask.MergeFrom(more_asked);
     options.ask.set_uuid(kUuid);
@@ -237,7 +239,8 @@ class Netboot : public testing::Test {
   std::unique_ptr<io::Network> at_server = cluster_network.host(kServerIp);
   std::unique_ptr<io::Network> at_machine = cluster_network.host(kMachineIp);
   Wire wire{*at_machine, kMachineIp, kServerIp};
-  std::string directory, file;
+  std::string directory, file, initrd;
+  bool must_confirm = false;
   schema::NetbootAsk more_asked;
   std::optional<Service> service;
   std::deque<Started> started;
@@ -438,6 +441,48 @@ TEST_F(Netboot, EachFirmwareIsToldItsFile) {
   EXPECT_EQ(told(firmware_asks(1, "PXEClient", 7)), "nothing");
   EXPECT_EQ(get("/ipxe/uuid-" + kUuid).body, refusing_script("this machine is denied"));
   EXPECT_EQ(get("/ipxe/nobody").status, 400);
+}
+
+TEST_F(Netboot, ABiosGetsIpxeAndThenThePartsOfTheImage) {
+  publish(kDigest, "1", "quiet", {{".kpxe", "undionly"}, {".ucode", "microcode"}});
+  enable();
+
+  const std::string bios = firmware_asks(1, "PXEClient:Arch:00000", 0), load_at_once = "\x2b\x04\x06\x01\x08\xff";
+  EXPECT_EQ(told(bios), kDigest + ".kpxe");
+  EXPECT_TRUE(exchange(bios, kDhcpServerPort).contains(load_at_once));
+  EXPECT_FALSE(exchange(firmware_asks(1, "PXEClient", 7), kDhcpServerPort).contains(load_at_once));
+  EXPECT_EQ(exchange("\0\1"s + kDigest + ".kpxe\0octet\0"s, kTftpPort), "\0\3\0\1undionly"s);
+  cluster.run_for(1min);
+
+  const auto ipxe_with = [](const std::string& features) {
+    return firmware_asks(1, "PXEClient", 0, "\x4d\x04iPXE\xaf"s + char(features.size()) + features);
+  };
+  EXPECT_EQ(told(ipxe_with("\x13\1\1\x18\1\1")), kUrl + "/boot.ipxe");
+  EXPECT_EQ(told(ipxe_with("\x13\1\1")), kDigest + ".kpxe") << "this one cannot start Linux";
+
+  const std::string image = "/image/" + kDigest;
+  EXPECT_TRUE(get("/ipxe/" + kMac + "?arch=i386").body.contains(image + ".linux steppe.netboot=" + kUrl + " quiet ||"));
+  EXPECT_TRUE(get(image + ".linux").body.starts_with("MZ"));
+  EXPECT_TRUE(get(image + ".initrd").body == "microcode\0\0\0"s + initrd);
+  for (const std::string& path : {image + ".cmdline", image + ".", image, "/image/" + kOtherDigest + ".linux"})
+    EXPECT_EQ(get(path).status, 404) << path;
+}
+
+TEST_F(Netboot, AMachineThatIsUnsureAsksOnlyAServerThatHasStartedIt) {
+  enable();
+  must_confirm = true;
+  const Started& machine = start();
+  EXPECT_TRUE(machine.console.contains("says that it has started this machine")) << machine.console;
+
+  std::string another = firmware_asks(1, "PXEClient", 7);
+  another[33] = 2;
+  ASSERT_NE(told(another), "nothing");
+  cluster.run_for(1min);
+  EXPECT_EQ(cluster.call<kNetbootList>({}).waiting_size(), 0);
+
+  ASSERT_NE(told(firmware_asks(1, "PXEClient", 7)), "nothing");
+  cluster.run_for(1min);
+  EXPECT_EQ(cluster.call<kNetbootList>({}).waiting_size(), 1);
 }
 
 TEST_F(Netboot, TftpBringsTheImageWhole) {

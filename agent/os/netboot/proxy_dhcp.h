@@ -1,9 +1,11 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <memory>
 #include <string>
 
+#include "agent/os/netboot/image_files.h"
 #include "agent/server/core/core.h"
 #include "init/io/stream.h"
 
@@ -17,8 +19,12 @@ struct ProxyPort {
   std::string http_ip;  // where this server has its images
 };
 
+// The ids of the cards that this server has told what to start, the latest last. Only its memory has them.
+using StartedCards = std::deque<std::string>;
+
 // Tells machines what to start, by the settings and rules of the moment, until `stop`. One that is refused, or for
-// whose processor there is no image, hears nothing and goes on to its next way to boot.
-io::Task<void> answer_boot_requests(server::Core& core, ProxyPort port, std::stop_token stop);
+// whose processor there is no image, hears nothing and goes on to its next way to boot. The references outlive it.
+io::Task<void> answer_boot_requests(server::Core& core, ImageFiles& files, StartedCards& started, ProxyPort port,
+                                    std::stop_token stop);
 
 }  // namespace steppe::netboot

@@ -101,7 +101,8 @@ std::string refusal_to_start(const state::Snapshot& snapshot, const schema::Netb
 }
 
 const schema::NetbootImage* offered_image(const schema::NetbootSettings& settings, std::string_view name) {
-  if (name == "amd64" || name == "x86_64") name = "x86-64";
+  // iPXE for a BIOS may be a 32-bit program on any processor.
+  if (name == "amd64" || name == "x86_64" || name == "i386") name = "x86-64";
   for (const schema::NetbootImage& image : settings.images()) {
     if (image.digest() == name || image.arch() == name) return &image;
   }

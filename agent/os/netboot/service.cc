@@ -72,8 +72,7 @@ class Service::Ports {
   bool binds_all() const { return options_.bind == "0.0.0.0" || options_.bind == "::"; }
 
   io::Task<Result<std::shared_ptr<const std::string>>> open_file(std::string name) {
-    STEPPE_CO_TRY(schema::NetbootImage image, image_at(core_.store.snapshot(), name));
-    co_return co_await files_.open(std::move(image));
+    return open_offered_file(core_, files_, std::move(name));
   }
 
   void describe(schema::NetbootStatusReply& reply) const {
@@ -105,8 +104,10 @@ class Service::Ports {
     STEPPE_TRY(std::unique_ptr<io::DatagramSocket> files, links_->bind(link, kTftpPort));
     const std::string& http_ip = binds_all() || options_.bind.contains(':') ? link.ip : options_.bind;
     io::Scope& own = cards_.emplace_back(core_.loop, link).scope;
-    own.spawn(answer_boot_requests(core_, {std::move(offers), kDhcpServerPort, link.ip, http_ip}, own.token()));
-    own.spawn(answer_boot_requests(core_, {std::move(requests), kBootServerPort, link.ip, http_ip}, own.token()));
+    own.spawn(answer_boot_requests(core_, files_, started_, {std::move(offers), kDhcpServerPort, link.ip, http_ip},
+                                   own.token()));
+    own.spawn(answer_boot_requests(core_, files_, started_, {std::move(requests), kBootServerPort, link.ip, http_ip},
+                                   own.token()));
     own.spawn(tftp_.serve(std::move(files), link.ip, own.token()));
     core_.log.info("proxy DHCP and TFTP answer", {{"card", link.name}, {"address", link.ip}});
     return {};
@@ -163,6 +164,7 @@ class Service::Ports {
   const std::unique_ptr<io::Links> links_;
   const Options options_;
   ImageFiles files_;
+  StartedCards started_;
   BootHttp http_;
   TftpServer tftp_;
   std::optional<io::Scope> listening_;

@@ -53,7 +53,7 @@ std::string entry_name(uint16_t number) { return std::format("Boot{:04X}", numbe
 
 bool is_network_entry(const kernel::Beneath& variables, uint16_t number) {
   const std::string option = read_boot_variable(variables, entry_name(number)).value_or("");
-  return machine::started_by(std::string(kVariableAttributes, '\0') + option) == machine::Started::kOverNetwork;
+  return machine::is_network_option(std::string(kVariableAttributes, '\0') + option);
 }
 
 Result<uint16_t> entry_number(const kernel::Beneath& variables) {

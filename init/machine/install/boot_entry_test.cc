@@ -41,5 +41,20 @@ TEST(BootEntry, can_stay_behind_the_network_or_be_the_next_one) {
   EXPECT_EQ(tree.read("BootNext" + suffix), "\7\0\0\0\2\0"s);
 }
 
+TEST(BootEntry, stays_behind_a_network_entry_without_a_mac_node) {
+  const std::string suffix = "-8be4df61-93ca-11d2-aa0d-00e098032b8c";
+  const auto legacy = [](char kind) {
+    return "\7\0\0\0\1\0\0\0\x0d\0\0\0\5\1\x09\0"s + kind + "\0\0\0\0\x7f\xff\4\0"s;
+  };
+  const kernel::TestTree tree;
+  tree.write("Boot0000" + suffix, legacy('\x82'));  // UEFI:Removable Device
+  tree.write("Boot0001" + suffix, legacy('\x83'));  // UEFI:Network Device
+  tree.write("BootOrder" + suffix, "\7\0\0\0\0\0\1\0"s);
+
+  const std::string option = load_option({.number = 1}, "EFI/X.EFI");
+  ASSERT_TRUE(add_boot_entry(*kernel::Beneath::at(tree.at()), option, BootPlace::kBehindNetwork).ok());
+  EXPECT_EQ(tree.read("BootOrder" + suffix), "\7\0\0\0\1\0\2\0\0\0"s);
+}
+
 }  // namespace
 }  // namespace steppe::install

@@ -17,6 +17,7 @@ namespace steppe::node {
 namespace {
 
 constexpr std::string_view kGlobalVariables = "8be4df61-93ca-11d2-aa0d-00e098032b8c";
+constexpr std::string_view kLoaderVariables = "4a67b082-0a4c-41cf-b6c7-440b29bb8c4f";  // systemd's
 constexpr Duration kAskAnew = std::chrono::seconds(30);  // after the child has failed
 constexpr Duration kInstallLimit = std::chrono::minutes(10);
 constexpr size_t kLongestLine = 4096;
@@ -27,8 +28,9 @@ std::string text_or_nothing(const std::string& path) {
   return text.ok() ? *std::move(text) : std::string();
 }
 
-std::string firmware_variable(const std::string& root, std::string_view name) {
-  return text_or_nothing(std::format("{}sys/firmware/efi/efivars/{}-{}", root, name, kGlobalVariables));
+std::string firmware_variable(const std::string& root, std::string_view name,
+                              std::string_view vendor = kGlobalVariables) {
+  return text_or_nothing(std::format("{}sys/firmware/efi/efivars/{}-{}", root, name, vendor));
 }
 
 io::SpawnOptions child_of(const Admission& admission) {
@@ -52,6 +54,7 @@ io::SpawnOptions child_of(const Admission& admission) {
                        facts.uuid,
                        std::format("{} {}", facts.vendor, trim(model)),
                        std::to_string(naming)};
+  if (admission.server.must_confirm) options.arguments.emplace_back("confirm");
   if (!admission.server.key.empty()) options.environment = {"STEPPE_NETBOOT_KEY=" + admission.server.key};
   return options;
 }
@@ -106,12 +109,11 @@ io::Task<bool> install_if_told(io::Loop& loop, io::Processes& processes, const A
 
 }  // namespace
 
-std::string boot_option(const std::string& root) {
-  return firmware_variable(root, machine::boot_option_name(firmware_variable(root, "BootCurrent")));
-}
-
-machine::Started how_started(const std::string& root) {
-  return machine::started_by(boot_option(root), firmware_variable(root, "SecureBoot"));
+machine::StartVariables start_variables(const std::string& root) {
+  return {.boot_option = firmware_variable(root, machine::boot_option_name(firmware_variable(root, "BootCurrent"))),
+          .partition = firmware_variable(root, "LoaderDevicePartUUID", kLoaderVariables),
+          .image = firmware_variable(root, "LoaderImageIdentifier", kLoaderVariables),
+          .secure_boot = firmware_variable(root, "SecureBoot")};
 }
 
 io::Task<bool> ask_for_admission(io::Loop& loop, io::Processes& processes, Admission admission, std::stop_token stop) {

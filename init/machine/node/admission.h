@@ -12,10 +12,8 @@
 
 namespace steppe::node {
 
-// By the firmware's variables below `root`; kOtherwise where they cannot be read.
-machine::Started how_started(const std::string& root);
-// Returns the Boot#### variable that the firmware has started, or "" if it does not say. Blocks.
-std::string boot_option(const std::string& root);
+// Reads the firmware's variables below `root`. Blocks.
+machine::StartVariables start_variables(const std::string& root);
 
 struct Admission {
   std::string program;  // the agent's (agent/os/netboot/ask_command.h)

@@ -485,7 +485,7 @@ io::Task<void> MachineFlow::keep_asking(std::stop_token stop) {
 
 io::Task<void> MachineFlow::seek_admission(std::stop_token stop) {
   const auto show = [this](const std::string& line) { show_notice("netboot: " + line); };
-  Result<std::optional<machine::BootServer>> server = machine::boot_server(settings_, how_started(paths_.root));
+  Result<std::optional<machine::BootServer>> server = machine::boot_server(settings_, machine::started_by(start_variables(paths_.root)));
   if (server.ok() && !*server) co_return;
   const Result<> ready = server.ok() ? run_.make_directories(machine::kAdmittedDirectory, 0700) : Result<>(server.error());
   if (!ready.ok()) {

@@ -123,9 +123,14 @@ void note_installed_disk(storage::Hardware& hardware, const kernel::Beneath& run
 void note_bypassed_disk(storage::Hardware& hardware, const kernel::Beneath& run, const std::string& root, const storage::Outcome& outcome) {
   if (outcome.esp.device.empty() || !hardware.booted_partition().empty()) return;
 
-  const std::string option = boot_option(root);
-  const std::string_view by = machine::started_by(option) == machine::Started::kOverNetwork ? "network" : "medium";
-  if (!option.empty()) (void)run.write("bypassed-disk", as_bytes(by), 0644);
+  machine::StartVariables variables = start_variables(root);
+  variables.secure_boot.clear();
+  const std::string line = kernel::read_host_file(root + "proc/cmdline").value_or("");
+  const bool by_ipxe = machine::argument_named(line, "netboot").starts_with("http://");
+
+  const bool by_network = by_ipxe || machine::started_by(variables) != machine::Started::kOtherwise;
+  const std::string_view by = by_network ? "network" : "medium";
+  if (by_network || !variables.boot_option.empty()) (void)run.write("bypassed-disk", as_bytes(by), 0644);
 }
 
 // Whether a disk with an installation has come since the first run, which found none.
