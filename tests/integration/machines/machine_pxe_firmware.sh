@@ -9,6 +9,7 @@ approve() {
   reaches "$1 waits for approval" 'steppe netboot approve [0-9A-Z-]{14}' console "$1"
   must steppe netboot approve -all 1 "${@:2}"
 }
+variable_of() { steppe machine debug -node "$(node_id "$1")" sh -c "od -An -tx1 -j4 /sys/firmware/efi/efivars/$2-*" </dev/null; }
 is_member() { needs=$1 reaches "$2" " $(name_of "$1") +ready" steppe rollout machines; }
 
 # QEMU's only PXE ROM is iPXE. With another user class the servers take it for a card's plain ROM.
@@ -46,8 +47,16 @@ must virt-fw-vars --inplace m3/vars --set-boot-uri http://10.96.0.1:4650/amd64.e
 card=,bootindex=2 start_machine m3
 approve m3
 is_member m3 "a UEFI guest joins"
-on_m3() { steppe machine debug -node "$(node_id "$(name_of m3)")" sh -c "cd /sys/firmware/efi/efivars; $1" </dev/null; }
-expect_text "from that entry" '^ *99 00$' on_m3 'od -An -tx1 -j4 BootCurrent-*'
+expect_text "from that entry" '^ *99 00$' variable_of "$(name_of m3)" BootCurrent
+cut_power m3
+
+# PXE leaves the same evidence as that start, by which a vendor's entry for PXE works too.
+: >m3/console
+must steppe netboot allow -name by-pxe 02:00:00:00:01:03
+card=,bootindex=0 start_machine m3
+needs=m3 reaches "it joins again by PXE" ' by-pxe +ready' steppe rollout machines
+expect_text "from an entry with a MAC node" 'PXEv4 \(MAC:' console m3
+reaches "where the stub names no file" '^ *00 00$' variable_of by-pxe LoaderImageIdentifier
 cut_power m3
 
 : >m3/console
