@@ -1,5 +1,5 @@
 # What answers for a machine that has no configuration yet: one document is taken, over TLS, by a code that the console shows.
-steppe_room(agent/maintenance ROOMS agent/lib/http_message init/base init/io init/json init/hcl init/machine init/machine/network init/sys/kernel agent/http agent/config agent/tls
+steppe_room(agent/maintenance ROOMS agent/lib/http_message init/base init/io init/json init/hcl init/machine init/machine/network init/sys/kernel agent/http agent/config agent/config/setup agent/tls
   agent/cluster/enrollment agent/schema agent/cluster/server_files init/sys/device)
 
 # The files of the set-up page, as string constants. A partial tree links this room's library from the release tree.

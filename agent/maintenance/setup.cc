@@ -4,9 +4,9 @@
 #include <format>
 
 #include "agent/cluster/enrollment/server_api.h"
+#include "agent/config/setup/setup_document.h"
 #include "agent/maintenance/code_desk.h"
 #include "agent/maintenance/network_doubts.h"
-#include "agent/maintenance/setup_document.h"
 #include "agent/schema/codec.h"
 #include "agent/tls/certificate.h"
 #include "init/base/ids.h"
@@ -164,10 +164,10 @@ io::Task<Result<>> Setup::carry_out() {
   if (parts_.places.empty()) co_return Error(Code::kIo, "the machine has no place for a configuration");
 
   const Secret first_token(request_.join_token().empty() ? Uuid::random(parts_.rng).text() : "");
-  STEPPE_CO_TRY_VOID(setup_document(request_, kDefaultRegion, first_token));
+  STEPPE_CO_TRY_VOID(config::setup_document(request_, kDefaultRegion, first_token));
   STEPPE_CO_TRY_VOID(question_network());
   STEPPE_CO_TRY(const std::string region, co_await check_cluster(first_token));
-  STEPPE_CO_TRY(const std::string document, setup_document(request_, region, first_token));
+  STEPPE_CO_TRY(const std::string document, config::setup_document(request_, region, first_token));
 
   if (!request_.disk().empty()) {
     // The installer copies the applied document, and prefers one in memory.

@@ -9,6 +9,23 @@ namespace {
 
 const Spec kColdStart{"cold", kSwitch, "power it off instead, and have its clock's alarm switch it on a minute later"};
 
+std::vector<Spec> install_flags() {
+  return {
+      {"config", kText, "with -join or -create: a steppe.hcl with the network (default: this system's)"},
+      {"create", kSwitch, "in a rescue system: install this computer as the first machine of a new cluster"},
+      {"encrypt", kSwitch, "encrypt state and data with a key sealed in the TPM, and print the recovery key"},
+      {"image", kText, "the image to send (default: the running one); with -join or -create, an .img.xz or .raw"},
+      {"join", kText, "in a rescue system: install this computer with this join token; - reads it from standard input"},
+      {"key", kText, "with -join or -create: the certificate by which the image must be signed"},
+      kLoader,
+      {"name", kText, "with -join or -create: the machine's name (default: from its MAC address)"},
+      {"network-first", kSwitch, "keep the firmware's network boot ahead of the disk, for a provider's rescue system"},
+      {"no-reboot", kSwitch, "with -join or -create: stay in the rescue system"},
+      kWipe,
+      {"yes", kSwitch, "do not ask about volumes"},
+  };
+}
+
 std::vector<Command> machine_rows() {
   return {
       {"machine", "", "the machine itself, where the whole operating system is Steppe"},
@@ -36,17 +53,8 @@ std::vector<Command> machine_rows() {
        machine_extension_remove},
       {"machine forgive", "<digest>", "an image whose trial failed may be staged again", {}, machine_forgive},
       {"machine info", "", "show image, kernel, memory and state", {kJson}, machine_info},
-      {"machine install",
-       "<disk>",
-       "copy the running image, or the one of -image, onto a disk of the machine",
-       {{"encrypt", kSwitch, "encrypt state and data with a key sealed in the TPM, and print the recovery key"},
-        kImage,
-        kLoader,
-        {"network-first", kSwitch,
-         "keep the firmware's network boot ahead of the disk, for a provider's rescue system"},
-        kWipe,
-        {"yes", kSwitch, "do not ask about volumes"}},
-       machine_install},
+      {"machine install", "<disk>", "copy an image onto a disk of the machine, or of this rented server",
+       install_flags(), machine_install},
       {"machine kexec", "", "start an image without firmware: refused, and why", {kReason}, machine_kexec},
       {"machine logs",
        "",

@@ -11,6 +11,7 @@
 #include "agent/cli/core/local_file.h"
 #include "agent/cli/core/show.h"
 #include "agent/cli/machine/volumes_at_stake.h"
+#include "agent/cli/rented/rescue_install.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/machine.pb.h"
 #include "agent/schema/rpc.pb.h"
@@ -312,6 +313,8 @@ io::Task<int> machine_forgive(Context& context, const Flags& flags) { return cha
 
 // A machine that was started over the network has neither the image's file nor a boot loader: both are sent.
 io::Task<int> machine_install(Context& context, const Flags& flags) {
+  if (rented::installs_this_computer(flags)) co_return co_await rented::install_this_computer(context, flags);
+
   const Result<VolumesAtStake> volumes = co_await volumes_at_stake(context, flags);
   if (volumes.ok() && !volumes->own.empty() && flags.words().size() == 1) {
     context.ui().error("The installed machine starts without these volumes. With -wipe, those on that disk are erased:\n" + volumes->own);

@@ -67,6 +67,8 @@ std::vector<std::string> problems_of(const AgentStatus& agent, server::Replica* 
 std::string console_status(const AgentStatus& agent, server::Replica* server) {
   std::string text = std::format("name {}\nui {}\ncluster region {}: {}\n", agent.name, agent.ui, agent.region,
                                  role_text(agent, server));
+  if (server == nullptr ? agent.connected : server->trouble().empty() && server->leader() != nullptr)
+    text += "joined\n";
 
   for (std::string& problem : problems_of(agent, server)) {
     std::ranges::replace(problem, '\n', ' ');

@@ -8,7 +8,7 @@
 // The machine service asks the agent of the same image through a Unix socket that only root can reach. A connection
 // carries one request and one answer, and each ends where its direction is shut down.
 //
-//   status           gives lines "name TEXT", "ui URL", "cluster TEXT" and "problem TEXT"
+//   status           gives lines "name TEXT", "ui URL", "cluster TEXT" and "problem TEXT", and "joined" while it is so
 //   server ADDRESS   checks that server and uses it
 //   token            gives a new administrator's token
 //   recovery-plan    says what `recover` would do

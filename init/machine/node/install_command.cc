@@ -21,6 +21,7 @@
 #include "init/machine/install/blank_disk.h"
 #include "init/machine/install/boot_entry.h"
 #include "init/machine/install/install.h"
+#include "init/machine/install/join_log.h"
 #include "init/machine/install/reset.h"
 #include "init/machine/layout.h"
 #include "init/machine/node/extension_choice.h"
@@ -75,6 +76,11 @@ int answer(const Result<std::string>& done, Reboot reboot = Reboot::kFirmware, c
   return done.ok() ? 0 : 1;
 }
 
+int answer_plainly(const Result<std::string>& done) {
+  print(done.ok() ? *done : done.error().message());
+  return done.ok() ? 0 : 1;
+}
+
 class MachineFiles final : public install::Files {
  public:
   Result<std::vector<kernel::MountEntry>> mounts() override { return kernel::read_mountinfo(); }
@@ -98,6 +104,7 @@ struct Asked {
   std::string image, loader, config;
   std::optional<std::string> admitted = {};  // is the document from network boot; the cluster has the extensions
   install::BootPlace boot_place = install::BootPlace::kFirst;
+  bool from_rescue = false;  // a person reads the answer, and the machine keeps a join log
 };
 
 std::optional<Asked> read_words(const std::vector<std::string>& words) {
@@ -114,6 +121,8 @@ std::optional<Asked> read_words(const std::vector<std::string>& words) {
       asked.encrypt = true;
     } else if (word == "-network-first") {
       asked.boot_place = install::BootPlace::kBehindNetwork;
+    } else if (word == "-from-rescue") {
+      asked.from_rescue = true;
     } else if (word == "-no-config") {
       asked.no_config = true;
     } else if (word.starts_with("/dev/") && asked.disk.empty()) {
@@ -267,6 +276,7 @@ Result<std::string> run_install(const Asked& asked, const Secret& key, StepListe
   if (request.bios_loader.empty()) request.bios_loader = kernel::read_host_file("/usr/share/steppe/loader.bios", Bytes::mib(1)).value_or("");
   STEPPE_TRY(request.configuration, configuration(asked, places));
   request.loader_files = hardware::BootArguments("/").files_for_installation(request.version);
+  if (asked.from_rescue) request.loader_files.emplace(install::kJoinLogFile, install::kFirstJoinLog);
   request.applied = asked.admitted;
   if (!asked.no_config && asked.config.empty()) {
     STEPPE_TRY(std::optional<machine::AppliedDocument> applied, machine::read_applied("/"));
@@ -326,17 +336,15 @@ Result<std::string> install_as_admitted(const std::string& directory) {
 }  // namespace
 
 int install_command(const std::vector<std::string>& words, StepListener on_step) {
-  if (words.size() == 2 && words[0] == "-admitted") {
-    const Result<std::string> done = install_as_admitted(words[1]);
-    print(done.ok() ? *done : done.error().message());
-    return done.ok() ? 0 : 1;
-  }
+  if (words.size() == 2 && words[0] == "-admitted") return answer_plainly(install_as_admitted(words[1]));
 
   const std::optional<Asked> asked = read_words(words);
   if (!asked) {
-    std::fprintf(stderr, "steppe-node: install: the words are /dev/DISK [-wipe] [-encrypt] [-network-first] [-image FILE] [-loader FILE] [-config FILE | -no-config]; files by absolute paths\n");
+    std::fprintf(stderr, "steppe-node: install: the words are /dev/DISK [-wipe] [-encrypt] [-network-first] [-from-rescue] [-image FILE] [-loader FILE] [-config FILE | -no-config]; files by absolute paths\n");
     return 2;
   }
+  if (asked->from_rescue && !asked->encrypt) return answer_plainly(run_install(*asked, Secret()));
+
   const Secret key = asked->encrypt ? encryption::new_key(io::system_rng()) : Secret();
   return answer(run_install(*asked, key, on_step), Reboot::kFirmware, key);
 }

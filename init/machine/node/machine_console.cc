@@ -14,6 +14,7 @@
 #include "init/machine/console/line_terminal.h"
 #include "init/machine/console/screen.h"
 #include "init/machine/encryption/unlock.h"
+#include "init/machine/install/join_log.h"
 #include "init/machine/install/reset.h"
 #include "init/machine/node/console.h"
 #include "init/machine/node/machine_hardware.h"
@@ -25,6 +26,7 @@ namespace {
 
 constexpr Duration kPageInterval = std::chrono::seconds(3);
 constexpr Duration kStatusLimit = std::chrono::seconds(5), kCommandLimit = std::chrono::seconds(60);
+constexpr Duration kJoinCheckInterval = std::chrono::seconds(5), kMaxJoinLogPause = std::chrono::minutes(5);
 constexpr size_t kMostNotices = 3;
 
 Result<> check_key_of_state(const std::string& root, const std::string& run, const Secret& typed) {
@@ -39,6 +41,9 @@ Result<> check_key_of_state(const std::string& root, const std::string& run, con
   }
   return {Code::kUnavailable, "the key cannot be checked, because the state partition is not in use"};
 }
+
+// `agent_status` is the answer of agent/machine/rescue/console_status.h.
+bool has_joined(std::string_view agent_status) { return agent_status.contains("\njoined\n"); }
 
 Result<std::string> mark_own_partitions(const std::string& root) {
   STEPPE_TRY(const std::unique_ptr<MachineHardware> hardware, MachineHardware::create(root));
@@ -203,6 +208,29 @@ io::Task<void> MachineConsole::serve_screen() {
   screen_ = nullptr;
 }
 
+// The writes get rarer, so that a machine that never joins does not wear out its disk.
+io::Task<void> MachineConsole::keep_join_log() {
+  const MonoTime start = loop_.now();
+  MonoTime write_at = start;
+
+  do {
+    const Result<std::string> agent = co_await ask("status");
+    if (agent.ok() && has_joined(*agent)) {
+      const Result<> removed =
+          co_await io::run_blocking(loop_, [this] { return install::remove_join_log(flow_.root); });
+      if (removed.ok()) co_return;
+    }
+    if (loop_.now() < write_at) continue;
+
+    console::StatusPage page = co_await gather_page();
+    page.code.clear();
+    auto write = [&] { return install::write_join_log(flow_.root, console::plain_page(page)); };
+    const Result<> written = co_await io::run_blocking(loop_, write);
+    if (!written.ok()) logger_.warn("the join log is not written", {{"error", written.error()}});
+    write_at = loop_.now() + std::min((loop_.now() - start) / 4, kMaxJoinLogPause);
+  } while ((co_await io::sleep_for(loop_, kJoinCheckInterval, stop_)).ok());
+}
+
 io::Task<void> MachineConsole::run(std::stop_token stop) {
   stop_ = std::move(stop);
   io::Scope terminals(loop_);
@@ -214,6 +242,7 @@ io::Task<void> MachineConsole::run(std::stop_token stop) {
     terminals.spawn(serve_log_terminal(is_screen ? log_screen : path));
     if (is_screen) terminals.spawn(serve_screen());
   }
+  if (install::has_join_log(flow_.root)) terminals.spawn(keep_join_log());
   co_await terminals.join();
 }
 

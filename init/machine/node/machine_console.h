@@ -32,6 +32,7 @@ class MachineConsole final : private console::RescuedMachine {
  private:
   io::Task<void> serve_log_terminal(std::string path);
   io::Task<void> serve_screen();
+  io::Task<void> keep_join_log();
   io::Task<void> serve_commands(console::Terminal& terminal);
   io::Task<Result<std::string>> carry_out(ConsoleLine line, console::Terminal& terminal);
   io::Task<Result<std::string>> name_server(std::string address);

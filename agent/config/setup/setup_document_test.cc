@@ -1,11 +1,11 @@
-#include "agent/maintenance/setup_document.h"
+#include "agent/config/setup/setup_document.h"
 
 #include <gtest/gtest.h>
 
 #include "agent/schema/codec.h"
 #include "init/machine/machine_config.h"
 
-namespace steppe::maintenance {
+namespace steppe::config {
 namespace {
 
 Result<std::string> document_from(std::string_view json) {
@@ -72,4 +72,4 @@ TEST(SetupDocument, NamesTheWrongField) {
 }
 
 }  // namespace
-}  // namespace steppe::maintenance
+}  // namespace steppe::config

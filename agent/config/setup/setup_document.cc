@@ -1,4 +1,4 @@
-#include "agent/maintenance/setup_document.h"
+#include "agent/config/setup/setup_document.h"
 
 #include <algorithm>
 #include <format>
@@ -11,7 +11,7 @@
 #include "init/machine/network/uplink.h"
 #include "init/sys/kernel/ip_prefix.h"
 
-namespace steppe::maintenance {
+namespace steppe::config {
 namespace {
 
 using machine::hcl_text;
@@ -159,8 +159,8 @@ Result<std::string> setup_document(const schema::SetupRequest& request, const st
   }
   if (!agent.empty()) text += std::format("agent {{\n{}}}\n", agent);
 
-  STEPPE_TRY_VOID(machine::validate_machine_config("steppe.hcl", text, config::check_text));
+  STEPPE_TRY_VOID(machine::validate_machine_config("steppe.hcl", text, check_text));
   return text;
 }
 
-}  // namespace steppe::maintenance
+}  // namespace steppe::config
