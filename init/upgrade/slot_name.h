@@ -22,7 +22,7 @@ struct Counter {
 
 // `steppe-VERSION[+LEFT[-DONE]].efi`. The loader takes LEFT down and DONE up before each start; no counter means good;
 // +0-DONE means bad; +0-0, which no loader ever makes, is a good image that was set aside for a deliberate step back. A loader that
-// falls back to one without tries goes on counting, +0-1 and so on: recover() makes it good again.
+// falls back to it without fallback_entry.h goes on counting, +0-1 and so on. Either way recover() makes it good again.
 struct SlotName {
   std::string version;             // [a-z0-9][a-z0-9.~^-]*, at most kMaxVersion bytes
   std::optional<Counter> counter;

@@ -14,10 +14,12 @@
 #include "init/machine/kernel_arguments.h"
 #include "init/machine/layout.h"
 #include "init/sys/fat/volume.h"
+#include "init/sys/kernel/beneath.h"
 #include "init/sys/kernel/file_access.h"
 #include "init/sys/kernel/host_file.h"
 #include "init/sys/kernel/mount_syntax/options.h"
 #include "init/sys/kernel/mounts.h"
+#include "init/upgrade/fallback_entry.h"
 #include "init/upgrade/grub_slots.h"
 #include "init/upgrade/tryboot.h"
 
@@ -85,6 +87,13 @@ Result<> change_unmounted(const std::string& efi, const Change& change) {
   return done;
 }
 
+Result<> prepare_step_back(const std::string& efi, upgrade::SlotDirectory& images, const upgrade::Plan& plan) {
+  STEPPE_TRY(const kernel::Beneath esp, kernel::Beneath::at(efi));
+  STEPPE_TRY_VOID(esp.make_directories(upgrade::kFallbackDirectory, 0700));
+  STEPPE_TRY(fat::MountedDirectory entries, fat::MountedDirectory::open(efi + "/" + std::string(upgrade::kFallbackDirectory), {}));
+  return upgrade::write_fallback_entry(entries, images, plan);
+}
+
 }  // namespace
 
 std::optional<uint32_t> booted_side(const Places& places) {
@@ -102,6 +111,14 @@ Result<> repair_partition(const std::string& device) {
 }
 
 bool needs_recovery(const std::vector<upgrade::DirectoryEntry>& entries) {
+  bool has_first_choice = false, has_set_aside = false;
+  for (const upgrade::DirectoryEntry& entry : entries) {
+    const auto name = upgrade::parse_slot_name(entry.name);
+    has_first_choice = has_first_choice || (name && (name->good() || name->tries_left()));
+    has_set_aside = has_set_aside || (name && name->set_aside());
+  }
+  if (has_set_aside && !has_first_choice) return true;
+
   std::set<std::string> versions;
   return std::ranges::any_of(entries, [&](const upgrade::DirectoryEntry& entry) {
     if (upgrade::is_part_name(entry.name) || upgrade::is_short_name(entry.name)) return true;
@@ -195,6 +212,11 @@ Result<> MachineSlots::carry_out(const upgrade::Plan& plan, upgrade::ImageSource
   // Closed before the plan, which may have to unmount the ESP.
   if (auto bios = fat::MountedDirectory::open(places_.efi + "/" + std::string(upgrade::grub::kDirectory), {}); bios.ok())
     STEPPE_TRY_VOID(upgrade::grub::keep_order(*bios, *images_, plan).wrap("the order of the images for a BIOS"));
+  if (upgrade::sets_aside(plan)) {
+    // A full ESP must not keep a machine from leaving an image. The loader falls back without the entry too.
+    Result<> prepared = prepare_step_back(places_.efi, *images_, plan);
+    if (!prepared.ok() && prepared.error().sys_errno() != ENOSPC) return std::move(prepared).wrap("the boot loader's entry for a fallback");
+  }
   upgrade::Store store{*images_, *images_, *judge_};
   return upgrade::carry_out(plan, store, source);
 }

@@ -53,7 +53,7 @@ inline constexpr std::string_view kCannotUnlock =
     "cannot unlock an encrypted disk: it needs cryptsetup, the modules dm_crypt and xts, and a TPM driver (build it with -var encryption=on)";
 
 // Whether names alone say that recover() has something to do: two for one version, a leftover, an empty image, one whose trial
-// failed. Pure, and cheap: images are not read.
+// failed, or none to start but one that was set aside. Pure, and cheap: images are not read.
 bool needs_recovery(const std::vector<upgrade::DirectoryEntry>& entries);
 // The name of the running image when it is on trial: with a counter, and not set aside. A loader that could count has taken a try off. Pure.
 std::optional<std::string> running_trial(const std::vector<upgrade::DirectoryEntry>& entries, std::string_view running_version);

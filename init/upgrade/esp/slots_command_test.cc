@@ -497,6 +497,22 @@ TEST_F(SlotsTest, a_security_version_never_goes_back) {
   }
 }
 
+TEST_F(SlotsTest, a_step_back_that_loses_its_image_returns_by_an_entry_without_a_counter) {
+  std::filesystem::remove(slot("steppe-1.0.efi"));
+  for (const std::string version : {"2.0", "10.0"}) put(slot("steppe-" + version + ".efi"), make_image(version, signer()));
+  runs("10.0");
+  put(root_ + "/new", make_image("1.0", signer()));
+  ASSERT_EQ(run({"stage", root_ + "/new", "-downgrade"}).first, 0);
+  EXPECT_EQ(names(), (Names{"steppe-1.0+3.efi", "steppe-10.0+0-0.efi", "steppe-2.0+0-0.efi"}));
+  const std::string entry = io::read_path(places_.efi + "/loader/entries/set-aside.conf", Bytes::kib(1)).value_or("");
+  EXPECT_TRUE(entry.contains("\nefi /EFI/Linux/steppe-10.0+0-0.efi\n")) << entry;
+
+  std::filesystem::remove(slot("steppe-1.0+3.efi"));
+  loader("set-aside.conf", "");
+  EXPECT_EQ(run({"boot"}).first, 0);
+  EXPECT_EQ(names(), (Names{"steppe-10.0.efi", "steppe-2.0+0-0.efi"}));
+}
+
 // The new image's keys are not the old one's, and the loader would start that all the same.
 TEST_F(SlotsTest, a_trial_with_other_keys_can_be_turned_back) {
   const Signer next;
@@ -727,6 +743,8 @@ TEST(Names, say_whether_there_is_something_to_repair) {
               {{{"steppe-2.efi.part", 5, 0}}, true},
               {{{"steppe-1.efi", 5, 0}, {"STEPPE~2.EFI", 5, 0}}, true},
               {{{"steppe-1.efi", 5, 0}, {"steppe-2+0-3.efi", 5, 0}}, true},
+              {{{"steppe-2+0-0.efi", 5, 0}}, true},
+              {{{"steppe-1+3.efi", 5, 0}, {"steppe-2+0-0.efi", 5, 0}}, false},
               {{{"steppe-1.efi", 5, 0}, {"steppe-2+0-0.efi", 5, 0}}, false}};
   for (const auto& row : rows) EXPECT_EQ(needs_recovery(row.entries), row.wanted) << (row.entries.empty() ? "" : row.entries.back().name);
 }

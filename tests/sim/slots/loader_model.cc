@@ -40,6 +40,18 @@ struct Entry : LoaderEntry {
   std::string content;
 };
 
+// Nullopt where the entry names no file that is there.
+std::optional<Entry> read_plain_entry(FatDisk& disk, const std::string& text) {
+  constexpr std::string_view kKey = "efi /EFI/Linux/";
+  for (const std::string_view line : split(text, '\n')) {
+    if (!line.starts_with(kKey)) continue;
+    const std::string file(line.substr(kKey.size()));
+    if (std::ranges::contains(*disk.list(), file, &upgrade::DirectoryEntry::name))
+      return Entry{{.id = "set-aside.conf", .file = file}, disk.content(file).value_or("")};
+  }
+  return std::nullopt;
+}
+
 std::optional<Entry> choose(FatDisk& disk, const Loader& loader, const LoaderVariables& variables) {
   std::vector<Entry> entries;
   for (const upgrade::DirectoryEntry& there : *disk.list()) {
@@ -51,6 +63,9 @@ std::optional<Entry> choose(FatDisk& disk, const Loader& loader, const LoaderVar
     entries.push_back({loader_entry(there.name, *version), *content});
   }
   std::ranges::stable_sort(entries, [&](const Entry& a, const Entry& b) { return stands_before(a, b, loader.names_counters); });
+  // Images have a sort key, so only those without tries stand behind it.
+  if (std::optional<Entry> plain = read_plain_entry(disk, loader.plain_entry()))
+    entries.insert(std::ranges::find(entries, 0, &Entry::left), *std::move(plain));
   if (variables.entry_default)
     for (const Entry& entry : entries)
       if (entry.id == *variables.entry_default) return entry;  // whatever its counter says
@@ -64,7 +79,7 @@ std::optional<Started> boot(FatDisk& disk, const Loader& loader, LoaderVariables
   for (int pass = 0; pass < loader.boot_entries; pass++) {
     std::optional<Entry> entry = choose(disk, loader, variables);
     if (!entry) return std::nullopt;
-    variables.entry_selected = loader.names_counters ? entry->file : entry->id;
+    variables.entry_selected = loader.names_counters && entry->left >= 0 ? entry->file : entry->id;
     std::string file = entry->file;
     // Also one without tries left: its second number goes on.
     if (entry->left >= 0 && loader.counts) {

@@ -34,6 +34,8 @@ struct Loader {
   // The version that the file's .osrel names; nullopt when it is no image at all and so no entry.
   std::function<std::optional<std::string>(const std::string& content)> version_of;
   std::function<bool(const std::string& content)> loads;  // the firmware takes it: whole, and its signature is good
+  // The text of an entry in loader/entries that has neither a counter nor a sort key.
+  std::function<std::string()> plain_entry = [] { return std::string(); };
 };
 
 struct Started {

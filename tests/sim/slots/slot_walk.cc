@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "init/upgrade/fallback_entry.h"
+
 namespace steppe::sim {
 
 using upgrade::BootFacts;
@@ -52,20 +54,21 @@ class TextSource final : public upgrade::ImageSource {
   std::string bytes_;
 };
 
-// Returns the first cluster of the image that a step back has set aside, which identifies the file under any name.
-std::optional<uint64_t> set_aside_chain(FatDisk& disk) {
-  const std::vector<upgrade::DirectoryEntry> entries = *disk.list();
-  for (const upgrade::DirectoryEntry& entry : entries) {
+std::set<std::string> set_aside_names(FatDisk& disk) {
+  std::set<std::string> names;
+  for (const upgrade::DirectoryEntry& entry : *disk.list()) {
     const auto slot = upgrade::parse_slot_name(entry.name);
-    if (slot && slot->set_aside() && entry.size > 0) return entry.chain;
+    if (slot && slot->set_aside()) names.insert(entry.name);
   }
-  return std::nullopt;
+  return names;
 }
 
 }  // namespace
 
 SlotWalk::SlotWalk(uint64_t seed, SlotMutant mutant)
-    : rng_(seed), mutant_(std::move(mutant)), disk_(rng_, 90), record_disk_(rng_, 120) {
+    : rng_(seed), mutant_(std::move(mutant)), disk_(rng_, 90), record_disk_(rng_, 120), entry_disk_(rng_, 64, 512) {
+  entry_disk_.faults.whole_sectors = true;
+  loader_.plain_entry = [this] { return entry_disk_.content(upgrade::kFallbackEntry).value_or(""); };
   loader_.names_counters = rng_.chance(1, 2);
   has_variables_ = rng_.chance(2, 3);
   loader_.counts = seed % 8 != 7;
@@ -139,29 +142,31 @@ void SlotWalk::check_future() {
 }
 
 std::string SlotWalk::run(int starts) {
-  for (int i = 0; i < starts && broken_.empty() && !lost_fallback_; i++) start_once();
+  for (int i = 0; i < starts && broken_.empty(); i++) start_once();
   return broken_;
 }
 
 void SlotWalk::start_once() {
   disk_.power_on();
   record_disk_.power_on();
+  entry_disk_.power_on();
   if (rng_.chance(1, 2)) disk_.reclaim();
   check_disk();
   check_future();
   if (!broken_.empty()) return;
   if (rng_.chance(1, 2)) variables_ = {.entry_default = variables_.entry_default};  // the power was off, not a mere reset
-  const std::optional<uint64_t> fallback = set_aside_chain(disk_);
+  const std::set<std::string> set_aside = set_aside_names(disk_);
   if (rng_.chance(1, 8)) disk_.cut_after(1 + rng_.below(6));
   std::optional<Started> started = boot(disk_, loader_, variables_);
   if (!started) {
     (disk_.off() ? cuts_ : stood_still_)++;
     disk_.power_on();
-    lost_fallback_ = fallback && !std::ranges::contains(*disk_.list(), *fallback, &upgrade::DirectoryEntry::chain);
     variables_ = {.entry_default = variables_.entry_default};
     return;
   }
   disk_.cut_after(0);
+  if (set_aside_names(disk_) != set_aside) return broken("the firmware renamed an image that was set aside");
+  if (set_aside.contains(started->file)) fell_back_++;
   live(*started);
   if (disk_.off()) {
     cuts_++;
@@ -170,6 +175,7 @@ void SlotWalk::start_once() {
   }
   disk_.power_cut();  // a reset loses what was not synced, too
   record_disk_.power_cut();
+  entry_disk_.power_cut();
 }
 
 void SlotWalk::live(const Started& started) {
@@ -212,6 +218,8 @@ void SlotWalk::check_settled(Store& store, const BootFacts& boot) {
     if (slot && !versions.insert(slot->version).second) broken("two names for " + slot->version);
     if (file.chain && !chains.insert(file.chain).second) broken("two names share clusters: " + file.name);
     if (slot && slot->bad() && find_running(*facts)->file != static_cast<size_t>(&file - facts->files.data())) must_refuse_.insert(file.digest);
+    // The last resort is good again, whatever it was before.
+    if (slot && slot->good() && find_running(*facts)->file == static_cast<size_t>(&file - facts->files.data())) must_refuse_.erase(file.digest);
   }
   if (facts->record.refused.size() == upgrade::kMaxRefused) must_refuse_.clear();  // the oldest go
   for (const Digest& digest : must_refuse_)
@@ -231,8 +239,13 @@ void SlotWalk::check_settled(Store& store, const BootFacts& boot) {
 bool SlotWalk::carry(Result<Plan> plan, Store& store, upgrade::ImageSource* source) {
   if (!plan.ok()) return false;
   if (mutant_.plan) mutant_.plan(*plan);
-  bool done = carry_out(*plan, store, source).ok();
-  if (record_disk_.off()) disk_.power_cut();  // one machine, one power
+  bool done = true;
+  if (upgrade::sets_aside(*plan) && !mutant_.no_fallback_entry) {
+    entry_disk_.cut_after(rng_.chance(1, 6) ? 1 + rng_.below(6) : 0);
+    done = write_fallback_entry(entry_disk_, store.images, *plan).ok();
+  }
+  done = done && carry_out(*plan, store, source).ok();
+  if (record_disk_.off() || entry_disk_.off()) disk_.power_cut();  // one machine, one power
   return done;
 }
 

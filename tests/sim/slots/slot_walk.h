@@ -19,6 +19,7 @@ struct SlotMutant {
   bool bless_counted_path = false;                             // renames what LoaderBootCountPath names, whoever runs
   bool trust_counter = false;                                  // a start that the loader did not count is not counted at all
   bool pin_default = false;                                    // sets LoaderEntryDefault to what it stages
+  bool no_fallback_entry = false;                              // a step back writes no entry for the loader
 };
 
 // How an image behaves once it runs. The truth, which only the walk knows.
@@ -30,9 +31,8 @@ enum class Behaviour : uint8_t { kHealthy, kNeverHealthy, kPanics, kUnloadable }
 //   - no name of an image stands over bytes that are not one whole image;
 //   - a digest whose trial failed, or was turned back, is refused from the next completed start on;
 //   - after recovery no leftover, no second name and no shared cluster is there;
-//   - a trial's last try is one: should it fail, the loader starts something else.
-// The first promise has one exception (decision 0013): a power cut in the firmware's rename of an image that was set
-// aside can lose that image. The walk ends there, and lost_fallback() says so.
+//   - a trial's last try is one: should it fail, the loader starts something else;
+//   - the firmware, whose rename can lose a file, renames no image that was set aside.
 class SlotWalk {
  public:
   SlotWalk(uint64_t seed, SlotMutant mutant);
@@ -44,7 +44,7 @@ class SlotWalk {
   uint64_t reverted() const { return reverted_; }
   uint64_t doubles() const { return doubles_; }
   uint64_t stood_still() const { return stood_still_; }
-  bool lost_fallback() const { return lost_fallback_; }
+  uint64_t fell_back() const { return fell_back_; }  // starts of an image that was set aside
 
  private:
   struct Made {
@@ -69,16 +69,15 @@ class SlotWalk {
 
   SeededRng rng_;
   SlotMutant mutant_;
-  FatDisk disk_, record_disk_;
+  FatDisk disk_, record_disk_, entry_disk_;
   Loader loader_;
   LoaderVariables variables_;
   bool has_variables_ = true;
-  bool lost_fallback_ = false;
   std::map<std::string, Made> made_;       // by content
   std::set<upgrade::Digest> must_refuse_;  // recorded for good
   uint64_t next_version_ = 2;
   std::string broken_;
-  uint64_t cuts_ = 0, staged_ = 0, blessed_ = 0, reverted_ = 0, doubles_ = 0, stood_still_ = 0;
+  uint64_t cuts_ = 0, staged_ = 0, blessed_ = 0, reverted_ = 0, doubles_ = 0, stood_still_ = 0, fell_back_ = 0;
 };
 
 }  // namespace steppe::sim

@@ -15,8 +15,8 @@ uint64_t seeds(uint64_t otherwise) {
   return text ? parse_uint(text).value_or(otherwise) : otherwise;
 }
 
-TEST(SlotWalk, LeavesABootableImageUnlessTheFirmwareLosesTheFallback) {
-  uint64_t cuts = 0, staged = 0, blessed = 0, reverted = 0, stood = 0, lost = 0;
+TEST(SlotWalk, LeavesABootableImage) {
+  uint64_t cuts = 0, staged = 0, blessed = 0, reverted = 0, stood = 0, fell_back = 0;
   for (uint64_t seed = 0; seed < seeds(200); seed++) {
     SlotWalk walk(seed, {});
     std::string broken = walk.run(30);
@@ -26,24 +26,16 @@ TEST(SlotWalk, LeavesABootableImageUnlessTheFirmwareLosesTheFallback) {
     blessed += walk.blessed();
     reverted += walk.reverted();
     stood += walk.stood_still();
-    lost += walk.lost_fallback() ? 1 : 0;
-    if (walk.lost_fallback()) std::fprintf(stderr, "seed %lu loses the fallback\n", seed);
+    fell_back += walk.fell_back();
   }
   // The walks go where they should: all of this happens often.
   EXPECT_GT(cuts, seeds(200));
   EXPECT_GT(staged, seeds(200));
   EXPECT_GT(blessed, seeds(200) / 2);
   EXPECT_GT(reverted, seeds(200) / 4);
-  EXPECT_LE(lost, seeds(200) / 1000);
-  std::printf("%lu walks lost the fallback of a step back\n", lost);
+  EXPECT_GT(fell_back, seeds(200) / 50);
+  std::printf("%lu starts of an image that was set aside\n", fell_back);
   std::printf("%lu cuts, %lu staged, %lu blessed, %lu turned back, %lu stood still\n", cuts, staged, blessed, reverted, stood);
-}
-
-// This seed steps back, and then loses its power in the firmware's rename. The test above prints such seeds.
-TEST(SlotWalk, TheFirmwareCanLoseTheFallbackOfAStepBack) {
-  SlotWalk walk(5065, {});
-  EXPECT_EQ(walk.run(30), "");
-  EXPECT_TRUE(walk.lost_fallback());
 }
 
 // Seeds until a planted fault shows; 0 when it does not in `limit`.
@@ -109,6 +101,7 @@ TEST(SlotWalk, FindsEveryPlantedFault) {
       {"bless by LoaderBootCountPath alone", {.bless_counted_path = true}},
       {"a loader that does not count is trusted to", {.trust_counter = true}},
       {"LoaderEntryDefault is set", {.pin_default = true}},
+      {"a step back writes no entry for the loader", {.no_fallback_entry = true}},
   };
   for (const Case& planted : cases) {
     std::string what;
