@@ -4,6 +4,7 @@
 #include <format>
 #include <vector>
 
+#include "agent/machine/last_crash.h"
 #include "agent/machine/machine_view.h"
 #include "init/base/text.h"
 #include "init/sys/kernel/beneath.h"
@@ -13,9 +14,8 @@ namespace {
 
 // The files are those of init/machine/storage/README.md.
 constexpr std::string_view kStartOfBoot = "steppe-log 1 boot=";
-constexpr std::string_view kCrashMark = "-dmesg-";
 constexpr Bytes kLargestLog = Bytes::mib(8);
-constexpr size_t kEndsShown = 4, kCrashLines = 45, kLinesAfterPanic = 20, kServiceLines = 25, kWidest = 160;
+constexpr size_t kEndsShown = 4, kCrashLines = 45, kServiceLines = 25, kWidest = 160;
 // A crash is kept with the start after it, and a trial has three of five minutes each.
 constexpr int64_t kCrashIsOfTheTrial = 3600;  // seconds
 constexpr size_t kTriesOfATrial = 3;
@@ -41,28 +41,6 @@ void add_section(std::string& out, std::string_view title, const std::vector<std
   for (const std::string_view line : lines) out += std::format("  {}\n", line.substr(0, kWidest));
 }
 
-// The newest crash. pstore cuts it into parts, each with a line such as "Panic#1 Part2" on top; part 1 is its end.
-std::string last_crash(const kernel::Beneath& log, int64_t not_before_s) {
-  std::vector<kernel::DirectoryEntry> files = log.list("pstore").value_or(std::vector<kernel::DirectoryEntry>());
-  std::erase_if(files, [](const kernel::DirectoryEntry& file) { return !file.name.contains(kCrashMark); });
-  if (files.empty()) return {};
-  // A name is the time at which it was kept, and pstore's own, which ends in the part's time and number.
-  const std::string& newest = files.back().name;
-  if (parse_int(newest.substr(0, newest.find('-'))).value_or(0) < not_before_s) return {};
-  // Part 1 is written first, and each takes its time.
-  std::string text;
-  for (auto file = files.rbegin(); file != files.rend(); ++file) {
-    const std::string part = log.read("pstore/" + file->name, Bytes::kib(256)).value_or("");
-    const std::string_view head = std::string_view(part).substr(0, part.find('\n'));
-    text += std::string_view(part).substr(std::min(part.size(), head.size() + 1));
-    if (head.ends_with(" Part1")) break;
-  }
-  // A long trace after it must not push out the line that says why.
-  size_t end = text.rfind("Kernel panic");
-  for (size_t i = 0; i < kLinesAfterPanic && end != std::string::npos; ++i) end = text.find('\n', end + 1);
-  return end == std::string::npos ? text : text.substr(0, end + 1);
-}
-
 }  // namespace
 
 std::string read_failed_start(const std::string& root) {
@@ -75,7 +53,7 @@ std::string read_failed_start(const std::string& root) {
   const std::string said =
       log->read("services.log.1", kLargestLog).value_or("") + log->read("services.log", kLargestLog).value_or("");
   const size_t this_start = std::min(said.rfind(kStartOfBoot), said.size());
-  const std::string crash = last_crash(*log, beginning_of_trial(said, this_start));
+  const std::string crash = read_crash_log(*log, beginning_of_trial(said, this_start));
   add_section(out, "The kernel's last messages", last_lines(crash, kCrashLines, /*cut=*/false));
 
   std::string_view before = std::string_view(said).substr(0, this_start);

@@ -174,7 +174,8 @@ Result<> MachineView::info(schema::MachineInfoReply& reply) const {
   if (!reply.crash().empty()) {
     const std::string booted = value_of(kernel::read_host_file(path("/proc/stat")).value_or(""), "btime", ' ');
     reply.set_crash_time(static_cast<int64_t>(number_of(booted)) * 1'000'000'000);
-    reply.set_last_end(reply.crash());
+    const std::string trace = reply.crash().starts_with("kernel panic") ? read_panic_trace(root_) : "";
+    reply.set_last_end(reply.crash() + (trace.empty() ? "" : ", in " + trace));
   }
   const Result<upgrade::Manifest> manifest = running_manifest(path("/run/steppe/manifest"));
   if (!manifest.ok()) return {};  // a kernel that was started with an initrd of its own

@@ -130,6 +130,15 @@ TEST_F(BootTest, only_a_machine_without_a_watchdog_asks_for_the_kernels_own) {
   EXPECT_EQ(asked, "softdog;softdog;");
 }
 
+TEST_F(BootTest, ramoops_is_requested_only_where_pstore_has_no_backend) {
+  for (const auto& [backend, wanted] : {std::pair("(null)\n", "ramoops"), {"erst\n", ""}, {"efi_pstore\n", ""}}) {
+    std::string asked;
+    write("backend", backend);
+    need_crash_store(directory_ + "/backend", [&](std::string_view name) { return !asked.append(name).empty(); });
+    EXPECT_EQ(asked, wanted) << backend;
+  }
+}
+
 TEST_F(BootTest, the_clock_is_never_older_than_the_build) {
   std::string file = directory_ + "/os-release";
   EXPECT_EQ(build_time(file.c_str()), kSourceEpoch) << "there is none";

@@ -249,6 +249,10 @@ void need_watchdog(const std::string& watchdogs, const std::function<bool(std::s
   if (!found) (void)request("softdog");
 }
 
+void need_crash_store(const std::string& backend, const std::function<bool(std::string_view)>& request) {
+  if (kernel::read_host_file(backend).value_or("").starts_with("(null)")) (void)request("ramoops");
+}
+
 int run_devices() {
   KernelLog log;
   log.open();
@@ -269,7 +273,9 @@ int run_devices() {
   // Listening began before the walk, so a device that comes meanwhile is met by one of the two; the same for an extension.
   drivers.walk(devices.get());
   if (!drain_uevents(*uevents, drivers)) drivers.walk(devices.get());
-  need_watchdog("/sys/class/watchdog", [&](std::string_view name) { return drivers.request(name); });
+  const auto request = [&](std::string_view name) { return drivers.request(name); };
+  need_watchdog("/sys/class/watchdog", request);
+  need_crash_store("/sys/module/pstore/parameters/backend", request);
   patience.reset();
   PowerButtons buttons;
   buttons.look();

@@ -50,6 +50,10 @@ class Coldplug {
 // `watchdogs` (/sys/class/watchdog) has no entry. Hardware that appears later takes its place (init/supervise/hardware_watchdog.h).
 void need_watchdog(const std::string& watchdogs, const std::function<bool(std::string_view name)>& request);
 
+// pstore keeps the first backend that registers, and names it in the file `backend`. Those of the firmware (ACPI ERST, EFI variables)
+// outlast a power cut, so ramoops is requested only where there is none. It uses the memory that the kernel's arguments reserve.
+void need_crash_store(const std::string& backend, const std::function<bool(std::string_view name)>& request);
+
 // The program of the child: walks /sys/devices, says READY=1 to $NOTIFY_SOCKET, then serves the kernel's uevents until it
 // is ended; modules of an extension are looked at when its link comes to kExtensionModules (module_roots.h). A power button that
 // is pressed is SIGPWR to its parent, PID 1 (power_button.h). Keeps only CAP_SYS_MODULE. Returns an exit status.

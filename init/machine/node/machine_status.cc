@@ -7,6 +7,7 @@
 #include "init/base/version.h"
 #include "init/machine/config_trial.h"
 #include "init/machine/repair/records.h"
+#include "init/sys/device/unbound_controllers.h"
 #include "init/sys/kernel/host_file.h"
 
 namespace steppe::node {
@@ -69,6 +70,11 @@ void add_boot_status(const std::string& root, const std::string& run, console::S
 
   if (std::string notice = installed_disk_notice(run); !notice.empty())
     page.problems.insert(page.problems.begin(), std::move(notice));
+  // The line of the boot log is not on this page, and an extension may have brought a driver since.
+  for (const std::string& controller : device::unbound_controllers(root)) {
+    std::vector<std::string>& lines = page.addresses.empty() ? page.problems : page.notices;
+    if (controller.starts_with("network")) lines.push_back("no driver runs the " + controller);
+  }
   if (const std::string trial = machine::describe_trial(root); !trial.empty())
     page.notices.push_back("configuration: " + trial);
 

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "init/machine/node/console_line.h"
+#include "init/sys/kernel/test_tree.h"
 
 namespace steppe::node {
 namespace {
@@ -20,6 +21,26 @@ TEST(MachineStatus, SaysWhyItIsOffline) {
   EXPECT_TRUE(page_of_flow({}).problems.at(0).contains("no driver"));
   EXPECT_TRUE(page_of_flow({.network = {{{"eth0", false, {}}}, {}}}).problems.at(0).contains("has a link"));
   EXPECT_TRUE(page_of_flow({.network = {{{"eth0", true, {}}}, {}}}).problems.at(0).contains("without DHCP"));
+}
+
+TEST(MachineStatus, NamesANetworkCardWithoutADriver) {
+  const kernel::TestTree tree;
+  tree.write("sys/bus/pci/devices/0000:03:00.0/class", "0x020000\n");
+  tree.write("sys/bus/pci/devices/0000:03:00.0/vendor", "0x10ec\n");
+  tree.write("sys/bus/pci/devices/0000:03:00.0/device", "0x8127\n");
+  const auto page_with = [&](std::vector<std::string> addresses) {
+    console::StatusPage page{.addresses = std::move(addresses)};
+    add_boot_status(tree.at() + "/", tree.at("run"), page);
+    return page;
+  };
+
+  const std::vector<std::string> named = {"no driver runs the network controller 10ec:8127 at 0000:03:00.0"};
+  EXPECT_EQ(page_with({}).problems, named);
+  EXPECT_EQ(page_with({"eth0 10.0.0.7/24"}).notices, named);
+  EXPECT_TRUE(page_with({"eth0 10.0.0.7/24"}).problems.empty());
+
+  tree.write("sys/bus/pci/devices/0000:03:00.0/uevent", "DRIVER=r8169\n");
+  EXPECT_TRUE(page_with({}).problems.empty());
 }
 
 TEST(MachineStatus, NamesOnlyServicesThatAreDownNow) {
