@@ -26,6 +26,11 @@ kernel {
   classes   = ["virtio", "storage", "net-common", "usb", "fs", "machine"] # modules by purpose: image/spec/module_classes.cc lists them
   modules   = ["e1000*"]                                                  # and by name
   initrd    = ["loop", "squashfs"]                                        # those that mount the root, in this order
+  # The build fails when a module names firmware that is not there. The label is the reason for doing without it.
+  without_firmware "our cards run without it" {
+    files   = ["rtl_nic/*", "tigon/*"] # below /usr/lib/firmware
+    enabled = true                     # this
+  }
 }
 
 boot {

@@ -18,6 +18,9 @@ variable "compression" {
 variable "drivers" {
   default = "full" # or "minimal": for virtual machines and mini PCs, without the drivers of servers and old PCs, firmware and microcode
 }
+variable "kernel" {
+  default = "stable" # or "backports": Debian's newer kernel, for new hardware; it has a lock of its own
+}
 variable "intel_microcode" {
   default = "none" # "all", which adds 22 MiB, or a pattern for FAMILY-MODEL-STEPPING, such as "06-be-*" for the N100
 }
@@ -103,7 +106,7 @@ image {
 
 kernel {
   package = "linux-image-${var.arch}"
-  backports = { any = false, pi5 = true }[var.board]
+  backports = { stable = false, backports = true }[var.kernel] || { any = false, pi5 = true }[var.board]
   classes = var.arch == "arm64" ? [
     "virtio", "storage", "net-common", "usb", "fs", "watchdog-arm", "container", "machine-arm", "crypto-arm", "boards",
     "xfs", "btrfs", var.board == "pi5" ? "pi5" : "boards",
@@ -111,15 +114,27 @@ kernel {
     minimal = ["virtio", "storage", "net-common", "usb", "fs", "watchdog", "container", "machine", "crypto"]
     full = [
       "virtio", "storage", "net-common", "usb", "fs", "watchdog", "container", "machine", "crypto", "storage-server", "storage-old", "net-more",
-      "xfs", "btrfs", "health-server",
+      "net-server", "xfs", "btrfs", "health-server",
     ]
   }[var.drivers]
-  modules = var.arch == "amd64" && var.drivers == "full" ? ["bnx2x", "bnxt_en", "i40e", "ice", "mlx4_en", "mlx5_core"] : []
+  modules = []
   initrd  = ["loop", "squashfs"]
   # panic: a machine that cannot go on starts again, so that a trial of a new image ends.
   # hid: the generic driver also takes keyboards that have a driver of their own, which the image lacks.
   # cryptomgr: the self-tests of the kernel's ciphers, which only FIPS mode needs, delay every boot.
-  arguments = ["console=tty0", var.board == "pi5" ? "console=ttyAMA10,115200" : var.arch == "arm64" ? "console=ttyAMA0,115200" : "console=ttyS0,115200", "hid.ignore_special_drivers=1", "cryptomgr.notests", "quiet", "panic=30"]
+  # reserve_mem, ramoops: where the firmware keeps no trace of a panic, this memory does.
+  arguments = [
+    "console=tty0", var.board == "pi5" ? "console=ttyAMA10,115200" : var.arch == "arm64" ? "console=ttyAMA0,115200" : "console=ttyS0,115200",
+    "hid.ignore_special_drivers=1", "cryptomgr.notests", "quiet", "panic=30",
+    "reserve_mem=128K:2M:oops", "ramoops.mem_name=oops", "ramoops.record_size=32768", "ramoops.ecc=1",
+  ]
+  without_firmware "Chelsio's cards run the firmware in their flash, which these files would update" {
+    files = ["cxgb4/*"]
+  }
+  without_firmware "it only corrects faults of some chips, and the image is to be small" {
+    enabled = var.drivers == "minimal"
+    files   = ["rtl_nic/*", "tigon/*"]
+  }
 }
 
 boot {
@@ -280,6 +295,10 @@ root {
     enabled = var.arch == "amd64" && var.drivers == "full"
     files   = ["/usr/lib/firmware/bnx2x/*-7.13.21.0.fw"]
   }
+  package "firmware-qlogic" {
+    enabled = var.arch == "amd64" && var.drivers == "full"
+    files   = ["/usr/lib/firmware/qed/*-8.59.1.0.bin"]
+  }
   package "firmware-intel-misc" {
     enabled = var.arch == "amd64" && var.drivers == "full"
     files   = ["/usr/lib/firmware/intel/ice/ddp/*"]
@@ -418,30 +437,26 @@ extension "intel-gpu" {
   }
 }
 
-# In the Pi 5's newer kernel, gcm and the Wi-Fi stack bring their own GHASH and Michael MIC.
 extension "shares" {
   enabled = { "false" = false, "true" = true }[var.shares]
-  modules = [
-    for name in ["nfs", "nfsv3", "nfsv4", "cifs", "iscsi_tcp", "cmac", "ccm", "ctr", "gcm", "ghash_generic"] :
-    name if var.board != "pi5" || name != "ghash_generic"
-  ]
+  modules = ["nfs", "nfsv3", "nfsv4", "cifs", "iscsi_tcp"]
 }
 
 extension "wifi" {
   enabled = var.wifi != "none"
-  modules = [for name in {
+  modules = {
     none     = []
-    intel    = ["mac80211", "ccm", "cmac", "ctr", "gcm", "ghash_generic", "iwlwifi", "iwlmvm", "iwldvm"]
-    realtek  = ["mac80211", "ccm", "cmac", "ctr", "gcm", "ghash_generic", "rtw88_*", "rtw89_*", "rtl8xxxu", "rtl8188ee", "rtl8192*", "rtl8723*"]
-    atheros  = ["mac80211", "ccm", "cmac", "ctr", "gcm", "ghash_generic", "ath9k", "ath9k_htc", "ath10k_pci", "ath11k_pci", "qrtr", "qrtr_mhi", "michael_mic"]
-    mediatek = ["mac80211", "ccm", "cmac", "ctr", "gcm", "ghash_generic", "mt7601u", "mt76x0*", "mt76x2*", "mt7921*", "mt7925*", "rt2800usb"]
+    intel    = ["iwlwifi"]
+    realtek  = ["rtw88_*", "rtw89_*", "rtl8xxxu", "rtl8188ee", "rtl8192*", "rtl8723*"]
+    atheros  = ["ath9k", "ath9k_htc", "ath10k_pci", "ath11k_pci"]
+    mediatek = ["mt7601u", "mt76x0*", "mt76x2*", "mt7921*", "mt7925*", "rt2800usb"]
     broadcom = ["brcmfmac*"]
     all = [
-      "mac80211", "ccm", "cmac", "ctr", "gcm", "ghash_generic", "iwlwifi", "iwlmvm", "iwldvm", "rtw88_*", "rtw89_*", "rtl8xxxu",
-      "rtl8188ee", "rtl8192*", "rtl8723*", "ath9k", "ath9k_htc", "ath10k_pci", "ath11k_pci", "qrtr", "qrtr_mhi", "michael_mic",
+      "iwlwifi", "rtw88_*", "rtw89_*", "rtl8xxxu", "rtl8188ee", "rtl8192*", "rtl8723*",
+      "ath9k", "ath9k_htc", "ath10k_pci", "ath11k_pci",
       "mt7601u", "mt76x0*", "mt76x2*", "mt7921*", "mt7925*", "rt2800usb", "brcmfmac*",
     ]
-  }[var.wifi] : name if var.board != "pi5" || (name != "ghash_generic" && name != "michael_mic")]
+  }[var.wifi]
   package "wpasupplicant" {
     files = ["/usr/sbin/wpa_supplicant"]
   }
@@ -572,7 +587,7 @@ extension "ceph" {
 
 extension "filesystems" {
   enabled = { "false" = false, "true" = true }[var.filesystems]
-  modules = ["exfat", var.board == "pi5" ? "ntfs" : "ntfs3"]
+  modules = ["exfat", var.kernel == "backports" || var.board == "pi5" ? "ntfs" : "ntfs3"]
 }
 
 extension "video" {
@@ -588,6 +603,9 @@ extension "bluetooth" {
   }
   package "firmware-iwlwifi" {
     files = ["/usr/lib/firmware/intel/ibt-*"]
+  }
+  package "firmware-mediatek" {
+    files = ["/usr/lib/firmware/mediatek/*BT_RAM_CODE*", "/usr/lib/firmware/mediatek/mt76*pr2h.bin"]
   }
 }
 
@@ -686,11 +704,15 @@ hardening {
     reason  = "Debian builds xfs with its old format; only the disks that the owner names are mounted"
   }
   waive "kernel CONFIG_KSTACK_ERASE" {
-    enabled = var.board == "pi5"
+    enabled = var.kernel == "backports" || var.board == "pi5"
     reason  = "Debian's backports build the kernel without it"
   }
+  waive "kernel CONFIG_X86_INTEL_TSX_MODE_OFF" {
+    enabled = var.kernel == "backports" && var.arch == "amd64"
+    reason  = "the argument tsx=off does the same"
+  }
   waive "kernel CONFIG_XFS_ONLINE_SCRUB_STATS" {
-    enabled = var.board == "pi5"
+    enabled = var.kernel == "backports" || var.board == "pi5"
     reason  = "its figures are in debugfs, which is not mounted"
   }
   waive "argument module.sig_enforce" {
@@ -709,6 +731,6 @@ compression {
 }
 
 limits {
-  image     = var.compression == "fast" ? "128MiB" : var.board == "pi5" ? "96MiB" : var.arch == "arm64" ? "68MiB" : var.intel_microcode != "none" ? "72MiB" : var.drivers == "minimal" ? "42MiB" : "52MiB" # Debian does not compress the kernel of arm64
+  image     = var.compression == "fast" ? "128MiB" : var.board == "pi5" ? "96MiB" : var.kernel == "backports" ? (var.arch == "arm64" ? "96MiB" : var.intel_microcode != "none" ? "80MiB" : "60MiB") : var.arch == "arm64" ? "68MiB" : var.intel_microcode != "none" ? "72MiB" : var.drivers == "minimal" ? "42MiB" : "52MiB" # Debian does not compress the kernel of arm64
   task_root = { best = "8MiB", fast = "24MiB" }[var.compression]
 }

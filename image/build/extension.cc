@@ -104,6 +104,7 @@ Result<MadeExtension> take_made(const spec::Spec& spec, const spec::Extension& w
     out.path = wanted.file;
     out.named.size = view.size;
     out.named.record = view.header.digest;
+    out.tree = view.tree;
     digest = view.digest;
   }
   STEPPE_TRY(const std::string bytes, unhex(digest));

@@ -16,7 +16,7 @@ struct MadeExtension {
   upgrade::Extension named;  // as the image names it
   std::string bytes;         // of its file; empty for one made elsewhere
   std::string path;          // of the file of one made elsewhere; empty when that is not at hand
-  fs::Tree tree;             // what a made one holds
+  fs::Tree tree;             // what it holds; empty when it is not at hand
 };
 
 // Every extension of the spec: those to be made here are made and signed with the image's key, those made elsewhere are taken by what

@@ -14,6 +14,7 @@
 #include "image/fs/pseudo.h"
 #include "image/fs/tar.h"
 #include "image/netboot/ipxe.h"
+#include "image/rootfs/firmware.h"
 #include "image/sign/authenticode.h"
 #include "image/spec/hardening.h"
 #include "image/uki/assemble.h"
@@ -61,6 +62,12 @@ Result<> check_scan(const fs::Tree& root) {
     list += std::format("\n  {:<16} /{}: {}", rootfs::finding_name(one.kind), one.path, one.detail);
   return Error(Code::kDenied,
                std::format("the host's root holds what it may not hold; remove it from the spec:{}", list));
+}
+
+Result<> check_firmware(const spec::Spec& spec, const fs::Tree& root, const std::vector<MadeExtension>& extensions) {
+  std::vector<const fs::Tree*> trees;
+  for (const MadeExtension& one : extensions) trees.push_back(&one.tree);
+  return rootfs::check_firmware(root, trees, spec.kernel.waived_firmware);
 }
 
 // Whether the image has what init/machine needs to open an encrypted disk, and to make and mount XFS.
@@ -233,10 +240,13 @@ Result<Parts> make_parts(const spec::Spec& spec, Shelf shelf, const Shop& shop, 
     shelf.parts.add("./task-root/", tree);
   }
   STEPPE_TRY(parts.extensions, make_extensions(spec, parts.kernel, packages, shop, report));
-  for (const MadeExtension& one : parts.extensions) shelf.parts.add(std::format("./extensions/{}/", one.named.name), one.tree);
+  for (const MadeExtension& one : parts.extensions) {
+    if (!one.bytes.empty()) shelf.parts.add(std::format("./extensions/{}/", one.named.name), one.tree);
+  }
   report.step("root");
   STEPPE_TRY(parts.boot, take_boot_programs(spec, packages));
   STEPPE_TRY(fs::Tree root, host_root(spec, parts.kernel, table, packages, shop));
+  STEPPE_TRY_VOID(check_firmware(spec, root, parts.extensions));
   STEPPE_TRY(parts.bios, make_bios_loader(spec, packages, shop));
   STEPPE_TRY_VOID(add_loader(spec, parts.boot.loader, parts.bios, root));
   STEPPE_TRY_VOID(whole.add_tree(boot::kHostSide, root));

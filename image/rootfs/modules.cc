@@ -4,6 +4,7 @@
 #include <format>
 
 #include "image/fs/compression.h"
+#include "image/spec/module_needs.h"
 #include "init/base/text.h"
 
 namespace steppe::rootfs {
@@ -134,6 +135,13 @@ Result<std::map<std::string, Module>> ModuleSet::select(const std::vector<std::s
     module.path = std::string(stem(std::string_view(paths_.at(name)).substr(directory_.size()))) + ".ko";
     out.emplace(name, std::move(module));
     queue.insert(queue.end(), order.begin(), order.end());
+
+    for (const spec::Companions& row : spec::module_companions()) {
+      if (row.module != name) continue;
+      for (const std::string_view companion : split(row.companions, ' ')) {
+        if (has(companion)) queue.emplace_back(companion);
+      }
+    }
   }
 
   add_aliases_of_followers(out);

@@ -39,8 +39,8 @@ class ModuleSet {
   bool is_builtin(std::string_view name) const { return builtin_.contains(plain_name(name)); }
 
   // The named modules and all that they need, by name. A need is what the module's `depends` says and, of what it
-  // wishes to have before it, the module of that name or its "_generic" form where there is one. kNotFound names what
-  // is missing.
+  // wishes to have before it, the module of that name or its "_generic" form where there is one. Companions
+  // (image/spec/module_needs.h) come along too. kNotFound names what is missing.
   Result<std::map<std::string, Module>> select(const std::vector<std::string>& names);
 
  private:

@@ -2,6 +2,7 @@
 
 #include <format>
 
+#include "image/rootfs/firmware.h"
 #include "image/rootfs/modinfo.h"
 #include "image/rootfs/modules.h"
 #include "image/rootfs/scan.h"
@@ -96,6 +97,77 @@ TEST(Modules, BringWhatTheyNeedInLoadOrder) {
   EXPECT_EQ(chosen->at("top").path, "kernel/fs/top.ko");
   EXPECT_EQ(set->select({"none"}).error().code(), Code::kNotFound);
   EXPECT_FALSE(ModuleSet::open(tree, "lib/modules/6.13").ok());
+}
+
+TEST(Modules, BringTheCompanionsThatTheKernelHas) {
+  fs::Tree tree;
+  for (const auto& [name, depends] : {std::pair("i915", ""), {"mei", ""}, {"mei_gsc", "mei"}, {"broadcom", ""}})
+    ASSERT_TRUE(tree.add_file(std::format("modules/{}.ko", name), module(info(name, depends))).ok());
+
+  const auto chosen = ModuleSet::open(tree, "modules")->select({"i915"});
+  ASSERT_TRUE(chosen.ok()) << chosen.error().message();
+  EXPECT_EQ(chosen->size(), 3u);
+  EXPECT_TRUE(chosen->contains("mei_gsc") && chosen->contains("mei"));
+  EXPECT_TRUE(chosen->at("i915").needs.empty()) << "a companion loads when its device appears";
+}
+
+// A root or an extension with these firmware files, and with a module that names `named` unless that is empty.
+fs::Tree with_firmware(const std::vector<std::string>& named, const std::vector<std::string>& files) {
+  fs::Tree tree;
+  std::string lines;
+  for (const std::string& name : named) lines += "firmware=" + name + '\0';
+  if (!named.empty()) EXPECT_TRUE(tree.add_file("usr/lib/modules/6.12/card.ko", module(info("card", "", lines))).ok());
+  for (const std::string& name : files) EXPECT_TRUE(tree.add_file("usr/lib/firmware/" + name, "").ok());
+  return tree;
+}
+
+TEST(Firmware, IsThereOptionalOrWaived) {
+  const struct {
+    std::vector<std::string> named, files, waived;
+    bool passes;
+  } cases[] = {
+      {{"qed/2.bin"}, {"qed/2.bin"}, {}, true},
+      {{"qed/2.bin"}, {"qed/2.bin.zst"}, {}, true},
+      {{"qed/*"}, {"qed/2.bin"}, {}, true},
+      {{"qed/2.bin"}, {"qed/1.bin"}, {}, false},
+      {{"qed/2.bin"}, {}, {"qed/*"}, true},
+      {{"qed/2.bin"}, {}, {"tigon/*"}, false},
+      {{"ql2500_fw.bin"}, {}, {}, true},
+      {{"amdgpu/old.bin", "amdgpu/new.bin"}, {"amdgpu/old.bin"}, {}, true},
+      {{"amdgpu/old.bin", "amdgpu/new.bin"}, {}, {}, false},
+  };
+  for (const auto& one : cases)
+    EXPECT_EQ(check_firmware(with_firmware(one.named, one.files), {}, one.waived).ok(), one.passes) << &one - cases;
+}
+
+TEST(Firmware, ALinkNeedsItsTarget) {
+  fs::Tree root = with_firmware({"t4fw.bin"}, {});
+  ASSERT_TRUE(root.add_symlink("usr/lib/firmware/t4fw.bin", "t4fw-1.bin").ok());
+  EXPECT_FALSE(check_firmware(root, {}, {}).ok());
+
+  ASSERT_TRUE(root.add_file("usr/lib/firmware/t4fw-1.bin", "").ok());
+  EXPECT_TRUE(check_firmware(root, {}, {}).ok());
+}
+
+TEST(Firmware, OfAnotherDriversExtensionDoesNotCount) {
+  const fs::Tree driver = with_firmware({"a.bin"}, {}), files = with_firmware({}, {"a.bin"}),
+                 both = with_firmware({"a.bin"}, {"a.bin"});
+  EXPECT_TRUE(check_firmware({}, {&both}, {}).ok());
+  EXPECT_TRUE(check_firmware(files, {&driver}, {}).ok());
+  EXPECT_TRUE(check_firmware(driver, {&files}, {}).ok());
+  EXPECT_FALSE(check_firmware({}, {&driver, &both}, {}).ok());
+}
+
+TEST(Firmware, TheErrorHasTheLineThatWaivesIt) {
+  const fs::Tree root = with_firmware({"qed/1.bin", "qed/2.bin", "rt-1.bin", "x.fw"}, {});
+  const std::string message = check_firmware(root, {}, {}).error().message();
+  EXPECT_TRUE(message.contains("\n  card: qed/1.bin and 3 more\n")) << message;
+
+  const std::string kernel = "kernel {\npackage = \"k\"" + message.substr(message.rfind('\n')) + "\n}\n";
+  const auto cured = spec::parse_spec("image { version = \"1\" }\nboot { init = \"i\" }\n" + kernel, "a.hcl", {});
+  ASSERT_TRUE(cured.ok()) << cured.error().message();
+  EXPECT_EQ(cured->kernel.waived_firmware, (spec::TextList{"qed/*", "rt-*", "x.fw"}));
+  EXPECT_TRUE(check_firmware(root, {}, cured->kernel.waived_firmware).ok());
 }
 
 TEST(Modules, OneFromOutsideTheTreeBringsWhatItNeeds) {

@@ -29,7 +29,7 @@ constexpr Patterns kNetCommon = {"e1000",        "e1000e",    "igb",       "igc"
                                  "ena",          "gve",       "hv_netvsc", "xen_netfront", "usbnet",     "r8152",
                                  "ax88179_178a", "cdc_ether", "cdc_ncm"};
 constexpr Patterns kNetServer = {"bnxt_en", "i40e", "ice",   "mlx4_en", "mlx5_core",
-                                 "bnx2x",   "qede", "cxgb4", "sfc",     "atlantic"};
+                                 "bnx2x",   "qede", "cxgb4", "sfc",     "atlantic", "enic"};
 constexpr Patterns kUsb = {"xhci_hcd",       "xhci_pci",    "ehci_hcd", "ehci_pci",  "uhci_hcd", "ohci_hcd",
                            "ohci_pci",       "usb_storage", "uas",      "usbhid",    "hid",      "hid_generic",
                            "atkbd",          "i8042",       "usbserial", "cdc_acm",  "ftdi_sio", "cp210x",
@@ -68,7 +68,7 @@ constexpr Patterns kMachine = {"efi_pstore", "dmi_sysfs",         "tpm_tis",    
                                "k10temp",    "cpufreq_*",         "intel_rapl_*", "button",   "acpi_cpufreq",
                                "hwmon",      "rtc_cmos",          "evdev",        "vmgenid",  "i2c_i801",
                                "i2c_piix4",  "jitterentropy_rng", "drbg",         "hv_utils",
-                               "hyperv_keyboard", "i2c_dev",      "drivetemp"};
+                               "hyperv_keyboard", "i2c_dev",      "drivetemp",    "ramoops"};
 // The memory controllers of the last fifteen years, and the management controller's interface.
 constexpr Patterns kHealthServer = {"amd64_edac", "edac_mce_amd", "i7core_edac",  "sb_edac",   "skx_edac",
                                     "i10nm_edac", "ie31200_edac", "igen6_edac",   "pnd2_edac", "ipmi_si",
@@ -84,13 +84,13 @@ constexpr Patterns kCrypto = {"aesni_intel",      "sha256_ssse3", "sha512_ssse3"
 // Of arm64. What is built into that kernel (TPM, buttons, most clocks, the PCI bridge of a Raspberry Pi) is not named.
 constexpr Patterns kWatchdogArm = {"sbsa_gwdt", "arm_smc_wdt", "sp805_wdt", "dw_wdt", "bcm2835_wdt", "wdat_wdt", "i6300esb", "softdog"};
 constexpr Patterns kMachineArm = {"efi_pstore", "arm_smccc_trng", "cppc_cpufreq", "cpufreq_*", "evdev", "gpio_keys", "hv_utils", "i2c_dev", "drivetemp",
-                                  "ipmi_si",    "ipmi_ssif",      "ipmi_devintf", "acpi_ipmi"};
+                                  "ipmi_si",    "ipmi_ssif",      "ipmi_devintf", "acpi_ipmi", "ramoops"};
 constexpr Patterns kCryptoArm = {"aes_ce_cipher", "aes_ce_blk",  "aes_ce_ccm",   "aes_neon_blk", "sha1_ce",      "sha2_ce",    "sha256_arm64",
                                  "sha512_ce",     "ghash_ce",    "crct10dif_ce", "polyval_ce",   "xts",          "gf128mul"};
-constexpr Patterns kBoards = {"sdhci_iproc",     "bcm2835",          "genet",           "mdio_bcm_unimac", "bcm7xxx",      "broadcom",
+constexpr Patterns kBoards = {"sdhci_iproc",     "bcm2835",          "genet",
                               "smsc95xx",        "lan78xx",          "dwc2",            "xhci_plat_hcd",   "phy_generic",  "reset_raspberrypi",
                               "bcm2711_thermal", "bcm2835_thermal",  "bcm2835_rng",     "iproc_rng200",    "i2c_bcm2835",  "raspberrypi_cpufreq",
-                              "nvmem_rmem",      "fixed",            "gpio_regulator",  "microchip",       "smsc",         "spi_bcm2835",
+                              "nvmem_rmem",      "fixed",            "gpio_regulator",  "spi_bcm2835",
                               "pwm_bcm2835",     "spidev",           "pwm_fan",         "pwm_raspberrypi_poe"};
 constexpr Patterns kPi5 = {"sdhci_brcmstb", "gpio_brcmstb", "pinctrl_brcmstb_bcm2712", "irq_bcm2712_mip", "rp1_pci",
                            "clk_rp1",       "pinctrl_rp1",  "macb",                    "dwc3",            "i2c_designware_platform"};

@@ -52,6 +52,20 @@ void read_image(Body& body, Image& image) {
   body.time("date", image.date_s);
 }
 
+bool read_enabled(Body& body) {
+  bool enabled = true;
+  body.flag("enabled", enabled);
+  return enabled;
+}
+
+void read_firmware_waiver(Body& body, const std::string& reason, TextList& waived) {
+  TextList files;
+  body.texts("files", files);
+  if (files.empty()) body.missing("files", "patterns of paths below /usr/lib/firmware");
+  if (trim(reason).empty()) body.bad("files", "the block's label must say why the image does without them");
+  if (read_enabled(body)) waived.insert(waived.end(), files.begin(), files.end());
+}
+
 void read_kernel(Body& body, const Place& place, Kernel& kernel) {
   body.text("package", kernel.package);
   place.path(body, "directory", kernel.directory);
@@ -78,6 +92,9 @@ void read_kernel(Body& body, const Place& place, Kernel& kernel) {
   }
   body.texts("modules", kernel.modules);
   body.texts("initrd", kernel.initrd);
+  body.labelled("without_firmware", [&](Body& inner, const std::string& reason) {
+    read_firmware_waiver(inner, reason, kernel.waived_firmware);
+  });
 }
 
 void read_file(Body& body, const Place& place, const std::string& path, std::vector<File>& files) {
@@ -103,12 +120,6 @@ void read_package(Body& body, const std::string& name, std::vector<PackageFiles>
   body.texts("files", files.files);
   if (files.files.empty()) body.missing("files", "patterns of the package's paths");
   packages.push_back(std::move(files));
-}
-
-bool read_enabled(Body& body) {
-  bool enabled = true;
-  body.flag("enabled", enabled);
-  return enabled;
 }
 
 void read_boot(Body& body, const Place& place, Spec& spec) {

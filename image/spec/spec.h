@@ -38,6 +38,7 @@ struct Kernel {
   TextList classes;  // names of module_classes.h
   TextList modules;  // patterns of names beside the classes
   TextList initrd;   // modules that mount the root: /modules of the initrd, in this order after what each needs
+  TextList waived_firmware;  // patterns of files that modules name, and that the image and its extensions may lack
 };
 
 struct PackageFiles {  // some files of a package, at their places

@@ -240,6 +240,33 @@ TEST(Product, OnlyAnImageWithNvidiasDriverTakesHeadersOrWaivesMoreThanXfs) {
   EXPECT_TRUE(arm.error().message().contains("for amd64 images only")) << arm.error().message();
 }
 
+TEST(Product, EachKernelHasItsLock) {
+  const std::string text = *io::read_path("image/steppe.hcl", Bytes::mib(1));
+  const std::pair<Variables, std::string> cases[] = {
+      {{}, "image/steppe.lock"},
+      {{{"kernel", "backports"}}, "image/steppe.backports.lock"},
+      {{{"arch", "arm64"}}, "image/steppe.arm64.lock"},
+      {{{"arch", "arm64"}, {"kernel", "backports"}}, "image/steppe.arm64.backports.lock"},
+      {{{"arch", "arm64"}, {"board", "pi5"}}, "image/steppe.arm64.backports.lock"},
+  };
+  for (const auto& [variables, path] : cases) {
+    const Spec spec = *parse_spec(text, "image/steppe.hcl", variables);
+    EXPECT_EQ(lock_path(spec), path);
+    EXPECT_TRUE(check_lock(spec, *parse_lock(*io::read_path(path, Bytes::mib(1)), path), path).ok()) << path;
+  }
+  EXPECT_FALSE(parse_spec(text, "image/steppe.hcl", {{"kernel", "newest"}}).ok());
+}
+
+TEST(Spec, FirmwareIsWaivedOnlyWithAReason) {
+  const auto parses = [](const std::string& line) {
+    const std::string rest = "image { version = \"1\" }\nboot { init = \"i\" }\n";
+    return parse_spec(rest + "kernel {\npackage = \"k\"\n" + line + "\n}\n", "a.hcl", {}).ok();
+  };
+  EXPECT_TRUE(parses(R"(without_firmware "no such card" { files = ["qed/*"] })"));
+  EXPECT_FALSE(parses(R"(without_firmware " " { files = ["qed/*"] })"));
+  EXPECT_FALSE(parses(R"(without_firmware "no such card" {})"));
+}
+
 // orderly_reboot() of the kernel knows no other name, and resets the machine where there is none.
 TEST(Product, TheKernelFindsItsReboot) {
   const Spec spec = *parse_spec(*io::read_path("image/steppe.hcl", Bytes::mib(1)), "image/steppe.hcl", {});

@@ -5,7 +5,7 @@
 echo none >"$work/init"
 
 # boards BOARD LOCK PACKAGE DEVICE-TREE...: builds the product's kernel block, with the device trees of the kernel's package whose name
-# begins so, and no programs.
+# begins so, and no programs. On arm64, drivers=minimal has the same modules, and waives their firmware.
 boards() {
   local lock=/src/image/steppe.$2.lock trees
   trees=$(sed -n "s/^package kernel \($3[^ ]*\) .*/\1/p" "$lock")
@@ -21,7 +21,7 @@ boards() {
     sed -n "s/^package kernel $3/package root $3/p; /^package boot systemd/p" "$lock"
   } >"$work/boards.$2.lock"
 
-  with_package_store "$bin/steppe-image" build "$work/boards.hcl" -var arch=arm64 -var "board=$1" -netboot -o "$work/$1" >"$work/out" 2>&1 ||
+  with_package_store "$bin/steppe-image" build "$work/boards.hcl" -var arch=arm64 -var "board=$1" -var drivers=minimal -netboot -o "$work/$1" >"$work/out" 2>&1 ||
     { bad "the image for $1 is built"; cat "$work/out"; return; }
   grep '^note: this kernel' "$work/out"
   python3 "$(dirname "$0")/../programs/image_drivers.py" pi "$work/$1"/*.initrd "$work/$1"/*.vmlinuz "${@:4}" &&

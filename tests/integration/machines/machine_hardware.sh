@@ -3,7 +3,7 @@
 . "$(dirname "$0")/../lib/image_guest.sh"
 . "$(dirname "$0")/../lib/product.sh"
 default_product -var compression=best # The size limits are those of a release.
-python3 "$(dirname "$0")/../programs/image_drivers.py" pc "$default.initrd" && ok "common PCs have their drivers and firmware" || bad "common PCs have their drivers and firmware"
+python3 "$(dirname "$0")/../programs/image_drivers.py" pc "$default.initrd" && ok "common PCs have their drivers" || bad "common PCs have their drivers"
 
 printf 'int main(void) { return 1; }\n' | clang-19 -x c -static -o "$work/useless" -
 cat >"$work/panics.hcl" <<HCL

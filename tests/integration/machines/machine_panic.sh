@@ -3,7 +3,7 @@
 . "$(dirname "$0")/../lib/image_guest.sh"
 . "$(dirname "$0")/../lib/product.sh"
 default_product -var compression=best # as in machine_hardware.sh, so that it is built once
-printf 'version = 1\nagent { bind_addr = "0.0.0.0" }\n' >"$work/steppe.hcl"
+printf 'version = 1\nagent {\n  bind_addr = "0.0.0.0"\n  machine_debug = true\n}\n' >"$work/steppe.hcl"
 new_disk "$work/disk" "$work/steppe.hcl"
 disk=(-drive "if=none,id=disk,format=raw,file=$work/disk" -device "virtio-blk-pci,drive=disk,bootindex=0")
 

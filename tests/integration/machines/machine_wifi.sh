@@ -67,6 +67,7 @@ C
 program() { printf '  file "%s" {\n    source = "%s"\n    mode   = "0755"\n  }\n' "$1" "$2"; }
 {
   sed 's|file "/usr/bin/steppe"|file "/usr/bin/steppe.real"|' /src/image/steppe.hcl |
+    sed '/^kernel {/a without_firmware "the lab runs beside the extension wifi" { files = ["regulatory.db*"] }' |
     sed "/^root {/r "<(program /usr/bin/steppe "$work/steppe")
   printf 'extension "lab" {\n  modules = ["mac80211_hwsim"]\n'
   for file in /bin/busybox $tools/usr/sbin/{hostapd,iw} "$work/lab"; do program "/opt/${file##*/}" "$file"; done

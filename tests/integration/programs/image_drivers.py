@@ -1,4 +1,4 @@
-"""Checks that an image has the drivers and firmware of common machines.
+"""Checks that an image has the drivers of common machines.
 
     image_drivers.py pc INITRD
     image_drivers.py pi INITRD KERNEL DEVICE-TREE...     the device trees are files of the image
@@ -24,18 +24,13 @@ PCI = {
     "8086:154c": "iavf", "8086:10ed": "ixgbevf", "14e4:165f": "tg3", "14e4:1639": "bnx2", "14e4:168e": "bnx2x",
     "14e4:16d7": "bnxt_en", "15b3:1003": "mlx4_core", "15b3:1017": "mlx5_core", "1969:e0b1": "alx",
     "1969:1083": "atl1c", "11ab:4364": "sky2", "10de:03ef": "forcedeth", "1d6a:07b1": "atlantic",
-    "19a2:0710": "be2net", "1414:00ba": "mana",
+    "19a2:0710": "be2net", "1414:00ba": "mana", "1077:8070": "qede", "1137:0043": "enic", "1924:0a03": "sfc",
+    "1425:5401": "cxgb4",
 }  # fmt: skip
 USB = {
     "0bda:8153": "r8152", "0b95:1790": "ax88179_178a", "0b95:7720": "asix", "2eca:c101": "aqc111",
     "0403:6001": "ftdi_sio", "10c4:ea60": "cp210x", "1a86:7523": "ch341", "067b:2303": "pl2303",
 }  # fmt: skip
-WITHOUT_FIRMWARE = {
-    "ql2*_fw.bin": "QLogic's adapters have their firmware in flash",
-    "bnx2x/*-7.13.15.0.fw": "the driver falls back to it only without 7.13.21.0",
-    "isci/*": "the driver reads the same parameters from the controller's option ROM",
-    "renesas_usb_fw.mem": "not in Debian; most of these cards have it in a ROM",
-}
 
 
 def unpack_root(initrd: Path, into: Path) -> Path:
@@ -66,11 +61,8 @@ def check_pc(lib: Path) -> list[str]:
     for module in ("ipmi_si", "ipmi_devintf"):
         if not any(name == module and fnmatch.fnmatchcase("acpi:IPI0001:", alias) for alias, name in aliases):
             faults.append(f"a management controller does not load {module}")
-    for path in lib.glob("modules/**/*.ko"):
-        for found in re.findall(rb"\0firmware=([^\0]+)", path.read_bytes()):
-            name = found.decode()
-            if not (lib / "firmware" / name).exists() and not any(fnmatch.fnmatch(name, it) for it in WITHOUT_FIRMWARE):
-                faults.append(f"{path.name} names {name}, which is neither there nor waived")
+    if not any(name == "broadcom" for _, name in aliases):
+        faults.append("tg3 lacks the driver of its PHY")
     return faults
 
 
