@@ -16,6 +16,7 @@ panic() {
 }
 shown='^Last End += kernel panic: sysrq triggered crash, in sysrq_handle_crash < __handle_sysrq'
 
+# With 1 GiB, the reserved memory does not survive the reboot.
 pc 4096 "${disk[@]}"
 comes_up "a BIOS starts the disk"
 # The kernel takes a random place in memory, which now and then is the reserved one.
