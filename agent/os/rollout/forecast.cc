@@ -18,8 +18,7 @@ namespace {
 // Machines that do at once whatever they are told, in a cluster that otherwise stays as it is.
 class WillingFleet final : public Fleet {
  public:
-  WillingFleet(ClusterFleet& cluster, const schema::Rollout& rollout)
-      : cluster_(cluster), rollout_(rollout) {}
+  WillingFleet(ClusterFleet& cluster, const schema::Rollout& rollout) : cluster_(cluster), rollout_(rollout) {}
 
   Sight look(const Member& member) override {
     // Nothing more is to be learnt from such a machine, and the rules look at hundreds in each round.
