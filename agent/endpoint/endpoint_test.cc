@@ -85,10 +85,10 @@ TEST(TableTest, MessagesFitTheirKind) {
   }
 }
 
-// Only these answer whom nobody knows.
+// Only these answer whom nobody knows. ClientStandby.Confirm is asked while no server can check a token.
 TEST(TableTest, OpenRowsAreTheListedOnes) {
   const std::set<std::string_view> open = {"Status.Leader", "Status.Peers", "Status.Ping", "Status.Time", "Region.List", "Agent.Health", "Agent.Metrics",
-                                           "Allocations.DiskPiece", "Keyring.ListPublic", "Keyring.GetConfig"};
+                                           "Allocations.DiskPiece", "ClientStandby.Confirm", "Keyring.ListPublic", "Keyring.GetConfig"};
   // Their handlers judge by namespace and path.
   const std::set<std::string_view> judged = {"Namespace.ListNamespaces", "Namespace.GetNamespace", "Variables.Read", "Variables.List",
                                              "Variables.Watch", "Variables.Apply", "Variables.Delete", "Search.PrefixSearch",
