@@ -22,7 +22,6 @@ inline constexpr Spec kReason{"reason", kText, "why, kept with the machine's log
 inline constexpr Spec kDowngrade{"downgrade", kSwitch, "allow an image older than the good ones"};
 inline constexpr Spec kWipe{"wipe", kSwitch, "what is on the disk may be destroyed"};
 inline constexpr Spec kSha256{"sha256", kText, "with a URL, which the machine fetches: the file's digest"};
-inline constexpr Spec kImage{"image", kText, "send this image: for a machine that was started over the network"};
 inline constexpr Spec kLoader{"loader", kText, "its boot loader (default: NAME.loader beside NAME.efi)"};
 inline constexpr Spec kKeepConfig{"keep-config", kSwitch, "all but the machine's configuration"};
 inline constexpr Spec kTask{"task", kText, "name of the task"};
