@@ -73,11 +73,18 @@ struct Filter {
   bool untainted = false;
   bool ignored = false;
 };
+bool has_killed_task(const schema::Allocation& alloc) {
+  return std::ranges::any_of(alloc.task_states(), [](const auto& task) {
+    return std::ranges::any_of(task.second.events(), [](const auto& event) { return event.type() == "Killed"; });
+  });
+}
 Filter filter_batch(const schema::Allocation& alloc) {
   if (model::server_terminal(alloc)) {
     // Ended by a drain's deadline: it is run again only when somebody asks for it.
     const auto& transition = alloc.desired_transition();
     if (transition.migrate_disable_placement()) return {.untainted = !transition.force_reschedule(), .ignored = transition.force_reschedule()};
+    // It was cut short to run elsewhere, and its replacement may have had to wait, as for a volume's move.
+    if (transition.migrate() && has_killed_task(alloc)) return {.ignored = true};
     // Stopped before any task started is not done.
     const bool done = !alloc.task_states().empty() && model::ran_successfully(alloc);
     return done ? Filter{.untainted = true} : Filter{.ignored = true};

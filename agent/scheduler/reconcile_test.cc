@@ -665,6 +665,15 @@ TEST(Reconcile, Batch) {
          done(w, "a1", 1, 0), done(w, "a2", 2, 0);
        },
        ""},
+      {"killed for a migration runs again",
+       [&](World& w) {
+         batch(w), done(w, "a1", 1, 0), done(w, "a2", 2, 0);
+         schema::Allocation& killed = done(w, "a0", 0, 0);
+         killed.set_desired_status("stop");
+         killed.mutable_desired_transition()->set_migrate(true);
+         (*killed.mutable_task_states())["t"].add_events()->set_type("Killed");
+       },
+       "place: [0]\n"},
       {"done and then stopped stays done",
        [&](World& w) {
          batch(w), done(w, "a0", 0, 0).set_desired_status("stop");
