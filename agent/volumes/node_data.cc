@@ -139,6 +139,12 @@ bool is_path_without_job(const schema::Home& home) {
   return home.job_id().empty() && std::ranges::none_of(home.copies(0).data(), is_managed_volume);
 }
 
+bool has_usable_data(const schema::HomeCopy* copy, const schema::HomeData& data) {
+  return copy != nullptr && std::ranges::any_of(copy->data(), [&](const schema::HomeData& one) {
+           return is_same_data(one, data) && one.fault().empty() && one.moved_to().empty();
+         });
+}
+
 // A move would stop the instance, and a handover to its standby copy does not.
 bool leaves_by_handover(const state::Snapshot& snapshot, const VolumeGroup& data) {
   if (data.homes.size() != 1) return false;
@@ -207,11 +213,32 @@ bool is_on_its_way(const state::Snapshot& snapshot, const schema::Home& home, co
   });
 }
 
+std::string node_with_newer_copy(const state::Snapshot& snapshot, std::string_view space, std::string_view node_id,
+                                 const schema::HomeData& data) {
+  std::string newer;
+  for (const schema::Home& home : homes_with(snapshot, space, {data.kind(), data.name()})) {
+    const schema::HomeCopy* newest = home_copy(snapshot, home);
+    if (home.copies(0).node_id() == node_id) return "";
+    if (has_usable_data(copy_on(home, node_id), data) && has_usable_data(newest, data) && !newest->emptied())
+      newer = newest->node_id();
+  }
+  return newer;
+}
+
+std::string node_with_newer_copy(const state::Snapshot& snapshot, const schema::VolumeMove& move) {
+  schema::HomeData data;
+  data.set_kind(moved_kind(move));
+  data.set_name(move.name());
+  return node_with_newer_copy(snapshot, move.space(), move.source_node_id(), data);
+}
+
 NodeData node_data(const state::Snapshot& snapshot, const schema::Node& node) {
   NodeData out;
   for (const auto& volume : tables::kHostVolumesByNode.list(snapshot, node.id())) {
     if (volume.state() == kIncoming || volume.state() == kMoved || volume.state() == "pending") continue;
-    out.groups.push_back({{move_from(node.id(), volume.namespace_(), volume.name(), volume.id())}});
+
+    schema::VolumeMove move = move_from(node.id(), volume.namespace_(), volume.name(), volume.id());
+    if (node_with_newer_copy(snapshot, move).empty()) out.groups.push_back({{std::move(move)}});
   }
 
   std::vector<schema::Home> homes;

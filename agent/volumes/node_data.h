@@ -45,4 +45,9 @@ bool is_moved_data(const schema::VolumeMove& move, const schema::Home& home, con
 // Tells whether a running move is taking this data from the home's newest copy.
 bool is_on_its_way(const state::Snapshot& snapshot, const schema::Home& home, const schema::HomeData& data);
 
+// Returns the id of the data's home if this node's copy is outdated, as after a failover. Otherwise returns nothing.
+std::string node_with_newer_copy(const state::Snapshot& snapshot, std::string_view space, std::string_view node_id,
+                                 const schema::HomeData& data);
+std::string node_with_newer_copy(const state::Snapshot& snapshot, const schema::VolumeMove& move);
+
 }  // namespace steppe::volumes

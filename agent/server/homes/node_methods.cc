@@ -4,6 +4,7 @@
 #include <set>
 
 #include "agent/model/alloc_status.h"
+#include "agent/model/group_data.h"
 #include "agent/model/update_kind.h"
 #include "agent/scheduler/home_rule.h"
 #include "agent/server/core/query.h"
@@ -106,6 +107,24 @@ bool visits_replaced_data(const state::Snapshot& snapshot, const state::AllocVie
     const volumes::DataSet set = volumes::data_set(snapshot, volumes::instance_key(row.instance()));
     const auto visitors = volumes::visitors_of(snapshot, set, node_id, volumes::Access::kAny);
     if (std::ranges::contains(visitors, alloc.id(), &state::AllocView::id)) return true;
+  }
+  return false;
+}
+
+// A run that is placed during a failover would write to the copy that is being left.
+bool visits_abandoned_data(const state::Snapshot& snapshot, const state::AllocView& alloc) {
+  if (alloc.job().type() != state::JobType::kBatch || snapshot.item_index(tables::kStandbys) == 0) return false;
+
+  const schema::Job job = alloc.job().decode();
+  const schema::TaskGroup* group = model::find_group(job, alloc.task_group());
+  if (group == nullptr) return false;
+
+  for (const model::GroupData& data : model::group_data(*group)) {
+    for (const schema::Home& home : volumes::homes_with(snapshot, alloc.ns(), data)) {
+      if (volumes::copy_on(home, alloc.node_id().text()) == nullptr) continue;
+      if (alloc.migrate() || !volumes::data_set(snapshot, volumes::home_key(home)).allows(volumes::DataAction::kRun))
+        return true;
+    }
   }
   return false;
 }
@@ -261,9 +280,10 @@ Homes::Done Homes::predecessors(const schema::PredecessorRequest& request, const
                                         snapshot.node(before->node_id())->name()));
       keys = {state::WatchKey::row(state::Table::kAllocs, before->id()),
               state::WatchKey::row(state::Table::kNodes, before->node_id())};
-    } else if (request.by_name() && visits_replaced_data(snapshot, *alloc)) {
+    } else if (request.by_name() &&
+               (visits_replaced_data(snapshot, *alloc) || visits_abandoned_data(snapshot, *alloc))) {
       reply.set_waiting_for("the end of a failover or restore");
-      keys = {state::WatchKey::item(tables::kStandbys, "")};
+      keys = {state::WatchKey::item(tables::kStandbys, ""), state::WatchKey::row(state::Table::kAllocs, id)};
     } else {
       reply.clear_waiting_for();
       if (request.by_name()) add_disk_source(snapshot, *alloc, reply);

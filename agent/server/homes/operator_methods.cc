@@ -1,4 +1,7 @@
 // The methods of Homes that the HTTP API has.
+#include <algorithm>
+#include <ranges>
+
 #include "agent/endpoint/data_rights.h"
 #include "agent/model/alloc_status.h"
 #include "agent/model/update_kind.h"
@@ -9,7 +12,9 @@
 #include "agent/server/homes/homes.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/home_users.h"
+#include "agent/volumes/node_data.h"
 #include "agent/volumes/rows.h"
+#include "agent/volumes/sets/data_set.h"
 
 namespace steppe::server {
 namespace {
@@ -45,6 +50,26 @@ void show_home(const state::Snapshot& snapshot, const schema::Home& home, schema
     else if (copy.released()) copy.set_status("released");
     else copy.set_status(&copy == &shown.copies(0) ? "home" : "outdated");
   }
+}
+
+// Returns the allocations of services and batch jobs that use another copy than the home's.
+std::vector<AllocId> users_of_other_copies(const state::Snapshot& snapshot, const schema::Home& home) {
+  const volumes::DataSet set = volumes::data_set(snapshot, volumes::home_key(home));
+  std::vector<AllocId> users;
+  for (const schema::HomeCopy& copy : home.copies() | std::views::drop(1)) {
+    if (const Result<AllocId> writer = AllocId::parse(copy.alloc_id()); writer.ok()) users.push_back(*writer);
+
+    const auto is_outdated = [&](const schema::HomeData& data) {
+      return !volumes::node_with_newer_copy(snapshot, home.namespace_(), copy.node_id(), data).empty();
+    };
+    if (std::ranges::none_of(copy.data(), is_outdated)) continue;
+
+    for (const state::AllocView& alloc : volumes::visitors_of(snapshot, set, copy.node_id(), volumes::Access::kAny)) {
+      const state::JobType type = alloc.job().type();
+      if (type == state::JobType::kService || type == state::JobType::kBatch) users.push_back(alloc.id());
+    }
+  }
+  return users;
 }
 
 }  // namespace
@@ -108,10 +133,8 @@ Homes::Done Homes::change(const schema::HomeChangeRequest& request, const Call& 
     show_home(snapshot, home, reply);
     if (request.action() != "keep") continue;
 
-    for (int i = 1; i < home.copies_size(); ++i) {
-      const Result<AllocId> elsewhere = AllocId::parse(home.copies(i).alloc_id());
-      if (elsewhere.ok()) STEPPE_CO_TRY_VOID(co_await send_home(*elsewhere));
-    }
+    const std::vector<AllocId> elsewhere = users_of_other_copies(core_.store.snapshot(), home);
+    for (const AllocId& id : elsewhere) STEPPE_CO_TRY_VOID(co_await send_home(id));
   }
   co_return Outcome<>();
 }

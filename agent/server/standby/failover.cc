@@ -17,6 +17,8 @@
 #include "agent/server/volumes/volume_endpoint.h"
 #include "agent/state/tables/item_index.h"
 #include "agent/state/tables/tables.h"
+#include "agent/volumes/moves.h"
+#include "agent/volumes/rows.h"
 #include "agent/volumes/together_homes.h"
 #include "init/base/text.h"
 
@@ -99,6 +101,28 @@ Result<> check_ended(const state::Snapshot& snapshot, const schema::Standby& sta
   if (may_run && lease > Duration() && since_renewal < lease_with_margin(lease))
     return waits_for("the old allocation to stop, or its lease to end");
   return {};
+}
+
+// A dynamic volume that a move has retired, or has left unfinished, cannot be filled again.
+StandbyLink::Done delete_retired_namesake(const StandbyLink& link, std::string node_id, std::string name) {
+  const state::Snapshot snapshot = link.context.core.store.snapshot();
+  for (const schema::HostVolume& volume : tables::kHostVolumesByNode.list(snapshot, node_id)) {
+    if (volume.name() != name || volume.namespace_() != link.instance.namespace_()) continue;
+    if (!volumes::is_fenced(volume.state()) || is_in_running_move(snapshot, volume.id())) continue;
+
+    // The move that has retired it may still be taken back.
+    const auto move = move_row(snapshot, volume.id());
+    if (move && volumes::has_work_left(*move)) continue;
+
+    schema::HostVolumeRequest order;
+    order.set_node_id(node_id);
+    *order.mutable_volume() = volume;
+    schema::HostVolumeReply unused;
+    STEPPE_CO_TRY_VOID(
+        co_await link.context.call_node(endpoint::Method::kClientHostVolumeDelete, order, unused, link.stop));
+    STEPPE_CO_TRY_VOID(co_await link.context.commit(tables::kHostVolumes.erase(volume.id())));
+  }
+  co_return Outcome<>();
 }
 
 // The row is stored first, so that a volume on the node always has one. The upkeep makes it "ready".
@@ -300,6 +324,8 @@ StandbyLink::Done install_copy(const StandbyLink& link, const schema::Standby& s
       continue;
     }
     dynamic.set_name(volume.data().name());
+    if (failover.replace())
+      STEPPE_CO_TRY_VOID(co_await delete_retired_namesake(link, failover.node_id(), dynamic.name()));
     STEPPE_CO_TRY_VOID(co_await make_dynamic_volume(link, failover.node_id(), std::move(dynamic)));
   }
 

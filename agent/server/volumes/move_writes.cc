@@ -205,6 +205,11 @@ Outcome<MoveWrites> begin_writes(const Snapshot& snapshot, schema::VolumeMove& m
     return bad_request(able.error().message());
   STEPPE_TRY_VOID(check_sets_may_move(snapshot, move));
 
+  // On a third node, an outdated copy would become a second volume of that name.
+  const std::string home = volumes::node_with_newer_copy(snapshot, move);
+  if (!home.empty() && home != move.target_node_id())
+    return bad_request(std::format("this copy is outdated: the volume is on node {}", node_for_people(snapshot, home)));
+
   const auto earlier = move_row(snapshot, move.source_id()).value_or(schema::VolumeMove());
   if (earlier.status() == volumes::kMoveRunning)
     return bad_request(
