@@ -10,7 +10,7 @@ rows_on() { on "$1" cat "$(query "volume/host/$(volume_on "$1" ID)" .HostPath)/r
 has_drained() { [ "$(query "node/$(node_id "$1")" .Drain)" = false ]; }
 
 must steppe volume create - <<<"$(printf 'type = "host"\nname = "books"\nnode_id = "%s"' "$(node_id c1)")"
-job_type=batch keeper nightly '' \
+job_type='batch' keeper nightly '' \
   $'volume "v" {\ntype = "host"\nsource = "books"\n}\nmeta { steppe_standby_pause = "30s" }' \
   $'volume_mount {\nvolume = "v"\ndestination = "/data"\n}'
 await in_task nightly 'grep start /data/rows'
