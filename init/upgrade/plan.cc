@@ -52,6 +52,11 @@ void drop_pending(Planner& planner) {
 Result<std::optional<Plan>> reuse(Planner& planner, size_t file, const Candidate& candidate, Downgrade downgrade) {
   SlotName slot = planner.name(file);
   if (planner.files()[file].digest == candidate.digest && planner.files()[file].manifest) {
+    // A step back is called off. Its image is not good, so a trial of this one would have nothing to fall back to.
+    if (slot.set_aside() && planner.running().file == file) planner.rename(file, {slot.version, std::nullopt});
+    else if (slot.set_aside()) planner.restore_good();
+    slot = planner.name(file);
+
     if (slot.good()) {
       if (planner.last_good() == file || planner.running().file == file)
         return std::optional(planner.finish("version " + slot.version + " is here and good"));

@@ -141,6 +141,14 @@ TEST(Stage, GoesBackToTheImageInTheOtherSlotAndForwardAgain) {
   EXPECT_EQ(text(stage(facts, candidate("2"), Downgrade::kRefuse)), "steppe-2+0-0.efi > steppe-2+3.efi, sync");
 }
 
+TEST(Stage, CallsOffAStepBackWithoutATrialOfTheOnlyGoodImage) {
+  const std::vector<SlotFile> stepping_back = {file("steppe-1+3.efi"), file("steppe-2+0-0.efi")};
+  for (const char* running : {"2", "from a stick"}) {
+    EXPECT_EQ(text(stage(facts_of(stepping_back, running), candidate("2"), Downgrade::kRefuse)),
+              "steppe-2+0-0.efi > steppe-2.efi, sync");
+  }
+}
+
 TEST(Revert, UndoesADowngradeButNotARevert) {
   Facts facts = facts_of({file("steppe-1.efi"), file("steppe-2+0-0.efi")}, "1");
   EXPECT_EQ(text(revert(facts)), "steppe-2+0-0.efi > steppe-2+3.efi, sync, record 1");

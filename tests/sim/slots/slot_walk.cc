@@ -218,8 +218,6 @@ void SlotWalk::check_settled(Store& store, const BootFacts& boot) {
     if (slot && !versions.insert(slot->version).second) broken("two names for " + slot->version);
     if (file.chain && !chains.insert(file.chain).second) broken("two names share clusters: " + file.name);
     if (slot && slot->bad() && find_running(*facts)->file != static_cast<size_t>(&file - facts->files.data())) must_refuse_.insert(file.digest);
-    // The last resort is good again, whatever it was before.
-    if (slot && slot->good() && find_running(*facts)->file == static_cast<size_t>(&file - facts->files.data())) must_refuse_.erase(file.digest);
   }
   if (facts->record.refused.size() == upgrade::kMaxRefused) must_refuse_.clear();  // the oldest go
   for (const Digest& digest : must_refuse_)
