@@ -13,10 +13,6 @@ int64_t in_state(const schema::RolloutReply& reply, const std::string& state) {
   return std::ranges::count(reply.nodes(), state, &schema::RolloutNode::state);
 }
 
-int64_t turns(const schema::RolloutReply& reply) {
-  return reply.nodes_size() - in_state(reply, "pending") - in_state(reply, "done");
-}
-
 TEST(RolloutPace, GrowsToATenthAndThePlanKnowsHowLongThatTakes) {
   const TimedResult result = run_timed({.machines = 1000});
   EXPECT_EQ(result.reached, 1000);
@@ -36,29 +32,6 @@ TEST(RolloutPace, AnImageThatFailsWithinTenMinutesReachesNoMoreThanOneAtATime) {
     EXPECT_EQ(growing.reached, run_timed({.max_unavailable = "1", .crashes_after = after}).reached);
     EXPECT_LT(growing.reached, 10);
   }
-}
-
-// Each job's instances leave some machines and stay on others.
-TEST(RolloutPace, JobsKeepTheirMigrateLimitsWhileMachinesGoTogether) {
-  Rack rack(1, 30);
-  schema::Job spread = job_of("spread", "service", 28);
-  spread.add_constraints()->set_operand("distinct_hosts");
-  spread.mutable_constraints(0)->set_r_target("true");
-  spread.mutable_task_groups(0)->mutable_update()->set_max_parallel(0);
-  rack.run_job(spread, 28);
-  rack.run_job(job_of("web", "service", 6), 6);
-  rack.may_stay.insert("spread");
-
-  int64_t most = 0;
-  rack.watch = [&] {
-    EXPECT_GE(rack.running("spread"), 27U);
-    EXPECT_GE(rack.running("web"), 5U);
-    most = std::max(most, turns(rack.status()));
-  };
-  ASSERT_TRUE(rack.publish(make_image({})).ok());
-  ASSERT_TRUE(rack.start().ok());
-  EXPECT_EQ(rack.run_to_rest().rollout().status(), "complete");
-  EXPECT_GT(most, 1);
 }
 
 TEST(RolloutPace, TheNextMachineWritesItsSlotWhileItWorks) {

@@ -67,6 +67,7 @@ class RackMachine final : public machine_api::Replaceable {
   std::string product = "usual", arch = "x86-64";
   enum class Trial : uint8_t { kPasses, kFails, kHangs } trial = Trial::kPasses;
   int boots = 0;
+  std::string crash;  // why its last start ended, if by a crash
   std::string written_ahead;  // the digest, until the next start
   bool was_proven = false;  // when it was written
   bool locked = false;  // A task holds its update lock.

@@ -162,6 +162,7 @@ io::Task<Outcome<>> RackMachine::look(schema::MachineReportRequest& into, std::s
   report.set_security_floor(1);
   report.set_trial(rack_.servers.loop.now() < good_at_);
   report.set_boot_id(std::to_string(boots));
+  report.set_crash(crash);
   report.add_images(runs.digest);
   report.mutable_refused()->Assign(refused.begin(), refused.end());
   report.mutable_extensions()->Assign(extensions.begin(), extensions.end());
