@@ -124,8 +124,13 @@ io::Task<endpoint::Outcome<>> Appliance::look(schema::MachineReportRequest& into
   schema::MachineInfoReply info;
   STEPPE_CO_TRY_VOID(co_await api_.info(info));
   schema::MachineSlotsReply slots;
-  const endpoint::Outcome<> listed = co_await api_.slots(std::move(stop), slots);
-  if (!listed.ok() && listed.error().code() != Code::kNotFound) co_return listed;
+  if (staged_slots_) {
+    slots = *std::exchange(staged_slots_, std::nullopt);
+  } else {
+    const endpoint::Outcome<> listed = co_await api_.slots(std::move(stop), slots);
+    if (!listed.ok() && listed.error().code() != Code::kNotFound) co_return listed;
+  }
+
   schema::MachineReport& report = *into.mutable_report();
   report.set_version(info.version());
   report.set_arch(esp::kArch);
@@ -187,9 +192,12 @@ io::Task<endpoint::Outcome<>> Appliance::stage(const schema::Lease& lease, std::
 
   // Replaced extensions would fill the state partition. One that stays does not fail the upgrade.
   schema::MachineSlotsReply slots;
-  (void)co_await api_.slots(stop, slots);
+  const endpoint::Outcome<> listed = co_await api_.slots(stop, slots);
+  if (listed.ok()) staged_slots_ = slots;
   for (const schema::MachineExtension& one : slots.extensions()) {
-    if (is_superseded(one, slots)) (void)co_await api_.change({"remove", one.digest()}, stop, reply);
+    if (!is_superseded(one, slots)) continue;
+    staged_slots_.reset();
+    (void)co_await api_.change({"remove", one.digest()}, stop, reply);
   }
   co_return endpoint::Outcome<>();
 }

@@ -1,9 +1,11 @@
 #pragma once
 
 #include <map>
+#include <optional>
 
 #include "agent/machine/lease_follower.h"
 #include "agent/machine/machine_api.h"
+#include "agent/schema/machine.pb.h"
 
 namespace steppe::machine_api {
 
@@ -34,6 +36,8 @@ class Appliance final : public Replaceable {
   const ProfileStore profiles_{api_.options_.root + "/"};
   images::Downloads downloads_;
   std::map<std::string, std::vector<std::string>> kept_extensions_;  // digests by name, at the last look
+  // A listing hashes each image twice, while the machine is without work. So the look that follows stage() takes its one.
+  std::optional<schema::MachineSlotsReply> staged_slots_;
 };
 
 }  // namespace steppe::machine_api

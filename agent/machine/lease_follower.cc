@@ -220,7 +220,12 @@ io::Task<Outcome<Duration>> LeaseFollower::obey() {
 io::Task<Outcome<Duration>> LeaseFollower::round(Duration wait) {
   STEPPE_CO_TRY_VOID(co_await ask_for_lease(wait));
   co_await fetch_.follow_share(who_.ip);
-  if (own_.report().trial() && looked_) looked_ = co_await parts_.machine.on_trial();
+  if (own_.report().trial() && looked_) {
+    // The machine takes work again as soon as the servers know this, and a look at its slots takes a while.
+    looked_ = co_await parts_.machine.on_trial();
+    own_.mutable_report()->set_trial(looked_);
+    if (!looked_) STEPPE_CO_TRY_VOID(co_await report());
+  }
   if (!looked_ || changed_) STEPPE_CO_TRY_VOID(co_await look());
   STEPPE_CO_TRY_VOID(co_await report());
   if (own_.report().gave_up()) co_return kWaitForLease;
