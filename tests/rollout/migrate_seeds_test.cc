@@ -13,6 +13,8 @@ namespace steppe::rollout_sim::migrate_seeds_test {
 using namespace std::chrono_literals;
 
 constexpr size_t kMachines = 30;
+// The judge looks once a second, so it takes an instance for healthy a little earlier than the servers do.
+constexpr Duration kMinHealthyTime = 10s, kJudgedHealthyAfter = 7s;
 
 struct Service {
   std::string name;
@@ -36,6 +38,8 @@ class MigrateRun {
     services_ = {{"spread", kMachines - spare, 1 + rng_.below(2)}, {"web", 12, 1 + rng_.below(2)}};
     for (const Service& service : services_) run_service(service, planted_excess);
     rack_.may_stay.insert("spread");
+    count_healthy();
+    rack_.servers.loop.run_for(kMinHealthyTime);
     if (rng_.chance(1, 2)) crash_when_done_ = 4 + static_cast<int64_t>(rng_.below(20));
   }
 
@@ -50,7 +54,11 @@ class MigrateRun {
     if (!violation_.empty()) return violation_;
 
     const schema::Rollout rollout = rack_.status().rollout();
-    const bool is_stopped_by_crash = has_crashed_ && rollout.status_description().contains("it has crashed");
+    int64_t failures = 0;
+    for (const schema::RolloutHardware& hardware : rollout.hardware()) failures += hardware.failures();
+    if (failures > (has_crashed_ ? 1 : 0)) return "a sound machine has failed: " + rollout.status_description();
+
+    const bool is_stopped_by_crash = failures == 1 && rollout.status() == "paused";
     if (!has_ended || (rollout.status() != "complete" && !is_stopped_by_crash))
       return std::format("the rollout is {}: {}", rollout.status(), rollout.status_description());
     return rack_.ground.violation();
@@ -64,11 +72,24 @@ class MigrateRun {
     schema::TaskGroup& group = *job.mutable_task_groups(0);
     group.mutable_update()->set_max_parallel(0);
     group.mutable_migrate()->set_max_parallel(static_cast<int64_t>(service.max_parallel + planted_excess));
+    group.mutable_migrate()->set_min_healthy_time(kMinHealthyTime.count());
     if (service.name == "spread") {
       job.add_constraints()->set_operand("distinct_hosts");
       job.mutable_constraints(0)->set_r_target("true");
     }
     rack_.run_job(job, service.count);
+  }
+
+  // By job.
+  std::map<std::string, size_t> count_healthy() {
+    const MonoTime now = rack_.servers.loop.now();
+    std::erase_if(started_, [this](const auto& one) { return !rack_.ground.running().contains(one.first); });
+
+    std::map<std::string, size_t> healthy;
+    for (const auto& [alloc, process] : rack_.ground.running()) {
+      if (now - started_.try_emplace(alloc, now).first->second >= kJudgedHealthyAfter) ++healthy[process.job];
+    }
+    return healthy;
   }
 
   void judge(const schema::RolloutReply& now) {
@@ -77,12 +98,16 @@ class MigrateRun {
     };
     most_turns_ = std::max(most_turns_, std::ranges::count_if(now.nodes(), has_turn));
 
+    std::map<std::string, size_t> all_healthy = count_healthy();
     for (Service& service : services_) {
-      const size_t running = rack_.running(service.name);
-      if (running >= service.count) service.crashed = 0;
-      if (running + service.max_parallel + service.crashed < service.count)
-        violation_ = std::format("{} runs {} of {} with a limit of {}", service.name, running, service.count,
+      const size_t healthy = all_healthy[service.name];
+      if (healthy >= service.count) service.crashed = 0;
+      if (healthy + service.max_parallel + service.crashed < service.count)
+        violation_ = std::format("{} has {} of {} healthy, with a limit of {}", service.name, healthy, service.count,
                                  service.max_parallel);
+    }
+    for (const schema::RolloutNode& node : now.nodes()) {
+      if (!violation_.empty() && has_turn(node)) violation_ += std::format("; {} is {}", node.name(), node.state());
     }
   }
 
@@ -121,6 +146,7 @@ class MigrateRun {
   Rack rack_;
   SeededRng rng_;
   std::vector<Service> services_;
+  std::map<std::string, MonoTime> started_;  // by allocation
   std::optional<int64_t> crash_when_done_;
   bool has_crashed_ = false;
   int64_t most_turns_ = 0;
@@ -145,9 +171,7 @@ TEST(MigrateSeeds, JobsKeepTheirLimitsWhileMachinesGoTogether) {
 }
 
 TEST(MigrateSeeds, FindALimitThatIsNotKept) {
-  std::string violation;
-  for (uint64_t seed = 1; seed <= 10 && violation.empty(); ++seed) violation = MigrateRun(seed, 2).run();
-  EXPECT_THAT(violation, testing::HasSubstr("with a limit of"));
+  EXPECT_THAT(MigrateRun(1, 2).run(), testing::HasSubstr("with a limit of"));
 }
 
 }  // namespace steppe::rollout_sim::migrate_seeds_test

@@ -141,28 +141,41 @@ std::string ClusterFleet::why_drain_cannot_end(const Member& member) {
   return {};
 }
 
-// A node may always go when the group's other instances are well, even with more than max_parallel of them on it.
-std::string ClusterFleet::reboot_waits_for(const Member& member, const std::set<std::string>& rebooting) {
-  const NodeId node = node_id_of(member.row);
-  const auto is_down = [&](const AllocView& other) {
-    if (rebooting.contains(other.node_id().text())) return true;
-    if (other.client_status() == ClientStatus::kUnknown && state::is_on_edge(snapshot_, other)) return false;
-    // Waiting does not help one that was found unhealthy, nor one that fails on the image that this node is leaving.
-    if (rollout_.spec().ignore_job_health() || member.row.going_back() || !other.healthy().value_or(true)) return false;
-    return !serves_well(other);
-  };
+bool ClusterFleet::is_out(const Member& member, const AllocView& other, const Absent& absent) const {
+  if (absent.restarting.contains(other.node_id().text()) || absent.draining.contains(other.node_id().text()))
+    return true;
+  if (other.client_status() == ClientStatus::kUnknown && state::is_on_edge(snapshot_, other)) return false;
 
-  for (const AllocId& id : scheduler::staying_on(snapshot_, node)) {
-    const AllocView own = *snapshot_.alloc(id);
+  // The drainer may stop it at any time.
+  const auto node = snapshot_.node(other.node_id());
+  if (node && node->draining() && !scheduler::staying_on(snapshot_, node->id()).contains(other.id())) return true;
+
+  // Waiting does not help one that was found unhealthy, nor one that fails on the image that this node is leaving.
+  if (rollout_.spec().ignore_job_health() || member.row.going_back() || !other.healthy().value_or(true)) return false;
+
+  // What a drain has moved is judged by `migrate`, and may be running for seconds only.
+  const bool awaits_verdict = !other.healthy() && other.create_index() > rollout_.create_index();
+  return awaits_verdict || !serves_well(other);
+}
+
+// A node may always go when the group's other instances are well, even with more than max_parallel of them on it.
+// The drainer keeps the limit among drains, so a drain waits only for reboots.
+std::string ClusterFleet::limit_waits_for(const Member& member, const Absent& absent) {
+  const NodeId node = node_id_of(member.row);
+  const bool is_for_drain = member.phase == Phase::kDraining;
+  if (is_for_drain && absent.restarting.empty()) return {};
+
+  for (const AllocView& own : snapshot_.allocs_by_node(node)) {
     if (own.job().type() != JobType::kService || !serves_well(own)) continue;
 
-    int64_t here = 0, down = 0;
+    int64_t here = 0, out = 0, restarting = 0;
     for (const AllocView& other : snapshot_.allocs_by_job(own.ns(), own.job_id(), state::Incarnation::kCurrent)) {
       if (other.terminal() || other.task_group() != own.task_group()) continue;
       if (other.node_id() == node) ++here;
-      else if (is_down(other)) ++down;
+      else if (is_out(member, other, absent)) ++out;
+      if (absent.restarting.contains(other.node_id().text())) ++restarting;
     }
-    if (down > 0 && down + here > max_parallel_of(own))
+    if ((is_for_drain ? restarting : out) > 0 && out + here > max_parallel_of(own))
       return std::format("waits for the other instances of {}.{} to be healthy", own.job_id(), own.task_group());
   }
   return {};

@@ -44,10 +44,12 @@ class ClusterFleet final : public Fleet {
   void before_soak(schema::RolloutNode& row) override { row.set_soak_index(snapshot_.index()); }
   std::string drain_waits_for(const Member& member) override;
   std::string why_drain_cannot_end(const Member& member) override;
-  std::string reboot_waits_for(const Member& member, const std::set<std::string>& rebooting) override;
+  std::string limit_waits_for(const Member& member, const Absent& absent) override;
 
  private:
   void look_at_seat(const std::string& name, Sight& sight) const;
+  // Whether this instance on another node counts against its group's `migrate` limit.
+  bool is_out(const Member& member, const state::AllocView& other, const Absent& absent) const;
   bool serves_well(const state::AllocView& alloc) const;
   int64_t healthy_of(const schema::RolloutGroup& group) const;
   Gates system_jobs(const schema::RolloutNode& row, const std::vector<state::AllocView>& here) const;

@@ -100,6 +100,12 @@ struct Gates {
   std::string why;
 };
 
+// The ids of other nodes whose instances are not to be counted on, although the servers may still take them for healthy.
+struct Absent {
+  std::set<std::string> restarting;  // until their trials have ended
+  std::set<std::string> draining;  // from this step on
+};
+
 class Fleet {
  public:
   virtual ~Fleet() = default;
@@ -111,8 +117,8 @@ class Fleet {
   virtual std::string drain_waits_for(const Member& member) = 0;
   // Why a drain of the node could end only at its deadline; empty: it can end.
   virtual std::string why_drain_cannot_end(const Member&) { return {}; }
-  // Which service cannot spare the instances that stay on the node, while the nodes of these ids reboot; empty: none.
-  virtual std::string reboot_waits_for(const Member&, const std::set<std::string>& /*rebooting*/) { return {}; }
+  // Which service cannot spare the node's instances, for its drain or, once it is staged, its reboot; empty: none.
+  virtual std::string limit_waits_for(const Member&, const Absent&) { return {}; }
 };
 
 struct Act {
@@ -195,6 +201,7 @@ class Rules {
   void restarting(Fleet& fleet, size_t at, const Sight& sight);
   void soaking(Fleet& fleet, size_t at, const Sight& sight);
   const schema::MachineReport* answer(size_t at, const Sight& sight) const;
+  Absent absent() const;
   bool is_goal(size_t at, const std::string& digest) const;
   bool overdue(size_t at, int64_t nanoseconds) const;
   void order(size_t at, std::string_view what);

@@ -45,6 +45,18 @@ bool Rules::is_goal(size_t at, const std::string& digest) const {
   return members_[at].row.going_back() ? !digest.empty() && !is_new : is_new;
 }
 
+Absent Rules::absent() const {
+  Absent out;
+  for (const size_t other : away_) {
+    const Member& member = members_[other];
+    if (member.phase == Phase::kRebooting || member.phase == Phase::kTrial) out.restarting.insert(member.row.node_id());
+  }
+  for (const Act& act : step_.acts) {
+    if (act.kind == Act::Kind::kDrain) out.draining.insert(members_[act.member].row.node_id());
+  }
+  return out;
+}
+
 bool Rules::overdue(size_t at, int64_t nanoseconds) const {
   return now_.mono - members_[at].since >= Duration(nanoseconds) + members_[at].notice;
 }
@@ -149,10 +161,11 @@ void Rules::draining(Fleet& fleet, size_t at, const Sight& sight) {
   const std::string_view wanted = member.row.going_back() ? "revert" : "stage";
   const bool emptied = sight.held && sight.empty && !sight.draining;
   const bool ordered = member.row.order() == wanted;
+  const std::string limit_waits = sight.held || ordered ? "" : fleet.limit_waits_for(member, absent());
   if (!ordered && !emptied) {
     // With drain_force the drainer ends what is left at the deadline, which takes its own time.
     const int64_t limit = spec.drain_deadline() + (spec.drain_force() ? spec.lease_deadline() : 0);
-    const std::string waits = fleet.drain_waits_for(member);
+    const std::string waits = limit_waits.empty() ? fleet.drain_waits_for(member) : limit_waits;
     if (overdue(at, limit)) {
       const std::string why = std::format("its drain did not end in {}: it {}", span_of(limit), waits);
       halt(std::format("{}: {}", member.row.name(), why));
@@ -160,6 +173,7 @@ void Rules::draining(Fleet& fleet, size_t at, const Sight& sight) {
     }
     note(at, waits);
   }
+  if (!limit_waits.empty()) return;
   if (!emptied && (!sight.held || !sight.draining)) step_.acts.push_back({Act::Kind::kDrain, at});
   if (!ordered) {
     if (!emptied) return;
@@ -210,11 +224,7 @@ void Rules::staged(Fleet& fleet, size_t at, const Sight& sight) {
     return;
   }
 
-  std::set<std::string> rebooting;
-  for (const size_t other : away_) {
-    if (members_[other].phase == Phase::kRebooting) rebooting.insert(members_[other].row.node_id());
-  }
-  if (const std::string waits = fleet.reboot_waits_for(member, rebooting); !waits.empty()) {
+  if (const std::string waits = fleet.limit_waits_for(member, absent()); !waits.empty()) {
     if (late) halt(std::format("{}: it {}", member.row.name(), waits));
     return note(at, waits);
   }
