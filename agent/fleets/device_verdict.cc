@@ -48,7 +48,22 @@ void note_setback(schema::DeviceRecord& record, const DeviceSight& sight, const 
   decide_blame(record, Failure::DEVICE);
 }
 
-void note_working(schema::DeviceRecord& record, uint64_t version) {
+void note_former_works(schema::DeviceRecord& record, const DeviceSight& sight, WallTime now) {
+  const Failure& failure = record.failure();
+  if (failure.blame() != Failure::UNDECIDED) return;
+
+  if (failure.is_control() && !sight.others_confirm) {
+    if (!sight.others_doubt && !is_troubled(record)) record.clear_failure();
+  } else if (sight.is_outage) {
+    decide_blame(record, Failure::DEVICE);
+    record.mutable_failure()->set_retry_at((now + retry_pause(record.retries())).unix_ns);
+  } else {
+    decide_blame(record, Failure::VERSION);
+  }
+}
+
+void note_working(schema::DeviceRecord& record, const DeviceSight& sight, WallTime now) {
+  const uint64_t version = *sight.working;
   if (!record.has_good_version() || record.good_version() != version) {
     if (record.has_good_version()) record.set_earlier_version(record.good_version());
     record.set_good_version(version);
@@ -60,15 +75,19 @@ void note_working(schema::DeviceRecord& record, uint64_t version) {
   const bool was_no_trial =
       !record.broken().empty() && failure.kind() == Failure::UNHEALTHY && failure.blame() == Failure::DEVICE;
   if (failure.version() == version || was_no_trial) record.clear_failure();
-  decide_blame(record, Failure::VERSION);
+  note_former_works(record, sight, now);
   record.clear_broken();
 }
 
 }  // namespace
 
 schema::DeviceRecord judge_device(schema::DeviceRecord record, const DeviceSight& sight, WallTime now) {
+  // If the former version crashes too, its later health shows only that the crashes have ended.
+  const bool is_undecided = record.failure().late() && record.failure().blame() == Failure::UNDECIDED;
+  if (is_undecided && is_troubled(record)) record.mutable_failure()->set_is_control(true);
+
   // A download fails while the old version works, and that version is then the way back.
-  if (sight.working && sight.setbacks.empty()) note_working(record, *sight.working);
+  if (sight.working && sight.setbacks.empty()) note_working(record, sight, now);
   else if (sight.working && !record.has_good_version()) record.set_good_version(*sight.working);
 
   for (const Setback& setback : sight.setbacks) note_setback(record, sight, setback, now);

@@ -18,6 +18,9 @@
 //       variable, or of a download
 //     but the device has no good version      broken: it keeps trying the wanted one
 //   the good version works after a failure    UNDECIDED becomes VERSION
+//     and there is an outage                  UNDECIDED becomes DEVICE, and the device tries again after a pause
+//     and the device is a control             only once another device has failed too. If none is in doubt any
+//                                             more, the failure is forgotten
 //     and the device was broken               the failure is forgotten, so the device tries again as a sound one
 //   the good version fails                    broken, and UNDECIDED becomes DEVICE
 //   the device cannot go back                 UNDECIDED becomes DEVICE
@@ -41,7 +44,16 @@ struct DeviceSight {
   bool can_go_back = true;
   bool stays_for_its_data = false;
   bool wanted_is_stopped = false;
+
+  // These come from the other devices (comparison.h). The last two are about the version of the record's failure.
+  bool is_outage = false;
+  bool others_doubt = false, others_confirm = false;
 };
+
+// Whether what the device runs has crashed lately, or fails a check.
+inline bool is_troubled(const schema::DeviceRecord& record) {
+  return !record.unsteady().empty() || !record.probation().doubt().empty();
+}
 
 schema::DeviceRecord judge_device(schema::DeviceRecord record, const DeviceSight& sight, WallTime now);
 

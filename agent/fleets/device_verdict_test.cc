@@ -37,6 +37,32 @@ TEST_F(DeviceVerdict, AFailureCountsOnceTheFormerVersionWorksAgain) {
   EXPECT_EQ(record.failure().version(), 2U);
 }
 
+TEST_F(DeviceVerdict, AFailureDuringAnOutageIsTriedAgain) {
+  works(1);
+  fails(2);
+  look({.working = 1, .is_outage = true});
+  EXPECT_EQ(record.failure().blame(), Failure::DEVICE);
+
+  now = now + 10min;
+  works(1);
+  EXPECT_FALSE(record.has_failure());
+}
+
+TEST_F(DeviceVerdict, AControlCountsOnlyIfAnotherDeviceFailsAfterIt) {
+  for (const bool is_confirmed : {false, true}) {
+    record.Clear();
+    works(1);
+    fails(2);
+    record.mutable_failure()->set_is_control(true);
+    look({.working = 1, .others_doubt = true});
+    EXPECT_EQ(record.failure().blame(), Failure::UNDECIDED);
+
+    look({.working = 1, .others_confirm = is_confirmed});
+    EXPECT_EQ(record.has_failure(), is_confirmed);
+    EXPECT_EQ(record.failure().blame() == Failure::VERSION, is_confirmed);
+  }
+}
+
 TEST_F(DeviceVerdict, ADeviceOnWhichBothFailIsToBlameAndTriesAgainWhenRepaired) {
   works(1);
   fails(2);

@@ -4,6 +4,7 @@
 #include <format>
 #include <ranges>
 
+#include "agent/fleets/comparison.h"
 #include "agent/fleets/probation.h"
 #include "agent/model/groups/task_check.h"
 #include "agent/model/node_class.h"
@@ -60,22 +61,6 @@ std::optional<Setback> failed_download(const AllocView& alloc, uint64_t wanted) 
                  shortened(report->message()), whole.id()};
 }
 
-std::optional<uint64_t> working_version(const std::vector<AllocView>& allocs) {
-  std::map<std::string, AllocView> newest;  // by instance
-  for (const AllocView& alloc : allocs) newest.insert_or_assign(alloc.name(), alloc);
-
-  std::optional<uint64_t> version;
-  for (const auto& [name, alloc] : newest) {
-    if (alloc.desired_status() != state::DesiredStatus::kRun || (alloc.terminal() && !has_failed(alloc))) continue;
-
-    const bool runs = alloc.client_status() == state::ClientStatus::kRunning;
-    if (has_failed(alloc) || !alloc.healthy().value_or(runs && !awaits_verdict(alloc))) return std::nullopt;
-    if (version.value_or(alloc.job().version()) != alloc.job().version()) return std::nullopt;
-    version = alloc.job().version();
-  }
-  return version;
-}
-
 Duration probation_of(const Fleet& fleet, const schema::Job& job) {
   const job_settings::Value asked = job_settings::kProbation.of(job);
   if (!asked.is_given && fleet.releases().no_late_verdicts()) return {};
@@ -95,7 +80,8 @@ void excuse_late_failures(const std::vector<AllocView>& allocs, DeviceSight& sig
   }
 }
 
-DeviceSight sight_of(const Fleet& fleet, const state::NodeView& node, const std::vector<AllocView>& allocs) {
+DeviceSight sight_of(const Fleet& fleet, const Comparison& others, const state::NodeView& node,
+                     const std::vector<AllocView>& allocs) {
   DeviceSight sight{.wanted = fleet.wanted(node), .target = fleet.target(node)};
   sight.wanted_is_stopped = fleet.stopped(sight.wanted) != nullptr;
 
@@ -113,9 +99,10 @@ DeviceSight sight_of(const Fleet& fleet, const state::NodeView& node, const std:
       of_present_groups.push_back(alloc);
   }
   sight.working = working_version(of_present_groups);
-  // Allocations keep their verdicts after a late failure.
-  if (record.failure().late() && sight.working == record.failure().version() && sight.working != sight.target)
-    sight.working.reset();
+  sight.stays_for_its_data = fleet.stays_for_its_data(node);
+  // Allocations keep their verdicts after a late failure. A device that stays keeps its failure until that has counted.
+  const bool keeps_failure = sight.working != sight.target || (sight.stays_for_its_data && !sight.wanted_is_stopped);
+  if (record.failure().late() && sight.working == record.failure().version() && keeps_failure) sight.working.reset();
 
   // A service's instance may have been placed on another node.
   const bool has_left = node.status() == state::NodeStatus::kReady && target.type() == "service" &&
@@ -125,8 +112,11 @@ DeviceSight sight_of(const Fleet& fleet, const state::NodeView& node, const std:
                         });
   const bool has_no_way = record.failure().version() == sight.target && sight.setbacks.empty();
   const bool is_in_pool = target.node_pool() == "all" || target.node_pool() == node.pool();
-  sight.stays_for_its_data = fleet.stays_for_its_data(node);
   sight.can_go_back = node.eligible() && !node.draining() && is_in_pool && !has_left && !has_no_way;
+
+  sight.is_outage = others.is_outage(sight.wanted);
+  sight.others_doubt = others.is_doubted(record.failure().version());
+  sight.others_confirm = others.is_confirmed(record.failure().version());
   return sight;
 }
 
@@ -195,6 +185,18 @@ Conduct conduct_of(const Fleet& fleet, const schema::Job& job, const state::Node
 
   std::ranges::sort(conduct.crashes, {}, [](const Crash& crash) { return std::tie(crash.at.unix_ns, crash.task); });
   return conduct;
+}
+
+// Lets the other devices decide whether this one may fail its probation now, and whether as their control.
+void watch_beside_others(const schema::DeviceRecord& before, Conduct conduct, const DeviceSight& sight, WallTime now,
+                         Comparison& others, schema::DeviceRecord& record) {
+  const uint64_t version = record.good_version();
+  conduct.awaits_control = others.awaits_control(version);
+  conduct.awaits_its_end = others.is_outage(version) || (sight.stays_for_its_data && sight.wanted == version);
+  conduct.would_be_control = !sight.stays_for_its_data && others.needs_control(version, before);
+
+  watch_probation(before, conduct, now, record);
+  if (record.good_version() != version && record.failure().is_control()) others.note_control(version);
 }
 
 // Names the first few devices whose failure on `version` passes `counts`, and quotes the first.
@@ -275,17 +277,20 @@ Judgement judge_fleet(const state::Snapshot& snapshot, const Fleet& fleet, const
     if (rule.has_version()) out.needed_versions.insert(rule.version());
   }
 
+  Comparison others(snapshot, fleet, around.now);
   for (const auto& [id, allocs] : fleet.allocs()) {
     const auto node = snapshot.node(id);
     if (!node) continue;
 
-    DeviceSight sight = sight_of(fleet, *node, allocs);
+    DeviceSight sight = sight_of(fleet, others, *node, allocs);
     schema::DeviceRecord record = fleet.record(id);
     if (!sight.setbacks.empty() && probation_of(fleet, *fleet.version(sight.target)) == Duration::zero())
       excuse_late_failures(allocs, sight, record);
     record = judge_device(std::move(record), sight, around.now);
     if (const schema::Job* good = record.has_good_version() ? fleet.version(record.good_version()) : nullptr)
-      watch_probation(fleet.record(id), conduct_of(fleet, *good, *node, allocs, around), around.now, record);
+      watch_beside_others(fleet.record(id), conduct_of(fleet, *good, *node, allocs, around), sight, around.now, others,
+                          record);
+    note_onset(fleet.record(id), around.now, record);
 
     wanted.insert(sight.wanted);
     out.needed_versions.insert(sight.target);

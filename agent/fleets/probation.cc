@@ -12,7 +12,9 @@
 namespace steppe::fleets {
 namespace {
 
-constexpr Duration kMinDoubt = std::chrono::minutes(1), kUnsteadyLook = std::chrono::minutes(5);
+constexpr Duration kMinDoubt = std::chrono::minutes(1), kUnsteadyLook = std::chrono::seconds(20);
+// Crashes that end sooner are one incident, such as a broker's restart.
+constexpr Duration kLongestIncident = std::chrono::minutes(1);
 constexpr size_t kMaxCrashText = 200;
 
 std::string_view event_detail(const schema::TaskEvent& event, const char* key) {
@@ -55,12 +57,14 @@ void note_new_good_version(const schema::DeviceRecord& before, schema::DeviceRec
   if (record.good_version() <= record.passed_version()) record.clear_passed_version();
 }
 
-void fail_probation(const std::string& message, const std::string& alloc_id, schema::DeviceRecord& record) {
+void fail_probation(const Conduct& conduct, const std::string& message, const std::string& alloc_id,
+                    schema::DeviceRecord& record) {
   schema::DeviceFailure& failure = *record.mutable_failure();
   failure.Clear();
   failure.set_version(record.good_version());
   failure.set_blame(schema::DeviceFailure::UNDECIDED);
   failure.set_late(true);
+  failure.set_is_control(conduct.would_be_control);
   failure.set_message(std::format("Version {} failed its probation: {}", record.good_version(), message));
   failure.set_alloc_id(alloc_id);
 
@@ -82,10 +86,16 @@ void judge_conduct(const Conduct& conduct, WallTime now, schema::DeviceRecord& r
   // An allocation that never becomes healthy is the device's trouble, unless it replaces one that has crashed.
   const auto counts = [&](const Crash& crash) { return crash.was_healthy && crash.at.unix_ns > probation.since(); };
   const std::vector<Crash> crashes(std::ranges::find_if(conduct.crashes, counts), conduct.crashes.end());
-  if (const Crash* crash = repeated_crash(crashes, conduct.probation))
-    return fail_probation(crash->message, crash->alloc_id, record);
+  const bool may_fail = !conduct.awaits_control && (!conduct.awaits_its_end || probation.until() <= now.unix_ns);
 
+  // An offline device reports the crashes of hours at once, and its lost link may have been their cause.
+  if (!conduct.is_observed) probation.clear_first_crash_seen();
   if (!crashes.empty() && crashes.back().at.unix_ns != probation.last_crash()) {
+    if (probation.first_crash_seen() == 0) probation.set_first_crash_seen(now.unix_ns);
+    const bool goes_on = now - WallTime{probation.first_crash_seen()} >= kLongestIncident;
+    if (const Crash* crash = goes_on && may_fail ? repeated_crash(crashes, conduct.probation) : nullptr)
+      return fail_probation(conduct, crash->message, crash->alloc_id, record);
+
     const Duration cycle = std::min(crashes.back().cycle, conduct.probation);
     probation.set_last_crash(crashes.back().at.unix_ns);
     probation.set_crash_doubted_until((now + std::min(kMinDoubt + 2 * cycle, conduct.probation)).unix_ns);
@@ -97,7 +107,10 @@ void judge_conduct(const Conduct& conduct, WallTime now, schema::DeviceRecord& r
   if (conduct.check) {
     if (probation.check_due() == 0) probation.set_check_due((now + conduct.check->patience).unix_ns);
     probation.set_doubt(conduct.check->message);
-    if (probation.check_due() <= now.unix_ns) fail_probation(conduct.check->message, conduct.check->alloc_id, record);
+    if (probation.check_due() > now.unix_ns) return;
+
+    if (may_fail) fail_probation(conduct, conduct.check->message, conduct.check->alloc_id, record);
+    else probation.set_check_due((now + conduct.check->patience).unix_ns);
   } else if (probation.crash_doubted_until() <= now.unix_ns) {
     probation.clear_doubt();
   }

@@ -17,8 +17,10 @@ class Allocation;
 //   event                                        record
 //   a task crashes, or a check fails             doubt, which holds the update up
 //   the task then runs on, or the check passes   no doubt
-//   the same task crashes again                  a late failure: the former version is the good one again
+//   the same task crashes again, a minute or     a late failure: the former version is the good one again
+//     more after the first crash was seen
 //   the check fails until its deadline           the same
+//   either of those while it must wait           still doubt
 //   the time is over, and the device is seen     no probation
 //   another version begins before that           the last version that passed is kept
 //   the device returns to the interrupted one    its probation begins again
@@ -53,6 +55,11 @@ struct Conduct {
   bool is_observed = true;  // The device is online, and no task is paused.
   bool is_interrupted = false;  // The device has begun another version, or runs none.
   bool is_eligible = true;
+
+  // See comparison.h.
+  bool awaits_control = false;
+  bool awaits_its_end = false;  // Going back would prove nothing, so trouble counts only if it outlasts the probation.
+  bool would_be_control = false;
 };
 
 // `before` is the record as stored, and `record` the result of judge_device(). `conduct` is of the latter's good version.

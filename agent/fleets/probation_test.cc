@@ -26,9 +26,13 @@ class Probation : public testing::Test {
     now = now + time;
     watch_probation(schema::DeviceRecord(record), conduct, now, record);
   }
-  void crash(const std::string& task = "a") {
-    conduct.crashes.push_back({.task = task, .at = now + 6s, .cycle = 6s, .message = "exit 1"});
-    pass(6s);
+  void crash(const std::string& task = "a", Duration after = 6s) {
+    conduct.crashes.push_back({.task = task, .at = now + after, .cycle = 6s, .message = "exit 1"});
+    pass(after);
+  }
+  void crash_for_a_minute() {
+    crash();
+    crash("a", 1min);
   }
 
   schema::DeviceRecord record;
@@ -39,13 +43,47 @@ class Probation : public testing::Test {
 TEST_F(Probation, TheSecondCrashOfATaskSendsTheDeviceBack) {
   update();
   crash();
-  crash("b");
+  crash("b", 1min);
   EXPECT_EQ(record.probation().doubt(), "exit 1");
 
   crash();
   EXPECT_EQ(record.good_version(), 1U);
   EXPECT_EQ(record.failure().message(), "Version 2 failed its probation: exit 1");
   EXPECT_EQ(record.failure().blame(), schema::DeviceFailure::UNDECIDED);
+}
+
+TEST_F(Probation, CrashesThatEndWithinAMinuteAreOneIncident) {
+  update();
+  for (int i = 0; i < 10; ++i) crash();
+  pass(10min);
+  EXPECT_FALSE(record.has_failure());
+  EXPECT_FALSE(record.has_probation());
+}
+
+TEST_F(Probation, WhatAnOfflineDeviceReportsAtOnceIsOneIncident) {
+  update();
+  crash();
+  conduct.is_observed = false;
+  pass(1h);
+  conduct.is_observed = true;
+  conduct.crashes.push_back({.task = "a", .at = now + -2min});
+  crash();
+  EXPECT_FALSE(record.has_failure());
+}
+
+TEST_F(Probation, ADeviceWaitsForTheControlAndThroughAnOutage) {
+  update();
+  conduct.awaits_control = true;
+  crash_for_a_minute();
+  conduct.awaits_control = false;
+  pass(1s);
+  EXPECT_FALSE(record.has_failure()) << "only a new crash counts";
+
+  conduct.awaits_its_end = true;
+  for (int minute = 0; minute < 8; ++minute) crash("a", 1min);
+  EXPECT_FALSE(record.has_failure());
+  crash("a", 1min);
+  EXPECT_TRUE(record.failure().late());
 }
 
 TEST_F(Probation, OneCrashIsForgivenAndLaterOnesDoNotCount) {
@@ -60,6 +98,9 @@ TEST_F(Probation, OneCrashIsForgivenAndLaterOnesDoNotCount) {
   crash();
   EXPECT_FALSE(record.has_failure());
   EXPECT_EQ(record.unsteady(), "exit 1");
+
+  for (int look = 0; look < 4; ++look) pass(*next_look(record, now) - now);
+  EXPECT_EQ(record.unsteady(), "") << "it has recovered";
 }
 
 TEST_F(Probation, ADeviceThatCrashedBeforeSaysNothingAgainstTheVersion) {
@@ -76,8 +117,8 @@ TEST_F(Probation, ItDoesNotEndUnobserved) {
   update();
   conduct.is_observed = false;
   pass(100h);
-  crash();
-  crash();
+  conduct.is_observed = true;
+  crash_for_a_minute();
   EXPECT_TRUE(record.failure().late());
 }
 
@@ -97,8 +138,7 @@ TEST_F(Probation, ACheckMayFailUntilItsDeadline) {
 TEST_F(Probation, ADeviceStepsBackToTheLastVersionThatPassed) {
   for (const uint64_t version : {2U, 3U, 4U}) update(version);
   for (const uint64_t former : {3U, 1U}) {
-    crash();
-    crash();
+    crash_for_a_minute();
     EXPECT_EQ(record.good_version(), former);
 
     conduct.healthy_at = now;
@@ -111,7 +151,7 @@ TEST_F(Probation, ADeviceGoesNoFurtherBackThanAVersionThatPassed) {
   update();
   pass(10min);
   update(3);
-  for (int i = 0; i < 6; ++i) crash();
+  for (int i = 0; i < 3; ++i) crash_for_a_minute();
   EXPECT_EQ(record.good_version(), 2U);
 }
 

@@ -35,6 +35,12 @@ bool is_gated(const schema::JobReleases& releases) {
   });
 }
 
+std::optional<uint64_t> version_for_all(const schema::JobReleases& releases) {
+  const auto is_for_all = [](const schema::VersionRule& rule) { return selects_all(rule.selector()); };
+  const auto rule = std::ranges::find_if(releases.rules(), is_for_all);
+  return rule != releases.rules().end() && rule->has_version() ? std::optional(rule->version()) : std::nullopt;
+}
+
 bool remove_rule(schema::JobReleases& releases, const schema::NodeSelector& selector) {
   auto& rules = *releases.mutable_rules();
   const auto found = std::ranges::find_if(

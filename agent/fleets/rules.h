@@ -1,5 +1,7 @@
 #pragma once
 
+#include <optional>
+
 #include "agent/schema/fleets.pb.h"
 
 // Changes the rules of a job. They stand in the order in which they decide:
@@ -17,6 +19,9 @@ void set_rule(schema::JobReleases& releases, const schema::VersionRule& rule);
 
 // Whether a new version of the job reaches some devices only when it is released.
 bool is_gated(const schema::JobReleases& releases);
+
+// Gives the version of the rule for all devices, unless they follow the job.
+std::optional<uint64_t> version_for_all(const schema::JobReleases& releases);
 
 // False: no rule has this selector.
 bool remove_rule(schema::JobReleases& releases, const schema::NodeSelector& selector);

@@ -1,4 +1,5 @@
 #include "tests/cluster/fleet_seed.h"
+#include "agent/schema/tenancy.pb.h"
 
 #include <algorithm>
 #include <format>
@@ -64,6 +65,12 @@ schema::JobRegisterRequest fleet_job(const FleetRelease& release, Shape shape) {
   schema::Port& port = *add_part(release, "app", job).mutable_networks(0)->add_reserved_ports();
   port.set_label("http");
   port.set_value(8080);
+
+  schema::Template& values = *job.mutable_task_groups(0)->mutable_tasks(0)->add_templates();
+  values.set_dest_path("secrets/device.env");
+  values.set_envvars(true);
+  values.set_embedded_tmpl(R"({{ $path := printf "nomad/nodes/%s/fleet" (env "node.unique.id") -}}
+VALUE={{ if nomadVarExists $path }}{{ (nomadVar $path).VALUE }}{{ else }}fleet{{ end }})");
   if (shape == Shape::kOneGroup) return request;
 
   (*job.mutable_meta())[job_settings::kTogether.key] = "true";
@@ -104,7 +111,9 @@ class FleetRun {
       scope_.spawn(live(*world_.nodes[i], *devices_[i]));
     }
     scope_.spawn(restart_leaders());
+    if (world_.options_.seed % 4 != 1) scope_.spawn(take_broker_away("second"));
     roll_out({.name = "second", .max_parallel = many});
+    change_values();
     try_bad_release();
 
     hold_first_device();
@@ -157,6 +166,42 @@ class FleetRun {
         (co_await io::sleep_for(world_.loop, std::chrono::minutes(10 + world_.rng.below(40)), scope_.token())).ok()) {
       world_.tell("the leader loses its power");
       if (SimServer* leader = world_.leader()) leader->end(End::kPowerCut);
+    }
+  }
+
+  // The outage begins at any point of the release's update.
+  io::Task<void> take_broker_away(std::string release) {
+    const auto reach = static_cast<int64_t>(1 + world_.rng.below(devices_.size() * 8 / 10));
+    const Duration length = std::array<Duration, 5>{12s, 50s, 90s, 4min, 12min}[world_.rng.below(5)];
+    has_outage_ = true;
+    while (reached_by({.name = release}) < reach && !scope_.token().stop_requested())
+      (void)co_await io::sleep_for(world_.loop, kLook, scope_.token());
+
+    world_.tell(std::format("the broker is away for {} s", length / 1s));
+    for (const auto& device : devices_) device->set_broker_away(true);
+    (void)co_await io::sleep_for(world_.loop, length, scope_.token());
+    for (const auto& device : devices_) device->set_broker_away(false);
+
+    // For a while after an outage, failures count against no version.
+    (void)co_await io::sleep_for(world_.loop, 20min, scope_.token());
+    has_outage_ = false;
+  }
+
+  // Every third device gets a value of its own, whether it is online or not.
+  void change_values() {
+    wait_until("the outage is long past", [&] { return !has_outage_; });
+    wait_for_all("second");
+    for (size_t i = 0; i < devices_.size(); i += 3) {
+      schema::VariableWriteRequest request;
+      request.set_variable_path(std::format("nomad/nodes/{}/fleet", world_.nodes[i]->node_id()));
+      (*request.mutable_variable()->mutable_items())["VALUE"] = std::to_string(i);
+      ask<endpoint::Method::kVariablesApply>(request);
+    }
+
+    for (size_t i = 0; i < devices_.size(); ++i) {
+      const std::string wanted = i % 3 == 0 ? std::to_string(i) : "fleet";
+      wait_until(std::format("{} has the value {}", world_.nodes[i]->ip(), wanted),
+                 [&] { return devices_[i]->broken || devices_[i]->value() == wanted; });
     }
   }
 
@@ -356,6 +401,7 @@ class FleetRun {
   io::Scope scope_{world_.loop};
   std::vector<std::unique_ptr<SimDevice>> devices_;  // in the order of the world's nodes
   const SimDevice* held_ = nullptr;
+  bool has_outage_ = false;
 };
 
 }  // namespace

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <sys/file.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <format>
 
@@ -35,7 +36,7 @@ io::Task<Result<SimDevice::Notes>> SimDevice::fetch(const kernel::Beneath& task_
   co_return Notes();
 }
 
-std::optional<SimDevice::Exit> SimDevice::task_begins(const drivers::TaskConfig& config) {
+std::optional<SimDevice::Exit> SimDevice::task_begins(const drivers::TaskConfig& config, std::function<void()> crash) {
   const std::string part = variable_of(config, "PART"), release = variable_of(config, "RELEASE");
   if (release.empty()) return std::nullopt;
 
@@ -49,10 +50,11 @@ std::optional<SimDevice::Exit> SimDevice::task_begins(const drivers::TaskConfig&
   }
 
   const std::string fault = variable_of(config, "FAULT");
-  if (broken || fault == "early") return Exit{std::chrono::milliseconds(100 + rng_.below(8000))};
+  if (broken || fault == "early" || (broker_is_away_ && part != "migrate"))
+    return Exit{std::chrono::milliseconds(100 + rng_.below(8000))};
   if (fault == "late") return Exit{kTimeToLateCrash};
 
-  const auto task = std::make_shared<Task>(part, release);
+  const auto task = std::make_shared<Task>(part, release, variable_of(config, "VALUE"), std::move(crash));
   tasks_[config.id] = task;
   if (part == "migrate") {
     const Duration time = std::chrono::seconds(5 + rng_.below(60));
@@ -65,6 +67,18 @@ std::optional<SimDevice::Exit> SimDevice::task_begins(const drivers::TaskConfig&
   STEPPE_ASSERT(task->lock);
   work(task);
   return std::nullopt;
+}
+
+void SimDevice::set_broker_away(bool is_away) {
+  broker_is_away_ = is_away;
+  for (const auto& [id, task] : tasks_) {
+    if (is_away && task->part != "migrate") task->crash();
+  }
+}
+
+std::string SimDevice::value() const {
+  const auto app = std::ranges::find_if(tasks_, [](const auto& task) { return task.second->part == "app"; });
+  return app == tasks_.end() ? "" : app->second->value;
 }
 
 void SimDevice::task_ends(const std::string& id) {

@@ -19,8 +19,9 @@ namespace steppe::cluster {
 //   PART      its group. "migrate" ends by itself, and "api" needs that to have happened
 //   RELEASE   its build, which is an artifact. A part without one is the same in all versions
 //   FAULT     "early" exits soon after its start, as every build does on a broken device. "late" works for a while first
+//   VALUE     what the owner has set for this device
 //
-// A sound build works in batches, and holds its update lock by flock(2) during each.
+// A sound build works in batches, and holds its update lock by flock(2) during each. It exits without the broker.
 class SimDevice final : public client::ArtifactFetcher {
  public:
   // `violate` gets each broken rule, as "RULE: details". All references outlive this.
@@ -35,13 +36,15 @@ class SimDevice final : public client::ArtifactFetcher {
     int code = 1;
   };
 
-  // Gives nothing if the task works until it is stopped.
-  std::optional<Exit> task_begins(const drivers::TaskConfig& config);
+  // Gives nothing if the task works until it is stopped, or until this calls `crash`.
+  std::optional<Exit> task_begins(const drivers::TaskConfig& config, std::function<void()> crash);
+  void set_broker_away(bool is_away);
   void task_is_stopped(const std::string& id);
   void task_ends(const std::string& id);
 
   // Returns the builds of the parts that work now.
   std::multiset<std::string> releases() const;
+  std::string value() const;  // that "app" works with
   bool has_started(const std::string& release) const { return started_.contains(release); }
 
   std::string address;
@@ -49,7 +52,8 @@ class SimDevice final : public client::ArtifactFetcher {
 
  private:
   struct Task {
-    std::string part, release;
+    std::string part, release, value;
+    std::function<void()> crash;
     kernel::Fd lock = {};
     MonoTime done_at = {};  // of a migration
     bool in_batch = false, is_stopped = false;
@@ -65,6 +69,7 @@ class SimDevice final : public client::ArtifactFetcher {
   };
   Stock stock_;
   std::set<std::string> started_;
+  bool broker_is_away_ = false;
   std::map<std::string, Stock> stock_at_stop_;  // by part, from a working task's stop until the next start
 };
 

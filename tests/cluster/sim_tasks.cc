@@ -217,7 +217,12 @@ std::shared_ptr<SimTasks::Process> SimTasks::begin(const std::string& driver, co
   }
 
   if (machine_.device != nullptr) {
-    if (const auto exit = machine_.device->task_begins(config)) exit_after(process, exit->after, {.code = exit->code});
+    const auto crash = [this, weak = std::weak_ptr(process)] {
+      if (const std::shared_ptr<Process> still = weak.lock())
+        exit_after(still, std::chrono::milliseconds(rng_.below(3000)), {.code = 1});
+    };
+    if (const auto exit = machine_.device->task_begins(config, crash))
+      exit_after(process, exit->after, {.code = exit->code});
     return process;
   }
 

@@ -151,8 +151,7 @@ class DeviceListing {
     const schema::Probation& probation = record.probation();
     if (std::ranges::any_of(live, is_paused)) set_state(device, device_state::kPaused);
     else if (!record.unsteady().empty()) set_state(device, device_state::kFailing, record.unsteady());
-    else if (!probation.doubt().empty())
-      set_state(device, device_state::kUpdating, "On probation: " + probation.doubt());
+    else if (!probation.doubt().empty()) device.set_reason("On probation: " + probation.doubt());
     else if (record.has_probation() && !probation.excused()) device.set_reason("On probation");
   }
 
@@ -187,7 +186,9 @@ class DeviceListing {
     } else if (absence) {
       set_state(device, device_state::kNotRunning, *absence);
     } else if (fleet_ && record.has_failure() && failure.version() == fleet_->wanted(node)) {
-      set_state(device, device_state::kLeftBehind, failure.message(), failure.alloc_id());
+      const bool stays_on_it = failure.late() && device.target() == failure.version();
+      set_state(device, stays_on_it ? device_state::kFailing : device_state::kLeftBehind, failure.message(),
+                failure.alloc_id());
     } else {
       describe_progress(live, device);
       if (fleet_ && device.state() == device_state::kCurrent) describe_conduct(record, live, device);

@@ -38,7 +38,7 @@ until_text "the nodes have it" 'ring += early' steppe node meta read -node-id "$
 expect_text "all devices are held" 'Version 3 is held on 3 devices' steppe job hold app
 expect_text "a list of nodes is explained" '-node a -node b' steppe job hold -node c2,c3 app
 must steppe job hold -node c3 app
-expect_text "job run says that the version waits" 'this version waits for `steppe job release app`' release three
+expect_text "job run says that the version waits" 'held on version 3, so this version waits for `steppe job release app`' release three
 expect_text "a new version waits" '^c1=3/current c2=3/current c3=3/current$' devices
 expect_text "a mistyped ring is refused" 'no device of job "app" matches' not steppe job release -meta ring=erly app
 expect_text "it is released to a ring" 'Version 4 is released to 1 device: c1' steppe job release -meta ring=early app

@@ -32,6 +32,7 @@ must release one
 must release two
 until_text "a new version is on probation" 'c1 +online +1 +1 +current +On probation' steppe job devices kiosk
 at api 'touch /alloc/crash'
+sleep 60 # shorter trouble is one incident
 until_text "repeated crashes count against it" 'on c1: Version 1 failed its probation: task "api" crashed' \
   steppe job devices kiosk
 until_text "both services go back" '^one one$' releases
