@@ -5,6 +5,8 @@
 namespace steppe::cli {
 namespace {
 
+constexpr Spec kJobOnNode{"node", kText, "the argument is a job: its allocation on the node of this name or id"};
+
 std::vector<Command> alloc_view_rows() {
   return {
       {"alloc", "", "inspect and control allocations, the running instances of jobs"},
@@ -35,7 +37,8 @@ std::vector<Command> alloc_view_rows() {
 std::vector<Command> alloc_exec_rows() {
   const std::vector<Spec> task{
       kJob, kTask, kGroup, {"user", kText, "in a container: user[:group] instead of the task's"}};
-  const std::vector<Spec> session = with(task, {{"i", kSwitch, "pass standard input (default true)"},
+  const std::vector<Spec> session = with(task, {kJobOnNode,
+                                                {"i", kSwitch, "pass standard input (default true)"},
                                                 {"t", kSwitch, "use a terminal (default: when there is one)"}});
   return {
       {"alloc exec", "<allocation> <command> [args...]", "run a command inside a task",
@@ -48,7 +51,7 @@ std::vector<Command> alloc_exec_rows() {
       {"alloc port-forward",
        "<allocation> [local-port:]<port>",
        "reach a port of an allocation from this computer",
-       {kJob, kGroup},
+       {kJob, kJobOnNode, kGroup},
        alloc_port_forward},
   };
 }
@@ -60,12 +63,18 @@ std::vector<Command> alloc_fs_rows() {
                                {"f", kSwitch, "follow"}};
   return {
       {"alloc fs", "<allocation> [path]", "look at an allocation's files",
-       with({kVerbose, kJob, kGroup, {"H", kSwitch, "sizes in bytes"}, {"stat", kSwitch, "show the file's properties"}},
+       with({kVerbose,
+             kJob,
+             kJobOnNode,
+             kGroup,
+             {"H", kSwitch, "sizes in bytes"},
+             {"stat", kSwitch, "show the file's properties"}},
             tail),
        alloc_fs, "fs"},
       {"alloc logs", "<allocation> [task]", "print a task's output",
        with({kVerbose,
              kJob,
+             kJobOnNode,
              kTask,
              kGroup,
              {"stderr", kSwitch, "standard error"},

@@ -10,6 +10,7 @@ namespace {
 constexpr Spec kComposeDryRun{"dry-run", kSwitch, "print the plan, and change nothing"};
 constexpr Spec kComposeTimeout{"timeout", kText, "kill a service this many seconds after its stop signal; also -t"};
 constexpr Spec kComposeIndex{"index", kText, "the replica, counted from 1"};
+constexpr Spec kComposeNode{"node", kText, "only on the node of this name or id"};
 constexpr Spec kComposeNoDeps{"no-deps", kSwitch, "leave out the services that it depends on"};
 constexpr Spec kComposeNoBuild{"no-build", kSwitch, "run the images that were pushed last"};
 constexpr Spec kComposeOrphans{"remove-orphans", kSwitch, "also remove the containers of `compose run`"};
@@ -111,6 +112,7 @@ void add_container_commands_of_project(std::vector<Command>& all) {
                                with(storage_flags(), session));
   std::erase_if(run, [](const Spec& spec) { return spec.name == "p"; });
   const std::vector<Spec> copy = project_flags({kComposeIndex,
+                                                kComposeNode,
                                                 {"user", kText, "read or write in the container as this user"},
                                                 {"all", kSwitch, "kept for Docker's users: files go to all replicas"}});
   const std::vector<Spec> stop = project_flags({kComposeTimeout});
@@ -120,7 +122,7 @@ void add_container_commands_of_project(std::vector<Command>& all) {
 
   add_rows(all, {{"compose cp", "<source> <destination>", "copy files to or from <service>:<path>", copy, compose_copy},
                  {"compose exec", "<service> <command> [args...]", "run a command inside a service",
-                  with({kComposeIndex}, session), compose_exec},
+                  with({kComposeIndex, kComposeNode}, session), compose_exec},
                  {"compose restart", "[service...]", "restart services where they are", restart, compose_restart},
                  {"compose run", "<service> [command] [args...]", "run a command in a new container of a service", run,
                   compose_run},
@@ -133,7 +135,8 @@ void add_reading_commands(std::vector<Command>& all) {
                                        {"follow", kSwitch, "the same as -f"},
                                        {"since", kText, "from a duration ago, such as 15m, or from an RFC 3339 time"},
                                        {"tail", kText, "how many lines from the end (default 200)"},
-                                       {"n", kText, "the same as -tail"}},
+                                       {"n", kText, "the same as -tail"},
+                                       kComposeNode},
                                       project_flags_but_f());
   const std::vector<Spec> listing{{"a", kSwitch, "also those that do not run"},
                                   {"all", kSwitch, "the same as -a"},

@@ -9,6 +9,7 @@
 #include "agent/cli/compose/deployed_project.h"
 #include "agent/cli/compose/local_project.h"
 #include "agent/cli/compose/project_history.h"
+#include "agent/cli/core/named_node.h"
 #include "agent/cli/core/terminal.h"
 
 namespace steppe::cli {
@@ -24,6 +25,7 @@ io::Task<Result<std::vector<std::string>>> running_replicas(Context& context, co
   const std::string task = compose::task_name(service);
   std::vector<const schema::AllocListStub*> replicas;
   for (const schema::AllocListStub& alloc : reply.allocations()) {
+    if (flags.given("node") && !is_on_named_node(alloc, flags.text("node"))) continue;
     if (alloc.task_group() == compose::group_of_service(job, task)->name()) replicas.push_back(&alloc);
   }
   std::ranges::sort(replicas, {}, [](const schema::AllocListStub* alloc) {
@@ -39,7 +41,9 @@ io::Task<Result<std::vector<std::string>>> running_replicas(Context& context, co
   if (!ids.empty()) co_return ids;
 
   const std::string replica = index == 0 ? "" : std::format("replica {} of ", index);
-  co_return Error(Code::kNotFound, std::format("{}the service {} is not running", replica, printable(service)));
+  const std::string place = flags.given("node") ? " on the node " + printable(flags.text("node")) : "";
+  co_return Error(Code::kNotFound,
+                  std::format("{}the service {} is not running{}", replica, printable(service), place));
 }
 
 // A session takes no folder and no variables, and ends with its connection. The container's own programs add these.

@@ -215,6 +215,7 @@ io::Task<int> compose_logs(Context& context, const Flags& flags) {
     co_return usage(context, std::format("The project {} has no service \"{}\"", *name, printable(flags.words()[0])));
 
   std::vector<std::string> options{"-job=" + *name, "-task=" + task, "-since=" + flags.text("since")};
+  if (flags.given("node")) options.push_back("-node=" + flags.text("node"));
   if (flags.on("f") || flags.on("follow")) options.emplace_back("-f=true");
   if (flags.given("tail") || flags.given("n")) options.push_back("-n=" + flags.text("tail", flags.text("n")));
   co_return co_await delegate(context, log_search, std::move(options), {});

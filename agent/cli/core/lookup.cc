@@ -8,6 +8,7 @@
 
 #include "agent/cli/core/advice.h"
 #include "agent/cli/core/command.h"
+#include "agent/cli/core/named_node.h"
 #include "agent/cli/core/node_lookup.h"
 #include "agent/cli/core/show.h"
 #include "agent/cli/core/terminal.h"
@@ -74,8 +75,34 @@ io::Task<Result<std::string>> find_alloc(Context& context, std::string prefix) {
   co_return id;
 }
 
+namespace {
+
+auto rank_of_alloc(const schema::AllocListStub& stub) { return std::tuple(stub.client_status() == "running", stub.client_status() != "pending", stub.create_index()); }
+
+// The job's allocations name their nodes, so this needs no right to read nodes.
+io::Task<Result<std::string>> alloc_on_node(Context& context, const Flags& flags) {
+  STEPPE_CO_TRY(const JobName name, co_await find_job(context, flags.words()[0]));
+  schema::JobAllocationsReply reply;
+  STEPPE_CO_TRY_VOID(co_await context.get_into(std::format("/v1/job/{}/allocations", http::percent_encode(name.id)), in_space(name.space),
+                                               &reply, "Allocations"));
+
+  const std::string node = flags.text("node"), group = flags.text("group"), task = flags.text("task");
+  const auto rank = [&](const schema::AllocListStub& stub) { return std::tuple(stub.task_states().contains(task), rank_of_alloc(stub)); };
+  const schema::AllocListStub* best = nullptr;
+  for (const schema::AllocListStub& stub : reply.allocations()) {
+    if (!is_on_named_node(stub, node) || (!group.empty() && stub.task_group() != group)) continue;
+    if (best == nullptr || rank(stub) > rank(*best)) best = &stub;
+  }
+  if (best != nullptr) co_return best->id();
+  co_return Error(Code::kNotFound, std::format("The job \"{}\" has no allocation{} on the node \"{}\"", name.id,
+                                               group.empty() ? "" : " of the group " + printable(group), printable(node)));
+}
+
+}  // namespace
+
 io::Task<Result<std::string>> alloc_of(Context& context, const Flags& flags) {
   const std::string& word = flags.words()[0];
+  if (flags.given("node")) co_return co_await alloc_on_node(context, flags);
   if (flags.on("job")) {
     STEPPE_CO_TRY(JobName name, co_await find_job(context, word));
     co_return co_await alloc_of_job(context, std::move(name), flags.text("group"));
@@ -95,10 +122,9 @@ io::Task<Result<std::string>> own_alloc_of_job(Context& context, JobName name, s
   schema::JobAllocationsReply reply;
   STEPPE_CO_TRY_VOID(co_await context.get_into(std::format("/v1/job/{}/allocations", http::percent_encode(name.id)), in_space(name.space), &reply, "Allocations"));
 
-  const auto rank = [](const schema::AllocListStub& stub) { return std::tuple(stub.client_status() == "running", stub.client_status() != "pending", stub.create_index()); };
   const schema::AllocListStub* best = nullptr;
   for (const schema::AllocListStub& stub : reply.allocations()) {
-    if ((group.empty() || stub.task_group() == group) && (best == nullptr || rank(stub) > rank(*best))) best = &stub;
+    if ((group.empty() || stub.task_group() == group) && (best == nullptr || rank_of_alloc(stub) > rank_of_alloc(*best))) best = &stub;
   }
   co_return best == nullptr ? "" : best->id();
 }
