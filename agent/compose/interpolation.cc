@@ -40,18 +40,27 @@ class Interpolator {
       out.text += text.substr(0, dollar);
       text.remove_prefix(dollar + 1);
 
+      const size_t at = out.text.size(), values_before = values_;
+      std::optional<std::string_view> used;
       if (text.starts_with('{')) {
         const size_t end = closing_brace(text.substr(1));
         if (end == kNowhere) return malformed();
         STEPPE_TRY_VOID(add_braced(text.substr(1, end), depth));
+        used = leading_name(text.substr(1));
+        if (const std::string_view form = text.substr(1 + used->size());
+            form.starts_with('+') || form.starts_with(":+"))
+          used = "";
         text.remove_prefix(end + 2);
       } else if (const std::string_view name = leading_name(text); !name.empty()) {
         add_value(name, lookup_(name));
+        used = name;
         text.remove_prefix(name.size());
       } else {
         out.text += '$';
         if (text.starts_with('$')) text.remove_prefix(1);
       }
+      if (depth == 0 && used)
+        out.uses.push_back({std::string(*used), at, out.text.size() - at, values_ > values_before});
       if (out.text.size() > kMaxValueBytes) return {Code::kInvalid, "the value is longer than 1 MiB"};
     }
     out.text += text;
@@ -69,6 +78,7 @@ class Interpolator {
     if (!value) out.unset.emplace(name);
     else if (!value->empty()) out.used.emplace(name);
     out.text += value.value_or("");
+    values_ += value.value_or("").empty() ? 0 : 1;
   }
 
   Result<> add_braced(std::string_view inside, int depth) {
@@ -97,6 +107,7 @@ class Interpolator {
   }
 
   const Lookup& lookup_;
+  size_t values_ = 0;  // that are in the text so far
 };
 
 // The escapes of a value in double quotes. The result is still to be interpolated.
@@ -241,6 +252,8 @@ Lookup lookup_in(const Variables& variables) {
     return found == variables.end() ? std::nullopt : std::optional<std::string_view>(found->second);
   };
 }
+
+bool is_variable_name(std::string_view text) { return !text.empty() && leading_name(text) == text; }
 
 Result<Interpolated> interpolate(std::string_view text, const Lookup& lookup) {
   Interpolator interpolator(lookup);

@@ -19,11 +19,22 @@ using Lookup = std::function<std::optional<std::string_view>(std::string_view na
 // `variables` must outlive the result.
 Lookup lookup_in(const Variables& variables);
 
+// Where a text has the value of a variable, or its default.
+struct VariableUse {
+  std::string name;  // is empty for ${NAME:+other}
+  size_t at = 0, size = 0;
+  bool is_private = false;  // It is no default from the file.
+};
+
 struct Interpolated {
   std::string text;
+  std::vector<VariableUse> uses;  // in order; not those inside a default
   std::set<std::string> used;  // the variables whose values are in the text
   std::set<std::string> unset;  // those that became empty for want of a value or a default
 };
+
+// Whether it has only letters, digits and _, and begins with no digit.
+bool is_variable_name(std::string_view text);
 
 // Replaces $NAME, ${NAME} and ${NAME:-default} with their kin; $$ is a dollar sign. Errors repeat no value.
 Result<Interpolated> interpolate(std::string_view text, const Lookup& lookup);

@@ -47,6 +47,12 @@ Result<> pairs_to_map(Node* node) {
     const size_t equals = item.text.find('=');
     Node value = equals == std::string::npos ? item.derive(Kind::kNull) : item.scalar(item.text.substr(equals + 1));
     value.key = item.text.substr(0, equals);
+    for (VariableUse use : item.uses) {
+      if (use.at <= value.key.size()) break;  // A variable gives the name, and perhaps a part of the value.
+      use.at -= value.key.size() + 1;
+      value.uses.push_back(std::move(use));
+    }
+
     const auto [place, is_new] = places.emplace(value.key, map.items.size());
     (is_new ? map.items.emplace_back() : map.items[place->second]) = std::move(value);
   }

@@ -227,13 +227,15 @@ class Loader {
 
     Result<Interpolated> done = interpolate(node.text, noting(variables));
     if (!done.ok()) return node.error(done.error().message());
-    STEPPE_TRY_VOID(budget_.spend(node, done->text.size()));
+    STEPPE_TRY_VOID(budget_.spend(node, done->text.size() + done->uses.size() * sizeof(VariableUse)));
     for (const std::string& name : done->unset) {
       if (unset_.insert(name).second) note(node.say(std::format("the variable {} is not set, so it is empty", name)));
     }
 
     done->used.erase(std::string(kNameVariable));
     node.is_private = !done->used.empty();
+    node.uses = std::move(done->uses);
+    std::erase_if(node.uses, [](const VariableUse& use) { return use.name == kNameVariable; });
     node.written = std::exchange(node.text, std::move(done->text));
     return {};
   }

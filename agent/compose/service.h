@@ -65,6 +65,10 @@ struct Service {
   std::map<std::string, std::string> items;
   std::map<std::string, std::string> item_names;  // under which `items` are stored, if not under their own
   bool reads_secret_block = false;
+  std::string device_lines;  // of the template that gives it its device's values
+  size_t device_words = 0;
+  std::map<std::string, std::string> balena_variables;  // expressions
+  bool wants_gpu = false;  // by a label
 
   std::map<std::string, std::string> group_settings;  // by their keys in `meta`
   HclBlock task, meta{"meta"}, config{"config"};
@@ -108,6 +112,8 @@ struct Translator {
   Translation out = {};
   std::deque<Service> services = {};
   CopyBudget budget = {};
+  bool is_for_balena = false;
+  bool has_device_values = false;  // It runs on every node.
   size_t route_bytes = 0;  // of the labels that were read as routes
   // By section and name. The section "container_name" has the services under that key's values.
   std::map<std::pair<std::string, std::string>, const Node*> declarations = {};
@@ -128,10 +134,27 @@ struct Translator {
 
 // service_task.cc
 void read_task(Translator& all, Service& service, Keys& keys);
+// balena.cc. All but the first do nothing unless the project is for balena.
+bool is_balena_project(const Project& project, Files& files);
+void read_balena_service(Translator& all, Service& service);
+// Returns whether `build` has got a template as its Dockerfile. `file` is the one that the project names, or empty.
+bool read_dockerfile_template(Translator& all, const Node& at, const std::string& context, const std::string& file,
+                              Build& build);
+// device_values.cc. These do nothing unless the project has such values.
+// Returns whether the variable's value comes from the template alone.
+bool add_device_variable(Translator& all, Service& service, const Node& entry);
+// Tells the words of a command that is one text which variables they have.
+void find_uses_in_words(Translator& all, const Node& command, std::vector<Node>& words);
+// Returns an expression for `config`.
+std::string word_value(Translator& all, Service& service, const Node& word, std::string_view hint);
+void add_device_template(const Translator& all, Service& service);
 // service_image.cc
 void read_image(Translator& all, Service& service, Keys& keys);
 // service_storage.cc
 void read_storage(Translator& all, Service& service, Keys& keys);
+// Does nothing if the service mounts something at `target` itself.
+void bind_node_path(Translator& all, Service& service, const Node& at, std::string_view source,
+                    std::string_view target);
 // own_settings.cc: the job settings below `x-steppe`. The caller has taken its other keys.
 void read_project_settings(Translator& all, Keys& keys, HclBlock& meta);
 void read_service_settings(Translator& all, Service& service, Keys& keys);

@@ -58,11 +58,16 @@ void read_build(Translator& all, const Service& service, const Node& node, const
   build.dockerfile = keys.text("dockerfile_inline");
   const std::string file = keys.text("dockerfile");
   add("tag", build.name);
-  if (!build.dockerfile.empty()) add("file", "-");
+  if (!build.dockerfile.empty() || read_dockerfile_template(all, node, context, file, build)) add("file", "-");
   else add("file", file.empty() || !context.starts_with('/') ? file : PathBase{context}.resolve(file));
 
   const std::vector<std::string> platforms = keys.texts("platforms");
-  add("platform", platforms.empty() ? platform : join(platforms, ","));
+  const std::string asked = platforms.empty() ? platform : join(platforms, ",");
+  add("platform", asked);
+  build.is_for_pool = all.is_for_balena && asked.empty();
+  if (const Result<> chosen = asked.empty() ? Result<>() : choose_platform(asked, build); !chosen.ok())
+    all.report.refuse(node, chosen.error().message());
+
   add("target", keys.text("target"));
   add("network", keys.text("network"));
   add("shm-size", keys.text("shm_size"));

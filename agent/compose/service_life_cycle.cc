@@ -135,6 +135,7 @@ void read_life_cycle(Translator& all, Service& service, Keys& keys, Keys& deploy
   using enum RestartRule::When;
   RestartRule rule = read_restart(all, keys.scalar("restart"));
   if (const Node* policy = deploy.take("restart_policy")) rule = read_restart_policy(all, *policy);
+  if (rule.when == kUnsaid && all.is_for_balena) rule.when = kAlways;
   if (rule.when == kOnFailure)
     service.retries = std::clamp<int64_t>(rule.retries.value_or(kRetriesOfOneShot), 0, kMaxRetries);
 

@@ -434,6 +434,12 @@ void read_devices(Translator& all, Service& service, Keys& service_keys) {
 
 }  // namespace
 
+void bind_node_path(Translator& all, Service& service, const Node& at, std::string_view source,
+                    std::string_view target) {
+  if (!mounts_at(service, std::string(target)))
+    mount_host_path(all, service, {at, std::string(source), std::string(target)});
+}
+
 void read_storage(Translator& all, Service& service, Keys& keys) {
   read_mounts(all, service, keys);
   for (const char* section : {"secrets", "configs"}) {

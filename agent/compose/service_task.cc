@@ -80,11 +80,17 @@ std::vector<Node> words_of(Translator& all, const Node& command) {
 void read_command(Translator& all, Service& service, Keys& keys) {
   const Node* entrypoint = keys.take("entrypoint");
   const Node* command = keys.take("command");
-  std::vector<std::string> first, rest;
-  for (const Node& word : entrypoint == nullptr ? std::vector<Node>() : words_of(all, *entrypoint))
-    first.push_back(service.config_value(word, "entrypoint"));
-  for (const Node& word : command == nullptr ? std::vector<Node>() : words_of(all, *command))
-    rest.push_back(service.config_value(word, "command"));
+  const auto expressions_of = [&](const Node* given, std::string_view hint) {
+    std::vector<std::string> out;
+    if (given == nullptr) return out;
+
+    std::vector<Node> words = words_of(all, *given);
+    find_uses_in_words(all, *given, words);
+    for (const Node& word : words) out.push_back(word_value(all, service, word, hint));
+    return out;
+  };
+  std::vector<std::string> first = expressions_of(entrypoint, "entrypoint");
+  const std::vector<std::string> rest = expressions_of(command, "command");
 
   if (entrypoint != nullptr && first.empty()) first.emplace_back("\"\"");
   if (first == std::vector<std::string>{"\"\""} && rest.empty())
@@ -128,17 +134,20 @@ void read_environment(Translator& all, Service& service, Keys& keys) {
   std::vector<std::pair<std::string, std::string>> entries;
   bool has_plain_names = true;
   for (const Node& entry : keys.pairs("environment")) {
-    if (entry.is_null()) continue;
+    if (add_device_variable(all, service, entry) || entry.is_null()) continue;
     if (entry.key.empty()) all.report.refuse(entry, "a variable needs a name before its =");
 
     // `env` has no way to keep "${NOMAD_DC}" as it is, and a secret is not read again.
     Node value = entry;
     value.is_private = entry.is_private || entry.text.contains("${");
     entries.emplace_back(entry.key, value.is_private ? service.config_value(value, entry.key) : hcl_text(entry.text));
-    has_plain_names =
-        has_plain_names && !entry.key.empty() && std::isdigit(static_cast<unsigned char>(entry.key[0])) == 0 &&
-        std::ranges::all_of(entry.key, [](unsigned char c) { return c == '_' || (c < 128 && std::isalnum(c) != 0); });
+    has_plain_names = has_plain_names && is_variable_name(entry.key);
   }
+
+  std::map<std::string, std::string> given = service.balena_variables;
+  if (all.has_device_values) given["STEPPE_NODE_NAME"] = R"("${node.unique.name}")";
+  for (const auto& [name, expression] : entries) given.erase(name);
+  entries.insert(entries.end(), given.begin(), given.end());
 
   std::ranges::sort(entries);
   if (!has_plain_names) service.task.set("env", hcl_map(entries));
@@ -272,6 +281,7 @@ void read_resources(Translator& all, Service& service, Keys& keys, Keys& deploy)
     for (const Node& request : gpus->is_list() ? std::span(gpus->items) : std::span(gpus, 1))
       read_gpus(all, request, resources, of_all);
   }
+  if (service.wants_gpu && service.node.find("gpus") == nullptr) resources.add("device \"gpu\"").set("count", "1");
   if (!of_all.empty()) service.meta.set_text(job_settings::kAllDevices.key, join({of_all.begin(), of_all.end()}, ", "));
 
   const int64_t pids = limits.number("pids").value_or(keys.number("pids_limit").value_or(0));
@@ -404,6 +414,7 @@ void read_logging(Translator& all, Service& service, Keys& service_keys) {
 void read_task(Translator& all, Service& service, Keys& keys) {
   read_process(all, service, keys);
   read_environment(all, service, keys);
+  add_device_template(all, service);
   read_health(all, service, keys);
 
   Keys deploy = keys.below("deploy");

@@ -92,6 +92,7 @@ void read_services(Translator& all) {
     service.is_once = own.flag(job_settings::kOnce.name()) || service.is_once;
 
     service.task.set_text("driver", "docker");
+    read_balena_service(all, service);
     read_image(all, service, keys);
     read_task(all, service, keys);
     read_network(all, service, keys);
@@ -317,9 +318,8 @@ Placement choose_placement(const TranslateOptions& options, Keys& keys) {
           every_node.value_or(deployed.every_node && !instances)};
 }
 
-Placement read_placement(Translator& all, Keys& top, HclBlock& job) {
-  Keys keys = top.below("x-steppe");
-  const Placement out = choose_placement(all.options, keys);
+// `keys` is the x-steppe at the top.
+Placement read_placement(Translator& all, Keys& keys, const Placement& out, HclBlock& job) {
   std::string pool = keys.text("node_pool");
   if (!all.options.node_pool.empty()) pool = all.options.node_pool;
   if (pool.empty()) pool = all.options.deployed_placement.node_pool;
@@ -352,6 +352,11 @@ void write_job(Translator& all) {
   for (const char* key : {"version", "name", "services", "volumes", "networks", "secrets", "configs"}) top.take(key);
   top.refuse({{"models", "run the model's server as a service"}});
 
+  Keys own = top.below("x-steppe");
+  const Placement asked = choose_placement(all.options, own);
+  all.has_device_values = asked.every_node;
+  all.is_for_balena = is_balena_project(all.project, all.files);
+
   all.index_declarations();
   place_binds(all);
   read_services(all);
@@ -361,7 +366,7 @@ void write_job(Translator& all) {
     all.report.refuse(*all.project.root.find("services"), "no service has a replica");
 
   HclBlock job("job " + hcl_text(all.project.name));
-  const Placement placement = read_placement(all, top, job);
+  const Placement placement = read_placement(all, own, asked, job);
   if (!all.options.description.empty()) job.add("ui").set_text("description", all.options.description);
   job.add("update").set_text("min_healthy_time", "3s");
   add_groups(all, placement, job);

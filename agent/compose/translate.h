@@ -52,7 +52,13 @@ struct Build {
   std::string name;  // "shop-web:latest", here and in the cluster
   std::vector<std::string> arguments;  // of `docker build`
   std::string dockerfile;  // for its standard input
+  // Either of these needs choose_platform() before the build.
+  bool is_for_pool = false;  // It is to be built for the architecture of the project's nodes.
+  bool is_template = false;  // `dockerfile` has balena's %%NAME%% marks.
 };
+
+// `platform` is of the form "linux/arm64".
+Result<> choose_platform(std::string_view platform, Build& build);
 
 // Something that a node must allow. The job has a constraint on the attribute.
 struct Need {

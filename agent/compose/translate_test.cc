@@ -8,6 +8,7 @@
 
 #include "agent/compose/pasted_file.h"
 #include "agent/compose/recorded_options.h"
+#include "agent/compose/variable_plan.h"
 #include "agent/jobspec/parse.h"
 #include "agent/lib/content_names/content_names.h"
 #include "agent/model/group_data.h"
@@ -117,6 +118,63 @@ TEST(Command, IsSplitWithoutAShell) {
               ElementsAre("a", "b c", "d\"", "e f", "", "$G"));
   EXPECT_THAT(split_words("$(a b) `c d` e\\nf").value_or(Words()).words, ElementsAre("$(a b)", "`c d`", "e\nf"));
   EXPECT_THAT(of_service("command: a && b"), testing::AllOf(HasSubstr(R"(args = ["a"])"), HasSubstr("write sh -c")));
+}
+
+Result<Translation> of_fleet(const std::string& keys, Texts more = {}) {
+  more["compose.yaml"] = "x-steppe: {every_node: true}\nservices:\n  a:\n    image: a\n    " + keys + "\n";
+  return translated(std::move(more));
+}
+
+TEST(DeviceValues, LeaveTheFleetsSecretsOutOfTheJob) {
+  const Texts env{{".env", "PASSWORD=sesame\nPAIR=A=sesame"}};
+  for (const char* keys :
+       {"environment: ['URL=x:${PASSWORD}@${HOST:-h}']", "environment: ['${PAIR}-${HOST:-h}']",
+        "environment: {A: '${PASSWORD:+$PASSWORD} ${HOST:-$PASSWORD}'}", "command: run -p$PASSWORD"}) {
+    const Result<Translation> done = of_fleet(keys, env);
+    EXPECT_THAT(all_of(done), testing::AllOf(HasSubstr("secrets/device.env"), Not(HasSubstr("sesame")))) << keys;
+    for (const auto& [item, value] : done->variables.at("nomad/jobs/shop/a/a"))
+      EXPECT_TRUE(items_read_by(done->job_text).contains(item)) << keys;
+  }
+}
+
+TEST(DeviceValues, AreOnlyForProjectsOnEveryNode) {
+  EXPECT_THAT(of_service("environment: {A: 1}"), Not(testing::AnyOf(HasSubstr("template"), HasSubstr("NODE_NAME"))));
+  EXPECT_THAT(all_of(of_fleet("init: true")), testing::AllOf(Not(HasSubstr("template")), HasSubstr("NODE_NAME")));
+}
+
+TEST(DeviceValues, AWordThatTheFleetsValueSplitsIsNamed) {
+  EXPECT_THAT(all_of(of_fleet("command: run $FLAGS", {{".env", "FLAGS=-a -b"}})),
+              HasSubstr("write the command as a list"));
+  EXPECT_THAT(all_of(of_fleet("command: run '$FLAGS'", {{".env", "FLAGS=-a -b"}})),
+              HasSubstr(R"(["run", "${STEPPE_WORD_1}"])"));
+}
+
+TEST(Balena, LabelsBecomeWhatTheNodeAllowsOrAreNamed) {
+  const Texts files{{"compose.yaml",
+                     "services: {a: {image: a, labels: {io.resin.features.dbus: '1', "
+                     "io.balena.features.supervisor-api: 'true', io.balena.features.sysfs: '0'}}}"}};
+  EXPECT_THAT(
+      all_of(translated(files)),
+      testing::AllOf(HasSubstr("does not get /run/dbus"), HasSubstr("there is no supervisor"), Not(HasSubstr("/sys")),
+                     HasSubstr("BALENA_DEVICE_UUID"), Not(HasSubstr("steppe_completes"))));
+  EXPECT_THAT(all_of(translated(files, {}, {.storage = {.host_paths = HostPaths::kNode}})),
+              HasSubstr(R"(volumes = ["/run/dbus:/host/run/dbus"])"));
+}
+
+TEST(Balena, ATemplateIsBuiltForThePoolOrForItsPlatform) {
+  Texts files{{"compose.yaml", "services: {a: {build: ./a}}"},
+              {"a/Dockerfile.template", "FROM lib/%%BALENA_MACHINE_NAME%%\nARG A=%%RESIN_ARCH%%"}};
+  Build build = translated(files)->builds.at(0);
+  ASSERT_TRUE(build.is_for_pool);
+  ASSERT_TRUE(choose_platform("linux/arm64", build).ok());
+  EXPECT_EQ(build.dockerfile, "FROM lib/generic-aarch64\nARG A=aarch64");
+  EXPECT_THAT(build.arguments, testing::IsSupersetOf({"--platform=linux/arm64", "--file=-"}));
+
+  files["compose.yaml"] = "services: {a: {build: ./a, platform: linux/amd64}}";
+  EXPECT_EQ(translated(files)->builds.at(0).dockerfile, "FROM lib/generic-amd64\nARG A=amd64");
+
+  files["a/Dockerfile"] = "FROM docker";
+  EXPECT_EQ(translated(files)->builds.at(0).dockerfile, "") << "nothing else says that it is for balena";
 }
 
 TEST(Yaml, ScalarsAreWhatDockerMakesOfThem) {

@@ -16,7 +16,7 @@ namespace steppe::compose {
 namespace {
 
 constexpr int kMaxYamlDepth = 40, kMaxTagDirectives = 100;
-constexpr size_t kMaxTreeBytes = 32 << 20, kMaxKeyBytes = 1024, kMaxPathShown = 120;
+constexpr size_t kMaxTreeBytes = 36 << 20, kMaxKeyBytes = 1024, kMaxPathShown = 120;
 
 class YamlEvent {
  public:
@@ -76,6 +76,7 @@ void resolve_plain(Node& node) {
 
 size_t weight_of(const Node& node, int& depth) {
   size_t out = sizeof(Node) + kMaxPathShown + node.key.size() + node.text.size() + node.written.size();
+  for (const VariableUse& use : node.uses) out += sizeof(use) + use.name.size();
   int deepest = 0;
   for (const Node& item : node.items) {
     int below = 0;

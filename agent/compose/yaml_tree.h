@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "agent/compose/interpolation.h"
 #include "init/base/result.h"
 
 namespace steppe::compose {
@@ -25,6 +26,7 @@ struct Node {
   std::string key;  // in a map
   std::string text;
   std::string written;  // of a private scalar: its text before interpolation
+  std::vector<VariableUse> uses;  // in `text`
   std::vector<Node> items;  // in the file's order
 
   bool is_null() const { return kind == Kind::kNull; }

@@ -173,7 +173,27 @@ std::vector<compose::Build> ProjectLaunch::due_builds() const {
   return builds;
 }
 
+// Gives the platform of the project's nodes, if a due build is for them.
+io::Task<Result<std::string>> ProjectLaunch::platform_of_pool() const {
+  const std::vector<compose::Build> builds = due_builds();
+  const auto build = std::ranges::find_if(builds, &compose::Build::is_for_pool);
+  if (build == builds.end()) co_return "";
+
+  std::vector<std::string> platforms;
+  for (const char* arch : {"amd64", "arm64"}) {
+    STEPPE_CO_TRY(const bool is_there, co_await has_node_with(context_, job(), "cpu.arch", arch));
+    if (is_there) platforms.push_back(std::format("linux/{}", arch));
+  }
+  if (platforms.size() == 1) co_return platforms[0];
+  co_return Error(
+      Code::kInvalid,
+      std::format("the pool has {}, so give the service {} the line `platform: linux/arm64`, or linux/amd64",
+                  platforms.empty() ? "no node online" : "nodes of two architectures", printable(build->service)));
+}
+
 io::Task<Result<>> ProjectLaunch::check() {
+  STEPPE_CO_TRY(platform_, co_await platform_of_pool());
+
   // With -every-node, each node has a volume of its own.
   if (job().type() != "system")
     STEPPE_CO_TRY_VOID(
@@ -272,8 +292,9 @@ io::Task<std::optional<int>> ProjectLaunch::show_plan() {
 }
 
 io::Task<Result<>> ProjectLaunch::send() {
-  const std::vector<compose::Build> builds = due_builds();
-  for (const compose::Build& build : builds) {
+  std::vector<compose::Build> builds = due_builds();
+  for (compose::Build& build : builds) {
+    if (build.is_for_pool) STEPPE_CO_TRY_VOID(compose::choose_platform(platform_, build));
     STEPPE_CO_TRY(const std::string digest, co_await build_and_push(context_, build));
     options_.image_digests[build.name] = digest;
     new_digests_[build.name] = digest;

@@ -84,6 +84,7 @@ class ProjectLaunch {
   std::vector<std::string> losses() const;
   io::Task<Result<schema::Harms>> harms_of_new_type();
   io::Task<std::optional<int>> show_plan();
+  io::Task<Result<std::string>> platform_of_pool() const;
   io::Task<Result<>> send();
   io::Task<Result<>> keep_written_files();
   io::Task<Result<>> register_job();
@@ -105,6 +106,7 @@ class ProjectLaunch {
   BuiltDigests new_digests_;  // also for the other services that run those images
   std::vector<LocalArtifact> artifacts_;
   schema::Harms harms_;  // from check()
+  std::string platform_;  // likewise
   schema::JobRegisterRequest request_;
   schema::JobRegisterReply reply_;
 };

@@ -121,7 +121,8 @@ io::Task<Result<>> ProjectStorage::choose_host_paths(const schema::Job& draft, c
   }
 
   if (asked.empty()) {
-    STEPPE_CO_TRY(is_nodes, (co_await may_have_host_paths(context_, draft)).wrap("look for nodes with host paths"));
+    STEPPE_CO_TRY(is_nodes, (co_await has_node_with(context_, draft, "driver.docker.volumes.enabled", "true"))
+                                .wrap("look for nodes with host paths"));
   }
   storage.host_paths = is_nodes ? kNode : kNamespace;
   co_return Result<>();

@@ -157,7 +157,7 @@ io::Task<Result<schema::Harms>> check_needs(Context& context, schema::Job job, s
       "no node allows it, so nothing was started. Change a node's configuration, or the file:\n" + join(unmet, "\n"));
 }
 
-io::Task<Result<bool>> may_have_host_paths(Context& context, schema::Job job) {
+io::Task<Result<bool>> has_node_with(Context& context, schema::Job job, std::string attribute, std::string value) {
   // The answer lasts, so neither the project's present node nor its other needs may decide it.
   job.set_id(job.id() + "-trial");
   job.clear_constraints();
@@ -170,9 +170,9 @@ io::Task<Result<bool>> may_have_host_paths(Context& context, schema::Job job) {
   }
 
   schema::Constraint& allows = *job.add_constraints();
-  allows.set_l_target("${attr.driver.docker.volumes.enabled}");
+  allows.set_l_target(std::format("${{attr.{}}}", attribute));
   allows.set_operand("=");
-  allows.set_r_target("true");
+  allows.set_r_target(std::move(value));
   STEPPE_CO_TRY(const schema::JobPlanReply plan, co_await plan_of(context, job));
 
   const auto is_placed = [](const auto& group) { return group.second.place() > 0; };

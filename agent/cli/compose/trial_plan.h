@@ -16,8 +16,8 @@ namespace steppe::cli {
 io::Task<Result<schema::Harms>> check_needs(Context& context, schema::Job job, std::string origin,
                                             std::vector<compose::Need> needs);
 
-// Whether a node that the job could get allows host paths. Unlike reading the nodes, this needs no further right.
-io::Task<Result<bool>> may_have_host_paths(Context& context, schema::Job job);
+// Whether a node that the job could get has this attribute. Unlike reading the nodes, this needs no further right.
+io::Task<Result<bool>> has_node_with(Context& context, schema::Job job, std::string attribute, std::string value);
 
 // Prints what would happen to each service.
 io::Task<void> show_trial(Context& context, schema::Job job, std::vector<compose::Build> builds);

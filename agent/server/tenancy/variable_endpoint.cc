@@ -118,6 +118,22 @@ io::Task<Outcome<>> VariableEndpoint::list(const schema::VariableReadRequest& re
   co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
 }
 
+// A task may learn that its node has no values, also if the servers have not granted the node's name. So a job that
+// looks for such values runs on every node, and waits for the right only where there is something to read.
+static bool is_unset_for_own_node(const Snapshot& snapshot, const endpoint::Identity& who,
+                                  const schema::VariableAsk& ask) {
+  const endpoint::Workload* task = who.workload();
+  if (task == nullptr || ask.namespace_() != task->space || !ask.path().starts_with("nomad/nodes/")) return false;
+
+  const auto alloc = snapshot.alloc(AllocId::parse(task->alloc_id).value_or(AllocId()));
+  const auto node = alloc ? snapshot.node(alloc->node_id()) : std::nullopt;
+  if (!node) return false;
+
+  const std::string own = std::format("nomad/nodes/{}", node->name());
+  const bool is_own = ask.path() == own || ask.path() == std::format("{}/{}", own, task->job_id);
+  return is_own && !find_variable(snapshot, ask.namespace_(), ask.path());
+}
+
 // All that a task's templates read, of one state, by one query that waits.
 io::Task<Outcome<>> VariableEndpoint::watch(const schema::VariableWatchRequest& request, const Call& call,
                                             schema::VariableWatchReply& reply) {
@@ -143,7 +159,8 @@ io::Task<Outcome<>> VariableEndpoint::watch(const schema::VariableWatchRequest& 
           return bad_request(std::format("a task's templates list more than {} variables in all: name longer prefixes",
                                          kMostVariablesScanned));
         }
-      } else if (who.demand_variable(VariableAccess::kRead, ask.namespace_(), ask.path())) {
+      } else if (is_unset_for_own_node(snapshot, who, ask) ||
+                 who.demand_variable(VariableAccess::kRead, ask.namespace_(), ask.path())) {
         row = find_variable(snapshot, ask.namespace_(), ask.path());
       } else {
         found.set_denied(true);
