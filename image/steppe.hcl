@@ -83,6 +83,9 @@ variable "filesystems" {
 variable "bluetooth" {
   default = "false" # Bluetooth adapters on USB
 }
+variable "modem" {
+  default = "false" # the drivers of LTE modems, for a job that runs ModemManager
+}
 variable "video" {
   default = "false" # USB cameras and capture sticks
 }
@@ -593,6 +596,11 @@ extension "filesystems" {
 extension "video" {
   enabled = { "false" = false, "true" = true }[var.video]
   modules = ["uvcvideo"]
+}
+
+extension "modem" {
+  enabled = { "false" = false, "true" = true }[var.modem]
+  modules = ["qmi_wwan", "cdc_mbim", "huawei_cdc_ncm", "option", "qcserial", "sierra", "sierra_net", "ppp_async"]
 }
 
 extension "bluetooth" {

@@ -10,7 +10,7 @@ variable "mirror" {
 }
 variable "variables" {
   description = "NAME=VALUE words for image/steppe.hcl; the default gives the generic image"
-  default     = "gpu=all wifi=all shares=true tools=true kvm=true raid=true zram=true binfmt=true ceph=true filesystems=true bluetooth=true video=true restic=true"
+  default     = "gpu=all wifi=all shares=true tools=true kvm=true raid=true zram=true binfmt=true ceph=true filesystems=true bluetooth=true modem=true video=true restic=true"
 }
 variable "architectures" {
   default = "amd64"

@@ -8,6 +8,7 @@ const PURPOSES = new Map([
   ["amdgpu", "Driver and firmware for AMD graphics cards."],
   ["binfmt", "Lets emulators run programs for other processors."],
   ["bluetooth", "Drivers for Bluetooth adapters on USB."],
+  ["modem", "Drivers for LTE modems on USB, for a job that runs ModemManager."],
   ["ceph", "Network disks by Ceph, NBD and NVMe over TCP."],
   ["filesystems", "Reads and writes exFAT and NTFS."],
   ["guest-agent", "Lets Proxmox or QEMU see addresses, shut down and freeze for backups."],

@@ -32,7 +32,7 @@ boards() {
 extensions() {
   local variable words=()
   for variable in compression=fast arch=arm64 "board=$1" gpu=all wifi=all \
-    {shares,tools,java,qemu,kvm,raid,zram,binfmt,ceph,filesystems,bluetooth,video,restic,guest_agent,pi_power}=true; do
+    {shares,tools,java,qemu,kvm,raid,zram,binfmt,ceph,filesystems,bluetooth,modem,video,restic,guest_agent,pi_power}=true; do
     words+=(-var "$variable")
   done
 
