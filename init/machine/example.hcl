@@ -23,6 +23,9 @@ network {
   names = { lan = "02:00:5e:10:00:03" }    # none; names for cards, by their addresses
   hosts = { "nas.lan" = "10.0.0.9" }       # none; lines of /etc/hosts
 
+  uplinks = ["eth0", "wlan0", "wwan0"] # none; links by name: traffic takes the first that reaches the servers (docs/reference/uplinks.md)
+  metered = ["wwan0"]                  # none; of those, the ones over which no image is fetched
+
   # A network card. The label is for people; `name`, `mac`, or both say which one is meant.
   link "uplink" {
     name      = "eth*"                            # as the kernel calls it, * and ? stand for others; names may change, addresses do not

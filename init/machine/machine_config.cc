@@ -200,9 +200,22 @@ void read_bond(BodyReader& reader, network::Bond& bond) {
   read_bond_tuning(reader, bond);
 }
 
+void read_uplink_order(BodyReader& reader, network::Settings& settings) {
+  reader.texts("uplinks", settings.uplinks, check_link_name);
+  reader.texts("metered", settings.metered, check_link_name);
+
+  for (const std::string& name : settings.uplinks) {
+    if (std::ranges::count(settings.uplinks, name) > 1) return reader.error("uplinks", "names " + name + " twice");
+  }
+  for (const std::string& name : settings.metered) {
+    if (!std::ranges::contains(settings.uplinks, name)) reader.error("metered", name + " is not one of uplinks");
+  }
+}
+
 void read_network(BodyReader& reader, network::Settings& settings) {
   reader.flag("dhcp_on_others", settings.others_by_dhcp);
   read_wifi(reader, settings.wifi);
+  read_uplink_order(reader, settings);
   std::vector<std::string> dns;
   reader.texts("dns", dns, check_address);
   for (const std::string& text : dns) settings.dns.push_back(*IpAddress::parse(text));

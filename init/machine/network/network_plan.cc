@@ -15,6 +15,12 @@ bool is_device(const Settings& settings, const NetworkLink& link) {
   return !link.loopback && (link.kind.empty() || link.kind == settings.device_kind);
 }
 
+// Whether a link without settings gets DHCP. A modem among the uplinks is a job's, which sets it down to change its mode.
+bool is_other_device(const Settings& settings, const NetworkLink& link) {
+  const bool is_modem = link.name.starts_with("wwan") && std::ranges::contains(settings.uplinks, link.name);
+  return settings.others_by_dhcp && is_device(settings, link) && !is_modem;
+}
+
 bool matches(const Settings& settings, const Match& match, const NetworkLink& link) {
   // What was made is never meant by a pattern for devices: a bond takes over the address of its first member.
   if (!is_device(settings, link)) return false;
@@ -127,7 +133,7 @@ class Planner {
       if (link.loopback || member_of_.contains(link.index)) continue;
       const LinkSettings* wanted = of(link);
       // Of what is not configured only devices: a bridge of a driver's or a task's end of a pair is nobody's uplink.
-      if (wanted != nullptr ? wanted->dhcp : settings_.others_by_dhcp && is_device(settings_, link)) out.push_back(link.name);
+      if (wanted != nullptr ? wanted->dhcp : is_other_device(settings_, link)) out.push_back(link.name);
     }
     std::ranges::sort(out);
     return out;
@@ -233,7 +239,7 @@ class Planner {
 
   void configure(const NetworkLink& link) {
     const LinkSettings* wanted = of(link);
-    const bool ours = link.loopback || wanted != nullptr || (settings_.others_by_dhcp && is_device(settings_, link));
+    const bool ours = link.loopback || wanted != nullptr || is_other_device(settings_, link);
     if (!ours) return;
     const uint32_t mtu = wanted != nullptr && wanted->mtu != 0 ? wanted->mtu : announced_mtu(observed_, link);
     if (mtu != 0 && mtu != link.mtu) out_.push_back(SetMtu{link.index, mtu});

@@ -22,6 +22,7 @@ using namespace std::chrono_literals;
 constexpr Duration kLookAgain = 60s;       // without news of the kernel's
 constexpr Duration kFirstPause = 1s;       // before dhcpcd is started again that ended by itself; doubles up to kLookAgain
 constexpr Duration kSettle = 50ms;         // news come in bursts
+constexpr Duration kLookAtWish = 1s;       // the agent's, for an uplink
 constexpr Duration kLeasesLimit = 10s;     // for one `dhcpcd -U`
 constexpr Duration kEndLimit = 5s;         // for dhcpcd to end
 constexpr Duration kOtherAddress = 60s;    // for a server to offer one that nobody has
@@ -195,7 +196,10 @@ io::Task<void> NetworkService::refresh_leases(const Observed& observed, const st
   }
   options_.leases = leases_in_force(std::move(now), options_.leases, links, observed);
   if (options_.leased) options_.leased(options_.leases);
-  std::string text = resolv_conf(settings_, options_.leases, default_link(observed));
+  // The name servers of a dead uplink would delay each lookup.
+  std::vector<Lease> leases = options_.leases;
+  std::ranges::stable_partition(leases, [&](const Lease& lease) { return lease.link == uplink_in_use_; });
+  std::string text = resolv_conf(settings_, leases, uplink_in_use_.empty() ? default_link(observed) : uplink_in_use_);
   if (text == resolv_) co_return;
   Result<> written = run_.make_directories(kResolvDirectory, 0755);
   if (written.ok()) written = run_.write(std::format("{}/resolv.conf", kResolvDirectory), as_bytes(text), 0644);
@@ -251,12 +255,46 @@ io::Task<void> NetworkService::read_news() {
   }
 }
 
+// kUplinksFile is written last, so its readers find the routes in place. It also tells that earlier settings had uplinks.
+void NetworkService::steer(const Observed& observed) {
+  const std::string before = run_.read(kUplinksFile, Bytes::kib(4)).value_or("");
+  if (settings_.uplinks.empty() && before.empty()) return;
+
+  const std::vector<UplinkState> uplinks = uplink_states(settings_, observed, wanted_uplink_);
+  const auto apply = [&]() -> Result<> {
+    STEPPE_TRY(const std::vector<kernel::Route> present, kernel_->routes(kUplinkTable));
+    for (const Action& action : uplink_actions(uplinks, observed, present)) STEPPE_TRY_VOID(carry_out(*kernel_, action));
+    for (const kernel::RoutingRule& rule : kUplinkRules)
+      STEPPE_TRY_VOID(uplinks.empty() ? kernel_->remove_rule(rule) : kernel_->add_rule(rule));
+
+    const std::string text = write_uplinks(uplinks);
+    return text == before ? Result<>() : run_.write(kUplinksFile, as_bytes(text), 0644);
+  };
+  if (const Result<> applied = apply(); !applied.ok()) {
+    logger_.warn("the uplink is not changed", {{"error", applied.error()}});
+    complaints_.push_back(applied.error().message());
+    return;
+  }
+
+  const std::string used = uplink_in_use(uplinks).name;
+  if (std::exchange(uplink_in_use_, used) != used) logger_.info("uplink in use", {{"name", used.empty() ? "none" : used}});
+}
+
+io::Task<void> NetworkService::watch_wanted_uplink() {
+  while ((co_await io::sleep_for(loop_, kLookAtWish, scope_.token())).ok()) {
+    const std::string wanted = run_.read(kWantedUplinkFile, Bytes(64)).value_or("");
+    if (std::exchange(wanted_uplink_, wanted) != wanted) news_.set();
+  }
+}
+
 io::Task<Result<>> NetworkService::run(Settings settings, std::stop_token stop) {
   settings_ = std::move(settings);
   STEPPE_CO_TRY(kernel::RouteSocket socket, kernel::RouteSocket::open());
   kernel_.emplace(std::move(socket));
   STEPPE_CO_TRY(reports_, kernel::watch_network());  // before the first look: nothing falls between
   scope_.spawn(read_news());
+  wanted_uplink_ = run_.read(kWantedUplinkFile, Bytes(64)).value_or("");
+  if (settings_.uplinks.size() > 1) scope_.spawn(watch_wanted_uplink());
   Result<> result;
   for (const Lease& lease : options_.leases) checked_.insert(checked_.end(), lease.addresses.begin(), lease.addresses.end());
   if (const Result<Observed> found = observe(); found.ok()) {
@@ -275,6 +313,7 @@ io::Task<Result<>> NetworkService::run(Settings settings, std::stop_token stop) 
     for (const std::string& link : links_below_their_mtu(*observed)) {
       if (too_small_.insert(link).second) logger_.warn("a card does not take the MTU that DHCP announces, and keeps its own", {{"link", link}});
     }
+    steer(*observed);
     const std::vector<std::string> refused = complaints_;
     const std::vector<std::string> links = dhcp_links(settings_, *observed);
     if (Result<> kept = links.empty() || dhcp_ ? Result<>() : keep_client_duid(kDhcpState, client_duid(settings_, *observed, options_.own_card ? options_.own_card() : "")); !kept.ok()) {

@@ -14,6 +14,7 @@
 #include "init/machine/network/lease.h"
 #include "init/machine/network/network_plan.h"
 #include "init/machine/network/settings.h"
+#include "init/machine/network/uplink_routes.h"
 #include "init/sys/kernel/beneath.h"
 
 namespace steppe::network {
@@ -78,6 +79,8 @@ class NetworkService {
   io::Task<void> check_address(Observed observed, kernel::LinkAddress address);
   io::Task<void> give_up_contested();
   io::Task<void> read_news();
+  void steer(const Observed& observed);
+  io::Task<void> watch_wanted_uplink();
   io::Task<void> refresh_leases(const Observed& observed, const std::vector<std::string>& links, std::stop_token stop);
 
   io::Loop& loop_;
@@ -102,6 +105,7 @@ class NetworkService {
   std::set<std::string> too_small_;  // links, for the MTU of their leases
   std::vector<std::string> complaints_;  // of the last round, so that each is said once
   Status status_;
+  std::string wanted_uplink_, uplink_in_use_;
 };
 
 }  // namespace steppe::network

@@ -93,6 +93,8 @@ struct Settings {
   std::string device_kind;
   std::map<std::string, std::string, std::less<>> names = {};  // a device's name -> its hardware address, lower case
   std::map<std::string, std::string, std::less<>> hosts = {};  // for /etc/hosts: a name -> its IP address
+  std::vector<std::string> uplinks = {};  // names of links, the preferred one first (uplink_routes.h)
+  std::vector<std::string> metered = {};  // of `uplinks`
   bool operator==(const Settings&) const = default;
 };
 

@@ -148,6 +148,12 @@ Result<ConsoleLine> with_devices(ConsoleLine line, const network::Status& status
 
 network::Settings with_typed(network::Settings settings, const ConsoleLine& typed) {
   settings.dns.insert(settings.dns.begin(), typed.dns.begin(), typed.dns.end());
+
+  // The routes of an uplink would hide the typed gateway.
+  const network::LinkSettings top = network::links_of(typed.uplink, typed.link).front();
+  const std::string& name = top.made() ? top.name : top.match.name;
+  if (!settings.uplinks.empty() && !std::ranges::contains(settings.uplinks, name)) settings.uplinks.insert(settings.uplinks.begin(), name);
+
   if (!typed.uplink.is_plain()) {
     for (network::LinkSettings& link : network::links_of(typed.uplink, typed.link)) {
       std::erase_if(settings.links, [&](const network::LinkSettings& one) { return link.made() && (one.name == link.name || (link.vlan && one.vlan == link.vlan)); });

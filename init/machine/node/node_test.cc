@@ -92,6 +92,11 @@ TEST(ConsoleLine, AnAddressCountsBeforeTheConfiguration) {
   EXPECT_EQ(with.links[0].name, "bond0");
   EXPECT_EQ(with.links[0].bond, settings.links[1].bond) << "it stays one";
   EXPECT_EQ(with.links[0].addresses, bond.link.addresses);
+
+  EXPECT_TRUE(with.uplinks.empty());
+  settings.uplinks = {"bond0"};
+  EXPECT_EQ(with_typed(settings, bond).uplinks, settings.uplinks);
+  EXPECT_EQ(with_typed(settings, card).uplinks, (std::vector<std::string>{"eth0", "bond0"}));
 }
 
 machine::RemoteSource source(const char* url, size_t link, bool may_be_absent = false) {

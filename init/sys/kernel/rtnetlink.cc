@@ -1,5 +1,6 @@
 #include "init/sys/kernel/rtnetlink.h"
 
+#include <linux/fib_rules.h>
 #include <linux/if_link.h>
 #include <linux/netlink.h>
 #include <linux/rtnetlink.h>
@@ -30,6 +31,8 @@ std::string hardware_address(std::span<const std::byte> bytes) {
 }
 
 uint8_t family_of(const IpAddress& ip) { return ip.size == 16 ? AF_INET6 : AF_INET; }
+
+uint32_t table_number(uint32_t table) { return table == 0 ? uint32_t{RT_TABLE_MAIN} : table; }
 
 }  // namespace
 
@@ -219,7 +222,7 @@ Result<> RouteSocket::remove_address(int link, const IpPrefix& prefix) {
   return done;
 }
 
-Result<std::vector<Route>> RouteSocket::routes() {
+Result<std::vector<Route>> RouteSocket::routes(uint32_t table) {
   std::vector<Route> out;
   for (uint8_t family : {AF_INET, AF_INET6}) {
     Result<> done = dump(RTM_GETROUTE, family, "list the routes", [&](std::span<const std::byte> body) {
@@ -227,7 +230,7 @@ Result<std::vector<Route>> RouteSocket::routes() {
       rtmsg info;
       std::memcpy(&info, body.data(), sizeof info);
       const Attributes have(body.subspan(NLMSG_ALIGN(sizeof info)));
-      if (info.rtm_type != RTN_UNICAST || have.value(RTA_TABLE, static_cast<uint32_t>(info.rtm_table)) != RT_TABLE_MAIN || (info.rtm_flags & RTM_F_CLONED)) return;
+      if (info.rtm_type != RTN_UNICAST || have.value(RTA_TABLE, static_cast<uint32_t>(info.rtm_table)) != table_number(table) || (info.rtm_flags & RTM_F_CLONED)) return;
       Route route;
       route.destination.address = have.ip(RTA_DST);
       route.destination.address.size = family == AF_INET ? 4 : 16;  // the default route has no RTA_DST
@@ -236,6 +239,7 @@ Result<std::vector<Route>> RouteSocket::routes() {
       route.link = static_cast<int>(have.value(RTA_OIF));
       route.metric = have.value(RTA_PRIORITY);
       route.mtu = Attributes(have.find(RTA_METRICS)).value(RTAX_MTU);
+      route.table = table;
       out.push_back(route);
     });
     STEPPE_TRY_VOID(std::move(done));
@@ -258,7 +262,23 @@ Message route_message(uint16_t type, uint16_t flags, const Route& route, unsigne
   if (route.gateway.size != 0) address(message, RTA_GATEWAY, route.gateway);
   if (route.link != 0) number(message, RTA_OIF, route.link);
   if (route.metric != 0) number(message, RTA_PRIORITY, route.metric);
+  if (route.table != 0) number(message, RTA_TABLE, route.table);
   return message;
+}
+
+// `harmless` is the kernel's answer if all is as asked already.
+Result<> change_rule(Socket& socket, uint16_t type, const RoutingRule& rule, int harmless) {
+  for (const uint8_t family : {AF_INET, AF_INET6}) {
+    const uint16_t flags = type == RTM_NEWRULE ? NLM_F_CREATE | NLM_F_EXCL : 0;
+    Message message = begin(type, flags, fib_rule_hdr{.family = family, .action = FR_ACT_TO_TBL});
+    number(message, FRA_PRIORITY, rule.priority);
+    number(message, FRA_TABLE, table_number(rule.table));
+    if (rule.skips_default_routes) number(message, FRA_SUPPRESS_PREFIXLEN, uint32_t{0});
+
+    Result<> done = socket.ask(std::move(message), std::format("change the routing rule {}", rule.priority));
+    if (!done.ok() && done.error().sys_errno() != harmless && done.error().sys_errno() != EAFNOSUPPORT) return done;
+  }
+  return {};
 }
 
 }  // namespace
@@ -278,6 +298,9 @@ Result<> RouteSocket::remove_route(const Route& route) {
   if (!done.ok() && done.error().sys_errno() == ESRCH) return {};
   return done;
 }
+
+Result<> RouteSocket::add_rule(const RoutingRule& rule) { return change_rule(socket_, RTM_NEWRULE, rule, EEXIST); }
+Result<> RouteSocket::remove_rule(const RoutingRule& rule) { return change_rule(socket_, RTM_DELRULE, rule, ENOENT); }
 
 Result<Fd> watch_network() {
   Fd fd(::socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, NETLINK_ROUTE));

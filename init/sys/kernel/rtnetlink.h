@@ -38,7 +38,15 @@ struct Route {
   int link = 0;          // index; 0: the kernel finds it by the gateway
   uint32_t metric = 0;   // lower wins; 0: the kernel's choice
   uint32_t mtu = 0;      // is only read; 0: that of its link
+  uint32_t table = 0;    // 0: the main table
   bool operator==(const Route&) const = default;
+};
+
+// Has the kernel look for a route in a table, as ip-rule(8) describes.
+struct RoutingRule {
+  uint32_t priority = 0;  // lower comes first; the kernel's own rule for the main table has 32766
+  uint32_t table = 0;     // 0: the main table
+  bool skips_default_routes = false;
 };
 
 using HardwareAddress = std::array<uint8_t, 6>;
@@ -87,9 +95,13 @@ class RouteSocket {
   Result<> add_address(int link, const IpPrefix& prefix);
   Result<> remove_address(int link, const IpPrefix& prefix);
 
-  Result<std::vector<Route>> routes();  // of the main table, unicast
+  Result<std::vector<Route>> routes(uint32_t table = 0);  // unicast; 0: the main table
   Result<> add_route(const Route& route);  // A gateway outside the networks of `route.link` is reached on that link.
   Result<> remove_route(const Route& route);
+
+  // Both are for IPv4 and, if the kernel has it, IPv6.
+  Result<> add_rule(const RoutingRule& rule);
+  Result<> remove_rule(const RoutingRule& rule);
 
  private:
   explicit RouteSocket(netlink::Socket socket) : socket_(std::move(socket)) {}
