@@ -226,6 +226,10 @@ ImageFetch::Progress ImageFetch::fetch(Transfer wanted) {
   STEPPE_CO_TRY(const uint64_t have, co_await keep(wanted.file, 0, {}));
   if (have == wanted.file.size) co_return true;
 
+  const schema::Lease& lease = parts_.told.lease();
+  awaits_uplink_ = lease.order() == "fetch" && !lease.metered() && parts_.on_metered_uplink();
+  if (awaits_uplink_) co_return endpoint::Failure(500, Code::kUnavailable, "waits for an uplink that is not metered");
+
   if (wanted.bases.empty()) wanted.step = Step::kWhole;
   if (wanted.file.digest != transfer_.file.digest) transfer_ = std::move(wanted);
 

@@ -4,6 +4,7 @@
 #include <functional>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "agent/machine/receiver.h"
@@ -38,6 +39,7 @@ class ImageFetch {
     const std::stop_token& stop;
     std::function<io::Task<endpoint::Outcome<schema::ImageReadReply>>(schema::ImageReadRequest)> ask_servers;
     std::function<void()> on_new_extension;
+    std::function<bool()> on_metered_uplink;
   };
   explicit ImageFetch(Parts parts);
 
@@ -45,6 +47,8 @@ class ImageFetch {
   // Offers the rollout's image to neighbours at `ip`, and removes downloads that are of no more use.
   io::Task<void> follow_share(std::string ip);
   void stall() { neighbours_.expect_more(false); }
+  // Whether a download has failed for its metered uplink since the last call.
+  bool take_awaits_uplink() { return std::exchange(awaits_uplink_, false); }
   // Must be awaited before the destructor.
   io::Task<void> close() { return neighbours_.offer({}, {}); }
 
@@ -90,6 +94,7 @@ class ImageFetch {
   Transfer transfer_;
   MonoTime called_at_, needed_at_;
   bool mount_due_ = false;
+  bool awaits_uplink_ = false;
   std::string extension_error_;  // as it was logged last
   // These belong to the current lease.
   std::deque<std::string> sources_;  // that have not failed yet

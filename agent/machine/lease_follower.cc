@@ -38,7 +38,8 @@ LeaseFollower::LeaseFollower(Parts parts)
               .own = own_,
               .stop = stop_,
               .ask_servers = std::bind_front(&LeaseFollower::read_from_servers, this),
-              .on_new_extension = [this] { looked_ = false; }}) {}
+              .on_new_extension = [this] { looked_ = false; },
+              .on_metered_uplink = parts_.on_metered_uplink}) {}
 
 endpoint::CallContext LeaseFollower::context(Duration limit) const {
   return {.home = &parts_.loop,
@@ -70,6 +71,7 @@ io::Task<Outcome<>> LeaseFollower::ask_for_lease(Duration wait) {
   own.clear_needs_reboot();
   own.clear_error();
   own.clear_gave_up();
+  own.clear_awaits_uplink();
   own.clear_update_lock();
   own.clear_failed_start();
   fetch_.begin_lease();
@@ -92,6 +94,7 @@ io::Task<Outcome<>> LeaseFollower::look() {
   now.set_needs_reboot(before.needs_reboot());
   now.set_error(before.error());
   now.set_gave_up(before.gave_up());
+  now.set_awaits_uplink(before.awaits_uplink());
   now.set_update_lock(before.update_lock());
   const schema::Lease& lease = told_.lease();
   if (now.digest() != lease.digest() && std::ranges::contains(now.refused(), lease.digest())) {
@@ -238,8 +241,10 @@ io::Task<Outcome<Duration>> LeaseFollower::round(Duration wait) {
   }
   own.set_error(error);
   own.set_gave_up(!obeyed.ok() && will_stay(obeyed.error()));
+  own.set_awaits_uplink(fetch_.take_awaits_uplink() && !obeyed.ok());
   if (!looked_ || changed_) STEPPE_CO_TRY_VOID(co_await look());
   STEPPE_CO_TRY_VOID(co_await report());
+  if (own_.report().awaits_uplink()) co_return kWaitForLease;  // A change of uplink ends the wait.
   co_return obeyed.ok() ? *obeyed : kWaitAfterError;
 }
 

@@ -59,11 +59,12 @@ class LeaseFollower {
     std::function<Who()> who;
     // The error names who holds one. It is empty on a node without update locks.
     std::function<io::Task<Result<std::vector<kernel::Fd>>>()> take_update_locks = {};
+    std::function<bool()> on_metered_uplink = [] { return false; };
   };
   explicit LeaseFollower(Parts parts);
 
   io::Task<void> run(std::stop_token stop);
-  // Slots, refusals or extensions were changed: the servers are told at once.
+  // Slots, refusals, extensions or the uplink were changed: the servers are told at once.
   void look_again();
 
  private:

@@ -20,6 +20,7 @@
 #include "init/machine/applied_document.h"
 #include "init/machine/document_edits.h"
 #include "init/machine/machine_config.h"
+#include "init/machine/network/uplink_routes.h"
 #include "init/machine/repair/records.h"
 #include "init/machine/secret_settings.h"
 #include "init/sys/bulk/priority.h"
@@ -81,6 +82,16 @@ void describe_configuration(const std::string& root, schema::MachineInfoReply& r
   const std::string problems = document_at(root + "run/steppe/kernel-problems").value_or("");
   for (const std::string_view line : split(problems, '\n')) {
     if (!line.empty()) reply.add_problems(to_utf8(line));
+  }
+}
+
+void describe_uplinks(const std::string& root, schema::MachineInfoReply& reply) {
+  for (const network::UplinkState& state : network::published_uplinks(root)) {
+    schema::MachineUplink& uplink = *reply.add_uplinks();
+    uplink.set_name(to_utf8(state.name));
+    uplink.set_in_use(state.in_use);
+    uplink.set_usable(state.usable);
+    uplink.set_metered(state.metered);
   }
 }
 
@@ -176,6 +187,7 @@ io::Task<endpoint::Outcome<>> MachineApi::info(schema::MachineInfoReply& reply) 
   STEPPE_CO_TRY_VOID(co_await look<schema::MachineInfoReply>([this](auto& into) {
     describe_configuration(options_.root + "/", into);
     describe_repairs(options_.root + "/", into);
+    describe_uplinks(options_.root + "/", into);
     return view_.info(into);
   }, reply));
   const Result<control::Reply> state = co_await ask({.verb = control::Verb::kState});

@@ -3,7 +3,7 @@ steppe_room(agent/main
         drivers/isolate init/sys/access
         agent/client/hardware agent/client/lifecycle agent/machine/rescue
         agent/server/joining agent/telemetry/logging agent/routes agent/server/files agent/services/proxy agent/services/proxy/launch drivers/sidecar
-        agent/cluster/enrollment agent/server/enrollment agent/client/network init/machine
+        agent/cluster/enrollment agent/server/enrollment agent/client/network init/machine init/machine/network
         agent/client/dns agent/client/services agent/services/providers agent/lib/resolver
         init/base init/io init/json init/sys/bulk init/sys/kernel init/sys/device agent/schema agent/model agent/endpoint agent/tls
         agent/rpc agent/cluster/discover agent/cluster/connections agent/http agent/machine agent/raft agent/acl agent/cluster/gossip

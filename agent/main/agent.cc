@@ -28,6 +28,8 @@
 #include "agent/machine/machine_api.h"
 #include "agent/machine/rescue/console_endpoint.h"
 #include "agent/machine/rescue/start_orders.h"
+#include "agent/machine/uplink_watch.h"
+#include "init/machine/network/uplink_routes.h"
 #include "agent/main/agent_endpoint.h"
 #include "agent/main/certificates.h"
 #include "agent/main/client_role.h"
@@ -137,6 +139,7 @@ class Agent {
   io::Task<void> watch_failure();
   io::Task<void> follow_leases(std::stop_token stop);
   void tend_machine(io::Scope& scope);
+  io::Task<void> watch_uplinks(std::stop_token stop);
   rescue::AgentStatus console_status() const;
   io::Task<void> serve_console(std::stop_token stop);
   void start_again(const std::stop_token& stop, const Error& why);
@@ -471,6 +474,25 @@ io::Task<void> Agent::serve_console(std::stop_token stop) {
                                stop);
 }
 
+io::Task<Result<>> pass_probe() { co_return Result<>(); }
+
+// A server holds no connection that could test an uplink, so it goes by their carriers alone.
+io::Task<void> Agent::watch_uplinks(std::stop_token stop) {
+  connections::Pool& pool = cluster_->pool();
+  const auto serves = [this] { return cluster_->server() != nullptr && !cluster_->server()->works_for_others(); };
+  const auto probe = [serves, &pool](io::Network& via, Duration limit, std::stop_token until) {
+    return serves() ? pass_probe() : pool.probe(via, limit, std::move(until));
+  };
+  return machine_api::watch_uplinks({.loop = *loop_,
+                                     .logger = logger_,
+                                     .root = "/",
+                                     .hears_servers = [serves, &pool] { return serves() || pool.hears_server(); },
+                                     .probe = probe,
+                                     .on_new_uplink = [&pool] { pool.redial(); },
+                                     .on_metering_change = [this] { if (machine_->on_change) machine_->on_change(); }},
+                                    std::move(stop));
+}
+
 void Agent::tend_machine(io::Scope& scope) {
   if (!machine_->appliance()) return;
   machine_->edge = settings_.edge.enabled;
@@ -481,6 +503,7 @@ void Agent::tend_machine(io::Scope& scope) {
                                                .since_heartbeat = client_ ? std::optional(client_->standing().since_heartbeat) : std::nullopt};
   };
   scope.spawn(machine_->witness().run(router_, cluster, scope.token()));
+  scope.spawn(watch_uplinks(scope.token()));
   if (settings_.cluster.create) scope.spawn(machine_api::retire_first_token(*loop_, logger_, scope.token()));
   const Duration clock_period = std::chrono::minutes(settings_.edge.enabled ? 60 : 2);
   scope.spawn(machine_api::follow_cluster_clock(*loop_, router_, logger_, clock_period, scope.token()));
@@ -495,7 +518,8 @@ io::Task<void> Agent::follow_leases(std::stop_token stop) {
   };
   machine_api::Appliance appliance(*machine_);
   const auto locks = [this] { return client_->take_update_locks(*loop_); };
-  machine_api::LeaseFollower follower({*loop_, *network_, io::system_rng(), logger_, router_, appliance, who, locks});
+  const auto metered = [] { return network::uplink_in_use(network::published_uplinks("/")).metered; };
+  machine_api::LeaseFollower follower({*loop_, *network_, io::system_rng(), logger_, router_, appliance, who, locks, metered});
   machine_->on_change = [&follower] { follower.look_again(); };
   co_await follower.run(std::move(stop));
   machine_->on_change = nullptr;

@@ -5,6 +5,7 @@
 #include "agent/schema/nodes.pb.h"
 #include "init/base/or_default.h"
 #include "init/base/text.h"
+#include "init/machine/network/uplink_routes.h"
 #include "init/sys/device/interfaces.h"
 #include "init/sys/kernel/host_file.h"
 
@@ -20,8 +21,9 @@ uint64_t interface_counter(const std::string& name, std::string_view counter) {
 schema::ClientLinkReply read_uplink() {
   schema::ClientLinkReply reply;
   const std::vector<device::Interface> cards = or_default(device::enumerate_with_routes());
+  const std::string in_use = network::uplink_in_use(network::published_uplinks("/")).name;
   for (const device::Interface& card : cards) {
-    if (!card.default_route) continue;
+    if (in_use.empty() ? !card.default_route : card.name != in_use) continue;
 
     reply.set_interface(to_utf8(card.name));
     reply.set_interface_bytes_sent(interface_counter(card.name, "tx_bytes"));

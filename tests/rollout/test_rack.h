@@ -71,6 +71,7 @@ class RackMachine final : public machine_api::Replaceable {
   std::string written_ahead;  // the digest, until the next start
   bool was_proven = false;  // when it was written
   bool locked = false;  // A task holds its update lock.
+  bool metered = false;  // its uplink
   machine_api::LeaseFollower* follower = nullptr;  // of the last start
   bool ignores_staged = false;  // Its loader keeps to the image that runs.
   bool garbles = false;  // what it passes on

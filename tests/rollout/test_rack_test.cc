@@ -122,7 +122,8 @@ io::Task<void> RackMachine::follow(std::shared_ptr<cluster::SimNode::Program> pr
                                   servers,
                                   *this,
                                   who,
-                                  std::bind_front(&RackMachine::take_locks, this)});
+                                  std::bind_front(&RackMachine::take_locks, this),
+                                  [this] { return metered; }});
   follower = &own;
   co_await own.run(program->scope.token());
 }

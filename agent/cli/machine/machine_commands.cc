@@ -52,6 +52,10 @@ void print(Ui& ui, const schema::MachineInfoReply& reply) {
   rows.push_back({"Up", seconds_text(reply.uptime_s())});
   rows.push_back({"Processors", std::to_string(reply.processors())});
   rows.push_back({"Memory", std::format("{} of {} available", size_text(reply.memory_available()), size_text(reply.memory_total()))});
+  for (const schema::MachineUplink& uplink : reply.uplinks()) {
+    const char* state = uplink.in_use() ? "in use" : uplink.usable() ? "not in use" : "no carrier or no default route";
+    rows.push_back({"Uplink", std::format("{}: {}{}", printable(uplink.name()), state, uplink.metered() ? ", metered" : "")});
+  }
   if (!reply.configuration().empty()) rows.push_back({"Configuration", printable(reply.configuration())});
   for (const std::string& problem : reply.problems()) rows.push_back({"Problem", printable(problem)});
   if (!reply.last_end().empty()) rows.push_back({"Last End", reply.last_end()});

@@ -81,7 +81,7 @@ io::Task<int> follow_rollout(Context& context, std::string id) {
       index = rollout.modify_index();
       if (rollout.awaits_edge() && (rollout.turning_back() || rollout.nodes().contains("done"))) {
         context.ui().line("\n" + show_rollout(reply, context.now_ns(), Detail::kShort));
-        context.ui().line("\nThe rollout stays open. The remaining edge nodes take their turn when they can.");
+        context.ui().line("\nThe rollout stays open. The remaining nodes take their turn when they can.");
         co_await follow_rebalance_of(context, id);
         if (!rollout.turning_back()) co_await tell_of_finalize(context);
         co_return rollout.turning_back() ? 2 : 0;

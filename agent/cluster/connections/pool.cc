@@ -120,7 +120,9 @@ void Pool::note_turned_away() {
 
 // Each refusal costs a handshake, which adds up on a metered link.
 io::Task<void> Pool::pause_before_dialling(io::Backoff& usual, std::stop_token stop) {
-  if (std::exchange(was_turned_away_, false)) {
+  if (std::exchange(redials_, false)) {
+    usual.reset();
+  } else if (std::exchange(was_turned_away_, false)) {
     const Duration least = gave_up_node(settings_) ? kPauseWithoutNode : Duration::zero();
     (void)co_await worth_dialling_.wait(io::Deadline::in(loop_, std::max(least, after_refusal_.next()), stop));
   } else if (is_edge(settings_.card)) {
@@ -347,6 +349,7 @@ io::Task<Result<ConnectionPtr>> Pool::connect_by_api(Purpose purpose, std::stop_
 io::Task<Result<ConnectionPtr>> Pool::shake_hands(std::unique_ptr<io::Stream> stream, std::string dialled,
                                                   Purpose purpose, io::Deadline deadline) {
   const MonoTime began = loop_.now();
+  const io::Address place = stream->peer();
   if (holds_one_) stream = metered(std::move(stream), loop_, link_);
   auto secured = co_await settings_.credentials.connect(std::move(stream), deadline);
   const bool wrong_dates =
@@ -358,6 +361,7 @@ io::Task<Result<ConnectionPtr>> Pool::shake_hands(std::unique_ptr<io::Stream> st
   if (peer.role <= endpoint::CertificateRole::kClient)
     co_return Error(Code::kDenied, std::format("{} is no server", peer.card.name));
   peer.purpose = purpose;
+  if (holds_one_) note_reached(place);
   met_strict_server_ = met_strict_server_ || (peer.nodes_prove && peer.knows_node);
   const auto side = purpose == Purpose::kCalls ? rpc::Session::Side::kOpens : rpc::Session::Side::kServes;
   rpc::SessionLimits limits = with_pace(limits_between(settings_.card, peer.card, Ours::kDialled), peer, began);
@@ -454,6 +458,20 @@ void Pool::try_another_server() {
   ++moves_;
   logger_.warn("the server has no leader: trying another one", {{"server", one_->peer.card.name}});
   one_->session->close({});
+}
+
+bool Pool::hears_server() const {
+  if (one_ == nullptr || !one_->session->open_for_use()) return false;
+  const Card& own = settings_.card;
+  const Duration interval =
+      is_edge(own) ? own.edge_pings : limits_between(own, one_->peer.card, Ours::kDialled).keepalive;
+  return loop_.now() - one_->session->last_heard() <= interval;
+}
+
+void Pool::redial() {
+  redials_ = true;
+  if (one_ != nullptr) one_->session->close({});
+  worth_dialling_.pulse();
 }
 
 size_t Pool::release_clients() {

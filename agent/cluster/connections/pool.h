@@ -72,6 +72,13 @@ class Pool {
   const LinkRecord& link() const { return link_; }
   // The server of hold_one() cannot serve this client: the next one is tried. While none can, each gets some time.
   void try_another_server();
+  // Whether the server of hold_one() has spoken within the interval of its heartbeats or pings.
+  bool hears_server() const;
+  // Greets a server of hold_one() over `via`, and hangs up. kNotFound: no server has been reached since the start, and
+  // one's name does not resolve, so the failure says nothing of `via`.
+  io::Task<Result<>> probe(io::Network& via, Duration limit, std::stop_token stop);
+  // The host's routes have changed: the connection of hold_one() is made again.
+  void redial();
   // This server cannot serve its clients: their connections are closed, and they go on to other servers. Returns how many.
   size_t release_clients();
   // A connection of its own, to a server of any region: whoever gets it closes its session.
@@ -159,6 +166,10 @@ class Pool {
   io::Task<void> pause_before_dialling(io::Backoff& usual, std::stop_token stop);
   void tell(const std::string& address, const Error& error);
 
+  // link_probe.cc
+  void note_reached(const io::Address& address);
+  io::Task<Result<std::unique_ptr<io::Stream>>> greet_once(std::unique_ptr<io::Stream> stream, io::Deadline deadline);
+
   // reverse_sessions.cc
   io::Task<void> offer_doors(ConnectionPtr server, std::stop_token stop);
   void take_door(const Connection& from, std::unique_ptr<rpc::Channel> channel);
@@ -180,11 +191,13 @@ class Pool {
   io::Event turned_away_{loop_};
   io::Event worth_dialling_{loop_};  // pulsed for a new node id, address or authority
   bool was_turned_away_ = false;  // since the last pause
+  bool redials_ = false;  // The next pause is left out.
   io::Backoff after_refusal_{loop_, rng_, {std::chrono::milliseconds(300), std::chrono::minutes(2)}};
   std::map<std::string, std::shared_ptr<Held>> held_;  // by address
   std::vector<ServerAddress> any_of_;  // hold_one(), in the order in which this client tries them
   size_t moves_ = 0;  // by try_another_server(), since a connection last held
   std::vector<ServerAddress> api_addresses_;
+  std::vector<ServerAddress> reached_at_;  // the IP addresses of the last servers, newest first
   LinkRecord link_;
   bool holds_one_ = false, listens_ = false;
   ConnectionPtr one_;

@@ -44,6 +44,7 @@ schema::Lease lease_of(const schema::Rollout& rollout, const schema::RolloutNode
   lease.set_size(row.digest().empty() ? rollout.size() : row.size());
   lease.set_downgrade(rollout.spec().downgrade());
   lease.set_bandwidth(rollout.spec().bandwidth());
+  lease.set_metered(rollout.spec().metered());
   lease.set_boot_id(row.boot_id());
 
   const auto hardware = std::ranges::find(rollout.hardware(), row.hardware(), &schema::RolloutHardware::name);

@@ -5,6 +5,8 @@
 //   while it fetches              it is pending again and keeps its order, so the download goes on
 //   later                         its deadlines stand still; after lease_deadline it is set aside, and others go ahead
 //   its trial lacked only a link  it is pending again, a few times
+//
+// Any other machine whose download waits for an uplink that is not metered is pending in the same way.
 #include <algorithm>
 #include <format>
 
@@ -18,6 +20,11 @@ constexpr int64_t kRetriesOfUnprovenImage = 2, kRetriesOfProvenImage = 9;
 constexpr const char* kIsOffline = "it is offline";
 
 }  // namespace
+
+bool Rules::may_fetch_late(size_t at, const Sight& sight) const {
+  const schema::MachineReport* report = answer(at, sight);
+  return sight.edge || (sight.ready && report != nullptr && report->awaits_uplink());
+}
 
 // Returns "" if the node can go on.
 std::string Rules::fetch_waits_for(size_t at, const Sight& sight) const {
@@ -54,9 +61,10 @@ bool Rules::edge_waits(size_t at, const Sight& sight) {
   const bool absent = sight.edge && (!sight.ready || !lock.empty());
   member.notice = sight.notice;
 
-  if (sight.edge && member.phase == Phase::kLeased && !member.row.going_back()) {
+  if (may_fetch_late(at, sight) && member.phase == Phase::kLeased && !member.row.going_back()) {
     const std::string waits = fetch_waits_for(at, sight);
-    if (waits.empty() || (!absent && !overdue(at, spec.lease_deadline()))) return false;
+    const bool stands_still = absent || (report != nullptr && report->awaits_uplink());
+    if (waits.empty() || (!stands_still && !overdue(at, spec.lease_deadline()))) return false;
 
     requeue(at, waits);
     order(at, "fetch");
@@ -110,7 +118,7 @@ void Rules::await_edge() {
   stuck_since_.reset();
   if (!rollout_.awaits_edge()) step_.rollout = true;
   rollout_.set_awaits_edge(true);
-  describe("running", std::format("waits for edge nodes that are offline, downloading or locked: {}",
+  describe("running", std::format("waits for nodes that are offline, downloading, metered or locked: {}",
                                   pending_.size() + aside_.size()));
 }
 

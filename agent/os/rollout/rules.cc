@@ -223,8 +223,8 @@ Rules::Hindrance Rules::try_lease(Fleet& fleet, size_t at, std::optional<size_t>
     enter(at, Phase::kSkipped, "the node is gone");
     return Hindrance::kNone;
   }
-  members_[at].edge = sight.edge;
-  if (sight.edge) {
+  members_[at].edge = may_fetch_late(at, sight);
+  if (members_[at].edge) {
     const std::string waits = fetch_waits_for(at, sight);
     if (member.row.order() == "fetch") note(at, waits);
     if (!waits.empty()) return Hindrance::kEdge;

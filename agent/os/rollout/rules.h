@@ -66,7 +66,7 @@ struct Member {
   std::optional<MonoTime> fine_since;  // its gates
   size_t hardware = 0;  // of Rollout.hardware
   size_t rack = 0;  // 0: in none
-  bool edge = false;  // as last seen
+  bool edge = false;  // as last seen; also a machine whose download waits for another uplink
   Duration notice{};
   std::optional<MonoTime> absent_since = {};
   MonoTime soaks_since = {};  // It took work again then.
@@ -234,6 +234,7 @@ class Rules {
 
   // edge_turn.cc
   bool edge_waits(size_t at, const Sight& sight);
+  bool may_fetch_late(size_t at, const Sight& sight) const;
   std::string fetch_waits_for(size_t at, const Sight& sight) const;
   void requeue(size_t at, std::string why);
   bool retry_trial(size_t at);

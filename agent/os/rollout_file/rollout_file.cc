@@ -44,6 +44,7 @@ constexpr RolloutSetting kRolloutSettings[] = {
     {"downgrade", Takes::kYesNo, "allow an image older than the one that runs"},
     {"bandwidth", Takes::kSize, "bytes a second at which each node fetches the image: 10MiB"},
     {"servers-only", Takes::kYesNo, "each node fetches the image from the servers, none from its neighbours"},
+    {"metered", Takes::kYesNo, "machines also fetch the image over metered uplinks, instead of waiting for another"},
 };
 
 std::string attribute_of(const RolloutSetting& setting) {
