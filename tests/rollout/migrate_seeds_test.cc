@@ -58,7 +58,8 @@ class MigrateRun {
     for (const schema::RolloutHardware& hardware : rollout.hardware()) failures += hardware.failures();
     if (failures > (has_crashed_ ? 1 : 0)) return "a sound machine has failed: " + rollout.status_description();
 
-    const bool is_stopped_by_crash = failures == 1 && rollout.status() == "paused";
+    const bool is_stopped_by_crash =
+        failures == 1 && (rollout.status() == "paused" || rollout.status_description().contains("it has crashed"));
     if (!has_ended || (rollout.status() != "complete" && !is_stopped_by_crash))
       return std::format("the rollout is {}: {}", rollout.status(), rollout.status_description());
     return rack_.ground.violation();

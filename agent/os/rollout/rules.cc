@@ -331,6 +331,11 @@ void Rules::settle() {
   const char* status = failed ? "failed" : "complete";
   if (rollout_.aborting()) status = "aborted";
   if (rollout_.turning_back()) status = "reverted";
+
+  // The counts do not show a machine that has failed after its turn.
+  const auto late = std::ranges::find_if(done_, [&](size_t at) { return members_[at].row.blamed(); });
+  if (failed && late != done_.end())
+    counts.push_back(std::format("but {}: {}", members_[*late].row.name(), members_[*late].row.reason()));
   describe(status, join(counts, ", "));
   rollout_.set_end_time(now_.wall.unix_ns);
   for (const size_t at : away_) order(at, "");
