@@ -10,20 +10,21 @@
 namespace steppe::compose {
 namespace {
 
-struct NodePath {
-  std::string_view feature, source, target;
+struct FeaturePath {
+  std::string_view feature;
+  NodePath path;
 };
 
-constexpr NodePath kNodePaths[] = {{"dbus", "/run/dbus", "/host/run/dbus"},
-                                   {"firmware", "/lib/firmware", "/lib/firmware"},
-                                   {"kernel-modules", "/lib/modules", "/lib/modules"},
-                                   {"procfs", "/proc", "/proc"},
-                                   {"sysfs", "/sys", "/sys"}};
+constexpr FeaturePath kFeaturePaths[] = {{"dbus", {"/run/dbus", "/host/run/dbus"}},
+                                         {"firmware", {"/lib/firmware", "/lib/firmware", true}},
+                                         {"kernel-modules", {"/lib/modules", "/lib/modules", true}},
+                                         {"sysfs", {"/sys", "/sys"}}};
 
 constexpr Keys::Reason kLackingFeatures[] = {
     {"balena-api", "there is no balena API"},
     {"resin-api", "there is no balena API"},
     {"journal-logs", "tasks log to no journal: use `compose logs`"},
+    {"procfs", "nothing can be mounted at /proc: write `pid: host`"},
     {"supervisor-api", "there is no supervisor: hold off updates with `flock /alloc/update.lock`"}};
 
 // Returns what follows "io.balena.", or the older "io.resin.". It is empty for other labels.
@@ -49,19 +50,19 @@ bool builds_only_from_template(Files& files, const Node& service) {
 }
 
 void read_feature(Translator& all, Service& service, const Node& label, std::string_view feature) {
-  if (const auto* path = std::ranges::find(kNodePaths, feature, &NodePath::feature); path != std::end(kNodePaths)) {
+  if (const auto* known = std::ranges::find(kFeaturePaths, feature, &FeaturePath::feature);
+      known != std::end(kFeaturePaths)) {
     all.out.has_host_paths = true;
-    if (all.options.storage.host_paths == HostPaths::kNode)
-      return bind_node_path(all, service, label, path->source, path->target);
-    return all.report.note(
-        label,
-        std::format("it does not get {}: no node of the pool allowed host paths at the first `up`", path->source));
+    if (all.options.storage.host_paths == HostPaths::kNode) return bind_node_path(all, service, label, known->path);
+    return all.report.note(label,
+                           std::format("it does not get {}: no node of the pool allowed host paths at the first `up`",
+                                       known->path.source));
   }
 
   if (feature == "balena-socket") {
     all.out.has_host_paths = true;
     service.balena_variables["DOCKER_HOST"] = hcl_text("unix:///var/run/balena-engine.sock");
-    return bind_node_path(all, service, label, "/var/run/docker.sock", "/var/run/balena-engine.sock");
+    return bind_node_path(all, service, label, {"/var/run/docker.sock", "/var/run/balena-engine.sock"});
   }
   if (feature == "gpu") {
     service.wants_gpu = true;

@@ -152,9 +152,12 @@ void add_device_template(const Translator& all, Service& service);
 void read_image(Translator& all, Service& service, Keys& keys);
 // service_storage.cc
 void read_storage(Translator& all, Service& service, Keys& keys);
-// Does nothing if the service mounts something at `target` itself.
-void bind_node_path(Translator& all, Service& service, const Node& at, std::string_view source,
-                    std::string_view target);
+struct NodePath {
+  std::string_view source, target;
+  bool is_read_only = false;
+};
+// Does nothing if the service mounts something at the target itself.
+void bind_node_path(Translator& all, Service& service, const Node& at, const NodePath& path);
 // own_settings.cc: the job settings below `x-steppe`. The caller has taken its other keys.
 void read_project_settings(Translator& all, Keys& keys, HclBlock& meta);
 void read_service_settings(Translator& all, Service& service, Keys& keys);

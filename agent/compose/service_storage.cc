@@ -434,10 +434,9 @@ void read_devices(Translator& all, Service& service, Keys& service_keys) {
 
 }  // namespace
 
-void bind_node_path(Translator& all, Service& service, const Node& at, std::string_view source,
-                    std::string_view target) {
-  if (!mounts_at(service, std::string(target)))
-    mount_host_path(all, service, {at, std::string(source), std::string(target)});
+void bind_node_path(Translator& all, Service& service, const Node& at, const NodePath& path) {
+  const Mount mount{at, std::string(path.source), std::string(path.target), path.is_read_only};
+  if (!mounts_at(service, mount.target)) mount_host_path(all, service, mount);
 }
 
 void read_storage(Translator& all, Service& service, Keys& keys) {

@@ -89,6 +89,12 @@ Result<ValuesByKey::value_type> value_in(const frame::Message& frame) {
   return ValuesByKey::value_type(dependency, KnownVariable::of(*variable, found));
 }
 
+bool is_unset_of_node(const ValuesByKey::value_type& one) {
+  const auto* variable = std::get_if<VariableRead>(&one.first);
+  return variable != nullptr && !variable->list && variable->path.starts_with("nomad/nodes/") && !one.second.denied &&
+         one.second.value.is_nil();
+}
+
 }  // namespace
 
 bool stores_values(const TaskInput& input) {
@@ -126,20 +132,28 @@ Result<ValuesByKey> decode_values(std::string_view bytes) {
   return values;
 }
 
+io::Task<ValuesByKey> KeptValues::read(const char* name, size_t& hash) {
+  const TaskFile file{context_.task.input().name(), name};
+  const Result<std::string> bytes = co_await context_.files.read(file, kLargestValuesFile);
+  if (!bytes.ok()) co_return ValuesByKey();
+  hash = std::hash<std::string>()(*bytes);
+
+  Result<ValuesByKey> values = decode_values(*bytes);
+  if (!values.ok()) context_.logger.warn("the kept keys and variables are not used", {{"error", values.error()}});
+  co_return values.ok() ? *std::move(values) : ValuesByKey();
+}
+
 io::Task<void> KeptValues::load() {
   const Result<io::Permits::Held> turn = co_await loading_.take();
   if (std::exchange(loaded_, true)) co_return;
 
   on_disk_ = stores_values(context_.task.input());
-  const TaskFile file{context_.task.input().name(), on_disk_ ? kStoredFile : kFile};
-  const Result<std::string> bytes = co_await context_.files.read(file, kLargestValuesFile);
-  if (!bytes.ok()) co_return;
-  saved_hash_ = std::hash<std::string>()(*bytes);
-  saved_size_ = bytes->size();
+  stored_ = co_await read(kStoredFile, stored_hash_);
+  if (on_disk_) co_return;
 
-  Result<ValuesByKey> values = decode_values(*bytes);
-  if (values.ok()) (on_disk_ ? stored_ : recalled_) = *std::move(values);
-  else context_.logger.warn("the kept keys and variables are not used", {{"error", values.error()}});
+  std::erase_if(stored_, [](const auto& one) { return !is_unset_of_node(one); });
+  recalled_ = co_await read(kFile, saved_hash_);
+  has_saved_ = saved_hash_ != std::hash<std::string>()("");
 }
 
 bool KeptValues::fill_in(KnownVariables& known, const std::set<Dependency>& wanted) {
@@ -158,7 +172,10 @@ bool KeptValues::fill_in(KnownVariables& known, const std::set<Dependency>& want
 
 bool KeptValues::fall_back(KnownVariables& known, const std::set<Dependency>& wanted) const {
   known.by_key.insert(stored_.begin(), stored_.end());
-  return on_disk_ && std::ranges::all_of(wanted, [&](const Dependency& one) { return known.by_key.contains(one); });
+  const auto is_there = [&](const Dependency& one) {
+    return on_disk_ ? known.by_key.contains(one) : stored_.contains(one);
+  };
+  return (on_disk_ || !stored_.empty()) && std::ranges::all_of(wanted, is_there);
 }
 
 io::Task<void> KeptValues::store(const KnownVariables& known, const std::set<Dependency>& wanted) {
@@ -172,7 +189,7 @@ io::Task<void> KeptValues::store(const KnownVariables& known, const std::set<Dep
     bytes = encode_values(stored_);
   }
   const size_t hash = std::hash<std::string>()(bytes);
-  if (std::exchange(saved_hash_, hash) == hash) co_return;
+  if (std::exchange(stored_hash_, hash) == hash) co_return;
 
   if (bytes.size() > kLargestValuesFile.count) {
     context_.task.emit_event(setup_message("The task reads more than 4 MiB of values, so it cannot start offline"));
@@ -182,12 +199,22 @@ io::Task<void> KeptValues::store(const KnownVariables& known, const std::set<Dep
   const Result<> written = co_await context_.files.store(file, Secret(std::move(bytes)));
   if (written.ok()) co_return;
 
-  saved_hash_ = 0;
+  stored_hash_ = 0;
   context_.logger.warn("values are not stored for a start without servers", {{"error", written.error()}});
+}
+
+io::Task<void> KeptValues::store_unset(const KnownVariables& known, const std::set<Dependency>& wanted) {
+  KnownVariables unset;
+  for (const auto& one : known.by_key) {
+    if (is_unset_of_node(one)) unset.by_key.insert(one);
+    else stored_.erase(one.first);
+  }
+  co_await store(unset, wanted);
 }
 
 io::Task<void> KeptValues::save(std::shared_ptr<const KnownVariables> known, std::set<Dependency> wanted) {
   if (on_disk_) co_return co_await store(*known, wanted);
+  co_await store_unset(*known, wanted);
 
   ValuesByKey values = recalled_;  // a template that has not been rendered yet may want them
   for (const auto& value : known->by_key) {
@@ -200,7 +227,7 @@ io::Task<void> KeptValues::save(std::shared_ptr<const KnownVariables> known, std
   const TaskFile secrets{context_.task.input().name(), "secrets"}, file{secrets.directory, kFile};
   const uint64_t room = co_await context_.files.room_in_memory(secrets);
   if (bytes.size() > std::min(room / kShareOfSecrets, kLargestValuesFile.count)) bytes.clear();
-  if (std::exchange(saved_size_, bytes.size()) == 0 && bytes.empty()) co_return;
+  if (!std::exchange(has_saved_, !bytes.empty()) && bytes.empty()) co_return;
 
   const Result<bool> written = co_await context_.files.write(file, Secret(std::move(bytes)), {.mode = 0600});
   if (!written.ok()) context_.logger.warn("keys and variables are not kept", {{"error", written.error()}});

@@ -24,6 +24,7 @@ Result<ValuesByKey> decode_values(std::string_view bytes);
 // answers. They are in a file in the task's secrets/, and only if that is in memory and has room to spare. Loop thread only.
 //
 // Under stores_values() the file is on the disk instead, and also has what came from the catalogue and from Vault.
+// Any other task has on the disk which variables of its node do not exist, since that is no secret.
 class KeptValues {
  public:
   static constexpr const char* kFile = "secrets/.template_values";
@@ -42,11 +43,14 @@ class KeptValues {
   io::Task<void> save(std::shared_ptr<const KnownVariables> known, std::set<Dependency> wanted);
 
  private:
+  io::Task<ValuesByKey> read(const char* name, size_t& hash);
+  io::Task<void> store_unset(const KnownVariables& known, const std::set<Dependency>& wanted);
   io::Task<void> store(const KnownVariables& known, const std::set<Dependency>& wanted);
 
   const TaskHookContext context_;
   ValuesByKey recalled_;  // until a server has answered for them
-  size_t saved_hash_ = std::hash<std::string>()(""), saved_size_ = 0;
+  size_t saved_hash_ = std::hash<std::string>()(""), stored_hash_ = saved_hash_;
+  bool has_saved_ = false;
   ValuesByKey stored_;
   io::Permits loading_{context_.loop, 1};
   bool loaded_ = false, on_disk_ = false;

@@ -30,7 +30,10 @@ std::string node_without_stored_secrets(const state::Snapshot& snapshot, const s
 }  // namespace
 
 bool needs_secrets_to_start(const schema::TaskGroup& group) {
-  const auto reads_variable = [](const schema::Template& file) { return file.embedded_tmpl().contains("nomadVar"); };
+  // A project's template for its device's values needs a server only where it names the project's own variable.
+  const auto reads_variable = [](const schema::Template& file) {
+    return file.embedded_tmpl().contains(file.dest_path() == "secrets/device.env" ? "nomadVar \"" : "nomadVar");
+  };
   return std::ranges::any_of(group.tasks(), [&](const schema::Task& task) {
     return !task.secrets().empty() || std::ranges::any_of(task.templates(), reads_variable);
   });
