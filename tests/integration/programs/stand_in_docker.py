@@ -31,7 +31,8 @@ def process_of(storage: Storage, name: str) -> Any:
 
 
 def build(name: str, folder: Path) -> None:
-    steps = [line.split(maxsplit=1) for line in (folder / "Dockerfile").read_text().splitlines()]
+    dockerfile = sys.stdin.read() if "--file=-" in sys.argv else (folder / "Dockerfile").read_text()
+    steps = [line.split(maxsplit=1) for line in dockerfile.splitlines()]
     storage = Storage(Path(os.environ["STAND_INS"]))
     base = storage.layers_of("library/" + steps[0][1])
     blobs = {layer.descriptor["digest"]: storage.blob_path(layer.descriptor["digest"]).read_bytes() for layer in base}
@@ -71,6 +72,7 @@ def build(name: str, folder: Path) -> None:
 
 
 if sys.argv[1] == "build":
-    build(sys.argv[2].removeprefix("--tag="), Path(sys.argv[-1]))
+    tag = next(word for word in sys.argv if word.startswith("--tag="))
+    build(tag.removeprefix("--tag="), Path(sys.argv[-1]))
 else:
     sys.stdout.buffer.write(archive_path(sys.argv[-1]).read_bytes())
