@@ -30,6 +30,7 @@ void note_failure(schema::DeviceRecord& record, const Setback& setback, WallTime
                           ? setback.message
                           : std::format("Version {} failed: {}", setback.version, setback.message));
   failure.set_alloc_id(setback.alloc_id);
+  failure.set_is_control(setback.lacked_servers);
 
   if (setback.kind != Failure::UNHEALTHY) failure.set_retry_at((now + retry_pause(record.retries())).unix_ns);
   else if (record.broken().empty()) failure.set_blame(Failure::UNDECIDED);
@@ -91,7 +92,7 @@ schema::DeviceRecord judge_device(schema::DeviceRecord record, const DeviceSight
   else if (sight.working && !record.has_good_version()) record.set_good_version(*sight.working);
 
   for (const Setback& setback : sight.setbacks) note_setback(record, sight, setback, now);
-  if (sight.stays_for_its_data) decide_blame(record, Failure::VERSION);
+  if (sight.stays_for_its_data && !record.failure().is_control()) decide_blame(record, Failure::VERSION);
   if (!sight.can_go_back) decide_blame(record, Failure::DEVICE);
 
   const int64_t retry_at = record.failure().retry_at();

@@ -19,8 +19,8 @@
 //     but the device has no good version      broken: it keeps trying the wanted one
 //   the good version works after a failure    UNDECIDED becomes VERSION
 //     and there is an outage                  UNDECIDED becomes DEVICE, and the device tries again after a pause
-//     and the device is a control             only once another device has failed too. If none is in doubt any
-//                                             more, the failure is forgotten
+//     and the device is a control, or lacked  only once another device has failed too. If none is in doubt any
+//       the servers                           more, the failure is forgotten
 //     and the device was broken               the failure is forgotten, so the device tries again as a sound one
 //   the good version fails                    broken, and UNDECIDED becomes DEVICE
 //   the device cannot go back                 UNDECIDED becomes DEVICE
@@ -33,6 +33,7 @@ struct Setback {
   std::string message = {};
   std::string alloc_id = {};
   uint64_t alloc_index = 0;  // the allocation's create index; 0 for a download
+  bool lacked_servers = false;  // A task could not begin, since no server gave it its values.
 };
 
 // What the state says of a device now.

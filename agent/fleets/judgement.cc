@@ -33,6 +33,11 @@ bool lacks_own_variable(const schema::TaskEvent& event) {
   return cause.kind == schema::TaskCause::Kind::kVariableMissing && cause.subject.starts_with("nomad/nodes/");
 }
 
+bool waits_for_servers(const schema::TaskEvent& event) {
+  const schema::TaskCause cause = schema::TaskCause::read_from(event.details());
+  return event.type() == "Task Setup" && cause.kind == schema::TaskCause::Kind::kWaiting && cause.subject.empty();
+}
+
 // A wait for a variable says more than the end of the task that follows it.
 const schema::TaskEvent* telling_event(const schema::TaskState& task) {
   const auto newest_first = task.events() | std::views::reverse;
@@ -257,6 +262,7 @@ Setback setback_of(const AllocView& alloc, const state::NodeView& node) {
     if (setback.kind == schema::DeviceFailure::OWN_VARIABLE) break;
     setback.message = std::format("task \"{}\": {}", task.second, event->display_message());
     if (lacks_own_variable(*event)) setback.kind = schema::DeviceFailure::OWN_VARIABLE;
+    setback.lacked_servers = waits_for_servers(*event);
   }
 
   // The error of a child process arrives without its errno.

@@ -5,6 +5,7 @@
 
 #include "agent/client/alloc/alloc_job.h"
 #include "agent/client/alloc/reboot_rules.h"
+#include "agent/model/edge.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
@@ -118,7 +119,7 @@ void AllocRunner::begin() {
 
   if (stop_asked_) machine_->request_stop(*stop_asked_);
   if (cut_off_) machine_->cut_off();
-  if (const std::optional<HealthPolicy> policy = health_policy(*alloc_); policy && !healthy_)
+  if (const std::optional<HealthPolicy> policy = health_policy(*alloc_); policy && !has_final_verdict())
     health_.emplace(*policy, machine_->roles(), context_.loop.now());
 
   if (!finished()) scope_.spawn(watch_disk());
@@ -351,8 +352,11 @@ std::string AllocRunner::awaited() const {
   return "";
 }
 
+// An edge node's allocation is not replaced for being unhealthy, so it would stay so after its trouble has ended.
+bool AllocRunner::has_final_verdict() const { return healthy_ && (*healthy_ || !model::is_edge(*context_.node)); }
+
 void AllocRunner::step_health() {
-  if (!health_ || healthy_ || context_.machine_ends) return;
+  if (!health_ || has_final_verdict() || context_.machine_ends) return;
   if (stop_asked_ && alloc_->deployment_id().empty()) return;  // no drain asks any more
 
   // The deadline begins anew after a wait for another group, and after a pause.
@@ -377,6 +381,14 @@ void AllocRunner::step_health() {
   if (!verdict) {
     if (const auto wake = health_->wake()) scope_.spawn(wake_health(++health_serial_, *wake));
     return;
+  }
+
+  if (const auto policy = !*verdict && model::is_edge(*context_.node) ? health_policy(*alloc_) : std::nullopt) {
+    constexpr Duration kNextLook = std::chrono::seconds(10);
+    health_.emplace(*policy, machine_->roles(), context_.loop.now());
+    if (!std::ranges::all_of(*judged, &TaskView::dead))
+      scope_.spawn(wake_health(++health_serial_, context_.loop.now() + kNextLook));
+    if (healthy_) return;
   }
 
   if (!*verdict && trouble)

@@ -132,6 +132,7 @@ class AllocRunner final : private TaskOwner, private AllocActions {
   void schedule_step();
   io::Task<void> step();
   io::Task<void> release_or_revive();
+  bool has_final_verdict() const;
   void step_health();
   std::string awaited() const;
   io::Task<void> wake_health(uint64_t serial, MonoTime at);
