@@ -345,6 +345,7 @@ std::vector<Slot> list(const Facts& facts) {
                    : slot.running ? SlotState::kTrial : name->tries_left() ? SlotState::kPending : SlotState::kBad;
     } else if (is_part_name(file.name)) {
       slot.state = SlotState::kLeftover;
+      if (slot.note.empty()) slot.note = "written ahead of its turn, or unfinished; the next start removes it";
     }
     slots.push_back(std::move(slot));
   }

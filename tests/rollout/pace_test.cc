@@ -81,4 +81,19 @@ TEST(RolloutPlan, NamesEveryNodeAndRefusesAnUnknownPool) {
   EXPECT_FALSE(rack.call<Method::kRolloutStart>(request).ok());
 }
 
+TEST(RolloutPlan, IsTheSameEachTimeAndNamesTheJobsThatDoNotMove) {
+  Rack rack(5, 3);
+  rack.run_job(job_of("every", "system", 0), 3);
+  ASSERT_TRUE(rack.publish(make_image({})).ok());
+
+  schema::RolloutStartRequest request;
+  request.mutable_spec()->set_image("2.0");
+  for (int time = 0; time < 100; ++time) {
+    const schema::RolloutPlanReply plan = rack.call<Method::kRolloutPlan>(request).value();
+    ASSERT_EQ(plan.batches_size(), 3);
+    ASSERT_THAT(plan.warnings(), testing::ElementsAre(HasSubstr("while it reboots: every")));
+    rack.servers.loop.run_for(37ms);
+  }
+}
+
 }  // namespace steppe::rollout_sim::pace_test

@@ -174,7 +174,7 @@ next_version() {
 
 # roll_out [FLAG-OF-ROLLOUT-START...]: this checkout's programs, as the next version of the image.
 roll_out() {
-  local version image start=$SECONDS
+  local version image flag planned=() start=$SECONDS
   [ "$tree" != "$site_tree" ] || die "machines from a site take only images that its publisher has signed: see docs/channels.md"
   need_machines
   speaker >/dev/null || die "no machine answers with a leader: tools/run starts them"
@@ -188,9 +188,11 @@ roll_out() {
   say "steppe image publish $image"
   steppe image publish "$image" || die "the image was not taken"
   say "steppe rollout plan $version"
-  steppe rollout plan "$@" "$version" || exit
+  for flag; do [ "$flag" = -detach ] || planned+=("$flag"); done
+  steppe rollout plan "${planned[@]}" "$version" || exit
   say "steppe rollout start $version (up to 7 minutes an emulated machine)"
   steppe rollout start -soak 15s "$@" "$version" || exit
+  [ ${#planned[@]} = $# ] || return 0
   say "all machines run $version, $((SECONDS - start)) s after this command began"
   show_application
 }

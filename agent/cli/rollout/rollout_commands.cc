@@ -49,8 +49,18 @@ bool anybody_has_a_turn(const schema::RolloutReply& reply) {
   return false;
 }
 
-// Says each change until the rollout ends or stands still. 0: it is complete, 2: it is not.
-io::Task<int> follow_rollout(Context& context, std::string id) {
+// Gives the exit code, once there is nothing more to wait for.
+std::optional<int> end_of_following(const schema::RolloutReply& reply) {
+  const schema::Rollout& rollout = reply.rollout();
+  if (rollout.awaits_edge() && (rollout.turning_back() || rollout.nodes().contains("done")))
+    return rollout.turning_back() ? 2 : 0;
+  if (rollout.status() == "running" || anybody_has_a_turn(reply)) return std::nullopt;
+  return rollout.status() == "complete" ? 0 : 2;
+}
+
+// Says each change until the rollout ends or stands still. 0: it is complete, 2: it is not. With -json it prints only
+// the last state.
+io::Task<int> follow_rollout(Context& context, const Flags& flags, std::string id) {
   std::map<std::string, std::string> said;  // by node
   uint64_t index = 0;
   std::optional<MonoTime> silent_since;
@@ -61,7 +71,7 @@ io::Task<int> follow_rollout(Context& context, std::string id) {
     schema::RolloutReply reply;
     const Result<> got = co_await context.get_into("/v1/rollout/" + id, std::move(query), &reply);
     const auto say = [&](const std::string& what) {
-      context.ui().line(date(context.now_ns()) + "  " + printable(what));
+      if (!flags.on("json")) context.ui().line(date(context.now_ns()) + "  " + printable(what));
     };
     if (!got.ok()) {
       if (!silent_since && may_pass(got.error())) say("no answer for now; the rollout goes on without this command");
@@ -79,18 +89,15 @@ io::Task<int> follow_rollout(Context& context, std::string id) {
       const std::string status = rollout_status_text(rollout);
       if (std::exchange(said[""], status) != status) say("rollout " + status);
       index = rollout.modify_index();
-      if (rollout.awaits_edge() && (rollout.turning_back() || rollout.nodes().contains("done"))) {
+      if (const std::optional<int> code = end_of_following(reply)) {
+        if (flags.on("json")) co_return std::max(print_json(context, reply), *code);
+
         context.ui().line("\n" + show_rollout(reply, context.now_ns(), Detail::kShort));
-        context.ui().line("\nThe rollout stays open. The remaining nodes take their turn when they can.");
+        if (rollout.awaits_edge())
+          context.ui().line("\nThe rollout stays open. The remaining nodes take their turn when they can.");
         co_await follow_rebalance_of(context, id);
-        if (!rollout.turning_back()) co_await tell_of_finalize(context);
-        co_return rollout.turning_back() ? 2 : 0;
-      }
-      if (rollout.status() != "running" && !anybody_has_a_turn(reply)) {
-        context.ui().line("\n" + show_rollout(reply, context.now_ns(), Detail::kShort));
-        co_await follow_rebalance_of(context, id);
-        if (rollout.status() == "complete") co_await tell_of_finalize(context);
-        co_return rollout.status() == "complete" ? 0 : 2;
+        if (*code == 0) co_await tell_of_finalize(context);
+        co_return *code;
       }
     }
     (void)co_await io::sleep_for(context.loop(), kLookAtRolloutAgain, {});
@@ -113,13 +120,15 @@ io::Task<int> begin_rollout(Context& context, const Flags& flags, std::string pa
   schema::RolloutReply reply;
   const Result<> done = co_await context.put_into(path, {}, request, &reply);
   if (!done.ok()) co_return fail(context, "starting the rollout", done.error());
-  if (flags.on("json")) co_return print_json(context, reply);
   const schema::Rollout& rollout = reply.rollout();
+  if (flags.on("json") && flags.on("detach")) co_return print_json(context, reply);
+  if (flags.on("json")) co_return co_await follow_rollout(context, flags, rollout.id());
+
   context.ui().line(
       printable(std::format("Rollout {} of {} has begun: {}. The cluster carries it out, with or without this command.",
                             short_id(rollout.id(), false), rollout.version(), node_counts_text(rollout))));
   if (flags.on("detach")) co_return 0;
-  co_return co_await follow_rollout(context, rollout.id());
+  co_return co_await follow_rollout(context, flags, rollout.id());
 }
 
 io::Task<int> rollout_start(Context& context, const Flags& flags) {
@@ -143,8 +152,8 @@ io::Task<int> rollout_status(Context& context, const Flags& flags) {
   schema::RolloutReply reply;
   const Result<> got = co_await context.get_into(rollout_path(flags), {}, &reply);
   if (!got.ok()) co_return fail(context, "querying the rollout", got.error());
+  if (flags.on("monitor")) co_return co_await follow_rollout(context, flags, reply.rollout().id());
   if (flags.on("json")) co_return print_json(context, reply);
-  if (flags.on("monitor")) co_return co_await follow_rollout(context, reply.rollout().id());
   context.ui().line(show_rollout(reply, context.now_ns(), flags.on("verbose") ? Detail::kAll : Detail::kShort));
   if (reply.rollout().status() == "complete") co_await tell_of_finalize(context);
   co_return 0;

@@ -124,18 +124,13 @@ void request_rebalance(const state::Snapshot& snapshot, const Rules& rules, Wall
 
 Conductor::Conductor(server::Replica& replica) : replica_(replica), core_(replica.core()), turn_(core_.loop, 1) {}
 
+// Raft's own mark of an active peer is cleared once in each election timeout, so it would be false now and then.
 std::vector<Seat> Conductor::seats() const {
-  const raft::ConfState members = replica_.members();
-  const raft::NodeMetrics metrics = replica_.metrics();
-  const uint64_t trailing =
-      server::autopilot_rules(core_.store.snapshot(), replica_.configured_autopilot()).max_trailing_logs;
   std::vector<Seat> all;
-  for (const server::ServerInfo& one : replica_.servers()) {
-    Seat seat{.server_id = one.id, .name = one.name, .leads = one.id == replica_.identity().id};
-    seat.votes = std::ranges::contains(members.voters, one.raft_id);
-    const auto progress = std::ranges::find(metrics.peers, one.raft_id, &raft::PeerProgress::peer);
-    seat.well = seat.leads || (progress != metrics.peers.end() && progress->recently_active && replica_.reaches(one) &&
-                               progress->match + trailing >= metrics.engine.commit);
+  for (const server::MemberHealth& one : replica_.member_health()) {
+    Seat seat{.server_id = one.server.id, .name = one.server.name, .leads = one.server.id == replica_.identity().id};
+    seat.votes = one.voter;
+    seat.well = seat.leads || one.stable_for.has_value();
     all.push_back(std::move(seat));
   }
   return all;

@@ -137,6 +137,10 @@ void Rules::fetch_ahead(Fleet& fleet) {
 
     const Sight sight = fleet.look(member);
     member.edge = sight.edge;
+    if (sight.seat == Sight::Seat::kLeader && std::next(next) != pending_.end()) {
+      --looked;  // It goes last.
+      continue;
+    }
     if (sight.edge || !sight.ready || sight.report == nullptr || runs_goal(*next, *sight.report)) continue;
     name_lease(*next);
     order(*next, "fetch");

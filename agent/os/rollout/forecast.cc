@@ -10,6 +10,7 @@
 #include "agent/os/rollout/rehearsal.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/sets/handover.h"
+#include "init/base/text.h"
 #include "init/io/wait.h"
 
 namespace steppe::rollout {
@@ -86,7 +87,9 @@ std::vector<std::vector<NodeId>> find_batches(const state::Snapshot& snapshot, S
   }
   if (is_open(rules.rollout())) reply.add_warnings("it would pause: " + rules.rollout().status_description());
   for (const Member& member : rules.members()) {
-    if (member.phase == Phase::kSkipped) *reply.add_skipped() = member.row;
+    if (member.phase != Phase::kSkipped && member.phase != Phase::kPending) continue;
+    schema::RolloutNode& left_out = *reply.add_skipped() = member.row;
+    if (member.phase == Phase::kPending) left_out.set_reason("the rollout would pause before its turn");
   }
   return batches;
 }
@@ -123,6 +126,30 @@ void warn_of_sites(const state::Snapshot& snapshot, const std::vector<NodeId>& r
   }
 }
 
+void warn_of_jobs(const state::Snapshot& snapshot, const std::vector<NodeId>& rebooting,
+                  schema::RolloutPlanReply& reply) {
+  std::set<std::string> batch, system;
+  for (const NodeId& node : rebooting) {
+    for (const state::AllocView& alloc : snapshot.allocs_by_node(node)) {
+      if (alloc.terminal() || alloc.job().type() == state::JobType::kService) continue;
+      (alloc.job().type() == state::JobType::kBatch ? batch : system).emplace(alloc.job_id());
+    }
+  }
+
+  const auto some_of = [](const std::set<std::string>& jobs) {
+    constexpr size_t kNamed = 5;
+    const std::string more = jobs.size() > kNamed ? std::format(" and {} more", jobs.size() - kNamed) : "";
+    return join({jobs.begin(), std::ranges::next(jobs.begin(), kNamed, jobs.end())}, ", ") + more;
+  };
+  const schema::RolloutSpec& spec = reply.rollout().spec();
+  if (!system.empty()) reply.add_warnings("system jobs are down on each machine while it reboots: " + some_of(system));
+  if (batch.empty()) return;
+  reply.add_warnings(
+      std::format("a turn waits up to {} for batch jobs, which the expected time leaves out, and then {}: {}",
+                  format_duration(Duration(spec.drain_deadline())),
+                  spec.drain_force() ? "stops them" : "pauses the rollout", some_of(batch)));
+}
+
 }  // namespace
 
 Duration expected_time_left(const state::Snapshot& snapshot, const schema::Rollout& rollout,
@@ -155,6 +182,9 @@ io::Task<endpoint::Outcome<schema::RolloutPlanReply>> forecast(io::Loop& loop, s
   for (auto batch = batches.rbegin(); batch != batches.rend(); ++batch)
     leaving.insert(leaving.end(), batch->begin(), batch->end());
   warn_of_sites(snapshot, leaving, reply);
+  warn_of_jobs(snapshot, leaving, reply);
+  if (!reply.rollout().spec().window().empty())
+    reply.add_warnings("the expected time leaves out the waits for its window");
 
   const size_t most = std::max<size_t>(1, kNodesScheduledOver / std::max<size_t>(1, snapshot.node_count()));
   for (size_t i = 0; i < batches.size(); ++i) {

@@ -75,7 +75,7 @@ void give_own_image(const schema::Image& image, schema::RolloutNode& row) {
 
 endpoint::Failure nobody_takes_it(const std::vector<schema::RolloutNode>& refusing, int64_t current) {
   if (refusing.empty()) {
-    if (current > 0) return {400, Code::kExists, "all machines that are meant run this image already"};
+    if (current > 0) return {400, Code::kExists, "all selected machines run this image already"};
     return endpoint::bad_request("no machine matches: `steppe rollout machines` lists those there are");
   }
   std::map<std::string, std::vector<std::string>> by_reason;
