@@ -69,13 +69,14 @@ AllocHooks alloc_hooks(const NodeFeatures& node, const std::shared_ptr<ImageChec
 // A hook sees the variables of those before it. So secrets come first, templates after all that they may show, and a
 // container's configuration after the templates.
 TaskHooks task_hooks(const NodeFeatures& node, const std::shared_ptr<ImageChecks>& checks,
-                     const std::shared_ptr<volumes::Turns>& seeding, const TaskHookContext& context,
-                     const TaskInput& input) {
+                     const std::shared_ptr<volumes::Turns>& seeding, const std::shared_ptr<NodeValues>& values,
+                     const TaskHookContext& context, const TaskInput& input) {
   const auto named = node.context.drivers.find(input.task->driver());
   const drivers::Driver* driver = named == node.context.drivers.end() ? nullptr : named->second;
   CatalogReader* catalog = node.services == nullptr ? nullptr : &node.services->catalog();
   providers::Vault* vault = node.services == nullptr ? nullptr : node.services->vault();
-  const auto sources = std::make_shared<TaskSources>(context, TaskSources::Providers{node.workloads, catalog, vault});
+  const auto sources =
+      std::make_shared<TaskSources>(context, TaskSources::Providers{node.workloads, catalog, vault, values});
   const ArtifactLimit limit = node.context.hold_to_disk ? ArtifactLimit::kEphemeralDisk : ArtifactLimit::kNode;
 
   TaskHooks hooks;
@@ -117,7 +118,8 @@ TaskHooks task_hooks(const NodeFeatures& node, const std::shared_ptr<ImageChecks
 HookFactories node_hooks(const NodeFeatures& node) {
   const auto checks = std::make_shared<ImageChecks>();
   const auto seeding = std::make_shared<volumes::Turns>(node.context.loop);
-  return {std::bind_front(alloc_hooks, node, checks), std::bind_front(task_hooks, node, checks, seeding)};
+  const auto values = std::make_shared<NodeValues>();
+  return {std::bind_front(alloc_hooks, node, checks), std::bind_front(task_hooks, node, checks, seeding, values)};
 }
 
 }  // namespace steppe::client

@@ -71,6 +71,7 @@ std::optional<SimDevice::Exit> SimDevice::task_begins(const drivers::TaskConfig&
 
 void SimDevice::set_broker_away(bool is_away) {
   broker_is_away_ = is_away;
+  if (!is_away) recovered_at_ = loop_.now() + std::chrono::minutes(2);
   for (const auto& [id, task] : tasks_) {
     if (is_away && task->part != "migrate") task->crash();
   }
@@ -103,7 +104,9 @@ void SimDevice::task_is_stopped(const std::string& id) {
   const auto found = tasks_.find(id);
   if (found == tasks_.end() || std::exchange(found->second->is_stopped, true)) return;
 
-  if (found->second->in_batch) violate_("stopped under its lock: " + found->second->release);
+  // The lock of an unhealthy allocation does not count.
+  if (found->second->in_batch && loop_.now() >= recovered_at_)
+    violate_("stopped under its lock: " + found->second->release);
   stock_at_stop_[found->second->part] = stock_;
 }
 

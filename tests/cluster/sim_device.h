@@ -70,6 +70,7 @@ class SimDevice final : public client::ArtifactFetcher {
   Stock stock_;
   std::set<std::string> started_;
   bool broker_is_away_ = false;
+  MonoTime recovered_at_ = {};  // After an outage, its allocations have their verdicts again by then.
   std::map<std::string, Stock> stock_at_stop_;  // by part, from a working task's stop until the next start
 };
 

@@ -89,10 +89,11 @@ TEST(RolloutPlan, IsTheSameEachTimeAndNamesTheJobsThatDoNotMove) {
   schema::RolloutStartRequest request;
   request.mutable_spec()->set_image("2.0");
   for (int time = 0; time < 100; ++time) {
-    const schema::RolloutPlanReply plan = rack.call<Method::kRolloutPlan>(request).value();
-    ASSERT_EQ(plan.batches_size(), 3);
-    ASSERT_THAT(plan.warnings(), testing::ElementsAre(HasSubstr("while it reboots: every")));
-    rack.servers.loop.run_for(37ms);
+    const auto plan = rack.call<Method::kRolloutPlan>(request);
+    ASSERT_TRUE(plan.ok()) << plan.error().message();
+    ASSERT_EQ(plan->batches_size(), 3);
+    ASSERT_THAT(plan->warnings(), testing::ElementsAre(HasSubstr("while it reboots: every")));
+    rack.servers.loop.run_for(73ms);
   }
 }
 

@@ -89,11 +89,16 @@ Result<ValuesByKey::value_type> value_in(const frame::Message& frame) {
   return ValuesByKey::value_type(dependency, KnownVariable::of(*variable, found));
 }
 
-bool is_unset_of_node(const ValuesByKey::value_type& one) {
+bool is_of_node(const ValuesByKey::value_type& one) {
   const auto* variable = std::get_if<VariableRead>(&one.first);
-  return variable != nullptr && !variable->list && variable->path.starts_with("nomad/nodes/") && !one.second.denied &&
-         one.second.value.is_nil();
+  return variable != nullptr && !variable->list && variable->path.starts_with("nomad/nodes/") && !one.second.denied;
 }
+
+NodeValues::key_type key_of_task(const TaskInput& input) {
+  return {input.alloc->namespace_(), input.alloc->job_id(), input.name()};
+}
+
+bool is_unset_of_node(const ValuesByKey::value_type& one) { return is_of_node(one) && one.second.value.is_nil(); }
 
 }  // namespace
 
@@ -149,6 +154,11 @@ io::Task<void> KeptValues::load() {
 
   on_disk_ = stores_values(context_.task.input());
   stored_ = co_await read(kStoredFile, stored_hash_);
+  if (on_disk_ && of_node_ != nullptr) {
+    ValuesByKey& shared = (*of_node_)[key_of_task(context_.task.input())];
+    std::ranges::copy_if(stored_, std::inserter(shared, shared.end()), is_of_node);
+    stored_.insert(shared.begin(), shared.end());
+  }
   if (on_disk_) co_return;
 
   std::erase_if(stored_, [](const auto& one) { return !is_unset_of_node(one); });
@@ -178,10 +188,20 @@ bool KeptValues::fall_back(KnownVariables& known, const std::set<Dependency>& wa
   return (on_disk_ || !stored_.empty()) && std::ranges::all_of(wanted, is_there);
 }
 
+void KeptValues::share_stored() {
+  if (!on_disk_ || of_node_ == nullptr) return;
+  for (const auto& one : stored_) {
+    if (is_of_node(one) && !one.second.recalled)
+      (*of_node_)[key_of_task(context_.task.input())].insert_or_assign(one.first, one.second);
+  }
+}
+
 io::Task<void> KeptValues::store(const KnownVariables& known, const std::set<Dependency>& wanted) {
   for (const auto& [dependency, value] : known.by_key) {
     if (wanted.contains(dependency)) stored_[dependency] = value;
   }
+
+  share_stored();
 
   std::string bytes = encode_values(stored_);
   if (stored_.size() > wanted.size() + kMostUnwantedValues || bytes.size() > kLargestValuesFile.count) {

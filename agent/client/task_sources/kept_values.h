@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <map>
 #include <memory>
 #include <set>
@@ -11,6 +12,10 @@
 namespace steppe::client {
 
 using ValuesByKey = std::map<Dependency, KnownVariable>;
+
+// The variables below nomad/nodes that a node's tasks have stored, by namespace, job and task. The task's next
+// version starts on them if the link is lost in its turn.
+using NodeValues = std::map<std::array<std::string, 3>, ValuesByKey>;
 
 // Whether the task is one of a service or system job on an edge node, which starts without servers (decision 0292).
 bool stores_values(const TaskInput& input);
@@ -30,7 +35,9 @@ class KeptValues {
   static constexpr const char* kFile = "secrets/.template_values";
   static constexpr const char* kStoredFile = "private/values";
 
-  explicit KeptValues(const TaskHookContext& context) : context_(context) {}
+  // `of_node` may be null.
+  KeptValues(const TaskHookContext& context, std::shared_ptr<NodeValues> of_node)
+      : context_(context), of_node_(std::move(of_node)) {}
 
   // Only the first call reads.
   io::Task<void> load();
@@ -43,11 +50,13 @@ class KeptValues {
   io::Task<void> save(std::shared_ptr<const KnownVariables> known, std::set<Dependency> wanted);
 
  private:
+  void share_stored();
   io::Task<ValuesByKey> read(const char* name, size_t& hash);
   io::Task<void> store_unset(const KnownVariables& known, const std::set<Dependency>& wanted);
   io::Task<void> store(const KnownVariables& known, const std::set<Dependency>& wanted);
 
   const TaskHookContext context_;
+  const std::shared_ptr<NodeValues> of_node_;
   ValuesByKey recalled_;  // until a server has answered for them
   size_t saved_hash_ = std::hash<std::string>()(""), stored_hash_ = saved_hash_;
   bool has_saved_ = false;

@@ -34,7 +34,7 @@ TaskSources::TaskSources(const TaskHookContext& context, Providers providers)
       identities_(context, providers.servers),
       vault_(context, providers.vault),
       lookups_(context, providers.catalog, identities_, vault_),
-      kept_(context) {}
+      kept_(context, std::move(providers.node_values)) {}
 
 void TaskSources::want(Reader reader, std::set<Dependency> dependencies) {
   wanted_[static_cast<size_t>(reader)] = std::move(dependencies);

@@ -18,6 +18,7 @@ class TaskSources {
     WorkloadLink* servers = nullptr;
     CatalogReader* catalog = nullptr;
     providers::Vault* vault = nullptr;
+    std::shared_ptr<NodeValues> node_values = nullptr;
   };
   enum class Reader : uint8_t { kSecrets, kTemplates };
 
