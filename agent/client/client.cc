@@ -125,6 +125,7 @@ io::Task<Result<>> Client::open() {
   if (config_.containers != nullptr) context_->container_roots = config_.containers->data_root() + "/roots";
   context_->alloc_dir_users = config_.alloc_dir_users;
   context_->hold_to_disk = config_.hold_to_disk;
+  context_->lets_unhealthy_recover = [this] { return model::is_edge(node()); };
   context_->disk_interval = config_.disk_interval;
   context_->unfinished = [this](std::string_view id) {
     AllocRunner* alloc = find(id);

@@ -55,6 +55,7 @@ std::optional<SimDevice::Exit> SimDevice::task_begins(const drivers::TaskConfig&
   if (fault == "late") return Exit{kTimeToLateCrash};
 
   const auto task = std::make_shared<Task>(part, release, variable_of(config, "VALUE"), std::move(crash));
+  task->began_at = loop_.now();
   tasks_[config.id] = task;
   if (part == "migrate") {
     const Duration time = std::chrono::seconds(5 + rng_.below(60));
@@ -71,7 +72,7 @@ std::optional<SimDevice::Exit> SimDevice::task_begins(const drivers::TaskConfig&
 
 void SimDevice::set_broker_away(bool is_away) {
   broker_is_away_ = is_away;
-  if (!is_away) recovered_at_ = loop_.now() + std::chrono::minutes(2);
+  is_recovering_ = true;
   for (const auto& [id, task] : tasks_) {
     if (is_away && task->part != "migrate") task->crash();
   }
@@ -105,8 +106,9 @@ void SimDevice::task_is_stopped(const std::string& id) {
   if (found == tasks_.end() || std::exchange(found->second->is_stopped, true)) return;
 
   // The lock of an unhealthy allocation does not count.
-  if (found->second->in_batch && loop_.now() >= recovered_at_)
-    violate_("stopped under its lock: " + found->second->release);
+  const bool lacks_verdict = is_recovering_ && loop_.now() - found->second->began_at < std::chrono::seconds(30);
+  is_recovering_ = lacks_verdict;
+  if (found->second->in_batch && !lacks_verdict) violate_("stopped under its lock: " + found->second->release);
   stock_at_stop_[found->second->part] = stock_;
 }
 

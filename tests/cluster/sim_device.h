@@ -55,6 +55,7 @@ class SimDevice final : public client::ArtifactFetcher {
     std::string part, release, value;
     std::function<void()> crash;
     kernel::Fd lock = {};
+    MonoTime began_at = {};
     MonoTime done_at = {};  // of a migration
     bool in_batch = false, is_stopped = false;
   };
@@ -70,7 +71,7 @@ class SimDevice final : public client::ArtifactFetcher {
   Stock stock_;
   std::set<std::string> started_;
   bool broker_is_away_ = false;
-  MonoTime recovered_at_ = {};  // After an outage, its allocations have their verdicts again by then.
+  bool is_recovering_ = false;  // from an outage, until a task has worked long enough for its verdict
   std::map<std::string, Stock> stock_at_stop_;  // by part, from a working task's stop until the next start
 };
 

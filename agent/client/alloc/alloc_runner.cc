@@ -5,7 +5,6 @@
 
 #include "agent/client/alloc/alloc_job.h"
 #include "agent/client/alloc/reboot_rules.h"
-#include "agent/model/edge.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
@@ -352,8 +351,7 @@ std::string AllocRunner::awaited() const {
   return "";
 }
 
-// An edge node's allocation is not replaced for being unhealthy, so it would stay so after its trouble has ended.
-bool AllocRunner::has_final_verdict() const { return healthy_ && (*healthy_ || !model::is_edge(*context_.node)); }
+bool AllocRunner::has_final_verdict() const { return healthy_ && (*healthy_ || !context_.lets_unhealthy_recover()); }
 
 void AllocRunner::step_health() {
   if (!health_ || has_final_verdict() || context_.machine_ends) return;
@@ -383,7 +381,7 @@ void AllocRunner::step_health() {
     return;
   }
 
-  if (const auto policy = !*verdict && model::is_edge(*context_.node) ? health_policy(*alloc_) : std::nullopt) {
+  if (const auto policy = !*verdict && context_.lets_unhealthy_recover() ? health_policy(*alloc_) : std::nullopt) {
     constexpr Duration kNextLook = std::chrono::seconds(10);
     health_.emplace(*policy, machine_->roles(), context_.loop.now());
     if (!std::ranges::all_of(*judged, &TaskView::dead))

@@ -131,6 +131,8 @@ struct ClientContext {
   std::string container_roots = {};  // has a directory for each attempt of a container, by attempt_name()
   std::vector<uint32_t> alloc_dir_users = {};  // These users of the host may enter every allocation.
   bool hold_to_disk = false;  // an alloc over its ephemeral_disk is ended, however much room the node has
+  // An unhealthy alloc is judged further. An edge node's is not replaced, and so would stay unhealthy for good.
+  std::function<bool()> lets_unhealthy_recover = [] { return false; };
   Duration disk_interval = std::chrono::seconds(30);  // between two looks at what an alloc takes
 };
 

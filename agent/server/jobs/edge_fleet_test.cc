@@ -370,7 +370,15 @@ class EdgeProject : public EdgeFleet, public testing::WithParamInterface<const c
   }
 
   // The device reports two crashes in each group.
+  // Crashes count once they have gone on for a minute.
   void crash_late(Device& device) {
+    for (int time = 0; time < 3; ++time) {
+      report_crashes(device);
+      pass(kTick);
+    }
+  }
+
+  void report_crashes(Device& device) {
     schema::AllocUpdateRequest report = report_of(device);
     for (const schema::Allocation& alloc : cluster.allocs("app")) {
       if (alloc.node_id() != device.id || alloc.desired_status() != "run") continue;
