@@ -160,6 +160,15 @@ std::optional<FailingCheck> failing_check_of(const AllocView& alloc, const schem
                       job_settings::kCheckDeadline.of(job, *group).duration.value_or(usual)};
 }
 
+// An allocation that has gone back in place still lists the crashes of the version that failed.
+bool predates_failure(const schema::DeviceFailure& failure, const std::vector<AllocView>& allocs,
+                      const AllocView& alloc) {
+  if (!failure.late() || failure.blame() != schema::DeviceFailure::UNDECIDED) return false;
+  const auto failed =
+      std::ranges::find(allocs, failure.alloc_id(), [](const AllocView& one) { return one.id().text(); });
+  return failed != allocs.end() && alloc.create_index() <= failed->create_index();
+}
+
 Conduct conduct_of(const Fleet& fleet, const schema::Job& job, const state::NodeView& node,
                    const std::vector<AllocView>& allocs, const Surroundings& around) {
   const auto is_wanted = [](const AllocView& alloc) { return alloc.desired_status() == state::DesiredStatus::kRun; };
@@ -174,7 +183,8 @@ Conduct conduct_of(const Fleet& fleet, const schema::Job& job, const state::Node
     if (is_other || (alloc.terminal() && !has_failed(alloc))) continue;
 
     const schema::Allocation whole = alloc.decode(state::WithJob::kNo);
-    std::ranges::move(crashes_of(whole), std::back_inserter(conduct.crashes));
+    if (!predates_failure(fleet.record(node.id()).failure(), allocs, alloc))
+      std::ranges::move(crashes_of(whole), std::back_inserter(conduct.crashes));
     if (alloc.terminal()) continue;
 
     if (model::has_paused_task(whole) || alloc.client_status() == state::ClientStatus::kUnknown)
