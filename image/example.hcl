@@ -41,7 +41,6 @@ boot {
   loader = "/usr/lib/systemd/boot/efi/systemd-bootx64.efi"
   bios   = true # false; the image also starts under a legacy BIOS, by Debian's GRUB and the build host's iPXE
   raspberry_pi = false # this; of an arm64 image: its lock has what `build -raspberry-pi` needs
-  overlays     = []    # this; "i2c", "spi": the buses on a Raspberry Pi's pins; "poe": the fan of its PoE HAT
   # Loaded before all else. Intel's is too large to take whole: its files are named FAMILY-MODEL-STEPPING.
   microcode "intel-microcode" {
     files   = ["/usr/lib/firmware/intel-ucode/06-3c-*"]

@@ -1,6 +1,6 @@
 # The product's image. `steppe-image lock image/steppe.hcl` pins the packages in steppe.lock, beside this file;
 # `steppe-image build image/steppe.hcl -o build/image` makes the image from them. For arm64 both take `-var arch=arm64`, the lock is
-# steppe.arm64.lock, and `tools/sdk/arm64 build` makes the programs: `-var bin=../build/arm64/bin`.
+# steppe.arm64.backports.lock, and `tools/sdk/arm64 build` makes the programs: `-var bin=../build/arm64/bin`.
 
 variable "arch" {
   default = "amd64"
@@ -19,7 +19,8 @@ variable "drivers" {
   default = "full" # or "minimal": for virtual machines and mini PCs, without the drivers of servers and old PCs, firmware and microcode
 }
 variable "kernel" {
-  default = "stable" # or "backports": Debian's newer kernel, for new hardware; it has a lock of its own
+  # "backports" is Debian's newer kernel, for new hardware such as the Raspberry Pi 5. Each kernel has a lock of its own.
+  default = var.arch == "arm64" ? "backports" : "stable"
 }
 variable "intel_microcode" {
   default = "none" # "all", which adds 22 MiB, or a pattern for FAMILY-MODEL-STEPPING, such as "06-be-*" for the N100
@@ -41,15 +42,6 @@ variable "wifi" {
 }
 variable "nvidia" {
   default = "none" # NVIDIA's driver, as an extension: "signed" for firmware that has the image's key, "waived" for any other
-}
-variable "board" {
-  default = "any" # "pi5", for arm64: the kernel of Debian's backports, which also runs a Raspberry Pi 5
-}
-variable "overlays" {
-  default = "none" # "i2c", "spi" or "i2c,spi": the buses on a Raspberry Pi's pins
-}
-variable "poe_fan" {
-  default = "false" # "true": the fan of the PoE HAT of a Raspberry Pi 3 B+ or 4
 }
 
 # More extensions, each with "true".
@@ -89,6 +81,18 @@ variable "modem" {
 variable "video" {
   default = "false" # USB cameras and capture sticks
 }
+variable "can" {
+  default = "false" # the CAN bus: its protocols, and controllers on SPI and USB
+}
+variable "one_wire" {
+  default = "false" # 1-Wire, for thermometers such as the DS18B20
+}
+variable "sound" {
+  default = "false" # sound cards on USB, and for arm64 a Raspberry Pi's jack and I2S
+}
+variable "display" {
+  default = "false" # for arm64: HDMI and the GPU of Raspberry Pi, Rockchip, Allwinner and Amlogic boards
+}
 variable "pi_power" {
   default = "false" # the driver by which a Raspberry Pi's firmware reports undervoltage
 }
@@ -109,10 +113,10 @@ image {
 
 kernel {
   package = "linux-image-${var.arch}"
-  backports = { stable = false, backports = true }[var.kernel] || { any = false, pi5 = true }[var.board]
+  backports = { stable = false, backports = true }[var.kernel]
   classes = var.arch == "arm64" ? [
     "virtio", "storage", "net-common", "usb", "fs", "watchdog-arm", "container", "machine-arm", "crypto-arm", "boards",
-    "xfs", "btrfs", var.board == "pi5" ? "pi5" : "boards",
+    "xfs", "btrfs", "more-boards", var.kernel == "backports" ? "pi5" : "boards",
   ] : {
     minimal = ["virtio", "storage", "net-common", "usb", "fs", "watchdog", "container", "machine", "crypto"]
     full = [
@@ -127,7 +131,7 @@ kernel {
   # cryptomgr: the self-tests of the kernel's ciphers, which only FIPS mode needs, delay every boot.
   # reserve_mem, ramoops: where the firmware keeps no trace of a panic, this memory does.
   arguments = [
-    "console=tty0", var.board == "pi5" ? "console=ttyAMA10,115200" : var.arch == "arm64" ? "console=ttyAMA0,115200" : "console=ttyS0,115200",
+    "console=tty0", var.arch == "arm64" ? "console=ttyAMA0,115200" : "console=ttyS0,115200",
     "hid.ignore_special_drivers=1", "cryptomgr.notests", "quiet", "panic=30",
     "reserve_mem=128K:2M:oops", "ramoops.mem_name=oops", "ramoops.record_size=32768", "ramoops.ecc=1",
   ]
@@ -147,13 +151,6 @@ boot {
   bios    = var.arch == "amd64"
 
   raspberry_pi = var.arch == "arm64"
-  overlays = [
-    for name in ["i2c", "spi", "poe"] : name if {
-      i2c = { none = false, i2c = true, spi = false, "i2c,spi" = true, "spi,i2c" = true }[var.overlays]
-      spi = { none = false, i2c = false, spi = true, "i2c,spi" = true, "spi,i2c" = true }[var.overlays]
-      poe = { "false" = false, "true" = true }[var.poe_fan]
-    }[name]
-  ]
   microcode "amd64-microcode" {
     enabled = var.arch == "amd64" && var.drivers == "full"
     files   = ["/usr/lib/firmware/amd-ucode/*.bin"]
@@ -573,6 +570,35 @@ extension "pi-power" {
   modules = ["vchiq"]
 }
 
+extension "can" {
+  enabled = { "false" = false, "true" = true }[var.can]
+  modules = [
+    "can_raw", "can_bcm", "can_gw", "can_isotp", "can_j1939", "vcan", "slcan", "mcp251x", "mcp251xfd", "gs_usb", "peak_usb",
+    "kvaser_usb",
+  ]
+}
+
+extension "one-wire" {
+  enabled = { "false" = false, "true" = true }[var.one_wire]
+  modules = ["w1_gpio", "ds2482", "ds2490", "w1_therm", "w1_ds*"]
+}
+
+extension "sound" {
+  enabled = { "false" = false, "true" = true }[var.sound]
+  modules = var.arch == "amd64" ? ["snd_usb_audio"] : [
+    "snd_usb_audio", "snd_bcm2835", "snd_soc_bcm2835_i2s", "snd_soc_simple_card", "snd_soc_pcm5102a", "snd_soc_max98357a",
+  ]
+}
+
+extension "display" {
+  enabled = var.arch == "arm64" && { "false" = false, "true" = true }[var.display]
+  modules = [
+    "vc4", "v3d", "snd_soc_hdmi_codec", "display_connector", "lima", "panfrost",
+    "rockchipdrm", "phy_rockchip_inno_hdmi", "phy_rockchip_samsung_hdptx",
+    "sun4i_drm", "sun4i_tcon", "sun8i_drm_hdmi", "sun8i_mixer", "sun8i_tcon_top", "meson_drm", "meson_dw_hdmi",
+  ]
+}
+
 extension "zram" {
   enabled = { "false" = false, "true" = true }[var.zram]
   modules = ["zram"]
@@ -590,7 +616,7 @@ extension "ceph" {
 
 extension "filesystems" {
   enabled = { "false" = false, "true" = true }[var.filesystems]
-  modules = ["exfat", var.kernel == "backports" || var.board == "pi5" ? "ntfs" : "ntfs3"]
+  modules = ["exfat", var.kernel == "backports" ? "ntfs" : "ntfs3"]
 }
 
 extension "video" {
@@ -712,7 +738,7 @@ hardening {
     reason  = "Debian builds xfs with its old format; only the disks that the owner names are mounted"
   }
   waive "kernel CONFIG_KSTACK_ERASE" {
-    enabled = var.kernel == "backports" || var.board == "pi5"
+    enabled = var.kernel == "backports"
     reason  = "Debian's backports build the kernel without it"
   }
   waive "kernel CONFIG_X86_INTEL_TSX_MODE_OFF" {
@@ -720,7 +746,7 @@ hardening {
     reason  = "the argument tsx=off does the same"
   }
   waive "kernel CONFIG_XFS_ONLINE_SCRUB_STATS" {
-    enabled = var.kernel == "backports" || var.board == "pi5"
+    enabled = var.kernel == "backports"
     reason  = "its figures are in debugfs, which is not mounted"
   }
   waive "argument module.sig_enforce" {
@@ -739,6 +765,6 @@ compression {
 }
 
 limits {
-  image     = var.compression == "fast" ? "128MiB" : var.board == "pi5" ? "96MiB" : var.kernel == "backports" ? (var.arch == "arm64" ? "96MiB" : var.intel_microcode != "none" ? "80MiB" : "60MiB") : var.arch == "arm64" ? "68MiB" : var.intel_microcode != "none" ? "72MiB" : var.drivers == "minimal" ? "42MiB" : "52MiB" # Debian does not compress the kernel of arm64
+  image     = var.compression == "fast" ? "128MiB" : var.kernel == "backports" ? (var.arch == "arm64" ? "96MiB" : var.intel_microcode != "none" ? "80MiB" : "60MiB") : var.arch == "arm64" ? "68MiB" : var.intel_microcode != "none" ? "72MiB" : var.drivers == "minimal" ? "42MiB" : "52MiB" # Debian does not compress the kernel of arm64
   task_root = { best = "8MiB", fast = "24MiB" }[var.compression]
 }

@@ -149,7 +149,7 @@ Result<> ProfileStore::arrange_arguments() const {
 
   STEPPE_TRY(const machine::MachineConfig next, merged_config(own, machine::read_kept_profile(root_).text));
   // The machine's state may be missing, and its `boot` block with it.
-  if (next.boot.words.empty() && machine::state_is_in_memory(root_)) return {};
+  if (next.boot.empty() && machine::state_is_in_memory(root_)) return {};
   return hardware::BootArguments(root_).before_reboot(next.boot);
 }
 

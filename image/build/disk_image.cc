@@ -19,8 +19,6 @@
 namespace steppe::build {
 namespace {
 
-// No menu: a key held during start brings it up.
-constexpr std::string_view kLoaderConfig = "timeout 0\neditor no\nauto-entries no\nauto-firmware yes\n";
 // secure-boot-enroll of loader.conf(5), in the order of Signing::Enroll. It looks for the keys of the two last ones in this directory alone.
 constexpr std::string_view kEnroll[] = {"off", "manual", "if-safe", "force"};
 constexpr std::string_view kKeys = "loader/keys/auto";
@@ -28,7 +26,8 @@ constexpr std::string_view kKeys = "loader/keys/auto";
 // The files of the boot loader, by their places on the ESP.
 Result<std::map<std::string, std::string>> loader_files(const spec::Spec& spec, std::string_view loader) {
   const std::string place(spec.image.architecture == spec::Architecture::kArm64 ? machine::kLoaderArm64 : machine::kLoaderX64);
-  std::map<std::string, std::string> out = {{"loader/loader.conf", std::string(kLoaderConfig)}};
+  const bool has_menu = place == machine::kLoaderX64 || spec.signing.enroll == spec::Signing::Enroll::kManual;
+  std::map<std::string, std::string> out = {{"loader/loader.conf", std::format("{}{}", has_menu ? machine::kMenuOnKey : machine::kNoMenu, machine::kLoaderSettings)}};
   STEPPE_TRY(out[place], finish_loader(spec, loader));
   STEPPE_TRY(const std::optional<Signer> signer, read_signer(spec.signing));
   if (!signer || spec.signing.enroll == spec::Signing::Enroll::kOff) return out;

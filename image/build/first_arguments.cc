@@ -1,14 +1,35 @@
 #include "image/build/first_arguments.h"
 
+#include <format>
+
 #include "image/build/extension.h"
 #include "image/sign/authenticode.h"
 #include "init/machine/machine_config.h"
 
 namespace steppe::build {
+namespace {
+
+machine::BootSettings boot_settings_of(std::string_view config) {
+  hcl::Diagnostics ignored;  // The command has checked the document.
+  return machine::read_machine_config("steppe.hcl", std::string(config), ignored).boot;
+}
+
+}  // namespace
+
+arguments::LoaderFiles first_card_arguments(std::string_view config) {
+  const machine::BootSettings boot = boot_settings_of(config);
+  if (boot.empty()) return {};
+
+  const machine::OverlayFiles overlays = machine::overlay_files(boot.overlays);
+  const arguments::EnvFile kept{.words = arguments::with_overlays(boot.words, overlays.id)};
+  arguments::LoaderFiles files{{std::string(arguments::kKeptFile), kept.encode()}};
+  for (const auto& [name, bytes] : overlays.by_name)
+    files[std::format("{}/{}", arguments::kOverlayDirectory, name)] = bytes;
+  return files;
+}
 
 Result<arguments::LoaderFiles> first_arguments(const spec::Spec& spec, std::string_view config) {
-  hcl::Diagnostics ignored;  // The command has checked the document.
-  const machine::BootSettings boot = machine::read_machine_config("steppe.hcl", std::string(config), ignored).boot;
+  const machine::BootSettings boot = boot_settings_of(config);
   if (boot.words.empty()) return arguments::LoaderFiles();
 
   const char* arch = spec.image.architecture == spec::Architecture::kArm64 ? "arm64" : "x86-64";

@@ -12,6 +12,8 @@ namespace steppe::build {
 // Returns the files with which a new disk or card has the kernel arguments of its steppe.hcl from its first start on.
 // The spec's key signs them, if it has one.
 Result<arguments::LoaderFiles> first_arguments(const spec::Spec& spec, std::string_view config);
+// The same for a Raspberry Pi's card, which takes overlays and no add-ons.
+arguments::LoaderFiles first_card_arguments(std::string_view config);
 
 // Returns the directories of these paths as mtools names them, each after its parent.
 template <class Files>

@@ -433,6 +433,7 @@ Result<Outcome> build_in(const spec::Spec& spec, const spec::Lock& lock, const R
   STEPPE_TRY_VOID(write_media(spec, image, parts, results, shop, report, outcome));
   if (results.options.raspberry_pi) {
     report.step("card for a Raspberry Pi");
+    report.warning(std::string(models_left_out(spec)));
     const CardContent card{image, *parts.kernel.program, parts.initrd.bytes, parts.arguments, outcome.extension_files, results.options.disk_config};
     STEPPE_TRY_VOID(make_pi_card(spec, card, packages, shop, results.path(".pi.raw")));
     outcome.files.push_back(results.path(".pi.raw"));

@@ -21,6 +21,8 @@ struct CardContent {
   std::map<std::string, std::string> extensions;  // as in DiskContent
   std::string_view config;                        // likewise
 };
+// Returns a sentence on the models that the card cannot start.
+std::string_view models_left_out(const spec::Spec& spec);
 // Writes the card to `path` (sparse). Every id and time follows from spec and image.
 Result<> make_pi_card(const spec::Spec& spec, const CardContent& content, Packages& packages, const Shop& shop,
                       const std::string& path);

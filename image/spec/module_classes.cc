@@ -94,6 +94,23 @@ constexpr Patterns kBoards = {"sdhci_iproc",     "bcm2835",          "genet",
                               "pwm_bcm2835",     "spidev",           "pwm_fan",         "pwm_raspberrypi_poe"};
 constexpr Patterns kPi5 = {"sdhci_brcmstb", "gpio_brcmstb", "pinctrl_brcmstb_bcm2712", "irq_bcm2712_mip", "rp1_pci",
                            "clk_rp1",       "pinctrl_rp1",  "macb",                    "dwc3",            "i2c_designware_platform"};
+// With the clocks, regulators, pins and PHYs for which their controllers wait.
+constexpr Patterns kMoreBoards = {
+    "ehci_platform", "ohci_platform", "dwc2", "dwc3", "dwc3_of_simple", "xhci_plat_hcd", "onboard_usb_dev", "extcon_usb_gpio", "fixed",
+    "gpio_regulator", "pwm_regulator", "fan53555", "mp8859", "clk_pwm", "gpio_syscon", "dw_wdt", "pl330", "rtc_hym8563",
+    "realtek", "motorcomm", "micrel", "dp83867", "icplus",
+    // Rockchip
+    "dw_mmc_rockchip", "sdhci_of_dwcmshc", "sdhci_of_arasan", "ahci_dwc", "dwmac_rk", "rockchip", "gpio_rockchip", "i2c_rk3x",
+    "spi_rockchip", "pwm_rockchip", "rk808_regulator", "io_domain", "rockchip_thermal", "rockchip_rng", "nvmem_rockchip_*",
+    "phy_rockchip_emmc", "phy_rockchip_inno_usb2", "phy_rockchip_naneng_combphy", "phy_rockchip_pcie", "phy_rockchip_snps_pcie3",
+    "phy_rockchip_typec", "phy_rockchip_usbdp",
+    // Allwinner
+    "sunxi_mmc", "dwmac_sun8i", "dwmac_sun55i", "sunxi", "phy_sun4i_usb", "phy_sun50i_usb3", "i2c_mv64xxx", "sun6i_dma", "axp20x_i2c",
+    "axp20x_rsb", "axp20x_regulator", "axp20x_usb_power", "axp20x_adc", "pinctrl_axp209", "nvmem_sunxi_sid", "sunxi_wdt", "sun8i_thermal",
+    "sun50i_cpufreq_nvmem",
+    // Amlogic
+    "meson_gx_mmc", "dwmac_meson8b", "mdio_mux_meson_*", "meson_gxl", "dwc3_meson_g12a", "phy_meson8b_usb2", "pci_meson", "i2c_meson",
+    "pwm_meson", "nvmem_meson_efuse", "meson_gxbb_wdt", "meson_rng"};
 
 constexpr ModuleClass kClasses[] = {
     {"virtio", "devices of virtual machines", kVirtio},
@@ -117,6 +134,7 @@ constexpr ModuleClass kClasses[] = {
     {"machine-arm", "firmware, chance, clock speed and buttons of arm64, requests of Hyper-V", kMachineArm},
     {"crypto-arm", "instructions of arm64 for ciphers and digests", kCryptoArm},
     {"boards", "Raspberry Pi: cards, network, USB, sensors, the PoE HAT's fan", kBoards},
+    {"more-boards", "Rockchip, Allwinner and Amlogic: cards, network, USB, sensors, watchdogs", kMoreBoards},
     {"pi5", "Raspberry Pi 5: its SD controller and the RP1 with network and USB", kPi5},
 };
 

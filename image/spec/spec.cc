@@ -131,11 +131,6 @@ void read_boot(Body& body, const Place& place, Spec& spec) {
   if (spec.boot.bios && !x86) body.bad("bios", "only amd64 machines have a BIOS");
   body.flag("raspberry_pi", spec.boot.raspberry_pi);
   if (spec.boot.raspberry_pi && x86) body.bad("raspberry_pi", "a Raspberry Pi needs an arm64 image");
-  body.texts("overlays", spec.boot.overlays);
-  for (const std::string& name : spec.boot.overlays) {
-    if (name != "i2c" && name != "spi" && name != "poe") body.bad("overlays", std::format("no overlay is named \"{}\"; there are i2c, spi and poe", name));
-  }
-  if (!spec.boot.overlays.empty() && !spec.boot.raspberry_pi) body.bad("overlays", "they are for a Raspberry Pi");
   body.labelled("microcode", [&](Body& inner, const std::string& name) {
     std::vector<PackageFiles> of_other_processors;
     const bool enabled = read_enabled(inner);
@@ -304,13 +299,18 @@ void read_all(Body& body, const Place& place, Spec& spec) {
   if (!boot) body.missing("boot", "a block with the program that becomes process 1");
 }
 
-// `var` of the spec's expressions: the defaults of its variables, and what the command line says instead.
+// `var` of the spec's expressions: the defaults of its variables, and what the command line says instead. A default may use the variables before it.
 hcl::Scope read_variables(const hcl::Body& body, const hcl::Source& source, const Variables& given,
                           hcl::Diagnostics& diagnostics) {
   static const hcl::FunctionTable kNoFunctions;
   hcl::Value::Mapping values;
   hcl::Budget budget;
-  const hcl::Scope empty;
+  const auto scope_of = [](hcl::Value::Mapping variables) {
+    hcl::Scope scope;
+    if (auto all = hcl::Value::make_mapping(hcl::Kind::kObject, std::move(variables)); all.ok())
+      scope.variables["var"] = *std::move(all);
+    return scope;
+  };
   std::vector<std::string_view> names;
   for (const hcl::Block& block : body.blocks) {
     if (block.type != "variable" || block.labels.size() != 1) continue;
@@ -319,7 +319,8 @@ hcl::Scope read_variables(const hcl::Body& body, const hcl::Source& source, cons
     if (auto at = given.find(name); at != given.end()) {
       values[name] = hcl::Value(at->second);
     } else if (const hcl::Attribute* attribute = block.body.find("default")) {
-      hcl::Evaluation evaluation{source, &empty, kNoFunctions, budget, diagnostics};
+      const hcl::Scope earlier = scope_of(values);
+      hcl::Evaluation evaluation{source, &earlier, kNoFunctions, budget, diagnostics};
       if (auto value = hcl::evaluate(*attribute->expr, evaluation)) values[name] = *value;
     } else {
       diagnostics.error(source, block.header, "Missing value",
@@ -333,10 +334,7 @@ hcl::Scope read_variables(const hcl::Body& body, const hcl::Source& source, cons
         "-var " + name, "Unknown variable",
         near.empty() ? "The spec declares no variable of this name." : std::format("Did you mean \"{}\"?", near));
   }
-  hcl::Scope scope;
-  if (auto all = hcl::Value::make_mapping(hcl::Kind::kObject, std::move(values)); all.ok())
-    scope.variables["var"] = *std::move(all);
-  return scope;
+  return scope_of(std::move(values));
 }
 
 }  // namespace

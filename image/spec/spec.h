@@ -59,7 +59,6 @@ struct Boot {
   std::string stub, loader;  // systemd's, for the image's architecture unless said
   bool bios = false;         // disks and discs also start under a legacy BIOS
   bool raspberry_pi = false;  // a card for one can be made
-  TextList overlays;          // of that card: "i2c", "spi"
   std::vector<PackageFiles> microcode;
 };
 

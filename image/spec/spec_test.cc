@@ -245,9 +245,8 @@ TEST(Product, EachKernelHasItsLock) {
   const std::pair<Variables, std::string> cases[] = {
       {{}, "image/steppe.lock"},
       {{{"kernel", "backports"}}, "image/steppe.backports.lock"},
-      {{{"arch", "arm64"}}, "image/steppe.arm64.lock"},
-      {{{"arch", "arm64"}, {"kernel", "backports"}}, "image/steppe.arm64.backports.lock"},
-      {{{"arch", "arm64"}, {"board", "pi5"}}, "image/steppe.arm64.backports.lock"},
+      {{{"arch", "arm64"}}, "image/steppe.arm64.backports.lock"},
+      {{{"arch", "arm64"}, {"kernel", "stable"}}, "image/steppe.arm64.lock"},
   };
   for (const auto& [variables, path] : cases) {
     const Spec spec = *parse_spec(text, "image/steppe.hcl", variables);

@@ -114,6 +114,7 @@ kernel {
 boot {
   arguments  = { pcie_aspm = "off", "usb_storage.quirks" = "152d:0578:u" } # none. true: the name alone
   blacklist  = ["nouveau"]                                                 # modules that must not load
+  overlays   = { i2c = true }                                              # none. For a Raspberry Pi's device tree
   signatures = []                                                          # for Secure Boot, from steppe-image sign-arguments
 }
 

@@ -8,12 +8,13 @@
 #include "init/base/text.h"
 #include "init/machine/body_reader.h"
 #include "init/machine/hardware_lists.h"
+#include "init/sys/kernel/serial_console.h"
 
 namespace steppe::machine {
 namespace {
 
 // They fit into one sector beside what else the boot loaders' files hold (init/upgrade/arguments/loader_files.h).
-constexpr size_t kMaxBootWordBytes = 400;
+constexpr size_t kMaxBootWordBytes = 400, kOverlayWordBytes = 25;
 constexpr size_t kMaxSignatureBytes = 16 << 10;
 constexpr std::string_view kSeeLists = "see docs/reference/hardware-settings.md";
 
@@ -40,8 +41,9 @@ Result<std::string> boot_word(const std::string& written, const std::string& val
     return {Code::kInvalid,
             std::format("{} takes true, false, or letters, digits and _.,:=+/@!- without spaces", name)};
   }
+  if (name == "console" && value == "screen") return std::string(kernel::kScreenOnlyArgument);
   if (name == "console" && value != "false" && !value.starts_with("tty") && !value.starts_with("hvc"))
-    return {Code::kInvalid, "console takes a device, such as \"ttyS1,115200\""};
+    return {Code::kInvalid, R"(console takes a device, such as "ttyS1,115200", or "screen")"};
 
   if (value != "true" && value != "false") return std::format("{}={}", name, value);
   if (name.contains('.')) return std::format("{}={:d}", name, value == "true");
@@ -123,6 +125,17 @@ void read_card(BodyReader& reader, CardSettings& card) {
   if (bool on = true; reader.flag("wake_on_lan", on)) card.wake_on_lan = on;
 }
 
+void read_overlays(BodyReader& reader, Overlays& overlays) {
+  TextMap written;
+  reader.map("overlays", written);
+
+  for (const auto& [name, value] : written) {
+    const Result<std::optional<std::string>> overlay = read_overlay(name, value);
+    if (!overlay.ok()) reader.error("overlays", overlay.error().message());
+    else if (*overlay) overlays[name] = **overlay;
+  }
+}
+
 void read_zram(BodyReader& reader, ZramSettings& zram) {
   std::string size;
   reader.text("size", size, [&zram](std::string_view text) -> Result<> {
@@ -155,9 +168,11 @@ void read_boot_settings(BodyReader& reader, BootSettings& settings) {
 
   std::ranges::sort(settings.words);
   settings.words.erase(std::ranges::unique(settings.words).begin(), settings.words.end());
-  if (const size_t size = join(settings.words, " ").size(); size > kMaxBootWordBytes) {
-    reader.error("arguments", std::format("with the blacklist they take {} bytes of the command line, at most {}", size,
-                                          kMaxBootWordBytes));
+  read_overlays(reader, settings.overlays);
+  const size_t limit = kMaxBootWordBytes - (settings.overlays.empty() ? 0 : kOverlayWordBytes);
+  if (const size_t size = join(settings.words, " ").size(); size > limit) {
+    reader.error("arguments",
+                 std::format("with the blacklist they take {} bytes of the command line, at most {}", size, limit));
   }
 
   reader.texts("signatures", settings.signatures, check_boot_signature);

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "init/machine/host_config.h"
+#include "init/machine/overlays.h"
 
 // The blocks `boot` and `hardware` of a machine's configuration. init/machine/hardware carries them out.
 namespace steppe::machine {
@@ -14,6 +15,8 @@ namespace steppe::machine {
 struct BootSettings {
   std::vector<std::string> words;  // for the kernel's command line, sorted: `arguments` and `blacklist`
   std::vector<std::string> signatures;  // signed add-ons of the boot stub, decoded
+  Overlays overlays;
+  bool empty() const { return words.empty() && overlays.empty(); }
   bool operator==(const BootSettings&) const = default;
 };
 

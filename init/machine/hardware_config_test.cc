@@ -8,6 +8,8 @@
 #include "init/machine/config_trial.h"
 #include "init/machine/hardware_lists.h"
 #include "init/machine/profile_merge.h"
+#include "init/sys/kernel/serial_console.h"
+#include "init/sys/kernel/test_tree.h"
 
 namespace steppe::machine {
 namespace {
@@ -33,6 +35,42 @@ TEST(BootBlock, BecomesSortedWords) {
       config.value().boot.words,
       ElementsAre("amdgpu.dc=0", "modprobe.blacklist=r8169", "modprobe.blacklist=uas", "nomodeset",
                   "nvme_core.default_ps_max_latency_us=0", "pci=noaer,nomsi", "usb_storage.quirks=152d:0578:u"));
+}
+
+TEST(BootBlock, TakesOverlaysAsPeoplePasteThem) {
+  std::string tree("\xd0\x0d\xfe\xed\0\0\0\x64", 8);
+  tree.resize(100);
+  const std::string text = base64(as_bytes(tree));
+  const std::string wrapped = text.substr(0, 76) + "\r\n  " + text.substr(76);
+
+  const auto config = with_block("boot", "overlays = {\ni2c = true\nspi = false\nhat = <<EOT\n" + wrapped + "\nEOT\n}");
+  EXPECT_EQ(config.value().boot.overlays, (Overlays{{"hat", tree}, {"i2c", ""}}));
+
+  EXPECT_THAT(fault_in("boot", "overlays = { can0 = true }"), HasSubstr("not built in, as i2c, one_wire"));
+  EXPECT_THAT(fault_in("boot", R"(overlays = { hat = "/dts-v1/;" })"), HasSubstr("dtc -@"));
+  EXPECT_THAT(fault_in("boot", "overlays = { hat = \"" + text.substr(0, 76) + "\" }"), HasSubstr("whole compiled"));
+  EXPECT_THAT(fault_in("boot", "overlays = { \"a;reset\" = \"" + text + "\" }"), HasSubstr("is no name"));
+}
+
+TEST(BootBlock, OtherOverlaysHaveOtherFiles) {
+  std::set<std::string> ids;
+  for (const Overlays& overlays : {Overlays{{"i2c", ""}}, {{"spi", ""}}, {{"a", "1"}}, {{"a", "2"}}, {{"b", "1"}}})
+    EXPECT_TRUE(ids.insert(overlay_files(overlays).id).second);
+}
+
+TEST(BootBlock, FreesTheSerialPort) {
+  const auto config = with_block("boot", R"(arguments = { console = "screen" })");
+  const kernel::TestTree tree;
+  tree.write("sys/class/tty/console/active", "tty0 ttyS1\n");
+  tree.write("sys/class/tty/ttyS1/console", "Y");
+
+  tree.write("proc/cmdline", "console=tty0 console=ttyS1\n");
+  EXPECT_FALSE(kernel::free_serial_ports(tree.at()));
+  EXPECT_EQ(tree.read("sys/class/tty/ttyS1/console"), "Y");
+
+  tree.write("proc/cmdline", "console=tty0 console=ttyS1 " + join(config.value().boot.words, " ") + "\n");
+  EXPECT_TRUE(kernel::free_serial_ports(tree.at()));
+  EXPECT_EQ(tree.read("sys/class/tty/ttyS1/console"), "N");
 }
 
 TEST(BootBlock, RefusesWhatIsNotAboutHardware) {

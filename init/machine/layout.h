@@ -39,6 +39,10 @@ inline constexpr std::string_view kImageDirectory = "EFI/Linux";
 inline constexpr std::string_view kExtensionDirectory = "EFI/steppe/extensions";
 inline constexpr std::string_view kLoaderX64 = "EFI/BOOT/BOOTX64.EFI";
 inline constexpr std::string_view kLoaderArm64 = "EFI/BOOT/BOOTAA64.EFI";
+// loader/loader.conf is one of the first two lines, and the rest. With the first, any key opens the menu, which then
+// waits for ever. That must not be on a board, whose serial port may be receiving text.
+inline constexpr std::string_view kMenuOnKey = "timeout 0\n", kNoMenu = "timeout menu-disabled\n";
+inline constexpr std::string_view kLoaderSettings = "editor no\nauto-entries no\nauto-firmware yes\n";
 inline constexpr std::string_view kConfigFile = "steppe.hcl";
 inline constexpr std::string_view kSealedKeyFile = "disk-key.sealed";  // of an encrypted machine
 

@@ -33,6 +33,7 @@
 #include "init/supervise/shell.h"
 #include "init/supervise/unmount.h"
 #include "init/sys/kernel/host_file.h"
+#include "init/sys/kernel/serial_console.h"
 
 namespace steppe::pid1 {
 namespace {
@@ -269,6 +270,8 @@ Result<> bring_up(KernelLog& log) {
   ::umask(022);
   KernelLog log;
   Result<> mounted = boot::mount_all(boot::first_mounts());
+  // The kernel has opened the serial port as these descriptors. An open port echoes what it receives.
+  if (kernel::free_serial_ports("/")) (void)::close_range(0, 2, 0);
   boot::fill_standard_descriptors();
   log.open();
   if (!mounted.ok()) give_up(log, mounted.error());

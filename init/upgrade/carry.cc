@@ -162,4 +162,18 @@ Result<> carry_out(const Plan& plan, Store& store, ImageSource* source) {
   return {};
 }
 
+Result<> count_tries(SlotDirectory& images, const std::string& name, uint64_t tries) {
+  std::optional<SlotName> slot = parse_slot_name(name);
+  if (!slot || !slot->tries_left()) return {};
+  STEPPE_TRY(const std::vector<DirectoryEntry> entries, images.list());
+  const auto is_there = [&](const std::string& one) { return std::ranges::contains(entries, one, &DirectoryEntry::name); };
+  if (!is_there(name)) return {};
+
+  const auto used = static_cast<uint32_t>(std::min<uint64_t>(tries, slot->counter->left));
+  slot->counter = Counter{slot->counter->left - used, std::min(slot->counter->done + used, kMaxTries)};
+  // Both names are there after a power cut in this rename; recover() makes one of them.
+  if (!is_there(slot_file_name(*slot))) STEPPE_TRY_VOID(images.rename(name, slot_file_name(*slot)));
+  return images.sync_directory();
+}
+
 }  // namespace steppe::upgrade

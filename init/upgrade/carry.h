@@ -59,4 +59,7 @@ Record read_record(SlotDirectory& directory);
 // SHA-256 of a whole file, read in pieces.
 Result<Digest> digest_of(SlotDirectory& directory, const std::string& name, uint64_t size);
 
+// Counts tries in an image's name, for a loader that cannot. Does nothing unless `name` is there and has tries left.
+Result<> count_tries(SlotDirectory& images, const std::string& name, uint64_t tries);
+
 }  // namespace steppe::upgrade

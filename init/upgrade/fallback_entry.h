@@ -1,6 +1,8 @@
 #pragma once
 
+#include <string>
 #include <string_view>
+#include <vector>
 
 #include "init/upgrade/directory.h"
 #include "init/upgrade/plan.h"
@@ -16,6 +18,11 @@ namespace steppe::upgrade {
 
 inline constexpr std::string_view kFallbackDirectory = "loader/entries";  // of the ESP
 inline constexpr const char* kFallbackEntry = "set-aside.conf";
+
+// Returns the images that are there after `coming`, which has not begun, the newest first.
+Result<std::vector<SlotName>> slots_after(SlotDirectory& images, const Plan& coming);
+// Writes an entry of one sector, in place if it is there. `entries` is kFallbackDirectory.
+Result<> write_loader_entry(SlotDirectory& entries, const std::string& name, std::string text);
 
 bool sets_aside(const Plan& plan);
 

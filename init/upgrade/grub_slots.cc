@@ -4,6 +4,7 @@
 
 #include "init/base/or_default.h"
 #include "init/base/text.h"
+#include "init/upgrade/carry.h"
 #include "init/upgrade/version.h"
 
 namespace steppe::upgrade::grub {
@@ -73,19 +74,7 @@ Result<> keep_order(SlotDirectory& bios, SlotDirectory& images, const Plan& comi
 Result<> take_over_count(SlotDirectory& bios, SlotDirectory& images) {
   Variables tries = read_environment(or_default(read_sector(bios, kTriesFile)));
   if (tries["counted"].empty()) return {};
-  STEPPE_TRY(const std::vector<DirectoryEntry> entries, images.list());
-  std::optional<SlotName> slot = parse_slot_name(tries["counted"]);
-  const auto is_there = [&](const std::string& name) {
-    return std::ranges::contains(entries, name, &DirectoryEntry::name);
-  };
-  if (slot && slot->tries_left() && is_there(tries["counted"])) {
-    const auto used =
-        static_cast<uint32_t>(std::min<uint64_t>(parse_uint(tries["used"]).value_or(0), slot->counter->left));
-    slot->counter = Counter{slot->counter->left - used, std::min(slot->counter->done + used, kMaxTries)};
-    // Both names are there after a power cut in this rename; recover() makes one of them.
-    if (!is_there(slot_file_name(*slot))) STEPPE_TRY_VOID(images.rename(tries["counted"], slot_file_name(*slot)));
-    STEPPE_TRY_VOID(images.sync_directory());
-  }
+  STEPPE_TRY_VOID(count_tries(images, tries["counted"], parse_uint(tries["used"]).value_or(0)));
   return replace_sector(bios, kTriesFile, write_environment({}).value_or(""));
 }
 

@@ -11,6 +11,7 @@
 
 #include "init/base/or_default.h"
 #include "init/machine/layout.h"
+#include "init/upgrade/esp/uboot_variables.h"
 #include "init/upgrade/version.h"
 
 namespace steppe::hardware {
@@ -81,6 +82,12 @@ Result<bool> ArgumentFiles::put_add_ons(std::string_view directory, const std::v
   return changed;
 }
 
+Result<> ArgumentFiles::put_overlays(const ArgumentSet& set) const {
+  for (const auto& [name, bytes] : set.overlay_files)
+    STEPPE_TRY_VOID(put(std::format("{}/{}", arguments::kOverlayDirectory, name), bytes));
+  return {};
+}
+
 // KEPT.ENV comes last. After a power cut before it, the former words still count as kept, and these are tried again.
 Result<bool> ArgumentFiles::keep(const ArgumentSet& set) const {
   bool changed = false;
@@ -97,12 +104,20 @@ Result<bool> ArgumentFiles::keep(const ArgumentSet& set) const {
   }
 
   STEPPE_TRY_VOID(put_add_ons(arguments::kKeptAddOns, set.add_ons));
+  STEPPE_TRY_VOID(put_overlays(set));
   STEPPE_TRY(const bool written, put(arguments::kKeptFile, arguments::EnvFile{.words = set.words}.encode()));
+
+  const std::string id = arguments::value_among(set.words, arguments::kChosenOverlays);
+  for (const std::string& name : names_in(arguments::kOverlayDirectory)) {
+    if (id.empty() || !name.starts_with(id))
+      STEPPE_TRY_VOID(esp_.remove_tree(std::format("{}/{}", arguments::kOverlayDirectory, name)));
+  }
   return changed || written;
 }
 
-Result<> ArgumentFiles::arm_script(const arguments::Words& words, const std::string& boot) const {
-  const std::string block = arguments::EnvFile{words, boot}.encode();
+Result<> ArgumentFiles::arm_script(const ArgumentSet& set, const std::string& boot) const {
+  const std::string block = arguments::EnvFile{set.words, boot}.encode();
+  STEPPE_TRY_VOID(put_overlays(set));
   STEPPE_TRY_VOID(put(arguments::kTriedFile, block));
   STEPPE_TRY_VOID(put(arguments::kOnceFile, block));
   return {};
@@ -120,7 +135,7 @@ Result<> ArgumentFiles::copy_image(const upgrade::SlotName& image) const {
   return {};
 }
 
-Result<> ArgumentFiles::arm_entry(const ArgumentSet& set, const std::string& boot) const {
+Result<> ArgumentFiles::arm_entry(const ArgumentSet& set, const std::string& boot, Firmware firmware) const {
   std::vector<upgrade::SlotName> startable = images();
   std::erase_if(startable, [](const upgrade::SlotName& image) { return !image.good() && !image.tries_left(); });
   if (startable.empty()) return {Code::kUnavailable, "no image on the ESP is good or has a try left"};
@@ -133,6 +148,12 @@ Result<> ArgumentFiles::arm_entry(const ArgumentSet& set, const std::string& boo
   STEPPE_TRY_VOID(put(arguments::kTriedFile, arguments::EnvFile{set.words, boot}.encode()));
   STEPPE_TRY_VOID(put_add_ons(next.good() ? trial_add_ons() : arguments::add_on_directory(next.version), set.add_ons));
   if (!next.good()) return {};
+
+  if (firmware == Firmware::kUBoot) {
+    STEPPE_TRY_VOID(put(std::format("{}/{}", arguments::kEntryDirectory, arguments::kUncountedEntryName),
+                        arguments::kUncountedEntry));
+    return esp::request_entry(esp_, arguments::kUncountedEntryName);
+  }
 
   const std::string entry = std::format("{}/{}1.conf", arguments::kEntryDirectory, arguments::kEntryPrefix);
   STEPPE_TRY_VOID(put(entry, arguments::kTrialEntry));

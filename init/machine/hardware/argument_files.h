@@ -1,5 +1,6 @@
 #pragma once
 
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -13,6 +14,7 @@ namespace steppe::hardware {
 struct ArgumentSet {
   arguments::Words words;
   std::vector<std::string> add_ons;
+  std::map<std::string, std::string> overlay_files = {};  // to be written; those that `words` choose are never removed
 };
 
 // Changes the files of init/upgrade/arguments/loader_files.h on a mounted ESP. Every change is durable when its call
@@ -29,8 +31,9 @@ class ArgumentFiles {
   // Gives every usual start these arguments. Returns whether that took a change.
   Result<bool> keep(const ArgumentSet& set) const;
   // Gives the next start these arguments, by a script of GRUB or U-Boot, or by systemd-boot.
-  Result<> arm_script(const arguments::Words& words, const std::string& boot) const;
-  Result<> arm_entry(const ArgumentSet& set, const std::string& boot) const;
+  Result<> arm_script(const ArgumentSet& set, const std::string& boot) const;
+  enum class Firmware : uint8_t { kCounts, kUBoot };
+  Result<> arm_entry(const ArgumentSet& set, const std::string& boot, Firmware firmware) const;
   Result<> disarm() const;
   Result<> forget_tried() const { return esp_.remove_tree(arguments::kTriedFile); }
 
@@ -38,6 +41,7 @@ class ArgumentFiles {
   std::vector<std::string> names_in(std::string_view directory) const;
   Result<bool> put(std::string_view path, std::string_view bytes) const;
   Result<bool> put_add_ons(std::string_view directory, const std::vector<std::string>& add_ons) const;
+  Result<> put_overlays(const ArgumentSet& set) const;
   Result<> copy_image(const upgrade::SlotName& image) const;
 
   kernel::Beneath esp_;

@@ -11,14 +11,20 @@
 #include "init/machine/kernel_arguments.h"
 #include "init/sys/kernel/file_access.h"
 #include "init/sys/kernel/host_file.h"
+#include "init/sys/kernel/serial_console.h"
 #include "init/upgrade/esp/machine_slots.h"
+#include "init/upgrade/esp/uboot_variables.h"
 
 namespace steppe::hardware {
 
 std::string failed_arguments(const machine::BootSettings& wanted) {
-  if (wanted.words.empty()) return "the machine did not come up without its former kernel arguments";
-  return std::format("the machine did not come up with the kernel arguments \"{}\", or lost power meanwhile",
-                     join(wanted.words, " "));
+  std::vector<std::string> parts, names;
+  for (const auto& [name, bytes] : wanted.overlays) names.push_back(name);
+  if (!wanted.words.empty()) parts.push_back(std::format("the kernel arguments \"{}\"", join(wanted.words, " ")));
+  if (!names.empty()) parts.push_back("the overlays " + join(names, ", "));
+
+  if (parts.empty()) return "the machine did not come up without its former kernel arguments and overlays";
+  return std::format("the machine did not come up with {}, or lost power meanwhile", join(parts, " and "));
 }
 
 arguments::Words BootArguments::words_in(const char* path) const {
@@ -61,6 +67,11 @@ Result<kernel::Fd> BootArguments::lock() const {
   }
 }
 
+arguments::Words BootArguments::words_for(const machine::BootSettings& wanted) const {
+  if (!std::ranges::contains(words_in("proc/cmdline"), arguments::kOverlayMarker)) return wanted.words;
+  return arguments::with_overlays(wanted.words, machine::overlay_files(wanted.overlays).id);
+}
+
 // The kept add-ons count as signatures too: the builder has signed those of the medium, and no document has them.
 Result<ArgumentSet> BootArguments::set_of(const machine::BootSettings& wanted, const ArgumentFiles& files) const {
   std::vector<std::string> candidates = wanted.signatures;
@@ -68,7 +79,10 @@ Result<ArgumentSet> BootArguments::set_of(const machine::BootSettings& wanted, c
 
   STEPPE_TRY(const auto firmware, esp::read_firmware_lists(root_ + "sys/firmware/efi/efivars"));
   STEPPE_TRY(auto add_ons, arguments::choose_add_ons(wanted.words, esp::kArch, candidates, firmware));
-  return ArgumentSet{wanted.words, std::move(add_ons)};
+
+  ArgumentSet set{words_for(wanted), std::move(add_ons)};
+  if (set.words != wanted.words) set.overlay_files = machine::overlay_files(wanted.overlays).by_name;
+  return set;
 }
 
 // The command line also has words of the image, the loader and a hypervisor, so only ours are compared.
@@ -90,17 +104,19 @@ bool BootArguments::has_failed(const arguments::Words& words, const ArgumentFile
 // Leaves only the kept arguments on the ESP, with new signatures if there are any. Returns whether that was a change.
 Result<bool> BootArguments::restore(const machine::BootSettings& wanted, const ArgumentFiles& files) const {
   ArgumentSet kept = files.kept();
-  if (kept.words == wanted.words) kept = set_of(wanted, files).value_or(kept);
+  if (kept.words == words_for(wanted)) kept = set_of(wanted, files).value_or(kept);
 
   STEPPE_TRY_VOID(files.disarm());
   return files.keep(kept);
 }
 
 Result<> BootArguments::arm(const machine::BootSettings& wanted, const Disk& disk) const {
-  if (disk.loader == Loader::kScript) return disk.files.arm_script(wanted.words, machine::boot_id(root_));
-
   STEPPE_TRY(const ArgumentSet set, set_of(wanted, disk.files));
-  return disk.files.arm_entry(set, machine::boot_id(root_));
+  if (disk.loader == Loader::kScript) return disk.files.arm_script(set, machine::boot_id(root_));
+
+  using Firmware = ArgumentFiles::Firmware;
+  const bool is_uboot = esp::uboot_takes_requests(root_ + "efi", root_ + "sys/firmware/efi/efivars");
+  return disk.files.arm_entry(set, machine::boot_id(root_), is_uboot ? Firmware::kUBoot : Firmware::kCounts);
 }
 
 Result<> BootArguments::check(const machine::BootSettings& wanted) const {
@@ -110,38 +126,38 @@ Result<> BootArguments::check(const machine::BootSettings& wanted) const {
 }
 
 Result<> BootArguments::before_reboot(const machine::BootSettings& wanted) const {
-  if (const Result<Disk> disk = open(); !disk.ok() || (wanted.words.empty() && !disk->files.in_use())) return {};
+  if (const Result<Disk> disk = open(); !disk.ok() || (wanted.empty() && !disk->files.in_use())) return {};
   STEPPE_TRY([[maybe_unused]] const kernel::Fd held, lock());
   STEPPE_TRY(const Disk disk, open());
 
   STEPPE_TRY_VOID(restore(wanted, disk.files));
-  if (wanted.words == disk.files.kept().words || has_failed(wanted.words, disk.files)) return {};
+  if (words_for(wanted) == disk.files.kept().words || has_failed(words_for(wanted), disk.files)) return {};
   return arm(wanted, disk);
 }
 
 Result<BootArguments::Verdict> BootArguments::at_start(const machine::BootSettings& wanted) const {
-  if (const Result<Disk> disk = open(); !disk.ok() || (wanted.words.empty() && !disk->files.in_use()))
+  if (const Result<Disk> disk = open(); !disk.ok() || (wanted.empty() && !disk->files.in_use()))
     return Verdict::kNothing;
   STEPPE_TRY([[maybe_unused]] const kernel::Fd held, lock());
   STEPPE_TRY(const Disk disk, open());
 
-  const bool running = runs(wanted.words, disk.files);
+  const bool running = runs(words_for(wanted), disk.files);
   STEPPE_TRY(const bool corrected, restore(wanted, disk.files));
-  if (wanted.words == disk.files.kept().words) {
+  if (words_for(wanted) == disk.files.kept().words) {
     const bool after_trial = disk.files.tried().has_value();
     STEPPE_TRY_VOID(disk.files.forget_tried());
     return !running && (corrected || after_trial) ? Verdict::kReboot : Verdict::kNothing;
   }
 
   if (running) return Verdict::kOnTrial;
-  if (has_failed(wanted.words, disk.files)) return Verdict::kFailed;
+  if (has_failed(words_for(wanted), disk.files)) return Verdict::kFailed;
   STEPPE_TRY_VOID(arm(wanted, disk));
   return Verdict::kReboot;
 }
 
 bool BootArguments::is_on_trial(const machine::BootSettings& wanted) const {
   const Result<Disk> disk = open();
-  return disk.ok() && wanted.words != disk->files.kept().words && runs(wanted.words, disk->files);
+  return disk.ok() && words_for(wanted) != disk->files.kept().words && runs(words_for(wanted), disk->files);
 }
 
 Result<> BootArguments::keep(const machine::BootSettings& wanted) const {
@@ -154,6 +170,14 @@ Result<> BootArguments::keep(const machine::BootSettings& wanted) const {
 }
 
 std::string BootArguments::refused_word(const arguments::Words& words) const {
+  const std::string overlay = arguments::value_among(words_in("proc/cmdline"), arguments::kFailedOverlay);
+  if (!overlay.empty() && !arguments::value_among(words, arguments::kChosenOverlays).empty()) {
+    return std::format(
+        "overlay {}: U-Boot cannot apply it, so the machine runs without overlays. The board's device "
+        "tree may lack one of its labels",
+        overlay);
+  }
+
   for (const std::string& word : words) {
     const std::string module = word.substr(0, word.find_first_of(".="));
     const std::string note = std::format("{}{}/{}", root_, boot::kRefusedArguments.substr(1), module);
@@ -169,22 +193,35 @@ std::string BootArguments::refusal(const machine::BootSettings& wanted) const {
   if (!disk.ok()) return "";
 
   arguments::Words fresh;
-  std::ranges::set_difference(wanted.words, disk->files.kept().words, std::back_inserter(fresh));
+  std::ranges::set_difference(words_for(wanted), disk->files.kept().words, std::back_inserter(fresh));
   return refused_word(fresh);
 }
 
+std::string BootArguments::argument_problem(const machine::BootSettings& wanted) const {
+  const Result<Disk> disk = open();
+  if (!disk.ok()) return std::ranges::includes(words_in("proc/cmdline"), wanted.words) ? "" : disk.error().message();
+  if (const Result<> signed_well = check(wanted); !signed_well.ok()) return signed_well.error().message();
+  if (has_failed(words_for(wanted), disk->files))
+    return failed_arguments(wanted) + ", which are not tried again until they change";
+  return refused_word(words_for(wanted));
+}
+
+std::string BootArguments::card_problem(const machine::BootSettings& wanted) const {
+  const arguments::Words line = words_in("proc/cmdline");
+  if (std::ranges::contains(line, arguments::kOverlayMarker)) return "";
+  if (machine::argument_named(join(line, " "), "boot_side").empty())
+    return wanted.overlays.empty() ? "" : "overlays are not applied: only a Raspberry Pi's card takes them";
+
+  if (wanted.overlays.empty() && !std::ranges::contains(wanted.words, kernel::kScreenOnlyArgument)) return "";
+  return "this card's U-Boot takes no overlays, and serial input can stop it. No upgrade replaces it: write a new card";
+}
+
 std::vector<std::string> BootArguments::problems(const machine::BootSettings& wanted) const {
-  std::string problem;
-  if (const Result<Disk> disk = open(); !disk.ok()) {
-    if (!std::ranges::includes(words_in("proc/cmdline"), wanted.words)) problem = disk.error().message();
-  } else if (const Result<> signed_well = check(wanted); !signed_well.ok()) {
-    problem = signed_well.error().message();
-  } else if (has_failed(wanted.words, disk->files)) {
-    problem = failed_arguments(wanted) + ", which are not tried again until they change";
-  } else {
-    problem = refused_word(wanted.words);
+  std::vector<std::string> all;
+  for (const std::string& problem : {argument_problem(wanted), card_problem(wanted)}) {
+    if (!problem.empty()) all.push_back("boot: " + problem);
   }
-  return problem.empty() ? std::vector<std::string>() : std::vector{"boot: " + problem};
+  return all;
 }
 
 arguments::LoaderFiles BootArguments::files_for_installation(std::string_view version) const {

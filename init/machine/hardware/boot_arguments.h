@@ -17,6 +17,8 @@
 //   at a start         neither, and an earlier start tried them  they have failed, and are not tried again
 //   at a start         neither, and untried                      the next start gets them, once: reboot
 //
+// Overlays are one more word, on a card whose script takes them.
+//
 // `root` is "/" but in tests. All calls block.
 namespace steppe::hardware {
 
@@ -35,7 +37,7 @@ class BootArguments {
   // Requires is_on_trial().
   Result<> keep(const machine::BootSettings& wanted) const;
 
-  // Returns why a module has refused a parameter that is on trial, or "".
+  // Returns why a module has refused a parameter that is on trial, or U-Boot an overlay, or "".
   std::string refusal(const machine::BootSettings& wanted) const;
   // Returns sentences for the owner about arguments that are not in force and will not be.
   std::vector<std::string> problems(const machine::BootSettings& wanted) const;
@@ -53,12 +55,15 @@ class BootArguments {
   Result<Disk> open() const;
   Result<kernel::Fd> lock() const;
   arguments::Words words_in(const char* path) const;
+  arguments::Words words_for(const machine::BootSettings& wanted) const;
   Result<ArgumentSet> set_of(const machine::BootSettings& wanted, const ArgumentFiles& files) const;
   bool runs(const arguments::Words& words, const ArgumentFiles& files) const;
   bool has_failed(const arguments::Words& words, const ArgumentFiles& files) const;
   Result<bool> restore(const machine::BootSettings& wanted, const ArgumentFiles& files) const;
   Result<> arm(const machine::BootSettings& wanted, const Disk& disk) const;
   std::string refused_word(const arguments::Words& words) const;
+  std::string argument_problem(const machine::BootSettings& wanted) const;
+  std::string card_problem(const machine::BootSettings& wanted) const;
 
   std::string root_;
 };

@@ -6,6 +6,8 @@
 #include "init/base/text.h"
 #include "init/sys/kernel/test_tree.h"
 #include "init/upgrade/esp/machine_slots.h"
+#include "init/upgrade/esp/uboot_variables.h"
+#include "init/upgrade/grub_slots.h"
 
 namespace steppe::hardware {
 namespace {
@@ -168,6 +170,90 @@ TEST_P(Arguments, WhatABootPathCannotDoIsSaid) {
   files::remove_all(tree_.at("efi"));
   EXPECT_THAT(arguments_.problems(good_), ElementsAre(HasSubstr("starts from the network")));
   EXPECT_EQ(arguments_.at_start(good_).value(), Verdict::kNothing);
+}
+
+TEST(ArgumentsUnderUBoot, AreRequestedForOneStartAndNotCounted) {
+  const kernel::TestTree tree;
+  tree.write("efi/EFI/Linux/steppe-1.efi", "image");
+  tree.write("efi/ubootefi.var", "");
+  std::string firmware = "attr";
+  for (const char c : std::string_view("Das U-Boot")) firmware += {c, '\0'};
+  tree.write("sys/firmware/efi/efivars/LoaderFirmwareInfo-" + std::string(esp::kLoaderGuid), firmware);
+  tree.make_directory("run/steppe");
+
+  ASSERT_TRUE(BootArguments(tree.at()).before_reboot({.words = {"mem=1M"}}).ok());
+  const std::string entry = esp::requested_entry(tree.read("efi/ubootefi.var"));
+  EXPECT_EQ(tree.read("efi/loader/entries/" + entry), arguments::kUncountedEntry);
+  EXPECT_FALSE(files::exists(tree.at("efi/loader/entries/arguments+1.conf")));
+}
+
+class CardOverlays : public testing::Test {
+ protected:
+  void SetUp() override {
+    tree_.write("efi/autoboot.txt", "");
+    tree_.make_directory("run/steppe");
+    boot();
+  }
+
+  // Does what the card's script does, and returns the commands that it would run.
+  std::string boot(const std::string& script_words = "loader.takes_overlays") {
+    const std::string once = "efi/" + std::string(arguments::kOnceFile);
+    const std::string block =
+        tree_.read(files::exists(tree_.at(once)) ? once : "efi/" + std::string(arguments::kKeptFile));
+    files::remove(tree_.at(once));
+
+    const std::string words = join(arguments::EnvFile::decode(block).words, " ");
+    tree_.write("proc/cmdline", words + " loader.takes_arguments steppe.boot_side=2 " + script_words);
+    tree_.write("proc/sys/kernel/random/boot_id", std::to_string(++boots_));
+    const std::string id = upgrade::grub::read_environment(block)["overlays"];
+    return id.empty() ? "" : tree_.read("efi/EFI/steppe/arguments/overlays/" + id + ".env");
+  }
+
+  size_t overlay_file_count() const {
+    return std::ranges::distance(files::directory_iterator(tree_.at("efi/EFI/steppe/arguments/overlays")));
+  }
+
+  const machine::BootSettings i2c_{.overlays = {{"i2c", ""}}}, own_{.overlays = {{"hat", "compiled"}}}, none_;
+  kernel::TestTree tree_;
+  BootArguments arguments_{tree_.at()};
+  int boots_ = 0;
+};
+
+TEST_F(CardOverlays, GetOneStartAndThenTheKeptOnesReturn) {
+  ASSERT_TRUE(arguments_.before_reboot(i2c_).ok());
+  EXPECT_THAT(boot(), HasSubstr("setenv failed i2c"));
+  ASSERT_EQ(arguments_.at_start(i2c_).value(), Verdict::kOnTrial);
+  ASSERT_TRUE(arguments_.keep(i2c_).ok());
+
+  ASSERT_TRUE(arguments_.before_reboot(own_).ok());
+  EXPECT_THAT(boot(), HasSubstr("setenv failed hat"));
+  EXPECT_EQ(overlay_file_count(), 3U);
+  EXPECT_THAT(boot(), HasSubstr("setenv failed i2c"));
+  EXPECT_EQ(arguments_.at_start(own_).value(), Verdict::kFailed);
+  EXPECT_THAT(arguments_.problems(own_), ElementsAre(HasSubstr("did not come up with the overlays hat")));
+  EXPECT_EQ(overlay_file_count(), 1U);
+
+  ASSERT_TRUE(arguments_.before_reboot(none_).ok());
+  EXPECT_EQ(boot(), "");
+  ASSERT_EQ(arguments_.at_start(none_).value(), Verdict::kOnTrial);
+  ASSERT_TRUE(arguments_.keep(none_).ok());
+  EXPECT_EQ(overlay_file_count(), 0U);
+}
+
+TEST_F(CardOverlays, OneThatUBootCannotApplyFailsTheTrial) {
+  ASSERT_TRUE(arguments_.before_reboot(own_).ok());
+  boot("loader.takes_overlays loader.failed_overlay=hat");
+  EXPECT_THAT(arguments_.refusal(own_), HasSubstr("overlay hat: U-Boot cannot apply it"));
+}
+
+TEST_F(CardOverlays, AnOldCardAndAPcSayThatTheyTakeNone) {
+  boot("");
+  EXPECT_EQ(arguments_.at_start(i2c_).value(), Verdict::kNothing);
+  EXPECT_THAT(arguments_.problems(i2c_), ElementsAre(HasSubstr("write a new card")));
+  EXPECT_THAT(arguments_.problems(none_), ElementsAre());
+
+  tree_.write("proc/cmdline", "quiet");
+  EXPECT_THAT(arguments_.problems(i2c_), ElementsAre(HasSubstr("only a Raspberry Pi's card")));
 }
 
 }  // namespace

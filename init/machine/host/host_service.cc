@@ -170,7 +170,7 @@ io::Task<std::vector<std::string>> HostService::tune_hardware() {
     findings = sysfs_.apply(wanted.sysfs);
     std::ranges::move(cards_.apply(wanted.cards), std::back_inserter(findings));
     std::ranges::move(hardware::apply_zram("/", wanted.zram), std::back_inserter(findings));
-    return boot.words.empty() ? std::vector<std::string>() : hardware::BootArguments("/").problems(boot);
+    return boot.empty() ? std::vector<std::string>() : hardware::BootArguments("/").problems(boot);
   };
   std::vector<std::string> problems = co_await io::run_blocking(loop_, work);
 

@@ -11,6 +11,7 @@
 #include "init/io/wait.h"
 #include "init/json/writer.h"
 #include "init/sys/kernel/descriptor_io.h"
+#include "init/sys/kernel/host_file.h"
 
 namespace steppe::network {
 namespace {
@@ -60,6 +61,12 @@ std::string first_wireless_device() {
     if (sysfs->stat(std::format("class/net/{}/phy80211", entry.name)).ok()) return entry.name;
   }
   return "";
+}
+
+// brcmfmac, as on a Raspberry Pi, has WPA3 only in its firmware, which wpa_supplicant 2.10 cannot use.
+bool lacks_wpa3(const std::string& device) {
+  const std::string event = kernel::read_host_file(std::format("/sys/class/net/{}/device/uevent", device)).value_or("");
+  return std::ranges::contains(split(event, '\n'), "DRIVER=brcmfmac");
 }
 
 class WifiKeeper {
@@ -116,7 +123,8 @@ class WifiKeeper {
     for (WifiNews::Kind state = WifiNews::Kind::kLeft; !stop_.stop_requested() && first_wireless_device() == device;) {
       if (!(co_await io::wait_ready(place_.loop, fd, io::Readiness::kReadable, silence)).ok()) {
         if (state == WifiNews::Kind::kLeft && !stop_.stop_requested())
-          show(std::format("{} finds none of its networks: check their names and wifi_country", device));
+          show(std::format("{} finds none of its networks: check their names and wifi_country{}", device,
+                           lacks_wpa3(device) ? ". This radio cannot join a network that has only WPA3" : ""));
         silence.at = place_.loop.now() + kWifiPatience;
         continue;
       }

@@ -38,7 +38,7 @@ AfterArguments settle_arguments(const std::string& root, const machine::BootSett
   // This service may have been started again beside an agent that runs.
   if (is_told(root)) return AfterArguments::kGoOn;
   const bool may_lack_sources = !complete || machine::state_is_in_memory(root);
-  if (wanted.words.empty() && may_lack_sources && !machine::read_trial(root)) return AfterArguments::kGoOn;
+  if (wanted.empty() && may_lack_sources && !machine::read_trial(root)) return AfterArguments::kGoOn;
 
   const Result<AfterArguments> next = follow_arguments(root, wanted);
   if (!next.ok()) logger.error("the kernel's arguments stay as they are", {{"error", next.error()}});

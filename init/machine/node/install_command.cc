@@ -42,7 +42,6 @@ namespace steppe::node {
 namespace {
 
 constexpr Bytes kMaxConfiguration = Bytes::kib(256);
-constexpr std::string_view kLoaderSettings = "timeout 0\neditor no\nauto-entries no\nauto-firmware yes\n";  // where the medium has none
 
 void say(std::string_view text) {
   // One write a line: PID 1's log takes them from several programs.
@@ -261,7 +260,7 @@ Result<std::string> run_install(const Asked& asked, const Secret& key, StepListe
   if (!loader.ok()) return std::move(loader).error().wrap("the boot loader, which an image does not hold and which comes from the medium that the machine was started from: name one with -loader");
   STEPPE_TRY(esp::ImageFile source, esp::ImageFile::open(image.path));
   install::Request request{.disk = asked.disk, .wipe = asked.wipe, .version = image.manifest.version, .image = {}, .loader = {}, .extensions = {}, .loader_name = std::string(standard.substr(standard.rfind('/') + 1)),
-                           .loader_settings = std::string(kLoaderSettings), .configuration = {}, .applied = {}};
+                           .loader_settings = std::format("{}{}", standard == machine::kLoaderX64 ? machine::kMenuOnKey : machine::kNoMenu, machine::kLoaderSettings), .configuration = {}, .applied = {}};
   STEPPE_TRY(request.image, file_of(source));
   if (!asked.image.empty()) STEPPE_TRY_VOID(esp::check_rules(esp::read_rules(places.keys.back()), request.image.digest, image.manifest));
   STEPPE_TRY(request.loader, file_of(*loader));

@@ -1,5 +1,6 @@
 #include "init/upgrade/arguments/loader_files.h"
 
+#include <algorithm>
 #include <format>
 
 #include "init/base/text.h"
@@ -9,13 +10,27 @@
 
 namespace steppe::arguments {
 
+std::string value_among(const Words& words, std::string_view prefix) {
+  const auto found =
+      std::ranges::find_if(words, [prefix](const std::string& word) { return word.starts_with(prefix); });
+  return found == words.end() ? "" : found->substr(prefix.size());
+}
+
+Words with_overlays(Words words, const std::string& id) {
+  if (!id.empty()) words.push_back(std::string(kChosenOverlays) + id);
+  std::ranges::sort(words);
+  return words;
+}
+
 EnvFile EnvFile::decode(std::string_view block) {
   upgrade::grub::Variables variables = upgrade::grub::read_environment(block);
   return {words_of(variables["steppe_extra"]), variables["armed"]};
 }
 
 std::string EnvFile::encode() const {
-  return upgrade::grub::write_environment({{"armed", armed}, {"steppe_extra", join(words, " ")}}).value_or("");
+  upgrade::grub::Variables variables{{"armed", armed}, {"steppe_extra", join(words, " ")}};
+  if (std::string id = value_among(words, kChosenOverlays); !id.empty()) variables["overlays"] = std::move(id);
+  return upgrade::grub::write_environment(variables).value_or("");
 }
 
 std::string add_on_name(std::string_view add_on) {

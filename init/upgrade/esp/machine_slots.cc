@@ -19,6 +19,7 @@
 #include "init/sys/kernel/host_file.h"
 #include "init/sys/kernel/mount_syntax/options.h"
 #include "init/sys/kernel/mounts.h"
+#include "init/upgrade/esp/uboot_trial.h"
 #include "init/upgrade/fallback_entry.h"
 #include "init/upgrade/grub_slots.h"
 #include "init/upgrade/tryboot.h"
@@ -201,11 +202,14 @@ Result<upgrade::Facts> MachineSlots::survey() {
   return facts;
 }
 
-Result<> MachineSlots::take_over_count() {
+Result<std::optional<std::string>> MachineSlots::take_over_count() {
   Result<fat::MountedDirectory> bios = fat::MountedDirectory::open(places_.efi + "/" + std::string(upgrade::grub::kDirectory), {});
-  if (!bios.ok()) return bios.error().code() == Code::kNotFound ? Result<>() : Result<>(bios.error());
-  STEPPE_TRY_VOID(upgrade::grub::take_over_count(*bios, *images_));
-  return upgrade::grub::keep_order(*bios, *images_, {});
+  if (!bios.ok() && bios.error().code() != Code::kNotFound) return bios.error();
+  if (bios.ok()) {
+    STEPPE_TRY_VOID(upgrade::grub::take_over_count(*bios, *images_));
+    STEPPE_TRY_VOID(upgrade::grub::keep_order(*bios, *images_, {}));
+  }
+  return UBootTrial(places_.efi, places_.efivars).count_start(*images_);
 }
 
 Result<> MachineSlots::carry_out(const upgrade::Plan& plan, upgrade::ImageSource* source) {
@@ -217,8 +221,12 @@ Result<> MachineSlots::carry_out(const upgrade::Plan& plan, upgrade::ImageSource
     Result<> prepared = prepare_step_back(places_.efi, *images_, plan);
     if (!prepared.ok() && prepared.error().sys_errno() != ENOSPC) return std::move(prepared).wrap("the boot loader's entry for a fallback");
   }
+  const UBootTrial uboot(places_.efi, places_.efivars);
+  STEPPE_TRY_VOID(uboot.prepare(*images_, plan).wrap("the boot loader's entry for a trial under U-Boot"));
   upgrade::Store store{*images_, *images_, *judge_};
-  return upgrade::carry_out(plan, store, source);
+  Result<> done = upgrade::carry_out(plan, store, source);
+  Result<> arranged = uboot.arrange(*images_).wrap("the request for a trial under U-Boot");
+  return done.ok() ? arranged : done;
 }
 
 namespace {

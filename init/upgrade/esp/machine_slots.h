@@ -79,8 +79,9 @@ class MachineSlots {
   // Reads every image through. First, before judge_new(): it tells whether db is what decides here.
   Result<upgrade::Facts> survey();
   Result<> carry_out(const upgrade::Plan& plan, upgrade::ImageSource* source);
-  // Moves the starts that GRUB has counted into the image's name (init/upgrade/grub_slots.h). First at a start.
-  Result<> take_over_count();
+  // Moves the starts that GRUB has counted into the image's name (init/upgrade/grub_slots.h), and counts this one for U-Boot. First at a start.
+  // Returns what UBootTrial::count_start() does.
+  Result<std::optional<std::string>> take_over_count();
   // Whether an image was ever found good, refused or turned back on this disk. Reads no image.
   bool has_record() { return upgrade::read_record(*images_).generation > 0; }
   // The file, judged as an image that this machine may start, and that its firmware does. kDenied without keys.

@@ -420,6 +420,14 @@ Result<> tell_trial(const std::string& name) {
   return {};
 }
 
+// Under U-Boot the image before the trial starts between its tries (uboot_trial.h).
+Result<std::optional<FirmwareSteps>> try_again(const std::string& running, const std::string& due) {
+  const std::string reason = "version " + due + " is tried again";
+  show_running(running, upgrade::slot_file_name({.version = running, .counter = {}}) + "; " + reason);
+  STEPPE_TRY([[maybe_unused]] const control::Reply told, control::ask({.verb = control::Verb::kEnd, .reason = reason}, kAskLimit));
+  return std::optional<FirmwareSteps>();
+}
+
 // What may be done to firmware and boot loader after this start: nothing during a trial.
 Result<std::optional<FirmwareSteps>> start_up(const Places& places) {
   repair_esp(places);
@@ -432,7 +440,8 @@ Result<std::optional<FirmwareSteps>> start_up(const Places& places) {
     return std::optional(FirmwareSteps::kNextKeys);
   }
   if (!slots.ok()) return std::move(slots).error();
-  if (Result<> counted = slots->take_over_count(); !counted.ok()) say("ERROR", "the starts under a BIOS: " + counted.error().message());
+  const Result<std::optional<std::string>> due = slots->take_over_count();
+  if (!due.ok()) say("ERROR", "count the starts for the boot loader: " + due.error().message());
   STEPPE_TRY(std::vector<upgrade::DirectoryEntry> entries, slots->names());
   if (needs_recovery(entries)) {
     auto repair = [&]() -> Result<> {
@@ -451,6 +460,7 @@ Result<std::optional<FirmwareSteps>> start_up(const Places& places) {
   const std::string& version = running->manifest.version;
   const std::optional<std::string> counted = running_trial(entries, version);
   const bool trial = counted && is_trial(*slots, *counted);
+  if (!trial && due.ok() && *due && **due != version) return try_again(version, **due);
   const bool in_slot = counted ? trial : std::ranges::any_of(entries, [&](const upgrade::DirectoryEntry& entry) {
     const auto name = upgrade::parse_slot_name(entry.name);
     return name && name->version == version;

@@ -8,6 +8,7 @@
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
+#include <ranges>
 #include <set>
 
 #include "image/sign/authenticode.h"
@@ -18,6 +19,7 @@
 #include "init/upgrade/delta/delta.h"
 #include "init/sys/kernel/fd.h"
 #include "init/upgrade/esp/firmware_update.h"
+#include "init/upgrade/esp/uboot_variables.h"
 #include "init/upgrade/tryboot.h"
 
 namespace steppe::esp {
@@ -182,6 +184,87 @@ TEST_F(SlotsTest, a_new_image_is_staged_tried_and_blessed) {
   EXPECT_EQ(code, 0) << out;
   EXPECT_EQ(names(), (Names{"steppe-1.0.efi", "steppe-2.0.efi"}));
   EXPECT_NE(run({"list"}).second.find("\"SecurityFloor\":1"), std::string::npos) << "remembered";
+}
+
+// A board whose firmware cannot rename, and which runs version 1.0.
+class UBootTest : public SlotsTest {
+ protected:
+  UBootTest() {
+    put(root_ + "/vars/LoaderFirmwareInfo-" + std::string(kLoaderGuid), variable("Das U-Boot 8229.256"));
+    put(variables(), with_requested_entry("", ""));
+    put(root_ + "/new", make_image("2.0", signer()));
+  }
+  std::string variables() const { return root_ + "/efi/ubootefi.var"; }
+  std::string held() const { return io::read_path(root_ + "/efi/loader/entries/before-trial.conf", Bytes::kib(1)).value_or(""); }
+  // What the loader does. Returns the version that it starts.
+  std::string load() {
+    const std::string file = *io::read_path(variables(), Bytes::kib(4)), entry = held();
+    put(variables(), with_requested_entry(file, ""));
+
+    std::string image = requested_entry(file);
+    for (const std::string& name : names())
+      if (image.empty() && entry.contains("efi /EFI/Linux/" + name + "\n")) image = name;
+    for (const std::string& name : names() | std::views::reverse)
+      if (image.empty() && !name.contains("+0")) image = name;
+    return upgrade::parse_slot_name(image)->version;
+  }
+  std::string start() {
+    std::string version = load();
+    runs(version);
+    run({"boot"});
+    return version;
+  }
+};
+
+TEST_F(UBootTest, an_image_whose_kernel_panics_gets_three_tries) {
+  ASSERT_EQ(run({"stage", root_ + "/new"}).first, 0) << log_;
+  for (const char* name : {"steppe-2.0+2-1.efi", "steppe-2.0+1-2.efi", "steppe-2.0+0-3.efi"}) {
+    EXPECT_EQ(load(), "2.0");
+    EXPECT_EQ(start(), "1.0");
+    EXPECT_EQ(names(), (Names{"steppe-1.0.efi", name}));
+  }
+  EXPECT_EQ(held(), "");
+  EXPECT_EQ(start(), "1.0");
+  EXPECT_EQ(run({"stage", root_ + "/new"}).first, 1) << "it is refused";
+}
+
+TEST_F(UBootTest, a_good_image_outlasts_a_power_cut_and_is_blessed) {
+  ASSERT_EQ(run({"stage", root_ + "/new"}).first, 0) << log_;
+  EXPECT_EQ(start(), "2.0");
+  EXPECT_EQ(start(), "2.0");
+  EXPECT_EQ(names(), (Names{"steppe-1.0.efi", "steppe-2.0+1-2.efi"}));
+  ASSERT_EQ(run({"bless"}).first, 0) << log_;
+  EXPECT_EQ(held(), "");
+  EXPECT_EQ(start(), "2.0");
+
+  // A step back that never comes up returns to the image that was set aside.
+  ASSERT_EQ(run({"revert"}).first, 0) << log_;
+  for (uint32_t i = 0; i < upgrade::kTries; ++i) {
+    EXPECT_EQ(load(), "1.0");
+    EXPECT_EQ(start(), "2.0");
+  }
+  EXPECT_TRUE(names().contains("steppe-2.0.efi"));
+}
+
+TEST_F(UBootTest, a_trial_that_is_turned_back_is_not_started_again) {
+  ASSERT_EQ(run({"stage", root_ + "/new"}).first, 0) << log_;
+  EXPECT_EQ(start(), "2.0");
+  ASSERT_EQ(run({"revert"}).first, 0) << log_;
+  EXPECT_EQ(start(), "1.0");
+}
+
+TEST_F(UBootTest, a_try_that_the_firmware_has_counted_is_not_counted_again) {
+  ASSERT_EQ(run({"stage", root_ + "/new"}).first, 0) << log_;
+  std::filesystem::rename(slot("steppe-2.0+3.efi"), slot("steppe-2.0+2-1.efi"));
+  EXPECT_EQ(start(), "2.0");
+  EXPECT_EQ(names(), (Names{"steppe-1.0.efi", "steppe-2.0+2-1.efi"}));
+}
+
+TEST_F(UBootTest, other_firmware_is_not_held_back) {
+  ASSERT_EQ(run({"stage", root_ + "/new"}).first, 0) << log_;
+  put(root_ + "/vars/LoaderFirmwareInfo-" + std::string(kLoaderGuid), variable("EDK II 1.00"));
+  run({"boot"});
+  EXPECT_EQ(held(), "");
 }
 
 // A Raspberry Pi's card in directories, with version 1.0 on partition 2.

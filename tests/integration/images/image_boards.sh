@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# (long) The arm64 images have drivers for the SD, USB and network controllers of the Raspberry Pis, and for their suppliers.
-# Their extensions build for both kernels.
+# (long) The arm64 images have drivers for the SD, USB and network controllers of the Raspberry Pis and of common
+# Rockchip, Allwinner and Amlogic boards, and for their suppliers. Their extensions build for both kernels.
 . "$(dirname "$0")/../lib/image_guest.sh"
 echo none >"$work/init"
 
-# boards BOARD LOCK PACKAGE DEVICE-TREE...: builds the product's kernel block, with the device trees of the kernel's package whose name
+# boards KERNEL LOCK PACKAGE DEVICE-TREE...: builds the product's kernel block, with the device trees of the kernel's package whose name
 # begins so, and no programs. On arm64, drivers=minimal has the same modules, and waives their firmware.
 boards() {
   local lock=/src/image/steppe.$2.lock trees
@@ -12,7 +12,7 @@ boards() {
   {
     sed -n '/^variable /,/^}/p; /^image {/,/^}/p; /^kernel {/,/^}/p; /^hardening {/,/^}/p' /src/image/steppe.hcl
     printf 'boot {\n  init = "init"\n  package = "systemd-boot-efi"\n}\ncompression { level = 1 }\nlimits { image = "96MiB" }\n'
-    printf 'root {\n  package "%s" { files = ["*/broadcom/bcm2*-rpi-*.dtb"] }\n}\n' "$trees"
+    printf 'root {\n  package "%s" { files = [%s] }\n}\n' "$trees" "$(printf '"*/%s",' "${@:4}")"
   } >"$work/boards.hcl"
   {
     grep -E '^steppe-lock|^asked kernel' "$lock"
@@ -21,18 +21,18 @@ boards() {
     sed -n "s/^package kernel $3/package root $3/p; /^package boot systemd/p" "$lock"
   } >"$work/boards.$2.lock"
 
-  with_package_store "$bin/steppe-image" build "$work/boards.hcl" -var arch=arm64 -var "board=$1" -var drivers=minimal -netboot -o "$work/$1" >"$work/out" 2>&1 ||
+  with_package_store "$bin/steppe-image" build "$work/boards.hcl" -var arch=arm64 -var "kernel=$1" -var drivers=minimal -netboot -o "$work/$1" >"$work/out" 2>&1 ||
     { bad "the image for $1 is built"; cat "$work/out"; return; }
   grep '^note: this kernel' "$work/out"
   python3 "$(dirname "$0")/../programs/image_drivers.py" pi "$work/$1"/*.initrd "$work/$1"/*.vmlinuz "${@:4}" &&
     ok "drivers for ${*:4}" || bad "drivers for ${*:4}"
 }
 
-# extensions BOARD: each extension names only modules and files that the board's kernel and packages have.
+# extensions KERNEL: each extension names only modules and files that this kernel and the packages have.
 extensions() {
   local variable words=()
-  for variable in compression=fast arch=arm64 "board=$1" gpu=all wifi=all \
-    {shares,tools,java,qemu,kvm,raid,zram,binfmt,ceph,filesystems,bluetooth,modem,video,restic,guest_agent,pi_power}=true; do
+  for variable in compression=fast arch=arm64 "kernel=$1" gpu=all wifi=all \
+    {shares,tools,java,qemu,kvm,raid,zram,binfmt,ceph,filesystems,bluetooth,modem,video,restic,guest_agent,pi_power,can,one_wire,sound,display}=true; do
     words+=(-var "$variable")
   done
 
@@ -41,8 +41,12 @@ extensions() {
   rm -rf "$work/extensions"
 }
 
-extensions any
-extensions pi5
-boards any arm64 linux-image bcm2837-rpi-{3-b,3-b-plus,zero-2-w}.dtb bcm2711-rpi-{4-b,400}.dtb
-boards pi5 arm64.backports linux-base bcm2712-rpi-5-b.dtb bcm2711-rpi-4-b.dtb
+extensions stable
+extensions backports
+both=(bcm2837-rpi-{3-b,3-b-plus,zero-2-w}.dtb bcm2711-rpi-{4-b,400}.dtb
+  rk3328-rock64.dtb rk3399-rockpro64.dtb rk3566-quartz64-b.dtb rk3568-nanopi-r5s.dtb rk3588-rock-5b.dtb
+  sun50i-{a64-pine64-plus,h5-orangepi-pc2,h6-pine-h64,h618-orangepi-zero3}.dtb
+  meson-{gxl-s905x-libretech-cc,g12b-odroid-n2,sm1-odroid-c4}.dtb)
+boards stable arm64 linux-image "${both[@]}"
+boards backports arm64.backports linux-base "${both[@]}" bcm2712-rpi-5-b.dtb
 end_test

@@ -14,9 +14,9 @@ build() {
 }
 builds() { build "${@:2}" && ok "$1" || { bad "$1"; tail -n 30 "$work/out"; }; }
 
-all=(gpu=all wifi=all {shares,kvm,zram,binfmt,ceph,filesystems,bluetooth,modem,video,pi_power}"=true")
+all=(gpu=all wifi=all {shares,kvm,zram,binfmt,ceph,filesystems,bluetooth,modem,video,pi_power,can,one_wire,sound,display}"=true")
 for arch in amd64 arm64; do
-  builds "$arch" arch=$arch "${all[@]}"
+  builds "$arch" arch=$arch kernel=stable "${all[@]}"
   builds "$arch with the kernel of backports" arch=$arch kernel=backports "${all[@]}"
 done
 builds "the minimal image" drivers=minimal

@@ -13,7 +13,7 @@ done
 [ -z "$missing" ] || echo "note: not in build/arm64, so a stand-in takes the place of:$missing"
 
 "$bin/steppe-image" keygen "$work/key" >/dev/null
-cp /src/image/steppe.arm64.lock "$work/pi.arm64.lock"
+cp /src/image/steppe.arm64.backports.lock "$work/pi.arm64.backports.lock"
 cp /src/image/steppe.hcl "$work/pi.hcl"
 # pi_image DIRECTORY BUILD-WORDS...
 pi_image() {
@@ -30,29 +30,33 @@ clang-19 --target=aarch64-linux-gnu -fuse-ld=lld -nostdlib -static -Wl,--oformat
 # QEMU reads and writes a card a sector at a time, which is slow by threads.
 aio=threads
 [ "$(cat /proc/sys/kernel/io_uring_disabled 2>/dev/null)" != 0 ] || aio=io_uring
-# board QEMU-WORDS...: the guest ends when it is reset.
+# The serial port on the pins receives this while U-Boot runs: the text of a GPS receiver, and Ctrl-C.
+for _ in $(seq 2000); do printf '$GPGGA,123519,4807.038,N,01131.000,E,1,08,0.9,545.4,M,46.9,M,,*47\r\n\003'; done >"$work/received"
+# board QEMU-WORDS...: the guest ends when it is reset. $received is a file for its serial port.
 board() {
   end_guest
   : >"$console"
   "$arm64/usr/bin/qemu-system-aarch64" -machine raspi3b -accel tcg,thread=single -nodefaults -display none -no-reboot -dtb "$work/loaded/dtb" \
-    -drive "if=sd,format=raw,cache=unsafe,aio=$aio,file=$card" -serial "file:$work/pl011" -serial "file:$console" "$@" </dev/null >>"$work/qemu.out" 2>&1 &
+    -drive "if=sd,format=raw,cache=unsafe,aio=$aio,file=$card" -serial "file:$work/pl011" \
+    -chardev "file,id=pins,path=$console${received:+,input-path=$received}" -serial chardev:pins "$@" </dev/null >>"$work/qemu.out" 2>&1 &
   guest_pid=$!
 }
 network=(-netdev "user,id=net,restrict=${restricted:-on},hostfwd=tcp:127.0.0.1:$api_port-:4646" -device "usb-net,netdev=net")
 # QEMU runs no firmware: the model loads what it would.
 firmware_loads() { end_guest; python3 "$here/../programs/pi_firmware.py" "$card" bcm2837-rpi-3-b "$work/loaded" || { bad "the firmware starts the card"; exit 1; }; }
 # Under QEMU, U-Boot takes minutes to load a kernel. So it starts the probe in its place, which shows the arguments.
-# loader_chooses NAME PARTITION [ARGUMENT]: $extra has the machine's own arguments.
+# loader_chooses NAME PARTITION [ARGUMENT]: $extra has the machine's own arguments, $failure an overlay's, $serial the console.
 loader_chooses() {
   side=$card@@$((65 + 256 * ($2 - 2)))M
   firmware_loads >"$work/partition"
   for file in kernel initrd; do mren -i "$side" "::/$file.img" "::/$file.old"; mcopy -i "$side" "$work/probe" "::/$file.img"; done
-  board -kernel "$work/loaded/kernel"
+  received=$work/received board -kernel "$work/loaded/kernel"
   timeout "${STEPPE_VM_DEADLINE:-900}" tail --pid="$guest_pid" -f /dev/null
   end_guest
   for file in kernel initrd; do mdel -i "$side" "::/$file.img"; mren -i "$side" "::/$file.old" "::/$file.img"; done
   arguments=$(grep -ao 'console=tty0[[:print:]]*' "$work/pl011")
-  [[ $arguments == "$(mtype -i "$side" ::/args.txt | cut -d= -f2-) console=ttyS1,115200 ${extra:-} loader.takes_arguments steppe.boot_partition="*" steppe.boot_side=$2 ${3:-}" ]] &&
+  of_image=$(mtype -i "$side" ::/args.txt | cut -d= -f2- | sed "s/ttyAMA0/${serial:-ttyS1}/")
+  [[ $arguments == "$of_image ${extra:-} loader.takes_arguments loader.takes_overlays ${failure:-} steppe.boot_partition="*" steppe.boot_side=$2 ${3:-}" ]] &&
     ok "$1" || { bad "$1: $arguments"; tail -n 20 "$console" "$work/qemu.out"; exit 1; }
 }
 # QEMU resets the board as soon as its watchdog is armed. Without that driver a reboot halts.

@@ -1,6 +1,6 @@
 # Adds machines to lib/site.sh: QEMU guests on its bridge, which run the images of lib/site_images.sh.
 #
-# Machine mN gets 10.96.0.2N by DHCP. ${firmware[mN]} is uefi (the default), bios, secure or arm64.
+# Machine mN gets 10.96.0.2N by DHCP. ${firmware[mN]} is uefi (the default), bios, secure, arm64, or uboot (lib/site_boards.sh).
 # shellcheck disable=SC2154 # the libraries set the variables
 . /src/tests/integration/lib/site.sh
 declare -A firmware=() qemu_pid=() boots=()
@@ -56,6 +56,7 @@ board_of() {
     secure)
       printf '%s\n' "${pc[@]}" -machine smm=on -global driver=cfi.pflash01,property=secure,value=on \
         -drive "$code.secboot.fd" -drive "$variables" ;;
+    uboot) uboot_board ;;
     arm64)
       arm64=$(/src/tools/sdk/arm64 path)
       printf '%s\n' "$arm64/usr/bin/qemu-system-aarch64" -machine virt -accel tcg -cpu max,pauth-impdef=on \

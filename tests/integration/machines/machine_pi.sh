@@ -8,7 +8,7 @@ printf 'version = 1\nagent {\n  bind_addr = "0.0.0.0"\n  server {\n    enabled =
 # A small image, with the stand-in for the agent.
 cp "$work/stand-in" "$work/bin/steppe"
 sed -i 's/"virtio", "storage", "net-common", "usb", "fs", "watchdog-arm", "container", /"fs", /; s/^\(  modules = \)\[\]$/\1["mmc_block", "cdc_ether"]/; /^task_root {/,/^}/d' "$work/pi.hcl"
-sed -i '/^asked task/d; /^package task/d' "$work/pi.arm64.lock"
+sed -i '/^asked task/d; /^package task/d' "$work/pi.arm64.backports.lock"
 new_card one
 
 second=$card@@321M

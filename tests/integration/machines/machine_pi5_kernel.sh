@@ -6,10 +6,7 @@ tools=/cache/stand-ins/ntfs
 /src/tools/stand_ins/debian.py $tools ntfs-3g && /src/tests/integration/online /src/tools/sdk/arm64 build || exit 1
 tool() { LD_LIBRARY_PATH=$tools/usr/lib/x86_64-linux-gnu "$tools/usr/$1" "${@:2}"; }
 
-# QEMU has no Pi 5, and its board has the console on another port.
-cp /src/image/steppe.arm64.backports.lock "$work/"
-sed 's/ttyAMA10/ttyAMA0/' /src/image/steppe.hcl >"$work/steppe.hcl"
-product pi5 "$work/steppe.hcl" -var arch=arm64 -var board=pi5 -var filesystems=true -var bin=/src/build/arm64/bin -disk 1GiB
+product pi5 /src/image/steppe.hcl -var arch=arm64 -var filesystems=true -var bin=/src/build/arm64/bin -disk 1GiB
 
 cat >"$work/machine.hcl" <<'HCL'
 version = 1

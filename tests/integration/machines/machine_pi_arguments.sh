@@ -7,7 +7,7 @@ printf 'version = 1\nboot { arguments = { "usb_storage.quirks" = "152d:0578:u" }
 # A probe takes the kernel's place, so the image needs no agent, and few drivers.
 cp "$work/stand-in" "$work/bin/steppe"
 sed -i 's/"virtio", "storage", "net-common", "usb", "fs", "watchdog-arm", "container", /"fs", /; /^task_root {/,/^}/d' "$work/pi.hcl"
-sed -i '/^asked task/d; /^package task/d' "$work/pi.arm64.lock"
+sed -i '/^asked task/d; /^package task/d' "$work/pi.arm64.backports.lock"
 new_card one
 
 # on_trial WORDS: writes the file as a machine does before it reboots.

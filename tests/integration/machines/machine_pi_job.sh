@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# (long) The product's card on QEMU's Raspberry Pi 3: U-Boot turns on I2C and SPI, and the agent joins a cluster and runs a container.
+# (long) The product's card on QEMU's Raspberry Pi 3: the agent joins a cluster and runs a container.
 export PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=/src/tools/stand_ins:/src/tests/integration/programs
 [ -x /src/build/arm64/bin/steppe ] || { echo "SKIPPED: run tools/sdk/arm64 build first"; exit 0; }
 . "$(dirname "$0")/../lib/image_guest.sh"
@@ -56,20 +56,8 @@ agent {
   }
 }
 HCL
-new_card product -var overlays=i2c,spi -var poe_fan=true
+new_card product
 loader_chooses "U-Boot starts the first side" 2
-python3 - "$work/pl011" <<'PY' && ok "with I2C, SPI and the PoE fan in its device tree" || bad "with I2C, SPI and the PoE fan in its device tree"
-import sys
-from image_drivers import read_tree
-shown = open(sys.argv[1], "rb").read()
-nodes = read_tree(shown[shown.index(b"\xd0\x0d\xfe\xed"):])
-spi = "/soc/spi@7e204000"
-assert nodes["/soc/i2c@7e804000"]["status"] == nodes[spi]["status"] == b"okay\0"
-assert nodes[spi + "/spidev@1"]["reg"] == b"\0\0\0\1"
-assert nodes[spi]["pinctrl-0"] == nodes[nodes["/__symbols__"]["spi0_gpio7"][:-1].decode()]["phandle"]
-assert nodes["/pwm-fan"]["pwms"][:4] == nodes["/soc/firmware/pwm"]["phandle"]
-assert nodes["/thermal-zones/cpu-thermal/cooling-maps/hot"]["cooling-device"][:4] == nodes["/pwm-fan"]["phandle"]
-PY
 
 start_kernel
 STEPPE_VM_DEADLINE=1200 is_ready

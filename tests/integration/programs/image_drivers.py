@@ -117,7 +117,9 @@ def check_pi(lib: Path, kernel: bytes, tree: Path) -> list[str]:
         if names and (card := re.fullmatch(r"pci(\w+),(\w+)", names[0])):
             start = f"pci:v{int(card[1], 16):08X}d{int(card[2], 16):08X}"
             known = any(alias.startswith(start) for alias in aliases)
-        if path and names and not known and not re.match(r"usb\w+,", names[0]):
+        # These are found by their bus, or belong to their parent's driver.
+        implied = r"usb\w+,|ethernet-phy-|snps,dwmac-mdio|allwinner,sun8i-h3-mdio-"
+        if path and names and not known and not re.match(implied, names[0]):
             faults.append(f"{tree.name}: no driver for {path} ({names[0]})")
     return faults
 
