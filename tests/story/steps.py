@@ -4,6 +4,7 @@ import re
 import tempfile
 import time
 from collections.abc import Callable
+from pathlib import Path
 
 from office import open_office
 from owner import Failure, retry
@@ -31,6 +32,11 @@ STATELESS_JOB = """job "crowd" {
     }
   }
 }"""
+SENSORS = """name: sensors
+x-steppe: {every_node: true}
+services:
+  app: {image: "busybox:1", init: true, command: sleep 86400, environment: [INTERVAL=60]}
+"""
 
 
 def deploy(world: World, project: Project) -> None:
@@ -182,6 +188,28 @@ def reboot(world: World, project: Project) -> None:
     host = world.home_of(project)
     world.owner.site("shut_down", host)
     world.owner.site("power_on", host)
+
+
+def device_value(world: World, project: Project) -> None:
+    """A project runs on every host. The project's host gets a value of its own, and keeps it through a power cut."""
+    owner = world.owner
+    file = Path(tempfile.mkdtemp(prefix="sensors-", dir="."), "compose.yaml")
+    file.write_text(SENSORS)
+    owner.run("compose", "-f", str(file), "up", "-d")
+
+    host = world.home_of(project)
+    owner.run("var", "put", "-force", f"nomad/nodes/{host}/sensors", "INTERVAL=5")
+
+    def see_values() -> None:
+        for one in world.hosts:
+            test = f'[ "$STEPPE_NODE_NAME $INTERVAL" = "{one} {5 if one == host else 60}" ]'
+            owner.run("compose", "-f", str(file), "exec", "-T", "-node", one, "app", "sh", "-c", test)
+
+    retry(see_values)
+    owner.site("power_off", host)
+    owner.site("power_on", host)
+    retry(see_values)
+    owner.run("compose", "-f", str(file), "down")
 
 
 def cut_power(world: World, project: Project) -> None:
@@ -346,6 +374,7 @@ STEPS: dict[str, Callable[[World, Project], None]] = {
     "float": float_ingress,
     "cut-ingress": cut_ingress,
     "reboot": reboot,
+    "device-value": device_value,
     "cut-power": cut_power,
     "partition": partition,
     "stall-disk": stall_disk,
