@@ -4,6 +4,8 @@
 # The images are 0.1.0, a good 0.1.1, and a 0.1.2 whose first process ends at once, so that its kernel panics.
 # shellcheck disable=SC2154 # the libraries and the script set the variables
 . /src/tests/integration/lib/site_images.sh
+# shellcheck disable=SC2034 # lib/site_images.sh reads it. U-Boot forgets the keys of Secure Boot at each start.
+enroll_keys=off
 [ $$ = 1 ] || /src/tests/integration/online /src/tools/sdk/arm64 build >/dev/null || exit 1
 arm64=$(/src/tools/sdk/arm64 path)
 if [ $$ != 1 ]; then
@@ -52,7 +54,7 @@ cycle_power() { cut_power m1; start_machine m1; }
 panics='Kernel panic'
 
 # write_profile BOOT-BLOCK-CONTENT
-write_profile() { printf 'profile "board" {\n  rollout {\n    soak = "1s"\n    trial = "10m"\n  }\n}\nboot {\n%s\n}\n' "$1" >board.hcl; }
+write_profile() { printf 'profile "board" {\n  rollout {\n    soak = "1s"\n    trial = "5m"\n  }\n}\nboot {\n%s\n}\n' "$1" >board.hcl; }
 inside() { steppe machine debug -node m1 sh -c "$1" </dev/null; }
 
 start_board() {
@@ -64,7 +66,7 @@ start_board() {
   start_machine m1
 
   # shellcheck disable=SC2016 # It is what a GPS receiver sends.
-  until console m1 | grep -aq '^steppe: Steppe ' || is_off m1 || [ $SECONDS -gt 900 ]; do
+  until console m1 | grep -aq 'steppe: Steppe ' || is_off m1 || [ $SECONDS -gt 900 ]; do
     printf '$GPGGA,123519,4807.038,N,01131.000,E,1,08,0.9,545.4,M,46.9,M,,*47\r\n' >m1/keys
     sleep 0.5
   done

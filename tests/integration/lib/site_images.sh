@@ -13,7 +13,7 @@ site_spec() {
 sign {
   key         = "$image_key.key"
   certificate = "$image_key.crt"
-  enroll      = "force"
+  enroll      = "${enroll_keys:-force}"
 }
 HCL
 }

@@ -20,7 +20,9 @@ arguments = { console = "screen" }'
 expect "a profile with a good overlay passes its trial" steppe machine profile apply board.hcl
 expect_text "the kernel has found the overlay's device" 'armv8' inside 'ls /sys/bus/event_source/devices'
 expect_text "the serial port is no console" '^tty0$' inside 'cat /sys/class/tty/console/active'
-expect_text "and no process has it open" '^0$' inside 'ls -l /proc/[0-9]*/fd 2>/dev/null | grep -c "/dev/\(ttyAMA\|console\)"; true'
+inside 'head -n 2 /dev/ttyAMA0' >received &
+until_text "a program gets what the port receives" '^latitude' eval 'echo latitude >m1/keys; cat received'
+expect_text "and the machine has not answered it" '^0$' eval "console m1 | tac | sed '/^Starting kernel/q' | grep -aEc 'steppe: |help'; true"
 
 cycle_power
 reaches "the overlay is kept" 'armv8' inside 'ls /sys/bus/event_source/devices'
