@@ -180,7 +180,11 @@ io::Task<Outcome<Duration>> LeaseFollower::obey() {
     // Also before staging: a machine that keeps its data in memory has lost the file with its power.
     STEPPE_CO_TRY(const bool whole, co_await fetch_all());
     own_.mutable_report()->set_fetched(whole);
-    if (whole && !stages) (void)co_await await_update_locks();
+    if (whole && !stages) {
+      // Before the report, with which the drain of a machine in its turn begins.
+      const bool unlocked = co_await await_update_locks();
+      if (unlocked) co_await write_ahead();
+    }
     if (!whole || !stages) co_return Duration::zero();
     looked_ = false;
     STEPPE_CO_TRY_VOID(co_await parts_.machine.stage(lease, stop_));

@@ -359,6 +359,14 @@ TEST(Rollout, GoesOnWithANodeThatWasCutOffBeforeItRestarted) {
   EXPECT_EQ(held_by(rack, 0), "eligible");
 }
 
+TEST(Rollout, TheFirstMachineWritesItsSlotBeforeItsDrain) {
+  Rack rack(7);
+  ASSERT_TRUE(rack.publish(make_image({})).ok());
+  ASSERT_TRUE(rack.start({}).ok());
+  ASSERT_TRUE(rack.run_until(node_is(0, "draining")));
+  EXPECT_NE(rack.machines[0]->written_ahead, "");
+}
+
 TEST(Rollout, NamesALoaderThatWouldNotStartTheStagedImage) {
   Rack rack(7);
   rack.machines[0]->ignores_staged = true;

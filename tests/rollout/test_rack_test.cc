@@ -203,7 +203,7 @@ io::Task<Outcome<>> RackMachine::write_ahead(const schema::Lease& lease, std::st
 }
 
 io::Task<Outcome<>> RackMachine::stage(const schema::Lease& lease, std::stop_token stop) {
-  if (written_ahead != lease.digest()) STEPPE_CO_TRY_VOID(co_await io::sleep_for(node.loop(), 3s, std::move(stop)));
+  STEPPE_CO_TRY_VOID(co_await io::sleep_for(node.loop(), written_ahead == lease.digest() ? 1s : 3s, std::move(stop)));
   STEPPE_CO_TRY(const std::string path, downloads_.find(images::Downloads::Kind::kImage, lease.digest()));
   if (std::ranges::contains(refused, lease.digest())) co_return Error(Code::kDenied, "this image failed here before");
   EXPECT_EQ(digest_of(*io::read_path(path, Bytes::mib(64))), lease.digest());
