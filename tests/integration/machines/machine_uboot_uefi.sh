@@ -9,11 +9,8 @@ rolls_out_good_image
 expect_text "the boot loader could not count the tries" 'Failed to rename' console m1
 falls_back_from_bad_image
 
-# With so little memory the kernel panics before it has a console.
-failed_starts() { echo $(($(times_shown '^U-Boot 20') - $(times_shown 'steppe: Steppe '))); }
-before=$(failed_starts)
 write_profile 'arguments = { mem = "96M" }'
 steppe machine profile apply board.hcl >applied 2>&1 && bad "a profile with bad kernel arguments fails"
-expect_text "bad arguments get one start" "^$((before + 1))\$" failed_starts
+expect_text "bad arguments get one start" '^1$' times_shown 'steppe: cannot boot'
 expect_text "the machine comes back, and the command names them" 'did not come up with the kernel arguments' cat applied
 end_test
