@@ -25,6 +25,8 @@ pi_image() {
 # A card, and QEMU's Raspberry Pi 3. With restricted=off the guest can reach the host.
 card=$work/card
 first=$card@@1M
+# partition NUMBER: its name for mtools. The size of a side follows that of the image.
+partition() { echo "$card@@$(sfdisk --json "$card" 2>/dev/null | jq ".partitiontable.partitions[$1 - 1].start * 512")"; }
 new_card() { pi_image "$@" -raspberry-pi -config "$work/machine.hcl"; mv "$work/$1"/*.pi.raw "$card"; truncate -s 4G "$card"; }
 clang-19 --target=aarch64-linux-gnu -fuse-ld=lld -nostdlib -static -Wl,--oformat=binary,--build-id=none,-e,0 -o "$work/probe" "$here/../programs/print_device_tree.S" || { bad "the probe is assembled"; exit 1; }
 # QEMU reads and writes a card a sector at a time, which is slow by threads.
@@ -47,7 +49,7 @@ firmware_loads() { end_guest; python3 "$here/../programs/pi_firmware.py" "$card"
 # Under QEMU, U-Boot takes minutes to load a kernel. So it starts the probe in its place, which shows the arguments.
 # loader_chooses NAME PARTITION [ARGUMENT]: $extra has the machine's own arguments, $failure an overlay's, $serial the console.
 loader_chooses() {
-  side=$card@@$((65 + 256 * ($2 - 2)))M
+  side=$(partition "$2")
   firmware_loads >"$work/partition"
   for file in kernel initrd; do mren -i "$side" "::/$file.img" "::/$file.old"; mcopy -i "$side" "$work/probe" "::/$file.img"; done
   received=$work/received board -kernel "$work/loaded/kernel"

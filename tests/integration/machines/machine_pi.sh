@@ -11,8 +11,8 @@ sed -i 's/"virtio", "storage", "net-common", "usb", "fs", "watchdog-arm", "conta
 sed -i '/^asked task/d; /^package task/d' "$work/pi.arm64.backports.lock"
 new_card one
 
-second=$card@@321M
-mcopy -i "$card@@65M" '::/*.txt' '::/*.dtb' '::/*.elf' '::/*.dat' ::/u-boot.bin "$work"
+second=$(partition 3)
+mcopy -i "$(partition 2)" '::/*.txt' '::/*.dtb' '::/*.elf' '::/*.dat' ::/u-boot.bin "$work"
 for file in kernel.img initrd.img TRY; do : >"$work/$file"; done
 mcopy -i "$second" "$work"/*.{txt,dtb,elf,dat,img} "$work"/{u-boot.bin,TRY} ::/
 loader_chooses "U-Boot starts the side that asks for a trial" 3 steppe.boot_counted=once
