@@ -2,11 +2,13 @@
 
 #include <fcntl.h>
 #include <termios.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <charconv>
 
 #include "init/base/text.h"
+#include "init/sys/kernel/host_file.h"
 
 namespace steppe::boot {
 namespace {
@@ -44,6 +46,20 @@ kernel::Fd open_serial_console(const SerialConsole& console) {
   if (port.valid() && ::tcgetattr(port.get(), &settings) == 0 && ::cfsetspeed(&settings, console.baud) == 0)
     (void)::tcsetattr(port.get(), TCSANOW, &settings);
   return port;
+}
+
+bool free_serial_ports(const std::string& root) {
+  const std::string command_line = kernel::read_host_file(root + "proc/cmdline").value_or("");
+  if (!std::ranges::contains(split(trim(command_line), ' '), kScreenOnlyArgument)) return false;
+
+  // The screen has no such file.
+  const std::string active = kernel::read_host_file(root + "sys/class/tty/console/active").value_or("");
+  for (const std::string_view name : split(trim(active), ' ')) {
+    const Result<kernel::Fd> file =
+        kernel::open_host(root + "sys/class/tty/" + std::string(name) + "/console", O_WRONLY);
+    if (file.ok()) (void)!::write(file->get(), "N", 1);
+  }
+  return true;
 }
 
 }  // namespace steppe::boot

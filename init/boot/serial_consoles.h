@@ -22,4 +22,11 @@ std::vector<SerialConsole> additional_consoles(std::string_view command_line);
 // Opens the port for writing and sets its speed. The result is not valid if the port is missing.
 kernel::Fd open_serial_console(const SerialConsole& console);
 
+// Asks for a console on the screen alone. The kernel ignores this argument: no `console=` takes back an earlier one.
+inline constexpr std::string_view kScreenOnlyArgument = "console.screen_only";
+
+// Takes the kernel's console off every serial port, by the port's file `console` in sysfs, if the command line has
+// kScreenOnlyArgument. Returns whether it has. `root` is "/" but in tests.
+bool free_serial_ports(const std::string& root);
+
 }  // namespace steppe::boot

@@ -6,9 +6,9 @@
 
 #include "init/base/byte_size.h"
 #include "init/base/text.h"
+#include "init/boot/serial_consoles.h"
 #include "init/machine/body_reader.h"
 #include "init/machine/hardware_lists.h"
-#include "init/sys/kernel/serial_console.h"
 
 namespace steppe::machine {
 namespace {
@@ -41,7 +41,7 @@ Result<std::string> boot_word(const std::string& written, const std::string& val
     return {Code::kInvalid,
             std::format("{} takes true, false, or letters, digits and _.,:=+/@!- without spaces", name)};
   }
-  if (name == "console" && value == "screen") return std::string(kernel::kScreenOnlyArgument);
+  if (name == "console" && value == "screen") return std::string(boot::kScreenOnlyArgument);
   if (name == "console" && value != "false" && !value.starts_with("tty") && !value.starts_with("hvc"))
     return {Code::kInvalid, R"(console takes a device, such as "ttyS1,115200", or "screen")"};
 

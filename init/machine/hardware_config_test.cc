@@ -5,10 +5,10 @@
 
 #include "init/base/rng.h"
 #include "init/base/text.h"
+#include "init/boot/serial_consoles.h"
 #include "init/machine/config_trial.h"
 #include "init/machine/hardware_lists.h"
 #include "init/machine/profile_merge.h"
-#include "init/sys/kernel/serial_console.h"
 #include "init/sys/kernel/test_tree.h"
 
 namespace steppe::machine {
@@ -65,11 +65,11 @@ TEST(BootBlock, FreesTheSerialPort) {
   tree.write("sys/class/tty/ttyS1/console", "Y");
 
   tree.write("proc/cmdline", "console=tty0 console=ttyS1\n");
-  EXPECT_FALSE(kernel::free_serial_ports(tree.at()));
+  EXPECT_FALSE(boot::free_serial_ports(tree.at()));
   EXPECT_EQ(tree.read("sys/class/tty/ttyS1/console"), "Y");
 
   tree.write("proc/cmdline", "console=tty0 console=ttyS1 " + join(config.value().boot.words, " ") + "\n");
-  EXPECT_TRUE(kernel::free_serial_ports(tree.at()));
+  EXPECT_TRUE(boot::free_serial_ports(tree.at()));
   EXPECT_EQ(tree.read("sys/class/tty/ttyS1/console"), "N");
 }
 

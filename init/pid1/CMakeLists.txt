@@ -10,7 +10,6 @@ add_executable(steppe-init pid1_main.cc ${steppe_init_sources}
                ${CMAKE_SOURCE_DIR}/init/control/cold_start.cc
                ${CMAKE_SOURCE_DIR}/init/sys/kernel/fd.cc ${CMAKE_SOURCE_DIR}/init/sys/kernel/mounts.cc
                ${CMAKE_SOURCE_DIR}/init/sys/kernel/mount_syntax/built_in.cc
-               ${CMAKE_SOURCE_DIR}/init/sys/kernel/serial_console.cc
                ${CMAKE_SOURCE_DIR}/init/sys/kernel/host_file.cc ${CMAKE_SOURCE_DIR}/init/sys/kernel/beneath.cc)
 target_include_directories(steppe-init PRIVATE ${CMAKE_SOURCE_DIR})
 target_compile_options(steppe-init PRIVATE -O2 -fno-exceptions -fno-rtti -fno-sanitize=all)

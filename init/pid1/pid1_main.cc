@@ -25,6 +25,7 @@
 #include "init/boot/kernel_log.h"
 #include "init/boot/kernel_settings.h"
 #include "init/boot/machine_clock.h"
+#include "init/boot/serial_consoles.h"
 #include "init/control/message.h"
 #include "init/supervise/end_record.h"
 #include "init/supervise/hardware_watchdog.h"
@@ -33,7 +34,6 @@
 #include "init/supervise/shell.h"
 #include "init/supervise/unmount.h"
 #include "init/sys/kernel/host_file.h"
-#include "init/sys/kernel/serial_console.h"
 
 namespace steppe::pid1 {
 namespace {
@@ -271,7 +271,7 @@ Result<> bring_up(KernelLog& log) {
   KernelLog log;
   Result<> mounted = boot::mount_all(boot::first_mounts());
   // The kernel has opened the serial port as these descriptors. An open port echoes what it receives.
-  if (kernel::free_serial_ports("/")) (void)::close_range(0, 2, 0);
+  if (boot::free_serial_ports("/")) (void)::close_range(0, 2, 0);
   boot::fill_standard_descriptors();
   log.open();
   if (!mounted.ok()) give_up(log, mounted.error());

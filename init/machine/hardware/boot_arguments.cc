@@ -7,11 +7,11 @@
 
 #include "init/base/text.h"
 #include "init/boot/module_arguments.h"
+#include "init/boot/serial_consoles.h"
 #include "init/machine/config_trial.h"
 #include "init/machine/kernel_arguments.h"
 #include "init/sys/kernel/file_access.h"
 #include "init/sys/kernel/host_file.h"
-#include "init/sys/kernel/serial_console.h"
 #include "init/upgrade/esp/machine_slots.h"
 #include "init/upgrade/esp/uboot_variables.h"
 
@@ -212,7 +212,7 @@ std::string BootArguments::card_problem(const machine::BootSettings& wanted) con
   if (machine::argument_named(join(line, " "), "boot_side").empty())
     return wanted.overlays.empty() ? "" : "overlays are not applied: only a Raspberry Pi's card takes them";
 
-  if (wanted.overlays.empty() && !std::ranges::contains(wanted.words, kernel::kScreenOnlyArgument)) return "";
+  if (wanted.overlays.empty() && !std::ranges::contains(wanted.words, boot::kScreenOnlyArgument)) return "";
   return "this card's U-Boot takes no overlays, and serial input can stop it. No upgrade replaces it: write a new card";
 }
 
