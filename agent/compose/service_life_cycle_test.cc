@@ -77,6 +77,9 @@ constexpr KeyOutcome kKeyOutcomes[] = {
     {"cpus: many", "write a number of cores"},
     {"gpus: all", "steppe_all_devices = gpu"},
     {"gpus: [{count: 2}]", "count = 2", "steppe_all_devices"},
+    {"gpus: [{device_ids: ['1', GPU-a]}]", "set_contains value = GPU-a", "steppe_all_devices"},
+    {"gpus: [{device_ids: ['0,2']}]", "set_contains value = 2"},
+    {"gpus: [{device_ids: ['1'], count: 1}]", "either count or device_ids"},
     {"devices: [/dev/dri/card0, /dev/net/tun]", "set_contains value = dri", "value = net"},
 
     {"ports: ['127.0.0.1:81:80']", "steppe_ports = 127.0.0.1:port_81:80/tcp"},

@@ -209,15 +209,27 @@ void read_gpus(Translator& all, const Node& request, HclBlock& resources, std::s
     all.report.refuse(request,
                       "only GPUs can be reserved: write driver: nvidia or amd, or list the device below devices");
 
-  const int64_t wanted = count > 0 ? count : std::max<int64_t>(1, std::ssize(ids));
+  if (!ids.empty() && !keys.text("count").empty()) all.report.refuse(request, "give either count or device_ids");
+
   const std::string name = driver.empty() ? "gpu" : driver + "/gpu";
   if (of_all.contains(name)) return;
 
-  if (count <= 0 && ids.empty()) of_all.insert(name);
-  else if (count <= 0)
-    all.report.note(request,
-                    std::format("the scheduler gives it {} of the node's free GPUs; write a count for more", wanted));
-  resources.add("device " + hcl_text(name)).set("count", std::to_string(wanted));
+  if (ids.empty() || std::ranges::contains(ids, "all")) {
+    if (count <= 0) of_all.insert(name);
+    resources.add("device " + hcl_text(name)).set("count", std::to_string(std::max<int64_t>(count, 1)));
+    return;
+  }
+
+  // One block takes cards of one model only. Docker also reads "0,1" as two ids.
+  for (const std::string& listed : ids) {
+    for (const std::string_view id : split(listed, ',')) {
+      resources.add("device " + hcl_text(name))
+          .add("constraint")
+          .set("attribute", "\"${device.ids}\"")
+          .set_text("operator", "set_contains")
+          .set_text("value", trim(id));
+    }
+  }
 }
 
 void read_cpu_limit(Translator& all, Service& service, Keys& keys, Keys& limits) {

@@ -11,6 +11,7 @@
 #include <tuple>
 
 #include "agent/model/alloc_status.h"
+#include "agent/model/groups/shared_gpu.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/node.pb.h"
 #include "init/base/text.h"
@@ -125,6 +126,22 @@ std::vector<DeviceInstance> held_devices(std::span<const schema::Allocation* con
   return held;
 }
 
+bool oversubscribes_devices(const std::vector<DeviceInstance>& settled, const std::vector<DeviceInstance>& added) {
+  const auto is_held = [&](DeviceInstance instance, std::string_view id) {
+    instance[3] = id;
+    return std::ranges::binary_search(settled, instance) || std::ranges::binary_search(added, instance);
+  };
+
+  std::vector<DeviceInstance> exclusive;
+  for (const DeviceInstance& instance : added) {
+    const std::string_view id = instance[3];
+    const bool is_shared = is_shared_gpu(id);
+    if (is_held(instance, is_shared ? std::string(held_instance(id)) : std::format("{}{}", id, kSharedGpuSuffix))) return true;
+    if (!is_shared) exclusive.push_back(instance);
+  }
+  return adds_duplicate(settled, exclusive);
+}
+
 FlatResources held_resources(std::span<const schema::Allocation* const> allocs, std::vector<HeldPort>* ports) {
   FlatResources used;
   for (const schema::Allocation* alloc : allocs) {
@@ -218,7 +235,7 @@ FitResult allocs_fit(const schema::Node& node, std::span<const schema::Allocatio
     result.dimension = "cores";
   } else if (result.dimension = capacity.exceeded_by(result.used); !result.dimension.empty()) {
   } else if (result.dimension = port_collision(node, std::move(ports)); !result.dimension.empty()) {
-  } else if (adds_duplicate(held_devices(allocs.first(settled)), held_devices(allocs.subspan(settled)))) {
+  } else if (oversubscribes_devices(held_devices(allocs.first(settled)), held_devices(allocs.subspan(settled)))) {
     result.dimension = "device oversubscribed";
   }
   result.fits = result.dimension.empty();

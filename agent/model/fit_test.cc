@@ -113,6 +113,13 @@ TEST(Fit, Devices) {
   const std::string other = R"({"Tasks":{"t":{"Devices":[{"Vendor":"nvidia","Type":"gpu","Name":"H200","DeviceIDs":["b"]}]}}})";
   EXPECT_EQ(exhausted({alloc(gpu), alloc(other)}), "");
   EXPECT_EQ(exhausted({alloc(gpu), alloc(gpu)}), "device oversubscribed");
+
+  const std::string shared = R"({"Tasks":{"t":{"Devices":[{"Vendor":"nvidia","Type":"gpu","Name":"H200","DeviceIDs":["a::shared"]}]}}})";
+  for (const size_t settled : {0U, 1U}) {
+    EXPECT_EQ(exhausted({alloc(shared), alloc(shared), alloc(other)}, settled), "");
+    EXPECT_EQ(exhausted({alloc(shared), alloc(gpu)}, settled), "device oversubscribed");
+    EXPECT_EQ(exhausted({alloc(gpu), alloc(shared)}, settled), "device oversubscribed");
+  }
 }
 
 TEST(Fit, PhasesDoNotAddUp) {

@@ -44,6 +44,7 @@ void pin_unpinned(const schema::Task& now, schema::Task& task) {
     *task.mutable_image_pin() = now.image_pin();
     task.mutable_image_pin()->set_digest(now.image_pin().unpinned_digest());
     task.mutable_image_pin()->set_follows_tag(false);
+    task.mutable_image_pin()->clear_gpu_requirements();
   }
 }
 

@@ -5,6 +5,7 @@
 #include "agent/model/devices/device_asks.h"
 #include "agent/model/settings/job_settings.h"
 #include "agent/scheduler/eval_run.h"
+#include "agent/scheduler/group_ask.h"
 #include "agent/schema/alloc.pb.h"
 
 namespace steppe::scheduler {
@@ -35,7 +36,8 @@ void grow_grants_of(EvalRun& run, const JobAlloc& item, const schema::TaskGroup&
   schema::AllocatedResources resources = item.alloc->allocated_resources();
   bool grown = false;
   for (const schema::Task& task : group.tasks()) {
-    if (ledger.add_free(run.checker, task, (*resources.mutable_tasks())[task.name()])) grown = true;
+    if (ledger.add_free(run.checker, task, gpu_use_of(*item.job), (*resources.mutable_tasks())[task.name()]))
+      grown = true;
   }
   if (!grown) return;
 

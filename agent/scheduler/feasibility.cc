@@ -87,7 +87,9 @@ Refusal check_node(model::ConstraintChecker& checker, const GroupAsk& ask, const
     const auto& c = *ask.constraints[i];
     if (!checker.check(c, node)) return {constraint_text(c), !constraint_escapes(c)};
   }
-  if (!ask.device_tasks.empty() && !node_has_devices(checker, ask.device_tasks, node)) return {"missing devices", true};
+  if (!ask.device_tasks.empty()) {
+    if (std::string reason = missing_devices(checker, ask.device_tasks, node, ask.gpu_use); !reason.empty()) return {std::move(reason), true};
+  }
   if (ask.network != nullptr) {
     if (std::string reason = check_network(*ask.network, node); !reason.empty()) return {std::move(reason), false};
   }

@@ -3,7 +3,9 @@
 #include <algorithm>
 
 #include "agent/model/constraint.h"
+#include "agent/model/groups/project_job.h"
 #include "agent/model/groups/together.h"
+#include "agent/scheduler/hardware/device_ledger.h"
 
 namespace steppe::scheduler {
 namespace {
@@ -68,6 +70,10 @@ void gather_other_groups(GroupAsk& ask) {
 
 int64_t memory_taken_mb(const schema::Resources& resources) { return resources.memory_mb() + resources.secrets_mb(); }
 
+GpuUse gpu_use_of(const schema::Job& job) {
+  return model::is_docker_project(job) ? GpuUse::kShared : GpuUse::kExclusive;
+}
+
 GroupAsk::GroupAsk(const schema::Job& of_job, const schema::TaskGroup& of_group) : job(&of_job), group(&of_group) {
   for (const auto& c : job->constraints()) gather_constraint(c, true, *this);
   job_constraints = constraints.size();
@@ -84,7 +90,10 @@ GroupAsk::GroupAsk(const schema::Job& of_job, const schema::TaskGroup& of_group)
     for (const auto& c : task.constraints()) gather_constraint(c, false, *this);
     for (const auto& a : task.affinities()) affinities.push_back(&a);
     drivers.push_back(task.driver());
-    if (task.resources().devices_size() > 0) device_tasks.push_back(&task);
+    if (task.resources().devices_size() > 0) {
+      device_tasks.push_back(&task);
+      gpu_use = gpu_use_of(*job);
+    }
     if (task.resources().networks_size() > 0 && asks_for_ports(task.resources().networks(0))) port_tasks.push_back(&task);
     const Amount amount = amount_of(task);
     if (!task.has_lifecycle()) {
@@ -114,6 +123,7 @@ GroupAsk::GroupAsk(const schema::Job& of_job, const schema::TaskGroup& of_group)
 bool GroupAsk::has_ports() const { return network != nullptr && asks_for_ports(*network); }
 
 bool GroupAsk::has_device_affinities() const {
+  if (gpu_use == GpuUse::kShared) return true;
   return std::ranges::any_of(device_tasks, [](const schema::Task* task) {
     return std::ranges::any_of(task->resources().devices(),
                                [](const schema::RequestedDevice& d) { return d.affinities_size() > 0; });

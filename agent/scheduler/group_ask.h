@@ -8,6 +8,9 @@
 
 namespace steppe::scheduler {
 
+enum class GpuUse : uint8_t;
+GpuUse gpu_use_of(const schema::Job& job);
+
 // What a task takes of its node's memory: what lies in its secrets does, too.
 int64_t memory_taken_mb(const schema::Resources& resources);
 
@@ -31,6 +34,7 @@ struct GroupAsk {
   std::vector<const schema::Spread*> spreads;          // of group and job
   std::vector<std::string> drivers;                    // sorted, distinct
   std::vector<const schema::Task*> device_tasks;       // tasks that ask for devices
+  GpuUse gpu_use = {};
   const schema::NetworkResource* network = nullptr;    // the group's first: only that one counts
   std::vector<const schema::Task*> port_tasks;         // tasks that ask for ports of their own, as jobs did before groups had them
 

@@ -237,7 +237,7 @@ Candidate GroupTable::candidate_of(uint32_t ordinal) {
   if (!ask_.device_tasks.empty() && ask_.has_device_affinities()) {
     double matched = 0, total = 0;
     for (const schema::Task* task : ask_.device_tasks) {
-      const auto pick = proposed_.ledger(ordinal).devices.pick(checker_, *task);
+      const auto pick = proposed_.ledger(ordinal).devices.pick(checker_, *task, ask_.gpu_use);
       matched += pick.matched_weight;
       total += pick.total_weight;
     }
@@ -365,7 +365,7 @@ bool GroupTable::assign_tasks(NodeLedger& ledger, Chosen& out, std::string& refu
   DeviceLedger devices = ledger.devices;
   CoreLedger cores = ledger.cores;
   for (const auto& task : ask_.group->tasks()) {
-    refusal = assign_hardware(checker_, task, cores, devices, (*out.resources.mutable_tasks())[task.name()]);
+    refusal = assign_hardware(checker_, task, ask_.gpu_use, cores, devices, (*out.resources.mutable_tasks())[task.name()]);
     if (!refusal.empty()) return false;
   }
   return true;

@@ -36,6 +36,13 @@ struct Device {
   bool failed = false;  // the fault also ends the tasks that hold it; otherwise they wait for it
   std::string tuning;   // the state of its profile, for people
   GpuReading reading;
+
+  // Returns "" for an attribute that is missing or a number.
+  std::string text_of(std::string_view attribute) const {
+    const auto found = attributes.find(std::string(attribute));
+    const auto* text = found == attributes.end() ? nullptr : std::get_if<std::string>(&found->second.value);
+    return text == nullptr ? "" : *text;
+  }
 };
 
 // The node lists a shared device once for each share: "ID", "ID::2", "ID::3".

@@ -23,6 +23,7 @@ struct CardFacts {
   std::map<GpuSetting, SettingRange> ranges;  // of the settings that the card has
   int64_t nvidia_minor = -1;                  // N of /dev/nvidiaN
   std::string rocm_id;                        // for ROCR_VISIBLE_DEVICES
+  int64_t unread = 0;  // how many the card has, and did not tell: it slept, or was being reset
 };
 
 struct CardSample {

@@ -10,7 +10,8 @@
 namespace steppe::devices {
 namespace {
 
-constexpr Duration kTimeToUndo = std::chrono::seconds(2);
+constexpr Duration kTimeToUndo = std::chrono::seconds(2), kTimeToWake = std::chrono::milliseconds(300);
+constexpr int kDescribeTries = 3;
 
 Error unusable(std::string why) { return {Code::kUnsupported, std::move(why)}; }
 
@@ -89,6 +90,30 @@ void CardWatch::take_facts(CardFacts facts) {
   if (!card_.driver.empty()) device_.attributes["kernel_driver"] = {card_.driver};
 }
 
+io::Task<Result<CardFacts>> CardWatch::describe(CardDialect& dialect, std::stop_token stop) {
+  for (int tries = 1;; ++tries) {
+    STEPPE_CO_TRY_VOID(co_await ask(CardSleep::wake(card_, context_.options.host_root), stop));
+    STEPPE_CO_TRY(const Replies replies, co_await ask(dialect.describe(), stop));
+    STEPPE_CO_TRY(CardFacts facts, dialect.described(replies));
+    if (facts.unread == 0 || tries == kDescribeTries) co_return facts;
+
+    STEPPE_CO_TRY_VOID(co_await io::sleep_for(context_.loop, kTimeToWake, stop));
+  }
+}
+
+// A dialect keeps what it has read, so a new one asks, and takes over if it has learnt more.
+io::Task<void> CardWatch::complete_facts(std::stop_token stop) {
+  std::unique_ptr<CardDialect> dialect = sysfs_dialect(card_);
+  const Result<Replies> replies = co_await ask(dialect->describe(), std::move(stop));
+  if (!replies.ok()) co_return;
+  Result<CardFacts> facts = dialect->described(*replies);
+  if (!facts.ok() || facts->unread >= facts_.unread) co_return;
+
+  dialect_ = std::move(dialect);
+  take_facts(*std::move(facts));
+  context_.changed.pulse();
+}
+
 io::Task<Result<>> CardWatch::attach(std::stop_token stop) {
   const std::string& root = context_.options.host_root;
   co_await link_.close(io::Deadline::in(context_.loop, kTimeToUndo));
@@ -102,8 +127,7 @@ io::Task<Result<>> CardWatch::attach(std::stop_token stop) {
   STEPPE_CO_TRY_VOID(co_await choose_dialect(stop));
   std::unique_ptr<CardDialect> dialect = std::move(dialect_);
   STEPPE_CO_TRY_VOID(link_.start());
-  STEPPE_CO_TRY(const Replies replies, co_await ask(dialect->describe(), stop));
-  STEPPE_CO_TRY(CardFacts facts, dialect->described(replies));
+  STEPPE_CO_TRY(CardFacts facts, co_await describe(*dialect, stop));
   const std::string former_id = std::exchange(device_.id, card_.address);
   take_facts(std::move(facts));
   context_.record.set("card/" + card_.address, device_.id);
@@ -119,20 +143,40 @@ io::Task<Result<>> CardWatch::attach(std::stop_token stop) {
   co_return Result<>();
 }
 
+io::Task<Result<std::optional<Replies>>> CardWatch::sample_if_awake(std::stop_token stop) {
+  if (card_.driver != "nvidia") {
+    STEPPE_CO_TRY(const Replies power, co_await ask(CardSleep::ask(card_), stop));
+    sleep_state_ = sleep_.state(power, context_.loop.now());
+    if (sleep_state_ != CardSleep::State::kAwake) co_return std::optional<Replies>();
+  }
+
+  STEPPE_CO_TRY(Replies replies, co_await ask(dialect_->sample(), stop));
+  if (facts_.unread > 0) co_await complete_facts(stop);
+  co_return std::optional(std::move(replies));
+}
+
 io::Task<Result<CardSample>> CardWatch::look(std::stop_token stop) {
   if (!on_bus_) {
     rebound_ = true;
     co_return Error(Code::kNotFound, "it has fallen off the bus");
   }
-  Result<Replies> replies = Error(Code::kUnavailable, "not attached");
-  if (dialect_ && link_.running() && !rebound_) replies = co_await ask(dialect_->sample(), stop);
+  Result<std::optional<Replies>> replies = Error(Code::kUnavailable, "not attached");
+  if (dialect_ && link_.running() && !rebound_) replies = co_await sample_if_awake(stop);
   // A process that somebody has killed says nothing about the card.
   if (!replies.ok() && replies.error().code() == Code::kUnavailable) {
     STEPPE_CO_TRY_VOID(co_await attach(stop));
-    replies = co_await ask(dialect_->sample(), stop);
+    replies = co_await sample_if_awake(stop);
   }
   if (!replies.ok()) co_return std::move(replies).error();
-  CardSample sample = dialect_->sampled(*replies);
+
+  CardSample sample{.reading = {.busy_percent = 0}};
+  if (sleep_state_ == CardSleep::State::kResting) sample.reading = device_.reading;
+  if (const std::optional<Replies>& read = *replies) {
+    sample = dialect_->sampled(*read);
+    const bool is_cool = sample.reading.celsius.value_or(0) < static_cast<double>(context_.options.max_celsius - 10);
+    sleep_.was_read(is_cool && sample.fault.empty() && sample.reading.busy_percent.value_or(0) == 0,
+                    context_.loop.now());
+  }
   if (std::exchange(crashed_, false)) sample.fault = "it has hung, and its driver has reset it";
   // NVML's handle does not survive a reset of the card.
   rebound_ = rebound_ || !sample.fault.empty();
@@ -143,13 +187,15 @@ io::Task<Result<>> CardWatch::apply(GpuSettings settings, std::stop_token stop) 
   // From here on the card may have any of the old and the new settings.
   GpuSettings dropped = applied_;
   applied_.insert(settings.begin(), settings.end());
-  Commands restoring;
+  const Commands wake = CardSleep::wake(card_, context_.options.host_root);
+  Commands restoring = wake;
   for (const auto& [setting, value] : dropped) {
     if (!settings.contains(setting) && facts_.ranges.contains(setting))
       std::ranges::move(dialect_->restore(setting), std::back_inserter(restoring));
   }
   restoring.emplace_back("undo");
   if (settings.contains(GpuSetting::kFan)) {
+    for (const std::string& command : wake) restoring.push_back("undo\t" + command);
     for (const std::string& command : dialect_->restore(GpuSetting::kFan)) restoring.push_back("undo\t" + command);
   }
   STEPPE_CO_TRY_VOID(co_await ask(std::move(restoring), stop));
@@ -181,14 +227,21 @@ io::Task<Result<>> CardWatch::apply(GpuSettings settings, std::stop_token stop) 
 io::Task<void> CardWatch::tune(std::stop_token stop) {
   if (!trial_) co_return;
   const CardNames names{device_.id, device_.address, device_.name, context_.node_name};
-  GpuSettings settings =
-      trial_->step({choose_profile(context_.profiles, names), facts_.ranges, health_.fault(), context_.loop.now()});
+  const drivers::GpuProfile* wanted = choose_profile(context_.profiles, names);
+  // A limit that could not be read is no reason to refuse the profile, or to forget that it was good.
+  if (wanted != nullptr && facts_.unread > 0 && !check_settings(wanted->settings, facts_.ranges).ok()) {
+    tuning_error_ = std::format("profile \"{}\" waits until the card's limits can be read", wanted->name);
+    co_return;
+  }
+
+  GpuSettings settings = trial_->step({wanted, facts_.ranges, health_.fault(), context_.loop.now()});
   if (health_.hot()) settings.erase(GpuSetting::kFan);
   const Result<> saved = co_await context_.save();
   tuning_error_ = saved.ok() ? "" : "no profile is applied while the node cannot record it: " + saved.error().message();
   if (!saved.ok()) settings.clear();
   if (!dialect_ || !link_.running() || rebound_) co_return;
   if (expected_ && settings == applied_) {
+    if (sleep_state_ != CardSleep::State::kAwake) co_return;
     const Result<Replies> found = co_await ask(dialect_->read_back(applied_), stop);
     if (!found.ok() || *found == *expected_) co_return;
     context_.logger.info("the GPU has lost its settings; applying them again", {{"gpu", device_.address}});

@@ -5,6 +5,7 @@
 
 #include "drivers/devices/card_dialect.h"
 #include "drivers/devices/card_health.h"
+#include "drivers/devices/card_sleep.h"
 #include "drivers/devices/nvidia_files.h"
 #include "drivers/devices/tuning_trial.h"
 #include "drivers/devices/watch_context.h"
@@ -31,6 +32,11 @@ class CardWatch {
  private:
   // kUnsupported: the node's software cannot use the card. Any other error is a fault of the card.
   io::Task<Result<CardSample>> look(std::stop_token stop);
+  // Returns nothing for a card that is left to sleep.
+  io::Task<Result<std::optional<Replies>>> sample_if_awake(std::stop_token stop);
+  // Wakes the card for that.
+  io::Task<Result<CardFacts>> describe(CardDialect& dialect, std::stop_token stop);
+  io::Task<void> complete_facts(std::stop_token stop);
   io::Task<Result<>> attach(std::stop_token stop);
   io::Task<Result<>> choose_dialect(std::stop_token stop);
   io::Task<Result<Replies>> ask(Commands commands, std::stop_token stop);
@@ -51,6 +57,8 @@ class CardWatch {
   CardFacts facts_;
   std::vector<std::string> nodes_;
   CardHealth health_;
+  CardSleep sleep_;
+  CardSleep::State sleep_state_ = CardSleep::State::kAwake;  // at the last look
   std::optional<TuningTrial> trial_;
   GpuSettings applied_;
   std::optional<Replies> expected_;  // of read_back(applied_); absent: the settings have to be applied

@@ -6,6 +6,7 @@
 #include <array>
 #include <format>
 
+#include "drivers/api/cuda_requirements.h"
 #include "drivers/devices/cdi_spec.h"
 #include "drivers/isolate/account.h"
 #include "init/base/text.h"
@@ -61,9 +62,8 @@ void set_variable(drivers::TaskConfig& task, const std::string& entry) {
   task.env.push_back(entry);
 }
 
-// Appends to a list of paths that the job, or else the image or the host, has set.
-void extend_variable(drivers::TaskConfig& task, std::string_view name, std::string_view fallback,
-                     std::string_view addition) {
+// Returns the job's value, or else that of the image or the host.
+std::string variable_of(const drivers::TaskConfig& task, std::string_view name, std::string_view fallback) {
   const std::string key = std::format("{}=", name);
   std::string value(fallback);
   for (const auto* list : {task.container ? &task.container->process.env : &task.host_env, &task.env}) {
@@ -71,9 +71,16 @@ void extend_variable(drivers::TaskConfig& task, std::string_view name, std::stri
       if (entry.starts_with(key)) value = entry.substr(key.size());
     }
   }
+  return value;
+}
+
+// Appends to a list of paths.
+void extend_variable(drivers::TaskConfig& task, std::string_view name, std::string_view fallback,
+                     std::string_view addition) {
+  std::string value = variable_of(task, name, fallback);
   if (!std::ranges::contains(split(value, ':'), addition))
     value += std::format("{}{}", value.empty() ? "" : ":", addition);
-  set_variable(task, key + value);
+  set_variable(task, std::format("{}={}", name, value));
 }
 
 class Grant {
@@ -98,10 +105,34 @@ class Grant {
       add_node({offer->nodes.at(0), "/dev/" + device.name + (earlier == 0 ? "" : std::format("-{}", earlier + 1))});
     }
     const auto nvidia = std::ranges::find_if(chosen_, [](const Offer* offer) { return offer->nvidia != nullptr; });
-    return nvidia == chosen_.end() ? Result<>() : add_nvidia_files(*(*nvidia)->nvidia);
+    if (nvidia == chosen_.end()) return {};
+
+    STEPPE_TRY_VOID(add_nvidia_files(*(*nvidia)->nvidia));
+    return task_.container ? serve_cuda_image((*nvidia)->device.text_of(cuda::kDriverVersion)) : Result<>();
   }
 
  private:
+  Result<> serve_cuda_image(const std::string& driver) {
+    std::vector<std::string> env = task_.container->process.env;
+    env.insert(env.end(), task_.env.begin(), task_.env.end());
+
+    bool takes_newer = true;
+    for (const Offer* offer : chosen_) {
+      if (offer->nvidia == nullptr) continue;
+
+      const cuda::CardAttributes card = [offer](std::string_view name) { return offer->device.text_of(name); };
+      if (const std::string unmet = cuda::unmet_requirement(env, card); !unmet.empty())
+        return {Code::kInvalid, std::format("GPU {}: {}", offer->device.address, unmet)};
+      takes_newer = takes_newer && cuda::takes_newer_library(card);
+    }
+    if (!takes_newer) return {};
+
+    set_variable(task_, std::format("{}={}", cuda::kCompatibilityVariable, driver));
+    set_variable(task_, std::format("LD_LIBRARY_PATH={}:{}", cuda::kCompatibilityLink,
+                                    variable_of(task_, "LD_LIBRARY_PATH", "")));
+    return {};
+  }
+
   // A task that has reserved cards of this maker gets those, whatever else it names.
   Result<> choose_gpus(std::string_view vendor, std::string_view selection) {
     if (std::ranges::any_of(reserved_, [&](const Offer* offer) { return offer->device.vendor == vendor; })) return {};

@@ -3,6 +3,7 @@
 #include <array>
 #include <format>
 
+#include "drivers/api/cuda_requirements.h"
 #include "drivers/devices/card_dialect.h"
 #include "drivers/devices/sysfs.h"
 
@@ -29,7 +30,7 @@ class NvidiaDialect final : public CardDialect {
   enum Fact : uint8_t {
     kAttach, kUuid, kName, kMinor, kVersion, kMemory, kBar1, kPower, kPowerRange, kCoreClock, kMemoryClock,
     kLinkGeneration, kLinkWidth, kDisplay, kPersistence, kFans, kFanRange, kCoreOffsets, kMemoryOffsets, kIdleCore,
-    kIdleMemory
+    kIdleMemory, kCuda, kBrand, kCapability
   };
   // clang-format on
   Commands describe() const override {
@@ -44,7 +45,10 @@ class NvidiaDialect final : public CardDialect {
             on_card("GetMinMaxFanSpeed\tint\tint"), on_card("GetGpcClkMinMaxVfOffset\tint\tint"),
             on_card("GetMemClkMinMaxVfOffset\tint\tint"),
             // The lowest clocks are those of the idle state, P8.
-            on_card("GetMinMaxClockOfPState\t0\t8\tint\tint"), on_card("GetMinMaxClockOfPState\t2\t8\tint\tint")};
+            on_card("GetMinMaxClockOfPState\t0\t8\tint\tint"), on_card("GetMinMaxClockOfPState\t2\t8\tint\tint"),
+            // Unlike its _v2, it does not load libcuda, which may lie outside the loader's path.
+            "call\tnvmlSystemGetCudaDriverVersion\tint", on_card("GetBrand\tint"),
+            on_card("GetCudaComputeCapability\tint\tint")};
   }
 
   Result<CardFacts> described(const Replies& replies) override {
@@ -58,6 +62,7 @@ class NvidiaDialect final : public CardDialect {
                     .name = printable(replies[kName].text),
                     .nvidia_minor = replies[kMinor].integer()};
     add_attributes(replies, facts);
+    add_cuda_attributes(replies, facts);
     default_milliwatts_ = replies[kPower].integer();
     fans_ = std::min<int64_t>(replies[kFans].integer(), 8);
     const auto add_range = [&](GpuSetting setting, Fact fact, double per_unit) {
@@ -164,7 +169,6 @@ class NvidiaDialect final : public CardDialect {
     add("power", kPower, 1000, "W");
     add("cores_clock", kCoreClock, 1, "MHz");
     add("memory_clock", kMemoryClock, 1, "MHz");
-    if (replies[kVersion].code == 0) facts.attributes["driver_version"] = {printable(replies[kVersion].text)};
     for (const auto& [name, fact] : {std::pair{"display_state", kDisplay}, {"persistence_mode", kPersistence}}) {
       if (replies[fact].code == 0) facts.attributes[name] = {replies[fact].integer() != 0 ? "Enabled" : "Disabled"};
     }
@@ -172,6 +176,24 @@ class NvidiaDialect final : public CardDialect {
     const int64_t generation = std::clamp<int64_t>(replies[kLinkGeneration].integer(), 0, 6);
     const int64_t bandwidth = kLaneMegabytes.at(static_cast<size_t>(generation)) * replies[kLinkWidth].integer();
     if (bandwidth > 0) facts.attributes["pci_bandwidth"] = {bandwidth, "MB/s"};
+  }
+
+  static void add_cuda_attributes(const Replies& replies, CardFacts& facts) {
+    // By nvmlBrandType_t, as images' requirements spell them.
+    constexpr std::array kBrands = {"unknown",   "quadro",    "tesla",  "nvs",        "grid",    "geforce",
+                                    "titan",     "vapps",     "vpc",    "vcs",        "vws",     "cloudgaming",
+                                    "quadrortx", "nvidiartx", "nvidia", "geforcertx", "titanrtx"};
+    const auto add = [&](const char* name, Fact fact, std::string text) {
+      if (replies[fact].code == 0) facts.attributes[name] = {std::move(text)};
+    };
+
+    const int64_t version = replies[kCuda].integer();
+    const auto brand = static_cast<size_t>(replies[kBrand].integer());
+    add(cuda::kDriverVersion, kVersion, printable(replies[kVersion].text));
+    add(cuda::kCudaVersion, kCuda, std::format("{}.{}", version / 1000, version % 1000 / 10));
+    add(cuda::kBrand, kBrand, kBrands.at(brand < kBrands.size() ? brand : 0));
+    add(cuda::kComputeCapability, kCapability,
+        std::format("{}.{}", replies[kCapability].integer(0), replies[kCapability].integer(1)));
   }
 
   Commands for_each_fan(std::string_view function, std::string_view rest) const {

@@ -21,7 +21,7 @@ constexpr std::string_view kMultiarchDirectory = "/usr/lib/aarch64-linux-gnu";
 constexpr std::string_view kMultiarchDirectory = "/usr/lib/x86_64-linux-gnu";
 #endif
 
-// For CUDA, OpenCL, video and Vulkan. Tasks get each under all its names: NAME.so, NAME.so.1 and NAME.so.VERSION.
+// For CUDA, OpenCL, video, EGL, Vulkan and OptiX. Tasks get each as NAME.so, NAME.so.1 and NAME.so.VERSION.
 constexpr std::string_view kDriverLibraries[] = {"libcuda",
                                                  "libcudadebugger",
                                                  "libnvidia-ml",
@@ -43,7 +43,13 @@ constexpr std::string_view kDriverLibraries[] = {"libcuda",
                                                  "libnvidia-eglcore",
                                                  "libnvidia-glsi",
                                                  "libnvidia-tls",
-                                                 "libnvidia-glvkspirv"};
+                                                 "libnvidia-glvkspirv",
+                                                 "libGLESv1_CM_nvidia",
+                                                 "libGLESv2_nvidia",
+                                                 "libnvidia-rtcore",
+                                                 "libnvoptix",
+                                                 "libnvidia-ngx",
+                                                 "libnvidia-fbc"};
 
 void add_libraries(const std::string& directory, NvidiaFiles& files) {
   for (const std::string& name : names_in(directory)) {
@@ -85,6 +91,7 @@ NvidiaFiles find_nvidia_files(const drivers::DeviceOptions& options) {
     }
     for (const char* directory : {"/etc/vulkan/icd.d", "/usr/share/vulkan/icd.d"})
       add("vulkan", directory, "nvidia_icd.json");
+    add("share", "/usr/share/nvidia", "nvoptix.bin");
   }
   if (const auto nvml = files.for_tasks.find("lib64/libnvidia-ml.so.1"); nvml != files.for_tasks.end())
     files.nvml = nvml->second;

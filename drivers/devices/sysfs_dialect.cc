@@ -1,5 +1,7 @@
 // The files are described in the kernel's Documentation/hwmon/sysfs-interface.rst and gpu/amdgpu/thermal.rst.
 #include <algorithm>
+#include <array>
+#include <cerrno>
 #include <format>
 
 #include "drivers/devices/card_dialect.h"
@@ -36,6 +38,9 @@ class SysfsDialect final : public CardDialect {
 
   Result<CardFacts> described(const Replies& replies) override {
     CardFacts facts{.name = printable(replies[kProduct].text)};
+    facts.unread = std::ranges::count_if(replies, [](const Reply& reply) {
+      return !std::ranges::contains(std::array{0, ENOENT, EINVAL, EOPNOTSUPP, ENODATA}, reply.code);
+    });
     if (replies[kUniqueId].code == 0) facts.rocm_id = "GPU-" + printable(replies[kUniqueId].text);
     const auto add = [&](const char* name, Fact fact, double per_unit, const char* unit) {
       if (replies[fact].integer() > 0) facts.attributes[name] = {replies[fact].integer(0, per_unit), unit};

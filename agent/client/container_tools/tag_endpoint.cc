@@ -7,6 +7,7 @@
 #include "agent/schema/containers.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
+#include "drivers/api/cuda_requirements.h"
 #include "init/base/text.h"
 
 namespace steppe::client {
@@ -34,6 +35,14 @@ void borrow_credentials(const TaskRunner& running, const registry::Reference& na
   config.password = own->password;
   config.server_address = own->server_address;
   config.skip_tls_verify = own->skip_tls_verify;
+}
+
+void add_gpu_requirements(const std::vector<std::string>& env, schema::TagLookupReply& reply) {
+  constexpr size_t kMaxBytes = 16 << 10;  // They are stored with the job. NVIDIA's images have 2 KiB.
+  const std::vector<std::string> requirements = cuda::requirements_in(env);
+  const std::string all = join(requirements, "\n");
+  if (all.size() <= kMaxBytes && is_utf8(all))
+    reply.mutable_gpu_requirements()->Assign(requirements.begin(), requirements.end());
 }
 
 io::Task<endpoint::Outcome<>> look_up_tag(ContainerTools& tools, const schema::TagLookupRequest& request,
@@ -66,6 +75,12 @@ io::Task<endpoint::Outcome<>> look_up_tag(ContainerTools& tools, const schema::T
 
   reply.set_digest(tag->digest);
   reply.set_local_build(tag->is_local_build);
+  if (!tag->is_local_build && !request.task().resources().devices().empty()) {
+    // Without them the task may be placed on any card, and that node judges the image.
+    const Result<std::vector<std::string>> env =
+        co_await tools.host.image_puller().environment_of(*config, tag->digest, deadline);
+    if (env.ok()) add_gpu_requirements(*env, reply);
+  }
   co_return endpoint::Outcome<>();
 }
 

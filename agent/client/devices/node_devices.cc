@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/schema/node.pb.h"
+#include "drivers/api/cuda_requirements.h"
 
 namespace steppe::client {
 namespace {
@@ -60,6 +61,12 @@ void show_devices(const std::vector<drivers::Device>& devices, schema::Node& nod
   const auto gpus = std::ranges::count(devices, "gpu", &drivers::Device::type);
   if (gpus > 0) attributes["gpu.count"] = std::to_string(gpus);
   else attributes.erase("gpu.count");
+  attributes.erase("gpu.cuda_version");
+  for (const drivers::Device& device : devices) {
+    if (std::string version = device.text_of(cuda::kCudaVersion); !version.empty())
+      attributes["gpu.cuda_version"] = std::move(version);
+  }
+
   const bool nvidia = std::ranges::contains(devices, "nvidia", &drivers::Device::vendor);
   for (const char* key : {"driver.docker.runtimes", "driver.podman.runtimes"}) {
     if (attributes.contains(key)) attributes[key] = nvidia ? "nvidia,runc" : "runc";

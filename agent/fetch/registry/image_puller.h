@@ -51,6 +51,9 @@ class ImagePuller {
   io::Task<Result<Image>> pull(const Request& request, std::stop_token stop);
   // Asks where a pull would what the image's tag stands for. Stores nothing. `config` outlives the call.
   io::Task<Result<Tag>> look_up(const drivers::ContainerConfig& config, io::Deadline deadline);
+  // Reads the variables that the image of this digest sets, in the same way.
+  io::Task<Result<std::vector<std::string>>> environment_of(const drivers::ContainerConfig& config, std::string digest,
+                                                            io::Deadline deadline);
 
   struct Keep {
     std::string space, architecture;

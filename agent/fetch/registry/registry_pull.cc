@@ -218,4 +218,15 @@ io::Task<Result<ImagePuller::Tag>> ImagePuller::look_up(const drivers::Container
   co_return Tag{.digest = std::move(image.digest)};
 }
 
+io::Task<Result<std::vector<std::string>>> ImagePuller::environment_of(const drivers::ContainerConfig& config,
+                                                                       std::string digest, io::Deadline deadline) {
+  const Request request{.config = config, .tell = [](const std::string&) {}};
+  Pull pull{.request = request, .deadline = std::move(deadline), .resolves_only = true};
+  STEPPE_CO_TRY(pull.name, Reference::parse(config.image));
+  pull.name.digest = std::move(digest);
+
+  STEPPE_CO_TRY(Image image, co_await from_any_endpoint(pull));
+  co_return std::move(image.process.env);
+}
+
 }  // namespace steppe::registry

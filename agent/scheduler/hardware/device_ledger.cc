@@ -7,6 +7,8 @@
 #include <format>
 
 #include "agent/model/devices/device_asks.h"
+#include "agent/model/groups/shared_gpu.h"
+#include "agent/scheduler/hardware/gpu_asks.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
@@ -157,31 +159,41 @@ uint64_t count_of(const schema::RequestedDevice& ask) { return ask.has_count() ?
 
 using Grants = std::vector<schema::AllocatedDeviceResource>;
 
-// The healthy and free devices of all groups that match, one share of each. It leaves out those in `own`.
-template <class Held>
-Grants all_free_devices(model::ConstraintChecker& checker, const schema::RequestedDevice& ask, const schema::Node& node,
-                        Held& held, std::set<std::string, std::less<>> own) {
-  Grants out;
+// Of a shared request's affinity for cards that nobody uses: the most that a job can give one of its own.
+constexpr double kIdleWeight = 100;
+
+schema::AllocatedDeviceResource empty_grant(const schema::NodeDeviceResource& group) {
+  schema::AllocatedDeviceResource grant;
+  grant.set_vendor(group.vendor());
+  grant.set_type(group.type());
+  grant.set_name(group.name());
+  return grant;
+}
+
+bool is_shared(GpuUse use, const schema::NodeDeviceResource& group) {
+  return use == GpuUse::kShared && group.type() == "gpu";
+}
+
+bool fits_request(model::ConstraintChecker& checker, const schema::RequestedDevice& ask,
+                  const schema::NodeDeviceResource& group) {
+  if (!device_id_matches(ask.name(), group)) return false;
+  return std::ranges::all_of(ask.constraints(), [&](const schema::Constraint& constraint) {
+    return target_holds(checker, constraint.operand(), constraint.l_target(), constraint.r_target(), group);
+  });
+}
+
+bool serves(model::ConstraintChecker& checker, const schema::Task& task, const schema::RequestedDevice& ask,
+            const schema::NodeDeviceResource& group) {
+  return fits_request(checker, ask, group) && unmet_by_driver(task, group).empty();
+}
+
+std::string why_missing(model::ConstraintChecker& checker, const schema::Task& task,
+                        const schema::RequestedDevice& ask, const schema::Node& node) {
   for (const auto& group : node.node_resources().devices()) {
-    if (!device_group_matches(checker, ask, group)) continue;
-
-    schema::AllocatedDeviceResource grant;
-    auto& taken = held[{group.vendor(), group.type(), group.name()}];
-    for (const auto& instance : group.instances()) {
-      if (!instance.healthy() || taken.contains(instance.id()) || !id_is_asked(ask, instance.id())) continue;
-      if (!own.emplace(device_of(instance.id())).second) continue;
-
-      taken.insert(instance.id());
-      grant.add_device_ids(instance.id());
-    }
-    if (grant.device_ids().empty()) continue;
-
-    grant.set_vendor(group.vendor());
-    grant.set_type(group.type());
-    grant.set_name(group.name());
-    out.push_back(std::move(grant));
+    const std::string unmet = fits_request(checker, ask, group) ? unmet_by_driver(task, group) : "";
+    if (!unmet.empty()) return "missing devices: " + unmet;
   }
-  return out;
+  return "missing devices";
 }
 
 uint64_t instances_in(const Grants& grants) {
@@ -190,11 +202,11 @@ uint64_t instances_in(const Grants& grants) {
   return count;
 }
 
-uint64_t matching_instances(model::ConstraintChecker& checker, const schema::RequestedDevice& ask,
-                            const schema::Node& node) {
+uint64_t matching_instances(model::ConstraintChecker& checker, const schema::Task& task,
+                            const schema::RequestedDevice& ask, const schema::Node& node) {
   uint64_t count = 0;
   for (const auto& group : node.node_resources().devices()) {
-    if (device_group_matches(checker, ask, group)) count += static_cast<uint64_t>(group.instances_size());
+    if (serves(checker, task, ask, group)) count += static_cast<uint64_t>(group.instances_size());
   }
   return count;
 }
@@ -264,16 +276,8 @@ bool device_id_matches(std::string_view requested, const schema::NodeDeviceResou
   return model::device_name_matches(requested, {group.vendor(), group.type(), group.name()});
 }
 
-bool device_group_matches(model::ConstraintChecker& checker, const schema::RequestedDevice& ask,
-                          const schema::NodeDeviceResource& group) {
-  if (!device_id_matches(ask.name(), group)) return false;
-  return std::ranges::all_of(ask.constraints(), [&](const schema::Constraint& constraint) {
-    return target_holds(checker, constraint.operand(), constraint.l_target(), constraint.r_target(), group);
-  });
-}
-
-bool node_has_devices(model::ConstraintChecker& checker, const std::vector<const schema::Task*>& tasks,
-                      const schema::Node& node) {
+std::string missing_devices(model::ConstraintChecker& checker, const std::vector<const schema::Task*>& tasks,
+                            const schema::Node& node, GpuUse use) {
   // Instances are handed out first fit; with overlapping requests that may refuse what a matching would allow, never the
   // reverse. A pick that fails later says so.
   std::vector<uint64_t> left;
@@ -281,40 +285,39 @@ bool node_has_devices(model::ConstraintChecker& checker, const std::vector<const
     left.push_back(static_cast<uint64_t>(group.instances_size()));
   }
   for (const schema::Task* task : tasks) {
-    for (const auto& ask : task->resources().devices()) {
+    for (const auto& written : task->resources().devices()) {
+      const schema::RequestedDevice ask = without_card_ids(written);
       if (model::asks_for_all(*task, ask)) {
-        if (matching_instances(checker, ask, node) < count_of(ask)) return false;
+        if (matching_instances(checker, *task, ask, node) < count_of(ask)) return why_missing(checker, *task, ask, node);
         continue;
       }
       bool found = false;
       for (int i = 0; i < node.node_resources().devices_size() && !found; ++i) {
-        if (left[static_cast<size_t>(i)] < count_of(ask)) continue;
-        if (!device_group_matches(checker, ask, node.node_resources().devices(i))) continue;
-        left[static_cast<size_t>(i)] -= count_of(ask);
+        const schema::NodeDeviceResource& group = node.node_resources().devices(i);
+        if (left[static_cast<size_t>(i)] < count_of(ask) || !serves(checker, *task, ask, group)) continue;
+        if (!is_shared(use, group)) left[static_cast<size_t>(i)] -= count_of(ask);
         found = true;
       }
-      if (!found) return false;
+      if (!found) return why_missing(checker, *task, ask, node);
     }
   }
-  return true;
+  return "";
 }
 
 DeviceLedger::DeviceLedger(const schema::Node& node) : node_(&node) {}
 
+void DeviceLedger::hold(const schema::AllocatedDeviceResource& device) {
+  held_[{device.vendor(), device.type(), device.name()}].insert(device.device_ids().begin(), device.device_ids().end());
+}
+
 void DeviceLedger::hold(const schema::AllocatedResources& resources) {
   for (const auto& [name, task] : resources.tasks()) {
-    for (const auto& device : task.devices()) {
-      auto& ids = held_[{device.vendor(), device.type(), device.name()}];
-      ids.insert(device.device_ids().begin(), device.device_ids().end());
-    }
+    for (const auto& device : task.devices()) hold(device);
   }
 }
 
 void DeviceLedger::hold_pick(const Pick& pick) {
-  for (const auto& device : pick.devices) {
-    auto& ids = held_[{device.vendor(), device.type(), device.name()}];
-    ids.insert(device.device_ids().begin(), device.device_ids().end());
-  }
+  for (const auto& device : pick.devices) hold(device);
 }
 
 static bool is_far(const schema::NodeDevice& instance, uint64_t numa_node) {
@@ -324,7 +327,9 @@ static bool is_far(const schema::NodeDevice& instance, uint64_t numa_node) {
 bool DeviceLedger::is_near(const Pick& pick, uint64_t numa_node) const {
   for (const auto& group : node_->node_resources().devices()) {
     for (const auto& instance : group.instances()) {
-      const auto has_it = [&](const auto& given) { return std::ranges::contains(given.device_ids(), instance.id()); };
+      const auto has_it = [&](const auto& given) {
+        return std::ranges::contains(given.device_ids(), instance.id(), model::held_instance);
+      };
       if (is_far(instance, numa_node) && std::ranges::any_of(pick.devices, has_it)) return false;
     }
   }
@@ -344,7 +349,89 @@ DeviceLedger DeviceLedger::only_near(uint64_t numa_node, const std::vector<std::
   return near;
 }
 
-bool DeviceLedger::add_free(model::ConstraintChecker& checker, const schema::Task& task,
+std::vector<DeviceLedger::Offer> DeviceLedger::offers(const schema::RequestedDevice& ask,
+                                                      const schema::NodeDeviceResource& group, GpuUse use) const {
+  static const std::multiset<std::string> kNone;
+  const auto found = held_.find({group.vendor(), group.type(), group.name()});
+  const std::multiset<std::string>& taken = found == held_.end() ? kNone : found->second;
+  const bool shares = is_shared(use, group);
+
+  std::vector<Offer> out;
+  for (const auto& instance : group.instances()) {
+    if (!instance.healthy() || taken.contains(instance.id()) || !id_is_asked(ask, instance.id())) continue;
+    const std::string as_shared = instance.id() + std::string(model::kSharedGpuSuffix);
+    const bool has_sharers = taken.contains(as_shared);
+    if (has_sharers && !shares) continue;
+
+    // All who share a card hold the same one of its instances.
+    const auto is_same = [&](std::string_view id) { return device_of(id) == device_of(instance.id()); };
+    const auto known = std::ranges::find_if(out, is_same, &Offer::id);
+    if (known != out.end() && has_sharers) known->id = as_shared;
+    if (known != out.end()) continue;
+
+    if (shares) out.push_back({as_shared, static_cast<size_t>(std::ranges::count_if(taken, is_same))});
+    else out.push_back({instance.id()});
+  }
+  std::ranges::stable_sort(out, {}, &Offer::users);
+  return out;
+}
+
+Grants DeviceLedger::take_all(model::ConstraintChecker& checker, const schema::Task& task,
+                              const schema::RequestedDevice& ask, GpuUse use,
+                              const std::set<std::string, std::less<>>& own) {
+  Grants out;
+  for (const auto& group : node_->node_resources().devices()) {
+    if (!serves(checker, task, ask, group)) continue;
+
+    schema::AllocatedDeviceResource grant = empty_grant(group);
+    for (const Offer& offer : offers(ask, group, use)) {
+      if (!own.contains(device_of(offer.id))) grant.add_device_ids(offer.id);
+    }
+    hold(grant);
+    if (!grant.device_ids().empty()) out.push_back(std::move(grant));
+  }
+  return out;
+}
+
+std::string DeviceLedger::take_some(model::ConstraintChecker& checker, const schema::Task& task,
+                                    const schema::RequestedDevice& ask, GpuUse use, Pick& out) {
+  std::optional<schema::AllocatedDeviceResource> chosen;
+  double chosen_weight = 0, total = 0;
+  bool matched = false;
+  for (const auto& group : node_->node_resources().devices()) {
+    if (!serves(checker, task, ask, group)) continue;
+    matched = true;
+    const std::vector<Offer> free = offers(ask, group, use);
+    if (free.size() < count_of(ask)) continue;
+
+    schema::AllocatedDeviceResource grant = empty_grant(group);
+    size_t users = 0;
+    for (size_t i = 0; i < count_of(ask); ++i) {
+      grant.add_device_ids(free[i].id);
+      users += free[i].users;
+    }
+
+    total = is_shared(use, group) ? kIdleWeight : 0;
+    double weight = total / static_cast<double>(1 + users);
+    for (const auto& affinity : ask.affinities()) {
+      total += std::abs(static_cast<double>(affinity.weight()));
+      if (target_holds(checker, affinity.operand(), affinity.l_target(), affinity.r_target(), group))
+        weight += static_cast<double>(affinity.weight());
+    }
+    if (chosen && weight <= chosen_weight) continue;
+    chosen = std::move(grant);
+    chosen_weight = weight;
+  }
+  if (!chosen) return matched ? std::format("devices: {} in use or unhealthy", ask.name()) : "devices: no devices match request";
+
+  hold(*chosen);
+  out.devices.push_back(*std::move(chosen));
+  out.matched_weight += chosen_weight;
+  out.total_weight += total;
+  return "";
+}
+
+bool DeviceLedger::add_free(model::ConstraintChecker& checker, const schema::Task& task, GpuUse use,
                             schema::AllocatedTaskResources& given) {
   const int before = given.devices_size();
   for (const auto& ask : task.resources().devices()) {
@@ -354,67 +441,44 @@ bool DeviceLedger::add_free(model::ConstraintChecker& checker, const schema::Tas
     for (const auto& grant : given.devices()) {
       for (const std::string& id : grant.device_ids()) own.emplace(device_of(id));
     }
-    for (auto& grant : all_free_devices(checker, ask, *node_, held_, std::move(own)))
+    for (auto& grant : take_all(checker, task, with_card_ids(ask, *node_), use, own))
       *given.add_devices() = std::move(grant);
   }
   return given.devices_size() > before;
 }
 
-DeviceLedger::Pick DeviceLedger::pick(model::ConstraintChecker& checker, const schema::Task& task) const {
+DeviceLedger::Pick DeviceLedger::pick(model::ConstraintChecker& checker, const schema::Task& task, GpuUse use) const {
   Pick out;
-  auto held = held_;
-  for (const auto& ask : task.resources().devices()) {
-    if (model::asks_for_all(task, ask)) {
-      const Grants all = all_free_devices(checker, ask, *node_, held, {});
-      if (instances_in(all) < count_of(ask)) return {.refusal = std::format("devices: {} in use or unhealthy", ask.name())};
-      out.devices.insert(out.devices.end(), all.begin(), all.end());
+  DeviceLedger trial = *this;
+  for (const auto& written : task.resources().devices()) {
+    const schema::RequestedDevice ask = with_card_ids(written, *node_);
+    if (!model::asks_for_all(task, ask)) {
+      std::string refusal = trial.take_some(checker, task, ask, use, out);
+      if (!refusal.empty()) return {.refusal = std::move(refusal)};
       continue;
     }
-    double total = 0;
-    for (const auto& affinity : ask.affinities()) total += std::abs(static_cast<double>(affinity.weight()));
-    const schema::NodeDeviceResource* chosen = nullptr;
-    std::vector<std::string> chosen_ids;
-    double chosen_weight = 0;
-    bool matched = false;
-    for (const auto& group : node_->node_resources().devices()) {
-      if (!device_group_matches(checker, ask, group)) continue;
-      matched = true;
-      const auto& taken = held[{group.vendor(), group.type(), group.name()}];
-      std::vector<std::string> ids;
-      for (const auto& instance : group.instances()) {
-        if (ids.size() == count_of(ask)) break;
-        if (!instance.healthy() || taken.contains(instance.id()) || !id_is_asked(ask, instance.id())) continue;
-        const auto same = [&](const std::string& id) { return device_of(id) == device_of(instance.id()); };
-        if (std::ranges::none_of(ids, same)) ids.push_back(instance.id());
-      }
-      if (ids.size() < count_of(ask)) continue;
-      double weight = 0;
-      for (const auto& affinity : ask.affinities()) {
-        if (target_holds(checker, affinity.operand(), affinity.l_target(), affinity.r_target(), group)) {
-          weight += static_cast<double>(affinity.weight());
-        }
-      }
-      if (chosen != nullptr && weight <= chosen_weight) continue;
-      chosen = &group;
-      chosen_ids = std::move(ids);
-      chosen_weight = weight;
+
+    const Grants all = trial.take_all(checker, task, ask, use, {});
+    if (instances_in(all) < count_of(ask)) return {.refusal = std::format("devices: {} in use or unhealthy", ask.name())};
+    out.devices.insert(out.devices.end(), all.begin(), all.end());
+    if (use == GpuUse::kShared) {
+      out.matched_weight += kIdleWeight / static_cast<double>(1 + users_of(all));
+      out.total_weight += kIdleWeight;
     }
-    if (chosen == nullptr) {
-      out.devices.clear();
-      out.refusal = matched ? std::format("devices: {} in use or unhealthy", ask.name())
-                            : std::string("devices: no devices match request");
-      return out;
-    }
-    held[{chosen->vendor(), chosen->type(), chosen->name()}].insert(chosen_ids.begin(), chosen_ids.end());
-    auto& device = out.devices.emplace_back();
-    device.set_vendor(chosen->vendor());
-    device.set_type(chosen->type());
-    device.set_name(chosen->name());
-    for (auto& id : chosen_ids) device.add_device_ids(std::move(id));
-    out.matched_weight += chosen_weight;
-    out.total_weight += total;
   }
   return out;
+}
+
+size_t DeviceLedger::users_of(const Grants& grants) const {
+  size_t users = 0;
+  for (const auto& grant : grants) {
+    const auto taken = held_.find({grant.vendor(), grant.type(), grant.name()});
+    if (taken == held_.end()) continue;
+
+    for (const std::string& id : grant.device_ids())
+      users += static_cast<size_t>(std::ranges::count(taken->second, device_of(id), device_of));
+  }
+  return users;
 }
 
 }  // namespace steppe::scheduler

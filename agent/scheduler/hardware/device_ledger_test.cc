@@ -9,6 +9,8 @@
 namespace steppe::scheduler {
 namespace {
 
+using enum GpuUse;
+
 struct CompareCase {
   const char* left;  // null: missing
   const char* operand;
@@ -106,16 +108,16 @@ TEST(DeviceLedger, TakesHealthyFreeInstancesOnce) {
   const schema::Node node = gpus();
   model::ConstraintChecker checker;
   DeviceLedger ledger(node);
-  const auto pick = ledger.pick(checker, asking("nvidia/gpu/1080ti", 2));
+  const auto pick = ledger.pick(checker, asking("nvidia/gpu/1080ti", 2), kExclusive);
   ASSERT_TRUE(pick.ok()) << pick.refusal;
   EXPECT_EQ(pick.devices[0].device_ids(0), "s0");
   EXPECT_EQ(pick.devices[0].device_ids(1), "s2");  // s1 is ill
   ledger.hold_pick(pick);
-  EXPECT_FALSE(ledger.pick(checker, asking("nvidia/gpu/1080ti", 1)).ok());
-  const auto other = ledger.pick(checker, asking("gpu", 1));
+  EXPECT_FALSE(ledger.pick(checker, asking("nvidia/gpu/1080ti", 1), kExclusive).ok());
+  const auto other = ledger.pick(checker, asking("gpu", 1), kExclusive);
   ASSERT_TRUE(other.ok());
   EXPECT_EQ(other.devices[0].name(), "v100");
-  EXPECT_EQ(ledger.pick(checker, asking("fpga", 1)).refusal, "devices: no devices match request");
+  EXPECT_EQ(ledger.pick(checker, asking("fpga", 1), kExclusive).refusal, "devices: no devices match request");
 }
 
 TEST(DeviceLedger, ARequestForAllTakesEachHealthyCardOnceAndGrows) {
@@ -135,21 +137,21 @@ TEST(DeviceLedger, ARequestForAllTakesEachHealthyCardOnceAndGrows) {
   };
 
   DeviceLedger ledger(node);
-  const auto pick = ledger.pick(checker, task);
+  const auto pick = ledger.pick(checker, task, kExclusive);
   EXPECT_EQ(ids_of(pick.devices), "s0 s2 l0 ");
   ledger.hold_pick(pick);
   schema::AllocatedTaskResources given;
   given.mutable_devices()->Add(pick.devices.begin(), pick.devices.end());
-  EXPECT_FALSE(ledger.add_free(checker, task, given));
+  EXPECT_FALSE(ledger.add_free(checker, task, kExclusive, given));
 
   task.mutable_resources()->mutable_devices(0)->set_count(4);
-  EXPECT_TRUE(node_has_devices(checker, {&task}, node));
-  EXPECT_FALSE(DeviceLedger(node).pick(checker, task).ok());
+  EXPECT_EQ(missing_devices(checker, {&task}, node, kExclusive), "");
+  EXPECT_FALSE(DeviceLedger(node).pick(checker, task, kExclusive).ok());
 
   node.mutable_node_resources()->mutable_devices(0)->mutable_instances(1)->set_healthy(true);
-  EXPECT_TRUE(ledger.add_free(checker, task, given));
+  EXPECT_TRUE(ledger.add_free(checker, task, kExclusive, given));
   EXPECT_EQ(ids_of(given.devices()), "s0 s2 l0 s1 ");
-  EXPECT_FALSE(ledger.pick(checker, asking("nvidia/gpu/1080ti", 1)).ok());
+  EXPECT_FALSE(ledger.pick(checker, asking("nvidia/gpu/1080ti", 1), kExclusive).ok());
 }
 
 TEST(DeviceLedger, ConstraintsAndAffinitiesChooseTheGroup) {
@@ -162,7 +164,7 @@ TEST(DeviceLedger, ConstraintsAndAffinitiesChooseTheGroup) {
   affinity.set_operand(">=");
   affinity.set_r_target("20 GiB");
   affinity.set_weight(50);
-  auto pick = ledger.pick(checker, task);
+  auto pick = ledger.pick(checker, task, kExclusive);
   ASSERT_TRUE(pick.ok());
   EXPECT_EQ(pick.devices[0].name(), "v100");
   EXPECT_DOUBLE_EQ(pick.matched_weight, 50);
@@ -171,12 +173,12 @@ TEST(DeviceLedger, ConstraintsAndAffinitiesChooseTheGroup) {
   constraint.set_l_target("${device.model}");
   constraint.set_operand("=");
   constraint.set_r_target("1080ti");
-  pick = ledger.pick(checker, task);
+  pick = ledger.pick(checker, task, kExclusive);
   ASSERT_TRUE(pick.ok());
   EXPECT_EQ(pick.devices[0].name(), "1080ti");
-  EXPECT_TRUE(node_has_devices(checker, {&task}, node));
+  EXPECT_EQ(missing_devices(checker, {&task}, node, kExclusive), "");
   const schema::Task too_many = asking("nvidia/gpu/v100", 2);
-  EXPECT_FALSE(node_has_devices(checker, {&too_many}, node));
+  EXPECT_EQ(missing_devices(checker, {&too_many}, node, kExclusive), "missing devices");
 }
 
 }  // namespace

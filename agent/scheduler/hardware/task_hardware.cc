@@ -17,7 +17,7 @@ struct NumaChoice {
 bool requires_numa(const schema::Task& task) { return task.resources().numa().affinity() == "require"; }
 
 // `anywhere` is the pick of devices that disregards NUMA. It stands unless a near one is as good, or is required.
-std::optional<NumaChoice> choose_numa_node(model::ConstraintChecker& checker, const schema::Task& task,
+std::optional<NumaChoice> choose_numa_node(model::ConstraintChecker& checker, const schema::Task& task, GpuUse use,
                                            const std::vector<uint64_t>& nodes, const DeviceLedger& devices,
                                            const DeviceLedger::Pick& anywhere) {
   if (nodes.empty()) return std::nullopt;
@@ -29,14 +29,14 @@ std::optional<NumaChoice> choose_numa_node(model::ConstraintChecker& checker, co
     if (devices.is_near(anywhere, node)) return NumaChoice{node, anywhere};
   }
   for (const uint64_t node : nodes) {
-    DeviceLedger::Pick near = devices.only_near(node, {}).pick(checker, task);
+    DeviceLedger::Pick near = devices.only_near(node, {}).pick(checker, task, use);
     if (near.ok() && near.matched_weight >= anywhere.matched_weight) return NumaChoice{node, std::move(near)};
   }
 
   const auto& listed = task.resources().numa().devices();
   if (!requires_numa(task) || listed.empty()) return NumaChoice{nodes.front(), anywhere};
   for (const uint64_t node : nodes) {
-    DeviceLedger::Pick near = devices.only_near(node, {listed.begin(), listed.end()}).pick(checker, task);
+    DeviceLedger::Pick near = devices.only_near(node, {listed.begin(), listed.end()}).pick(checker, task, use);
     if (near.ok()) return NumaChoice{node, std::move(near)};
   }
   return std::nullopt;
@@ -44,18 +44,18 @@ std::optional<NumaChoice> choose_numa_node(model::ConstraintChecker& checker, co
 
 }  // namespace
 
-std::string assign_hardware(model::ConstraintChecker& checker, const schema::Task& task, CoreLedger& cores,
+std::string assign_hardware(model::ConstraintChecker& checker, const schema::Task& task, GpuUse use, CoreLedger& cores,
                             DeviceLedger& devices, schema::AllocatedTaskResources& given) {
   const int64_t count = task.resources().cores();
   if (count > 0 && cores.free_cores() < count) return "cores";
 
   DeviceLedger::Pick pick;
-  if (task.resources().devices_size() > 0) pick = devices.pick(checker, task);
+  if (task.resources().devices_size() > 0) pick = devices.pick(checker, task, use);
   if (!pick.ok()) return pick.refusal;
 
   if (count > 0) {
     const std::vector<uint64_t> nodes = cores.numa_nodes_with_room(count, given.memory().memory_mb());
-    std::optional<NumaChoice> choice = choose_numa_node(checker, task, nodes, devices, pick);
+    std::optional<NumaChoice> choice = choose_numa_node(checker, task, use, nodes, devices, pick);
     if (!choice && requires_numa(task)) return std::string(kNoNumaNode);
     if (choice) pick = std::move(choice->devices);
 

@@ -47,7 +47,8 @@ class TaskHardware : public testing::Test {
     }
 
     schema::AllocatedTaskResources given;
-    if (std::string refusal = assign_hardware(checker_, task, cores_, devices_, given); !refusal.empty())
+    if (std::string refusal = assign_hardware(checker_, task, GpuUse::kExclusive, cores_, devices_, given);
+        !refusal.empty())
       return refusal;
 
     const auto& ids = given.cpu().reserved_cores();

@@ -295,6 +295,7 @@ void ImagePinning::ask_node(Context& context, const schema::Job& job, Subject& s
   question.request.set_with_alloc_credentials(pull.lacks_credentials);
   schema::Task& asked = *question.request.mutable_task();
   asked = std::move(pull.task);
+  if (!task.resources().devices().empty()) asked.mutable_resources()->add_devices();
 
   if (!context.nodes) context.nodes.emplace(context.snapshot, job);
   const bool needs_alloc = subject.ran_unpinned || question.request.with_alloc_credentials();
@@ -355,6 +356,9 @@ endpoint::Outcome<> ImagePinning::settle(const Subject& subject, schema::Job& jo
   pin.set_digest(digest);
   pin.set_follows_tag(subject.follows_tag);
   pin.set_unpinned_digest(subject.last ? subject.last->unpinned_digest() : former);
+  if (digest == found) *pin.mutable_gpu_requirements() = answer.gpu_requirements();
+  if (subject.last && digest == former && pin.gpu_requirements().empty())
+    *pin.mutable_gpu_requirements() = subject.last->gpu_requirements();
   if (found.empty() || former.empty() || found == former) return {};
 
   schema::MovedImage& moved = report.moved.emplace_back();

@@ -6,6 +6,7 @@
 //   read PATH            the first 2 KiB of a file. CODE is an errno
 //   head PATH            its first 8 bytes as a signed number
 //   write PATH TEXT      CODE is an errno
+//   open PATH            opens and closes a device node. CODE is an errno
 //   attach LIBRARY       loads NVML and opens the card. CODE is NVML's, here and below
 //   call SYMBOL ARG...   an NVML function. ARG is an integer, "card", or room for a result, which TEXT then holds:
 //                        "int", "int2" (two of 32 bits), "long3" (three of 64 bits) or "text"
@@ -97,6 +98,11 @@ int write_file(const char* path, const char* text) {
   const int code = write(file, text, strlen(text)) < 0 ? errno : 0;
   close(file);
   return code;
+}
+
+int open_node(const char* path) {
+  const int file = open(path, O_RDONLY | O_CLOEXEC);
+  return file < 0 ? errno : close(file);
 }
 
 int attach(Nvml& nvml, const char* library, const char* address, Reply& reply) {
@@ -195,6 +201,7 @@ class Session {
     while (command != nullptr && count < kMostArguments + 2) words[count++] = strsep(&command, "\t");
     if (count == 2 && is(words[0], "read")) return read_file(words[1], reply.text, sizeof reply.text - 1);
     if (count == 2 && is(words[0], "head")) return read_head(words[1], reply);
+    if (count == 2 && is(words[0], "open")) return open_node(words[1]);
     if (count == 3 && is(words[0], "write")) return write_file(words[1], words[2]);
     if (count == 2 && is(words[0], "attach")) {
       snprintf(undo_.library, sizeof undo_.library, "%s", words[1]);

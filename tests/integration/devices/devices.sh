@@ -51,7 +51,7 @@ groups() { node_json | jq -r '[.NodeResources.Devices[] | "\(.Vendor)/\(.Type)/\
 expect_text "six cards have Nomad's names, and consoles are no GPUs" \
   '^nvidia/gpu/NVIDIA GeForce RTX 3080:2,nvidia/gpu/NVIDIA GeForce RTX 3060:1,amd/gpu/AMD Radeon RX 6800 XT:2,intel/gpu/8086:56a0:1,host/gpio/pins:1,host/serial/zigbee:1$' groups
 attributes() { node_json | jq -r '.NodeResources.Devices[0].Attributes | to_entries | sort_by(.key) | map("\(.key)=\(.value.Int // .value.String)\(.value.Unit)") | join(" ")'; }
-expect_text "and Nomad's attributes" '^bar1=256MiB cores_clock=2100MHz display_state=Disabled driver_version=550.163.01 kernel_driver=nvidia memory=10240MiB memory_clock=9501MHz pci_bandwidth=31504MB/s .* persistence_mode=Disabled power=320W' attributes
+expect_text "and Nomad's attributes" '^bar1=256MiB brand=geforce compute_capability=8.6 cores_clock=2100MHz cuda_version=12.4 display_state=Disabled driver_version=550.163.01 kernel_driver=nvidia memory=10240MiB memory_clock=9501MHz pci_bandwidth=31504MB/s .* persistence_mode=Disabled power=320W' attributes
 expect_text "the node counts them" 'gpu.count += 6$' node_status -verbose
 expect_text "node status shows an NVIDIA card's sensors" '0000:01:00.0 .*RTX 3080 +true +98 % +61 C +187/320 W +45 % +512/10240 MiB' node_status
 expect_text "and an AMD card's" '0000:04:00.0 .*6800 XT +true +97 % +58 C +182/255 W +40 % +1024/16384 MiB' node_status

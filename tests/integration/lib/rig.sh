@@ -26,7 +26,7 @@ pci_card() {
 nvidia_card() {
   pci_card "$1" 10de 2206 nvidia
   put "$nvml/$(slot "$1")" "uuid=GPU-$1" "name=NVIDIA GeForce $2" "minor=$1" "memory_mib=$3" celsius=61 limit=320000 \
-    fan0=45 manual0=0 memory_offset=0
+    fan0=45 manual0=0 memory_offset=0 driver=550.163.01 cuda=12040 brand=5
 }
 drm_nodes() {
   mkdir -p "$(pci "$1")/drm/"{"card$1","renderD$((128 + $1))"}

@@ -55,7 +55,10 @@ static int pair(int* low, int low_value, int* high, int high_value) {
 }
 
 int nvmlInitWithFlags(unsigned flags) { return kOk; }
-int nvmlSystemGetDriverVersion(char* text, unsigned size) { return snprintf(text, size, "550.163.01") < 0; }
+int nvmlSystemGetDriverVersion(char* text, unsigned size) { return get_text("driver", text, size); }
+int nvmlSystemGetCudaDriverVersion(int* version) { return get("cuda", version); }
+int nvmlDeviceGetBrand(void* card, int* brand) { return get("brand", brand); }
+int nvmlDeviceGetCudaComputeCapability(void* card, int* major, int* minor) { return pair(major, 8, minor, 6); }
 
 int nvmlDeviceGetHandleByPciBusId_v2(const char* address, void** card) {
   Dl_info self;
