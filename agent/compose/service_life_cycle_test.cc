@@ -79,6 +79,7 @@ constexpr KeyOutcome kKeyOutcomes[] = {
     {"gpus: [{count: 2}]", "count = 2", "steppe_all_devices"},
     {"gpus: [{device_ids: ['1', GPU-a]}]", "set_contains value = GPU-a", "steppe_all_devices"},
     {"gpus: [{device_ids: ['0,2']}]", "set_contains value = 2"},
+    {"gpus: [{device_ids: ['0']}]", "nvidia/gpu"},
     {"gpus: [{device_ids: ['1'], count: 1}]", "either count or device_ids"},
     {"devices: [/dev/dri/card0, /dev/net/tun]", "set_contains value = dri", "value = net"},
 

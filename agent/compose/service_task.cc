@@ -220,10 +220,10 @@ void read_gpus(Translator& all, const Node& request, HclBlock& resources, std::s
     return;
   }
 
-  // One block takes cards of one model only. Docker also reads "0,1" as two ids.
+  // One block takes cards of one model only. Docker also reads "0,1" as two ids, and counts NVIDIA's cards alone.
   for (const std::string& listed : ids) {
     for (const std::string_view id : split(listed, ',')) {
-      resources.add("device " + hcl_text(name))
+      resources.add("device " + hcl_text(driver.empty() ? "nvidia/gpu" : name))
           .add("constraint")
           .set("attribute", "\"${device.ids}\"")
           .set_text("operator", "set_contains")
