@@ -1,10 +1,11 @@
 import js from "@eslint/js";
+import { defineConfig } from "eslint/config";
 import hooks from "eslint-plugin-react-hooks";
 import typescript from "typescript-eslint";
 
 const markup = "Data from the cluster must stay text.";
 
-export default typescript.config({
+export default defineConfig({
   files: ["src/**/*.{ts,tsx}"],
   extends: [js.configs.recommended, typescript.configs.strict],
   plugins: { "react-hooks": hooks },

@@ -44,8 +44,9 @@ export default function DeployImage() {
             <label key={key} class="field">
               <span>{label}</span>
               <input
-                type={key === "secretValue" ? "password" : "text"}
-                autocomplete={key === "secretValue" ? "new-password" : "off"}
+                {...(key === "secretValue"
+                  ? { type: "password", autocomplete: "new-password" }
+                  : { type: "text", autocomplete: "off" })}
                 autocapitalize="off"
                 spellcheck={false}
                 value={form[key]}

@@ -33,7 +33,7 @@ function clock(plot: uPlot, second: number): string {
 /** The axis starts at zero and includes the limit, so that a small change looks small. */
 export default function Chart({ title, time, lines, limit = 0, format }: ChartProps) {
   const box = useRef<HTMLDivElement>(null);
-  const plot = useRef<uPlot>();
+  const plot = useRef<uPlot>(undefined);
   const labels = JSON.stringify(lines.map((line) => line.label));
   useEffect(() => {
     const element = box.current;

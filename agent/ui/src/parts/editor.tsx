@@ -31,7 +31,7 @@ const colours = HighlightStyle.define([
 /** Tab moves the focus, as elsewhere on the page. */
 export default function Editor({ label, value, onChange }: EditorProps) {
   const box = useRef<HTMLDivElement>(null);
-  const view = useRef<EditorView>();
+  const view = useRef<EditorView>(undefined);
   const changed = useRef(onChange);
   changed.current = onChange;
   const typed = useRef("");
