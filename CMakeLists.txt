@@ -1,4 +1,4 @@
-cmake_minimum_required(VERSION 3.28)
+cmake_minimum_required(VERSION 4.4)
 project(steppe VERSION 0.3.0 LANGUAGES C CXX)
 
 # Two trees: `release` is what ships; `asan` adds ASan, UBSan and fuzzing instrumentation and is shared by unit tests
@@ -15,6 +15,7 @@ if(CMAKE_CROSSCOMPILING)
   set(BUILD_TESTING OFF)
 endif()
 
+set(CMAKE_C_STANDARD 23)
 set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)

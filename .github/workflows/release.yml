@@ -16,7 +16,8 @@ jobs:
       image: debian:13
       options: --privileged --init # The build root needs mount namespaces.
     steps:
-      - run: apt-get update && apt-get install -y ca-certificates git
+      - run: apt-get update && apt-get install -y bzip2 ca-certificates git rustup
+      - uses: mamba-org/setup-micromamba@v2
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0 # The version comes from the tag.

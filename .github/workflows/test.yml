@@ -16,7 +16,8 @@ jobs:
       # The tests need namespaces and loop devices.
       options: --privileged --init --volume /dev:/dev
     steps:
-      - run: apt-get update && apt-get install -y ca-certificates git python3
+      - run: apt-get update && apt-get install -y bzip2 ca-certificates git python3 rustup
+      - uses: mamba-org/setup-micromamba@v2
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0 # The linters compare with an earlier commit.

@@ -5,6 +5,7 @@ The libraries are those that the linker read, the crates those of `cargo tree`, 
 file. It fails for a component whose licence is not listed here, so that somebody reads what that licence asks.
 """
 
+import html
 import io
 import json
 import os
@@ -12,6 +13,7 @@ import re
 import subprocess
 import sys
 import tarfile
+import textwrap
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -37,15 +39,14 @@ LIBRARY_LICENCES = {
     "openssl": "Apache-2.0",
     "protobuf": "BSD-3-Clause",
     "re2": "BSD-3-Clause",
-    "rustc": "MIT",
     "systemd": "LGPL-2.1",
     "utfcpp": "BSL-1.0",
     "util-linux": "LGPL-2.1",
     "xz-utils": "0BSD",
     "zlib": "Zlib",
 }
-# The linker sees neither the headers of Boost and utfcpp nor Rust's standard library as files of their own.
-UNLINKED_PACKAGES = ["libboost1.83-dev", "libstd-rust-dev", "libutfcpp-dev"]
+# The linker does not see the headers of Boost and utfcpp.
+UNLINKED_PACKAGES = ["libboost1.83-dev", "libutfcpp-dev"]
 # Of alternatives, the first one here is chosen. MPL-2.0 and the LGPL ask for more than a notice: see PREFACE.
 ACCEPTED_LICENCES = ["Apache-2.0", "MIT", "BSD-2-Clause", "BSD-3-Clause", "ISC", "MPL-2.0"]
 
@@ -130,6 +131,14 @@ def crates() -> Iterator[Component]:
         yield unpacked(f"crate {name} {version}", licence, folder)
 
 
+def rust_library() -> Component:
+    page = Path(output_of("rustc", "--print", "sysroot").strip(), "share/doc/rust/COPYRIGHT-library.html").read_text()
+    # Most paragraphs are licences that many of its crates repeat.
+    paragraphs = (" ".join(one.split()) for one in html.unescape(re.sub("<[^>]*>", "", page)).split("\n\n"))
+    notice = "\n\n".join(textwrap.fill(one, 120) for one in dict.fromkeys(paragraphs) if one)
+    return Component(f"library rustc {output_of('rustc', '--version').split()[1]}", "MIT", notice)
+
+
 def ui_packages() -> Iterator[Component]:
     for path, package in json.loads(Path("agent/ui/package-lock.json").read_text())["packages"].items():
         if path and not package.get("dev"):
@@ -142,7 +151,7 @@ def print_section(title: str, text: str) -> None:
 
 
 def main() -> None:
-    components = sorted({*libraries(), *crates(), *ui_packages()})
+    components = sorted({*libraries(), rust_library(), *crates(), *ui_packages()})
     print(PREFACE)
     for component in components:
         print(f"  {component.name}: {component.licence}")

@@ -10,13 +10,12 @@ endif()
 set(engine_library ${CMAKE_CURRENT_BINARY_DIR}/libsteppe_engines.a)
 set(engine_target)
 if(CMAKE_CROSSCOMPILING)
-  # For another processor: Rust's own libraries for it are in the toolchain's root.
-  set(engine_target STEPPE_RUST_TARGET=${STEPPE_RUST_TARGET} STEPPE_RUST_SYSROOT=${CMAKE_SYSROOT}/usr)
+  set(engine_target STEPPE_RUST_TARGET=${STEPPE_RUST_TARGET})
 endif()
 add_custom_command(
   OUTPUT ${engine_library}
   COMMAND ${CMAKE_COMMAND} -E env CARGO_TARGET_DIR=${STEPPE_CARGO_TARGET} ${engine_target} ${CMAKE_CURRENT_SOURCE_DIR}/build ${engine_library}
-  DEPENDS ${engine_sources} Cargo.toml Cargo.lock lib.rs build
+  DEPENDS ${engine_sources} Cargo.toml Cargo.lock rust-toolchain.toml lib.rs build
   COMMENT "Building the engines (cargo)" VERBATIM)
 add_custom_target(steppe_engines_build DEPENDS ${engine_library})
 add_library(steppe::engines STATIC IMPORTED GLOBAL)

@@ -56,7 +56,7 @@ start_s3() {
       -volume.max 32 -s3 -s3.config s3.json >s3.log 2>&1 &
   else
     PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=/cache/stand-ins/moto/usr/lib/python3/dist-packages \
-      python3 -m moto.server -H "$gateway" -p 8333 >s3.log 2>&1 &
+      /usr/bin/python3 -m moto.server -H "$gateway" -p 8333 >s3.log 2>&1 &
   fi
   disown
   await s3 backups -X PUT

@@ -83,10 +83,12 @@ fn hand_out(bytes: Vec<u8>, out: *mut OutBytes) {
 /// # Safety
 /// `data` is null with `len` 0, or points at `len` readable bytes that outlive the call.
 unsafe fn view<'a>(data: *const u8, len: usize) -> &'a [u8] {
-    if len == 0 {
-        return &[];
+    unsafe {
+        if len == 0 {
+            return &[];
+        }
+        std::slice::from_raw_parts(data, len)
     }
-    std::slice::from_raw_parts(data, len)
 }
 
 fn code(outcome: core::Outcome) -> Code {
@@ -106,106 +108,124 @@ fn index_code(outcome: std::result::Result<u64, Code>, index: &mut u64) -> Code 
 /// # Safety
 /// The contract of every function here: pointers are valid for the call, handles come from
 /// steppe_raft_new() and were not freed.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn steppe_raft_new(settings: &Settings, saved: *const u8, len: usize, out: *mut *mut Core) -> Code {
-    match Core::new(settings, view(saved, len)) {
-        Ok(core) => {
-            *out = Box::into_raw(Box::new(core));
-            Code::Ok
+    unsafe {
+        match Core::new(settings, view(saved, len)) {
+            Ok(core) => {
+                *out = Box::into_raw(Box::new(core));
+                Code::Ok
+            }
+            Err(code) => code,
         }
-        Err(code) => code,
     }
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn steppe_raft_free(core: *mut Core) {
-    drop(Box::from_raw(core));
-}
-
-#[no_mangle]
-pub unsafe extern "C" fn steppe_raft_free_bytes(bytes: OutBytes) {
-    if !bytes.data.is_null() {
-        drop(Box::from_raw(std::ptr::slice_from_raw_parts_mut(bytes.data, bytes.len)));
+    unsafe {
+        drop(Box::from_raw(core));
     }
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn steppe_raft_free_bytes(bytes: OutBytes) {
+    unsafe {
+        if !bytes.data.is_null() {
+            drop(Box::from_raw(std::ptr::slice_from_raw_parts_mut(bytes.data, bytes.len)));
+        }
+    }
+}
+
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn steppe_raft_tick(core: &mut Core) {
     core.tick();
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn steppe_raft_tick_heartbeat(core: &mut Core) {
     core.tick_heartbeat();
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn steppe_raft_set_election_timeout(core: &mut Core, ticks: u64) -> Code {
     code(core.set_election_timeout(ticks))
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn steppe_raft_campaign(core: &mut Core) -> Code {
     code(core.campaign())
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn steppe_raft_step(core: &mut Core, data: *const u8, len: usize) -> Code {
-    code(core.step(view(data, len)))
+    unsafe {
+        code(core.step(view(data, len)))
+    }
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn steppe_raft_propose(core: &mut Core, data: *const u8, len: usize, index: &mut u64) -> Code {
-    index_code(core.propose(view(data, len)), index)
+    unsafe {
+        index_code(core.propose(view(data, len)), index)
+    }
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn steppe_raft_propose_conf_change(core: &mut Core, data: *const u8, len: usize, index: &mut u64) -> Code {
-    index_code(core.propose_conf_change(view(data, len)), index)
+    unsafe {
+        index_code(core.propose_conf_change(view(data, len)), index)
+    }
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn steppe_raft_apply_conf_change(core: &mut Core, data: *const u8, len: usize, out: *mut OutBytes) -> Code {
-    let mut writer = Writer::default();
-    let done = code(core.apply_conf_change(view(data, len), &mut writer));
-    hand_out(writer.bytes, out);
-    done
+    unsafe {
+        let mut writer = Writer::default();
+        let done = code(core.apply_conf_change(view(data, len), &mut writer));
+        hand_out(writer.bytes, out);
+        done
+    }
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn steppe_raft_apply_conf_entry(core: &mut Core, kind: u8, data: *const u8, len: usize, out: *mut OutBytes) -> Code {
-    let mut writer = Writer::default();
-    let done = code(core.apply_conf_entry(kind, view(data, len), &mut writer));
-    hand_out(writer.bytes, out);
-    done
+    unsafe {
+        let mut writer = Writer::default();
+        let done = code(core.apply_conf_entry(kind, view(data, len), &mut writer));
+        hand_out(writer.bytes, out);
+        done
+    }
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn steppe_raft_transfer_leader(core: &mut Core, to: u64) -> Code {
     code(core.transfer_leader(to))
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn steppe_raft_read_index(core: &mut Core, data: *const u8, len: usize) -> Code {
-    code(core.read_index(view(data, len)))
+    unsafe {
+        code(core.read_index(view(data, len)))
+    }
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn steppe_raft_report_unreachable(core: &mut Core, peer: u64) {
     core.report_unreachable(peer);
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn steppe_raft_report_snapshot(core: &mut Core, peer: u64, ok: u8) {
     core.report_snapshot(peer, ok != 0);
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn steppe_raft_has_ready(core: &Core) -> u8 {
     core.has_ready() as u8
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn steppe_raft_ready(core: &mut Core, out: *mut OutBytes) -> Code {
     let mut writer = Writer::default();
     let done = code(core.ready(&mut writer));
@@ -213,39 +233,43 @@ pub unsafe extern "C" fn steppe_raft_ready(core: &mut Core, out: *mut OutBytes) 
     done
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn steppe_raft_persisted(core: &mut Core, number: u64) -> Code {
     code(core.persisted(number))
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn steppe_raft_applied(core: &mut Core, index: u64) -> Code {
     code(core.applied(index))
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn steppe_raft_snapshot_taken(core: &mut Core, index: u64, conf: *const u8, len: usize) -> Code {
-    code(core.snapshot_taken(index, view(conf, len)))
+    unsafe {
+        code(core.snapshot_taken(index, view(conf, len)))
+    }
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn steppe_raft_compact(core: &mut Core, index: u64) -> Code {
     code(core.compact(index))
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn steppe_raft_status(core: &Core, out: *mut Status) {
-    *out = core.status();
+    unsafe {
+        *out = core.status();
+    }
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn steppe_raft_conf_state(core: &Core, out: *mut OutBytes) {
     let mut writer = Writer::default();
     core.conf_state(&mut writer);
     hand_out(writer.bytes, out);
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn steppe_raft_progress(core: &Core, out: *mut OutBytes) {
     let mut writer = Writer::default();
     core.progress(&mut writer);
@@ -253,53 +277,59 @@ pub unsafe extern "C" fn steppe_raft_progress(core: &Core, out: *mut OutBytes) {
 }
 
 /// A flat message record to the bytes that peers exchange.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn steppe_raft_encode_message(data: *const u8, len: usize, out: *mut OutBytes) -> Code {
-    let mut reader = Reader::new(view(data, len));
-    let message = reader.message();
-    let bytes = message.as_ref().map(|m| m.encode_to_vec()).unwrap_or_default();
-    hand_out(bytes, out);
-    if message.is_some() && reader.done() {
-        Code::Ok
-    } else {
-        Code::BadMessage
+    unsafe {
+        let mut reader = Reader::new(view(data, len));
+        let message = reader.message();
+        let bytes = message.as_ref().map(|m| m.encode_to_vec()).unwrap_or_default();
+        hand_out(bytes, out);
+        if message.is_some() && reader.done() {
+            Code::Ok
+        } else {
+            Code::BadMessage
+        }
     }
 }
 
 /// And back.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn steppe_raft_decode_message(data: *const u8, len: usize, out: *mut OutBytes) -> Code {
-    let mut writer = Writer::default();
-    let decoded = raft::eraftpb::Message::decode(view(data, len));
-    if let Ok(message) = &decoded {
-        writer.message(message);
-    }
-    hand_out(writer.bytes, out);
-    if decoded.is_ok() {
-        Code::Ok
-    } else {
-        Code::BadMessage
+    unsafe {
+        let mut writer = Writer::default();
+        let decoded = raft::eraftpb::Message::decode(view(data, len));
+        if let Ok(message) = &decoded {
+            writer.message(message);
+        }
+        hand_out(writer.bytes, out);
+        if decoded.is_ok() {
+            Code::Ok
+        } else {
+            Code::BadMessage
+        }
     }
 }
 
 /// The change inside a committed entry, as propose_conf_change() takes it.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn steppe_raft_decode_change(kind: u8, data: *const u8, len: usize, out: *mut OutBytes) -> Code {
-    let change = core::decode_change(kind, view(data, len));
-    let mut writer = Writer::default();
-    if let Some(change) = &change {
-        writer.u8(change.transition as u8);
-        writer.count(change.changes.len());
-        for single in &change.changes {
-            writer.u8(single.change_type as u8);
-            writer.u64(single.node_id);
+    unsafe {
+        let change = core::decode_change(kind, view(data, len));
+        let mut writer = Writer::default();
+        if let Some(change) = &change {
+            writer.u8(change.transition as u8);
+            writer.count(change.changes.len());
+            for single in &change.changes {
+                writer.u8(single.change_type as u8);
+                writer.u64(single.node_id);
+            }
+            writer.blob(&change.context);
         }
-        writer.blob(&change.context);
-    }
-    hand_out(writer.bytes, out);
-    if change.is_some() {
-        Code::Ok
-    } else {
-        Code::BadChange
+        hand_out(writer.bytes, out);
+        if change.is_some() {
+            Code::Ok
+        } else {
+            Code::BadChange
+        }
     }
 }

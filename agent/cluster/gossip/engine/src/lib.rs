@@ -28,47 +28,47 @@ impl View {
     }
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "C" fn steppe_gossip_new(seed: u64, name: View, card: View) -> Box<Swim> {
     Box::new(Swim::new(seed, name.bytes(), card.bytes()))
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "C" fn steppe_gossip_free(_swim: Box<Swim>) {}
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "C" fn steppe_gossip_receive(swim: &mut Swim, now: i64, packet: View) -> bool {
     swim.at(now).receive(packet.bytes())
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "C" fn steppe_gossip_merge(swim: &mut Swim, now: i64, state: View) -> bool {
     swim.at(now).merge(state.bytes())
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "C" fn steppe_gossip_set_card(swim: &mut Swim, now: i64, card: View) {
     swim.at(now).set_card(card.bytes());
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "C" fn steppe_gossip_forget(swim: &mut Swim, name: View) {
     swim.forget(name.bytes());
 }
 
 /// Does what is due, and says when the next thing is.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "C" fn steppe_gossip_advance(swim: &mut Swim, now: i64) -> i64 {
     swim.at(now).advance()
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "C" fn steppe_gossip_state(swim: &Swim, user: *mut c_void, take: extern "C" fn(*mut c_void, View)) {
     take(user, View::of(&swim.state()));
 }
 
 /// `take` gets name, card and whether it is alive, for each member but this one.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "C" fn steppe_gossip_members(
     swim: &Swim,
     user: *mut c_void,
@@ -81,7 +81,7 @@ pub extern "C" fn steppe_gossip_members(
 }
 
 /// `take` gets the receiver's card and the packet, for each that waits to be sent.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "C" fn steppe_gossip_drain(swim: &mut Swim, user: *mut c_void, take: extern "C" fn(*mut c_void, View, View)) {
     for (to, packet) in swim.drain() {
         take(user, View::of(&to.card), View::of(&packet));
