@@ -23,6 +23,8 @@ set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 set(CMAKE_FIND_LIBRARY_SUFFIXES .a .so)  # static where Debian has a static library
+# CMake also searches its own installation, which in the build root has libraries that are not Debian's.
+set(CMAKE_SYSTEM_PREFIX_PATH /usr/local /usr /)
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 set(CMAKE_COMPILE_WARNING_AS_ERROR ${STEPPE_WERROR})
 
