@@ -58,7 +58,7 @@ class Answer:
     available_mib: float
 
     @staticmethod
-    def parse(text: str) -> "Answer":
+    def parse(text: str) -> Answer:
         fields = {words[0]: words[1:] for words in map(str.split, text.splitlines()) if words}
         return Answer(int(fields["uptime"][0]) / 1e9, int(fields["powered"][0]) / 1e9, int(fields["cpu"][3]) / 100,
                       int(fields["cpu"][4]) / 100, int(fields["MemAvailable:"][0]) / 1024)

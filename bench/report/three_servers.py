@@ -117,7 +117,7 @@ class Cluster:
         self.asked = self.addresses[0]
         self.token = ""
 
-    def __enter__(self) -> "Cluster":
+    def __enter__(self) -> Cluster:
         return self
 
     def __exit__(self, failure: object, *_: object) -> None:

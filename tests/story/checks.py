@@ -35,7 +35,7 @@ class Before:
     hosts: list[str]
 
     @staticmethod
-    def of(world: World) -> "Before":
+    def of(world: World) -> Before:
         tasks = {name: tasks_of(world, project) for name, project in world.projects.items()}
         return Before(time.time(), tasks, list(world.hosts))
 

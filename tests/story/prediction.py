@@ -17,7 +17,7 @@ class Prediction:
     followed: list[list[str]] = field(default_factory=list)  # the advised commands that the owner has run since
 
     @staticmethod
-    def ask(owner: Owner, host: str) -> "Prediction":
+    def ask(owner: Owner, host: str) -> Prediction:
         asked_at = time.time()
         effects = owner.query("health", "-without", host, accept=(0, 2))["Effects"]
         for one in effects:

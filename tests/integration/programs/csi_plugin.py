@@ -8,6 +8,8 @@ ROOT/calls. While ROOT/lie exists, publishing mounts nothing. Messages are read 
 specification, so that nothing is shared with the agent's own definitions.
 """
 
+from __future__ import annotations  # Debian's Python runs it, for its gRPC.
+
 import ctypes
 import os
 import shutil
@@ -65,7 +67,7 @@ class Message:
     def text(self, number: int) -> str:
         return self.parts.get(number, [b""])[0].decode()
 
-    def inner(self, number: int) -> "Message":
+    def inner(self, number: int) -> Message:
         return Message(self.parts.get(number, [b""])[0])
 
     def pairs(self, number: int) -> dict[str, str]:

@@ -27,7 +27,7 @@ class Lease:
     """Of a token or of a secret. That of a secret ends with the token that has read it."""
 
     term: int
-    parent: "Lease | None" = None
+    parent: Lease | None = None
     about: dict[str, Any] = field(default_factory=dict)
     renewed: float = field(default_factory=time.monotonic)
 
