@@ -227,7 +227,8 @@ TEST_F(Signed, TakesWhatUkifyMakes) {
   std::ofstream(path("linux"), std::ios::binary) << std::string(5000, 'k');
   std::ofstream(path("initrd"), std::ios::binary) << std::string(700, 'i');
   std::ofstream(path("osrel")) << "ID=steppe\nIMAGE_ID=steppe\nIMAGE_VERSION=1.2\n";
-  run("ukify build --stub /usr/lib/systemd/boot/efi/linuxx64.efi.stub --linux " + path("linux") + " --uname 6.12 --initrd " +
+  // Its modules are those of the distribution's Python.
+  run("PATH=/usr/bin ukify build --stub /usr/lib/systemd/boot/efi/linuxx64.efi.stub --linux " + path("linux") + " --uname 6.12 --initrd " +
       path("initrd") + " --cmdline quiet --os-release @" + path("osrel") + " --section .steppe:@" + path("steppe.bin") + " --output " +
       path("uki.efi"));
   std::string file = sign(slurp(path("uki.efi")), "ours");
