@@ -4,7 +4,7 @@
 sushy_tools=/cache/stand-ins/sushy-tools-2.2.0
 if [ $$ != 1 ] && [ ! -d $sushy_tools ]; then
   unfinished=$(mktemp -du "$sushy_tools.XXXXXX")
-  PIP_CERT=${CARGO_HTTP_CAINFO:-} /src/tests/integration/online pip install --quiet --root-user-action=ignore \
+  PIP_CERT=${CARGO_HTTP_CAINFO:-} /src/tests/integration/online python3 -m pip install --quiet --root-user-action=ignore \
     --disable-pip-version-check --only-binary :all: --target "$unfinished" sushy-tools==2.2.0 || exit 1
   mv -T "$unfinished" $sushy_tools || rm -rf "$unfinished"
 fi
