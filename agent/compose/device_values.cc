@@ -77,8 +77,23 @@ std::string stored_text(Service& service, std::string_view hint, std::string_vie
   return std::format("(scratch.Get \"{}\")", item);
 }
 
+// Returns the expression for ${NAME:+alternative} with the device's value, unless that names another variable.
+std::optional<std::string> own_alternative(const std::string& variable, std::string_view alternative) {
+  bool names_other = false;
+  const Result<Interpolated> marked = interpolate(alternative, [&](std::string_view name) {
+    names_other = names_other || name != variable;
+    return std::optional(std::string_view(&kUseMark, 1));
+  });
+  if (!marked.ok() || names_other) return std::nullopt;
+
+  const std::string own = std::format("(or {})", own_value(variable));
+  std::vector<std::string> terms;
+  for (const std::string_view part : split(marked->text, kUseMark)) terms.push_back(template_text(part));
+  return std::format("(and {} (print {}))", own, join(terms, " " + own + " "));
+}
+
 // Returns the template's expression for a text in which the device's values replace the fleet's.
-std::string composed(Service& service, const Node& value) {
+std::string composed(Translator& all, Service& service, const Node& value) {
   const std::string_view text = value.text;
   std::vector<std::string> terms;
   size_t done = 0;
@@ -86,7 +101,12 @@ std::string composed(Service& service, const Node& value) {
     add_written_text(text.substr(done, use.at - done), terms);
     const std::string_view fleets = text.substr(use.at, use.size);
     const std::string otherwise = use.is_private ? stored_text(service, use.name, fleets) : template_text(fleets);
-    terms.push_back(use.name.empty() ? otherwise : std::format("(or {} {})", own_value(use.name), otherwise));
+    const std::optional<std::string> own =
+        use.alternative ? own_alternative(use.name, *use.alternative) : own_value(use.name);
+    if (!own)
+      all.report.note(value,
+                      std::format("${{{}:+...}} takes no device's value, since it names another variable", use.name));
+    terms.push_back(own ? std::format("(or {} {})", *own, otherwise) : otherwise);
     done = use.at + use.size;
   }
   add_written_text(text.substr(done), terms);
@@ -106,7 +126,7 @@ bool add_device_variable(Translator& all, Service& service, const Node& entry) {
     return false;
   }
 
-  const std::string otherwise = composed(service, entry);
+  const std::string otherwise = composed(all, service, entry);
   service.device_lines += std::format("{}={{{{ or {} {} | toJSON }}}}\n", entry.key, own_value(entry.key), otherwise);
   return true;
 }
@@ -132,7 +152,7 @@ void find_uses_in_words(Translator& all, const Node& command, std::vector<Node>&
         word.text += c;
         continue;
       }
-      word.uses.push_back({next->name, word.text.size(), next->size, next->is_private});
+      word.uses.emplace_back(*next).at = word.text.size();
       word.text += command.text.substr(next->at, next->size);
       ++next;
     }
@@ -153,7 +173,7 @@ std::string word_value(Translator& all, Service& service, const Node& word, std:
   if (!all.has_device_values || (word.uses.empty() && !has_node_reference(word)))
     return service.config_value(word, hint);
 
-  const std::string name = std::format("STEPPE_WORD_{}", ++service.device_words), value = composed(service, word);
+  const std::string name = std::format("STEPPE_WORD_{}", ++service.device_words), value = composed(all, service, word);
   service.device_lines += std::format("{}={{{{ toJSON {} }}}}\n", name, value);
   return std::format("\"${{{}}}\"", name);
 }

@@ -42,14 +42,14 @@ class Interpolator {
 
       const size_t at = out.text.size(), values_before = values_;
       std::optional<std::string_view> used;
+      std::optional<std::string> alternative;
       if (text.starts_with('{')) {
         const size_t end = closing_brace(text.substr(1));
         if (end == kNowhere) return malformed();
         STEPPE_TRY_VOID(add_braced(text.substr(1, end), depth));
         used = leading_name(text.substr(1));
-        if (const std::string_view form = text.substr(1 + used->size());
-            form.starts_with('+') || form.starts_with(":+"))
-          used = "";
+        const std::string_view form = text.substr(1, end).substr(used->size());
+        if (form.starts_with('+') || form.starts_with(":+")) alternative = form.substr(form.find('+') + 1);
         text.remove_prefix(end + 2);
       } else if (const std::string_view name = leading_name(text); !name.empty()) {
         add_value(name, lookup_(name));
@@ -60,7 +60,7 @@ class Interpolator {
         if (text.starts_with('$')) text.remove_prefix(1);
       }
       if (depth == 0 && used)
-        out.uses.push_back({std::string(*used), at, out.text.size() - at, values_ > values_before});
+        out.uses.push_back({std::string(*used), at, out.text.size() - at, values_ > values_before, alternative});
       if (out.text.size() > kMaxValueBytes) return {Code::kInvalid, "the value is longer than 1 MiB"};
     }
     out.text += text;

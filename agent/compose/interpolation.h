@@ -21,9 +21,10 @@ Lookup lookup_in(const Variables& variables);
 
 // Where a text has the value of a variable, or its default.
 struct VariableUse {
-  std::string name;  // is empty for ${NAME:+other}
+  std::string name;
   size_t at = 0, size = 0;
   bool is_private = false;  // It is no default from the file.
+  std::optional<std::string> alternative = {};  // `other` of ${NAME:+other}, as it is written
 };
 
 struct Interpolated {

@@ -76,7 +76,7 @@ void resolve_plain(Node& node) {
 
 size_t weight_of(const Node& node, int& depth) {
   size_t out = sizeof(Node) + kMaxPathShown + node.key.size() + node.text.size() + node.written.size();
-  for (const VariableUse& use : node.uses) out += sizeof(use) + use.name.size();
+  for (const VariableUse& use : node.uses) out += sizeof(use) + use.name.size() + use.alternative.value_or("").size();
   int deepest = 0;
   for (const Node& item : node.items) {
     int below = 0;

@@ -120,10 +120,11 @@ int tell_conflict(Context& context, const std::string& index, const std::string&
   const std::string changed = at == 0 ? "It is not there, or locked. "
                                       : std::format("It was changed {}. ", date(number_in(*now, "ModifyTime")));
   context.ui().error("\nCheck-and-Set conflict\n");
-  return usage(context,
-               std::format("The check index given is {}, the server's is {}. {}To write nevertheless, put -force or "
-                           "-check-index={} before the path.",
-                           index, at, changed, at));
+  return usage(
+      context,
+      std::format("The check index given is {}, the server's is {}. {}To write nevertheless, put -force or "
+                  "-check-index={} before the path. That replaces all items; `steppe var patch` keeps the others.",
+                  index, at, changed, at));
 }
 
 }  // namespace

@@ -128,6 +128,27 @@ endpoint::Listing alloc_stubs(const state::Snapshot& snapshot, std::vector<state
   return listing_of<schema::AllocListStub>(snapshot, form, std::move(allocs), show);
 }
 
+endpoint::Listing job_alloc_stubs(const state::Snapshot& snapshot, std::vector<state::AllocView> allocs) {
+  std::vector<std::string_view> names;  // The snapshot keeps them valid. That of a removed node is empty.
+  names.reserve(allocs.size());
+  for (const state::AllocView& alloc : allocs) {
+    const std::optional<state::NodeView> node = snapshot.node(alloc.node_id());
+    names.push_back(node ? node->name() : "");
+  }
+
+  endpoint::Listing listing = alloc_stubs(snapshot, std::move(allocs), {});
+  for (endpoint::Listing::Run& run : listing.runs) {
+    for (size_t row = run.begin; row < run.end; ++row) run.name.append(1, '\0').append(names[row]);
+  }
+
+  listing.make = [make = std::move(listing.make), names = std::move(names)](size_t row) {
+    std::unique_ptr<endpoint::Message> stub = make(row);
+    if (!names[row].empty()) static_cast<schema::AllocListStub&>(*stub).set_node_name(std::string(names[row]));
+    return stub;
+  };
+  return listing;
+}
+
 endpoint::Listing whole_allocs(const state::Snapshot& snapshot, std::vector<state::AllocView> allocs) {
   const auto show = [](const state::AllocView& alloc, schema::Allocation* out) {
     *out = alloc.decode(state::WithJob::kYes);

@@ -21,6 +21,7 @@ services:
       - INTERVAL=60
       - URL=mqtt://meter:${PASSWORD}@${BROKER:-central}/$${meta.site}?$$x
       - OPTIONAL
+      - FLAG=${DEBUG:+--level=$DEBUG}
 YAML
 must steppe compose up
 at() { steppe compose exec -T -node "$1" "$2" sh -c "$3"; }
@@ -32,9 +33,11 @@ expect_text "a device without values has the fleet's, and its name" \
 expect "the fleet's secret is not in the job" not grep -q 'fleet .*secret' <(steppe job inspect meter)
 
 must steppe var put nomad/nodes/c1/meter INTERVAL=5 'PASSWORD=a "b" $c
-d' 'WORD=two words' OPTIONAL=on
+d' 'WORD=two words' OPTIONAL=on DEBUG=3
 until_text "its own variable overrides them" '^c1 5 mqtt://meter:a "b" \$c\|d@central/\?\$x on two words\|$' \
   eval 'values c1 | tr "\n" "|"'
+expect_text "also in an alternative" '^--level=3$' at c1 app 'echo $FLAG'
+expect_text "which another device lacks" '^none$' at c2 app 'echo ${FLAG:-none}'
 expect_text "only that device's service has restarted" '^c1/app=1 c1/db=0 c2/app=0 c2/db=0$' restarts
 
 must steppe node meta apply -node c2 BROKER=local site=north
@@ -58,4 +61,16 @@ until_text "a device that was offline follows" '^c1 60 ' values c1
 
 expect_text "alloc exec takes the device" '^STEPPE_NODE_NAME=c2$' steppe alloc exec -i=false -node c2 -task app meter env
 expect_text "a device without the job is named" 'no .*allocation.* on .*s1' not steppe alloc logs -node s1 meter
+
+echo 'namespace "default" { policy = "write" }' | steppe acl policy apply deploy - >/dev/null
+token=$(steppe acl token create -policy deploy -t '{{.SecretID}}')
+expect "a token without rights on nodes reads a device's logs" steppe compose logs -token "$token" -node c1 app
+
+first=$(node_id c1)
+must steppe cluster member update -name pump c1
+until_text "-node follows a device's new name" '^ran$' at pump db 'echo ran'
+must steppe cluster member update -name c1 c2
+second_is_c1() { [ "$(steppe compose exec -T -node c1 db sh -c 'echo $NOMAD_ALLOC_ID')" = "$second" ]; }
+second=$(query job/meter/allocations "map(select(.NodeID != \"$first\" and .TaskGroup == \"db\"))[0].ID")
+expect "and a name that has gone to another device" await second_is_c1
 end_test
