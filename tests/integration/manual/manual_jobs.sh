@@ -100,7 +100,12 @@ example edge 'job hold' '' pump-4 c1
 must steppe node pool apply - <<<'node_pool "rigs" {}'
 example edge 'rig.nomad.hcl' Evaluation YOUR-MINER busybox
 example edge 'address add' 'learn this address' cluster.example.net "${address[s1]}"
-example edge 'port-forward' 200 '7f3a 8080:http' "$web 8081:http & curl -I 127.0.0.1:8081"
+example edge 'port-forward' 200 'pump-4 sensor 8080:http' \
+  "s1 $(query "allocation/$web" .JobID) 8081:http & curl -I 127.0.0.1:8081"
+mkdir meter
+echo 'services: {app: {image: "busybox:1", init: true, command: sleep 9999, environment: [INTERVAL]}}' >meter/compose.yaml
+folder=meter example edge 'compose up -node-pool' ''
+folder=meter tries=30 example edge 'INTERVAL=10' '^INTERVAL=10' pump-4 c1 'var put' 'var put -force'
 example reference-updates 'ignore_update_locks' '' NODE "$(node_id c1)"
 NOMAD_ALLOC_DIR=. example reference-updates 'flock' 'mixing a batch' ./mix 'cat update.lock'
 
