@@ -72,6 +72,31 @@ endpoint::Listing listing_of(const state::Snapshot& snapshot, std::string_view f
   return listing;
 }
 
+// The snapshot keeps them valid. That of a removed node is empty.
+std::vector<std::string_view> node_names_of(const state::Snapshot& snapshot,
+                                            const std::vector<state::AllocView>& allocs) {
+  std::vector<std::string_view> names;
+  names.reserve(allocs.size());
+  for (const state::AllocView& alloc : allocs) {
+    const std::optional<state::NodeView> node = snapshot.node(alloc.node_id());
+    names.push_back(node ? node->name() : "");
+  }
+  return names;
+}
+
+// An allocation stores the name that its node had. Commands choose one by the name that it has now.
+void use_node_names(std::vector<std::string_view> names, endpoint::Listing& stubs) {
+  for (endpoint::Listing::Run& run : stubs.runs) {
+    for (size_t row = run.begin; row < run.end; ++row) run.name.append(1, '\0').append(names[row]);
+  }
+
+  stubs.make = [make = std::move(stubs.make), names = std::move(names)](size_t row) {
+    std::unique_ptr<endpoint::Message> stub = make(row);
+    if (!names[row].empty()) static_cast<schema::AllocListStub&>(*stub).set_node_name(std::string(names[row]));
+    return stub;
+  };
+}
+
 io::Task<endpoint::Outcome<>> beside_loop(Core& core, const endpoint::Call& call,
                                           std::function<endpoint::Outcome<>()> work) {
   STEPPE_CO_TRY(const io::Permits::Held turn, co_await core.long_lists.take(call.deadline()));
@@ -125,27 +150,9 @@ endpoint::Listing alloc_stubs(const state::Snapshot& snapshot, std::vector<state
     alloc_stub(alloc, parts, out);
   };
   const std::string form = std::format("alloc stub {:d}{:d}", parts.resources, parts.task_states);
-  return listing_of<schema::AllocListStub>(snapshot, form, std::move(allocs), show);
-}
-
-endpoint::Listing job_alloc_stubs(const state::Snapshot& snapshot, std::vector<state::AllocView> allocs) {
-  std::vector<std::string_view> names;  // The snapshot keeps them valid. That of a removed node is empty.
-  names.reserve(allocs.size());
-  for (const state::AllocView& alloc : allocs) {
-    const std::optional<state::NodeView> node = snapshot.node(alloc.node_id());
-    names.push_back(node ? node->name() : "");
-  }
-
-  endpoint::Listing listing = alloc_stubs(snapshot, std::move(allocs), {});
-  for (endpoint::Listing::Run& run : listing.runs) {
-    for (size_t row = run.begin; row < run.end; ++row) run.name.append(1, '\0').append(names[row]);
-  }
-
-  listing.make = [make = std::move(listing.make), names = std::move(names)](size_t row) {
-    std::unique_ptr<endpoint::Message> stub = make(row);
-    if (!names[row].empty()) static_cast<schema::AllocListStub&>(*stub).set_node_name(std::string(names[row]));
-    return stub;
-  };
+  std::vector<std::string_view> names = node_names_of(snapshot, allocs);
+  endpoint::Listing listing = listing_of<schema::AllocListStub>(snapshot, form, std::move(allocs), show);
+  use_node_names(std::move(names), listing);
   return listing;
 }
 

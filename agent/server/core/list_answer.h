@@ -19,8 +19,6 @@ namespace steppe::server {
 // The rows in one of the forms that lists have. Whatever a form depends on, beside the row, is part of the runs' names.
 endpoint::Listing alloc_stubs(const state::Snapshot& snapshot, std::vector<state::AllocView> allocs,
                               AllocStubParts parts);
-// These have the names that their nodes have now, by which commands choose an allocation.
-endpoint::Listing job_alloc_stubs(const state::Snapshot& snapshot, std::vector<state::AllocView> allocs);
 endpoint::Listing whole_allocs(const state::Snapshot& snapshot, std::vector<state::AllocView> allocs);
 endpoint::Listing job_stubs(const state::Snapshot& snapshot, std::vector<state::JobView> jobs, bool with_meta);
 endpoint::Listing node_stubs(const state::Snapshot& snapshot, std::vector<state::NodeView> nodes, bool resources,

@@ -133,7 +133,7 @@ io::Task<Outcome<>> JobEndpoint::allocations(const schema::JobSpecificRequest& r
     return index_of_allocs(snapshot, snapshot.allocs_by_job(call.space(), request.job_id(), incarnation(request)));
   };
   query.choose = [&request, &call](const Snapshot& snapshot) -> Outcome<endpoint::Listing> {
-    return job_alloc_stubs(snapshot, snapshot.allocs_by_job(call.space(), request.job_id(), incarnation(request)));
+    return alloc_stubs(snapshot, snapshot.allocs_by_job(call.space(), request.job_id(), incarnation(request)), {});
   };
   return answer_list(core_, request.query(), call, reply, std::move(query));
 }
