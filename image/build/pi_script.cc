@@ -37,8 +37,10 @@ if test -e ${devtype} ${devnum}:1 ${own}/KEPT.ENV; then
 load ${devtype} ${devnum}:1 ${scratch} ${own}/KEPT.ENV && env import -t ${scratch} ${filesize} steppe_extra overlays
 fi
 if test -e ${devtype} ${devnum}:1 ${own}/ONCE.ENV; then
-load ${devtype} ${devnum}:1 ${scratch} ${own}/ONCE.ENV && fatrm ${devtype} ${devnum}:1 ${own}/ONCE.ENV &&
-  env import -t ${scratch} ${filesize} steppe_extra overlays
+if load ${devtype} ${devnum}:1 ${scratch} ${own}/ONCE.ENV && fatrm ${devtype} ${devnum}:1 ${own}/ONCE.ENV; then
+setenv overlays
+env import -t ${scratch} ${filesize} steppe_extra overlays
+fi
 fi
 
 setenv tree ${fdt_addr}

@@ -40,6 +40,9 @@ TEST(BootBlock, BecomesSortedWords) {
 TEST(BootBlock, TakesOverlaysAsPeoplePasteThem) {
   std::string tree("\xd0\x0d\xfe\xed\0\0\0\x64", 8);
   tree.resize(100);
+  EXPECT_THAT(fault_in("boot", "overlays = { hat = \"" + base64(as_bytes(tree)) + "\" }"), HasSubstr("whole compiled"));
+
+  tree.replace(60, 11, "__overlay__");
   const std::string text = base64(as_bytes(tree));
   const std::string wrapped = text.substr(0, 76) + "\r\n  " + text.substr(76);
 

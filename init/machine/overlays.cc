@@ -115,7 +115,7 @@ bool is_whole_device_tree(std::string_view bytes) {
 Result<std::string> read_compiled_overlay(std::string_view name, std::string text) {
   std::erase_if(text, [](unsigned char c) { return std::isspace(c) != 0; });
   std::string bytes = unbase64(text).value_or("");
-  if (!is_whole_device_tree(bytes)) {
+  if (!is_whole_device_tree(bytes) || !bytes.contains("__overlay__")) {
     return {
         Code::kInvalid,
         std::format("{0} takes true, false, or a whole compiled overlay: what `dtc -@ -O dtb {0}.dts | base64` prints",

@@ -23,7 +23,8 @@ std::string failed_arguments(const machine::BootSettings& wanted) {
   if (!wanted.words.empty()) parts.push_back(std::format("the kernel arguments \"{}\"", join(wanted.words, " ")));
   if (!names.empty()) parts.push_back("the overlays " + join(names, ", "));
 
-  if (parts.empty()) return "the machine did not come up without its former kernel arguments and overlays";
+  if (parts.empty())
+    return "the machine did not come up without its former kernel arguments and overlays, or lost power meanwhile";
   return std::format("the machine did not come up with {}, or lost power meanwhile", join(parts, " and "));
 }
 
@@ -173,7 +174,7 @@ std::string BootArguments::refused_word(const arguments::Words& words) const {
   const std::string overlay = arguments::value_among(words_in("proc/cmdline"), arguments::kFailedOverlay);
   if (!overlay.empty() && !arguments::value_among(words, arguments::kChosenOverlays).empty()) {
     return std::format(
-        "overlay {}: U-Boot cannot apply it, so the machine runs without overlays. The board's device "
+        "overlay {}: U-Boot cannot apply it, and so has left out all overlays of that start. The board's device "
         "tree may lack one of its labels",
         overlay);
   }
@@ -202,7 +203,7 @@ std::string BootArguments::argument_problem(const machine::BootSettings& wanted)
   if (!disk.ok()) return std::ranges::includes(words_in("proc/cmdline"), wanted.words) ? "" : disk.error().message();
   if (const Result<> signed_well = check(wanted); !signed_well.ok()) return signed_well.error().message();
   if (has_failed(words_for(wanted), disk->files))
-    return failed_arguments(wanted) + ", which are not tried again until they change";
+    return failed_arguments(wanted) + ", which are not tried again until they are applied anew";
   return refused_word(words_for(wanted));
 }
 

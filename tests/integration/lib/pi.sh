@@ -61,6 +61,12 @@ loader_chooses() {
   [[ $arguments == "$of_image ${extra:-} loader.takes_arguments loader.takes_overlays ${failure:-} steppe.boot_partition="*" steppe.boot_side=$2 ${3:-}" ]] &&
     ok "$1" || { bad "$1: $arguments"; tail -n 20 "$console" "$work/qemu.out"; exit 1; }
 }
+# on_trial WORDS: writes the file as a machine does before it reboots.
+on_trial() {
+  printf '# GRUB Environment Block\narmed=1\nsteppe_extra=%s\n%s' "$1" "$(printf '#%.0s' {1..512})" | head -c 512 |
+    mcopy -i "$first" - ::/EFI/steppe/arguments/ONCE.ENV
+}
+
 # QEMU resets the board as soon as its watchdog is armed. Without that driver a reboot halts.
 emulated="module_blacklist=bcm2835_wdt nr_cpus=1 cryptomgr.notests"
 # What U-Boot chose last.

@@ -10,12 +10,6 @@ sed -i 's/"virtio", "storage", "net-common", "usb", "fs", "watchdog-arm", "conta
 sed -i '/^asked task/d; /^package task/d' "$work/pi.arm64.backports.lock"
 new_card one
 
-# on_trial WORDS: writes the file as a machine does before it reboots.
-on_trial() {
-  printf '# GRUB Environment Block\narmed=1\nsteppe_extra=%s\n%s' "$1" "$(printf '#%.0s' {1..512})" | head -c 512 |
-    mcopy -i "$first" - ::/EFI/steppe/arguments/ONCE.ENV
-}
-
 on_trial 'acpi_osi=! modprobe.blacklist=uas'
 extra='acpi_osi=! modprobe.blacklist=uas' loader_chooses "arguments on trial replace the card's" 2
 extra=usb_storage.quirks=152d:0578:u loader_chooses "the next start has those of its steppe.hcl again" 2

@@ -60,6 +60,9 @@ $clock
 EOT"
 loader_chooses "U-Boot starts a Pi 3 while its serial port receives text" 2
 tree_has "with the built-in overlays and the owner's" "$all"
+on_trial ''
+extra='' loader_chooses "their removal can be tried" 2
+tree_has "and that start has none of them" 'assert "/onewire" not in nodes'
 as_model bcm2711-rpi-4-b
 loader_chooses "it takes the tree of a Pi 4" 2
 tree_has "and applies them there" "$all"

@@ -124,7 +124,8 @@ std::vector<Target> find_targets(const Zone& zone, const Asked& asked) {
   }
 
   const Record::Kind kind = asked.kind == "node" ? Record::Kind::kNode : Record::Kind::kVirtual;
-  for (const Record* record : zone.table.named(kind, asked.name)) {
+  const auto records = zone.table.named(kind, asked.name);
+  for (const Record* record : records) {
     if (in_datacenter(*record, asked)) return {target_of(*record)};
   }
   return {};
