@@ -123,7 +123,7 @@ int tell_conflict(Context& context, const std::string& index, const std::string&
   return usage(
       context,
       std::format("The check index given is {}, the server's is {}. {}To write nevertheless, put -force or "
-                  "-check-index={} before the path. That replaces all items; `steppe var patch` keeps the others.",
+                  "-check-index={} before the path. That replaces all items; the subcommand patch keeps the others.",
                   index, at, changed, at));
 }
 

@@ -120,12 +120,12 @@ std::vector<Target> find_targets(const Zone& zone, const Asked& asked) {
   if (asked.kind == "service") return find_service(zone, asked);
   if (asked.kind == "addr") {
     const std::string address = address_from_bytes(unhex(asked.name).value_or(""));
-    return address.empty() ? std::vector<Target>() : std::vector<Target>{{address}};
+    if (address.empty()) return {};
+    return {Target{address}};
   }
 
   const Record::Kind kind = asked.kind == "node" ? Record::Kind::kNode : Record::Kind::kVirtual;
-  const auto records = zone.table.named(kind, asked.name);
-  for (const Record* record : records) {
+  for (const Record* record : zone.table.named(kind, asked.name)) {
     if (in_datacenter(*record, asked)) return {target_of(*record)};
   }
   return {};
