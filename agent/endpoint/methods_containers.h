@@ -11,6 +11,7 @@
   X(ContainersVolumes, "Containers.Volumes", kRead, kNode, ContainerListRequest, ContainerVolumesReply, kNone, kClient, kSmall, kNodeRead, kHostVolumeRead, kHostVolumeDelete) \
   X(ClientContainersVolumes, "ClientContainers.Volumes", kRead, kNode, ContainerListRequest, ContainerVolumesReply, kNone, kServer, kSmall, kManagement) \
   X(ClientContainersLookUpTag, "ClientContainers.LookUpTag", kRead, kNode, TagLookupRequest, TagLookupReply, kNone, kServer, kSmall, kManagement) \
+  X(ClientArtifactsLookUpModel, "ClientArtifacts.LookUpModel", kRead, kNode, ModelLookupRequest, ModelLookupReply, kNone, kServer, kSmall, kManagement) \
   X(ClientContainersKeepImage, "ClientContainers.KeepImage", kWrite, kNode, ImageKeepRequest, ImageKeepReply, kNone, kServer, kSmall, kManagement) \
   X(ContainersRemoveVolume, "Containers.RemoveVolume", kWrite, kNode, ContainerVolumeRemoveRequest, GenericReply, kRequest, kClient, kSmall, kHostVolumeDelete, kNodeWrite) \
   X(AllocationsImages, "Allocations.Images", kRead, kNode, AllocImagesRequest, AllocImagesReply, kObject, kClient, kSmall, kReadJob) \

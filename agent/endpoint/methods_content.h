@@ -11,6 +11,7 @@
   X(ContentRemove, "Content.Remove", kWrite, kLeader, ContentRemoveRequest, GenericReply, kRequest, kClient, kSmall, kSubmitJob) \
   X(ContentFetch, "Content.Fetch", kRead, kFresh, ContentReadRequest, ContentReadReply, kNone, kClient, kJob, kNodeSelf) \
   X(ContentKeep, "Content.Keep", kWrite, kLeader, ContentKeepRequest, ContentKeepReply, kNone, kClient, kJob, kNodeSelf) \
+  X(ContentShare, "Content.Share", kWrite, kLeader, ContentShareRequest, ContentShareReply, kNone, kClient, kBulk, kNodeSelf) \
   X(ContentCopy, "Content.Copy", kRead, kPeer, ContentReadRequest, ContentReadReply, kNone, kServer, kJob, kManagement) \
   X(ContentHold, "Content.Hold", kRead, kPeer, ContentHoldRequest, ContentHoldReply, kNone, kServer, kJob, kManagement)
 // clang-format on
