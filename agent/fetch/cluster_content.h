@@ -3,6 +3,8 @@
 #include <functional>
 #include <string>
 
+#include "agent/fetch/download_progress.h"
+#include "agent/fetch/partial_downloads.h"
 #include "init/io/task.h"
 #include "init/io/wait.h"
 #include "init/sys/kernel/beneath.h"
@@ -22,26 +24,23 @@ class ClusterContent {
     uint64_t size = 0;  // 0: not known
     bool is_manifest = false;
     bool takes_decompressed = false;  // its decompressed form will do, which makes a delta small
-    std::function<void(uint64_t arrived)> on_progress = {};
+    OnProgress on_progress = {};
   };
   struct File {
     kernel::Fd fd;
     uint64_t size = 0;
     bool decompressed = false;
   };
-  // Gets the file from its registry, and checks its digest.
-  using Download = std::function<io::Task<Result<kernel::Fd>>()>;
+  // Continues the file from its registry until it is whole, and checks its digest.
+  using Download = std::function<io::Task<Result<>>(const PartialDownload&, io::Deadline)>;
 
   virtual ~ClusterContent() = default;
 
   // Returns the digest of a pushed image. kUnavailable: no server answers.
   virtual io::Task<Result<std::string>> resolve_tag(Wanted repository, std::string tag, io::Deadline deadline) = 0;
-  // Returns a file whose digest is checked. If the servers lack it, one node calls its `download` and gives them the
-  // file, while other nodes wait. `download` is empty for what was pushed.
+  // Returns a file whose digest is checked. A large one comes from a neighbour if one has it. If the servers lack it, one
+  // node calls its `download` and gives them the file, while other sites wait. `download` is empty for what was pushed.
   virtual io::Task<Result<File>> fetch(Wanted wanted, Download download, io::Deadline deadline) = 0;
-  // (blocks, any thread) Spares a server on this host the transfer of a file that a Download is about to return.
-  virtual void share_with_server(const kernel::Beneath& directory, const char* name,
-                                 const std::string& digest) const = 0;
   // Gives the servers a file that this node has no need for, if they lack it and take it.
   virtual io::Task<Result<>> offer(Wanted wanted, Download download, io::Deadline deadline) = 0;
 };

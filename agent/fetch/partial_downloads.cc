@@ -6,7 +6,6 @@
 #include <map>
 #include <mutex>
 
-#include "agent/fetch/partial_file.h"
 #include "agent/lib/sigv4/signer.h"
 #include "init/sys/kernel/file_access.h"
 
@@ -16,7 +15,7 @@ namespace {
 constexpr const char* kPartialDirectory = ".downloads";
 constexpr const char* kMarkSuffix = ".mark";
 constexpr Duration kPartialLifetime = std::chrono::days(7);
-constexpr uint64_t kPartialDiskShare = 10;
+constexpr double kMaxUsedPercent = 80;
 
 // Keeps a claim from opening one file before a removal and the other after it.
 std::mutex partial_names;
@@ -46,6 +45,12 @@ void PartialDownload::offer_to(io::SpawnOptions& child) const {
   child.descriptors.emplace_back(mark_.get(), kPartialMarkFd);
 }
 
+Result<PartialFile> PartialDownload::open(const Clock& clock) const {
+  STEPPE_TRY(kernel::Fd data, data_.duplicate());
+  STEPPE_TRY(kernel::Fd mark, mark_.duplicate());
+  return PartialFile::open(clock, std::move(data), std::move(mark));
+}
+
 Bytes PartialDownload::arrived() const {
   const auto info = kernel::stat_fd(data_, name_);
   return info.ok() ? info->size : Bytes();
@@ -64,23 +69,18 @@ void PartialDownload::remove(const std::string& name) const {
 
 Result<> PartialDownload::trim(WallTime now) const {
   STEPPE_TRY(const auto entries, directory_.list(""));
-  std::multimap<int64_t, std::pair<std::string, uint64_t>> by_age;
-  uint64_t total = 0;
+  std::multimap<int64_t, std::string> by_age;
   for (const kernel::DirectoryEntry& entry : entries) {
     if (entry.name.ends_with(kMarkSuffix)) continue;
 
     STEPPE_TRY(const kernel::FileInfo info, directory_.stat(entry.name));
-    by_age.insert({info.modified_ns, {entry.name, info.size.count}});
-    total += info.size.count;
+    by_age.emplace(info.modified_ns, entry.name);
   }
 
-  STEPPE_TRY(const kernel::FileSystemUsage disk, kernel::file_system_usage(data_));
-  for (const auto& [modified, file] : by_age) {
-    if (total <= disk.total / kPartialDiskShare && now - WallTime{modified} < kPartialLifetime) break;
-    if (!open_locked(directory_, file.first).ok()) continue;
-
-    remove(file.first);
-    total -= file.second;
+  for (const auto& [modified, name] : by_age) {
+    STEPPE_TRY(const kernel::FileSystemUsage disk, kernel::file_system_usage(data_));
+    if (disk.used_percent <= kMaxUsedPercent && now - WallTime{modified} < kPartialLifetime) break;
+    if (open_locked(directory_, name).ok()) remove(name);
   }
   return {};
 }

@@ -16,7 +16,7 @@ namespace {
 // A mark has this line, the length and the version. It fits one sector, so a power cut does not tear it.
 constexpr std::string_view kMarkHead = "steppe partial download 1";
 constexpr size_t kLongestSourceVersion = 400, kLargestMark = 512;
-constexpr Bytes kFastPeriod = Bytes::mib(16);
+constexpr Bytes kFastPeriod = Bytes::mib(16), kMaxUnsaved = Bytes::mib(256);
 
 }  // namespace
 
@@ -73,7 +73,7 @@ Result<> PartialFile::append(ByteView bytes) {
   if (period_bytes_ < kFastPeriod.count && clock_->now() - period_began_ < kSavePeriod) return {};
 
   fast_ = std::exchange(period_bytes_, 0) >= kFastPeriod.count;
-  const Result<> saved = fast_ ? Result<>() : save();
+  const Result<> saved = fast_ && size_ - saved_ < kMaxUnsaved.count ? Result<>() : save();
   period_began_ = clock_->now();
   return saved;
 }

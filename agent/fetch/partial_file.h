@@ -34,7 +34,9 @@ class PartialFile final : public DownloadTarget {
   bool is_fast() const { return fast_; }
 
   Result<> start_over(std::string version) override;
-  // Also saves, once a period, unless the download is fast.
+  // Lets any source continue the file, because its digest is checked at the end.
+  void trust_digest() { version_ = kCheckedByDigest; }
+  // Also saves: once a period, or every 256 MiB of a fast download.
   Result<> append(ByteView bytes) override;
   Result<> save() override;
   Result<> drop_unsaved();

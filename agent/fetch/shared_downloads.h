@@ -23,6 +23,7 @@ class SharedDownloads {
     uint64_t size = 0;   // 0: not known
     Bytes max_size = Bytes::gib(1024);
     OnProgress on_progress = {};  // hears of what comes from a neighbour
+    std::string repository = {};  // of a layer, with its host
   };
   // Continues the partial download from the file's origin until it is whole, and checks its digest. It may be stopped
   // through the deadline, and called again.
@@ -36,7 +37,11 @@ class SharedDownloads {
   virtual io::Task<Result<>> download(Wanted wanted, const PartialDownload& partial, FromOrigin from_origin,
                                       io::Deadline deadline) = 0;
   // Serves the verified file at `path` for as long as it is there, also after a restart. May be repeated.
-  virtual io::Task<void> offer(std::string space, std::string digest, std::string path) = 0;
+  virtual io::Task<void> offer(Wanted file, std::string path) = 0;
+  // Takes a whole layer out of `partial`, and keeps it for neighbours while the disk has room.
+  virtual io::Task<void> keep(Wanted file, const PartialDownload& partial) = 0;
+  // Says that the node's images have changed, which the scheduler is to know.
+  virtual void look_again() = 0;
 };
 
 }  // namespace steppe::client

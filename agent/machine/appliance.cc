@@ -17,6 +17,7 @@
 #include "init/sys/device/pci.h"
 #include "init/sys/kernel/host_file.h"
 #include "init/upgrade/esp/machine_slots.h"
+#include "init/upgrade/extension/files.h"
 
 namespace steppe::machine_api {
 namespace {
@@ -232,6 +233,10 @@ io::Task<endpoint::Outcome<>> Appliance::keep_extension(std::string path, std::s
   std::vector<std::string> words{"stage", std::move(path)};
   schema::MachineSlotsChangeReply reply;
   co_return co_await api_.change(std::move(words), std::move(stop), reply);
+}
+
+std::string Appliance::extension_file(const std::string& digest) const {
+  return std::format("{}/{}.ext", extension::kDirectories.front(), digest);
 }
 
 io::Task<endpoint::Outcome<>> Appliance::mount_extensions(std::stop_token stop) {

@@ -29,6 +29,7 @@ class Appliance final : public Replaceable {
   images::Downloads& downloads() override { return downloads_; }
   Done rebuild(delta::Paths paths, Bytes size, std::stop_token stop) override;
   Done keep_extension(std::string path, std::stop_token stop) override;
+  std::string extension_file(const std::string& digest) const override;
   Done mount_extensions(std::stop_token stop) override;
 
  private:

@@ -1,10 +1,51 @@
-// Decides which extensions an ImageFetch brings. They come from the servers alone, and before the node is drained.
+// Decides which extensions an ImageFetch brings, and passes them on. They come before the node is drained.
 #include <algorithm>
 
+#include "agent/lib/content_names/shared_name.h"
 #include "agent/machine/image_fetch.h"
 #include "agent/os/images/fit.h"
+#include "agent/os/images/store_files.h"
 
 namespace steppe::machine_api {
+
+void ImageFetch::share_extension(const File& file) {
+  schema::SharedFile shared;
+  shared.set_digest("sha256:" + file.digest);
+  shared.set_size(file.size);
+  const std::string name = content::shared_name(shared);
+  const bool is_from_servers_only = parts_.told.has_lease() && !parts_.told.has_share();
+  if (name == extension_share_ && !is_from_servers_only) return;
+
+  end_extension_share();
+  if (is_from_servers_only) return;
+  extension_share_ = name;
+  extension_source_.emplace(
+      images::NeighbourSource::Parts{parts_.loop, parts_.network, parts_.logger, parts_.neighbours, parts_.ask_leader},
+      std::move(shared));
+
+  const auto read = [&downloads = parts_.machine.downloads(), digest = file.digest,
+                     kept = parts_.machine.extension_file(file.digest)](uint64_t offset, size_t most) {
+    std::string bytes = downloads.read_so_far(digest, offset, most);
+    if (bytes.empty()) bytes = images::read_piece(kept, offset, most).value_or("");
+    return images::Piece{std::move(bytes)};
+  };
+  parts_.neighbours.offer(name, {images::share_key(parts_.neighbours.node_key(), name), read});
+}
+
+void ImageFetch::end_extension_share() {
+  parts_.neighbours.withdraw(std::exchange(extension_share_, ""));
+  extension_source_.reset();
+}
+
+io::Task<std::optional<std::string>> ImageFetch::piece_of_extension(uint64_t offset, uint64_t most) {
+  if (!extension_source_) co_return std::nullopt;
+
+  std::optional<images::Piece> piece = co_await extension_source_->next(offset, most, parts_.stop);
+  if (piece && piece->rest == images::Piece::Rest::kComing) co_return std::move(piece->bytes);
+
+  if (piece) extension_source_->give_up();
+  co_return std::nullopt;
+}
 
 io::Task<endpoint::Outcome<std::vector<Receiver::Extension>>> ImageFetch::lacking(std::string image,
                                                                                   const Names& also) {
@@ -33,7 +74,11 @@ ImageFetch::Progress ImageFetch::fetch_extensions(std::string image, const Names
     co_await remove(Kind::kExtension);
 
     if (image.empty()) mount_due_ = true;
-    parts_.on_new_extension();
+
+    // From now on the node offers the kept file, under the same name.
+    extension_share_.clear();
+    extension_source_.reset();
+    parts_.on_new_extension(one.digest);
   }
   co_return true;
 }

@@ -17,6 +17,8 @@ constexpr uint64_t kFetchPiece = 256 << 10;  // Heartbeats share the connection.
 constexpr Duration kSourceMayBeLate = 10s;  // It may have got its lease at the same moment.
 constexpr Duration kAskSourceAgain = 250ms;
 constexpr Duration kSourceMayWait = 5min;  // for its own source
+constexpr images::NeighbourLink::Patience kPatienceForImage{.greeting = 15s, .piece = 30s};
+constexpr const char* kImageShare = "the image";
 constexpr Duration kAskForDeltaAgain = 1s;
 constexpr int kMostWaitsForDelta = 180;
 constexpr Duration kDownloadsKept = std::chrono::days(7);
@@ -30,12 +32,7 @@ endpoint::Failure failed_request(const std::string& name, const std::string& why
 
 ImageFetch::ImageFetch(Parts parts)
     : parts_(std::move(parts)),
-      neighbours_(parts_.loop, parts_.network, parts_.logger,
-                  [this](std::string prefix, uint64_t offset, size_t most) {
-                    return io::run_blocking(parts_.loop, [this, prefix = std::move(prefix), offset, most] {
-                      return parts_.machine.downloads().read_so_far(prefix, offset, most);
-                    });
-                  }),
+      image_link_(parts_.loop, parts_.network, kPatienceForImage, images::NeighbourLink::Asks::kOnDemand),
       needed_at_(parts_.loop.now()) {}
 
 void ImageFetch::begin_lease() {
@@ -75,11 +72,25 @@ io::Task<void> ImageFetch::remove_unneeded() {
 io::Task<void> ImageFetch::follow_share(std::string ip) {
   const schema::LeaseReply& told = parts_.told;
   const schema::MachineReport& own = parts_.own.report();
-  neighbours_.expect_more(told.lease().order() == "fetch" && !own.fetched() && own.error().empty());
-  co_await neighbours_.offer({told.share().digest(), Secret(told.share().key())}, std::move(ip));
+  *expects_more_ = told.lease().order() == "fetch" && !own.fetched() && own.error().empty();
+
+  const auto read = [&downloads = parts_.machine.downloads(), expects_more = expects_more_,
+                     digest = told.share().digest()](uint64_t offset, size_t most) {
+    const auto rest = *expects_more ? images::Piece::Rest::kComing : images::Piece::Rest::kLost;
+    const std::string delta = images::take_delta_prefix(offset);
+    return images::Piece{downloads.read_so_far(delta.empty() ? digest : delta, offset, most), rest};
+  };
+  parts_.neighbours.listen_at(std::move(ip));
+  if (told.share().digest().empty()) parts_.neighbours.withdraw(kImageShare);
+  else parts_.neighbours.offer(kImageShare, {Secret(told.share().key()), read});
 
   if (told.has_share() || told.has_lease()) needed_at_ = parts_.loop.now();
   else co_await remove_unneeded();
+}
+
+void ImageFetch::close() {
+  parts_.neighbours.withdraw(kImageShare);
+  end_extension_share();
 }
 
 // Gives how much is here. A wrong digest may be a neighbour's fault, or a power cut's, so the servers are asked once more.
@@ -90,6 +101,10 @@ io::Task<Outcome<uint64_t>> ImageFetch::keep(const File& file, uint64_t offset, 
 
   parts_.logger.warn("a download begins again, from the servers", {{"error", have.error().message()}});
   sources_.clear();
+  if (file.kind == Kind::kExtension && extension_source_) {
+    extension_source_->reject();
+    extension_source_->give_up();
+  }
   co_return uint64_t{0};
 }
 
@@ -97,13 +112,16 @@ io::Task<Outcome<uint64_t>> ImageFetch::keep(const File& file, uint64_t offset, 
 
 // Empty: not yet. Nullopt: not from them.
 io::Task<std::optional<std::string>> ImageFetch::piece_of_neighbours(const File& file, uint64_t offset, uint64_t most) {
-  if (transfer_.file.kind != Kind::kImage) co_return std::nullopt;
-  if (file.kind == Kind::kImageDelta) offset = images::Neighbours::offset_in_delta(file.digest, offset);
+  if (file.kind == Kind::kExtension) co_return co_await piece_of_extension(offset, most);
+  if (file.kind == Kind::kExtensionDelta) co_return std::nullopt;
+  if (file.kind == Kind::kImageDelta) offset = images::offset_in_delta(file.digest, offset);
 
   while (!sources_.empty() && parts_.told.has_share() && !parts_.stop.stop_requested()) {
-    Result<std::string> piece = co_await neighbours_.fetch(sources_.front(), offset, most, parts_.stop);
+    images::NeighbourLink::Source source{sources_.front(), Secret(parts_.told.share().key())};
+    Result<images::Piece> piece = co_await image_link_.fetch(std::move(source), offset, most, parts_.stop);
     const MonoTime now = parts_.loop.now();
-    if (piece.ok() && (!piece->empty() || now - grown_at_ < kSourceMayWait)) co_return *std::move(piece);
+    const bool is_coming = piece.ok() && piece->rest == images::Piece::Rest::kComing;
+    if (is_coming && (!piece->bytes.empty() || now - grown_at_ < kSourceMayWait)) co_return std::move(piece->bytes);
     if (now - leased_at_ < kSourceMayBeLate) {
       (void)co_await io::sleep_for(parts_.loop, kAskSourceAgain, parts_.stop);
       co_return std::string();
@@ -143,6 +161,7 @@ ImageFetch::Progress ImageFetch::download(File file) {
   const uint64_t bandwidth = parts_.told.lease().bandwidth();
   const Step step = transfer_.step;
   STEPPE_CO_TRY(uint64_t have, co_await keep(file, 0, {}));
+  if (file.kind == Kind::kExtension) share_extension(file);
 
   while (have < file.size && transfer_.step == step && has_time()) {
     const MonoTime began = parts_.loop.now();
@@ -156,14 +175,13 @@ ImageFetch::Progress ImageFetch::download(File file) {
 
     STEPPE_CO_TRY(have, co_await keep(file, have, *std::move(piece)));
     needed_at_ = grown_at_ = parts_.loop.now();
-    neighbours_.has_grown();
 
     if (bandwidth == 0) continue;
     const Duration due(static_cast<int64_t>(bytes * 1'000'000'000 / bandwidth));
     STEPPE_CO_TRY_VOID(co_await io::sleep_until(parts_.loop, began + due, parts_.stop));
   }
 
-  if (have == file.size) neighbours_.hang_up();
+  if (have == file.size) image_link_.hang_up();
   co_return have == file.size;
 }
 
@@ -210,7 +228,6 @@ ImageFetch::Progress ImageFetch::fetch_by_delta() {
   if (done.value_or(false)) {
     const Outcome<> applied = co_await apply_delta(delta);
     if (!applied.ok()) done = applied.error();
-    neighbours_.has_grown();
   }
   if (done.ok() || done.error().code() == Code::kUnavailable || parts_.stop.stop_requested()) co_return done;
 

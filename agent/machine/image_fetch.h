@@ -1,14 +1,16 @@
 #pragma once
 
+#include <atomic>
 #include <deque>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "agent/machine/receiver.h"
-#include "agent/os/images/neighbours.h"
+#include "agent/os/images/neighbour_source.h"
 #include "agent/schema/rollout.pb.h"
 
 namespace steppe::machine_api {
@@ -20,8 +22,9 @@ namespace steppe::machine_api {
 //   whole    The file itself is downloaded. This follows when there is no delta, and when a delta fails in any way but by
 //            a broken link.
 //
-// An image and its delta come from the lease's neighbours where they can, and the rest from the servers. Progress is in the
-// files alone, so a download resumes after a reboot and under another lease. Loop thread only.
+// An image and its delta come from the lease's neighbours where they can, a whole extension from the neighbour that the
+// leader names, and the rest from the servers. Progress is in the files alone, so a download resumes after a reboot and
+// under another lease. Loop thread only.
 class ImageFetch {
  public:
   using Names = std::vector<std::string>;
@@ -33,12 +36,14 @@ class ImageFetch {
     io::Network& network;
     log::Logger logger;
     Receiver& machine;
+    images::Neighbours& neighbours;
     // The owner keeps these three up to date between calls.
     const schema::LeaseReply& told;
     const schema::MachineReportRequest& own;
     const std::stop_token& stop;
     std::function<io::Task<endpoint::Outcome<schema::ImageReadReply>>(schema::ImageReadRequest)> ask_servers;
-    std::function<void()> on_new_extension;
+    images::NeighbourSource::AskLeader ask_leader;
+    std::function<void(std::string digest)> on_new_extension;
     std::function<bool()> on_metered_uplink;
   };
   explicit ImageFetch(Parts parts);
@@ -46,11 +51,11 @@ class ImageFetch {
   void begin_lease();
   // Offers the rollout's image to neighbours at `ip`, and removes downloads that are of no more use.
   io::Task<void> follow_share(std::string ip);
-  void stall() { neighbours_.expect_more(false); }
+  void stall() { *expects_more_ = false; }
   // Whether a download has failed for its metered uplink since the last call.
   bool take_awaits_uplink() { return std::exchange(awaits_uplink_, false); }
-  // Must be awaited before the destructor.
-  io::Task<void> close() { return neighbours_.offer({}, {}); }
+  // Withdraws what it offers to neighbours.
+  void close();
 
   // Fetches the lease's image, with those of its extensions that the machine uses or that `also` names.
   Progress image(Names also = {});
@@ -86,11 +91,17 @@ class ImageFetch {
   Progress fetch_by_delta();
   Progress fetch(Transfer wanted);
   // extension_fetch.cc
+  void share_extension(const File& file);
+  void end_extension_share();
+  io::Task<std::optional<std::string>> piece_of_extension(uint64_t offset, uint64_t most);
   io::Task<endpoint::Outcome<std::vector<Receiver::Extension>>> lacking(std::string image, const Names& also);
   Progress fetch_extensions(std::string image, const Names& also);
 
   Parts parts_;
-  images::Neighbours neighbours_;
+  images::NeighbourLink image_link_;
+  const std::shared_ptr<std::atomic<bool>> expects_more_ = std::make_shared<std::atomic<bool>>(false);  // of the image
+  std::optional<images::NeighbourSource> extension_source_;
+  std::string extension_share_;  // its name; empty without one
   Transfer transfer_;
   MonoTime called_at_, needed_at_;
   bool mount_due_ = false;

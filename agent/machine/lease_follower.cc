@@ -34,11 +34,13 @@ LeaseFollower::LeaseFollower(Parts parts)
               .network = parts_.network,
               .logger = parts_.logger,
               .machine = parts_.machine,
+              .neighbours = parts_.neighbours,
               .told = told_,
               .own = own_,
               .stop = stop_,
               .ask_servers = std::bind_front(&LeaseFollower::read_from_servers, this),
-              .on_new_extension = [this] { looked_ = false; },
+              .ask_leader = std::bind_front(&LeaseFollower::ask_for_neighbour, this),
+              .on_new_extension = std::bind_front(&LeaseFollower::note_extension, this),
               .on_metered_uplink = parts_.on_metered_uplink}) {}
 
 endpoint::CallContext LeaseFollower::context(Duration limit) const {
@@ -124,6 +126,21 @@ io::Task<Outcome<schema::ImageReadReply>> LeaseFollower::read_from_servers(schem
   request.set_secret_id(std::string(who_.node_secret.reveal()));
   STEPPE_CO_TRY(const auto reply, co_await parts_.servers.call<Method::kImageFetch>(request, context(kCallLimit)));
   co_return std::move(*reply);
+}
+
+io::Task<Outcome<schema::ContentShareReply>> LeaseFollower::ask_for_neighbour(schema::ContentShareRequest request,
+                                                                              io::Deadline deadline) {
+  request.set_node_id(who_.node_id);
+  request.set_secret_id(std::string(who_.node_secret.reveal()));
+  endpoint::CallContext asks = context(kCallLimit);
+  asks.deadline = std::move(deadline);
+  STEPPE_CO_TRY(const auto reply, co_await parts_.servers.call<Method::kContentShare>(request, asks));
+  co_return std::move(*reply);
+}
+
+void LeaseFollower::note_extension(const std::string& digest) {
+  looked_ = false;
+  if (parts_.on_kept_extension) parts_.on_kept_extension("sha256:" + digest, parts_.machine.extension_file(digest));
 }
 
 // Returns whether it has the locks. The servers hear of a holder before the wait for it begins.
@@ -269,7 +286,7 @@ io::Task<void> LeaseFollower::run(std::stop_token stop) {
     (void)co_await io::sleep_for(parts_.loop, back_off / 2 + by_chance, stop_);
     if (!who_.node_id.empty()) back_off = std::min(2 * back_off, kLongestBackOff);
   }
-  co_await fetch_.close();
+  fetch_.close();
 }
 
 }  // namespace steppe::machine_api

@@ -56,10 +56,13 @@ class LeaseFollower {
     log::Logger logger;
     endpoint::Caller& servers;
     Replaceable& machine;
+    images::Neighbours& neighbours;
     std::function<Who()> who;
     // The error names who holds one. It is empty on a node without update locks.
     std::function<io::Task<Result<std::vector<kernel::Fd>>>()> take_update_locks = {};
     std::function<bool()> on_metered_uplink = [] { return false; };
+    // Hears of an extension's file that neighbours may have from now on.
+    std::function<void(std::string digest, std::string path)> on_kept_extension = {};
   };
   explicit LeaseFollower(Parts parts);
 
@@ -79,6 +82,9 @@ class LeaseFollower {
   io::Task<bool> await_update_locks();
   io::Task<void> write_ahead();
   io::Task<endpoint::Outcome<schema::ImageReadReply>> read_from_servers(schema::ImageReadRequest request);
+  io::Task<endpoint::Outcome<schema::ContentShareReply>> ask_for_neighbour(schema::ContentShareRequest request,
+                                                                           io::Deadline deadline);
+  void note_extension(const std::string& digest);
   io::Task<endpoint::Outcome<Duration>> round(Duration wait);
   io::Task<endpoint::Outcome<bool>> fetch_all();
 

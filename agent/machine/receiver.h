@@ -29,6 +29,8 @@ class Receiver {
   virtual io::Task<endpoint::Outcome<std::vector<Extension>>> extensions_of(std::string image) = 0;
   // Verifies the downloaded extension at `path`, and copies it to where a boot finds it.
   virtual Done keep_extension(std::string path, std::stop_token stop) = 0;
+  // Returns the path of that copy.
+  virtual std::string extension_file(const std::string& digest) const = 0;
   // Mounts those of the running image that have come since it booted.
   virtual Done mount_extensions(std::stop_token stop) = 0;
 };

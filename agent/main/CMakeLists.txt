@@ -17,7 +17,7 @@ steppe_room(agent/main
         agent/client/container_tools agent/client/docker_socket agent/fetch/copy
         agent/client/node_logs agent/logs/forward agent/logs/settings
         agent/client/backups agent/client/migrations
-        agent/content/node agent/content/registry agent/lib/content_names
+        agent/content/node agent/content/registry agent/content/sharing agent/os/images agent/lib/content_names
   SYSTEM systemd crypto
   TEST_ROOMS tests/sim)
 

@@ -41,6 +41,7 @@
 #include "agent/routes/metrics_endpoint.h"
 #include "agent/main/host_file_settings.h"
 #include "agent/main/host_shutdown.h"
+#include "agent/main/node_neighbours.h"
 #include "agent/main/own_ports.h"
 #include "agent/telemetry/logging/repeated_warnings.h"
 #include "agent/routes/rights_endpoint.h"
@@ -127,7 +128,6 @@ class Agent {
   io::Task<void> forward_logs(std::stop_token stop);
   Result<> make_places();
   void name_addresses();
-  std::string address_for_neighbours() const;
   Result<> listen();
   void serve_api(std::unique_ptr<io::Listener> listener);
   void announce();
@@ -444,17 +444,10 @@ io::Task<void> Agent::watch_failure() {
 }
 
 // Looked up each time: a machine's address may come late, and change.
-std::string Agent::address_for_neighbours() const {
-  const std::string& named = settings_.advertise_address;
-  const bool reachable = tls::is_ip_address(named) && !named.starts_with("127.") && named != "::1";
-  if (reachable && !settings_.node.http_addr_is_own) return named;
-  return client::own_address(settings_.node, client::MachineView::look_at_network());
-}
-
 rescue::AgentStatus Agent::console_status() const {
   rescue::AgentStatus status{.name = settings_.name, .region = settings_.region};
   if (settings_.ui_enabled && !is_loopback(settings_.bind_address)) {
-    const std::string host = address_for_neighbours();
+    const std::string host = address_for_neighbours(settings_);
     if (!host.empty() && !is_loopback(host))
       status.ui = std::format("{}://{}/ui/", identity_ ? "https" : "http", authority(host, http_address_.port));
   }
@@ -514,12 +507,13 @@ io::Task<void> Agent::follow_leases(std::stop_token stop) {
   const auto who = [this] {
     const ClientRole::Standing node = client_->healthy() ? client_->standing() : ClientRole::Standing();
     const server::Replica* server = cluster_->server();
-    return machine_api::LeaseFollower::Who{node.node_id, node.node_secret, server != nullptr && server->enrolled() ? server->identity().id : "", address_for_neighbours()};
+    return machine_api::LeaseFollower::Who{node.node_id, node.node_secret, server != nullptr && server->enrolled() ? server->identity().id : "", address_for_neighbours(settings_)};
   };
   machine_api::Appliance appliance(*machine_);
   const auto locks = [this] { return client_->take_update_locks(*loop_); };
   const auto metered = [] { return network::uplink_in_use(network::published_uplinks("/")).metered; };
-  machine_api::LeaseFollower follower({*loop_, *network_, io::system_rng(), logger_, router_, appliance, who, locks, metered});
+  machine_api::LeaseFollower follower({*loop_, *network_, io::system_rng(), logger_, router_, appliance, client_->neighbours(), who, locks, metered,
+                                       std::bind_front(&ClientRole::offer_extension, client_.get())});
   machine_->on_change = [&follower] { follower.look_again(); };
   co_await follower.run(std::move(stop));
   machine_->on_change = nullptr;

@@ -16,6 +16,7 @@
 #include "agent/fetch/registry/image_puller.h"
 #include "agent/client/hardware/hardware_watch.h"
 #include "agent/lib/content_names/content_names.h"
+#include "agent/main/node_neighbours.h"
 #include "agent/main/observed_caller.h"
 #include "agent/client/node_logs/node_logs.h"
 #include "agent/client/container_tools/container_tools.h"
@@ -225,11 +226,12 @@ void ClientRole::open_link(const Settings& settings, endpoint::Caller& servers) 
 
 void ClientRole::open_downloads(const Settings& settings, const Places& places, endpoint::Caller& servers) {
   const auto identity = [this] { return content::NodeContent::Identity{client_->node().id(), Secret(client_->node().secret_id())}; };
+  neighbours_ = std::make_unique<NodeNeighbours>(*loop_, logger_, servers, settings, containers_->image_store(), identity);
   content_ = std::make_unique<content::NodeContent>(
-      *loop_, io::system_rng(), logger_, servers,
+      *loop_, io::system_rng(), logger_, servers, neighbours_->downloads(),
       content::NodeContent::Settings{containers_->data_root() + "/content", settings.region, settings.edge.enabled, identity,
                                      settings.server ? content::files_directory(content::store_directory(settings.data_dir)) : ""});
-  containers_->image_puller().use_cluster(*content_);
+  containers_->image_puller().use_cluster(*content_, neighbours_->downloads());
 
   client::ArtifactSettings artifact = settings.artifact;
   artifact.alloc_dir = places.alloc_dir;
@@ -377,6 +379,12 @@ io::Task<Result<std::vector<kernel::Fd>>> ClientRole::take_update_locks(io::Loop
   co_return locks;
 }
 
+images::Neighbours& ClientRole::neighbours() const { return neighbours_->server(); }
+
+void ClientRole::offer_extension(std::string digest, std::string path) const {
+  neighbours_->offer_extension(std::move(digest), std::move(path));
+}
+
 ClientRole::Standing ClientRole::standing() const {
   const std::lock_guard lock(standing_mutex_);
   Standing now = standing_;
@@ -443,6 +451,7 @@ io::Task<void> ClientRole::life(client::Client::Leave leave, std::function<void(
   scope.spawn(containers_->run(scope.token()));
   scope.spawn(container_tools_->sweep(scope.token()));
   scope.spawn(follow_profiles_(scope.token()));
+  scope.spawn(neighbours_->run(scope.token()));
   static constexpr auto kStopLimit = std::chrono::seconds(35);  // a kill_timeout may be 30 s; PID 1 gives the agent 40, and the servers are told after it
   const Result<> ended = co_await client_->run(stop_.get_token(), leave, kStopLimit);
   scope.request_stop();

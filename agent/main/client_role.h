@@ -28,6 +28,9 @@ class NodeSampler;
 class StandbyOrders;
 class VolumeHost;
 }
+namespace steppe::images {
+class Neighbours;
+}
 namespace steppe::logs {
 class HostFeeds;
 }
@@ -37,6 +40,7 @@ class Report;
 
 namespace steppe::agent {
 
+class NodeNeighbours;
 class TaskApi;
 
 // The client of an agent on a thread and loop of its own. Made, started and stopped by the main thread.
@@ -73,6 +77,10 @@ class ClientRole {
       client_->link_changed();
     });
   }
+
+  images::Neighbours& neighbours() const;
+  // Any thread. Offers an extension's file to neighbours, also after a restart.
+  void offer_extension(std::string digest, std::string path) const;
 
   const std::string& node_name() const { return node_name_; }
   // Any thread. As the client's loop left it a moment ago.
@@ -116,6 +124,7 @@ class ClientRole {
   std::vector<std::unique_ptr<drivers::Driver>> drivers_;
   std::vector<std::unique_ptr<drivers::Driver>> refusing_;  // in the place of some of them
   client::DriverTable table_;
+  std::unique_ptr<NodeNeighbours> neighbours_;
   std::unique_ptr<client::ClusterContent> content_;
   std::unique_ptr<client::ArtifactFetcher> artifacts_;
   std::unique_ptr<client::ContainerHost> containers_;

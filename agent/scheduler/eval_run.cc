@@ -64,7 +64,7 @@ EvalRun::EvalRun(const schema::Evaluation& of_eval, const schema::Job* of_job, c
 }
 
 PlacementRules EvalRun::rules_of(const schema::Job* of) const {
-  PlacementRules out_rules;
+  PlacementRules out_rules{.file_holders = options.file_holders.get()};
   std::string algorithm = options.config.scheduler_algorithm();
   out_rules.memory_oversubscription = options.config.memory_oversubscription_enabled();
   if (of != nullptr && of->node_pool() != "all") {

@@ -150,6 +150,7 @@ GroupTable::GroupTable(Proposed& proposed, model::ConstraintChecker& checker, co
   add_members(members);
   add_candidates(seed);
   table_.seal();
+  find_file_holders();
   if (ask_.distinct_hosts.job || ask_.distinct_hosts.group || !properties_.empty()) {
     for (uint32_t position = 0; position < table_.size(); ++position) refresh_refusal(position);
   }
@@ -458,7 +459,7 @@ std::optional<Chosen> GroupTable::select(const Request& request, Rng& rng) {
     if (table_.score(position) != CandidateTable::kNoFit) attempt(position);
   }
   while (!found) {
-    const uint32_t position = table_.best();
+    const uint32_t position = best_with_files();
     if (position == CandidateTable::kNone) break;
     attempt(position);
   }

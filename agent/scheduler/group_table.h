@@ -19,6 +19,7 @@
 
 namespace steppe::scheduler {
 
+class FileHolders;
 struct HomeRule;
 
 // The value of a node property, remembered by trait where the property is not unique to a node.
@@ -43,6 +44,7 @@ struct JobMember {
 struct PlacementRules {
   Algorithm algorithm = Algorithm::kBinpack;
   bool memory_oversubscription = false;
+  const FileHolders* file_holders = nullptr;  // outlives the table
 };
 
 // What was chosen for one alloc.
@@ -117,6 +119,10 @@ class GroupTable {
   double cpu_ask_on(uint32_t ordinal);
   Candidate candidate_of(uint32_t ordinal);
 
+  // These are in group_files.cc.
+  void find_file_holders();
+  uint32_t best_with_files() const;
+
   // Everything that the columns do not know; the refusal in metrics' words, or empty and `out` filled.
   std::string assign(uint32_t ordinal, const Request& request, Rng& rng, NodeLedger* ledger, Chosen& out);
   std::string assign_task_ports(const PortLedger& ports, Rng& rng, Chosen& out);
@@ -136,6 +142,7 @@ class GroupTable {
   std::map<uint32_t, std::string> ledger_refusals_;   // by position
   std::vector<uint32_t> refused_by_name_;             // of those, the ones that the next select() judges again
   std::map<uint32_t, int64_t> job_members_, group_members_;  // by ordinal
+  std::vector<std::pair<uint32_t, uint64_t>> file_holders_;  // sorted: positions, with the bytes that they have
   std::vector<Property> properties_;
   std::vector<Spreading> spreads_;
   std::map<std::vector<uint32_t>, uint32_t> bucket_ids_;

@@ -17,6 +17,8 @@ namespace steppe::scheduler {
 
 inline constexpr std::string_view kMaxPlanAttempts = "max-plan-attempts";
 
+class FileHolders;
+
 struct Options {
   WallTime now;
   schema::SchedulerConfiguration config;  // the cluster's; a node pool's own overrides its algorithm and oversubscription
@@ -27,6 +29,7 @@ struct Options {
   std::optional<Quota> quota;  // of the job's namespace, with what the snapshot's allocs use of it
   // The plan's allocs have their node scores as agent/state/encoding/carried_scores.h has them, and not as ScoreMetaData.
   bool carry_scores = false;
+  std::shared_ptr<const FileHolders> file_holders = {};  // null: no node has a large file
 };
 
 // What one look at the cluster came to. The caller, in this order:

@@ -153,6 +153,7 @@ class TestCluster {
     Options out;
     out.now = now;
     out.config = config;
+    out.file_holders = file_holders;
     return out;
   }
 
@@ -211,6 +212,7 @@ class TestCluster {
   }
 
   WallTime now{1'800'000'000 * kSecond};
+  std::shared_ptr<const FileHolders> file_holders;
   schema::SchedulerConfiguration config;
   Scheduler& scheduler() { return scheduler_; }
 

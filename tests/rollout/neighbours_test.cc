@@ -61,6 +61,22 @@ TEST(Neighbours, ThoseThatAreDonePassItOnAndKeepItUntilTheEnd) {
   for (const auto& machine : rack.machines) EXPECT_FALSE(machine->has_a_file());
 }
 
+TEST(Neighbours, PassAnExtensionOnToo) {
+  Rack rack(5, 10);
+  const std::string extension(4'000'000, 'e'), image = make_image({.extension = extension});
+  ASSERT_TRUE(rack.upload(extension).ok());
+  ASSERT_TRUE(rack.publish(image).ok());
+  rack.uplink.bytes_a_second = kUplinkRate;
+
+  ASSERT_TRUE(rack.start(all_at_once()).ok());
+  const auto all_have_it = [&] {
+    return std::ranges::all_of(std::span(rack.machines).first(7),
+                               [](const auto& one) { return !one->extensions.empty(); });
+  };
+  ASSERT_TRUE(rack.servers.run_until(all_have_it, 1h));
+  EXPECT_EQ((rack.uplink.carried - image.size()) / extension.size(), 1U);
+}
+
 TEST(Neighbours, AreLeftOutWhereTheRolloutSaysSo) {
   Rack rack(3);
   const uint64_t size = publish_behind_slow_link(rack);

@@ -50,6 +50,7 @@ class RackMachine final : public machine_api::Replaceable {
   images::Downloads& downloads() override { return downloads_; }
   Done rebuild(delta::Paths paths, Bytes size, std::stop_token stop) override;
   Done keep_extension(std::string path, std::stop_token stop) override;
+  std::string extension_file(const std::string& digest) const override { return file_of(digest); }
   Done mount_extensions(std::stop_token) override { co_return endpoint::Outcome<>(); }
   io::Task<void> excuse(std::string digest) override;
   const machine_api::ProfileStore* profiles() override { return &profiles_; }

@@ -115,17 +115,25 @@ io::Task<void> RackMachine::follow(std::shared_ptr<cluster::SimNode::Program> pr
                                            serves ? server->replica().identity().id : "", node.ip()};
   };
   OverTheUplink servers(*program->router, rack_.uplink);
+  SeededRng keys(std::hash<std::string>()(node.ip()) + static_cast<uint64_t>(boots));
+  images::Neighbours neighbours(node.loop(), *program->network, keys, {});
+  io::Scope serving(node.loop());
+  serving.spawn(neighbours.run(serving.token()));
+
   machine_api::LeaseFollower own({node.loop(),
                                   *program->network,
                                   rack_.servers.rng,
                                   {},
                                   servers,
                                   *this,
+                                  neighbours,
                                   who,
                                   std::bind_front(&RackMachine::take_locks, this),
                                   [this] { return metered; }});
   follower = &own;
   co_await own.run(program->scope.token());
+  serving.request_stop();
+  co_await serving.join();
 }
 
 void RackMachine::power_on() {

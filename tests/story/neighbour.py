@@ -8,7 +8,7 @@ from typing import Any, cast
 from owner import Failure, retry
 from world import World
 
-AGENT_PORTS = {4646, 4647, 4648}
+AGENT_PORTS = {4646, 4647, 4648, 4649}
 INGRESS_PORTS = {80, 443}
 PUBLISHED_PORT = 8081
 # A filtered port never answers. The others do at once, unless the machine is overloaded.

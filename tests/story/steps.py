@@ -6,6 +6,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
+from large_file import large_file
 from office import open_office
 from owner import Failure, retry
 from prediction import Prediction
@@ -375,6 +376,7 @@ STEPS: dict[str, Callable[[World, Project], None]] = {
     "cut-ingress": cut_ingress,
     "reboot": reboot,
     "device-value": device_value,
+    "large-file": large_file,
     "cut-power": cut_power,
     "partition": partition,
     "stall-disk": stall_disk,

@@ -327,6 +327,7 @@ io::Task<Result<NodeImages::Image>> ContainerHost::pull(const NodeImages::Reques
   registry::ImagePuller::Request wanted{request.config,    request.namespace_name, request.alloc_id, request.task, {},
                                         request.emit_event};
   wanted.pinned_digest = request.pinned_digest;
+  wanted.on_progress = request.on_progress;
   if (!request.config.load.empty()) {
     STEPPE_CO_TRY(const kernel::Beneath task_dir,
                   kernel::Beneath::at(request.task_dir, kernel::Beneath::Links::kFollow));

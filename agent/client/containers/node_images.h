@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/fetch/download_progress.h"
 #include "drivers/api/container.h"
 #include "init/base/result.h"
 #include "init/io/task.h"
@@ -21,6 +22,7 @@ class NodeImages {
     std::string task_dir;  // on the host: `load` names a file of its local/
     std::function<void(std::string)> emit_event;
     std::string pinned_digest = {};  // takes the place of the image's tag
+    OnProgress on_progress = {};
   };
   struct Image {
     std::vector<std::string> layers;  // unpacked, as directories of the host, the lowest first

@@ -1,6 +1,7 @@
 #include "agent/client/task_hooks/image_hook.h"
 
 #include "agent/client/hooks/retry.h"
+#include "agent/client/lifecycle/download_event.h"
 #include "agent/fetch/digest_gone.h"
 #include "agent/model/image_pins.h"
 #include "agent/schema/alloc.pb.h"
@@ -21,7 +22,11 @@ class ImageHook final : public TaskHook {
         .task = input.name(),
         .task_dir = input.directory->task_path(input.name()),
         .emit_event = [this](std::string text) { context_.task.emit_event(driver_message(std::move(text))); },
-        .pinned_digest = model::pinned_digest(*input.task, input.container->config->image)};
+        .pinned_digest = model::pinned_digest(*input.task, input.container->config->image),
+        .on_progress =
+            [this](DownloadProgress now) {
+              context_.task.emit_event(event::download_progress("Image pull", now.arrived, now.total));
+            }};
     Result<NodeImages::Image> image = co_await images_.pull(request, std::move(stop));
     cause_ = {};
     if (!image.ok() && image.error().code() == registry::kDigestGone && !request.pinned_digest.empty())

@@ -92,24 +92,73 @@ io::Task<bool> NodeContent::upload(const Wanted& wanted, const File& file, io::D
   }
 }
 
-io::Task<Result<NodeContent::File>> NodeContent::download_and_upload(const Wanted& wanted, const Download& download,
-                                                                     io::Deadline deadline) {
+// The next node need not wait for the turn to end by itself.
+io::Task<void> NodeContent::release_turn(const Wanted& wanted) {
+  (void)co_await tell(wanted, keep_step(KeepRequest::RELEASE, 0), io::Deadline::in(loop_, std::chrono::seconds(2)));
+}
+
+io::Task<Result<>> NodeContent::download_in_turn(const Wanted& wanted, const Download& download, const Partial& partial,
+                                                 io::Deadline deadline) {
   io::Scope prolonging(loop_);
   prolonging.spawn(prolong_turn(wanted, prolonging.token()));
-  Result<kernel::Fd> downloaded = co_await download();
+  const Result<> downloaded = co_await download(partial, std::move(deadline));
   prolonging.request_stop();
   co_await prolonging.join();
 
-  const Result<kernel::FileInfo> info =
-      downloaded.ok() ? kernel::stat_fd(*downloaded, wanted.digest) : downloaded.error();
-  Result<File> file = info.ok() ? Result<File>(File{*std::move(downloaded), info->size.count}) : info.error();
-  const bool is_kept = file.ok() && co_await upload(wanted, *file, deadline);
+  if (!downloaded.ok()) co_await release_turn(wanted);
+  co_return downloaded;
+}
 
-  // The next node need not wait for the turn to end by itself.
-  if (!is_kept)
-    (void)co_await tell(wanted, keep_step(KeepRequest::RELEASE, 0), io::Deadline::in(loop_, std::chrono::seconds(2)));
-  if (file.ok()) co_await end_sharing(wanted, *file, is_kept, deadline);
-  co_return file;
+io::Task<void> NodeContent::give_to_servers(const Wanted& wanted, const Partial& partial, io::Deadline deadline) {
+  const auto open = [&] {
+    share_with_server(partial, wanted.digest);
+    return partial.open_for_reading();
+  };
+  Result<kernel::Fd> opened = co_await io::run_blocking(loop_, open);
+  if (!opened.ok()) co_return co_await release_turn(wanted);
+
+  const File file{*std::move(opened), partial.arrived().count};
+  const bool is_kept = co_await upload(wanted, file, deadline);
+  if (!is_kept) co_await release_turn(wanted);
+  co_await end_sharing(wanted, file, is_kept, deadline);
+}
+
+io::Task<Result<NodeContent::File>> NodeContent::download_and_upload(const Wanted& wanted, const Download& download,
+                                                                     io::Deadline deadline) {
+  STEPPE_CO_TRY(const Partial partial, co_await claim_partial(wanted));
+  const Result<> downloaded = co_await download_in_turn(wanted, download, partial, deadline);
+  if (downloaded.ok()) co_await give_to_servers(wanted, partial, deadline);
+  co_return co_await finish_partial(wanted, partial, downloaded);
+}
+
+// Is the origin of a layer for a whole site. Another site may be getting it for the servers.
+io::Task<Result<>> NodeContent::continue_pull(const Wanted& wanted, const Download& download, bool& has_turn,
+                                              const Partial& partial, io::Deadline deadline) {
+  STEPPE_CO_TRY(const Turn turn, co_await await_turn(wanted, deadline));
+  if (turn == KeepReply::YOURS) {
+    const Result<> downloaded = co_await download_in_turn(wanted, download, partial, std::move(deadline));
+    has_turn = downloaded.ok();
+    co_return downloaded;
+  }
+
+  if (turn == KeepReply::KEPT) {
+    const Result<> kept = co_await continue_from_servers(wanted, partial, deadline);
+    if (kept.ok() || kept.error().code() == Code::kCorrupt || deadline.stop.stop_requested()) co_return kept;
+  }
+  co_return co_await download(partial, std::move(deadline));
+}
+
+io::Task<Result<NodeContent::File>> NodeContent::pull_large(const Wanted& wanted, const Download& download,
+                                                            io::Deadline deadline) {
+  STEPPE_CO_TRY(const Partial partial, co_await claim_partial(wanted));
+  bool has_turn = false;
+  const Download from_origin = [&](const Partial& into, io::Deadline until) {
+    return continue_pull(wanted, download, has_turn, into, std::move(until));
+  };
+
+  const Result<> downloaded = co_await download_shared(wanted, partial, from_origin, deadline);
+  if (downloaded.ok() && has_turn) co_await give_to_servers(wanted, partial, deadline);
+  co_return co_await finish_partial(wanted, partial, downloaded);
 }
 
 io::Task<Result<NodeContent::File>> NodeContent::fetch_or_download(const Wanted& wanted, const Download& download,
@@ -118,6 +167,7 @@ io::Task<Result<NodeContent::File>> NodeContent::fetch_or_download(const Wanted&
     Result<File> kept = co_await fetch_from_servers(wanted, {}, deadline);
     if (kept.ok() || deadline.stop.stop_requested()) co_return kept;
     if (kept.error().code() != Code::kNotFound) break;
+    if (is_large(wanted.size) && !settings_.is_edge) co_return co_await pull_large(wanted, download, deadline);
 
     STEPPE_CO_TRY(const Turn turn, co_await await_turn(wanted, deadline));
     if (turn == KeepReply::YOURS) co_return co_await download_and_upload(wanted, download, deadline);
@@ -127,6 +177,7 @@ io::Task<Result<NodeContent::File>> NodeContent::fetch_or_download(const Wanted&
 }
 
 io::Task<Result<>> NodeContent::offer(Wanted wanted, Download download, io::Deadline deadline) {
+  STEPPE_CO_TRY(const Lock held, co_await lock(wanted, deadline));
   STEPPE_CO_TRY(const Turn turn, co_await await_turn(wanted, deadline));
   if (turn == KeepReply::NOT_KEPT) co_return Error(Code::kExhausted, "the servers have no room for it");
   if (turn == KeepReply::KEPT) co_return Result<>();

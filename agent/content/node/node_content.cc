@@ -80,23 +80,26 @@ io::Task<Result<std::string>> NodeContent::resolve_tag(Wanted repository, std::s
   co_return reply.digest();
 }
 
+NodeContent::Write NodeContent::write_to_store(const Wanted& wanted, std::string digest) {
+  return std::bind_front(&NodeFiles::write, &files_of(wanted.space), std::move(digest));
+}
+
 // Gets the rest of the file or the delta that `first` begins.
 io::Task<Result<>> NodeContent::transfer(const Wanted& wanted, schema::ContentReadRequest request,
-                                         schema::ContentReadReply first, io::Deadline deadline) {
-  NodeFiles& files = files_of(wanted.space);
+                                         schema::ContentReadReply first, Write write, io::Deadline deadline) {
   const std::string digest = first.has_delta() ? first.delta().digest() : wanted.digest;
   const uint64_t size = first.has_delta() ? first.delta().size() : first.size();
   request.mutable_query()->set_allow_stale(true);
 
   for (schema::ContentReadReply piece = std::move(first);;) {
-    const auto write = [&]() -> endpoint::Outcome<uint64_t> {
+    const auto take = [&]() -> endpoint::Outcome<uint64_t> {
       if (piece.compressed()) {
         STEPPE_TRY(*piece.mutable_data(), decompressed_piece(piece.data(), request.most()));
       }
-      return files.write(digest, request.offset(), size, as_bytes(piece.data()));
+      return write(request.offset(), size, as_bytes(piece.data()));
     };
-    STEPPE_CO_TRY(const uint64_t arrived, co_await bulk::run(loop_, write));
-    if (wanted.on_progress) wanted.on_progress(arrived);
+    STEPPE_CO_TRY(const uint64_t arrived, co_await bulk::run(loop_, take));
+    if (wanted.on_progress) wanted.on_progress({arrived, size});
     if (arrived == size) co_return Result<>();
 
     request.set_offset(arrived);
@@ -131,15 +134,16 @@ io::Task<Result<>> NodeContent::fetch_by_delta(const Wanted& wanted, io::Deadlin
 
   request.clear_bases();
   request.add_bases(delta.base());
-  STEPPE_CO_TRY_VOID(co_await transfer(wanted, std::move(request), std::move(first), deadline));
+  STEPPE_CO_TRY_VOID(co_await transfer(wanted, std::move(request), std::move(first),
+                                       write_to_store(wanted, delta.digest()), deadline));
   STEPPE_CO_TRY_VOID(co_await bulk::run(loop_, [&] { return files.apply(delta, wanted.digest); }));
   logger_.info("a file came as a delta",
                {{"digest", wanted.digest}, {"bytes", delta.size()}, {"of", delta.result_size()}});
   co_return Result<>();
 }
 
-io::Task<Result<NodeContent::File>> NodeContent::fetch_in_turn(const Wanted& wanted, Duration patience,
-                                                               io::Deadline deadline) {
+io::Task<Result<NodeContent::File>> NodeContent::fetch_from_servers(const Wanted& wanted, Duration patience,
+                                                                    io::Deadline deadline) {
   NodeFiles& files = files_of(wanted.space);
   const auto open = [&] { return files.open(wanted.digest, forms_for(wanted)); };
   if (std::optional<File> kept = co_await io::run_blocking(loop_, open)) co_return *std::move(kept);
@@ -155,7 +159,9 @@ io::Task<Result<NodeContent::File>> NodeContent::fetch_in_turn(const Wanted& wan
       logger_.warn("a delta has failed, so the whole file is fetched", {{"error", applied.error()}});
   }
 
-  const schema::ContentReadRequest request = read_request(wanted);
+  // Each node of a site asks this, so the first piece is a small one.
+  schema::ContentReadRequest request = read_request(wanted);
+  request.set_most(is_large(wanted.size) ? 1 : kEdgePieceBytes);
   STEPPE_CO_TRY(schema::ContentReadReply first, co_await read(request, patience, deadline));
   if (first.size() == 0 && digits_of(wanted.digest) == hex(upgrade::sha256({}))) {
     STEPPE_CO_TRY(kernel::Fd empty, kernel::memory_file("empty"));
@@ -165,14 +171,27 @@ io::Task<Result<NodeContent::File>> NodeContent::fetch_in_turn(const Wanted& wan
     Result<File> shared = co_await open_in_place(wanted, deadline);
     if (shared.ok() || deadline.stop.stop_requested()) co_return shared;
   }
-  STEPPE_CO_TRY_VOID(co_await transfer(wanted, request, std::move(first), deadline));
+  if (is_large(first.size())) {
+    Wanted sized = wanted;
+    sized.size = first.size();
+    co_return co_await fetch_large(sized, deadline);
+  }
 
-  if (std::optional<File> whole = co_await io::run_blocking(loop_, open)) co_return *std::move(whole);
-  co_return Error(Code::kIo, "the file was removed as soon as it had arrived");
+  STEPPE_CO_TRY_VOID(co_await transfer(wanted, read_request(wanted), std::move(first),
+                                       write_to_store(wanted, wanted.digest), deadline));
+  std::optional<File> whole = co_await io::run_blocking(loop_, open);
+  if (!whole) co_return Error(Code::kIo, "the file was removed as soon as it had arrived");
+
+  // The open descriptor outlasts the name.
+  if (!keeps(wanted)) (void)co_await io::run_blocking(loop_, [&] { return files.remove(wanted.digest), true; });
+  co_return *std::move(whole);
 }
 
 io::Task<void> NodeContent::trim() {
-  const auto work = [directory = settings_.directory, busy = busy_, now = loop_.wall()] {
+  std::set<std::string> busy;
+  for (const auto& [digits, space] : busy_) busy.insert(digits);
+
+  const auto work = [directory = settings_.directory, &busy, now = loop_.wall()] {
     const Result<kernel::FileSystemUsage> usage = images::usage_of(directory);
     if (usage.ok()) trim_node_files(directory, usage->total / 10, busy, now);
     return true;
@@ -180,29 +199,24 @@ io::Task<void> NodeContent::trim() {
   (void)co_await io::run_blocking(loop_, work);
 }
 
-io::Task<Result<NodeContent::File>> NodeContent::fetch_from_servers(const Wanted& wanted, Duration patience,
-                                                                    io::Deadline deadline) {
-  const std::string digits = digits_of(wanted.digest);
-  while (!busy_.insert(digits).second) STEPPE_CO_TRY_VOID(co_await freed_.wait(deadline));
-  Result<File> file = co_await fetch_in_turn(wanted, patience, deadline);
-
-  // The open descriptor outlasts the name.
-  const bool is_kept = settings_.is_edge || wanted.repository.empty();
-  if (file.ok() && !is_kept) {
-    NodeFiles& files = files_of(wanted.space);
-    (void)co_await io::run_blocking(loop_, [&] { return files.remove(wanted.digest), true; });
-  }
-  busy_.erase(digits);
-  freed_.pulse();
-
-  if (file.ok() && is_kept) co_await trim();
-  co_return file;
+io::Task<Result<NodeContent::Lock>> NodeContent::lock(const Wanted& wanted, io::Deadline deadline) {
+  const std::pair key(digits_of(wanted.digest), wanted.space);
+  while (!busy_.insert(key).second) STEPPE_CO_TRY_VOID(co_await freed_.wait(deadline));
+  co_return Lock(this, [this, key](void*) {
+    busy_.erase(key);
+    freed_.pulse();
+  });
 }
 
 io::Task<Result<NodeContent::File>> NodeContent::fetch(Wanted wanted, Download download, io::Deadline deadline) {
   if (!is_digest(wanted.digest)) co_return Error(Code::kInvalid, "the file has no SHA-256 digest");
-  if (download) co_return co_await fetch_or_download(wanted, download, std::move(deadline));
-  co_return co_await fetch_from_servers(wanted, kPatienceForServers, std::move(deadline));
+  STEPPE_CO_TRY(const Lock held, co_await lock(wanted, deadline));
+
+  Result<File> file;
+  if (download) file = co_await fetch_or_download(wanted, download, std::move(deadline));
+  else file = co_await fetch_from_servers(wanted, kPatienceForServers, std::move(deadline));
+  if (file.ok() && keeps(wanted)) co_await trim();
+  co_return file;
 }
 
 }  // namespace steppe::content

@@ -31,10 +31,24 @@ NodeFiles::NodeFiles(const std::string& root, const std::string& space)
       files_(directory_ + "/files", images::Store::Keeps::kWhole, kMaxFile.count),
       decompressed_(directory_ + "/decompressed", images::Store::Keeps::kWhole) {}
 
+void NodeFiles::make_directory() const {
+  std::error_code failed;  // The next step says why.
+  if (std::filesystem::create_directories(directory_, failed)) (void)::chmod(directory_.c_str(), 0700);
+}
+
+Result<client::PartialDownload> NodeFiles::claim_partial(const std::string& digest) const {
+  make_directory();
+  return client::PartialDownload::claim(directory_.substr(0, directory_.rfind('/')), directory_ + digest);
+}
+
+Result<std::string> NodeFiles::adopt(const client::PartialDownload& whole, const std::string& digest) {
+  STEPPE_TRY_VOID(files_.adopt(whole.directory(), whole.name(), digits_of(digest)));
+  return files_.directory() + "/" + digits_of(digest);
+}
+
 endpoint::Outcome<uint64_t> NodeFiles::write(const std::string& digest, uint64_t offset, uint64_t size,
                                              ByteView piece) {
-  std::error_code failed;  // The write says why.
-  if (offset == 0 && std::filesystem::create_directories(directory_, failed)) (void)::chmod(directory_.c_str(), 0700);
+  if (offset == 0) make_directory();
   return files_.write(digits_of(digest), offset, size, piece);
 }
 

@@ -15,6 +15,7 @@ namespace steppe::content {
 //
 //   HASH/files/DIGITS         an images::Store: files as the servers have them, and deltas on their way
 //   HASH/decompressed/DIGITS  the decompressed form that a delta has given, by the digest of the compressed one
+//   .downloads/               large files on their way (partial_downloads.h)
 //
 // A file's time is that of its last use. All calls block, and are thread-safe for different digests.
 class NodeFiles {
@@ -27,6 +28,9 @@ class NodeFiles {
   // Works as images::Store::write().
   endpoint::Outcome<uint64_t> write(const std::string& digest, uint64_t offset, uint64_t size, ByteView piece);
   std::optional<File> open(const std::string& digest, Forms forms);
+  Result<client::PartialDownload> claim_partial(const std::string& digest) const;
+  // Takes over a whole file whose digest is checked, and returns its path.
+  Result<std::string> adopt(const client::PartialDownload& whole, const std::string& digest);
   void remove(const std::string& digest);
 
   // Returns the digests of the files that were used last, and are large enough to be the base of a delta.
@@ -35,6 +39,7 @@ class NodeFiles {
   Result<> apply(const schema::ContentDelta& delta, const std::string& digest);
 
  private:
+  void make_directory() const;
   Result<std::string> base_path(const schema::ContentDelta& delta, const kernel::Beneath& scratch);
   Result<> apply_in(const kernel::Beneath& scratch, const schema::ContentDelta& delta, const std::string& digest);
 

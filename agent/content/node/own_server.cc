@@ -25,19 +25,18 @@ io::Task<Result<NodeContent::File>> NodeContent::open_in_place(const Wanted& wan
     STEPPE_CO_TRY(reply, co_await read(request, {}, deadline));
   } while (reply.preparing());
 
-  const auto open = [&] {
-    return kernel::open_host(settings_.server_files + "/" + digits_of(wanted.digest), O_RDONLY);
-  };
-  STEPPE_CO_TRY(kernel::Fd file, co_await io::run_blocking(loop_, open));
+  const std::string path = settings_.server_files + "/" + digits_of(wanted.digest);
+  STEPPE_CO_TRY(kernel::Fd file, co_await io::run_blocking(loop_, [&] { return kernel::open_host(path, O_RDONLY); }));
+  co_await shared_.offer(shared_form(wanted), path);
   co_return File{std::move(file), reply.size()};
 }
 
 // The link fails between file systems, and the server then fetches the file.
-void NodeContent::share_with_server(const kernel::Beneath& directory, const char* name,
-                                    const std::string& digest) const {
+void NodeContent::share_with_server(const Partial& partial, const std::string& digest) const {
   if (settings_.server_files.empty() || !is_digest(digest)) return;
   const Result<kernel::Beneath> store = images::open_directory(settings_.server_files);
-  if (store.ok()) (void)::linkat(directory.fd(), name, store->fd(), part_name(digest).c_str(), 0);
+  if (store.ok())
+    (void)::linkat(partial.directory().fd(), partial.name().c_str(), store->fd(), part_name(digest).c_str(), 0);
 }
 
 // The part is left if the file was refused, or if this server is the leader and has got it as an upload.

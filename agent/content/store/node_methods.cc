@@ -45,10 +45,7 @@ bool NodeMethods::needs(const state::Snapshot& snapshot, const state::NodeView& 
   const auto known = needed_until_.find(prefix + blob_key(space, digest));
   if (known != needed_until_.end() && now < known->second) return true;
 
-  Digests roots;
-  for (const std::string& name : names_for_node(snapshot, node, space))
-    roots.merge(digests_named(snapshot, space, name));
-  if (!with_references(snapshot, space, std::move(roots)).contains(digest)) return false;
+  if (!names_digest(snapshot, space, names_for_node(snapshot, node, space), digest)) return false;
 
   if (needed_until_.size() >= kMaxRemembered) needed_until_.clear();
   needed_until_[prefix + blob_key(space, digest)] = now + kNeedRemembered;

@@ -3,6 +3,7 @@
 #include "agent/content/store/node_methods.h"
 #include "agent/content/store/upkeep.h"
 #include "agent/content/store/user_methods.h"
+#include "agent/content/tracker/file_tracker.h"
 #include "agent/server/core/duty_list.h"
 
 namespace steppe::content {
@@ -17,6 +18,7 @@ struct Service::Members {
   UserMethods users{parts};
   NodeMethods nodes{parts, pins};
   Upkeep upkeep{parts, pins};
+  FileTracker tracker{parts.core};
 };
 
 Service::Service(server::Core& core, endpoint::Reach& reach, endpoint::Caller& nodes, endpoint::Dispatcher& dispatcher)
@@ -24,6 +26,7 @@ Service::Service(server::Core& core, endpoint::Reach& reach, endpoint::Caller& n
   members_->parts.copies.add_methods(dispatcher);
   members_->users.add_methods(dispatcher);
   members_->nodes.add_methods(dispatcher);
+  members_->tracker.add_methods(dispatcher);
 }
 
 Service::~Service() = default;

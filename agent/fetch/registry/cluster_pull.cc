@@ -4,7 +4,6 @@
 
 #include "agent/fetch/registry/pull_state.h"
 #include "agent/lib/content_names/content_names.h"
-#include "init/sys/kernel/process.h"
 
 namespace steppe::registry {
 namespace {
@@ -35,36 +34,39 @@ io::Task<Result<>> ImagePuller::reach_registry(Pull& pull, io::Deadline deadline
   co_return resolved.ok() ? Result<>() : resolved.error();
 }
 
-io::Task<Result<kernel::Fd>> ImagePuller::download_document(Pull& pull, std::string digest) {
-  STEPPE_CO_TRY_VOID(co_await reach_registry(pull, pull.deadline));
+io::Task<Result<>> ImagePuller::download_document(Pull& pull, std::string digest, const client::PartialDownload& into,
+                                                  io::Deadline deadline) {
+  STEPPE_CO_TRY_VOID(co_await reach_registry(pull, std::move(deadline)));
   const auto is_it = [&](const std::string& text) { return digest_of(text) == digest; };
   const auto found = std::ranges::find_if(pull.documents, is_it);
   if (found == pull.documents.end()) co_return Error(Code::kNotFound, "the registry has not sent " + digest);
-  co_return kernel::sealed_memfd("document", as_bytes(*found), kernel::Executable::kNo);
+
+  const auto write = [&, text = *found]() -> Result<> {
+    STEPPE_TRY(client::PartialFile file, into.open(loop_));
+    STEPPE_TRY_VOID(file.start_over(""));
+    return file.append(as_bytes(text));
+  };
+  co_return co_await io::run_blocking(loop_, write);
 }
 
-io::Task<Result<kernel::Fd>> ImagePuller::download_layer(Pull& pull, Layer layer, io::Deadline deadline) {
+io::Task<Result<>> ImagePuller::download_layer(Pull& pull, Layer layer, const client::PartialDownload& into,
+                                               io::Deadline deadline) {
   STEPPE_CO_TRY_VOID(co_await reach_registry(pull, deadline));
   STEPPE_CO_TRY(ImageStore::Staging staging, co_await io::run_blocking(loop_, [&] { return store_.stage(); }));
-  PullOrder order{.step = PullOrder::Step::kDownload, .endpoint = pull.endpoint, .layer = layer};
-  const Result<PullAnswer> answer =
-      co_await run_resuming(pull, std::move(order), pull.request.space, staging, std::move(deadline));
+  PullOrder order{.step = PullOrder::Step::kDownload, .endpoint = pull.endpoint, .layer = std::move(layer)};
+  order.keeps_layer = true;
 
-  Result<kernel::Fd> file = answer.ok() ? Result<kernel::Fd>() : answer.error();
-  const kernel::Beneath directory(std::move(staging.root), "the layer");
-  if (answer.ok()) file = directory.open_file(kSavedImageFile);
-
-  const auto share = [&] { return content_->share_with_server(directory, kSavedImageFile, layer.digest), true; };
-  if (file.ok()) (void)co_await io::run_blocking(loop_, share);
+  const Result<PullAnswer> answer = co_await run_child(pull, std::move(order), staging, std::move(deadline), &into);
   co_await discard(std::move(staging));
-  co_return file;
+  co_return answer.ok() ? Result<>() : answer.error();
 }
 
 io::Task<Result<std::string>> ImagePuller::cluster_document(Pull& pull, std::string digest, bool is_manifest) {
   ClusterContent::Wanted wanted = file_of(pull.request.space, pull.name, digest);
   wanted.is_manifest = is_manifest;
   ClusterContent::Download download;
-  if (!is_pushed_image(pull.name)) download = [&] { return download_document(pull, digest); };
+  if (!is_pushed_image(pull.name))
+    download = std::bind_front(&ImagePuller::download_document, this, std::ref(pull), digest);
 
   STEPPE_CO_TRY(const ClusterContent::File file,
                 co_await content_->fetch(std::move(wanted), std::move(download), pull.deadline));
@@ -88,23 +90,19 @@ io::Task<Result<Image>> ImagePuller::resolve_in_cluster(Pull& pull, std::string 
   co_return Error(Code::kInvalid, "the image's indexes are nested more than 3 deep");
 }
 
-// The child checks the layer's diff id, so a decompressed form is verified as the original is.
 io::Task<Result<PullAnswer>> ImagePuller::unpack_from_cluster(Pull& pull, Layer layer,
                                                               const ImageStore::Staging& staging,
                                                               io::Deadline deadline) {
   ClusterContent::Wanted wanted = file_of(pull.request.space, pull.name, layer.digest, layer.size);
   wanted.takes_decompressed = true;
-  wanted.on_progress = [&](uint64_t arrived) { pull.arriving[layer.digest] = arrived; };
+  wanted.on_progress = pull.progress_of(layer.digest);
   ClusterContent::Download download;
-  if (!is_pushed_image(pull.name)) download = [&] { return download_layer(pull, layer, deadline); };
+  if (!is_pushed_image(pull.name))
+    download = std::bind_front(&ImagePuller::download_layer, this, std::ref(pull), layer);
 
-  const Result<ClusterContent::File> file = co_await content_->fetch(std::move(wanted), std::move(download), deadline);
-  pull.arriving.erase(layer.digest);
-  if (!file.ok()) co_return file.error();
-
-  layer.size = file->size;
-  PullOrder order{.step = PullOrder::Step::kUnpack, .layer = std::move(layer)};
-  co_return co_await run_child(pull, std::move(order), staging, std::move(deadline), nullptr, file->fd.get());
+  STEPPE_CO_TRY(const ClusterContent::File file,
+                co_await content_->fetch(std::move(wanted), std::move(download), deadline));
+  co_return co_await unpack_file(pull, std::move(layer), file.fd, staging, std::move(deadline));
 }
 
 io::Task<Result<Image>> ImagePuller::from_cluster(Pull& pull) {
@@ -135,7 +133,7 @@ io::Task<Result<Image>> ImagePuller::from_cluster(Pull& pull) {
 
   // Other nodes will also need the layers that this one had already.
   for (const Layer& layer : whole->layers) {
-    const auto download = [&] { return download_layer(pull, layer, pull.deadline); };
+    const auto download = std::bind_front(&ImagePuller::download_layer, this, std::ref(pull), layer);
     const Result<> kept =
         co_await content_->offer(file_of(space, pull.name, layer.digest, layer.size), download, pull.deadline);
     if (kept.ok()) continue;
@@ -167,11 +165,11 @@ io::Task<Result<>> ImagePuller::keep_in_cluster(const drivers::ContainerConfig& 
     const std::string digest = digest_of(text);
     ClusterContent::Wanted wanted = file_of(keep.space, pull.name, digest, text.size());
     wanted.is_manifest = digest != image.id;
-    const auto download = [&] { return download_document(pull, digest); };
+    const auto download = std::bind_front(&ImagePuller::download_document, this, std::ref(pull), digest);
     STEPPE_CO_TRY_VOID(co_await content_->offer(std::move(wanted), download, pull.deadline));
   }
   for (const Layer& layer : image.layers) {
-    const auto download = [&] { return download_layer(pull, layer, pull.deadline); };
+    const auto download = std::bind_front(&ImagePuller::download_layer, this, std::ref(pull), layer);
     STEPPE_CO_TRY_VOID(
         co_await content_->offer(file_of(keep.space, pull.name, layer.digest, layer.size), download, pull.deadline));
   }

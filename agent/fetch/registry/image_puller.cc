@@ -24,7 +24,7 @@ namespace {
 using Step = PullOrder::Step;
 
 constexpr size_t kParallelLayers = 4;
-constexpr Duration kProgressPeriod = std::chrono::seconds(10);
+constexpr Duration kProgressPeriod = std::chrono::seconds(2);
 constexpr Duration kNoticeLook = std::chrono::seconds(1);
 constexpr size_t kLongestNotice = 1000;
 
@@ -39,8 +39,6 @@ uint64_t downloaded_by(const kernel::Fd& answer) {
   (void)kernel::read_at(answer, 0, std::as_writable_bytes(std::span(&count, 1)));
   return count;
 }
-
-double mebibytes(uint64_t bytes) { return static_cast<double>(bytes) / (1 << 20); }
 
 }  // namespace
 
@@ -101,7 +99,7 @@ io::Task<Result<PullAnswer>> ImagePuller::run_child(Pull& pull, PullOrder order,
   bulk::offer_to(options);
   STEPPE_CO_TRY(const auto child, processes_->spawn(options));
   if (order.step != Step::kResolve && order.step != Step::kLookUp) co_await bulk::lower_priority(loop_, child->pid());
-  pull.running.insert(&answer);
+  pull.running[&answer] = order.layer.digest;
   io::Scope watcher(loop_);
   watcher.spawn(report_wait(pull, notice, watcher.token()));
   const Result<io::ExitStatus> exit = co_await names.serve_and_wait(*child, std::move(deadline));
@@ -125,15 +123,62 @@ io::Task<void> ImagePuller::discard(ImageStore::Staging staging) {
   (void)co_await io::run_blocking(loop_, [&] { return store_.discard(staging); });
 }
 
-// A namespace proves by its own download that it may have a private layer, so the scope is part of the key.
-io::Task<Result<PullAnswer>> ImagePuller::run_resuming(Pull& pull, PullOrder order, std::string scope,
-                                                       const ImageStore::Staging& staging, io::Deadline deadline) {
-  const auto claim = [&] { return client::PartialDownload::claim(store_.path(), scope + "\n" + order.layer.digest); };
+// The child checks the layer's diff id, so a decompressed form is verified as the original is.
+io::Task<Result<PullAnswer>> ImagePuller::unpack_file(Pull& pull, Layer layer, const kernel::Fd& file,
+                                                      const ImageStore::Staging& staging, io::Deadline deadline) {
+  STEPPE_CO_TRY(const kernel::FileInfo info, kernel::stat_fd(file, layer.digest));
+  layer.size = info.size.count;
+  PullOrder order{.step = Step::kUnpack, .layer = std::move(layer)};
+  co_return co_await run_child(pull, std::move(order), staging, std::move(deadline), nullptr, file.get());
+}
+
+// An attempt that ends early leaves an empty `staging` for the next.
+io::Task<Result<>> ImagePuller::unpack_arriving(Pull& pull, PullOrder order, const client::PartialDownload& partial,
+                                                ImageStore::Staging& staging, std::optional<PullAnswer>& unpacked,
+                                                io::Deadline deadline) {
+  Result<PullAnswer> answer = co_await run_child(pull, std::move(order), staging, std::move(deadline), &partial);
+  if (answer.ok()) {
+    unpacked = *std::move(answer);
+    co_return Result<>();
+  }
+
+  Result<ImageStore::Staging> empty = co_await io::run_blocking(loop_, [&] { return store_.stage(); });
+  if (!empty.ok()) co_return empty.error();
+  co_await discard(std::exchange(staging, *std::move(empty)));
+  co_return answer.error();
+}
+
+// A namespace proves by its own download that it may have a private layer, so the scope is part of the key. It may also
+// have what a neighbour has downloaded for it.
+io::Task<Result<PullAnswer>> ImagePuller::unpack_from_endpoint(Pull& pull, Layer layer, std::string scope,
+                                                               ImageStore::Staging& staging, io::Deadline deadline) {
+  PullOrder order{.step = Step::kUnpack, .endpoint = pull.endpoint, .layer = layer};
+  const auto claim = [&] { return client::PartialDownload::claim(store_.path(), scope + "\n" + layer.digest); };
   const Result<client::PartialDownload> partial = co_await io::run_blocking(loop_, claim);
-  Result<PullAnswer> answer =
-      co_await run_child(pull, std::move(order), staging, std::move(deadline), partial.ok() ? &*partial : nullptr);
-  if (partial.ok()) co_await partial->finish(loop_, answer.ok() ? Result<>() : answer.error());
-  co_return answer;
+  if (!partial.ok()) co_return co_await run_child(pull, std::move(order), staging, std::move(deadline));
+
+  const client::SharedDownloads::Wanted wanted{.space = pull.request.space,
+                                               .digest = layer.digest,
+                                               .size = layer.size,
+                                               .on_progress = pull.progress_of(layer.digest),
+                                               .repository = pull.name.host + "/" + pull.name.repository};
+  order.keeps_layer = shared_ != nullptr && !wanted.space.empty() && !order.endpoint.url.empty() &&
+                      layer.size >= client::SharedDownloads::kSmallest.count;
+  std::optional<PullAnswer> unpacked;
+  const auto from_origin = [&](io::Deadline until) {
+    return unpack_arriving(pull, order, *partial, staging, unpacked, std::move(until));
+  };
+
+  Result<> done;
+  if (order.keeps_layer) done = co_await shared_->download(wanted, *partial, from_origin, deadline);
+  else done = co_await from_origin(deadline);
+  const Result<kernel::Fd> file = done.ok() ? partial->open_for_reading() : done.error();
+  if (file.ok() && order.keeps_layer) co_await shared_->keep(wanted, *partial);
+  co_await partial->finish(loop_, done);
+
+  if (unpacked) co_return *std::move(unpacked);
+  if (!file.ok()) co_return file.error();
+  co_return co_await unpack_file(pull, std::move(layer), *file, staging, std::move(deadline));
 }
 
 io::Task<Result<>> ImagePuller::unpack_one(Pull& pull, Layer layer, std::string scope, io::Deadline deadline) {
@@ -143,12 +188,8 @@ io::Task<Result<>> ImagePuller::unpack_one(Pull& pull, Layer layer, std::string 
   STEPPE_CO_TRY(const io::Permits::Held place, co_await downloads_.take(deadline));
   STEPPE_CO_TRY(ImageStore::Staging staging, co_await io::run_blocking(loop_, [&] { return store_.stage(); }));
   Result<PullAnswer> answer;
-  if (pull.through_cluster) {
-    answer = co_await unpack_from_cluster(pull, layer, staging, deadline);
-  } else {
-    PullOrder order{.step = Step::kUnpack, .endpoint = pull.endpoint, .layer = layer};
-    answer = co_await run_resuming(pull, std::move(order), scope, staging, deadline);
-  }
+  if (pull.through_cluster) answer = co_await unpack_from_cluster(pull, layer, staging, deadline);
+  else answer = co_await unpack_from_endpoint(pull, layer, scope, staging, deadline);
   Result<> done = answer.ok() ? Result<>() : answer.error();
 
   if (answer.ok()) {
@@ -171,28 +212,22 @@ io::Task<void> ImagePuller::fetch_layer(Pull& pull, Layer layer, std::string sco
   io::Deadline deadline{pull.deadline.at, stop.get_token()};
   Result<> done = co_await unpack_one(pull, layer, std::move(scope), std::move(deadline));
   if (done.ok()) {
-    ++pull.layers_done;
-    pull.bytes_done += layer.size;
+    pull.arriving[layer.digest] = layer.size;
   } else if (outcome.ok()) {
     outcome = std::move(done).wrap("layer " + layer.diff_id.substr(7, 12));
     stop.request_stop();
   }
 }
 
-// Less and less often: a task keeps only its last few events.
 io::Task<void> ImagePuller::report_progress(Pull& pull, std::stop_token stop) {
-  uint64_t shown = 0;
-  for (Duration pause = kProgressPeriod;; pause = std::min<Duration>(pause * 3 / 2, std::chrono::minutes(2))) {
-    const Result<> slept = co_await io::sleep_for(loop_, pause, stop);
+  for (uint64_t shown = 0; pull.request.on_progress;) {
+    const Result<> slept = co_await io::sleep_for(loop_, kProgressPeriod, stop);
     if (!slept.ok()) co_return;
-    uint64_t bytes = pull.bytes_done;
-    for (const kernel::Fd* answer : pull.running) bytes += downloaded_by(*answer);
-    for (const auto& [digest, arrived] : pull.arriving) bytes += arrived;
 
-    // A layer drops out of the sum between its download and its commit.
-    shown = std::max(shown, bytes);
-    pull.request.tell(std::format("Image pull progress: {} of {} layers, {:.1f} of {:.1f} MiB", pull.layers_done,
-                                  pull.layers, mebibytes(shown), mebibytes(pull.bytes)));
+    for (const auto& [answer, digest] : pull.running) pull.progress_of(digest)({downloaded_by(*answer)});
+    uint64_t bytes = 0;
+    for (const auto& [digest, arrived] : pull.arriving) bytes += arrived;
+    if (std::exchange(shown, bytes) != bytes) pull.request.on_progress({std::min(bytes, pull.bytes), pull.bytes});
   }
 }
 
@@ -200,8 +235,8 @@ io::Task<Result<Image>> ImagePuller::complete(Pull& pull, Stored stored) {
   if (!pull.pinned_tag.empty()) stored.tag = pull.pinned_tag;
   auto use = [&] { return store_.use(stored, pull.request.alloc_id, pull.request.task); };
   STEPPE_CO_TRY(const std::vector<Layer> missing, co_await io::run_blocking(loop_, use));
-  pull.layers = missing.size();
-  pull.layers_done = pull.bytes = pull.bytes_done = 0;
+  pull.bytes = 0;
+  pull.arriving.clear();
   Result<> outcome;
   if (!missing.empty()) {
     std::stop_source stop;
@@ -224,6 +259,7 @@ io::Task<Result<Image>> ImagePuller::complete(Pull& pull, Stored stored) {
   };
   if (!pull.copy || pull.copy->scope != stored.scope || pull.copy->image != stored.image) {
     STEPPE_CO_TRY_VOID(co_await io::run_blocking(loop_, keep));
+    if (shared_ != nullptr) shared_->look_again();
   }
   co_return std::move(stored.image);
 }

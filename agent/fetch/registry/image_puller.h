@@ -13,6 +13,7 @@
 #include "agent/fetch/registry/image_store.h"
 #include "agent/fetch/registry/pull_order.h"
 #include "agent/fetch/registry/reference.h"
+#include "agent/fetch/shared_downloads.h"
 #include "agent/lib/resolver/resolver.h"
 
 namespace steppe::registry {
@@ -34,6 +35,7 @@ class ImagePuller {
     bool registry_required = false;         // the node's copy does not stand in for a registry that is down
     bool keeps_tag = false;  // the image is stored by its digest, and the node's copy of the tag stays
     std::string pinned_digest = {};  // takes the place of the image's tag
+    client::OnProgress on_progress = {};
   };
   struct Tag {
     std::string digest = {};
@@ -44,8 +46,11 @@ class ImagePuller {
   ImagePuller(io::Loop& loop, ImageStore& store, Settings settings);
   ~ImagePuller();
   void resolve_by(resolver::CatalogLookup catalog) { catalog_ = std::move(catalog); }
-  // `content` outlives the pulls.
-  void use_cluster(client::ClusterContent& content) { content_ = &content; }
+  // Both outlive the pulls.
+  void use_cluster(client::ClusterContent& content, client::SharedDownloads& shared) {
+    content_ = &content;
+    shared_ = &shared;
+  }
 
   // On success all layers are in the store, and stay until the allocation is released there.
   io::Task<Result<Image>> pull(const Request& request, std::stop_token stop);
@@ -77,8 +82,13 @@ class ImagePuller {
   io::Task<Result<PullAnswer>> run_child(Pull& pull, PullOrder order, const ImageStore::Staging& staging,
                                          io::Deadline deadline, const client::PartialDownload* partial = nullptr,
                                          int archive = -1);
-  io::Task<Result<PullAnswer>> run_resuming(Pull& pull, PullOrder order, std::string scope,
-                                            const ImageStore::Staging& staging, io::Deadline deadline);
+  io::Task<Result<PullAnswer>> unpack_file(Pull& pull, Layer layer, const kernel::Fd& file,
+                                           const ImageStore::Staging& staging, io::Deadline deadline);
+  io::Task<Result<>> unpack_arriving(Pull& pull, PullOrder order, const client::PartialDownload& partial,
+                                     ImageStore::Staging& staging, std::optional<PullAnswer>& unpacked,
+                                     io::Deadline deadline);
+  io::Task<Result<PullAnswer>> unpack_from_endpoint(Pull& pull, Layer layer, std::string scope,
+                                                    ImageStore::Staging& staging, io::Deadline deadline);
   io::Task<void> discard(ImageStore::Staging staging);
 
   // These are in registry_pull.cc.
@@ -98,8 +108,10 @@ class ImagePuller {
   io::Task<Result<PullAnswer>> unpack_from_cluster(Pull& pull, Layer layer, const ImageStore::Staging& staging,
                                                    io::Deadline deadline);
   io::Task<Result<>> reach_registry(Pull& pull, io::Deadline deadline);
-  io::Task<Result<kernel::Fd>> download_document(Pull& pull, std::string digest);
-  io::Task<Result<kernel::Fd>> download_layer(Pull& pull, Layer layer, io::Deadline deadline);
+  io::Task<Result<>> download_document(Pull& pull, std::string digest, const client::PartialDownload& into,
+                                       io::Deadline deadline);
+  io::Task<Result<>> download_layer(Pull& pull, Layer layer, const client::PartialDownload& into,
+                                    io::Deadline deadline);
 
   io::Loop& loop_;
   ImageStore& store_;
@@ -112,6 +124,7 @@ class ImagePuller {
   std::map<std::string, MonoTime> failed_mirrors_;  // by host: when it last could not be reached or could not serve
   resolver::CatalogLookup catalog_;
   client::ClusterContent* content_ = nullptr;
+  client::SharedDownloads* shared_ = nullptr;
 };
 
 }  // namespace steppe::registry

@@ -112,7 +112,8 @@ io::Task<Result<PullAnswer>> download_layer(const Clock& clock, RegistryClient& 
     return passed;
   };
   Result<client::PartialFile> kept = client::PartialFile::inherited(clock);
-  const Result<> downloaded = co_await registry.read_blob(order.layer, take, kept.ok() ? &*kept : nullptr);
+  const auto keeps = order.keeps_layer ? RegistryClient::Keeps::kAll : RegistryClient::Keeps::kWhileSlow;
+  const Result<> downloaded = co_await registry.read_blob(order.layer, take, kept.ok() ? &*kept : nullptr, keeps);
   pipe.write.reset();
   unpacker.join();
   if (!downloaded.ok() && (!refused || unpacked.ok())) co_return downloaded.error();
@@ -124,25 +125,28 @@ Result<Fd> make_saved_image_file(const Fd& directory) {
   return kernel::Beneath(std::move(again), "images").open(kSavedImageFile, O_RDWR | O_CREAT | O_EXCL, 0600);
 }
 
-Result<> write_leaving_room(const Fd& file, ByteView bytes) {
+Result<> check_room(const Fd& file) {
   STEPPE_TRY(const kernel::FileSystemUsage disk, kernel::file_system_usage(file));
   if (disk.available < std::min(LayerLimits().keep_free.count, disk.total / 10))
     return {Code::kExhausted, "the disk is full"};
+  return {};
+}
+
+Result<> write_leaving_room(const Fd& file, ByteView bytes) {
+  STEPPE_TRY_VOID(check_room(file));
   return bulk::write(file, "the image", bytes);
 }
 
-io::Task<Result<PullAnswer>> download_blob(const Clock& clock, RegistryClient& registry, const PullOrder& order,
-                                           const Fd& directory) {
-  STEPPE_CO_TRY(const Fd file, make_saved_image_file(directory));
+io::Task<Result<PullAnswer>> download_blob(const Clock& clock, RegistryClient& registry, const PullOrder& order) {
+  STEPPE_CO_TRY(client::PartialFile file, client::PartialFile::inherited(clock));
   uint64_t progress = 0;
   auto take = [&](ByteView bytes) {
     progress += bytes.size();
     [[maybe_unused]] const ssize_t told = ::pwrite(kAnswerFd, &progress, sizeof progress, 0);
-    return write_leaving_room(file, bytes);
+    return check_room(file.data());
   };
 
-  Result<client::PartialFile> kept = client::PartialFile::inherited(clock);
-  STEPPE_CO_TRY_VOID(co_await registry.read_blob(order.layer, take, kept.ok() ? &*kept : nullptr));
+  STEPPE_CO_TRY_VOID(co_await registry.read_blob(order.layer, take, &file, RegistryClient::Keeps::kAll));
   co_return PullAnswer();
 }
 
@@ -231,7 +235,7 @@ io::Task<Result<PullAnswer>> carry_out(io::Loop& loop, PullOrder order, const Fd
   RegistryClient registry(loop, connector, order.endpoint, order.patience);
   registry.on_long_wait(tell_of_wait);
   if (order.step == Step::kUnpack) co_return co_await download_layer(loop, registry, order, directory);
-  if (order.step == Step::kDownload) co_return co_await download_blob(loop, registry, order, directory);
+  if (order.step == Step::kDownload) co_return co_await download_blob(loop, registry, order);
 
   const std::string& reference = wanted.digest.empty() ? wanted.tag : wanted.digest;
   if (order.step == Step::kLookUp) {

@@ -31,6 +31,7 @@ std::string PullOrder::encode() const {
   write_number(out, "longest_wait_ns", static_cast<uint64_t>(patience.longest_wait.count()));
   write_text(out, "pinned_tag", pinned_tag);
   write_text(out, "architecture", architecture);
+  write_number(out, "keeps_layer", keeps_layer ? 1 : 0);
   write_number(out, "inspects_only", inspects_only ? 1 : 0);
   out.end_object();
   return text;
@@ -58,7 +59,8 @@ Result<PullOrder> PullOrder::decode(std::string_view text) {
                                 Duration(number_at(in, "longest_wait_ns"))},
                    .pinned_tag = in.first("pinned_tag"),
                    .inspects_only = number_at(in, "inspects_only") != 0,
-                   .architecture = in.first("architecture")};
+                   .architecture = in.first("architecture"),
+                   .keeps_layer = number_at(in, "keeps_layer") != 0};
 }
 
 std::string encode_pull_answer(const Result<PullAnswer>& answer) {

@@ -16,7 +16,7 @@ inline constexpr int kAnswerFd = 5;     // 8 bytes that count what it has downlo
 inline constexpr int kArchiveFd = 6;    // a saved image, for kReadArchive and for kUnpack from one
 inline constexpr int kNoticeFd = 7;     // a line that says why the child waits
 inline constexpr const char* kSavedImageFile =
-    "image.tar";  // what kReadArchive, kAskDocker and kDownload may leave in the directory
+    "image.tar";  // what kReadArchive and kAskDocker may leave in the directory
 
 struct PullOrder {
   enum class Step : uint8_t { kResolve, kUnpack, kReadArchive, kAskDocker, kDownload, kLookUp };
@@ -30,6 +30,7 @@ struct PullOrder {
   std::string pinned_tag = {};  // kResolve: the tag that the image's digest was found by
   bool inspects_only = false;   // kAskDocker: the image is not sent
   std::string architecture = {};  // kResolve: as Platform::of() takes it
+  bool keeps_layer = false;  // kUnpack and kDownload: the partial file must end up whole
 
   std::string encode() const;
   static Result<PullOrder> decode(std::string_view text);

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <map>
 #include <optional>
 #include <utility>
@@ -17,13 +18,12 @@ struct ImagePuller::Pull {
   std::optional<Stored> copy;  // what the node has under that name
   Endpoint endpoint;           // where the layers are; without a URL: in `archive`
   int archive = -1;
-  size_t layers = 0, layers_done = 0;
-  uint64_t bytes = 0, bytes_done = 0;
-  std::set<const kernel::Fd*> running;  // the children's answers
+  uint64_t bytes = 0;
+  std::map<const kernel::Fd*, std::string> running;  // the children's answers, with the digests of their layers
   bool resolves_only = false;  // from_registry() sets `endpoint` and `documents`, and fetches no layer
   std::vector<std::string> documents;
   bool through_cluster = false;  // layers come from the servers
-  std::map<std::string, uint64_t> arriving;  // the bytes of those so far, by digest
+  std::map<std::string, uint64_t> arriving;  // the most that each layer's download has reached, by digest
 
   std::string pinned_tag = {};  // the name with its tag, if the job's version has pinned the digest in `name`
   std::optional<Stored> last_run = {};  // what this task ran under that name, if its layers are still there
@@ -35,6 +35,9 @@ struct ImagePuller::Pull {
   bool has_told_of_download = false;
   std::string architecture = {};  // as Platform::of() takes it
 
+  client::OnProgress progress_of(const std::string& digest) {
+    return [this, digest](client::DownloadProgress now) { arriving[digest] = std::max(arriving[digest], now.arrived); };
+  }
   void tell_of_download() {
     if (!std::exchange(has_told_of_download, true)) request.tell("Downloading image");
   }

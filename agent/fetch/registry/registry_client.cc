@@ -58,8 +58,12 @@ Result<T> as_damage(Result<T> parsed) {
 // Passes each byte of a blob on once, also when a server that ignores Range sends the start again.
 class BlobStream final : public client::DownloadTarget {
  public:
-  BlobStream(std::function<Result<>(ByteView)> take, client::PartialFile* kept, uint64_t passed)
-      : take_(std::move(take)), kept_(kept), position_(passed), passed_(passed) {}
+  BlobStream(std::function<Result<>(ByteView)> take, client::PartialFile* kept, RegistryClient::Keeps keeps)
+      : take_(std::move(take)),
+        kept_(kept),
+        keeps_(keeps),
+        position_(kept == nullptr ? 0 : kept->size()),
+        passed_(position_) {}
 
   uint64_t size() const override { return position_; }
   const std::string& version() const override { return version_; }
@@ -75,8 +79,10 @@ class BlobStream final : public client::DownloadTarget {
     passed_ = std::max(passed_, position_);
     if (known == bytes.size()) return {};
 
-    // The copy is only a saving, so it ends where the link is fast or the disk is full.
-    if (kept_ != nullptr && (kept_->is_fast() || !kept_->append(bytes.subspan(known)).ok())) {
+    if (kept_ != nullptr && keeps_ == RegistryClient::Keeps::kAll) {
+      taken_ = kept_->append(bytes.subspan(known));
+      if (!taken_.ok()) return taken_;
+    } else if (kept_ != nullptr && (kept_->is_fast() || !kept_->append(bytes.subspan(known)).ok())) {
       (void)kept_->drop_unsaved();
       kept_ = nullptr;
     }
@@ -92,6 +98,7 @@ class BlobStream final : public client::DownloadTarget {
  private:
   const std::function<Result<>(ByteView)> take_;
   client::PartialFile* kept_;
+  const RegistryClient::Keeps keeps_;
   const std::string version_ = client::kCheckedByDigest;
   uint64_t position_, passed_;
   Result<> taken_;
@@ -354,17 +361,19 @@ io::Task<Result<Image>> RegistryClient::resolve(std::string reference, Platform 
 }
 
 io::Task<Result<>> RegistryClient::read_blob(Layer layer, std::function<Result<>(ByteView)> take,
-                                             client::PartialFile* kept) {
+                                             client::PartialFile* kept, Keeps keeps) {
   if (!is_digest(layer.digest)) co_return Error(Code::kInvalid, "the layer has no digest");
   upgrade::Sha256 sum;
   const auto pass_on = [&](ByteView bytes) {
     sum.add(bytes);
     return take(bytes);
   };
-  if (kept != nullptr)
-    STEPPE_CO_TRY_VOID(kept->version() == layer.digest ? kept->replay(pass_on) : kept->start_over(layer.digest));
+  if (kept != nullptr) {
+    const bool can_go_on = kept->version() == layer.digest || kept->version() == client::kCheckedByDigest;
+    STEPPE_CO_TRY_VOID(can_go_on ? kept->replay(pass_on) : kept->start_over(layer.digest));
+  }
 
-  BlobStream blob(pass_on, kept, kept == nullptr ? 0 : kept->size());
+  BlobStream blob(pass_on, kept, keeps);
   Transfer transfer{.path = "blobs/" + layer.digest, .limit = layer.size, .by_digest = true, .blob = &blob};
   if (blob.size() < layer.size) STEPPE_CO_TRY_VOID(co_await get(transfer));
 

@@ -52,10 +52,12 @@ class RegistryClient {
   io::Task<Result<std::string>> announced_digest(std::string reference);
   // Returns the digest of a tag's index or manifest, whatever platforms it has.
   io::Task<Result<std::string>> look_up(std::string tag);
+  // A copy that is only for resuming ends where the link is fast or the disk is full.
+  enum class Keeps : uint8_t { kWhileSlow, kAll };
   // Passes each byte of the blob once, in order, and goes on where a connection broke. Checks size and digest at the end.
   // It begins with what `kept` has, if that is given, and adds to it.
-  io::Task<Result<>> read_blob(Layer layer, std::function<Result<>(ByteView)> take,
-                               client::PartialFile* kept = nullptr);
+  io::Task<Result<>> read_blob(Layer layer, std::function<Result<>(ByteView)> take, client::PartialFile* kept = nullptr,
+                               Keeps keeps = Keeps::kWhileSlow);
   // Returns what resolve() has downloaded.
   const std::vector<std::string>& documents() const { return documents_; }
   bool was_not_found() const { return heard_.status == 404; }

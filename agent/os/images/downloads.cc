@@ -11,7 +11,7 @@ endpoint::Outcome<uint64_t> Downloads::write(const File& file, uint64_t offset, 
 }
 
 std::string Downloads::read_so_far(const std::string& prefix, uint64_t offset, size_t most) {
-  for (const Kind kind : {Kind::kImage, Kind::kImageDelta}) {
+  for (const Kind kind : {Kind::kImage, Kind::kImageDelta, Kind::kExtension}) {
     for (const Store::File& file : list(kind)) {
       if (file.digest.starts_with(prefix)) return store(kind).read_so_far(file.digest, offset, most);
     }

@@ -23,7 +23,7 @@ class Downloads {
 
   // Works as Store::write().
   virtual endpoint::Outcome<uint64_t> write(const File& file, uint64_t offset, ByteView data);
-  // Reads for a neighbour from the image or its delta, whichever has a digest that begins with `prefix`.
+  // Reads for a neighbour from the image, its delta or an extension, whose digest begins with `prefix`.
   virtual std::string read_so_far(const std::string& prefix, uint64_t offset, size_t most);
   endpoint::Outcome<std::string> find(Kind kind, const std::string& digest) { return store(kind).find(digest); }
   std::vector<Store::File> list(Kind kind) { return store(kind).list().value_or(std::vector<Store::File>()); }

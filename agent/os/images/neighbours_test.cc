@@ -4,6 +4,7 @@
 
 #include <format>
 
+#include "agent/os/images/neighbour_link.h"
 #include "tests/sim/sim_network.h"
 
 namespace steppe::images {
@@ -13,84 +14,109 @@ using namespace std::chrono_literals;
 
 class NeighboursTest : public testing::Test {
  protected:
-  struct Host {
-    std::unique_ptr<io::Network> network;
-    std::unique_ptr<Neighbours> neighbours;
-  };
-
+  NeighboursTest() {
+    io::start_root(loop, server.run(stop.get_token()), [this] { has_ended = true; });
+    server.listen_at("192.0.2.1");
+    offer("first", "key", file);
+  }
   ~NeighboursTest() override {
-    for (Host& host : hosts) run(host.neighbours->offer({}, {}));
+    stop.request_stop();
+    loop.run_until([&] { return has_ended; }, 10min);
   }
 
-  void run(io::Task<void> task) {
-    bool done = false;
-    io::start_root(loop, std::move(task), [&done] { done = true; });
-    loop.run_until([&] { return done; }, 10min);
-    STEPPE_ASSERT(done);
+  void offer(std::string name, std::string key, const std::string& bytes) {
+    const auto read = [this, &bytes](uint64_t offset, size_t most) {
+      return Piece{offset < bytes.size() ? bytes.substr(offset, most) : "", rest};
+    };
+    server.offer(std::move(name), {Secret(std::move(key)), read});
   }
-  Neighbours& add(const std::string& key) {
-    const std::string ip = std::format("192.0.2.{}", hosts.size() + 1);
-    Host& host = hosts.emplace_back(network.host(ip));
-    const auto read = [this](const std::string&, uint64_t offset, size_t most) { return piece_of_file(offset, most); };
-    host.neighbours = std::make_unique<Neighbours>(loop, *host.network, log::Logger(), read);
-    run(host.neighbours->offer({"digest", Secret(key)}, ip));
-    return *host.neighbours;
+  NeighbourLink& add_link(NeighbourLink::Asks asks = NeighbourLink::Asks::kOnDemand) {
+    return *links.emplace_back(std::make_unique<NeighbourLink>(loop, *other, NeighbourLink::Patience{5s, 5s}, asks));
   }
-  io::Task<std::string> piece_of_file(uint64_t offset, size_t most) {
-    co_return offset < file.size() ? file.substr(offset, most) : "";
+  io::Task<void> fetch_into(NeighbourLink& link, std::string key, uint64_t offset, size_t most, std::string& out) {
+    const Result<Piece> piece = co_await link.fetch({server.address(), Secret(std::move(key))}, offset, most, {});
+    out = !piece.ok() ? "failed" : piece->rest == Piece::Rest::kNone ? "ended" : piece->bytes;
   }
-  static io::Task<void> fetch_into(Neighbours& by, uint64_t offset, size_t most, std::string& out) {
-    out = (co_await by.fetch("192.0.2.1:4649", offset, most, {})).value_or("failed");
-  }
-  std::string of_the_first(Neighbours& by, uint64_t offset, size_t most = 4) {
+  std::string fetch(NeighbourLink& link, uint64_t offset, std::string key = "key", size_t most = 4) {
     std::string out;
-    run(fetch_into(by, offset, most, out));
+    bool done = false;
+    io::start_root(loop, fetch_into(link, std::move(key), offset, most, out), [&done] { done = true; });
+    loop.run_until([&] { return done; }, 10min);
     return out;
   }
 
   SeededRng rng{1};
   sim::SimLoop loop{rng};
   sim::SimNetwork network{loop};
-  std::vector<Host> hosts;
+  std::unique_ptr<io::Network> own = network.host("192.0.2.1"), other = network.host("192.0.2.2");
+  Neighbours server{loop, *own, rng, {}};
+  std::vector<std::unique_ptr<NeighbourLink>> links;
+  std::stop_source stop;
+  bool has_ended = false;
   std::string file = "an image";
+  Piece::Rest rest = Piece::Rest::kLost;
 };
 
 TEST_F(NeighboursTest, PiecesComeAsTheyArrive) {
-  Neighbours& first = add("key");
-  Neighbours& second = add("key");
-  EXPECT_EQ(of_the_first(second, 0), "an i");
-  EXPECT_EQ(of_the_first(second, 6), "ge");
-  EXPECT_EQ(of_the_first(second, 8), "failed");
-  EXPECT_EQ(of_the_first(second, UINT64_MAX), "failed");
-  first.expect_more(true);
-  EXPECT_EQ(of_the_first(second, 8), "");
-  loop.start_timer(loop.now() + 1s, [&] {
-    file += "s";
-    first.has_grown();
-  });
-  EXPECT_EQ(of_the_first(second, 8), "s");
-  file.resize(2 * Neighbours::kLargestPiece);
-  EXPECT_EQ(of_the_first(second, 0, SIZE_MAX).size(), Neighbours::kLargestPiece);
+  NeighbourLink& link = add_link();
+  EXPECT_EQ(fetch(link, 0), "an i");
+  EXPECT_EQ(fetch(link, 6), "ge");
+  EXPECT_EQ(fetch(link, 8), "failed");
+  EXPECT_EQ(fetch(link, UINT64_MAX), "failed");
+
+  rest = Piece::Rest::kComing;
+  EXPECT_EQ(fetch(link, 8), "");
+  loop.start_timer(loop.now() + 1s, [&] { file += "s"; });
+  EXPECT_EQ(fetch(link, 8), "s");
+
+  rest = Piece::Rest::kNone;
+  EXPECT_EQ(fetch(link, 9), "ended");
+  file.resize(2 * kLargestNeighbourPiece);
+  EXPECT_EQ(fetch(link, 0, "key", SIZE_MAX).size(), kLargestNeighbourPiece);
 }
 
-TEST_F(NeighboursTest, NothingGoesToAnotherKeyOrAfterTheShare) {
-  Neighbours& first = add("key");
-  EXPECT_EQ(of_the_first(add("another"), 0), "failed");
-  Neighbours& third = add("key");
-  EXPECT_EQ(of_the_first(third, 0), "an i");
-  run(first.offer({}, "192.0.2.1"));
-  EXPECT_EQ(of_the_first(third, 0), "failed");
-  EXPECT_TRUE(hosts[0].network->listen({.ip = "192.0.2.1", .port = Neighbours::kPort}).ok());
+TEST_F(NeighboursTest, APieceThatWasAskedForAheadIsNotTakenForAnother) {
+  NeighbourLink& link = add_link(NeighbourLink::Asks::kAhead);
+  EXPECT_EQ(fetch(link, 0), "an i");
+  EXPECT_EQ(fetch(link, 1), "n im");
+  EXPECT_EQ(fetch(link, 5), "age");
+}
+
+TEST_F(NeighboursTest, AKeyOpensItsOwnFileAlone) {
+  const std::string layer = "a layer", keyless = "open";
+  offer("second", share_key(server.node_key(), "second").reveal(), layer);
+  offer("third", "", keyless);
+
+  NeighbourLink& link = add_link();
+  EXPECT_EQ(fetch(link, 0, share_key(server.node_key(), "second").reveal()), "a la");
+  EXPECT_EQ(fetch(link, 0), "an i");
+  for (const std::string& key : {share_key(server.node_key(), "first").reveal(), server.node_key().reveal(), {}})
+    EXPECT_EQ(fetch(link, 0, key), "failed");
+}
+
+TEST_F(NeighboursTest, NothingIsServedAfterTheShare) {
+  NeighbourLink& link = add_link();
+  EXPECT_EQ(fetch(link, 0), "an i");
+  offer("first", "another key", file);
+  EXPECT_EQ(fetch(link, 0), "failed");
+
+  server.withdraw("first");
+  loop.run_for(1s);
+  const auto taken = own->listen({.ip = "192.0.2.1", .port = Neighbours::kPort});
+  EXPECT_TRUE(taken.ok());
+
+  offer("first", "key", file);
+  EXPECT_NE(server.address(), "192.0.2.1:4649");
+  EXPECT_EQ(fetch(link, 0), "an i") << "on another port";
 }
 
 TEST_F(NeighboursTest, OnlySoManyAreServedAtOnce) {
-  add("key");
-  for (size_t i = 0; i < Neighbours::kMostServed; ++i) EXPECT_EQ(of_the_first(add("key"), 0), "an i");
-  Neighbours& late = add("key");
-  EXPECT_EQ(of_the_first(late, 0), "failed");
-  hosts[1].neighbours->hang_up();
+  for (size_t i = 0; i < Neighbours::kMostServed; ++i) EXPECT_EQ(fetch(add_link(), 0), "an i");
+  NeighbourLink& late = add_link();
+  EXPECT_EQ(fetch(late, 0), "failed");
+  links[0]->hang_up();
   loop.run_for(1s);
-  EXPECT_EQ(of_the_first(late, 0), "an i");
+  EXPECT_EQ(fetch(late, 0), "an i");
 }
 
 }  // namespace

@@ -161,8 +161,7 @@ Outcome<std::string> Store::find(const std::string& digest) {
 
 Outcome<std::string> Store::read(const std::string& digest, uint64_t offset, size_t most) {
   STEPPE_TRY(const std::string path, find(digest));
-  STEPPE_TRY(const kernel::Fd file, kernel::open_host(path, O_RDONLY));
-  STEPPE_TRY(std::string piece, read_piece(file, offset, most));
+  STEPPE_TRY(std::string piece, read_piece(path, offset, most));
   return piece;
 }
 

@@ -64,6 +64,11 @@ Result<std::string> read_piece(const kernel::Fd& file, uint64_t offset, size_t m
   return piece;
 }
 
+Result<std::string> read_piece(const std::string& path, uint64_t offset, size_t most) {
+  STEPPE_TRY(const kernel::Fd file, kernel::open_host(path, O_RDONLY));
+  return read_piece(file, offset, most);
+}
+
 Result<kernel::FileSystemUsage> usage_of(const std::string& directory) {
   STEPPE_TRY(const kernel::Fd opened, kernel::open_host(directory, O_PATH | O_DIRECTORY));
   return kernel::file_system_usage(opened);

@@ -16,6 +16,7 @@ Result<uint64_t> size_of(const kernel::Beneath& directory, const std::string& na
 Result<std::string> digest_of(const kernel::Beneath& directory, const std::string& name);
 Result<> sync_directory(const kernel::Beneath& directory);
 Result<std::string> read_piece(const kernel::Fd& file, uint64_t offset, size_t most);
+Result<std::string> read_piece(const std::string& path, uint64_t offset, size_t most);
 Result<kernel::FileSystemUsage> usage_of(const std::string& directory);
 // Fails with 507 unless Store::kLeftFree bytes would remain.
 endpoint::Outcome<> check_room(const std::string& directory, uint64_t size);

@@ -52,8 +52,8 @@ std::vector<images::Store::File> files_of(const schema::Image& image) {
   return files;
 }
 
-// A node gets the image of its lease, and the extensions of that, of the images in its slots, and of those that network boot
-// offers to everybody.
+}  // namespace
+
 bool may_fetch(const state::Snapshot& snapshot, const std::string& node_id, const std::string& digest) {
   schema::Lease lease;
   (void)tables::kLeases.read(snapshot, node_id, lease);
@@ -67,8 +67,6 @@ bool may_fetch(const state::Snapshot& snapshot, const std::string& node_id, cons
             snapshot.item(tables::kOfferedImages, image.digest()));
   });
 }
-
-}  // namespace
 
 io::Task<Outcome<>> ImageEndpoint::upload(const schema::ImageUploadRequest& request, const Call&,
                                           schema::ImageUploadReply& reply) {

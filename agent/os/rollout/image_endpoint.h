@@ -13,6 +13,10 @@
 
 namespace steppe::rollout {
 
+// A node gets the image of its lease, and the extensions of that, of the images in its slots, and of those that network
+// boot offers to everybody.
+bool may_fetch(const state::Snapshot& snapshot, const std::string& node_id, const std::string& digest);
+
 // The Image.* methods, and this server's copies of the images' files. An image is uploaded to the leader, which judges it
 // and writes its row; each server then copies the file from one that has it, and removes files that have no row.
 class ImageEndpoint {

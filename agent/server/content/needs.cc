@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <format>
+#include <functional>
 
+#include "agent/fetch/artifact_plan.h"
 #include "agent/fetch/registry/reference.h"
 #include "agent/fleets/fleet.h"
 #include "agent/lib/content_names/content_names.h"
@@ -25,24 +27,36 @@ std::optional<std::string_view> fixed_part_of(std::string_view name) {
   return name.substr(0, variable);
 }
 
-std::set<std::string> names_in_all_versions(const state::Snapshot& snapshot, std::string_view space,
-                                            std::string_view job_id) {
-  std::set<std::string> names;
+void for_each_version(const state::Snapshot& snapshot, std::string_view space, std::string_view job_id,
+                      const std::function<void(const schema::Job&)>& visit) {
   std::set<uint64_t> versions;
   for (const state::JobVersionView& version : snapshot.job_versions(space, job_id)) {
     versions.insert(version.version());
-    std::ranges::move(names_in(version.decode()), std::inserter(names, names.end()));
+    visit(version.decode());
   }
 
-  for (const schema::Job& kept : tables::kDeviceVersions.list(snapshot, fleets::job_prefix(space, job_id)))
-    std::ranges::move(names_in(kept), std::inserter(names, names.end()));
+  for (const schema::Job& kept : tables::kDeviceVersions.list(snapshot, fleets::job_prefix(space, job_id))) visit(kept);
 
   // A device that was away may run a version that is no longer kept.
   for (const state::AllocView& alloc : snapshot.allocs_by_job(space, job_id, state::Incarnation::kCurrent)) {
-    if (alloc.terminal() || !versions.insert(alloc.job().version()).second) continue;
-    std::ranges::move(names_in(alloc.job().decode()), std::inserter(names, names.end()));
+    if (!alloc.terminal() && versions.insert(alloc.job().version()).second) visit(alloc.job().decode());
   }
+}
+
+std::set<std::string> names_in_all_versions(const state::Snapshot& snapshot, std::string_view space,
+                                            std::string_view job_id) {
+  std::set<std::string> names;
+  for_each_version(snapshot, space, job_id, [&](const schema::Job& job) {
+    std::ranges::move(names_in(job), std::inserter(names, names.end()));
+  });
   return names;
+}
+
+bool has_artifact(const schema::Job& job, const std::string& digest) {
+  return std::ranges::any_of(job.task_groups(), [&](const schema::TaskGroup& group) {
+    return std::ranges::any_of(
+        group.tasks(), [&](const schema::Task& task) { return artifact_digests(job, group, task).contains(digest); });
+  });
 }
 
 std::set<std::string> jobs_for_node(const state::Snapshot& snapshot, const state::NodeView& node,
@@ -143,6 +157,13 @@ std::set<std::string> names_for_node(const state::Snapshot& snapshot, const stat
   return names;
 }
 
+bool names_digest(const state::Snapshot& snapshot, std::string_view space, const std::set<std::string>& names,
+                  const std::string& digest) {
+  Digests roots;
+  for (const std::string& name : names) roots.merge(digests_named(snapshot, space, name));
+  return with_references(snapshot, space, std::move(roots)).contains(digest);
+}
+
 bool names_repository(const std::set<std::string>& names, std::string_view repository) {
   return std::ranges::any_of(names, [&](const std::string& name) {
     if (const auto fixed = fixed_part_of(name))
@@ -151,6 +172,41 @@ bool names_repository(const std::set<std::string>& names, std::string_view repos
     const Result<registry::Reference> image = registry::Reference::parse(name);
     return image.ok() && image->host + "/" + image->repository == repository;
   });
+}
+
+Digests artifact_digests(const schema::Job& job, const schema::TaskGroup& group, const schema::Task& task) {
+  Digests digests;
+  for (const schema::TaskArtifact& artifact : task.artifacts()) {
+    for (const schema::ModelFile& file : artifact.model_pin().files()) digests.insert(file.digest());
+
+    client::ArtifactFetcher::Request request{
+        .source = model::with_fixed_variables(job, group, task, artifact.getter_source()), .mode = "any"};
+    if (const auto upload = ArtifactName::parse(request.source); upload.ok()) digests.insert(upload->digest);
+
+    // The address may depend on the node, while the checksum does not.
+    if (const auto checksum = artifact.getter_options().find("checksum"); checksum != artifact.getter_options().end()) {
+      request.source = "/file";
+      request.options["checksum"] = model::with_fixed_variables(job, group, task, checksum->second);
+    }
+    const Result<client::ArtifactPlan> plan = client::ArtifactPlan::make(request);
+    if (plan.ok() && plan->checksum_type == "sha256") digests.insert("sha256:" + plan->checksum);
+  }
+  return digests;
+}
+
+bool node_may_share(const state::Snapshot& snapshot, const state::NodeView& node, const schema::SharedFile& file) {
+  const std::string& space = file.namespace_();
+  const std::set<std::string> names = names_for_node(snapshot, node, space);
+  const bool is_outside_layer = !file.repository().empty() && !file.repository().starts_with(pushed_repository(""));
+  if (is_outside_layer) return names_repository(names, file.repository());
+  if (names_digest(snapshot, space, names, file.digest())) return true;
+
+  bool is_artifact = false;
+  for (const std::string& job_id : jobs_for_node(snapshot, node, space)) {
+    for_each_version(snapshot, space, job_id,
+                     [&](const schema::Job& job) { is_artifact = is_artifact || has_artifact(job, file.digest()); });
+  }
+  return is_artifact && file.repository().empty();
 }
 
 }  // namespace steppe::content

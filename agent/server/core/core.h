@@ -40,6 +40,10 @@ namespace steppe::endpoint {
 class Caller;
 }
 
+namespace steppe::scheduler {
+class FileHolders;
+}
+
 namespace steppe::schema {
 class Evaluation;
 class Node;
@@ -141,6 +145,7 @@ struct Core {
   // Whether the backups' target has another cluster's data of the instance with this home_key(); may be empty.
   std::function<io::Task<Result<bool>>(std::string)> has_foreign_backups;
   std::function<bool(const schema::Node&)> must_await_profiles;  // of a new node (node_holds.h); may be empty
+  std::function<std::shared_ptr<const scheduler::FileHolders>()> file_holders = [] { return nullptr; };
   gossip::Keyring shared_keys;  // shared_keys.h; a node whose agent has one needs no introduction
 
   bool leader = false;        // the leader's duties run here

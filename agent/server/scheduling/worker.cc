@@ -91,7 +91,8 @@ io::Task<Outcome<>> Worker::process(const schema::Evaluation& eval, const Uuid& 
       if (turn.ok()) quota_turn.emplace(*std::move(turn));
     }
     if (stop.stop_requested()) co_return endpoint::no_cluster_leader();
-    const scheduler::Options options{.now = core_.loop.wall(), .config = scheduler_config(core_.store.snapshot()), .silent = core_.suspects.nodes()};
+    const scheduler::Options options{.now = core_.loop.wall(), .config = scheduler_config(core_.store.snapshot()), .silent = core_.suspects.nodes(),
+                                     .file_holders = core_.file_holders()};
     scheduler::Outcome outcome = co_await schedule(eval, options);
     if (!core_.leader) co_return endpoint::no_cluster_leader();
     if (!outcome.followups.empty()) STEPPE_CO_TRY_VOID(co_await store(outcome.followups));

@@ -94,7 +94,7 @@ good() {
   end_probes
   all_run "$version"
   for n in $(nodes); do steppe machine logs -n 2000 -node "node-$n"; done >"$out" 2>&1
-  has "the image went from one machine to the next" 'a neighbour fetches the image from this machine'
+  has "the image went from one machine to the next" 'a neighbour fetches a file from this node'
 }
 
 # $1: what the agent does; $2: what the failed start has to show; $3: after how many seconds a try is cut short, if at all
