@@ -5,6 +5,7 @@
 
 #include "agent/client/client.h"
 #include "agent/client/context/tick.h"
+#include "agent/fetch/cache/artifact_view.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/node.pb.h"
 #include "init/io/hang_guard.h"
@@ -103,8 +104,23 @@ io::Task<void> Client::name_disk_users(uint64_t available) {
   refresh_node();
 }
 
+io::Task<bool> Client::release_views() {
+  const std::vector<std::string> finished = finished_oldest_first();
+  const auto has_views = [this](const std::string& id) { return !ArtifactView::all_of(*alloc_root_, id).empty(); };
+  const auto oldest = co_await io::run_blocking(loop_, [&] { return std::ranges::find_if(finished, has_views); });
+  if (oldest == finished.end() || leaving_) co_return false;
+
+  // It may have been revived or collected meanwhile.
+  if (std::ranges::contains(finished_oldest_first(), *oldest) && collecting_.insert(*oldest).second)
+    co_await destroy(*oldest);
+  co_return true;
+}
+
 // False: nothing is left that could be removed.
 io::Task<bool> Client::make_room(kernel::FileSystemUsage disk) {
+  const bool has_evicted = co_await artifacts_.restore_reserve();
+  if (has_evicted) co_return true;
+
   if (const std::vector<std::string> finished = finished_oldest_first(); !finished.empty()) {
     if (collecting_.insert(finished.front()).second) co_await destroy(finished.front());
     co_return true;
@@ -126,7 +142,7 @@ io::Task<bool> Client::make_room(kernel::FileSystemUsage disk) {
 
 void Client::follow_disk(const kernel::FileSystemUsage& disk) {
   const schema::Node& node = *context_->node;
-  uint64_t usable = disk.available;
+  uint64_t usable = disk.available + artifacts_.evictable().count;
   int64_t promised_mb = node.reserved_resources().disk().disk_mb();
   for (const auto& [id, alloc] : allocs_) {
     if (!alloc->destroyed()) usable += alloc->disk().used().count;

@@ -1,6 +1,6 @@
 # Bytes by URL: downloaded, verified and unpacked in a confined child process.
 steppe_room(agent/fetch
-  ROOMS agent/lib/content_names agent/lib/sigv4 agent/lib/resolver agent/tls agent/lib/http_message agent/lib/url init/archive init/base init/frame init/io init/sys/bulk init/sys/kernel
+  ROOMS agent/fetch/cache agent/lib/content_names agent/lib/sigv4 agent/lib/resolver agent/tls agent/lib/http_message agent/lib/url init/archive init/base init/frame init/io init/sys/bulk init/sys/kernel
   SYSTEM crypto ssl
   TEST_ROOMS tests/sim
   TEST_SYSTEM bz2 lzma z zstd)

@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "agent/fetch/artifact_note.h"
+#include "agent/fetch/artifact_report.h"
 #include "agent/fetch/git_checkout.h"
 #include "agent/fetch/http_get.h"
 #include "agent/fetch/local_source.h"
@@ -34,9 +35,11 @@
 namespace steppe::client {
 namespace {
 
+using Step = ArtifactOrder::Step;
+
 constexpr const char* kPartName = ".steppe-artifact-part";
 
-enum Tag : uint16_t { kSource = 1, kDestination, kMode, kOptions, kHeaders, kInsecure, kMaxBytes, kMaxFiles, kMaxDownload, kTimeLimit, kReadable, kAllocDir, kAllowedPaths, kKeptNote, kFaultNote, kKeeps };
+enum Tag : uint16_t { kSource = 1, kDestination, kMode, kOptions, kHeaders, kInsecure, kMaxBytes, kMaxFiles, kMaxDownload, kTimeLimit, kReadable, kAllocDir, kAllowedPaths, kKeptNote, kFaultNote, kStep, kSpare };
 
 std::string encode_list(const std::vector<std::string>& list) {
   std::string out;
@@ -261,29 +264,42 @@ HttpGetRequest artifact_request(const Clock& clock, const ArtifactPlan& plan, co
   return request;
 }
 
-// A download that ends early if the source is still as `known` describes it.
+// A download that ends early if the source is still as `known` describes it, or if the disk has no room for it.
 struct Download {
   std::optional<ArtifactNote> known = {};
   Result<HttpAnswer> answer = {};
+  Result<> room = {};
   ArtifactNote note = {};
   bool is_unchanged = false, is_joined = false;
 };
 
+Result<> check_room(const ArtifactOrder& order, const PartialFile& file, uint64_t total) {
+  const Result<kernel::FileSystemUsage> disk = kernel::file_system_usage(file.data());
+  if (!disk.ok() || total <= file.size() || total > order.max_download.count) return {};
+
+  const uint64_t rest = total - file.size();
+  if (rest + std::min(rest, order.spare.count) <= disk->available) return {};
+  return Error::from_errno(ENOSPC, std::format("the download needs {} MiB more, and the node's disk has {} MiB free",
+                                               (rest + (1 << 20) - 1) >> 20, disk->available >> 20));
+}
+
 io::Task<void> download(io::Loop& loop, const ArtifactPlan& plan, const ArtifactOrder& order, PartialFile& into, Download& out) {
   auto network = io::make_posix_network(loop);
   ResolvingConnector connector(loop, *network, proxies_of_environment());
-
-  // The default limit counts only a stall, so that a slow link gets there in the end.
   std::stop_source stop;
-  io::Deadline deadline{.stop = stop.get_token()};
-  if (order.time_limit_s != ArtifactOrder().time_limit_s) deadline.at = loop.now() + std::chrono::seconds(order.time_limit_s);
 
   const auto read_head = [&](const Url&, int status, const HttpHeaders& headers) {
     out.note = ArtifactNote::of_answer(headers);
-    out.is_joined = status == 206;
+    out.is_joined = status == 206 || status == 416;
     // Some servers ignore the condition.
     out.is_unchanged = out.known && (status == 304 || (status == 200 && out.known->describes(headers)));
-    if (out.is_unchanged) stop.request_stop();
+
+    // The answer to a job's own Range is only a part of that length.
+    const bool is_to_come = !out.is_unchanged && (status == 200 || (status == 206 && into.size() > 0));
+    const uint64_t total = is_to_come ? parse_uint(out.note.length).value_or(0) : 0;
+    ArtifactReport::tell_total(total);
+    out.room = check_room(order, into, total);
+    if (out.is_unchanged || !out.room.ok()) stop.request_stop();
   };
   const auto make_request = [&] {
     HttpGetRequest request = artifact_request(loop, plan, order);
@@ -292,75 +308,140 @@ io::Task<void> download(io::Loop& loop, const ArtifactPlan& plan, const Artifact
     else if (out.known && !out.known->last_modified.empty()) request.public_headers["If-Modified-Since"] = out.known->last_modified;
     return request;
   };
-  out.answer = co_await resuming_get(connector, make_request, into, deadline);
+  // Only a stall ends it, so that a slow link gets there in the end.
+  out.answer = co_await resuming_get(connector, make_request, into, {.stop = stop.get_token()});
+  if (!out.room.ok()) out.answer = out.room.error().wrap(plan.url.shown());
 }
 
-Result<PartialFile> file_for_download(const Clock& clock, const kernel::Beneath& task_dir) {
-  if (Result<PartialFile> kept = PartialFile::inherited(clock); kept.ok()) return kept;
-
-  STEPPE_TRY(kernel::Fd unnamed, unnamed_file(task_dir));
-  return PartialFile::open(clock, std::move(unnamed), {});
-}
-
-// Returns the node's copy, decoded, if it is whole.
-Result<kernel::Fd> open_kept(const ArtifactPlan& plan, const ArtifactOrder& order, const kernel::Beneath& task_dir, const ArtifactNote& note) {
-  kernel::Fd kept(kKeptArtifactFd);
-  STEPPE_TRY(const kernel::FileInfo info, kernel::stat_fd(kept, "the kept artifact"));
-  if (info.size.count > order.max_download.count) return Error(Code::kExhausted, "the kept artifact is too large");
-  if (plan.checksum.empty()) {
-    STEPPE_TRY(const std::string found, digest_of_file("sha256", kept));
-    if (found != note.sha256 || note.etag.empty()) return Error(Code::kCorrupt, "the kept artifact is damaged");
+Result<PartialFile> run_download(io::EpollLoop& loop, const ArtifactPlan& plan, const ArtifactOrder& order,
+                                 const kernel::Beneath& directory, Download& done) {
+  Result<PartialFile> file = PartialFile::inherited(loop);
+  if (!file.ok()) {
+    STEPPE_TRY(kernel::Fd data, order.step == Step::kWhole ? unnamed_file(directory)
+                                                           : directory.open(kMadeFile, O_RDWR | O_CREAT, 0600));
+    file = PartialFile::open(loop, std::move(data), {});
   }
+  if (!file.ok()) return file;
 
-  STEPPE_TRY(kernel::Fd decoded, decode_body(std::move(kept), note.encoding, plan, task_dir, order.max_download));
-  STEPPE_TRY_VOID(check_digest(plan, decoded));
-  return decoded;
+  io::start_root(loop, download(loop, plan, order, *file, done), [&] { loop.stop(); });
+  loop.run();
+  return file;
 }
 
-// Checks and places a complete download, and tells the agent whether to keep it.
-Result<ArtifactFetcher::Notes> place_download(const ArtifactPlan& plan, const ArtifactOrder& order, const kernel::Beneath& task_dir,
-                                              const kernel::Beneath& into, const PartialFile& file, Download& done) {
-  ArtifactNote& note = done.note;
-  Result<ArtifactFetcher::Notes> placed = [&]() -> Result<ArtifactFetcher::Notes> {
-    STEPPE_TRY(kernel::Fd source, file.data().duplicate());
-    STEPPE_TRY(source, decode_body(std::move(source), note.encoding, plan, task_dir, order.max_download).wrap(plan.url.shown()));
-    STEPPE_TRY_VOID(check_digest(plan, source));
+// Returns the content of `came`, decoded and verified.
+Result<kernel::Fd> verified_body(const kernel::Fd& came, std::string_view encoding, const ArtifactPlan& plan,
+                                 const ArtifactOrder& order, const kernel::Beneath& directory) {
+  STEPPE_TRY(const kernel::FileInfo info, kernel::stat_fd(came, "artifact"));
+  const Bytes limit = std::min(order.max_download, std::max(order.limits.bytes, Bytes{info.size.count * kUsualExpansion}));
 
-    const bool by_etag = plan.checksum.empty() && !note.etag.empty() && order.keeps;
-    if (by_etag) note.sha256 = digest_of_file("sha256", file.data()).value_or("");
-    note.is_kept = by_etag || !plan.checksum.empty();
-    return place_artifact(plan, source, into, order.limits).wrap(plan.url.shown());
-  }();
+  STEPPE_TRY(kernel::Fd body, came.duplicate());
+  STEPPE_TRY(body, decode_body(std::move(body), encoding, plan, directory, limit).wrap(plan.url.shown()));
+  STEPPE_TRY_VOID(check_digest(plan, body));
+  return body;
+}
 
-  // Parts that were joined without the server's word may be wrong although the source is right.
-  const bool is_useless = !placed.ok() && (placed.error().code() == Code::kInvalid || placed.error().code() == Code::kCorrupt);
-  if (is_useless && !note.is_kept && !(done.is_joined && file.version() == kCheckedByDigest)) note.fault = placed.error();
-
-  const std::string text = note.encode();
-  if (order.keeps) (void)kernel::write_all(kernel::Fd(kArtifactNoteFd), "the note", as_bytes(text));
-  return placed;
+// The limit of decompression does not apply to a file that is not unpacked.
+archive::Limits limits_of_copy(const ArtifactPlan& plan, const ArtifactOrder& order) {
+  const bool is_plain_download = plan.archive == ArchiveKind::kNone && plan.url.scheme != "file";
+  return is_plain_download ? archive::Limits{order.max_download, order.limits.files} : order.limits;
 }
 
 Result<ArtifactFetcher::Notes> fetch_by_http(const ArtifactPlan& plan, const ArtifactOrder& order, const kernel::Beneath& task_dir, const kernel::Beneath& into) {
-  const Result<ArtifactNote> kept_note = ArtifactNote::decode(order.kept_note), fault_note = ArtifactNote::decode(order.fault_note);
-  Result<kernel::Fd> kept = Error(Code::kNotFound, "the node has no copy");
-  if (kept_note.ok()) kept = open_kept(plan, order, task_dir, *kept_note);
-  const auto place_kept = [&] { return Result<ArtifactFetcher::Notes>(place_artifact(plan, *kept, into, order.limits).wrap(plan.url.shown())); };
-  if (kept.ok() && !plan.checksum.empty()) return place_kept();
+  Download done;
+  STEPPE_TRY(auto loop, io::EpollLoop::create(1));
+  STEPPE_TRY(const PartialFile file, run_download(*loop, plan, order, task_dir, done));
+  if (!done.answer.ok()) return done.answer.error();
 
+  STEPPE_TRY(const kernel::Fd body, verified_body(file.data(), done.note.encoding, plan, order, task_dir));
+  return place_artifact(plan, body, into, limits_of_copy(plan, order)).wrap(plan.url.shown());
+}
+
+// ---- The steps for the cache ----
+
+bool is_same_file(const kernel::Fd& a, const kernel::Fd& b) {
+  const auto first = kernel::stat_fd(a, "artifact"), second = kernel::stat_fd(b, "artifact");
+  return first.ok() && second.ok() && first->device == second->device && first->inode == second->inode;
+}
+
+Result<> replace_content(PartialFile& file, const kernel::Fd& body) {
+  STEPPE_TRY_VOID(file.start_over(""));
+  std::array<std::byte, 64 << 10> buffer;
+  for (;;) {
+    STEPPE_TRY(const size_t n, kernel::read_at(body, file.size(), buffer));
+    if (n == 0) return {};
+    STEPPE_TRY_VOID(file.append({buffer.data(), n}));
+  }
+}
+
+Result<ArtifactFetcher::Notes> report_made_file(const ArtifactPlan& plan, ArtifactNote note, const kernel::Fd& file) {
+  note.encoding.clear();
+  note.is_kept = true;
+  if (plan.checksum.empty() && !note.etag.empty()) {
+    STEPPE_TRY(note.sha256, digest_of_file("sha256", file));
+  }
+  STEPPE_TRY_VOID(ArtifactReport::tell_note(note));
+  return ArtifactFetcher::Notes();
+}
+
+Result<ArtifactFetcher::Notes> download_for_cache(const ArtifactPlan& plan, const ArtifactOrder& order, const kernel::Beneath& scratch) {
+  const Result<ArtifactNote> kept_note = ArtifactNote::decode(order.kept_note), fault_note = ArtifactNote::decode(order.fault_note);
   Download done;
   if (fault_note.ok() && fault_note->fault) done.known = *fault_note;
-  else if (kept.ok()) done.known = *kept_note;
+  else if (kept_note.ok()) done.known = *kept_note;
 
   STEPPE_TRY(auto loop, io::EpollLoop::create(1));
-  STEPPE_TRY(PartialFile file, file_for_download(*loop, task_dir));
-  io::start_root(*loop, download(*loop, plan, order, file, done), [&] { loop->stop(); });
-  loop->run();
-
+  STEPPE_TRY(PartialFile file, run_download(*loop, plan, order, scratch, done));
   if (done.is_unchanged && done.known->fault) return *done.known->fault;
-  if (done.is_unchanged) return place_kept();
+  if (done.is_unchanged) return ArtifactFetcher::Notes();
   if (!done.answer.ok()) return done.answer.error();
-  return place_download(plan, order, task_dir, into, file, done);
+
+  // The process may be stopped while it hashes a large file.
+  STEPPE_TRY_VOID(file.save());
+  const Result<kernel::Fd> body = verified_body(file.data(), done.note.encoding, plan, order, scratch);
+  if (body.ok()) {
+    if (!is_same_file(*body, file.data())) STEPPE_TRY_VOID(replace_content(file, *body));
+    return report_made_file(plan, done.note, file.data());
+  }
+
+  // Parts that were joined without the server's word may be wrong although the source is right.
+  const bool is_useless = body.error().code() == Code::kInvalid || body.error().code() == Code::kCorrupt;
+  if (is_useless && !(done.is_joined && file.version() == kCheckedByDigest)) {
+    done.note.fault = body.error();
+    (void)ArtifactReport::tell_note(done.note);
+  }
+  return body.error();
+}
+
+Result<ArtifactFetcher::Notes> check_for_cache(const ArtifactPlan& plan, const ArtifactOrder& order, const kernel::Beneath& scratch, const kernel::Fd& input) {
+  const ArtifactNote note = ArtifactNote::decode(order.kept_note).value_or(ArtifactNote());
+  if (plan.checksum.empty()) {
+    STEPPE_TRY(const std::string found, digest_of_file("sha256", input));
+    if (found != note.sha256) return Error(Code::kCorrupt, "the kept artifact is damaged");
+  }
+
+  STEPPE_TRY(const kernel::Fd body, verified_body(input, note.encoding, plan, order, scratch));
+  if (is_same_file(body, input)) return ArtifactFetcher::Notes();
+
+  STEPPE_TRY(const kernel::FileInfo info, kernel::stat_fd(body, "artifact"));
+  STEPPE_TRY_VOID(store_file({.file_name = kMadeFile}, body, info.size.count, scratch, {.bytes = info.size}));
+  return report_made_file(plan, note, body);
+}
+
+// It writes at once, because the scratch directory is removed after a failure.
+Result<ArtifactFetcher::Notes> unpack_for_cache(ArtifactPlan plan, const ArtifactOrder& order, const kernel::Beneath& scratch, const kernel::Fd& input) {
+  plan.file_name = kMadeFile;
+  if (plan.archive == ArchiveKind::kSingle) return place_artifact(plan, input, scratch, order.limits);
+
+  STEPPE_TRY(const kernel::FileInfo info, kernel::stat_fd(input, "artifact"));
+  DirectorySink sink(scratch, order.limits.bytes);
+  const Result<> done = unpack(plan, input, info.size.count, sink, order.limits);
+  if (done.ok()) return sink.notes();
+
+  // A rehearsal names the archive's own faults best.
+  if (done.error().sys_errno() == ENOSPC) return done.error();
+  RehearsalSink rehearsal(order.limits.bytes);
+  STEPPE_TRY_VOID(unpack(plan, input, info.size.count, rehearsal, order.limits));
+  return done.error();
 }
 
 Result<ArtifactFetcher::Notes> work(int order_fd, int directory_fd, kernel::FileGuard strongest) {
@@ -375,8 +456,8 @@ Result<ArtifactFetcher::Notes> work(int order_fd, int directory_fd, kernel::File
     return ArtifactFetcher::Notes();
   }
   kernel::Fd source;
-  if (!plan.content.empty()) {
-    source = kernel::Fd(kContentFd);
+  if (!plan.content.empty() || order.step == Step::kCheck || order.step == Step::kUnpack) {
+    source = kernel::Fd(kInputFd);
   } else if (plan.url.scheme == "file") {
     STEPPE_TRY(source, open_local_source(plan.url.target, task_dir, order));
   }
@@ -388,11 +469,16 @@ Result<ArtifactFetcher::Notes> work(int order_fd, int directory_fd, kernel::File
   wanted.writable = {task_dir.fd()};
   wanted.strongest = strongest;
   STEPPE_TRY_VOID(kernel::confine_self(wanted));
+
+  if (order.step == Step::kDownload) return download_for_cache(plan, order, task_dir);
+  if (order.step == Step::kCheck) return check_for_cache(plan, order, task_dir, source);
+  if (order.step == Step::kUnpack) return unpack_for_cache(plan, order, task_dir, source).wrap(plan.url.shown());
+
   if (!plan.directory.empty()) STEPPE_TRY_VOID(task_dir.make_directories(plan.directory, 0777));
   STEPPE_TRY(kernel::Beneath into, task_dir.sub(plan.directory.empty() ? "." : plan.directory));
   if (plan.url.scheme != "file") return fetch_by_http(plan, order, task_dir, into);
   STEPPE_TRY_VOID(check_digest(plan, source));
-  return place_artifact(plan, source, into, order.limits).wrap(plan.url.shown());
+  return place_artifact(plan, source, into, limits_of_copy(plan, order)).wrap(plan.url.shown());
 }
 
 }  // namespace
@@ -416,7 +502,8 @@ Result<ArtifactFetcher::Notes> place_artifact(const ArtifactPlan& plan, const ke
 std::string ArtifactOrder::encode() const {
   frame::Builder order(frame::kArtifactRequest, 1);
   // Names on the disk are digests of an order without these.
-  if (keeps) order.integer(kKeeps, 1);
+  if (step != Step::kWhole) order.integer(kStep, static_cast<int64_t>(step));
+  if (spare.count != 0) order.integer(kSpare, static_cast<int64_t>(spare.count));
   if (!kept_note.empty()) order.text(kKeptNote, kept_note);
   if (!fault_note.empty()) order.text(kFaultNote, fault_note);
   return order.text(kSource, request.source)
@@ -451,7 +538,8 @@ Result<ArtifactOrder> ArtifactOrder::decode(ByteView bytes) {
   out.readable = decode_list(message.text(kReadable));
   out.alloc_dir = message.text(kAllocDir);
   out.allowed_paths = decode_list(message.text(kAllowedPaths));
-  out.keeps = message.integer(kKeeps) != 0;
+  out.step = static_cast<Step>(message.integer(kStep));
+  out.spare = {static_cast<uint64_t>(message.integer(kSpare))};
   out.kept_note = message.text(kKeptNote);
   out.fault_note = message.text(kFaultNote);
   return out;
@@ -484,6 +572,7 @@ Result<ArtifactFetcher::Notes> decode_answer(std::string_view text) {
 
 int artifact_fetch_main(int order_fd, int directory_fd, int answer_fd, kernel::FileGuard strongest) {
   Result<ArtifactFetcher::Notes> result = work(order_fd, directory_fd, strongest);
+  if (!result.ok() && result.error().sys_errno() == ENOSPC) ArtifactReport::tell_lack_of_room();
   kernel::Fd answer(answer_fd);
   Result<> told = kernel::write_all(answer, "answer", as_bytes(encode_answer(result)));
   return result.ok() && told.ok() ? 0 : 1;

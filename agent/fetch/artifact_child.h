@@ -13,7 +13,11 @@ namespace steppe::client {
 // seccomp, with no files in reach but the task's and those that names and TLS need (kernel::confine_self), and its crash is an
 // error message.
 
-inline constexpr int kContentFd = 7;  // ArtifactFetcher::Request::content
+inline constexpr int kInputFd = 7;  // an upload's file, or the cache's
+// What the process makes for the cache has this name: a download that has no PartialFile, and an archive's one file.
+inline constexpr const char* kMadeFile = "file";
+// An archive or an encoded answer may unpack to so many times its size where a group's ephemeral_disk is smaller.
+inline constexpr uint64_t kUsualExpansion = 10;
 
 struct ArtifactOrder {
   ArtifactFetcher::Request request;
@@ -23,8 +27,17 @@ struct ArtifactOrder {
   std::vector<std::string> readable;  // paths of the host that it may read besides what resolving and TLS always need
   std::string alloc_dir;              // of all allocs; of the files below it only the alloc's own can be fetched
   std::vector<std::string> allowed_paths = {"/"};  // as in ArtifactSettings
-  bool keeps = false;                              // the agent reads kArtifactNoteFd
-  std::string kept_note = {}, fault_note = {};     // as KeptArtifact::find() gives them
+
+  // All steps but the first work in a scratch directory of the cache.
+  enum class Step : uint8_t {
+    kWhole,     // fetches the artifact into the task's directory
+    kDownload,  // downloads, decodes and verifies the file, and reports its note. No note: `kept_note` still holds
+    kCheck,     // verifies the input. If that had to be decoded, it makes kMadeFile and reports the new note
+    kUnpack,    // unpacks the input
+  };
+  Step step = Step::kWhole;
+  std::string kept_note = {}, fault_note = {};  // encoded ArtifactNotes; each may be empty
+  Bytes spare = {};  // A download is refused if it would leave less of the disk than this, and less than its own size.
 
   std::string encode() const;
   static Result<ArtifactOrder> decode(ByteView bytes);

@@ -8,14 +8,10 @@
 
 namespace steppe::client {
 
-// The child that fetches an artifact gets a kept file as the first descriptor. To the second it writes the note of a
-// download that was complete.
-inline constexpr int kKeptArtifactFd = 22, kArtifactNoteFd = 23;
-
 // Describes a complete download of an artifact. Pure.
 struct ArtifactNote {
   std::string etag = {}, last_modified = {}, length = {}, encoding = {};  // as the answer's headers had them
-  std::string sha256 = {};  // of the bytes as they came; only for a file that is kept by its ETag
+  std::string sha256 = {};  // of the kept file; only for one that is kept by its ETag
   bool is_kept = false;     // the file is worth keeping
   std::optional<Error> fault = {};  // why its content is of no use
 

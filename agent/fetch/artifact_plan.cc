@@ -171,4 +171,10 @@ Result<ArtifactPlan> ArtifactPlan::make(const ArtifactFetcher::Request& request)
   return out;
 }
 
+bool may_stay_on_disk(const ArtifactFetcher::Request& request) {
+  const Result<ArtifactPlan> plan = ArtifactPlan::make(request);
+  if (!plan.ok()) return true;  // The fetch says what is wrong.
+  return (plan->url.scheme != "file" || !plan->content.empty()) && !(plan->directory + "/").starts_with("secrets/");
+}
+
 }  // namespace steppe::client

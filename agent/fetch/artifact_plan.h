@@ -31,6 +31,7 @@ struct ArtifactPlan {
   std::string content;  // the digest of a source that the cluster holds; `url` then has only the file's name
 
   bool has_strong_checksum() const { return checksum_type == "sha256" || checksum_type == "sha512"; }
+  bool is_one_file() const { return one_file || archive == ArchiveKind::kNone || archive == ArchiveKind::kSingle; }
   // Whether the file's own name says that it is compressed by gzip.
   bool names_gzip() const { return url.path().ends_with(".gz") || url.path().ends_with(".tgz"); }
   static Result<ArtifactPlan> make(const ArtifactFetcher::Request& request);

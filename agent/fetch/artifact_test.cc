@@ -27,9 +27,11 @@
 
 #include "agent/fetch/artifact_child.h"
 #include "agent/fetch/artifact_fetcher.h"
+#include "agent/fetch/cluster_content.h"
+#include "agent/fetch/download_target.h"
 #include "agent/fetch/http_get.h"
+#include "agent/fetch/shared_downloads.h"
 #include "init/io/epoll_loop.h"
-#include "init/io/posix_child.h"
 #include "init/io/posix_net.h"
 #include "init/io/scope.h"
 #include "init/sys/kernel/file_access.h"
@@ -486,7 +488,6 @@ class ServedTest : public ArtifactTest {
     ArtifactTest::SetUp();
     loop_ = *io::EpollLoop::create(2);
     network_ = io::make_posix_network(*loop_);
-    processes_ = io::make_posix_processes(*loop_);
     listener_ = *network_->listen({"", "127.0.0.1", 0});
     std::string self = fs::read_symlink("/proc/self/exe").parent_path().string();
     program_ = self + "/steppe-client-child";
@@ -499,11 +500,12 @@ class ServedTest : public ArtifactTest {
   std::string program_;
   std::vector<std::string> arguments_;   // of the process
   std::function<void()> asked_ = [] {};  // called while it waits for an answer
+  bool is_ahead_ = false;
   std::string port() const { return std::to_string(listener_->local().port); }
   std::string url(const std::string& path) { return (tls_ ? "https://127.0.0.1:" : "http://127.0.0.1:") + port() + path; }
 
   Result<Notes> fetch(ArtifactFetcher::Request request) {
-    fetcher_ = std::make_unique<ChildArtifactFetcher>(*loop_, *processes_, program_, arguments_, settings_);
+    fetcher_ = make_artifact_fetcher(*loop_, program_, settings_, arguments_);
     Result<Notes> out;
     io::start_root(*loop_, both(*this, std::move(request), out), [this] { loop_->stop(); });
     loop_->run();
@@ -542,15 +544,20 @@ class ServedTest : public ArtifactTest {
   static io::Task<void> both(ServedTest& self, ArtifactFetcher::Request request, Result<Notes>& out) {
     io::Scope scope(*self.loop_);
     scope.spawn(serve(self, scope.token()));
-    out = co_await self.fetcher_->fetch(*self.tree_, std::move(request), io::Deadline::in(*self.loop_, 20s));
+    const io::Deadline deadline = io::Deadline::in(*self.loop_, 20s);
+    if (self.is_ahead_) {
+      const Result<> done = co_await self.fetcher_->fetch_ahead(std::move(request), deadline);
+      if (!done.ok()) out = done.error();
+    } else {
+      out = co_await self.fetcher_->fetch(*self.tree_, std::move(request), deadline);
+    }
     scope.request_stop();
     co_await scope.join();
   }
   std::unique_ptr<io::EpollLoop> loop_;
   std::unique_ptr<io::Network> network_;
-  std::unique_ptr<io::Processes> processes_;
   std::unique_ptr<io::Listener> listener_;
-  std::unique_ptr<ChildArtifactFetcher> fetcher_;
+  std::unique_ptr<ArtifactFetcher> fetcher_;
 };
 
 std::string answer_of(const std::string& body) {
@@ -824,6 +831,162 @@ TEST_F(ServedTest, TheProcessIsConfined) {
   auto done = fetch({url("/x"), "out/", "any", {}, {}, false, {}});
   EXPECT_FALSE(done.ok());
   EXPECT_FALSE(fs::exists(base_ + "/x"));
+}
+
+// ---- Through the cache. Each fetch has a new fetcher, as after a restart. ----
+
+class CachedTest : public ServedTest, public SharedDownloads, public ClusterContent {
+ protected:
+  void SetUp() override {
+    ServedTest::SetUp();
+    settings_.alloc_dir = base_;
+    settings_.shared = this;
+    settings_.content = this;
+  }
+  using ServedTest::fetch;
+
+  static ArtifactFetcher::Request wanting(std::string source, const std::string& body = "") {
+    ArtifactFetcher::Request request{.source = std::move(source), .destination = "local", .mode = "any", .space = "default", .instance = "web"};
+    if (!body.empty()) request.options["checksum"] = "sha256:" + sha256(body);
+    return request;
+  }
+  // Returns the file as a new task gets it, or the error.
+  std::string got(const ArtifactFetcher::Request& request, const std::string& name) {
+    fs::remove_all(base_ + "/task/local");
+    const Result<Notes> done = fetch(request);
+    return done.ok() ? content("local/" + name) : done.error().message();
+  }
+  std::string kept(const std::string& body) const { return base_ + "/.artifacts/" + sha256(std::string("default\0", 8) + sha256(body)); }
+
+  io::Task<Result<>> download(SharedDownloads::Wanted wanted, const PartialDownload&, FromOrigin from_origin, io::Deadline deadline) override {
+    const std::string partial = base_ + "/.downloads/" + sha256(wanted.space + '\0' + wanted.digest);
+    std::ofstream(partial) << at_neighbour_;
+    std::ofstream(partial + ".mark") << std::format("steppe partial download 1\n{}\n{}\n", at_neighbour_.size(), kCheckedByDigest);
+    if (!asks_origin_) co_return Result<>();
+    co_return co_await from_origin(deadline);
+  }
+  io::Task<void> offer(std::string space, std::string digest, std::string path) override {
+    offers_.push_back(space + " " + digest + " " + path);
+    co_return;
+  }
+
+  io::Task<Result<File>> fetch(ClusterContent::Wanted, Download, io::Deadline) override {
+    ++uploads_asked_;
+    co_return File{kernel::Fd(::open((base_ + "/upload").c_str(), O_RDONLY | O_CLOEXEC))};
+  }
+  io::Task<Result<std::string>> resolve_tag(ClusterContent::Wanted, std::string, io::Deadline) override { co_return Error(Code::kUnsupported, "no tags"); }
+  void share_with_server(const kernel::Beneath&, const char*, const std::string&) const override {}
+  io::Task<Result<>> offer(ClusterContent::Wanted, Download, io::Deadline) override { co_return Result<>(); }
+
+  std::string at_neighbour_;
+  bool asks_origin_ = true;
+  std::vector<std::string> offers_;
+  int uploads_asked_ = 0;
+};
+
+TEST_F(CachedTest, ANeighboursFileIsKeptAndOfferedAtEachUse) {
+  const std::string body = at_neighbour_ = std::string(2 << 20, 'm');
+  asks_origin_ = false;
+  EXPECT_TRUE(got(wanting(url("/model"), body), "model") == body);
+  at_neighbour_.clear();
+  EXPECT_TRUE(got(wanting(url("/moved"), body), "moved") == body);
+  EXPECT_EQ(requests_.size(), 0u);
+  EXPECT_EQ(offers_, std::vector(2, "default sha256:" + sha256(body) + " " + kept(body)));
+}
+
+TEST_F(CachedTest, TheOriginGoesOnWhereANeighbourHasStopped) {
+  at_neighbour_ = "first ";
+  answers_["/rest"] = "HTTP/1.1 206 Partial\r\nContent-Range: bytes 6-9/10\r\nContent-Length: 4\r\n\r\nhalf";
+  EXPECT_EQ(got(wanting(url("/rest"), "first half"), "rest"), "first half");
+  EXPECT_TRUE(requests_.at(0).contains("Range: bytes=6-\r\n"));
+
+  answers_["/all"] = "HTTP/1.1 416 No More\r\nContent-Range: bytes */6\r\nContent-Length: 0\r\n\r\n";
+  EXPECT_EQ(got(wanting(url("/all"), "first "), "all"), "first ");
+  EXPECT_EQ(requests_.size(), 2u);
+}
+
+TEST_F(CachedTest, AnEncodedAnswerIsKeptAsTheBytesWithTheDigest) {
+  answers_["/a"] = std::format("HTTP/1.1 200 OK\r\nContent-Encoding: gzip\r\nContent-Length: {}\r\n\r\n{}", gzip("hello").size(), gzip("hello"));
+  EXPECT_EQ(got(wanting(url("/a"), "hello"), "a"), "hello");
+  EXPECT_EQ(fs::file_size(kept("hello")), 5u);
+}
+
+TEST_F(CachedTest, AStartThatFindsItsResultRunsNoProcess) {
+  const std::string archive = gzip(make_tar({{"bin/app", '0', "program", "", 0750}, {"out", '2', "", "/etc"}}));
+  answers_["/app.tgz"] = answer_of(archive);
+  ASSERT_EQ(got(wanting(url("/app.tgz"), archive), "bin/app"), "program");
+  std::ofstream(base_ + "/task/local/bin/app") << "changed by its task";
+
+  fs::remove(kept(archive));  // as an eviction does first
+  program_ = "/nowhere";
+  EXPECT_EQ(got(wanting(url("/app.tgz"), archive), "bin/app"), "program");
+  EXPECT_EQ(fs::status(base_ + "/task/local/bin/app").permissions(), fs::perms(0750));
+  EXPECT_EQ(fetch(wanting(url("/app.tgz"), archive))->size(), 1u) << "what was left out is told again";
+}
+
+TEST_F(CachedTest, FilesOfThePreviousReleaseAreCheckedOnce) {
+  fs::create_directory(base_ + "/.artifacts");
+  const auto leave = [&](const std::string& body, const std::string& file, const char* encoding) {
+    std::ofstream(kept(body)) << file;
+    std::ofstream(kept(body) + ".note") << std::format("steppe artifact note 1\n\n\n\n{}\n\nkept\n\n\nend\n", encoding);
+  };
+  leave("whole", "whole", "");
+  leave("encoded", gzip("encoded"), "gzip");
+  leave("unsynced", std::string(8, '\0'), "");
+  answers_["/unsynced"] = answer_of("unsynced");
+
+  for (int round = 0; round < 2; ++round, program_ = "/nowhere") {
+    for (const std::string body : {"whole", "encoded", "unsynced"}) EXPECT_EQ(got(wanting(url("/" + body), body), body), body);
+  }
+  EXPECT_EQ(requests_.size(), 1u);
+}
+
+TEST_F(CachedTest, WhatWasFetchedAheadServesOneStartWithoutItsSource) {
+  answers_["/build"] = answer_of("one");
+  is_ahead_ = true;
+  ASSERT_TRUE(fetch(wanting(url("/build"))).ok());
+  ASSERT_TRUE(fetch(wanting(url("/build"))).ok());
+  EXPECT_EQ(count_all(), 0u);
+
+  is_ahead_ = false;
+  answers_["/build"] = answer_of("two");
+  EXPECT_EQ(got(wanting(url("/build")), "build"), "one");
+  EXPECT_EQ(requests_.size(), 1u);
+  EXPECT_EQ(got(wanting(url("/build")), "build"), "two");
+}
+
+TEST_F(CachedTest, AChangedArchiveIsUnpackedAgain) {
+  for (const std::string version : {"one", "two"}) {
+    const std::string tar = make_tar({{"app", '0', version}});
+    answers_["/app.tar"] = std::format("HTTP/1.1 200 OK\r\nETag: \"{}\"\r\nContent-Length: {}\r\n\r\n{}", version, tar.size(), tar);
+    EXPECT_EQ(got(wanting(url("/app.tar")), "app"), version);
+    answers_["/app.tar"] = "HTTP/1.1 304 Same\r\n\r\n";
+    EXPECT_EQ(got(wanting(url("/app.tar")), "app"), version);
+  }
+}
+
+TEST_F(CachedTest, AnUploadIsAskedForOnceAndLiesOnTheDiskOnce) {
+  std::ofstream(base_ + "/upload") << "uploaded";
+  const std::string source = "steppe://sha256:" + sha256("uploaded") + "/model";
+  for (int start = 0; start < 2; ++start) EXPECT_EQ(got(wanting(source), "model"), "uploaded");
+  EXPECT_EQ(uploads_asked_, 1);
+  EXPECT_EQ(fs::hard_link_count(base_ + "/upload"), 2u);
+  EXPECT_TRUE(got(wanting(source, "another"), "model").contains("checksum does not match"));
+}
+
+TEST_F(CachedTest, ADownloadThatCannotFitIsRefusedAtItsHead) {
+  settings_.max_download = {uint64_t{1} << 60};
+  answers_["/huge"] = "HTTP/1.1 200 OK\r\nContent-Length: 1125899906842624\r\n\r\n";
+  const std::string why = got(wanting(url("/huge")), "huge");
+  EXPECT_TRUE(why.contains("the download needs 1073741824 MiB more, and the node's disk has")) << why;
+}
+
+TEST_F(CachedTest, APlainFileMayBeLargerThanAnArchivesContent) {
+  answers_["/model"] = answer_of(std::string(5 << 20, 'm'));
+  EXPECT_EQ(got(wanting(url("/model")), "model").size(), 5u << 20);
+  ArtifactFetcher::Request without_cache = wanting(url("/model"));
+  without_cache.instance.clear();
+  EXPECT_EQ(got(without_cache, "model").size(), 5u << 20);
 }
 
 }  // namespace

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "agent/fetch/download_progress.h"
 #include "init/base/bytes.h"
 #include "init/base/result.h"
 #include "init/io/loop.h"
@@ -28,13 +29,15 @@ class ArtifactFetcher {
     std::map<std::string, std::string> headers;
     bool insecure = false;
     std::optional<std::pair<uint32_t, uint32_t>> owner;
-    Bytes max_bytes;  // of what it unpacks to, beside the fetcher's own limit; 0: no other
+    Bytes max_bytes;  // of what a task gets a copy of, beside the fetcher's own limit; 0: no other
     std::string space = {};  // the job's namespace, in which a service's name is looked up first
-    std::function<void(std::string)> on_progress = {};  // gets a sentence now and then while a long download runs
-    const kernel::Fd* content = nullptr;  // the file of a source that the cluster holds; outlives the fetch
+    OnProgress on_progress = {};  // is called every two seconds while bytes arrive
     // Which instance of which job's version it is for. Without an instance the node keeps no copy.
     std::string instance = {};
     uint64_t job_version = 0;
+    std::string task = {};
+    // The id of the ArtifactView that holds the destination, which the caller then shows. Empty: the task gets a copy.
+    std::string view = {};
   };
   // What of an archive was left out, and why: for a task event. Mostly empty.
   using Notes = std::vector<std::string>;
@@ -45,6 +48,29 @@ class ArtifactFetcher {
     STEPPE_CO_TRY_VOID(co_await fetch(directory, std::move(request), std::move(deadline)));
     co_return Result<>();
   }
+
+  // The rest concerns the node's cache, and does nothing for a fetcher without one.
+
+  // Fetches into the cache alone. The next fetch() of the same request then asks no source. Requires an `instance`, and
+  // may_stay_on_disk().
+  virtual io::Task<Result<>> fetch_ahead(Request, io::Deadline) { co_return Result<>(); }
+
+  // Maps each instance that the node runs or prepares to its last version that has worked, if that is known.
+  using Instances = std::map<std::string, std::optional<uint64_t>, std::less<>>;
+  // Evicts what is unused while more than `threshold` percent of the disk are in use.
+  virtual io::Task<Result<>> collect(Instances, double /*threshold*/) { co_return Result<>(); }
+  // What eviction could free, as of the last collect().
+  virtual Bytes evictable() const { return {}; }
+  // Evicts what is unused until the disk has its reserve again. False: there was nothing to evict.
+  virtual io::Task<bool> restore_reserve() { co_return false; }
+
+  // Removes one finished allocation that has views. False: there is none.
+  using ReleaseViews = std::function<io::Task<bool>()>;
+  // It is called when an artifact needs more room than eviction gives.
+  ReleaseViews release_views;
 };
+
+// False for a local file, and for what is meant for secrets/.
+bool may_stay_on_disk(const ArtifactFetcher::Request& request);
 
 }  // namespace steppe::client

@@ -32,7 +32,7 @@ struct RangeExchange {
   const Bytes limit;
   const bool digest_is_checked;
   const bool resumes = target.size() > 0 && !target.version().empty();
-  bool has_content = false, range_refused = false;
+  bool has_content = false, range_refused = false, is_complete = false;
   uint64_t whole_size = 0;  // as a range names it
   Result<> stored = {};
 
@@ -48,6 +48,7 @@ struct RangeExchange {
       const std::string range = header_in(headers, "content-range");
       whole_size = parse_uint(range.substr(range.rfind('/') + 1)).value_or(0);
       range_refused = status == kRangeNotSatisfiable || !continues(target, headers);
+      is_complete = status == kRangeNotSatisfiable && digest_is_checked && whole_size == target.size();
     } else if (has_content) {
       stored = target.start_over(status == 200 ? version_of_whole(headers) : "");  // The job may have its own Range.
     }
@@ -81,6 +82,7 @@ io::Task<Result<HttpAnswer>> resuming_get(Connector& connector, std::function<Ht
     const auto take = [&exchange](ByteView bytes) { return exchange.take(bytes); };
     Result<HttpAnswer> answer = co_await http_get(connector, std::move(request), take, deadline);
     if (!exchange.stored.ok()) co_return answer.ok() ? exchange.stored.error() : answer.error();
+    if (exchange.is_complete) co_return HttpAnswer();
     if (exchange.range_refused) {
       STEPPE_CO_TRY_VOID(target.start_over(""));
       continue;

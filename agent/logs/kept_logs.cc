@@ -7,6 +7,7 @@
 #include <format>
 #include <ranges>
 
+#include "agent/fetch/cache/artifact_view.h"
 #include "agent/logs/stream_files.h"
 #include "init/base/ids.h"
 
@@ -70,7 +71,9 @@ Result<uint64_t> fill_draft(const kernel::Beneath& alloc, const std::vector<std:
 
 Result<schema::KeptOutputRecord> keep_logs(const std::string& alloc_dir, const std::string& alloc_id,
                                            schema::KeptOutputRecord record, Bytes share) {
-  STEPPE_TRY(const kernel::Beneath allocs, kernel::Beneath::at(alloc_dir));
+  // No link leads from one mount to another.
+  STEPPE_TRY(const kernel::Beneath mounted, kernel::Beneath::at(alloc_dir));
+  STEPPE_TRY(const kernel::Beneath allocs, client::ArtifactView::look_beneath(mounted, alloc_id));
   STEPPE_TRY(const kernel::Beneath alloc, allocs.sub(alloc_id));
   STEPPE_TRY(const std::vector<std::string> paths, files_to_keep(alloc, record, share));
   if (paths.empty()) return record;

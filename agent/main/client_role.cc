@@ -12,7 +12,6 @@
 #include "agent/client/fingerprint/device_listing.h"
 #include "agent/client/floating/floating_addresses.h"
 #include "agent/content/node/node_content.h"
-#include "agent/content/node/uploaded_artifacts.h"
 #include "agent/fetch/registry/image_puller.h"
 #include "agent/client/hardware/hardware_watch.h"
 #include "agent/lib/content_names/content_names.h"
@@ -234,7 +233,8 @@ void ClientRole::open_downloads(const Settings& settings, const Places& places, 
   client::ArtifactSettings artifact = settings.artifact;
   artifact.alloc_dir = places.alloc_dir;
   artifact.catalog = services_->catalog_lookup();
-  artifacts_ = content::with_uploaded_artifacts(client::make_artifact_fetcher(*loop_, settings.program, std::move(artifact)), *content_);
+  artifact.content = content_.get();
+  artifacts_ = client::make_artifact_fetcher(*loop_, settings.program, std::move(artifact));
 }
 
 client::FloatingAddresses* ClientRole::open_floating_addresses(const Places& places, schema::Node& node,
@@ -315,6 +315,7 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
   config.host_volumes = about.host_volumes;
   client::VolumeSettings volumes = volume_settings_of(settings, places.state_dir);
   config.disk_places = disk_places(*role->containers_, volumes, about);
+  config.disk_places.push_back({"cached artifacts", config.alloc_dir + "/.artifacts"});
   place_data(settings, role->containers_->data_root(), volumes, config);
   volumes.catalog = role->services_->catalog_lookup();
   role->volumes_ = client::VolumeHost::make(*role->loop_, role->logger_, servers, std::move(volumes), settings.region);

@@ -21,7 +21,7 @@ foreach(symbol
     _ZN6steppe5state5Store5applyEmjSt4spanIKSt4byteLm18446744073709551615EE
     _ZN6steppe5model18check_modify_indexESt8optionalImEm
     _ZN6steppe6client16take_update_lockERKNS_6kernel7BeneathE
-    _ZNK6steppe6client15StagedArtifacts5fetchERNS_2io4LoopERNS0_15ArtifactFetcherENSt7__cxx1112basic_stringIcSt11char_traitsIcESaIcEEENS5_7RequestENS2_8DeadlineE
+    _ZN6steppe6client16may_stay_on_diskERKNS0_15ArtifactFetcher7RequestE
     _ZNK6steppe6fleets5Fleet10is_held_upEm
     _ZN6steppe6fleets11judge_fleetERKNS_5state8SnapshotERKNS0_5FleetERKNS0_12SurroundingsE)
   target_link_options(tests_cluster INTERFACE -Wl,--wrap=${symbol})

@@ -22,8 +22,7 @@ std::string variable_of(const drivers::TaskConfig& config, const std::string& na
 }  // namespace
 
 // A device keeps what it has downloaded, as the product's fetcher does.
-io::Task<Result<SimDevice::Notes>> SimDevice::fetch(const kernel::Beneath& task_dir, Request request,
-                                                    io::Deadline deadline) {
+io::Task<Result<>> SimDevice::fetch_ahead(Request request, io::Deadline deadline) {
   const std::string release = request.source.substr(request.source.rfind('/') + 1);
   if (!stock_.downloaded.contains(release)) {
     STEPPE_CO_TRY_VOID(co_await io::sleep_for(loop_, std::chrono::seconds(5 + rng_.below(40)), deadline.stop));
@@ -31,8 +30,13 @@ io::Task<Result<SimDevice::Notes>> SimDevice::fetch(const kernel::Beneath& task_
     if (card_is_full) co_return Error::from_errno(ENOSPC, "write " + release);
     stock_.downloaded.insert(release);
   }
+  co_return Result<>();
+}
 
-  STEPPE_CO_TRY_VOID(task_dir.write("build", as_bytes(release), 0600, kernel::Beneath::Sync::kNo));
+io::Task<Result<SimDevice::Notes>> SimDevice::fetch(const kernel::Beneath& task_dir, Request request,
+                                                    io::Deadline deadline) {
+  STEPPE_CO_TRY_VOID(co_await fetch_ahead(request, std::move(deadline)));
+  STEPPE_CO_TRY_VOID(task_dir.write("build", as_bytes(request.source), 0600, kernel::Beneath::Sync::kNo));
   co_return Notes();
 }
 

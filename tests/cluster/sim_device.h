@@ -29,6 +29,7 @@ class SimDevice final : public client::ArtifactFetcher {
       : loop_(loop), rng_(rng), violate_(std::move(violate)) {}
 
   io::Task<Result<Notes>> fetch(const kernel::Beneath& task_dir, Request request, io::Deadline deadline) override;
+  io::Task<Result<>> fetch_ahead(Request request, io::Deadline deadline) override;
 
   static constexpr Duration kTimeToLateCrash = std::chrono::seconds(90);
   struct Exit {

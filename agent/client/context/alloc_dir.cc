@@ -4,6 +4,7 @@
 #include <format>
 #include <unistd.h>
 
+#include "agent/fetch/cache/artifact_view.h"
 #include "init/base/ids.h"
 #include "init/sys/kernel/file_access.h"
 #include "init/sys/kernel/tree_edit.h"
@@ -39,6 +40,13 @@ Result<AllocDir> AllocDir::build(const kernel::Beneath& allocs, std::string allo
   STEPPE_TRY_VOID(allocs.make_directories(alloc_id, 0700));
   AllocDir out(allocs, alloc_id, allocs_path + "/" + alloc_id);
   out.fresh_ = !there;
+
+  // A task whose view is missing does not start: its artifact hook tries again.
+  for (const ArtifactView& view : there ? ArtifactView::all_of(allocs, alloc_id) : std::vector<ArtifactView>()) {
+    const Result<> mounted = view.mount();
+    if (!mounted.ok()) out.warnings_.push_back("artifacts are not mounted: " + mounted.error().message());
+  }
+
   const kernel::Beneath root = out.root();
   STEPPE_TRY_VOID(root.make_directories("alloc", 0777));
   STEPPE_TRY(const kernel::Beneath shared, root.sub("alloc"));
@@ -83,6 +91,10 @@ Result<> AllocDir::take_over(const kernel::Beneath& allocs, std::string_view fro
   auto before = allocs.sub(from);
   if (!before.ok()) return before.error().code() == Code::kNotFound ? Result<>() : Result<>(std::move(before).error());
   STEPPE_TRY(kernel::Beneath now, allocs.sub(to));
+
+  // It has views if its disk was not sticky yet.
+  for (const ArtifactView& view : ArtifactView::all_of(allocs, from)) STEPPE_TRY_VOID(view.dissolve().wrap("ephemeral_disk"));
+
   std::vector<std::string> kept{"alloc/data"};
   for (const TaskSpec& task : tasks) kept.push_back(task.name + "/local");
   for (const std::string& path : kept) {
@@ -113,6 +125,7 @@ Result<> AllocDir::drop_secrets(const kernel::Beneath& allocs, std::string_view 
 
 Result<std::vector<std::string>> AllocDir::remove(const kernel::Beneath& allocs, std::string_view alloc_id) {
   STEPPE_TRY_VOID(drop_secrets(allocs, alloc_id));
+  STEPPE_TRY_VOID(ArtifactView::remove_all(allocs, alloc_id));
   // The mount table is read only when something is in the way: with thousands of tasks it is long.
   if (allocs.remove_tree(alloc_id).ok()) return std::vector<std::string>();
 
@@ -122,7 +135,8 @@ Result<std::vector<std::string>> AllocDir::remove(const kernel::Beneath& allocs,
 }
 
 Result<kernel::TreeUsage> AllocDir::usage(std::span<const int> pids) const {
-  STEPPE_TRY(kernel::TreeUsage out, kernel::tree_usage(root(), ".", kUsageEntryLimit));
+  STEPPE_TRY(const kernel::Beneath written, ArtifactView::look_beneath(*allocs_, id_));
+  STEPPE_TRY(kernel::TreeUsage out, kernel::tree_usage(written, id_, kUsageEntryLimit));
   if (out.complete) kernel::add_deleted(pids, id_, kUsageEntryLimit, out);
   return out;
 }

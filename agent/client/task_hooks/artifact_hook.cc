@@ -4,8 +4,10 @@
 #include <format>
 
 #include "agent/client/context/task_group.h"
+#include "agent/client/lifecycle/download_event.h"
+#include "agent/client/task_hooks/task_views.h"
 #include "agent/fetch/artifact_plan.h"
-#include "agent/fetch/staged_artifacts.h"
+#include "agent/lib/sigv4/signer.h"
 #include "agent/model/groups/bound_uploads.h"
 #include "agent/schema/job.pb.h"
 #include "agent/volumes/seeds/access_list.h"
@@ -45,6 +47,8 @@ class ArtifactHook final : public TaskHook {
       : context_(context), fetcher_(fetcher), limit_(limit) {}
 
   io::Task<Result<HookOutput>> prepare(const TaskInput& input, std::stop_token stop) override {
+    TaskViews views(context_.loop, input);
+    STEPPE_CO_TRY_VOID(co_await views.begin());
     STEPPE_CO_TRY_VOID(co_await for_bound_uploads(input, &remove_upload));
     bool announced = false;
     for (const schema::TaskArtifact& artifact : input.task->artifacts()) {
@@ -52,8 +56,11 @@ class ArtifactHook final : public TaskHook {
       if (!is_needed(input, target)) continue;
 
       if (!std::exchange(announced, true)) context_.task.emit_event(event::plain(event::kDownloadingArtifacts));
-      STEPPE_CO_TRY_VOID(co_await fetch(input, artifact, target, stop));
+      STEPPE_CO_TRY_VOID(co_await fetch(input, artifact, target, views, stop));
     }
+
+    const Result<> shown = co_await views.show(stop);
+    if (!shown.ok()) co_return download_failure(shown.error(), {});
     STEPPE_CO_TRY_VOID(co_await for_bound_uploads(input, &give_access));
     co_return HookOutput();
   }
@@ -84,23 +91,13 @@ class ArtifactHook final : public TaskHook {
     co_return Result<>();
   }
 
-  io::Task<bool> take_staged(const TaskInput& input, const ArtifactFetcher::Request& request,
-                             const kernel::Beneath& directory) const {
-    const std::string own = input.directory->path();
-    const auto take_from = [&](const std::string& key) {
-      const StagedArtifacts staged(own.substr(0, own.rfind('/')), key, input.alloc->job().version());
-      return !key.empty() && staged.take(input.name(), request, directory).ok();
-    };
-    co_return co_await io::run_blocking(context_.loop, [&] {
-      return take_from(input.alloc->previous_allocation()) || take_from(staging_key_of_instance(*input.alloc));
-    });
-  }
-
   io::Task<Result<>> fetch(const TaskInput& input, const schema::TaskArtifact& artifact, const TaskFile& target,
-                           std::stop_token stop) {
-    const TaskEnv env = input.env();
+                           TaskViews& views, std::stop_token stop) {
     ArtifactFetcher::Request request = artifact_request(input, artifact, limit_);
-    request.on_progress = [this](std::string text) { context_.task.emit_event(driver_message(std::move(text))); };
+    request.on_progress = [this](DownloadProgress progress) {
+      context_.task.emit_event(event::download_progress("Artifact download", progress.arrived, progress.total));
+    };
+    if (!views.is_open(request.view)) request.view.clear();
     const Bytes disk = request.max_bytes;
     if (const Result<ArtifactPlan> plan = ArtifactPlan::make(request); !plan.ok())
       co_return Error(Code::kInvalid, plan.error().message());
@@ -108,17 +105,12 @@ class ArtifactHook final : public TaskHook {
     const Result<kernel::Beneath> directory = input.directory->root().sub(target.directory);
     if (!directory.ok()) co_return download_failure(directory.error(), {});
 
-    const io::Deadline deadline = io::Deadline::in(context_.loop, kArtifactTimeLimit, std::move(stop));
-    Result<ArtifactFetcher::Notes> notes = ArtifactFetcher::Notes();
-    const bool was_staged = co_await take_staged(input, request, *directory);
-    if (!was_staged) notes = co_await fetcher_.fetch(*directory, std::move(request), deadline);
+    // The fetcher ends a download that stalls, and nothing ends one that advances.
+    const Result<ArtifactFetcher::Notes> notes =
+        co_await fetcher_.fetch(*directory, std::move(request), {.stop = stop});
     if (!notes.ok()) co_return download_failure(notes.error(), disk);
 
-    if (artifact.chown()) {
-      auto give = [&, user = env.replace(input.task->user())] { return give_to_user(*directory, target.path, user); };
-      const Result<> given = co_await io::run_blocking(context_.loop, std::move(give));
-      if (!given.ok()) co_return given.error().wrap("chown");
-    }
+    if (artifact.chown()) STEPPE_CO_TRY_VOID(co_await views.give_to_task_user(target));
 
     for (const std::string& note : *notes) {
       const std::string text = std::format("artifact {}: {}", artifact.getter_source(), note);
@@ -142,8 +134,10 @@ ArtifactFetcher::Request artifact_request(const TaskInput& input, const schema::
                                    .mode = artifact.getter_mode().empty() ? "any" : artifact.getter_mode(),
                                    .insecure = artifact.getter_insecure(),
                                    .space = input.alloc->namespace_(),
-                                   .instance = staging_key_of_instance(*input.alloc),
-                                   .job_version = input.alloc->job().version()};
+                                   .instance = instance_key(*input.alloc),
+                                   .job_version = input.alloc->job().version(),
+                                   .task = input.name(),
+                                   .view = view_of_destination(input, artifact)};
   if (limit == ArtifactLimit::kEphemeralDisk) request.max_bytes = Bytes::mib(disk_limit_mb(*input.alloc));
 
   for (const auto& [key, value] : artifact.getter_options()) request.options[key] = env.replace(value);
@@ -151,8 +145,8 @@ ArtifactFetcher::Request artifact_request(const TaskInput& input, const schema::
   return request;
 }
 
-std::string staging_key_of_instance(const schema::Allocation& alloc) {
-  return StagedArtifacts::instance_key(alloc.namespace_(), alloc.name(), alloc.job().create_index());
+std::string instance_key(const schema::Allocation& alloc) {
+  return sigv4::sha256_hex(std::format("{}/{}/{}", alloc.job().create_index(), alloc.namespace_(), alloc.name()));
 }
 
 std::unique_ptr<TaskHook> make_artifact_hook(const TaskHookContext& context, const TaskInput& input,

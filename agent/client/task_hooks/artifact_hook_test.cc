@@ -19,12 +19,15 @@ class ArtifactHookTest : public TaskHookWorld, public ArtifactFetcher {
 
   io::Task<Result<Notes>> fetch(const kernel::Beneath&, Request request, io::Deadline) override {
     fetched_.push_back(request.source);
+    views_.push_back(request.view.substr(request.view.find('/') + 1));
+    if (progress_) request.on_progress(*progress_);
     if (!answer_.ok()) co_return answer_.error();
     co_return Notes{"a device node was left out"};
   }
 
   Result<> answer_;
-  std::vector<std::string> fetched_;
+  std::optional<DownloadProgress> progress_;
+  std::vector<std::string> fetched_, views_;
 };
 
 TEST_F(ArtifactHookTest, PrepareFetchesEachInOrderWithVariablesReplaced) {
@@ -32,6 +35,29 @@ TEST_F(ArtifactHookTest, PrepareFetchesEachInOrderWithVariablesReplaced) {
   EXPECT_THAT(fetched_, testing::ElementsAre("http://files/web.txt", "http://files/key.txt"));
   EXPECT_EQ(events_with("Downloading Artifacts"), 1u);
   EXPECT_EQ(events_with("a device node was left out"), 2u);
+}
+
+TEST_F(ArtifactHookTest, ProgressBecomesAnEvent) {
+  progress_ = {.arrived = 1 << 20, .total = 4 << 20};
+  ASSERT_TRUE(prepare().ok());
+  EXPECT_EQ(events_with("Artifact download progress: 1.0 of 4.0 MiB"), 2u);
+}
+
+TEST_F(ArtifactHookTest, AViewIsOfferedOnlyWhereAMountDisturbsNobody) {
+  merge(task(), R"(artifacts { getter_source: "http://files/model" relative_dest: "../alloc/" })");
+  const auto views = [&] {
+    views_.clear();
+    EXPECT_TRUE(prepare().ok());
+    return views_;
+  };
+  EXPECT_THAT(views(), testing::ElementsAre("web", "", ".web"));
+
+  merge(group(), R"(tasks { name: "setup" lifecycle { hook: "prestart" } })");
+  EXPECT_THAT(views(), testing::ElementsAre("web", "", ".web"));
+  merge(group(), R"(tasks { name: "beside" })");
+  EXPECT_THAT(views(), testing::ElementsAre("web", "", ""));
+  merge(group(), "ephemeral_disk { sticky: true }");
+  EXPECT_THAT(views(), testing::ElementsAre("", "", ""));
 }
 
 TEST_F(ArtifactHookTest, AMissingFileIsRetriedAndAWrongSourceIsNot) {

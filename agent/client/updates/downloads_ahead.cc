@@ -4,7 +4,6 @@
 
 #include "agent/client/context/task_group.h"
 #include "agent/client/task_hooks/artifact_hook.h"
-#include "agent/fetch/staged_artifacts.h"
 
 namespace steppe::client {
 namespace {
@@ -45,7 +44,7 @@ io::Task<void> DownloadsAhead::run(std::shared_ptr<Download> download) {
   const std::stop_callback with_client(scope_.token(), [&download] { download->stop.request_stop(); });
   const auto ignore_progress = [](const std::string&) {};
 
-  const std::string key = staging_key_of_instance(*download->alloc);
+  const std::string key = instance_key(*download->alloc);
   Result<> done;
   for (const TaskInput& task : tasks_before_start(parts_.context, download->alloc)) {
     done = check_node_allows(parts_.context, task);
@@ -72,14 +71,10 @@ io::Task<void> DownloadsAhead::expire() {
   }
 }
 
-std::set<std::string> DownloadsAhead::staged() const {
-  std::set<std::string> names;
-  for (const auto& [id, download] : downloads_) {
-    const schema::Allocation& alloc = *download->alloc;
-    names.insert(
-        StagedArtifacts(parts_.context.alloc_root_path, staging_key_of_instance(alloc), alloc.job().version()).name());
-  }
-  return names;
+std::set<std::string> DownloadsAhead::instances() const {
+  std::set<std::string> keys;
+  for (const auto& [id, download] : downloads_) keys.insert(instance_key(*download->alloc));
+  return keys;
 }
 
 }  // namespace steppe::client

@@ -22,8 +22,8 @@ class DownloadsAhead {
   Result<bool> ask(const schema::Allocation& alloc, Duration keep);
   // Ends the downloads that nobody has asked for in time, and lets their images be collected.
   io::Task<void> expire();
-  // Returns the names of the StagedArtifacts that are kept.
-  std::set<std::string> staged() const;
+  // Returns the instance_key() of each allocation whose downloads are kept.
+  std::set<std::string> instances() const;
 
  private:
   struct Download {

@@ -4,9 +4,9 @@
 
 #include <algorithm>
 
+#include "agent/client/lifecycle/download_event.h"
 #include "agent/client/task_hooks/artifact_hook.h"
 #include "agent/fetch/artifact_plan.h"
-#include "agent/fetch/staged_artifacts.h"
 #include "agent/model/group_data.h"
 #include "agent/model/image_pins.h"
 #include "agent/schema/alloc.pb.h"
@@ -14,6 +14,8 @@
 
 namespace steppe::client {
 namespace {
+
+constexpr Duration kFirstProgressPause = std::chrono::seconds(2), kLongestProgressPause = std::chrono::minutes(1);
 
 bool same_sources_of_variables(const schema::Task& a, const schema::Task& b) {
   const auto same = [](const auto& x, const auto& y) {
@@ -26,19 +28,18 @@ bool is_unknown_yet(const TaskInput& task, std::string_view text) {
   return text.contains("${") || text.contains(task.alloc->id().substr(0, 8));
 }
 
-bool can_be_staged(const TaskInput& task, const ArtifactFetcher::Request& request) {
+bool can_be_fetched_ahead(const TaskInput& task, const ArtifactFetcher::Request& request) {
   const auto unknown = [&](const auto& entry) { return is_unknown_yet(task, entry.second); };
   if (is_unknown_yet(task, request.source) || std::ranges::any_of(request.options, unknown) ||
       std::ranges::any_of(request.headers, unknown))
     return false;
 
   // A secret stays off the disk, and a local file may be made by a prestart task.
-  if (("/" + request.destination + "/").contains("/secrets/")) return false;
-  const Result<ArtifactPlan> plan = ArtifactPlan::make(request);
-  if (!plan.ok()) return true;
+  if (!may_stay_on_disk(request)) return false;
 
   // A checkout on a sticky disk must see the one that it replaces.
-  return plan->url.scheme != "file" && (!plan->git || !model::has_sticky_disk(*group_of(*task.alloc)));
+  const Result<ArtifactPlan> plan = ArtifactPlan::make(request);
+  return !plan.ok() || !plan->git || !model::has_sticky_disk(*group_of(*task.alloc));
 }
 
 io::Task<Result<>> pull_early(const DownloadParts& parts, const TaskInput& task,
@@ -112,19 +113,27 @@ std::vector<TaskInput> tasks_before_start(const ClientContext& context,
   return tasks;
 }
 
-io::Task<Result<>> download_early(DownloadParts parts, TaskInput task, std::string staging_key,
+io::Task<Result<>> download_early(DownloadParts parts, TaskInput task, std::string instance,
                                   std::function<void(std::string)> progress, std::stop_token stop) {
   const ClientContext& context = parts.context;
-  const StagedArtifacts staged(context.alloc_root_path, staging_key, task.alloc->job().version());
   const ArtifactLimit limit = context.hold_to_disk ? ArtifactLimit::kEphemeralDisk : ArtifactLimit::kNode;
+
+  // Each report is a write on the servers, and may cross a metered link. So they become rarer.
+  Duration pause = kFirstProgressPause;
+  MonoTime next_report = context.loop.now();
 
   for (const schema::TaskArtifact& artifact : task.task->artifacts()) {
     ArtifactFetcher::Request request = artifact_request(task, artifact, limit);
-    if (!can_be_staged(task, request)) continue;
+    if (!can_be_fetched_ahead(task, request)) continue;
 
-    request.on_progress = progress;
-    const io::Deadline deadline = io::Deadline::in(context.loop, kArtifactTimeLimit, stop);
-    STEPPE_CO_TRY_VOID(co_await staged.fetch(context.loop, parts.artifacts, task.name(), std::move(request), deadline));
+    request.instance = instance;
+    request.on_progress = [&](DownloadProgress now) {
+      if (context.loop.now() < next_report) return;
+      next_report = context.loop.now() + pause;
+      pause = std::min(pause * 3 / 2, kLongestProgressPause);
+      progress(event::download_progress("Artifact download", now.arrived, now.total).display());
+    };
+    STEPPE_CO_TRY_VOID(co_await parts.artifacts.fetch_ahead(std::move(request), {.stop = stop}));
   }
 
   co_return co_await pull_early(parts, task, std::move(progress), std::move(stop));

@@ -21,9 +21,9 @@ std::vector<TaskInput> future_tasks(const ClientContext& context, const AllocRun
 std::vector<TaskInput> tasks_before_start(const ClientContext& context,
                                           const std::shared_ptr<const schema::Allocation>& alloc);
 
-// Brings the task's image and artifacts to the node. It leaves out what only the new allocation can name. The
-// artifacts are staged under `staging_key`, by which that allocation looks for them.
-io::Task<Result<>> download_early(DownloadParts parts, TaskInput task, std::string staging_key,
+// Brings the task's image and artifacts to the node. It leaves out what only the new allocation can name. That
+// allocation has the instance_key() `instance`.
+io::Task<Result<>> download_early(DownloadParts parts, TaskInput task, std::string instance,
                                   std::function<void(std::string)> progress, std::stop_token stop);
 
 }  // namespace steppe::client

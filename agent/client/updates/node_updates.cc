@@ -4,8 +4,6 @@
 
 #include "agent/client/task_hooks/artifact_hook.h"
 #include "agent/client/updates/way_back.h"
-#include "agent/fetch/kept_artifacts.h"
-#include "agent/fetch/staged_artifacts.h"
 #include "agent/model/alloc_status.h"
 #include "agent/model/updates/protocol.h"
 #include "agent/model/updates/verdict_policy.h"
@@ -113,32 +111,14 @@ void NodeUpdates::describe(schema::Allocation& status) const {
 
 io::Task<void> NodeUpdates::sweep(double threshold) {
   co_await ahead_.expire();
-
-  const std::string& root = parts_.context.alloc_root_path;
-  std::set<std::string> wanted = ahead_.staged();
-  const auto keep_for = [&](const schema::Allocation& alloc) {
-    for (const std::string& key : {alloc.previous_allocation(), staging_key_of_instance(alloc)})
-      wanted.insert(StagedArtifacts(root, key, alloc.job().version()).name());
-  };
-  for (const auto& [id, successor] : successors_) keep_for(*successor);
-  for (const auto& [id, runner] : allocs_) {
-    if (runner->finished()) continue;
-
-    const schema::Allocation& alloc = runner->alloc();
-    keep_for(alloc);
-    if (const auto ordered = model::ordered_version(alloc, alloc.job().version()))
-      wanted.insert(StagedArtifacts(root, id, *ordered).name());
-  }
-
-  KeptArtifact::Instances instances;
-  for (const auto& [instance, way] : ways_back(allocs_)) instances[instance] = way.version;
   if (parts_.images != nullptr) co_await parts_.images->keep_ways_back(allocs_to_go_back_to(allocs_));
 
-  const Result<> swept =
-      co_await io::run_blocking(parts_.context.loop, [&, now = parts_.context.loop.wall()]() -> Result<> {
-        STEPPE_TRY_VOID(StagedArtifacts::sweep(root, wanted));
-        return KeptArtifact::collect(root, instances, threshold, now);
-      });
+  ArtifactFetcher::Instances instances;
+  for (const auto& [instance, way] : ways_back(allocs_)) instances[instance] = way.version;
+  for (const auto& [id, successor] : successors_) instances.try_emplace(instance_key(*successor));
+  for (const std::string& instance : ahead_.instances()) instances.try_emplace(instance);
+
+  const Result<> swept = co_await parts_.artifacts.collect(std::move(instances), threshold);
   if (!swept.ok()) parts_.context.logger.warn("unused artifacts were not removed", {{"error", swept.error()}});
 }
 

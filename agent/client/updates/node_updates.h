@@ -33,8 +33,8 @@ class NodeUpdates {
   void forget(const std::string& alloc_id);
 
   void describe(schema::Allocation& status) const;
-  // Removes the staged artifacts that no allocation will take, and kept ones while more than `threshold` percent of the
-  // disk are in use. Notes what each instance needs for going back, so it comes before allocations are collected.
+  // Evicts unused artifacts while more than `threshold` percent of the disk are in use. Notes what each instance needs
+  // for going back, so it comes before allocations are collected.
   io::Task<void> sweep(double threshold);
   DownloadsAhead& ahead() { return ahead_; }
 

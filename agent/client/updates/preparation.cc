@@ -170,15 +170,14 @@ io::Task<Result<>> Preparation::download_once(const schema::Job& next, std::stop
   };
   if (!last_failure_) progress("downloading, while this version keeps running");
 
-  // The key is that under which the new allocation looks for its artifacts.
+  // The key is that of the new allocation's instance.
   std::vector<std::pair<std::string, std::vector<TaskInput>>> downloads;
   const schema::Allocation& own = runner_.alloc();
-  if (successors_.empty()) downloads.emplace_back(own.id(), future_tasks(parts_.context, runner_, next));
+  if (successors_.empty()) downloads.emplace_back(instance_key(own), future_tasks(parts_.context, runner_, next));
   for (const auto& successor : successors_) {
-    downloads.emplace_back(
-        successor->previous_allocation() == own.id() ? own.id() : staging_key_of_instance(*successor),
-        successor->task_group() == own.task_group() ? future_tasks(parts_.context, runner_, successor->job())
-                                                    : tasks_before_start(parts_.context, successor));
+    downloads.emplace_back(instance_key(*successor), successor->task_group() == own.task_group()
+                                                         ? future_tasks(parts_.context, runner_, successor->job())
+                                                         : tasks_before_start(parts_.context, successor));
   }
 
   for (auto& [key, tasks] : downloads) {

@@ -10,7 +10,7 @@ std::map<std::string, WayBack> ways_back(const AllocRunners& allocs) {
   std::map<std::string, const schema::Allocation*> newest;
   for (const auto& [id, runner] : allocs) {
     const schema::Allocation& alloc = runner->alloc();
-    const std::string instance = staging_key_of_instance(alloc);
+    const std::string instance = instance_key(alloc);
     if (runner->desired_to_run() && (!runner->finished() || !has_worked(*runner))) ways.try_emplace(instance);
     if (!has_worked(*runner)) continue;
 

@@ -12,7 +12,7 @@ struct WayBack {
   std::optional<uint64_t> version = {};
 };
 
-// Has an entry for each instance that the node is to run, by staging_key_of_instance().
+// Has an entry for each instance that the node is to run, by instance_key().
 std::map<std::string, WayBack> ways_back(const AllocRunners& allocs);
 // Returns the same as NodeImages::keep_ways_back() takes it.
 std::map<std::string, std::string> allocs_to_go_back_to(const AllocRunners& allocs);

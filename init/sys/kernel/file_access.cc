@@ -62,7 +62,7 @@ Result<> count_below(int directory, uint64_t limit, int depth, std::set<uint64_t
   return {};
 }
 
-// The numbers of a process's mounts whose root lies beneath a directory called `directory`.
+// The numbers of a process's mounts whose root lies beneath a directory called `directory`, or whose source has that name.
 std::set<uint64_t> mounts_beneath(int pid, std::string_view directory) {
   std::set<uint64_t> out;
   const Result<std::string> text = read_host_file(std::format("/proc/{}/mountinfo", pid), Bytes::mib(1));
@@ -70,7 +70,7 @@ std::set<uint64_t> mounts_beneath(int pid, std::string_view directory) {
   const Result<std::vector<MountEntry>> mounts = parse_mountinfo(*text);
   if (!mounts.ok()) return out;
   for (const MountEntry& mount : *mounts) {
-    if (std::ranges::contains(split(mount.root, '/'), directory)) out.insert(static_cast<uint64_t>(mount.id));
+    if (mount.source == directory || std::ranges::contains(split(mount.root, '/'), directory)) out.insert(static_cast<uint64_t>(mount.id));
   }
   return out;
 }
