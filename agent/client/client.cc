@@ -98,7 +98,7 @@ io::Task<Result<>> Client::open() {
   context_ = std::unique_ptr<ClientContext>(new ClientContext{loop_, rng_, logger_, *writer_, drivers_, *alloc_root_, config_.alloc_dir, config_.region,
                           std::make_shared<const EnvMap>(config_.host_env), config_.max_kill_timeout, std::shared_ptr<const schema::Node>(std::move(draft_))});
   make_gate();
-  artifacts_.release_views = std::bind_front(&Client::release_views, this);
+  artifacts_.users = {[this] { return updates_->instances(); }, std::bind_front(&Client::release_views, this)};
   updates_ = std::make_unique<NodeUpdates>(DownloadParts{*context_, artifacts_, config_.containers}, allocs_, scope_,
                                            NodeUpdates::Owner{std::bind_front(&Client::mark, this), std::bind_front(&Client::add, this)});
   hooks_ = node_hooks({.context = *context_,

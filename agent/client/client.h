@@ -195,7 +195,7 @@ class Client {
   io::Task<void> name_growth(uint64_t available);
   void follow_disk(const kernel::FileSystemUsage& disk);
   io::Task<bool> make_room(kernel::FileSystemUsage disk);
-  io::Task<bool> release_views();  // as ArtifactFetcher::ReleaseViews
+  io::Task<bool> release_views();  // as in ArtifactFetcher::Users
   io::Task<Result<>> vouch_for_servers();
   void fill_meta(schema::Node& node) const;
   void refresh_node();  // after a change of its metadata or its volumes

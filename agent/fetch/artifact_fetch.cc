@@ -137,15 +137,16 @@ io::Task<Result<ArtifactFetch::Notes>> ArtifactFetch::run_directly(const kernel:
 // Finished allocations keep their views for as long as nobody needs the room.
 io::Task<bool> ArtifactFetch::make_room(std::optional<uint64_t> bytes) {
   for (bool has_grown = false;;) {
+    const ArtifactFetcher::Instances instances = parts_.users.instances();
     const Result<ArtifactCache::Room> room =
-        co_await bulk::run(parts_.loop, [&] { return parts_.cache.make_room(bytes); });
+        co_await bulk::run(parts_.loop, [&] { return parts_.cache.make_room(instances, bytes); });
     if (!room.ok()) co_return has_grown;
 
     has_grown = has_grown || room->has_grown;
     if (room->is_enough || (!bytes && room->has_grown) || bytes > room->disk_size) co_return has_grown;
-    if (!parts_.release_views || deadline_.stop.stop_requested()) co_return has_grown;
+    if (!parts_.users.release_views || deadline_.stop.stop_requested()) co_return has_grown;
 
-    const bool is_released = co_await parts_.release_views();
+    const bool is_released = co_await parts_.users.release_views();
     if (!is_released) co_return has_grown;
     has_grown = true;
   }
@@ -160,7 +161,7 @@ io::Task<Result<>> ArtifactFetch::with_room(Work work) {
     // The store of uploads refuses a file before the disk is full.
     const bool is_refused_upload =
         !plan_.content.empty() && !file_ && !tree_ && done.error().code() == Code::kExhausted;
-    if (!report_.lacks_room() && done.error().sys_errno() != ENOSPC && !is_refused_upload) co_return done;
+    if (done.error().sys_errno() != ENOSPC && !is_refused_upload) co_return done;
 
     std::optional<uint64_t> bytes;
     if (const DownloadProgress now = progress(); partial_ && now.total > now.arrived) bytes = now.total - now.arrived;

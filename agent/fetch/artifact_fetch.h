@@ -27,7 +27,7 @@ class ArtifactFetch {
     const ArtifactSettings& settings;
     ArtifactProcesses& processes;
     ArtifactCache& cache;
-    const ArtifactFetcher::ReleaseViews& release_views;
+    const ArtifactFetcher::Users& users;
   };
   ArtifactFetch(Parts parts, ArtifactFetcher::Request request, ArtifactPlan plan, io::Deadline deadline);
 

@@ -55,14 +55,16 @@ class NodeFetcher final : public ArtifactFetcher {
     co_return Result<>();
   }
 
-  io::Task<Result<>> collect(Instances instances, double threshold) override {
+  io::Task<Result<>> collect(double threshold) override {
+    const Instances instances = users.instances();
     co_return co_await bulk::run(loop_, [&, now = loop_.wall()] { return cache_.collect(instances, threshold, now); });
   }
 
   Bytes evictable() const override { return cache_.evictable(); }
 
   io::Task<bool> restore_reserve() override {
-    const Result<ArtifactCache::Room> room = co_await bulk::run(loop_, [&] { return cache_.make_room(0); });
+    const Instances instances = users.instances();
+    const Result<ArtifactCache::Room> room = co_await bulk::run(loop_, [&] { return cache_.make_room(instances, 0); });
     co_return room.ok() && room->has_grown;
   }
 
@@ -76,7 +78,7 @@ class NodeFetcher final : public ArtifactFetcher {
     // What is plainly wrong is said without a process.
     STEPPE_CO_TRY(ArtifactPlan plan, ArtifactPlan::make(request));
     if (!plan.content.empty() && settings_.content == nullptr) co_return Error(Code::kInvalid, "only a job can use content that the cluster holds");
-    ArtifactFetch fetch({loop_, settings_, processes_, cache_, release_views}, std::move(request), std::move(plan), std::move(deadline));
+    ArtifactFetch fetch({loop_, settings_, processes_, cache_, users}, std::move(request), std::move(plan), std::move(deadline));
 
     std::shared_ptr<Turns> turns;
     if (uses_cache(fetch.request())) {

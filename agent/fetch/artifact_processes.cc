@@ -55,6 +55,13 @@ Result<ArtifactFetcher::Notes> read_child_answer(const kernel::Fd& answer, const
                                                exit->code, exit->signal));
 }
 
+// An answer has an error's code and text, and not its errno.
+Error as_lack_of_room(std::string_view text) {
+  const std::string reason = Error::from_errno(ENOSPC, "").message();
+  if (text.ends_with(reason)) text.remove_suffix(reason.size());
+  return Error::from_errno(ENOSPC, std::string(text));
+}
+
 }  // namespace
 
 ArtifactOrder ArtifactProcesses::order_for(const ArtifactFetcher::Request& request, const ArtifactPlan& plan) const {
@@ -109,7 +116,10 @@ io::Task<Result<ArtifactFetcher::Notes>> ArtifactProcesses::run(ArtifactOrder or
     (void)child->signal(SIGKILL);
     (void)co_await child->wait({});
   }
-  co_return read_child_answer(answer.read, exit);
+
+  Result<ArtifactFetcher::Notes> notes = read_child_answer(answer.read, exit);
+  if (!notes.ok() && files.report->lacks_room()) co_return as_lack_of_room(notes.error().message());
+  co_return notes;
 }
 
 }  // namespace steppe::client

@@ -946,7 +946,7 @@ TEST_F(CachedTest, WhatWasFetchedAheadServesOneStartWithoutItsSource) {
   is_ahead_ = true;
   ASSERT_TRUE(fetch(wanting(url("/build"))).ok());
   ASSERT_TRUE(fetch(wanting(url("/build"))).ok());
-  EXPECT_EQ(count_all(), 0u);
+  EXPECT_TRUE(fs::is_empty(base_ + "/task/local"));
 
   is_ahead_ = false;
   answers_["/build"] = answer_of("two");

@@ -55,19 +55,22 @@ class ArtifactFetcher {
   // may_stay_on_disk().
   virtual io::Task<Result<>> fetch_ahead(Request, io::Deadline) { co_return Result<>(); }
 
-  // Maps each instance that the node runs or prepares to its last version that has worked, if that is known.
-  using Instances = std::map<std::string, std::optional<uint64_t>, std::less<>>;
   // Evicts what is unused while more than `threshold` percent of the disk are in use.
-  virtual io::Task<Result<>> collect(Instances, double /*threshold*/) { co_return Result<>(); }
+  virtual io::Task<Result<>> collect(double /*threshold*/) { co_return Result<>(); }
   // What eviction could free, as of the last collect().
   virtual Bytes evictable() const { return {}; }
   // Evicts what is unused until the disk has its reserve again. False: there was nothing to evict.
   virtual io::Task<bool> restore_reserve() { co_return false; }
 
-  // Removes one finished allocation that has views. False: there is none.
-  using ReleaseViews = std::function<io::Task<bool>()>;
-  // It is called when an artifact needs more room than eviction gives.
-  ReleaseViews release_views;
+  // Maps each instance that the node runs or prepares to its last version that has worked, if that is known.
+  using Instances = std::map<std::string, std::optional<uint64_t>, std::less<>>;
+  // The client sets both before its first fetch.
+  struct Users {
+    std::function<Instances()> instances = [] { return Instances(); };
+    // Removes one finished allocation that has views, when eviction gives too little room. False: there is none.
+    std::function<io::Task<bool>()> release_views = {};
+  };
+  Users users;
 };
 
 // False for a local file, and for what is meant for secrets/.

@@ -74,7 +74,8 @@ class ArtifactHook final : public TaskHook {
  private:
   // What is not there, not allowed or not what was expected may be a moment later: it is published while the job starts.
   static Error download_failure(const Error& error, Bytes disk) {
-    if (error.code() != Code::kExhausted || disk.count == 0) return {Code::kUnavailable, error.message()};
+    const bool is_over_limit = error.code() == Code::kExhausted && error.sys_errno() != ENOSPC;
+    if (!is_over_limit || disk.count == 0) return {Code::kUnavailable, error.message()};
     return {Code::kExhausted,
             std::format("{}; the group's ephemeral_disk is {} MiB", error.message(), disk.count >> 20)};
   }

@@ -109,16 +109,19 @@ void NodeUpdates::describe(schema::Allocation& status) const {
   if (const auto& report = found->second->report()) model::add_update_report(*report, status);
 }
 
-io::Task<void> NodeUpdates::sweep(double threshold) {
-  co_await ahead_.expire();
-  if (parts_.images != nullptr) co_await parts_.images->keep_ways_back(allocs_to_go_back_to(allocs_));
-
+ArtifactFetcher::Instances NodeUpdates::instances() const {
   ArtifactFetcher::Instances instances;
   for (const auto& [instance, way] : ways_back(allocs_)) instances[instance] = way.version;
   for (const auto& [id, successor] : successors_) instances.try_emplace(instance_key(*successor));
   for (const std::string& instance : ahead_.instances()) instances.try_emplace(instance);
+  return instances;
+}
 
-  const Result<> swept = co_await parts_.artifacts.collect(std::move(instances), threshold);
+io::Task<void> NodeUpdates::sweep(double threshold) {
+  co_await ahead_.expire();
+  if (parts_.images != nullptr) co_await parts_.images->keep_ways_back(allocs_to_go_back_to(allocs_));
+
+  const Result<> swept = co_await parts_.artifacts.collect(threshold);
   if (!swept.ok()) parts_.context.logger.warn("unused artifacts were not removed", {{"error", swept.error()}});
 }
 

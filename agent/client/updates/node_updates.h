@@ -36,6 +36,7 @@ class NodeUpdates {
   // Evicts unused artifacts while more than `threshold` percent of the disk are in use. Notes what each instance needs
   // for going back, so it comes before allocations are collected.
   io::Task<void> sweep(double threshold);
+  ArtifactFetcher::Instances instances() const;
   DownloadsAhead& ahead() { return ahead_; }
 
  private:

@@ -75,11 +75,9 @@ Result<std::vector<CacheEntry>> list_entries(const Beneath& directory) {
   return entries;
 }
 
-enum class UnknownInstances : uint8_t { kAreGone, kMayBeNew };
-
 // An update in place changes an allocation's version and fetches nothing. So the version that has worked runs the files
 // of the last one up to it that has fetched any.
-Result<> drop_past_users(const Beneath& directory, const ArtifactCache::Instances& instances, UnknownInstances unknown,
+Result<> drop_past_users(const Beneath& directory, const ArtifactCache::Instances& instances,
                          std::vector<CacheEntry>& entries) {
   std::map<std::string, uint64_t> way_back, newest;
   for (const CacheEntry& entry : entries) {
@@ -93,7 +91,7 @@ Result<> drop_past_users(const Beneath& directory, const ArtifactCache::Instance
 
   const auto is_needed = [&](const std::string& instance, uint64_t version) {
     const auto found = instances.find(instance);
-    if (found == instances.end()) return unknown == UnknownInstances::kMayBeNew;
+    if (found == instances.end()) return false;
     return !found->second || version == way_back[instance] || version == newest[instance];
   };
   for (CacheEntry& entry : entries) {
@@ -183,7 +181,6 @@ Result<bool> ArtifactCache::evict(const Beneath& directory, const CacheEviction&
 Result<> ArtifactCache::collect(const Instances& instances, double threshold, WallTime now) {
   STEPPE_TRY(const Beneath allocs, Beneath::at(alloc_dir_));
   const std::lock_guard lock(evicting_);
-  instances_ = instances;
   STEPPE_TRY_VOID(ArtifactView::remove_orphans(allocs));
   // UPGRADE-FROM(0.3.0): it has kept copies of what was fetched ahead there.
   STEPPE_TRY_VOID(allocs.remove_tree(".staged"));
@@ -192,7 +189,7 @@ Result<> ArtifactCache::collect(const Instances& instances, double threshold, Wa
   if (!directory.ok()) return {};
   forget_closed();
   STEPPE_TRY(std::vector<CacheEntry> entries, list_entries(*directory));
-  STEPPE_TRY_VOID(drop_past_users(*directory, instances, UnknownInstances::kAreGone, entries));
+  STEPPE_TRY_VOID(drop_past_users(*directory, instances, entries));
 
   uint64_t evictable = 0;
   for (const CacheEviction& one : in_order_of_eviction(entries)) {
@@ -211,12 +208,12 @@ Result<> ArtifactCache::collect(const Instances& instances, double threshold, Wa
   return {};
 }
 
-Result<ArtifactCache::Room> ArtifactCache::make_room(std::optional<uint64_t> bytes) {
+Result<ArtifactCache::Room> ArtifactCache::make_room(const Instances& instances, std::optional<uint64_t> bytes) {
   STEPPE_TRY(const Beneath directory, Beneath::at(alloc_dir_ + "/" + kCacheDirectory));
   const std::lock_guard lock(evicting_);
   forget_closed();
   STEPPE_TRY(std::vector<CacheEntry> entries, list_entries(directory));
-  STEPPE_TRY_VOID(drop_past_users(directory, instances_, UnknownInstances::kMayBeNew, entries));
+  STEPPE_TRY_VOID(drop_past_users(directory, instances, entries));
 
   std::vector<CacheEviction> evictions = in_order_of_eviction(entries);
   std::erase_if(evictions, [](const CacheEviction& one) {

@@ -45,7 +45,7 @@ class ArtifactCache {
   };
   // Evicts up to step 3 until `bytes` and the disk's reserve are free. It evicts nothing if `bytes` would not fit even
   // then. Without `bytes` it evicts all that it may.
-  Result<Room> make_room(std::optional<uint64_t> bytes);
+  Result<Room> make_room(const Instances& instances, std::optional<uint64_t> bytes);
 
   // With less than this free, a node takes no new work.
   Bytes reserve() const;
@@ -58,7 +58,6 @@ class ArtifactCache {
   std::atomic<uint64_t> evictable_ = 0;
 
   std::mutex evicting_;
-  Instances instances_;  // guarded by evicting_; as collect() has last got them
 
   std::mutex names_;
   // Guarded by names_. Has the keys that are open, or were so since the eviction under way has listed the entries.

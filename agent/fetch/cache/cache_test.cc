@@ -183,15 +183,16 @@ TEST_F(CacheTest, RoomIsMadeStepByStepAndOnlyIfItHelps) {
   for (const char* key : {"b", "a", "c", "d"}) keep(key, content);
   keep_tree("c", {{"file", content}});
   entry("d").note_use({"web", 1, ""});
+  const ArtifactCache::Instances running{{"web", 1}};
 
-  EXPECT_FALSE(cache_->make_room(18 * kMebibyte)->has_grown);
-  EXPECT_TRUE(cache_->make_room(5 * kMebibyte)->is_enough);
+  EXPECT_FALSE(cache_->make_room(running, 18 * kMebibyte)->has_grown);
+  EXPECT_TRUE(cache_->make_room(running, 5 * kMebibyte)->is_enough);
   EXPECT_EQ(left(), "abCd");
-  EXPECT_TRUE(cache_->make_room(8 * kMebibyte)->is_enough);
+  EXPECT_TRUE(cache_->make_room(running, 8 * kMebibyte)->is_enough);
   EXPECT_EQ(left(), "aCd");
 
   const KeptArtifact being_fetched = entry("a");
-  EXPECT_TRUE(cache_->make_room(std::nullopt)->has_grown);
+  EXPECT_TRUE(cache_->make_room(running, std::nullopt)->has_grown);
   EXPECT_EQ(left(), "ad");
 }
 

@@ -97,7 +97,7 @@ has_model "and keeps what its view has had" docker model mine
 expect "in a new allocation" test "$(alloc_of docker)" != "$first"
 remove docker exec raw_exec
 
-# ---- Archives, uploads and the shared directory ----
+# ---- Archives and the shared directory ----
 mkdir -p folder/weights
 fill folder/weights/part 34
 tar -czf www/folder.tar.gz -C folder weights
@@ -113,17 +113,8 @@ expect_text "with its own owner" '^0$' in_task shared 'stat -c %u /alloc/weights
 expect_text "beside the logs" '^fetched$' log_of shared setup
 grew_by_less "both take its room once" 44
 others=1 remove owned
-shared=$(alloc_of shared)
-steppe job stop -detach shared >/dev/null
-remove
-expect_text "those logs are kept after the allocation" '^fetched$' steppe alloc logs -task setup "$shared"
-
-before=$(used)
-service uploaded 'artifact { source = "./folder" }' 'count = 2'
-until_text "two instances have an uploaded folder" '^running running$' status_of uploaded
-has_model "with its files" uploaded part weights/part
-grew_by_less "it is unpacked once" 44
-remove uploaded
+remove shared
+expect_text "those logs are kept after the allocation" 'fetched$' steppe log search -job shared fetched
 
 # ---- Room ----
 fill www/old 110
@@ -144,4 +135,14 @@ fails "one that cannot fit is refused at once" too-much "needs 100 MiB more, and
 service again "$(artifact model)"
 has_model "what running tasks use is still there" again
 no_match "without a download" GET requests
+mount -o remount,size=600m "$data"
+
+# ---- Uploads ----
+service uploaded 'artifact { source = "./folder" }'
+has_model "an uploaded folder is unpacked" uploaded part weights/part
+before=$(used)
+service edited 'artifact { source = "./folder" }' 'count = 2'
+until_text "two more instances have it" '^running running$' status_of edited
+has_model "with its files" edited part weights/part
+grew_by_less "and take no room" 10
 end_test
