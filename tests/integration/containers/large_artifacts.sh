@@ -34,7 +34,10 @@ service() {
 job "$1" {
   group "g" {
     restart { delay = "1s" }
-    update { max_parallel = 0 }
+    update {
+      max_parallel     = 3
+      min_healthy_time = "0s"
+    }
     ${3:-}
     $(task t 'exec sleep 600' "$2")
   }
@@ -145,4 +148,31 @@ service edited 'artifact { source = "./folder" }' 'count = 2'
 until_text "two more instances have it" '^running running$' status_of edited
 has_model "with its files" edited part weights/part
 grew_by_less "and take no room" 10
+
+# ---- Sources that are not kept ----
+: >requests
+service unchecked 'artifact { source = "http://127.0.0.1:5010/model" }' 'count = 3'
+until_text "three instances get a file that has no checksum and no ETag" '^running running running$' status_of unchecked
+has_model "whole" unchecked
+expect_text "each by a download of its own" '^3$' grep -c 'GET /model' requests
+
+git init -q -b main repo
+commit() {
+  echo "$1" >repo/build
+  git -C repo add build
+  git -C repo -c user.name=t -c user.email=t@example.org commit -qm "$1"
+  git -C repo tag "$1"
+  git -C repo update-server-info
+}
+checkout() { printf 'artifact {\n source = "git::http://127.0.0.1:5010/repo.git?ref=%s"\n destination = "local/code"\n}' "$1"; }
+ln -s ../repo/.git www/repo.git
+commit one
+service code "$(checkout one)"
+has_model "a task has a checkout" code one code/build
+commit two
+: >requests
+service code "$(checkout two)"
+has_model "its update has the checkout that was fetched ahead" code two code/build
+expect_text "with git's owner" '^65534$' in_task code 'stat -c %u code/build'
+expect_text "by one clone" '^1$' grep -c 'GET /repo.git/info/refs' requests
 end_test
