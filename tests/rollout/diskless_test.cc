@@ -28,9 +28,9 @@ class DisklessMachine final : public rollout::Fleet {
 
     rollout::Rules::Now now;
     for (int tick = 0; tick < 100 && rollout::is_open(one); ++tick) {
-      // Each tick has a new leader, who stays for two steps.
+      // Each tick has a new leader, who stays for a few steps.
       rollout::Rules rules(one, {row}, now);
-      for (int step = 0; step < 2; ++step) {
+      for (int step = 0; step < steps_per_leader && rollout::is_open(rules.rollout()); ++step) {
         now.mono = now.mono + std::chrono::minutes(1);
         for (const rollout::Act act : rules.step(*this, now).acts) held_ = act.kind == rollout::Act::Kind::kDrain;
         row = rules.members().front().row;
@@ -45,7 +45,11 @@ class DisklessMachine final : public rollout::Fleet {
     if (member.row.node_id() != report.boot_id()) return {.exists = true, .successor = report.boot_id()};
     return {.exists = true, .ready = true, .held = held_, .empty = held_, .report = &report};
   }
-  rollout::Gates gates(const rollout::Member&) override { return verdict; }
+  rollout::Gates gates(const rollout::Member&) override {
+    ++gates_asked;
+    if (download_minutes > 0) verdict.download_stamp = std::min(gates_asked, download_minutes);
+    return verdict;
+  }
   void before_drain(schema::RolloutNode&) override {}
   void before_soak(schema::RolloutNode&) override {}
   std::string drain_waits_for(const rollout::Member&) override { return {}; }
@@ -54,6 +58,8 @@ class DisklessMachine final : public rollout::Fleet {
   rollout::Gates verdict;
   std::string offered = "2";
   int starts = 0;
+  int steps_per_leader = 2;  // of a minute each
+  uint64_t gates_asked = 0, download_minutes = 0;
 
  private:
   void start(const std::string& version) {
@@ -88,6 +94,16 @@ TEST(Diskless, GoesBackWhenAGateFails) {
   machine.verdict = {rollout::Gates::Kind::kFailed, "web failed"};
   EXPECT_EQ(machine.take_turn().state(), "reverted");
   EXPECT_EQ(machine.report.version(), "1");
+}
+
+TEST(Diskless, ItsGatesWaitForADownloadUntilThatStalls) {
+  DisklessMachine machine;
+  machine.steps_per_leader = 200;
+  machine.download_minutes = 60;
+  machine.verdict = {rollout::Gates::Kind::kWaitForNode, "system job chat does not run on it"};
+  EXPECT_EQ(machine.take_turn().state(), "reverted");
+  EXPECT_GT(machine.gates_asked, 60U);
+  EXPECT_LT(machine.gates_asked, 80U);
 }
 
 TEST(Diskless, FailsIfAnotherBootServerGivesItTheOldImage) {

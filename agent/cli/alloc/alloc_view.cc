@@ -5,6 +5,7 @@
 
 #include "agent/cli/alloc/commands.h"
 #include "agent/cli/alloc/exec_session.h"
+#include "agent/cli/core/downloads.h"
 #include "agent/cli/core/show.h"
 #include "agent/model/schedule/pause.h"
 #include "agent/model/update_kind.h"
@@ -217,6 +218,8 @@ class AllocView {
     const std::string stage = stage_of(name);
     ui_.line("\n" + ui_.bold(std::format("Task \"{}\"{} is \"{}\"", name,
                                          stage == "main" ? "" : std::format(" ({})", stage), state_of(state))));
+    if (const auto download = schema::TaskDownload::under_way(state))
+      ui_.line(key_values({{printable(download->subject), show_download(*download)}}) + "\n");
     show_image(name);
     show_resources(name);
     ui_.line();

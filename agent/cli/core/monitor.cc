@@ -6,6 +6,7 @@
 
 #include "agent/cli/core/command.h"
 #include "agent/cli/core/conditions.h"
+#include "agent/cli/core/downloads.h"
 #include "agent/cli/core/show.h"
 #include "agent/cli/core/stragglers.h"
 #include "agent/cli/core/superseded_eval.h"
@@ -80,7 +81,12 @@ class Teller {
     }
   }
 
-  // Why a task does not run yet, once for each reason. "Driver" events report the progress of an image pull.
+  void downloads(const schema::EvalAllocationsReply& allocs) {
+    if (is_brief() && !is_slow()) return;
+    for (const std::string& line : downloads_.lines(allocs.allocations(), context_.loop().now())) tell(line);
+  }
+
+  // Why a task does not run yet, once for each reason. A "Driver" event reports that an image pull begins.
   void troubles(const schema::AllocListStub& stub) {
     static constexpr std::string_view kTroubles[] = {"Driver", "Driver Failure", "Setup Failure", "Failed Validation", "Failed Artifact Download", "Task hook failed"};
     for (const auto& [task, state] : sorted(stub.task_states())) {
@@ -88,6 +94,7 @@ class Teller {
         const bool failed = event.type() == "Terminated" && (event.exit_code() != 0 || event.signal() != 0);
         if (!failed && !std::ranges::contains(kTroubles, event.type())) continue;
         if (schema::TaskCause::read_from(event.details()).kind == schema::TaskCause::Kind::kPortSilent) continue;  // problems() has it
+        if (schema::TaskDownload::read_from(event.details())) continue;  // downloads() has it
         if (is_brief() && is_routine(event)) continue;
 
         const std::string text = std::format("task \"{}\": {}: {}", task, event.type(), event.display_message());
@@ -195,6 +202,7 @@ class Teller {
   std::string description_;
   std::map<std::string, std::string> groups_;
   std::set<std::string> troubles_;
+  DownloadNews downloads_;
   bool has_problem_ = false, told_patience_ = false, told_slow_ = false;
 };
 
@@ -335,6 +343,7 @@ io::Task<int> follow_deployment(Context& context, Teller& teller, std::string id
       co_return 2;
     }
     for (const schema::AllocListStub& stub : allocs.allocations()) teller.troubles(stub);
+    teller.downloads(allocs);
     if (is_hopeless(context, deployment, allocs)) {
       co_await teller.problems(job, Conditions::kAlsoPending);
       teller.tell("A task cannot start as it is written. The job stays registered: correct it and run it again");

@@ -6,6 +6,7 @@
 #include <ranges>
 #include <set>
 
+#include "agent/cli/core/downloads.h"
 #include "agent/cli/core/show.h"
 #include "agent/model/group_data.h"
 #include "agent/model/groups/task_check.h"
@@ -21,6 +22,7 @@ namespace steppe::cli {
 namespace {
 
 constexpr Duration kJobLook = std::chrono::milliseconds(500), kLongestOutage = std::chrono::minutes(1);
+constexpr Duration kDownloadsLook = std::chrono::seconds(3);
 
 std::string route_of_job(const std::string& id) { return "/v1/job/" + http::percent_encode(id); }
 
@@ -50,8 +52,17 @@ std::string describe_failure(const schema::AllocListStub& alloc) {
   return text;
 }
 
+// The wait goes on without them, too.
+io::Task<void> tell_downloads(Context& context, const JobName& name, DownloadNews& news) {
+  schema::JobAllocationsReply listed;
+  (void)co_await context.get_into(route_of_job(name.id) + "/allocations", in_space(name.space), &listed, "Allocations");
+  for (const std::string& line : news.lines(listed.allocations(), context.loop().now())) context.ui().line(line);
+}
+
 // An election or a restart of the agent does not end the wait.
 io::Task<Result<schema::Job>> dead_job(Context& context, JobName name) {
+  DownloadNews downloads;
+  MonoTime downloads_due = context.loop().now() + kDownloadsLook;
   for (MonoTime answered = context.loop().now();;) {
     schema::Job job;
     const Result<> got = co_await context.get_into(route_of_job(name.id), in_space(name.space), &job);
@@ -60,6 +71,11 @@ io::Task<Result<schema::Job>> dead_job(Context& context, JobName name) {
     if (got.ok()) answered = context.loop().now();
     else if (got.error().code() == Code::kNotFound || context.loop().now() - answered > kLongestOutage)
       co_return got.error();
+
+    if (got.ok() && answered >= downloads_due) {
+      co_await tell_downloads(context, name, downloads);
+      downloads_due = context.loop().now() + kDownloadsLook;
+    }
     STEPPE_CO_TRY_VOID(co_await io::sleep_for(context.loop(), kJobLook, {}));
   }
 }

@@ -93,6 +93,17 @@ std::optional<HealthPolicy> health_policy(const schema::Allocation& alloc) {
   return policy;
 }
 
+DownloadPace download_pace(const schema::Allocation& alloc, const schema::Node& node) {
+  const schema::TaskGroup& group = group_or_empty(alloc);
+  Duration deadline = Duration::max();
+  for (const int64_t one : {group.update().healthy_deadline(), group.migrate().healthy_deadline()}) {
+    if (one > 0) deadline = std::min(deadline, Duration(one));
+  }
+
+  using Link = DownloadPace::Link;
+  return DownloadPace::of(has_metered_link(node) ? Link::kMetered : Link::kOrdinary, deadline);
+}
+
 StoredTask guess_from_server(const schema::Allocation& alloc, const std::string& task) {
   const auto found = alloc.task_states().find(task);
   const schema::TaskState& state =

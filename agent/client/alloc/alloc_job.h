@@ -5,8 +5,13 @@
 
 #include "agent/client/context/alloc_dir.h"
 #include "agent/client/lifecycle/alloc_machine.h"
+#include "agent/client/lifecycle/download_meter.h"
 #include "agent/client/lifecycle/health_machine.h"
 #include "agent/client/store/state_store.h"
+
+namespace steppe::schema {
+class Node;
+}
 
 // What the servers' picture of an allocation says to its runner. Pure.
 namespace steppe::client {
@@ -28,5 +33,7 @@ std::optional<HealthPolicy> health_policy(const schema::Allocation& alloc);
 
 // Stands in for a task's record that the store has lost.
 StoredTask guess_from_server(const schema::Allocation& alloc, const std::string& task);
+
+DownloadPace download_pace(const schema::Allocation& alloc, const schema::Node& node);
 
 }  // namespace steppe::client

@@ -351,6 +351,14 @@ std::string AllocRunner::awaited() const {
   return "";
 }
 
+DownloadPace AllocRunner::download_pace() const { return client::download_pace(*alloc_, *context_.node); }
+
+std::optional<MonoTime> AllocRunner::download_advanced_at() const {
+  std::optional<MonoTime> last;
+  for (const std::unique_ptr<TaskRunner>& task : tasks_) last = std::max(last, task->download_advanced_at());
+  return last;
+}
+
 bool AllocRunner::has_final_verdict() const { return healthy_ && (*healthy_ || !context_.lets_unhealthy_recover()); }
 
 void AllocRunner::step_health() {
@@ -363,6 +371,7 @@ void AllocRunner::step_health() {
   if (!judged || has_waited_) return;
   if (const auto policy = had_waited ? health_policy(*alloc_) : std::nullopt)
     health_.emplace(*policy, machine_->roles(), context_.loop.now());
+  if (const std::optional<MonoTime> advanced_at = download_advanced_at()) health_->note_download(*advanced_at);
 
   std::vector<uint64_t> restarts;
   restarts.reserve(tasks_.size());
@@ -423,6 +432,11 @@ void AllocRunner::limit_run_time() {
 io::Task<void> AllocRunner::end_run_time(uint64_t serial, Duration left) {
   const Result<> slept = co_await io::sleep_for(context_.loop, left, scope_.token());
   if (!slept.ok() || serial != run_limit_serial_ || detached_ || finished()) co_return;
+
+  // The limit counts from when a download last advanced.
+  const std::optional<MonoTime> advanced_at = download_advanced_at();
+  const Duration more = advanced_at ? *advanced_at + run_limit(*alloc_) - context_.loop.now() : Duration::zero();
+  if (more > Duration::zero()) co_return scope_.spawn(end_run_time(serial, more));
 
   logger_.info("max_run_duration is over");
   machine_->run_time_over();

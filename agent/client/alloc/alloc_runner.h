@@ -104,6 +104,7 @@ class AllocRunner final : private TaskOwner, private AllocActions {
   io::Task<Result<>> prepare_for_task() override;
   EnvMap group_env() const override { return hook_report().env; }
   void task_changed() override;
+  DownloadPace download_pace() const override;
 
   TaskEnv env_of(const std::string& task) const override;
   std::string without_secrets(std::string text) const override;
@@ -135,6 +136,7 @@ class AllocRunner final : private TaskOwner, private AllocActions {
   bool has_final_verdict() const;
   void step_health();
   std::string awaited() const;
+  std::optional<MonoTime> download_advanced_at() const;
   io::Task<void> wake_health(uint64_t serial, MonoTime at);
   void limit_run_time();
   io::Task<void> end_run_time(uint64_t serial, Duration left);

@@ -65,4 +65,6 @@ Duration kill_timeout_limit(const schema::Allocation& alloc, Duration of_node) {
   return of_node == kDefaultLimit && model::has_docker_life_cycle(alloc.job()) ? kDockerLimit : of_node;
 }
 
+bool has_metered_link(const schema::Node& node) { return model::is_edge(node); }
+
 }  // namespace steppe::client

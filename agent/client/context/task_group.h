@@ -38,4 +38,7 @@ bool sidecars_outlive_main(const schema::Allocation& alloc);
 Duration check_deadline(const schema::Allocation& alloc);
 Duration kill_timeout_limit(const schema::Allocation& alloc, Duration of_node);
 
+// Whether the node should spare its link to the servers what they do not need.
+bool has_metered_link(const schema::Node& node);
+
 }  // namespace steppe::client

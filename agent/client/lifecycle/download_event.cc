@@ -2,6 +2,8 @@
 
 #include <format>
 
+#include "agent/schema/task_download.h"
+
 namespace steppe::client::event {
 
 TaskEvent download_progress(std::string_view subject, uint64_t arrived, uint64_t total) {
@@ -10,8 +12,7 @@ TaskEvent download_progress(std::string_view subject, uint64_t arrived, uint64_t
 
   TaskEvent event = with_detail(kDriver, "driver_message",
                                 std::format("{} progress: {:.1f}{} MiB", subject, mebibytes(arrived), of_total));
-  event.details["download_arrived_bytes"] = std::to_string(arrived);
-  if (total != 0) event.details["download_total_bytes"] = std::to_string(total);
+  schema::TaskDownload{std::string(subject), arrived, total}.write_to(event.details);
   return event;
 }
 

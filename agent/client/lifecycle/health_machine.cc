@@ -39,6 +39,10 @@ std::optional<bool> HealthMachine::step(const std::vector<TaskView>& tasks, cons
   return std::nullopt;
 }
 
+void HealthMachine::note_download(MonoTime advanced_at) {
+  deadline_ = std::max(deadline_, advanced_at + policy_.healthy_deadline);
+}
+
 std::optional<MonoTime> HealthMachine::wake() const {
   if (decided_ || policy_.manual) return std::nullopt;
   if (!good_since_) return std::min(deadline_, checks_due_.value_or(deadline_));

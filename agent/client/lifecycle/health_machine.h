@@ -34,6 +34,8 @@ class HealthMachine {
   // `restarts`: of each task, so that a restart between two calls resets the clock. The verdict is given once.
   std::optional<bool> step(const std::vector<TaskView>& tasks, const std::vector<uint64_t>& restarts, MonoTime now,
                            Checks checks = Checks::kPass);
+  // A download of a task advanced at that time. healthy_deadline counts from the last of these.
+  void note_download(MonoTime advanced_at);
   // When to call step() again if nothing changes; absent once the verdict is given or with manual checks.
   std::optional<MonoTime> wake() const;
   // Of all tasks, since the first step.

@@ -4,6 +4,7 @@
 
 #include "agent/model/schedule/pause.h"
 #include "agent/schema/alloc.pb.h"
+#include "agent/schema/task_download.h"
 #include "init/base/assert.h"
 #include "init/base/text.h"
 
@@ -74,6 +75,9 @@ void TaskMachine::note(TaskEvent event, Moment now) {
   event.message = to_utf8(event.message);
   for (auto& [key, value] : event.details) value = to_utf8(value);
   if (event.fails_task) now_.failed = true;
+
+  const auto is_progress = [](const TaskEvent& one) { return schema::TaskDownload::read_from(one.details).has_value(); };
+  if (is_progress(event)) std::erase_if(now_.events, is_progress);
   now_.events.push_back(std::move(event));
   while (now_.events.size() > kMaxTaskEvents) now_.events.pop_front();
 }

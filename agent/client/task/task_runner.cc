@@ -83,7 +83,23 @@ void TaskRunner::open_gate() { apply(machine_.open_gate(now())); }
 void TaskRunner::restart(std::string reason) { apply(machine_.restart(std::move(reason), now())); }
 void TaskRunner::restart_unhealthy(std::string reason) { apply(machine_.restart_unhealthy(std::move(reason), now())); }
 void TaskRunner::revive() { apply(machine_.revive(now())); }
-void TaskRunner::emit_event(TaskEvent event) { apply(machine_.record(std::move(event), now())); }
+
+void TaskRunner::emit_event(TaskEvent event) {
+  if (auto download = schema::TaskDownload::read_from(event.details))
+    note_download(std::move(event), *std::move(download));
+  else apply(machine_.record(std::move(event), now()));
+}
+
+// Progress is not worth a write to the node's disk. The next other change stores and reports the newest.
+void TaskRunner::note_download(TaskEvent event, schema::TaskDownload download) {
+  const DownloadMeter::Step step = downloads_.note(download, context_.loop.now());
+  if (step == DownloadMeter::Step::kStandstill) return;
+
+  download.is_repeated = step == DownloadMeter::Step::kRepeat;
+  download.write_to(event.details);
+  (void)machine_.record(std::move(event), now());
+  if (download_reports_.is_due(parent_.owner.download_pace(), context_.loop.now())) parent_.owner.task_changed();
+}
 
 void TaskRunner::set_pause(TaskPause pause, std::string reason) {
   if (snapshot().is_paused()) begun_ = {};  // max_run_duration counts from the next start
@@ -161,6 +177,7 @@ io::Task<void> TaskRunner::prepare() {
   if (!prepared_once_ && snapshot().attempt == 0 && snapshot().restarts == 0)
     emit_event(setup_message("Building Task Directory"));
 
+  downloads_.begin_attempt();
   std::expected<HookOutput, HookChain::Failure> output;
   const Result<> shared = co_await parent_.owner.prepare_for_task();
   if (shared.ok()) output = co_await hooks_.prepare(prepare_stop_.get_token());

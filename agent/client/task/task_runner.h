@@ -4,6 +4,7 @@
 #include <string>
 
 #include "agent/client/context/client_context.h"
+#include "agent/client/lifecycle/download_meter.h"
 #include "agent/client/task/hook_chain.h"
 #include "agent/client/task/task_process.h"
 
@@ -18,6 +19,7 @@ class TaskOwner {
   virtual io::Task<Result<>> prepare_for_task() = 0;
   virtual EnvMap group_env() const = 0;  // what those hooks add
   virtual void task_changed() = 0;
+  virtual DownloadPace download_pace() const = 0;
 };
 
 // The shell around one TaskMachine: it carries out the machine's effects with the hooks, the driver, timers and the
@@ -38,6 +40,7 @@ class TaskRunner final : private TaskActions {
   bool stays_listed() const { return stays_listed_; }
   bool ever_started() const { return snapshot().started_at.unix_ns != 0; }
   MonoTime begun() const { return begun_; }  // its first attempt; 0: there was none
+  std::optional<MonoTime> download_advanced_at() const { return downloads_.advanced_at(); }
   bool isolated() const { return driver_.isolation != drivers::Isolation::kNone; }
   TaskInput input() const override { return hooks_.input(); }
   TaskEnv environment() const { return hooks_.input().env(); }
@@ -101,6 +104,7 @@ class TaskRunner final : private TaskActions {
   TaskInput facts() const;
   Moment now() const { return {context_.loop.wall(), context_.without_servers()}; }
   StateWrite record() const;
+  void note_download(TaskEvent event, schema::TaskDownload download);
   void apply(const TaskEffects& effects);
   void carry_out(const TaskEffect& effect);
 
@@ -133,6 +137,8 @@ class TaskRunner final : private TaskActions {
   HookChain hooks_;
   HookOutput prepared_;  // until the start: its descriptors keep volumes from being unmounted
 
+  DownloadMeter downloads_;
+  ReportPacer download_reports_;
   MonoTime begun_;
   bool prepared_once_ = false;
   std::string boot_id_ = context_.boot_id;

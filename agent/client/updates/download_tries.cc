@@ -30,6 +30,10 @@ std::optional<Duration> DownloadTries::count_failure(const Error& error, MonoTim
   return left;
 }
 
+void DownloadTries::leave_out(Duration time) {
+  if (first_failure_) first_failure_ = *first_failure_ + time;
+}
+
 bool DownloadTries::is_futile() const { return wasted_downloads_ >= kMaxWastedDownloads; }
 
 void DownloadTries::reset() {

@@ -21,6 +21,8 @@ class DownloadTries {
 
   // Counts a failure. Returns how much longer the node tries, or nothing if the download has failed for good.
   std::optional<Duration> count_failure(const Error& error, MonoTime now);
+  // For the time that a try has spent receiving bytes, which does not count.
+  void leave_out(Duration time);
   void reset();
 
   // Whether another try would only bring the same useless content.

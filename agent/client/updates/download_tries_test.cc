@@ -27,6 +27,14 @@ TEST(DownloadTries, ASourceHasUntilTheProgressDeadline) {
   }
 }
 
+TEST(DownloadTries, TimeInWhichBytesArriveDoesNotCount) {
+  DownloadTries tries(schema::UpdateStrategy::default_instance());
+  const Error cut(Code::kIo, "the answer was cut short");
+  EXPECT_EQ(tries.count_failure(cut, MonoTime()), 10min);
+  tries.leave_out(2h);
+  EXPECT_EQ(tries.count_failure(cut, MonoTime() + 2h + 1min), 9min);
+}
+
 TEST(DownloadTries, UselessContentIsFetchedThreeTimes) {
   for (const Error& error : {Error(Code::kCorrupt, "wrong checksum"), Error::from_errno(ENOSPC, "write")}) {
     DownloadTries tries(schema::UpdateStrategy::default_instance());

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/client/alloc/alloc_job.h"
 #include "agent/client/hooks/update_lock.h"
 #include "agent/client/link/server_link.h"
 #include "agent/client/task_hooks/artifact_hook.h"
@@ -163,12 +164,19 @@ io::Task<Result<schema::Job>> Preparation::next_job(std::stop_token stop) {
 }
 
 io::Task<Result<>> Preparation::download_once(const schema::Job& next, std::stop_token stop) {
-  const auto progress = [&](const std::string& text) {
+  const auto report = [&](const std::string& text) {
     if (stop.stop_requested() || (last_failure_ && report_ && report_->stage() == Report::FAILED)) return;
     const std::string earlier = last_failure_ ? ". The last try failed: " + last_failure_->message() : "";
     tell(Report::DOWNLOADING, std::format("Version {}: {}{}", version(), text, earlier));
   };
-  if (!last_failure_) progress("downloading, while this version keeps running");
+  if (!last_failure_) report("downloading, while this version keeps running");
+
+  ReportPacer pacer;
+  const DownloadPace pace = download_pace(runner_.alloc(), *parts_.context.node);
+  const auto progress = [&](const std::string& text) {
+    last_progress_ = parts_.context.loop.now();
+    if (pacer.is_due(pace, last_progress_)) report(text);
+  };
 
   // The key is that under which the new allocation looks for its artifacts.
   std::vector<std::pair<std::string, std::vector<TaskInput>>> downloads;
@@ -203,8 +211,10 @@ io::Task<Result<>> Preparation::download(std::stop_token stop) {
   DownloadTries tries(group->update());
   io::Backoff soon(loop, parts_.context.rng, kDownloadRetry), seldom(loop, parts_.context.rng, kFailedDownloadRetry);
   while (!has_nothing_to_keep()) {
+    const MonoTime began = loop.now();
     const Result<> done = co_await download_once(next, stop);
     if (done.ok() || stop.stop_requested()) co_return done;
+    if (last_progress_ > began) tries.leave_out(last_progress_ - began);
 
     const MonoTime failed_at = loop.now();
     last_failure_ = done.error();

@@ -65,6 +65,7 @@ class Preparation {
   Successors successors_;
   std::optional<schema::UpdateReport> report_;
   std::optional<Error> last_failure_;  // of a download
+  MonoTime last_progress_;  // of a download
   kernel::Fd lock_;
   std::stop_source interrupt_;
   bool ended_ = false;

@@ -10,6 +10,7 @@
 #include "agent/scheduler/leaving/leaving.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
+#include "agent/schema/task_download.h"
 #include "agent/server/nodes/node_holds.h"
 #include "agent/server/services/alloc_health.h"
 #include "agent/state/edge/edge_nodes.h"
@@ -43,6 +44,22 @@ bool lasts(const AllocView& alloc) {
 
 const char* after_change(const schema::RolloutNode& row) {
   return row.keeps_image() ? "with the new settings" : "on the new image";
+}
+
+// Of the first tries of the groups that the node had, wherever they run now.
+uint64_t download_stamp_of(const state::Snapshot& snapshot, const schema::RolloutNode& row) {
+  uint64_t stamp = 0;
+  for (const schema::RolloutGroup& group : row.groups()) {
+    for (const AllocView& view :
+         snapshot.allocs_by_job(group.namespace_(), group.job_id(), state::Incarnation::kCurrent)) {
+      if (view.terminal() || view.task_group() != group.group() || view.client_status() != ClientStatus::kPending)
+        continue;
+
+      const schema::Allocation alloc = view.decode(state::WithJob::kNo);
+      if (alloc.reschedule_tracker().events().empty()) stamp += schema::download_stamp(alloc);
+    }
+  }
+  return stamp;
 }
 
 }  // namespace
@@ -288,6 +305,7 @@ Gates ClusterFleet::gates(const Member& member) {
   if (hold() && takes_work && !spec.ignore_system_jobs()) gates = system_jobs(member.row, here);
   if (hold() && takes_work && !state::is_below_floor(*node)) gates = check_job(member.row);
   if (hold() && !spec.ignore_job_health() && !(node && state::is_edge(*node))) gates = moved_groups(member.row);
+  if (!hold()) gates.download_stamp = download_stamp_of(snapshot_, member.row);
   return gates;
 }
 

@@ -70,6 +70,8 @@ struct Member {
   Duration notice{};
   std::optional<MonoTime> absent_since = {};
   MonoTime soaks_since = {};  // It took work again then.
+  uint64_t download_stamp = 0;  // Gates::download_stamp, as last seen
+  MonoTime download_advanced_at = {};
 };
 
 // What the leader sees of one node.
@@ -98,6 +100,7 @@ struct Gates {
     kFailed,
   } kind = Kind::kHold;
   std::string why;
+  uint64_t download_stamp = 0;  // changes while a download of one of the node's jobs advances; 0: there is none
 };
 
 // The ids of other nodes whose instances are not to be counted on, although the servers may still take them for healthy.

@@ -324,7 +324,11 @@ void Rules::soaking(Fleet& fleet, size_t at, const Sight& sight) {
     return note(at, "");
   }
   member.fine_since.reset();
-  if (gates.kind != Gates::Kind::kFailed && !overdue(at, spec.soak() + spec.healthy_deadline())) {
+  if (gates.download_stamp != 0 && std::exchange(member.download_stamp, gates.download_stamp) != gates.download_stamp)
+    member.download_advanced_at = now_.mono;
+  const bool has_downloaded =
+      member.download_stamp != 0 && now_.mono - member.download_advanced_at < Duration(spec.healthy_deadline());
+  if (gates.kind != Gates::Kind::kFailed && (has_downloaded || !overdue(at, spec.soak() + spec.healthy_deadline()))) {
     if (gates.kind == Gates::Kind::kWaitForCheck) step_.acts.push_back({Act::Kind::kCheck, at});
     return note(at, gates.why);
   }

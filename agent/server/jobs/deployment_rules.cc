@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <format>
+#include <utility>
 
 #include "agent/model/groups/docker_life_cycle.h"
 #include "agent/model/groups/start_order.h"
@@ -11,6 +12,7 @@
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/plan.pb.h"
+#include "agent/schema/task_download.h"
 
 namespace steppe::server {
 
@@ -119,6 +121,25 @@ void ProgressClock::look(const schema::Deployment& deployment, MonoTime now) {
     if (first || group.require_progress_by() != seen.required_by || group.healthy_allocs() > seen.healthy) seen.due = now + Duration(group.progress_deadline());
     seen.required_by = group.require_progress_by();
     seen.healthy = group.healthy_allocs();
+  }
+}
+
+void ProgressClock::look_at_downloads(const schema::Deployment& deployment,
+                                      const std::vector<const schema::Allocation*>& allocs, MonoTime now) {
+  const std::map<std::string, uint64_t> before = std::exchange(download_stamps_, {});
+  for (const schema::Allocation* alloc : allocs) {
+    const bool is_undecided = alloc->desired_status() == "run" && !alloc->deployment_status().has_healthy();
+    const uint64_t stamp = is_undecided ? schema::download_stamp(*alloc) : 0;
+    if (stamp == 0) continue;
+
+    download_stamps_[alloc->id()] = stamp;
+    if (const auto known = before.find(alloc->id()); known != before.end() && known->second == stamp) continue;
+
+    const auto seen = groups_.find(alloc->task_group());
+    const auto group = deployment.task_groups().find(alloc->task_group());
+    if (seen == groups_.end() || group == deployment.task_groups().end()) continue;
+    if (group->second.unhealthy_allocs() <= group->second.desired_total())
+      seen->second.due = now + Duration(group->second.progress_deadline());
   }
 }
 

@@ -33,6 +33,10 @@ inline constexpr std::string_view kDeploymentFailedByUser = "Deployment marked a
 class ProgressClock {
  public:
   void look(const schema::Deployment& deployment, MonoTime now);
+  // A download that has advanced since the last call is progress too. That ends once a group has had more unhealthy
+  // allocations than it wants, since each replacement downloads again.
+  void look_at_downloads(const schema::Deployment& deployment, const std::vector<const schema::Allocation*>& allocs,
+                         MonoTime now);
   // Empty: nothing was placed yet, the group has no deadline, or the deployment is paused.
   std::optional<MonoTime> due(const std::string& group) const;
 
@@ -42,6 +46,7 @@ class ProgressClock {
     MonoTime due;
   };
   std::map<std::string, Seen> groups_;
+  std::map<std::string, uint64_t> download_stamps_;  // by allocation
 };
 
 struct DeploymentLook {

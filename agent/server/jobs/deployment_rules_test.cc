@@ -5,6 +5,7 @@
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/plan.pb.h"
+#include "agent/schema/task_download.h"
 
 namespace steppe::server {
 namespace {
@@ -70,6 +71,36 @@ DeploymentVerdict judge(const Case& at) {
   ProgressClock progress;
   progress.look(deployment, {at.due - at.progress_deadline});
   return judge_deployment({.deployment = &deployment, .job = &job, .allocs = {&alloc}, .seen_index = at.seen, .progress = &progress, .now = {kNow}, .wall = {kNow}});
+}
+
+TEST(ProgressClockTest, ADownloadPutsTheDeadlineOffWhileItAdvances) {
+  schema::Deployment deployment;
+  schema::DeploymentState& group = (*deployment.mutable_task_groups())["web"];
+  group.set_desired_total(1);
+  group.set_progress_deadline(600 * kSecond);
+  group.set_require_progress_by(1);
+  ProgressClock clock;
+  clock.look(deployment, {0});
+
+  schema::Allocation alloc;
+  alloc.set_task_group("web");
+  alloc.set_desired_status("run");
+  schema::TaskEvent& event = *(*alloc.mutable_task_states())["serve"].add_events();
+  const auto due_after = [&](int64_t now, int64_t reported, const schema::TaskDownload& download) {
+    event.set_time(reported);
+    event.clear_details();
+    download.write_to(*event.mutable_details());
+    clock.look_at_downloads(deployment, {&alloc}, {now * kSecond});
+    return clock.due("web").value_or(MonoTime()).ns / kSecond;
+  };
+
+  EXPECT_EQ(due_after(500, 7, {.arrived = 1}), 1100);
+  EXPECT_EQ(due_after(1000, 3, {.arrived = 2}), 1600) << "the node's clock was set back";
+  EXPECT_EQ(due_after(1100, 3, {.arrived = 2}), 1600) << "it has stalled";
+  EXPECT_EQ(due_after(1200, 9, {.arrived = 1, .is_repeated = true}), 1600);
+
+  group.set_unhealthy_allocs(2);
+  EXPECT_EQ(due_after(1300, 10, {.arrived = 3}), 1600) << "each replacement downloads again";
 }
 
 TEST(DeploymentRulesTest, Table) {

@@ -242,6 +242,7 @@ io::Task<void> DeploymentWatcher::look_at(DeploymentId id) {
                       .wall = core_.loop.wall(),
                       .devices_decide = waits.devices_decide};
   for (const schema::Allocation& alloc : picture->allocs) look.allocs.push_back(&alloc);
+  watched.progress.look_at_downloads(picture->deployment, look.allocs, look.now);
   DeploymentVerdict verdict = judge_deployment(look);
   if (!waits.failure.empty()) verdict = {.act = Act::kFail, .description = waits.failure, .rollback = waits.rollback};
   Outcome<> done;

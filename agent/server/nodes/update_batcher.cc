@@ -17,6 +17,7 @@
 #include "agent/schema/log.pb.h"
 #include "agent/schema/plan.pb.h"
 #include "agent/schema/rpc.pb.h"
+#include "agent/schema/task_download.h"
 #include "agent/server/nodes/network_followers.h"
 #include "agent/state/edge/edge_nodes.h"
 #include "agent/state/job_key.h"
@@ -47,6 +48,14 @@ void copy_reported(const schema::Allocation& from, int64_t now, schema::Allocati
   alloc.set_modify_time(now);
 }
 
+// The progress of a download is replaced by the next.
+const schema::TaskEvent* last_lasting_event(const schema::TaskState& task) {
+  for (auto event = task.events().rbegin(); event != task.events().rend(); ++event) {
+    if (!schema::TaskDownload::read_from(event->details())) return &*event;
+  }
+  return nullptr;
+}
+
 // A report that a connection has held up may arrive after its successor, which took another. Clocks jump, so it is known
 // by its content: it takes the alloc back, and that cannot be revived, or has events after the report's last.
 bool is_overtaken(const state::AllocView& known, const schema::Allocation& report) {
@@ -58,11 +67,15 @@ bool is_overtaken(const state::AllocView& known, const schema::Allocation& repor
   const schema::Allocation stored = known.decode(state::WithJob::kNo);
   return std::ranges::any_of(report.task_states(), [&](const auto& task) {
     const auto newer = stored.task_states().find(task.first);
-    if (task.second.events().empty() || newer == stored.task_states().end() || newer->second.events().empty()) return false;
-    const auto is_its_last = [&last = *task.second.events().rbegin()](const schema::TaskEvent& event) {
-      return event.time() == last.time() && event.type() == last.type();
+    if (newer == stored.task_states().end()) return false;
+    const schema::TaskEvent* last = last_lasting_event(task.second);
+    const schema::TaskEvent* newer_last = last_lasting_event(newer->second);
+    if (last == nullptr || newer_last == nullptr) return false;
+
+    const auto is_its_last = [last](const schema::TaskEvent& event) {
+      return event.time() == last->time() && event.type() == last->type();
     };
-    return !is_its_last(*newer->second.events().rbegin()) && std::ranges::any_of(newer->second.events(), is_its_last);
+    return !is_its_last(*newer_last) && std::ranges::any_of(newer->second.events(), is_its_last);
   });
 }
 

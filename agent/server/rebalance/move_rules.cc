@@ -9,6 +9,7 @@
 #include "agent/scheduler/rebalance/instances.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/rollout.pb.h"
+#include "agent/schema/task_download.h"
 #include "agent/server/restarts/restart_rules.h"
 #include "agent/server/services/alloc_health.h"
 #include "agent/state/edge/edge_nodes.h"
@@ -31,6 +32,7 @@ constexpr Duration kTimeToStop = std::chrono::minutes(5);
 struct NextState {
   const char* state;
   std::string description = {};
+  bool has_advanced = false;  // by a download
 };
 
 bool is_unfinished(const Move& move) { return move.state() == kPending || move.state() == kMoving; }
@@ -43,6 +45,19 @@ Duration patience_for(const schema::Job& job, const Move& move) {
       longest = std::max(longest, Duration(group.migrate().healthy_deadline()));
   }
   return longest;
+}
+
+// What has arrived of the downloads that the instance waits for.
+uint64_t bytes_of_downloads(const Instance& instance) {
+  uint64_t bytes = 0;
+  for (const state::AllocView& view : instance.allocs) {
+    const schema::Allocation alloc = view.decode(state::WithJob::kNo);
+    for (const auto& [name, task] : alloc.task_states()) {
+      const std::optional<schema::TaskDownload> download = schema::TaskDownload::under_way(task);
+      if (download && !download->is_repeated) bytes += download->arrived;
+    }
+  }
+  return bytes;
 }
 
 // Takes the moves in their order, and remembers what the earlier ones mean for the later.
@@ -58,7 +73,7 @@ class MoveStepper {
     for (Move& move : *rebalance.mutable_moves()) {
       if (is_unfinished(move)) {
         NextState next = next_state(move);
-        step_.has_progress = step_.has_progress || move.state() != next.state;
+        step_.has_progress = step_.has_progress || move.state() != next.state || next.has_advanced;
         move.set_state(next.state);
         move.set_description(std::move(next.description));
       }
@@ -170,6 +185,7 @@ class MoveStepper {
     const bool is_untouched = std::ranges::any_of(move.alloc_ids(), still_runs);
     NextState next = is_untouched ? await_scheduler(move) : await_replacement(job, move);
 
+    if (next.has_advanced) return next;
     if (std::string_view(next.state) != kMoving || leader_.quiet <= patience_for(job, move) + kTimeToStop) return next;
     if (is_untouched) return {kSkipped, "its job was not evaluated in time"};
     return {kFailed, next.description};
@@ -206,6 +222,10 @@ class MoveStepper {
     for (const std::string& id : move.alloc_ids()) {
       const auto old = volumes::find_alloc(snapshot_, id);
       if (old && !old->client_terminal()) return {kMoving, "it is stopping"};
+    }
+    if (const uint64_t bytes = bytes_of_downloads(*instance); bytes != 0) {
+      const std::string text = std::format("it has downloaded {} bytes", bytes);
+      return {kMoving, text, text != move.description()};
     }
     for (const state::AllocView& alloc : instance->allocs) {
       if (std::string obstacle = obstacle_of(alloc); !obstacle.empty()) return {kMoving, obstacle};

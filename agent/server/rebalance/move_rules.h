@@ -44,7 +44,7 @@ struct LeaderView {
 
 struct MoveStep {
   std::set<state::JobName> evaluate;  // the jobs whose orders the scheduler has yet to see
-  bool has_progress = false;  // A move has changed its state.
+  bool has_progress = false;  // A move has changed its state, or its download has advanced.
 };
 // Requires that `rebalance` is planned.
 MoveStep advance(const state::Snapshot& snapshot, const LeaderView& leader, schema::Rebalance& rebalance);

@@ -1,5 +1,6 @@
 // Plans, their steps and the scheduler together, on a real store.
 #include "agent/server/rebalance/move_rules.h"
+#include "agent/schema/task_download.h"
 
 #include <gmock/gmock.h>
 
@@ -288,6 +289,31 @@ TEST(Rebalance, AFailedReplacementStopsItsJobAndIsNotRepeated) {
   EXPECT_EQ(site.layout(), "aaa");
   EXPECT_EQ(site.plan(), 0);
   EXPECT_THAT(site.row.DebugString(), HasSubstr("has failed on b"));
+}
+
+TEST(Rebalance, AMoveWaitsWhileItsDownloadAdvances) {
+  Site site;
+  site.crowd(TestCluster::job("web", 3));
+  site.plan();
+  site.step();
+  site.report("pending");
+
+  const auto state_after = [&](uint64_t arrived) {
+    schema::LogAllocClientUpdate update;
+    for (const schema::Allocation& alloc : site.cluster.live("web")) {
+      if (alloc.client_status() != "pending") continue;
+      schema::TaskState& task = (*(*update.add_allocs() = alloc).mutable_task_states())["main"];
+      task.set_state("pending");
+      task.clear_events();
+      schema::TaskDownload{.arrived = arrived}.write_to(*task.add_events()->mutable_details());
+    }
+    site.cluster.apply(schema::LOG_ALLOC_CLIENT_UPDATE, update);
+    site.step({.quiet = 1h});
+    return site.row.moves(0).state();
+  };
+  EXPECT_EQ(state_after(100), "moving");
+  EXPECT_EQ(state_after(200), "moving");
+  EXPECT_EQ(state_after(200), "failed");
 }
 
 TEST(Rebalance, AMoveFailsWithItsTarget) {

@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/schema/alloc.pb.h"
+#include "agent/schema/task_download.h"
 #include "agent/server/services/alloc_health.h"
 #include "agent/state/tables/tables.h"
 
@@ -80,6 +81,7 @@ Progress progress_of(const state::Snapshot& snapshot, const schema::RollingResta
 
   Progress out{Stage::kStarting,
                server::health_obstacle(snapshot, *view, server::Disruption::kRestart, restart.checks_before())};
+  out.download_stamp = schema::download_stamp(alloc);
   if (group->update().has_min_healthy_time()) out.min_healthy_time = Duration(group->update().min_healthy_time());
   if (group->update().healthy_deadline() > 0) out.healthy_deadline = Duration(group->update().healthy_deadline());
 

@@ -37,6 +37,7 @@ struct Progress {
   enum class Stage : uint8_t { kNotRestarted, kStarting, kHealthy, kCompleted, kEnded } stage = Stage::kEnded;
   std::string obstacle;
   uint64_t restarts = 0;  // of all its tasks: a rise shows a crash between two looks
+  uint64_t download_stamp = 0;  // schema::download_stamp(): healthy_deadline counts from its last change
   Duration min_healthy_time = std::chrono::seconds(10);
   Duration healthy_deadline = std::chrono::minutes(5);
 };

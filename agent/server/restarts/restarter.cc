@@ -100,9 +100,9 @@ Restarter::Done Restarter::ask_node(std::string alloc_id, std::stop_token stop) 
 
 io::Task<Result<>> Restarter::restart_one(const schema::RollingRestart& restart, uint64_t index, std::stop_token stop) {
   using Stage = Progress::Stage;
-  const MonoTime began = core_.loop.now();
+  MonoTime began = core_.loop.now();
   MonoTime healthy_since = began;
-  uint64_t restarts = 0;
+  uint64_t restarts = 0, download_stamp = 0;
   Outcome<> asked = Error(Code::kUnavailable, "its node was not asked");
 
   while (core_.leader && !stop.stop_requested() && row_index(restart) == index) {
@@ -111,6 +111,9 @@ io::Task<Result<>> Restarter::restart_one(const schema::RollingRestart& restart,
 
     const MonoTime now = core_.loop.now();
     const Progress progress = progress_of(core_.store.snapshot(), restart);
+    if (progress.download_stamp != 0 &&
+        std::exchange(download_stamp, progress.download_stamp) != progress.download_stamp)
+      began = now;
     const bool steady =
         std::exchange(restarts, progress.restarts) == progress.restarts && progress.stage == Stage::kHealthy;
     if (!steady) healthy_since = now;

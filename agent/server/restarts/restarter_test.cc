@@ -1,6 +1,7 @@
 #include "agent/server/restarts/restarter.h"
 
 #include "agent/monitoring/conditions/test_watched_cluster.h"
+#include "agent/schema/task_download.h"
 #include "agent/state/tables/tables.h"
 
 namespace steppe::restarts {
@@ -64,6 +65,29 @@ TEST_F(RollingRestart, ItStopsAtAnAllocationThatStaysUnhealthy) {
   cluster.call<Method::kRollingRestartCancel>(request);
   pass(1s);
   EXPECT_FALSE(account().contains("restart-failed"));
+}
+
+TEST_F(RollingRestart, ItWaitsWhileADownloadAdvances) {
+  for (uint64_t minute = 1; minute <= 10; ++minute) {
+    schema::AllocUpdateRequest update;
+    update.set_node_id(node);
+    update.set_secret_id("secret-" + node);
+    schema::Allocation& alloc = *update.add_alloc();
+    alloc.set_id(allocs[0]);
+    alloc.set_node_id(node);
+    alloc.set_client_status("pending");
+
+    schema::TaskState& task = (*alloc.mutable_task_states())["main"];
+    task.set_state("pending");
+    task.add_events()->set_time(cluster.loop.wall().unix_ns);
+    schema::TaskDownload{.arrived = minute}.write_to(*task.mutable_events(0)->mutable_details());
+    cluster.call<Method::kNodeUpdateAlloc>(update);
+    pass(60s);
+  }
+  EXPECT_EQ(status(), kRunning);
+
+  pass(300s);
+  EXPECT_TRUE(account().contains("restart-failed")) << account();
 }
 
 TEST_F(RollingRestart, ANewVersionCancelsItAndAPurgeErasesIt) {

@@ -8,6 +8,7 @@ import { shortId } from "../format";
 import { hasCompleted, allocationStatus, isLive, isPaused, TASK_PAUSED } from "../model/status";
 import { Action, valuesOf } from "../parts/action";
 import { Ago, Card, Choice, Digest, Empty, Facts, Loaded, Page, Status, Tabs } from "../parts/basics";
+import { TaskDownload } from "../parts/downloads";
 import { Files } from "../parts/files";
 import { Instances } from "../parts/instances";
 import { lazy } from "../parts/lazy";
@@ -119,6 +120,7 @@ function Summary({ alloc }: { alloc: Allocation }) {
         return (
           <Card key={name} title={`Task ${name}`} actions={<Status of={state.Failed ? "failed" : status} />}>
             {image && <ImageFacts image={image} />}
+            <TaskDownload alloc={alloc} state={state} />
             {state.State === "running" && (
               <Usage
                 history={history?.[name]}

@@ -22,6 +22,7 @@ import { JobStandby } from "../parts/job_standby";
 import { JobDevices } from "../parts/job_devices";
 import { JobGlance } from "../parts/job_glance";
 import { JobLogs } from "../parts/job_logs";
+import { JobDownloads } from "../parts/downloads";
 import { LastRun, NextRun, RestartProgress, UpdateProgress } from "../parts/job_progress";
 import { JobImages, TaskActions } from "../parts/job_tasks";
 import { Table } from "../parts/table";
@@ -269,6 +270,7 @@ function Summary({ job, allocs }: { job: Job; allocs: Allocation[] }) {
       <RestartProgress job={job} />
       <DeploymentProgress job={job} />
       <UpdateProgress allocs={allocs} />
+      <JobDownloads allocs={allocs} />
       <JobDevices job={job} />
       {launches(job) ? <JobList parent={job} /> : <Allocations allocs={allocs} of="job" />}
       <JobStandby job={job} />
