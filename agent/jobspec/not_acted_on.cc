@@ -58,7 +58,7 @@ std::string foreign_source(std::string_view source) {
   const size_t colon = source.find("://");
   const std::string scheme = colon == source.npos ? "" : lower(source.substr(0, colon));
   for (const char* start : {"git::http", "git::git://", "git://", "s3::", "s3://", "github.com/", "git::github.com/",
-                            "gitlab.com/", "bitbucket.org/", "steppe://"}) {
+                            "gitlab.com/", "bitbucket.org/", "steppe://", "hf://"}) {
     if (source.starts_with(start) && !source.contains("sshkey=")) return {};
   }
   if (source.substr(0, source.find('/')).ends_with(".amazonaws.com")) return {};

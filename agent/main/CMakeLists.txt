@@ -14,7 +14,7 @@ steppe_room(agent/main
         agent/ui agent/monitoring/metrics agent/client/containers agent/fetch/registry drivers/oci
         agent/client/devices drivers/devices drivers/raw_exec drivers/exec drivers/mock
         drivers/java drivers/launcher drivers/qemu agent/client/standby agent/client/volumes
-        agent/client/container_tools agent/client/docker_socket agent/fetch/copy
+        agent/client/container_tools agent/client/docker_socket agent/fetch/copy agent/fetch/hub
         agent/client/node_logs agent/logs/forward agent/logs/settings
         agent/client/backups agent/client/migrations
         agent/content/node agent/content/registry agent/lib/content_names

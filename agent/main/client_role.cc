@@ -259,6 +259,8 @@ void ClientRole::open_endpoints(const Settings& settings, const Places& places) 
   const client::UserRules users{settings.options.denied_users, settings.options.checked_drivers};
   container_tools_ = std::make_unique<client::ContainerTools>(
       client::ContainerTools{*client_, *containers_, settings.program, users, settings.remote_exec, settings.gc_interval});
+  models_ = std::make_unique<client::ModelEndpoint>(
+      *client_, hub::LookupSettings{settings.program, settings.artifact.environment, services_->catalog_lookup()});
 }
 
 Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings, const Places& places, TaskEnvironment environment, log::Logger logger, endpoint::Caller& servers) {
@@ -347,6 +349,7 @@ void ClientRole::add_methods(endpoint::Dispatcher& dispatcher) {
   api_->serve(dispatcher);
   serve_machine_debug(dispatcher, {*loop_, logger_, host_, machine_debug_});
   container_tools_->serve(dispatcher);
+  models_->serve(dispatcher);
   services_->add_methods(dispatcher);
   meta_->serve(dispatcher);
   floating_addresses_->serve(dispatcher);

@@ -11,6 +11,7 @@
 #include "agent/client/node_meta.h"
 #include "agent/client/link/endpoint_link.h"
 #include "agent/client/services/service_host.h"
+#include "agent/client/container_tools/model_endpoint.h"
 #include "agent/endpoint/dispatcher.h"
 #include "agent/fetch/cluster_content.h"
 #include "agent/main/settings.h"
@@ -136,6 +137,7 @@ class ClientRole {
   std::unique_ptr<client::Client> client_;
   std::unique_ptr<client::ClientApi> api_;
   std::unique_ptr<client::ContainerTools> container_tools_;
+  std::unique_ptr<client::ModelEndpoint> models_;
   std::unique_ptr<client::NodeMeta> meta_;
   std::unique_ptr<client::DiskGiver> disks_;
   std::unique_ptr<client::NodeSampler> sampler_;

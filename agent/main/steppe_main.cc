@@ -12,6 +12,7 @@
 #include "agent/fetch/copy/copy_command.h"
 #include "agent/fetch/artifact_fetcher.h"
 #include "agent/fetch/document_child.h"
+#include "agent/fetch/hub/lookup_child.h"
 #include "agent/client/store/state_recovery.h"
 #include "agent/fetch/registry/pull_child.h"
 #include "agent/main/agent.h"
@@ -127,6 +128,7 @@ int main(int argc, char** argv) {
   std::vector<std::string> words(argv + (argc > 0 ? 1 : 0), argv + argc);
   if (!words.empty() && words[0] == steppe::client::kArtifactCommand) return steppe::client::run_artifact_command(words);
   if (!words.empty() && words[0] == steppe::registry::kPullCommand) return steppe::registry::run_pull_command();
+  if (!words.empty() && words[0] == steppe::hub::kLookupCommand) return steppe::hub::run_lookup_command();
   if (!words.empty() && words[0] == steppe::proxy::kSidecarCommand) return run_sidecar(words);
   if (!words.empty() && words[0] == steppe::client::kStateReadCommand) return steppe::client::run_state_read(words);
   if (!words.empty() && words[0] == steppe::client::kDocumentCommand) return steppe::client::run_document_command(words);

@@ -15,7 +15,7 @@ constexpr std::string_view kHarmlessVariables[] = {
     // Addresses, and the authorities to trust.
     "HTTP_PROXY", "HTTPS_PROXY", "FTP_PROXY", "ALL_PROXY", "NO_PROXY", "http_proxy", "https_proxy", "ftp_proxy",
     "all_proxy", "no_proxy", "STEPPE_ADDR", "NOMAD_ADDR", "CONSUL_HTTP_ADDR", "VAULT_ADDR", "SSL_CERT_DIR",
-    "SSL_CERT_FILE", "*_CACERT", "*_CA_BUNDLE", "NODE_EXTRA_CA_CERTS"};
+    "SSL_CERT_FILE", "*_CACERT", "*_CA_BUNDLE", "NODE_EXTRA_CA_CERTS", "HF_ENDPOINT"};
 
 bool matches_any_pattern(const auto& patterns, std::string_view name) {
   return std::ranges::any_of(patterns, [&](std::string_view pattern) { return glob_match(pattern, name); });

@@ -46,7 +46,7 @@ constexpr ObjectName kNames[] = {
     {"Devices", "Device"},             {"Regions", "Region"},        {"Actions", "Action"},
     {"Secrets", "Secret"},             {"Identities", "Identity"},   {"Links", "Link"},
     {"Connect", "ConsulConnect"},      {"Upstreams", "ConsulUpstreams"}, {"ScalingPolicies", "ScalingPolicy"},
-    {"CSIPluginConfig", "TaskCSIPluginConfig"}, {"Paths", "Path"},
+    {"CSIPluginConfig", "TaskCSIPluginConfig"}, {"Paths", "Path"}, {"Files", "File"},
 };
 
 std::string shown_name(const FieldDescriptor* field) {
@@ -58,6 +58,7 @@ std::string shown_name(const FieldDescriptor* field) {
 
 // What tells one element of a list from another; null for lists that are sets of unnamed things.
 const FieldDescriptor* key_of(const google::protobuf::Descriptor* type) {
+  if (type == schema::ModelFile::descriptor()) return type->FindFieldByName("path");
   for (const char* name : {"name", "label", "dest_path", "volume", "destination_name"}) {
     const FieldDescriptor* field = type->FindFieldByName(name);
     if (field != nullptr && field->type() == FieldDescriptor::TYPE_STRING) return field;
@@ -101,6 +102,23 @@ void flatten_value(const std::string& name, const schema::Value& value, Flat* ou
       return;
     default: return;
   }
+}
+
+// A model with the same destination counts as changed, so that only the files that differ are shown. Returns it and
+// removes it from `gone`, or returns null.
+const Message* take_same_model(std::vector<const Message*>& gone, const Message& added) {
+  if (added.GetDescriptor() != schema::TaskArtifact::descriptor()) return nullptr;
+
+  const auto& wanted = static_cast<const schema::TaskArtifact&>(added);
+  const auto found = std::ranges::find_if(gone, [&](const Message* item) {
+    const auto& old = static_cast<const schema::TaskArtifact&>(*item);
+    return old.has_model_pin() && wanted.has_model_pin() && old.relative_dest() == wanted.relative_dest();
+  });
+  if (found == gone.end()) return nullptr;
+
+  const Message* model = *found;
+  gone.erase(found);
+  return model;
 }
 
 class Differ {
@@ -328,13 +346,14 @@ class Differ {
     if (old_list.size() == 1 && new_list.size() == 1 && (name == "Network")) {
       return object(old_list.front(), new_list.front(), name, out);
     }
+    std::vector<const Message*> gone;
+    std::ranges::copy_if(old_list, std::back_inserter(gone), [&](const Message* item) { return !holds(new_list, *item); });
+
     bool changed = false;
     for (const Message* item : new_list) {
-      if (!holds(old_list, *item)) changed |= object(nullptr, item, name, out);
+      if (!holds(old_list, *item)) changed |= object(take_same_model(gone, *item), item, name, out);
     }
-    for (const Message* item : old_list) {
-      if (!holds(new_list, *item)) changed |= object(item, nullptr, name, out);
-    }
+    for (const Message* item : gone) changed |= object(item, nullptr, name, out);
     return changed;
   }
 
@@ -402,6 +421,12 @@ Result<> diff_jobs(const schema::Job* old_job, const schema::Job* new_job, DiffC
 
 namespace {
 
+bool changes_only_commit(const schema::ObjectDiff& artifact) {
+  const auto is_same = [](const schema::FieldDiff& field) { return field.type() == kNone; };
+  return artifact.name() == "Artifact" && artifact.type() == kEdited && std::ranges::all_of(artifact.fields(), is_same) &&
+         artifact.objects_size() == 1 && artifact.objects(0).objects().empty();
+}
+
 // Whether a changed task can keep its alloc: the same parts as in update_kind.cc, by their names in a diff.
 bool in_place(const schema::TaskDiff& task) {
   static const std::set<std::string_view> kFields = {"KillTimeout", "KillSignal", "ShutdownDelay", "Leader", "Kind"};
@@ -411,7 +436,7 @@ bool in_place(const schema::TaskDiff& task) {
     if (field.type() != kNone && !kFields.contains(field.name())) return false;
   }
   for (const auto& object : task.objects()) {
-    if (object.type() == kNone || kObjects.contains(object.name())) continue;
+    if (object.type() == kNone || kObjects.contains(object.name()) || changes_only_commit(object)) continue;
     if (object.name() != "LogConfig") return false;
     for (const auto& field : object.fields()) {
       if (field.type() != kNone && field.name() == "Disabled") return false;

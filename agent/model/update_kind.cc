@@ -72,6 +72,10 @@ schema::Task fixed_part(const schema::Job& job, const schema::TaskGroup& group, 
   if (task.has_image_pin()) fixed.mutable_image_pin()->set_digest(task.image_pin().digest());
   *fixed.mutable_env() = task.env();
   *fixed.mutable_artifacts() = task.artifacts();
+  // Another commit with the same files changes only where they are downloaded from.
+  for (schema::TaskArtifact& artifact : *fixed.mutable_artifacts()) {
+    if (artifact.has_model_pin()) artifact.mutable_model_pin()->clear_commit();
+  }
   if (task.has_vault()) *fixed.mutable_vault() = task.vault();
   if (task.has_consul()) *fixed.mutable_consul() = task.consul();
   *fixed.mutable_secrets() = task.secrets();

@@ -2,6 +2,7 @@
 #include <map>
 #include <set>
 
+#include "agent/model/hub/model_source.h"
 #include "agent/model/quoted.h"
 #include "agent/model/secret_references.h"
 #include "agent/model/validate_parts.h"
@@ -178,7 +179,11 @@ void validate_lifecycle(const schema::TaskLifecycleConfig& lifecycle, Findings* 
 }
 
 void validate_parts(const schema::TaskGroup& group, const schema::Task& task, Findings* out) {
-  validate_each(task.artifacts(), "Artifact", out, validate_artifact);
+  validate_each(task.artifacts(), "Artifact", out, [&](const schema::TaskArtifact& artifact, Findings* inner) {
+    validate_artifact(artifact, inner);
+    const Result<> model = hub::is_model(artifact) ? hub::check_model(task, artifact) : Result<>();
+    if (!model.ok()) inner->add("{}", model.error().message());
+  });
   validate_each(task.templates(), "Template", out, validate_template);
   std::map<std::string_view, int> destinations;
   for (int i = 0; i < task.templates_size(); ++i) {

@@ -36,6 +36,7 @@ void clear_server_fields(schema::TaskGroup& group) {
   if (group.has_scaling()) clear_server_fields(*group.mutable_scaling());
   for (schema::Task& task : *group.mutable_tasks()) {
     task.clear_image_pin();
+    for (schema::TaskArtifact& artifact : *task.mutable_artifacts()) artifact.clear_model_pin();
     for (schema::ScalingPolicy& policy : *task.mutable_scaling_policies()) clear_server_fields(policy);
   }
 }

@@ -26,12 +26,14 @@ io::Task<Result<Objects>> find_one_job(Session& session, const Key& key) {
 // KeepImages would also keep the servers from pinning an image that is new, so that one is named in Redeploy.
 void keep_pins(const schema::Job& stored, schema::JobRegisterRequest& request) {
   std::set<std::pair<std::string, std::string>> known;  // by group
+  bool keeps_one = false;
   for (const schema::TaskGroup& group : stored.task_groups()) {
-    for (const schema::Task& task : group.tasks())
+    for (const schema::Task& task : group.tasks()) {
       known.emplace(group.name(), model::with_fixed_variables(stored, group, task, model::image_of(task)));
+      keeps_one = keeps_one || std::ranges::any_of(task.artifacts(), &schema::TaskArtifact::has_model_pin);
+    }
   }
 
-  bool keeps_one = false;
   std::vector<schema::TaskOfGroup> changed;
   for (const schema::TaskGroup& group : request.job().task_groups()) {
     const schema::TaskGroup* before = model::find_group(stored, group.name());

@@ -86,7 +86,7 @@ std::vector<Command> job_change_rows() {
        job_periodic_force},
       {"job redeploy",
        "<job>",
-       "update a job to what its images' tags name now",
+       "update a job to what its images' tags and its models' revisions name now",
        {kDetach, kVerbose, {"group", kText, "only this group"}, {"task", kText, "only this task"}},
        job_redeploy},
       {"job revert", "<job> <version>", "go back to an earlier version", {kDetach, kVerbose}, job_revert},

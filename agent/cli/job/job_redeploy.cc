@@ -1,5 +1,5 @@
 // `job redeploy`: pins each image to the digest that its tag has now, in a new version of the job. The servers do that
-// for a task that they have pinned. For any other the digest is written into the image's name.
+// for a task that they have pinned or that has a model. For any other the digest is written into the image's name.
 #include <algorithm>
 #include <format>
 #include <set>
@@ -59,14 +59,14 @@ class Redeployment {
     for (schema::TaskGroup& group : *job_.mutable_task_groups()) {
       for (schema::Task& task : *group.mutable_tasks()) {
         if (!chosen("group", group.name()) || !chosen("task", task.name())) continue;
-        if (task.has_image_pin()) {
+        const bool has_model = std::ranges::any_of(task.artifacts(), &schema::TaskArtifact::has_model_pin);
+        if (task.has_image_pin() || has_model) {
           schema::TaskOfGroup& named = *request_.add_redeploy();
           named.set_group(group.name());
           named.set_task(task.name());
           found = true;
-          continue;
         }
-        if (group.count() == 0 || !model::has_tag(model::image_of(task))) continue;
+        if (task.has_image_pin() || group.count() == 0 || !model::has_tag(model::image_of(task))) continue;
 
         Result<bool> pinned = co_await pin_task(group.name(), task);
         if (!pinned.ok()) co_return std::move(pinned).wrap(std::format("task \"{}\"", task.name()));
@@ -75,7 +75,7 @@ class Redeployment {
       }
     }
 
-    if (!found) co_return Error(Code::kNotFound, "no such task names a container image by a tag");
+    if (!found) co_return Error(Code::kNotFound, "no such task names a container image by a tag, or a model");
     co_return has_new_text_ || !request_.redeploy().empty();
   }
 

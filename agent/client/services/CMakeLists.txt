@@ -2,7 +2,7 @@
 steppe_room(agent/client/services
   ROOMS agent/model/schedule agent/ingress
         agent/fetch agent/lib/grpc
-        agent/model agent/model/groups
+        agent/model agent/model/groups agent/model/hub
         agent/services/catalog agent/services/catalog/consul agent/services/catalog/dns agent/client/containers agent/client/context
         agent/client/dns agent/client/network agent/client/lifecycle agent/client/templates agent/endpoint agent/http agent/services/providers agent/lib/resolver
         agent/schema agent/tls drivers/api init/base

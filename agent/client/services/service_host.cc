@@ -15,6 +15,7 @@
 #include "agent/model/groups/docker_life_cycle.h"
 #include "agent/model/groups/private_ports.h"
 #include "agent/model/groups/together.h"
+#include "agent/model/hub/model_source.h"
 #include "agent/model/schedule/hours.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/codec.h"
@@ -255,7 +256,8 @@ io::Task<void> ServiceHost::choose_catalog(std::stop_token stop) {
   attributes_ = {{"steppe.service_catalog", name}};
 
   // Groups that stay together find each other by the built-in name server.
-  std::vector<std::string> features{model::kDockerFeature, model::kCheckFeature, model::kOrderFeature};
+  std::vector<std::string> features{model::kDockerFeature, model::kCheckFeature, hub::kModelsFeature,
+                                    model::kOrderFeature};
   if (built_in_ && settings_.resolves_for_tasks) features.emplace_back(model::kTogetherFeature);
   if (containers_ != nullptr && !containers_->network_modes().empty())
     features.insert(features.end(),

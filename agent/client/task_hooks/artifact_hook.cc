@@ -4,9 +4,12 @@
 #include <format>
 
 #include "agent/client/context/task_group.h"
+#include "agent/client/lifecycle/download_event.h"
 #include "agent/fetch/artifact_plan.h"
+#include "agent/fetch/download_progress.h"
 #include "agent/fetch/staged_artifacts.h"
 #include "agent/model/groups/bound_uploads.h"
+#include "agent/model/hub/model_files.h"
 #include "agent/schema/job.pb.h"
 #include "agent/volumes/seeds/access_list.h"
 
@@ -46,13 +49,15 @@ class ArtifactHook final : public TaskHook {
 
   io::Task<Result<HookOutput>> prepare(const TaskInput& input, std::stop_token stop) override {
     STEPPE_CO_TRY_VOID(co_await for_bound_uploads(input, &remove_upload));
+    STEPPE_CO_TRY(const auto downloads, hub::downloads_of(*input.task, hub::endpoint_in(input.host_env.get())));
     bool announced = false;
-    for (const schema::TaskArtifact& artifact : input.task->artifacts()) {
-      const TaskFile target = input.locate(artifact.relative_dest());
+    for (const hub::Download& download : downloads) {
+      const TaskFile target = input.locate(download.artifact.relative_dest());
       if (!is_needed(input, target)) continue;
 
       if (!std::exchange(announced, true)) context_.task.emit_event(event::plain(event::kDownloadingArtifacts));
-      STEPPE_CO_TRY_VOID(co_await fetch(input, artifact, target, stop));
+      STEPPE_CO_TRY_VOID(co_await fetch(input, download, target, stop));
+      if (download.model_bytes != 0) report_progress(download, {download.bytes, download.bytes});
     }
     STEPPE_CO_TRY_VOID(co_await for_bound_uploads(input, &give_access));
     co_return HookOutput();
@@ -96,8 +101,15 @@ class ArtifactHook final : public TaskHook {
     });
   }
 
-  io::Task<Result<>> fetch(const TaskInput& input, const schema::TaskArtifact& artifact, const TaskFile& target,
+  // The files of a model count as one download.
+  void report_progress(const hub::Download& download, DownloadProgress progress) const {
+    if (download.model_bytes != 0) progress = {download.bytes_before + progress.arrived, download.model_bytes};
+    context_.task.emit_event(event::download_progress("Artifact download", progress.arrived, progress.total));
+  }
+
+  io::Task<Result<>> fetch(const TaskInput& input, const hub::Download& download, const TaskFile& target,
                            std::stop_token stop) {
+    const schema::TaskArtifact& artifact = download.artifact;
     const TaskEnv env = input.env();
     ArtifactFetcher::Request request = artifact_request(input, artifact, limit_);
     request.on_progress = [this](std::string text) { context_.task.emit_event(driver_message(std::move(text))); };

@@ -44,6 +44,22 @@ TEST_F(ArtifactHookTest, AMissingFileIsRetriedAndAWrongSourceIsNot) {
   EXPECT_TRUE(fails_with(prepare(), Code::kInvalid));
 }
 
+TEST_F(ArtifactHookTest, AModelIsFetchedFileByFileAsOneDownload) {
+  task().clear_artifacts();
+  const std::string commit(40, 'c'), digest = "sha256:" + std::string(64, 'd');
+  merge(task(),
+        std::format(R"(artifacts {{ getter_source: "hf://acme/tiny" relative_dest: "local/" model_pin {{ commit: "{0}"
+                                 files {{ path: "a" digest: "{1}" size: 1048576 }}
+                                 files {{ path: "b" digest: "{1}" size: 3145728 }} }} }})",
+                    commit, digest));
+  ASSERT_TRUE(prepare().ok());
+
+  const std::string base = "https://huggingface.co/acme/tiny/resolve/" + commit;
+  EXPECT_THAT(fetched_, testing::ElementsAre(base + "/a", base + "/b"));
+  EXPECT_EQ(events_with("1.0 of 4.0 MiB"), 1u);
+  EXPECT_EQ(events_with("4.0 of 4.0 MiB"), 1u);
+}
+
 TEST_F(ArtifactHookTest, TooLargeNamesTheGroupsDisk) {
   merge(group(), "ephemeral_disk { size_mb: 300 }");
   merge(alloc_, "allocated_resources { shared { disk_mb: 300 } }");

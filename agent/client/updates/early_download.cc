@@ -8,6 +8,7 @@
 #include "agent/fetch/artifact_plan.h"
 #include "agent/fetch/staged_artifacts.h"
 #include "agent/model/group_data.h"
+#include "agent/model/hub/model_files.h"
 #include "agent/model/image_pins.h"
 #include "agent/schema/alloc.pb.h"
 #include "drivers/api/container_config.h"
@@ -118,8 +119,9 @@ io::Task<Result<>> download_early(DownloadParts parts, TaskInput task, std::stri
   const StagedArtifacts staged(context.alloc_root_path, staging_key, task.alloc->job().version());
   const ArtifactLimit limit = context.hold_to_disk ? ArtifactLimit::kEphemeralDisk : ArtifactLimit::kNode;
 
-  for (const schema::TaskArtifact& artifact : task.task->artifacts()) {
-    ArtifactFetcher::Request request = artifact_request(task, artifact, limit);
+  STEPPE_CO_TRY(const auto downloads, hub::downloads_of(*task.task, hub::endpoint_in(context.host_env.get())));
+  for (const hub::Download& download : downloads) {
+    ArtifactFetcher::Request request = artifact_request(task, download.artifact, limit);
     if (!can_be_staged(task, request)) continue;
 
     request.on_progress = progress;

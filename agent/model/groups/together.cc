@@ -7,6 +7,7 @@
 #include "agent/model/groups/private_ports.h"
 #include "agent/model/groups/start_order.h"
 #include "agent/model/groups/task_check.h"
+#include "agent/model/hub/model_source.h"
 #include "agent/model/settings/job_settings.h"
 #include "agent/schema/job.pb.h"
 #include "init/base/text.h"
@@ -55,6 +56,7 @@ std::string needed_features(const schema::Job& job, const schema::TaskGroup& gro
   std::vector<std::string> features;
   if (needs_docker_feature(job, group)) features.emplace_back(kDockerFeature);
   if (std::ranges::any_of(group.tasks(), asks_for_check)) features.emplace_back(kCheckFeature);
+  if (std::ranges::any_of(group.tasks(), hub::has_model)) features.emplace_back(hub::kModelsFeature);
   if (runs_once(job, group) || !dependencies_of(group).empty() || std::ranges::any_of(group.tasks(), is_awaited))
     features.emplace_back(kOrderFeature);
   if (job_settings::kPrivatePorts.of(group).is_given) features.emplace_back(kPrivatePortsFeature);

@@ -5,7 +5,7 @@ steppe_room(agent/server/jobs
         agent/model/backup agent/model/standby agent/state/edge
         agent/model/groups agent/model/group_checks agent/server/names
         agent/server/content agent/server/rights
-        agent/model/devices agent/volumes
+        agent/model/devices agent/model/hub agent/volumes
         agent/fetch/registry agent/lib/content_names agent/server/content
         agent/endpoint agent/jobspec agent/model agent/scheduler agent/schema agent/server/access agent/server/core
         agent/server/nodes agent/server/tenancy agent/state init/base init/io

@@ -11,6 +11,7 @@
 #include "agent/model/group_data.h"
 #include "agent/model/groups/image_volumes.h"
 #include "agent/model/groups/project_job.h"
+#include "agent/model/hub/model_source.h"
 #include "agent/model/image_pins.h"
 #include "agent/model/pinned_image.h"
 #include "agent/model/settings/job_settings.h"
@@ -156,6 +157,12 @@ bool has_only_devices(const state::Snapshot& snapshot, const std::vector<std::pa
   });
 }
 
+bool redeploys_model(const schema::JobRegisterRequest& request, const schema::TaskGroup& group,
+                     const schema::Task& task) {
+  const auto is_it = [&](const auto& named) { return named.group() == group.name() && named.task() == task.name(); };
+  return hub::has_model(task) && std::ranges::any_of(request.redeploy(), is_it);
+}
+
 std::string about_task(const schema::Task& task, std::string_view image, std::string_view what) {
   return std::format("task \"{}\": image {} {}", task.name(), image, what);
 }
@@ -219,13 +226,21 @@ endpoint::Outcome<ImagePinning> ImagePinning::begin(const state::Snapshot& snaps
   ImagePinning pinning;
   pinning.is_plan_ = !request.has_job();
   Context context{snapshot, request};
+  int redeployed = 0;
   for (int group = 0; group < job.task_groups_size(); ++group) {
-    for (int task = 0; task < job.task_groups(group).tasks_size(); ++task)
+    for (int task = 0; task < job.task_groups(group).tasks_size(); ++task) {
+      const size_t before = pinning.subjects_.size();
       STEPPE_TRY_VOID(pinning.add(context, job, group, task));
+
+      const bool has_image = pinning.subjects_.size() > before && pinning.subjects_.back().is_redeployed;
+      if (has_image || redeploys_model(request, job.task_groups(group), job.task_groups(group).tasks(task)))
+        ++redeployed;
+    }
   }
 
-  if (std::ranges::count_if(pinning.subjects_, &Subject::is_redeployed) < request.redeploy_size())
-    return endpoint::bad_request("Redeploy must name tasks whose image has one tag for all nodes, each once");
+  if (redeployed < request.redeploy_size())
+    return endpoint::bad_request(
+        "Redeploy must name tasks whose image has one tag for all nodes, or with a model, each once");
   return pinning;
 }
 

@@ -15,6 +15,7 @@
 #include "agent/server/jobs/deployment_waits.h"
 #include "agent/server/jobs/job_endpoint.h"
 #include "agent/server/jobs/job_harms.h"
+#include "agent/server/jobs/model_lookups.h"
 #include "agent/server/jobs/schedule_admission.h"
 #include "agent/server/jobs/tag_lookups.h"
 #include "agent/server/core/namespace_rules.h"
@@ -38,6 +39,7 @@ struct DryRun {
   scheduler::Options options;
   model::Verdict verdict = {};
   ImagePinning pinning = {};
+  ModelPinning models = {};
 };
 
 // `run` outlives the await.
@@ -59,6 +61,7 @@ Outcome<> prepare_plan(const Core& core, const schema::JobPlanRequest& request, 
   STEPPE_TRY(Admission admission, admit_job(core, run.snapshot, &job));
   run.verdict = std::move(admission.verdict);
   STEPPE_TRY(run.pinning, ImagePinning::begin(run.snapshot, schema::JobRegisterRequest::default_instance(), job));
+  STEPPE_TRY(run.models, ModelPinning::begin(run.snapshot, schema::JobRegisterRequest::default_instance(), job));
   return {};
 }
 
@@ -67,6 +70,8 @@ Outcome<> finish_plan(DryRun& run, schema::Job& old, schema::JobPlanReply& reply
   schema::Job& job = run.job;
   STEPPE_TRY(ImagePinning::Report images, run.pinning.finish(job));
   std::ranges::move(images.warnings, std::back_inserter(run.verdict.warnings));
+  STEPPE_TRY(ModelPinning::Report models, run.models.finish(job));
+  std::ranges::move(models.warnings, std::back_inserter(run.verdict.warnings));
   reply.set_warnings(run.verdict.warning_text());
 
   const auto existing = run.snapshot.job(job.namespace_(), job.id());
@@ -120,6 +125,7 @@ io::Task<Outcome<>> JobEndpoint::plan(const schema::JobPlanRequest& request, con
   if (const Outcome<> mounts = authorise_volumes(call, request.job()); !mounts.ok())
     run.verdict.warnings.push_back("this token cannot run the job. " + mounts.error().message());
   if (!run.pinning.questions().empty()) co_await ask_about_tags(core_, nodes_, run.pinning.questions(), call.deadline().stop);
+  co_await ask_about_models(core_, nodes_, call, run.models.questions());
   auto finish = [&] { return finish_plan(run, old, reply); };
   STEPPE_CO_TRY_VOID(co_await run_by_size(core_, bytes, finish));
   auto judge = [&] { return harms_of_job(run.snapshot, job, request.submission()); };

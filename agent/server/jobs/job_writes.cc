@@ -33,6 +33,7 @@
 #include "agent/server/jobs/job_endpoint.h"
 #include "agent/server/jobs/job_harms.h"
 #include "agent/server/jobs/job_items.h"
+#include "agent/server/jobs/model_lookups.h"
 #include "agent/server/jobs/project_warnings.h"
 #include "agent/server/jobs/schedule_admission.h"
 #include "agent/server/jobs/tag_lookups.h"
@@ -227,8 +228,11 @@ struct Registration {
   model::Verdict verdict;
   ImagePinning pinning = {};
   std::vector<schema::MovedImage> moved_images = {};
+  ModelPinning models = {};
   bool changed = true;
   uint64_t unchanged_index = 0;
+
+  bool asks_nodes() { return !pinning.questions().empty() || !models.questions().empty(); }
 };
 
 namespace {
@@ -238,6 +242,8 @@ Outcome<> finish_registration(const state::Snapshot& snapshot, schema::Job& job,
   STEPPE_TRY(ImagePinning::Report images, out.pinning.finish(job));
   std::ranges::move(images.warnings, std::back_inserter(out.verdict.warnings));
   out.moved_images = std::move(images.moved);
+  STEPPE_TRY(ModelPinning::Report models, out.models.finish(job));
+  std::ranges::move(models.moved, std::back_inserter(out.moved_images));
   std::ranges::move(content::warnings_of_missing(snapshot, job), std::back_inserter(out.verdict.warnings));
 
   const auto existing = snapshot.job(job.namespace_(), job.id());
@@ -261,7 +267,7 @@ Outcome<> finish_registration(const state::Snapshot& snapshot, schema::Job& job,
   return {};
 }
 
-// Completes `job`. It is finished too, unless nodes have to look tags up. Any thread.
+// Completes `job`. It is finished too, unless nodes have to look tags or models up. Any thread.
 Outcome<Registration> prepare_registration(const Core& core, const state::Snapshot& snapshot, const schema::JobRegisterRequest& request, Pins pins, schema::Job& job) {
   STEPPE_TRY_VOID(check_registration_allowed(snapshot));
   const auto existing = snapshot.job(job.namespace_(), job.id());
@@ -280,8 +286,9 @@ Outcome<Registration> prepare_registration(const Core& core, const state::Snapsh
   }
   if (pins == Pins::kLookedUp) {
     STEPPE_TRY(out.pinning, ImagePinning::begin(snapshot, request, job));
+    STEPPE_TRY(out.models, ModelPinning::begin(snapshot, request, job));
   }
-  if (out.pinning.questions().empty()) STEPPE_TRY_VOID(finish_registration(snapshot, job, out));
+  if (!out.asks_nodes()) STEPPE_TRY_VOID(finish_registration(snapshot, job, out));
   return out;
 }
 
@@ -299,9 +306,10 @@ io::Task<Outcome<Registration>> JobEndpoint::prepare_version(schema::Job& job, c
   for (std::string& warning : name_warnings(core_.store.snapshot(), core_.services, job))
     registration.verdict.warnings.push_back(std::move(warning));
 
-  const bool asks_nodes = !registration.pinning.questions().empty();
+  const bool asks_nodes = registration.asks_nodes();
   if (asks_nodes) {
     co_await ask_about_tags(core_, nodes_, registration.pinning.questions(), call.deadline().stop);
+    co_await ask_about_models(core_, nodes_, call, registration.models.questions());
     if (call.deadline().stop.stop_requested()) co_return Error(Code::kCancelled, "the job was not registered: the request has ended");
     auto finish = [&, snapshot = core_.store.snapshot()] { return finish_registration(snapshot, job, registration); };
     STEPPE_CO_TRY_VOID(co_await run_by_size(core_, bytes, std::move(finish)));
