@@ -86,6 +86,7 @@ echo note >notes.txt
 example reference-volumes 'nomad/jobs/files' '' -apr1 '-apr1 sesame' '-u ann' '-u ann:sesame' NODE "${address[s1]}"
 example reference-devices 'gpu-profiles' ''
 example devices 'miner.nomad.hcl' Evaluation 'job run' 'job run -detach' IMAGE busybox
+example devices 'chat.nomad.hcl' 'validation successful' 'job run' 'job validate' # devices/device_chat.sh runs it
 example reference-configuration 'pause-eval-broker' '' 'eval delete' 'eval delete -yes'
 
 add_host c1

@@ -21,7 +21,7 @@ WRAPPERS = [
     ("connect ", 'network { mode = "bridge" }\nservice {\nname = "s"\n%s}\n'),
     ("service ", 'network {\nport "http" {}\n}\n%s'),
     ("device ", "resources {\n%s}\n"),
-    ("(meta|secret|vault|template|resources|env) ", CONFIG + "%s"),
+    ("(artifact|meta|secret|vault|template|resources|env) ", CONFIG + "%s"),
     (r"(config|constraint) (?s:.*)image += ", 'task "t" {\ndriver = "docker"\n%s}\n'),
     ("(config|constraint) ", 'task "t" {\ndriver = "exec"\n%s}\n'),
     ("(network|ephemeral_disk|volume) ", 'group "g" {\n%s# task …\n}\n'),
