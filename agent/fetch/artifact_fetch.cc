@@ -93,7 +93,7 @@ io::Task<Result<ClusterContent::File>> ArtifactFetch::fetch_upload() {
   ClusterContent::Wanted wanted{.space = request_.space,
                                 .digest = plan_.content,
                                 .takes_decompressed = takes_decompressed(),
-                                .on_progress = [this](uint64_t arrived) { heard_.arrived = arrived; }};
+                                .on_progress = [this](DownloadProgress progress) { heard_ = progress; }};
   Result<ClusterContent::File> file = co_await parts_.settings.content->fetch(std::move(wanted), {}, deadline_);
   co_return std::move(file).wrap("artifact " + plan_.file_name);
 }
@@ -355,7 +355,7 @@ io::Task<Result<>> ArtifactFetch::fill(const kernel::Beneath* task_dir, bool mus
 
   const bool is_worth_sharing = file_ && file_->record && file_->size >= SharedDownloads::kSmallest.count;
   if (parts_.settings.shared != nullptr && is_worth_sharing && !digest().empty())
-    co_await parts_.settings.shared->offer(request_.space, digest(), kept_->path());
+    co_await parts_.settings.shared->offer({.space = request_.space, .digest = digest()}, kept_->path());
 
   if (needs_tree() && !tree_) STEPPE_CO_TRY_VOID(co_await with_room(std::bind_front(&ArtifactFetch::make_tree, this)));
   STEPPE_CO_TRY_VOID(check_limits());

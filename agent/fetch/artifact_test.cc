@@ -865,17 +865,18 @@ class CachedTest : public ServedTest, public SharedDownloads, public ClusterCont
     if (!asks_origin_) co_return Result<>();
     co_return co_await from_origin(deadline);
   }
-  io::Task<void> offer(std::string space, std::string digest, std::string path) override {
-    offers_.push_back(space + " " + digest + " " + path);
+  io::Task<void> offer(SharedDownloads::Wanted file, std::string path) override {
+    offers_.push_back(file.space + " " + file.digest + " " + path);
     co_return;
   }
+  io::Task<void> keep(SharedDownloads::Wanted, const PartialDownload&) override { co_return; }
+  void look_again() override {}
 
   io::Task<Result<File>> fetch(ClusterContent::Wanted, Download, io::Deadline) override {
     ++uploads_asked_;
     co_return File{kernel::Fd(::open((base_ + "/upload").c_str(), O_RDONLY | O_CLOEXEC))};
   }
   io::Task<Result<std::string>> resolve_tag(ClusterContent::Wanted, std::string, io::Deadline) override { co_return Error(Code::kUnsupported, "no tags"); }
-  void share_with_server(const kernel::Beneath&, const char*, const std::string&) const override {}
   io::Task<Result<>> offer(ClusterContent::Wanted, Download, io::Deadline) override { co_return Result<>(); }
 
   std::string at_neighbour_;

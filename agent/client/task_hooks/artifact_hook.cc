@@ -9,6 +9,7 @@
 #include "agent/fetch/artifact_plan.h"
 #include "agent/lib/sigv4/signer.h"
 #include "agent/model/groups/bound_uploads.h"
+#include "agent/model/hub/model_files.h"
 #include "agent/schema/job.pb.h"
 #include "agent/volumes/seeds/access_list.h"
 
@@ -50,13 +51,15 @@ class ArtifactHook final : public TaskHook {
     TaskViews views(context_.loop, input);
     STEPPE_CO_TRY_VOID(co_await views.begin());
     STEPPE_CO_TRY_VOID(co_await for_bound_uploads(input, &remove_upload));
+    STEPPE_CO_TRY(const auto downloads, hub::downloads_of(*input.task, hub::endpoint_in(input.host_env.get())));
     bool announced = false;
-    for (const schema::TaskArtifact& artifact : input.task->artifacts()) {
-      const TaskFile target = input.locate(artifact.relative_dest());
+    for (const hub::Download& download : downloads) {
+      const TaskFile target = input.locate(download.artifact.relative_dest());
       if (!is_needed(input, target)) continue;
 
       if (!std::exchange(announced, true)) context_.task.emit_event(event::plain(event::kDownloadingArtifacts));
-      STEPPE_CO_TRY_VOID(co_await fetch(input, artifact, target, views, stop));
+      STEPPE_CO_TRY_VOID(co_await fetch(input, download, target, views, stop));
+      if (download.model_bytes != 0) report_progress(download, {download.bytes, download.bytes});
     }
 
     const Result<> shown = co_await views.show(stop);
@@ -92,12 +95,17 @@ class ArtifactHook final : public TaskHook {
     co_return Result<>();
   }
 
-  io::Task<Result<>> fetch(const TaskInput& input, const schema::TaskArtifact& artifact, const TaskFile& target,
+  // The files of a model count as one download.
+  void report_progress(const hub::Download& download, DownloadProgress progress) const {
+    if (download.model_bytes != 0) progress = {download.bytes_before + progress.arrived, download.model_bytes};
+    context_.task.emit_event(event::download_progress("Artifact download", progress.arrived, progress.total));
+  }
+
+  io::Task<Result<>> fetch(const TaskInput& input, const hub::Download& download, const TaskFile& target,
                            TaskViews& views, std::stop_token stop) {
+    const schema::TaskArtifact& artifact = download.artifact;
     ArtifactFetcher::Request request = artifact_request(input, artifact, limit_);
-    request.on_progress = [this](DownloadProgress progress) {
-      context_.task.emit_event(event::download_progress("Artifact download", progress.arrived, progress.total));
-    };
+    request.on_progress = [&](DownloadProgress progress) { report_progress(download, progress); };
     if (!views.is_open(request.view)) request.view.clear();
     const Bytes disk = request.max_bytes;
     if (const Result<ArtifactPlan> plan = ArtifactPlan::make(request); !plan.ok())

@@ -8,6 +8,7 @@
 #include "agent/client/task_hooks/artifact_hook.h"
 #include "agent/fetch/artifact_plan.h"
 #include "agent/model/group_data.h"
+#include "agent/model/hub/model_files.h"
 #include "agent/model/image_pins.h"
 #include "agent/schema/alloc.pb.h"
 #include "drivers/api/container_config.h"
@@ -15,7 +16,11 @@
 namespace steppe::client {
 namespace {
 
-constexpr Duration kFirstProgressPause = std::chrono::seconds(2), kLongestProgressPause = std::chrono::minutes(1);
+OnProgress in_words(const char* subject, std::function<void(std::string)> tell) {
+  return [subject, tell = std::move(tell)](DownloadProgress now) {
+    tell(event::download_progress(subject, now.arrived, now.total).display());
+  };
+}
 
 bool same_sources_of_variables(const schema::Task& a, const schema::Task& b) {
   const auto same = [](const auto& x, const auto& y) {
@@ -60,8 +65,9 @@ io::Task<Result<>> pull_early(const DownloadParts& parts, const TaskInput& task,
                                     .namespace_name = task.alloc->namespace_(),
                                     .alloc_id = task.alloc->id(),
                                     .task = ".next-" + task.name(),
-                                    .emit_event = std::move(progress),
-                                    .pinned_digest = model::pinned_digest(*task.task, config.image)};
+                                    .emit_event = progress,
+                                    .pinned_digest = model::pinned_digest(*task.task, config.image),
+                                    .on_progress = in_words("Image pull", progress)};
   STEPPE_CO_TRY_VOID(co_await parts.images->pull(request, std::move(stop)));
   co_return Result<>();
 }
@@ -118,21 +124,13 @@ io::Task<Result<>> download_early(DownloadParts parts, TaskInput task, std::stri
   const ClientContext& context = parts.context;
   const ArtifactLimit limit = context.hold_to_disk ? ArtifactLimit::kEphemeralDisk : ArtifactLimit::kNode;
 
-  // Each report is a write on the servers, and may cross a metered link. So they become rarer.
-  Duration pause = kFirstProgressPause;
-  MonoTime next_report = context.loop.now();
-
-  for (const schema::TaskArtifact& artifact : task.task->artifacts()) {
-    ArtifactFetcher::Request request = artifact_request(task, artifact, limit);
+  STEPPE_CO_TRY(const auto downloads, hub::downloads_of(*task.task, hub::endpoint_in(context.host_env.get())));
+  for (const hub::Download& download : downloads) {
+    ArtifactFetcher::Request request = artifact_request(task, download.artifact, limit);
     if (!can_be_fetched_ahead(task, request)) continue;
 
     request.instance = instance;
-    request.on_progress = [&](DownloadProgress now) {
-      if (context.loop.now() < next_report) return;
-      next_report = context.loop.now() + pause;
-      pause = std::min(pause * 3 / 2, kLongestProgressPause);
-      progress(event::download_progress("Artifact download", now.arrived, now.total).display());
-    };
+    request.on_progress = in_words("Artifact download", progress);
     STEPPE_CO_TRY_VOID(co_await parts.artifacts.fetch_ahead(std::move(request), {.stop = stop}));
   }
 
