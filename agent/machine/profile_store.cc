@@ -11,6 +11,7 @@
 #include "init/machine/profile_merge.h"
 #include "init/machine/secret_settings.h"
 #include "init/sys/kernel/host_file.h"
+#include "init/upgrade/extension/choice.h"
 
 namespace steppe::machine_api {
 namespace {
@@ -72,7 +73,8 @@ Result<ProfileStore::Needs> ProfileStore::check(const std::string& settings) con
   const Result<machine::MachineConfig> before = merged_config(own, machine::profile_in_force(root_).text);
   if (!before.ok() || before->boot != after.boot) STEPPE_TRY_VOID(hardware::BootArguments(root_).check(after.boot));
 
-  Needs needs{.extensions = after.extensions};
+  const extension::Chosen chosen = extension::choose(after.extensions, boot::graphics_cards(root_));
+  Needs needs{.extensions = extension::reported_names(chosen)};
   needs.reboot =
       !before.ok() || !std::ranges::all_of(machine::changed_sections(*before, after), machine::counts_at_once);
   if (!after.network.wifi.networks.empty()) {

@@ -297,6 +297,22 @@ int run_devices() {
   }
 }
 
+Result<> load_compiled_modules(const std::string& directory) {
+  if (::access((directory + "/" + std::string(kCompiledModules)).c_str(), F_OK) != 0) return {};
+  STEPPE_TRY(const ModuleRoot root, open_module_root(directory));
+  STEPPE_TRY(const kernel::Fd devices, kernel::open_host("/sys/devices", O_RDONLY | O_DIRECTORY));
+
+  // A dependency that fails may be optional. If it is not, the compiled module fails too.
+  Result<> outcome;
+  Coldplug coldplug(root.index, [&](std::string_view path) {
+    if (!outcome.ok()) return;
+    Result<> loaded = load_by_command_line(root.directory.get(), path);
+    if (path.starts_with(kCompiledModules)) outcome = std::move(loaded);
+  });
+  coldplug.walk(devices.get());
+  return outcome;
+}
+
 int run_module_request(std::string_view name) {
   KernelLog log;
   log.open();

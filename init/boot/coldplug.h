@@ -59,6 +59,10 @@ void need_crash_store(const std::string& backend, const std::function<bool(std::
 // is pressed is SIGPWR to its parent, PID 1 (power_button.h). Keeps only CAP_SYS_MODULE. Returns an exit status.
 int run_devices();
 
+// Loads the modules of `directory` (module_roots.h) that the image builder compiled and that a device asks for, with what they need.
+// Stops at the first of them that fails. kDenied: the kernel does not accept its signature.
+Result<> load_compiled_modules(const std::string& directory);
+
 // What the kernel runs to have a module (`/proc/sys/kernel/modprobe -q -- NAME`). Returns an exit status.
 int run_module_request(std::string_view name);
 // The same by modprobe(8)'s command line, for the kernel and for scripts: `modprobe [-q] [-a] [--] NAME...`.

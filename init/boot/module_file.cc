@@ -28,9 +28,8 @@ std::string why_rejected(int directory, const std::string& module) {
   const kernel::Fd file = open_below(directory, module + std::string(kSignerSuffix));
   char key[256];
   const ssize_t size = file.valid() ? ::read(file.get(), key, sizeof key) : 0;
-  if (size <= 0) return "the kernel does not accept its signature; modules come from the kernel's own package";
-  return "the firmware's db lacks its key, " + std::string(key, static_cast<size_t>(size)) +
-         ": enroll it, or build with -var nvidia=waived";
+  if (size <= 0) return "the kernel is locked down, and does not accept its signature";
+  return "the kernel is locked down, and the firmware's db lacks its key, " + std::string(key, static_cast<size_t>(size));
 }
 
 // Of a parameter that is given twice, the last one counts.

@@ -72,7 +72,8 @@ network {
   }
 }
 
-# Which of the image's extensions this machine uses, from its next start on. Without the block: all. A `wifi` block adds its own.
+# Which of the image's extensions this machine uses, from its next start on. Without the block: all but the drivers of
+# graphics cards that it lacks. A `wifi` block adds its own.
 extensions {
   use = ["amdgpu", "shares"]
 }

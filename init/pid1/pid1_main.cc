@@ -24,6 +24,7 @@
 #include "init/boot/first_root.h"
 #include "init/boot/kernel_log.h"
 #include "init/boot/kernel_settings.h"
+#include "init/boot/lockdown.h"
 #include "init/boot/machine_clock.h"
 #include "init/boot/serial_consoles.h"
 #include "init/control/message.h"
@@ -138,14 +139,16 @@ void write_default_settings() {
 
 class ThisMachine : public supervise::Machine {
  public:
-  explicit ThisMachine(KernelLog& log) : log_(log) {}
+  ThisMachine(KernelLog& log, boot::Lockdown& lockdown) : log_(log), lockdown_(lockdown) {}
 
   void feed_watchdog() override { watchdog_.feed(); }
   void force_end(MonoTime at, supervise::Ending ending) override {
     if (Result<> armed = supervise::force_end_at(at, ending); !armed.ok()) log_.line(KernelLog::Level::kError, armed.error().message());
   }
   void end(supervise::Ending ending) override { supervise::end_machine(ending); }
-  void turned(MonoTime) override {
+  Result<> lock_down() override { return lockdown_.raise(); }
+  void turned(MonoTime now) override {
+    lockdown_.tick(now);
     // A driver may come with any module; once one is held this costs nothing.
     if (!watchdog_.look()) return;
     log_.status("watchdog " + std::string(watchdog_.identity()) + ", " + std::to_string(watchdog_.timeout_seconds()) + " s");
@@ -163,6 +166,7 @@ class ThisMachine : public supervise::Machine {
 
  private:
   KernelLog& log_;
+  boot::Lockdown& lockdown_;
   supervise::HardwareWatchdog watchdog_;
 };
 
@@ -191,6 +195,7 @@ supervise::ShellOptions shell_options(const Lasting& lasting, const boot::Cgroup
   agent.start.argv = {"/usr/bin/steppe", "agent", "-config", kAgentSettings};
   agent.start.env = {"PATH=/usr/bin:/usr/sbin", "HOME=/var/lib/steppe", "LANG=C.UTF-8"};
   agent.start.standard_output = lasting.log_pipe[1];
+  agent.needs_lockdown = true;
   options.services = {std::move(log), std::move(devices)};
   // An image without this program is for machines that need no configuration and no network.
   if (::access(kNode, X_OK) == 0) {
@@ -214,11 +219,13 @@ supervise::ShellOptions shell_options(const Lasting& lasting, const boot::Cgroup
     machine.start.argv = {kNode, "machine"};
     machine.start.env = agent.start.env;
     machine.start.standard_output = lasting.log_pipe[1];
+    machine.needs_lockdown = true;  // It brings up the network and the console.
     options.services.push_back(std::move(machine));
     supervise::ServiceProgram time{"time", {seconds(10), seconds(10)}, {}};
     time.start.argv = {kNode, "time"};
     time.start.env = agent.start.env;
     time.start.standard_output = lasting.log_pipe[1];
+    time.needs_lockdown = true;
     options.services.push_back(std::move(time));
     // It knows what the machine's configuration adds to the agent's environment.
     agent.start.argv.insert(agent.start.argv.begin(), {kNode, "agent"});
@@ -278,11 +285,13 @@ Result<> bring_up(KernelLog& log) {
   Lasting lasting;
   lasting.self = ::open("/proc/self/exe", O_RDONLY | O_CLOEXEC);
   if (Result<> up = bring_up(log); !up.ok()) give_up(log, up.error());
+  boot::Lockdown lockdown("/", boot::write_kernel_file, [&log](std::string_view line) { log.status(line); });
+  lockdown.begin();
   Result<boot::CgroupTree> cgroups = boot::CgroupTree::make();
   if (!cgroups.ok()) give_up(log, cgroups.error());
   if (cgroups->missing()[0] != 0) log.line(KernelLog::Level::kWarning, std::string("controllers not handed down: ") + cgroups->missing());
   if (::pipe2(lasting.log_pipe, O_CLOEXEC) != 0) give_up(log, Error::from_errno(errno, "make the pipe of the services' log"));
-  ThisMachine machine(log);
+  ThisMachine machine(log, lockdown);
   supervise::Shell shell(shell_options(lasting, *cgroups), machine, log);
   if (Result<> opened = shell.open(); !opened.ok()) give_up(log, opened.error());
   shell.run();

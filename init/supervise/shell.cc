@@ -377,7 +377,8 @@ void Shell::spawn(uint8_t index) {
   start.keep = kept;
   if (service.cgroup.valid()) start.cgroup = service.cgroup.get();
   start.kernel_log = log_.kmsg();
-  Result<Started> started = start_process(start);
+  const Result<> locked = service.program.needs_lockdown ? machine_.lock_down() : Result<>();
+  Result<Started> started = locked.ok() ? start_process(start) : Result<Started>(locked.error());
   if (started.ok()) {
     service.process = std::move(*started);
     return;

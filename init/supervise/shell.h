@@ -24,6 +24,7 @@ struct ServiceProgram {
   std::string name;
   ServiceRules rules;
   ProcessStart start;  // the shell adds cgroup, kept descriptors, NOTIFY_SOCKET and the watchdog
+  bool needs_lockdown = false;  // each start fails unless Machine::lock_down() succeeds
 };
 
 // What the shell needs of the machine, so that its own tests are not one. All calls come from the loop's thread and must not wait.
@@ -40,6 +41,8 @@ class Machine {
   virtual void signal_all(int signal) = 0;
   virtual bool any_process() = 0;
   virtual Bytes unwritten() = 0;  // what disks have yet to take in
+  // Makes the kernel refuse modules that it does not trust (init/boot/lockdown.h). May be repeated.
+  virtual Result<> lock_down() = 0;
 };
 
 struct ShellOptions {

@@ -38,6 +38,7 @@ class FakeMachine : public Machine {
   void turned(MonoTime) override {
     if (on_turn) on_turn();
   }
+  Result<> lock_down() override { return lockdown; }
   void signal_all(int signal) override { signals.push_back(signal); }
   bool any_process() override { return false; }
   Bytes unwritten() override {
@@ -47,6 +48,7 @@ class FakeMachine : public Machine {
 
   Shell* shell = nullptr;
   std::function<void()> on_turn, on_force;
+  Result<> lockdown;
   int fed = 0, forced = 0;
   std::optional<Ending> ended;
   std::vector<int> signals;
@@ -104,6 +106,22 @@ TEST_F(ShellTest, crashes_are_counted_and_started_again) {
     if (shell.supervisor().crashes(0) >= 20) shell.stop();
   });
   EXPECT_GE(file("starts").size(), 40u);
+}
+
+TEST_F(ShellTest, a_service_that_needs_the_lockdown_does_not_start_without_it) {
+  options_.rules.backoff_first = options_.rules.backoff_cap = 1ms;
+  add("agent", "echo x >$OUT/starts");
+  options_.services[0].needs_lockdown = true;
+  machine_.lockdown = Error(Code::kDenied, "not permitted");
+  run([&](Shell& shell) {
+    if (!machine_.lockdown.ok()) {
+      EXPECT_EQ(shell.reaped(), 0u);
+      EXPECT_EQ(file("starts"), "");
+    }
+    if (shell.supervisor().crashes(0) >= 3) machine_.lockdown = {};
+    if (!file("starts").empty()) shell.stop();
+  });
+  EXPECT_TRUE(machine_.lockdown.ok());
 }
 
 TEST_F(ShellTest, a_child_begins_with_a_clean_state) {

@@ -15,7 +15,7 @@ const PURPOSES = new Map([
   ["intel-gpu", "Driver and firmware for Intel graphics, as for video transcoding."],
   ["java", "OpenJDK, for jobs with the java driver."],
   ["kvm", "Hardware virtualisation for tasks that bring their own hypervisor."],
-  ["nvidia", "NVIDIA's driver, for CUDA jobs."],
+  ["nvidia", "NVIDIA's driver, in the flavour that the cards need."],
   ["pi-power", "Lets a Raspberry Pi report a weak power supply."],
   ["qemu", "QEMU and KVM, for jobs that are virtual machines."],
   ["raid", "Software RAID on further disks."],

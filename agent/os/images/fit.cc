@@ -118,7 +118,8 @@ Result<std::string> trusted_signer(const schema::Image& image, std::vector<std::
 
 bool uses_extension(const schema::MachineReport& machine, const std::string& name) {
   const schema::ExtensionUse& use = machine.extension_use();
-  return !machine.has_extension_use() || use.all() || std::ranges::contains(use.chosen(), name);
+  if (!machine.has_extension_use()) return true;
+  return use.all() ? !std::ranges::contains(use.chosen(), "!" + name) : std::ranges::contains(use.chosen(), name);
 }
 
 std::string refusal_of(const schema::Image& image, const schema::MachineReport& machine, upgrade::Downgrade downgrade,

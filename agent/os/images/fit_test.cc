@@ -45,6 +45,9 @@ TEST_F(ExtensionFit, AMachineLosesNoneThatItUses) {
   EXPECT_TRUE(refusal().starts_with("it would lose the extension gpu:"));
   const Names fewer{"shares"};
   EXPECT_EQ(refusal(&fewer), "");
+
+  use().add_chosen("!gpu");
+  EXPECT_EQ(refusal(), "") << "it has no such card";
 }
 
 TEST_F(ExtensionFit, OnlyThoseInUseHaveToBePublished) {

@@ -50,8 +50,10 @@ class BringUp {
   void put_to_use(std::vector<State>& states) {
     use(states, extension::kFirmware, [&](const std::vector<const Mounted*>& those) { return use_firmware(those); });
     for (const Mounted& one : mounted_) {
-      const std::vector<const Mounted*> alone{&one};
-      if ((one.record.holds & extension::kModules) != 0) fail(states, alone, use_modules(one));
+      if ((one.record.holds & extension::kModules) == 0) continue;
+
+      if (std::optional<State> unusable = use_modules(one))
+        *std::ranges::find(states, one.record.name, &State::name) = *std::move(unusable);
     }
   }
 
@@ -94,17 +96,33 @@ class BringUp {
     return mounts_.set_firmware(target);
   }
 
-  Result<> use_modules(const Mounted& one) {
-    STEPPE_TRY_VOID(run_.make_directories("modules.d", 0755));
-    const std::string name = "modules.d/" + one.record.name;
-    if (run_.stat(name).ok()) return {};
-    return run_.symlink(std::format("{}/usr/lib/modules/{}", one.target, one.record.kernel), name);
+  // Returns the extension's state if its modules cannot be used.
+  std::optional<State> use_modules(const Mounted& one) {
+    const std::string& name = one.record.name;
+    const std::string link = "modules.d/" + name, directory = std::format("{}/usr/lib/modules/{}", one.target, one.record.kernel);
+    if (run_.stat(link).ok()) return std::nullopt;
+
+    // A second attempt would meet the lockdown, and hide the first cause.
+    const auto before = std::ranges::find(earlier_, name, &State::name);
+    if (before != earlier_.end() && extension::lacks_driver(before->condition)) return *before;
+
+    if (const Result<> loaded = mounts_.load_compiled_modules(directory); !loaded.ok()) {
+      if (loaded.error().code() == Code::kDenied && machine_.reboot_loads_driver)
+        return State{name, Condition::kNeedsReboot, "its modules came after the kernel was locked down"};
+      return State{name, Condition::kNotLoaded, loaded.error().message()};
+    }
+
+    Result<> linked = run_.make_directories("modules.d", 0755);
+    if (linked.ok()) linked = run_.symlink(directory, link);
+    if (!linked.ok()) return State{name, Condition::kFailed, linked.error().message()};
+    return std::nullopt;
   }
 
   const ThisMachine& machine_;
   const Places& places_;
   Mounts& mounts_;
   const kernel::Beneath& run_;
+  const std::vector<State> earlier_ = extension::read_states(places_.run + "/extensions.state");
   std::vector<Mounted> mounted_;
   bool mounted_anew_ = false;
 };

@@ -1,5 +1,7 @@
 #include "init/machine/extensions/extensions_command.h"
 
+#include <linux/magic.h>
+#include <sys/statfs.h>
 #include <sys/utsname.h>
 #include <unistd.h>
 
@@ -7,6 +9,8 @@
 #include <cstdio>
 #include <string>
 
+#include "init/boot/kernel_log.h"
+#include "init/boot/lockdown.h"
 #include "init/boot/parent_notice.h"
 #include "init/machine/extensions/bring_up.h"
 #include "init/sys/kernel/host_file.h"
@@ -23,6 +27,20 @@ void say(const char* level, const std::string& text) {
   (void)!::write(2, line.data(), line.size());
 }
 
+bool reboot_loads_driver() {
+  struct statfs state{};
+  const bool has_disk = ::statfs("/state", &state) == 0 && state.f_type != TMPFS_MAGIC;
+  return has_disk && ::access(("/" + std::string(boot::kWaitedForDriverFile)).c_str(), F_OK) == 0;
+}
+
+void say_missing_drivers(const std::vector<extension::State>& states) {
+  boot::KernelLog console;
+  console.open();
+  for (const extension::State& state : states) {
+    if (extension::lacks_driver(state.condition)) console.status(extension::describe(state));
+  }
+}
+
 ThisMachine this_machine() {
   utsname names;
   ::uname(&names);
@@ -30,6 +48,7 @@ ThisMachine this_machine() {
   ThisMachine out{.arch = std::string_view(names.machine) == "x86_64" ? "x86-64" : "arm64", .kernel = names.release, .keys = {}};
   out.keys = esp::read_keys({"/usr/share/steppe/keys", "/usr/share/steppe/extension-keys"}, problems);
   for (const std::string& problem : problems) say("WARN", problem);
+  out.reboot_loads_driver = reboot_loads_driver();
   return out;
 }
 
@@ -51,21 +70,22 @@ Result<> run(const Places& places, const extension::Chosen& chosen) {
   if (!bytes.ok() && bytes.error().code() == Code::kNotFound) return {};  // a root that the builder did not make
   if (!bytes.ok()) return std::move(bytes).error();
   STEPPE_TRY(upgrade::Manifest manifest, upgrade::decode_manifest(as_bytes(*bytes)));
-  for (const std::string& name : chosen.value_or(std::vector<std::string>())) {
+  for (const std::string& name : chosen.listed.value_or(std::vector<std::string>())) {
     if (!std::ranges::contains(manifest.extensions, name, &upgrade::Extension::name)) say("ERROR", "the configuration asks for " + name + ", which this image does not have");
   }
   if (manifest.extensions.empty()) return {};
-  if (chosen) std::erase_if(manifest.extensions, [&](const upgrade::Extension& one) { return !std::ranges::contains(*chosen, one.name); });
+  std::erase_if(manifest.extensions, [&](const upgrade::Extension& one) { return !extension::is_chosen(chosen, one.name); });
   KernelMounts mounts;
   STEPPE_TRY(const std::vector<extension::State> states, bring_up(manifest, this_machine(), places, mounts));
-  if (!chosen && none_has_come(states)) {
+  if (!chosen.listed && none_has_come(states)) {
     boot::tell_parent("STATUS=none is here yet: a node fetches them from its servers");
     return {};
   }
   for (const extension::State& state : states) {
     const bool mounted = state.condition == extension::Condition::kMounted;
-    say(mounted ? "INFO" : "ERROR", state.name + " " + std::string(extension::condition_name(state.condition)) + ": " + state.detail);
+    say(mounted ? "INFO" : "ERROR", extension::describe(state));
   }
+  say_missing_drivers(states);
   const std::string wrong = extension::faults(states);
   boot::tell_parent("STATUS=" + (wrong.empty() ? std::to_string(states.size()) + " mounted" : wrong));
   return {};

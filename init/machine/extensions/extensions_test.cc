@@ -51,6 +51,12 @@ class NotedMounts final : public Mounts {
     done.push_back("firmware " + directory);
     return {};
   }
+  Result<> load_compiled_modules(const std::string&) override {
+    ++loads;
+    return load_outcome;
+  }
+  int loads = 0;
+  Result<> load_outcome;
   std::vector<std::string> targets, done;
   std::string broken;
 };
@@ -119,6 +125,33 @@ TEST_F(Extensions, AreMountedAndPutToUseFirmwareFirst) {
   mounts_.done.clear();
   EXPECT_EQ(bring_up_all(named), good) << "a second time";
   EXPECT_EQ(mounts_.done, (std::vector<std::string>{"firmware " + base_ + "/run/firmware"}));
+}
+
+TEST_F(Extensions, ADriverThatDoesNotLoadIsTriedOnceAndIsNoFaultOfTheImage) {
+  const std::string gpu = file_of(record("gpu", extension::kModules), &ours_);
+  write("efi/gpu.ext", gpu);
+  machine_.reboot_loads_driver = true;
+  mounts_.load_outcome = Error(Code::kNotFound, "no such device");
+  const std::vector<State> not_loaded = {{"gpu", Condition::kNotLoaded, "no such device"}};
+  EXPECT_EQ(bring_up_all({name_of("gpu", gpu)}), not_loaded);
+  EXPECT_EQ(extension::faults(not_loaded), "");
+  EXPECT_FALSE(fs::is_symlink(base_ + "/run/modules.d/gpu"));
+
+  EXPECT_EQ(bring_up_all({name_of("gpu", gpu)}), not_loaded);
+  EXPECT_EQ(mounts_.loads, 1);
+}
+
+TEST_F(Extensions, ADriverThatComesLateNeedsARebootOnlyWhereThatHelps) {
+  const std::string gpu = file_of(record("gpu", extension::kModules), &ours_);
+  mounts_.load_outcome = Error(Code::kDenied, "db lacks its key");
+  for (const bool helps : {true, false}) {
+    machine_.reboot_loads_driver = helps;
+    fs::remove(base_ + "/state/gpu.ext");
+    EXPECT_EQ(bring_up_all({name_of("gpu", gpu)}).at(0).condition, Condition::kMissing);
+
+    write("state/gpu.ext", gpu);
+    EXPECT_EQ(bring_up_all({name_of("gpu", gpu)}).at(0).condition, helps ? Condition::kNeedsReboot : Condition::kNotLoaded);
+  }
 }
 
 TEST_F(Extensions, OneThatIsNotGoodKeepsNoneBack) {

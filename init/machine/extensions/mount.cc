@@ -10,6 +10,7 @@
 #include <format>
 
 #include "init/base/text.h"
+#include "init/boot/coldplug.h"
 #include "init/sys/kernel/device_mapper.h"
 #include "init/sys/kernel/host_file.h"
 #include "init/sys/kernel/loop_device.h"
@@ -63,5 +64,7 @@ Result<> KernelMounts::set_firmware(const std::string& directory) {
     return Error::from_errno(errno, std::format("write {}", kFirmwareParameter));
   return {};
 }
+
+Result<> KernelMounts::load_compiled_modules(const std::string& directory) { return boot::load_compiled_modules(directory); }
 
 }  // namespace steppe::extensions

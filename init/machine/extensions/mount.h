@@ -21,6 +21,8 @@ class Mounts {
   virtual Result<> unite(const std::vector<std::string>& directories, const std::string& target) = 0;
   // Where the kernel looks for firmware before it looks in /lib/firmware.
   virtual Result<> set_firmware(const std::string& directory) = 0;
+  // As boot::load_compiled_modules().
+  virtual Result<> load_compiled_modules(const std::string& directory) = 0;
 };
 
 // By loop devices, dm-verity, squashfs and overlayfs. Needs CAP_SYS_ADMIN; devices vanish with the last user of a mount.
@@ -30,6 +32,7 @@ class KernelMounts final : public Mounts {
   bool mounted(const std::string& target) override;
   Result<> unite(const std::vector<std::string>& directories, const std::string& target) override;
   Result<> set_firmware(const std::string& directory) override;
+  Result<> load_compiled_modules(const std::string& directory) override;
 };
 
 }  // namespace steppe::extensions

@@ -119,6 +119,17 @@ TEST(ReadBack, every_row_that_does_not_hold_is_found) {
   }
 }
 
+TEST(ReadBack, what_the_kernel_has_in_force_counts_instead_of_its_command_line) {
+  const Table wanted{.kernel = "6.12", .rows = {enforced(Kind::kArgument, "lockdown", "integrity")}};
+  Observed machine{.setting = {}, .command_line = "", .mountinfo = "", .release = "6.12"};
+  machine.in_force = [](const std::string&) { return "integrity"; };
+  EXPECT_EQ(read_back(wanted, machine)->found, wanted);
+
+  machine.command_line = "lockdown=integrity";
+  machine.in_force = [](const std::string&) { return "none"; };
+  EXPECT_EQ(read_back(wanted, machine)->differences.at(0), "argument lockdown: \"none\", not \"integrity\"");
+}
+
 TEST(ReadBack, mountinfo_that_cannot_be_read_is_an_error) {
   Observed machine{.setting = [](const std::string&) { return std::nullopt; }, .command_line = "", .mountinfo = "x y\n", .release = ""};
   EXPECT_FALSE(read_back(table(), machine).ok());

@@ -116,7 +116,10 @@ Result<ReadBack> read_back(const Table& table, const Observed& machine) {
     std::optional<std::string> found;
     switch (row.kind) {
       case Kind::kSetting: found = setting(row, machine); break;
-      case Kind::kArgument: found = argument(row, words); break;
+      case Kind::kArgument:
+        found = machine.in_force(row.name);
+        if (found->empty()) found = argument(row, words);
+        break;
       case Kind::kMount: found = mounted(table, row, mounts, out.differences); break;
       case Kind::kKernel:
         found = machine.release == table.kernel ? row.value : std::format("unknown: checked for {}, this is "

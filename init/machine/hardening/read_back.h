@@ -18,6 +18,8 @@ struct Observed {
   std::string command_line;  // /proc/cmdline
   std::string mountinfo;     // of a process in the host's mount namespace
   std::string release;       // uname -r
+  // What the kernel has in force for an argument that can be raised at run time, or "". It counts instead of the command line.
+  std::function<std::string(const std::string& name)> in_force = [](const std::string&) { return std::string(); };
 };
 
 struct ReadBack {

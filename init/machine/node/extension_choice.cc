@@ -14,29 +14,25 @@ struct ExtensionHint {
   std::string_view modalias, extension;
 };
 constexpr ExtensionHint kExtensionHints[] = {
-    {"pci:v00001002*bc03sc*", "amdgpu"},  // class 03: display controllers
-    {"pci:v00008086*bc03sc*", "intel-gpu"},
-    {"pci:v000010DE*bc03sc*", "nvidia"},
-    {"pci:*bc02sc80*", "wifi"},
-    {"sdio:*v02D0*", "wifi"},  // Broadcom, as on a Raspberry Pi
-    {"usb:*icE0isc01ip01*", "bluetooth"},
-    {"usb:*ic0Eisc*", "video"},
-    {"of:*Cbrcm,bcm283*-vchiq*", "pi-power"},
+    {"pci:*bc02sc80*", "wifi"},           {"sdio:*v02D0*", "wifi"},  // Broadcom, as on a Raspberry Pi
+    {"usb:*icE0isc01ip01*", "bluetooth"}, {"usb:*ic0Eisc*", "video"}, {"of:*Cbrcm,bcm283*-vchiq*", "pi-power"},
 };
 
 }  // namespace
 
-std::optional<std::vector<std::string>> chosen_extensions(const std::string& root) {
+extension::Chosen chosen_extensions(const std::string& root) {
+  const std::vector<boot::GraphicsCard> cards = boot::graphics_cards(root);
   std::vector<std::string> problems;  // the machine service reports them
   machine::MachineConfig config = configure(read_sources(root, problems)).config;
-  if (!config.given.contains(machine::Section::kExtensions)) return std::nullopt;
+  if (!config.given.contains(machine::Section::kExtensions)) return extension::choose(std::nullopt, cards);
 
   if (!config.network.wifi.networks.empty()) config.extensions.emplace_back("wifi");
-  return std::move(config.extensions);
+  return extension::choose(std::move(config.extensions), cards);
 }
 
 std::set<std::string> suggested_extensions(const std::string& root) {
-  std::set<std::string> suggested;
+  const extension::Names drivers = extension::drivers_for(boot::graphics_cards(root));
+  std::set<std::string> suggested(drivers.begin(), drivers.end());
   for (const std::string_view bus : {"pci", "usb", "sdio", "platform"}) {
     const std::string devices = std::format("{}sys/bus/{}/devices", root, bus);
     for (const std::string& device : io::list_path(devices).value_or(std::vector<std::string>())) {

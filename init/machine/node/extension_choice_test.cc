@@ -24,13 +24,24 @@ class ExtensionChoice : public testing::Test {
 };
 
 TEST_F(ExtensionChoice, FollowsTheConfigurationAndAddsWifi) {
-  EXPECT_EQ(chosen_extensions(root_ + "/"), std::nullopt);
+  EXPECT_EQ(chosen_extensions(root_ + "/").listed, std::nullopt);
 
   put("run/steppe/config/steppe.hcl.txt", "\ufeffversion = 1\r\nextensions { use = [\"shares\"] }\r\n");
-  EXPECT_EQ(chosen_extensions(root_ + "/"), std::vector<std::string>{"shares"});
+  EXPECT_EQ(chosen_extensions(root_ + "/").listed, std::vector<std::string>{"shares"});
 
   put("efi/steppe.hcl", "version = 1\nnetwork {\n wifi \"home\" { security = \"open\" }\n}\n");
-  EXPECT_EQ(chosen_extensions(root_ + "/"), (std::vector<std::string>{"shares", "wifi"}));
+  EXPECT_EQ(chosen_extensions(root_ + "/").listed, (std::vector<std::string>{"shares", "wifi"}));
+}
+
+TEST_F(ExtensionChoice, TakesTheFlavourOfTheCard) {
+  EXPECT_FALSE(is_chosen(chosen_extensions(root_ + "/"), "nvidia"));
+
+  put("sys/bus/pci/devices/gtx1080/modalias", "pci:v000010DEd00001B80sv000010DEsd0000119Ebc03sc00i00\n");
+  EXPECT_TRUE(is_chosen(chosen_extensions(root_ + "/"), "nvidia-closed"));
+  EXPECT_EQ(suggested_extensions(root_ + "/"), std::set<std::string>{"nvidia"});
+
+  put("efi/steppe.hcl", "version = 1\nextensions { use = [\"nvidia\"] }\n");
+  EXPECT_EQ(chosen_extensions(root_ + "/").implied, std::vector<std::string>{"nvidia-closed"});
 }
 
 TEST_F(ExtensionChoice, SuggestsByVendorAndClass) {

@@ -5,6 +5,7 @@
 #include <format>
 
 #include "init/base/text.h"
+#include "init/boot/lockdown.h"
 #include "init/sys/kernel/host_file.h"
 
 namespace steppe::node {
@@ -24,6 +25,7 @@ Result<hardening::Observed> observe(const std::string& root) {
     if (!text.ok()) return std::nullopt;
     return *std::move(text);
   };
+  out.in_force = [root](const std::string& name) { return boot::late_argument_in_force(root, name); };
   STEPPE_TRY(out.command_line, kernel::read_host_file(root + "proc/cmdline", Bytes::kib(16)));
   // PID 1's own view: whoever asks may be in a mount namespace of its own.
   STEPPE_TRY(out.mountinfo, kernel::read_host_file(root + "proc/1/mountinfo", Bytes::mib(16)));

@@ -9,6 +9,7 @@
 #include "init/machine/repair/records.h"
 #include "init/sys/device/unbound_controllers.h"
 #include "init/sys/kernel/host_file.h"
+#include "init/upgrade/extension/states.h"
 
 namespace steppe::node {
 namespace {
@@ -74,6 +75,9 @@ void add_boot_status(const std::string& root, const std::string& run, console::S
   for (const std::string& controller : device::unbound_controllers(root)) {
     std::vector<std::string>& lines = page.addresses.empty() ? page.problems : page.notices;
     if (controller.starts_with("network")) lines.push_back("no driver runs the " + controller);
+  }
+  for (const extension::State& state : extension::read_states(run + "/extensions.state")) {
+    if (extension::lacks_driver(state.condition)) page.problems.push_back("extension " + extension::describe(state));
   }
   if (const std::string trial = machine::describe_trial(root); !trial.empty())
     page.notices.push_back("configuration: " + trial);

@@ -94,6 +94,9 @@ void describe_extensions(json::Writer& out, const upgrade::Manifest& manifest) {
   const std::set<std::string> suggested = suggested_extensions("/");
   std::set<std::string> names = suggested;
   for (const upgrade::Extension& extension : manifest.extensions) names.insert(extension.name);
+  // `nvidia` brings the flavour that the cards need.
+  for (const std::string_view flavour : {extension::kNvidiaOpen, extension::kNvidiaClosed})
+    names.erase(std::string(flavour));
 
   out.begin_array();
   for (const std::string& name : names) {

@@ -37,12 +37,10 @@ Result<std::vector<Need>> find_needs(const Places& places, const upgrade::Facts&
   const Result<RunningImage> running = read_running(places.manifest);
   if (!running.ok() && running.error().code() != Code::kNotFound) return running.error();
   if (running.ok()) add(running->manifest, "running");
-  const Result<std::string> states = kernel::read_host_file(places.extension_states, Bytes{extension::kMaxStates});
-  const auto told = states.ok() ? extension::decode_states(as_bytes(*states)) : Result<std::vector<extension::State>>(states.error());
+  const std::vector<extension::State> told = extension::read_states(places.extension_states);
   for (Need& need : out) {
-    if (!told.ok()) break;
-    const auto state = std::ranges::find(*told, need.named.name, &extension::State::name);
-    if (state != told->end()) need.state = extension::condition_name(state->condition);
+    const auto state = std::ranges::find(told, need.named.name, &extension::State::name);
+    if (state != told.end()) need.state = extension::condition_name(state->condition);
   }
   for (const upgrade::SlotFile& file : facts.files) {
     const auto name = upgrade::parse_slot_name(file.name);

@@ -19,7 +19,7 @@ struct KeptExtension {
   std::string kernel;                  // the release that its modules are for; "" without any
   uint64_t size = 0;                   // bytes
   std::string file;                    // its path; "" without one
-  std::string state;                   // "mounted", "refused" or "failed" as the running image has it; else "here", "damaged", "missing" or "unused"
+  std::string state;                   // extension::condition_name() as the running image has it; else "here", "damaged", "missing" or "unused"
   std::vector<std::string> needed_by;  // "running", and names of slots whose image can still be started
 };
 // `facts`: of the slots, empty on a machine without any.

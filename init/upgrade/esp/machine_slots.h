@@ -11,6 +11,7 @@
 #include "init/sys/fat/volume.h"
 #include "init/upgrade/esp/boot_facts.h"
 #include "init/upgrade/esp/confined_judge.h"
+#include "init/upgrade/extension/choice.h"
 #include "init/upgrade/extension/files.h"
 #include "init/upgrade/extension/states.h"
 #include "init/upgrade/plan.h"

@@ -148,10 +148,10 @@ std::string list_text(const Listing& listing, const std::vector<KeptExtension>& 
   for (const KeptExtension& one : extensions) print_extension(writer, one);
   writer.end_array();
   writer.key("ChoosesExtensions");
-  writer.boolean(chosen.has_value());
+  writer.boolean(chosen.listed.has_value());
   writer.key("ChosenExtensions");
   writer.begin_array();
-  for (const std::string& name : chosen.value_or(std::vector<std::string>())) writer.text(name);
+  for (const std::string& name : extension::reported_names(chosen)) writer.text(name);
   writer.end_array();
   writer.end_object();
   return text;
@@ -214,7 +214,9 @@ bool take_places(std::vector<std::string>& words, Places& places) {
 // An image without the extensions that it names is no good one.
 Result<> check_extensions(const Places& places) {
   STEPPE_TRY(const RunningImage running, read_running(places.manifest));
-  STEPPE_TRY(const std::string faults, extension::read_faults(places.extension_states, running.manifest.extensions.size()));
+  // UPGRADE-FROM(0.3.0): that release stages an image without the flavour that `nvidia` implies. It is fetched after the trial.
+  const extension::Names implied = places.chosen_extensions().implied;
+  STEPPE_TRY(const std::string faults, extension::read_faults(places.extension_states, running.manifest.extensions.size(), implied));
   if (!faults.empty()) return {Code::kUnavailable, "this image is not good while its extensions are not: " + faults};
   return {};
 }

@@ -385,7 +385,9 @@ TEST_F(SlotsTest, an_image_needs_its_extensions_to_be_staged_and_to_be_good) {
   EXPECT_EQ(code, 1);
   EXPECT_NE(out.find("not good while its extensions are not: nic refused: signed by a stranger"), std::string::npos) << out;
   EXPECT_EQ(names(), (Names{"steppe-1.0.efi", "steppe-2.0+2-1.efi"}));
-  put(root_ + "/states", extension::encode_states({{"nic", extension::Condition::kMounted, "/x"}}));
+  put(root_ + "/states", extension::encode_states({{"nic", extension::Condition::kMounted, "/x"}, {"nvidia-open", extension::Condition::kMissing, ""}}));
+  EXPECT_TRUE(run({"bless"}).second.contains("nvidia-open missing"));
+  places_.chosen_extensions = [] { return extension::choose(extension::Names{"nic", "nvidia"}, {}); };
   EXPECT_EQ(run({"bless"}).first, 0);
   EXPECT_EQ(names(), (Names{"steppe-1.0.efi", "steppe-2.0.efi"}));
 }
@@ -393,12 +395,22 @@ TEST_F(SlotsTest, an_image_needs_its_extensions_to_be_staged_and_to_be_good) {
 // A new image, and then what it asked for: the natural order.
 TEST_F(SlotsTest, an_image_is_staged_without_the_extensions_that_are_not_used) {
   put(root_ + "/new", make_image("2.0", signer(), 1, "x86-64", {{.name = "gpu", .size = 1}}));
-  places_.chosen_extensions = [] { return std::vector<std::string>{"gpu"}; };
+  places_.chosen_extensions = [] { return extension::choose(extension::Names{"gpu"}, {}); };
   EXPECT_TRUE(run({"stage", root_ + "/new"}).second.contains("needs an extension"));
 
-  places_.chosen_extensions = [] { return std::vector<std::string>{"shares"}; };
+  places_.chosen_extensions = [] { return extension::choose(extension::Names{"shares"}, {}); };
   EXPECT_EQ(run({"stage", root_ + "/new"}).first, 0);
   EXPECT_TRUE(run({"list"}).second.contains(R"("State":"unused")"));
+}
+
+TEST_F(SlotsTest, without_a_list_an_image_is_staged_without_the_drivers_of_absent_cards) {
+  put(root_ + "/new", make_image("2.0", signer(), 1, "x86-64", {{.name = "nvidia", .size = 1}}));
+  places_.chosen_extensions = [] { return extension::choose(std::nullopt, std::vector<boot::GraphicsCard>{{0x10de, 0x2206}}); };
+  EXPECT_TRUE(run({"stage", root_ + "/new"}).second.contains("needs an extension"));
+
+  places_.chosen_extensions = [] { return extension::choose(std::nullopt, {}); };
+  EXPECT_EQ(run({"stage", root_ + "/new"}).first, 0);
+  EXPECT_TRUE(run({"list"}).second.contains(R"("ChoosesExtensions":false,"ChosenExtensions":["!amdgpu",)"));
 }
 
 TEST_F(SlotsTest, a_delta_is_applied_to_a_slot_or_to_an_extension) {

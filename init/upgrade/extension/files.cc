@@ -31,8 +31,6 @@ Result<upgrade::Digest> digest_of(const Found& found) {
 
 }  // namespace
 
-bool is_chosen(const Chosen& chosen, const std::string& name) { return !chosen || std::ranges::contains(*chosen, name); }
-
 std::vector<Found> find_files(const std::vector<std::string>& directories, const upgrade::Extension& named) {
   std::vector<Found> out;
   for (const std::string& directory : directories) {

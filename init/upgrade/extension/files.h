@@ -1,6 +1,5 @@
 #pragma once
 
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -13,10 +12,6 @@ namespace steppe::extension {
 inline const std::vector<std::string> kDirectories = {"/state/extensions", "/efi/EFI/steppe/extensions"};
 
 inline constexpr uint64_t kMaxFile = uint64_t{2} << 30;  // as the builder makes them (image/build/extension.cc)
-
-// The names of the extensions that a machine's configuration asks for. Nullopt stands for all of the image's.
-using Chosen = std::optional<std::vector<std::string>>;
-bool is_chosen(const Chosen& chosen, const std::string& name);
 
 struct Found {
   std::string path;

@@ -68,6 +68,7 @@ cluster netboot enable -network 127.0.0.0/8 0.2.0 >"$work/out" 2>&1 || { bad "ne
 pc 1024 -kernel "$gpu.vmlinuz" -initrd "$gpu.initrd" -append "$(sed -n 's/^kernel [^ ]*\.efi \(.*\) || goto failed$/\1/p' "$gpu.ipxe")" \
   -fw_cfg "name=opt/steppe/config,file=$work/steppe.hcl" "${card[@]}"
 comes_up "a machine without a disk starts"
-eventually "it gets the extensions from the cluster" '^intel-gpu +[0-9a-f]{12} +mounted' steppe machine extension list
+eventually "it gets the extensions from the cluster" '^amdgpu +[0-9a-f]{12} +mounted' steppe machine extension list
+answers "but not the driver of a card that it lacks" '^intel-gpu .* unused' extension list
 eventually "and loads amdgpu" 'amdgpu: Virtual CRAT table create' steppe machine dmesg -n 5000
 end_test
