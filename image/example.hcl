@@ -107,8 +107,12 @@ extension "e100" {
   }
   # NVIDIA's kernel modules, compiled for kernel.package and signed with the image's key (docs/reference/nvidia.md).
   nvidia_driver {
-    package = "nvidia-kernel-dkms"
-    # directory = "NVIDIA-Linux-x86_64-580.95.05/kernel-open" # instead of a package
+    packages = ["nvidia-open-kernel-dkms", "nvidia-kernel-open-dkms"] # the first of these that the repository has
+  }
+  # Files of the same version of the driver. Packages after the first may be missing, but each pattern must match.
+  nvidia_files {
+    packages = ["libcuda1", "firmware-nvidia-gsp"]
+    files    = ["/usr/lib/*.so*", "/usr/lib/firmware/nvidia/*"]
   }
 }
 # made before,
@@ -127,6 +131,9 @@ extension "gpu" {
 archive {
   components = ["non-free-firmware"]                   # parts of it beside those that this host has
   security   = "http://mirror.example.org/debian-security" # its security updates; beside it, unless said; "" for none
+
+  nvidia_repository = ""    # a line of apt's sources, for the packages of nvidia_driver and nvidia_files alone
+  nvidia_branch     = "550" # the newest by default
 }
 
 # The hardening table, which `steppe-image inspect` prints.

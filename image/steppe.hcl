@@ -41,7 +41,11 @@ variable "wifi" {
   default = "none" # the maker of the card: "intel", "realtek", "atheros", "mediatek", "broadcom", or "all"
 }
 variable "nvidia" {
-  default = "none" # NVIDIA's driver, as an extension: "signed" for firmware that has the image's key, "waived" for any other
+  # NVIDIA's driver, as extensions: "debian", or a line of apt's sources for a repository with a newer one, which has a lock of its own.
+  default = "none"
+}
+variable "nvidia_branch" {
+  default = "" # such as "580"; the newest by default
 }
 
 # More extensions, each with "true".
@@ -162,7 +166,9 @@ boot {
 }
 
 archive {
-  components = ["non-free-firmware", "non-free"]
+  components        = ["non-free-firmware", "non-free", "contrib"]
+  nvidia_repository = var.nvidia == "none" || var.nvidia == "debian" ? "" : var.nvidia
+  nvidia_branch     = var.nvidia_branch
 }
 
 root {
@@ -663,71 +669,39 @@ extension "guest-agent" {
   }
 }
 
+# A machine uses this one and one flavour of the modules.
 extension "nvidia" {
-  enabled = { none = false, signed = true, waived = true }[var.nvidia]
+  enabled = var.nvidia != "none"
+  nvidia_files {
+    packages = [
+      "libcuda1", "libcudadebugger1", "libnvidia-ml1", "libnvidia-cfg1", "libnvidia-allocator1", "libnvidia-ptxjitcompiler1",
+      "libnvidia-nvvm4", "libnvidia-gpucomp", "libnvidia-pkcs11-openssl3", "nvidia-opencl-icd", "nvidia-smi", "firmware-nvidia-gsp",
+      # Video.
+      "libnvcuvid1", "libnvidia-encode1", "libnvidia-opticalflow1",
+      # Vulkan, EGL and OptiX.
+      "libglx-nvidia0", "libegl-nvidia0", "libgles-nvidia1", "libgles-nvidia2", "libnvidia-glcore", "libnvidia-eglcore",
+      "libnvidia-glvkspirv", "nvidia-vulkan-common", "nvidia-vulkan-icd", "libnvoptix1", "libnvidia-rtcore",
+      # Only in NVIDIA's repository.
+      "nvidia-driver-cuda", "libnvidia-nvvm704",
+    ]
+    files = [
+      "/usr/lib/*/libcuda.so.1", "/usr/lib/*/libnvidia-ml.so.1", "/usr/lib/*.so*", "/usr/lib/firmware/nvidia/*",
+      "/usr/*/nvidia-smi", "/usr/*/nvoptix.bin", "/usr/share/vulkan/icd.d/*",
+    ]
+  }
+}
+
+extension "nvidia-open" {
+  enabled = var.nvidia != "none"
   nvidia_driver {
-    package = "nvidia-kernel-dkms"
+    packages = ["nvidia-open-kernel-dkms", "nvidia-kernel-open-dkms"] # Debian's name, and NVIDIA's
   }
-  package "firmware-nvidia-gsp" {
-    files = ["/usr/lib/firmware/nvidia/*"]
-  }
-  package "nvidia-smi" {
-    files = ["/usr/lib/nvidia/current/nvidia-smi"]
-  }
-  package "libnvidia-ml1" {
-    files = ["/usr/lib/*/nvidia/current/*"]
-  }
-  package "libcuda1" {
-    files = ["/usr/lib/*/nvidia/current/*"]
-  }
-  package "libnvidia-ptxjitcompiler1" {
-    files = ["/usr/lib/*/nvidia/current/*"]
-  }
-  package "libnvidia-nvvm4" {
-    files = ["/usr/lib/*/nvidia/current/*"]
-  }
-  package "nvidia-opencl-icd" {
-    files = ["/usr/lib/*/nvidia/current/*"]
-  }
-  package "libnvidia-pkcs11-openssl3" {
-    files = ["/usr/lib/*.so*"]
-  }
-  package "libnvidia-cfg1" {
-    files = ["/usr/lib/*.so*"]
-  }
-  package "libnvidia-allocator1" {
-    files = ["/usr/lib/*.so*"]
-  }
-  package "libcudadebugger1" {
-    files = ["/usr/lib/*.so*"]
-  }
-  # Vulkan.
-  package "libglx-nvidia0" {
-    files = ["/usr/lib/*.so*"]
-  }
-  package "libegl-nvidia0" {
-    files = ["/usr/lib/*.so*"]
-  }
-  package "libnvidia-glcore" {
-    files = ["/usr/lib/*.so*"]
-  }
-  package "libnvidia-eglcore" {
-    files = ["/usr/lib/*.so*"]
-  }
-  package "libnvidia-glvkspirv" {
-    files = ["/usr/lib/*.so*"]
-  }
-  package "libnvidia-gpucomp" {
-    files = ["/usr/lib/*.so*"]
-  }
-  package "nvidia-vulkan-common" {
-    files = ["/usr/share/vulkan/icd.d/*"]
-  }
-  package "libnvcuvid1" {
-    files = ["/usr/lib/*/nvidia/current/*"]
-  }
-  package "libnvidia-encode1" {
-    files = ["/usr/lib/*/nvidia/current/*"]
+}
+
+extension "nvidia-closed" {
+  enabled = var.nvidia != "none"
+  nvidia_driver {
+    packages = ["nvidia-kernel-dkms"]
   }
 }
 
@@ -748,14 +722,6 @@ hardening {
   waive "kernel CONFIG_XFS_ONLINE_SCRUB_STATS" {
     enabled = var.kernel == "backports"
     reason  = "its figures are in debugfs, which is not mounted"
-  }
-  waive "argument module.sig_enforce" {
-    enabled = var.nvidia == "waived"
-    reason  = "NVIDIA's modules have to load where the firmware lacks the image's key"
-  }
-  waive "argument lockdown" {
-    enabled = var.nvidia == "waived"
-    reason  = "it refuses modules whose key the kernel does not know, as module.sig_enforce does"
   }
 }
 

@@ -70,8 +70,8 @@ Result<> check_use(const extension::Record& record, const spec::Spec& spec, cons
 
 Result<MadeExtension> make_here(const spec::Spec& spec, const spec::Extension& wanted, const Kernel& kernel, Packages& packages, const Shop& shop,
                                 const Signer* signer, const Report& report) {
-  STEPPE_TRY(fs::Tree tree, wanted.nvidia_driver ? nvidia_root(spec, wanted, kernel, packages, shop, signer, report)
-                                                 : extension_root(wanted, kernel, packages, shop));
+  STEPPE_TRY(fs::Tree tree, wanted.nvidia_driver || wanted.nvidia_files ? nvidia_root(wanted, kernel, packages, shop, signer, report)
+                                                                        : extension_root(wanted, kernel, packages, shop));
   extension::Record record{.name = wanted.name, .version = wanted.version};
   record.holds = holds_of(tree);
   if (record.holds == 0) return Error(Code::kInvalid, "it holds no file: every module that it names is built into the kernel");

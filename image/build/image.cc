@@ -20,6 +20,7 @@
 #include "image/uki/assemble.h"
 #include "init/base/text.h"
 #include "init/boot/first_root.h"
+#include "init/boot/lockdown.h"
 #include "init/io/path_file.h"
 #include "init/sys/kernel/file_access.h"
 #include "init/upgrade/manifest.h"
@@ -222,7 +223,9 @@ Result<Parts> make_parts(const spec::Spec& spec, Shelf shelf, const Shop& shop, 
   report.step("kernel and modules");
   STEPPE_TRY(parts.kernel, take_kernel(spec, packages));
   STEPPE_TRY(const hardening::Table table, decide_hardening(spec, parts.kernel));
-  STEPPE_TRY(const auto arguments, spec::merge_arguments(spec.kernel.arguments, table));
+  STEPPE_TRY(auto arguments, spec::merge_arguments(spec.kernel.arguments, table));
+  STEPPE_TRY(const auto late, spec::late_arguments(spec, table, *parts.kernel.config));
+  std::erase_if(arguments, [&](const std::string& word) { return std::ranges::contains(late, word); });
   parts.arguments = join(arguments, " ");
   fs::Tree whole;
   if (!spec.task_root.packages.empty()) {
@@ -246,6 +249,7 @@ Result<Parts> make_parts(const spec::Spec& spec, Shelf shelf, const Shop& shop, 
   report.step("root");
   STEPPE_TRY(parts.boot, take_boot_programs(spec, packages));
   STEPPE_TRY(fs::Tree root, host_root(spec, parts.kernel, table, packages, shop));
+  if (!late.empty()) STEPPE_TRY_VOID(root.add_file(boot::kLateArgumentsFile, join(late, "\n") + "\n"));
   STEPPE_TRY_VOID(check_firmware(spec, root, parts.extensions));
   STEPPE_TRY(parts.bios, make_bios_loader(spec, packages, shop));
   STEPPE_TRY_VOID(add_loader(spec, parts.boot.loader, parts.bios, root));

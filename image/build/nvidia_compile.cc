@@ -21,20 +21,16 @@ constexpr std::array<const char*, 4> kMakeArguments = {"modules", "NV_KERNEL_MOD
 
 Result<fs::Tree> driver_sources(const spec::NvidiaDriver& driver, Packages& packages) {
   constexpr std::string_view kLandmark = "/nvidia-uvm/nvidia-uvm.Kbuild";
-  fs::Tree from_host;
-  const fs::Tree* tree = &from_host;
-  if (driver.package.empty()) {
-    STEPPE_TRY(from_host, read_host_tree(driver.directory, "source", kMaxDriverBytes));
-    if (from_host.find(std::format("source{}", kLandmark)) != nullptr) return from_host.below("source");
-    return Error(Code::kNotFound, std::format("{} has no {}: name the directory kernel or kernel-open of NVIDIA's "
-                                              "unpacked installer",
-                                              driver.directory, kLandmark.substr(1)));
-  }
-  STEPPE_TRY(tree, packages.open(spec::Role::kExtension, driver.package));
+  const auto locked = spec::locked_nvidia_packages(packages.lock(), driver.packages);
+  if (locked.empty())
+    return Error(Code::kNotFound, std::format("{}: not in the lock; run steppe-image lock", driver.packages.front()));
+
+  const spec::LockedPackage& package = *locked.front();
+  STEPPE_TRY(const fs::Tree* tree, packages.open(package));
   for (const auto& [path, node] : tree->nodes()) {
     if (path.ends_with(kLandmark)) return tree->below(path.substr(0, path.size() - kLandmark.size()));
   }
-  return Error(Code::kNotFound, std::format("{} does not hold the sources of NVIDIA's modules", driver.package));
+  return Error(Code::kNotFound, std::format("{} does not hold the sources of NVIDIA's modules", package.name));
 }
 
 // The version of the compiler that the kernel's configuration names. The headers use no other.
@@ -80,11 +76,33 @@ Result<> unpack_into(const std::string& directory, const fs::Tree& tree, Workben
   return {};
 }
 
+// Linux has added an argument to pci_resize_resource(), also in its stable series. Debian's open modules of version 550
+// lack it. NVIDIA's later versions test for it, and pass 0.
+Result<fs::Tree> adapt_to_kernel(fs::Tree sources, const std::vector<const fs::Tree*>& headers) {
+  constexpr std::string_view kFile = "nvidia/nv-pci.c";
+  constexpr std::string_view kCall = "pci_resize_resource(pci_dev, NV_GPU_BAR1, requested_size";
+  const auto has_argument = [](const fs::Tree* tree) {
+    return std::ranges::any_of(tree->nodes(), [](const auto& entry) {
+      return entry.first.ends_with("/include/linux/pci.h") && entry.second.bytes().contains("int exclude_bars");
+    });
+  };
+  const fs::Node* file = sources.find(kFile);
+  if (file == nullptr || std::ranges::none_of(headers, has_argument)) return sources;
+
+  std::string text(file->bytes());
+  const size_t call = text.find(kCall);
+  if (call == std::string::npos || text.contains("HAS_EXCLUDE_BARS_ARG")) return sources;
+  text.insert(call + kCall.size(), ", 0");
+  STEPPE_TRY_VOID(sources.replace(kFile, fs::Node{.content = fs::make_content(std::move(text))}));
+  return sources;
+}
+
 Result<fs::Tree> run_make(const std::string& work, const std::string& release, const fs::Tree& sources,
                           Packages& packages, Workbench& bench) {
   STEPPE_TRY(const auto headers, packages.all(spec::Role::kHeaders));
   for (const fs::Tree* tree : headers) STEPPE_TRY_VOID(unpack_into(work, *tree, bench));
-  STEPPE_TRY_VOID(unpack_into(work + "/driver", sources, bench));
+  STEPPE_TRY(const fs::Tree adapted, adapt_to_kernel(sources, headers));
+  STEPPE_TRY_VOID(unpack_into(work + "/driver", adapted, bench));
   STEPPE_TRY(const std::string processors, bench.run({.program = "nproc", .arguments = {}}));
   const std::string links = std::format("{}/usr/lib/modules/{}", work, release);
   std::vector<std::string> arguments = {"-s",

@@ -7,10 +7,9 @@
 
 namespace steppe::build {
 
-// extension_root() for an extension with an `nvidia_driver` block: also NVIDIA's modules, signed by `signer`, and those
-// of the kernel that they need. `signer` may be null for an image that waives the check of modules' signatures; for
-// any other that is kInvalid, before anything is compiled.
-Result<fs::Tree> nvidia_root(const spec::Spec& spec, const spec::Extension& extension, Kernel kernel,
-                             Packages& packages, const Shop& shop, const Signer* signer, const Report& report);
+// extension_root() for an extension with an `nvidia_driver` or `nvidia_files` block: also NVIDIA's modules with those
+// of the kernel that they need, and the files of its packages. `signer` signs the modules, and may be null.
+Result<fs::Tree> nvidia_root(const spec::Extension& extension, Kernel kernel, Packages& packages, const Shop& shop,
+                             const Signer* signer, const Report& report);
 
 }  // namespace steppe::build

@@ -166,12 +166,14 @@ std::optional<size_t> PartsList::find(spec::Role role, const std::string& name) 
   return std::nullopt;
 }
 
-std::optional<size_t> PartsList::package_of(const std::string& path, const fs::Node& node) const {
+std::optional<size_t> PartsList::package_of(const std::string& prefix, const std::string& path, const fs::Node& node) const {
   if (const auto owner = owners_.find(node.content.get()); node.content && owner != owners_.end()) return owner->second;
   if (path.ends_with(".ko") && path.contains("/extra/nvidia")) {
     for (const spec::Extension& one : spec_.extensions) {
-      if (one.nvidia_driver && !one.nvidia_driver->package.empty())
-        return find(spec::Role::kExtension, one.nvidia_driver->package);
+      if (!one.nvidia_driver || !prefix.ends_with("/" + one.name + "/")) continue;
+      for (const std::string& name : one.nvidia_driver->packages) {
+        if (const auto package = find(spec::Role::kNvidia, name)) return package;
+      }
     }
     return std::nullopt;
   }
@@ -191,7 +193,7 @@ void PartsList::own(size_t package, const fs::Tree& tree) {
 void PartsList::add(const std::string& prefix, const fs::Tree& tree) {
   for (const auto& [path, node] : tree.nodes()) {
     if (node.kind != fs::NodeKind::kFile || path == kListedItself) continue;
-    parts_.files.push_back({prefix + path, node.content, package_of(path, node)});
+    parts_.files.push_back({prefix + path, node.content, package_of(prefix, path, node)});
   }
 }
 

@@ -44,7 +44,7 @@ class PartsList {
   const ImageParts& parts() const { return parts_; }
 
  private:
-  std::optional<size_t> package_of(const std::string& path, const fs::Node& node) const;
+  std::optional<size_t> package_of(const std::string& prefix, const std::string& path, const fs::Node& node) const;
   std::optional<size_t> find(spec::Role role,
                              const std::string& name) const;  // "": the first of the role
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "image/build/nvidia_packages.h"
 #include "image/build/sources.h"
 #include "image/fs/tar.h"
 #include "image/sign/key.h"
@@ -43,24 +44,43 @@ std::string file_name(const spec::LockedPackage& package) {
 Store::Store(std::string directory, spec::Architecture architecture, spec::Archive archive, Workbench& workbench, const Report& report)
     : directory_(std::move(directory)), architecture_(architecture), archive_(std::move(archive)), workbench_(workbench), report_(report) {}
 
+Store& Store::source_of(spec::Role role) {
+  if (role != spec::Role::kNvidia || archive_.nvidia_repository.empty()) return *this;
+  if (!nvidia_store_) {
+    nvidia_store_ = std::make_unique<Store>(directory_, architecture_, archive_, workbench_, report_);
+    nvidia_store_->is_nvidia_store_ = true;
+  }
+  return *nvidia_store_;
+}
+
+std::string Store::state_name() const { return is_nvidia_store_ ? "nvidia" : std::string(spec::architecture_name(architecture_)); }
+
 std::vector<std::string> Store::apt_options() const {
   const std::string apt = directory_ + "/apt", name(spec::architecture_name(architecture_));
   std::vector<std::string> out;
   for (const std::string& option :
-       {"Dir::State=" + apt + "/state-" + name, "Dir::State::status=" + apt + "/status",
-        "Dir::Cache=" + apt + "/cache-" + name, std::string("APT::Sandbox::User=root"), "APT::Architecture=" + name,
+       {"Dir::State=" + apt + "/state-" + state_name(), "Dir::State::status=" + apt + "/status",
+        "Dir::Cache=" + apt + "/cache-" + state_name(), std::string("APT::Sandbox::User=root"), "APT::Architecture=" + name,
         "APT::Architectures=" + name, std::string("APT::Install-Recommends=false"),
         std::string("Acquire::Languages=none"), std::string("Acquire::Retries=3")}) {
     out.emplace_back("-o");
     out.push_back(option);
   }
-  if (own_sources_) out.insert(out.end(), {"-o", "Dir::Etc::sourcelist=" + apt + "/sources-" + name + ".list"});
+  if (own_sources_) out.insert(out.end(), {"-o", "Dir::Etc::sourcelist=" + apt + "/sources-" + state_name() + ".list"});
+  if (is_nvidia_store_) out.insert(out.end(), {"-o", "Dir::Etc::sourceparts=-"});
   return out;
 }
 
 // The host's sources.list with more behind it; what lies in sources.list.d counts as it is.
 Result<> Store::add_sources() {
   constexpr const char* kList = "/etc/apt/sources.list";
+  STEPPE_TRY(const kernel::Beneath store, open_directory(directory_));
+  const std::string own_list = std::format("apt/sources-{}.list", state_name());
+  if (is_nvidia_store_) {
+    own_sources_ = true;
+    return store.write(own_list, as_bytes(archive_.nvidia_repository + "\n"), 0644);
+  }
+
   std::vector<std::string> words = apt_options();
   words.insert(words.end(), {"indextargets", "--no-release-info", "--format", std::string(kSourceFormat), "Created-By: Packages"});
   STEPPE_TRY(const std::string sources, workbench_.run({.program = "apt-get", .arguments = std::move(words)}).wrap(kList));
@@ -69,15 +89,14 @@ Result<> Store::add_sources() {
   if (io::kind_of_path(kList) == io::PathKind::kFile) {
     STEPPE_TRY(list, io::read_path(kList, Bytes::mib(1)));
   }
-  STEPPE_TRY(const kernel::Beneath store, open_directory(directory_));
-  STEPPE_TRY_VOID(store.write(std::format("apt/sources-{}.list", spec::architecture_name(architecture_)), as_bytes(list + "\n" + more), 0644));
+  STEPPE_TRY_VOID(store.write(own_list, as_bytes(list + "\n" + more), 0644));
   own_sources_ = true;
   return {};
 }
 
 Result<> Store::prepare() {
   if (lists_) return {};
-  const std::string name(spec::architecture_name(architecture_));
+  const std::string name = state_name();
   STEPPE_TRY(const kernel::Beneath store, open_directory(directory_));
   for (const std::string& path : {std::string("debs"), std::string("apt/incoming"),
                                   "apt/state-" + name + "/lists/partial", "apt/cache-" + name + "/archives/partial"})
@@ -94,6 +113,7 @@ Result<> Store::read_lists() {
   // Otherwise apt says nothing of a source that it cannot reach.
   words.insert(words.end(), {"-q", "-o", "APT::Update::Error-Mode=any", "update"});
   auto updated = workbench_.run({.program = "apt-get", .arguments = std::move(words)});
+  if (!updated.ok() && is_nvidia_store_) return std::move(updated).error().wrap("package lists of archive.nvidia_repository");
   if (!updated.ok()) return std::move(updated).error().wrap("package lists (network, /etc/apt/sources.list; a mirror without Debian's security updates takes archive { security = ADDRESS } in the spec)");
   return added;
 }
@@ -182,6 +202,29 @@ Result<> Store::resolve_programs(const spec::Spec& spec, spec::Lock& lock) {
   return {};
 }
 
+Result<> Store::resolve_nvidia(const spec::Spec& spec, spec::Lock& lock) {
+  const spec::NvidiaPackages wanted = spec::nvidia_packages(spec);
+  if (wanted.sources.empty() && wanted.files.empty()) return {};
+  STEPPE_TRY_VOID(prepare());
+  if (!lists_->ok()) return lists_->error();
+
+  std::vector<std::string> words{"madison"};
+  for (const auto& [role, name] : lock.asked) {
+    if (role == spec::Role::kNvidia && !name.contains(':')) words.push_back(name);
+  }
+  STEPPE_TRY(const std::string versions, apt("apt-cache", std::move(words)));
+  STEPPE_TRY(const auto chosen, choose_nvidia_packages(wanted, archive_.nvidia_branch, versions));
+  report_.step(std::format("NVIDIA's driver is {}", chosen.front().version));
+
+  words = {"download", "--print-uris"};
+  for (const spec::LockedPackage& one : chosen) words.push_back(one.name + "=" + one.version);
+  spec::Lock own;
+  STEPPE_TRY(own.packages, ask(spec::Role::kNvidia, "apt-get", std::move(words)));
+  STEPPE_TRY_VOID(download_all(own));
+  lock.packages.insert(lock.packages.end(), own.packages.begin(), own.packages.end());
+  return {};
+}
+
 Result<std::string> Store::download(const spec::LockedPackage& package, Turn turn) {
   report_.step(std::format("fetching {} {}", package.name, package.version));
   const std::string incoming = directory_ + "/apt/incoming";
@@ -218,7 +261,7 @@ Result<> Store::download_all(spec::Lock& lock) {
   words.insert(words.end(), {"-q", "download"});
   std::map<std::string, std::string> digests;  // by file name
   for (const spec::LockedPackage& package : lock.packages) {
-    if (digests.emplace(file_name(package), "").second) words.push_back(package.name + "=" + package.version);
+    if (package.digest.empty() && digests.emplace(file_name(package), "").second) words.push_back(package.name + "=" + package.version);
   }
   if (digests.empty()) return {};
 
@@ -227,7 +270,9 @@ Result<> Store::download_all(spec::Lock& lock) {
   for (auto& [name, digest] : digests) {
     STEPPE_TRY(digest, take_incoming(name));
   }
-  for (spec::LockedPackage& package : lock.packages) package.digest = digests.at(file_name(package));
+  for (spec::LockedPackage& package : lock.packages) {
+    if (package.digest.empty()) package.digest = digests.at(file_name(package));
+  }
   return {};
 }
 
@@ -238,7 +283,7 @@ Result<spec::Lock> Store::resolve(const spec::Spec& spec) {
   std::vector<std::string> tasks = {"install", "-y", "-q", "--print-uris", "--no-install-recommends"};
   bool task_root = false;
   for (const auto& [role, name] : lock.asked) {
-    if (role == spec::Role::kPrograms) continue;
+    if (role == spec::Role::kPrograms || role == spec::Role::kNvidia) continue;
     if (role == spec::Role::kTask) {
       tasks.push_back(name);
       task_root = true;
@@ -266,6 +311,7 @@ Result<spec::Lock> Store::resolve(const spec::Spec& spec) {
     spec::leave_out(spec.task_root, lock);
   }
   STEPPE_TRY_VOID(resolve_programs(spec, lock));
+  STEPPE_TRY_VOID(source_of(spec::Role::kNvidia).resolve_nvidia(spec, lock).wrap("NVIDIA's driver"));
   STEPPE_TRY_VOID(download_all(lock));
   std::ranges::sort(lock.packages);
   return lock;
@@ -281,10 +327,11 @@ Result<std::vector<spec::LockedPackage>> Store::fetch(const spec::Lock& lock) {
   std::erase_if(missing, [&](const spec::LockedPackage& one) { return io::kind_of_path(deb_path(one.digest)) == io::PathKind::kFile; });
   for (size_t i = 0; i < missing.size(); ++i) {
     const spec::LockedPackage& package = missing[i];
-    STEPPE_TRY_VOID(prepare());
-    const Result<std::string> digest = download(package, {i, missing.size()});
-    if (!digest.ok() && !lists_->ok()) return lists_->error();
-    if (!digest.ok() && !is_listed(package)) {
+    Store& source = source_of(package.role);
+    STEPPE_TRY_VOID(source.prepare());
+    const Result<std::string> digest = source.download(package, {i, missing.size()});
+    if (!digest.ok() && !source.lists_->ok()) return source.lists_->error();
+    if (!digest.ok() && !source.is_listed(package)) {
       gone.push_back(package);
       continue;
     }

@@ -2,6 +2,7 @@
 
 #include <functional>
 #include <map>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -58,11 +59,16 @@ class Store {
   // The packages that one line "asked ROLE NAME" stands for; not for kTask.
   Result<std::vector<std::string>> packages_for(spec::Role role, const std::string& name);
   Result<> resolve_programs(const spec::Spec& spec, spec::Lock& lock);
+  Result<> resolve_nvidia(const spec::Spec& spec, spec::Lock& lock);
+  // The store whose apt offers packages of this role. A repository for NVIDIA's driver has one of its own, with the same
+  // directory, so that it can supply nothing else.
+  Store& source_of(spec::Role role);
+  std::string state_name() const;
   struct Turn {
     size_t index = 0, count = 1;  // of the packages that are fetched
   };
   Result<std::string> download(const spec::LockedPackage& package, Turn turn);  // its digest
-  Result<> download_all(spec::Lock& lock);                                        // sets the digests
+  Result<> download_all(spec::Lock& lock);                                        // sets the digests that are empty
   Result<std::string> take_incoming(const std::string& name);                     // moves a download into the store; its digest
   bool is_listed(const spec::LockedPackage& package);                                // whether the archive has it in this version
   Result<std::string> unpack(const spec::LockedPackage& package);  // a tar archive
@@ -75,6 +81,8 @@ class Store {
   Workbench& workbench_;
   const Report& report_;
   std::optional<Result<>> lists_;
+  std::unique_ptr<Store> nvidia_store_;
+  bool is_nvidia_store_ = false;
   bool own_sources_ = false, keeps_unpacked_ = false;
 };
 

@@ -4,6 +4,7 @@
 #include <format>
 
 #include "init/base/text.h"
+#include "init/boot/lockdown.h"
 #include "init/machine/hardening/kernel_config.h"
 #include "init/machine/hardening/read_back.h"
 
@@ -166,6 +167,22 @@ Result<std::vector<std::string>> merge_arguments(const std::vector<std::string>&
     return Error(Code::kInvalid, std::format("the kernel's arguments take {} bytes with those of the hardening "
         "table, and it reads {}: shorten kernel.arguments", size, kMaxArguments));
   return out;
+}
+
+Result<std::vector<std::string>> late_arguments(const Spec& spec, const Table& table, std::string_view kernel_config) {
+  std::vector<std::string> late;
+  if (std::ranges::none_of(spec.extensions, [](const Extension& one) { return one.nvidia_driver.has_value(); })) return late;
+
+  const std::vector<std::string> given = hardening::command_words(join(spec.kernel.arguments, " "));
+  for (const std::string_view name : boot::kLateArguments) {
+    const Row* row = table.find(Kind::kArgument, name);
+    if (row != nullptr && row->applied && !std::ranges::contains(given, as_word(*row))) late.push_back(as_word(*row));
+  }
+
+  if (!late.empty() && !kernel_config.contains("\nCONFIG_LOCK_DOWN_IN_EFI_SECURE_BOOT=y\n"))
+    return Error(Code::kInvalid, std::format("this kernel does not lock itself down under Secure Boot, so it cannot wait for NVIDIA's "
+                                             "modules: add \"{}\" to kernel.arguments, and the image's key to db", join(late, " ")));
+  return late;
 }
 
 }  // namespace steppe::spec

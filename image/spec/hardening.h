@@ -56,4 +56,8 @@ Result<hardening::Table> decide_hardening(const Spec& spec, const HardeningInput
 inline constexpr size_t kMaxArguments = 2047;
 Result<std::vector<std::string>> merge_arguments(const std::vector<std::string>& given, const hardening::Table& table);
 
+// The arguments that PID 1 raises instead (init/boot/lockdown.h), as NAME=VALUE. Only an image with NVIDIA's modules has any, and
+// none that kernel.arguments names. kInvalid: its kernel would not lock itself down under Secure Boot.
+Result<std::vector<std::string>> late_arguments(const Spec& spec, const hardening::Table& table, std::string_view kernel_config);
+
 }  // namespace steppe::spec

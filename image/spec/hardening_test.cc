@@ -223,5 +223,23 @@ TEST(Hardening, TheSpecReadsWaivers) {
   EXPECT_NE(without.error().message().find("why this image does without"), std::string::npos) << without.error().message();
 }
 
+TEST(Hardening, only_an_image_with_nvidias_modules_raises_arguments_late) {
+  using Words = std::vector<std::string>;
+  const hardening::Table table{.kernel = "6.12",
+                               .rows = {{.kind = Kind::kArgument, .name = "lockdown", .value = "integrity"},
+                                        {.kind = Kind::kArgument, .name = "module.sig_enforce", .value = "1"},
+                                        {.kind = Kind::kArgument, .name = "pti", .value = "on"}}};
+  const std::string config = "\nCONFIG_LOCK_DOWN_IN_EFI_SECURE_BOOT=y\n";
+  Spec spec;
+  EXPECT_EQ(*late_arguments(spec, table, config), Words{});
+
+  spec.extensions.emplace_back().nvidia_driver.emplace();
+  EXPECT_EQ(*late_arguments(spec, table, config), (Words{"module.sig_enforce=1", "lockdown=integrity"}));
+  EXPECT_TRUE(late_arguments(spec, table, "").error().message().contains("does not lock itself down"));
+
+  spec.kernel.arguments = {"module.sig_enforce=1 lockdown=integrity"};
+  EXPECT_EQ(*late_arguments(spec, table, ""), Words{});
+}
+
 }  // namespace
 }  // namespace steppe::spec

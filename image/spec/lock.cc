@@ -17,10 +17,10 @@ bool plain(std::string_view text) {
 }
 
 Result<Role> parse_role(std::string_view text) {
-  for (const Role role : {Role::kKernel, Role::kRoot, Role::kTask, Role::kExtension, Role::kBoot, Role::kHeaders, Role::kPrograms}) {
+  for (const Role role : {Role::kKernel, Role::kRoot, Role::kTask, Role::kExtension, Role::kBoot, Role::kHeaders, Role::kPrograms, Role::kNvidia}) {
     if (role_name(role) == text) return role;
   }
-  return Error(Code::kInvalid, std::format("expected kernel, root, task, extension, boot, headers or programs, found \"{}\"", text));
+  return Error(Code::kInvalid, std::format("expected kernel, root, task, extension, boot, headers, programs or nvidia, found \"{}\"", text));
 }
 
 Result<> parse_line(std::string_view line, Lock& lock) {
@@ -60,6 +60,7 @@ std::string_view role_name(Role role) {
     case Role::kBoot: return "boot";
     case Role::kHeaders: return "headers";
     case Role::kPrograms: return "programs";
+    case Role::kNvidia: return "nvidia";
   }
   return "";
 }
@@ -98,9 +99,22 @@ Result<Lock> parse_lock(std::string_view text, const std::string& file) {
 
 namespace {
 
-void add_driver_packages(const Spec& spec, const NvidiaDriver& driver, std::vector<std::pair<Role, std::string>>& out) {
-  out.emplace_back(Role::kHeaders, spec.kernel.package);
-  if (!driver.package.empty()) out.emplace_back(Role::kExtension, driver.package);
+NvidiaPackages with_enabled(const Spec& spec, NvidiaPackages packages) {
+  for (const Extension& extension : spec.extensions) {
+    if (extension.nvidia_driver) packages.sources.push_back(extension.nvidia_driver->packages);
+    if (extension.nvidia_files) packages.files.push_back(extension.nvidia_files->packages);
+  }
+  return packages;
+}
+
+void add_nvidia_packages(const Spec& spec, const NvidiaPackages& packages, std::vector<std::pair<Role, std::string>>& out) {
+  if (!packages.sources.empty()) out.emplace_back(Role::kHeaders, spec.kernel.package);
+  for (const auto* lists : {&packages.sources, &packages.files}) {
+    for (const TextList& names : *lists) {
+      for (const std::string& name : names) out.emplace_back(Role::kNvidia, name);
+      if (!spec.archive.nvidia_branch.empty()) out.emplace_back(Role::kNvidia, "branch:" + spec.archive.nvidia_branch);
+    }
+  }
 }
 
 std::vector<std::pair<Role, std::string>> used_packages(const Spec& spec) {
@@ -111,8 +125,8 @@ std::vector<std::pair<Role, std::string>> used_packages(const Spec& spec) {
   for (const Bundle& one : spec.bundles) out.emplace_back(Role::kRoot, one.package);
   for (const Extension& extension : spec.extensions) {
     for (const PackageFiles& one : extension.packages) out.emplace_back(Role::kExtension, one.package);
-    if (extension.nvidia_driver) add_driver_packages(spec, *extension.nvidia_driver, out);
   }
+  add_nvidia_packages(spec, with_enabled(spec, {}), out);
   for (const std::string& name : spec.task_root.packages) out.emplace_back(Role::kTask, name);
   for (const PackageFiles& one : spec.boot.microcode) out.emplace_back(Role::kBoot, one.package);
   for (const std::string_view name : kBiosPackages) {
@@ -143,12 +157,24 @@ std::map<std::string, TaskRoot> program_layers(const Spec& spec) {
   return out;
 }
 
+NvidiaPackages nvidia_packages(const Spec& spec) { return with_enabled(spec, spec.disabled.nvidia); }
+
+std::vector<const LockedPackage*> locked_nvidia_packages(const Lock& lock, const TextList& names) {
+  std::vector<const LockedPackage*> out;
+  for (const std::string& name : names) {
+    for (const LockedPackage& one : lock.packages) {
+      if (one.role == Role::kNvidia && one.name == name) out.push_back(&one);
+    }
+  }
+  return out;
+}
+
 std::vector<std::pair<Role, std::string>> wanted_packages(const Spec& spec) {
   std::vector<std::pair<Role, std::string>> out = used_packages(spec);
   for (const PackageFiles& one : spec.disabled.root) out.emplace_back(Role::kRoot, one.package);
   for (const PackageFiles& one : spec.disabled.extensions) out.emplace_back(Role::kExtension, one.package);
   for (const PackageFiles& one : spec.disabled.microcode) out.emplace_back(Role::kBoot, one.package);
-  for (const NvidiaDriver& one : spec.disabled.nvidia_drivers) add_driver_packages(spec, one, out);
+  add_nvidia_packages(spec, spec.disabled.nvidia, out);
   for (const auto& [extension, layer] : program_layers(spec)) {
     for (const std::string& name : layer.packages) out.emplace_back(Role::kPrograms, std::format("{}:{}", extension, name));
   }
@@ -180,7 +206,7 @@ void leave_out(const TaskRoot& task_root, Lock& lock) {
 std::string lock_path(const Spec& spec) {
   std::string_view stem = spec.file;
   if (stem.ends_with(".hcl")) stem.remove_suffix(4);
-  const std::string_view ending = spec.archive.backports ? "backports.lock" : "lock";
+  const std::string ending = std::format("{}{}lock", spec.archive.backports ? "backports." : "", spec.archive.nvidia_repository.empty() ? "" : "nvidia.");
   if (spec.image.architecture == Architecture::kAmd64) return std::format("{}.{}", stem, ending);
   return std::format("{}.{}.{}", stem, architecture_name(spec.image.architecture), ending);
 }

@@ -161,13 +161,29 @@ void read_root(Body& body, const Place& place, Spec& spec) {
   });
 }
 
-void read_nvidia_driver(Body& body, const Place& place, const Spec& spec, NvidiaDriver& driver) {
-  body.text("package", driver.package);
-  place.path(body, "directory", driver.directory);
-  if (driver.package.empty() == driver.directory.empty())
-    body.missing("package", "either the package with the modules' sources or their directory");
+void read_nvidia_driver(Body& body, const Spec& spec, NvidiaDriver& driver) {
+  body.texts("packages", driver.packages);
+  if (driver.packages.empty()) body.missing("packages", "the names of the package with the modules' sources");
   if (!spec.kernel.directory.empty())
-    body.bad("package", "the modules are compiled with the headers of kernel.package; kernel.directory has none");
+    body.bad("packages", "the modules are compiled with the headers of kernel.package; kernel.directory has none");
+}
+
+void read_nvidia_files(Body& body, NvidiaFiles& files) {
+  body.texts("packages", files.packages);
+  if (files.packages.empty()) body.missing("packages", "where the files come from");
+  body.texts("files", files.files);
+  if (files.files.empty()) body.missing("files", "patterns of the packages' paths");
+}
+
+void read_nvidia_archive(Body& body, Archive& archive) {
+  const std::string& line = archive.nvidia_repository;
+  body.text("nvidia_repository", archive.nvidia_repository);
+  if (!line.empty() && (!line.starts_with("deb ") || !line.contains(":/") || line.contains('\n')))
+    body.bad("nvidia_repository", "expected a line of apt's sources, such as \"deb [signed-by=/keys/nvidia.gpg] https://example.org/debian13/x86_64/ /\"");
+
+  body.text("nvidia_branch", archive.nvidia_branch);
+  if (archive.nvidia_branch.find_first_not_of("0123456789.") != std::string::npos)
+    body.bad("nvidia_branch", "expected a number such as 580, or a version such as 580.95.05");
 }
 
 void read_task_root(Body& body, TaskRoot& root) {
@@ -179,15 +195,16 @@ void read_task_root(Body& body, TaskRoot& root) {
 
 void add_extension(Body& body, Extension extension, Spec& spec) {
   const bool enabled = read_enabled(body);
-  if (extension.nvidia_driver && spec.image.architecture != Architecture::kAmd64) {
-    if (enabled) body.bad("enabled", "NVIDIA's modules are compiled for amd64 images only");
+  if ((extension.nvidia_driver || extension.nvidia_files) && spec.image.architecture != Architecture::kAmd64) {
+    if (enabled) body.bad("enabled", "NVIDIA's driver is for amd64 images only");
     return;
   }
   if (enabled) return spec.extensions.push_back(std::move(extension));
   Spec::Disabled& disabled = spec.disabled;
   disabled.extensions.insert(disabled.extensions.end(), extension.packages.begin(), extension.packages.end());
   if (!extension.programs.packages.empty()) disabled.programs[extension.name] = extension.programs;
-  if (extension.nvidia_driver) disabled.nvidia_drivers.push_back(*extension.nvidia_driver);
+  if (extension.nvidia_driver) disabled.nvidia.sources.push_back(extension.nvidia_driver->packages);
+  if (extension.nvidia_files) disabled.nvidia.files.push_back(extension.nvidia_files->packages);
 }
 
 void read_extension(Body& body, const Place& place, const std::string& name, Spec& spec) {
@@ -208,10 +225,11 @@ void read_extension(Body& body, const Place& place, const std::string& name, Spe
   body.labelled("file", [&](Body& inner, const std::string& label) { read_file(inner, place, label, extension.files); });
   body.labelled("link", [&](Body& inner, const std::string& label) { read_link(inner, label, extension.links); });
   body.block("nvidia_driver",
-             [&](Body& inner) { read_nvidia_driver(inner, place, spec, extension.nvidia_driver.emplace()); });
+             [&](Body& inner) { read_nvidia_driver(inner, spec, extension.nvidia_driver.emplace()); });
+  body.block("nvidia_files", [&](Body& inner) { read_nvidia_files(inner, extension.nvidia_files.emplace()); });
   body.block("programs", [&](Body& inner) { read_task_root(inner, extension.programs); });
   const bool holds = !extension.modules.empty() || !extension.packages.empty() || !extension.files.empty() ||
-                     extension.nvidia_driver || !extension.programs.packages.empty();
+                     extension.nvidia_driver || extension.nvidia_files || !extension.programs.packages.empty();
   const int ways = (holds ? 1 : 0) + (extension.file.empty() ? 0 : 1) + (elsewhere ? 1 : 0);
   if (ways != 1) body.missing("path", "one of: what it holds (modules, package, file), the path of one made elsewhere, or sha256 and size of one");
   if (!is_name(name)) body.bad("version", std::format("the name \"{}\" is not at most 32 of a-z, 0-9 and '-'", name));
@@ -266,6 +284,7 @@ void read_all(Body& body, const Place& place, Spec& spec) {
     inner.texts("components", spec.archive.components);
     for (const std::string& one : spec.archive.components)
       if (!is_name(one)) inner.bad("components", std::format("\"{}\" is no component of Debian's archive", one));
+    read_nvidia_archive(inner, spec.archive);
     std::string security;
     if (!inner.text("security", security)) return;
     if (!security.empty() && !is_address(security)) inner.bad("security", "expected an address such as \"http://mirror.example.org/debian-security\", or \"\" for none");

@@ -90,8 +90,16 @@ struct TaskRoot {
 
 // The sources of NVIDIA's kernel modules, which are compiled for the image's kernel.
 struct NvidiaDriver {
-  std::string package;    // Debian's
-  std::string directory;  // instead: `kernel` or `kernel-open` of NVIDIA's installer
+  TextList packages;  // the names that their package has in various repositories
+};
+// Libraries, firmware and programs of the same version of NVIDIA's driver.
+struct NvidiaFiles {
+  TextList packages;  // the first must exist; others that this version lacks are left out
+  TextList files;     // patterns, each of which some package has
+};
+// The lists of packages in blocks of these two kinds.
+struct NvidiaPackages {
+  std::vector<TextList> sources, files;
 };
 
 // A signed read-only file system that the image names and does not hold (init/upgrade/extension/record.h): made elsewhere (`file`, or
@@ -107,6 +115,7 @@ struct Extension {
   std::vector<File> files;
   std::vector<Link> links;
   std::optional<NvidiaDriver> nvidia_driver;
+  std::optional<NvidiaFiles> nvidia_files;
   TaskRoot programs;  // a layer over the task root
   bool made_here() const { return file.empty() && digest.empty(); }
 };
@@ -136,6 +145,8 @@ struct Archive {  // Debian's, where packages come from: as the build host's apt
   TextList components;                  // beside those of the build host: "non-free-firmware"
   std::optional<std::string> security;  // where its security updates are; empty for none; unsaid: beside it
   bool backports = false;               // the kernel comes from Debian's backports
+  std::string nvidia_repository = {};   // a line of sources.list(5), for the packages of NVIDIA's driver alone; empty: Debian's
+  std::string nvidia_branch = {};       // "580"; empty: the newest
 };
 
 // kStrict: every row of the hardening table. kStandard: without those that slow every task or stop monitors.
@@ -161,7 +172,7 @@ struct Spec {
   // Packages of blocks with `enabled = false`. They are locked all the same, so that one lock serves all variants of a spec.
   struct Disabled {
     std::vector<PackageFiles> root, extensions, microcode;
-    std::vector<NvidiaDriver> nvidia_drivers;
+    NvidiaPackages nvidia;
     std::map<std::string, TaskRoot> programs;  // by extension
   } disabled;
   HardeningLevel hardening_level = HardeningLevel::kStrict;

@@ -115,7 +115,7 @@ TEST(Spec, SaysWhatIsWrongAndWhere) {
       {"  size   = 4096", "", "size must be set"},
       {"{ path = \"far.ext\" }", "{}", "path must be set: one of"},
       {"{ path = \"far.ext\" }", "{\n path = \"far.ext\"\n modules = [\"x\"]\n}", "path must be set: one of"},
-      {"{ path = \"far.ext\" }", "{\n nvidia_driver {}\n}", "sources or their directory"},
+      {"{ path = \"far.ext\" }", "{\n nvidia_driver {}\n}", "the package with the modules' sources"},
       {"extension \"far\"", "extension \"FAR\"", "at most 32 of a-z"},
       {"[\"non-free-firmware\"]", "[\"../x\"]", "no component"},
       {"\"http://mirror/", "\"http://mirror/ trixie", "an address such as"},
@@ -221,11 +221,11 @@ TEST(Product, IsStrictOnlyWhenAsked) {
   EXPECT_EQ(parse_spec(text, "image/steppe.hcl", {{"hardening", "strict"}})->hardening_level, HardeningLevel::kStrict);
 }
 
-TEST(Product, OnlyAnImageWithNvidiasDriverTakesHeadersOrWaivesMoreThanXfs) {
+TEST(Product, OnlyAnImageWithNvidiasDriverTakesItsPackages) {
   const std::string text = *io::read_path("image/steppe.hcl", Bytes::mib(1));
   const Lock whole = *parse_lock(*io::read_path("image/steppe.lock", Bytes::mib(1)), "steppe.lock");
   const std::string kernel = std::ranges::find(whole.packages, Role::kKernel, &LockedPackage::role)->version;
-  for (const std::string nvidia : {"none", "signed", "waived"}) {
+  for (const std::string nvidia : {"none", "debian"}) {
     const Spec spec = *parse_spec(text, "image/steppe.hcl", {{"nvidia", nvidia}});
     Lock lock = whole;
     EXPECT_TRUE(check_lock(spec, lock, "steppe.lock").ok()) << nvidia;
@@ -233,11 +233,22 @@ TEST(Product, OnlyAnImageWithNvidiasDriverTakesHeadersOrWaivesMoreThanXfs) {
     const auto is_headers = [&](const LockedPackage& one) { return one.role == Role::kHeaders && one.version == kernel; };
     EXPECT_EQ(std::ranges::count_if(lock.packages, is_headers), nvidia == "none" ? 0 : 3) << nvidia;
     EXPECT_EQ(std::ranges::contains(lock.packages, "nvidia-kernel-dkms", &LockedPackage::name), nvidia != "none");
-    EXPECT_EQ(spec.waivers.size(), nvidia == "waived" ? 3u : 1u) << nvidia;
+    EXPECT_EQ(spec.waivers.size(), 1u) << nvidia;
   }
-  const auto arm = parse_spec(text, "image/steppe.hcl", {{"nvidia", "signed"}, {"arch", "arm64"}});
+  const auto arm = parse_spec(text, "image/steppe.hcl", {{"nvidia", "debian"}, {"arch", "arm64"}});
   ASSERT_FALSE(arm.ok());
   EXPECT_TRUE(arm.error().message().contains("for amd64 images only")) << arm.error().message();
+}
+
+TEST(Product, AnotherDriverOfNvidiasNeedsAnotherLock) {
+  const std::string text = *io::read_path("image/steppe.hcl", Bytes::mib(1));
+  const auto parse = [&](const Variables& variables) { return parse_spec(text, "image/steppe.hcl", variables); };
+  EXPECT_EQ(lock_path(*parse({{"nvidia", "deb https://example.org/ /"}})), "image/steppe.nvidia.lock");
+  EXPECT_TRUE(parse({{"nvidia", "waived"}}).error().message().contains("expected a line of apt's sources"));
+  EXPECT_TRUE(parse({{"nvidia_branch", "new"}}).error().message().contains("expected a number"));
+
+  const Lock lock = *parse_lock(*io::read_path("image/steppe.lock", Bytes::mib(1)), "steppe.lock");
+  EXPECT_TRUE(check_lock(*parse({{"nvidia_branch", "580"}}), lock, "steppe.lock").error().message().contains("+branch:580"));
 }
 
 TEST(Product, EachKernelHasItsLock) {

@@ -1,57 +1,13 @@
 #!/usr/bin/env bash
-# (long) NVIDIA's modules: compiled once for the locked kernel, signed, and loaded with the key in db or the check waived.
+# (long) NVIDIA's modules load from the product's extensions without a key in db, and the kernel is locked down before a task runs.
+#
+# The cards are stand-ins with NVIDIA's PCI ids, which the driver probes and gives up. It stays loaded all the same on a
+# machine with an NVSwitch, so a guest has a stand-in for that too, unless its load is to fail.
 . "$(dirname "$0")/../lib/image_guest.sh"
 . "$(dirname "$0")/../lib/product.sh"
-kernel=$(awk '$1 == "package" && $2 == "kernel" {print substr($3, 13)}' /src/image/steppe.lock)
-made=steppe-0.1.0-amd64
-expect() { if "${@:2}" >"$work/said" 2>&1; then ok "$1"; else bad "$1: ${*:2}"; tail -n 30 "$work/said" "$work/out"; fi; }
+clang-19 -shared -fPIC -o "$work/cards.so" /src/tests/integration/programs/stand_in_pci.c || exit 1
 
-# ---- The modules alone
-
-waivers='hardening {
-  waive "argument module.sig_enforce" { reason = "no key" }
-  waive "argument lockdown" { reason = "no key" }
-}'
-# modules NAME SOURCES [MORE-HCL]: builds an extension of nothing else into $work/NAME, from the product's packages.
-modules() {
-  cat >"$work/$1.hcl" <<HCL
-image { version = "0.1.0" }
-kernel { package = "linux-image-amd64" }
-boot { init = "$bin/steppe-init" }
-archive { components = ["non-free"] }
-compression { level = 1 }
-extension "nvidia" {
-  nvidia_driver { $2 }
-}
-${3:-}
-HCL
-  local wanted='^steppe-lock|^[a-z]+ (kernel|headers) '
-  [[ $2 != package* ]] || wanted+='| nvidia-kernel-dkms'
-  grep -E "$wanted" /src/image/steppe.lock >"$work/$1.lock"
-  with_package_store "$bin/steppe-image" build "$work/$1.hcl" -only-extensions -o "$work/$1" >"$work/out" 2>&1
-}
-modules unsigned 'package = "nvidia-kernel-dkms"'
-expect "modules that no kernel would load are refused" grep -q 'would be unsigned.*-sign KEYS' "$work/out"
-modules wrong 'directory = "/src/tests/support"' "$waivers"
-expect "and so is a directory without the sources" grep -q 'has no nvidia-uvm/nvidia-uvm.Kbuild' "$work/out"
-modules first 'package = "nvidia-kernel-dkms"' "$waivers" || { bad "the modules are built"; cat "$work/out"; exit 1; }
-grep "NVIDIA's modules" "$work/out"
-tail -c +16385 "$work/first/$made.extensions/nvidia.ext" >"$work/first.sqfs"
-unsquashfs -q -n -d "$work/tree" "$work/first.sqfs"
-for name in nvidia nvidia-uvm; do
-  modinfo -F vermagic "$work/tree/usr/lib/modules/$kernel/extra/$name.ko" >"$work/out" 2>&1
-  expect "$name.ko is for the locked kernel" grep -qF "$kernel " "$work/out"
-done
-store=${XDG_CACHE_HOME:-$HOME/.cache}/steppe-image
-dpkg-deb -x "$store/debs/$(awk '$1 == "package" && $3 == "nvidia-kernel-dkms" {print $6}' /src/image/steppe.lock).deb" "$work/deb"
-modules second "directory = \"$(echo "$work"/deb/usr/src/nvidia-*)\"" "$waivers"
-expect "a second build, of the same sources in a directory, does not compile" grep -q 'kept from an earlier build' "$work/out"
-expect "and gives the same extension" cmp "$work"/{first,second}/$made.extensions/nvidia.ext
-rm -rf "$work"/{first,second,first.sqfs,tree,deb}
-
-# ---- The product, quickly compressed
-
-# QEMU has no card of NVIDIA's. The extension "rig" is the sysfs of one, for the agent.
+# The extension "rig" is the sysfs of a card that has its driver, for the agent.
 card=/sys/bus/pci/devices/0000:01:00.0
 cp /src/image/steppe.lock "$work/"
 cat /src/image/steppe.hcl - >"$work/steppe.hcl" <<HCL
@@ -65,11 +21,44 @@ extension "rig" {
   link "/run/steppe/extensions" { target = "/run/steppe/extensions" }
 }
 HCL
-# configure [PLUGIN]
-configure() {
+product nvidia "$work/steppe.hcl" -var drivers=minimal -var nvidia=debian -disk 1GiB
+default=$images/nvidia/steppe-0.1.0-amd64
+
+# Without the marker at its end, one of the kernel's own modules is unsigned.
+cat >"$work/look.hcl" <<'HCL'
+job "look" {
+  type = "batch"
+  task "look" {
+    driver = "raw_exec"
+    user   = "root"
+    config {
+      command = "/bin/sh"
+      args = ["-c", <<-SH
+        echo kernel $(cat /sys/module/module/parameters/sig_enforce) $(grep -o '\[.*\]' /sys/kernel/security/lockdown)
+        echo live $(awk '/^nvidia.* Live / {print $1}' /proc/modules | sort)
+        head -n 1 /proc/driver/nvidia/version
+        signed=$(find /proc/1/root/usr/lib/modules -name veth.ko)
+        head -c -28 $signed >local/veth.ko
+        echo unsigned $(busybox insmod local/veth.ko 2>&1)
+        busybox insmod $signed; echo signed $(cat /sys/module/veth/initstate)
+        files=/proc/1/root/run/steppe/extensions/nvidia/usr
+        ls $files/share/nvidia $files/lib/*/nvidia/current
+        [ -e /dev/nvidiactl ] || mknod /dev/nvidiactl c 195 255
+        LD_LIBRARY_PATH=$(echo $files/lib/*/nvidia/current) $files/lib/nvidia/current/nvidia-smi
+        echo iommu $(cat /sys/kernel/iommu_groups/*/type | sort -u)
+        echo end
+      SH
+      ]
+    }
+  }
+}
+HCL
+
+# start MORE-CONFIGURATION PLUGIN QEMU-WORDS...
+start() {
   cat >"$work/machine.hcl" <<HCL
 version = 1
-identity { hostname = "rig" }
+$1
 agent {
   bind_addr = "0.0.0.0"
   server {
@@ -79,66 +68,116 @@ agent {
   plugin "raw_exec" {
     config { enabled = true }
   }
-  ${1:-}
+  $2
 }
 HCL
-}
-# Asks for the drivers of a GeForce RTX 3080 by its modalias, with the program that the kernel runs for a module.
-cat >"$work/ask.hcl" <<'HCL'
-job "ask" {
-  type = "batch"
-  task "ask" {
-    driver = "raw_exec"
-    config {
-      command = "/proc/1/exe"
-      args    = ["-q", "--", "pci:v000010DEd00002206sv000010DEsd00001467bc03sc00i00"]
-    }
-  }
-}
-HCL
-# asks_for_the_driver NAME VARIANT QEMU-WORDS...
-asks_for_the_driver() {
-  product "nvidia-$2" "$work/steppe.hcl" -var drivers=minimal -var "nvidia=$2" -disk 1GiB
   end_guest
   : >"$console"
-  default=$images/nvidia-$2/$made
   new_disk "$work/disk" "$work/machine.hcl"
-  pc 1024 -drive "if=virtio,format=raw,file=$work/disk" "${@:3}"
-  comes_up "$1: the machine is ready"
-  eventually "$1: the extension is mounted" 'nvidia .*mounted' steppe machine extension list
-  eventually "$1: the driver is asked for" 'valuation' steppe job run -detach "$work/ask.hcl"
+  LD_PRELOAD=$work/cards.so pc 1536 -drive "if=none,id=disk,format=raw,cache=unsafe,file=$work/disk" \
+    -device virtio-blk-pci,drive=disk,bootindex=0 "${@:3}"
 }
-finds_no_card() {
-  seen "$1: nvidia.ko gets as far as \"No such device\"" 1 'load module extra/nvidia.ko: [Nn]o such device'
-  answers "$1: its own code has run" 'NVRM: No NVIDIA GPU found' dmesg -n 5000
-  # It needs symbols of nvidia.ko, which the kernel looks for only after it has accepted the signature.
-  eventually "$1: nvidia-uvm.ko is loaded after it" 'nvidia_uvm: Unknown symbol nvUvm' steppe machine dmesg -n 5000
+
+shows() {
+  if grep -Eq -- "$2" "$work/look"; then ok "$guest: $1"; else bad "$guest: $1: no \"$2\""; cat "$work/look"; fi
 }
-node_events() { steppe operator api "/v1/node/$(steppe operator api /v1/nodes | jq -r '.[0].ID')" | jq -r '.Events[].Message'; }
+# in_order WHAT PATTERN PATTERN: by the kernel's log.
+in_order() {
+  if steppe machine dmesg -n 5000 | tr '\n' ' ' | grep -Eq -- "$2.*$3"; then ok "$guest: $1"; else bad "$guest: $1"; tail -n 40 "$console"; fi
+}
+# states_are NVIDIA CLOSED OPEN: "here" is a file on the disk that is not mounted.
+states_are() {
+  answers "$guest: nvidia is $1" "^nvidia +[0-9a-f]+ +$1 " extension list
+  answers "$guest: nvidia-closed is $2" "^nvidia-closed +[0-9a-f]+ +$2 " extension list
+  answers "$guest: nvidia-open is $3" "^nvidia-open +[0-9a-f]+ +$3 " extension list
+}
 
-configure
-asks_for_the_driver "no key in db" signed "${uefi[@]}"
-fingerprint=$(openssl x509 -in "$key.crt" -outform der | sha256sum | cut -d' ' -f1)
-seen "no key in db: the console names the key" 1 \
-  "load module extra/nvidia.ko: the firmware's db lacks its key, CN=.* \\(SHA-256 $fingerprint\\): .*nvidia=waived$"
-steppe machine dmesg -n 5000 >"$work/out"
-expect "no key in db: the module's code has not run" awk '/NVRM/ {ran = 1} /lacks its key/ {said = 1} END {exit ran || !said}' "$work/out"
+is_locked_down() {
+  comes_up "$guest: the machine is ready"
+  eventually "$guest: a job is taken" 'valuation' steppe job run -detach "$work/look.hcl"
+  eventually "$guest: its task runs" '^end$' steppe alloc logs -job look
+  cp "$work/out" "$work/look"
+  shows "the task finds sig_enforce and lockdown raised" '^kernel Y \[integrity\]$'
+  shows "an unsigned module is refused" '^unsigned .*Key was rejected by service'
+  shows "the same module loads with its signature" '^signed live$'
+}
 
-asks_for_the_driver "waived, BIOS" waived
-finds_no_card "waived, BIOS"
+# runs_flavour open|closed
+runs_flavour() {
+  is_locked_down
+  shows "both of NVIDIA's modules are live" '^live nvidia nvidia_uvm$'
+  shows "nvidia-smi reaches the driver" '^No devices were found'
+  if [ "$1" = open ]; then
+    shows "they are the open ones" '^NVRM version: NVIDIA UNIX Open Kernel Module'
+    states_are mounted here mounted
+  else
+    shows "they are the closed ones" '^NVRM version: NVIDIA UNIX x86_64 Kernel Module'
+    states_are mounted mounted here
+  fi
+}
+
+# loads FIRMWARE CARD FLAVOUR MORE-CONFIGURATION QEMU-WORDS...
+loads() {
+  guest="$1, $2"
+  start "$4" "" -device "$2" -device nvswitch "${@:5}"
+  runs_flavour "$3"
+  in_order "the kernel did not know their key" 'nvidia: module verification failed' 'Kernel is locked down from securityfs'
+}
+
+loads SeaBIOS gtx-1080 closed ""
+shows "the extension has OptiX" '^libnvoptix\.so\.1$'
+shows "and its data" '^nvoptix\.bin$'
+loads SeaBIOS rtx-3080 open 'extensions { use = ["nvidia"] }'
+loads OVMF rtx-3080 open "" "${uefi[@]}"
+loads OVMF gtx-1080 closed 'extensions { use = ["nvidia"] }' "${uefi[@]}"
+
+# It reboots once for the argument, which the manual recommends for several cards.
+guest="no card"
+start 'boot {
+  arguments = { "iommu.passthrough" = 1 }
+}' "" -device intel-iommu
+is_locked_down
+in_order "it is locked down before its disks are looked at" 'Kernel is locked down from securityfs' 'virtio_blk'
+states_are here here here
+shows "the IOMMU does not translate" '^iommu identity$'
 
 # The emulated machine is slow, and NVML may wait for a module to load.
-configure 'plugin "devices" {
+guest="failed load"
+start "" 'plugin "devices" {
     config {
       host_root    = "/run/steppe/extensions/rig"
       hang_timeout = "10m"
       interval     = "30s"
     }
-  }'
-owner=$(cat /proc/sys/kernel/random/uuid)
-virt-fw-vars -i /usr/share/OVMF/OVMF_VARS_4M.fd -o "$work/with-key" --add-db "$owner" "$key.crt" >"$work/out" 2>&1 ||
-  { bad "firmware with the key"; cat "$work/out"; exit 1; }
-asks_for_the_driver "key in db" signed "${uefi[@]:0:2}" -drive "if=pflash,format=raw,file=$work/with-key"
-finds_no_card "key in db"
+  }' -device rtx-3080
+is_locked_down
+shows "no module of NVIDIA's is live" '^live$'
+seen "$guest: the console has the cause" 1 'nvidia-open not loaded: load module extra/nvidia.ko: [Nn]o such device'
+states_are mounted here "not loaded"
+node_events() { steppe operator api "/v1/node/$(steppe operator api /v1/nodes | jq -r '.[0].ID')" | jq -r '.Events[].Message'; }
 eventually "the agent loads the extension's NVML, which misses the driver" "0000:01:00.0.*NVIDIA's kernel module is not loaded" node_events
+
+guest="Secure Boot"
+owner=$(cat /proc/sys/kernel/random/uuid)
+virt-fw-vars -i /usr/share/OVMF/OVMF_VARS_4M.fd -o "$work/with-key" --secure-boot \
+  --set-pk "$owner" "$key.crt" --add-kek "$owner" "$key.crt" --add-db "$owner" "$key.crt" >"$work/out" 2>&1 ||
+  { bad "firmware with the key"; cat "$work/out"; exit 1; }
+start "" "" -device rtx-3080 -device nvswitch -machine smm=on -global driver=cfi.pflash01,property=secure,value=on \
+  -drive if=pflash,format=raw,readonly=on,file=/usr/share/OVMF/OVMF_CODE_4M.secboot.fd -drive "if=pflash,format=raw,file=$work/with-key"
+runs_flavour open
+in_order "it is locked down before they load" 'steppe: the kernel is locked down' 'NVRM: loading'
+
+# The disk stalls while the driver is read from it.
+guest="stalled disk"
+start "" "" -device gtx-1080 -device nvswitch
+seen "$guest: its partitions are mounted" 1 '^steppe: storage: /data is on' || exit 1
+monitor "block_set_io_throttle disk 0 1 0 0 0 0" >/dev/null
+seen "$guest: the deadline passes" 1 '^steppe: lockdown waits no longer' || exit 1
+seen "$guest: the kernel is locked down" 1 '^steppe: the kernel is locked down: module.sig_enforce=1 lockdown=integrity$'
+monitor "block_set_io_throttle disk 0 0 0 0 0 0" >/dev/null
+is_locked_down
+states_are mounted "needs reboot" here
+steppe machine reboot >"$work/out" 2>&1 || { bad "$guest: it reboots"; cat "$work/out"; }
+comes_up "$guest: it is ready after a reboot"
+states_are mounted mounted here
 end_test

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # (long) Two blank guests start from the generic image. A browser alone makes them a cluster, and runs a container on each.
 # shellcheck disable=SC2034 # for lib/generic.sh
-image_words=()
+image_words=(-var nvidia=none) # which takes long to compile
 . "$(dirname "$0")/../lib/generic.sh"
 
 for n in 1 2; do

@@ -36,7 +36,7 @@ def empty_package(folder: Path) -> Path:
 
 
 def write_lists(archive: Path, suite: str, packages: str) -> None:
-    for component in ("main", "non-free", "non-free-firmware"):
+    for component in ("main", "contrib", "non-free", "non-free-firmware"):
         folder = archive / "dists" / suite / component / "binary-amd64"
         folder.mkdir(parents=True, exist_ok=True)
         (folder / "Packages").write_text(packages if component == "main" else "")
