@@ -224,6 +224,7 @@ TEST(Hardening, TheSpecReadsWaivers) {
 }
 
 TEST(Hardening, only_an_image_with_nvidias_modules_raises_arguments_late) {
+  using hardening::Kind;
   using Words = std::vector<std::string>;
   const hardening::Table table{.kernel = "6.12",
                                .rows = {{.kind = Kind::kArgument, .name = "lockdown", .value = "integrity"},

@@ -44,7 +44,7 @@ job "look" {
         files=/proc/1/root/run/steppe/extensions/nvidia/usr
         ls $files/share/nvidia $files/lib/*/nvidia/current
         [ -e /dev/nvidiactl ] || mknod /dev/nvidiactl c 195 255
-        LD_LIBRARY_PATH=$(echo $files/lib/*/nvidia/current) $files/lib/nvidia/current/nvidia-smi
+        LD_LIBRARY_PATH=$(echo $files/lib/*/nvidia/current) $files/lib/nvidia/current/nvidia-smi; echo
         echo iommu $(cat /sys/kernel/iommu_groups/*/type | sort -u)
         echo end
       SH
@@ -106,7 +106,7 @@ is_locked_down() {
 runs_flavour() {
   is_locked_down
   shows "both of NVIDIA's modules are live" '^live nvidia nvidia_uvm$'
-  shows "nvidia-smi reaches the driver" '^No devices were found'
+  shows "nvidia-smi reaches the driver" 'No supported GPUs were found'
   if [ "$1" = open ]; then
     shows "they are the open ones" '^NVRM version: NVIDIA UNIX Open Kernel Module'
     states_are mounted here mounted
@@ -123,13 +123,6 @@ loads() {
   runs_flavour "$3"
   in_order "the kernel did not know their key" 'nvidia: module verification failed' 'Kernel is locked down from securityfs'
 }
-
-loads SeaBIOS gtx-1080 closed ""
-shows "the extension has OptiX" '^libnvoptix\.so\.1$'
-shows "and its data" '^nvoptix\.bin$'
-loads SeaBIOS rtx-3080 open 'extensions { use = ["nvidia"] }'
-loads OVMF rtx-3080 open "" "${uefi[@]}"
-loads OVMF gtx-1080 closed 'extensions { use = ["nvidia"] }' "${uefi[@]}"
 
 # It reboots once for the argument, which the manual recommends for several cards.
 guest="no card"
@@ -156,6 +149,13 @@ seen "$guest: the console has the cause" 1 'nvidia-open not loaded: load module 
 states_are mounted here "not loaded"
 node_events() { steppe operator api "/v1/node/$(steppe operator api /v1/nodes | jq -r '.[0].ID')" | jq -r '.Events[].Message'; }
 eventually "the agent loads the extension's NVML, which misses the driver" "0000:01:00.0.*NVIDIA's kernel module is not loaded" node_events
+
+loads SeaBIOS gtx-1080 closed ""
+shows "the extension has OptiX" '^libnvoptix\.so\.1$'
+shows "and its data" '^nvoptix\.bin$'
+loads SeaBIOS rtx-3080 open 'extensions { use = ["nvidia"] }'
+loads OVMF rtx-3080 open "" "${uefi[@]}"
+loads OVMF gtx-1080 closed 'extensions { use = ["nvidia"] }' "${uefi[@]}"
 
 guest="Secure Boot"
 owner=$(cat /proc/sys/kernel/random/uuid)
