@@ -113,8 +113,10 @@ void place_data(const Settings& settings, const std::string& container_root, cli
       client::DiskHealth::Settings{{config.state_dir, config.alloc_dir, container_root, volumes.volumes_dir}};
 }
 
-std::vector<client::DiskPlaces> disk_places(const client::ContainerHost& containers, const client::VolumeSettings& volumes, const client::NodeConfig& about) {
+std::vector<client::DiskPlaces> disk_places(const client::ContainerHost& containers, const client::VolumeSettings& volumes, const client::NodeConfig& about,
+                                            const std::string& alloc_dir) {
   std::vector<client::DiskPlaces> places{{"container images", containers.data_root() + "/layers"},
+                                         {"cached artifacts", alloc_dir + "/.artifacts"},
                                          {"container volume ", containers.data_root() + "/volumes", 2},
                                          {"host volume ", volumes.volumes_dir, 1},
                                          {"host path /", volumes.host_path_root, 2}};
@@ -314,8 +316,7 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
   config.logs = role->open_logs(settings, places, servers);
   config.host_volumes = about.host_volumes;
   client::VolumeSettings volumes = volume_settings_of(settings, places.state_dir);
-  config.disk_places = disk_places(*role->containers_, volumes, about);
-  config.disk_places.push_back({"cached artifacts", config.alloc_dir + "/.artifacts"});
+  config.disk_places = disk_places(*role->containers_, volumes, about, places.alloc_dir);
   place_data(settings, role->containers_->data_root(), volumes, config);
   volumes.catalog = role->services_->catalog_lookup();
   role->volumes_ = client::VolumeHost::make(*role->loop_, role->logger_, servers, std::move(volumes), settings.region);
