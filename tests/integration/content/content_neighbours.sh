@@ -19,7 +19,8 @@ starts_with() {
 }
 arrived_on() { on "$1" sh -c 'find /var/lib/steppe -path "*/.downloads/*" -size +8M | grep -q .'; }
 
-must steppe job run - <<<"$(job_file warm docker "$(container 'exec sleep 9999')" '' "$(on_nodes s1 c1 c2 c3)"; cat warm.hcl)"
+submit warm docker "$(container 'exec sleep 9999')" '' "$(on_nodes s1 c1 c2 c3)"
+await instances_are warm 4
 
 make_file model 34
 before=$(link_bytes)
@@ -70,7 +71,7 @@ done
 # The servers keep the first image, have no room for the second, and know nothing of the third.
 version=0
 for settings in kept-pulls=5GiB kept-pulls=2MiB pin-images=off; do
-  must steppe cluster settings -yes $settings
+  must steppe cluster settings $settings
   publish $((++version)) 30
   before=$(link_bytes)
   image_job web "$outside/web:live" '' "$(on_nodes s1 c1 c2 c3)"
