@@ -246,7 +246,8 @@ io::Task<Result<>> ArtifactFetch::download_once() {
   SharedDownloads::Wanted wanted{.space = request_.space,
                                  .digest = digest(),
                                  .max_size = order_for(Step::kDownload).max_download,
-                                 .on_progress = [this](DownloadProgress progress) { heard_ = progress; }};
+                                 .on_progress = [this](DownloadProgress progress) { heard_ = progress; },
+                                 .size_at_origin = [this] { return report_.total(); }};
   co_return co_await parts_.settings.shared->download(
       std::move(wanted), *partial_, std::bind_front(&ArtifactFetch::download_from_origin, this), deadline_);
 }

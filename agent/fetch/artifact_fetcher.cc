@@ -25,14 +25,15 @@ struct Turns {
 };
 
 // A fetch that waits for its turn reports the progress of the one that has it.
-io::Task<void> report_progress(io::Loop& loop, const ArtifactFetch& fetch, std::shared_ptr<const Turns> turns, std::stop_token stop) {
-  for (uint64_t reported = 0;;) {
+io::Task<void> report_progress(io::Loop& loop, const ArtifactFetch& fetch, std::shared_ptr<const Turns> turns, DownloadProgress& reported,
+                               std::stop_token stop) {
+  for (;;) {
     const Result<> slept = co_await io::sleep_for(loop, kProgressPeriod, stop);
     if (!slept.ok() || stop.stop_requested()) co_return;
 
     DownloadProgress progress = fetch.progress();
     if (progress.arrived == 0 && turns != nullptr && turns->current != nullptr) progress = turns->current->progress();
-    if (progress.arrived != 0 && std::exchange(reported, progress.arrived) != progress.arrived) fetch.request().on_progress(progress);
+    if (progress.arrived != 0 && std::exchange(reported, progress).arrived != progress.arrived) fetch.request().on_progress(progress);
   }
 }
 
@@ -87,13 +88,18 @@ class NodeFetcher final : public ArtifactFetcher {
       if (turns == nullptr) turns_[fetch.key()] = turns = std::make_shared<Turns>(loop_);
     }
 
+    DownloadProgress reported;
     io::Scope reporting(loop_);
-    if (fetch.request().on_progress) reporting.spawn(report_progress(loop_, fetch, turns, reporting.token()));
+    if (fetch.request().on_progress) reporting.spawn(report_progress(loop_, fetch, turns, reported, reporting.token()));
     std::optional<Result<Notes>> notes;
     if (turns != nullptr) notes = co_await run_in_turn(fetch, task_dir, *turns);
     if (!notes) notes = co_await fetch.run_directly(*task_dir);
     reporting.request_stop();
     co_await reporting.join();
+
+    // The last report stays among the task's events.
+    const uint64_t whole = std::max(fetch.progress().arrived, reported.total);
+    if (notes->ok() && reported.arrived != 0 && whole > reported.arrived) fetch.request().on_progress({whole, whole});
     co_return *std::move(notes);
   }
 

@@ -24,6 +24,8 @@ class SharedDownloads {
     Bytes max_size = Bytes::gib(1024);
     OnProgress on_progress = {};  // hears of what comes from a neighbour
     std::string repository = {};  // of a layer, with its host
+    std::function<uint64_t()> size_at_origin =
+        {};  // 0 until the origin has named it; neighbours show it as their total
   };
   // Continues the partial download from the file's origin until it is whole, and checks its digest. It may be stopped
   // through the deadline, and called again.

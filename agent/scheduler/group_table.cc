@@ -9,6 +9,7 @@
 #include "agent/model/fit.h"
 #include "agent/model/interpolate.h"
 #include "agent/scheduler/hardware/task_hardware.h"
+#include "agent/scheduler/holders/file_holders.h"
 #include "agent/scheduler/home_rule.h"
 #include "agent/state/encoding/carried_scores.h"
 #include "init/base/assert.h"
@@ -426,6 +427,41 @@ void GroupTable::describe(uint32_t position, Chosen& out) const {
     state::add_node_scores(cluster.columns().id(table_.node(p)), parts.final, std::span(scores).subspan(parts.boost != 0 ? 0 : 1), packed);
   }
   state::carry_scores(packed, out.metrics);
+}
+
+void GroupTable::find_file_holders() {
+  if (rules_.file_holders == nullptr) return;
+  for (const auto& [node, bytes] : rules_.file_holders->bytes_held(*ask_.job, *ask_.group)) {
+    const auto ordinal = proposed_.cluster().columns().ordinal(node);
+    if (ordinal && knows(*ordinal)) file_holders_.emplace_back(positions_[*ordinal], bytes);
+  }
+  std::ranges::sort(file_holders_);
+}
+
+// The files count only against bin packing. A holder that spreads, affinities or a failure speak against is passed over.
+uint32_t GroupTable::best_with_files() const {
+  const uint32_t best = table_.best();
+  if (best == CandidateTable::kNone || file_holders_.empty()) return best;
+
+  const CandidateTable::Parts least = table_.explain(best);
+  const auto is_as_good = [&](uint32_t position) {
+    const CandidateTable::Parts parts = table_.explain(position);
+    return parts.boost >= least.boost && parts.fixed >= least.fixed && parts.penalty >= least.penalty &&
+           (rules_.algorithm == Algorithm::kBinpack || parts.fit >= least.fit);
+  };
+
+  uint32_t chosen = best;
+  const auto own = std::ranges::lower_bound(file_holders_, std::pair(best, uint64_t{0}));
+  uint64_t most = own != file_holders_.end() && own->first == best ? own->second : 0;
+  for (const auto& [position, bytes] : file_holders_) {
+    if (table_.score(position) == CandidateTable::kNoFit || table_.collisions(position) > table_.collisions(best))
+      continue;
+    if (std::pair(bytes, table_.score(position)) <= std::pair(most, table_.score(chosen))) continue;
+    if (!is_as_good(position)) continue;
+    chosen = position;
+    most = bytes;
+  }
+  return chosen;
 }
 
 std::optional<Chosen> GroupTable::select(const Request& request, Rng& rng) {

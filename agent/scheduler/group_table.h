@@ -119,7 +119,6 @@ class GroupTable {
   double cpu_ask_on(uint32_t ordinal);
   Candidate candidate_of(uint32_t ordinal);
 
-  // These are in group_files.cc.
   void find_file_holders();
   uint32_t best_with_files() const;
 

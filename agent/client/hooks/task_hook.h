@@ -85,8 +85,8 @@ class TaskHook : public NamedHook {
 
   // Says what of the hook's work outlasts a reboot.
   //   kNothing  each prepare() makes its work again, or checks it
-  //   kFiles    it writes files only until TaskInput::prepared_once. The runner syncs them after the start, and clears
-  //             that flag if the power failed first
+  //   kFiles    it writes files only until TaskInput::prepared_once. It syncs them, and the runner that flag, before
+  //             the start: written again after a power cut, they would undo what the task has changed
   enum class Survives : uint8_t { kNothing, kFiles };
   virtual Survives survives_reboot() const { return Survives::kNothing; }
 

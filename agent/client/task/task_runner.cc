@@ -190,8 +190,14 @@ io::Task<void> TaskRunner::prepare() {
     co_return;
   }
 
+  // A power cut may take the store's last transaction, so start_process() makes another. It also reports a failure.
+  if (!std::exchange(prepared_once_, true) && hooks_.keeps_files_over_reboot()) {
+    context_.state.post(record());
+    (void)co_await context_.state.flush({.stop = prepare_stop_.get_token()});
+    if (detached_ || context_.machine_ends) co_return;
+  }
+
   if (!snapshot().is_paused()) prepared_ = *std::move(output);
-  if (!std::exchange(prepared_once_, true) && hooks_.keeps_files_over_reboot()) note_unsynced();
   secrets_lost_ = false;
   apply(machine_.prepared(now()));
 }

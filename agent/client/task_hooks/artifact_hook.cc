@@ -2,16 +2,20 @@
 
 #include <algorithm>
 #include <format>
+#include <set>
 
 #include "agent/client/context/task_group.h"
 #include "agent/client/lifecycle/download_event.h"
 #include "agent/client/task_hooks/task_views.h"
 #include "agent/fetch/artifact_plan.h"
+#include "agent/fetch/cache/artifact_view.h"
 #include "agent/lib/sigv4/signer.h"
 #include "agent/model/groups/bound_uploads.h"
 #include "agent/model/hub/model_files.h"
 #include "agent/schema/job.pb.h"
 #include "agent/volumes/seeds/access_list.h"
+#include "init/sys/bulk/priority.h"
+#include "init/sys/bulk/tree_sync.h"
 
 namespace steppe::client {
 namespace {
@@ -42,6 +46,23 @@ Result<> give_access(const kernel::Beneath& task_dir, const std::string& upload)
   return seeds::apply_access(text, task_dir, upload);
 }
 
+// Blocks. A view has only names to sync, but it hides the small artifacts that were copied into its directory.
+Result<> sync_destinations(const TaskInput& input) {
+  std::set<std::string> directories;
+  for (const schema::TaskArtifact& artifact : input.task->artifacts())
+    directories.insert(input.locate(artifact.relative_dest()).directory);
+
+  const std::string own = input.directory->path();
+  STEPPE_TRY(const kernel::Beneath allocs, kernel::Beneath::at(own.substr(0, own.rfind('/'))));
+  const std::string alloc_id = own.substr(own.rfind('/') + 1);
+  STEPPE_TRY(const kernel::Beneath without_views, ArtifactView::look_beneath(allocs, alloc_id));
+  for (const std::string& directory : directories) {
+    STEPPE_TRY(const kernel::Beneath tree, without_views.sub(std::format("{}/{}", alloc_id, directory)));
+    STEPPE_TRY_VOID(bulk::sync_tree(tree));
+  }
+  return {};
+}
+
 class ArtifactHook final : public TaskHook {
  public:
   ArtifactHook(const TaskHookContext& context, ArtifactFetcher& fetcher, ArtifactLimit limit)
@@ -65,6 +86,10 @@ class ArtifactHook final : public TaskHook {
     const Result<> shown = co_await views.show(stop);
     if (!shown.ok()) co_return download_failure(shown.error(), {});
     STEPPE_CO_TRY_VOID(co_await for_bound_uploads(input, &give_access));
+
+    if (input.prepared_once) co_return HookOutput();
+    const Result<> synced = co_await bulk::run(context_.loop, [&] { return sync_destinations(input); });
+    if (!synced.ok()) co_return download_failure(synced.error(), {});
     co_return HookOutput();
   }
 

@@ -63,6 +63,7 @@ io::Task<void> SharedDownload::watch_for_neighbour(std::stop_source origin, std:
   while (!source_.has_source()) {
     const Result<> slept = co_await io::sleep_for(loop_, images::NeighbourSource::kReportPeriod, stop);
     if (!slept.ok()) co_return;
+    if (wanted_.size_at_origin) source_.set_size(wanted_.size_at_origin());
     co_await source_.report(partial_.arrived().count, stop);
   }
   origin.request_stop();

@@ -36,12 +36,17 @@ std::shared_ptr<const scheduler::FileHolders> FileTracker::holders() {
   return published_;
 }
 
-void FileTracker::set_held(const std::string& node_id, Peer& peer, std::optional<schema::HeldFiles> held) {
+const FileTracker::Peer* FileTracker::find_peer(const std::string& name) const {
+  const auto found = peers_.find(name.substr(0, name.find('/')));
+  return found != peers_.end() && found->second.name == name ? &found->second : nullptr;
+}
+
+void FileTracker::set_held(Peer& peer, std::optional<schema::HeldFiles> held) {
   const schema::HeldFiles none;
   const schema::HeldFiles &before = peer.held ? *peer.held : none, &after = held ? *held : none;
-  for (const schema::SharedFile& file : before.files()) files_[{peer.site, shared_name(file)}].remove_holder(node_id);
+  for (const schema::SharedFile& file : before.files()) files_[{peer.site, shared_name(file)}].remove_holder(peer.name);
   for (const schema::SharedFile& file : after.files())
-    files_[{peer.site, shared_name(file)}].add_holder(node_id, file.size());
+    files_[{peer.site, shared_name(file)}].add_holder(peer.name, file.size());
 
   large_files_.replace(peer.id, before, after);
   published_.reset();
@@ -54,10 +59,10 @@ void FileTracker::forget_old(const state::Snapshot& snapshot) {
   forgotten_at_ = now;
 
   for (auto at = peers_.begin(); at != peers_.end();) {
-    auto& [node_id, peer] = *at;
+    Peer& peer = at->second;
     std::erase_if(peer.granted_until, [&](const auto& grant) { return grant.second < now; });
     const bool is_gone = !snapshot.node(peer.id);
-    if (is_gone) set_held(node_id, peer, std::nullopt);
+    if (is_gone) set_held(peer, std::nullopt);
     at = is_gone ? peers_.erase(at) : std::next(at);
   }
   for (auto at = files_.begin(); at != files_.end();)
@@ -82,19 +87,19 @@ void FileTracker::choose_source(const state::Snapshot& snapshot, const schema::C
   if (asker.site.empty()) return;
 
   // Behind different routers two nodes may have the same address.
-  const auto can_serve = [&](const std::string& node_id) {
-    const auto peer = peers_.find(node_id);
-    if (peer == peers_.end() || peer->second.site != asker.site || peer->second.address == asker.address) return false;
-    const auto node = snapshot.node(peer->second.id);
+  const auto can_serve = [&](const std::string& name) {
+    const Peer* peer = find_peer(name);
+    if (peer == nullptr || peer->site != asker.site || peer->address == asker.address) return false;
+    const auto node = snapshot.node(peer->id);
     return node && node->status() == state::NodeStatus::kReady;
   };
   const std::string name = shared_name(request.download().file());
   const SiteFile::Choice choice =
-      files_[{asker.site, name}].choose(request.node_id(), request.download(), can_serve, core_.loop.now());
+      files_[{asker.site, name}].choose(asker.name, request.download(), can_serve, core_.loop.now());
 
   reply.set_size(choice.size);
   if (choice.node_id.empty()) return;
-  const Peer& source = peers_.at(choice.node_id);
+  const Peer& source = *find_peer(choice.node_id);
   reply.set_source_node_id(choice.node_id);
   reply.set_source_address(source.address);
   reply.set_source_key(images::share_key(source.key, name).reveal());
@@ -114,13 +119,14 @@ io::Task<endpoint::Outcome<>> FileTracker::share(const schema::ContentShareReque
   // Another key means that the agent has started again, and has yet to find its files.
   Peer& peer = peers_.try_emplace(request.node_id(), Peer{node.id()}).first->second;
   const std::string site = rollout::neighbourhood_of(node.datacenter(), request.address());
-  if (site != peer.site || request.key() != peer.key.reveal()) set_held(request.node_id(), peer, std::nullopt);
+  if (site != peer.site || request.key() != peer.key.reveal()) set_held(peer, std::nullopt);
   peer.site = site;
   peer.address = request.address();
   peer.key = Secret(request.key());
+  peer.name = std::format("{}/{:.8}", request.node_id(), images::share_key(peer.key, "mark").reveal());
 
   if (request.has_held() && (!peer.held || request.held_version() > peer.held_version)) {
-    set_held(request.node_id(), peer, request.held());
+    set_held(peer, request.held());
     peer.held_version = request.held_version();
   }
   reply.set_lacks_held(!peer.held || request.held_version() > peer.held_version);

@@ -25,6 +25,8 @@ class FileTracker {
  private:
   struct Peer {
     NodeId id;
+    // The node's id, "/" and a mark of its key. So what a node has reported, or done wrong, ends with its agent.
+    std::string name = {};
     std::string address = {}, site = {};  // as rollout::neighbourhood_of() gives it
     Secret key = {};
     std::optional<schema::HeldFiles> held = {};
@@ -34,7 +36,8 @@ class FileTracker {
 
   io::Task<endpoint::Outcome<>> share(const schema::ContentShareRequest& request, const endpoint::Call& call,
                                       schema::ContentShareReply& reply);
-  void set_held(const std::string& node_id, Peer& peer, std::optional<schema::HeldFiles> held);
+  const Peer* find_peer(const std::string& name) const;
+  void set_held(Peer& peer, std::optional<schema::HeldFiles> held);
   bool is_granted(const state::Snapshot& snapshot, const state::NodeView& node, Peer& peer,
                   const schema::SharedFile& file) const;
   void choose_source(const state::Snapshot& snapshot, const schema::ContentShareRequest& request,

@@ -4,7 +4,7 @@
 
 #include "agent/lib/content_names/shared_name.h"
 #include "agent/os/images/neighbour_protocol.h"
-#include "agent/scheduler/file_holders.h"
+#include "agent/scheduler/holders/file_holders.h"
 #include "agent/schema/content.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "tests/cluster/servers.h"
@@ -134,6 +134,20 @@ TEST_F(Tracker, ANodeOfAnotherNetworkIsNoSource) {
   schema::ContentShareRequest far = request_of(2);
   far.set_address("198.51.100.2:4649");
   EXPECT_EQ(ask(far, file_of('b')), "origin");
+}
+
+TEST_F(Tracker, ANodeThatHasStartedAgainIsNoLongerAvoided) {
+  schema::ContentShareRequest request = request_of(2);
+  *request.mutable_download()->mutable_file() = file_of('b');
+  const std::string failed = servers_[0].call<Method::kContentShare>(request)->source_node_id();
+  request.mutable_download()->add_avoid(failed);
+  EXPECT_EQ(ask(request, file_of('b')), "origin");
+
+  schema::ContentShareRequest restarted = request_of(1);
+  restarted.set_key("another");
+  *restarted.mutable_held()->add_files() = file_of('b');
+  EXPECT_TRUE(servers_[0].call<Method::kContentShare>(restarted).ok());
+  EXPECT_EQ(servers_[0].call<Method::kContentShare>(request)->source_address(), "192.0.2.1:4649");
 }
 
 TEST_F(Tracker, TheSchedulerSeesWhatIsHeldNow) {

@@ -4,7 +4,7 @@
 #include <memory>
 #include <string>
 
-#include "agent/scheduler/file_holders.h"
+#include "agent/scheduler/holders/file_holders.h"
 #include "agent/schema/content.pb.h"
 
 namespace steppe::content {

@@ -128,7 +128,8 @@ SiteFile::Choice SiteFile::choose(const std::string& node_id, const schema::Shar
     own.grown_at.reset();
   }
 
-  const uint64_t size = holders_.empty() ? 0 : holders_.begin()->second;
+  if (report.file().size() != 0) reported_size_ = report.file().size();
+  const uint64_t size = holders_.empty() ? reported_size_ : holders_.begin()->second;
   return {source, source.empty() ? 0 : bytes_of(source), size};
 }
 

@@ -75,6 +75,7 @@ class SiteFile {
   std::map<std::string, uint64_t> holders_;  // with the size that each reports
   std::map<std::string, Download> downloads_;
   std::map<std::string, Blame> blames_;
+  uint64_t reported_size_ = 0;  // by a download
 };
 
 }  // namespace steppe::content

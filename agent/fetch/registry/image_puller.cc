@@ -222,12 +222,14 @@ io::Task<void> ImagePuller::fetch_layer(Pull& pull, Layer layer, std::string sco
 io::Task<void> ImagePuller::report_progress(Pull& pull, std::stop_token stop) {
   for (uint64_t shown = 0; pull.request.on_progress;) {
     const Result<> slept = co_await io::sleep_for(loop_, kProgressPeriod, stop);
-    if (!slept.ok()) co_return;
+    if (!slept.ok() && shown == 0) co_return;
 
+    // The last report stays among the task's events, so one follows the end.
     for (const auto& [answer, digest] : pull.running) pull.progress_of(digest)({downloaded_by(*answer)});
     uint64_t bytes = 0;
     for (const auto& [digest, arrived] : pull.arriving) bytes += arrived;
     if (std::exchange(shown, bytes) != bytes) pull.request.on_progress({std::min(bytes, pull.bytes), pull.bytes});
+    if (!slept.ok()) co_return;
   }
 }
 

@@ -37,6 +37,8 @@ class NeighbourSource {
   // Is 0 while neither the caller nor a neighbour knows it. A neighbour's word is good only for showing progress.
   uint64_t size() const { return download_.file().size() != 0 ? download_.file().size() : source_.size(); }
 
+  void set_size(uint64_t size) { download_.mutable_file()->set_size(size); }
+
   // Returns the piece at `offset`, which may have no bytes, or nothing if the origin is to be asked.
   io::Task<std::optional<Piece>> next(uint64_t offset, size_t most, std::stop_token stop);
   // Says that all that has arrived is discarded, because its digest is wrong.

@@ -68,6 +68,18 @@ for signal in STOP KILL; do
   until_text "and it gets the file itself" "^$(sum_of "$signal") -$" versions_of "root-$signal"
 done
 
+# Each start adds a row to a small artifact and to a large one, and the power fails at once.
+echo first | tee www/small >www/large
+head -c 34000000 /dev/zero >>www/large
+submit rows docker "$(container 'cd /local; for f in small large; do echo row >>$f; sync $f; done; exec sleep 9999')" \
+  "$(checked_artifact small; checked_artifact large)" "$(pinned_to c3)"
+await_interval=0.02 await on c3 sh -c 'tail -c 4 /var/lib/steppe/alloc/*/t/local/large | grep -q row && sync /var/lib/steppe/alloc/*/t/local/large'
+power_off c3
+power_on c3
+until_text "a power cut right after a start undoes no change to an artifact" '^2 2$' \
+  in_task rows 'echo $(grep -c row /local/small) $(grep -ac row /local/large)'
+must steppe job stop -purge rows
+
 # The servers keep the first image, have no room for the second, and know nothing of the third.
 version=0
 for settings in kept-pulls=5GiB kept-pulls=2MiB pin-images=off; do

@@ -1,6 +1,6 @@
 #include <gmock/gmock.h>
 
-#include "agent/scheduler/file_holders.h"
+#include "agent/scheduler/holders/file_holders.h"
 #include "agent/scheduler/test_cluster.h"
 
 namespace steppe::scheduler {

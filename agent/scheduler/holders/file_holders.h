@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <map>
 
-#include "agent/state/snapshot.h"
+#include "init/base/ids.h"
 
 namespace steppe::schema {
 class Job;
