@@ -110,7 +110,8 @@ TEST_F(Reboot, AnAttemptWhoseRecordWasLostIsClearedAway) {
   EXPECT_EQ(driver_.remembered(), 0U);
 }
 
-TEST_F(Reboot, AnArtifactThatWasNotSyncedIsFetchedAgain) {
+// It would take the place of what the task has made of it.
+TEST_F(Reboot, AnArtifactIsNotFetchedAgainAfterAPowerCutAtTheStart) {
   auto alloc = make_alloc(1, "service", {"web"});
   schema::TaskArtifact& artifact = *group_in(alloc).mutable_tasks(0)->add_artifacts();
   artifact.set_getter_source("http://files/a");
@@ -120,7 +121,7 @@ TEST_F(Reboot, AnArtifactThatWasNotSyncedIsFetchedAgain) {
 
   cut_power();
   live_until([&] { return runs("web"); });
-  EXPECT_EQ(artifacts_.requests.size(), 2U);
+  EXPECT_EQ(artifacts_.requests.size(), 1U);
 }
 
 TEST(RebootRules, WhatHasNoOtherPlaceWaitsBriefly) {

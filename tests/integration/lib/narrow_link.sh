@@ -12,7 +12,7 @@ link_bytes() { ip -s -j link show lan | jq '.[0].stats64.tx | .bytes - 66 * .pac
 # copies_since BYTES-BEFORE FILE: how many times the file would fit into what has crossed the link.
 copies_since() { jq -n "($(link_bytes) - $1) / $(stat -c %s "$2") * 100 | round / 100"; }
 
-make_file() { head -c "$2000000" /dev/urandom >"www/$1"; }
+make_file() { head -c "${2}000000" /dev/urandom >"www/$1"; }
 sum_of() { sha256sum <"www/$1" | cut -d' ' -f1; }
 # checked_artifact FILE [URL]
 checked_artifact() {
