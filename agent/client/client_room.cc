@@ -2,6 +2,7 @@
 // takes no new work. What has ended is removed first, then, one at a time, the allocation that is furthest over.
 #include <algorithm>
 #include <format>
+#include <set>
 
 #include "agent/client/client.h"
 #include "agent/client/context/tick.h"
@@ -48,11 +49,15 @@ io::Task<void> Client::measure_allocs() {
   }
 }
 
+// One that the node collects by itself is nothing for an owner to act on, and its last measurement may be long past.
 std::vector<DiskUser> Client::allocs_as_disk_users() const {
+  const std::vector<std::string> finished = finished_oldest_first();
+  const std::set<std::string_view> collectable(finished.begin(), finished.end());
+
   std::vector<DiskUser> users;
   users.reserve(allocs_.size());
   for (const auto& [id, alloc] : allocs_) {
-    if (alloc->destroyed()) continue;
+    if (alloc->destroyed() || collectable.contains(id)) continue;
     users.push_back({std::format("allocation {:.8} of job {}", id, alloc->alloc().job_id()), alloc->disk().used()});
   }
   return users;
