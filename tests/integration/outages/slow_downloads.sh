@@ -29,7 +29,7 @@ job "app" {
   }
 }
 HCL
-marks() { on c1 find /var/lib/steppe -path "*/$1/.downloads/*.mark" -size +0; }
+marks() { on c1 find /var/lib/steppe -path "*/$1/*.downloads/*.mark" -size +0; }
 ranges() { grep -c "GET .*${digest}[^ ]* HTTP/1.1\" 206" registry.log; }
 
 for store in alloc containers; do
