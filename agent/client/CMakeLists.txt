@@ -1,6 +1,6 @@
 # Wires the folders below it into a node: registration, heartbeats, the watch on its allocations, garbage collection.
 steppe_room(agent/client
-  ROOMS agent/client/floating agent/model/updates agent/model/disks
+  ROOMS agent/client/ingress agent/client/floating agent/model/updates agent/model/disks
         agent/client/updates agent/fetch/cache
         agent/client/fingerprint agent/client/groups
         agent/client/disk_transfer agent/client/hardware agent/client/homes

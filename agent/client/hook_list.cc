@@ -17,6 +17,7 @@
 #include "agent/client/homes/gate_hooks.h"
 #include "agent/client/hooks/log_keeper.h"
 #include "agent/client/hooks/update_lock.h"
+#include "agent/client/ingress/node_ingress.h"
 #include "agent/client/services/service_host.h"
 #include "agent/client/task_hooks/artifact_hook.h"
 #include "agent/client/task_hooks/consul_hook.h"
@@ -104,6 +105,7 @@ TaskHooks task_hooks(const NodeFeatures& node, const std::shared_ptr<ImageChecks
   add_hook(hooks, "order", make_order_hook(context, input, node.gate));
   add_hook(hooks, "volume", make_volume_hook(context, input, node.volumes));
   add_hook(hooks, "sidecar", make_sidecar_hook(context, input, node.services));
+  if (node.services != nullptr) add_hook(hooks, "relays", node.services->ingress().make_hook(context, input));
   add_hook(hooks, "gate", make_gate_hook(context, input, node.gate, driver));
   add_hook(hooks, "seeds", make_seed_hook(context, input, node.containers, node.artifacts, seeding));
   add_hook(hooks, "network", make_network_hook(context, node.networks));

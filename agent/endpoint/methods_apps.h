@@ -5,6 +5,9 @@
 #define STEPPE_APP_METHODS(X) \
   X(ComposeConvert, "Compose.Convert", kWrite, kHere, ComposeConvertRequest, ComposeConvertReply, kRequest, kClient, kScarceJob, kParseJob, kSubmitJob) \
   X(IngressReach, "Ingress.Reach", kRead, kNode, IngressReachRequest, IngressReachReply, kNone, kServer, kSmall, kManagement) \
+  X(IngressRelays, "Ingress.Relays", kRead, kFresh, IngressRelayRequest, IngressRelaysReply, kNone, kClient, kSmall, kNodeSelf) \
+  X(IngressRelay, "Ingress.Relay", kStream, kServer, IngressRelayRequest, StreamReply, kNone, kClient, kSmall, kNodeSelf) \
+  X(AllocationsRelay, "Allocations.Relay", kStream, kNode, PortForwardRequest, StreamReply, kNone, kServer, kSmall, kManagement) \
   X(IngressRender, "Ingress.Render", kWrite, kHere, IngressRenderRequest, IngressRenderReply, kRequest, kClient, kSmall, kParseJob, kSubmitJob) \
   X(IngressStatus, "Ingress.Status", kRead, kFresh, IngressStatusRequest, IngressStatusReply, kRequest, kClient, kSmall, kReadJob)
 // clang-format on

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/endpoint/distant_stream.h"
 #include "agent/endpoint/identity.h"
 #include "agent/schema/rpc.pb.h"
 #include "init/base/assert.h"
@@ -109,12 +110,9 @@ io::Task<Outcome<std::unique_ptr<Message>>> Router::call(Method method, const Me
 
 Router::Reply Router::route_from_afar(Method method, const Message& request, CallContext context) {
   io::Loop& home = *context.home;
-  // A stop that is asked on the caller's thread arrives here as a message.
-  auto source = std::make_shared<std::stop_source>();
-  const std::stop_callback relay(context.deadline.stop,
-                                 [source, loop = &loop_] { loop->post([source] { source->request_stop(); }); });
+  const StopBridge stop(context.deadline.stop, loop_);
   context.home = &loop_;
-  context.deadline.stop = source->get_token();
+  context.deadline.stop = stop.token();
 
   co_await io::MoveTo{loop_};
   auto reply = co_await route(method, request, std::move(context));
@@ -248,6 +246,9 @@ io::Task<Outcome<Router::Way>> Router::way_to_node(const Row& at, const Message&
       context.token_digest = token_digest(context.token.reveal());
       context.token = Secret();
     }
+    // A load balancer may have led the node's relay to another server than its first connection.
+    if (at.method == Method::kAllocationsRelay && !from_server)
+      std::ranges::move(reach_.other_servers(), std::back_inserter(way.callers));
   } else if (!from_server) {
     way.callers = reach_.other_servers();
   }
@@ -259,7 +260,7 @@ io::Task<Outcome<std::unique_ptr<Stream>>> Router::open(Method method, const Mes
   const bool any_server = at.place == Place::kServer || (at.place != Place::kNode && takes_stale(request));
   if (at.place == Place::kHere || at.place == Place::kPeer)
     co_return co_await here_.open(method, request, std::move(context));
-  STEPPE_ASSERT(context.home == &loop_);
+  if (context.home != &loop_) co_return co_await open_on(loop_, *this, method, request, std::move(context));
   if (context.hops > kMostHops) co_return too_far(at);
   if (std::string region = other_region(method, request); !region.empty()) {
     auto ask = [&](Caller& there) { return there.open(method, request, context); };

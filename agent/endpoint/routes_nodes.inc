@@ -7,7 +7,7 @@
 {kWrites, "/v1/nodes/metadata", kNodeMetaApplyMany, kJson},
 {kGet, "/v1/job/:job_id/devices", kJobDevices, kNone, kField, "devices"},
 {kWrites, "/v1/job/:job_id/release", kJobRelease, kJson},
-{kGet, "/v1/client/allocation/:alloc_id/port-forward", kAllocationsPortForward, kNone, kWebSocket, "", "", "port check"},
+{kGet, "/v1/client/allocation/:alloc_id/port-forward", kAllocationsPortForward, kNone, kWebSocket, "", "", "port check raw"},
 {kGet, "/v1/client/link", kClientLinkRead, kNone, kReply, "", "", "node_id"},
 {kGet, "/v1/client/stats/week", kClientStatsWeek, kNone, kAgent, "", "", "node_id hours"},
 {kGet, "/v1/client/allocation/:alloc_id/stats/week", kAllocationsWeek, kNone, kAgent, "", "", "hours"},

@@ -9,6 +9,7 @@
 #include "agent/lib/url/percent_encoding.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/agent.pb.h"
+#include "agent/schema/nodes.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/schema/value.pb.h"
 #include "init/base/assert.h"
@@ -491,6 +492,8 @@ io::Task<void> Api::answer_websocket(Exchange& exchange, ResponseWriter& writer)
   } else {
     io::Scope scope(loop_);
     scope.spawn(pump_in(**socket, **stream, both));
+    const bool is_binary = exchange.route.method == endpoint::Method::kAllocationsPortForward &&
+                           static_cast<const schema::PortForwardRequest&>(*exchange.message).raw();
     while (true) {
       io::Deadline until{.stop = both.get_token()};
       auto piece = co_await (*stream)->receive(until);
@@ -500,7 +503,9 @@ io::Task<void> Api::answer_websocket(Exchange& exchange, ResponseWriter& writer)
         failure.emplace(static_cast<int>((*piece)->error_code()), Code::kIo, (*piece)->error());
         break;
       }
-      if (!(co_await (*socket)->send_text((*piece)->payload(), until)).ok()) break;
+      const std::string& payload = (*piece)->payload();
+      auto sending = is_binary ? (*socket)->send_binary(payload, until) : (*socket)->send_text(payload, until);
+      if (!(co_await std::move(sending)).ok()) break;
     }
     both.request_stop();
     co_await scope.join();

@@ -2,6 +2,7 @@
 
 #include <openssl/evp.h>
 
+#include <cstring>
 #include <format>
 
 #include "init/base/assert.h"
@@ -22,6 +23,20 @@ uint64_t big_endian(const char* bytes, size_t count) {
 
 void append_big_endian(std::string& out, uint64_t value, size_t count) {
   for (size_t i = count; i-- > 0;) out.push_back(static_cast<char>(value >> (8 * i)));
+}
+
+void apply_mask(std::span<char> bytes, const char (&mask)[4]) {
+  uint32_t key = 0;
+  std::memcpy(&key, mask, sizeof key);
+
+  size_t at = 0;
+  for (; at + sizeof key <= bytes.size(); at += sizeof key) {
+    uint32_t word = 0;
+    std::memcpy(&word, &bytes[at], sizeof word);
+    word ^= key;
+    std::memcpy(&bytes[at], &word, sizeof word);
+  }
+  for (; at < bytes.size(); ++at) bytes[at] = static_cast<char>(bytes[at] ^ mask[at % 4]);
 }
 
 }  // namespace
@@ -66,9 +81,7 @@ io::Task<Result<WebSocket::Frame>> WebSocket::read_frame(io::Deadline deadline) 
   if (masked) STEPPE_CO_TRY_VOID(co_await read_into(mask, 4, deadline));
   frame.payload.resize(size);
   STEPPE_CO_TRY_VOID(co_await read_into(frame.payload.data(), size, deadline));
-  if (masked) {
-    for (size_t i = 0; i < frame.payload.size(); ++i) frame.payload[i] = static_cast<char>(frame.payload[i] ^ mask[i % 4]);
-  }
+  if (masked) apply_mask(frame.payload, mask);
   co_return frame;
 }
 
@@ -81,7 +94,8 @@ Result<bool> WebSocket::join(Frame frame) {
   } else {
     return Error(Code::kInvalid, std::format("unknown WebSocket opcode {}", frame.opcode));
   }
-  message_.append(frame.payload);
+  if (message_.empty()) message_ = std::move(frame.payload);
+  else message_.append(frame.payload);
   if (frame.final) in_message_ = false;
   return frame.final;
 }
@@ -91,7 +105,7 @@ io::Task<Result<WebSocket::Message>> WebSocket::receive(io::Deadline deadline) {
     STEPPE_CO_TRY(Frame frame, co_await read_frame(deadline));
     if (frame.opcode == kPong) continue;
     if (frame.opcode == kPing) {
-      if (!close_sent_) STEPPE_CO_TRY_VOID(co_await write_frame(kPong, std::move(frame.payload), deadline));
+      if (!close_sent_) STEPPE_CO_TRY_VOID(co_await write_frame(kPong, frame.payload, deadline));
       continue;
     }
     if (frame.opcode == kClose) {
@@ -113,9 +127,9 @@ io::Task<Result<WebSocket::Message>> WebSocket::receive(io::Deadline deadline) {
   }
 }
 
-io::Task<Result<>> WebSocket::write_frame(uint8_t opcode, std::string payload, io::Deadline deadline) {
-  std::string frame;
-  frame.reserve(payload.size() + 14);
+io::Task<Result<>> WebSocket::write_frame(uint8_t opcode, std::string_view payload, io::Deadline deadline) {
+  std::string& frame = pending_;
+  frame.reserve(frame.size() + payload.size() + 14);
   frame.push_back(static_cast<char>(0x80 | opcode));
   const char mask_bit = side_ == Side::kClient ? static_cast<char>(0x80) : 0;
   if (payload.size() < 126) {
@@ -127,14 +141,13 @@ io::Task<Result<>> WebSocket::write_frame(uint8_t opcode, std::string payload, i
     frame.push_back(static_cast<char>(mask_bit | 127));
     append_big_endian(frame, payload.size(), 8);
   }
+  char mask[4] = {};
   if (side_ == Side::kClient) {
-    char mask[4];
     rng_.fill(std::as_writable_bytes(std::span(mask)));
     frame.append(mask, 4);
-    for (size_t i = 0; i < payload.size(); ++i) payload[i] = static_cast<char>(payload[i] ^ mask[i % 4]);
   }
   frame.append(payload);
-  pending_.append(frame);
+  if (side_ == Side::kClient) apply_mask(std::span(frame).last(payload.size()), mask);
   if (writing_) co_return Result<>();  // whoever writes now sends it behind its own
   writing_ = true;
   Result<> sent;
@@ -148,8 +161,15 @@ io::Task<Result<>> WebSocket::write_frame(uint8_t opcode, std::string payload, i
 
 io::Task<Result<>> WebSocket::send_text(std::string text, io::Deadline deadline) {
   if (close_sent_) co_return Error(Code::kCancelled, "WebSocket is closed");
-  co_return co_await write_frame(kText, std::move(text), deadline);
+  co_return co_await write_frame(kText, text, deadline);
 }
+
+io::Task<Result<>> WebSocket::send_binary(std::string_view bytes, io::Deadline deadline) {
+  if (close_sent_) co_return Error(Code::kCancelled, "WebSocket is closed");
+  co_return co_await write_frame(kBinary, bytes, deadline);
+}
+
+io::Task<Result<>> WebSocket::send_pong(io::Deadline deadline) { return write_frame(kPong, "", std::move(deadline)); }
 
 io::Task<Result<>> WebSocket::close(uint16_t code, std::string reason, io::Deadline deadline) {
   if (close_sent_) co_return Result<>();
@@ -159,7 +179,7 @@ io::Task<Result<>> WebSocket::close(uint16_t code, std::string reason, io::Deadl
   reason.resize(std::min(reason.size(), kLongestControl - 2));
   while (!is_utf8(reason)) reason.pop_back();
   payload.append(reason);
-  co_return co_await write_frame(kClose, std::move(payload), deadline);
+  co_return co_await write_frame(kClose, payload, deadline);
 }
 
 }  // namespace steppe::http

@@ -31,6 +31,9 @@ class WebSocket {
 
   io::Task<Result<Message>> receive(io::Deadline deadline);
   io::Task<Result<>> send_text(std::string text, io::Deadline deadline);
+  io::Task<Result<>> send_binary(std::string_view bytes, io::Deadline deadline);
+  // Sends a frame that needs no answer, to keep an idle connection open.
+  io::Task<Result<>> send_pong(io::Deadline deadline);
   // Sends a close frame. The stream is closed when this object goes.
   io::Task<Result<>> close(uint16_t code, std::string reason, io::Deadline deadline);
 
@@ -42,7 +45,7 @@ class WebSocket {
   };
   io::Task<Result<Frame>> read_frame(io::Deadline deadline);
   io::Task<Result<>> read_into(char* to, size_t size, io::Deadline deadline);
-  io::Task<Result<>> write_frame(uint8_t opcode, std::string payload, io::Deadline deadline);
+  io::Task<Result<>> write_frame(uint8_t opcode, std::string_view payload, io::Deadline deadline);
   // Joins a data frame to the message under way; true when that is complete.
   Result<bool> join(Frame frame);
 

@@ -134,8 +134,10 @@ constexpr std::string_view kCaddyTemplates = R"hcl(
           }
           {{ with nomadVar "nomad/jobs/ingress" }}
           # Routes of index {{ .sites.Metadata.ModifyIndex }}
+          {{- $inside := "PRIVATE_RANGES" }}{{ with .node_networks }}{{ $inside = print $inside " " .Value }}{{ end }}
+          # Caddy copies its whole file for each import, so a short list is repeated instead.
           (private_name) {
-            @outside not remote_ip PRIVATE_RANGES {{ with .node_networks }}{{ .Value }}{{ end }}
+            @outside not remote_ip {{ $inside }}
           }
           {{ range $site := .sites.Value | parseJSON }}
           https://{{ .Host }} {
@@ -148,8 +150,16 @@ constexpr std::string_view kCaddyTemplates = R"hcl(
             {{- else if .Private }}
             tls internal
             {{- end }}
-            {{- if .Private }}
+            {{- if and .Private (gt (len $inside) 400) }}
             import private_name
+            {{- else if .Private }}
+            @outside not remote_ip {{ $inside }}
+            {{- end }}
+            {{- if index . "Device" }}
+            handle_errors {
+              @offline vars {http.error.status_code} 502 503 504
+              respond @offline "This device is offline, or its program does not answer. Try again later." 503
+            }
             {{- end }}
             route {
               {{- range .Routes }}
@@ -184,9 +194,11 @@ constexpr std::string_view kCaddyTemplates = R"hcl(
                     refresh 1s
                   }
                   {{- end }}
-                  lb_try_duration 10s
+                  lb_try_duration {{ if index $site "Device" }}1s{{ else }}10s{{ end }}
                   {$KEEP_STREAMS}
                 }
+                {{- else if index $site "Device" }}
+                error 503
                 {{- else }}
                 respond "The service has no healthy instance" 503
                 {{- end }}

@@ -67,6 +67,9 @@ constexpr std::string_view kJobAfterCheck = R"hcl(
         args  = ["/bin/sh", "/local/caddy.sh", "start"]
         ports = ["http", "https"]
 
+        # A reload of thousands of routes takes much more than is reserved.
+        memory_hard_limit = 1024
+
         # Connections that wait to be accepted survive a reload.
         sysctl = { "net.ipv4.tcp_migrate_req" = "1" }
 
@@ -84,6 +87,9 @@ constexpr std::string_view kJobAfterCheck = R"hcl(
       resources {
         cpu    = 200
         memory = 256
+
+        # The Caddyfile of all routes that the limits allow, and the one that replaces it.
+        secrets = 24
       }
 
       template {

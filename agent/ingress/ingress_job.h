@@ -18,6 +18,9 @@ inline constexpr std::string_view kVariablePath = "nomad/jobs/ingress";
 inline constexpr const char *kSitesItem = "sites", *kNetworksItem = "node_networks";
 inline constexpr const char *kRootItem = "root", *kRootKeyItem = "root_key";
 
+// In model::kJobFeaturesAttribute: the node can be either end of a relay.
+inline constexpr const char* kRelayFeature = "relay";
+
 // A private name answers these source addresses, and the nodes' networks.
 inline constexpr std::string_view kPrivateRanges =
     "10.0.0.0/8 100.64.0.0/10 127.0.0.0/8 169.254.0.0/16 172.16.0.0/12 192.168.0.0/16 ::1/128 fc00::/7 fe80::/10";

@@ -12,6 +12,7 @@ namespace steppe::ingress {
 namespace {
 
 constexpr std::string_view kIndexComment = "# Routes of index ";
+constexpr std::string_view kUnwritten = "the ingress's node cannot write the Caddyfile: ";
 constexpr size_t kMaxFailureBytes = 400;
 
 std::string_view take_word(std::string_view& text) {
@@ -20,15 +21,15 @@ std::string_view take_word(std::string_view& text) {
   return word;
 }
 
-const schema::IngressRoute* unchanged_route(const Rows& before, const std::string& id,
-                                            const schema::IngressRoute& route) {
-  const auto row = before.find(id);
-  if (row == before.end()) return nullptr;
+using RouteForm = std::tuple<std::string_view, std::string_view, std::string_view>;  // host, path and digest
 
-  for (const schema::IngressRoute& old : row->second.routes()) {
-    if (old.host() == route.host() && old.path() == route.path() && old.digest() == route.digest()) return &old;
-  }
-  return nullptr;
+std::map<RouteForm, const schema::IngressRoute*> routes_by_form(const Rows& rows, const std::string& id) {
+  std::map<RouteForm, const schema::IngressRoute*> routes;
+  if (!rows.contains(id)) return routes;
+
+  for (const schema::IngressRoute& route : rows.at(id).routes())
+    routes.try_emplace({route.host(), route.path(), route.digest()}, &route);
+  return routes;
 }
 
 }  // namespace
@@ -73,17 +74,38 @@ LoadState read_load_events(const schema::TaskState& task) {
   return state;
 }
 
+std::string read_write_failure(const schema::TaskState& task) {
+  constexpr std::string_view kKept = "template secrets/Caddyfile stays as it was: ";
+  std::string failure;
+  for (const schema::TaskEvent& event : task.events()) {
+    const std::string& text = event.display_message();
+    if (text.starts_with(kKept)) failure = std::format("{}{}", kUnwritten, text.substr(kKept.size(), kMaxFailureBytes));
+    else if (event.type().starts_with("Task hook") || event.type() == "Started") failure.clear();
+  }
+  return to_utf8(failure);
+}
+
+bool is_write_failure(std::string_view failure) { return failure.starts_with(kUnwritten); }
+
+std::string load_failure_text(std::string_view failure) {
+  return std::format("{}{}", is_write_failure(failure) ? "" : "Caddy refuses its file: ", failure);
+}
+
 void mark_unloaded_routes(Rows& rows, const Rows& before, const LoadState& state, uint64_t variable_index) {
   // A new leader keeps the stored failure until it has looked itself.
   const std::string own_id = std::format("{}/{}", kNamespace, kJob);
   const bool keeps_failure = state.source == LoadState::Source::kNone && before.contains(own_id);
-  const std::string failure = keeps_failure ? before.at(own_id).load_failure() : state.failure;
+  std::string failure = keeps_failure ? before.at(own_id).load_failure() : state.failure;
+  if (!state.write_failure.empty()) failure = state.write_failure;
+  bool has_unloaded = false;
 
   for (auto& [id, row] : rows) {
+    const auto unchanged = routes_by_form(before, id);
     for (schema::IngressRoute& route : *row.mutable_routes()) {
       if (route.state() != route_state::kServed) continue;
 
-      const schema::IngressRoute* old = unchanged_route(before, id, route);
+      const auto found = unchanged.find({route.host(), route.path(), route.digest()});
+      const schema::IngressRoute* old = found == unchanged.end() ? nullptr : found->second;
       route.set_variable_index(old != nullptr ? old->variable_index() : variable_index);
       const bool was_loaded = old != nullptr && old->state() == route_state::kServed;
       const bool is_loaded = state.source == LoadState::Source::kTaskEvents
@@ -91,11 +113,13 @@ void mark_unloaded_routes(Rows& rows, const Rows& before, const LoadState& state
                                  : was_loaded || state.loaded_index >= route.variable_index();
       if (is_loaded) continue;
 
+      has_unloaded = true;
       route.set_state(std::string(failure.empty() ? route_state::kPending : route_state::kFailed));
-      if (!failure.empty()) route.set_refusal("Caddy refuses its file: " + failure);
+      if (!failure.empty()) route.set_refusal(load_failure_text(failure));
     }
   }
-  if (failure.empty()) return;
+  // No event ends a write's failure when the routes return to those of the file that is there.
+  if (failure.empty() || (is_write_failure(failure) && !has_unloaded)) return;
 
   schema::IngressRoutes& own = rows[own_id];
   own.set_namespace_(std::string(kNamespace));

@@ -24,6 +24,7 @@ struct LoadState {
   Source source = Source::kNone;
   uint64_t loaded_index = 0;  // only from reports
   std::string failure;  // why the latest file was refused; empty if it was loaded
+  std::string write_failure = {};  // why the node has not written a later one
   friend bool operator==(const LoadState&, const LoadState&) = default;
 };
 
@@ -33,6 +34,13 @@ bool reports_loads(const schema::Job& job);
 LoadState read_load_reports(const std::vector<std::string>& lines);
 // For a job without reports. Events say only whether the latest reload has failed.
 LoadState read_load_events(const schema::TaskState& task);
+
+// Returns why the node has not written the latest Caddyfile, or "".
+std::string read_write_failure(const schema::TaskState& task);
+
+// For a row's load_failure.
+bool is_write_failure(std::string_view failure);
+std::string load_failure_text(std::string_view failure);
 
 // Makes pending or failed those served routes that Caddy has not loaded, and records a failure in the ingress's own row.
 // From `variable_index` on, the variable has the sites that belong to `rows`.

@@ -3,36 +3,89 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/ingress/ingress_job.h"
 #include "init/base/text.h"
+#include "init/sys/kernel/ip_prefix.h"
 
 namespace steppe::ingress {
 namespace {
 
 using model::PortScope;
 
+using Seen = Observation::Result;
+using RouteKey = std::tuple<std::string_view, std::string_view, std::string_view>;  // service, host and path
+
 constexpr size_t kMaxNamedInstances = 3;
+constexpr const char* kOfflineText = "its device is offline";
 
 struct Backend {
   const Instance* instance;
   const Route* route;
 
   uint16_t port() const { return instance->port_of(*route); }
-  std::string address() const {
-    const std::string& host = instance->address;
-    return host.contains(':') ? std::format("[{}]:{}", host, port()) : std::format("{}:{}", host, port());
-  }
+  std::string address() const { return instance->address_of(*route); }
+  std::string key() const { return target_key(instance->alloc_id, port()); }
   std::string place() const { return std::format("port {} of node {}", port(), instance->node_name); }
 };
 
-std::vector<Backend> backends_of(const AskingJob& job, const schema::IngressRoute& route) {
-  std::vector<Backend> backends;
-  for (const Instance& instance : job.instances) {
-    for (const Route& own : instance.routes) {
-      if (instance.service == route.service() && own.host == route.host() && own.path == route.path())
-        backends.push_back({&instance, &own});
+// A job's instances and devices by their routes.
+class Backends {
+ public:
+  explicit Backends(const AskingJob& job) {
+    for (const Instance& instance : job.instances) {
+      for (const Route& route : instance.routes)
+        by_route_[{instance.service, route.host, route.path}].push_back({&instance, &route});
+    }
+    for (const DeviceRoute& one : job.device_routes) {
+      if (!one.is_online) offline_.insert(one.route.host);
     }
   }
-  return backends;
+
+  std::vector<Backend> of(const schema::IngressRoute& route) const {
+    const auto found = by_route_.find({route.service(), route.host(), route.path()});
+    return found == by_route_.end() ? std::vector<Backend>() : found->second;
+  }
+  bool is_offline(const schema::IngressRoute& route) const { return offline_.contains(route.host()); }
+
+ private:
+  std::map<RouteKey, std::vector<Backend>> by_route_;
+  std::set<std::string_view> offline_;
+};
+
+// By target_key().
+std::map<std::string, const schema::IngressRelay*> relays_in(const Rows& rows) {
+  std::map<std::string, const schema::IngressRelay*> relays;
+  for (const auto& [id, row] : rows) {
+    for (const schema::IngressRoute& route : row.routes()) {
+      for (const schema::IngressRelay& one : route.relays()) relays[target_key(one.alloc_id(), one.port())] = &one;
+    }
+  }
+  return relays;
+}
+
+// The node connects only to its allocation's own ports.
+bool can_relay(const Instance& instance, const IngressFacts& facts) {
+  const auto has_own_port = [&](const Route& route) {
+    return std::ranges::contains(instance.node_ports, instance.port_of(route), &NodePort::number);
+  };
+  return facts.relays && instance.node_relays && kernel::IpAddress::parse(instance.address).ok() &&
+         !instance.routes.empty() && std::ranges::all_of(instance.routes, has_own_port);
+}
+
+// Seen from the ingress, a private address may be another machine's, and its answer would pass for the instance's. A
+// dynamic port makes that unlikely, unless the other machine is a node too.
+bool may_be_another_host(const Instance& instance, const IngressFacts& facts) {
+  if (instance.node_name == facts.node_name) return false;
+  if (instance.address_is_shared) return true;
+
+  const auto is_static = [&](const Route& route) {
+    return !std::ranges::find(instance.node_ports, instance.port_of(route), &NodePort::number)->is_dynamic;
+  };
+  const auto has_address = [address = *kernel::IpAddress::parse(instance.address)](std::string_view range) {
+    return kernel::IpPrefix::parse(range)->contains(address);
+  };
+  return instance.node_is_edge && std::ranges::any_of(instance.routes, is_static) &&
+         std::ranges::any_of(split(kPrivateRanges, ' '), has_address);
 }
 
 std::string first_few(std::vector<std::string> texts) {
@@ -47,36 +100,72 @@ void set_reach(schema::IngressRoute& route, std::string_view reach, const std::s
 }
 
 void observe_instances(schema::IngressRoute& route, const std::vector<Backend>& backends, const IngressFacts& facts,
-                       const Connections& connections) {
-  std::vector<std::string> unhealthy, blocked;
-  bool is_reached = false, is_untried = false, is_unobserved = false;
+                       const Observations& observations) {
+  std::vector<std::string> unhealthy, blocked, mute;
+  std::set<Seen> seen;
+  bool is_untried = false;
   for (const Backend& backend : backends) {
-    const auto found = connections.find(backend.address());
-    const std::optional<std::string> failure = found == connections.end() ? std::nullopt : found->second;
-    if (!backend.instance->is_healthy) unhealthy.push_back(backend.place());
-    else if (found == connections.end()) is_untried = true;
-    else if (!failure) is_unobserved = true;
-    else if (failure->empty()) is_reached = true;
-    else blocked.push_back(std::format("{} ({})", backend.place(), *failure));
+    const auto found = observations.find(backend.key());
+    if (!backend.instance->is_healthy) {
+      unhealthy.push_back(backend.place());
+    } else if (found == observations.end()) {
+      is_untried = true;
+    } else {
+      const Observation& one = found->second;
+      seen.insert(one.result);
+      if (!one.cause.empty())
+        (one.result == Seen::kNoHttp ? mute : blocked).push_back(std::format("{} ({})", backend.place(), one.cause));
+    }
   }
 
+  std::vector<std::string> faults;
+  if (!blocked.empty()) faults.push_back("cannot connect to " + first_few(blocked));
+  if (!mute.empty()) faults.push_back("gets no answer in HTTP from " + first_few(mute));
   const std::string obstacle =
-      blocked.empty() ? ""
-                      : std::format("the ingress on node {} cannot connect to {}", facts.node_name, first_few(blocked));
-  if (is_reached) set_reach(route, reach_state::kReached, obstacle);
+      faults.empty() ? "" : std::format("the ingress on node {} {}", facts.node_name, join(faults, ", and "));
+
+  if (seen.contains(Seen::kAnswered)) set_reach(route, reach_state::kReached, obstacle);
   else if (is_untried) set_reach(route, reach_state::kUntried, "");
-  else if (is_unobserved) set_reach(route, "", obstacle);
+  else if (seen.contains(Seen::kUnknown)) set_reach(route, "", obstacle);
+  else if (seen.contains(Seen::kNodeAbsent) && !route.device().empty())
+    set_reach(route, reach_state::kOffline, kOfflineText);
   else if (!blocked.empty()) set_reach(route, reach_state::kBlocked, obstacle);
+  else if (!mute.empty()) set_reach(route, reach_state::kNoHttp, obstacle);
   else if (unhealthy.empty()) set_reach(route, reach_state::kUnhealthy, "no healthy instance: none runs");
   else set_reach(route, reach_state::kUnhealthy, "no healthy instance: a check fails for " + first_few(unhealthy));
 }
 
-void keep_last_reach(schema::IngressRoute& route, const schema::IngressRoutes& before) {
-  for (const schema::IngressRoute& old : before.routes()) {
-    if (old.host() == route.host() && old.path() == route.path() && old.service() == route.service() &&
-        (old.reach() == reach_state::kReached || old.reach() == reach_state::kBlocked))
-      set_reach(route, old.reach(), old.obstacle());
+void list_relays(const AskingJob& job, const std::vector<Backend>& backends, const Observations& observations,
+                 schema::IngressRoute& route) {
+  for (const Backend& backend : backends) {
+    const Instance& instance = *backend.instance;
+    if (!instance.is_healthy || instance.way == Way::kCaddy) continue;
+    if (std::cmp_equal(route.relays_size(), kMaxUpstreams)) return;
+
+    schema::IngressRelay& relay = *route.add_relays();
+    relay.set_socket(socket_name(job, instance.service, *backend.route, &instance));
+    relay.set_node_id(instance.node_id);
+    relay.set_alloc_id(instance.alloc_id);
+    relay.set_port(backend.port());
+    if (instance.way == Way::kAgent) relay.set_direct(backend.address());
+    else route.set_relayed(true);
+
+    const auto found = observations.find(backend.key());
+    relay.set_has_answered(found != observations.end() && found->second.result == Seen::kAnswered);
   }
+}
+
+// The routes that have been tried.
+std::map<RouteKey, const schema::IngressRoute*> tried_routes(const Rows& rows, const std::string& id) {
+  std::map<RouteKey, const schema::IngressRoute*> tried;
+  if (!rows.contains(id)) return tried;
+
+  for (const schema::IngressRoute& old : rows.at(id).routes()) {
+    if (old.reach() == reach_state::kReached || old.reach() == reach_state::kBlocked ||
+        old.reach() == reach_state::kNoHttp)
+      tried[{old.service(), old.host(), old.path()}] = &old;
+  }
+  return tried;
 }
 
 struct Bypass {
@@ -114,6 +203,7 @@ void observe_login(schema::IngressRoute& route, const std::vector<Backend>& back
 }
 
 bool is_told_to_caddy(const schema::IngressRoute& route) {
+  if (route.waits_until_ns() != 0) return false;
   return route.state() == route_state::kServed || route.state() == route_state::kPending ||
          route.state() == route_state::kFailed;
 }
@@ -127,24 +217,70 @@ std::set<std::string> unserved_services(const schema::IngressRoutes& row) {
       services.insert(route.service());
   }
   for (const schema::IngressRoute& route : row.routes()) {
-    if (is_told_to_caddy(route)) services.erase(route.service());
+    if (is_told_to_caddy(route) || route.waits_until_ns() != 0) services.erase(route.service());
   }
   return services;
 }
 
-std::set<std::string> addresses_to_try(const std::vector<AskingJob>& jobs, const Rows& rows) {
-  std::set<std::string> addresses;
+void choose_ways(std::vector<AskingJob>& jobs, const Rows& before, const IngressFacts& facts,
+                 const Observations& observations) {
+  const auto stored = relays_in(before);
+  std::set<std::string_view> relayed_nodes;
+  for (const auto& [key, relay] : stored) {
+    if (relay->direct().empty()) relayed_nodes.insert(relay->node_id());
+  }
+
+  // Until a connection has been made, the way that has worked for its node is the better guess. For an edge node the
+  // relay is, since that works wherever the node is.
+  const auto is_relayed = [&](const Instance& instance, const Route& route) {
+    const std::string key = target_key(instance.alloc_id, instance.port_of(route));
+    const auto found = observations.find(key);
+    if (found != observations.end() && found->second.is_relayed) return *found->second.is_relayed;
+    if (!instance.node_is_edge) return relayed_nodes.contains(instance.node_id);
+    return !stored.contains(key) || stored.at(key)->direct() != instance.address_of(route);
+  };
+
+  for (AskingJob& job : jobs) {
+    for (Instance& instance : job.instances) {
+      if (!can_relay(instance, facts)) continue;
+
+      const bool needs_relay = may_be_another_host(instance, facts) ||
+                               std::ranges::any_of(instance.routes, std::bind_front(is_relayed, std::cref(instance)));
+      instance.way = needs_relay ? Way::kRelay : instance.node_is_edge ? Way::kAgent : Way::kCaddy;
+    }
+  }
+}
+
+std::map<std::string, ProbeTarget> targets_to_try(const std::vector<AskingJob>& jobs, const Rows& rows,
+                                                  const Rows& before, const IngressFacts& facts) {
+  const auto stored = relays_in(before);
+  const auto target_of = [&](const Backend& backend) {
+    const Instance& instance = *backend.instance;
+    ProbeTarget target{backend.address(), backend.route->host, instance.alloc_id, backend.port()};
+    target.tries_relay = can_relay(instance, facts);
+    target.tries_direct = !target.tries_relay || !may_be_another_host(instance, facts);
+    target.is_quiet = target.tries_relay && instance.node_is_edge;
+
+    const auto relay = stored.find(backend.key());
+    if (target.is_quiet && relay != stored.end() && relay->second->has_answered())
+      target.stored = Observation{.result = Seen::kAnswered, .is_relayed = instance.way == Way::kRelay};
+    return target;
+  };
+
+  std::map<std::string, ProbeTarget> targets;
   for (const AskingJob& job : jobs) {
     const auto row = rows.find(job.space + "/" + job.id);
     if (row == rows.end()) continue;
 
+    const Backends backends(job);
     for (const schema::IngressRoute& route : row->second.routes()) {
-      for (const Backend& backend : backends_of(job, route)) {
-        if (is_told_to_caddy(route) && backend.instance->is_healthy) addresses.insert(backend.address());
+      for (const Backend& backend : backends.of(route)) {
+        if (is_told_to_caddy(route) && backend.instance->is_healthy && !targets.contains(backend.key()))
+          targets.emplace(backend.key(), target_of(backend));
       }
     }
   }
-  return addresses;
+  return targets;
 }
 
 void refuse_foreign_ports(std::vector<AskingJob>& jobs, const IngressFacts& facts) {
@@ -181,15 +317,18 @@ void refuse_foreign_ports(std::vector<AskingJob>& jobs, const IngressFacts& fact
 }
 
 void observe_routes(Rows& rows, const Rows& before, const std::vector<AskingJob>& jobs, const IngressFacts& facts,
-                    const Connections& connections) {
+                    const Observations& observations) {
   for (const AskingJob& job : jobs) {
     const auto row = rows.find(job.space + "/" + job.id);
     if (row == rows.end()) continue;
 
+    const Backends all(job);
+    const auto tried = tried_routes(before, row->first);
     for (schema::IngressRoute& route : *row->second.mutable_routes()) {
       if (!is_told_to_caddy(route)) continue;
 
-      const std::vector<Backend> backends = backends_of(job, route);
+      const std::vector<Backend> backends = all.of(route);
+      list_relays(job, backends, observations, route);
       if (facts.closes_label_ports) observe_login(route, backends, facts);
 
       const auto is_wanted = [&](const Declared::Service& service) {
@@ -197,20 +336,24 @@ void observe_routes(Rows& rows, const Rows& before, const std::vector<AskingJob>
       };
       if (backends.empty() && std::ranges::none_of(job.declared.services, is_wanted))
         set_reach(route, reach_state::kIdle, "no healthy instance: its group's count is 0");
+      else if (all.is_offline(route)) set_reach(route, reach_state::kOffline, kOfflineText);
       else if (!facts.outage.empty()) set_reach(route, reach_state::kBlocked, facts.outage);
-      else observe_instances(route, backends, facts, connections);
+      else observe_instances(route, backends, facts, observations);
 
-      if (route.reach() == reach_state::kUntried && before.contains(row->first))
-        keep_last_reach(route, before.at(row->first));
+      const auto old = tried.find({route.service(), route.host(), route.path()});
+      if (route.reach() == reach_state::kUntried && old != tried.end())
+        set_reach(route, old->second->reach(), old->second->obstacle());
     }
   }
 }
 
 void show_observed_state(schema::IngressRoute& route) {
+  route.clear_relays();
   if (route.state() != route_state::kServed || route.reach().empty() || route.reach() == reach_state::kReached) return;
 
   const bool is_untried = route.reach() == reach_state::kUntried;
-  route.set_state(std::string(is_untried ? route_state::kPending : route_state::kUnreachable));
+  const std::string_view fault = route.reach() == reach_state::kOffline ? route_state::kOffline : route_state::kUnreachable;
+  route.set_state(std::string(is_untried ? route_state::kPending : fault));
   route.set_refusal(is_untried ? "no instance has been tried yet" : route.obstacle());
 }
 

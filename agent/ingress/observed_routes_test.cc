@@ -31,7 +31,7 @@ class ObservedRoutes : public testing::Test {
     return {.space = space,
             .id = "shop",
             .declared = Declared::of(tagged("shop", tags)),
-            .instances = {{"web", routes_of(tags), own.address, port, true, "c1", true, {own}}}};
+            .instances = {{"web", routes_of(tags), own.address, port, true, "c1", true, {own}, "a1", "n1"}}};
   }
 
   static std::vector<std::string> with_middleware(const std::string& setting) {
@@ -39,9 +39,13 @@ class ObservedRoutes : public testing::Test {
             "traefik.http.middlewares.m." + setting};
   }
 
-  schema::IngressRoute shown(const Connections& connections = {}) {
-    Rows rows = make_route_table({job_}, {}, rows_).rows;
-    observe_routes(rows, rows_, {job_}, facts_, connections);
+  schema::IngressRoute shown(const Observations& observations = {}) {
+    std::vector<AskingJob> jobs{job_};
+    choose_ways(jobs, rows_, facts_, observations);
+    RouteTable table = make_route_table(jobs, {{"web.service.prod.ns.consul.", job_.instances.size()}}, rows_);
+    observe_routes(table.rows, rows_, jobs, facts_, observations);
+    sites_ = table.sites;
+    const Rows& rows = table.rows;
     rows_ = rows;
     schema::IngressRoute route = rows.at("prod/shop").routes(0);
     show_observed_state(route);
@@ -51,26 +55,87 @@ class ObservedRoutes : public testing::Test {
   AskingJob job_ = running("prod", with_middleware("basicauth.users=ann:$2a$04$" + std::string(53, 'a')));
   IngressFacts facts_{.node_name = "s1", .closes_label_ports = true};
   Rows rows_;
+  std::string sites_;
 };
 
-TEST_F(ObservedRoutes, ARouteIsServedOnlyIfAnInstanceIsReached) {
-  const std::string first = "10.0.0.1:20001";
+using enum Observation::Result;
+const std::string kFirst = "a1:20001";
+
+TEST_F(ObservedRoutes, ARouteIsServedOnlyIfAnInstanceHasAnswered) {
   EXPECT_EQ(shown().state(), "pending");
-  EXPECT_THAT(addresses_to_try({job_}, rows_), ElementsAre(first));
-  EXPECT_EQ(shown({{first, "no answer"}}).refusal(),
+  EXPECT_EQ(targets_to_try({job_}, rows_, {}, facts_).at(kFirst).address, "10.0.0.1:20001");
+  EXPECT_EQ(shown({{kFirst, {kNoConnection, "no answer"}}}).refusal(),
             "the ingress on node s1 cannot connect to port 20001 of node c1 (no answer)");
   EXPECT_EQ(shown().state(), "unreachable") << "a new leader has tried nothing yet";
-  EXPECT_EQ(shown({{first, ""}}).state(), "served");
-  EXPECT_EQ(shown({{first, std::nullopt}}).state(), "served");
+  EXPECT_EQ(shown({{kFirst, {kNoHttp, "it speaks SSH"}}}).refusal(),
+            "the ingress on node s1 gets no answer in HTTP from port 20001 of node c1 (it speaks SSH)");
+  EXPECT_EQ(shown({{kFirst, {kAnswered}}}).state(), "served");
+  EXPECT_EQ(shown({{kFirst, {kUnknown}}}).state(), "served");
 
   job_.instances.push_back(job_.instances[0]);
-  job_.instances[1].address = "fd00::2";
-  const schema::IngressRoute partly = shown({{first, ""}, {"[fd00::2]:20001", "refused"}});
+  job_.instances[1].alloc_id = "a2";
+  const schema::IngressRoute partly = shown({{kFirst, {kAnswered}}, {"a2:20001", {kNoConnection, "refused"}}});
   EXPECT_EQ(partly.state(), "served");
   EXPECT_THAT(partly.obstacle(), HasSubstr("refused"));
 
   facts_.outage = "it is down";
-  EXPECT_EQ(shown({{first, ""}}).refusal(), "it is down");
+  EXPECT_EQ(shown({{kFirst, {kAnswered}}}).refusal(), "it is down");
+}
+
+TEST_F(ObservedRoutes, AnInstanceIsRelayedWhileOnlyThatWorks) {
+  facts_.relays = job_.instances[0].node_relays = true;
+  EXPECT_FALSE(shown().relayed());
+  EXPECT_THAT(sites_, HasSubstr("web.service.prod"));
+
+  EXPECT_TRUE(shown({{kFirst, {kAnswered, "", true}}}).relayed());
+  const std::string socket = rows_.at("prod/shop").routes(0).relays(0).socket();
+  EXPECT_THAT(sites_, HasSubstr(R"("Lookup":"","Upstreams":["unix//secrets/)" + socket));
+
+  job_.instances[0].alloc_id = "a2";
+  EXPECT_TRUE(shown().relayed()) << "its successor on that node starts so";
+  EXPECT_THAT(shown().relays(), IsEmpty()) << "a reply names no socket";
+  EXPECT_FALSE(shown({{"a2:20001", {kAnswered, "", false}}}).relayed());
+
+  job_.instances[0].node_relays = false;
+  EXPECT_FALSE(shown({{"a2:20001", {kAnswered, "", true}}}).relayed());
+}
+
+TEST_F(ObservedRoutes, AnEdgeNodeChangesItsWayWithoutAReload) {
+  facts_.relays = job_.instances[0].node_relays = job_.instances[0].node_is_edge = true;
+  EXPECT_TRUE(shown().relayed());
+  const std::string relayed_sites = sites_;
+
+  EXPECT_FALSE(shown({{kFirst, {kAnswered, "", false}}}).relayed());
+  EXPECT_EQ(rows_.at("prod/shop").routes(0).relays(0).direct(), "10.0.0.1:20001");
+  EXPECT_EQ(sites_, relayed_sites);
+  EXPECT_TRUE(targets_to_try({job_}, rows_, rows_, facts_).at(kFirst).stored) << "a new leader sends it nothing";
+  EXPECT_FALSE(shown().relayed());
+}
+
+TEST_F(ObservedRoutes, AnAddressThatMayBeAnotherHostsIsNotConnectedTo) {
+  Instance& instance = job_.instances[0];
+  facts_.relays = instance.node_relays = true;
+  const auto is_avoided = [&] {
+    const bool is_relayed = shown({{kFirst, {kAnswered, "", false}}}).relayed();
+    EXPECT_NE(is_relayed, targets_to_try({job_}, rows_, {}, facts_).at(kFirst).tries_direct);
+    return is_relayed;
+  };
+
+  instance.address_is_shared = true;
+  EXPECT_TRUE(is_avoided());
+  instance.address_is_shared = instance.node_ports[0].is_dynamic = false;
+  EXPECT_FALSE(is_avoided());
+  instance.node_is_edge = true;
+  EXPECT_TRUE(is_avoided());
+  instance.address = "203.0.113.7";
+  EXPECT_FALSE(is_avoided());
+}
+
+TEST_F(ObservedRoutes, OnlyAPortOfItsOwnAllocationIsRelayed) {
+  facts_.relays = job_.instances[0].node_relays = true;
+  job_.instances[0].port = 22;
+  EXPECT_FALSE(shown({{"a1:22", {kAnswered, "", true}}}).relayed());
+  EXPECT_FALSE(targets_to_try({job_}, rows_, {}, facts_).at("a1:22").tries_relay);
 }
 
 TEST_F(ObservedRoutes, ARouteWithoutAHealthyInstanceSaysWhy) {

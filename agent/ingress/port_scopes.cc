@@ -115,7 +115,7 @@ void close_logins(const schema::Service& service, const std::vector<std::string>
   if (may_have_unread_login(tags)) close_route(service, 0, PortScope::kRouted, ports);
 
   for (const Route& route : routes_of(tags)) {
-    if (route.treatment.logins.empty()) continue;
+    if (route.treatment.logins.empty() && !route.needs_login) continue;
     close_route(service, route.port, route.is_enabled ? PortScope::kLogin : PortScope::kRouted, ports);
   }
 }

@@ -12,4 +12,6 @@ std::string url_of(const schema::IngressStatusReply& status, const schema::Ingre
 // Empty if the route works, or is stopped.
 std::string problem_of(const schema::IngressRoute& route);
 
+std::string state_text(const schema::IngressRoute& route);
+
 }  // namespace steppe::ingress

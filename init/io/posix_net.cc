@@ -458,6 +458,12 @@ void stop_keepalive(Stream& stream) {
     setsockopt(socket->fd(), SOL_SOCKET, SO_KEEPALIVE, &off, sizeof off);
 }
 
+void limit_unsent_bytes(Stream& stream) {
+  const int most = 32 << 10;
+  if (const auto* socket = dynamic_cast<const FdStream*>(&stream))
+    setsockopt(socket->fd(), IPPROTO_TCP, TCP_NOTSENT_LOWAT, &most, sizeof most);
+}
+
 // SIOCOUTQ counts from the first unacknowledged byte, also after a reset (tcp_ioctl in net/ipv4/tcp.c).
 Result<size_t> unacknowledged_bytes(const Stream& stream) {
   const auto* socket = dynamic_cast<const FdStream*>(&stream);

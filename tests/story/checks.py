@@ -71,6 +71,14 @@ def require_service(world: World, project: Project) -> None:
         raise Failure(f"green: {project.name} takes no rows: {project.failed_writes[-1:]}")
 
 
+def require_served_routes(world: World) -> None:
+    """Each route that is shown as served answers a request. A name without a dot has an authority of its own."""
+    for job in world.owner.query("ingress", "status")["Jobs"]:
+        for route in job["Routes"]:
+            if route["State"] == "served" and "." in route["Host"]:
+                world.ingress.require_page(route["Host"], world.logins.get(route["Host"], ""), route["Path"] or "/")
+
+
 def next_advice(world: World, before: Before, conditions: list[Any], tried: list[Any]) -> Any:
     """The manual says to recover jobs before removing their node. Only a destroyed host is removed."""
     refused = SURRENDERS + RECOVERIES if world.hosts == before.hosts else SURRENDERS
@@ -185,6 +193,7 @@ def all_serve(world: World, deadline: float) -> bool:
         world.find_ingress()
         for project in world.projects.values():
             require_service(world, project)
+        require_served_routes(world)
     except Failure as failure:
         if time.monotonic() > deadline:
             raise Failure(f"{failure}\nHealth has been clean for {NOTICE_SECONDS} s.") from failure

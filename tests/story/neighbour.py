@@ -101,6 +101,7 @@ def reaches_only_what_is_published(world: World) -> None:
     (home,) = running_on(world, "doors", "default")
     ingress = running_on(world, "ingress", "steppe")
     nodes: list[Any] = [one for one in world.owner.query("node", "status") if one["Status"] == "ready"]
+    nodes = [one for one in nodes if one["Name"] in world.hosts]  # A device is behind NAT.
 
     def await_listener() -> None:
         address = next(one["Address"] for one in nodes if one["Name"] == home)

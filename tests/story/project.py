@@ -1,5 +1,6 @@
 """A team's Compose project: its files, and a visitor who keeps writing rows through the ingress."""
 
+import base64
 import http.client
 import itertools
 import json
@@ -30,18 +31,28 @@ class Ingress:
     address: str = ""
     trust: ssl.SSLContext = field(default_factory=lambda: ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT))
 
-    def get(self, name: str, query: str) -> str:
+    def request(self, name: str, path: str, login: str = "") -> tuple[http.client.HTTPResponse, str]:
         connection = http.client.HTTPConnection(name)
+        headers = {"Authorization": "Basic " + base64.b64encode(login.encode()).decode()} if login else {}
         try:
             connection.sock = socket.create_connection((self.address, 443), REQUEST_SECONDS)
             connection.sock = self.trust.wrap_socket(connection.sock, server_hostname=name)
-            connection.request("GET", f"/cgi-bin/app?{query}")
+            connection.request("GET", path, headers=headers)
             response = connection.getresponse()
-            body = response.read().decode().strip()
+            return response, response.read().decode().strip()
         except (OSError, http.client.HTTPException) as error:
             raise Failure(f"green: https://{name} does not answer: {error}") from error
         finally:
             connection.close()
+
+    def require_page(self, name: str, login: str, path: str = "/") -> None:
+        """Any answer of the program counts. These are Caddy's own."""
+        response, body = self.request(name, path, login)
+        if response.status in (401, 502, 503, 504):
+            raise Failure(f"green: https://{name}{path} answers {response.status}: {body}")
+
+    def get(self, name: str, query: str) -> str:
+        response, body = self.request(name, f"/cgi-bin/app?{query}")
 
         # Caddy answers 200 without content for a name that it has no route for.
         if response.status != 200 or response.getheader("Content-Type") != "text/plain":

@@ -6,6 +6,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
+from device_behind_nat import device_behind_nat
 from large_file import large_file
 from office import open_office
 from owner import Failure, retry
@@ -376,6 +377,7 @@ STEPS: dict[str, Callable[[World, Project], None]] = {
     "cut-ingress": cut_ingress,
     "reboot": reboot,
     "device-value": device_value,
+    "nat-device": device_behind_nat,
     "large-file": large_file,
     "cut-power": cut_power,
     "partition": partition,

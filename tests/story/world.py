@@ -36,6 +36,7 @@ class World:
         self.lost_hosts: list[str] = []
         self.ingress = Ingress()
         self.projects: dict[str, Project] = {}
+        self.logins: dict[str, str] = {}  # "USER:PASSWORD", by the route's name
         self.played: list[str] = []  # the names of the steps, with the current one
         self.fault: Fault | None = None
         self.prediction: Prediction | None = None

@@ -10,6 +10,7 @@
 #include "agent/cli/core/shared_flags.h"
 #include "agent/cli/core/terminal.h"
 #include "agent/cli/ingress/deployed_ingress.h"
+#include "agent/ingress/loaded_routes.h"
 #include "agent/ingress/route_table.h"
 #include "agent/ingress/route_text.h"
 #include "agent/schema/job.pb.h"
@@ -23,6 +24,7 @@ namespace {
 using ingress::JobSettings;
 
 constexpr Duration kAddressWait = std::chrono::seconds(20), kAddressPoll = std::chrono::milliseconds(300);
+constexpr size_t kMaxDevicesShown = 10;
 constexpr std::string_view kSettingFlags[] = {"acme-directory", "acme-ca",          "email",         "image",
                                               "node",           "floating-address", "all-addresses", "rotate-root"};
 
@@ -32,7 +34,7 @@ bool is_settled(const schema::IngressStatusReply& status, uint64_t job_modify_in
   const auto is_known = [&](const schema::IngressRoute& route) {
     // The leader may not have seen the new instances yet.
     if (route.state() == ingress::route_state::kUnreachable) return waited > kAddressWait / 4;
-    if (route.state() == ingress::route_state::kPending) return false;
+    if (route.state() == ingress::route_state::kPending) return route.waits_until_ns() != 0;
     return route.state() != ingress::route_state::kServed || !route.probe().problem().empty() ||
            route.probe().certificate() == ingress::certificate_state::kValid;
   };
@@ -203,14 +205,14 @@ io::Task<int> show_ingress(Context& context, const Flags& flags) {
   for (const schema::IngressRoutes& job : status.jobs()) {
     for (const schema::IngressRoute& route : job.routes()) {
       const int64_t ends = route.probe().expires();
-      rows.push_back({ingress::url_of(status, route), job.namespace_(), job.job_id(), route.service(), route.state(),
+      rows.push_back({ingress::url_of(status, route), job.namespace_(), job.job_id(), route.service(), ingress::state_text(route),
                       ends == 0 ? "" : date(ends), ingress::problem_of(route)});
     }
   }
 
   context.ui().line(place_text(status));
   for (const schema::IngressRoutes& job : status.jobs()) {
-    if (!job.load_failure().empty()) context.ui().line("Caddy refuses its file: " + printable(job.load_failure()));
+    if (!job.load_failure().empty()) context.ui().line(printable(ingress::load_failure_text(job.load_failure())));
   }
   if (rows.size() > 1) context.ui().line("\n" + table(rows));
   else if (status.enabled()) context.ui().line("No service asks for a name: give one the tag steppe.https=NAME");
@@ -222,7 +224,7 @@ io::Task<int> show_ingress(Context& context, const Flags& flags) {
 io::Task<bool> tell_addresses(Context& context, const schema::Job& job, uint64_t job_modify_index) {
   const ingress::Declared declared = ingress::Declared::of(job);
   const auto has_routes = [](const ingress::Declared::Service& service) { return !service.routes.empty(); };
-  if (!declared.has_variables && std::ranges::none_of(declared.services, has_routes)) co_return true;
+  if (!declared.has_variables && !declared.has_device_patterns() && std::ranges::none_of(declared.services, has_routes)) co_return true;
 
   http::Query query = in_space(job.namespace_());
   query.add("job_id", job.id());
@@ -244,7 +246,10 @@ io::Task<bool> tell_addresses(Context& context, const schema::Job& job, uint64_t
   if (!status.enabled() || status.jobs().empty()) co_return true;
 
   context.ui().line("\n" + place_text(status));
+  size_t devices = 0;
   for (const schema::IngressRoute& route : status.jobs(0).routes()) {
+    if (!route.device().empty() && ++devices > kMaxDevicesShown) continue;
+
     const std::string url = route.host().empty() ? "A route of " + route.service() : ingress::url_of(status, route);
     const std::string problem = ingress::problem_of(route);
     if (route.state() != ingress::route_state::kServed)
@@ -252,7 +257,12 @@ io::Task<bool> tell_addresses(Context& context, const schema::Job& job, uint64_t
           printable(std::format("{} is not served: {}", url, problem.empty() ? "it is stopped" : problem)));
     else context.ui().line(printable(problem.empty() ? url : std::format("{} ({})", url, problem)));
   }
+  if (devices > kMaxDevicesShown)
+    context.ui().line(std::format("`{} ingress status` lists all {} routes of devices", context.program(), devices));
+
+  // A device that lacks its login is no fault of the job's.
   co_return std::ranges::none_of(status.jobs(0).routes(), [](const schema::IngressRoute& route) {
+    if (route.state() == ingress::route_state::kRefused && !route.device().empty()) return false;
     return route.state() == ingress::route_state::kTaken || route.state() == ingress::route_state::kRefused ||
            route.state() == ingress::route_state::kFailed;
   });

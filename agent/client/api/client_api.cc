@@ -125,6 +125,7 @@ void ClientApi::serve(endpoint::Dispatcher& d) {
   d.add_stream<Method::kFileSystemLogs>(loop_, [this](const auto& q, const Call& c, endpoint::Stream& s) { return logs(q, c, s); });
   d.add_stream<Method::kAllocationsExec>(loop_, [this](const auto& q, const Call& c, endpoint::Stream& s) { return exec(q, c, s); });
   d.add_stream<Method::kAllocationsPortForward>(loop_, std::bind_front(&ClientApi::port_forward, this));
+  d.add_stream<Method::kAllocationsRelay>(loop_, std::bind_front(&ClientApi::relay, this));
 }
 
 Outcome<AllocRunner*> ClientApi::find(const std::string& id, const Call& call) {
@@ -461,6 +462,12 @@ io::Task<Outcome<>> ClientApi::port_forward(const schema::PortForwardRequest& re
   STEPPE_CO_TRY(const AllocRunner* alloc, find(request.alloc_id(), call));
   if (!remote_exec) co_return Failure(403, Code::kDenied, "Permission denied: this node has client.disable_remote_exec");
   co_return co_await forward_port(loop_, *alloc, request, call, stream);
+}
+
+io::Task<Outcome<>> ClientApi::relay(const schema::PortForwardRequest& request, const Call& call,
+                                     endpoint::Stream& stream) {
+  STEPPE_CO_TRY(const AllocRunner* alloc, find(request.alloc_id(), call));
+  co_return co_await relay_to_port(loop_, *alloc, request, call, stream);
 }
 
 io::Task<Outcome<>> ClientApi::exec(const schema::AllocExecRequest& request, const Call& call, endpoint::Stream& stream) {

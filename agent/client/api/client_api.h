@@ -50,6 +50,7 @@ class ClientApi {
   io::Task<void> keep_writing_logs(std::string alloc_id, std::string task, std::stop_token stop);
   io::Task<endpoint::Outcome<>> exec(const schema::AllocExecRequest& request, const Call& call, endpoint::Stream& stream);
   io::Task<endpoint::Outcome<>> port_forward(const schema::PortForwardRequest& request, const Call& call, endpoint::Stream& stream);
+  io::Task<endpoint::Outcome<>> relay(const schema::PortForwardRequest& request, const Call& call, endpoint::Stream& stream);
 
   Client& client_;
   io::Loop& loop_;

@@ -6,6 +6,7 @@
 #include "agent/client/api/exec_frames.h"
 #include "agent/client/context/task_group.h"
 #include "agent/client/network/guarded_sockets.h"
+#include "agent/endpoint/byte_stream.h"
 #include "agent/endpoint/denial.h"
 #include "agent/model/groups/private_ports.h"
 #include "agent/schema/nodes.pb.h"
@@ -54,6 +55,28 @@ io::Task<void> forward_to_task(endpoint::Stream& stream, io::Stream& socket, io:
   both.request_stop();
 }
 
+// The ports of a stopped allocation may belong to another one already.
+endpoint::Outcome<io::Address> address_of_running(const AllocRunner& alloc, const std::string& port) {
+  const auto runs = [](const auto& task) { return task->snapshot().state() == "running"; };
+  if (std::ranges::none_of(alloc.tasks(), runs)) return endpoint::bad_request("the allocation is not running");
+  return forwarded_address(alloc.alloc(), alloc.status()->network_status(), port);
+}
+
+io::Task<Result<std::unique_ptr<io::Stream>>> connect_to_task(io::Loop& loop, std::string alloc_id, io::Address address,
+                                                              std::stop_token stop) {
+  const std::unique_ptr<io::Network> network = network::network_with_pass(loop, alloc_id);
+  co_return co_await network->connect(address, io::Deadline::in(loop, kForwardConnectLimit, std::move(stop)));
+}
+
+io::Task<endpoint::Outcome<>> carry_to_task(io::Loop& loop, io::Stream& task, endpoint::Stream& stream,
+                                            std::stop_token stop) {
+  const std::unique_ptr<io::Stream> caller = endpoint::socket_over(stream);
+  endpoint::Carried carried;
+  co_await endpoint::carry_bytes(loop, *caller, task, {.stop = std::move(stop)}, carried);
+  if (!carried.far_end.ok()) co_return carried.far_end.error();
+  co_return endpoint::Outcome<>();
+}
+
 }  // namespace
 
 endpoint::Outcome<io::Address> forwarded_address(const schema::Allocation& alloc,
@@ -84,19 +107,14 @@ io::Task<endpoint::Outcome<>> forward_port(io::Loop& loop, const AllocRunner& al
     co_return endpoint::denied(call.identity(),
                                endpoint::lack_of({endpoint::Capability::kAllocNodeExec}, alloc.alloc().namespace_()));
 
-  // The ports of a stopped allocation may belong to another one already.
-  const auto runs = [](const auto& task) { return task->snapshot().state() == "running"; };
-  if (!alloc.desired_to_run() || std::ranges::none_of(alloc.tasks(), runs))
-    co_return endpoint::bad_request("the allocation is not running");
-  STEPPE_CO_TRY(const io::Address address,
-                forwarded_address(alloc.alloc(), alloc.status()->network_status(), request.port()));
+  if (!alloc.desired_to_run()) co_return endpoint::bad_request("the allocation is not running");
+  STEPPE_CO_TRY(const io::Address address, address_of_running(alloc, request.port()));
 
   const std::stop_token stop = call.deadline().stop;
-  if (request.check()) co_return co_await send_forwarded(stream, exec_exited(0), stop);
+  if (request.check()) co_return co_await send_forwarded(stream, request.raw() ? "" : exec_exited(0), stop);
 
-  const std::unique_ptr<io::Network> network = network::network_with_pass(loop, alloc.alloc().id());
-  STEPPE_CO_TRY(const auto socket,
-                co_await network->connect(address, io::Deadline::in(loop, kForwardConnectLimit, stop)));
+  STEPPE_CO_TRY(const auto socket, co_await connect_to_task(loop, alloc.alloc().id(), address, stop));
+  if (request.raw()) co_return co_await carry_to_task(loop, *socket, stream, stop);
 
   io::Scope both(loop);
   const std::stop_callback with_caller(stop, [&both] { both.request_stop(); });
@@ -104,6 +122,22 @@ io::Task<endpoint::Outcome<>> forward_port(io::Loop& loop, const AllocRunner& al
   both.spawn(forward_to_task(stream, *socket, both));
   co_await both.join();
   co_return co_await send_forwarded(stream, exec_exited(0), stop);
+}
+
+// An allocation that is told to stop still serves during its shutdown_delay.
+io::Task<endpoint::Outcome<>> relay_to_port(io::Loop& loop, const AllocRunner& alloc,
+                                            const schema::PortForwardRequest& request, const endpoint::Call& call,
+                                            endpoint::Stream& stream) {
+  // A service has the number on the node, unless it has the allocation's own address.
+  std::string port = request.port();
+  for (const schema::AllocatedPortMapping& one : alloc.alloc().allocated_resources().shared().ports()) {
+    if (std::to_string(one.value()) == request.port()) port = one.label();
+  }
+  STEPPE_CO_TRY(const io::Address address, address_of_running(alloc, port));
+
+  const std::stop_token stop = call.deadline().stop;
+  STEPPE_CO_TRY(const auto socket, co_await connect_to_task(loop, alloc.alloc().id(), address, stop));
+  co_return co_await carry_to_task(loop, *socket, stream, stop);
 }
 
 }  // namespace steppe::client

@@ -20,4 +20,9 @@ io::Task<endpoint::Outcome<>> forward_port(io::Loop& loop, const AllocRunner& al
                                            const schema::PortForwardRequest& request, const endpoint::Call& call,
                                            endpoint::Stream& stream);
 
+// Answers Allocations.Relay, which only servers call. They have checked that the port, a number, is a route's.
+io::Task<endpoint::Outcome<>> relay_to_port(io::Loop& loop, const AllocRunner& alloc,
+                                            const schema::PortForwardRequest& request, const endpoint::Call& call,
+                                            endpoint::Stream& stream);
+
 }  // namespace steppe::client

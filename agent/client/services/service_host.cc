@@ -3,14 +3,15 @@
 #include <format>
 
 #include "agent/client/dns/records.h"
+#include "agent/client/ingress/node_ingress.h"
 #include "agent/client/lifecycle/task_hours.h"
 #include "agent/client/network/guarded_sockets.h"
 #include "agent/client/services/catalog_readers.h"
-#include "agent/client/services/ingress_reach.h"
 #include "agent/client/services/listeners.h"
 #include "agent/client/services/outside_probe.h"
 #include "agent/client/services/reporter.h"
 #include "agent/client/services/sidecar_routes.h"
+#include "agent/ingress/ingress_job.h"
 #include "agent/model/dns_fault.h"
 #include "agent/model/groups/docker_life_cycle.h"
 #include "agent/model/groups/private_ports.h"
@@ -139,7 +140,9 @@ struct ServiceHost::Parts {
         api(host.loop_, caller, copy, api_settings(host)),
         dns(host.loop_, host.rng_, host.logger_, copy, host.settings_.state_dir),
         consul(host.loop_, *host.network_, host.rng_, host.settings_.consul),
-        consul_agent(host.loop_, consul, host.logger_, "_nomad-task-") {
+        consul_agent(host.loop_, consul, host.logger_, "_nomad-task-"),
+        ingress({host.loop_, caller, host.containers_, host.settings_.region,
+                 [&host]() -> const schema::Node& { return host.node_(); }}) {
     if (host.containers_ == nullptr) return;
 
     const auto workload = [&host] { return workload_of(host.allocs_); };
@@ -193,6 +196,7 @@ struct ServiceHost::Parts {
   std::optional<Listeners> listeners;
   providers::HttpPeer consul;
   providers::ConsulAgent consul_agent;
+  NodeIngress ingress;
 };
 
 ServiceHost::ServiceHost(io::Loop& loop, Rng& rng, log::Logger logger, endpoint::Caller& caller,
@@ -228,7 +232,7 @@ ServiceHost::~ServiceHost() = default;
 
 void ServiceHost::add_methods(endpoint::Dispatcher& dispatcher) {
   parts_->api.add_methods(dispatcher);
-  serve_ingress_reach(loop_, containers_, dispatcher);
+  parts_->ingress.add_methods(dispatcher);
   dispatcher.add<endpoint::Method::kAllocationsChecks>(
       loop_, [this](const auto& request, const endpoint::Call& call, auto& reply) {
         return show_checks(allocs_, request, call, reply);
@@ -257,7 +261,7 @@ io::Task<void> ServiceHost::choose_catalog(std::stop_token stop) {
 
   // Groups that stay together find each other by the built-in name server.
   std::vector<std::string> features{model::kDockerFeature, model::kCheckFeature, hub::kModelsFeature,
-                                    model::kOrderFeature};
+                                    model::kOrderFeature, ingress::kRelayFeature};
   if (built_in_ && settings_.resolves_for_tasks) features.emplace_back(model::kTogetherFeature);
   if (containers_ != nullptr && !containers_->network_modes().empty())
     features.insert(features.end(),
@@ -407,6 +411,8 @@ io::Task<ProbeResult> ServiceHost::probe(const CheckSpec& spec, io::Deadline dea
   if (containers_ == nullptr || spec.private_alloc_id.empty()) return probe_network(with, spec, std::move(deadline));
   return probe_with_pass(with, spec, std::move(deadline));
 }
+
+NodeIngress& ServiceHost::ingress() const { return parts_->ingress; }
 
 const catalog::Catalog* ServiceHost::last_known_catalog() { return parts_->copy.last_known(); }
 

@@ -31,6 +31,7 @@ class Node;
 namespace steppe::client {
 
 class ContainerHost;
+class NodeIngress;
 
 // A node's part in the service catalogue, and its way to a real Consul and a real Vault. Loop thread only.
 class ServiceHost final : public ServiceRegistry, public ServiceMesh {
@@ -67,6 +68,7 @@ class ServiceHost final : public ServiceRegistry, public ServiceMesh {
   // or with "" on the host's network; empty when there is none.
   io::Task<std::string> name_server(std::string gateway);
   CatalogReader& catalog() const { return *reader_; }  // after start()
+  NodeIngress& ingress() const;
   const catalog::Catalog* last_known_catalog();  // null: none yet
   providers::Vault* vault() const { return vault_.get(); }  // null: none is configured
   // For the agent's own requests. It knows nothing before start(), and on a node that uses a real Consul.

@@ -43,8 +43,10 @@ struct Card {
   WallTime clock{};  // is a server's time at the greeting; 1970 if unknown
 };
 
-// Which end calls methods on the connection.
-enum class Purpose : uint8_t { kCalls = 0, kCalled = 1 };  // the one that dialled; the one that was dialled
+// Whether the end that has dialled calls methods on the connection, or is called. A relay carries the ingress's traffic.
+enum class Purpose : uint8_t { kCalls = 0, kCalled = 1, kRelayCalled = 2, kRelayCalls = 3 };
+constexpr bool is_called(Purpose purpose) { return purpose == Purpose::kCalled || purpose == Purpose::kRelayCalled; }
+constexpr bool is_relay(Purpose purpose) { return purpose == Purpose::kRelayCalled || purpose == Purpose::kRelayCalls; }
 
 struct CertificateRules {
   bool authority = false;  // certificates are checked against the owner's own authority

@@ -7,22 +7,25 @@ constexpr Duration kClockTolerance = std::chrono::minutes(1);  // A greeting may
 
 class MeteredStream final : public io::Stream {
  public:
-  MeteredStream(std::unique_ptr<io::Stream> below, const Clock& clock, LinkRecord& record)
-      : below_(std::move(below)), clock_(clock), record_(record) {
-    record_.pauses = Pauses(clock_.now());
+  MeteredStream(std::unique_ptr<io::Stream> below, const Clock& clock, LinkRecord& record, Metering metering)
+      : below_(std::move(below)),
+        clock_(clock),
+        record_(record),
+        pauses_(metering == Metering::kBytes ? unread_pauses_ : record.pauses) {
+    pauses_ = Pauses(clock_.now());
   }
 
   io::Task<Result<size_t>> read(ByteSpan into, io::Deadline deadline) override {
     Result<size_t> count = co_await below_->read(into, std::move(deadline));
     if (count.ok()) record_.bytes_received += *count;
-    if (count.ok() && *count > 0) record_.pauses.note_received(clock_.now());
-    else if (count.ok() || count.error().sys_errno() != 0) record_.pauses.note_end(clock_.now());
+    if (count.ok() && *count > 0) pauses_.note_received(clock_.now());
+    else if (count.ok() || count.error().sys_errno() != 0) pauses_.note_end(clock_.now());
     co_return count;
   }
 
   io::Task<Result<>> write(ByteView bytes, io::Deadline deadline) override {
     record_.bytes_sent += bytes.size();
-    record_.pauses.note_sent(clock_.now());
+    pauses_.note_sent(clock_.now());
     return below_->write(bytes, std::move(deadline));
   }
 
@@ -33,6 +36,8 @@ class MeteredStream final : public io::Stream {
   std::unique_ptr<io::Stream> below_;
   const Clock& clock_;
   LinkRecord& record_;
+  Pauses unread_pauses_;
+  Pauses& pauses_;
 };
 
 }  // namespace
@@ -45,8 +50,9 @@ bool LinkRecord::clock_is_wrong(const Clock& clock) const {
   return std::chrono::abs(clock_offset(clock)) > kClockTolerance;
 }
 
-std::unique_ptr<io::Stream> metered(std::unique_ptr<io::Stream> below, const Clock& clock, LinkRecord& record) {
-  return std::make_unique<MeteredStream>(std::move(below), clock, record);
+std::unique_ptr<io::Stream> metered(std::unique_ptr<io::Stream> below, const Clock& clock, LinkRecord& record,
+                                    Metering metering) {
+  return std::make_unique<MeteredStream>(std::move(below), clock, record, metering);
 }
 
 }  // namespace steppe::connections

@@ -29,7 +29,9 @@ struct LinkRecord {
   bool clock_is_wrong(const Clock& clock) const;
 };
 
-// Counts the stream's bytes and pauses in `record`. That and `clock` outlive all reads and writes.
-std::unique_ptr<io::Stream> metered(std::unique_ptr<io::Stream> below, const Clock& clock, LinkRecord& record);
+enum class Metering : uint8_t { kBytes, kBytesAndPauses };
+// Counts the stream's traffic in `record`. That and `clock` outlive all reads and writes.
+std::unique_ptr<io::Stream> metered(std::unique_ptr<io::Stream> below, const Clock& clock, LinkRecord& record,
+                                    Metering metering);
 
 }  // namespace steppe::connections

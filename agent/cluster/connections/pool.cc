@@ -38,26 +38,6 @@ void shuffle(std::vector<ServerAddress>& addresses, Rng& rng) {
   for (size_t i = addresses.size(); i > 1; --i) std::swap(addresses[i - 1], addresses[rng.below(i)]);
 }
 
-// `dialled` is the card of the end that did; `called` of the server at the other.
-enum class Ours : uint8_t { kDialled, kCalled };
-rpc::SessionLimits limits_between(const Card& dialled, const Card& called, Ours ours) {
-  if (is_edge(dialled))
-    return edge_limits(dialled.edge_pings, ours == Ours::kCalled ? EdgeEnd::kServer : EdgeEnd::kNode);
-
-  rpc::SessionLimits limits;
-  if (!dialled.cluster_id.empty()) {
-    // Servers notice each other's silence soon: who asks one that is gone waits for as long.
-    const bool near = dialled.region == called.region;
-    limits.keepalive = std::chrono::seconds(near ? 1 : 3);
-    limits.silence = std::chrono::seconds(near ? 4 : 10);
-  } else if (called.pings != Duration::zero()) {
-    // The server asks. A node that misses this has found another server before its heartbeat is overdue.
-    limits.keepalive = ours == Ours::kCalled ? called.pings : called.pings * 3 / 2;
-    limits.silence = called.pings * (ours == Ours::kCalled ? 8 : 4);
-  }
-  return limits;
-}
-
 // The refused copy of a disk has a node's secret, but names that node no more.
 bool gave_up_node(const Pool::Settings& settings) {
   return settings.card.node_id.empty() && !settings.trust.node.keys.own.empty();
@@ -183,7 +163,8 @@ io::Task<void> Pool::receive(std::unique_ptr<io::Stream> stream, std::string div
     const bool of_node = !peer.card.node_id.empty() && peer.role != endpoint::CertificateRole::kOtherRegion;
     if (peer.purpose == Purpose::kCalled && of_node) nodes_[peer.card.node_id] = *met;
     changed_.pulse();
-    co_await carry(*met);
+    const bool is_node_relay = peer.purpose == Purpose::kRelayCalled && of_node;
+    co_await (is_node_relay ? carry_relay(peer.card.node_id, *met) : carry(*met));
     changed_.pulse();
   } else if (met.error().code() == Code::kCancelled) {
     // `cluster join` and load balancers only try the port.
@@ -202,8 +183,28 @@ Duration Pool::handshake_timeout() const {
   return std::max(paced(settings_.handshake), std::min(2 * handshakes_.at(loop_.now()), kSlowHandshake));
 }
 
+// `dialled` is the card of the end that did; `called` of the server at the other.
+rpc::SessionLimits Pool::limits_between(const Card& dialled, const Card& called, Ours ours) {
+  if (is_edge(dialled))
+    return edge_limits(dialled.edge_pings, ours == Ours::kCalled ? EdgeEnd::kServer : EdgeEnd::kNode);
+
+  rpc::SessionLimits limits;
+  if (!dialled.cluster_id.empty()) {
+    // Servers notice each other's silence soon: who asks one that is gone waits for as long.
+    const bool near = dialled.region == called.region;
+    limits.keepalive = std::chrono::seconds(near ? 1 : 3);
+    limits.silence = std::chrono::seconds(near ? 4 : 10);
+  } else if (called.pings != Duration::zero()) {
+    // The server asks. A node that misses this has found another server before its heartbeat is overdue.
+    limits.keepalive = ours == Ours::kCalled ? called.pings : called.pings * 3 / 2;
+    limits.silence = called.pings * (ours == Ours::kCalled ? 8 : 4);
+  }
+  return limits;
+}
+
 // A slow client or another region lengthens the timeout of its own connection only. Edge links have their own rules.
 rpc::SessionLimits Pool::with_pace(rpc::SessionLimits limits, const Peer& peer, MonoTime handshake_began) {
+  if (is_relay(peer.purpose)) return {};  // It is often full, and its round trips say nothing of the others'.
   if (is_edge(settings_.card) || is_edge(peer.card)) return limits;
 
   limits.pace = &pace_;
@@ -237,10 +238,11 @@ io::Task<Result<ConnectionPtr>> Pool::let_in(std::unique_ptr<io::Stream> stream,
   if (by_api && peer.role != endpoint::CertificateRole::kClient)
     co_return Error(Code::kDenied, "the API's port takes only clients: a server must use the RPC port");
   if (is_edge(peer.card)) io::stop_keepalive(socket);
+  if (is_relay(peer.purpose)) io::limit_unsent_bytes(socket);
 
-  const auto side = peer.purpose == Purpose::kCalled ? rpc::Session::Side::kOpens : rpc::Session::Side::kServes;
+  const auto side = is_called(peer.purpose) ? rpc::Session::Side::kOpens : rpc::Session::Side::kServes;
   const rpc::SessionLimits limits = with_pace(limits_between(peer.card, settings_.card, Ours::kCalled), peer, began);
-  co_return join_up(std::move(link), std::move(peer), std::move(address), side, limits);
+  co_return join_up(std::move(link), std::move(peer), std::move(address), Ours::kCalled, side, limits);
 }
 
 // Said once for each address until something else is wrong with it, or nothing.
@@ -253,8 +255,8 @@ void Pool::tell(const std::string& address, const Error& error) {
   logger_.warn("no connection with another agent", {{"address", address}, {"error", error}});
 }
 
-ConnectionPtr Pool::join_up(std::unique_ptr<io::Stream> stream, Peer peer, std::string address, rpc::Session::Side side,
-                            const rpc::SessionLimits& limits) {
+ConnectionPtr Pool::join_up(std::unique_ptr<io::Stream> stream, Peer peer, std::string address, Ours ours,
+                            rpc::Session::Side side, const rpc::SessionLimits& limits) {
   auto connection = std::make_shared<Connection>();
   connection->peer = std::move(peer);
   connection->address = std::move(address);
@@ -274,16 +276,26 @@ ConnectionPtr Pool::join_up(std::unique_ptr<io::Stream> stream, Peer peer, std::
       if (node_heard_) node_heard_(node, at);
     });
   }
-  if (side == rpc::Session::Side::kOpens && is_edge(settings_.card))
+  if (side == rpc::Session::Side::kServes) return connection;
+
+  if (is_edge(settings_.card))
     connection->caller = make_edge_caller(loop_, connection->session, settings_.card.edge_pings);
-  else if (side == rpc::Session::Side::kOpens)
-    connection->caller = std::make_shared<endpoint::Remote>(loop_, connection->session);
+  else connection->caller = std::make_shared<endpoint::Remote>(loop_, connection->session);
+  if (is_relay(connection->peer.purpose)) return connection;
+
+  const Card& card = connection->peer.card;
+  connection->caller = with_relay(std::move(connection->caller),
+                                  ours == Ours::kDialled ? RelayPeer{card.server_id, connection->address, connection->session}
+                                                         : RelayPeer{card.node_id, "", connection->session});
   return connection;
 }
 
 io::Task<void> Pool::serve(const Connection& from, std::unique_ptr<rpc::Channel> channel) {
   if (channel->name() == kDoor) {
     take_door(from, std::move(channel));
+  } else if (channel->name() == kRelayAsk) {
+    if (from.peer.role == endpoint::CertificateRole::kServer)
+      co_await offer_relay(from.peer.card.server_id, std::move(channel));
   } else if (const auto raw = raw_.find(channel->name()); raw == raw_.end()) {
     co_await endpoint::serve_call(loop_, target_, {.role = from.peer.role, .address = from.address},
                                   std::move(channel));
@@ -350,7 +362,9 @@ io::Task<Result<ConnectionPtr>> Pool::shake_hands(std::unique_ptr<io::Stream> st
                                                   Purpose purpose, io::Deadline deadline) {
   const MonoTime began = loop_.now();
   const io::Address place = stream->peer();
-  if (holds_one_) stream = metered(std::move(stream), loop_, link_);
+  if (is_relay(purpose)) io::limit_unsent_bytes(*stream);
+  if (holds_one_)
+    stream = metered(std::move(stream), loop_, link_, is_relay(purpose) ? Metering::kBytes : Metering::kBytesAndPauses);
   auto secured = co_await settings_.credentials.connect(std::move(stream), deadline);
   const bool wrong_dates =
       !secured.ok() && secured.error().code() == Code::kUnavailable && secured.error().sys_errno() == 0;
@@ -363,13 +377,13 @@ io::Task<Result<ConnectionPtr>> Pool::shake_hands(std::unique_ptr<io::Stream> st
   peer.purpose = purpose;
   if (holds_one_) note_reached(place);
   met_strict_server_ = met_strict_server_ || (peer.nodes_prove && peer.knows_node);
-  const auto side = purpose == Purpose::kCalls ? rpc::Session::Side::kOpens : rpc::Session::Side::kServes;
+  const auto side = is_called(purpose) ? rpc::Session::Side::kServes : rpc::Session::Side::kOpens;
   rpc::SessionLimits limits = with_pace(limits_between(settings_.card, peer.card, Ours::kDialled), peer, began);
-  if (is_edge(settings_.card)) {
+  if (is_edge(settings_.card) && !is_relay(purpose)) {
     if (purpose == Purpose::kCalls) link_.idle_timeout.note_connected(loop_.now());
     limits = edge_node_limits(settings_.card.edge_pings, link_.idle_timeout.ping_interval());
   }
-  co_return join_up(std::move(link), std::move(peer), dialled, side, limits);
+  co_return join_up(std::move(link), std::move(peer), dialled, Ours::kDialled, side, limits);
 }
 
 io::Task<Result<ConnectionPtr>> Pool::connect_in_region(const ServerAddress& address, Purpose purpose,
@@ -569,10 +583,10 @@ io::Task<void> Pool::work_for(ConnectionPtr server, ServerAddress address, std::
   const std::stop_callback end(stop, [&] { server->session->close(); });
   io::Scope beside(loop_);
   // To the same server, where the address stands for several.
-  const ServerAddress same =
+  one_address_ =
       address.host.empty() ? address : ServerAddress::parse(server->address, address.port).value_or(address);
   beside.spawn(server->peer.takes_doors ? offer_doors(server, with_it.get_token())
-                                        : be_called(same, with_it.get_token()));
+                                        : be_called(one_address_, with_it.get_token()));
   changed_.pulse();
   co_await carry(server);
   if (is_edge(settings_.card)) link_.idle_timeout.note_ended(link_.pauses, loop_.now());
@@ -633,6 +647,7 @@ io::Task<void> Pool::stop() {
   co_await scope_.join();
   held_.clear();
   nodes_.clear();
+  misplaced_relay_ = {};
 }
 
 }  // namespace steppe::connections

@@ -40,6 +40,8 @@ using ConnectionPtr = std::shared_ptr<const Connection>;
 //   hold(addresses)      -> one connection to each, made again when it ends (servers)
 //   hold_one(addresses)  -> one connection to any, over which that server calls us, too (clients)
 //
+// The ingress's traffic gets a second connection beside any of these, for as long as it is used (relay_sessions.cc).
+//
 // Whoever calls us is served by `target`, with the role that hello.h found.
 class Pool {
  public:
@@ -136,7 +138,15 @@ class Pool {
     const Connection* from = nullptr;
     std::unique_ptr<rpc::Channel> channel;
   };
-  static constexpr std::string_view kDoor = "door";
+  class RelayingCaller;
+  // The other end of a connection, for making a relay to it.
+  struct RelayPeer {
+    std::string id;  // of the server that we have dialled, or of the node that has dialled us
+    std::string dialled;  // empty for a node
+    std::shared_ptr<rpc::Session> session;
+  };
+  enum class Ours : uint8_t { kDialled, kCalled };
+  static constexpr std::string_view kDoor = "door", kRelayAsk = "relay";
 
   io::Task<void> accept(std::shared_ptr<io::Listener> listener);
   // `diverted` holds the first bytes of a connection to the API's port, and is empty for others.
@@ -157,9 +167,10 @@ class Pool {
   io::Task<Result<ConnectionPtr>> connect_in_region(const ServerAddress& address, Purpose purpose,
                                                     std::stop_token stop);
   Duration handshake_timeout() const;
+  static rpc::SessionLimits limits_between(const Card& dialled, const Card& called, Ours ours);
   rpc::SessionLimits with_pace(rpc::SessionLimits limits, const Peer& peer, MonoTime handshake_began);
-  ConnectionPtr join_up(std::unique_ptr<io::Stream> stream, Peer peer, std::string address, rpc::Session::Side side,
-                        const rpc::SessionLimits& limits);
+  ConnectionPtr join_up(std::unique_ptr<io::Stream> stream, Peer peer, std::string address, Ours ours,
+                        rpc::Session::Side side, const rpc::SessionLimits& limits);
   io::Task<void> serve(const Connection& from, std::unique_ptr<rpc::Channel> channel);
   void note_connected(const Connection& server, const ServerAddress& address);
   void note_turned_away();
@@ -175,6 +186,16 @@ class Pool {
   void take_door(const Connection& from, std::unique_ptr<rpc::Channel> channel);
   io::Task<void> carry_tunnel(ConnectionPtr connection);
   void forget_ways_over(const Connection& ended);
+
+  // relay_sessions.cc
+  std::shared_ptr<endpoint::Caller> with_relay(std::shared_ptr<endpoint::Caller> usual, RelayPeer peer);
+  ConnectionPtr open_relay(std::string_view id) const;
+  io::Task<Result<ConnectionPtr>> relay_to(RelayPeer peer);
+  io::Task<Result<>> dial_relay(RelayPeer server, std::stop_token stop);
+  io::Task<Result<>> ask_for_relay(RelayPeer node, io::Deadline deadline);
+  io::Task<void> offer_relay(std::string server_id, std::unique_ptr<rpc::Channel> ask);
+  io::Task<void> carry_relay(std::string id, ConnectionPtr relay);
+  io::Task<void> carry_offered_relay(ConnectionPtr relay);
 
   io::Loop& loop_;
   io::Network& network_;
@@ -201,6 +222,11 @@ class Pool {
   LinkRecord link_;
   bool holds_one_ = false, listens_ = false;
   ConnectionPtr one_;
+  ServerAddress one_address_;  // for a further connection to that server
+  std::map<std::string, ConnectionPtr, std::less<>> relays_;  // by RelayPeer::id
+  std::set<std::string> relays_in_making_;
+  io::Event relays_changed_{loop_};
+  std::pair<std::string, ConnectionPtr> misplaced_relay_;  // the server that has asked, and the relay to another
   std::map<std::string, ConnectionPtr, std::less<>> nodes_;  // that are called over connections which end here
   std::map<std::string, Door, std::less<>> doors_;  // by node
   std::map<uint64_t, ConnectionPtr> sessions_;  // as they came

@@ -37,8 +37,8 @@ io::Task<void> Pool::offer_doors(ConnectionPtr server, std::stop_token stop) {
       continue;
     }
     auto tunnel = rpc::make_tunnel(*std::move(door), place_of(server->address), **std::move(knock));
-    scope_.spawn(carry(join_up(std::move(tunnel), server->peer, server->address, rpc::Session::Side::kServes,
-                               tunnel_limits(settings_.card, EdgeEnd::kNode))));
+    scope_.spawn(carry(join_up(std::move(tunnel), server->peer, server->address, Ours::kDialled,
+                               rpc::Session::Side::kServes, tunnel_limits(settings_.card, EdgeEnd::kNode))));
   }
 }
 
@@ -54,12 +54,13 @@ ConnectionPtr Pool::node(std::string_view node_id) {
   if (const auto at = nodes_.find(node_id); at != nodes_.end() && at->second->session->open_for_use())
     return at->second;
   const auto door = doors_.find(node_id);
-  if (door == doors_.end() || scope_.token().stop_requested()) return nullptr;
+  if (scope_.token().stop_requested()) return nullptr;
+  if (door == doors_.end()) return open_relay(node_id);
   const Connection& from = *door->second.from;
   auto tunnel = rpc::make_tunnel(std::move(door->second.channel), place_of(from.address));
   doors_.erase(door);
-  ConnectionPtr connection = join_up(std::move(tunnel), from.peer, from.address, rpc::Session::Side::kOpens,
-                                     tunnel_limits(from.peer.card, EdgeEnd::kServer));
+  ConnectionPtr connection = join_up(std::move(tunnel), from.peer, from.address, Ours::kCalled,
+                                     rpc::Session::Side::kOpens, tunnel_limits(from.peer.card, EdgeEnd::kServer));
   nodes_[std::string(node_id)] = connection;
   scope_.spawn(carry_tunnel(connection));
   return connection;

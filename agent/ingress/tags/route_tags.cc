@@ -4,6 +4,7 @@
 #include <format>
 #include <map>
 #include <optional>
+#include <ranges>
 
 #include "agent/ingress/tags/punycode.h"
 #include "init/base/text.h"
@@ -98,6 +99,7 @@ void read_native(std::string_view value, std::vector<PortRoute>& out) {
     Route route = route_to(words[0].substr(0, slash), words[0].substr(slash));
     for (size_t i = 1; i < words.size(); ++i) {
       if (words[i] == "public") route.is_public = true;
+      else if (words[i] == "login") route.needs_login = true;
       else if (!words[i].empty()) refuse(route, "its option " + shown(words[i]) + " is unknown", Closes::kNothing);
     }
     out.push_back({std::move(route)});
@@ -225,21 +227,30 @@ bool has_only(const Settings& settings, std::initializer_list<std::string_view> 
   return std::ranges::all_of(settings, [&](const auto& entry) { return std::ranges::contains(keys, entry.first); });
 }
 
-void add_logins(Route& route, const std::vector<std::string>& users, const std::string& name) {
-  const bool is_second = !route.treatment.logins.empty();
+// Empty if one of them is not understood.
+std::vector<Login> read_logins(const std::vector<std::string>& users) {
+  std::vector<Login> logins;
   for (const std::string& entry : users) {
     const size_t colon = std::min(entry.find(':'), entry.size());
     const std::string user = entry.substr(0, colon), hash = entry.substr(std::min(colon + 1, entry.size()));
     const bool is_bcrypt = hash.size() == 60 && hash.starts_with("$2") && consists_of(hash, "$./");
     if (!is_bcrypt || user.empty() || user.size() > 64 || !consists_of(user, "._@-") || user[0] == '@' ||
-        user == "import" || std::ranges::contains(route.treatment.logins, user, &Login::user)) {
-      return refuse_guarded(route,
-                            "the middleware " + shown(name) + " needs plain user names, each once, and bcrypt hashes");
-    }
-    route.treatment.logins.push_back({user, hash});
+        user == "import" || std::ranges::contains(logins, user, &Login::user))
+      return {};
+    logins.push_back({user, hash});
   }
-  if (is_second || users.empty() || users.size() > kMaxLogins)
-    refuse_guarded(route, std::format("a route can have one basicauth middleware, with 1 to {} users", kMaxLogins));
+  return logins;
+}
+
+void add_logins(Route& route, const std::vector<std::string>& users, const std::string& name) {
+  if (!route.treatment.logins.empty() || users.empty() || users.size() > kMaxLogins) {
+    return refuse_guarded(route,
+                          std::format("a route can have one basicauth middleware, with 1 to {} users", kMaxLogins));
+  }
+
+  route.treatment.logins = read_logins(users);
+  if (route.treatment.logins.empty())
+    refuse_guarded(route, "the middleware " + shown(name) + " needs plain user names, each once, and bcrypt hashes");
 }
 
 void apply_middleware(const Settings& all, const std::string& written, PortRoute& out) {
@@ -366,6 +377,10 @@ void read_traefik(const Settings& all, bool has_https_tag, std::vector<PortRoute
   }
 }
 
+std::string replaced(std::string_view text, std::string_view part, std::string_view by) {
+  return text | std::views::split(part) | std::views::join_with(by) | std::ranges::to<std::string>();
+}
+
 }  // namespace
 
 bool is_https_tag(std::string_view tag) { return trim(tag.substr(0, tag.find('='))) == kHttpsTag; }
@@ -379,11 +394,13 @@ std::vector<Route> routes_of(const std::vector<std::string>& tags) {
   std::vector<PortRoute> found;
   Settings traefik;
   size_t bytes = 0;
-  for (const std::string_view tag : tags) {
-    if (!is_route_tag(tag)) continue;
-    bytes += tag.size();
+  for (const std::string& written : tags) {
+    if (!is_route_tag(written)) continue;
+    bytes += written.size();
     if (bytes > kMaxTagBytes) return {{.refusal = "the service has more than 16 KiB of such tags"}};
 
+    const std::string labelled = replaced(written, kNodeNameVariable, kDeviceLabel);
+    const std::string_view tag = labelled;
     const size_t equals = std::min(tag.find('='), tag.size());
     const std::string_view key = trim(tag.substr(0, equals)),
                            value = trim(tag.substr(std::min(equals + 1, tag.size())));
@@ -416,6 +433,20 @@ std::vector<Route> routes_of(const std::vector<std::string>& tags) {
   std::ranges::sort(out);
   out.erase(std::ranges::unique(out).begin(), out.end());
   return out;
+}
+
+bool has_other_variables(std::string_view tag) { return replaced(tag, kNodeNameVariable, "").contains("${"); }
+
+Route route_of_device(Route pattern, std::string_view name) {
+  pattern.device = name;
+  pattern.host = lower(replaced(pattern.host, kDeviceLabel, name));
+  if (is_host(pattern.host) && !has_broken_punycode(pattern.host) && !pattern.is_pattern()) return pattern;
+  return {.refusal = "the name of node " + shown(name) + " cannot be part of a host name", .device = pattern.device};
+}
+
+std::vector<Login> logins_in(std::string_view text) {
+  const std::vector<std::string> users = list_of({{"users", replaced(text, "\n", ",")}}, "users");
+  return users.size() > kMaxLogins ? std::vector<Login>() : read_logins(users);
 }
 
 bool is_private_name(std::string_view host) {

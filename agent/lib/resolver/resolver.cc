@@ -8,6 +8,7 @@
 #include <map>
 #include <optional>
 
+#include "agent/lib/resolver/unknown_name.h"
 #include "init/base/text.h"
 #include "init/io/hang_guard.h"
 #include "init/io/resolve.h"
@@ -133,6 +134,12 @@ io::Task<Result<Addresses>> ask_c_library(io::Loop& loop, std::string host, uint
 }
 
 }  // namespace
+
+io::Task<bool> is_unknown_name(io::Loop& loop, std::string host, io::Deadline deadline) {
+  Question question(loop);
+  const Result<int> status = co_await question.ask(host, "", deadline);
+  co_return status.ok() && (*status == ARES_ENOTFOUND || *status == ARES_ENODATA);
+}
 
 bool is_catalog_name(std::string_view host) {
   if (host.ends_with('.')) host.remove_suffix(1);

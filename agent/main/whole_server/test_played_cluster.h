@@ -7,6 +7,7 @@
 #include "agent/model/group_data.h"
 #include "agent/schema/backup_repositories.pb.h"
 #include "agent/schema/content.pb.h"
+#include "agent/schema/ingress.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/schema/services.pb.h"
 #include "agent/schema/sessions.pb.h"
@@ -118,6 +119,25 @@ class PlayedCluster {
   }
 
   void submit_empty_job(const state::JobName& name) { call<Method::kJobRegister>(plain_job(name, 0)); }
+
+  void run_ingress() {
+    call<Method::kJobRegister>(plain_job({"steppe", "ingress"}, 1));
+    run_for(std::chrono::milliseconds(100));
+  }
+
+  // Returns how a relay ends that the site's node opens.
+  endpoint::Failure open_relay(int site, const std::string& secret, const std::string& alloc_id, int64_t port) {
+    schema::IngressRelayRequest request;
+    request.set_node_id(node_id(site));
+    request.set_secret_id(secret);
+    request.set_instance_alloc_id(alloc_id);
+    request.set_port(port);
+
+    std::optional<endpoint::Failure> end;
+    io::start_root(servers_.loop, read_stream(Method::kIngressRelay, request, end), [] {});
+    EXPECT_TRUE(servers_.run_until([&] { return end.has_value(); }, std::chrono::minutes(1)));
+    return end.value_or(Error(Code::kTimeout, "it has not ended"));
+  }
 
   void submit(int site, const Meta& meta) {
     schema::JobRegisterRequest request = plain_job(job_name(site), 1);
@@ -275,6 +295,13 @@ class PlayedCluster {
   void call(const typename endpoint::Messages<M>::Request& request) {
     const auto reply = servers_[0].call<M>(request);
     EXPECT_TRUE(reply.ok()) << reply.error().message();
+  }
+
+  io::Task<void> read_stream(Method method, const endpoint::Message& request, std::optional<endpoint::Failure>& end) {
+    const endpoint::CallContext context{.home = &servers_.loop, .peer = {.role = endpoint::CertificateRole::kClient}};
+    const auto stream = co_await servers_[0].router().open(method, request, context);
+    if (!stream.ok()) end = stream.error();
+    else if (const auto first = co_await (*stream)->receive({}); !first.ok()) end = first.error();
   }
 
   io::Task<void> propose(uint32_t type, const google::protobuf::Message& command) {

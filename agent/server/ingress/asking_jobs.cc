@@ -3,13 +3,16 @@
 #include <algorithm>
 #include <ranges>
 
+#include "agent/ingress/ingress_job.h"
 #include "agent/ingress/port_scopes.h"
 #include "agent/model/groups/docker_networks.h"
 #include "agent/model/groups/private_ports.h"
+#include "agent/model/groups/together.h"
 #include "agent/model/settings/job_settings.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
+#include "agent/state/edge/edge_nodes.h"
 #include "init/base/text.h"
 
 namespace steppe::ingress {
@@ -38,7 +41,7 @@ std::vector<NodePort> node_ports_of(const schema::Allocation& alloc, const schem
 }
 
 // `jobs` keeps the versions that were decoded.
-void add_node_ports(const state::Snapshot& snapshot, const state::AllocView& alloc,
+void add_node_ports(const state::Snapshot& snapshot, const state::AllocView& alloc, bool has_device_patterns,
                     std::map<uint64_t, schema::Job>& jobs, Instance& instance) {
   const auto [job, is_new] = jobs.try_emplace(alloc.job().job_modify_index());
   if (is_new) job->second = alloc.job().decode();
@@ -46,7 +49,11 @@ void add_node_ports(const state::Snapshot& snapshot, const state::AllocView& all
 
   const auto has_login = [](const Route& route) { return !route.treatment.logins.empty(); };
   const auto node = snapshot.node(alloc.node_id());
-  if (!node || std::ranges::none_of(instance.routes, has_login)) return;
+  if (!node) return;
+
+  instance.node_is_edge = state::is_edge(*node);
+  instance.node_relays = relays(*node);
+  if (!has_device_patterns && std::ranges::none_of(instance.routes, has_login)) return;
 
   // UPGRADE-FROM(0.3.0): its nodes close only the ports that a job lists, or that Compose has made.
   const auto own = std::ranges::find(instance.node_ports, instance.port, &NodePort::number);
@@ -58,7 +65,7 @@ void add_node_ports(const state::Snapshot& snapshot, const state::AllocView& all
 
 // They are ordered by name and allocation, so that every leader derives the same rows.
 std::vector<Instance> routed_instances(const state::Snapshot& snapshot, const catalog::Catalog& catalog,
-                                       const state::JobName& job) {
+                                       const state::JobName& job, const Declared& declared) {
   std::vector<catalog::Endpoint> routed;
   std::map<std::string, state::AllocView> allocs;
   for (const state::AllocView& alloc : snapshot.allocs_by_job(job.space, job.id, state::Incarnation::kAny)) {
@@ -81,12 +88,18 @@ std::vector<Instance> routed_instances(const state::Snapshot& snapshot, const ca
     instances.push_back({one.service->name(), routes_of({one.service->tags().begin(), one.service->tags().end()}),
                          one.address(), static_cast<uint16_t>(one.service->port()), one.status() != catalog::kCritical,
                          one.set->node_name()});
-    add_node_ports(snapshot, allocs.at(one.set->id()), versions, instances.back());
+    instances.back().alloc_id = one.set->id();
+    instances.back().node_id = one.set->node_id();
+    add_node_ports(snapshot, allocs.at(one.set->id()), declared.has_device_patterns(), versions, instances.back());
   }
   return instances;
 }
 
 }  // namespace
+
+bool relays(const state::NodeView& node) {
+  return std::ranges::contains(split(state::node_attribute(node, model::kJobFeaturesAttribute), ','), kRelayFeature);
+}
 
 void AskingJobs::update(const state::Snapshot& snapshot, const catalog::Catalog& catalog, const state::JobName& name) {
   version_ += jobs_.erase(name);
@@ -100,7 +113,7 @@ void AskingJobs::update(const state::Snapshot& snapshot, const catalog::Catalog&
   if (read_at != job->job_modify_index()) declared = Declared::of(job->decode());
   read_at = job->job_modify_index();
 
-  std::vector<Instance> instances = routed_instances(snapshot, catalog, name);
+  std::vector<Instance> instances = routed_instances(snapshot, catalog, name, declared);
   if (declared.services.empty() && instances.empty()) return;
 
   const bool is_stopped = job->stop() || job->status() == state::JobStatus::kDead;
@@ -133,9 +146,22 @@ void AskingJobs::count_instances(const catalog::Catalog& catalog) {
   counted_index_ = catalog.index();
 }
 
-std::vector<AskingJob> AskingJobs::jobs() const {
-  const auto all = jobs_ | std::views::values;
-  return {all.begin(), all.end()};
+std::vector<AskingJob> AskingJobs::jobs(const catalog::Catalog& catalog) const {
+  std::map<std::string_view, int> nodes_at;
+  for (const schema::ServiceSet* node : catalog.nodes()) ++nodes_at[node->node_address()];
+
+  std::vector<AskingJob> all = jobs_ | std::views::values | std::ranges::to<std::vector>();
+  for (AskingJob& job : all) {
+    for (Instance& instance : job.instances) {
+      const auto found = nodes_at.find(instance.address);
+      instance.address_is_shared = found != nodes_at.end() && found->second > 1;
+    }
+  }
+  return all;
+}
+
+bool AskingJobs::has_device_patterns() const {
+  return std::ranges::any_of(jobs_ | std::views::values, &Declared::has_device_patterns, &AskingJob::declared);
 }
 
 }  // namespace steppe::ingress

@@ -11,6 +11,9 @@
 
 namespace steppe::ingress {
 
+// Whether the node can be an end of a relay.
+bool relays(const state::NodeView& node);
+
 // Keeps the input of make_route_table() up to date, one job at a time. Pure.
 class AskingJobs {
  public:
@@ -19,7 +22,8 @@ class AskingJobs {
   // Call it after the updates. Any job may have instances under a routed name, so it looks each such name up.
   void count_instances(const catalog::Catalog& catalog);
 
-  std::vector<AskingJob> jobs() const;
+  std::vector<AskingJob> jobs(const catalog::Catalog& catalog) const;
+  bool has_device_patterns() const;
   const InstanceCounts& counts() const { return counts_; }
   // Rises when one of those two may have changed.
   uint64_t version() const { return version_; }

@@ -43,12 +43,15 @@ void LoadWatcher::look_if_due(const state::Snapshot& snapshot, io::Scope& tasks)
   due_ = core_.loop.now() + pause_;
 
   const schema::Allocation alloc = view->decode(state::WithJob::kYes);
-  if (!reports_loads(alloc.job())) {
-    const auto task = alloc.task_states().find(std::string(kTask));
-    return note(read_load_events(task == alloc.task_states().end() ? schema::TaskState() : task->second));
-  }
+  const auto found = alloc.task_states().find(std::string(kTask));
+  const schema::TaskState task = found == alloc.task_states().end() ? schema::TaskState() : found->second;
+  const bool has_reports = reports_loads(alloc.job());
+  LoadState seen = has_reports ? seen_ : read_load_events(task);
+  if (has_reports && seen.source == LoadState::Source::kTaskEvents) seen = {};
+  seen.write_failure = read_write_failure(task);
+  note(seen);
+  if (!has_reports) return;
 
-  if (seen_.source == LoadState::Source::kTaskEvents) note({});
   is_reading_ = true;
   tasks.spawn(
       read_reports({alloc.node_id(), alloc.id(), std::format("^{}", kReportPrefix), kReportsRead}, tasks.token()));
@@ -58,7 +61,11 @@ io::Task<void> LoadWatcher::read_reports(LogQuestion question, std::stop_token s
   const std::vector<std::string> lines =
       co_await search_ingress_log(core_.loop, nodes_, std::move(question), std::move(stop));
   is_reading_ = false;
-  if (!lines.empty()) note(read_load_reports(lines));
+  if (lines.empty()) co_return;
+
+  LoadState seen = read_load_reports(lines);
+  seen.write_failure = seen_.write_failure;
+  note(seen);
 }
 
 }  // namespace steppe::ingress

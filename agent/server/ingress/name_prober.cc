@@ -7,6 +7,7 @@
 #include "agent/ingress/route_table.h"
 #include "agent/lib/document/document.h"
 #include "agent/lib/resolver/resolver.h"
+#include "agent/lib/resolver/unknown_name.h"
 #include "agent/schema/addresses.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/server/ingress/ingress_log.h"
@@ -21,11 +22,12 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr size_t kNamesPerRound = 16, kMaxProblemBytes = 400;
+constexpr size_t kNamesPerRound = 64, kMaxProblemBytes = 400;
 constexpr int64_t kLogLinesRead = 1000;
 constexpr Duration kProbeLimit = 5s, kFirstPause = 1s, kLongestPauseInTrouble = 15s, kLongestPause = 1min;
 constexpr std::string_view kFailureMessage = "could not get certificate from issuer";
 constexpr std::string_view kChallengeMessage = "challenge failed";
+constexpr const char *kAtIngress = "ingress", *kElsewhere = "elsewhere";
 
 std::string_view state_of_certificate(const tls::ShownCertificate& shown, WallTime now) {
   if (!shown.is_for_host || shown.until.unix_ns <= now.unix_ns) return certificate_state::kMissing;
@@ -95,6 +97,20 @@ void note_named_node(std::optional<NamedNode> named, std::span<const io::Address
   probe.set_other_node(node.name == place.node_name ? "" : node.name);
 }
 
+void note_resolved(std::span<const io::Address> resolved, bool is_ingress, schema::IngressProbe& probe) {
+  probe.clear_dns_problem();
+  if (is_ingress) {
+    probe.set_resolved(kAtIngress);
+  } else if (resolved.empty()) {
+    if (!probe.resolved().empty()) probe.set_dns_problem("its name no longer resolves");
+  } else if (probe.resolved() != kAtIngress) {
+    probe.set_resolved(kElsewhere);
+  } else if (probe.named_address().empty()) {
+    const std::string first = std::ranges::min(resolved, {}, &io::Address::ip).ip;
+    probe.set_dns_problem(std::format("its name no longer resolves to the ingress, but to {}", first));
+  }
+}
+
 void NameProber::follow(const std::map<std::string, schema::IngressProbe>& names) {
   std::erase_if(names_, [&](const auto& entry) { return !names.contains(entry.first); });
   for (const auto& [host, probe] : names) names_.try_emplace(host, Name{probe, core_.loop.now() + kFirstPause});
@@ -141,7 +157,7 @@ io::Task<void> NameProber::round(Place place, Probes probes, std::stop_token sto
 
     Name& name = found->second;
     if (name.probe.SerializeAsString() != probe.SerializeAsString()) ++version_;
-    const bool in_trouble = lacks_certificate(probe) || !probe.other_node().empty();
+    const bool in_trouble = lacks_certificate(probe) || !probe.other_node().empty() || !probe.dns_problem().empty();
     name.probe = probe;
     name.pause = std::clamp(name.pause * 3 / 2, kFirstPause, in_trouble ? kLongestPauseInTrouble : kLongestPause);
     name.due = core_.loop.now() + name.pause;
@@ -162,6 +178,12 @@ io::Task<void> NameProber::ask_for_certificate(Place place, std::string host, sc
   probe.set_certificate(std::string(state));
   probe.set_issuer(shown.ok() ? to_utf8(shown->issuer) : "");
   probe.set_expires(shown.ok() ? shown->until.unix_ns : 0);
+
+  // The authority has reached the ingress by this name, so the other address is that of something in front of it.
+  const int64_t issued = state == certificate_state::kMissing ? 0 : shown->from.unix_ns;
+  const bool is_renewed = probe.issued_ns() != 0 && issued > probe.issued_ns();
+  if (is_renewed && !probe.dns_problem().empty() && !is_private_name(host)) probe.set_resolved(kElsewhere);
+  probe.set_issued_ns(issued);
   if (state != certificate_state::kValid) co_return;
 
   probe.clear_problem();
@@ -171,18 +193,24 @@ io::Task<void> NameProber::ask_for_certificate(Place place, std::string host, sc
 io::Task<void> NameProber::ask_dns(Place place, std::string host, schema::IngressProbe& probe, std::stop_token stop) {
   const auto addresses =
       co_await resolver::resolve(core_.loop, host, 0, io::Deadline::in(core_.loop, kProbeLimit, stop));
-  if (!addresses.ok()) co_return;
+  if (!addresses.ok()) {
+    if (probe.resolved().empty()) co_return;
+
+    const io::Deadline deadline = io::Deadline::in(core_.loop, kProbeLimit, stop);
+    if (co_await resolver::is_unknown_name(core_.loop, host, deadline)) note_resolved({}, false, probe);
+    co_return;
+  }
 
   const auto is_named = [&](const std::string& ip) { return std::ranges::contains(*addresses, ip, &io::Address::ip); };
   if (is_named(place.https.ip)) {
     note_named_node(NamedNode{place.node_name, place.https.ip}, *addresses, place, probe);
-    co_return;
+    co_return note_resolved(*addresses, true, probe);
   }
 
   const state::Snapshot snapshot = core_.store.snapshot();
   if (is_named(floating_address_of_ingress(snapshot))) {
     note_named_node(NamedNode(), *addresses, place, probe);
-    co_return;
+    co_return note_resolved(*addresses, true, probe);
   }
 
   // A floating address that the ingress has given up is noted without a node.
@@ -204,6 +232,7 @@ io::Task<void> NameProber::ask_dns(Place place, std::string host, schema::Ingres
     return true;
   });
   note_named_node(std::move(named), *addresses, place, probe);
+  note_resolved(*addresses, false, probe);
 }
 
 io::Task<void> NameProber::read_failures(Place place, Probes& probes, std::stop_token stop) {

@@ -37,6 +37,10 @@ struct NamedNode {
 void note_named_node(std::optional<NamedNode> named, std::span<const io::Address> resolved, const Place& place,
                      schema::IngressProbe& probe);
 
+// Records in `probe` whether a name no longer leads where it did. `resolved` is empty if the name has no address. An
+// address that has never been the ingress's may be a router's, and is not judged.
+void note_resolved(std::span<const io::Address> resolved, bool is_ingress, schema::IngressProbe& probe);
+
 // Looks at names as a visitor does: it asks the ingress for their certificates, and DNS for their addresses. Only
 // evidence changes a result, so an ingress that the leader cannot reach has no missing certificates. Loop thread only.
 class NameProber {

@@ -25,6 +25,22 @@ TEST(NamedNode, IsRememberedAfterItsRemovalUntilTheRecordChanges) {
   EXPECT_EQ(probe.ByteSizeLong(), 0U);
 }
 
+TEST(ResolvedName, IsJudgedOnlyByWhereItHasLedBefore) {
+  const std::vector<io::Address> ingress{{.ip = "10.0.0.1"}}, router{{.ip = "192.0.2.1"}};
+  schema::IngressProbe probe;
+  note_resolved({}, false, probe);
+  EXPECT_EQ(probe.dns_problem(), "");
+  note_resolved(router, false, probe);
+  EXPECT_EQ(probe.dns_problem(), "");
+  note_resolved({}, false, probe);
+  EXPECT_EQ(probe.dns_problem(), "its name no longer resolves");
+
+  note_resolved(ingress, true, probe);
+  EXPECT_EQ(probe.dns_problem(), "");
+  note_resolved(router, false, probe);
+  EXPECT_EQ(probe.dns_problem(), "its name no longer resolves to the ingress, but to 192.0.2.1");
+}
+
 TEST(OrderFailure, HasTheAuthoritysTypeAndWords) {
   const OrderFailure failure =
       read_order_failures({attempt("HTTP 400 urn:ietf:params:acme:error:dns - NXDOMAIN")})["a.org"];

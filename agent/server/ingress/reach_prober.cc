@@ -5,17 +5,16 @@
 
 #include "agent/ingress/ingress_job.h"
 #include "agent/schema/alloc.pb.h"
+#include "agent/server/ingress/asking_jobs.h"
 #include "agent/server/names/member_addresses.h"
 #include "agent/state/settings/cluster_settings.h"
-#include "init/base/or_default.h"
-#include "init/base/text.h"
 
 namespace steppe::ingress {
 namespace {
 
-constexpr size_t kAddressesPerCall = 128, kMaxReachFailureBytes = 120;
-constexpr Duration kReachCallLimit = std::chrono::seconds(8), kReachPause = std::chrono::seconds(20);
-constexpr Duration kReachPauseStep = std::chrono::seconds(1);
+constexpr size_t kTargetsPerCall = 128;
+constexpr int kMaxReachCalls = 4;
+constexpr Duration kReachCallLimit = std::chrono::seconds(30), kVisitsPause = std::chrono::seconds(3);
 
 std::string outage_of(const state::Snapshot& snapshot, const state::AllocView& view, const schema::Allocation& alloc) {
   const auto& ports = alloc.allocated_resources().shared().ports();
@@ -39,6 +38,7 @@ IngressFacts facts_of_ingress(const state::Snapshot& snapshot, const std::option
   const auto allocs = snapshot.allocs_by_job(kNamespace, kJob, state::Incarnation::kCurrent);
   if (allocs.empty()) {
     facts.outage = "the ingress is not placed on any node";
+    facts.relays = true;
     return facts;
   }
 
@@ -46,25 +46,14 @@ IngressFacts facts_of_ingress(const state::Snapshot& snapshot, const std::option
   const schema::Allocation alloc = newest.decode(state::WithJob::kNo);
   const auto caddy = alloc.task_states().find(std::string(kTask));
   facts.run = std::format("{}/{}", alloc.id(), caddy == alloc.task_states().end() ? 0 : caddy->second.restarts());
+  const auto node = snapshot.node(newest.node_id());
+  facts.relays = !node || relays(*node);
   if (place) facts.node_name = place->node_name;
   else facts.outage = outage_of(snapshot, newest, alloc);
   return facts;
 }
 
 }  // namespace
-
-void ReachProber::follow(const std::set<std::string>& addresses) {
-  const auto is_gone = [&](const auto& entry) { return !addresses.contains(entry.first); };
-  std::erase_if(schedules_, is_gone);
-  std::erase_if(connections_, is_gone);
-
-  for (const std::string& address : addresses) {
-    // Only Caddy resolves an address that is a name.
-    if (address.ends_with(":0")) connections_.try_emplace(address, "the service has no port");
-    else if (or_default(io::Address::parse(address)).ip.empty()) connections_.try_emplace(address);
-    else schedules_.try_emplace(address, Schedule{core_.loop.now()});
-  }
-}
 
 void ReachProber::forget() {
   follow({});
@@ -75,26 +64,28 @@ void ReachProber::look(const state::Snapshot& snapshot, io::Scope& tasks) {
   const std::optional<Place> place = place_of_ingress(core_.services());
   if (std::exchange(facts_index_, snapshot.index()) != snapshot.index()) {
     const IngressFacts facts = facts_of_ingress(snapshot, place);
-    if (std::exchange(facts_, facts) != facts) ++version_;
+    if (std::exchange(facts_, facts) != facts) ++facts_version_;
   }
   if (!place) return alloc_id_.clear();
-  if (is_asking_) return;
 
-  const bool has_moved = std::exchange(alloc_id_, place->alloc_id) != place->alloc_id;
-  std::vector<std::pair<MonoTime, std::string>> due;
-  for (auto& [address, schedule] : schedules_) {
-    if (has_moved) schedule = {core_.loop.now()};
-    if (schedule.due <= core_.loop.now()) due.emplace_back(schedule.due, address);
-  }
-  if (due.empty()) return;
+  const MonoTime now = core_.loop.now();
+  if (std::exchange(alloc_id_, place->alloc_id) != place->alloc_id) schedule_.try_again(now);
+  if (calls_ == kMaxReachCalls) return;
 
-  std::ranges::sort(due);
-  due.resize(std::min(due.size(), kAddressesPerCall));
+  // The reply also says how the visitors of quiet targets have fared.
+  const std::vector<schema::IngressTarget> due = schedule_.take_due(now, kTargetsPerCall);
+  if (due.empty() && (now < asked_at_ + kVisitsPause || !schedule_.has_quiet_targets())) return;
+
   schema::IngressReachRequest request;
   request.set_node_id(place->node_id);
   request.set_ingress_alloc_id(place->alloc_id);
-  for (const auto& [when, address] : due) request.add_addresses(address);
-  is_asking_ = true;
+  request.mutable_targets()->Add(due.begin(), due.end());
+  for (const schema::IngressTarget& target : due) {
+    if (!facts_.relays) request.add_addresses(target.address());
+  }
+
+  ++calls_;
+  asked_at_ = now;
   tasks.spawn(ask_node(std::move(request), tasks.token()));
 }
 
@@ -102,31 +93,19 @@ io::Task<void> ReachProber::ask_node(schema::IngressReachRequest request, std::s
   endpoint::CallContext context{.home = &core_.loop,
                                 .peer = {.role = endpoint::CertificateRole::kServer},
                                 .deadline = io::Deadline::in(core_.loop, kReachCallLimit, std::move(stop))};
-  const auto reply = co_await nodes_.call<endpoint::Method::kIngressReach>(request, std::move(context));
-  is_asking_ = false;
+  const auto answer = co_await nodes_.call<endpoint::Method::kIngressReach>(request, std::move(context));
+  --calls_;
 
-  // A node that does not answer says nothing of the instances.
-  const bool has_answered = reply.ok() && (*reply)->failures_size() == request.addresses_size();
-  for (int i = 0; i < request.addresses_size(); ++i) {
-    if (has_answered) note(request.addresses(i), to_utf8((*reply)->failures(i).substr(0, kMaxReachFailureBytes)));
-    else note(request.addresses(i), std::nullopt);
+  schema::IngressReachReply reply = answer.ok() ? std::move(**answer) : schema::IngressReachReply();
+  // UPGRADE-FROM(0.3.0): its nodes only connect.
+  if (reply.attempts().empty()) {
+    for (const std::string& failure : reply.failures()) reply.add_attempts()->set_direct_failure(failure);
   }
-}
 
-void ReachProber::note(const std::string& address, const std::optional<std::string>& failure) {
-  const auto found = schedules_.find(address);
-  if (found == schedules_.end()) return;
-
-  Schedule& schedule = found->second;
-  schedule.failures = failure == "" ? 0 : schedule.failures + 1;
-  const Duration pause =
-      schedule.failures == 0 ? kReachPause : std::min(kReachPauseStep * schedule.failures, kReachPause);
-  schedule.due = core_.loop.now() + pause;
-
-  // One failure may be of an instance that is just starting or stopping.
-  if (schedule.failures == 1 || (connections_.contains(address) && connections_.at(address) == failure)) return;
-  connections_[address] = failure;
-  ++version_;
+  const bool has_answered = reply.attempts_size() == request.targets_size();
+  for (int i = 0; i < request.targets_size(); ++i)
+    schedule_.note(request.targets(i), has_answered ? &reply.attempts(i) : nullptr, core_.loop.now());
+  for (const auto& [key, was_answered] : reply.visits()) schedule_.note_visit(key, was_answered, core_.loop.now());
 }
 
 }  // namespace steppe::ingress

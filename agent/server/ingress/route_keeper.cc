@@ -4,14 +4,17 @@
 #include <format>
 
 #include "agent/ingress/ingress_job.h"
+#include "agent/ingress/order_pace.h"
 #include "agent/ingress/shared_routes.h"
 #include "agent/schema/job.pb.h"
 #include "agent/server/core/duty_list.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
 #include "agent/server/core/query.h"
+#include "agent/server/ingress/job_devices.h"
 #include "agent/server/ingress/mobility.h"
 #include "agent/server/ingress/private_root.h"
+#include "agent/server/ingress/relay_endpoint.h"
 #include "agent/server/tenancy/variable_rules.h"
 #include "agent/services/catalog/catalog.h"
 #include "agent/state/tables/tables.h"
@@ -24,6 +27,18 @@ constexpr int kRestPerWork = 10;
 bool is_enabled(const state::Snapshot& snapshot) {
   const auto job = snapshot.job(kNamespace, kJob);
   return job && !job->stop();
+}
+
+bool paces_orders(const state::Snapshot& snapshot) {
+  const auto view = snapshot.job(kNamespace, kJob);
+  const schema::Job job = view ? view->decode() : schema::Job();
+  const auto directory = job.meta().find("acme_directory");
+  return directory != job.meta().end() && is_paced_authority(directory->second);
+}
+
+// Of the names and logins of devices.
+uint64_t index_of_devices(const state::Snapshot& snapshot) {
+  return std::max(snapshot.item_index(tables::kVariables), snapshot.item_index(tables::kMembers));
 }
 
 Rows stored_rows(const state::Snapshot& snapshot) {
@@ -101,6 +116,7 @@ Result<> write_sites(server::Core& core, const state::Snapshot& snapshot, const 
 
 void RouteKeeper::add_methods(endpoint::Dispatcher& dispatcher) {
   server::LedMethods{dispatcher, core_, *this}.add<endpoint::Method::kIngressStatus>(&RouteKeeper::status);
+  serve_relays(core_, nodes_, dispatcher);
 }
 
 io::Task<void> RouteKeeper::run(std::stop_token stop) {
@@ -188,16 +204,22 @@ void RouteKeeper::add_probes(Rows& rows, const Rows& before) {
 }
 
 RouteTable RouteKeeper::derive_routes(const state::Snapshot& snapshot, const Rows& before) {
-  std::vector<AskingJob> jobs = asking_->jobs();
+  std::vector<AskingJob> jobs = asking_->jobs(core_.services());
   for (AskingJob& job : jobs) job.is_stopped = job.is_stopped || !is_enabled(snapshot);
-  refuse_foreign_ports(jobs, reach_.facts());
+  const IngressFacts& facts = reach_.facts();
+  add_device_routes(jobs, std::bind_front(devices_of_job, std::ref(core_), std::cref(snapshot), facts.relays), before);
+  refuse_foreign_ports(jobs, facts);
+  choose_ways(jobs, before, facts, reach_.observations());
 
   RouteTable table = make_route_table(jobs, asking_->counts(), before);
+  WaitingNames waiting = paces_orders(snapshot) ? pace_orders(table.rows, before, core_.loop.wall()) : WaitingNames();
+  next_order_ = waiting.next;
   add_probes(table.rows, before);
-  reach_.follow(addresses_to_try(jobs, table.rows));
-  observe_routes(table.rows, before, jobs, reach_.facts(), reach_.connections());
+  reach_.follow(targets_to_try(jobs, table.rows, before, facts));
+  observe_routes(table.rows, before, jobs, facts, reach_.observations());
 
-  const std::set<std::string> withheld = failing_.withhold(table, reach_.facts().run, core_.loop.now());
+  std::set<std::string> withheld = failing_.withhold(table, facts.run, core_.loop.now());
+  withheld.merge(waiting.hosts);
   if (!withheld.empty()) table.sites = make_route_table(std::move(jobs), asking_->counts(), before, withheld).sites;
   return table;
 }
@@ -226,14 +248,17 @@ RouteKeeper::Done RouteKeeper::pass(server::DutyPass& pass) {
   prefixes_.update(ingress_node_id_);
   loads_.look_if_due(snapshot, pass.tasks);
   reach_.look(snapshot, pass.tasks);
-  const std::array<uint64_t, 7> sources{own_job ? own_job->job_modify_index() : 0,
+  const std::array<uint64_t, 8> sources{own_job ? own_job->job_modify_index() : 0,
                                         asking_->version(),
                                         variable_index,
                                         prober_.version(),
                                         loads_.version(),
                                         reach_.version(),
-                                        prefixes_.version()};
-  if (sources == stored_for_ && !failing_.is_due(core_.loop.now())) co_return endpoint::Outcome<>();
+                                        prefixes_.version(),
+                                        asking_->has_device_patterns() ? index_of_devices(snapshot) : 0};
+  const bool is_due =
+      failing_.is_due(core_.loop.now()) || (next_order_ && next_order_->unix_ns <= core_.loop.wall().unix_ns);
+  if (sources == stored_for_ && !is_due) co_return endpoint::Outcome<>();
   stored_for_ = {};
 
   const MonoTime began = core_.loop.now();

@@ -20,7 +20,7 @@ class RouteKeeper {
  public:
   // All that is handed in outlives it.
   RouteKeeper(server::Core& core, endpoint::Caller& nodes, io::Network& network)
-      : core_(core), prober_(core, nodes, network), loads_(core, nodes), reach_(core, nodes) {}
+      : core_(core), nodes_(nodes), prober_(core, nodes, network), loads_(core, nodes), reach_(core, nodes) {}
 
   void add_methods(endpoint::Dispatcher& dispatcher);
   io::Task<void> run(std::stop_token stop);
@@ -36,6 +36,7 @@ class RouteKeeper {
   void add_probes(Rows& rows, const Rows& before);
 
   server::Core& core_;
+  endpoint::Caller& nodes_;
   NameProber prober_;
   LoadWatcher loads_;
   ReachProber reach_;
@@ -43,7 +44,8 @@ class RouteKeeper {
   NodePrefixes prefixes_;
   std::string ingress_node_id_;  // where it has last run
   std::optional<AskingJobs> asking_;  // absent while the cluster has no ingress
-  std::array<uint64_t, 7> stored_for_{};  // the versions of all that the stored routes were derived from
+  std::optional<WallTime> next_order_;  // of a certificate that waits
+  std::array<uint64_t, 8> stored_for_{};  // the versions of all that the stored routes were derived from
 };
 
 // The routes in the call's namespace that the caller may read. An empty `job_id` asks for all jobs. Loop thread only.

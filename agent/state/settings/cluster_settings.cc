@@ -32,7 +32,7 @@ constexpr StoredField field_of(std::string_view row, int number) {
 constexpr Setting kWaitForHomes{
     .name = "wait-for-homes",
     .field = field_of<tables::kHomeSettings>("scheduler", schema::HomeSettings::kWaitForHomesFieldNumber),
-    .help = "a group of one instance waits for the node that has its data",
+    .help = "an instance waits for the node that has its data",
 };
 
 constexpr Setting kStandbyCopies{

@@ -94,6 +94,10 @@ expect_text "job run says why a name has no certificate" '^https://nowhere.examp
 until_text "so does health" 'certificate-missing: There is no certificate for nowhere.example.org: the authority says' conditions_of lost
 until_text "with what the challenges met" 'astray.example.org: the authority says: .*10.96.0.11.*Point the DNS record' conditions_of lost
 until_text "and it names a record that points to another node" 'name-misdirected: .*astray.example.org points to node c1' conditions_of lost
+until_text "a name that resolves to the ingress is noted" '^ingress$' query 'ingress?job_id=fabio' '.Jobs[].Routes[].Probe.Resolved'
+point_names 203.0.113.9 fabio.example.org
+sed -i '/ traefik.example.org$/d' "$work/names"
+point_names 203.0.113.9
 # Caddy logs this before the first attempt for a name, and not before those that it repeats by itself.
 first_orders() { steppe alloc logs -namespace steppe -stderr -job ingress | grep -c 'acquiring lock.*nowhere.example.org'; }
 before=$(first_orders)
@@ -121,6 +125,9 @@ cp "$work/out" taken.out
 expect "and says so" grep -q 'blog.internal is not served: the namespace default has' taken.out
 must steppe compose down -p blog
 must steppe job stop -purge -detach -namespace other blog
+
+until_text "a name that now leads elsewhere is named" 'name-misdirected: .*no longer resolves to the ingress, but to 203.0.113.9' conditions_of fabio
+until_text "and one that is gone from DNS" 'traefik.example.org .*its name no longer resolves($| *;)' steppe ingress status
 
 steppe ingress enable -print | sed 's/No service has this name/Nobody home/' >ingress.nomad.hcl
 must steppe job validate ingress.nomad.hcl

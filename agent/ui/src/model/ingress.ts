@@ -29,7 +29,8 @@ export interface Route {
   Obstacle?: string;
   Bypass?: string;
   SharedWith?: string[];
-  Probe: { Certificate: string; Expires: string; Problem: string; OtherNode: string } | null;
+  Relayed?: boolean;
+  Probe: { Certificate: string; Expires: string; Problem: string; OtherNode: string; DNSProblem?: string } | null;
 }
 
 export interface Ingress {
@@ -46,6 +47,7 @@ export function problemOf({ State, Refusal, Obstacle, Bypass, SharedWith, Probe 
   if (State !== "served") return Refusal;
 
   const problems = Probe?.OtherNode ? [`its DNS record points to node ${Probe.OtherNode}`] : [];
+  if (Probe?.DNSProblem) problems.push(Probe.DNSProblem);
   if (Obstacle) problems.push(Obstacle);
   if (Bypass) problems.push(`its login can be bypassed: ${Bypass}`);
   for (const job of SharedWith ?? []) problems.push(`the job ${job} shares its visitors`);

@@ -27,7 +27,7 @@ export function RouteTable({ of }: { of: Ingress }) {
   const state = (route: Route) => (
     <>
       <Status of={route.State === "served" && problemOf(route) ? "warning" : route.State} />{" "}
-      <small>{problemOf(route)}</small>
+      <small>{[route.State === "served" && route.Relayed && "relayed", problemOf(route)].filter(Boolean).join("; ")}</small>
     </>
   );
   return (
