@@ -54,8 +54,7 @@ class Router final : public Caller {
   Router(io::Loop& loop, Caller& here, Reach& reach) : loop_(loop), here_(here), reach_(reach) {}
 
   io::Task<Outcome<std::unique_ptr<Message>>> call(Method method, const Message& request, CallContext context) override;
-  // Requires context.home to be the router's loop, or a row that is answered here. A stream never waits for this server to
-  // catch up: the leader answers it, unless the request takes stale answers.
+  // A stream never waits for this server to catch up: the leader answers it, unless the request takes stale answers.
   io::Task<Outcome<std::unique_ptr<Stream>>> open(Method method, const Message& request, CallContext context) override;
   using Caller::call;
 

@@ -16,12 +16,12 @@
 #include "agent/fetch/artifact_report.h"
 #include "agent/fetch/git_checkout.h"
 #include "agent/fetch/http_get.h"
+#include "agent/fetch/https_files.h"
 #include "agent/fetch/local_source.h"
 #include "agent/fetch/partial_file.h"
 #include "agent/fetch/resolving_connector.h"
 #include "agent/fetch/resuming_get.h"
 #include "agent/fetch/s3_signature.h"
-#include "agent/tls/host_authorities.h"
 #include "init/base/text.h"
 #include "init/frame/frame.h"
 #include "init/io/epoll_loop.h"
@@ -462,9 +462,7 @@ Result<ArtifactFetcher::Notes> work(int order_fd, int directory_fd, kernel::File
     STEPPE_TRY(source, open_local_source(plan.url.target, task_dir, order));
   }
   kernel::Confinement wanted;
-  wanted.readable = {"/etc/resolv.conf", "/etc/hosts", "/etc/host.conf", "/etc/nsswitch.conf", "/etc/gai.conf", "/etc/ssl", "/etc/ca-certificates",
-                     "/usr/share/ca-certificates", "/usr/local/share/ca-certificates", "/usr/lib", "/lib", "/lib64", "/etc/ld.so.cache"};
-  if (std::string file = tls::host_authorities(); !file.empty()) wanted.readable.push_back(std::move(file));
+  wanted.readable = files_for_https();
   wanted.readable.insert(wanted.readable.end(), order.readable.begin(), order.readable.end());
   wanted.writable = {task_dir.fd()};
   wanted.strongest = strongest;

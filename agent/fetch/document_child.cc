@@ -8,8 +8,8 @@
 #include <cstdio>
 #include <cstdlib>
 
+#include "agent/fetch/https_files.h"
 #include "agent/fetch/resolving_connector.h"
-#include "agent/tls/host_authorities.h"
 #include "init/base/text.h"
 #include "init/io/epoll_loop.h"
 #include "init/io/posix_net.h"
@@ -100,13 +100,7 @@ io::Task<void> fetch(io::Loop& loop, const Wanted& wanted, Result<std::string>& 
 
 Result<std::string> fetch_confined(const Wanted& wanted) {
   kernel::Confinement confinement;
-  // /run/steppe: where /etc/resolv.conf leads on a machine of ours.
-  confinement.readable = {"/etc/resolv.conf", "/etc/hosts", "/etc/host.conf", "/etc/nsswitch.conf", "/etc/gai.conf", "/etc/ssl", "/etc/ca-certificates",
-                          "/usr/share/ca-certificates", "/usr/lib", "/lib", "/lib64", "/etc/ld.so.cache", "/run/steppe/network/resolv.conf.d"};
-  if (std::string file = tls::host_authorities(); !file.empty()) confinement.readable.push_back(std::move(file));
-  for (const char* name : {"SSL_CERT_FILE", "SSL_CERT_DIR"}) {
-    if (const char* path = std::getenv(name)) confinement.readable.emplace_back(path);
-  }
+  confinement.readable = files_for_https();
   STEPPE_TRY_VOID(kernel::confine_self(confinement));
   STEPPE_TRY(auto loop, io::EpollLoop::create(1));
   Result<std::string> out = Error(Code::kUnavailable, "nothing was asked");

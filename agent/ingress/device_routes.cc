@@ -33,7 +33,8 @@ std::set<SpaceAndHost> hosts_of_jobs(const std::vector<AskingJob>& jobs, const R
   std::set<SpaceAndHost> held, hosts;
   for (const auto& [id, row] : before) {
     for (const schema::IngressRoute& route : row.routes()) {
-      if (route.device().empty() && route.state() != route_state::kRefused) held.emplace(row.namespace_(), route.host());
+      if (route.device().empty() && route.state() != route_state::kRefused)
+        held.emplace(row.namespace_(), route.host());
     }
   }
 
@@ -82,7 +83,9 @@ class DeviceNames {
     return route;
   }
 
-  bool is_of_device(const AskingJob& job, const Route& route) const { return owners_.contains({job.space, route.host}); }
+  bool is_of_device(const AskingJob& job, const Route& route) const {
+    return owners_.contains({job.space, route.host});
+  }
 
  private:
   static Route refused(const Route& route, std::string why) {

@@ -352,7 +352,8 @@ void show_observed_state(schema::IngressRoute& route) {
   if (route.state() != route_state::kServed || route.reach().empty() || route.reach() == reach_state::kReached) return;
 
   const bool is_untried = route.reach() == reach_state::kUntried;
-  const std::string_view fault = route.reach() == reach_state::kOffline ? route_state::kOffline : route_state::kUnreachable;
+  const std::string_view fault =
+      route.reach() == reach_state::kOffline ? route_state::kOffline : route_state::kUnreachable;
   route.set_state(std::string(is_untried ? route_state::kPending : fault));
   route.set_refusal(is_untried ? "no instance has been tried yet" : route.obstacle());
 }

@@ -50,9 +50,10 @@ void hold_back(schema::IngressRoute& route, const std::vector<int64_t>& counted,
   const size_t turn = counted.size() - kOrdersPerWindow + place;
   route.set_waits_until_ns(counted[turn % counted.size()] + static_cast<int64_t>(turn / counted.size()) * kWindowNs);
   route.set_state(std::string(route_state::kPending));
-  route.set_refusal(std::format("it waits for its certificate, since Let's Encrypt's limit leaves the devices of a domain "
-                                "{} new ones a week",
-                                kOrdersPerWindow));
+  route.set_refusal(
+      std::format("it waits for its certificate, since Let's Encrypt's limit leaves the devices of a domain "
+                  "{} new ones a week",
+                  kOrdersPerWindow));
   route.clear_digest();
 }
 

@@ -48,7 +48,8 @@ void ProbeSchedule::follow(const std::map<std::string, ProbeTarget>& targets, Mo
   for (const auto& [key, target] : targets) {
     // Only Caddy resolves an address that is a name.
     if (target.port == 0 || !is_ip_and_port(target.address)) {
-      observations_[key] = target.port == 0 ? Observation{Outcome::kNoConnection, "the service has no port"} : Observation();
+      observations_[key] =
+          target.port == 0 ? Observation{Outcome::kNoConnection, "the service has no port"} : Observation();
       entries_.erase(key);
       continue;
     }
@@ -132,7 +133,8 @@ void ProbeSchedule::plan(Entry& entry, Observation::Result result, MonoTime now)
   const bool is_costly = entry.target.is_quiet && result != Outcome::kNodeAbsent && result != Outcome::kUnknown;
   entry.direct_due = kNever;
   if (entry.failures > 0) {
-    entry.due = now + doubled(std::chrono::seconds(1), entry.failures - 1, is_costly ? kLongestQuietPause : kUsualPause);
+    entry.due =
+        now + doubled(std::chrono::seconds(1), entry.failures - 1, is_costly ? kLongestQuietPause : kUsualPause);
     return;
   }
 

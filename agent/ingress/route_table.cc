@@ -57,7 +57,8 @@ void add_declared(const schema::TaskGroup& group, const schema::Service& service
   declared.has_canary_tags = !service.canary_tags().empty();
   declared.has_count_zero = group.count() == 0;
   declared.group = group.name();
-  for (Route& route : routes) (route.is_pattern() ? declared.device_patterns : declared.routes).push_back(std::move(route));
+  for (Route& route : routes)
+    (route.is_pattern() ? declared.device_patterns : declared.routes).push_back(std::move(route));
 }
 
 // Lets the job keep the names of those services for which `asks` has none.
@@ -200,10 +201,12 @@ struct Target {
       if (ask->instance == nullptr || !ask->instance->is_healthy || out.size() >= kMaxUpstreams) continue;
 
       const std::string address = lower(ask->instance->address_of(ask->route));
-      const bool is_plain = address.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-.:[]") == std::string::npos &&
-                            ask->instance->address.find_first_of("[]") == std::string::npos;
+      const bool is_plain =
+          address.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-.:[]") == std::string::npos &&
+          ask->instance->address.find_first_of("[]") == std::string::npos;
       if (ask->instance->way != Way::kCaddy) out.insert(upstream_of_socket(*ask));
-      else if (is_plain && ask->instance->port_of(ask->route) != 0 && !ask->instance->address.empty()) out.insert(address);
+      else if (is_plain && ask->instance->port_of(ask->route) != 0 && !ask->instance->address.empty())
+        out.insert(address);
     }
     return out;
   }
@@ -330,7 +333,8 @@ struct RowsInMaking {
 };
 
 // Returns null if the row has the route already.
-schema::IngressRoute* add_to_row(const Ask& ask, std::string_view state, const std::string& refusal, RowsInMaking& all) {
+schema::IngressRoute* add_to_row(const Ask& ask, std::string_view state, const std::string& refusal,
+                                 RowsInMaking& all) {
   if (!all.listed.emplace(ask.job, ask.route.host, ask.route.path, ask.service, refusal).second) return nullptr;
 
   schema::IngressRoutes& row = all.rows[ask.job->space + "/" + ask.job->id];
@@ -392,8 +396,9 @@ void apply_limits(const AskingJob& job, const Rows& before, std::vector<Ask>& as
     return;
   }
 
-  const std::string refusal = std::format("{}{} routes, and all jobs together {}, of {} MiB with their logins and instances",
-                                          kOverLimit, kMaxRoutesOfJob, kMaxRoutes, kMaxRouteBytes >> 20);
+  const std::string refusal =
+      std::format("{}{} routes, and all jobs together {}, of {} MiB with their logins and instances", kOverLimit,
+                  kMaxRoutesOfJob, kMaxRoutes, kMaxRouteBytes >> 20);
   asks = {{.job = &job, .service = asks[0].service, .route = {.refusal = refusal}}};
   remember(job, before, asks);
 }

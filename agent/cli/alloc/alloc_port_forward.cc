@@ -4,7 +4,6 @@
 #include "agent/cli/alloc/commands.h"
 #include "agent/cli/alloc/exec_session.h"
 #include "agent/cli/core/show.h"
-#include "agent/endpoint/byte_stream.h"
 #include "init/base/text.h"
 #include "init/io/scope.h"
 
@@ -12,6 +11,7 @@ namespace steppe::cli {
 namespace {
 
 constexpr Duration kForwardKeepAlive = std::chrono::seconds(20);
+constexpr size_t kForwardedPiece = 63 << 10;
 constexpr uint16_t kNormalClosure = 1000;  // RFC 6455, 7.4.1
 
 // UPGRADE-FROM(0.3.0): its agents know only exec's frames.
@@ -20,9 +20,9 @@ enum class Framing : uint8_t { kRaw, kExec };
 io::Task<void> send_local_bytes(io::Loop& loop, io::Stream& local, http::WebSocket& socket, Framing framing,
                                 io::Scope& connection) {
   const std::stop_token stop = connection.token();
-  const auto buffer = std::make_unique_for_overwrite<std::byte[]>(endpoint::kMaxCarriedBytes);
+  const auto buffer = std::make_unique_for_overwrite<std::byte[]>(kForwardedPiece);
   while (true) {
-    const Result<size_t> count = co_await local.read({buffer.get(), endpoint::kMaxCarriedBytes},
+    const Result<size_t> count = co_await local.read({buffer.get(), kForwardedPiece},
                                                      io::Deadline::in(loop, kForwardKeepAlive, stop));
     if (!count.ok() && count.error().code() != Code::kTimeout) co_return connection.request_stop();
 

@@ -205,8 +205,8 @@ io::Task<int> show_ingress(Context& context, const Flags& flags) {
   for (const schema::IngressRoutes& job : status.jobs()) {
     for (const schema::IngressRoute& route : job.routes()) {
       const int64_t ends = route.probe().expires();
-      rows.push_back({ingress::url_of(status, route), job.namespace_(), job.job_id(), route.service(), ingress::state_text(route),
-                      ends == 0 ? "" : date(ends), ingress::problem_of(route)});
+      rows.push_back({ingress::url_of(status, route), job.namespace_(), job.job_id(), route.service(),
+                      ingress::state_text(route), ends == 0 ? "" : date(ends), ingress::problem_of(route)});
     }
   }
 
@@ -224,7 +224,8 @@ io::Task<int> show_ingress(Context& context, const Flags& flags) {
 io::Task<bool> tell_addresses(Context& context, const schema::Job& job, uint64_t job_modify_index) {
   const ingress::Declared declared = ingress::Declared::of(job);
   const auto has_routes = [](const ingress::Declared::Service& service) { return !service.routes.empty(); };
-  if (!declared.has_variables && !declared.has_device_patterns() && std::ranges::none_of(declared.services, has_routes)) co_return true;
+  if (!declared.has_variables && !declared.has_device_patterns() && std::ranges::none_of(declared.services, has_routes))
+    co_return true;
 
   http::Query query = in_space(job.namespace_());
   query.add("job_id", job.id());

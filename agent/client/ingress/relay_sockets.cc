@@ -55,7 +55,8 @@ class RelaySockets {
   io::Task<Result<uint64_t>> follow_list(uint64_t seen, std::stop_token stop) {
     schema::IngressRelayRequest request = parts_.ways.new_request();
     request.mutable_query()->set_min_query_index(seen);
-    const endpoint::CallContext context = parts_.ways.context(io::Deadline::in(loop_, kRelayListLimit, std::move(stop)));
+    const endpoint::CallContext context =
+        parts_.ways.context(io::Deadline::in(loop_, kRelayListLimit, std::move(stop)));
     const auto reply = co_await parts_.ways.servers.call<endpoint::Method::kIngressRelays>(request, context);
     if (!reply.ok()) co_return Error(reply.error());
 
@@ -102,7 +103,8 @@ class RelaySockets {
     const std::string key = ingress::target_key(relay.alloc_id(), relay.port());
     const std::stop_token stop = tasks_.token();
     Result<InstanceConnection> instance = Error(Code::kUnavailable, "there is no direct way");
-    if (!relay.direct().empty()) instance = co_await parts_.ways.connect_directly(ingress_alloc_id_, relay.direct(), stop);
+    if (!relay.direct().empty())
+      instance = co_await parts_.ways.connect_directly(ingress_alloc_id_, relay.direct(), stop);
 
     const bool is_detour = !relay.direct().empty() && !instance.ok();
     if (!instance.ok()) instance = co_await parts_.ways.connect_by_relay(relay.alloc_id(), relay.port(), stop);

@@ -163,8 +163,8 @@ io::Task<void> Pool::receive(std::unique_ptr<io::Stream> stream, std::string div
     const bool of_node = !peer.card.node_id.empty() && peer.role != endpoint::CertificateRole::kOtherRegion;
     if (peer.purpose == Purpose::kCalled && of_node) nodes_[peer.card.node_id] = *met;
     changed_.pulse();
-    const bool is_node_relay = peer.purpose == Purpose::kRelayCalled && of_node;
-    co_await (is_node_relay ? carry_relay(peer.card.node_id, *met) : carry(*met));
+    const bool is_node_relay = peer.purpose == Purpose::kRelayCalled && of_node && !peer.false_node;
+    co_await (is_node_relay ? carry_relay(relay_key_of_node(peer.card.node_id), *met) : carry(*met));
     changed_.pulse();
   } else if (met.error().code() == Code::kCancelled) {
     // `cluster join` and load balancers only try the port.
@@ -285,8 +285,9 @@ ConnectionPtr Pool::join_up(std::unique_ptr<io::Stream> stream, Peer peer, std::
 
   const Card& card = connection->peer.card;
   connection->caller = with_relay(std::move(connection->caller),
-                                  ours == Ours::kDialled ? RelayPeer{card.server_id, connection->address, connection->session}
-                                                         : RelayPeer{card.node_id, "", connection->session});
+                                  ours == Ours::kDialled
+                                      ? RelayPeer{"server/" + card.server_id, connection->address, connection->session}
+                                      : RelayPeer{relay_key_of_node(card.node_id), "", connection->session});
   return connection;
 }
 
@@ -583,8 +584,7 @@ io::Task<void> Pool::work_for(ConnectionPtr server, ServerAddress address, std::
   const std::stop_callback end(stop, [&] { server->session->close(); });
   io::Scope beside(loop_);
   // To the same server, where the address stands for several.
-  one_address_ =
-      address.host.empty() ? address : ServerAddress::parse(server->address, address.port).value_or(address);
+  one_address_ = address.host.empty() ? address : ServerAddress::parse(server->address, address.port).value_or(address);
   beside.spawn(server->peer.takes_doors ? offer_doors(server, with_it.get_token())
                                         : be_called(one_address_, with_it.get_token()));
   changed_.pulse();

@@ -141,7 +141,7 @@ class Pool {
   class RelayingCaller;
   // The other end of a connection, for making a relay to it.
   struct RelayPeer {
-    std::string id;  // of the server that we have dialled, or of the node that has dialled us
+    std::string id;  // of the server that we have dialled, or of the node that has dialled us; the two never collide
     std::string dialled;  // empty for a node
     std::shared_ptr<rpc::Session> session;
   };
@@ -189,6 +189,7 @@ class Pool {
 
   // relay_sessions.cc
   std::shared_ptr<endpoint::Caller> with_relay(std::shared_ptr<endpoint::Caller> usual, RelayPeer peer);
+  static std::string relay_key_of_node(std::string_view node_id) { return "node/" + std::string(node_id); }
   ConnectionPtr open_relay(std::string_view id) const;
   io::Task<Result<ConnectionPtr>> relay_to(RelayPeer peer);
   io::Task<Result<>> dial_relay(RelayPeer server, std::stop_token stop);

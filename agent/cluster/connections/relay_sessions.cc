@@ -20,7 +20,8 @@ using Opened = endpoint::Outcome<std::unique_ptr<endpoint::Stream>>;
 // A NAT that has forgotten a connection may drop its packets in silence. A full link still delivers some.
 io::Task<void> close_if_silent(io::Loop& loop, std::shared_ptr<rpc::Session> session, std::stop_token stop) {
   const MonoTime began = loop.now();
-  const Result<> waited = co_await io::sleep_for(loop, kQuietRelay + 4 * session->counters().round_trip, std::move(stop));
+  const Result<> waited =
+      co_await io::sleep_for(loop, kQuietRelay + 4 * session->counters().round_trip, std::move(stop));
   if (waited.ok() && session->last_heard() <= began) session->close({});
 }
 

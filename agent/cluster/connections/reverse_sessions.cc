@@ -55,7 +55,7 @@ ConnectionPtr Pool::node(std::string_view node_id) {
     return at->second;
   const auto door = doors_.find(node_id);
   if (scope_.token().stop_requested()) return nullptr;
-  if (door == doors_.end()) return open_relay(node_id);
+  if (door == doors_.end()) return open_relay(relay_key_of_node(node_id));
   const Connection& from = *door->second.from;
   auto tunnel = rpc::make_tunnel(std::move(door->second.channel), place_of(from.address));
   doors_.erase(door);

@@ -4,11 +4,11 @@
 #include <cstdlib>
 #include <format>
 
+#include "agent/fetch/https_files.h"
 #include "agent/fetch/hub/hub_client.h"
 #include "agent/fetch/resolving_connector.h"
 #include "agent/lib/resolver/name_channel.h"
 #include "agent/model/hub/model_files.h"
-#include "agent/tls/host_authorities.h"
 #include "init/base/text.h"
 #include "init/io/epoll_loop.h"
 #include "init/io/posix_child.h"
@@ -32,24 +32,7 @@ std::string variable(const char* name) {
 
 Result<> confine() {
   kernel::Confinement confinement;
-  confinement.readable = {"/etc/resolv.conf",
-                          "/etc/hosts",
-                          "/etc/host.conf",
-                          "/etc/nsswitch.conf",
-                          "/etc/gai.conf",
-                          "/etc/ssl",
-                          "/etc/ca-certificates",
-                          "/usr/share/ca-certificates",
-                          "/usr/local/share/ca-certificates",
-                          "/usr/lib",
-                          "/lib",
-                          "/lib64",
-                          "/etc/ld.so.cache"};
-
-  const std::string trusted = join({tls::host_authorities(), variable("SSL_CERT_FILE"), variable("SSL_CERT_DIR")}, ":");
-  for (const std::string_view path : split(trusted, ':')) {
-    if (!path.empty()) confinement.readable.emplace_back(path);
-  }
+  confinement.readable = client::files_for_https();
   STEPPE_TRY_VOID(kernel::confine_self(confinement));
   return {};
 }

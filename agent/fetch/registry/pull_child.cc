@@ -11,12 +11,12 @@
 #include <thread>
 
 #include "agent/fetch/digest_gone.h"
+#include "agent/fetch/https_files.h"
 #include "agent/fetch/registry/pull_order.h"
 #include "agent/fetch/registry/saved_image.h"
 #include "agent/fetch/resolving_connector.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/registry.pb.h"
-#include "agent/tls/host_authorities.h"
 #include "init/base/text.h"
 #include "init/io/epoll_loop.h"
 #include "init/io/posix_net.h"
@@ -47,24 +47,7 @@ class SocketConnector final : public client::Connector {
 
 Result<> confine(const PullOrder& order) {
   kernel::Confinement wanted;
-  wanted.readable = {"/etc/resolv.conf",
-                     "/etc/hosts",
-                     "/etc/host.conf",
-                     "/etc/nsswitch.conf",
-                     "/etc/gai.conf",
-                     "/etc/ssl/certs",
-                     "/etc/ca-certificates",
-                     "/usr/share/ca-certificates",
-                     "/usr/local/share/ca-certificates",
-                     "/usr/lib",
-                     "/lib",
-                     "/lib64",
-                     "/etc/ld.so.cache",
-                     tls::host_authorities()};
-  for (const char* name : {"SSL_CERT_FILE", "SSL_CERT_DIR"}) {
-    const char* paths = std::getenv(name);
-    for (const std::string_view path : split(paths == nullptr ? "" : paths, ':')) wanted.readable.emplace_back(path);
-  }
+  wanted.readable = client::files_for_https();
   if (order.step == Step::kAskDocker) wanted.readable = {order.endpoint.url};
   std::erase(wanted.readable, "");
   wanted.writable = {kDirectoryFd};

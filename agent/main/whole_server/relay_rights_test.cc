@@ -10,7 +10,8 @@ TEST(RelayRights, OnlyTheIngresssNodeGetsToTheRoutesPort) {
   cluster.register_node(0, "10.1.0.1");
   cluster.run_ingress();
   cluster.add_site(1);
-  const std::string alloc = cluster.snapshot().allocs_by_node(*NodeId::parse(PlayedCluster::node_id(1))).at(0).id().text();
+  const std::string alloc =
+      cluster.snapshot().allocs_by_node(*NodeId::parse(PlayedCluster::node_id(1))).at(0).id().text();
   const auto open_from = [&](int site, int64_t port) {
     return cluster.open_relay(site, PlayedCluster::node_id(site), alloc, port).message();
   };

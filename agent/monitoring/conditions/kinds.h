@@ -204,17 +204,17 @@ inline constexpr Kind kContentMissing{"content-missing", kCritical};
 inline constexpr Kind kRouteRefused{"route-refused", kWarning};
 // Caddy has not loaded a new or changed route.
 inline constexpr Kind kRoutePending{"route-pending", kWarning, std::chrono::minutes(2)};
-// The ingress is down, or reaches no instance of a route. See docs/reference/ingress.md#health.
+// The ingress is down, or no instance of a route answers it in HTTP. See docs/reference/ingress.md#health.
 inline constexpr Kind kRouteUnreachable{"route-unreachable", kCritical, std::chrono::seconds(15)};
 // The ingress reaches only some healthy instances of a route.
 inline constexpr Kind kRouteDegraded{"route-degraded", kWarning, std::chrono::seconds(30)};
 // A route has a login, and its node cannot close its port. See docs/reference/networking.md#private-ports.
 inline constexpr Kind kLoginBypassed{"login-bypassed", kWarning};
-// Caddy refuses its file, so new routes and logins are not in effect. See docs/reference/ingress.md#reloads.
+// Caddy refuses its file, or its node cannot write it, so new routes and logins are not in effect. See docs/reference/ingress.md#reloads.
 inline constexpr Kind kCaddyfileRefused{"caddyfile-refused", kCritical};
 // An HTTPS name has no certificate. See docs/https.md.
 inline constexpr Kind kCertificateMissing{"certificate-missing", kCritical, std::chrono::seconds(15)};
-// An HTTPS name points to another node than the ingress's. See docs/reference/ingress.md#health.
+// An HTTPS name no longer points to the ingress. See docs/reference/ingress.md#health.
 inline constexpr Kind kNameMisdirected{"name-misdirected", kCritical};
 // No node holds a job's floating address, or a port cannot answer there. See docs/reference/floating-addresses.md.
 inline constexpr Kind kAddressUnanswered{"address-unanswered", kCritical, std::chrono::seconds(15)};

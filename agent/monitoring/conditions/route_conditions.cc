@@ -124,9 +124,12 @@ void examine_login(const schema::IngressRoute& route, Findings& out) {
 }
 
 Advice how_to_get_accepted(const schema::IngressRoute& route) {
-  if (route.state() == ingress::route_state::kTaken) return "choose another name, or remove it from that namespace's jobs";
-  if (route.device().empty()) return "change the service's tags; if it needs no login, replace them by steppe.https=NAME";
-  return std::format("give the device a name of its own, and a {} as `htpasswd -nB USER` prints it", ingress::kLoginItem);
+  if (route.state() == ingress::route_state::kTaken)
+    return "choose another name, or remove it from that namespace's jobs";
+  if (route.device().empty())
+    return "change the service's tags; if it needs no login, replace them by steppe.https=NAME";
+  return std::format("give the device a name of its own, and a {} as `htpasswd -nB USER` prints it",
+                     ingress::kLoginItem);
 }
 
 }  // namespace

@@ -48,7 +48,8 @@ void add_names(const schema::Job& job, const schema::IngressStatusReply& routes,
       std::erase_if(tags, [](const std::string& tag) { return !tag.starts_with(ingress::kHttpsTag); });
       for (const ingress::Route& route : ingress::routes_of(tags)) {
         if (route.host.empty()) continue;
-        add_address(all, "https", "https://" + route.host + route.path)
+        const std::string host = route.is_pattern() ? ingress::route_of_device(route, "each-node").host : route.host;
+        add_address(all, "https", "https://" + host + route.path)
             .set_problem(routes.enabled() ? "not served yet"
                                           : "not served until " + CommandLine("ingress enable").quoted());
       }

@@ -6,6 +6,7 @@
 #include "agent/model/update_kind.h"
 #include "agent/schema/log.pb.h"
 #include "agent/schema/rpc.pb.h"
+#include "agent/server/nodes/moved_ports.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/rows.h"
 
@@ -90,6 +91,8 @@ io::Task<endpoint::Outcome<>> keep_lost_allocs(Core& core, const schema::AllocUp
       const auto alloc = volumes::find_alloc(snapshot, reported.id());
       if (reported.desired_status() != "run" || !alloc || alloc->node_id() != node->id()) continue;
       if (!may_keep_lost(snapshot, *alloc)) continue;
+      // The node has returned with another address. Its registration has replaced only what was not lost.
+      if (ports_have_moved(alloc->decode_resources(), node->decode())) continue;
 
       // This list sets any desired status.
       schema::Allocation& kept = *command.add_allocs_stopped();

@@ -46,6 +46,9 @@ forget_connections c2
 forget_connections c3
 both_answer "the route is back after the NAT has forgotten its connections"
 
+# The first stays away until its allocation is lost.
+must on c2 ip -4 addr flush dev eth0
+await node_is c2 down
 behind_nat c2 192.168.8.12
 behind_nat c3 192.168.8.13
 both_answer "and after its node has got another address"

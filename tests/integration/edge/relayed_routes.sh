@@ -79,7 +79,7 @@ must steppe job run -token "$team" -namespace other -detach other.hcl
 until_text "its route to the device's address is refused" '^refused$' state_of by-address.internal
 until_text "its route to the socket leads nowhere" '^ 50[23]' ask by-socket.internal
 until_text "its task runs" '^/secrets' steppe alloc logs -namespace other -job other
-no_match "and sees no socket" relay- "$work/out"
+lacks "and sees no socket" relay- steppe alloc logs -namespace other -job other
 must steppe job stop -namespace other -purge -detach other
 
 until_text "a port that speaks no HTTP is not served" 'route-unreachable: .*no answer in HTTP .*it speaks SSH' conditions_of shell
