@@ -12,6 +12,11 @@
 namespace steppe::network {
 namespace {
 
+constexpr const char* kClosedTable = "steppe-closed";
+constexpr uint8_t kPeerAddressSizes[] = {4, 16};
+
+std::string peer_set(uint8_t address_size) { return address_size == 4 ? "peers4" : "peers6"; }
+
 bool share_a_network(const Membership& one, const Membership& other) {
   return std::ranges::find_first_of(one.networks, other.networks) != one.networks.end();
 }
@@ -59,7 +64,7 @@ netfilter::Batch name_server_table(const kernel::IpAddress& gateway) {
 
 }  // namespace
 
-void ClosedNamespaces::add_output_filter(const Member& member, netfilter::Batch& batch) const {
+void ClosedNamespaces::add_output_filter(netfilter::Batch& batch) const {
   using netfilter::Rule;
   constexpr kernel::IpPrefix kLinkLocal{{16, {0xfe, 0x80}}, 10}, kLinkMulticast{{16, {0xff, 0x02}}, 16};
   batch.add_chain("opened");
@@ -67,12 +72,8 @@ void ClosedNamespaces::add_output_filter(const Member& member, netfilter::Batch&
     batch.add_rule("opened", Rule().address(netfilter::Side::kDestination, near).protocol(IPPROTO_ICMPV6).accept());
 
   for (const kernel::IpAddress& gateway : gateways_) batch.add_rule("opened", rule_to(gateway).accept());
-  for (const auto& [id, peer] : members_) {
-    for (const kernel::IpAddress& address : {peer.ipv4, peer.ipv6}) {
-      if (address.size != 0 && share_a_network(peer.spec.member, member.spec.member))
-        batch.add_rule("opened", rule_to(address).accept());
-    }
-  }
+  for (const uint8_t size : kPeerAddressSizes)
+    batch.add_rule("opened", Rule().address_in(netfilter::Side::kDestination, peer_set(size), size).accept());
   batch.add_rule("opened", Rule().drop());
 
   batch.add_base_chain("output", "filter", NF_INET_LOCAL_OUT, 0);
@@ -83,17 +84,20 @@ void ClosedNamespaces::add_output_filter(const Member& member, netfilter::Batch&
 
 netfilter::Batch ClosedNamespaces::filter_of(const Member& member) const {
   using netfilter::Rule;
-  netfilter::Batch batch(NFPROTO_INET, "steppe-closed");
+  netfilter::Batch batch(NFPROTO_INET, kClosedTable);
   batch.replace_table();
   batch.add_chain("unasked");
   batch.add_rule("unasked", Rule().protocol(IPPROTO_ICMPV6).accept());  // Neighbour discovery is not tracked.
 
+  std::vector<kernel::IpAddress> peers;
   for (const auto& [id, peer] : members_) {
-    for (const kernel::IpAddress& address : {peer.ipv4, peer.ipv6}) {
-      if (address.size != 0 && share_a_network(peer.spec.member, member.spec.member))
-        batch.add_rule("unasked", rule_from(address).accept());
-    }
+    if (share_a_network(peer.spec.member, member.spec.member)) peers.insert(peers.end(), {peer.ipv4, peer.ipv6});
   }
+  for (const uint8_t size : kPeerAddressSizes) {
+    batch.add_address_set(peer_set(size), size, peers);
+    batch.add_rule("unasked", Rule().source_in(peer_set(size), size).accept());
+  }
+
   for (const PortMap& port : member.spec.ports) {
     for (const uint8_t protocol : {IPPROTO_TCP, IPPROTO_UDP}) {
       Rule rule = port.is_local ? rule_from(gateways_.front()) : Rule();
@@ -110,16 +114,30 @@ netfilter::Batch ClosedNamespaces::filter_of(const Member& member) const {
   batch.add_rule(
       "input",
       Rule().interface(netfilter::Side::kSource, netfilter::Is::kEqual, kInterface).unrelated().jump("unasked"));
-  if (member.spec.member.is_internal) add_output_filter(member, batch);
+  if (member.spec.member.is_internal) add_output_filter(batch);
   return batch;
 }
 
-Result<> ClosedNamespaces::rewrite_peers_of(const Membership& member) {
+Result<> ClosedNamespaces::rewrite(Member& member) {
+  Result<> written = member.filter.commit(filter_of(member)).wrap("the filter of " + member.spec.id);
+  member.is_written = written.ok();
+  return written;
+}
+
+// Rewriting each filter for each new peer would take time in the cube of their number.
+Result<> ClosedNamespaces::update_peers_of(const Attachment& changed, Peer change) {
+  netfilter::Batch batch(NFPROTO_INET, kClosedTable);
+  for (const kernel::IpAddress& address : {changed.ipv4, changed.ipv6}) {
+    if (address.size == 0) continue;
+    if (change == Peer::kAdded) batch.add_address(peer_set(address.size), address);
+    else batch.remove_address(peer_set(address.size), address);
+  }
+
   Result<> all;
   for (auto& [id, peer] : members_) {
-    if (!share_a_network(peer.spec.member, member)) continue;
-    Result<> written = peer.filter.commit(filter_of(peer)).wrap("the filter of " + id);
-    if (!written.ok()) all = std::move(written);
+    if (!share_a_network(peer.spec.member, changed.spec.member)) continue;
+    if (peer.is_written && peer.filter.commit(batch).ok()) continue;
+    if (Result<> written = rewrite(peer); !written.ok()) all = std::move(written);
   }
   return all;
 }
@@ -134,7 +152,7 @@ Result<> ClosedNamespaces::note(const Attachment& attachment) {
 }
 
 Result<> ClosedNamespaces::rewrite_all() {
-  for (auto& [id, member] : members_) STEPPE_TRY_VOID(member.filter.commit(filter_of(member)));
+  for (auto& [id, member] : members_) STEPPE_TRY_VOID(rewrite(member));
   return {};
 }
 
@@ -142,7 +160,7 @@ Result<> ClosedNamespaces::add(const Attachment& attachment) {
   STEPPE_TRY_VOID(note(attachment));
   if (attachment.spec.member.is_like_docker)
     STEPPE_TRY_VOID(members_.at(attachment.spec.id).filter.commit(name_server_table(gateways_.front())));
-  return rewrite_peers_of(attachment.spec.member);
+  return update_peers_of(attachment, Peer::kAdded);
 }
 
 Result<> ClosedNamespaces::remove(const Attachment& attachment) {
@@ -154,7 +172,7 @@ Result<> ClosedNamespaces::remove(const Attachment& attachment) {
   freed.spec.member.role = role;
   freed.ipv4 = attachment.ipv4;
   freed.ipv6 = attachment.ipv6;
-  return rewrite_peers_of(attachment.spec.member);
+  return update_peers_of(attachment, Peer::kRemoved);
 }
 
 const Attachment* ClosedNamespaces::last_of(const std::string& role) const {

@@ -34,11 +34,14 @@ class ClosedNamespaces {
     Spec spec;
     kernel::IpAddress ipv4, ipv6;
     netfilter::Netfilter filter;
+    bool is_written = false;  // its filter has all its peers, so that a change of them suffices
   };
+  enum class Peer : uint8_t { kAdded, kRemoved };
 
   netfilter::Batch filter_of(const Member& member) const;
-  void add_output_filter(const Member& member, netfilter::Batch& batch) const;
-  Result<> rewrite_peers_of(const Membership& member);
+  void add_output_filter(netfilter::Batch& batch) const;
+  Result<> rewrite(Member& member);
+  Result<> update_peers_of(const Attachment& changed, Peer change);
 
   const std::vector<kernel::IpAddress> gateways_;
   std::map<std::string, Member> members_;  // by id

@@ -191,9 +191,9 @@ Rule& Rule::address_in_header(Side side, const kernel::IpPrefix& prefix) {
   return compare(Is::kEqual, network.data(), size);
 }
 
-Rule& Rule::source_in(const std::string& set, uint8_t address_size) {
+Rule& Rule::address_in(Side side, const std::string& set, uint8_t address_size) {
   ip_version(address_size);
-  load_header(NFT_PAYLOAD_NETWORK_HEADER, address_offset(Side::kSource, address_size), address_size, kFirst);
+  load_header(NFT_PAYLOAD_NETWORK_HEADER, address_offset(side, address_size), address_size, kFirst);
   return add("lookup", [&](Message& m) {
     text(m, NFTA_LOOKUP_SET, set);
     big_endian(m, NFTA_LOOKUP_SREG, kFirst);
@@ -417,14 +417,24 @@ void Batch::add_address_set(const std::string& name, uint8_t address_size,
   big_endian(set, NFTA_SET_KEY_LEN, address_size);
 
   for (const kernel::IpAddress& address : addresses) {
-    if (address.size != address_size) continue;
-
-    Message& m = begin(NFT_MSG_NEWSETELEM, NLM_F_CREATE);
-    text(m, NFTA_SET_ELEM_LIST_SET, name);
-    nested(m, NFTA_SET_ELEM_LIST_ELEMENTS, [&] {
-      nested(m, NFTA_LIST_ELEM, [&] { data_value(m, NFTA_SET_ELEM_KEY, address.bytes.data(), address.size); });
-    });
+    if (address.size == address_size) add_address(name, address);
   }
+}
+
+void Batch::address_element(const std::string& set, const kernel::IpAddress& address, uint16_t type, uint16_t flags) {
+  Message& m = begin(type, flags);
+  text(m, NFTA_SET_ELEM_LIST_SET, set);
+  nested(m, NFTA_SET_ELEM_LIST_ELEMENTS, [&] {
+    nested(m, NFTA_LIST_ELEM, [&] { data_value(m, NFTA_SET_ELEM_KEY, address.bytes.data(), address.size); });
+  });
+}
+
+void Batch::add_address(const std::string& set, const kernel::IpAddress& address) {
+  address_element(set, address, NFT_MSG_NEWSETELEM, NLM_F_CREATE);
+}
+
+void Batch::remove_address(const std::string& set, const kernel::IpAddress& address) {
+  address_element(set, address, NFT_MSG_DELSETELEM, 0);
 }
 
 void Batch::add_port_table(const PortTable& table) {

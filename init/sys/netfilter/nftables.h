@@ -58,7 +58,8 @@ class Rule {
   Rule& sent_by(uint32_t user);
   Rule& address(Side side, const kernel::IpPrefix& prefix);
   Rule& frame_address(Side side, const kernel::IpPrefix& prefix);  // address() for the family bridge
-  Rule& source_in(const std::string& set, uint8_t address_size);
+  Rule& source_in(const std::string& set, uint8_t address_size) { return address_in(Side::kSource, set, address_size); }
+  Rule& address_in(Side side, const std::string& set, uint8_t address_size);
   Rule& tcp_flags(uint8_t of_bits, uint8_t set);  // after tcp()
   Rule& without_syn() { return tcp_flags(0x02, 0); }
   Rule& hop_limit_above(uint8_t address_size, uint8_t hops);  // IPv4's TTL
@@ -112,6 +113,8 @@ class Batch {
   void remove_rule(const std::string& chain, uint64_t handle);
   // Leaves out the addresses of the other size.
   void add_address_set(const std::string& name, uint8_t address_size, const std::vector<kernel::IpAddress>& addresses);
+  void add_address(const std::string& set, const kernel::IpAddress& address);     // which it may have already
+  void remove_address(const std::string& set, const kernel::IpAddress& address);  // which it must have
   void add_port_table(const PortTable& table);
   void add_entry(const std::string& table, const PortEntry& one);
   void remove_entry(const std::string& table, const PortEntry& one);
@@ -120,6 +123,7 @@ class Batch {
   friend class Netfilter;
   kernel::netlink::Message& begin(uint16_t type, uint16_t flags);
   void entry(const std::string& table, const PortEntry& entry, bool add);
+  void address_element(const std::string& set, const kernel::IpAddress& address, uint16_t type, uint16_t flags);
 
   uint8_t family_;
   std::string table_;
