@@ -8,23 +8,12 @@
 #include "agent/model/volume_owner.h"
 #include "agent/state/job_key.h"
 #include "agent/state/tables/item_index.h"
+#include "agent/volumes/shared_job.h"
 
 namespace steppe::volumes {
 namespace {
 
 constexpr int kMaxUsers = 16;
-
-std::optional<GroupOfJob> find_group_of_job(const state::Snapshot& snapshot, std::string_view space,
-                                            std::string_view job_id, const std::string& name) {
-  const auto view = snapshot.job(space, job_id);
-  if (!view) return std::nullopt;
-
-  GroupOfJob found{view->decode()};
-  const auto group = std::ranges::find(found.job.task_groups(), name, &schema::TaskGroup::name);
-  if (group == found.job.task_groups().end()) return std::nullopt;
-  found.position = static_cast<int>(group - found.job.task_groups().begin());
-  return found;
-}
 
 std::vector<schema::Home> homes_of_volume(const state::Snapshot& snapshot, std::string_view space,
                                           const std::string& name) {
@@ -48,15 +37,8 @@ bool mounts(const schema::Job& job, const schema::TaskGroup& group, const schema
 
 std::vector<GroupOfJob> groups_using(const state::Snapshot& snapshot, const schema::Home& home) {
   std::vector<GroupOfJob> groups;
-  if (auto own = find_group_of_job(snapshot, home.namespace_(), home.job_id(), home.task_group()))
-    groups.push_back(*std::move(own));
-  if (!home.job_id().empty() || home.copies().empty() || home.copies(0).data().empty()) return groups;
-
-  for (const schema::HomeUser& user : home.users()) {
-    auto found = find_group_of_job(snapshot, home.namespace_(), user.job_id(), user.task_group());
-    if (found && mounts(found->job, found->group(), home.copies(0).data(0), Access::kAny))
-      groups.push_back(*std::move(found));
-  }
+  for (const SharedGroup& user : shared_groups_using(snapshot, home))
+    groups.push_back({snapshot.job(home.namespace_(), user.job->id())->decode(), user.position});
   return groups;
 }
 
@@ -87,10 +69,10 @@ std::optional<bool> common_word(const std::vector<std::optional<bool>>& words) {
 
 OwnersWord owners_word(const state::Snapshot& snapshot, const schema::Home& home) {
   std::vector<std::optional<bool>> backups, copies;
-  for (const GroupOfJob& user : groups_using(snapshot, home)) {
-    const job_settings::Value backup = job_settings::kBackup.of(user.job, user.group());
+  for (const SharedGroup& user : shared_groups_using(snapshot, home)) {
+    const job_settings::Value backup = job_settings::kBackup.of(*user.job, user.group());
     backups.push_back(backup.is_given ? std::optional(backup.is_on()) : std::nullopt);
-    copies.push_back(model::standby_policy(user.job, user.group()).wanted);
+    copies.push_back(model::standby_policy(*user.job, user.group()).wanted);
   }
   if (!backups.empty()) return {common_word(backups), common_word(copies)};
 
@@ -107,8 +89,8 @@ bool note_owners_word(const state::Snapshot& snapshot, schema::Home& home) {
   home.clear_wants_copy();
   if (word.backups) home.set_wants_backups(*word.backups);
   if (word.copy) home.set_wants_copy(*word.copy);
-  if (const auto job = snapshot.job(home.namespace_(), home.job_id()))
-    home.set_stays_together(model::stays_together(job->decode()));
+  if (snapshot.job(home.namespace_(), home.job_id()))
+    home.set_stays_together(model::stays_together(*shared_job(snapshot, home.namespace_(), home.job_id())));
   return home.SerializeAsString() != before;
 }
 

@@ -14,6 +14,7 @@
 #include "agent/volumes/node_data.h"
 #include "agent/volumes/offers.h"
 #include "agent/volumes/rows.h"
+#include "agent/volumes/shared_job.h"
 #include "agent/volumes/together_homes.h"
 #include "init/base/text.h"
 
@@ -50,8 +51,8 @@ std::string_view without_last_slash(std::string_view path) { return path.substr(
 
 std::vector<schema::HomeData> data_in_use(const state::Snapshot& snapshot, const schema::Home& home) {
   const schema::HomeCopy& copy = home.copies(0);
-  const auto view = snapshot.job(home.namespace_(), home.job_id());
-  const schema::Job job = view ? view->decode() : schema::Job();
+  const auto shared = shared_job(snapshot, home.namespace_(), home.job_id());
+  const schema::Job& job = *shared;
   const schema::TaskGroup* group = model::find_group(job, home.task_group());
   if (group == nullptr) return {copy.data().begin(), copy.data().end()};
   return used_data(snapshot, copy, job, *group);
@@ -113,8 +114,8 @@ bool is_own_volume(const state::Snapshot& snapshot, const schema::Home& home, co
 }
 
 bool is_cache_of_its_group(const state::Snapshot& snapshot, const schema::Home& home, const schema::HomeData& data) {
-  const auto view = snapshot.job(home.namespace_(), home.job_id());
-  const schema::Job job = view ? view->decode() : schema::Job();
+  const auto shared = shared_job(snapshot, home.namespace_(), home.job_id());
+  const schema::Job& job = *shared;
   const schema::TaskGroup* group = model::find_group(job, home.task_group());
   if (group == nullptr) return false;
 
@@ -296,10 +297,8 @@ std::vector<schema::HomeData> data_at_stake(const state::Snapshot& snapshot, con
     return data;
   }
 
-  const auto view = snapshot.job(home.namespace_(), home.job_id());
-  if (!view) return {};
-
-  const schema::Job job = view->decode();
+  const auto shared = shared_job(snapshot, home.namespace_(), home.job_id());
+  const schema::Job& job = *shared;
   const schema::TaskGroup* group = model::find_group(job, home.task_group());
   if (group == nullptr) return {};
   if (std::cmp_greater_equal(model::alloc_index(home.name()).value_or(0), std::max<int64_t>(group->count(), 1)))

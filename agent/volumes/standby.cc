@@ -9,15 +9,16 @@
 #include "agent/volumes/home_users.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/rows.h"
+#include "agent/volumes/shared_job.h"
 
 namespace steppe::volumes {
 namespace {
 
 // Of the limits that jobs have set, the shortest counts.
-void limit_pause(const GroupOfJob& user, schema::MomentRequest& request) {
-  if (!job_settings::kStandbyPause.of(user.job, user.group()).is_given) return;
+void limit_pause(const SharedGroup& user, schema::MomentRequest& request) {
+  if (!job_settings::kStandbyPause.of(*user.job, user.group()).is_given) return;
 
-  const int64_t limit = model::standby_policy(user.job, user.group()).max_pause.count();
+  const int64_t limit = model::standby_policy(*user.job, user.group()).max_pause.count();
   request.set_max_pause(request.pause_is_explicit() ? std::min(limit, request.max_pause()) : limit);
   request.set_pause_is_explicit(true);
 }
@@ -60,7 +61,7 @@ schema::MomentRequest moment_request(const state::Snapshot& snapshot, const std:
 
   for (const schema::Home& home : homes) {
     if (home_copy(snapshot, home) == nullptr) continue;
-    for (const GroupOfJob& user : groups_using(snapshot, home)) limit_pause(user, request);
+    for (const SharedGroup& user : shared_groups_using(snapshot, home)) limit_pause(user, request);
     for (const schema::HomeData& data : data_to_save(snapshot, home)) add_volume(snapshot, home, data, request);
   }
   return request;

@@ -4,12 +4,12 @@
 #include "agent/schema/job.pb.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
+#include "agent/volumes/shared_job.h"
 
 namespace steppe::volumes {
 
 bool keeps_groups_together(const state::Snapshot& snapshot, std::string_view space, std::string_view job_id) {
-  const auto job = snapshot.job(space, job_id);
-  return job && model::stays_together(job->decode());
+  return model::stays_together(*shared_job(snapshot, space, job_id));
 }
 
 std::vector<schema::Home> homes_kept_together(const state::Snapshot& snapshot, std::string_view space,

@@ -72,6 +72,7 @@ CopyPlanner::CopyPlanner(VolumeContext& context) : context_(context), core_(cont
 
 void CopyPlanner::begin_term() {
   watches_.clear();
+  last_project_.reset();
   term_began_ = core_.loop.now();
   term_index_ = core_.store.snapshot().index();
 }
@@ -290,6 +291,22 @@ DataPlan CopyPlanner::plan_copy(const state::Snapshot& snapshot, const std::stri
                         may_copy_on(set)}};
 }
 
+StandbyPlan CopyPlanner::standby_plan_of(const state::Snapshot& snapshot, const std::string& key) {
+  const std::optional<schema::Home> home = tables::kHomes.find(snapshot, key);
+  const bool is_of_project = home && volumes::keeps_groups_together(snapshot, home->namespace_(), home->job_id()) &&
+                             !volumes::data_at_stake(snapshot, *home).empty();
+  if (!is_of_project) return plan_standby(snapshot, key);
+
+  if (last_project_ && last_project_->index == snapshot.index() && last_project_->job_id == home->job_id()) {
+    const volumes::DataSet& set = last_project_->plan.set;
+    if (set.instance.namespace_() == home->namespace_() && set.key() != key) return last_project_->plan;
+  }
+
+  StandbyPlan plan = plan_standby(snapshot, key);
+  if (plan.set.key() != key) last_project_ = {snapshot.index(), home->job_id(), plan};
+  return plan;
+}
+
 DataPlan CopyPlanner::plan(const state::Snapshot& snapshot, const std::string& key) {
   const auto home = snapshot.item(tables::kHomes, key), row = snapshot.item(tables::kStandbys, key);
   if (!home && !row) {
@@ -299,7 +316,7 @@ DataPlan CopyPlanner::plan(const state::Snapshot& snapshot, const std::string& k
   const auto [watch, is_new] = watches_.try_emplace(key);
   if (is_new) watch->second.inherited = (home ? home : row)->create_index() <= term_index_;
 
-  const StandbyPlan plan = plan_standby(snapshot, key);
+  const StandbyPlan plan = standby_plan_of(snapshot, key);
   const schema::Standby standby = tables::kStandbys.find_or_new(snapshot, key).row;
   if (standby.failover().status() == volumes::kFailoverRunning) {
     return {DataOperation{DataOperation::Kind::kFailover, plan.set.key(),

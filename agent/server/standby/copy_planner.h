@@ -45,6 +45,7 @@ class CopyPlanner final : public DataPlanner {
   bool is_leaving(const state::Snapshot& snapshot, const volumes::DataSet& set) const;
   std::optional<schema::Failover> due_failover(const state::Snapshot& snapshot, const volumes::DataSet& set);
   std::optional<DataOperation> next_of_handover(const state::Snapshot& snapshot, const StandbyPlan& plan);
+  StandbyPlan standby_plan_of(const state::Snapshot& snapshot, const std::string& key);
   DataPlan plan_copy(const state::Snapshot& snapshot, const std::string& key, const StandbyPlan& plan);
   // Returns nothing if only a change of the rows can make it due.
   std::optional<MonoTime> refresh_due_at(const state::Snapshot& snapshot, const StandbyPlan& plan);
@@ -64,6 +65,14 @@ class CopyPlanner final : public DataPlanner {
   std::map<std::string, MonoTime> renewals_;  // likewise
   MonoTime term_began_, prune_renewals_at_;
   uint64_t term_index_ = 0;  // of the state when the term began
+
+  // The homes of a project that have data share one plan, but for the first. It takes a look at each of them.
+  struct ProjectPlan {
+    uint64_t index = 0;  // of the state
+    std::string job_id;
+    StandbyPlan plan;
+  };
+  std::optional<ProjectPlan> last_project_;
 };
 
 }  // namespace steppe::server

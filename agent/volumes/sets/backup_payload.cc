@@ -10,6 +10,7 @@
 #include "agent/volumes/homes.h"
 #include "agent/volumes/restic/repository.h"
 #include "agent/volumes/rows.h"
+#include "agent/volumes/shared_job.h"
 
 namespace steppe::volumes {
 namespace {
@@ -75,8 +76,8 @@ schema::BackupRepository repository_of(const schema::Home& home) {
 }
 
 model::BackupPolicy backup_policy_of(const state::Snapshot& snapshot, const schema::Home& home) {
-  const auto view = snapshot.job(home.namespace_(), home.job_id());
-  const schema::Job job = view ? view->decode() : schema::Job();
+  const auto shared = shared_job(snapshot, home.namespace_(), home.job_id());
+  const schema::Job& job = *shared;
   const schema::TaskGroup* group = model::find_group(job, home.task_group());
   return group == nullptr ? model::BackupPolicy() : model::backup_policy(job, *group);
 }

@@ -4,6 +4,7 @@
 #include <functional>
 
 #include "agent/volumes/home_users.h"
+#include "agent/volumes/shared_job.h"
 #include "agent/volumes/together_homes.h"
 
 namespace steppe::volumes {
@@ -93,11 +94,11 @@ model::StandbyPolicy common_policy(const state::Snapshot& snapshot, const std::v
   std::vector<model::StandbyPolicy> running, stopped;
   for (const schema::Home& home : homes) {
     words.push_back(owners_word(snapshot, home).copy);
-    for (const GroupOfJob& user : groups_using(snapshot, home)) {
-      model::StandbyPolicy its = model::standby_policy(user.job, user.group());
+    for (const SharedGroup& user : shared_groups_using(snapshot, home)) {
+      model::StandbyPolicy its = model::standby_policy(*user.job, user.group());
       // Only the tasks of an instance have a lease on its home.
       if (home.job_id().empty()) its = {.interval = its.interval, .max_pause = its.max_pause};
-      (user.job.stop() ? stopped : running).push_back(its);
+      (user.job->stop() ? stopped : running).push_back(its);
     }
   }
 
