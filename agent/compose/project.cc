@@ -242,8 +242,8 @@ class Loader {
 
   // Returns a file's documents, interpolated and in the long forms.
   Result<std::vector<Node>> read_documents(const std::string& path, const PathBase& base, const Variables& variables) {
-    if (++compose_files_read_ > kMaxFilesRead)
-      return {Code::kInvalid, "the project includes or extends too many files"};
+    if (++compose_files_read_ - std::ssize(out_.files) > kMaxFilesRead)
+      return {Code::kInvalid, std::format("the project includes or extends more than {} files", kMaxFilesRead)};
     STEPPE_TRY(const std::string text, read(path));
     STEPPE_TRY(std::vector<Node> documents, parse_yaml(shown(path), text));
 
@@ -278,7 +278,8 @@ class Loader {
 
     const Node extends = *found;
     service.erase("extends");
-    if (depth == kMaxChain) return extends.error("the services extend each other in a circle");
+    if (depth == kMaxChain)
+      return extends.error(std::format("the services extend each other in a circle, or more than {} times", kMaxChain));
 
     Node others;
     PathBase other_base = base;
@@ -318,8 +319,9 @@ class Loader {
     for (std::vector<std::string>* list : {&paths, &env_files}) {
       for (std::string& path : *list) path = base.resolve(path);
     }
-    if (std::ranges::contains(including_, paths[0]) || including_.size() > kMaxChain)
-      return entry.error("the files include each other in a circle");
+    if (std::ranges::contains(including_, paths[0])) return entry.error("the files include each other in a circle");
+    if (including_.size() > kMaxChain)
+      return entry.error(std::format("the chain of included files has more than {}", kMaxChain));
 
     const std::string written = entry.text_at("project_directory");
     const PathBase own{written.empty() ? folder_of(paths[0]) : base.resolve(written), base.home};

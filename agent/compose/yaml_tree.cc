@@ -141,8 +141,10 @@ class YamlReader {
 
   Result<> spend(const Node& node, size_t bytes, int depth) {
     bytes_ += bytes;
-    if (bytes_ <= kMaxTreeBytes && depth <= kMaxYamlDepth) return {};
-    return node.error("the file is too large or nested too deeply, with its aliases");
+    if (depth > kMaxYamlDepth)
+      return node.error(std::format("the file is nested too deeply: it has more than {} levels", kMaxYamlDepth));
+    if (bytes_ <= kMaxTreeBytes) return {};
+    return node.error(std::format("the file is too large: with its aliases, more than {} MiB", kMaxTreeBytes >> 20));
   }
 
   Result<Node> copy_of(const Node& place, const Node& original, int depth) {
@@ -296,7 +298,8 @@ Result<> CopyBudget::spend(const Node& at, const Node& copied) {
 Result<> CopyBudget::spend(const Node& at, size_t bytes) {
   bytes_ += bytes;
   if (bytes_ <= kMaxTreeBytes) return {};
-  return at.error("the project is too large, with all that it repeats");
+  return at.error(
+      std::format("the project is too large, with all that it repeats: more than {} MiB", kMaxTreeBytes >> 20));
 }
 
 Result<std::vector<Node>> parse_yaml(const std::string& file_name, std::string_view text) {
