@@ -21,7 +21,7 @@
 namespace steppe::model {
 namespace {
 
-// Each allocation's firewall has a rule for each of the others.
+// Each allocation's firewall lists each of the others.
 constexpr uint64_t kMaxAllocsTogether = 250;
 constexpr size_t kMaxNamesOfGroup = 256, kMaxNameBytes = 253, kMaxPortForwards = 2048;
 
@@ -50,6 +50,8 @@ Result<> check_names(const schema::TaskGroup& group) {
   }
   for (const std::string_view alias : aliases) {
     const size_t colon = alias.find(':');
+    if (alias.substr(colon + 1).size() > kMaxNameBytes)
+      return refused("meta {}: a name has more than {} bytes", job_settings::kAliases.key, kMaxNameBytes);
     if (!is_network_name(alias.substr(colon + 1)))
       return refused("meta {}: \"{}\" may have only letters, digits, '-', '_' and '.'", job_settings::kAliases.key,
                      alias);
