@@ -16,7 +16,8 @@ class KeyDraft {
  public:
   // The indexes of a key that this draft writes, until the entry has its own.
   static constexpr uint64_t kPendingIndex = UINT64_MAX;
-  static constexpr size_t kMostKeys = 2000;  // that one entry changes
+  // That one entry changes. It must fit kMaxCommand also if each key is of the longest kind, and has a lock's row.
+  static constexpr size_t kMostKeys = 1750;
 
   KeyDraft(state::Snapshot snapshot, Keyring& keyring) : snapshot_(std::move(snapshot)), keyring_(keyring) {}
 

@@ -60,7 +60,7 @@ class KeyTransaction {
 
     STEPPE_TRY_VOID((this->*verb->run)(op));
     if (draft_.changed_keys() <= KeyDraft::kMostKeys) return {};
-    return endpoint::too_large("a transaction changes at most 2000 keys: use DELETE /v1/kv/PREFIX?recurse");
+    return endpoint::too_large("a transaction changes at most 1750 keys: use DELETE /v1/kv/PREFIX?recurse");
   }
 
   Outcome<> refuse(std::string what) {
@@ -72,7 +72,7 @@ class KeyTransaction {
 
   Outcome<> show(KvPair pair) {
     shown_bytes_ += pair.ByteSizeLong();
-    if (shown_bytes_ > kLargestKvReply) return endpoint::too_large("a transaction reads at most 16 MiB");
+    if (shown_bytes_ > kLargestKvReply) return endpoint::too_large("a transaction reads at most 7 MiB");
     *reply_.add_results()->mutable_kv() = std::move(pair);
     return {};
   }

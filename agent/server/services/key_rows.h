@@ -11,7 +11,8 @@
 // The rows of the key-value store beside the keys themselves (tables::kKeys).
 namespace steppe::server {
 
-inline constexpr size_t kLargestKvReply = 16 << 20;
+// With its framing, an answer must fit one message between agents (rpc::SessionLimits).
+inline constexpr size_t kLargestKvReply = 7 << 20;
 
 // A key without its value, which needs no root key.
 schema::KvPair describe_key(const state::ItemView& item);

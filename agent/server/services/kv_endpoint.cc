@@ -95,8 +95,7 @@ io::Task<Outcome<>> KvEndpoint::read(const schema::KvReadRequest& asked, const e
       return shown.ok() && (bytes += reply.pairs().rbegin()->ByteSizeLong()) <= kLargestKvReply;
     });
     STEPPE_TRY_VOID(shown);
-    if (bytes > kLargestKvReply)
-      return endpoint::too_large("these keys hold more than 16 MiB: ask for a longer prefix");
+    if (bytes > kLargestKvReply) return endpoint::too_large("these keys hold more than 7 MiB: ask for a longer prefix");
     return index;
   };
   co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);

@@ -44,7 +44,7 @@ io::Task<Outcome<>> SessionEndpoint::read(const schema::SessionReadRequest& requ
       bytes += item.value().size();
       return bytes <= kLargestKvReply;
     });
-    if (bytes > kLargestKvReply) return endpoint::too_large("the sessions take more than 16 MiB: ask for one node's");
+    if (bytes > kLargestKvReply) return endpoint::too_large("the sessions take more than 7 MiB: ask for one node's");
     return snapshot.item_index(tables::kSessions);
   };
   co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);

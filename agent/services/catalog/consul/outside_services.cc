@@ -145,7 +145,9 @@ Result<> OutsideServices::keep(Entry entry) {
     return {Code::kExhausted, "this node has 1000 services from outside already"};
   if (checks > kMostOutsideChecks) return {Code::kExhausted, "this node has 4000 checks from outside already"};
   if (bytes > kLargestDefinitions)
-    return {Code::kExhausted, "the checks of a service or a node take at most 192 KiB: deregister some"};
+    return {Code::kExhausted,
+            "a service or a node takes at most 192 KiB with its checks, whose names and notes count twice: "
+            "deregister some"};
 
   publish_(set_of(entry));
   entries_[id] = std::move(entry);

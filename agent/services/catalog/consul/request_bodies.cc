@@ -15,7 +15,9 @@ constexpr size_t kLargestDefinition = 64 << 10;
 constexpr Duration kUsualLockDelay = std::chrono::seconds(15);
 
 Result<> decode_body(std::string_view json, google::protobuf::Message& into) {
-  return schema::read_json(json, &into, {.max_bytes = kLargestDefinition}).wrap("Request decode failed");
+  if (json.size() > kLargestDefinition)
+    return {Code::kInvalid, std::format("Request decode failed: the body has more than {} bytes", kLargestDefinition)};
+  return schema::read_json(json, &into).wrap("Request decode failed");
 }
 
 Result<schema::ServiceInstance> outside_instance(const schema::ConsulRegistration& given) {
