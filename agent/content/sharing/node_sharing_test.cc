@@ -1,7 +1,9 @@
 // Ten nodes behind one narrow link, on a simulated network and clock, with real files and the leader's real choices.
 #include "agent/content/sharing/node_sharing.h"
 
+#include <fcntl.h>
 #include <gtest/gtest.h>
+#include <sys/stat.h>
 
 #include <filesystem>
 #include <fstream>
@@ -179,6 +181,29 @@ TEST(Sharing, ALaterNodeGetsTheFileFromOneThatHasIt) {
   site.loop.run_for(1h);
   site.start(3);
   EXPECT_LT(site.finish(), 2s);
+  EXPECT_EQ(site.copies(), 1);
+}
+
+TEST(Sharing, ANodeWithTooManyFilesOffersTheNewest) {
+  Site site(2);
+  const Site::Node& first = site.start();
+  site.finish();
+
+  const std::string shared = first.directory + "/shared";
+  const OfferedFiles offered(shared, 100);
+  const std::string newest = offered.sweep({}).at(0).path;
+  for (size_t i = 0; i < kMaxHeldFiles; ++i) {
+    schema::SharedFile other;
+    other.set_digest(std::format("sha256:{:064}", i));
+    ASSERT_TRUE(offered.link(other, first.directory + "/whole").ok());
+  }
+  const std::array<timespec, 2> latest{{{.tv_sec = INT32_MAX}, {.tv_sec = INT32_MAX}}};
+  ASSERT_EQ(::utimensat(AT_FDCWD, newest.c_str(), latest.data(), AT_SYMLINK_NOFOLLOW), 0);
+
+  site.loop.run_for(3min);
+  EXPECT_EQ(std::ranges::distance(std::filesystem::directory_iterator(shared)), 2 * kMaxHeldFiles);
+  site.start();
+  site.finish();
   EXPECT_EQ(site.copies(), 1);
 }
 

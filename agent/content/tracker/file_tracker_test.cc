@@ -124,6 +124,21 @@ TEST_F(Tracker, ANodeOfAnotherPoolIsRefusedAPrivateLayer) {
   EXPECT_EQ(ask(impostor, file_of('1', kRepository)), "500");
 }
 
+TEST_F(Tracker, ANodeOffersTheMostFiles) {
+  const std::string longest_repository(512, 'r');
+  std::vector<schema::SharedFile> files;
+  for (size_t i = 1; i < kMaxHeldFiles; ++i)
+    files.emplace_back(file_of('0', longest_repository)).set_digest(std::format("sha256:{:064}", i));
+  files.push_back(file_of('b'));
+  hold(files);
+  EXPECT_EQ(ask(request_of(2), file_of('b')), "192.0.2.1:4649");
+
+  files.push_back(file_of('c'));
+  schema::ContentShareRequest request = request_of(1);
+  request.mutable_held()->mutable_files()->Add(files.begin(), files.end());
+  EXPECT_EQ(servers_[0].call<Method::kContentShare>(request).error().http_status(), 413);
+}
+
 TEST_F(Tracker, KnowingADigestGrantsNothing) {
   for (const schema::SharedFile& file :
        {file_of('d'), file_of('1'), file_of('b', "", "team"), file_of('1', "registry.example.org/other")})

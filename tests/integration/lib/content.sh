@@ -9,15 +9,16 @@ make_program() {
   chmod +x "$1"
 }
 
-# content_job NAME DRIVER CONFIG [LINES-OF-THE-TASK] [LINES-OF-THE-GROUP]: writes NAME.hcl.
+# content_job NAME DRIVER CONFIG [LINES-OF-THE-TASK] [LINES-OF-THE-GROUP]: writes NAME.hcl. It may take
+# $deadline_seconds to start.
 content_job() {
   cat >"$1.hcl" <<HCL
 job "$1" {
   group "g" {
     update {
       min_healthy_time  = "0s"
-      healthy_deadline  = "80s"
-      progress_deadline = "90s"
+      healthy_deadline  = "${deadline_seconds:-80}s"
+      progress_deadline = "$((${deadline_seconds:-80} + 10))s"
     }
     migrate { min_healthy_time = "0s" }
     restart { delay = "1s" }
