@@ -18,6 +18,9 @@ using netfilter::Rule;
 constexpr Duration kCheckPeriod = std::chrono::seconds(2), kRenewalPeriod = std::chrono::seconds(20);
 // After connection tracking, and before the node's port maps.
 constexpr int32_t kFilterPriority = -150, kForwardPriority = -101;
+constexpr int32_t kBeforeTracking = -300;
+constexpr const char* kAskers = "askers";
+constexpr std::chrono::seconds kAskerLifetime(120);  // as long as the kernel tracks a silent UDP stream
 constexpr std::string_view kTablePrefix = "steppe-address-";
 
 std::string table_for(const kernel::IpAddress& address) {
@@ -26,7 +29,36 @@ std::string table_for(const kernel::IpAddress& address) {
   return name;
 }
 
+// A UDP socket on the wildcard address answers from the address of the route to the asker. Connection tracking knows an
+// answer only by the address that the question was forwarded to, so that is written into it first.
+void add_answer_rules(netfilter::Batch& batch, const kernel::IpAddress& address, const Forward& forward) {
+  const netfilter::PeerSet askers{kAskers, address.size};
+  batch.add_rule("answers",
+                 Rule().protocol(IPPROTO_UDP).from_port(forward.to_port).answers(askers).set_source(forward.to));
+  batch.add_rule("questions", Rule().protocol(IPPROTO_UDP).to_port(forward.port).to_this_host().jump("question"));
+}
+
+// An asker that turns to another address of the host is forgotten.
+void add_answer_chains(netfilter::Batch& batch, const kernel::IpPrefix& address) {
+  const netfilter::PeerSet askers{kAskers, address.address.size};
+  batch.add_peer_set(askers, kAskerLifetime);
+  for (const char* chain : {"questions", "question"}) batch.add_chain(chain);
+  batch.add_rule("question", Rule().address(netfilter::Side::kDestination, address).add_sender(askers).leave());
+  batch.add_rule("question", Rule().remove_sender(askers));
+
+  batch.add_base_chain("answers", "filter", NF_INET_LOCAL_OUT, kBeforeTracking);
+  batch.add_rule("answers", Rule().jump("questions"));
+  batch.add_base_chain("arrivals", "filter", NF_INET_PRE_ROUTING, kBeforeTracking);
+  batch.add_rule("arrivals",
+                 Rule().interface(netfilter::Side::kSource, netfilter::Is::kNotEqual, "lo").jump("questions"));
+}
+
+bool leads_to_host_udp(const Forward& forward) { return forward.protocol == IPPROTO_UDP && forward.network_id.empty(); }
+
 void add_address_rules(netfilter::Batch& batch, const kernel::IpAddress& address, const HostAddress::Wanted& wanted) {
+  const kernel::IpPrefix itself{address, static_cast<uint8_t>(8 * address.size)};
+  if (std::ranges::any_of(wanted.forwards, leads_to_host_udp)) add_answer_chains(batch, itself);
+
   const netfilter::PortTable ports{"ports", address.size, false};
   batch.add_port_table(ports);
   batch.add_chain("unknown");
@@ -37,12 +69,13 @@ void add_address_rules(netfilter::Batch& batch, const kernel::IpAddress& address
     if (!seen.emplace(forward.protocol, forward.port).second) continue;
     batch.add_entry(ports.name, {{}, forward.protocol, forward.port, forward.to, forward.to_port});
     batch.add_rule("unknown", Rule().protocol(forward.protocol).to_port(forward.port).accept());
+    if (leads_to_host_udp(forward)) add_answer_rules(batch, address, forward);
   }
   for (const uint8_t protocol : {IPPROTO_TCP, IPPROTO_UDP}) batch.add_rule("unknown", Rule().protocol(protocol).drop());
 
   // The table does nothing once the address has expired.
   Rule arrives;
-  arrives.address(netfilter::Side::kDestination, {address, static_cast<uint8_t>(8 * address.size)}).to_this_host();
+  arrives.address(netfilter::Side::kDestination, itself).to_this_host();
   for (const uint32_t hook : {NF_INET_PRE_ROUTING, NF_INET_LOCAL_OUT}) {
     const std::string name = hook == NF_INET_PRE_ROUTING ? "prerouting" : "output";
     batch.add_base_chain(name + "_filter", "filter", hook, kFilterPriority);

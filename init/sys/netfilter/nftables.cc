@@ -25,6 +25,8 @@ using namespace kernel::netlink;
 constexpr uint32_t kFirst = NFT_REG32_00;
 // nft(8)'s numbers for types, by which it prints a map. The kernel only keeps them.
 constexpr uint32_t kTypeIpv4 = 7, kTypeIpv6 = 8, kTypeProtocol = 12, kTypePort = 13, kTypeBits = 6;
+constexpr uint32_t kChecksumOffset = 10;  // in IPv4's header
+constexpr uint32_t kMaxPeers = 65'535;
 constexpr size_t kMostListed = 1'000'000;
 constexpr uint8_t kCommentField = 0;  // of a rule's user data
 
@@ -52,6 +54,8 @@ void put_port(Message& bytes, uint16_t port) {
 }
 
 uint32_t address_offset(Side side, uint8_t size) { return (size == 4 ? 12 : 8) + (side == Side::kSource ? 0 : size); }
+
+uint32_t port_offset(Side side) { return side == Side::kSource ? 0 : 2; }
 
 uint32_t hop_limit_offset(uint8_t address_size) { return address_size == 4 ? 8 : 7; }
 
@@ -157,11 +161,14 @@ Rule& Rule::protocol(uint8_t number) {
   return compare(Is::kEqual, &number, sizeof number);
 }
 
-Rule& Rule::to_port(uint16_t port) {
-  const uint16_t wire = htons(port);
-  load_header(NFT_PAYLOAD_TRANSPORT_HEADER, 2, sizeof wire, kFirst);
+Rule& Rule::has_port(Side side, uint16_t number) {
+  const uint16_t wire = htons(number);
+  load_header(NFT_PAYLOAD_TRANSPORT_HEADER, port_offset(side), sizeof wire, kFirst);
   return compare(Is::kEqual, &wire, sizeof wire);
 }
+
+Rule& Rule::to_port(uint16_t number) { return has_port(Side::kDestination, number); }
+Rule& Rule::from_port(uint16_t number) { return has_port(Side::kSource, number); }
 
 Rule& Rule::sent_by(uint32_t user) {
   load_meta(NFT_META_SKUID, kFirst);
@@ -200,6 +207,53 @@ Rule& Rule::source_in(const std::string& set, uint8_t address_size) {
   });
 }
 
+// `side` is the peer's.
+void Rule::load_peer(Side side, uint8_t address_size) {
+  const Side own = side == Side::kSource ? Side::kDestination : Side::kSource;
+  const uint32_t ports = kFirst + address_size / 4;
+  ip_version(address_size);
+  load_header(NFT_PAYLOAD_NETWORK_HEADER, address_offset(side, address_size), address_size, kFirst);
+  load_header(NFT_PAYLOAD_TRANSPORT_HEADER, port_offset(side), 2, ports);
+  load_header(NFT_PAYLOAD_TRANSPORT_HEADER, port_offset(own), 2, ports + 1);
+}
+
+Rule& Rule::answers(const PeerSet& peers) {
+  load_peer(Side::kDestination, peers.address_size);
+  return add("lookup", [&](Message& m) {
+    text(m, NFTA_LOOKUP_SET, peers.name);
+    big_endian(m, NFTA_LOOKUP_SREG, kFirst);
+  });
+}
+
+Rule& Rule::change_peers(const PeerSet& peers, uint32_t operation) {
+  load_peer(Side::kSource, peers.address_size);
+  return add("dynset", [&](Message& m) {
+    text(m, NFTA_DYNSET_SET_NAME, peers.name);
+    big_endian(m, NFTA_DYNSET_OP, operation);
+    big_endian(m, NFTA_DYNSET_SREG_KEY, kFirst);
+  });
+}
+
+Rule& Rule::add_sender(const PeerSet& peers) { return change_peers(peers, NFT_DYNSET_OP_UPDATE); }
+Rule& Rule::remove_sender(const PeerSet& peers) { return change_peers(peers, NFT_DYNSET_OP_DELETE); }
+
+Rule& Rule::set_source(const kernel::IpAddress& address) {
+  add("immediate", [&](Message& m) {
+    big_endian(m, NFTA_IMMEDIATE_DREG, kFirst);
+    data_value(m, NFTA_IMMEDIATE_DATA, address.bytes.data(), address.size);
+  });
+  return add("payload", [&](Message& m) {
+    big_endian(m, NFTA_PAYLOAD_SREG, kFirst);
+    big_endian(m, NFTA_PAYLOAD_BASE, NFT_PAYLOAD_NETWORK_HEADER);
+    big_endian(m, NFTA_PAYLOAD_OFFSET, address_offset(Side::kSource, address.size));
+    big_endian(m, NFTA_PAYLOAD_LEN, address.size);
+    big_endian(m, NFTA_PAYLOAD_CSUM_FLAGS, NFT_PAYLOAD_L4CSUM_PSEUDOHDR);
+    if (address.size != 4) return;
+    big_endian(m, NFTA_PAYLOAD_CSUM_TYPE, NFT_PAYLOAD_CSUM_INET);
+    big_endian(m, NFTA_PAYLOAD_CSUM_OFFSET, kChecksumOffset);
+  });
+}
+
 Rule& Rule::tcp_flags(uint8_t of_bits, uint8_t set) {
   constexpr uint32_t kFlagsOffset = 13;
   load_header(NFT_PAYLOAD_TRANSPORT_HEADER, kFlagsOffset, 1, kFirst);
@@ -224,7 +278,6 @@ Rule& Rule::socket_priority(uint32_t priority) {
 
 // IPv4's checksum is updated by 16-bit words, so the byte after the TTL is read and written back, as nft(8) does.
 Rule& Rule::set_hop_limit(uint8_t address_size, uint8_t hops) {
-  constexpr uint32_t kChecksumOffset = 10;
   const uint32_t size = address_size == 4 ? 2 : 1;
   const std::array<uint8_t, 2> kept{0, 0xff}, written{hops, 0};
   if (address_size == 4) {
@@ -425,6 +478,18 @@ void Batch::add_address_set(const std::string& name, uint8_t address_size,
       nested(m, NFTA_LIST_ELEM, [&] { data_value(m, NFTA_SET_ELEM_KEY, address.bytes.data(), address.size); });
     });
   }
+}
+
+void Batch::add_peer_set(const PeerSet& peers, std::chrono::milliseconds lifetime) {
+  const uint32_t address = peers.address_size == 4 ? kTypeIpv4 : kTypeIpv6;
+  Message& m = begin(NFT_MSG_NEWSET, NLM_F_CREATE);
+  text(m, NFTA_SET_NAME, peers.name);
+  big_endian(m, NFTA_SET_ID, static_cast<uint32_t>(messages_.size()));
+  big_endian(m, NFTA_SET_FLAGS, NFT_SET_TIMEOUT | NFT_SET_EVAL);
+  big_endian(m, NFTA_SET_KEY_TYPE, (address << kTypeBits | kTypePort) << kTypeBits | kTypePort);
+  big_endian(m, NFTA_SET_KEY_LEN, peers.address_size + 8);
+  number<uint64_t>(m, NFTA_SET_TIMEOUT, htobe64(lifetime.count()));
+  nested(m, NFTA_SET_DESC, [&] { big_endian(m, NFTA_SET_DESC_SIZE, kMaxPeers); });
 }
 
 void Batch::add_port_table(const PortTable& table) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -28,6 +29,12 @@ struct PortEntry {
   uint16_t to_port = 0;
 };
 
+// The peers that have lately sent to a port of this host, by address . port . local port. Rules fill it.
+struct PeerSet {
+  std::string name;
+  uint8_t address_size = 4;
+};
+
 // A chain as the kernel lists it.
 struct ListedChain {
   uint8_t family = 0;
@@ -54,11 +61,13 @@ class Rule {
   Rule& ip_version(uint8_t address_size);
   Rule& tcp();
   Rule& protocol(uint8_t number);  // IPPROTO_*
-  Rule& to_port(uint16_t port);  // after tcp() or protocol()
+  Rule& to_port(uint16_t number);  // after tcp() or protocol()
+  Rule& from_port(uint16_t number);  // likewise
   Rule& sent_by(uint32_t user);
   Rule& address(Side side, const kernel::IpPrefix& prefix);
   Rule& frame_address(Side side, const kernel::IpPrefix& prefix);  // address() for the family bridge
   Rule& source_in(const std::string& set, uint8_t address_size);
+  Rule& answers(const PeerSet& peers);  // after protocol()
   Rule& tcp_flags(uint8_t of_bits, uint8_t set);  // after tcp()
   Rule& without_syn() { return tcp_flags(0x02, 0); }
   Rule& hop_limit_above(uint8_t address_size, uint8_t hops);  // IPv4's TTL
@@ -75,6 +84,9 @@ class Rule {
   Rule& jump(const std::string& chain);
   Rule& masquerade();
   Rule& set_hop_limit(uint8_t address_size, uint8_t hops);  // after a match of that IP version
+  Rule& set_source(const kernel::IpAddress& address);  // of this packet alone, after a match of that IP version
+  Rule& add_sender(const PeerSet& peers);  // after protocol(). The rule goes on, unless the set is full
+  Rule& remove_sender(const PeerSet& peers);
   Rule& redirect(uint16_t port);  // to this host
   Rule& translate_by(const PortTable& table);
 
@@ -84,6 +96,9 @@ class Rule {
   Rule& add(const char* name, Fill fill);
   void load_meta(uint32_t key, uint32_t into);
   void load_header(uint32_t base, uint32_t offset, uint32_t size, uint32_t into);
+  void load_peer(Side side, uint8_t address_size);
+  Rule& change_peers(const PeerSet& peers, uint32_t operation);
+  Rule& has_port(Side side, uint16_t number);
   Rule& compare(Is is, const void* value, size_t size);
   Rule& address_in_header(Side side, const kernel::IpPrefix& prefix);
   void mask(const void* bits, size_t size);
@@ -112,6 +127,7 @@ class Batch {
   void remove_rule(const std::string& chain, uint64_t handle);
   // Leaves out the addresses of the other size.
   void add_address_set(const std::string& name, uint8_t address_size, const std::vector<kernel::IpAddress>& addresses);
+  void add_peer_set(const PeerSet& peers, std::chrono::milliseconds lifetime);
   void add_port_table(const PortTable& table);
   void add_entry(const std::string& table, const PortEntry& one);
   void remove_entry(const std::string& table, const PortEntry& one);
