@@ -101,8 +101,8 @@ struct Placement {
   bool every_node = false;
 };
 
-// The ports of the node that the groups so far publish, by their numbers.
-using TakenPorts = std::map<uint16_t, std::vector<std::pair<const Service*, PublishedPort>>>;
+// The ports that the groups so far publish, by their floating address ("" for the node's own) and their numbers.
+using TakenPorts = std::map<std::pair<std::string, uint16_t>, std::vector<std::pair<const Service*, PublishedPort>>>;
 
 struct Translator {
   const Project& project;
@@ -167,7 +167,9 @@ void read_life_cycle(Translator& all, Service& service, Keys& keys, Keys& deploy
 void read_project_update_config(Translator& all, Keys& keys);
 void add_policies(Translator& all, const Group& group, const Placement& placement, HclBlock& block);
 void add_docker_settings(Translator& all, HclBlock& job, HclBlock& meta);
-// service_ports.cc. add_ports() returns the labels by which the ingress can reach the container's ports.
+// service_ports.cc. Returns the floating address that has the group's port, or "" if the node has it.
+std::string address_of_port(const Group& group, const PublishedPort& port);
+// add_ports() returns the labels by which the ingress can reach the container's ports.
 void read_port(Translator& all, Service& service, const Node& item);
 std::map<uint16_t, std::string> add_ports(Translator& all, const Group& group, TakenPorts& taken, HclBlock& network);
 uint16_t port_number(std::string_view text);  // 0 if it is none

@@ -102,7 +102,9 @@ void add_restart(Translator& all, const Group& group, const Placement& placement
 std::string_view obstacle_to_overlap(const Group& group, const Placement& placement) {
   if (placement.every_node) return "each node runs one instance";
   for (const Service* service : group) {
-    const bool has_static_port = std::ranges::any_of(service->ports, [](const auto& port) { return port.host != 0; });
+    const bool has_static_port = std::ranges::any_of(service->ports, [&](const PublishedPort& port) {
+      return port.host != 0 && address_of_port(group, port).empty();
+    });
     if (service->is_once) return "it runs once";
     if (service->keeps_data) return "two versions would write to its volume";
     if (has_static_port || service->network_mode == "host") return "two versions cannot share a port of the node";

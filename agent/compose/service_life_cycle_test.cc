@@ -88,6 +88,13 @@ constexpr KeyOutcome kKeyOutcomes[] = {
     {"ports: ['53:54', '53:55/udp']", "port_53:54/tcp, port_53:55/udp"},
     {"ports: ['53:54']\n  b: {image: b, ports: ['53:55/udp']}", "steppe_ports = port_53:55/udp", "to = 55"},
     {"ports: ['53:54']\n  b: {image: b, ports: ['53:55']}", "a has port 53 of the node"},
+    {"ports: ['53:54']\n  b: {image: b, ports: ['53:55'], x-steppe: {address: 10.0.0.9}}", "static = 53 to = 55"},
+    {"ports: ['53:54']\n    x-steppe: &x {address: 10.0.0.9}\n  b: {image: b, ports: ['53:55/udp'], x-steppe: *x}",
+     "static = 53 to = 55"},
+    {"ports: ['53:54']\n    x-steppe: &x {address: 10.0.0.9}\n  b: {image: b, ports: ['53:55'], x-steppe: *x}",
+     "a has port 53 of 10.0.0.9"},
+    {"ports: ['80:80']\n    x-steppe: {address: 10.0.0.9}\n    deploy: {update_config: {order: start-first}}",
+     "canary = 1"},
     {"ports: ['1000-1300:1000-1300/udp']", "static = 1300", "steppe_ports"},
 
     {"networks: [n]\nnetworks: {n: {external: true}}", "steppe_shared_networks = n:n"},

@@ -30,10 +30,11 @@ std::string port_label(const PublishedPort& port) {
   return std::format("{}_{}", port.loopback.empty() ? "udp" : "local", port.target);
 }
 
-// Returns whether the number is this group's to reserve.
-bool take_port(Translator& all, const Service& service, const PublishedPort& port, TakenPorts& taken) {
-  auto& users = taken[port.host];
-  const bool is_own = users.empty() || users.front().first->group == service.group;
+// Returns whether the number is this group's to reserve. At a floating address, each group reserves its own.
+bool take_port(Translator& all, const Service& service, const std::string& address, const PublishedPort& port,
+               TakenPorts& taken) {
+  auto& users = taken[{address, port.host}];
+  const bool is_own = !address.empty() || users.empty() || users.front().first->group == service.group;
   for (const auto& [other, its] : users) {
     const bool is_same_map = other->group == service.group && its.target == port.target;
     const bool is_apart = !its.loopback.empty() && !port.loopback.empty() && its.loopback != port.loopback;
@@ -41,7 +42,8 @@ bool take_port(Translator& all, const Service& service, const PublishedPort& por
     if (is_same_map && its.is_udp == port.is_udp && its.loopback == port.loopback) return is_own;
     if (can_share || (is_same_map && is_own)) continue;
 
-    all.report.refuse(*port.at, std::format("{} has port {} of the node: choose another", other->node.key, port.host));
+    all.report.refuse(*port.at, std::format("{} has port {} of {}: choose another", other->node.key, port.host,
+                                            address.empty() ? "the node" : address));
     return is_own;
   }
   users.emplace_back(&service, port);
@@ -105,6 +107,11 @@ std::string forwards_text(const Translator& all, const LabelledPorts& labelled) 
 
 }  // namespace
 
+std::string address_of_port(const Group& group, const PublishedPort& port) {
+  const auto address = group[0]->group_settings.find(job_settings::kAddress.key);
+  return address == group[0]->group_settings.end() || !port.loopback.empty() ? "" : address->second;
+}
+
 uint16_t port_number(std::string_view text) {
   const uint64_t number = parse_uint(text).value_or(0);
   return number > 65535 ? 0 : static_cast<uint16_t>(number);
@@ -144,7 +151,7 @@ std::map<uint16_t, std::string> add_ports(Translator& all, const Group& group, T
   LabelledPorts labelled;
   for (const Service* service : group) {
     for (const PublishedPort& port : service->ports) {
-      const bool is_own = port.host == 0 || take_port(all, *service, port, taken);
+      const bool is_own = port.host == 0 || take_port(all, *service, address_of_port(group, port), port, taken);
       if (port.host != 0 && group[0]->replicas > 1)
         all.report.refuse(*port.at,
                           "replicas cannot share a port of the node: write the container's port alone, or use the "

@@ -233,17 +233,6 @@ bool writes_lasting_files(const schema::Job& job, const schema::TaskGroup& group
   });
 }
 
-bool tolerates_overlap(const schema::Job& job, const schema::TaskGroup& group) {
-  if (job.type() != "service" || group.count() != 1 || group.update().canary() <= 0 || stays_together(job))
-    return false;
-
-  const auto is_written = [](const GroupData& data) {
-    return data.writable && (data.kind != kHostPath || !is_transient_path(data.name));
-  };
-  return std::ranges::all_of(group.volumes(), [](const auto& entry) { return entry.second.read_only(); }) &&
-         std::ranges::none_of(group_data(group), is_written);
-}
-
 std::vector<std::string> data_warnings(const schema::Job& job) {
   std::set<std::string> warnings = cache_warnings(job);
   for (const schema::TaskGroup& group : job.task_groups()) {

@@ -50,9 +50,6 @@ bool is_lasting(const schema::Job& job, const schema::TaskGroup& group, const Gr
 // Whether the group's text has a writable volume or host path that lasts.
 bool writes_lasting_files(const schema::Job& job, const schema::TaskGroup& group);
 
-// Whether a drain may run two instances of this group of one for a while.
-bool tolerates_overlap(const schema::Job& job, const schema::TaskGroup& group);
-
 // Warns of storage that does not do what the job's author probably expects.
 std::vector<std::string> data_warnings(const schema::Job& job);
 

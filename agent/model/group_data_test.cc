@@ -72,14 +72,11 @@ TEST(GroupData, ABareNameIsWarnedOfUnlessTheTaskMakesIt) {
   EXPECT_THAT(data_warnings(own), testing::IsEmpty());
 }
 
-TEST(GroupData, CanariesMayOverlapOnlyWithoutWrittenData) {
+TEST(GroupData, CanariesThatWriteDataGetAWarning) {
   schema::Job writer = container_job(R"("volumes": ["/srv/pg:/data"])");
   schema::Job reader = container_job(R"("volumes": ["/srv/pg:/data:ro"])");
-  EXPECT_FALSE(tolerates_overlap(reader, reader.task_groups(0)));
 
   for (schema::Job* job : {&writer, &reader}) job->mutable_task_groups(0)->mutable_update()->set_canary(1);
-  EXPECT_TRUE(tolerates_overlap(reader, reader.task_groups(0)));
-  EXPECT_FALSE(tolerates_overlap(writer, writer.task_groups(0)));
   EXPECT_THAT(data_warnings(reader), testing::IsEmpty());
   EXPECT_THAT(data_warnings(writer), testing::ElementsAre(testing::HasSubstr("both can write to host path /srv/pg")));
 }

@@ -7,6 +7,7 @@
 #include "agent/model/groups/docker_life_cycle.h"
 #include "agent/model/groups/service_state.h"
 #include "agent/model/groups/together.h"
+#include "agent/model/overlap/overlap.h"
 #include "agent/model/reschedule.h"
 #include "agent/model/standby/standby_policy.h"
 #include "agent/model/update_kind.h"
@@ -191,8 +192,7 @@ class GenericRun {
     if (run_.job == nullptr || run_.job->type() != "service") return found;
     for (const JobAlloc& item : allocs) {
       const schema::TaskGroup* group = run_.group_of(*run_.job, item.alloc->task_group());
-      if (group == nullptr || group->count() != 1) continue;
-      if (!model::tolerates_overlap(*run_.job, *group) && !model::standby_policy(*run_.job, *group).overlaps) continue;
+      if (group == nullptr || !model::overlap_of(*run_.job, *group).is_placed_first) continue;
       if (hands_over(run_.snapshot, run_.view_of(*item.alloc))) found.push_back(item);
     }
     return found;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "agent/model/constraint.h"
+#include "agent/model/floating/own_ports.h"
 #include "agent/model/groups/project_job.h"
 #include "agent/model/groups/together.h"
 #include "agent/scheduler/hardware/device_ledger.h"
@@ -83,6 +84,10 @@ GroupAsk::GroupAsk(const schema::Job& of_job, const schema::TaskGroup& of_group)
   for (const auto& s : group->spreads()) spreads.push_back(&s);
   for (const auto& s : job->spreads()) spreads.push_back(&s);
   if (group->networks_size() > 0) network = &group->networks(0);
+  if (auto on_node = model::network_on_node(*job, *group)) {
+    network_on_node = std::make_shared<const schema::NetworkResource>(*std::move(on_node));
+    network = network_on_node.get();
+  }
   disk_mb = group->ephemeral_disk().size_mb();
 
   Amount prestart, main, poststop, sidecars;

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -36,6 +37,7 @@ struct GroupAsk {
   std::vector<const schema::Task*> device_tasks;       // tasks that ask for devices
   GpuUse gpu_use = {};
   const schema::NetworkResource* network = nullptr;    // the group's first: only that one counts
+  std::shared_ptr<const schema::NetworkResource> network_on_node;  // `network`, if a floating address takes static ports
   std::vector<const schema::Task*> port_tasks;         // tasks that ask for ports of their own, as jobs did before groups had them
 
   struct DistinctHosts {

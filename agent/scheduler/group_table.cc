@@ -7,6 +7,7 @@
 #include <memory>
 
 #include "agent/model/fit.h"
+#include "agent/model/floating/own_ports.h"
 #include "agent/model/interpolate.h"
 #include "agent/scheduler/hardware/task_hardware.h"
 #include "agent/scheduler/holders/file_holders.h"
@@ -385,10 +386,13 @@ std::string GroupTable::assign(uint32_t ordinal, const Request& request, Rng& rn
   if (ask_.needs_ledger()) {
     NodeLedger& books = ledger != nullptr ? *ledger : proposed_.ledger(ordinal);
     if (ask_.has_ports()) {
-      const auto offer = books.ports.offer(*ask_.network, rng);
+      // UPGRADE-FROM(0.3.0): on its agents, the ports of a floating address are the node's.
+      const bool is_old = ask_.network_on_node && !proposed_.cluster().node(ordinal).attributes().contains(model::kOwnPortsAttribute);
+      const schema::NetworkResource& network = is_old ? ask_.group->networks(0) : *ask_.network;
+      const auto offer = books.ports.offer(network, rng);
       if (!offer.ok()) return kNetworkRefusal + offer.refusal;
       auto& shared = *out.resources.mutable_shared();
-      *shared.add_networks() = granted_network(*ask_.network, books.ports, offer.ports);
+      *shared.add_networks() = granted_network(network, books.ports, offer.ports);
       for (const auto& port : offer.ports) *shared.add_ports() = port;
     }
     if (!ask_.port_tasks.empty()) {

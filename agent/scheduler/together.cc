@@ -5,6 +5,7 @@
 #include <set>
 
 #include "agent/model/alloc_status.h"
+#include "agent/model/floating/own_ports.h"
 #include "agent/model/groups/docker_life_cycle.h"
 #include "agent/model/groups/service_state.h"
 #include "agent/model/groups/start_order.h"
@@ -27,7 +28,8 @@ void add_whole_ports(const std::string& prefix, const google::protobuf::Repeated
 }
 
 // Prestart and poststop tasks count as if they ran all the time.
-void add_to_whole(const schema::TaskGroup& group, const std::string& prefix, schema::TaskGroup& whole) {
+void add_to_whole(const schema::Job& job, const schema::TaskGroup& group, const std::string& prefix,
+                  schema::TaskGroup& whole) {
   for (schema::Task task : group.tasks()) {
     task.set_name(prefix + task.name());
     task.clear_lifecycle();
@@ -40,8 +42,9 @@ void add_to_whole(const schema::TaskGroup& group, const std::string& prefix, sch
 
   schema::NetworkResource& network = whole.networks().empty() ? *whole.add_networks() : *whole.mutable_networks(0);
   if (network.mode() != "bridge") network.set_mode(group.networks(0).mode());
-  add_whole_ports(prefix, group.networks(0).reserved_ports(), *network.mutable_reserved_ports());
-  add_whole_ports(prefix, group.networks(0).dynamic_ports(), *network.mutable_dynamic_ports());
+  const schema::NetworkResource asked = model::network_on_node(job, group).value_or(group.networks(0));
+  add_whole_ports(prefix, asked.reserved_ports(), *network.mutable_reserved_ports());
+  add_whole_ports(prefix, asked.dynamic_ports(), *network.mutable_dynamic_ports());
 }
 
 // A `distinct_property` limits allocations. For the whole, it limits instances with `allocs` of them each.
@@ -94,7 +97,7 @@ schema::TaskGroup whole_instance(const schema::Job& job) {
     }
 
     for (uint64_t i = 0; i < count; ++i)
-      add_to_whole(group, count == 1 ? group.name() + "." : std::format("{}[{}].", group.name(), i), whole);
+      add_to_whole(job, group, count == 1 ? group.name() + "." : std::format("{}[{}].", group.name(), i), whole);
   }
 
   for (const schema::Constraint& one : job.constraints()) add_whole_limit(one, allocs, whole);

@@ -8,6 +8,8 @@
 #include "agent/cli/compose/project_history.h"
 #include "agent/cli/core/named_node.h"
 #include "agent/cli/data/commands.h"
+#include "agent/model/floating/floating_address.h"
+#include "agent/model/floating/own_ports.h"
 #include "agent/model/groups/docker_networks.h"
 #include "agent/model/groups/service_state.h"
 #include "agent/model/settings/job_settings.h"
@@ -26,7 +28,15 @@ std::string state_of_service(const schema::AllocListStub& alloc, const schema::T
 }
 
 std::string ports_of(const schema::Job& job, const schema::TaskGroup& group, const schema::AllocListStub& alloc) {
-  const auto& ports = alloc.allocated_resources().shared().ports();
+  auto ports = alloc.allocated_resources().shared().ports();
+  for (schema::AllocatedPortMapping& port : ports) {
+    const uint16_t number = model::own_number_of(group, port);
+    if (number == 0) continue;
+
+    port.set_host_ip(model::floating_address_of(group));
+    port.set_value(number);
+  }
+
   const std::vector<model::PortForward> forwards = model::port_forwards_of(group);
   std::vector<std::string> out;
   for (const schema::AllocatedPortMapping& port : ports) {

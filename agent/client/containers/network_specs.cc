@@ -11,6 +11,8 @@
 #include "agent/client/context/task_group.h"
 #include "agent/fetch/registry/reference.h"
 #include "agent/model/alloc_status.h"
+#include "agent/model/floating/floating_address.h"
+#include "agent/model/floating/own_ports.h"
 #include "agent/model/groups/docker_networks.h"
 #include "agent/model/groups/name_servers.h"
 #include "agent/model/groups/together.h"
@@ -40,7 +42,13 @@ void add_ports(const schema::NetworkResource& network, std::map<std::string, Por
 std::map<std::string, PortMap> group_ports(const schema::Allocation& alloc) {
   std::map<std::string, PortMap> out;
   const auto& shared = alloc.allocated_resources().shared();
-  for (const auto& port : shared.ports()) out.emplace(port.label(), port_map_of(port, port.host_ip()));
+  const schema::TaskGroup* group = group_of(alloc);
+  for (const auto& port : shared.ports()) {
+    PortMap map = port_map_of(port, port.host_ip());
+    if (group != nullptr) map.floating_port = model::own_number_of(*group, port);
+    if (map.floating_port != 0) map.floating = or_default(kernel::IpAddress::parse(model::floating_address_of(*group)));
+    out.emplace(port.label(), map);
+  }
   for (const schema::NetworkResource& network : shared.networks()) add_ports(network, out);
   return out;
 }

@@ -68,7 +68,6 @@ io::Task<Result<>> AddressHolder::contend(std::stop_token stop) {
 
   const bool is_adopted = std::ranges::contains(lent, link.network.link);
   contest_.begin(link.network.card, is_adopted ? Phase::kHolding : Phase::kWaiting, parts_.loop.now());
-  card_ = card_text(link.network.card);
 
   io::Scope scope(parts_.loop);
   for (const int fd : {link.claims.get(), link.neighbours.get()}) scope.spawn(watch_frames(link, fd, scope.token()));
@@ -104,30 +103,49 @@ io::Task<Result<>> AddressHolder::follow_link(AddressLink& link, const kernel::F
     co_return Error(Code::kUnavailable, "another card leads to that network now");
 
   link.network = network;
-  link.own_cards = std::move(host->cards);
+  link.other_cards = host->cards_beside(network.card);
   co_return Result<>();
+}
+
+// A contender serves only if its ports listen. That matters where it would take the address from another.
+io::Task<std::vector<Contender>> AddressHolder::examine_contenders(const LocalNetwork& network) {
+  std::vector<Contender> all = parts_.contenders();
+  std::erase_if(first_listener_at_, [&](const auto& entry) {
+    return std::ranges::none_of(all, [&](const Contender& one) {
+      return one.alloc->id() == entry.first && one.candidacy.progress == Progress::kServing;
+    });
+  });
+  if (contest_.has_address() && leaders_among(all).size() == all.size()) co_return all;
+
+  for (Contender& one : all) {
+    if (one.candidacy.progress != Progress::kServing) continue;
+
+    const AddressPorts ports = ports_of(*one.alloc, parts_.containers.attachments(), network);
+    const bool listens = co_await ports_listen(one.alloc->id(), ports.forwards);
+    if (!listens || !ports.problem.empty()) one.candidacy.progress = Progress::kRunning;
+  }
+  co_return all;
 }
 
 // Requires a contender.
 io::Task<Result<>> AddressHolder::step(AddressLink& link, io::Scope& scope) {
-  const std::vector<Contender> contenders = parts_.contenders();
-  const auto ports_for = [&](const Contender& one) {
-    return ports_of(*one.alloc, parts_.containers.attachments(), link.network);
-  };
-  const AddressPorts ports = ports_for(contenders.front());
-  HostAddress::Wanted wanted{link.network.link, {}};
-  for (const Contender& one : contenders)
-    std::ranges::copy(ports_for(one).forwards, std::back_inserter(wanted.forwards));
+  const std::vector<Contender> contenders = co_await examine_contenders(link.network);
+  const std::vector<Contender> leaders = leaders_among(contenders);
 
-  Candidacy candidacy = contenders.front().candidacy;
-  if (candidacy.progress != Progress::kServing) {
-    first_listener_at_.reset();
-  } else if (!contest_.has_address()) {
-    const bool listens = co_await ports_listen(ports.forwards);
-    if (!listens || !ports.problem.empty()) candidacy.progress = Progress::kRunning;
+  // The first forward of a port counts.
+  HostAddress::Wanted wanted{link.network.link, {}};
+  std::string problem;
+  const auto add_forwards = [&](const Contender& one) {
+    AddressPorts ports = ports_of(*one.alloc, parts_.containers.attachments(), link.network);
+    std::ranges::copy(ports.forwards, std::back_inserter(wanted.forwards));
+    if (problem.empty()) problem = std::move(ports.problem);
+  };
+  std::ranges::for_each(leaders, add_forwards);
+  for (const Contender& one : contenders) {
+    if (!std::ranges::contains(leaders, one.alloc, &Contender::alloc)) add_forwards(one);
   }
 
-  contest_.update(std::move(candidacy));
+  contest_.update(joint_candidacy(contenders));
   hear(link);
   const Phase before = contest_.phase();
   const MonoTime now = parts_.loop.now();
@@ -147,8 +165,13 @@ io::Task<Result<>> AddressHolder::step(AddressLink& link, io::Scope& scope) {
   if (!probed.ok() && !contest_.has_address()) co_return probed;
 
   // A failure to take the address is reported until the next attempt.
-  if (contest_.holds() || contest_.has_successor() || !ports.problem.empty()) problem_ = ports.problem;
-  held_for_ = contest_.holds() ? contenders.front().alloc->id() : "";
+  if (contest_.holds() || contest_.has_successor() || !problem.empty()) problem_ = problem;
+  held_for_.clear();
+  for (const Contender& one : leaders) {
+    if (contest_.holds()) held_for_.insert(one.alloc->id());
+  }
+  card_ = card_text(link.network.card);
+  other_cards_ = link.other_cards;
   has_stepped_ = true;
   parts_.stepped();
   co_return Result<>();
@@ -166,7 +189,7 @@ void AddressHolder::follow_phase(const AddressLink& link, io::Scope& scope) {
   scope.spawn(relay_connections(parts_.loop, link, *std::move(relay), contest_.predecessor(), relay_stop_.get_token()));
 }
 
-io::Task<bool> AddressHolder::ports_listen(std::vector<Forward> forwards) {
+io::Task<bool> AddressHolder::ports_listen(std::string alloc_id, std::vector<Forward> forwards) {
   std::map<std::string, std::set<uint16_t>> ports;  // by network
   for (const Forward& forward : forwards) ports[forward.network_id].insert(forward.to_port);
 
@@ -181,11 +204,13 @@ io::Task<bool> AddressHolder::ports_listen(std::vector<Forward> forwards) {
     const std::vector<kernel::PortListener> listeners = co_await io::run_blocking(parts_.loop, look);
 
     for (const kernel::PortListener& listener : listeners) {
-      if (silent.erase(listener.bound.port) != 0 && !first_listener_at_) first_listener_at_ = parts_.loop.now();
+      if (silent.erase(listener.bound.port) != 0) first_listener_at_.try_emplace(alloc_id, parts_.loop.now());
     }
     all_listen = all_listen && silent.empty();
   }
-  co_return all_listen || (first_listener_at_ && parts_.loop.now() - *first_listener_at_ >= kListenerPatience);
+
+  const auto first = first_listener_at_.find(alloc_id);
+  co_return all_listen || (first != first_listener_at_.end() && parts_.loop.now() - first->second >= kListenerPatience);
 }
 
 void AddressHolder::hear(const AddressLink& link) {
@@ -201,8 +226,9 @@ io::Task<void> AddressHolder::watch_frames(const AddressLink& link, int fd, std:
 }
 
 void AddressHolder::describe(schema::AddressObservation& observation) const {
-  observation.set_is_held(observation.alloc_id() == held_for_);
+  observation.set_is_held(is_held_for(observation.alloc_id()));
   observation.set_card(card_);
+  for (const Card& card : other_cards_) observation.add_other_cards(card_text(card));
   observation.set_problem(problem_);
   if (const std::optional<Card> stranger = contest_.stranger()) observation.set_stranger(card_text(*stranger));
 }

@@ -1,13 +1,14 @@
 #pragma once
 
 #include <functional>
-#include <memory>
+#include <map>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "agent/client/floating/address_link.h"
+#include "agent/client/floating/contenders.h"
 #include "agent/client/floating/host_address.h"
-#include "agent/client/floating/protocol/contest.h"
 #include "init/base/log.h"
 #include "init/io/scope.h"
 
@@ -20,12 +21,6 @@ class AddressObservation;
 
 namespace steppe::floating {
 
-// An allocation that the servers have granted the address. Its progress takes no account of listeners.
-struct Contender {
-  std::shared_ptr<const schema::Allocation> alloc;
-  Candidacy candidacy;
-};
-
 // Runs the Contest for one address, and makes the kernel follow it. Loop thread only.
 class AddressHolder {
  public:
@@ -33,7 +28,7 @@ class AddressHolder {
     io::Loop& loop;
     log::Logger logger;
     const client::ContainerHost& containers;
-    std::function<std::vector<Contender>()> contenders;  // the highest first
+    std::function<std::vector<Contender>()> contenders;  // the highest first, without regard to listeners
     std::function<void()> stepped;
   };
 
@@ -45,6 +40,7 @@ class AddressHolder {
   void wake() { wake_.set(); }
 
   const Contest& contest() const { return contest_; }
+  bool is_held_for(const std::string& alloc_id) const { return held_for_.contains(alloc_id); }
   bool has_stepped() const { return has_stepped_; }
   void describe(schema::AddressObservation& observation) const;
 
@@ -52,7 +48,8 @@ class AddressHolder {
   io::Task<Result<>> contend(std::stop_token stop);
   io::Task<Result<>> step(AddressLink& link, io::Scope& scope);
   io::Task<Result<>> follow_link(AddressLink& link, const kernel::Fd& changes);
-  io::Task<bool> ports_listen(std::vector<Forward> forwards);
+  io::Task<std::vector<Contender>> examine_contenders(const LocalNetwork& network);
+  io::Task<bool> ports_listen(std::string alloc_id, std::vector<Forward> forwards);
   io::Task<void> watch_frames(const AddressLink& link, int fd, std::stop_token stop);
   io::Task<void> give_up();
   void hear(const AddressLink& link);
@@ -64,9 +61,10 @@ class AddressHolder {
   Contest contest_;
   io::Event wake_{parts_.loop};
   std::stop_source relay_stop_;
-  std::optional<MonoTime> first_listener_at_;
+  std::map<std::string, MonoTime> first_listener_at_;  // by allocation
   std::string card_, problem_;
-  std::string held_for_;  // an allocation's id, while the kernel has the address for it
+  std::vector<Card> other_cards_;
+  std::set<std::string> held_for_;  // the allocations that get new connections
   bool has_stepped_ = false;
 };
 

@@ -24,19 +24,19 @@ Result<> send_frame(const kernel::Fd& fd, const std::string& frame) {
 }  // namespace
 
 Result<AddressLink> AddressLink::open(const kernel::IpAddress& address) {
-  STEPPE_TRY(HostNetworks host, read_host_networks());
+  STEPPE_TRY(const HostNetworks host, read_host_networks());
   STEPPE_TRY(const LocalNetwork network, host.network_for(address));
 
   kernel::FrameChoice discovery{address.size == 4 ? kArpType : kIpv6Type};
   if (address.size != 4) discovery.bytes.push_back({kIpv6Protocol, kIcmpv6Protocol});
   STEPPE_TRY(kernel::Fd claims, kernel::open_frame_socket(network.link, {kClaimType}));
   STEPPE_TRY(kernel::Fd neighbours, kernel::open_frame_socket(network.link, discovery));
-  return AddressLink{address, network, std::move(host.cards), std::move(claims), std::move(neighbours)};
+  return AddressLink{address, network, host.cards_beside(network.card), std::move(claims), std::move(neighbours)};
 }
 
 std::vector<Heard> AddressLink::receive() const {
   std::vector<Heard> all;
-  std::array<std::byte, 128> frame{};
+  std::array<std::byte, 128 + kMaxOtherCards * sizeof(Card)> frame{};
   // Claims come last, since one that gives the address up cancels its node's earlier answers.
   for (const int fd : {neighbours.get(), claims.get()}) {
     for (int count = 0; count < kFramesPerTurn; ++count) {
@@ -44,7 +44,8 @@ std::vector<Heard> AddressLink::receive() const {
       if (!size.ok()) break;
 
       const std::optional<Heard> heard = read_frame(as_text({frame.data(), *size}), address);
-      if (heard && !std::ranges::contains(own_cards, heard->sender)) all.push_back(*heard);
+      if (heard && heard->sender != network.card && !std::ranges::contains(other_cards, heard->sender))
+        all.push_back(*heard);
     }
   }
   return all;
@@ -54,7 +55,8 @@ Result<> AddressLink::probe() const { return send_frame(neighbours, probe_frame(
 
 Result<> AddressLink::announce() const { return send_frame(neighbours, announcement_frame(network.card, address)); }
 
-Result<> AddressLink::claim(const Claim& claim) const {
+Result<> AddressLink::claim(Claim claim) const {
+  claim.other_cards = other_cards;
   return send_frame(claims, claim_frame(network.card, address, claim));
 }
 

@@ -19,11 +19,11 @@ struct AddressLink {
   std::vector<Heard> receive() const;
   Result<> probe() const;
   Result<> announce() const;
-  Result<> claim(const Claim& claim) const;
+  Result<> claim(Claim claim) const;
 
   kernel::IpAddress address;
   LocalNetwork network;
-  std::vector<Card> own_cards;
+  std::vector<Card> other_cards;  // of this host
   kernel::Fd claims, neighbours;
 };
 

@@ -44,13 +44,14 @@ void add_mapped(const network::Attachment& attachment, const network::PortMap& m
                 AddressPorts& out) {
   const bool is_ipv4 = network.own.size == 4;
   const kernel::IpAddress& to = is_ipv4 ? attachment.ipv4 : attachment.ipv6;
+  const uint16_t port = map.floating_port != 0 ? map.floating_port : map.port;
   if (to.size == 0) {
-    out.problem = std::format("port {} leads to a network without IPv{}", map.port, is_ipv4 ? 4 : 6);
+    out.problem = std::format("port {} leads to a network without IPv{}", port, is_ipv4 ? 4 : 6);
     return;
   }
 
   for (const uint8_t protocol : {IPPROTO_TCP, IPPROTO_UDP}) {
-    if (map.carries(protocol)) out.forwards.push_back({protocol, map.port, to, map.to, attachment.spec.id});
+    if (map.carries(protocol)) out.forwards.push_back({protocol, port, to, map.to, attachment.spec.id});
   }
 }
 
@@ -77,10 +78,9 @@ AddressPorts ports_of(const schema::Allocation& alloc, const std::vector<const n
     const kernel::IpAddress host = host_address_of(port);
     if (mapped.contains(number) || is_confined(alloc, {host, number}, network)) continue;
 
-    // A UDP socket on the wildcard address answers from the node's address on the asker's network.
     const bool is_reachable = host.size == network.own.size && model::may_float(host);
-    out.forwards.push_back({IPPROTO_TCP, number, is_reachable ? host : network.own, number, ""});
-    out.forwards.push_back({IPPROTO_UDP, number, network.subnet.contains(host) ? host : network.own, number, ""});
+    for (const uint8_t protocol : {IPPROTO_TCP, IPPROTO_UDP})
+      out.forwards.push_back({protocol, number, is_reachable ? host : network.own, number, ""});
   }
   return out;
 }

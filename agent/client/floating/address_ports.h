@@ -28,8 +28,7 @@ struct AddressPorts {
 };
 
 // A port that the job has confined to the loopback address or to another host network is left out. A port of the host
-// is forwarded to the node's own address: its program may listen only there, and a UDP answer gets the right source.
-// Pure.
+// is forwarded to the node's own address, since its program may listen only there. Pure.
 AddressPorts ports_of(const schema::Allocation& alloc, const std::vector<const network::Attachment*>& attachments,
                       const LocalNetwork& network);
 

@@ -42,6 +42,28 @@ TEST(LocalNetworks, OnlyEthernetThatLeadsToOtherHostsCounts) {
   EXPECT_EQ(choice("10.5.0.9"), "the node's link to that network is down");
 }
 
+TEST(LocalNetworks, OtherCardsAreThoseThatMayAnswer) {
+  const std::vector<kernel::NetworkLink> links{
+      {.index = 1, .kind = "bond", .address = "02:00:00:00:00:01"},
+      {.index = 2, .address = "02:00:00:00:00:01", .permanent_address = "02:00:00:00:00:02", .master = 1},
+      {.index = 3, .kind = "macvlan", .address = "02:00:00:00:00:03"},
+      {.index = 4, .kind = "bridge", .address = "02:00:00:00:00:04"},
+      {.index = 5, .kind = "veth", .address = "02:00:00:00:00:05", .master = 4}};
+  EXPECT_EQ(host_networks(links, {}, {}).cards_beside({2, 0, 0, 0, 0, 1}),
+            (std::vector<Card>{{2, 0, 0, 0, 0, 2}, {2, 0, 0, 0, 0, 3}}));
+}
+
+TEST(AddressPorts, BothProtocolsOfAHostPortLeadToItsAddressOnAnyNetwork) {
+  schema::Allocation alloc;
+  schema::AllocatedPortMapping& port = *alloc.mutable_allocated_resources()->mutable_shared()->add_ports();
+  port.set_value(53);
+  port.set_host_ip("10.4.0.1");
+
+  const AddressPorts ports = ports_of(alloc, {}, sample_host().network_for(ip("10.0.0.9")).value());
+  ASSERT_EQ(ports.forwards.size(), 2U);
+  for (const Forward& one : ports.forwards) EXPECT_EQ(one.to.text(), "10.4.0.1");
+}
+
 TEST(AddressPorts, ConfinedPortsAndThoseOfOthersAreLeftOut) {
   schema::Allocation alloc;
   alloc.set_id("a");
@@ -57,7 +79,8 @@ TEST(AddressPorts, ConfinedPortsAndThoseOfOthersAreLeftOut) {
 
   network::Attachment own, other;
   own.spec.id = "a.task";
-  own.spec.ports = {{.port = 80, .to = 8000, .protocol = kTcpProtocol}, {.port = 81, .to = 81, .is_local = true}};
+  own.spec.ports = {{.port = 80, .to = 8000, .protocol = kTcpProtocol, .floating_port = 8},
+                    {.port = 81, .to = 81, .is_local = true}};
   other.spec.id = "b";
   other.spec.ports = {{.port = 90, .to = 90}};
   own.ipv4 = other.ipv4 = ip("172.17.0.2");
@@ -69,8 +92,8 @@ TEST(AddressPorts, ConfinedPortsAndThoseOfOthersAreLeftOut) {
       text += std::format("{}/{} {} {}, ", one.port, one.protocol, one.to.text(), one.to_port);
     return text + ports.problem;
   };
-  EXPECT_EQ(listed("10.0.0.9"), "80/6 172.17.0.2 8000, 82/6 10.0.0.1 82, 82/17 10.0.0.1 82, ");
-  EXPECT_EQ(listed("fd00::9"), "82/6 fd00::1 82, 82/17 fd00::1 82, port 80 leads to a network without IPv6");
+  EXPECT_EQ(listed("10.0.0.9"), "8/6 172.17.0.2 8000, 82/6 10.0.0.1 82, 82/17 10.0.0.1 82, ");
+  EXPECT_EQ(listed("fd00::9"), "82/6 fd00::1 82, 82/17 fd00::1 82, port 8 leads to a network without IPv6");
 }
 
 }  // namespace

@@ -50,9 +50,25 @@ void FloatingAddresses::withdraw(const std::string& alloc_id) {
   changed_.set();
 }
 
-const floating::Contest* FloatingAddresses::contest_for(const std::string& address) const {
+FloatingAddresses::Handover FloatingAddresses::handover_of(const std::string& address,
+                                                           const schema::Allocation& alloc) const {
   const auto found = holders_.find(address);
-  return found == holders_.end() ? nullptr : &found->second->contest();
+  if (found == holders_.end()) return {};
+
+  const floating::AddressHolder& holder = *found->second;
+  Handover handover{.has_address = holder.contest().has_address(),
+                    .takes_connections = holder.contest().holds(),
+                    .has_successor_elsewhere = holder.contest().has_successor()};
+  for (const auto& [id, other] : applicants_) {
+    const floating::Rank rank = rank_of(*other.alloc);
+    if (!floating::are_of_one_group(alloc, *other.alloc) || rank.standing == floating::Standing::kStopping) continue;
+    if (rank <= rank_of(alloc)) continue;
+
+    handover.has_successor_here = true;
+    if (other.progress() != floating::Progress::kStarting) handover.successor_runs_here = true;
+    if (holder.is_held_for(id)) handover.takes_connections = false;
+  }
+  return handover;
 }
 
 // ---- Holders ----

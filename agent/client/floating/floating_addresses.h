@@ -40,6 +40,13 @@ class FloatingAddresses {
     std::shared_ptr<const schema::Allocation> alloc;
     std::function<floating::Progress()> progress;
   };
+  // How an address stands for an allocation that is to stop. That need not have the address itself.
+  struct Handover {
+    bool has_address = false;  // the node
+    bool takes_connections = false;  // New ones go to this node, and not to a successor on it.
+    bool has_successor_here = false, has_successor_elsewhere = false;
+    bool successor_runs_here = false;  // as a canary does, whether or not the two may overlap otherwise
+  };
 
   explicit FloatingAddresses(Parts parts) : parts_(std::move(parts)) {}
 
@@ -49,8 +56,7 @@ class FloatingAddresses {
   // Is repeated after each change of the allocation.
   void apply(Applicant applicant);
   void withdraw(const std::string& alloc_id);
-  // Null if the node does not contend for the address. Valid until the caller next waits.
-  const floating::Contest* contest_for(const std::string& address) const;
+  Handover handover_of(const std::string& address, const schema::Allocation& alloc) const;
 
  private:
   struct Grant {

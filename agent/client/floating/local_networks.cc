@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "agent/model/floating/floating_address.h"
+#include "agent/model/floating/own_ports.h"
 #include "agent/schema/node.pb.h"
 #include "init/base/or_default.h"
 #include "init/base/text.h"
@@ -20,6 +21,12 @@ bool leads_to_other_hosts(const kernel::NetworkLink& link, const std::vector<ker
   return std::ranges::any_of(all, [&](const kernel::NetworkLink& port) {
     return port.master == link.index && port.kind != "veth" && port.kind != "tun";
   });
+}
+
+// The bridge answers in its place.
+bool is_bridge_port(const kernel::NetworkLink& link, const std::vector<kernel::NetworkLink>& all) {
+  const auto master = std::ranges::find(all, link.master, &kernel::NetworkLink::index);
+  return master != all.end() && master->kind == "bridge";
 }
 
 // DHCPv6 gives an address without its network, which a router advertises as a route.
@@ -36,6 +43,13 @@ kernel::IpPrefix subnet_of(const kernel::LinkAddress& one, const std::vector<ker
 }
 
 }  // namespace
+
+std::vector<Card> HostNetworks::cards_beside(const Card& card) const {
+  std::vector<Card> others = cards;
+  std::erase(others, card);
+  others.resize(std::min(others.size(), kMaxOtherCards));
+  return others;
+}
 
 Result<LocalNetwork> HostNetworks::network_for(const kernel::IpAddress& address) const {
   if (std::ranges::contains(networks, address, &LocalNetwork::own))
@@ -56,9 +70,12 @@ HostNetworks host_networks(const std::vector<kernel::NetworkLink>& links,
   HostNetworks host;
   for (const kernel::NetworkLink& link : links) {
     const std::optional<Card> card = parse_card(link.address);
-    if (!card) continue;
-    host.cards.push_back(*card);
-    if (!leads_to_other_hosts(link, links)) continue;
+    if (!card || !leads_to_other_hosts(link, links)) continue;
+
+    // A bond that balances its load answers with its members' own addresses.
+    for (const std::optional<Card>& one : {card, parse_card(link.permanent_address)}) {
+      if (one && !is_bridge_port(link, links) && !std::ranges::contains(host.cards, *one)) host.cards.push_back(*one);
+    }
 
     for (const kernel::LinkAddress& one : addresses) {
       if (one.link != link.index || one.tentative || !model::may_float(one.prefix.address)) continue;
@@ -90,6 +107,7 @@ bool note_subnets(schema::Node& node) {
   for (const LocalNetwork& network : host->networks) subnets.insert(network.subnet.text());
   if (subnets.empty()) return node.mutable_attributes()->erase(model::kFloatingSubnetsAttribute) != 0;
 
+  (*node.mutable_attributes())[model::kOwnPortsAttribute] = "1";
   const std::string list = join({subnets.begin(), subnets.end()}, ",");
   return std::exchange((*node.mutable_attributes())[model::kFloatingSubnetsAttribute], list) != list;
 }

@@ -22,7 +22,10 @@ struct LocalNetwork {
 
 struct HostNetworks {
   std::vector<LocalNetwork> networks;
-  std::vector<Card> cards;  // of all links. Linux answers ARP on each of them.
+  std::vector<Card> cards;  // of the links that lead to other hosts. Linux answers ARP on each of them.
+
+  // Returns at most kMaxOtherCards.
+  std::vector<Card> cards_beside(const Card& card) const;
 
   // Prefers one with a carrier. The error says why the node cannot hold the address.
   Result<LocalNetwork> network_for(const kernel::IpAddress& address) const;

@@ -5,6 +5,7 @@
 #include "agent/client/hooks/start_retry.h"
 #include "agent/model/edge.h"
 #include "agent/model/group_data.h"
+#include "agent/model/overlap/overlap.h"
 #include "init/base/text.h"
 #include "init/io/backoff.h"
 
@@ -37,6 +38,12 @@ bool knows_predecessors(const HomeNode& node, const schema::PredecessorRequest& 
 
   const auto previous = node.allocs.find(alloc.previous_allocation());
   return previous != node.allocs.end() && std::ranges::any_of(previous->second->tasks(), &TaskRunner::ever_started);
+}
+
+bool overlaps_here(const HomeNode& node, const std::string& alloc_id) {
+  const auto found = node.allocs.find(alloc_id);
+  const schema::TaskGroup* group = found == node.allocs.end() ? nullptr : group_of(found->second->alloc());
+  return group != nullptr && model::overlap_of(found->second->alloc().job(), *group).on_its_node;
 }
 
 io::Task<void> report_lasting(io::Loop& loop, const std::string& waiting_for, const StartGate::Report& report,
@@ -118,7 +125,8 @@ io::Task<Result<std::string>> StartGate::ask_for_predecessors(schema::Predecesso
   }
 
   const std::string& previous = node_.allocs.at(request.successor())->alloc().previous_allocation();
-  co_return node_.context.unfinished(previous) ? std::format("the previous allocation {:.8} to stop", previous) : "";
+  if (!node_.context.unfinished(previous) || overlaps_here(node_, previous)) co_return std::string();
+  co_return std::format("the previous allocation {:.8} to stop", previous);
 }
 
 io::Task<Result<schema::PredecessorReply>> StartGate::await_predecessors(schema::PredecessorRequest request,

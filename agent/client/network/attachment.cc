@@ -53,6 +53,10 @@ std::string Attachment::encode() const {
     if (port.protocol != 0) field("protocol", port.protocol);
     if (port.is_local) field("local", 1U);
     if (port.is_borrowed) field("borrowed", 1U);
+    if (port.floating_port != 0) {
+      address("floating", port.floating);
+      field("floating_port", port.floating_port);
+    }
     out.end_object();
   }
   out.end_array();
@@ -110,7 +114,8 @@ Result<Attachment> Attachment::decode(std::string_view text) {
     out.spec.ports.push_back({address(*port, "host"), static_cast<uint16_t>(number(*port, "port")),
                               static_cast<uint16_t>(number(*port, "to")),
                               static_cast<uint8_t>(number(*port, "protocol")), number(*port, "local") != 0,
-                              number(*port, "borrowed") != 0});
+                              number(*port, "borrowed") != 0, address(*port, "floating"),
+                              static_cast<uint16_t>(number(*port, "floating_port"))});
   }
   return out;
 }

@@ -20,6 +20,9 @@ struct PortMap {
   uint8_t protocol = 0;  // IPPROTO_TCP or IPPROTO_UDP; 0: both
   bool is_local = false;  // `host` is a loopback address that the job has chosen, and only the node gets in.
   bool is_borrowed = false;  // Another allocation has reserved the port, so this map displaces no other.
+  // Where the group's floating address has the port under another number, which its own table maps. Otherwise 0.
+  kernel::IpAddress floating = {};
+  uint16_t floating_port = 0;
 
   bool carries(uint8_t wanted) const { return protocol == 0 || protocol == wanted; }
 };

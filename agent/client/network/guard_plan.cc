@@ -38,10 +38,24 @@ GuardPlan::Port guarded_port(const GuardLinks& links, const std::string& owner, 
   GuardPlan::Port port{.number = static_cast<uint16_t>(number), .pass = pass_of(owner)};
   for (const GuardLink* link : links_of(links, owner)) {
     for (const PortMap& map : link->spec.ports) {
-      if (map.port == number) port.inside.push_back({link->veth, link->addresses, map.to, peer_veths_of(links, *link)});
+      if (map.port != number) continue;
+
+      port.inside.push_back({link->veth, link->addresses, map.to, peer_veths_of(links, *link)});
+      if (map.floating_port != 0) port.floating = {map.floating, map.floating_port};
     }
   }
   return port;
+}
+
+std::vector<GuardPlan::Floating> exempt_ports(const GuardLinks& links, const std::vector<GuardPlan::Port>& guarded) {
+  std::vector<GuardPlan::Floating> exempt;
+  for (const auto& [id, link] : links) {
+    for (const PortMap& map : link.spec.ports) {
+      if (map.floating_port != 0 && std::ranges::contains(guarded, map.floating_port, &GuardPlan::Port::number))
+        exempt.emplace_back(map.floating, map.floating_port);
+    }
+  }
+  return exempt;
 }
 
 bool is_unserved(const schema::PortRules& rules, const std::string& owner, uint32_t number) {
@@ -87,6 +101,7 @@ GuardPlan plan_guard(const schema::PortGuardRecord& record, const GuardLinks& li
   if (plan.ports.empty() && !plan.removes_marks) return {};
   if (plan.ports.empty()) return plan;
 
+  plan.exempt = exempt_ports(links, plan.ports);
   add_parsed(rules.guarding_members(), plan.guarding);
   plan.members = plan.guarding;
   add_parsed(rules.other_members(), plan.members);

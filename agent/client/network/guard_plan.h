@@ -1,6 +1,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -21,6 +22,8 @@ struct GuardLink {
 };
 
 struct GuardPlan {
+  // A port that a floating address has under another number than the node.
+  using Floating = std::pair<kernel::IpAddress, uint16_t>;
   // Where a private port is mapped to.
   struct Inside {
     std::string veth;
@@ -35,10 +38,12 @@ struct GuardPlan {
     uint32_t pass = 0;
     std::vector<Inside> inside = {};
     bool admits_host = false;  // all programs on the host's network
+    std::optional<Floating> floating = {};
     bool operator==(const Port&) const = default;
   };
 
   std::vector<Port> ports;
+  std::vector<Floating> exempt;  // They only share their number with a private port of the node.
   std::vector<std::pair<std::string, kernel::IpAddress>> ingress;  // its links and addresses on this node
   std::vector<kernel::IpAddress> members, guarding, unmarked;
   bool is_unmarked_here = false;

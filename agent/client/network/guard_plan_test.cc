@@ -100,5 +100,22 @@ TEST_F(GuardPlanTest, AfterABootTheFileGivesOnlyTheRules) {
   EXPECT_TRUE(later.owners().empty());
 }
 
+TEST_F(GuardPlanTest, AFloatingAddresssPortIsGuardedApartFromTheNodes) {
+  const kernel::IpAddress own = kernel::IpAddress::parse("10.0.0.8").value();
+  const kernel::IpAddress other = kernel::IpAddress::parse("10.0.0.9").value();
+  std::map<std::string, GuardLink> links;
+  links["web"].spec.ports = {{.port = 20002, .to = 80, .floating = own, .floating_port = 80}};
+  links["open"].spec.ports = {{.port = 20009, .to = 5432, .floating = other, .floating_port = 5432}};
+
+  const GuardPlan plan = plan_guard(record_, links);
+  EXPECT_EQ(plan.ports.at(1).floating, GuardPlan::Floating(own, 80));
+  EXPECT_THAT(plan.exempt, ElementsAre(GuardPlan::Floating(other, 5432)));
+
+  const Attachment stored =
+      Attachment::decode(Attachment{.spec = {.id = "web", .ports = links["web"].spec.ports}}.encode()).value();
+  EXPECT_EQ(GuardPlan::Floating(stored.spec.ports.at(0).floating, stored.spec.ports.at(0).floating_port),
+            GuardPlan::Floating(own, 80));
+}
+
 }  // namespace
 }  // namespace steppe::network

@@ -71,8 +71,16 @@ void jump_at_inside(Batch& batch, const std::string& chain, const GuardPlan::Por
   }
 }
 
+Rule sent_to(const kernel::IpAddress& address) { return Rule().address(Side::kDestination, exactly(address)); }
+
+// `direction` is "arriving" or "sent".
+void jump_at_host(Batch& batch, const std::string& direction, const GuardPlan::Port& port, const std::string& target) {
+  jump_at_port(batch, direction + "_here", Rule(), port.number, target);
+  if (port.floating) jump_at_port(batch, direction, sent_to(port.floating->first), port.floating->second, target);
+}
+
 void add_guarded_port(const GuardPlan& plan, const GuardPlan::Port& port, Batch& batch) {
-  jump_at_port(batch, "arriving_here", Rule(), port.number, port.is_for_ingress ? "for_ingress" : "for_members");
+  jump_at_host(batch, "arriving", port, port.is_for_ingress ? "for_ingress" : "for_members");
   jump_at_inside(batch, "arriving", port, port.is_for_ingress ? "for_bridges" : "for_members");
   if (!port.is_for_ingress || port.admits_host || plan.is_unmarked_here) return;
 
@@ -81,7 +89,7 @@ void add_guarded_port(const GuardPlan& plan, const GuardPlan::Port& port, Batch&
   batch.add_chain(for_agent);
   batch.add_rule(for_agent, Rule().socket_priority(port.pass).leave());
   batch.add_rule(for_agent, Rule().drop());
-  jump_at_port(batch, "sent_here", Rule(), port.number, for_agent);
+  jump_at_host(batch, "sent", port, for_agent);
   jump_at_inside(batch, "sent", port, for_agent);
 }
 
@@ -102,6 +110,10 @@ void add_guard_rules(const GuardPlan& plan, const std::vector<std::string>& brid
     batch.add_chain(chain);
     batch.add_chain(chain + "_here");
     batch.add_rule(chain, Rule().to_this_host().jump(chain + "_here"));
+    for (const auto& [address, port] : plan.exempt) {
+      for (const uint8_t protocol : {IPPROTO_TCP, IPPROTO_UDP})
+        batch.add_rule(chain + "_here", sent_to(address).protocol(protocol).to_port(port).leave());
+    }
   }
   for (const GuardPlan::Port& port : plan.ports) add_guarded_port(plan, port, batch);
 

@@ -1,8 +1,10 @@
 #include "agent/model/floating/floating_address.h"
 
+#include <algorithm>
 #include <format>
 
 #include "agent/model/settings/job_settings.h"
+#include "agent/schema/job.pb.h"
 
 namespace steppe::model {
 
@@ -28,6 +30,16 @@ std::string floating_address_of(const schema::TaskGroup& group) {
 
   const Result<kernel::IpAddress> address = parse_floating_address(text);
   return address.ok() ? address->text() : "";
+}
+
+std::vector<std::string> floating_addresses_of(const schema::Job& job) {
+  std::vector<std::string> all;
+  for (const schema::TaskGroup& group : job.task_groups()) {
+    std::string address = floating_address_of(group);
+    if (!address.empty() && group.count() > 0 && !std::ranges::contains(all, address))
+      all.push_back(std::move(address));
+  }
+  return all;
 }
 
 kernel::IpAddress first_address(const kernel::IpPrefix& subnet) {

@@ -2,12 +2,14 @@
 
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "init/sys/kernel/ip_prefix.h"
 
 namespace steppe::schema {
+class Job;
 class TaskGroup;
-}
+}  // namespace steppe::schema
 
 // Which addresses may float, and which one a group asks for. Pure.
 namespace steppe::model {
@@ -23,6 +25,8 @@ Result<kernel::IpAddress> parse_floating_address(std::string_view text);
 
 // Returns the group's address in its canonical form, or "" if it has no valid one.
 std::string floating_address_of(const schema::TaskGroup& group);
+// Returns the addresses of the job's groups that should run, each once.
+std::vector<std::string> floating_addresses_of(const schema::Job& job);
 
 kernel::IpAddress first_address(const kernel::IpPrefix& subnet);
 kernel::IpAddress last_address(const kernel::IpPrefix& subnet);

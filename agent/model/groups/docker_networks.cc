@@ -91,15 +91,19 @@ std::optional<BorrowedPort> borrowed_port(const schema::Job& job, const schema::
                                           const std::string& label) {
   if (has_port(group, label)) return std::nullopt;
 
+  std::optional<BorrowedPort> found;
   for (const schema::TaskGroup& other : job.task_groups()) {
     if (other.networks().empty() || other.networks(0).mode() != "bridge") continue;
 
     for (const schema::Port& port : other.networks(0).reserved_ports()) {
-      if (port.label() == label && !port.ignore_collision())
-        return BorrowedPort{other.name(), static_cast<uint16_t>(port.value())};
+      if (port.label() != label || port.ignore_collision()) continue;
+
+      // A group with a floating address lends last, since it then needs the node's port too.
+      found = BorrowedPort{other.name(), static_cast<uint16_t>(port.value())};
+      if (job_settings::kAddress.of(other).text.empty()) return found;
     }
   }
-  return std::nullopt;
+  return found;
 }
 
 }  // namespace steppe::model

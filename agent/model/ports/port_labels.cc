@@ -23,16 +23,6 @@ std::vector<std::string_view> declared_port_labels(const schema::TaskGroup& grou
   return labels;
 }
 
-// Only a container with a network namespace of its own maps the ports that it lists.
-bool maps_listed_ports(const schema::TaskGroup& group, const schema::Task& task) {
-  constexpr std::string_view kOwnBridge[] = {"bridge", "default", "slirp4netns", "pasta"};
-  const auto mode = task.config().find("network_mode");
-  if (mode != task.config().end() && !mode->second.text().empty())
-    return std::ranges::contains(kOwnBridge, mode->second.text());
-
-  return group.networks().empty() || group.networks(0).mode().empty() || group.networks(0).mode() == "host";
-}
-
 // Returns the keys of a `port` block for Docker's [ADDRESS:][HOST:]CONTAINER[/PROTOCOL], or "" for anything else.
 std::string keys_of_docker_port(std::string_view entry) {
   const std::vector<std::string_view> parts = split(entry.substr(0, entry.find('/')), ':');
@@ -60,6 +50,15 @@ std::string advice_on_port(const std::string& entry, const std::vector<std::stri
 }
 
 }  // namespace
+
+bool maps_listed_ports(const schema::TaskGroup& group, const schema::Task& task) {
+  constexpr std::string_view kOwnBridge[] = {"bridge", "default", "slirp4netns", "pasta"};
+  const auto mode = task.config().find("network_mode");
+  if (mode != task.config().end() && !mode->second.text().empty())
+    return std::ranges::contains(kOwnBridge, mode->second.text());
+
+  return group.networks().empty() || group.networks(0).mode().empty() || group.networks(0).mode() == "host";
+}
 
 std::vector<std::string> listed_ports(const schema::Task& task) {
   const auto ports = task.config().find("ports");

@@ -6,6 +6,7 @@
 namespace steppe::schema {
 class Job;
 class Task;
+class TaskGroup;
 }  // namespace steppe::schema
 
 namespace steppe::model {
@@ -24,5 +25,7 @@ std::vector<UndeclaredPort> undeclared_ports(const schema::Job& job);
 
 // Returns the entries of a task's `ports`, as they are written.
 std::vector<std::string> listed_ports(const schema::Task& task);
+// Only a container with a network namespace of its own maps the ports that it lists.
+bool maps_listed_ports(const schema::TaskGroup& group, const schema::Task& task);
 
 }  // namespace steppe::model

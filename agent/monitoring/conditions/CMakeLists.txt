@@ -1,6 +1,7 @@
 # What is wrong in the cluster, derived from the state.
 steppe_room(agent/monitoring/conditions
-  ROOMS agent/model/floor agent/state/floor agent/model/schedule agent/model/floating agent/state/addresses
+  ROOMS init/sys/kernel
+        agent/model/floor agent/state/floor agent/model/schedule agent/model/floating agent/state/addresses
         agent/server/standby agent/volumes/sets agent/model/advice agent/state/settings agent/model/settings agent/fleets agent/model/updates agent/server/fleets
         agent/model/hardware agent/lib/http_message init/sys/health
         agent/model/disks agent/model/standby agent/http agent/lib/shell agent/server/keyring

@@ -6,6 +6,7 @@
 
 #include "agent/fleets/fleet.h"
 #include "agent/model/agent_ports.h"
+#include "agent/model/floating/own_ports.h"
 #include "agent/model/groups/start_order.h"
 #include "agent/model/schedule/hours.h"
 #include "agent/model/schedule/pause.h"
@@ -122,10 +123,11 @@ void examine_missing_instances(const JobInstances& instances, const std::set<std
 void examine_reserved_ports(const JobInstances& instances, Findings& out) {
   std::map<std::string_view, std::set<std::string, std::less<>>> static_ports;  // by group
   for (const schema::TaskGroup& group : instances.spec.task_groups()) {
-    for (const schema::NetworkResource& network : group.networks()) {
-      for (const schema::Port& port : network.reserved_ports())
-        static_ports[group.name()].insert(std::to_string(port.value()));
-    }
+    if (group.networks().empty()) continue;
+
+    const schema::NetworkResource network = model::network_on_node(instances.spec, group).value_or(group.networks(0));
+    for (const schema::Port& port : network.reserved_ports())
+      static_ports[group.name()].insert(std::to_string(port.value()));
   }
   if (static_ports.empty()) return;
 

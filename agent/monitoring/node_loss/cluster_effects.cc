@@ -7,6 +7,7 @@
 #include "agent/ingress/ingress_job.h"
 #include "agent/ingress/route_table.h"
 #include "agent/model/floating/floating_address.h"
+#include "agent/model/floating/own_ports.h"
 #include "agent/model/update_kind.h"
 #include "agent/monitoring/conditions/steps.h"
 #include "agent/schema/alloc.pb.h"
@@ -111,15 +112,15 @@ void add_quorum(const Death& death, const std::vector<MemberHealth>& servers, co
   if (!address.empty()) effect.add_addresses(address);
 }
 
-std::vector<std::string> static_addresses(const schema::AllocatedSharedResources& shared, const std::string& floating) {
+std::vector<std::string> static_addresses(const schema::AllocatedSharedResources& shared,
+                                          const schema::TaskGroup& group) {
+  const std::string floating = model::floating_address_of(group);
   std::vector<std::string> addresses;
   for (const schema::AllocatedPortMapping& port : shared.ports()) {
-    const bool is_static = std::ranges::any_of(shared.networks(), [&](const schema::NetworkResource& network) {
-      return std::ranges::contains(network.reserved_ports(), port.label(), &schema::Port::label);
-    });
+    const uint16_t number = model::static_port_of(group, port.label());
     const std::string& ip = floating.empty() ? port.host_ip() : floating;
     const std::string host = ip.contains(':') ? "[" + ip + "]" : ip;
-    if (is_static) addresses.push_back(std::format("{}:{}", host, port.value()));
+    if (number != 0) addresses.push_back(std::format("{}:{}", host, number));
   }
   return addresses;
 }
@@ -175,7 +176,8 @@ void add_address_effects(const Death& death) {
     if (alloc.terminal() || alloc.job().type() != state::JobType::kService) continue;
     const schema::Job job = alloc.job().decode();
     const schema::TaskGroup* group = model::find_group(job, alloc.task_group());
-    const std::string floating = group == nullptr ? "" : model::floating_address_of(*group);
+    if (group == nullptr) continue;
+    const std::string floating = model::floating_address_of(*group);
     if (!floating.empty() && returns_by_itself(death, alloc)) continue;
 
     if (alloc.ns() == ingress::kNamespace && alloc.job_id() == ingress::kJob) {
@@ -183,7 +185,7 @@ void add_address_effects(const Death& death) {
       if (!floating.empty()) for_names = follows;
     }
 
-    const std::vector<std::string> addresses = static_addresses(alloc.decode_resources().shared(), floating);
+    const std::vector<std::string> addresses = static_addresses(alloc.decode_resources().shared(), *group);
     if (addresses.empty()) continue;
     const Advice repoint =
         "point its callers at the node that " + steps::job_status({alloc.ns(), alloc.job_id()}) + " shows";

@@ -9,6 +9,7 @@
 #include "agent/ingress/route_text.h"
 #include "agent/model/advice/command_line.h"
 #include "agent/model/floating/floating_address.h"
+#include "agent/model/floating/own_ports.h"
 #include "agent/model/group_index.h"
 #include "agent/model/groups/docker_networks.h"
 #include "agent/model/schedule/pause.h"
@@ -85,13 +86,17 @@ void add_ports(const schema::Job& job, const schema::TaskGroup& group, const sch
 
     const auto forward = std::ranges::find(forwards, port.label(), &model::PortForward::label);
     const bool is_local = forward != forwards.end() && !forward->address.empty();
-    const std::string& host = is_local ? forward->address : port.host_ip();
+    const uint16_t own = model::own_number_of(group, port);
+    const std::string host = own != 0   ? model::floating_address_of(group)
+                             : is_local ? forward->address
+                                        : port.host_ip();
+    const int64_t number = own != 0 ? own : port.value();
 
     schema::OverviewAddress& one =
-        add_address(all, "port", std::format("{}:{}", host.contains(':') ? "[" + host + "]" : host, port.value()));
+        add_address(all, "port", std::format("{}:{}", host.contains(':') ? "[" + host + "]" : host, number));
     one.set_label(job.task_groups_size() > 1 ? group.name() + " " + port.label() : port.label());
     one.set_host(host);
-    one.set_port(port.value());
+    one.set_port(number);
     if (is_local) one.set_problem("only on node " + alloc.node_name());
     else if (is_private) one.set_problem("only inside the cluster");
   }

@@ -1,6 +1,6 @@
 #include "agent/scheduler/leaving/leaving.h"
 
-#include "agent/model/group_data.h"
+#include "agent/model/overlap/overlap.h"
 #include "agent/model/standby/standby_policy.h"
 #include "agent/model/update_kind.h"
 #include "agent/schema/homes.pb.h"
@@ -56,7 +56,7 @@ bool hands_over(const state::Snapshot& snapshot, const state::AllocView& alloc) 
   }
 
   return node->draining() && node->status() == state::NodeStatus::kReady &&
-         (overlaps || model::tolerates_overlap(spec, *group)) && !staying_on(snapshot, node->id()).contains(alloc.id());
+         model::overlap_of(spec, *group).is_placed_first && !staying_on(snapshot, node->id()).contains(alloc.id());
 }
 
 bool awaits_new_home(const state::Snapshot& snapshot, const state::AllocView& alloc) {

@@ -4,6 +4,7 @@
 #include <map>
 
 #include "agent/model/group_data.h"
+#include "agent/model/overlap/overlap.h"
 #include "agent/model/standby/standby_policy.h"
 #include "agent/model/update_kind.h"
 #include "agent/scheduler/home_rule.h"
@@ -41,7 +42,7 @@ void add_drain_warnings(const state::Snapshot& snapshot, const state::NodeView& 
           std::format("{} starts only on a node with the same files at its {}", alloc.name(), rule.data));
     } else if (rule.node_id == node.id().text() && !follows) {
       reply.add_data_warnings(std::format("{} leaves its {} behind on this node", alloc.name(), rule.data));
-    } else if (group->count() == 1 && !model::tolerates_overlap(job, *group)) {
+    } else if (group->count() == 1 && model::overlap_of(job, *group) == model::Overlap()) {
       reply.add_downtime_warnings(
           std::format("{} is its group's only instance, and is unavailable until its replacement runs", alloc.name()));
     }

@@ -4,7 +4,10 @@
 #include <vector>
 
 #include "agent/model/group_data.h"
+#include "agent/model/overlap/overlap.h"
+#include "agent/model/update_kind.h"
 #include "agent/schema/alloc.pb.h"
+#include "agent/schema/job.pb.h"
 #include "agent/state/row_facts.h"
 
 namespace steppe::server {
@@ -48,16 +51,25 @@ bool may_still_run(const state::Snapshot& snapshot, const AllocView& alloc) {
   return node && node->status() != state::NodeStatus::kDown && node->status() != state::NodeStatus::kDisconnected;
 }
 
+bool may_run_beside(const AllocView& older, const AllocView& successor) {
+  const schema::Job job = older.job().decode();
+  const schema::TaskGroup* group = model::find_group(job, older.task_group());
+  if (group == nullptr) return false;
+
+  const model::Overlap overlap = model::overlap_of(job, *group);
+  return older.node_id() == successor.node_id() ? overlap.on_its_node : overlap.on_another_node;
+}
+
 }  // namespace
 
 std::optional<AllocView> running_predecessor(const state::Snapshot& snapshot, const AllocView& alloc, Kinship kinship) {
   for (const AllocView& other : replaced_line(snapshot, alloc)) {
-    if (may_still_run(snapshot, other)) return other;
+    if (may_still_run(snapshot, other) && !may_run_beside(other, alloc)) return other;
   }
 
   if (kinship == Kinship::kReplaced) return std::nullopt;
   for (const AllocView& other : ended_namesakes(snapshot, alloc)) {
-    if (may_still_run(snapshot, other)) return other;
+    if (may_still_run(snapshot, other) && !may_run_beside(other, alloc)) return other;
   }
   return std::nullopt;
 }

@@ -10,7 +10,7 @@ namespace steppe::server {
 // kByName adds the stopped allocations of the same instance, as after `job stop` and `job run`. It reads all of the job's.
 enum class Kinship : uint8_t { kReplaced, kByName };
 
-// One whose tasks may still run, on a node that is neither down nor disconnected.
+// One whose tasks may still run, on a node that is neither down nor disconnected, and that may not overlap with it.
 std::optional<state::AllocView> running_predecessor(const state::Snapshot& snapshot, const state::AllocView& alloc,
                                                     Kinship kinship);
 

@@ -1,3 +1,5 @@
 # What the state says of floating addresses: who may use one, who asks for it, and who holds it.
 steppe_room(agent/state/addresses
-  ROOMS agent/model/advice agent/model/floating agent/model/settings agent/schema agent/state init/base)
+  ROOMS agent/state/edge
+        agent/model/groups
+        agent/model/advice agent/model/floating agent/model/settings agent/schema agent/state init/base)

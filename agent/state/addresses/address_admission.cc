@@ -2,10 +2,12 @@
 
 #include <algorithm>
 #include <format>
-#include <set>
+#include <map>
 
 #include "agent/model/advice/command_line.h"
 #include "agent/model/floating/floating_address.h"
+#include "agent/model/groups/docker_networks.h"
+#include "agent/model/groups/together.h"
 #include "agent/model/settings/job_settings.h"
 #include "agent/schema/job.pb.h"
 #include "agent/state/addresses/address_rows.h"
@@ -14,9 +16,36 @@
 namespace steppe::addresses {
 namespace {
 
+// The groups that have an address, and the group of each of its static ports, by number and protocol.
+struct Sharers {
+  std::string first;
+  std::map<std::pair<int64_t, std::string_view>, std::string> ports = {};
+};
+
+// Returns "" if the group's ports are free at the address.
+std::string take_ports(const schema::TaskGroup& group, Sharers& sharers) {
+  if (group.networks().empty()) return "";
+
+  const std::vector<model::PortForward> forwards = model::port_forwards_of(group);
+  for (const schema::Port& port : group.networks(0).reserved_ports()) {
+    for (const std::string_view protocol : {"tcp", "udp"}) {
+      const auto opens_it = [&](const model::PortForward& one) {
+        return one.label == port.label() && one.address.empty() && one.is_udp == (protocol == "udp");
+      };
+      const bool is_listed = std::ranges::contains(forwards, port.label(), &model::PortForward::label);
+      if (is_listed && std::ranges::none_of(forwards, opens_it)) continue;
+
+      const std::string& owner = sharers.ports.try_emplace({port.value(), protocol}, group.name()).first->second;
+      if (owner != group.name())
+        return std::format("group \"{}\" has port {} of that address: choose another", owner, port.value());
+    }
+  }
+  return "";
+}
+
 // Returns "" if the group may have its address. `taken` has those of the job's earlier groups.
 std::string refusal_of(const state::Snapshot& snapshot, const schema::Job& job, const schema::TaskGroup& group,
-                       std::set<std::string>& taken) {
+                       std::map<std::string, Sharers>& taken) {
   const auto parsed = model::parse_floating_address(job_settings::kAddress.of(group).text);
   if (!parsed.ok()) return parsed.error().message();
   if (job.type() != "service") return "only a service job can have a floating address";
@@ -31,7 +60,13 @@ std::string refusal_of(const state::Snapshot& snapshot, const schema::Job& job, 
   }
 
   if (group.count() == 0 || job.stop()) return "";
-  if (!taken.insert(address).second) return std::format("another group of the job has {}", address);
+  Sharers& sharers = taken.try_emplace(address, Sharers{.first = group.name()}).first->second;
+  if (sharers.first != group.name() && !model::stays_together(job)) {
+    return std::format("group \"{}\" has {} too, so both must run on one node: set the job's meta {} = \"on\"",
+                       sharers.first, address, job_settings::kTogether.key);
+  }
+  if (std::string clash = take_ports(group, sharers); !clash.empty()) return clash;
+
   const std::string user = user_of(snapshot, *declared);
   return user.empty() || user == job.id() ? "" : std::format("job \"{}\" has {}: stop it first", user, address);
 }
@@ -40,7 +75,7 @@ std::string refusal_of(const state::Snapshot& snapshot, const schema::Job& job, 
 
 std::vector<std::string> errors_of(const state::Snapshot& snapshot, const schema::Job& job) {
   std::vector<std::string> errors;
-  std::set<std::string> taken;
+  std::map<std::string, Sharers> taken;
   for (const schema::TaskGroup& group : job.task_groups()) {
     if (job_settings::kAddress.of(group).text.empty()) continue;
 

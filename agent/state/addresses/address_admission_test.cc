@@ -52,8 +52,6 @@ TEST_F(Addresses, AReportAndANodesFileOfTheFirstVersionAreRead) {
 
 TEST_F(Addresses, EachRefusalNamesItsCause) {
   EXPECT_EQ(errors(), "");
-  *job.add_task_groups() = group;
-  EXPECT_TRUE(errors().contains("another group of the job has 10.0.0.9"));
   job.set_namespace_("red");
   EXPECT_TRUE(errors().contains("not declared for the namespace red"));
   group.set_count(2);
@@ -65,6 +63,23 @@ TEST_F(Addresses, EachRefusalNamesItsCause) {
     (*group.mutable_meta())["steppe_address"] = special;
     EXPECT_TRUE(errors().contains("reserved address")) << special;
   }
+}
+
+TEST_F(Addresses, GroupsThatStayTogetherShareAnAddressButNoPort) {
+  group.set_name("first");
+  schema::Port& port = *group.add_networks()->add_reserved_ports();
+  port.set_label("p");
+  port.set_value(53);
+  schema::TaskGroup& second = *job.add_task_groups() = group;
+  second.set_name("second");
+  EXPECT_TRUE(errors().contains("set the job's meta steppe_together"));
+
+  (*job.mutable_meta())["steppe_together"] = "true";
+  EXPECT_TRUE(errors().contains("group \"first\" has port 53 of that address"));
+  (*group.mutable_meta())["steppe_ports"] = "p:53/tcp";
+  EXPECT_TRUE(errors().contains("has port 53"));
+  (*second.mutable_meta())["steppe_ports"] = "p:53/udp";
+  EXPECT_EQ(errors(), "");
 }
 
 TEST_F(Addresses, TheConstraintIsAddedOnceAndCorrected) {

@@ -2,28 +2,36 @@
 
 #include <algorithm>
 #include <format>
+#include <set>
 
 #include "agent/model/floating/floating_address.h"
 #include "agent/model/settings/job_settings.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
+#include "agent/state/edge/edge_nodes.h"
 #include "agent/state/job_key.h"
 #include "agent/state/tables/tables.h"
 #include "init/base/or_default.h"
+#include "init/base/text.h"
 
 namespace steppe::addresses {
 namespace {
+
+// A node that registers again is "initializing" for a moment.
+bool is_away(const state::NodeView& node) {
+  return node.status() == state::NodeStatus::kDown || node.status() == state::NodeStatus::kDisconnected;
+}
 
 struct Witness {
   schema::AddressObservation seen;
   state::NodeView node;
   std::optional<state::AllocView> alloc;
 
-  // A node that registers again is "initializing" for a moment.
-  bool is_current() const {
-    const bool is_away = node.status() == state::NodeStatus::kDown || node.status() == state::NodeStatus::kDisconnected;
-    return !is_away && alloc && !alloc->client_terminal();
+  bool has_card(const std::string& card) const {
+    return seen.card() == card || std::ranges::contains(seen.other_cards(), card);
   }
+
+  bool is_current() const { return !is_away(node) && alloc && !alloc->client_terminal(); }
 };
 
 // Returns those with the newest allocation first.
@@ -67,7 +75,7 @@ std::string conflict_among(const std::vector<Witness>& all, const Witness* holde
     const std::string& card = one.seen.stranger();
     if (!one.is_current() || card.empty() || (holder != nullptr && holder != &one)) continue;
 
-    const auto owner = std::ranges::find_if(all, [&](const Witness& other) { return other.seen.card() == card; });
+    const auto owner = std::ranges::find_if(all, [&](const Witness& other) { return other.has_card(card); });
     if (owner == all.end()) return std::format("another device answers for it, with the MAC address {}", card);
     return std::format("node {} still answers for it, and its agent is not heard", owner->node.name());
   }
@@ -79,14 +87,7 @@ std::string conflict_among(const std::vector<Witness>& all, const Witness* holde
 std::vector<std::string> wanted_by(const state::JobView& job) {
   // Hardly any job has the setting, and a search costs less than decoding.
   if (job.stop() || !job.spec().encoded().contains(job_settings::kAddress.key)) return {};
-
-  std::vector<std::string> wanted;
-  const schema::Job decoded = job.spec().decode();
-  for (const schema::TaskGroup& group : decoded.task_groups()) {
-    std::string address = model::floating_address_of(group);
-    if (!address.empty() && group.count() > 0) wanted.push_back(std::move(address));
-  }
-  return wanted;
+  return model::floating_addresses_of(job.spec().decode());
 }
 
 std::string user_of(const state::Snapshot& snapshot, const schema::FloatingAddress& declared) {
@@ -135,6 +136,24 @@ schema::AddressStatus status_of(const state::Snapshot& snapshot, const schema::F
   return status;
 }
 
+std::optional<LostSubnet> lost_subnet(const state::Snapshot& snapshot, const schema::FloatingAddress& declared) {
+  LostSubnet lost;
+  std::set<std::string_view> subnets;
+  snapshot.each_node({}, state::Order::kForward, [&](const state::NodeView& node) {
+    for (const std::string_view subnet : split(state::node_attribute(node, model::kFloatingSubnetsAttribute), ',')) {
+      if (subnet.empty() || subnet.contains(':') != declared.subnet().contains(':')) continue;
+
+      if (!is_away(node)) subnets.insert(subnet);
+      else if (subnet == declared.subnet()) lost.absent_node = node.name();
+    }
+    return !subnets.contains(declared.subnet());
+  });
+
+  if (subnets.empty() || subnets.contains(declared.subnet())) return std::nullopt;
+  lost.subnets = {subnets.begin(), subnets.end()};
+  return lost;
+}
+
 std::optional<schema::AddressGrant> grant_for(const state::Snapshot& snapshot,
                                               const schema::AddressObservation& asked) {
   const auto declared = tables::kFloatingAddresses.find(snapshot, asked.address());
@@ -150,7 +169,10 @@ std::optional<schema::AddressGrant> grant_for(const state::Snapshot& snapshot,
 
   // A node that still runs a stopped allocation hands the address over by itself.
   for (const Witness& other : witnesses_of(snapshot, asked.address())) {
-    if (!other.is_current() && !other.seen.card().empty()) grant.add_former_cards(other.seen.card());
+    if (other.is_current() || other.seen.card().empty()) continue;
+
+    grant.add_former_cards(other.seen.card());
+    grant.mutable_former_cards()->MergeFrom(other.seen.other_cards());
   }
   return grant;
 }

@@ -24,6 +24,14 @@ std::optional<schema::AddressObservation> holder_of(const state::Snapshot& snaps
 schema::AddressStatus status_of(const state::Snapshot& snapshot, const schema::FloatingAddress& declared,
                                 const std::string& job_id);
 
+// Where the nodes are, if no ready one is on an address's subnet.
+struct LostSubnet {
+  std::vector<std::string> subnets;  // of the ready nodes, in the address's family
+  std::string absent_node;  // one that is not ready, and was on that subnet
+};
+// Returns nothing if a ready node is on the subnet, or none is on any other. Reads all nodes.
+std::optional<LostSubnet> lost_subnet(const state::Snapshot& snapshot, const schema::FloatingAddress& declared);
+
 // Returns nothing unless the allocation is that node's, and the address is declared for its namespace.
 std::optional<schema::AddressGrant> grant_for(const state::Snapshot& snapshot, const schema::AddressObservation& asked);
 

@@ -41,9 +41,10 @@ void Contest::hear(const Heard& heard, MonoTime now) {
     return;
   }
 
-  if (answers_.size() < kMaxCards || answers_.contains(heard.sender)) answers_[heard.sender] = now;
-  if (is_member(heard.sender)) announce_soon(now);
-  if (holds() || std::ranges::contains(own_.former_cards, heard.sender)) return;
+  const Card sender = claiming_card(heard.sender);
+  if (answers_.size() < kMaxCards || answers_.contains(sender)) answers_[sender] = now;
+  if (is_member(sender)) announce_soon(now);
+  if (holds() || std::ranges::contains(own_.former_cards, sender)) return;
 
   silent_probes_ = 0;
   probe_due_ = now + kWaitingProbePeriod;
@@ -64,10 +65,19 @@ void Contest::hear_claim(const Card& sender, const Claim& claim, MonoTime now) {
   if (is_holder(claim) && is_successor && (claim.rank.standing == Standing::kRegular || !superseded_at_))
     superseded_at_ = now;
 
+  for (const Card& other : claim.other_cards) answers_.erase(other);
   const bool has_none = claim.phase == Phase::kGone || claim.phase == Phase::kWaiting;
   if (has_none && answers_.erase(sender) != 0 && silent_probes_ == 0) probe_due_ = now;
   if (claim.phase == Phase::kGone) peers_.erase(sender);
   else peers_[sender] = {sender, claim, now};
+}
+
+// Returns the card from which the owner of `card` sends its claims.
+Card Contest::claiming_card(const Card& card) const {
+  for (const auto& [claiming, peer] : peers_) {
+    if (std::ranges::contains(peer.claim.other_cards, card)) return claiming;
+  }
+  return card;
 }
 
 bool Contest::is_member(const Card& card) const {

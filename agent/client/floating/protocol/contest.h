@@ -20,8 +20,9 @@
 //   leaving            waiting   the relay has ended
 //
 // A kernel answers probes while its agent is down, so a restart loses nothing. Such an answer is overruled only if the
-// servers have given that node up. A node that has seen a successor may have old data, so it takes the address again
-// only if the servers have since confirmed its allocation.
+// servers have given that node up. It answers on each of its cards, which claims and reports therefore list. A node that
+// has seen a successor may have old data, so it takes the address again only if the servers have since confirmed its
+// allocation.
 namespace steppe::floating {
 
 inline constexpr Duration kProbePause = std::chrono::milliseconds(200), kRelayTime = std::chrono::seconds(5);
@@ -73,6 +74,7 @@ class Contest {
   };
 
   void hear_claim(const Card& sender, const Claim& claim, MonoTime now);
+  Card claiming_card(const Card& card) const;
   bool is_member(const Card& card) const;
   bool outranks_us(const Peer& peer) const;
   const Peer* highest_holder() const;

@@ -13,6 +13,7 @@ using namespace std::chrono_literals;
 
 struct Host {
   Card card = {};
+  std::vector<Card> other_cards;
   Candidacy candidacy;
   std::optional<Contest> agent;
   bool has_address = false, reaches_servers = false;
@@ -47,11 +48,15 @@ struct Lan {
     host.has_address = host.agent->has_address();
     if (frames.announcement && host.side == 0) visitor_cache = host.card;
     if (frames.announcement) ++announcements;
+    if (frames.claim) frames.claim->other_cards = host.other_cards;
     if (frames.claim && hides_ranks) frames.claim->rank.index = 0;
 
     for (Host& other : hosts) {
       if (&other == &host || other.side != host.side || rng.chance(loss_percent, 100)) continue;
       if (frames.probe && other.has_address) host.agent->hear({Heard::Kind::kAnswer, other.card}, now);
+      for (const Card& card : other.other_cards) {
+        if (frames.probe && other.has_address) host.agent->hear({Heard::Kind::kAnswer, card}, now);
+      }
       if (frames.announcement && other.agent) other.agent->hear({Heard::Kind::kAnswer, host.card}, now);
       if (frames.claim && other.agent) other.agent->hear({Heard::Kind::kClaim, host.card, *frames.claim}, now);
     }
@@ -151,6 +156,20 @@ TEST(Contest, AKernelWithoutItsAgentIsOverruledOnlyByTheServers) {
 
   lan.start(0);
   EXPECT_EQ(lan.run(1s), "01 1");
+}
+
+TEST(Contest, AHoldersSecondCardIsNoStranger) {
+  Lan lan = held_by(0);
+  const Card second{2, 0, 0, 0, 1, 9};
+  lan.hosts[0].other_cards = {second};
+  lan.hosts[1].candidacy.progress = Progress::kRunning;
+  lan.start(1);
+  EXPECT_EQ(lan.run(3s), "0");
+  EXPECT_FALSE(lan.hosts[1].agent->stranger());
+
+  lan.hosts[0].agent.reset();
+  lan.hosts[1].candidacy.former_cards = {lan.hosts[0].card, second};
+  EXPECT_EQ(lan.run(6s), "0 01");
 }
 
 TEST(Contest, AHolderOfAnotherClusterIsAStrangerAndCausesNoStorm) {

@@ -17,7 +17,7 @@ constexpr std::string_view kArpOfIpv4 = "\0\1\x08\0\6\4"sv;  // Ethernet, IPv4, 
 constexpr uint8_t kArpRequest = 1, kSolicitation = 135, kAdvertisement = 136, kNdpHopLimit = 255;
 
 // A claim is this mark, the address's size (1 byte), the address (16), the cluster (4), the phase (1), the standing (1)
-// and the index (8). A later release may append fields.
+// and the index (8). The number of other cards (1) and those (6 each) may follow, and a later release may append more.
 constexpr std::string_view kClaimMark = "steppe\0\1"sv;
 constexpr size_t kClaimFieldBytes = 14;
 
@@ -113,11 +113,17 @@ std::optional<Heard> read_claim(std::string_view packet, const Card& sender, con
   if (!packet.starts_with(prefix) || packet.size() < prefix.size() + kClaimFieldBytes) return std::nullopt;
 
   packet.remove_prefix(prefix.size());
-  const Claim claim{.cluster = static_cast<uint32_t>(number_at(packet, 0, 4)),
-                    .rank = {static_cast<Standing>(number_at(packet, 5, 1)), number_at(packet, 6, 8)},
-                    .phase = static_cast<Phase>(number_at(packet, 4, 1))};
+  Claim claim{.cluster = static_cast<uint32_t>(number_at(packet, 0, 4)),
+              .rank = {static_cast<Standing>(number_at(packet, 5, 1)), number_at(packet, 6, 8)},
+              .phase = static_cast<Phase>(number_at(packet, 4, 1))};
   if (claim.phase > Phase::kLeaving || claim.rank.standing > Standing::kRegular) return std::nullopt;
-  return Heard{Heard::Kind::kClaim, sender, claim};
+
+  const std::string_view cards = packet.substr(std::min(kClaimFieldBytes + 1, packet.size()));
+  const size_t count = number_at(packet, kClaimFieldBytes, 1);
+  if (count <= kMaxOtherCards && count * sender.size() <= cards.size()) {
+    for (size_t i = 0; i < count; ++i) claim.other_cards.push_back(card_at(cards, i * sender.size()));
+  }
+  return Heard{Heard::Kind::kClaim, sender, std::move(claim)};
 }
 
 }  // namespace
@@ -145,8 +151,12 @@ std::string announcement_frame(const Card& from, const IpAddress& address) {
 }
 
 std::string claim_frame(const Card& from, const IpAddress& address, const Claim& claim) {
+  std::string cards = claim.other_cards.empty() ? "" : big_endian(claim.other_cards.size(), 1);
+  for (const Card& card : claim.other_cards) cards += wire(card);
+
   return ethernet(kBroadcast, from, kClaimType) + claim_prefix(address) + big_endian(claim.cluster, 4) +
-         static_cast<char>(claim.phase) + static_cast<char>(claim.rank.standing) + big_endian(claim.rank.index, 8);
+         static_cast<char>(claim.phase) + static_cast<char>(claim.rank.standing) + big_endian(claim.rank.index, 8) +
+         cards;
 }
 
 std::optional<Heard> read_frame(std::string_view frame, const IpAddress& address) {

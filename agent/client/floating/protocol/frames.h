@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "init/sys/kernel/ip_prefix.h"
 
@@ -35,10 +36,13 @@ struct Rank {
   friend auto operator<=>(const Rank&, const Rank&) = default;
 };
 
+inline constexpr size_t kMaxOtherCards = 64;
+
 struct Claim {
   uint32_t cluster = 0;  // a checksum of its id
   Rank rank = {};
   Phase phase = Phase::kWaiting;
+  std::vector<Card> other_cards = {};  // of the sender, at most kMaxOtherCards. Linux answers ARP on each of them.
   bool operator==(const Claim&) const = default;
 };
 

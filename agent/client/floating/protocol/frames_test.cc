@@ -22,6 +22,14 @@ TEST(Frames, AClaimKeepsItsFirstFormAndMayGrow) {
   for (size_t size = 0; size < frame.size(); ++size) EXPECT_FALSE(read_frame(frame.substr(0, size), ip("10.0.0.9")));
 }
 
+TEST(Frames, AClaimsOtherCardsCountOnlyIfAllAreThere) {
+  const Claim claim{.other_cards = {{2, 0, 0, 0, 0, 2}, {2, 0, 0, 0, 0, 3}}};
+  const std::string frame = claim_frame(kSender, ip("10.0.0.9"), claim);
+  EXPECT_TRUE(frame.starts_with(claim_frame(kSender, ip("10.0.0.9"), Claim())));
+  EXPECT_EQ(read_frame(frame, ip("10.0.0.9"))->claim, claim);
+  EXPECT_EQ(read_frame(frame.substr(0, frame.size() - 1), ip("10.0.0.9"))->claim, Claim());
+}
+
 TEST(Frames, AnAnnouncementIsAnAnswerAndAProbeIsNot) {
   for (const auto& [own, address] : {std::pair{ip("10.0.0.1"), ip("10.0.0.9")}, {ip("fd00::1"), ip("fd00::9")}}) {
     const Heard answer{Heard::Kind::kAnswer, kSender};
