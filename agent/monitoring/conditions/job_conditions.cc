@@ -5,6 +5,7 @@
 #include <ranges>
 
 #include "agent/fleets/fleet.h"
+#include "agent/ingress/ingress_job.h"
 #include "agent/model/cron.h"
 #include "agent/model/group_index.h"
 #include "agent/model/groups/docker_networks.h"
@@ -34,6 +35,8 @@
 #include "agent/state/edge/edge_nodes.h"
 #include "agent/state/row_facts.h"
 #include "agent/state/tables/tables.h"
+#include "init/base/or_default.h"
+#include "init/sys/kernel/ip_prefix.h"
 
 namespace steppe::conditions {
 namespace {
@@ -589,6 +592,32 @@ void examine_runs(const state::Snapshot& snapshot, const state::JobView& parent,
   }
 }
 
+Diagnosis diagnose_lost_subnet(const schema::FloatingAddress& declared, const addresses::LostSubnet& lost,
+                               const state::JobView& job) {
+  constexpr size_t kMaxSubnetsNamed = 4;
+  const std::string cause =
+      std::format("the floating address {} belongs to the network {}, and the ready nodes are on {}",
+                  declared.address(), declared.subnet(),
+                  join(lost.subnets | std::views::take(kMaxSubnetsNamed) | std::ranges::to<std::vector>(), ", "));
+  CommandLine declare("address add");
+  declare.in(job.ns());
+
+  // Only the prefix length may have changed.
+  const auto has_it = [&](const std::string& subnet) {
+    return or_default(kernel::IpPrefix::parse(subnet))
+        .contains(or_default(kernel::IpAddress::parse(declared.address())));
+  };
+  if (std::ranges::any_of(lost.subnets, has_it))
+    return {cause, "declare it again with " + Advice(declare.operand(declared.address())) + ", and run the job again"};
+
+  const bool is_ingress = job.ns() == ingress::kNamespace && job.id() == ingress::kJob;
+  const Advice use = is_ingress ? Advice(CommandLine("ingress enable -floating-address").placeholder("IP"))
+                                : Advice("`steppe_address`, or `address` in a Compose file");
+  const std::string first = lost.absent_node.empty() ? "" : std::format("bring node {} back, or ", lost.absent_node);
+  return {cause, first + "change the address: declare a free one of the new network with " +
+                     Advice(declare.placeholder("IP")) + ", and give it to the job by " + use};
+}
+
 void examine_addresses(const state::Snapshot& snapshot, const state::JobView& job, WallTime now, Findings& out) {
   for (const std::string& address : addresses::wanted_by(job)) {
     out.before(now, now + std::chrono::seconds(2));  // The nodes' reports are no changes of the job.
@@ -603,7 +632,10 @@ void examine_addresses(const state::Snapshot& snapshot, const state::JobView& jo
 
     const schema::AddressStatus status = addresses::status_of(snapshot, *declared, std::string(job.id()));
     const std::string why = one_line(status.problem(), 300);
-    if (status.state() == addresses::kConflict) {
+    const auto lost = status.state() == addresses::kUnheld ? addresses::lost_subnet(snapshot, *declared) : std::nullopt;
+    if (lost) {
+      out.add(kAddressUnanswered, address, diagnose_lost_subnet(*declared, *lost, job));
+    } else if (status.state() == addresses::kConflict) {
       out.add(kAddressConflict, address,
               {std::format("{} is contested: {}", name, why),
                "take the address from that device, and keep it out of the DHCP server's range"});

@@ -214,8 +214,10 @@ Diagnosis explain(const Unplaced& what, const scheduler::GroupAsk& ask, const sc
                   steps::create_volume(what.job.namespace_())};
     case kConstraint:
       if (cause.key.starts_with(model::kFloatingSubnetsTarget)) {
-        return {std::format("{} cannot hold its floating address {}", nodes, model::floating_address_of(what.group)),
-                "it needs a node on that address's network, with an agent that runs as root"};
+        return {
+            std::format("{} cannot hold its floating address {}", nodes, model::floating_address_of(what.group)),
+            "it needs a node on that address's network, with an agent that runs as root. If the nodes have moved to "
+            "another network, change the address"};
       }
       if (cause.key.starts_with("${attr.vault.") && std::ranges::any_of(what.group.tasks(), &schema::Task::has_vault)) {
         return {std::format("it has a `vault` block, and no Vault is configured or reachable on {}", nodes),

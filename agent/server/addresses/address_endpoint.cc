@@ -147,15 +147,18 @@ AddressEndpoint::Done AddressEndpoint::add(const schema::AddressAddRequest& requ
     co_return bad_request(std::format("the namespace \"{}\" does not exist", space));
 
   schema::FloatingAddress& declared = *reply.mutable_declared();
-  if (tables::kFloatingAddresses.read(snapshot, text, declared)) {
-    if (declared.namespace_() == space) co_return Outcome<>();
+  const bool is_known = tables::kFloatingAddresses.read(snapshot, text, declared);
+  if (is_known && declared.namespace_() != space) {
     co_return bad_request(
         std::format("{} is declared for the namespace {}: remove it first", text, declared.namespace_()));
   }
 
+  // A known address follows a change of its network's prefix length.
   const auto find_network = [&] { return network_of(snapshot, address); };
-  STEPPE_CO_TRY(const Network network, co_await io::run_blocking(core_.loop, find_network));
-  STEPPE_CO_TRY_VOID(co_await check_unused(text, network.node_ids, call.deadline().stop));
+  Outcome<Network> found = co_await io::run_blocking(core_.loop, find_network);
+  if (is_known && (!found.ok() || !lost_subnet(snapshot, declared))) co_return Outcome<>();
+  STEPPE_CO_TRY(const Network network, std::move(found));
+  if (!is_known) STEPPE_CO_TRY_VOID(co_await check_unused(text, network.node_ids, call.deadline().stop));
 
   declared.set_address(text);
   declared.set_namespace_(space);
