@@ -161,7 +161,7 @@ io::Task<void> Pool::carry_relay(std::string id, ConnectionPtr relay) {
 // What has broken the relay has probably broken the first connection too, which an edge node would notice much later.
 io::Task<void> Pool::carry_offered_relay(ConnectionPtr relay) {
   co_await carry(relay);
-  const bool is_suspect = one_ != nullptr && one_->session->last_heard() <= relay->session->last_heard();
+  const bool is_suspect = one_ != nullptr && one_->session->last_heard() + kQuietRelay < loop_.now();
   if (is_suspect && !relay->session->closed_in_order() && settings_.card.edge_pings != Duration::zero()) redial();
 }
 
