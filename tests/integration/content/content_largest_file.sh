@@ -38,10 +38,12 @@ expect "the largest artifact is uploaded" steppe job run -detach large.hcl
 STEPPE_TEST_TRIES=3000 until_text "and reaches its task" "^$bytes\$" versions_of large || events_of large
 must steppe job stop -purge large
 
-# The same zeros end a layer, behind its last entry.
+# The layer's last file is all zeros, as the 1,024 bytes that end an archive are. So it is sparse behind that file's header.
 mkdir -p root/bin image/blobs/sha256
 cp /bin/busybox root/bin
-tar -cf layer -C root bin
+header_end=$(($(tar -b 1 -cf - -C root bin | wc -c) - 512))
+truncate -s $((bytes - header_end - 1024)) root/zeros
+tar -b 1 -cf - -C root bin zeros | head -c $header_end >layer
 truncate -s "$bytes" layer
 # blob FILE TYPE: moves it into the image, and prints its descriptor.
 blob() {
@@ -52,12 +54,12 @@ blob() {
 }
 layer=$(blob layer layer.v1.tar)
 jq --arg architecture "$(dpkg --print-architecture)" '{architecture: $architecture, os: "linux", rootfs: {type: "layers", diff_ids: [.digest]},
-  config: {Cmd: ["/bin/busybox", "sh", "-c", "echo runs; busybox sleep 9999"]}}' <<<"$layer" >config
+  config: {Cmd: ["/bin/busybox", "sh", "-c", "busybox stat -c %s /zeros; busybox sleep 9999"]}}' <<<"$layer" >config
 echo "{\"schemaVersion\": 2, \"config\": $(blob config config.v1+json), \"layers\": [$layer]}" >manifest
 echo "{\"schemaVersion\": 2, \"manifests\": [$(blob manifest manifest.v1+json)]}" >image/index.json
 echo '{"imageLayoutVersion": "1.0.0"}' >image/oci-layout
 expect "the largest layer is pushed" steppe container image push image large:1
 image_job image steppe.internal/large:1
 must steppe job run -detach image.hcl
-STEPPE_TEST_TRIES=3000 until_text "and runs" '^runs$' versions_of image || events_of image
+STEPPE_TEST_TRIES=3000 until_text "and its task has that file" "^$((bytes - header_end - 1024))\$" versions_of image || events_of image
 end_test

@@ -32,7 +32,7 @@ meshed() {
         }
       }
     }"
-  until_text "$1 runs" '^running$' status_of "$1"
+  until_text "$1 runs" '^runs$' inside "$1" echo runs
 }
 # beside JOB COMMAND...: runs it in that job's network.
 beside() { nsenter --net="/proc/$(task_pid "$(alloc_of "$1")" t)/ns/net" "${@:2}"; }
