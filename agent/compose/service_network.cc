@@ -189,12 +189,18 @@ void read_https_label(Translator& all, Service& service, const Node& label) {
   if (label.text.size() > ingress::kMaxTagBytes) return all.report.refuse(label, "the label has more than 16 KiB");
 
   std::map<uint16_t, std::vector<std::string>> by_port;
+  uint16_t port_before = 0;
   const uint16_t usual_port = only_port(service);
   for (std::string_view address : split(label.text, ',')) {
     address = trim(address);
     const size_t slash = std::min(address.find_first_of("/ "), address.size()),
                  colon = std::min(address.find(':'), slash);
-    const uint16_t port = colon == slash ? usual_port : port_number(address.substr(colon + 1, slash - colon - 1));
+    uint16_t port = colon == slash ? usual_port : port_number(address.substr(colon + 1, slash - colon - 1));
+    // A word behind a device's name may be an option after a comma, which the ingress must see beside that name.
+    const bool follows_device =
+        by_port.contains(port_before) && by_port[port_before].back().contains(ingress::kNodeNameVariable);
+    if (follows_device && colon == slash && !address.substr(0, slash).contains('.')) port = port_before;
+    port_before = port;
     if (port == 0 && (colon != slash || !leaves_port_to_image(service)))
       return all.report.refuse(label, "write the name with the container's port, as in app.example.org:8000");
     by_port[port].push_back(std::format("{}{}", address.substr(0, colon), address.substr(slash)));

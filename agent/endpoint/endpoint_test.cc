@@ -440,6 +440,7 @@ TEST(RouteTest, RoutesNameRealFields) {
                           at.method == Method::kAllocationsDiskPiece || at.method == Method::kVariablesWatch ||
                           at.method == Method::kContentRead ||  // the registry API's
                           at.name.starts_with("NodeMeta.Queue") || at.method == Method::kIngressReach ||
+                          at.method == Method::kAllocationsRelay ||
                           at.name.starts_with("Client") || at.method == Method::kStatusTime ||
                           at.name.starts_with("Catalog.") || at.name.starts_with("KV.") || at.name.starts_with("Session.") ||
                           at.name.starts_with("Connect.Sign");  // routes of port 8500

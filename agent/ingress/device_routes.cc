@@ -58,8 +58,10 @@ void add_login(const AskingJob& job, const Device& device, Route& route) {
   if (!route.treatment.logins.empty()) return;
 
   route.closes = Closes::kPath;
-  route.refusal = device.login ? std::format("its device's {} is not USER:HASH with a bcrypt hash", kLoginItem)
-                               : std::format("nomad/nodes/{}/{} has no {}", device.name, job.id, kLoginItem);
+  route.refusal =
+      device.login
+          ? std::format("its device's {} is not USER:HASH, with a bcrypt hash and no quotes", kLoginItem)
+          : std::format("neither nomad/nodes/{0} nor nomad/nodes/{0}/{1} has {2}", device.name, job.id, kLoginItem);
 }
 
 class DeviceNames {

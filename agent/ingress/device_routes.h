@@ -13,7 +13,7 @@
 namespace steppe::ingress {
 
 // In the variable nomad/nodes/NODE/JOB or nomad/nodes/NODE.
-inline constexpr const char* kLoginItem = "steppe_login";
+inline constexpr const char* kLoginItem = "ingress_login";
 inline constexpr size_t kMaxDeviceRoutes = 1000;
 
 struct Device {

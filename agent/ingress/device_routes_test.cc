@@ -88,12 +88,25 @@ TEST_F(DeviceRoutes, ARouteWhoseLoginIsMissingOrWrongIsClosedAndGetsNoCertificat
 
   jobs_ = {asking("meter", "steppe.https=${node.unique.name}.fleet.org login")};
   devices_[0].login.reset();
-  EXPECT_EQ(derive().routes(0).refusal(), "nomad/nodes/pump/meter has no steppe_login");
+  EXPECT_EQ(derive().routes(0).refusal(), "neither nomad/nodes/pump nor nomad/nodes/pump/meter has ingress_login");
   EXPECT_EQ(sites_, "[]");
 
   jobs_ = {asking("meter", "steppe.https=fleet.org login")};
   EXPECT_THAT(derive().routes(0).refusal(), HasSubstr("needs ${node.unique.name}"));
   EXPECT_EQ(sites_, "[]");
+}
+
+TEST_F(DeviceRoutes, AMistypedOptionOpensNothing) {
+  add_device("pump");
+  for (const char* ending : {",login", ", login", ", logn", " logn", " Login"}) {
+    jobs_ = {asking("meter", std::format("steppe.https=${{node.unique.name}}.fleet.org{}", ending))};
+    EXPECT_EQ(derive().routes(0).state(), "refused") << ending;
+    EXPECT_EQ(sites_, "[]") << ending;
+  }
+
+  jobs_ = {asking("meter", "steppe.https=${node.unique.name}.fleet.org,${node.unique.name}.fleet.org/admin logn")};
+  derive();
+  EXPECT_THAT(sites_, HasSubstr(R"("Path":"/admin","Closed":true)"));
 }
 
 TEST_F(DeviceRoutes, NoNodeGetsAnotherNameByWhatItReports) {

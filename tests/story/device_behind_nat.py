@@ -39,7 +39,7 @@ def device_behind_nat(world: World, _: Project) -> None:
     world.logins[name] = "ann:sesame"
 
     owner.site("join_device_behind_nat", DEVICE)
-    owner.run("var", "put", f"nomad/nodes/{DEVICE}/panel", f"steppe_login={LOGIN}")
+    owner.run("var", "put", f"nomad/nodes/{DEVICE}/panel", f"ingress_login={LOGIN}")
     owner.run("job", "run", "-detach", "-", given=JOB)
     retry(lambda: world.ingress.require_page(name, world.logins[name]))
 

@@ -22,8 +22,8 @@ io::Task<void> send_local_bytes(io::Loop& loop, io::Stream& local, http::WebSock
   const std::stop_token stop = connection.token();
   const auto buffer = std::make_unique_for_overwrite<std::byte[]>(kForwardedPiece);
   while (true) {
-    const Result<size_t> count = co_await local.read({buffer.get(), kForwardedPiece},
-                                                     io::Deadline::in(loop, kForwardKeepAlive, stop));
+    const Result<size_t> count =
+        co_await local.read({buffer.get(), kForwardedPiece}, io::Deadline::in(loop, kForwardKeepAlive, stop));
     if (!count.ok() && count.error().code() != Code::kTimeout) co_return connection.request_stop();
 
     const std::string_view bytes = as_text(ByteView(buffer.get(), count.value_or(0)));

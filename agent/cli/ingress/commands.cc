@@ -41,6 +41,24 @@ bool is_settled(const schema::IngressStatusReply& status, uint64_t job_modify_in
   return status.node_name().empty() || std::ranges::all_of(status.jobs(0).routes(), is_known);
 }
 
+// One device that lacks its login is no fault of the job's.
+bool are_accepted(const ingress::Declared& declared, const schema::IngressRoutes& job) {
+  const auto is_refused = [](const schema::IngressRoute& route) {
+    return route.state() == ingress::route_state::kRefused;
+  };
+  const auto is_fault = [&](const schema::IngressRoute& route) {
+    return route.state() == ingress::route_state::kTaken || route.state() == ingress::route_state::kFailed ||
+           (is_refused(route) && route.device().empty());
+  };
+  const auto has_bad_pattern = [](const ingress::Declared::Service& service) {
+    return std::ranges::any_of(service.device_patterns, [](const ingress::Route& one) { return !one.refusal.empty(); });
+  };
+
+  return std::ranges::none_of(job.routes(), is_fault) &&
+         (job.routes().empty() || !std::ranges::all_of(job.routes(), is_refused)) &&
+         std::ranges::none_of(declared.services, has_bad_pattern);
+}
+
 bool has_own_tag(const schema::Job& job) {
   const auto has = [](const schema::Service& service) {
     return std::ranges::any_of(service.tags(),
@@ -261,12 +279,7 @@ io::Task<bool> tell_addresses(Context& context, const schema::Job& job, uint64_t
   if (devices > kMaxDevicesShown)
     context.ui().line(std::format("`{} ingress status` lists all {} routes of devices", context.program(), devices));
 
-  // A device that lacks its login is no fault of the job's.
-  co_return std::ranges::none_of(status.jobs(0).routes(), [](const schema::IngressRoute& route) {
-    if (route.state() == ingress::route_state::kRefused && !route.device().empty()) return false;
-    return route.state() == ingress::route_state::kTaken || route.state() == ingress::route_state::kRefused ||
-           route.state() == ingress::route_state::kFailed;
-  });
+  co_return are_accepted(declared, status.jobs(0));
 }
 
 void add_ingress_commands(std::vector<Command>& all) {

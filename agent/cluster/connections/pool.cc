@@ -281,7 +281,8 @@ ConnectionPtr Pool::join_up(std::unique_ptr<io::Stream> stream, Peer peer, std::
   if (is_edge(settings_.card))
     connection->caller = make_edge_caller(loop_, connection->session, settings_.card.edge_pings);
   else connection->caller = std::make_shared<endpoint::Remote>(loop_, connection->session);
-  if (is_relay(connection->peer.purpose)) return connection;
+  if (is_relay(connection->peer.purpose) || connection->peer.role == endpoint::CertificateRole::kOtherRegion)
+    return connection;
 
   const Card& card = connection->peer.card;
   connection->caller = with_relay(std::move(connection->caller),

@@ -68,6 +68,8 @@ Route route_to(std::string_view host, std::string_view path) {
   if (host.ends_with('.')) host.remove_suffix(1);
   if (is_host(host)) out.host = lower(host);
   else if (host.empty()) refuse(out, "it has no host name, which a certificate needs", Closes::kNothing);
+  else if (host.contains("${")) refuse(out, shown(host) + " has a variable that nothing fills in", Closes::kNothing);
+  else if (host.find_first_of("\"'") != host.npos) refuse(out, "its host name has quotes", Closes::kNothing);
   else refuse(out, shown(host) + " is no host name: addresses, ports and wildcards are not served", Closes::kNothing);
   if (has_broken_punycode(out.host)) refuse(out, "what follows xn-- in its name is not Punycode", Closes::kHost);
 
@@ -92,7 +94,13 @@ void add_strip(Route& route, const std::vector<std::string>& prefixes) {
   if (!prefixes.empty()) route.treatment.strips.push_back(prefixes);
 }
 
+// As a name of its own, it would leave the devices without the login that it was meant to require.
+bool is_option_after_comma(const Route& before, const Route& route) {
+  return before.is_pattern() && !route.is_pattern() && !route.host.empty() && !route.host.contains('.');
+}
+
 void read_native(std::string_view value, std::vector<PortRoute>& out) {
+  const size_t first = out.size();
   for (const std::string_view address : split(value, ',')) {
     const std::vector<std::string_view> words = split(trim(address), ' ');
     const size_t slash = std::min(words[0].find('/'), words[0].size());
@@ -100,9 +108,12 @@ void read_native(std::string_view value, std::vector<PortRoute>& out) {
     for (size_t i = 1; i < words.size(); ++i) {
       if (words[i] == "public") route.is_public = true;
       else if (words[i] == "login") route.needs_login = true;
-      else if (!words[i].empty()) refuse(route, "its option " + shown(words[i]) + " is unknown", Closes::kNothing);
+      else if (!words[i].empty()) refuse(route, "its option " + shown(words[i]) + " is unknown", Closes::kPath);
     }
-    out.push_back({std::move(route)});
+
+    if (out.size() > first && is_option_after_comma(out.back().route, route))
+      refuse(out.back().route, std::format("write a space before {}, and no comma", shown(route.host)), Closes::kPath);
+    else out.push_back({std::move(route)});
   }
 }
 

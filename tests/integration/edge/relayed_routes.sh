@@ -22,7 +22,9 @@ services:
     labels: {steppe.https: "$${node.unique.name}.devices.internal:80 login"}
 YAML
 login_of() { echo "owner:$(/tmp/acme/usr/bin/caddy hash-password --plaintext "secret-$1")"; }
-for device in c1 c2; do must steppe var put "nomad/nodes/$device/meter" "steppe_login=$(login_of $device)"; done
+for device in c1 c2; do must steppe var put "nomad/nodes/$device/meter" "ingress_login=$(login_of $device)"; done
+sed 's/:80 login/:80, login/' meter/compose.yaml >comma.yaml
+refused "a comma before the option is refused" 'write a space before "login"' steppe compose up -f comma.yaml -p comma -d
 must steppe compose up -f meter/compose.yaml -node-pool field -every-node -d
 
 # mute NAME SCRIPT: its route leads to that program.
@@ -48,11 +50,11 @@ expect "a streamed answer arrives unbuffered" "$streaming_site" stream "$front" 
 expect "a WebSocket too" "$streaming_site" socket "$front" rig.internal
 expect_text "the relay has a connection of its own" '^2$' connections_of c4
 
-until_text "a device without a login is closed" 'route-refused: .*nomad/nodes/c3/meter has no steppe_login' conditions_of meter
+until_text "a device without a login is closed" 'route-refused: .*nomad/nodes/c3/meter has ingress_login' conditions_of meter
 expect "and gets no certificate" not curl -sSk -m 5 --resolve "c3.devices.internal:443:$front" https://c3.devices.internal
-must steppe var put nomad/nodes/c3 steppe_login=owner:secret-c3
+must steppe var put nomad/nodes/c3 ingress_login=owner:secret-c3
 until_text "a plain password is refused" 'c3.devices.internal .* refused .*bcrypt' steppe ingress status
-must steppe var put -force nomad/nodes/c3 "steppe_login=$(login_of c3)"
+must steppe var put -force nomad/nodes/c3 "ingress_login=$(login_of c3)"
 
 for device in c1 c2 c3; do
   until_text "$device's login opens its page" "^page of $device +200" ask "$device.devices.internal" -u "owner:secret-$device"
