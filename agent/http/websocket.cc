@@ -79,7 +79,7 @@ io::Task<Result<WebSocket::Frame>> WebSocket::read_frame(io::Deadline deadline) 
   if (size > limit_.count || message_.size() + size > limit_.count) co_return Error(Code::kExhausted, "WebSocket message too large");
   char mask[4] = {};
   if (masked) STEPPE_CO_TRY_VOID(co_await read_into(mask, 4, deadline));
-  frame.payload.resize(size);
+  frame.payload.resize_and_overwrite(size, [size](char*, size_t) { return size; });
   STEPPE_CO_TRY_VOID(co_await read_into(frame.payload.data(), size, deadline));
   if (masked) apply_mask(frame.payload, mask);
   co_return frame;

@@ -70,7 +70,7 @@ class TlsStream final : public io::Stream {
         if (step.reason == SSL_R_HTTP_REQUEST) co_await answer_plainly(deadline);
         co_return Error(code_of_reason(step.reason), "TLS: " + step.text);
       }
-      STEPPE_CO_TRY(bool more, co_await fill(deadline));
+      STEPPE_CO_TRY(bool more, co_await fill(deadline, into.size()));
       // Without the peer's close_notify the end may be an attacker's.
       if (!more) co_return Error(Code::kIo, "TLS: the connection was cut");
     }
@@ -119,21 +119,25 @@ class TlsStream final : public io::Stream {
     static_cast<void>(co_await below_->write(as_bytes(answer), deadline));
   }
   io::Task<Result<>> flush(io::Deadline deadline) {
-    std::byte buffer[16384];
-    while (BIO_ctrl_pending(out_) > 0) {
-      int n = BIO_read(out_, buffer, sizeof buffer);
+    while (const size_t size = std::min(BIO_ctrl_pending(out_), kLargestPiece)) {
+      const auto buffer = std::make_unique_for_overwrite<std::byte[]>(size);
+      const int n = BIO_read(out_, buffer.get(), static_cast<int>(size));
       if (n <= 0) break;
-      STEPPE_CO_TRY_VOID(co_await below_->write({buffer, static_cast<size_t>(n)}, deadline));
+      STEPPE_CO_TRY_VOID(co_await below_->write({buffer.get(), static_cast<size_t>(n)}, deadline));
     }
     co_return Result<>();
   }
-  io::Task<Result<bool>> fill(io::Deadline deadline) {
-    std::byte buffer[16384];
-    STEPPE_CO_TRY(size_t n, co_await below_->read(buffer, deadline));
-    if (!to_plain_http_.empty() && BIO_number_written(in_) == 0) location_ = https_location(as_text({buffer, n}));
-    if (n > 0) BIO_write(in_, buffer, static_cast<int>(n));
+  // Reads about as much at once as the caller expects, so a connection that is mostly idle holds little.
+  io::Task<Result<bool>> fill(io::Deadline deadline, size_t expected = 0) {
+    const size_t size = std::clamp(expected + expected / 8, kSmallestPiece, kLargestPiece);
+    const auto buffer = std::make_unique_for_overwrite<std::byte[]>(size);
+    STEPPE_CO_TRY(const size_t n, co_await below_->read({buffer.get(), size}, deadline));
+    if (!to_plain_http_.empty() && BIO_number_written(in_) == 0) location_ = https_location(as_text({buffer.get(), n}));
+    if (n > 0) BIO_write(in_, buffer.get(), static_cast<int>(n));
     co_return n > 0;
   }
+
+  static constexpr size_t kSmallestPiece = 16 << 10, kLargestPiece = 128 << 10;
 
   std::unique_ptr<io::Stream> below_;
   SSL_CTX* context_;
