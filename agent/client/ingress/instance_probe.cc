@@ -16,7 +16,7 @@ constexpr Duration kRelayedAnswerLimit = std::chrono::seconds(20);
 
 // The leader names the address itself.
 std::string without_address(const Error& error) {
-  const std::string text = error.message();
+  const std::string& text = error.message();
   const size_t end = text.starts_with("connect ") ? text.find(": ") : std::string::npos;
   return lower(end == std::string::npos ? text : text.substr(end + 2));
 }

@@ -11,6 +11,8 @@ run_site rig c2
 run_site pump c3
 for name in rig pump; do
   until_text "$name is relayed, to an ingress on a client" '^served relayed$' state_of $name.internal
+done
+for name in rig pump; do
   expect "a streamed answer arrives unbuffered" "$streaming_site" stream "$front" $name.internal
   expect "a WebSocket too" "$streaming_site" socket "$front" $name.internal
 done

@@ -46,8 +46,6 @@ mute silent 'exec nc -ll -p 80 -e sleep 60'
 
 until_text "a node behind NAT serves its route" '^c4 200' ask rig.internal
 until_text "and status says how" 'rig.internal .* served \(relayed\)' steppe ingress status
-expect "a streamed answer arrives unbuffered" "$streaming_site" stream "$front" rig.internal
-expect "a WebSocket too" "$streaming_site" socket "$front" rig.internal
 expect_text "the relay has a connection of its own" '^2$' connections_of c4
 
 until_text "a device without a login is closed" 'route-refused: .*nomad/nodes/c3/meter has ingress_login' conditions_of meter
@@ -66,6 +64,10 @@ done
 expect_text "nor by its own handshake" ' 401' ask c1.devices.internal -u owner:secret-c1 -H 'Host: c2.devices.internal'
 until_text "a device behind NAT is relayed" '^served relayed$' state_of c1.devices.internal
 until_text "one that the ingress reaches is not" '^served$' state_of c3.devices.internal
+
+# A reload ends the visitors' connections, and none is due now.
+expect "a streamed answer arrives unbuffered" "$streaming_site" stream "$front" rig.internal
+expect "a WebSocket too" "$streaming_site" socket "$front" rig.internal
 
 # Another team names the device's address and port, and a socket of the relay, as those of its own service.
 must steppe namespace apply other

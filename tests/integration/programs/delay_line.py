@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""delay_line.py NAME NAME MILLISECONDS: makes two TAP devices, and passes each frame on to the other after that time."""
+"""delay_line.py NAME NAME MILLISECONDS: makes two TAP devices, and passes each frame to the other after that time."""
 
 import fcntl
 import os

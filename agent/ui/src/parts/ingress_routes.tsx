@@ -27,7 +27,9 @@ export function RouteTable({ of }: { of: Ingress }) {
   const state = (route: Route) => (
     <>
       <Status of={route.State === "served" && problemOf(route) ? "warning" : route.State} />{" "}
-      <small>{[route.State === "served" && route.Relayed && "relayed", problemOf(route)].filter(Boolean).join("; ")}</small>
+      <small>
+        {[route.State === "served" && route.Relayed && "relayed", problemOf(route)].filter(Boolean).join("; ")}
+      </small>
     </>
   );
   return (
