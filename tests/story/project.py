@@ -46,9 +46,9 @@ class Ingress:
             connection.close()
 
     def require_page(self, name: str, login: str, path: str = "/") -> None:
-        """Any answer of the program counts. These are Caddy's own."""
+        """Fails if Caddy itself answers, in place of the program."""
         response, body = self.request(name, path, login)
-        if response.status in (401, 502, 503, 504):
+        if response.status in (401, 502, 503, 504) or body.startswith(("No service has", "This route", "This name")):
             raise Failure(f"green: https://{name}{path} answers {response.status}: {body}")
 
     def get(self, name: str, query: str) -> str:

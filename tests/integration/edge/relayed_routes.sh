@@ -108,6 +108,7 @@ expect "Caddy has not reloaded for any of that" test "$before" = "$(reloads)"
 back_on_lan c4
 until_text "a node that leaves its NAT is reached directly" '^served$' state_of rig.internal
 expect_text "and answers" '^c4 200' ask rig.internal
+expect_text "the folder with the sockets is mounted" '^[1-9]' on s1 grep -c caddy/secrets /proc/1/mountinfo
 must steppe ingress disable -yes
 until_text "the sockets keep no folder mounted" '^0$' on s1 grep -c caddy/secrets /proc/1/mountinfo
 end_test
