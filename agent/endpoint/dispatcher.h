@@ -28,6 +28,9 @@ class Call {
   Listing* listing() const { return listing_; }  // CallContext::listing
   void set_listing(Listing* listing) { listing_ = listing; }
 
+  // For a handler that acts in several namespaces, and has checked the caller's rights in this one.
+  Call in_namespace(std::string space) const { return {row_, identity_, std::move(space), deadline_, fresh_}; }
+
   // True when the row's capabilities are held in `space`: what a list over all namespaces keeps.
   bool allows(std::string_view space) const;
   // 403 unless allows(space). A handler of a kObject row answers nothing about an object before this.

@@ -15,6 +15,7 @@
 #include "agent/schema/containers.pb.h"
 #include "agent/schema/content.pb.h"
 #include "agent/schema/fleets.pb.h"
+#include "agent/schema/folders.pb.h"
 #include "agent/schema/gossip.pb.h"
 #include "agent/schema/homes.pb.h"
 #include "agent/schema/hosts.pb.h"

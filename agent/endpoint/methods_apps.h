@@ -1,9 +1,13 @@
 #pragma once
 
-// Rows of methods.h: Compose files and the ingress. The handler of Ingress.Status judges each job by its namespace.
+// Rows of methods.h: Compose files, the cluster's folder and the ingress. The handlers of Folder.* and Ingress.Status
+// judge each object by its own rights.
 // clang-format off
 #define STEPPE_APP_METHODS(X) \
   X(ComposeConvert, "Compose.Convert", kWrite, kHere, ComposeConvertRequest, ComposeConvertReply, kRequest, kClient, kScarceJob, kParseJob, kSubmitJob) \
+  X(FolderPlan, "Folder.Plan", kWrite, kLeader, FolderRequest, FolderReply, kNone, kClient, kScarceJob, kAnyToken) \
+  X(FolderApply, "Folder.Apply", kWrite, kLeader, FolderRequest, FolderReply, kNone, kClient, kScarceJob, kAnyToken) \
+  X(FolderWait, "Folder.Wait", kWrite, kLeader, FolderRequest, FolderReply, kNone, kClient, kJob, kAnyToken) \
   X(IngressReach, "Ingress.Reach", kRead, kNode, IngressReachRequest, IngressReachReply, kNone, kServer, kSmall, kManagement) \
   X(IngressRelays, "Ingress.Relays", kRead, kFresh, IngressRelayRequest, IngressRelaysReply, kNone, kClient, kSmall, kNodeSelf) \
   X(IngressRelay, "Ingress.Relay", kStream, kServer, IngressRelayRequest, StreamReply, kNone, kClient, kSmall, kNodeSelf) \

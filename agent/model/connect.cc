@@ -81,12 +81,26 @@ std::string sidecar_port_label(const schema::Service& service) {
   return given.empty() ? "connect-proxy-" + as_label(service.name()) : given;
 }
 
-void add_sidecars(schema::Job* job) {
-  bool added = false;
+void remove_sidecars(schema::Job* job) {
+  const auto is_sidecar = [](const schema::Task& task) {
+    return task.kind().starts_with("connect-proxy:") || (task.driver() == kSidecarDriver && !task.kind().empty());
+  };
+  const auto is_nomads = [](const schema::Constraint& one) {
+    return one.l_target().starts_with("${attr.plugins.cni.version.") && one.r_target() == ">= 0.4.0";
+  };
+
   for (schema::TaskGroup& group : *job->mutable_task_groups()) {
     auto& tasks = *group.mutable_tasks();
-    for (auto task = tasks.begin(); task != tasks.end();)
-      task = task->driver() == kSidecarDriver && !task->kind().empty() ? tasks.erase(task) : std::next(task);
+    tasks.erase(std::remove_if(tasks.begin(), tasks.end(), is_sidecar), tasks.end());
+    auto& constraints = *group.mutable_constraints();
+    constraints.erase(std::remove_if(constraints.begin(), constraints.end(), is_nomads), constraints.end());
+  }
+}
+
+void add_sidecars(schema::Job* job) {
+  remove_sidecars(job);
+  bool added = false;
+  for (schema::TaskGroup& group : *job->mutable_task_groups()) {
     for (schema::Service& service : *group.mutable_services()) {
       if (!service.connect().has_sidecar_service() || group.networks().empty()) continue;
       add_dynamic_port(sidecar_port_label(service), group.mutable_networks(0));

@@ -16,6 +16,9 @@ namespace steppe::model {
 inline constexpr std::string_view kSidecarDriver = "connect";
 inline constexpr std::string_view kSidecarSuffix = "-sidecar-proxy";  // of the service that a sidecar registers
 
+// Removes the sidecar tasks that Steppe or Nomad has added, and Nomad's constraints on the CNI plugins of its bridge.
+void remove_sidecars(schema::Job* job);
+
 // Gives each service with a `sidecar_service` its task and its port, and each exposed check its port and path. Sidecars
 // that the job came with are made anew. `job` is canonical, and stays so. Idempotent.
 void add_sidecars(schema::Job* job);

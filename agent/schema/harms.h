@@ -22,12 +22,13 @@ enum class HarmKind : uint8_t {
   kLoseManagement,
   kDrainOldNode,
   kTurnOffProtection,
+  kPruneMost,
 };
 
 // By HarmKind. Scripts name them, so a name never changes. tests/integration/security/harms.sh fails until it tries each.
-inline constexpr std::array<std::string_view, 10> kHarmNames{
-    "delete-data",      "delete-backups", "replace-project", "share-name",     "move-secrets",
-    "take-over-target", "lose-quorum",    "lose-management", "drain-old-node", "turn-off-protection",
+inline constexpr std::array<std::string_view, 11> kHarmNames{
+    "delete-data", "delete-backups",  "replace-project", "share-name",          "move-secrets", "take-over-target",
+    "lose-quorum", "lose-management", "drain-old-node",  "turn-off-protection", "prune-most",
 };
 
 constexpr std::string_view harm_name(HarmKind kind) { return kHarmNames[static_cast<size_t>(kind)]; }

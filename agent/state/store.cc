@@ -163,6 +163,12 @@ Snapshot Store::snapshot() {
   return current_;
 }
 
+std::unique_ptr<Store> Store::fork() {
+  auto other = std::make_unique<Store>(limits_);
+  other->install(writer_->fork());
+  return other;
+}
+
 bool Store::reclaim(size_t limit) {
   retired_->collect(writer_->reclaimer());
   return writer_->reclaimer().step(limit) > 0;

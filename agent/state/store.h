@@ -66,6 +66,10 @@ class Store {
   // The state after the last apply. O(1); between two applies the same snapshot is handed out.
   Snapshot snapshot();
 
+  // A second state that begins as this one is now, for trying commands out. The two share their rows, so the fork
+  // belongs to this thread too, and must outlive its own snapshots.
+  std::unique_ptr<Store> fork();
+
   WatchHub& watches() { return watches_; }
 
   // Frees up to `limit` rows and tree nodes that only dropped snapshots held. apply() frees some on its own; call this

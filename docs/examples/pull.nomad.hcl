@@ -1,4 +1,5 @@
 # Applies a repository's folder every five minutes. The node needs git, and steppe in /usr.
+# The token needs the policy that `steppe cluster plan` prints.
 # Whoever may submit jobs in its namespace can read the token, so give it a namespace that only administrators use:
 #
 #   steppe namespace apply ops

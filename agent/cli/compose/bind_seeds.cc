@@ -234,13 +234,17 @@ io::Task<Result<>> BindSeeds::plan_bind(Planned& planned) {
   const Bind& bind = planned.bind;
   const std::optional<schema::ContentBlob> stored = planned.stored;
   seeds::LocalSeed local;
-  if (is_named("seed", bind)) {
+
+  // A cluster's folder gives its flags each time. They act once, and again when a file changes.
+  const bool is_repeated = stored && context_.command().starts_with("cluster ");
+  if (is_named("seed", bind) && !is_repeated) {
     if (ProjectFiles().kind(bind.local_path) == compose::Files::Kind::kMissing)
       co_return Error(Code::kNotFound, "-seed needs it on this computer");
   } else if (stored) {
     STEPPE_CO_TRY(local.seed, co_await read_seed(context_, *stored));
   }
 
+  const seeds::OnConflict last_choice = is_repeated ? local.seed.on_conflict : seeds::OnConflict::kStop;
   STEPPE_CO_TRY(const bool is_wanted, co_await wants_files(bind, local.seed));
   if (is_wanted) {
     // A folder that came from a Docker host may belong to a container's user.
@@ -262,7 +266,7 @@ io::Task<Result<>> BindSeeds::plan_bind(Planned& planned) {
                            : is_named("keep", bind)    ? seeds::OnConflict::kKeep
                                                        : seeds::OnConflict::kStop;
   const bool differs = local.changed > 0 || (is_named("delete", bind) && !local.missing.empty()) ||
-                       local.seed.on_conflict != seeds::OnConflict::kStop;
+                       (local.seed.on_conflict != seeds::OnConflict::kStop && local.seed.on_conflict != last_choice);
   if (!differs || local.seed.entries.empty()) co_return Result<>();
 
   STEPPE_CO_TRY(SeedUpload upload, SeedUpload::of(std::move(local), context_.environment()));

@@ -152,7 +152,6 @@ Result<> ProjectLaunch::translate() {
   compose::add_type_and_counts(whole);
   STEPPE_TRY_VOID(choose_groups(whole));
   STEPPE_TRY(*request_.mutable_job(), combine(std::move(whole)));
-  if (scope_.adjust_job) scope_.adjust_job(*request_.mutable_job());
   STEPPE_TRY(artifacts_, read_local_artifacts(context_.environment(), flags_, project_.directory + "/compose",
                                               *request_.mutable_job()));
 
@@ -167,7 +166,8 @@ Result<> ProjectLaunch::translate() {
 std::vector<compose::Build> ProjectLaunch::due_builds() const {
   std::vector<compose::Build> builds = translation_.builds;
   std::erase_if(builds, [&](const compose::Build& build) {
-    const bool is_kept = scope_.keeps_running && !flags_.on("build") && options_.image_digests.contains(build.name);
+    const bool may_stay = (scope_.keeps_running && !flags_.on("build")) || scope_.kept_builds.contains(build.name);
+    const bool is_kept = may_stay && options_.image_digests.contains(build.name);
     return flags_.on("no-build") || is_kept || (is_partial() && !runs_build(job(), chosen_, build));
   });
   return builds;
@@ -268,7 +268,7 @@ io::Task<Result<LaunchPreview>> ProjectLaunch::preview() {
   if (!options_.item_names.empty()) STEPPE_CO_TRY_VOID(translate());
 
   out.job = job();
-  for (const compose::Build& build : due_builds()) out.built_services.push_back(build.service);
+  out.origin = origin_of(project_).comment();
   out.notes = notes();
   out.losses = losses();
   STEPPE_CO_TRY(out.harms, co_await harms_of_new_type());
@@ -350,7 +350,10 @@ io::Task<Result<>> ProjectLaunch::register_job() {
     STEPPE_CO_TRY_VOID(co_await context_.request("DELETE", project_path(project_.name), {}));
     STEPPE_CO_TRY_VOID(co_await await_stop(context_, before_, {}, std::nullopt));
     STEPPE_CO_TRY_VOID(co_await purge_project(context_, project_.name));
+    request_.set_job_modify_index(0);
   }
+  if (scope_.register_by) co_return co_await scope_.register_by(request_);
+
   STEPPE_CO_TRY_VOID(co_await context_.put_into("/v1/jobs", {}, request_, &reply_));
   (void)co_await pulled.store(context_);  // What stays is for a digest that the job no longer has.
   co_return Result<>();

@@ -25,7 +25,8 @@ struct LaunchScope {
   std::function<void(schema::TaskGroup&)> finish_one_off = {};
 
   bool keeps_images = false;  // as with -pull missing
-  std::function<void(schema::Job&)> adjust_job = {};  // after each translation
+  compose::Names kept_builds = {};  // by Build::name: the images that stay as they were built last
+  std::function<io::Task<Result<>>(const schema::JobRegisterRequest&)> register_by = {};  // in place of /v1/jobs
   std::optional<uint64_t> expected_index = {};  // of the present job; 0 if there is none
 };
 
@@ -33,7 +34,7 @@ struct LaunchPreview {
   schema::Job job;  // with the digests of the images that were built last
   std::vector<std::string> variables;  // the paths of all that it reads
   std::vector<std::string> changed_variables;
-  std::vector<std::string> built_services;
+  std::string origin;  // the first lines of its submission
   std::vector<std::string> notes;
   std::vector<std::string> losses;
   schema::Harms harms;  // only those that the servers cannot see in the job

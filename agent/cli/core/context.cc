@@ -67,7 +67,8 @@ constexpr int kMaxConsentRounds = 4;
 
 // Commands and routes that examine a cluster without a leader answer at once.
 bool waits_for_leader(std::string_view command, const http::Request& request) {
-  if (request.method != "GET" || command == "operator debug" || command == "operator api") return false;
+  const bool is_read = request.method == "GET" || request.path == "/v1/folder/plan";
+  if (!is_read || command == "operator debug" || command == "operator api") return false;
   return !request.path.starts_with("/v1/status/") && !request.path.starts_with("/v1/agent/");
 }
 

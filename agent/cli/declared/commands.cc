@@ -8,7 +8,8 @@
 #include "agent/cli/core/shared_flags.h"
 #include "agent/cli/declared/apply.h"
 #include "agent/cli/declared/export.h"
-#include "agent/cli/declared/prerequisites.h"
+#include "agent/cli/declared/git_commit.h"
+#include "agent/cli/declared/plan_text.h"
 #include "agent/cli/declared/saved_plan.h"
 #include "agent/cli/declared_jobs/kinds.h"
 #include "agent/cli/declared_kinds/kinds.h"
@@ -20,7 +21,7 @@ namespace declared {
 namespace {
 
 constexpr std::string_view kOneFolder = "This command takes one argument: <folder>";
-constexpr int kExitDrift = 2;
+constexpr int kExitDrift = 2, kExitIncomplete = 2;
 
 std::vector<Kind> all_kinds() {
   std::vector<Kind> kinds = cluster_kinds();
@@ -39,39 +40,12 @@ struct Review {
   Prerequisites missing = {};
 
   io::Task<Result<>> prepare(const Flags& flags, Pruning pruning) {
-    Context& context = session.context;
-    STEPPE_CO_TRY(Folder folder, Folder::open(flags.words()[0]));
-    STEPPE_CO_TRY(declarations.folder_name, folder_name(folder));
-    STEPPE_CO_TRY(declarations.objects, read_objects(context, kinds, folder));
-
-    const Result<bool> reached = co_await has_management_token(context);
-    if (!reached.ok() && reached.error().code() == Code::kNotFound) {
-      co_return Error(Code::kUnsupported, std::format("the agent at {} is no Steppe: check -address and NOMAD_ADDR",
-                                                      context.options().address));
-    }
-    if (!reached.ok()) co_return reached.error();
-    STEPPE_CO_TRY_VOID(co_await choose_record_space(session, flags, declarations.folder_name));
-    const std::set<std::string> others = co_await Record::other_spaces(session, declarations.folder_name);
-    for (const std::string& space : others) {
-      context.ui().warn(
-          std::format("A folder of this name also has a record in the namespace {0}. What that one made is pruned only "
-                      "with -namespace {0}.",
-                      space));
-    }
-
+    session.options.set_retry(flags.on("retry"));
+    session.options.set_adopt(flags.on("adopt"));
+    STEPPE_CO_TRY(declarations, co_await read_declarations(session, kinds, flags.words()[0]));
     STEPPE_CO_TRY(plan, co_await make_plan(session, kinds, declarations, pruning));
-    STEPPE_CO_TRY(missing, co_await check_prerequisites(session, plan, declarations));
+    missing = prerequisites_of(session, plan);
     co_return Result<>();
-  }
-
-  void show() const {
-    Ui& ui = session.context.ui();
-    show_steps(ui, plan);
-    show_missing_variables(session.context, missing);
-
-    if (!missing.rights.empty()) ui.line(ui.bold("Rights that this token lacks to apply the folder:"));
-    for (const std::string& right : missing.rights) ui.line("    " + printable(right));
-    ui.line(summary_of(plan));
   }
 
   // Prints the command's last lines, and returns `status`.
@@ -87,7 +61,11 @@ struct Review {
       return {Code::kNotFound,
               "Tasks would wait for the missing variables: store them first, or give -allow-missing-variables."};
     }
-    if (flags.on("adopt") && declarations.folder_name.empty())
+    if (!missing.obstacles.empty() && !flags.on("allow-missing-variables")) {
+      return {Code::kInvalid,
+              "Jobs that run would get versions that find no node: correct them, or give -allow-missing-variables."};
+    }
+    if (flags.on("adopt") && session.options.folder().empty())
       return {Code::kInvalid, "-adopt needs a name: add folder { name = \"NAME\" } to cluster.hcl."};
     return {};
   }
@@ -118,8 +96,9 @@ io::Task<int> cluster_export(Context& context, const Flags& flags) {
     co_return misused(context, "An export has all namespaces: leave out -namespace");
 
   const std::vector<Kind> kinds = all_kinds();
-  const Result<> done = co_await export_cluster(context, kinds, flags.words()[0], flags.list("public"));
-  co_return done.ok() ? 0 : fail(context, "exporting the cluster", done.error());
+  const Result<bool> is_complete = co_await export_cluster(context, kinds, flags.words()[0], flags.list("public"));
+  if (!is_complete.ok()) co_return fail(context, "exporting the cluster", is_complete.error());
+  co_return *is_complete ? 0 : kExitIncomplete;
 }
 
 io::Task<int> cluster_plan(Context& context, const Flags& flags) {
@@ -127,16 +106,19 @@ io::Task<int> cluster_plan(Context& context, const Flags& flags) {
   const Pruning pruning = flags.on("prune") ? Pruning::kOn : Pruning::kOff;
 
   Review review{.session = {context}};
-  const Result<> prepared = co_await review.prepare(flags, pruning);
+  Result<> prepared = co_await review.prepare(flags, pruning);
+  if (prepared.ok()) prepared = co_await add_failures(review.session, review.plan);
   if (!prepared.ok()) co_return review.finish(refuse(context, "Error planning the folder:", prepared.error()));
-  review.show();
+  show_policy(context.ui(), review.plan);
+  show_plan(context, review.plan, review.missing);
   if (const schema::Harms harms = review.plan.harms(); !harms.empty()) context.ui().line(describe_harms(harms));
 
   if (flags.given("out")) {
-    const Result<> written = write_saved_plan(flags.text("out"), SavedPlan::text_of(review.plan, pruning));
+    const std::string text = SavedPlan::text_of(review.session, review.plan, pruning);
+    const Result<> written = write_saved_plan(flags.text("out"), text);
     if (!written.ok()) co_return fail(context, "saving the plan", written.error());
   }
-  co_return review.finish(review.plan.has_changes() ? kExitDrift : 0);
+  co_return review.finish(review.plan.has_changes() || review.plan.failures() > 0 ? kExitDrift : 0);
 }
 
 io::Task<Result<>> review_for_apply(Review& review, const Flags& flags) {
@@ -150,24 +132,31 @@ io::Task<Result<>> review_for_apply(Review& review, const Flags& flags) {
     saved = std::move(read);
   }
 
+  review.session.options.set_records_outcomes(true);
   STEPPE_CO_TRY_VOID(co_await review.prepare(flags, pruning));
-  review.show();
-  if (saved) STEPPE_CO_TRY_VOID(saved->covers(review.plan));
+  show_plan(review.session.context, review.plan, review.missing);
+  if (saved) STEPPE_CO_TRY_VOID(saved->covers(review.session, review.plan));
   STEPPE_CO_TRY_VOID(review.check_applicable(flags));
   co_return co_await agree_to(review.session.context, review.plan.harms());
 }
 
 io::Task<int> carry_out(Review& review, const Flags& flags, Duration timeout) {
   Context& context = review.session.context;
-  if (flags.on("adopt")) adopt_objects(review.plan);
-  const Result<> applied = co_await apply_plan(review.session, review.plan);
+  if (review.plan.has_changes()) {
+    std::string commit = co_await git_commit_of(context, flags.words()[0]);
+    review.session.options.set_commit(std::move(commit));
+  }
+
+  const Result<> applied = co_await apply_plan(review.session, review.declarations, review.plan);
   if (!applied.ok())
     co_return refuse(context, "Error applying the folder. The next apply continues here:", applied.error());
-  if (flags.on("detach")) co_return 0;
 
-  const Result<> healthy = co_await await_health(review.session, review.plan, timeout);
+  const std::optional<Duration> patience = flags.on("detach") ? std::nullopt : std::optional(timeout);
+  const Result<> healthy = co_await await_health(review.session, review.plan, patience);
   if (!healthy.ok()) co_return refuse(context, "The folder is applied, but not healthy:", healthy.error());
-  context.ui().line(context.ui().green("The folder is applied and healthy."));
+
+  const char* part = review.plan.unseen() > 0 ? "What this token sees of the folder" : "The folder";
+  if (patience) context.ui().line(context.ui().green(std::format("{} is applied and healthy.", part)));
   co_return 0;
 }
 
@@ -194,13 +183,15 @@ io::Task<int> cluster_apply(Context& context, const Flags& flags) {
 std::vector<Command> declared_commands() {
   const Spec prune{"prune", kSwitch, "also remove what this folder made and no longer declares"};
   const std::vector<Spec> plan{prune, {"out", kText, "save the plan to this file, for `cluster apply -plan`"}};
-  const std::vector<Spec> apply{prune,
-                                {"plan", kText, "stop if an object has changed since this saved plan"},
-                                {"adopt", kSwitch, "count the declared objects that exist as made by this folder"},
-                                {"allow-missing-variables", kSwitch, "also submit jobs that would wait for a variable"},
-                                {"timeout", kText, "how long to wait for health (default 15m)"},
-                                {"detach", kSwitch, "do not wait for health"},
-                                kConsent};
+  const std::vector<Spec> apply{
+      prune,
+      {"plan", kText, "stop if an object has changed since this saved plan"},
+      {"adopt", kSwitch, "count the declared objects that exist as made by this folder"},
+      {"allow-missing-variables", kSwitch, "also submit jobs that would wait for a variable or a node"},
+      {"retry", kSwitch, "submit failed and reverted versions again"},
+      {"timeout", kText, "how long to wait for health (default 15m)"},
+      {"detach", kSwitch, "do not wait for health"},
+      kConsent};
   const Spec shown{"public", kList, "write the values of inputs that match NAME or JOB/NAME; takes *, may be repeated"};
 
   return {{"cluster apply", "<folder>", "make the cluster match a folder, and wait until it is healthy", apply,

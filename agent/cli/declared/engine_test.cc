@@ -1,4 +1,5 @@
-// The engine with two kinds whose objects are in memory, against an agent that has only variables.
+// The engine with two kinds whose objects are in memory, against an agent that keeps only the record.
+// agent/folders tests the real one.
 #include <gtest/gtest.h>
 
 #include <format>
@@ -7,9 +8,10 @@
 #include "agent/cli/declared/apply.h"
 #include "agent/cli/declared/saved_plan.h"
 #include "agent/cli/declared_base/difference.h"
+#include "agent/cli/declared_base/own_files.h"
+#include "agent/cli/declared_base/servers.h"
 #include "agent/http/server.h"
 #include "agent/schema/codec.h"
-#include "agent/schema/tenancy.pb.h"
 #include "init/base/text.h"
 #include "init/io/epoll_loop.h"
 #include "init/io/posix_net.h"
@@ -22,7 +24,8 @@ using Names = std::vector<std::string>;
 // A kind's functions take no state of their own.
 struct MemoryCluster {
   std::map<Key, Object> objects;
-  std::map<std::string, schema::Variable> variables;
+  std::map<Key, schema::FolderHolding> record;
+  std::set<Key> hidden;
   uint64_t index = 0;
   Names writes;
   int writes_left = INT32_MAX;  // The last one takes effect, and its answer is lost.
@@ -62,43 +65,48 @@ struct MemoryKind {
   }
 };
 
-http::Response answer_about_variables(const http::Request& request) {
+http::Response answer_about_record(const http::Request& request) {
   if (memory.writes_left == 0) return http::Response::text(500, "cut");
-  if (request.path == "/v1/vars") {
-    Names all;
-    for (const auto& [path, variable] : memory.variables) all.push_back(std::format(R"({{"Path":"{}"}})", path));
-    return http::Response::json("[" + join(all, ",") + "]");
-  }
+  schema::FolderRequest asked;
+  EXPECT_TRUE(schema::read_json(request.body, &asked).ok());
 
-  schema::Variable& variable = memory.variables[request.path.substr(std::string_view("/v1/var/").size())];
-  if (request.method == "PUT") {
-    if (request.query.value("cas") != std::to_string(variable.modify_index())) return http::Response::text(409, "");
-    EXPECT_LT(request.body.size(), 64U << 10);
-    EXPECT_TRUE(schema::read_json(request.body, &variable).ok());
-    variable.set_modify_index(++memory.index);
-    if (--memory.writes_left == 0) return http::Response::text(500, "cut");
+  schema::FolderReply reply;
+  for (const schema::FolderObject& object : asked.objects()) {
+    const Key key = key_of(object.key());
+    schema::FolderVerdict& verdict = *reply.add_verdicts();
+    *verdict.mutable_key() = object.key();
+    verdict.set_state(memory.hidden.contains(key) ? "hidden" : "");
+    verdict.set_may_record(true);
+    verdict.set_is_recorded(memory.record.contains(key));
+
+    if (object.action() == "create") memory.record[key].set_made(true);
+    if (object.action() == "keep") memory.record[key].set_created_at(object.index());
+    if (object.action() == "forget") memory.record.erase(key);
   }
-  return http::Response::json(schema::write_json(variable));
+  if (request.path.ends_with("/apply") && --memory.writes_left == 0) return http::Response::text(500, "cut");
+  return http::Response::json(schema::write_json(reply));
 }
 
-io::Task<void> serve_variables(http::Request& request, http::ResponseWriter& writer) {
-  (void)co_await writer.send(answer_about_variables(request));
+io::Task<void> serve_record(http::Request& request, http::ResponseWriter& writer) {
+  (void)co_await writer.send(answer_about_record(request));
 }
 
 Key thing(const std::string& name) { return {"thing", "", name}; }
 
-Declarations folder_of(const Names& things, const std::string& name = "site") {
-  Declarations folder{name, {}};
+Declarations folder_of(const Names& things) {
+  Declarations folder;
   for (const std::string& one : things) folder.objects[thing(one)] = {.name = one, .fields = {{"value", "1"}}};
   return folder;
 }
+
+using Between = std::function<void(Session&, Plan&)>;
 
 class FolderEngine : public testing::Test {
  protected:
   FolderEngine() { memory = {}; }
 
   // Applies with -prune, and returns the error's text. `between` runs after the plan.
-  std::string apply(const Declarations& folder, const std::function<void(Plan&)>& between = {}) {
+  std::string apply(const Declarations& folder, const Between& between = {}) {
     memory.writes.clear();
     io::start_root(*loop_, drive(folder, between), [this] { loop_->stop(); });
     loop_->run();
@@ -108,17 +116,18 @@ class FolderEngine : public testing::Test {
   std::vector<Kind> kinds_{MemoryKind<0>::kind(), MemoryKind<1>::kind()};
 
  private:
-  io::Task<Result<>> plan_and_apply(Context& context, const Declarations& folder,
-                                    const std::function<void(Plan&)>& between) {
+  io::Task<Result<>> plan_and_apply(Context& context, Declarations folder, const Between& between) {
     STEPPE_CO_TRY_VOID(context.configure({}));
     Session session{context};
+    session.options.set_folder("site");
+    folder.record = memory.record;
     STEPPE_CO_TRY(Plan plan, co_await make_plan(session, kinds_, folder, Pruning::kOn));
-    if (between) between(plan);
-    co_return co_await apply_plan(session, plan);
+    if (between) between(session, plan);
+    co_return co_await apply_plan(session, folder, plan);
   }
 
-  io::Task<void> drive(const Declarations& folder, const std::function<void(Plan&)>& between) {
-    http::Server server(*loop_, io::system_rng(), {}, {}, serve_variables);
+  io::Task<void> drive(const Declarations& folder, const Between& between) {
+    http::Server server(*loop_, io::system_rng(), {}, {}, serve_record);
     auto listener = network_->listen(io::Address::parse("127.0.0.1:0").value()).value();
     const std::string address = std::format("http://127.0.0.1:{}", listener->local().port);
     server.serve(std::move(listener));
@@ -153,17 +162,33 @@ TEST_F(FolderEngine, WritesInOrderAndPrunesInReverseWhatNothingNeeds) {
   EXPECT_EQ(memory.writes, (Names{"+b", "-a", "-z"}));
 }
 
-TEST_F(FolderEngine, PrunesOnlyWhatItMadeOrAdopted) {
+TEST_F(FolderEngine, PrunesOnlyWhatItMade) {
   memory.put(thing("found"), "0");
-  ASSERT_EQ(apply(folder_of({"found", "own", "remade", "moved", "kept"})), "");
+  ASSERT_EQ(apply(folder_of({"found", "own", "remade", "moved", "doubted", "kept"})), "");
   memory.objects.erase(thing("remade"));
   memory.put(thing("remade"), "1");
-  ASSERT_EQ(apply(folder_of({"moved", "theirs"}, "other"), adopt_objects), "");
+  memory.record[thing("moved")].set_is_shared(true);
+  memory.record[thing("doubted")].set_doubted_in("team");
 
   EXPECT_EQ(apply(folder_of({"kept"})), "");
   EXPECT_EQ(memory.writes, Names{"-own"});
-  EXPECT_EQ(apply(folder_of({"theirs"}, "other")), "");
-  EXPECT_EQ(memory.writes, Names{"-moved"});
+  EXPECT_EQ(memory.record.size(), 2U);
+}
+
+TEST_F(FolderEngine, PruningMostOfAKindIsAHarm) {
+  std::string harm;
+  const auto read_harm = [&](Session&, Plan& plan) { harm = plan.harms().empty() ? "" : plan.harms()[0].id(); };
+  ASSERT_EQ(apply(folder_of({"a", "b", "c", "d", "e", "f"})), "");
+  apply(folder_of({"a", "b", "c"}), read_harm);
+  EXPECT_EQ(harm, "");
+  apply(folder_of({"a"}), read_harm);
+  EXPECT_EQ(harm, "prune-most:thing");
+}
+
+TEST_F(FolderEngine, GoesOnWithoutWhatTheTokenCannotSee) {
+  memory.hidden.insert(thing("a"));
+  EXPECT_EQ(apply(folder_of({"a", "b"}), [](Session&, Plan& plan) { EXPECT_EQ(plan.unseen(), 1U); }), "");
+  EXPECT_EQ(memory.writes, Names{"+b"});
 }
 
 TEST_F(FolderEngine, SparesAllForAnEmptyFolderOrAKindThatIsNeverPruned) {
@@ -175,18 +200,13 @@ TEST_F(FolderEngine, SparesAllForAnEmptyFolderOrAKindThatIsNeverPruned) {
 }
 
 TEST_F(FolderEngine, StopsAtAnObjectThatChangedSinceThePlanAndDoesNotClaimIt) {
-  const std::string error = apply(folder_of({"a", "b", "c"}), [](Plan&) { memory.put(thing("b"), "theirs"); });
+  const std::string error =
+      apply(folder_of({"a", "b", "c"}), [](Session&, Plan&) { memory.put(thing("b"), "theirs"); });
   EXPECT_EQ(error, "thing \"b\": it was changed in the cluster since the plan");
   EXPECT_EQ(memory.writes, Names{"+a"});
 
   EXPECT_EQ(apply(folder_of({"a"})), "");
   EXPECT_EQ(memory.writes, Names());
-}
-
-TEST_F(FolderEngine, StopsWhenAnotherApplyWritesTheRecord) {
-  const auto race = [](Plan&) { memory.variables["steppe/folders/site/0"].set_modify_index(9); };
-  EXPECT_TRUE(apply(folder_of({"a"}), race).contains("another apply"));
-  EXPECT_TRUE(memory.objects.empty());
 }
 
 TEST_F(FolderEngine, KnowsAllThatItMadeAfterACutAtAnyWrite) {
@@ -200,38 +220,14 @@ TEST_F(FolderEngine, KnowsAllThatItMadeAfterACutAtAnyWrite) {
   }
 }
 
-TEST_F(FolderEngine, SplitsALargeRecord) {
-  Names many(300, std::string(250, 'x'));
-  for (size_t i = 0; i < many.size(); ++i) many[i] += std::to_string(i);
-  ASSERT_EQ(apply(folder_of(many)), "");
-  EXPECT_GT(memory.variables.size(), 1U);
-
-  EXPECT_EQ(apply(folder_of({"a"})), "");
-  EXPECT_EQ(memory.objects.size(), 1U);
-}
-
-TEST_F(FolderEngine, ReadsTheFirstFormatAndKeepsKindsThatItDoesNotKnow) {
-  schema::Variable& page = memory.variables["steppe/folders/site/0"];
-  const std::string stored = read_input_file("tests/data/folder-record-1.json", Bytes::kib(4), Input::kText).value();
-  ASSERT_TRUE(schema::read_json(stored, &page).ok());
-  const std::string lines = page.items().at("objects");
-
-  Record record;
-  ASSERT_EQ(apply(folder_of({"a"}), [&](Plan& plan) { record = plan.record; }), "");
-  EXPECT_EQ(record.entry({"job", "shop", "web/eu"}), (Record::Entry{true, 41, ""}));
-  EXPECT_EQ(record.entry({"job", "default", "migrate"}), (Record::Entry{false, 0, "5fb8c2e1"}));
-  EXPECT_TRUE(page.items().at("objects").starts_with(lines));
-
-  (*page.mutable_items())["format"] = "2";
-  EXPECT_TRUE(apply(folder_of({"b"})).contains("unknown format"));
-}
-
 TEST_F(FolderEngine, ASavedPlanCoversOnlyItsOwnChanges) {
   std::string saved;
-  ASSERT_EQ(apply(folder_of({"a"}), [&](Plan& plan) { saved = SavedPlan::text_of(plan, Pruning::kOn); }), "");
+  const auto save = [&](Session& session, Plan& plan) { saved = SavedPlan::text_of(session, plan, Pruning::kOn); };
+  ASSERT_EQ(apply(folder_of({"a"}), save), "");
   const auto is_covered = [&](const Names& things) {
     bool covered = false;
-    apply(folder_of(things), [&](Plan& plan) { covered = SavedPlan::parse(saved).value().covers(plan).ok(); });
+    apply(folder_of(things),
+          [&](Session& session, Plan& plan) { covered = SavedPlan::parse(saved)->covers(session, plan).ok(); });
     return covered;
   };
 
@@ -242,20 +238,43 @@ TEST_F(FolderEngine, ASavedPlanCoversOnlyItsOwnChanges) {
   EXPECT_FALSE(SavedPlan::parse(saved + "thing\tcut").ok());
 }
 
-TEST(FolderNames, AnyBytesSurviveALineAndStayInOneComponent) {
+TEST(FolderNames, AnyNameHasOneShortComponentThatIsFoundAgain) {
   SeededRng rng(1);
-  const auto draw = [&] {
-    std::string text(rng.below(6), ' ');
-    for (char& c : text) c = rng.chance(1, 2) ? "./%\t\n2F"[rng.below(7)] : static_cast<char>(rng.next());
-    return text;
-  };
-
+  const Names pieces{".", "/", "%", "\n", "2F", "a", "ё", "語", "\xff"};
   for (int i = 0; i < 5000; ++i) {
-    const Key key{draw(), draw(), draw()};
-    const Names values{draw()};
-    ASSERT_EQ(parse_keyed_lines(keyed_line(key, values), 1).value(), (KeyedLines{{key, values}}));
-    ASSERT_FALSE(file_name_of(key.name).contains('/') || file_name_of(key.name).starts_with('.'));
+    std::string name;
+    const size_t kinds = pieces.size() - rng.below(2);
+    for (size_t left = rng.below(rng.chance(1, 2) ? 6 : 200); left > 0; --left) name += pieces[rng.below(kinds)];
+
+    const std::string file = file_name_of(name);
+    ASSERT_FALSE(file.contains('/') || file.starts_with('.') || file.size() > 210) << file;
+    ASSERT_TRUE(name.size() > 60 || name_of_file(file) == name) << file;
+    if (is_utf8(name) && !name.contains('\n')) ASSERT_EQ(file_name_of(name_of_file(file)), file);
   }
+  EXPECT_EQ(file_name_of("отчёт/1"), "отчёт%2F1");
+}
+
+TEST(FolderFiles, OtherToolsFilesAreKnownByTheirContent) {
+  struct Case {
+    const char *path, *text;
+    bool is_ours;
+  };
+  const Case cases[] = {
+      {"jobs/a/b/web.hcl", "# ours\r\nvariable \"x\" {}\r\n  job web {}", true},
+      {"jobs/web.hcl", "locals {\njob \"web\" {", true},
+      {"jobs/web.nomad.hcl", "", true},
+      {"jobs/web.json", R"({"Job": {"TaskGroups": []}})", true},
+      {"jobs/db/volume.nomad.hcl", "type = \"csi\"", false},
+      {"jobs/pack/metadata.hcl", "app {}\npack {}", false},
+      {"jobs/dashboard.json", R"({"job": "node", "panels": [)", false},
+      {"policies/ops.hcl", "nodes {}", true},
+      {"policies/ops.hcl", "namespace \"a\" {\nvariables {\npath \"*\" {}", true},
+      {"policies/vault.hcl", "path \"secret/*\" { capabilities = [\"read\"] }", false},
+      {"policies/consul.hcl", "node \"a\" {}\nservice_prefix \"\" {}", false},
+      {"volumes/data.hcl", "type = \"host", true},
+      {"volumes/terragrunt.hcl", "include {}", false},
+  };
+  for (const Case& one : cases) EXPECT_EQ(is_declaration(one.path, one.text), one.is_ours) << one.path << one.text;
 }
 
 TEST(FieldDifference, ShowsValuesAndTheChangedLinesOfTexts) {

@@ -6,8 +6,7 @@
 #include <tuple>
 
 #include "agent/cli/core/command.h"
-#include "agent/cli/declared/prerequisites.h"
-#include "agent/cli/declared/record.h"
+#include "agent/cli/declared_base/servers.h"
 #include "agent/cli/declared_kinds/kinds.h"
 #include "agent/schema/tenancy.pb.h"
 #include "init/base/text.h"
@@ -22,11 +21,10 @@ Result<> check_export_target(const std::string& root) {
   if (!root.empty() && io::kind_of_path(root) == io::PathKind::kMissing) return {};
 
   STEPPE_TRY(const Folder folder, Folder::open(root));
-  const std::vector<std::string> present = folder.unread_declarations();
-  if (present.empty()) return {};
+  if (folder.files().empty()) return {};
   return {Code::kExists,
           std::format("{} exists, and an export replaces nothing: name a new folder, and compare the two",
-                      folder.full_path(present.front()))};
+                      folder.full_path(*folder.files().begin()))};
 }
 
 io::Task<void> name_variables(Context& context, Export& out) {
@@ -36,7 +34,7 @@ io::Task<void> name_variables(Context& context, Export& out) {
 
   std::vector<std::string> names;
   for (const schema::Variable& variable : reply.variables()) {
-    if (variable.path().starts_with(kRecordPrefix) || variable.path().starts_with("steppe/sent/")) continue;
+    if (variable.path().starts_with("steppe/folders/") || variable.path().starts_with("steppe/sent/")) continue;
     names.push_back(variable.path() + (variable.namespace_() == "default" ? "" : "@" + variable.namespace_()));
   }
   if (names.empty()) co_return;
@@ -48,10 +46,10 @@ io::Task<void> name_variables(Context& context, Export& out) {
   out.left_out.push_back(std::format("Variables, since they hold secrets: {}.", join(names, ", ")));
 }
 
-void leave_out_pruned(const Record& record, const Kind& kind, Objects& objects, Export& out) {
+void leave_out_pruned(const std::set<Key>& pruned, const Kind& kind, Objects& objects, Export& out) {
   std::erase_if(objects, [&](const Object& object) {
     const Key key{std::string(kind.name), object.space, object.name};
-    if (!record.is_pruned(key, object)) return false;
+    if (!pruned.contains(key)) return false;
 
     out.left_out.push_back(std::format("The {}, which was pruned.", describe(key)));
     return true;
@@ -65,10 +63,33 @@ Result<> create_exported_file(const std::filesystem::path& path, const std::stri
   return io::create_path(path, content);
 }
 
-// The folder's name is written last, so that an interrupted export cannot prune what it lacks.
-Result<> write_export(const std::filesystem::path& root, const Export& out) {
-  for (const auto& [path, content] : out.files) STEPPE_TRY_VOID(create_exported_file(root / path, content));
-  return create_exported_file(root / kSharedFile, join(out.blocks, "\n"));
+void write_files(const std::filesystem::path& root, Export& out) {
+  for (const auto& [path, content] : out.files) {
+    const Result<> created = create_exported_file(root / path, content);
+    if (created.ok()) continue;
+
+    out.left_out.push_back(std::format("{}, which could not be written: {}.", path, created.error().message()));
+    out.is_incomplete = true;
+  }
+}
+
+// Returns the records of all folders, or nothing for a Nomad.
+io::Task<Result<std::optional<schema::FolderReply>>> read_records(Session& session) {
+  session.options.set_folder("*");
+  const Result<schema::FolderReply> records = co_await ask_servers(session, "plan", {});
+  session.options.clear_folder();
+  if (records.ok()) co_return std::optional(*records);
+
+  const Error denied(Code::kDenied, "this needs a management token, since the lists of any other may be incomplete");
+  if (records.error().message().contains("Permission denied")) co_return denied;
+  if (records.error().code() != Code::kNotFound) co_return records.error();
+
+  STEPPE_CO_TRY(const http::Response rights, co_await session.context.exchange("GET", "/v1/acl/rights", {}));
+  if (rights.status != 404)
+    co_return Error(Code::kUnsupported, "the servers are older than this program: upgrade them");
+  STEPPE_CO_TRY(const http::Response tokens, co_await session.context.exchange("GET", "/v1/acl/tokens", {}));
+  if (tokens.status == 403) co_return denied;
+  co_return std::optional<schema::FolderReply>();
 }
 
 void show_sentences(Ui& ui, std::string_view title, const std::vector<std::string>& sentences) {
@@ -78,28 +99,19 @@ void show_sentences(Ui& ui, std::string_view title, const std::vector<std::strin
 
 }  // namespace
 
-io::Task<Result<>> export_cluster(Context& context, std::span<const Kind> kinds, std::string root,
-                                  std::vector<std::string> public_inputs) {
+io::Task<Result<bool>> export_cluster(Context& context, std::span<const Kind> kinds, std::string root,
+                                      std::vector<std::string> public_inputs) {
   STEPPE_CO_TRY_VOID(check_export_target(root));
 
-  const Result<bool> sees_all = co_await has_management_token(context);
-  if (!sees_all.ok() && sees_all.error().code() != Code::kNotFound) co_return sees_all.error();
-  Session session{.context = context, .is_nomad = !sees_all.ok(), .public_inputs = std::move(public_inputs)};
-  bool is_denied = !sees_all.value_or(true);
-  if (session.is_nomad) {
-    STEPPE_CO_TRY(const http::Response tokens, co_await context.exchange("GET", "/v1/acl/tokens", {}));
-    is_denied = tokens.status == 403;
-  }
-  if (is_denied)
-    co_return Error(Code::kDenied, "this needs a management token, since the lists of any other may be incomplete");
+  Session session{.context = context, .public_inputs = std::move(public_inputs)};
+  STEPPE_CO_TRY(const std::optional<schema::FolderReply> records, co_await read_records(session));
+  session.is_nomad = !records;
 
   std::set<std::string> applied;
-  if (!session.is_nomad) {
-    STEPPE_CO_TRY(applied, co_await Record::folder_names(session));
-  }
-  std::vector<Record> records;
-  for (const std::string& name : applied) {
-    STEPPE_CO_TRY(records.emplace_back(), co_await Record::load(session, name));
+  std::set<Key> pruned;
+  for (const schema::FolderHolding& holding : (records ? *records : schema::FolderReply::default_instance()).record()) {
+    applied.insert(holding.folder());
+    if (holding.is_pruned()) pruned.insert(key_of(holding.key()));
   }
 
   Export out;
@@ -109,22 +121,23 @@ io::Task<Result<>> export_cluster(Context& context, std::span<const Kind> kinds,
     const std::string doing = std::format("read each {}", kind.name);
     STEPPE_CO_TRY(Objects objects, (co_await kind.list(session)).wrap(doing));
     std::ranges::sort(objects, {}, [](const Object& object) { return std::tie(object.space, object.name); });
-    for (const Record& record : records) leave_out_pruned(record, kind, objects, out);
+    leave_out_pruned(pruned, kind, objects, out);
     STEPPE_CO_TRY_VOID((co_await kind.write(session, objects, out)).wrap(doing));
   }
   co_await name_variables(context, out);
 
-  // Under the recorded name, -prune would stop a job that is left out.
-  const bool keeps_name = applied.size() == 1 && !out.lacks_job;
+  // Under the recorded name, -prune would stop a job that is left out. So an interrupted export has no name either.
+  write_files(root, out);
+  const bool keeps_name = applied.size() == 1 && !out.lacks_job && !out.is_incomplete;
   const std::string name = keeps_name ? *applied.begin() : std::format("cluster-{:012x}", context.rng().next() >> 16);
   out.blocks.insert(out.blocks.begin(), folder_block(name));
-  STEPPE_CO_TRY_VOID(write_export(root, out));
+  STEPPE_CO_TRY_VOID(create_exported_file(std::filesystem::path(root) / kSharedFile, join(out.blocks, "\n")));
 
   context.ui().line(std::format("Exported the {} at {} to {}: {} file{}.", session.is_nomad ? "Nomad" : "cluster",
                                 context.options().address, root, out.files.size() + 1, out.files.empty() ? "" : "s"));
   show_sentences(context.ui(), "Left out", out.left_out);
   show_sentences(context.ui(), "Notes", out.notes);
-  co_return Result<>();
+  co_return !out.is_incomplete;
 }
 
 }  // namespace steppe::cli::declared

@@ -7,8 +7,9 @@
 
 namespace steppe::cli::declared {
 
-// Reads a Steppe or a Nomad, writes its folder, and prints what was left out. kExists if `root` has declarations.
-io::Task<Result<>> export_cluster(Context& context, std::span<const Kind> kinds, std::string root,
-                                  std::vector<std::string> public_inputs);
+// Reads a Steppe or a Nomad, writes its folder, and prints what was left out. Returns false if that has a job which
+// could not be written. kExists if `root` has declarations.
+io::Task<Result<bool>> export_cluster(Context& context, std::span<const Kind> kinds, std::string root,
+                                      std::vector<std::string> public_inputs);
 
 }  // namespace steppe::cli::declared

@@ -5,18 +5,17 @@
 #include <string>
 #include <vector>
 
-#include "agent/cli/declared/record.h"
 #include "agent/cli/declared_base/kind.h"
 
 namespace steppe::cli::declared {
 
 struct Declarations {
-  std::string folder_name;  // "" without a `folder` block
   std::map<Key, Object> objects;
+  std::map<Key, schema::FolderHolding> record;  // as far as the token sees it
 };
 
-// kInvalid has the errors of all kinds.
-Result<std::map<Key, Object>> read_objects(Context& context, std::span<const Kind> kinds, Folder& folder);
+// Reads the folder and its record, and gives the session the folder's name. kInvalid has the errors of all kinds.
+io::Task<Result<Declarations>> read_declarations(Session& session, std::span<const Kind> kinds, std::string root);
 
 struct Step {
   const Kind* kind = nullptr;
@@ -26,11 +25,15 @@ struct Step {
 
 // Its steps point into `live`, into the declarations and into the table of kinds. It may be moved, and not copied.
 struct Plan {
-  Record record;
   std::map<Key, Object> live;
   std::vector<Step> steps;  // in the order in which they are applied
+  std::vector<Key> forgotten;  // Their entries end.
+  std::set<std::string> policy;  // the lines of the one that applies the folder
+  schema::Harms harms_of_pruning;
 
   size_t count(Action action) const;
+  size_t failures() const;
+  size_t unseen() const;
   schema::Harms harms() const;
   bool has_changes() const { return count(Action::kNone) != steps.size(); }
 };
@@ -44,7 +47,7 @@ io::Task<Result<Plan>> make_plan(Session& session, std::span<const Kind> kinds, 
 // Differs whenever somebody has written the object. `live` is null for one that is absent.
 std::string state_of(const Object* live);
 
-void show_steps(Ui& ui, const Plan& plan);
-std::string summary_of(const Plan& plan);
+// Asks whether the jobs that the plan leaves alone have failed.
+io::Task<Result<>> add_failures(Session& session, Plan& plan);
 
 }  // namespace steppe::cli::declared

@@ -8,20 +8,28 @@
 namespace steppe::cli::declared {
 namespace {
 
-constexpr std::string_view kPlanHeader = "steppe plan 1", kPruningPlanHeader = "steppe plan 1 prune";
+constexpr std::string_view kPlanHeader = "steppe plan 2", kPruningPlanHeader = "steppe plan 2 prune";
 
-std::string intent_of(const Change& change) {
+std::string id_of(const Key& key) { return digest_of({{"kind", key.kind}, {"space", key.space}, {"name", key.name}}); }
+
+std::string intent_of(const Session& session, const Step& step) {
+  const Change& change = step.change;
   if (change.action == Action::kNone) return "keep";
   if (change.action == Action::kRemove) return "remove";
-  return digest_of({{"fields", digest_of(change.wanted->fields)}, {"details", join(change.details, "\n")}});
+
+  // A weak secret could be guessed from the digest of its job. The details hide secrets, and show random values.
+  const schema::FolderObject& sent = session.sent.at(step.key);
+  Fields inputs(sent.inputs().begin(), sent.inputs().end());
+  inputs["job"] = sent.varies() ? "" : join(change.details, "\n");
+  return digest_of(inputs);
 }
 
 }  // namespace
 
-std::string SavedPlan::text_of(const Plan& plan, Pruning pruning) {
+std::string SavedPlan::text_of(const Session& session, const Plan& plan, Pruning pruning) {
   std::string text = std::format("{}\n", pruning == Pruning::kOn ? kPruningPlanHeader : kPlanHeader);
   for (const Step& step : plan.steps)
-    text += keyed_line(step.key, {state_of(step.change.live), intent_of(step.change)});
+    text += std::format("{} {} {}\n", id_of(step.key), state_of(step.change.live), intent_of(session, step));
   return text;
 }
 
@@ -32,21 +40,26 @@ Result<SavedPlan> SavedPlan::parse(std::string_view text) {
 
   SavedPlan plan;
   plan.pruning_ = header == kPruningPlanHeader ? Pruning::kOn : Pruning::kOff;
-  STEPPE_TRY(plan.steps_, parse_keyed_lines(text.substr(header.size()), 2));
+  for (const std::string_view line : split(text.substr(header.size()), '\n')) {
+    const std::vector<std::string_view> words = split(trim(line), ' ');
+    if (words.size() == 3) plan.steps_[std::string(words[0])] = {std::string(words[1]), std::string(words[2])};
+    else if (!trim(line).empty())
+      return {Code::kCorrupt, std::format("its entry {} is damaged", plan.steps_.size() + 1)};
+  }
   return plan;
 }
 
-Result<> SavedPlan::covers(const Plan& now) const {
+Result<> SavedPlan::covers(const Session& session, const Plan& now) const {
   std::vector<std::string> changed;
   for (const Step& step : now.steps) {
     if (step.change.action == Action::kNone) continue;
 
-    const auto saved = steps_.find(step.key);
+    const auto saved = steps_.find(id_of(step.key));
     const std::string what = describe(step.key);
     if (saved == steps_.end()) changed.push_back(what + " is not in the plan");
-    else if (saved->second[0] != state_of(step.change.live))
+    else if (saved->second.first != state_of(step.change.live))
       changed.push_back(what + " was changed in the cluster since the plan");
-    else if (saved->second[1] != intent_of(step.change))
+    else if (saved->second.second != intent_of(session, step))
       changed.push_back(what + " was changed in the folder or its variables since the plan");
   }
 

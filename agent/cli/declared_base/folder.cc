@@ -1,9 +1,11 @@
 #include "agent/cli/declared_base/folder.h"
 
 #include <algorithm>
-#include <cctype>
 #include <format>
 
+#include "agent/cli/core/ui.h"
+#include "agent/cli/declared_base/difference.h"
+#include "agent/cli/declared_base/own_files.h"
 #include "agent/lib/url/percent_encoding.h"
 #include "init/base/text.h"
 #include "init/io/path_file.h"
@@ -19,15 +21,6 @@ bool is_ignored(std::string_view name) {
   constexpr std::string_view kBackups[] = {"~", "#", ".bak", ".orig", ".rej", ".swp", ".tmp", ":Zone.Identifier"};
   return name.starts_with('.') ||
          std::ranges::any_of(kBackups, [&](std::string_view ending) { return name.ends_with(ending); });
-}
-
-// The root of a repository often has JSON and YAML of other tools.
-bool looks_like_declaration(std::string_view path) {
-  const std::string name = lower(path.substr(path.rfind('/') + 1));
-  if (name.contains(".hcl") || name.contains(".nomad")) return true;
-
-  const bool is_data = name.ends_with(".json") || name.ends_with(".yaml") || name.ends_with(".yml");
-  return is_data && (path.contains('/') || name.contains("compose") || name.starts_with("cluster."));
 }
 
 // `prefix` is empty or ends in a slash.
@@ -48,9 +41,20 @@ Result<> add_files(const std::string& root, const std::string& prefix, std::set<
     if (is_ignored(name)) continue;
 
     const io::PathKind kind = io::kind_of_path(directory + name);
-    if (kind == io::PathKind::kDirectory) STEPPE_TRY_VOID(add_files(root, prefix + name + "/", files));
-    else if (kind == io::PathKind::kFile) files.insert(prefix + name);
-    else return {Code::kInvalid, directory + name + " is a broken link, or no regular file: repair or remove it"};
+    const std::string path = prefix + name;
+    if (prefix.empty() && name != kSharedFile && !is_known_directory(name)) continue;
+
+    if (kind == io::PathKind::kDirectory) {
+      STEPPE_TRY_VOID(add_files(root, path + "/", files));
+    } else if (prefix.empty() || prefix.starts_with("compose/") || has_our_ending(name)) {
+      if (kind != io::PathKind::kFile)
+        return {Code::kInvalid, directory + name + " is a broken link, or no regular file: repair or remove it"};
+
+      // What cannot be read is an error of the kind that takes it.
+      const bool is_judged = !prefix.empty() && !prefix.starts_with("compose/");
+      const auto text = is_judged ? read_input_file(directory + name, kMaxDeclaration, Input::kText) : std::string();
+      if (!is_judged || !text.ok() || is_declaration(path, *text)) files.insert(path);
+    }
   }
   return {};
 }
@@ -77,27 +81,23 @@ std::vector<std::string> Folder::below(std::string_view directory, std::string_v
   return found;
 }
 
-Result<std::string> Folder::read(const std::string& path) {
-  return read_input_file(take(path), kMaxDeclaration, Input::kText);
+Result<std::string> Folder::read(const std::string& path) const {
+  return read_input_file(full_path(path), kMaxDeclaration, Input::kText);
 }
 
-Result<std::string> Folder::read_source(const std::string& path) {
-  return read_source_file(take(path), kMaxDeclaration);
-}
-
-std::string Folder::take(const std::string& path) {
-  taken_.insert(path);
-  return full_path(path);
+Result<std::string> Folder::read_source(const std::string& path) const {
+  return read_source_file(full_path(path), kMaxDeclaration);
 }
 
 std::string Folder::full_path(std::string_view path) const { return std::format("{}/{}", root_, path); }
 
-std::vector<std::string> Folder::unread_declarations() const {
-  std::vector<std::string> unread;
+std::set<std::string> Folder::directories() const {
+  std::set<std::string> names;
   for (const std::string& path : files_) {
-    if (!taken_.contains(path) && looks_like_declaration(path)) unread.push_back(path);
+    const std::vector<std::string_view> parts = split(path, '/');
+    if (parts.size() > 2 && (parts[0] == "jobs" || parts[0] == "compose")) names.insert(name_of_file(parts[1]));
   }
-  return unread;
+  return names;
 }
 
 bool is_compose_file(std::string_view name) {
@@ -106,7 +106,18 @@ bool is_compose_file(std::string_view name) {
 }
 
 std::string file_name_of(std::string_view name) {
-  std::string out = percent_encode(name, "-._");
+  // A file's name has at most 255 bytes, with its ending.
+  constexpr size_t kMaxWhole = 200, kKeptOfLong = 160;
+  const bool is_readable = is_utf8(name) && printable(name) == name;
+
+  std::string out, start;
+  for (const char c : name) {
+    const auto byte = static_cast<unsigned char>(c);
+    if ((byte & 0xC0) != 0x80 && out.size() <= kKeptOfLong) start = out;
+    out += byte >= 0x80 && is_readable ? std::string(1, c) : percent_encode({&c, 1}, "-._");
+  }
+
+  if (out.size() > kMaxWhole) out = std::format("{}-{:.12}", start, digest_of({{"", std::string(name)}}));
   if (out.ends_with('.')) out.replace(out.size() - 1, 1, "%2E");
   if (out.starts_with('.')) out.replace(0, 1, "%2E");
   return out;

@@ -15,7 +15,7 @@ namespace steppe::cli::declared {
 
 inline constexpr std::string_view kSharedFile = "cluster.hcl";
 
-// Kinds take their files from it. A file that looks like a declaration and that nobody took is an error.
+// Has the shared file, and those files of the known directories that are no other tool's.
 class Folder {
  public:
   // Passes over hidden files and editors' backups. Of a Compose project it lists only one file.
@@ -26,14 +26,13 @@ class Folder {
   // The files at any depth below `directory` whose names end in `suffix`, sorted.
   std::vector<std::string> below(std::string_view directory, std::string_view suffix) const;
 
-  // Takes the file and returns its content.
-  Result<std::string> read(const std::string& path);
-  Result<std::string> read_source(const std::string& path);  // by read_source_file()
-  // Takes the file and returns the path by which other code opens it.
-  std::string take(const std::string& path);
+  Result<std::string> read(const std::string& path) const;
+  Result<std::string> read_source(const std::string& path) const;  // by read_source_file()
   std::string full_path(std::string_view path) const;
 
-  std::vector<std::string> unread_declarations() const;
+  // The names of the directories in jobs/ and compose/. Those of jobs/ that are no namespaces only sort files.
+  std::set<std::string> directories() const;
+  std::set<std::string>& namespaces() { return namespaces_; }
 
   // Where the reader of kSharedFile keeps it, to parse it once.
   std::any& shared_file() { return shared_file_; }
@@ -41,7 +40,7 @@ class Folder {
  private:
   std::string root_;
   std::set<std::string> files_;
-  std::set<std::string> taken_;
+  std::set<std::string> namespaces_;
   std::any shared_file_;
 };
 
@@ -51,11 +50,13 @@ struct Export {
   std::vector<std::string> left_out;  // a sentence each
   std::vector<std::string> notes;  // anything else that the owner has to know or do
   bool lacks_job = false;
+  bool is_incomplete = false;  // It lacks a job that no flag would bring.
 };
 
 bool is_compose_file(std::string_view name);
 
-// A name as one component of a path: all but letters, digits, '-', '_' and an inner '.' becomes %XX.
+// A name as one component of a path. Of ASCII, all but letters, digits, '-', '_' and an inner '.' becomes %XX. A long
+// name is cut, and gets a digest. So name_of_file() may give another name, but one with the same file.
 std::string file_name_of(std::string_view name);
 std::string name_of_file(std::string_view component);
 

@@ -11,7 +11,7 @@
 #include "agent/cli/core/consent.h"
 #include "agent/cli/core/context.h"
 #include "agent/cli/declared_base/folder.h"
-#include "agent/schema/rpc.pb.h"
+#include "agent/schema/folders.pb.h"
 
 // What `cluster export`, `plan` and `apply` need to know about one kind of declaration. References that a kind's
 // functions take stay valid until their task has ended.
@@ -35,10 +35,15 @@ struct Key {
 };
 // `job "web" in namespace "shop"`, `policy "ops"`, `ingress`.
 std::string describe(const Key& key);
+// The servers compare, submit and await jobs. The other kinds are compared by their fields.
+inline bool is_job(const Key& key) { return key.kind == "job"; }
 
 // An object's canonical form, by the file's words, with defaults filled in. It is printed and digested, so it holds no
 // secret and nothing that changes by itself. A value of several lines is shown as a difference of lines.
 using Fields = std::map<std::string, std::string>;
+
+// The values of a job's input variables, or the lines of a project's .env.
+using Inputs = std::map<std::string, std::string>;
 
 // A declaration, read from the folder or from the cluster.
 struct Object {
@@ -52,16 +57,10 @@ struct Object {
   std::vector<Key> needs;  // from the folder: must be declared or exist. Its own namespace is implied.
   uint64_t index = 0;  // from the cluster: the modify index, or 0 if there is none that only writes raise
   uint64_t create_index = 0;  // from the cluster, if known: tells the folder's object from a later one of its name
-  bool runs_once = false;  // from the folder: the cluster collects it when it is done, and it is not made again
+  std::string_view sort = {};  // from the folder: what it is pruned as, if that is not its kind
 };
 using Objects = std::vector<Object>;
-
-// A request that a change will make, whose rights are checked beforehand. `path` is as on the wire.
-struct Call {
-  std::string method;
-  std::string path;
-  std::string space;
-};
+inline constexpr std::string_view kProjectSort = "Compose project";
 
 enum class Action : uint8_t { kNone, kCreate, kUpdate, kRemove };
 
@@ -74,11 +73,11 @@ struct Change {
   std::vector<std::string> effects;  // "reboots 3 machines: a, b, c"
   schema::Harms harms;  // which need consent
   std::vector<std::string> notes;  // shown also for kNone, and no drift
-  std::vector<Call> calls;
-  std::vector<std::string> lacks;  // missing rights that `calls` cannot express
-  std::vector<SecretRef> task_reads;  // what its tasks would wait for
+  std::vector<std::string> lacks;  // rights that the token needs for it
   std::vector<SecretRef> kept_secrets;  // those of `wanted->secrets` whose present values will do
   std::string kept_because;  // set to refuse a kRemove: "your token uses it"
+  std::string failure;  // why the declared version does not run. It is not sent again.
+  bool is_unseen = false;  // The token cannot compare it.
 
   const Object& object() const { return wanted != nullptr ? *wanted : *live; }
 };
@@ -88,10 +87,14 @@ struct Session {
   Context& context;
   bool is_nomad = false;  // only in an export
   std::vector<std::string> public_inputs = {};  // only in an export: the patterns of -public
+  schema::FolderRequest options = {};  // of each request to /v1/folder/
   std::map<Key, const Object*> declared = {};  // the whole folder
+  std::map<Key, schema::FolderObject> sent = {};  // the same as the servers have judged it
+  std::map<Key, schema::FolderVerdict> verdicts = {};
+  std::map<Key, Inputs> secret_inputs = {};
+  std::vector<schema::FolderObject> unsent = {};  // jobs to submit, and news for the record
   std::set<Key> to_create = {};  // declared, and absent when the plan was made
   std::set<Key> to_update = {};  // among the objects that are planned so far
-  std::string record_space = "steppe";  // has the folders' records
   std::vector<std::string> reminders = {};  // the last lines of a plan or an apply, also of one that fails
 };
 
@@ -105,6 +108,7 @@ struct Kind {
   std::string_view name;  // "namespace", "node pool", "job". Stored in records and plans: never rename one.
   Stage stage = Stage::kLast;
   bool in_nomad = false;
+  bool is_never_listed = false;  // by a plan, which uses `find`: the cluster may have many more than the folder
 
   // All that the cluster has. A plan asks only for kinds that the folder declares, needs or has made.
   io::Task<Result<Objects>> (*list)(Session&) = nullptr;
@@ -112,7 +116,7 @@ struct Kind {
   Result<Objects> (*read)(Context&, Folder&) = nullptr;
   // Adds the files of the listed objects, which come sorted. May pass over built-in ones.
   io::Task<Result<>> (*write)(Session&, const Objects&, Export&) = nullptr;
-  // Called for every change, also kNone, and changes nothing in the cluster. Fills in calls, effects and harms, and
+  // Called for every change, also kNone, and changes nothing in the cluster. Fills in effects and harms, and
   // may correct `action` and `details` where equal fields do not decide. An error stops the plan.
   io::Task<Result<>> (*plan)(Session&, Change&) = nullptr;
   // kCreate or kUpdate, by check-and-set on `live->index` where the API has it.
@@ -120,6 +124,8 @@ struct Kind {
 
   // The others may be null.
 
+  // Adds what the servers need to judge the object, or the folder's jobs beside it.
+  io::Task<Result<>> (*declare)(Session&, const Object& wanted, schema::FolderObject&) = nullptr;
   // Null: never pruned.
   io::Task<Result<>> (*remove)(Session&, const Change&) = nullptr;
   // Asked for each declared object after all writes, until it returns "". Else it returns what it waits for. An error

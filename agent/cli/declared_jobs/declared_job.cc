@@ -3,7 +3,10 @@
 #include <algorithm>
 #include <memory>
 
+#include "agent/lib/content_names/content_names.h"
 #include "agent/model/floating/floating_address.h"
+#include "agent/model/groups/project_tree.h"
+#include "agent/model/pinned_image.h"
 #include "agent/schema/rpc.pb.h"
 
 namespace steppe::cli::declared {
@@ -67,6 +70,22 @@ bool awaits_its_needs(const Session& session, const schema::Job& job) {
   return std::ranges::any_of(needs_of_job(job), [&](const Key& need) {
     return session.to_create.contains(need) || session.to_update.contains(need);
   });
+}
+
+std::vector<std::string> content_of(const schema::Job& job) {
+  std::set<std::string> sources;
+  for (const model::MountedSeed& seed : model::seeds_of(job)) sources.insert(seed.source);
+  for (const schema::TaskGroup& group : job.task_groups()) {
+    for (const schema::Task& task : group.tasks()) {
+      sources.insert(model::image_of(task));
+      for (const schema::TaskArtifact& artifact : task.artifacts()) sources.insert(artifact.getter_source());
+    }
+  }
+
+  std::erase_if(sources, [](const std::string& source) {
+    return !content::is_artifact_source(source) && !source.starts_with(content::pushed_repository(""));
+  });
+  return {sources.begin(), sources.end()};
 }
 
 }  // namespace steppe::cli::declared

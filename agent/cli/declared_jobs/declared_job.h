@@ -5,14 +5,12 @@
 #include <string>
 #include <vector>
 
-#include "agent/cli/compose/local_project.h"
+#include "agent/cli/compose/project_launch.h"
 #include "agent/cli/content/local_artifacts.h"
 #include "agent/cli/declared_base/kind.h"
 #include "agent/schema/job.pb.h"
 
 namespace steppe::cli::declared {
-
-using Inputs = std::map<std::string, std::string>;
 
 // A job or a Compose project of the folder. The plan completes it for the apply.
 struct DeclaredJob {
@@ -34,13 +32,14 @@ struct DeclaredJob {
   Inputs secrets;  // the values of `secret_inputs`
   bool is_parsed = false;  // with those values
   schema::Job job;
+  std::string steady_digest;  // of a job that has random values, with fixed ones in their place; else ""
   std::vector<LocalArtifact> artifacts;
   std::map<std::string, std::string> included;  // the digests of what file() has read, by absolute paths
   std::string warnings;
   compose::Project project;
   ProjectFiles project_files;
-
-  std::optional<schema::Job> stored;  // as the servers had it at the plan, or after the apply
+  std::vector<compose::Build> builds;
+  std::optional<LaunchPreview> preview;  // none while its namespace or pool is missing
 };
 
 DeclaredJob& job_of(const Object& wanted);
@@ -54,7 +53,10 @@ io::Task<Result<Objects>> list_jobs(Session& session);
 
 // The namespace, pool and addresses that the servers require for the job.
 std::vector<Key> needs_of_job(const schema::Job& job);
-// Whether this apply writes one of those first, so that the servers cannot judge the job yet.
+// Whether this apply writes one of those first. Only /v1/folder/plan can then judge the job.
 bool awaits_its_needs(const Session& session, const schema::Job& job);
+
+// The sources of the job's uploaded files, and its pushed images.
+std::vector<std::string> content_of(const schema::Job& job);
 
 }  // namespace steppe::cli::declared

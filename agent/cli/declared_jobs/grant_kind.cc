@@ -2,8 +2,8 @@
 
 #include "agent/cli/declared_blocks/block_writer.h"
 #include "agent/cli/declared_blocks/cluster_blocks.h"
+#include "agent/cli/declared_jobs/declared_job.h"
 #include "agent/cli/declared_jobs/kinds.h"
-#include "agent/cli/declared_jobs/secret_inputs.h"
 #include "agent/cli/declared_kinds/kinds.h"
 #include "agent/schema/rights.pb.h"
 
@@ -71,12 +71,9 @@ Result<DeclaredJob*> job_of_grant(const Session& session, const Object& grant) {
 
 io::Task<Result<>> plan_grant(Session& session, Change& change) {
   const Object& grant = change.object();
-  const bool is_removed = change.action == Action::kRemove;
-  change.calls.push_back({is_removed ? "DELETE" : "PUT", job_route(grant.name) + "/grants", grant.space});
-  if (is_removed) co_return Result<>();
+  if (change.action == Action::kRemove) co_return Result<>();
 
   STEPPE_CO_TRY(DeclaredJob* const declared, job_of_grant(session, grant));
-  STEPPE_CO_TRY_VOID(co_await parse_with_secrets(session.context, *declared));
   change.details = {"+ the keys and variables that the job's text reads"};
   if (!declared->is_parsed || awaits_its_needs(session, declared->job)) co_return Result<>();
 
@@ -85,7 +82,7 @@ io::Task<Result<>> plan_grant(Session& session, Change& change) {
   for (const std::string& clause : rights.withheld()) change.notes.push_back("declare a policy for this: " + clause);
   for (const schema::Intention& one : rights.intentions())
     change.notes.push_back(std::format("declare the intention {} => {}", one.source(), one.destination()));
-  change.lacks.assign(rights.refused().begin(), rights.refused().end());
+  change.lacks.insert(change.lacks.end(), rights.refused().begin(), rights.refused().end());
 
   // The rules follow from the job, whose digest a saved plan has. So they are shown as effects.
   if (rights.policies().empty()) change.action = Action::kNone;
@@ -110,6 +107,7 @@ io::Task<Result<>> revoke_grant(Session& session, const Change& change) {
 Kind grant_kind() {
   return {.name = "grant",
           .stage = Stage::kJobs,
+          .is_never_listed = true,
           .list = list_grants,
           .read = read_grants,
           .write = export_grants,

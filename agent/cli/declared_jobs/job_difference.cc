@@ -24,7 +24,8 @@ bool may_show(const std::string& field, const std::string& value, const Secrecy&
 // An upload keeps its digest, by which one sees that its files have changed.
 std::string hidden(const std::string& field, const std::string& value) {
   const Result<content::ArtifactName> upload = content::ArtifactName::parse(value);
-  return field == "GetterSource" && upload.ok() ? "the upload " + upload->digest : "(hidden)";
+  const bool is_source = field == "GetterSource" || field.ends_with("[seed][0][source]");
+  return is_source && upload.ok() ? "the upload " + upload->digest : "(hidden)";
 }
 
 template <class Diff>

@@ -5,7 +5,7 @@
 
 #include "agent/cli/declared_jobs/declared_job.h"
 
-// What a plan says about a job that changes. The jobs are comparable(). Pure.
+// What a plan says about a job that changes. The jobs are those of the servers' verdict. Pure.
 namespace steppe::cli::declared {
 
 struct Secrecy {

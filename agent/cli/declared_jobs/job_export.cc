@@ -6,20 +6,20 @@
 
 #include "agent/cli/declared_blocks/block_writer.h"
 #include "agent/cli/declared_blocks/cluster_blocks.h"
-#include "agent/cli/declared_jobs/job_comparison.h"
+#include "agent/cli/declared_jobs/export_comparison.h"
 #include "agent/cli/declared_jobs/job_files.h"
-#include "agent/cli/declared_jobs/job_plan.h"
 #include "agent/cli/declared_jobs/projects.h"
 #include "agent/cli/declared_jobs/secret_inputs.h"
 #include "agent/cli/declared_jobs/submitted_inputs.h"
 #include "agent/cli/ingress/deployed_ingress.h"
+#include "agent/compose/changes/written_job.h"
 #include "agent/compose/interpolation.h"
 #include "agent/ingress/ingress_job.h"
 #include "agent/lib/content_names/content_names.h"
 #include "agent/model/advice/command_line.h"
+#include "agent/model/connect.h"
 #include "agent/model/group_data.h"
 #include "agent/model/settings/job_settings.h"
-#include "agent/model/update_kind.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/rpc.pb.h"
 #include "init/base/text.h"
@@ -83,6 +83,11 @@ class JobExport {
               file_name_of(stored.id())) {}
 
   io::Task<Result<>> run() {
+    if (const Result<> runs = session_.is_nomad ? check_for_steppe(stored_) : Result<>(); !runs.ok()) {
+      leave_out("which Steppe cannot run: " + runs.error().message());
+      co_return Result<>();
+    }
+
     const bool is_project = !session_.is_nomad && stored_.meta().contains(job_settings::kCompose.key);
     bool is_written = false;
     if (is_project && !stored_.stop()) {
@@ -96,7 +101,10 @@ class JobExport {
                       what_, stem_, flag_for_all()));
       co_return Result<>();
     }
-    if (!is_written) STEPPE_CO_TRY_VOID(co_await write_job());
+    if (!is_written) {
+      STEPPE_CO_TRY(const bool has_file, co_await write_job());
+      if (!has_file) co_return Result<>();
+    }
 
     if (is_project && !is_written) {
       out_.left_out.push_back(
@@ -112,6 +120,11 @@ class JobExport {
   }
 
  private:
+  void leave_out(const std::string& why) {
+    out_.is_incomplete = true;
+    out_.left_out.push_back(std::format("The {}, {}", what_, why));
+  }
+
   std::string flag_for_all() const { return std::format("-public '{}/*'", stored_.id()); }
 
   DeclaredJob draft(DeclaredJob::Form form, std::string path, std::string text) const {
@@ -135,11 +148,10 @@ class JobExport {
     if (std::ranges::any_of(content_of(stored_), content::is_artifact_source)) co_return false;
     if (!parse_job(context_, declared).ok() || declared.name.id != stored_.id()) co_return false;
 
-    const Result<LaunchPreview> preview = co_await preview_project(context_, declared, NodeCheck::kSkip);
+    const Result<LaunchPreview> preview = co_await preview_project(context_, declared);
     if (!preview.ok() || !preview->changed_variables.empty()) co_return false;
-    declared.job = preview->job;
-    STEPPE_CO_TRY(const JobComparison compared, co_await compare_with_stored(context_, declared, stored_));
-    if (!compared.is_same) co_return false;
+    STEPPE_CO_TRY(const bool is_same, co_await gives_stored_job(session_, preview->job, stored_, out_.notes));
+    if (!is_same) co_return false;
 
     STEPPE_CO_TRY(const Inputs marked, co_await marked_inputs());
     for (const auto& [name, value] : source.env) {
@@ -161,35 +173,12 @@ class JobExport {
     STEPPE_CO_TRY_VOID(co_await context_.get_into(route, in_space(stored_.namespace_()), &history));
     for (const schema::Job& version : history.versions()) {
       STEPPE_CO_TRY(schema::JobSubmission earlier, co_await fetch_submission(context_, version));
-      if (earlier.source().empty()) continue;
-
-      is_text_outdated_ = !is_same_but_for_counts(version, stored_);
-      if (!is_text_outdated_) co_return earlier;
-      if (text.source().empty()) text = std::move(earlier);
+      if (!earlier.source().empty()) co_return earlier;
     }
     co_return text;
   }
 
-  io::Task<Result<bool>> gives_stored_job(DeclaredJob& declared) {
-    if (is_text_outdated_ || !parse_job(context_, declared).ok() || declared.name.id != stored_.id()) co_return false;
-    if (!session_.is_nomad) {
-      STEPPE_CO_TRY(const JobComparison compared, co_await compare_with_stored(context_, declared, stored_));
-      co_return compared.is_same;
-    }
-
-    // Nomad fills in other defaults, so its jobs cannot be compared.
-    const schema::Job written = comparable(declared.job);
-    for (const schema::TaskGroup& group : stored_.task_groups()) {
-      const schema::TaskGroup* in_text = model::find_group(written, group.name());
-      if (in_text == nullptr) co_return false;
-      if (in_text->count() == group.count()) continue;
-      out_.notes.push_back(std::format("Group \"{}\" of the {} is scaled to {}, and starts with its file's {}.",
-                                       group.name(), what_, group.count(), in_text->count()));
-    }
-    co_return true;
-  }
-
-  io::Task<Result<>> write_job() {
+  io::Task<Result<bool>> write_job() {
     STEPPE_CO_TRY(const schema::JobSubmission text, co_await find_text());
     const bool is_json = text.format() == "json";
     DeclaredJob declared = draft(is_json ? DeclaredJob::Form::kJson : DeclaredJob::Form::kHcl,
@@ -208,11 +197,20 @@ class JobExport {
       else declared.variables += std::format("{} = {}\n", name, input.expression);
     }
 
-    STEPPE_CO_TRY(const bool is_complete, co_await gives_stored_job(declared));
+    const bool parses = parse_job(context_, declared).ok() && declared.name.id == stored_.id();
+    bool is_complete = false;
+    if (parses) {
+      STEPPE_CO_TRY(is_complete, co_await gives_stored_job(session_, declared.job, stored_, out_.notes));
+    }
     const bool has_secret_files = !is_json && reads_files(declared.text) && !public_.has_all_of(stored_);
     if (!is_complete && read.ok() && declared.secrets.empty() && !has_secret_files) {
       write_json(declared);
-      co_return Result<>();
+      co_return true;
+    }
+    if (parses && !is_complete && declared.steady_digest.empty()) {
+      leave_out(std::format("which was changed after its text was submitted. Its JSON has its inputs, and needs {}.",
+                            flag_for_all()));
+      co_return false;
     }
 
     write_text(declared);
@@ -222,7 +220,7 @@ class JobExport {
                       "edits. Add that before you apply. Its JSON has its inputs and files, and needs {}.",
                       declared.path, what_, flag_for_all()));
     }
-    co_return Result<>();
+    co_return true;
   }
 
   void write_text(const DeclaredJob& declared) {
@@ -232,7 +230,9 @@ class JobExport {
   }
 
   void write_json(const DeclaredJob& declared) {
-    const std::string text = schema::write_json(without_server_fields(stored_), {.style = json::Style::kPretty});
+    schema::Job job = compose::without_server_fields(stored_);
+    model::remove_sidecars(&job);
+    const std::string text = schema::write_json(job, {.style = json::Style::kPretty});
     out_.files[std::format("jobs/{}.nomad.json", stem_)] = text + "\n";
     if (declared.text.empty() || stored_.meta().contains(job_settings::kCompose.key)) return;
 
@@ -275,7 +275,6 @@ class JobExport {
   const std::string what_;
   const std::string stem_;
 
-  bool is_text_outdated_ = false;
   std::vector<std::string> secret_inputs_;
 };
 

@@ -11,6 +11,7 @@
 #include "agent/cli/declared_kinds/kinds.h"
 #include "agent/cli/job/job_file.h"
 #include "agent/cli/job/job_ports.h"
+#include "agent/model/equality.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/rpc.pb.h"
 #include "init/base/text.h"
@@ -48,7 +49,13 @@ class FolderReader final : public jobspec::FileReader {
   const fs::path root_;
 };
 
-std::string stem_of(const std::string& path) { return path.substr(0, path.rfind(".nomad")); }
+// Without its endings: "jobs/web" of "jobs/web.nomad.hcl".
+std::string stem_of(std::string path) {
+  for (const std::string_view ending : {".hcl", ".json", ".job", ".nomad"}) {
+    if (path.ends_with(ending)) path.resize(path.size() - ending.size());
+  }
+  return path;
+}
 
 // Replaces them by spaces, so that errors keep their lines.
 std::string without_null_members(const std::string& text) {
@@ -89,29 +96,34 @@ Result<schema::Job> parse_strict_json(const std::string& written) {
   return wrapped.job();
 }
 
-Result<schema::Job> parse_text(Context& context, const DeclaredJob& declared, const schema::JobSubmission& text,
-                               FolderReader& reader) {
-  if (text.format() == "json") return parse_strict_json(text.source()).wrap(declared.path);
+Result<schema::Job> parse_text(const DeclaredJob& declared, Rng& rng, FolderReader& reader) {
+  if (declared.form == Form::kJson) return parse_strict_json(declared.text).wrap(declared.path);
 
-  jobspec::ParseOptions options{.rng = &context.rng()};
-  for (const auto& [name, value] : text.variable_flags())
-    options.var_flags.push_back(std::format("{}={}", name, value));
-  options.var_files.push_back({stem_of(declared.path) + ".vars.hcl", text.variables()});
+  jobspec::ParseOptions options{.rng = &rng};
+  for (const auto& [name, value] : declared.secrets) options.var_flags.push_back(std::format("{}={}", name, value));
+  options.var_files.push_back({stem_of(declared.path) + ".vars.hcl", declared.variables});
   if (!declared.root.empty()) options.files = &reader;
   options.base_directory = (fs::path(declared.root) / declared.path).parent_path();
 
   jobspec::Findings findings;
-  STEPPE_TRY(schema::Job job, jobspec::parse(declared.path, text.source(), options, &findings));
+  STEPPE_TRY(schema::Job job, jobspec::parse(declared.path, declared.text, options, &findings));
   reader.warnings += "\n" + findings.warnings;
-  STEPPE_TRY_VOID(check_listed_ports(job, {declared.path, text.source()}));
+  STEPPE_TRY_VOID(check_listed_ports(job, {declared.path, declared.text}));
   return job;
 }
 
 Result<> parse_job_text(Context& context, DeclaredJob& declared) {
   FolderReader reader(context.environment(), declared.root);
-  Result<schema::Job> job = parse_text(context, declared, submission_of(declared), reader);
+  SeededRng fixed(0);
+  Result<schema::Job> job = parse_text(declared, fixed, reader);
   declared.included = reader.digests;
   declared.warnings = trim(reader.warnings);
+
+  // A function such as uuidv4() has drawn from it. The fixed values tell whether anything else has changed.
+  if (job.ok() && fixed.next() != SeededRng(0).next()) {
+    declared.steady_digest = digest_of({{"", model::encoded(*job)}});
+    job = parse_text(declared, context.rng(), reader);
+  }
   STEPPE_TRY(declared.job, std::move(job));
   if (declared.root.empty()) return {};
 
@@ -128,32 +140,31 @@ Result<> check_syntax(const hcl::Source& source) {
   return {};
 }
 
-// Returns null for a path that is neither jobs/[NAMESPACE/]FILE nor compose/[NAMESPACE/]NAME/FILE.
-std::shared_ptr<DeclaredJob> job_at(const std::string& path) {
+// Returns null for a path that is neither a job's below jobs/ nor compose/[NAMESPACE/]NAME/FILE.
+std::shared_ptr<DeclaredJob> job_at(const std::string& path, const std::set<std::string>& namespaces) {
   std::vector<std::string_view> parts = split(path, '/');
   auto declared = std::make_shared<DeclaredJob>();
   declared->path = path;
 
-  if (parts.front() == "compose" && is_compose_file(parts.back())) {
+  if (parts.front() == "compose" && is_compose_file(parts.back()) && (parts.size() == 3 || parts.size() == 4)) {
     declared->form = Form::kProject;
     parts.pop_back();
-  } else if (path.ends_with(".nomad.hcl") || path.ends_with(".nomad") || path.ends_with(".nomad.json")) {
-    if (parts.front() != "jobs") return nullptr;
+  } else if (parts.front() == "jobs" && parts.size() > 1 && !path.ends_with(".vars.hcl")) {
     declared->form = path.ends_with(".json") ? Form::kJson : Form::kHcl;
   } else {
     return nullptr;
   }
-  if (parts.size() != 2 && parts.size() != 3) return nullptr;
 
-  declared->space_is_fixed = parts.size() == 3;
-  declared->name = {name_of_file(stem_of(std::string(parts.back()))),
-                    declared->space_is_fixed ? name_of_file(parts[1]) : "default"};
+  const std::string directory = name_of_file(parts[1]);
+  declared->space_is_fixed = parts.size() > 2 && (declared->form == Form::kProject || namespaces.contains(directory));
+  declared->name = {name_of_file(stem_of(std::string(parts.back()))), declared->space_is_fixed ? directory : "default"};
   return declared;
 }
 
 // A Folder lists no other file of a project that has its Compose file.
 bool is_left_of_project(const std::string& path) {
-  return path.starts_with("compose/") && std::ranges::count(path, '/') > 1 && !path.ends_with(".md");
+  const bool is_in_project = std::ranges::count(path, '/') > 1 && !path.ends_with(".md");
+  return path.starts_with("compose/") && (is_in_project || is_compose_file(path.substr(path.rfind('/') + 1)));
 }
 
 class JobFolder {
@@ -169,9 +180,10 @@ class JobFolder {
     Objects objects;
     std::vector<std::string> errors;
     for (const std::string& path : folder_.files()) {
-      const std::shared_ptr<DeclaredJob> declared = job_at(path);
+      const std::shared_ptr<DeclaredJob> declared = job_at(path, folder_.namespaces());
       if (declared == nullptr && is_left_of_project(path))
-        errors.push_back(printable(path) + ": its folder is no project: give it a compose.yaml, or delete the folder");
+        errors.push_back(printable(path) +
+                         ": its folder is no project, which is compose/[NAMESPACE/]NAME/compose.yaml");
       if (declared == nullptr) continue;
 
       const Result<> loaded = load(*declared);
@@ -179,8 +191,12 @@ class JobFolder {
       else errors.emplace_back(trim(loaded.error().message()));
     }
 
-    for (const auto& [key, block] : blocks_) {
-      const std::string stem = (key.space == "default" ? "" : key.space + "/") + file_name_of(key.name);
+    for (const std::string& path : folder_.below("jobs", ".vars.hcl")) {
+      if (!var_files_.contains(path)) context_.ui().warn(printable(path) + " is not read: no job's file has its name.");
+    }
+    for (const auto& [place, block] : blocks_) {
+      const Key key = key_in(block);
+      const std::string stem = (key.space == "default" ? "" : key.space + "/") + place.name;
       errors.push_back(
           std::format("{0}: the {1} has no file jobs/{2}.nomad.hcl or compose/{2}/compose.yaml: give its "
                       "file that path, or remove this block",
@@ -191,17 +207,22 @@ class JobFolder {
   }
 
  private:
+  static Key key_in(const Block& block) {
+    return {"job", at(block.value, "Namespace").text(), at(block.value, "JobID").text()};
+  }
+
   Result<> read_blocks_of_jobs() {
     STEPPE_TRY(const std::vector<Block> blocks, blocks_in(folder_, "job"));
     for (const Block& block : blocks) {
-      const Key key{"job", at(block.value, "Namespace").text(), at(block.value, "JobID").text()};
-      if (!blocks_.emplace(key, block).second)
+      const Key key = key_in(block);
+      if (!blocks_.emplace(Key{"job", key.space, file_name_of(key.name)}, block).second)
         return {Code::kInvalid, std::format("{}: the {} has two blocks: keep one", block.origin, describe(key))};
     }
     return {};
   }
 
   static Result<> take_block(const Block& block, DeclaredJob& declared) {
+    declared.name.id = key_in(block).name;
     declared.starts = at(block.value, "Start").boolean();
     declared.secret_inputs = texts_at(block.value, "SecretInputs");
     if (declared.form == Form::kProject && !declared.starts)
@@ -216,14 +237,14 @@ class JobFolder {
   }
 
   Result<> load(DeclaredJob& declared) {
-    const auto block = blocks_.extract({"job", declared.name.space, declared.name.id});
+    const auto block = blocks_.extract({"job", declared.name.space, file_name_of(declared.name.id)});
     if (block) STEPPE_TRY_VOID(take_block(block.mapped(), declared).wrap(block.mapped().origin));
 
     declared.root = root_;
     STEPPE_TRY(declared.text, folder_.read(declared.path));
     if (const std::string path = stem_of(declared.path) + ".vars.hcl";
         declared.form == Form::kHcl && folder_.has(path)) {
-      STEPPE_TRY(declared.variables, folder_.read(path));
+      STEPPE_TRY(declared.variables, folder_.read(*var_files_.insert(path).first));
     }
     if (declared.secret_inputs.empty()) return parse_job(context_, declared);
 
@@ -241,14 +262,9 @@ class JobFolder {
     if (!declared->starts) object.fields["start"] = "false";
 
     for (const auto& [path, digest] : declared->included) {
-      const std::string inside = fs::path(path).lexically_relative(root_);
-      folder_.take(inside);
-      object.fields["file " + inside] = digest;
+      object.fields["file " + fs::path(path).lexically_relative(root_).string()] = digest;
     }
     for (const LocalArtifact& artifact : declared->artifacts) {
-      const std::string inside = artifact.real.lexically_relative(root_);
-      folder_.take(inside);
-      for (const std::string& file : folder_.below(inside, "")) folder_.take(file);
       object.fields["upload " + artifact.written] = artifact.seed ? artifact.seed->source() : artifact.blob.digest;
     }
 
@@ -257,15 +273,15 @@ class JobFolder {
       object.secrets.push_back({object.space, inputs_path(object.name), name});
     if (declared->is_parsed) object.needs = needs_of_job(job);
     std::erase_if(object.needs, [](const Key& need) { return need.name == "default" || need.name == "all"; });
-    object.runs_once =
-        declared->starts && job.type().ends_with("batch") && !job.has_periodic() && !job.has_parameterized_job();
+    if (declared->form == Form::kProject) object.sort = kProjectSort;
     return object;
   }
 
   Context& context_;
   Folder& folder_;
   fs::path root_;
-  std::map<Key, Block> blocks_;  // that no file has taken yet
+  std::map<Key, Block> blocks_;  // that no file has taken yet, by their files' names
+  std::set<std::string> var_files_;  // that were read
 };
 
 }  // namespace
@@ -280,6 +296,11 @@ Result<> parse_job(Context& context, DeclaredJob& declared) {
   schema::Job& job = declared.job;
   if (job.id().empty()) return refuse("the job has no ID");
   if (job.stop()) return refuse("remove \"Stop\": true, and write start = false in the job's block in cluster.hcl");
+  if (job.namespace_().empty() && !declared.space_is_fixed && std::ranges::count(declared.path, '/') > 1 &&
+      declared.form != Form::kProject) {
+    declared.warnings +=
+        std::format("\nno namespace is named {}, so the job is in default", split(declared.path, '/')[1]);
+  }
   if (job.namespace_().empty()) job.set_namespace_(declared.name.space);
   if (declared.space_is_fixed && job.namespace_() != declared.name.space)
     return refuse(
@@ -292,11 +313,6 @@ Result<> parse_job(Context& context, DeclaredJob& declared) {
   declared.name = {job.id(), job.namespace_()};
   declared.is_parsed = true;
   return {};
-}
-
-Result<schema::Job> parse_submission(Context& context, const DeclaredJob& declared, const schema::JobSubmission& text) {
-  FolderReader reader(context.environment(), declared.root);
-  return parse_text(context, declared, text, reader);
 }
 
 schema::JobSubmission submission_of(const DeclaredJob& declared) {

@@ -11,9 +11,6 @@ Result<Objects> read_jobs(Context& context, Folder& folder);
 // same on every computer. Blocks.
 Result<> parse_job(Context& context, DeclaredJob& declared);
 
-// Parses a job's earlier text with the files that the folder has now.
-Result<schema::Job> parse_submission(Context& context, const DeclaredJob& declared, const schema::JobSubmission& text);
-
 schema::JobSubmission submission_of(const DeclaredJob& declared);
 
 }  // namespace steppe::cli::declared

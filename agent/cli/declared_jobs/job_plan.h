@@ -1,24 +1,13 @@
 #pragma once
 
-#include <string>
-#include <vector>
-
 #include "agent/cli/declared_jobs/declared_job.h"
 
 namespace steppe::cli::declared {
 
-struct JobComparison {
-  schema::Job wanted;  // with the cluster's default pool and priority
-  bool is_same = false;  // whether or not it is stopped
-  std::vector<std::string> notes;
-};
+// Kind::declare. It reads the job's secret inputs, and compares a project's binds with what was sent.
+io::Task<Result<>> declare_job(Session& session, const Object& wanted, schema::FolderObject& out);
 
-// Gives `declared.job` the scaled counts and pinned digests of the stored job, and compares the two.
-io::Task<Result<JobComparison>> compare_with_stored(Context& context, DeclaredJob& declared, const schema::Job& stored);
-
-// The sources of the job's uploaded files, and its pushed images.
-std::vector<std::string> content_of(const schema::Job& job);
-
+// Kind::plan. It words the servers' verdict.
 io::Task<Result<>> plan_job(Session& session, Change& change);
 
 }  // namespace steppe::cli::declared

@@ -1,14 +1,19 @@
 #include "agent/cli/declared_jobs/projects.h"
 
+#include <algorithm>
 #include <filesystem>
 #include <format>
 
+#include "agent/cli/compose/build_sources.h"
 #include "agent/cli/compose/project_variables.h"
 #include "agent/cli/core/shared_flags.h"
-#include "agent/cli/declared_jobs/job_comparison.h"
+#include "agent/cli/declared_base/difference.h"
+#include "agent/cli/declared_base/servers.h"
 #include "agent/cli/declared_jobs/secret_inputs.h"
+#include "agent/compose/changes/written_job.h"
 #include "agent/jobspec/parse.h"
-#include "agent/model/update_kind.h"
+#include "agent/lib/content_names/content_names.h"
+#include "agent/model/equality.h"
 #include "init/base/saved_text.h"
 #include "init/base/text.h"
 
@@ -43,6 +48,28 @@ class ProjectCommand {
   Flags flags_;
   ProjectLaunch launch_;
 };
+
+// The job names the files of its binds and its secrets by their digests. What a build gives is an input of its own.
+void set_project_job(const DeclaredJob& declared, schema::Job job, schema::FolderObject& out) {
+  job.set_namespace_(declared.name.space);
+  *out.mutable_job() = job;
+
+  BuiltDigests unknown;
+  for (const compose::Build& build : declared.builds) unknown[build.name] = "";
+  use_built_digests(unknown, job);
+  job.clear_ui();
+  job.set_node_pool(declared.job.node_pool());  // A project that names none keeps the one that it has.
+  (*out.mutable_inputs())["job"] = digest_of({{"", model::encoded(compose::without_server_fields(std::move(job)))}});
+}
+
+io::Task<Result<>> submit_project(Session& session, const DeclaredJob& declared,
+                                  const schema::JobRegisterRequest& request) {
+  schema::FolderObject& object = session.sent.at({"job", declared.name.space, declared.name.id});
+  set_project_job(declared, request.job(), object);
+  *object.mutable_submission() = request.submission();
+  object.set_index(request.job_modify_index());
+  return tell_servers(session, {object});
+}
 
 }  // namespace
 
@@ -90,6 +117,7 @@ Result<> parse_project(const Environment& environment, DeclaredJob& declared) {
   STEPPE_TRY(const compose::TranslateOptions options, translate_options(declared.options).wrap(place));
   STEPPE_TRY(const compose::Translation draft, compose::translate(declared.project, options, files).wrap(place));
   STEPPE_TRY(declared.job, jobspec::parse(declared.path, draft.job_text, {}));
+  if (!declared.options.on("no-build")) declared.builds = draft.builds;
   declared.warnings = join(declared.project.notes, "\n");
   return {};
 }
@@ -105,26 +133,62 @@ io::Task<Result<ProjectSource>> fetch_project_source(Context& context, JobName n
   co_return source;
 }
 
-io::Task<Result<LaunchPreview>> preview_project(Context& context, const DeclaredJob& declared, NodeCheck check) {
+io::Task<Result<LaunchPreview>> preview_project(Context& context, const DeclaredJob& declared) {
   ProjectCommand command(context, declared, {});
-  STEPPE_CO_TRY(LaunchPreview preview, co_await command.launch().preview());
-  if (check == NodeCheck::kRequire) STEPPE_CO_TRY_VOID(co_await command.launch().check());
-
-  preview.job.set_namespace_(declared.name.space);
-  co_return preview;
+  co_return co_await command.launch().preview();
 }
 
-io::Task<Result<>> deploy_project(Context& context, const DeclaredJob& declared, uint64_t index) {
-  LaunchScope scope{.keeps_images = true, .expected_index = index};
-  scope.adjust_job = [&declared](schema::Job& job) {
-    if (!declared.stored) return;
-    keep_digests(*declared.stored, job);
-    for (schema::TaskGroup& group : *job.mutable_task_groups()) {
-      const schema::TaskGroup* planned = model::find_group(declared.job, group.name());
-      if (planned != nullptr && planned->has_count()) group.set_count(planned->count());
-    }
-  };
+io::Task<Result<>> check_project(Context& context, const DeclaredJob& declared) {
+  ProjectCommand command(context, declared, {});
+  STEPPE_CO_TRY_VOID(co_await command.launch().preview());
+  co_return co_await command.launch().check();
+}
 
+io::Task<Result<>> declare_project(Session& session, DeclaredJob& declared, schema::FolderObject& out) {
+  for (const compose::Build& build : declared.builds) {
+    STEPPE_CO_TRY((*out.mutable_inputs())["build " + build.service], digest_of_sources(build, declared.root));
+  }
+
+  // A preview asks the scheduler about host paths, which it cannot answer before the namespace and the pool exist.
+  Result<LaunchPreview> preview = co_await preview_project(session.context, declared);
+  if (!preview.ok() && !preview.error().message().contains("is in nonexistent")) co_return preview.error();
+  if (preview.ok()) declared.preview = *std::move(preview);
+  set_project_job(declared, declared.preview ? declared.preview->job : declared.job, out);
+
+  for (const std::string& source : content_of(out.job())) {
+    if (content::is_artifact_source(source)) out.add_brings(source);
+  }
+  for (const compose::Build& build : declared.builds) out.add_brings(content::pushed_repository(build.name));
+  if (!declared.preview) {
+    for (const schema::TaskGroup& group : declared.job.task_groups()) {
+      for (const schema::Task& task : group.tasks()) {
+        for (const schema::TaskArtifact& artifact : task.artifacts()) out.add_brings(artifact.getter_source());
+      }
+    }
+    co_return Result<>();
+  }
+
+  out.mutable_submission()->set_source(declared.preview->origin);
+  for (const std::string& path : declared.preview->variables) {
+    schema::FolderSecret& variable = *out.add_secrets();
+    variable.set_namespace_(declared.name.space);
+    variable.set_path(path);
+    variable.set_is_written(true);
+  }
+  co_return Result<>();
+}
+
+io::Task<Result<>> deploy_project(Session& session, const DeclaredJob& declared) {
+  Context& context = session.context;
+  const schema::FolderVerdict& verdict = session.verdicts.at({"job", declared.name.space, declared.name.id});
+  LaunchScope scope{.keeps_images = true, .expected_index = verdict.index()};
+  scope.register_by = std::bind_front(submit_project, std::ref(session), std::cref(declared));
+  for (const compose::Build& build : declared.builds) {
+    if (verdict.state() != "failed" && !std::ranges::contains(verdict.changed_inputs(), "build " + build.service))
+      scope.kept_builds.insert(build.name);
+  }
+
+  STEPPE_CO_TRY_VOID(co_await tell_servers(session, std::exchange(session.unsent, {})));
   ProjectCommand command(context, declared, std::move(scope));
   const std::optional<int> ended = co_await command.launch().submit();
   if (ended.value_or(0) != 0) co_return Error(Code::kInvalid, "the project was not deployed, for the reason above");

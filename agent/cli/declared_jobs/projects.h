@@ -3,7 +3,6 @@
 #include <string>
 #include <vector>
 
-#include "agent/cli/compose/project_launch.h"
 #include "agent/cli/declared_jobs/declared_job.h"
 
 // A folder's Compose projects, which the code of `compose up` deploys.
@@ -22,10 +21,14 @@ struct ProjectSource {
 };
 io::Task<Result<ProjectSource>> fetch_project_source(Context& context, JobName name);
 
-enum class NodeCheck : uint8_t { kSkip, kRequire };
-io::Task<Result<LaunchPreview>> preview_project(Context& context, const DeclaredJob& declared, NodeCheck check);
+io::Task<Result<LaunchPreview>> preview_project(Context& context, const DeclaredJob& declared);
+// Fails if no node allows the project, or an external volume is missing.
+io::Task<Result<>> check_project(Context& context, const DeclaredJob& declared);
 
-// Registers it with the counts and digests of `declared.job`, unless its job's index has changed.
-io::Task<Result<>> deploy_project(Context& context, const DeclaredJob& declared, uint64_t index);
+// Previews the project, and adds its job and the digests of its inputs.
+io::Task<Result<>> declare_project(Session& session, DeclaredJob& declared, schema::FolderObject& out);
+
+// Builds what has changed, sends the files, and submits the project's object of Session::sent.
+io::Task<Result<>> deploy_project(Session& session, const DeclaredJob& declared);
 
 }  // namespace steppe::cli::declared

@@ -1,9 +1,11 @@
 #include "agent/cli/declared_jobs/secret_inputs.h"
 
+#include <algorithm>
 #include <cctype>
 #include <format>
 
 #include "agent/cli/declared_base/difference.h"
+#include "agent/cli/declared_base/servers.h"
 #include "agent/cli/declared_jobs/job_files.h"
 #include "agent/cli/declared_jobs/projects.h"
 #include "agent/cli/declared_jobs/submitted_inputs.h"
@@ -53,8 +55,10 @@ io::Task<Result<>> parse_with_secrets(Context& context, DeclaredJob& declared) {
 
   const std::string route = "/v1/var/" + inputs_path(declared.name.id);
   STEPPE_CO_TRY(Inputs values, co_await read_items(context, route, declared.name.space));
-  STEPPE_CO_TRY(Inputs in_use, co_await inputs_in_use(context, declared));
-  values.merge(in_use);
+  if (!std::ranges::all_of(declared.secret_inputs, [&](const std::string& name) { return values.contains(name); })) {
+    STEPPE_CO_TRY(Inputs in_use, co_await inputs_in_use(context, declared));
+    values.merge(in_use);
+  }
 
   for (const std::string& name : declared.secret_inputs) {
     if (!values.contains(name)) co_return Result<>();
@@ -64,19 +68,6 @@ io::Task<Result<>> parse_with_secrets(Context& context, DeclaredJob& declared) {
   const Result<> parsed = parse_job(context, declared);
   if (!parsed.ok()) co_return Error(parsed.error().code(), without_secrets(parsed.error().message(), declared.secrets));
   co_return Result<>();
-}
-
-std::string without_secrets(std::string text, const Inputs& secrets) {
-  constexpr std::string_view kMask = "***";
-  for (const auto& [name, value] : secrets) {
-    // A diagnostic quotes one line. Masking each "1" or "on" would show the value rather than hide it.
-    for (const std::string_view line : split(value, '\n')) {
-      if (line.size() <= kMask.size()) continue;
-      for (size_t at = text.find(line); at != std::string::npos; at = text.find(line, at + kMask.size()))
-        text.replace(at, line.size(), kMask);
-    }
-  }
-  return text;
 }
 
 }  // namespace steppe::cli::declared

@@ -17,6 +17,4 @@ io::Task<Result<Inputs>> read_items(Context& context, std::string route, std::st
 // job that runs.
 io::Task<Result<>> parse_with_secrets(Context& context, DeclaredJob& declared);
 
-std::string without_secrets(std::string text, const Inputs& secrets);
-
 }  // namespace steppe::cli::declared

@@ -109,19 +109,14 @@ Step check_policy(Session& session, Change& change) {
     }
     change.action = Action::kUpdate;
     change.details.push_back("~ it applies to the new namespace " + space);
-    change.calls.push_back(call_of("PUT", "/v1/acl/policy/" + change.live->name));
   }
 
-  STEPPE_CO_TRY(const Json token, co_await check_access_change(session, change));
+  STEPPE_CO_TRY_VOID(co_await check_access_change(session, change));
   if (change.action == Action::kCreate || change.action == Action::kUpdate) {
     const std::string rules = at(declaration(change.wanted), "Rules").text();
     STEPPE_CO_TRY_VOID(acl::check_new_policy(rules, at(declaration(change.live), "Rules").text()));
     STEPPE_CO_TRY_VOID(acl::parse_policy(rules, &change.notes));
   }
-  if (change.action != Action::kRemove || at(token, "Type").text() == "management") co_return Result<>();
-
-  // Any other token is shown only its own policies.
-  change.kept_because = "your token has it";
   co_return Result<>();
 }
 
@@ -175,9 +170,7 @@ void link_policies(Json& role) {
 }
 
 Step check_role(Session& session, Change& change) {
-  STEPPE_CO_TRY(const Json token, co_await check_access_change(session, change));
-  if (std::ranges::contains(linked_names(token, "Roles"), change.object().name))
-    change.kept_because = "your token has it";
+  STEPPE_CO_TRY_VOID(co_await check_access_change(session, change));
   co_return Result<>();
 }
 

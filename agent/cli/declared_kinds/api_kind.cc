@@ -113,7 +113,6 @@ Step plan_unshown(const ApiKind& kind, Session& session, Change& change) {
       change.details.push_back("~ " + why);
     }
   }
-  if (change.action != Action::kNone) change.calls.push_back(call_of("PUT", receipt.route));
   co_return Result<>();
 }
 
@@ -215,10 +214,7 @@ Step write_objects(const ApiKind& kind, const Objects& objects, Export& out) {
 }
 
 Step plan_change(const ApiKind& kind, Session& session, Change& change) {
-  if (change.wanted == nullptr) {
-    if (!kind.remove.empty())
-      change.calls.push_back(call_of("DELETE", route_of(kind.remove, declaration(change.live))));
-  } else {
+  if (change.wanted != nullptr) {
     const Json wanted = completed(kind, change);
     if (change.live != nullptr) {
       const Fields fields = shown_fields(keys_of(kind), wanted);
@@ -231,10 +227,7 @@ Step plan_change(const ApiKind& kind, Session& session, Change& change) {
       if (!compared.ok() && compared.error().code() != Code::kDenied) co_return compared;
       if (!compared.ok())
         change.notes.emplace_back("its secrets are not compared: the token cannot read their variables");
-      if (!compared.ok() && change.action != Action::kNone) change.lacks.emplace_back("reading its variables");
     }
-
-    if (change.action != Action::kNone) change.calls.push_back(call_of("PUT", route_of(kind.put, wanted)));
   }
 
   if (kind.check != nullptr) STEPPE_CO_TRY_VOID(co_await kind.check(session, change));

@@ -53,6 +53,7 @@ struct ApiKind {
   Json (*plan_request)(const Change&, Json body) = nullptr;
   Step (*send)(Session&, const Change&, Json body) = nullptr;  // instead of `put`
   io::Task<Result<std::string>> (*pending)(Session&, const Object&) = nullptr;
+  Step (*declare)(Session&, const Object&, schema::FolderObject&) = nullptr;
 };
 
 // Absent for null.
@@ -79,6 +80,7 @@ Kind kind_of() {
   kind.plan = [](Session& session, Change& change) { return plan_change(kKind, session, change); };
   kind.apply = [](Session& session, const Change& change) { return apply_change(kKind, session, change); };
   kind.pending = kKind.pending;
+  kind.declare = kKind.declare;
 
   if (!kKind.remove.empty()) kind.remove = kind.apply;
   if (!kKind.detail.empty() && !kKind.named_by.contains(' '))

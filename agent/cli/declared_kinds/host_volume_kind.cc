@@ -209,7 +209,6 @@ Step plan_host_volume(Session& session, Change& change) {
     if (details.empty()) continue;
     STEPPE_CO_TRY_VOID(co_await host_volume_request(session, pair));
     change.details.insert(change.details.end(), details.begin(), details.end());
-    change.calls.push_back(call_of("PUT", host_volume_route(pair.wanted)));
   }
 
   if (change.live != nullptr) change.action = change.details.empty() ? Action::kNone : Action::kUpdate;

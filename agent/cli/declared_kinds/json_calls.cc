@@ -33,10 +33,6 @@ std::string route_of(std::string_view pattern, const Json& value) {
   return route;
 }
 
-Call call_of(std::string method, const std::string& route) {
-  return {std::move(method), path_in(route), query_in(route).value("namespace")};
-}
-
 io::Task<Result<Json>> fetch_json(Session& session, std::string route) {
   STEPPE_CO_TRY(const http::Response answer, co_await session.context.exchange("GET", path_in(route), query_in(route)));
   const bool lacks_acls = answer.status == 400 && route.starts_with("/v1/acl/");

@@ -15,7 +15,6 @@ using Rows = std::vector<Json>;
 
 // Puts the member's value in the place of each "{Member}". An empty last segment is dropped.
 std::string route_of(std::string_view pattern, const Json& value);
-Call call_of(std::string method, const std::string& route);
 
 // Returns an absent value if the servers lack the object or the feature.
 io::Task<Result<Json>> fetch_json(Session& session, std::string route);

@@ -64,6 +64,7 @@ ByTable exemptions() {
       {"content_tag", "names data that was pushed"},
       {"csi_secret", "the API does not show it; a volume's file may refer to variables"},
       {"fleet_settings", "only a migration reads it"},
+      {"folder_entry", "the record of what was applied"},
       {"host_volume_claim", "the scheduler makes it"},
       {"image", "a file that was published"},
       {"job_releases", "the progress of one version among devices"},

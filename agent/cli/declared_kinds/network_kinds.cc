@@ -82,6 +82,12 @@ Step check_floating_address(Session&, Change& change) {
   co_return Error(Code::kInvalid, "it belongs to another namespace: free it first by `steppe address remove`");
 }
 
+Step declare_floating_address(Session&, const Object& address, schema::FolderObject& out) {
+  out.mutable_address()->set_address(address.name);
+  out.mutable_address()->set_namespace_(at(declaration(&address), "ForNamespace").text());
+  co_return Result<>();
+}
+
 constexpr ApiKind kFloatingAddress{
     .name = "floating address",
     .stage = Stage::kServices,
@@ -94,6 +100,7 @@ constexpr ApiKind kFloatingAddress{
     .needs =
         [](const Json& address) { return std::vector<Key>{{"namespace", "", at(address, "ForNamespace").text()}}; },
     .check = check_floating_address,
+    .declare = declare_floating_address,
 };
 
 // The defaults are left out, so that a folder follows the image of each release.
@@ -153,6 +160,18 @@ Step add_harms_of_stop(Session& session, Change& change) {
   co_return Result<>();
 }
 
+Step check_pushed_image(Session& session, std::string image) {
+  if (!image.starts_with("steppe.internal/")) co_return Result<>();
+
+  const size_t name_end = image.find_first_of(":@"), reference = image.contains('@') ? image.find('@') : name_end;
+  Json query = json_with("Repository", json_text(image.substr(0, name_end).substr(image.find('/') + 1)));
+  slot(query, "Reference").set_text(reference == std::string::npos ? "latest" : image.substr(reference + 1));
+  const char* route = "/v1/content/find?namespace=steppe&repository={Repository}&reference={Reference}";
+  STEPPE_CO_TRY(const Json found, co_await fetch_json(session, route_of(route, query)));
+  if (!found.list().items().empty()) co_return Result<>();
+  co_return Error(Code::kNotFound, std::format("the namespace steppe lacks the image {}: push it first", image));
+}
+
 Step check_ingress(Session& session, Change& change) {
   if (change.action == Action::kUpdate) change.effects.emplace_back("restarts the task caddy");
   if (change.action == Action::kRemove) change.effects.emplace_back("stops serving HTTPS; the certificates stay");
@@ -166,10 +185,8 @@ Step check_ingress(Session& session, Change& change) {
   if (change.wanted == nullptr || change.action == Action::kNone) co_return Result<>();
 
   (void)co_await note_unknown_node(session, change);  // The token need not read nodes.
-  if (!is_absent(at(declaration(change.wanted), "floating_address")))
-    change.calls.push_back(call_of("PUT", "/v1/addresses"));
+  STEPPE_CO_TRY_VOID(co_await check_pushed_image(session, at(declaration(change.wanted), "image").text()));
   STEPPE_CO_TRY(const DeployedIngress deployed, co_await find_ingress(session.context));
-  if (!deployed.exists) change.calls.push_back(call_of("PUT", "/v1/namespace"));
   if (!deployed.exists || deployed.is_shipped) co_return Result<>();
   co_return Error(
       Code::kExists,

@@ -169,7 +169,6 @@ bool waits_for_check_job(const Session& session, const Object& wanted) {
 // The servers compare, because only they have the secrets. Comments and layout are no difference.
 Step plan_profile(Session& session, Change& change) {
   if (change.wanted == nullptr) co_return Result<>();
-  change.calls.push_back(call_of("PUT", "/v1/profiles"));
 
   STEPPE_CO_TRY(const ProfileRequest request, co_await profile_request(session, *change.wanted));
   const bool has_hidden_values = change.live != nullptr && change.live->secrets.size() >= request.missing.size();

@@ -21,7 +21,7 @@ Result<Blocks> read_specs(Folder& folder, std::string_view directory, std::strin
                           google::protobuf::Message&& message) {
   Blocks blocks;
   for (const std::string& path : spec_files(folder, directory)) {
-    STEPPE_TRY(const std::string text, read_spec({folder.take(path), type, path.ends_with(".json")}));
+    STEPPE_TRY(const std::string text, read_spec({folder.full_path(path), type, path.ends_with(".json")}));
     STEPPE_TRY_VOID(schema::read_json(text, &message, {.unknown_keys = schema::UnknownKeys::kReject}).wrap(path));
     STEPPE_TRY(Json value, json_of(message));
     blocks.push_back({.value = std::move(value), .origin = path});
@@ -144,7 +144,7 @@ bool is_built_in_pool(const Json& pool) {
 Result<Blocks> read_pools(Folder& folder) {
   Blocks blocks;
   for (const std::string& path : spec_files(folder, "pools")) {
-    STEPPE_TRY(const schema::NodePoolView pool, read_pool_file(folder.take(path), path.ends_with(".json")));
+    STEPPE_TRY(const schema::NodePoolView pool, read_pool_file(folder.full_path(path), path.ends_with(".json")));
     STEPPE_TRY(const Json value, json_of(pool));
     if (is_built_in_pool(value))
       return {Code::kInvalid, std::format("{}: the pool {} is built in, and cannot be changed", path, pool.name())};
@@ -175,6 +175,12 @@ Step check_pool(Session& session, Change& change) {
   co_return Result<>();
 }
 
+Step declare_pool(Session&, const Object& pool, schema::FolderObject& out) {
+  Json members = json_with("Name", json_text(pool.name));
+  slot(members, "SchedulerConfiguration") = at(declaration(&pool), "SchedulerConfiguration");
+  co_return schema::read_json(schema::write_json(members), out.mutable_pool());
+}
+
 constexpr ApiKind kPool{
     .name = "node pool",
     .stage = Stage::kTenancy,
@@ -187,6 +193,7 @@ constexpr ApiKind kPool{
     .declaration_of = pool_of,
     .is_built_in = is_built_in_pool,
     .check = check_pool,
+    .declare = declare_pool,
 };
 
 Result<Blocks> read_namespaces(Folder& folder) {
@@ -206,6 +213,10 @@ Result<> validate_namespace(Json& space) {
   return {};
 }
 
+Step declare_namespace(Session&, const Object& space, schema::FolderObject& out) {
+  co_return schema::read_json(schema::write_json(declaration(&space)), out.mutable_space());
+}
+
 constexpr ApiKind kNamespace{
     .name = "namespace",
     .stage = Stage::kTenancy,
@@ -218,6 +229,7 @@ constexpr ApiKind kNamespace{
     .left_out = [](const Json&) { return std::string("ACL tokens, and the configuration and metadata of each node."); },
     .validate = validate_namespace,
     .needs = [](const Json& space) { return std::vector<Key>{{"quota", "", at(space, "Quota").text()}}; },
+    .declare = declare_namespace,
 };
 
 }  // namespace

@@ -1,6 +1,7 @@
 #include "agent/main/whole_server/whole_server.h"
 
 #include "agent/content/store/service.h"
+#include "agent/folders/folder_endpoint.h"
 #include "agent/monitoring/conditions/condition_endpoint.h"
 #include "agent/monitoring/metrics/fleet_readings.h"
 #include "agent/monitoring/node_loss/prediction.h"
@@ -60,6 +61,7 @@ class AssembledServer final : public WholeServer {
     conditions_.add_methods(dispatcher);
     notifier_.add_methods(dispatcher);
     overviews_.add_methods(dispatcher);
+    folders_.add_methods(dispatcher);
     restarter_.add_methods(dispatcher);
     rebalancer_.add_methods(dispatcher);
     denials_.add_methods(dispatcher);
@@ -141,6 +143,7 @@ class AssembledServer final : public WholeServer {
                                                     std::ref(parts_.network), std::ref(core_.rng), core_.find_service)};
   overview::Submitters submitters_{core_};
   overview::OverviewEndpoint overviews_{core_, submitters_, [this] { return replica_.member_health(); }};
+  folders::FolderEndpoint folders_{core_, monitor_, parts_.nodes};
   restarts::Restarter restarter_{core_, parts_.nodes};
   rebalance::Rebalancer rebalancer_{core_};
   rights::DenialReporter denials_{core_, parts_.nodes};

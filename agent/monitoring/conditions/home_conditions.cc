@@ -6,6 +6,7 @@
 #include <set>
 
 #include "agent/model/alloc_status.h"
+#include "agent/model/groups/project_tree.h"
 #include "agent/model/update_kind.h"
 #include "agent/model/volume_owner.h"
 #include "agent/monitoring/conditions/disk_conditions.h"
@@ -23,6 +24,8 @@
 #include "agent/volumes/homes.h"
 #include "agent/volumes/moves.h"
 #include "agent/volumes/rows.h"
+#include "agent/volumes/seeds/seed.h"
+#include "init/base/text.h"
 
 namespace steppe::conditions {
 namespace {
@@ -270,6 +273,18 @@ void examine_other_writers(const state::Snapshot& snapshot, const schema::Job& j
   }
 }
 
+// In a project's tree, "files/data" is "./data", and "above-2/data" is "../../data".
+std::string bind_of(const schema::Job& job, const model::MountedSeed& seed) {
+  constexpr std::string_view kAbove = "above-";
+  constexpr uint64_t kMaxLevels = 64;
+  const std::string top = seed.path.substr(0, seed.path.find('/')), below = seed.path.substr(top.size());
+  if (!model::is_tree_of(job, seed.volume)) return model::folder_of_volume(seed.volume).value_or(seed.volume) + below;
+
+  const uint64_t levels = top.starts_with(kAbove) ? parse_uint(top.substr(kAbove.size())).value_or(0) : 0;
+  const std::vector<std::string> steps(std::min(levels, kMaxLevels), "..");
+  return (steps.empty() ? "." : join(steps, "/")) + below;
+}
+
 }  // namespace
 
 std::string describe_fault(const schema::HomeData& data) {
@@ -393,6 +408,32 @@ bool examine_task_data(const schema::Allocation& alloc, const std::string& task,
     return true;
   }
   return false;
+}
+
+bool examine_binds(const schema::Job& job, const schema::Allocation& alloc, const schema::TaskState& task,
+                   Findings& out) {
+  std::map<std::string, std::string> reasons;  // by the detail's key
+  for (const schema::TaskEvent& event : task.events()) {
+    for (const auto& [detail, reason] : event.details()) {
+      if (detail.starts_with(seeds::kStoppedDetail)) reasons[detail] = reason;
+    }
+  }
+  if (reasons.empty()) return false;
+
+  for (const model::MountedSeed& seed : model::seeds_of(job)) {
+    const auto reason = reasons.find(seeds::kStoppedDetail + seed.source);
+    if (reason == reasons.end()) continue;
+
+    const std::string bind = bind_of(job, seed);
+    out.add(kBindConflict, bind,
+            {std::format("the bind {} has none of its changed files on node {}: {}", bind, alloc.node_name(),
+                         reason->second),
+             std::format("deploy the project with -overwrite={0} to take your files, or with -keep={0} to drop your "
+                         "changes. In a cluster's folder, add that flag to the project's `options`",
+                         bind),
+             alloc.id()});
+  }
+  return true;
 }
 
 }  // namespace steppe::conditions

@@ -37,4 +37,8 @@ std::string why_takes_no_work(const state::Snapshot& snapshot, const state::Node
 // What makes such a node take work again.
 Advice how_to_reopen(const state::Snapshot& snapshot, const state::NodeView& node);
 
+// Finds the binds whose files, as `job` has them, the task's node has held back. Returns whether there are any.
+bool examine_binds(const schema::Job& job, const schema::Allocation& alloc, const schema::TaskState& task,
+                   Findings& out);
+
 }  // namespace steppe::conditions

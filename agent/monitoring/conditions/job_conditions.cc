@@ -218,6 +218,7 @@ class JobExamination {
       if (examine_refused_calls(snapshot_, state, history_.acls, now_, out_)) any = true;
       if (examine_withheld_variables(alloc, task, out_)) any = true;
       if (examine_prestart(alloc, task, state)) any = true;
+      if (examine_binds(spec_, alloc, state, out_)) any = true;
       for (auto& [label, diagnosis] : silent_ports(alloc, task)) {
         silent_ports_.emplace_back(std::format("{}/{}", alloc.task_group(), label), std::move(diagnosis));
         any = true;

@@ -70,6 +70,8 @@ inline constexpr Kind kDataLost{"data-lost", kCritical};
 // A task waits, because a path that held its data is empty or on another file system. See
 // docs/reference/homes.md#missing-data.
 inline constexpr Kind kDataMissing{"data-missing", kCritical};
+// A node has held back changed files of a project's bind, as in a conflict. See docs/reference/compose-storage.md.
+inline constexpr Kind kBindConflict{"bind-conflict", kWarning};
 // Two instances write to a named volume or host path of one name, on different nodes.
 inline constexpr Kind kDataNotShared{"data-not-shared", kInfo};
 // An earlier release has stored a job whose `schedule` it ignored. See docs/reference/jobs.md#schedules.
@@ -247,6 +249,6 @@ inline constexpr Kind kKinds[] = {kServiceDown,      kCheckFailing,        kServ
                                   kServerDiskSlow,   kServerStarved,       kAddressUnanswered,  kAddressConflict,
                                   kRouteUnreachable, kRouteDegraded,       kLoginBypassed,      kMachineBehind,
                                   kScheduleIgnored,  kMachineTakenBack,    kAgentTooOld,        kClusterOpen,
-                                  kNodeFilling};
+                                  kNodeFilling,      kBindConflict};
 
 }  // namespace steppe::conditions

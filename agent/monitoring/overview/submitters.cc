@@ -53,7 +53,7 @@ std::string describe_submitter(const schema::JobSubmitter& one, const endpoint::
 }  // namespace
 
 Submitters::Submitters(server::Core& core) : core_(core) {
-  if (core_.settings.acl.enabled) core_.on_job_version = std::bind_front(&Submitters::note, this);
+  core_.on_job_version = std::bind_front(&Submitters::note, this);
 }
 
 Submitters::~Submitters() { core_.on_job_version = nullptr; }
@@ -63,6 +63,9 @@ io::Task<void> Submitters::run(std::stop_token stop) {
 }
 
 void Submitters::note(const server::VersionOrigin& origin) {
+  // Without ACLs only a folder's commit is worth a record.
+  if (!core_.settings.acl.enabled && !origin.action.starts_with("applied")) return;
+
   const state::Snapshot snapshot = core_.store.snapshot();
   const auto job = snapshot.job(origin.space, origin.job_id);
   if (!job || unstored_.size() >= kMaxUnstored || !core_.commands.allowed(schema::LogItems()).ok()) return;

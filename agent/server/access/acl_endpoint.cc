@@ -47,12 +47,11 @@ Outcome<> refuse_faults(std::string_view what, const std::vector<std::string>& f
   return bad_request(std::format("{} 0 invalid: {}", what, model::join_errors(faults)));
 }
 
-Outcome<> authorise_volumes(const endpoint::Call& call, const schema::Job& job) {
-  constexpr size_t kMaxLacksNamed = 10;
-  const endpoint::Identity& who = call.identity();
+std::vector<endpoint::Lack> volume_lacks(const endpoint::Identity& who, const std::string& space,
+                                         const schema::Job& job) {
   std::vector<endpoint::Lack> lacks;
   const auto need = [&](endpoint::Capability capability) {
-    if (!who.allows(capability, call.space())) lacks.push_back(endpoint::lack_of({capability}, call.space()));
+    if (!who.allows(capability, space)) lacks.push_back(endpoint::lack_of({capability}, space));
   };
 
   for (const schema::TaskGroup& group : job.task_groups()) {
@@ -62,15 +61,20 @@ Outcome<> authorise_volumes(const endpoint::Call& call, const schema::Job& job) 
       // Dynamic and configured volumes are mounted by the same rule. Each node decides about host paths.
       const auto kind = volume.type() == "csi" ? endpoint::DataKind::kCsiVolume : endpoint::DataKind::kDynamicVolume;
       const auto use = volume.read_only() ? endpoint::DataUse::kMountReadOnly : endpoint::DataUse::kMount;
-      std::ranges::move(endpoint::data_lacks(who, use, {kind, std::string(call.space()), volume.source()}),
-                        std::back_inserter(lacks));
+      std::ranges::move(endpoint::data_lacks(who, use, {kind, space, volume.source()}), std::back_inserter(lacks));
     }
   }
+  return lacks;
+}
+
+Outcome<> authorise_volumes(const endpoint::Call& call, const schema::Job& job) {
+  constexpr size_t kMaxLacksNamed = 10;
+  std::vector<endpoint::Lack> lacks = volume_lacks(call.identity(), call.space(), job);
   if (lacks.empty()) return {};
 
   std::ranges::sort(lacks, {}, &endpoint::Lack::rule);
   lacks.resize(std::min(lacks.size(), kMaxLacksNamed));
-  return endpoint::denied(who, lacks);
+  return endpoint::denied(call.identity(), lacks);
 }
 
 AclMethods::Done AclMethods::commit(ItemBatch batch, Reply& reply) {

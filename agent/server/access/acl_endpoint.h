@@ -2,6 +2,7 @@
 
 #include <memory>
 
+#include "agent/endpoint/denial.h"
 #include "agent/endpoint/dispatcher.h"
 #include "agent/server/core/core.h"
 
@@ -26,6 +27,9 @@ class AclEndpoint {
 
 // 403 unless the caller may mount each volume of the job in the way that the job asks for it, and run its CSI plugins.
 endpoint::Outcome<> authorise_volumes(const endpoint::Call& call, const schema::Job& job);
+// The rights that authorise_volumes() would name.
+std::vector<endpoint::Lack> volume_lacks(const endpoint::Identity& who, const std::string& space,
+                                         const schema::Job& job);
 
 // ACLs are on, this region makes the first token, and nobody has asked for it.
 bool awaits_bootstrap(Core& core);

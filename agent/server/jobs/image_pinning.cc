@@ -278,7 +278,7 @@ endpoint::Outcome<> ImagePinning::add(Context& context, schema::Job& job, int gr
   }
   if (!name->digest.empty()) return {};
 
-  const bool needs_first_pin = !subject.last && (is_pushed || (is_shared && !subject.ran_unpinned));
+  const bool needs_first_pin = !subject.last && (is_pushed || ((is_shared || context.pins) && !subject.ran_unpinned));
   if (context.request.keep_images() && !subject.is_redeployed && !needs_first_pin) {
     if (subject.last) *task.mutable_image_pin() = *subject.last;
   } else if (is_pushed || context.pins || is_shared || subject.is_redeployed) {

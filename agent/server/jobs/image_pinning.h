@@ -12,7 +12,7 @@
 //
 //   the task                                            its digest
 //   names a digest, or its name depends on the node     none
-//   the request keeps its image                         the last one
+//   the request keeps images, and has had this one      the last one
 //   a pushed image                                      the tag's, from the state
 //   is redeployed, and comes with a new pin             that pin's, which `compose pull` has found
 //   any other, if the cluster pins or it is redeployed  the tag's, from a node

@@ -14,6 +14,9 @@ struct Registration;
 // kAsGiven: the job is an earlier version, whose digests stay.
 enum class Pins : uint8_t { kLookedUp, kAsGiven };
 
+// A job that is submitted with this NomadTokenID gets a new version, although it is unchanged.
+inline constexpr const char* kTryAgain = "try again";
+
 // The Job.* methods. Lives as long as the dispatcher that it registered with.
 class JobEndpoint {
  public:
@@ -21,6 +24,9 @@ class JobEndpoint {
   void add_methods(endpoint::Dispatcher& dispatcher);
   // `nodes` outlives it. Without it no tag is looked up.
   void reach_nodes_by(endpoint::Caller& nodes) { nodes_ = &nodes; }
+  // Job.Register, for a caller whose rights in call.space() are checked.
+  io::Task<endpoint::Outcome<>> register_job(const schema::JobRegisterRequest& request, const endpoint::Call& call,
+                                             schema::JobRegisterReply& reply);
   // Dispatches a job whose child does not run on a node of the name `avoided`. The leader switches machines by it.
   io::Task<endpoint::Outcome<>> dispatch_avoiding(std::string space, std::string avoided,
                                                   const schema::JobDispatchRequest& request,
@@ -34,7 +40,6 @@ class JobEndpoint {
   using Call = endpoint::Call;
 
   // job_writes.cc
-  Done register_job(const schema::JobRegisterRequest& request, const Call& call, schema::JobRegisterReply& reply);
   Done register_prepared(schema::Job job, const schema::JobRegisterRequest& request, Pins pins, const Call& call, schema::JobRegisterReply& reply);
   io::Task<endpoint::Outcome<Registration>> prepare_version(schema::Job& job, const schema::JobRegisterRequest& request, Pins pins, const Call& call);
   Done deregister(const schema::JobDeregisterRequest& request, const Call& call, schema::JobDeregisterReply& reply);

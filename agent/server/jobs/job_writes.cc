@@ -251,7 +251,7 @@ Outcome<> finish_registration(const state::Snapshot& snapshot, schema::Job& job,
 
   const schema::Job old = existing->decode();
   out.changed = old.stop() != job.stop() || model::spec_changed(old, job);
-  if (!out.changed && is_stuck_at_download(snapshot, *existing)) {
+  if (!out.changed && (job.nomad_token_id() == kTryAgain || is_stuck_at_download(snapshot, *existing))) {
     // Servers of every release apply a job as a new version only if its bytes differ. NomadTokenID is the one stored
     // field that nothing reads, and that spec_changed() and diffs leave out.
     job.set_nomad_token_id(std::format("retry of version {}", old.version()));

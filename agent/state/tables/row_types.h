@@ -32,6 +32,7 @@ class ContentTag;
 class DeviceRecord;
 class FleetSettings;
 class FloatingAddress;
+class FolderEntry;
 class Home;
 class HomeSettings;
 class HostVolume;

@@ -15,6 +15,7 @@
 #include "agent/schema/content.pb.h"
 #include "agent/schema/enrollment.pb.h"
 #include "agent/schema/fleets.pb.h"
+#include "agent/schema/folders.pb.h"
 #include "agent/schema/homes.pb.h"
 #include "agent/schema/ingress.pb.h"
 #include "agent/schema/keyring.pb.h"
@@ -59,7 +60,7 @@ constexpr auto kAll = list_of(
     kNetbootRules, kOfferedImages, kNetbootPins, kNetbootSecrets, kContentBlobs, kContentTags, kContentSettings,
     kContentCollection, kNetbootOffers, kPowerControls, kWakeTargets, kJobReleases, kJobDevices, kDeviceVersions,
     kPublicAddresses, kCatalogSettings, kIngressRoutes, kJobGrants, kFloatingAddresses, kAddressReports, kRebalance,
-    kMoveOrders, kRolloutSettings, kFleetSettings, kJobSubmitters);
+    kMoveOrders, kRolloutSettings, kFleetSettings, kJobSubmitters, kFolderEntries);
 
 // Returns whether each name is used once, and each parent is listed before its children.
 constexpr bool is_well_ordered() {

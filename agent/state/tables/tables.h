@@ -123,6 +123,9 @@ inline constexpr KeyedTable<keyed_by::Job, schema::DeviceRecord> kJobDevices{
 // By fleets::version_key(): a version that a device runs, may go back to, or waits for.
 inline constexpr KeyedTable<keyed_by::Job, schema::Job> kDeviceVersions{
     "job_device_version", "JobMetadata", kBookkeeping, ends::by_duty("fleets"), kRestored};
+// By folder, kind, namespace and name. `cluster apply` erases an entry whose object has left the folder and the cluster.
+inline constexpr ItemTable<schema::FolderEntry> kFolderEntries{
+    "folder_entry", "FolderRecord", kUserData, ends::kByOwner, kRestored};
 // One row, the latest rebalance.
 inline constexpr ItemTable<schema::Rebalance> kRebalance{
     "rebalance", "Rebalance", kBookkeeping, ends::kWithCluster, kRestored};

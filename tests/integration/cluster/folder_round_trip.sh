@@ -46,9 +46,10 @@ unset NOMAD_ADDR NOMAD_TOKEN NOMAD_CACERT
 form_cluster s1
 refused "a blank cluster needs the backups' secret" 'must name their secret.*steppe backup rebuild' cluster apply first
 edit '/^backup {/a secret = variable("backup", "secret")'
-refused "and the variables" 'namespace.steppe backup access_key_id=' cluster apply first
+refused "and the ingress's image" 'lacks the image steppe.internal/caddy:1' cluster apply first
 must steppe namespace apply steppe
 must steppe container image push -namespace steppe caddy:1
+refused "and the variables" 'namespace.steppe backup access_key_id=' cluster apply first
 put_secrets
 
 must steppe var patch -namespace steppe backup "secret=steppe-backup-$(printf %064d 1)"
@@ -128,7 +129,7 @@ mkdir rest
 { head -n 3 first/cluster.hcl; echo 'connect { bind_names = true }'; } >rest/cluster.hcl
 NOMAD_TOKEN=$(steppe acl token create -type management -ttl 1h -t '{{.SecretID}}') \
   expect_text "a token that may come from a login keeps the logins" 'stays: your token expires' cluster plan -prune rest
-expect "all else is pruned" cluster apply -prune -detach rest
+expect "all else is pruned" cluster apply -prune -accept prune-most -detach rest
 must cluster export third
 expect_text "except backups and settings" '^autopilot backup connect connect_name folder public_addresses scheduler settings snapshot_schedule$' \
   bash -c "grep -o '^[a-z_]*' third/cluster.hcl | grep -vx job | sort | xargs"

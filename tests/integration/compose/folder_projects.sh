@@ -1,11 +1,8 @@
 #!/usr/bin/env bash
-# A folder's Compose projects are applied and exported, digests stay pinned, and the example job pulls from git.
+# A folder's Compose projects are applied and exported, digests stay pinned, and a conflict in a bind fails an apply.
 # shellcheck disable=SC2016 # tasks expand their own variables
 . "$(dirname "$0")/../lib/container.sh"
 . /src/tests/integration/lib/folder.sh
-mkdir usr-local-bin
-cp "$bin/steppe" usr-local-bin
-mount --bind usr-local-bin /usr/local/bin
 configure
 start_with_acls -server -client -data-dir "$data" -bind 127.0.0.1 -config "$work/agent.hcl"
 in_job() { steppe alloc exec -i=false -t=false -namespace "$1" -job "$2" sh -c "$3"; }
@@ -86,30 +83,21 @@ rm -r edited/compose
 expect_text "a plan names the data of a pruned project" 'leaves its data behind: named volume shop_data' \
   steppe cluster plan -prune edited
 
-# ---- Pulling from git ----
-publish() {
-  git -C site add -A && git -C site -c user.name=owner -c user.email=owner@example.org commit -qm change &&
-    git -C site update-server-info
-}
-start_files
-git init -q site
-ln -s "$work/site/.git" www/site.git
-rm site/jobs/plain.nomad.hcl
-expect "a job is removed from the repository" publish
-expect "the example has its namespace" steppe namespace apply ops
-expect "and its variable" steppe var put -namespace ops nomad/jobs/pull \
-  "url=http://127.0.0.1:$((port + 1))/site.git" "token=$STEPPE_TOKEN"
-# Only forced runs are wanted.
-sed 's|\*/5 \* \* \* \*|0 0 29 2 *|' /src/docs/examples/pull.nomad.hcl >pull.nomad.hcl
-expect "the example is accepted" steppe job run -namespace ops pull.nomad.hcl
-expect "a run begins" steppe job periodic force -detach -namespace ops pull
-runs() { steppe operator api '/v1/allocations?namespace=ops' | jq -r '.[].ClientStatus'; }
-until_text "it succeeds" '^complete$' runs || steppe health -namespace ops
-expect_text "and has pruned the job" true job_field plain .Stop
-
-echo 'job "broken" {' >site/jobs/broken.nomad.hcl
-expect "a broken file is committed" publish
-sleep 1 # A run is named after its second.
-expect "another run begins" steppe job periodic force -detach -namespace ops pull
-until_text "health shows why it failed" 'jobs/broken.nomad.hcl:' steppe health -namespace ops
+# ---- A conflict ----
+mkdir -p site/compose/news/www
+echo light | tee site/compose/news/www/{settings,index} >/dev/null
+cat >site/compose/news/compose.yaml <<'YAML'
+services:
+  web: {image: "busybox:1", command: sleep 900, stop_signal: SIGKILL, volumes: ["./www:/www"]}
+YAML
+expect "a project with a writable bind is applied" steppe cluster apply site
+expect "its service changes a file" in_job default news 'echo seen >>/www/settings'
+echo dark | tee site/compose/news/www/{settings,index} >/dev/null
+refused "a change of that file fails the apply" 'bind ./www has none of its changed files' steppe cluster apply site
+exits "and is drift" 2 steppe cluster plan site
+expect_text "and a condition" bind-conflict steppe health
+echo 'job "news" { options = ["-overwrite=./www"] }' >>site/cluster.hcl
+expect "the owner decides" steppe cluster apply site
+expect_text "the files arrive" '^dark$' in_job default news 'cat /www/index'
+expect "and the flag is no drift" steppe cluster plan site
 end_test

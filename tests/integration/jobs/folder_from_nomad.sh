@@ -64,6 +64,24 @@ expect "Nomad has web" old job run -detach -namespace shop -var colour=red -var 
 for name in db report exporter pages; do expect "Nomad has $name" old job run -detach $name.hcl; done
 expect "and a run of the periodic job" old job periodic force -detach -namespace ops report
 
+
+# ---- Texts that are out of date, and what Nomad adds ----
+edit_by_api() {
+  old job inspect -namespace "$1" "$2" | jq "{Job: (.Job | $3)}" | old operator api -X PUT "/v1/jobs?namespace=$1"
+}
+job_text edited '' '' 'env { RELEASE = "1" }' >edited.hcl
+job_text meshed 'meta { file = file("page.txt") }' \
+  $'count = 0\nnetwork { mode = "bridge" }\nservice {\nport = "80"\nconnect {\nsidecar_service {}\n}\n}' >meshed.hcl
+job_text jailed | sed 's/raw_exec/pot/' >jailed.hcl
+for name in edited meshed jailed; do expect "Nomad has $name" old job run -detach $name.hcl; done
+expect "a script changes one" edit_by_api default edited '.TaskGroups[0].Tasks[0].Env.RELEASE = "9"'
+exits "an export that lacks a job exits with 2" 2 \
+  steppe cluster export -address "$old_address" -token "$old_token" -public 'meshed/*' partial
+said "and names it" '"jailed", which Steppe cannot run: there is no driver pot'
+expect "the changed job is JSON" jq -e '.TaskGroups[0].Tasks[0].Env.RELEASE == "9"' partial/jobs/edited.nomad.json
+no_match "Nomad's sidecar is left out" -E 'envoy|plugins.cni' partial/jobs/meshed.nomad.json
+for name in edited meshed jailed; do expect "$name is purged" old job stop -purge -detach $name; done
+
 weak=$(old acl token create -policy shop -json | jq -r .SecretID)
 refused "a token that sees a part exports nothing" 'management token' steppe cluster export -address "$old_address" -token "$weak" site
 expect "Nomad is exported" steppe cluster export -address "$old_address" -token "$old_token" -public colour -public 'pages/*' site

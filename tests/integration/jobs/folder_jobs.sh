@@ -7,7 +7,7 @@ start_with_acls -dev
 plan() { steppe cluster plan "$@" site; }
 apply() { steppe cluster apply "$@" site; }
 
-mkdir -p site/jobs/shop site/namespaces
+mkdir -p site/jobs/{shop,sorted} site/{namespaces,policies,terraform}
 echo 'name = "shop"' >site/namespaces/shop.hcl
 cat >site/cluster.hcl <<'HCL'
 folder { name = "site" }
@@ -31,6 +31,11 @@ job_text fleet $'type = "system"\nmeta { release = "1" }' >site/jobs/fleet.nomad
 run="echo ran >>$work/runs" job_text once 'type = "batch"' >site/jobs/once.nomad.hcl
 echo 'not a job' | tee site/jobs/web.nomad.hcl~ site/jobs/._web.nomad.hcl >site/README.md
 
+job_text plain '' '' 'env { ID = uuidv4() }' >site/jobs/sorted/plain.hcl
+echo 'type = "csi"' >site/jobs/sorted/volume.hcl
+echo 'path "secret/*" { capabilities = ["read"] }' >site/policies/vault.hcl
+echo 'include {' >site/terraform/terragrunt.hcl
+
 # ---- A blank cluster ----
 exits "a plan with changes exits with 2" 2 plan
 said "it lists a missing input" 'var put -namespace.shop steppe/inputs/api .?word='
@@ -43,7 +48,10 @@ expect "the folder is applied" apply
 expect_text "the granted job runs by then" 'running' job_field api .Status shop
 expect_text "a job with start = false has never run" '^0$' job_field later/allocations length
 expect "its owner starts it" steppe job start -detach later
-expect "the plan is empty" plan
+expect "the plan is empty, also for a job with a random value" plan
+expect_text "which is in default, whatever its directory" '^0$' job_field plain .Version
+expect "it is dropped" rm site/jobs/sorted/plain.hcl
+expect "and pruned" apply -prune
 
 # ---- Export ----
 { echo 'variable "db_password" {}'; job_text foreign '' '' 'env { A = var.db_password }'; } >foreign.hcl
@@ -69,8 +77,14 @@ refused "a misspelt key in it is an error" 'unknown key "Cuont"' steppe cluster 
 echo 'hunter22' >app.conf
 job_text foreign '' '' 'env { A = file("app.conf") }' >foreign.hcl
 expect "a job includes a secret file" steppe job run -detach foreign.hcl
-expect_text "which an export leaves out" 'foreign.nomad.hcl needs' steppe cluster export second
+long=$(printf 'ночная-выгрузка-%.0s' 1 2 3 4 5 6 7 8)
+expect "another has a long name" steppe job run -detach - <<<"$(job_text "$long" 'type = "batch"' 'count = 0')"
+expect "and is stopped" steppe job stop -detach "$long"
+expect_text "an export leaves the file out" 'foreign.nomad.hcl needs' steppe cluster export second
 no_match "also from JSON" -r hunter22 second
+expect "the name stays readable" ls second/jobs/ночная-выгрузка-*
+rm second/jobs/{foreign,later}.nomad.hcl
+expect "and is found again" steppe cluster plan second
 
 # ---- What is not drift ----
 expect "a job is scaled" steppe job scale -detach web 2
@@ -106,21 +120,31 @@ mkdir -p team/jobs/shop
 job_text allowed | tee team/jobs/allowed.nomad.hcl >team/jobs/shop/allowed.nomad.hcl
 token=$(token_for team 'namespace "default" {
   policy = "write"
-  variables { path "steppe/folders/*" { capabilities = ["read", "write"] } }
 }
 namespace "shop" { policy = "read" }')
 exits "a token that may only read can plan" 2 steppe cluster plan -token "$token" team
 refused "but not apply" '"shop" needs .*submit-job' steppe cluster apply -token "$token" team
 lacks "not even the part that it may" allowed steppe job status
-refused "one that may not read a job cannot plan it" '"allowed": read it: .*denied' \
+expect_text "one that may not read a job plans the rest" '"allowed" is not compared' \
   steppe cluster plan -token "$(token_for shop 'namespace "shop" { policy = "write" }')" team
+said "and counts it as neither new nor the same" '1 to create, .* Not compared: 1'
 rm -r team/jobs/shop
 job_text mounts '' $'volume "v" {\ntype = "host"\nsource = "v"\n}' >team/jobs/mounts.nomad.hcl
 refused "nor without the right to mount a volume" 'lacks the rights above' steppe cluster apply -token "$token" team
 rm team/jobs/mounts.nomad.hcl
 head -n 1 site/cluster.hcl >team/cluster.hcl
-expect "a team applies a folder of the owner's name" steppe cluster apply -token "$token" -prune team
-said "which has another record" '1 to create, 0 to change, 0 to remove'
+expect_text "a team's folder of the owner's name would prune nothing unasked" '\[prune-most:default/job' \
+  steppe cluster plan -token "$token" -prune team
+refused "and a team with no part in the record cannot use the name" 'another folder is named' \
+  steppe cluster plan -token "$(token_for reader 'namespace "default" { policy = "read" }')" team
+echo 'folder { name = "team" }' >team/cluster.hcl
+job_text moved | tee team/jobs/moved.nomad.hcl >site/jobs/moved.nomad.hcl
+expect "a job is the owner's" apply
+expect "the team applies its folder, which has that job too" steppe cluster apply -token "$token" -prune team
+rm site/jobs/moved.nomad.hcl
+expect_text "the owner's no longer stops it" 'stays: another folder declares it' apply -prune
+rm team/jobs/moved.nomad.hcl
+expect_text "but the team's does" '^Removed job "moved"' steppe cluster apply -token "$token" -prune team
 
 # ---- Pruning ----
 rm site/jobs/fleet.nomad.hcl
@@ -128,7 +152,7 @@ echo 'job "broken" {' >site/jobs/broken.nomad.hcl
 exits "a syntax error exits with 1" 1 plan -prune
 refused "and is not applied" '^jobs/broken.nomad.hcl:[0-9]' apply -prune
 mv site/jobs/broken.nomad.hcl site/jobs/fleet.hcl
-refused "nor is a misnamed file passed over" '^jobs/fleet.hcl: ' apply -prune
+refused "nor is it passed over under another name" '^jobs/fleet.hcl:[0-9]' apply -prune
 rm site/jobs/fleet.hcl
 mkdir empty
 refused "an empty folder is refused" 'declares nothing' steppe cluster apply -prune empty
@@ -138,25 +162,30 @@ expect_text "without -prune a job stays" 'only -prune removes it' apply -detach
 expect_text "none of those has pruned" false job_field fleet .Stop
 rm -r site/jobs/shop site/namespaces site/jobs/{later.nomad.hcl,settings.json}
 cp empty/cluster.hcl site
-expect "-prune succeeds" apply -prune
+refused "pruning all jobs of a namespace is a harm" '\[prune-most:shop/job' apply -prune
+expect "-prune succeeds with consent" apply -prune -accept prune-most:shop/job
 said "it revokes the grant" '^Removed grant "api"'
 expect_text "and stops the folder's job" true job_field fleet .Stop
 expect_text "but not somebody else's" false job_field foreign .Stop
 expect_text "or the team's" false job_field allowed .Stop
 expect "the namespace stays" steppe namespace status shop
 expect "nothing is left to do" plan -prune
-said "the plan names the team's record" 'also has a record in the namespace default'
 expect_text "an export leaves a pruned job out" '"fleet", which was pruned' steppe cluster export third
 
 # ---- Health ----
 run='exit 3' job_text bad '' $'restart {\nattempts = 0\nmode = "fail"\n}' |
   sed 's/update {.*/update { progress_deadline = 0 }/' >site/jobs/bad.nomad.hcl
 refused "a job that fails, fails the apply" '^job "bad": its deployment has failed' apply
-refused "and its repetition" '^job "bad": ' apply -timeout 2s
+refused "and its repetition" '^job "bad": its deployment has failed' apply
+exits "and is drift" 2 plan
+refused "-retry submits it again" '^Changed job "bad"' apply -retry
+expect_text "as a new version" '^1$' job_field bad .Version
 rm site/jobs/bad.nomad.hcl
 reverting() { job_text reverting '' $'restart {\nattempts = 0\nmode = "fail"\n}' | sed "s/update {.*/update {\nauto_revert = true\n$1\n}/"; }
 reverting 'min_healthy_time = "100ms"' >site/jobs/reverting.nomad.hcl
 expect "a job with auto_revert is applied" apply -prune
 run='exit 3' reverting 'progress_deadline = 0' >site/jobs/reverting.nomad.hcl
 refused "its revert to a healthy version is a failure too" '^job "reverting": .*(reverted|has failed)' apply
+refused "which the next apply reports" '^job "reverting": .*reverted' apply -detach
+expect_text "without submitting it" '^2$' job_field reverting .Version
 end_test

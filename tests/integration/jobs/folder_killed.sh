@@ -32,12 +32,13 @@ play() {
     exits "$1: $folder is planned" 2 steppe cluster plan -prune -out saved "$folder"
     how=(-prune)
     [ "$folder" != second ] || how=(-plan saved)
-    expect "$1: $folder is applied" "${@:2}" cluster apply "${how[@]}" "$folder"
+    expect "$1: $folder is applied" "${@:2}" cluster apply -yes "${how[@]}" "$folder"
     grep '^killed' "$work/out" | tee -a kills
 
     expect "$1: nothing is left to do" steppe cluster plan -prune "$folder"
     expect "$1: it is exported" steppe cluster export "$1/$folder"
-    steppe var get -namespace steppe -item objects steppe/folders/site/0 | cut -f 1-4 >"$1/$folder.record"
+    steppe operator api -X PUT /v1/folder/plan <<<'{"Folder": "site"}' |
+      jq -c '.Record[] | [.Key, .Made, .IsPruned]' >"$1/$folder.record"
     job_field web .Version team4 >"$1/$folder.version"
   done
   stop_agent

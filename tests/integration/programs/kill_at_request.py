@@ -19,7 +19,7 @@ process: subprocess.Popen[bytes]
 
 class Proxy(http.server.BaseHTTPRequestHandler):
     def kills(self) -> bool:
-        only_reads = self.command == "GET" or self.path.split("?")[0].endswith(("/plan", "/rights"))
+        only_reads = self.command == "GET" or self.path.split("?")[0].endswith(("/plan", "/rights", "/wait"))
         if chance.random() >= (0.001 if only_reads else 0.15):
             return False
         process.kill()

@@ -169,6 +169,20 @@ cross_drain_old_node() {
   until_text "a node runs an old agent" '^0\.2\.' query "node/$(node_id c2)" '.Attributes["steppe.version"]'
   cross drain-old-node
 }
+# Only the command knows all that a folder prunes.
+cross_prune_most() {
+  mkdir -p whole/policies
+  echo 'folder { name = "whole" }' >whole/cluster.hcl
+  echo 'node_pool "kept" {}' | install -D /dev/stdin whole/pools/kept.hcl
+  echo 'node { policy = "read" }' >whole/policies/viewer.hcl
+  must steppe cluster apply whole
+  rm whole/policies/viewer.hcl
+  is_refused prune-most apply
+  is_done prune-most apply -accept=prune-most:policy
+}
+state_prune_most() { query acl/policies 'map(.Name)'; }
+apply_prune_most() { steppe cluster apply -prune "$@" whole; }
+
 # The cluster does not outlive this harm, so it is done once, and last.
 cross_lose_quorum() {
   join_hosts s2 s3
