@@ -134,6 +134,8 @@ endpoint::Outcome<> add_prospects(const Trial& trial, const schema::FolderObject
 
   const scheduler::Outcome outcome = try_placing(trial, job);
   add_unplaced_groups(trial, job, outcome, verdict);
+  const bool finds_no_node = !stored && outcome.plan.node_allocation().empty() && verdict.notes().empty();
+  if (finds_no_node && job.type().starts_with("sys")) verdict.add_notes("it starts nowhere now: no node suits it");
   for (const auto& [group, updates] : outcome.plan.annotations().desired_tg_updates()) {
     if (updates.destructive_update() + updates.migrate() > 0 &&
         model::update_kind(before, job, group) == model::UpdateKind::kInPlace)

@@ -153,7 +153,9 @@ io::Task<int> carry_out(Review& review, const Flags& flags, Duration timeout) {
 
   const std::optional<Duration> patience = flags.on("detach") ? std::nullopt : std::optional(timeout);
   const Result<> healthy = co_await await_health(review.session, review.plan, patience);
-  if (!healthy.ok()) co_return refuse(context, "The folder is applied, but not healthy:", healthy.error());
+  const char* headline = review.plan.unseen_changes() > 0 ? "The folder is applied only in part:"
+                                                          : "The folder is applied, but not healthy:";
+  if (!healthy.ok()) co_return refuse(context, headline, healthy.error());
 
   const char* part = review.plan.unseen() > 0 ? "What this token sees of the folder" : "The folder";
   if (patience) context.ui().line(context.ui().green(std::format("{} is applied and healthy.", part)));

@@ -183,6 +183,8 @@ TEST_F(FolderEngine, PruningMostOfAKindIsAHarm) {
   EXPECT_EQ(harm, "");
   apply(folder_of({"a"}), read_harm);
   EXPECT_EQ(harm, "prune-most:thing");
+  apply(folder_of({}), read_harm);
+  EXPECT_EQ(harm, "prune-most:thing");
 }
 
 TEST_F(FolderEngine, GoesOnWithoutWhatTheTokenCannotSee) {
@@ -191,9 +193,8 @@ TEST_F(FolderEngine, GoesOnWithoutWhatTheTokenCannotSee) {
   EXPECT_EQ(memory.writes, Names{"+b"});
 }
 
-TEST_F(FolderEngine, SparesAllForAnEmptyFolderOrAKindThatIsNeverPruned) {
+TEST_F(FolderEngine, SparesAKindThatIsNeverPruned) {
   ASSERT_EQ(apply(folder_of({"a", "b"})), "");
-  EXPECT_TRUE(apply(folder_of({})).contains("declares nothing"));
   kinds_[1].remove = nullptr;
   EXPECT_EQ(apply(folder_of({"a"})), "");
   EXPECT_EQ(memory.objects.size(), 2U);
@@ -266,7 +267,17 @@ TEST(FolderFiles, OtherToolsFilesAreKnownByTheirContent) {
       {"jobs/web.json", R"({"Job": {"TaskGroups": []}})", true},
       {"jobs/db/volume.nomad.hcl", "type = \"csi\"", false},
       {"jobs/pack/metadata.hcl", "app {}\npack {}", false},
-      {"jobs/dashboard.json", R"({"job": "node", "panels": [)", false},
+      {"jobs/dashboard.json", R"({"job": "node", "panels": []})", false},
+      {"jobs/settings.json", R"({"port": {{ env "PORT" }}})", false},
+      {"jobs/web.json", R"({"Job": {"ID": "web",)", true},
+      {"jobs/web.json", R"({"Jbo": {"TaskGroups": []}})", true},
+      {"jobs/web.json", "", true},
+      {"jobs/web.hcl", "\n", true},
+      {"jobs/web.hcl", "jobweb\" {\n}", true},
+      {"jobs/web.hcl", "jbo \"web\" {\n  task \"t\" {}\n}", true},
+      {"namespaces/shop.hcl", "nmae = \"shop\"", true},
+      {"pools/gpu.hcl", "node_pol \"gpu\" {}", true},
+      {"profiles/seccomp.json", R"({"defaultAction": "SCMP_ACT_ERRNO"})", false},
       {"policies/ops.hcl", "nodes {}", true},
       {"policies/ops.hcl", "namespace \"a\" {\nvariables {\npath \"*\" {}", true},
       {"policies/vault.hcl", "path \"secret/*\" { capabilities = [\"read\"] }", false},

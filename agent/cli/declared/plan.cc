@@ -305,6 +305,11 @@ size_t Plan::failures() const {
   return std::ranges::count_if(steps, [](const Step& step) { return !step.change.failure.empty(); });
 }
 
+size_t Plan::unseen_changes() const {
+  return std::ranges::count_if(steps,
+                               [](const Step& step) { return step.change.is_unseen && !step.change.failure.empty(); });
+}
+
 size_t Plan::unseen() const {
   return std::ranges::count_if(steps, [](const Step& step) { return step.change.is_unseen; });
 }
@@ -319,7 +324,7 @@ schema::Harms Plan::harms() const {
 
 io::Task<Result<Plan>> make_plan(Session& session, std::span<const Kind> kinds, const Declarations& declarations,
                                  Pruning pruning) {
-  if (declarations.objects.empty() && (pruning == Pruning::kOn || session.options.folder().empty()))
+  if (declarations.objects.empty() && session.options.folder().empty())
     co_return Error(Code::kInvalid, "the folder declares nothing: check its path, and that its jobs are below jobs/");
   if (pruning == Pruning::kOn && session.options.folder().empty()) {
     co_return Error(Code::kInvalid,

@@ -32,7 +32,8 @@ struct Plan {
   schema::Harms harms_of_pruning;
 
   size_t count(Action action) const;
-  size_t failures() const;
+  size_t failures() const;  // with unseen_changes()
+  size_t unseen_changes() const;
   size_t unseen() const;
   schema::Harms harms() const;
   bool has_changes() const { return count(Action::kNone) != steps.size(); }

@@ -62,9 +62,10 @@ std::string summary_of(const Plan& plan) {
                                  plan.count(Action::kUpdate), plan.count(Action::kRemove));
   if (!plan.has_changes()) text = "No changes.";
   if (plan.unseen() > 0) text += std::format(" Not compared: {}.", plan.unseen());
-  if (plan.failures() > 0)
-    text +=
-        std::format(" Failed: {}. A failed job stays so until its files change, or you give -retry.", plan.failures());
+  if (plan.unseen_changes() > 0)
+    text += std::format(" Changed, for a token with more rights: {}.", plan.unseen_changes());
+  if (const size_t failed = plan.failures() - plan.unseen_changes(); failed > 0)
+    text += std::format(" Failed: {}. A failed job stays so until its files change, or you give -retry.", failed);
   return text;
 }
 

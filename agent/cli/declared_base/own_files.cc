@@ -14,22 +14,24 @@ namespace {
 struct KnownDirectory {
   std::string_view name;
   std::string_view own_words;  // One of these makes a file ours. None: each file is.
-  std::string_view foreign_words = {};  // One of these makes it another tool's.
+  bool has_other_hcl = false;  // Else a file in HCL is ours, so that a misspelt keyword is an error.
 };
 
-// A policy of Vault has `path`, and one of Consul has some of Nomad's words beside its own.
 constexpr KnownDirectory kKnownDirectories[] = {
     {"compose", ""},
-    {"jobs", "job taskgroups"},
+    {"jobs", "job", true},
     {"namespaces", "name description quota capabilities"},
-    {"policies", "",
-     "path acl key key_prefix service service_prefix node_prefix agent_prefix session_prefix mesh "
-     "keyring statement"},
+    {"policies", ""},
     {"pools", "node_pool name"},
     {"profiles", "profile"},
     {"quotas", "name limit limits"},
-    {"volumes", "type id name plugin_id capability"},
+    {"volumes", "type id name plugin_id capability", true},
 };
+
+// A policy of Vault has `path`, and one of Consul has some of Nomad's words beside its own.
+constexpr std::string_view kForeignWords =
+    "path acl key key_prefix service service_prefix node_prefix agent_prefix session_prefix mesh keyring statement "
+    "terraform include";
 
 struct Outline {
   std::set<std::string> names;  // at the top level
@@ -45,7 +47,8 @@ Outline outline_of(const std::string& text) {
   }
 
   hcl::Diagnostics diagnostics;
-  const hcl::Body body = hcl::parse_body({"", text}, diagnostics, hcl::Dialect::kConfiguration);
+  hcl::Body body = hcl::parse_body({"", text}, diagnostics, hcl::Dialect::kConfiguration);
+  if (diagnostics.has_errors()) body = hcl::parse_body({"", text}, diagnostics = {});
   for (const hcl::Attribute& attribute : body.attributes) names.insert(attribute.name);
   for (const hcl::Block& block : body.blocks) names.insert(block.type);
   if (!diagnostics.has_errors()) return {names};
@@ -56,6 +59,19 @@ Outline outline_of(const std::string& text) {
     names.insert(lower(line.substr(0, line.find_first_of(" \t\r=\"{"))));
   }
   return {names, false};
+}
+
+// Also when its first keyword is misspelt.
+bool has_body_of_job(const std::string& text) {
+  const auto is_task = [](std::string_view line) { return trim(line).starts_with("task \""); };
+  return text.starts_with("job \"") || text.contains("\"TaskGroups\"") ||
+         std::ranges::any_of(split(text, '\n'), is_task);
+}
+
+// A template, or JSON with comments.
+bool has_other_syntax(std::string_view path, const std::string& text) {
+  const bool has_comment = path.ends_with(".json") && (text.contains("// ") || text.contains("/*"));
+  return has_comment || text.contains("{{") || text.contains("[[");
 }
 
 }  // namespace
@@ -71,19 +87,22 @@ bool has_our_ending(std::string_view name) {
 bool is_declaration(std::string_view path, const std::string& text) {
   if (path.ends_with(".vars.hcl") || path.ends_with(".nomad.json")) return true;
   const auto& known = *std::ranges::find(kKnownDirectories, path.substr(0, path.find('/')), &KnownDirectory::name);
-  if (known.name == "jobs" && text.starts_with("job \"")) return true;
-  if (known.name == "jobs" && path.ends_with(".json") && !text.contains("\"TaskGroups\"")) return false;
+  if (known.name == "jobs" && has_body_of_job(text)) return true;
 
   const Outline outline = outline_of(text);
   const auto has_one_of = [&](std::string_view words) {
     const auto has = [&](std::string_view word) { return !word.empty() && outline.names.contains(std::string(word)); };
     return std::ranges::any_of(split(words, ' '), has);
   };
-  if (outline.parses && has_one_of(known.foreign_words)) return false;
+  if (outline.parses && !outline.names.contains("job") && has_one_of(kForeignWords)) return false;
+  if (known.own_words.empty()) return true;
 
-  // A job's file that was cut short must not count as deleted.
-  const bool is_named_so = path.contains(".nomad") && (!outline.parses || outline.names.empty());
-  return known.own_words.empty() || has_one_of(known.own_words) || is_named_so;
+  // A file that was cut short or damaged must not count as deleted.
+  const bool is_json = path.ends_with(".json");
+  if (trim(text).empty() || (!outline.parses && !has_other_syntax(path, text))) return true;
+  if (path.contains(".nomad") && (!outline.parses || outline.names.empty())) return true;
+  if (is_json && known.name == "jobs") return false;
+  return has_one_of(known.own_words) || (!is_json && !known.has_other_hcl && outline.parses);
 }
 
 }  // namespace steppe::cli::declared

@@ -157,7 +157,7 @@ rm site/jobs/fleet.hcl
 mkdir empty
 refused "an empty folder is refused" 'declares nothing' steppe cluster apply -prune empty
 head -n 1 site/cluster.hcl >empty/cluster.hcl
-refused "also with the folder's name" 'declares nothing' steppe cluster apply -prune empty
+refused "with the folder's name it is a harm" 'prune-most' steppe cluster apply -prune empty
 expect_text "without -prune a job stays" 'only -prune removes it' apply -detach
 expect_text "none of those has pruned" false job_field fleet .Stop
 rm -r site/jobs/shop site/namespaces site/jobs/{later.nomad.hcl,settings.json}
