@@ -11,6 +11,7 @@
 #include <cerrno>
 #include <format>
 #include <memory>
+#include <optional>
 #include <set>
 
 #include "init/base/text.h"
@@ -160,8 +161,8 @@ Result<TreeUsage> tree_usage(const Beneath& tree, std::string_view path, uint64_
 void add_deleted(std::span<const int> pids, std::string_view directory, uint64_t entry_limit, TreeUsage& usage) {
   std::set<uint64_t> inodes;
   for (int pid : pids) {
-    const std::set<uint64_t> mounts = mounts_beneath(pid, directory);
-    if (mounts.empty()) continue;
+    // It is read only for a deleted file: a task that shares the host's mounts has a line for every other task.
+    std::optional<std::set<uint64_t>> mounts;
     for (const char* held : {"fd", "map_files"}) {
       const std::unique_ptr<DIR, CloseDir> files(::opendir(std::format("/proc/{}/{}", pid, held).c_str()));
       while (const dirent* entry = files ? ::readdir(files.get()) : nullptr) {
@@ -173,7 +174,10 @@ void add_deleted(std::span<const int> pids, std::string_view directory, uint64_t
         struct statx file;
         // Not asking a server, which may not answer.
         if (::statx(::dirfd(files.get()), entry->d_name, AT_STATX_DONT_SYNC, STATX_BASIC_STATS | STATX_MNT_ID, &file) != 0) continue;
-        if (file.stx_nlink != 0 || !S_ISREG(file.stx_mode) || !mounts.contains(file.stx_mnt_id)) continue;
+        if (file.stx_nlink != 0 || !S_ISREG(file.stx_mode) || file.stx_blocks == 0) continue;
+
+        if (!mounts) mounts = mounts_beneath(pid, directory);
+        if (!mounts->contains(file.stx_mnt_id)) continue;
         if (inodes.insert(file.stx_ino).second) usage.bytes.count += file.stx_blocks * 512;
       }
     }
