@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/http/read_batch.h"
 #include "agent/lib/url/percent_encoding.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/agent.pb.h"
@@ -213,6 +214,8 @@ endpoint::CallContext Api::context(const Exchange& exchange, std::stop_token sto
 
 // No coroutine: nothing of what routing needs is kept while a query waits.
 io::Task<void> Api::handle(Request& request, ResponseWriter& writer) {
+  if (request.path == kBatchPath) return answer_batch(loop_, std::bind_front(&Api::handle, this), request, writer);
+
   Response response;
   Result<std::string> path = percent_decode(request.path);
   const auto verb = endpoint::parse_verb(request.method == "HEAD" ? "GET" : request.method);

@@ -30,13 +30,18 @@ Result<std::string> request_bytes(const Request& request, const std::string& hos
 }
 }
 
-io::Task<Result<std::unique_ptr<io::Stream>>> Client::send(const Request& request, uint64_t body_size, io::Deadline deadline) {
+io::Task<Result<std::unique_ptr<io::Stream>>> Client::connect(io::Deadline deadline) {
   auto connecting =
       target_.connect ? target_.connect(deadline) : io::connect_any(clock_, network_, target_.addresses, deadline);
   STEPPE_CO_TRY(std::unique_ptr<io::Stream> stream, co_await std::move(connecting));
   if (target_.secure) {
     STEPPE_CO_TRY(stream, co_await target_.secure(std::move(stream), deadline));
   }
+  co_return stream;
+}
+
+io::Task<Result<std::unique_ptr<io::Stream>>> Client::send(const Request& request, uint64_t body_size, io::Deadline deadline) {
+  STEPPE_CO_TRY(std::unique_ptr<io::Stream> stream, co_await connect(deadline));
   STEPPE_CO_TRY(const std::string head, request_bytes(request, target_.host, body_size));
   STEPPE_CO_TRY_VOID(co_await stream->write(as_bytes(head), deadline));
   co_return stream;
@@ -94,6 +99,7 @@ io::Task<Result<Response>> Client::receive(io::Stream& connection, bool head_onl
     }
   }
   if (!parser.header_done()) co_return Error(Code::kIo, "connection closed before an answer");
+  keeps_connection_ = parser.keep_alive() && pending.empty();
   response.status = parser.status();
   response.headers = parser.headers();
   response.body = parser.take_body();

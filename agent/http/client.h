@@ -36,8 +36,11 @@ class Client {
 
   // `request.path` and `request.query` as on the wire. Any status is a success.
   io::Task<Result<Response>> call(Request request, io::Deadline deadline);
+  io::Task<Result<std::unique_ptr<io::Stream>>> connect(io::Deadline deadline);
   // As call(), on a connection that the caller keeps. After an error it is useless.
   io::Task<Result<Response>> call_on(io::Stream& connection, Request request, io::Deadline deadline);
+  // Whether the peer has left the connection open after the last response.
+  bool keeps_connection() const { return keeps_connection_; }
   // As call(), but a body of status 200 goes to `sink`; other bodies are returned.
   io::Task<Result<Response>> stream(Request request, BodySink sink, io::Deadline deadline);
   // As call(), with a body of `size` bytes from `source`.
@@ -54,6 +57,7 @@ class Client {
   Rng& rng_;
   const Target target_;
   const MessageLimits limits_;
+  bool keeps_connection_ = false;
 };
 
 }  // namespace steppe::http

@@ -458,6 +458,18 @@ void stop_keepalive(Stream& stream) {
     setsockopt(socket->fd(), SOL_SOCKET, SO_KEEPALIVE, &off, sizeof off);
 }
 
+// With keepalive, TCP_USER_TIMEOUT decides when unanswered probes end the connection (tcp(7)).
+void limit_silence(Stream& stream, Duration limit) {
+  const auto* socket = dynamic_cast<const FdStream*>(&stream);
+  if (socket == nullptr) return;
+
+  const int interval_s = 2;
+  const auto limit_ms = static_cast<unsigned>(std::chrono::duration_cast<std::chrono::milliseconds>(limit).count());
+  setsockopt(socket->fd(), IPPROTO_TCP, TCP_KEEPIDLE, &interval_s, sizeof interval_s);
+  setsockopt(socket->fd(), IPPROTO_TCP, TCP_KEEPINTVL, &interval_s, sizeof interval_s);
+  setsockopt(socket->fd(), IPPROTO_TCP, TCP_USER_TIMEOUT, &limit_ms, sizeof limit_ms);
+}
+
 void limit_unsent_bytes(Stream& stream) {
   const int most = 32 << 10;
   if (const auto* socket = dynamic_cast<const FdStream*>(&stream))

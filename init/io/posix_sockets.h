@@ -31,6 +31,10 @@ Result<Address> original_destination(const Stream& stream);
 // Turns TCP's keepalive probes off, for a protocol that has pings of its own. It ignores a stream that is no socket.
 void stop_keepalive(Stream& stream);
 
+// Makes the stream fail when its peer has acknowledged nothing for that long, also while both are idle. It ignores a
+// stream that is no socket.
+void limit_silence(Stream& stream, Duration limit);
+
 // Lets the kernel queue little that it cannot send yet, so that one of several conversations on a slow link does not wait
 // behind all that another has written. It ignores a stream that is no socket.
 void limit_unsent_bytes(Stream& stream);

@@ -103,7 +103,7 @@ io::Task<Result<schema::BackupStatusReply>> await_backups(Context& context, Back
 
     const bool is_refused = !got.ok() && (got.error().code() == Code::kDenied || got.error().code() == Code::kInvalid);
     if (is_refused || context.loop().now() - answered > kPatience) co_return got.error();
-    STEPPE_CO_TRY_VOID(co_await io::sleep_for(context.loop(), std::chrono::milliseconds(500), {}));
+    co_await context.await_news(std::chrono::milliseconds(500));
   }
 }
 

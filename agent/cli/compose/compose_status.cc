@@ -146,18 +146,30 @@ io::Task<std::string> id_of_named_node(Context& context, std::string project, st
   co_return found == reply->allocations().end() ? word : found->node_id();
 }
 
+// By allocation. A node that does not answer leaves the health of its services open.
+io::Task<std::map<std::string, schema::AllocChecksReply>> checks_of(Context& context,
+                                                                    const schema::AllocListReply& reply) {
+  std::vector<std::string> running;
+  std::vector<Context::Read> reads;
+  for (const schema::AllocListStub& alloc : reply.allocations()) {
+    if (alloc.client_status() != "running") continue;
+
+    running.push_back(alloc.id());
+    reads.push_back({std::format("/v1/client/allocation/{}/checks", alloc.id())});
+  }
+
+  std::map<std::string, schema::AllocChecksReply> checks;
+  const Context::ReadAhead ahead = co_await context.read_ahead(reads);
+  for (size_t i = 0; i < reads.size(); ++i)
+    (void)co_await context.get_into(reads[i].path, {}, &checks[running[i]], "Results");
+  co_return checks;
+}
+
 }  // namespace
 
 io::Task<Result<>> show_project(Context& context, const schema::Job& job, std::set<std::string> tasks) {
   STEPPE_CO_TRY(const schema::AllocListReply reply, co_await project_allocations(context, job.id()));
-  std::map<std::string, schema::AllocChecksReply> checks;  // by allocation
-  for (const schema::AllocListStub& alloc : reply.allocations()) {
-    if (alloc.client_status() != "running") continue;
-
-    // A node that does not answer leaves the health of its services open.
-    const std::string path = std::format("/v1/client/allocation/{}/checks", alloc.id());
-    (void)co_await context.get_into(path, {}, &checks[alloc.id()], "Results");
-  }
+  std::map<std::string, schema::AllocChecksReply> checks = co_await checks_of(context, reply);
 
   std::vector<Row> rows;
   for (const schema::TaskGroup& group : job.task_groups()) {

@@ -252,6 +252,7 @@ io::Task<Result<LaunchPreview>> ProjectLaunch::preview() {
   options_.description = before_.ui().description();  // A retry is no difference in the files.
   STEPPE_CO_TRY_VOID(translate());
 
+  const Context::ReadAhead ahead = co_await context_.read_ahead(reads_of_variables(project_.name, translation_));
   std::map<std::string, compose::ItemUse> use;
   if (!before_.id().empty() && !translation_.variables.empty()) {
     STEPPE_CO_TRY(use, co_await item_use_of_project(context_, project_.name));
@@ -300,6 +301,7 @@ io::Task<Result<>> ProjectLaunch::send() {
     new_digests_[build.name] = digest;
   }
 
+  const Context::ReadAhead ahead = co_await context_.read_ahead(reads_of_variables(project_.name, translation_));
   std::map<std::string, compose::ItemUse> use;
   if (!before_.id().empty() && !translation_.variables.empty()) {
     STEPPE_CO_TRY(use, co_await item_use_of_project(context_, project_.name));

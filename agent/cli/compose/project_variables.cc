@@ -2,12 +2,21 @@
 
 #include <format>
 
+#include "agent/cli/compose/local_project.h"
 #include "agent/compose/pasted_file.h"
 #include "agent/schema/tenancy.pb.h"
 
 namespace steppe::cli {
 
 std::string source_route(const std::string& project) { return std::format("/v1/var/nomad/jobs/{}/~source", project); }
+
+std::vector<Context::Read> reads_of_variables(const std::string& project, const compose::Translation& translation) {
+  if (translation.variables.empty()) return {};
+
+  std::vector<Context::Read> reads{{project_path(project) + "/versions"}, {project_path(project) + "/allocations"}};
+  for (const auto& [path, items] : translation.variables) reads.push_back({"/v1/var/" + path});
+  return reads;
+}
 
 io::Task<Result<VariableUpdate>> plan_variable_update(Context& context, const std::string& path,
                                                       const compose::Items& wanted, const compose::ItemUse& use) {

@@ -30,4 +30,7 @@ io::Task<void> store_source(Context& context, const compose::Project& project, c
 std::string source_route(const std::string& project);
 io::Task<void> delete_source(Context& context, std::string project);
 
+// What planning or storing the project's variables will read.
+std::vector<Context::Read> reads_of_variables(const std::string& project, const compose::Translation& translation);
+
 }  // namespace steppe::cli

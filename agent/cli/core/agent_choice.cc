@@ -82,7 +82,7 @@ io::Task<Result<std::unique_ptr<io::Stream>>> verify_agent(std::unique_ptr<io::S
 }
 
 // The handshake decides: an agent without servers still answers for itself.
-io::Task<bool> agent_answers(Context& context, const schema::SavedContext& saved, AgentChoice choice) {
+io::Task<bool> agent_answers(Context& context, const schema::SavedContext& saved, AgentChoice choice, Reuse reuse) {
   const auto place = io::HostAddress::parse(host_and_port(choice.address), 443);
   if (!place.ok()) co_return false;
   http::Target target{.host = place->text()};
@@ -97,8 +97,15 @@ io::Task<bool> agent_answers(Context& context, const schema::SavedContext& saved
   request.method = "GET";
   request.path = "/v1/cluster/ca";
   request.query.add("stale", "true");
-  http::Client client(context.loop(), context.network(), context.rng(), std::move(target), {.body = Bytes::kib(256)});
-  const auto response = co_await client.call(std::move(request), io::Deadline::in(context.loop(), kCandidateLimit));
+  io::Network& network = reuse.network == nullptr ? context.network() : *reuse.network;
+  http::Client client(context.loop(), network, context.rng(), std::move(target), {.body = Bytes::kib(256)});
+  const io::Deadline deadline = io::Deadline::in(context.loop(), kCandidateLimit);
+  Result<std::unique_ptr<io::Stream>> connection = co_await client.connect(deadline);
+  if (!connection.ok()) co_return verified;
+
+  const auto response = co_await client.call_on(**connection, std::move(request), deadline);
+  if (response.ok() && client.keeps_connection() && reuse.connection != nullptr)
+    *reuse.connection = *std::move(connection);
 
   // A context in a read-only home works with the servers that it has.
   schema::ClusterAuthorityReply shown;
@@ -125,19 +132,19 @@ std::vector<AgentChoice> candidates_of(const schema::SavedContext& saved, Reach 
   return all;
 }
 
-io::Task<AgentChoice> choose_agent(Context& context, schema::SavedContext saved, Reach reach) {
+io::Task<AgentChoice> choose_agent(Context& context, schema::SavedContext saved, Reach reach, Reuse reuse) {
   const AgentChoice own{saved.address(), saved.server_name()};
   if (saved.authority().empty() || !saved.address().starts_with(kHttpsScheme)) co_return own;
 
   complete_older_context(saved);
   // The host's own agent knows where the servers are now.
-  if (reach == Reach::kFromAnywhere && is_local_choice(own) && co_await agent_answers(context, saved, own)) {
+  if (reach == Reach::kFromAnywhere && is_local_choice(own) && co_await agent_answers(context, saved, own, {})) {
     saved = context_for(context.environment(), "").value_or(saved);
     put_own_host_first(saved);
   }
 
   for (const AgentChoice& choice : candidates_of(saved, reach)) {
-    if (co_await agent_answers(context, saved, choice)) co_return choice;
+    if (co_await agent_answers(context, saved, choice, reuse)) co_return choice;
   }
   if (std::ranges::all_of(saved.servers(), discover::is_on_loopback)) co_return own;
 
@@ -145,7 +152,7 @@ io::Task<AgentChoice> choose_agent(Context& context, schema::SavedContext saved,
   if (!found.ok()) co_return own;
   for (const io::Address& address : *found) {
     const AgentChoice choice = server_choice(saved, address.text());
-    if (co_await agent_answers(context, saved, choice)) co_return choice;
+    if (co_await agent_answers(context, saved, choice, reuse)) co_return choice;
   }
   co_return own;
 }

@@ -21,8 +21,14 @@ enum class Reach : uint8_t { kFromHere, kFromAnywhere };  // The second puts loo
 // Returns the candidates in the order in which they are tried, without those of mDNS.
 std::vector<AgentChoice> candidates_of(const schema::SavedContext& saved, Reach reach);
 
+// For a caller that goes on with the connection that has found the agent.
+struct Reuse {
+  io::Network* network = nullptr;  // opens it
+  std::unique_ptr<io::Stream>* connection = nullptr;  // gets it
+};
+
 // Returns the context's own address if nothing answers. It also saves the servers that the chosen agent names.
-io::Task<AgentChoice> choose_agent(Context& context, schema::SavedContext saved, Reach reach);
+io::Task<AgentChoice> choose_agent(Context& context, schema::SavedContext saved, Reach reach, Reuse reuse = {});
 
 // Says whether a request concerns the agent that receives it, so that no other may stand in.
 bool concerns_one_agent(std::string_view path, const http::Query& query);

@@ -10,10 +10,12 @@
 #include <numeric>
 
 #include "agent/cli/core/agent_choice.h"
+#include "agent/cli/core/agent_link.h"
 #include "agent/cli/core/agent_route.h"
 #include "agent/cli/core/input_file.h"
 #include "agent/cli/core/saved_contexts.h"
 #include "agent/cli/core/tls_settings.h"
+#include "agent/http/read_batch.h"
 #include "agent/lib/url/url.h"
 #include "agent/schema/answer.h"
 #include "agent/schema/rpc.pb.h"
@@ -65,10 +67,13 @@ constexpr Duration kCallTimeout = std::chrono::minutes(6);
 constexpr Duration kElectionPatience = std::chrono::seconds(30), kElectionRetry = std::chrono::milliseconds(500);
 constexpr int kMaxConsentRounds = 4;
 
+bool is_read(const http::Request& request) {
+  return request.method == "GET" || request.path == http::kBatchPath || request.path == "/v1/folder/plan";
+}
+
 // Commands and routes that examine a cluster without a leader answer at once.
 bool waits_for_leader(std::string_view command, const http::Request& request) {
-  const bool is_read = request.method == "GET" || request.path == "/v1/folder/plan";
-  if (!is_read || command == "operator debug" || command == "operator api") return false;
+  if (!is_read(request) || command == "operator debug" || command == "operator api") return false;
   return !request.path.starts_with("/v1/status/") && !request.path.starts_with("/v1/agent/");
 }
 
@@ -102,6 +107,16 @@ std::string setting(const Environment& environment, std::string_view name) {
   return "";
 }
 
+Context::Context(io::Loop& loop, io::Network& network, Rng& rng, Ui& ui, Environment environment)
+    : loop_(loop),
+      network_(network),
+      rng_(rng),
+      ui_(ui),
+      environment_(std::move(environment)),
+      link_(std::make_unique<AgentLink>(loop, network)) {}
+
+Context::~Context() = default;
+
 Result<> Context::configure(const Flags& flags) {
   const std::string address = setting(environment_, "ADDR");
   // The commands that manage contexts must work when the selected one is missing.
@@ -130,6 +145,7 @@ Result<> Context::configure(const Flags& flags) {
 // http[s]://HOST[:PORT], where an address without a port means the protocol's own, as for every program that reads NOMAD_ADDR.
 Result<> Context::read_address(const Flags& flags) {
   const std::string& address = options_.address;
+  link_->connections.close();
   if (address.starts_with("unix://")) {
     STEPPE_TRY(io::Address socket, io::Address::parse(address));
     target_ = http::Target{{std::move(socket)}, "localhost"};
@@ -157,18 +173,21 @@ Result<> Context::read_address(const Flags& flags) {
 
 io::Task<Result<>> Context::use_answering_agent() {
   STEPPE_CO_TRY(schema::SavedContext saved, context_for(environment_, ""));
-  const AgentChoice choice = co_await choose_agent(*this, saved, Reach::kFromHere);
+  std::unique_ptr<io::Stream> connection;
+  const AgentChoice choice = co_await choose_agent(*this, saved, Reach::kFromHere, {&link_->network, &connection});
   // The context's own address may have been corrected meanwhile.
   STEPPE_CO_TRY(saved, context_for(environment_, ""));
-  if (choice.address != saved.address()) {
-    silent_agent_ = saved.address();
-    ui_.warn(std::format("The agent at {} does not answer, so the server at {} is asked.", silent_agent_, choice.address));
-  }
+  const std::string silent = has_chosen_agent_ ? options_.address : saved.address();
+  silent_agent_ = choice.address == saved.address() ? "" : saved.address();
+  if (choice.address != silent && !silent_agent_.empty())
+    ui_.warn(std::format("The agent at {} does not answer, so the server at {} is asked.", silent, choice.address));
 
   options_.address = choice.address;
   STEPPE_CO_TRY_VOID(read_address({}));
   tls_.authority = saved.authority();
   if (!choice.server_name.empty()) tls_.server_name = choice.server_name;
+  has_chosen_agent_ = true;
+  if (connection != nullptr) link_->connections.add(std::move(connection));
   co_return Result<>();
 }
 
@@ -223,25 +242,44 @@ io::Task<Result<http::Response>> Context::exchange(std::string method, std::stri
   }
 }
 
-io::Task<Result<http::Response>> Context::send(http::Request request) {
-  STEPPE_CO_TRY(http::Target target, co_await this->target(request));
-  http::Client client(loop_, network_, rng_, std::move(target), {.body = Bytes::mib(256)});
-  const std::optional<http::Request> again = waits_for_leader(command_, request) ? std::optional(request) : std::nullopt;
-  Result<http::Response> response = co_await client.call(std::move(request), io::Deadline::in(loop_, kCallTimeout));
+io::Task<Result<http::Response>> Context::send_once(const http::Request& request, std::stop_token stop) {
+  for (bool is_first = true;; is_first = false) {
+    STEPPE_CO_TRY(http::Target target, co_await this->target(request));
+    http::Client client(loop_, link_->network, rng_, std::move(target), {.body = Bytes::mib(256)});
+    const std::string address = options_.address;
+    bool was_sent = false;
+    Result<http::Response> response =
+        co_await link_->connections.call(client, request, io::Deadline::in(loop_, kCallTimeout, stop), was_sent);
+    if (response.ok() || stop.stop_requested()) co_return response;
 
-  if (again && lacks_leader(response)) ui_.warn("Waiting for the servers to elect a leader.");
-  const MonoTime patience = loop_.now() + kElectionPatience;
-  while (again && lacks_leader(response) && loop_.now() < patience) {
-    STEPPE_CO_TRY_VOID(co_await io::sleep_for(loop_, kElectionRetry, {}));
-    response = co_await client.call(*again, io::Deadline::in(loop_, kCallTimeout));
+    // The next request may find another server. A write that may have arrived is not repeated.
+    if (has_chosen_agent_ && address == options_.address) may_choose_agent_ = true;
+    if (!has_chosen_agent_ || !is_first || (was_sent && !is_read(request)))
+      co_return std::move(response).wrap(std::format("agent at {}", address)).error();
   }
+}
+
+io::Task<Result<http::Response>> Context::send(http::Request request) {
+  if (!is_read(request)) link_->read_ahead.clear();
+  auto ahead = link_->read_ahead.extract(request.method == "GET" ? line_of(request) : "");
+  Result<http::Response> response = http::Response();
+  if (ahead) response = std::move(ahead.mapped());
+  else response = co_await send_once(request, {});
+
+  const bool may_wait = waits_for_leader(command_, request);
+  if (may_wait && lacks_leader(response)) ui_.warn("Waiting for the servers to elect a leader.");
+  const MonoTime patience = loop_.now() + kElectionPatience;
+  while (may_wait && lacks_leader(response) && loop_.now() < patience) {
+    STEPPE_CO_TRY_VOID(co_await io::sleep_for(loop_, kElectionRetry, {}));
+    response = co_await send_once(request, {});
+  }
+  if (response.ok() && request.method == "GET") link_->note(request, *response);
 
   const bool unknown = !response.ok() && response.error().code() == Code::kDenied && response.error().message().ends_with("self-signed certificate");
   if (unknown) {
-    co_return Error(Code::kDenied, std::format("agent at {}: {}; a machine that waits for its configuration is told one by `{} machine configure {} FILE`",
-                                               options_.address, response.error().message(), program_, host_));
+    co_return Error(Code::kDenied, std::format("{}; a machine that waits for its configuration is told one by `{} machine configure {} FILE`",
+                                               response.error().message(), program_, host_));
   }
-  if (!response.ok()) co_return std::move(response).wrap(std::format("agent at {}", options_.address)).error();
   co_return response;
 }
 
@@ -277,7 +315,7 @@ io::Task<Result<>> Context::put_into(std::string path, http::Query query, const 
 io::Task<Result<http::Headers>> Context::download(std::string path, http::Query query, http::BodySink sink, io::Deadline deadline) {
   http::Request request = make_request("GET", std::move(path), std::move(query), "");
   STEPPE_CO_TRY(http::Target target, co_await this->target(request));
-  http::Client client(loop_, network_, rng_, std::move(target), {.body = Bytes{UINT64_MAX}});
+  http::Client client(loop_, link_->network, rng_, std::move(target), {.body = Bytes{UINT64_MAX}});
   STEPPE_CO_TRY(http::Response response, co_await client.stream(std::move(request), std::move(sink), deadline));
   if (response.status != 200) co_return refusal(response);
   co_return std::move(response.headers);

@@ -22,7 +22,13 @@ namespace steppe::server_files {
 class ServerFiles;
 }
 
+namespace steppe::io {
+class Scope;
+}
+
 namespace steppe::cli {
+
+struct AgentLink;
 
 using Environment = std::map<std::string, std::string, std::less<>>;
 
@@ -46,8 +52,8 @@ class Context {
     std::string token;
   };
 
-  Context(io::Loop& loop, io::Network& network, Rng& rng, Ui& ui, Environment environment)
-      : loop_(loop), network_(network), rng_(rng), ui_(ui), environment_(std::move(environment)) {}
+  Context(io::Loop& loop, io::Network& network, Rng& rng, Ui& ui, Environment environment);
+  ~Context();
 
   // -address and its like, over the environment. kInvalid for an address that cannot be used.
   Result<> configure(const Flags& flags);
@@ -110,6 +116,28 @@ class Context {
   // The answer as a message: an object, or with `list_key` an array that becomes this field ("Jobs").
   io::Task<Result<>> get_into(std::string path, http::Query query, google::protobuf::Message* into, std::string list_key = {});
   io::Task<Result<>> put_into(std::string path, http::Query query, const google::protobuf::Message& body, google::protobuf::Message* into);
+
+  struct Read {
+    std::string path;
+    http::Query query = {};
+  };
+  // While it lives, and nothing is written, each of its answers serves one GET of the same path and query.
+  class [[nodiscard]] ReadAhead {
+   public:
+    ReadAhead(AgentLink& link, std::vector<std::string> lines) : link_(&link), lines_(std::move(lines)) {}
+    ReadAhead(ReadAhead&&) = default;
+    ~ReadAhead();
+
+   private:
+    AgentLink* link_;
+    std::vector<std::string> lines_;
+  };
+  // Makes the reads in one round trip, for code that then makes them one by one. It never fails: what it lacks is read then.
+  io::Task<ReadAhead> read_ahead(std::vector<Read> reads);
+  // Returns when the answer to the last read has changed, or that to the last read of one of `paths`. It returns after
+  // `most` in any case, for what changes without an index.
+  io::Task<void> await_news(Duration most, std::vector<std::string> paths = {});
+
   // The body piece by piece.
   io::Task<Result<>> stream(std::string path, http::Query query, http::BodySink sink, io::Deadline deadline);
   // The same, with the answer's headers.
@@ -121,6 +149,8 @@ class Context {
  private:
   http::Request make_request(std::string method, std::string path, http::Query query, std::string body) const;
   io::Task<Result<http::Response>> send(http::Request request);
+  io::Task<Result<http::Response>> send_once(const http::Request& request, std::stop_token stop);
+  io::Task<void> await_index(std::string path, Duration most, io::Scope& others);
   Result<> read_address(const Flags& flags);
   io::Task<Result<>> use_answering_agent();
   io::Task<Result<http::Target>> target(const http::Request& request);
@@ -147,6 +177,8 @@ class Context {
   std::string output_template_;
   server_files::ServerFiles* server_files_ = nullptr;
   HostCleanup host_cleanup_;
+  std::unique_ptr<AgentLink> link_;
+  bool has_chosen_agent_ = false;  // and so may choose again
   bool may_choose_agent_ = false;  // until the first request, if address and trust are all the saved context's
   std::string silent_agent_;       // the saved context's own address, once another agent stands in for it
 };

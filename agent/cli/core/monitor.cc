@@ -378,21 +378,25 @@ io::Task<int> monitor_eval(Context& context, std::string eval_id, bool verbose) 
     schema::Evaluation eval;
     // An evaluation is over in milliseconds, mostly; told is what a look each second sees, in the same order each time.
     MonoTime next_news = context.loop().now();
-    do {
-      eval.Clear();
-      Result<> got = co_await context.get_into("/v1/evaluation/" + eval_id, {}, &eval);
-      if (!got.ok()) co_return fail(context, "reading evaluation", got.error());
-      schema::EvalAllocationsReply allocs;
-      got = co_await context.get_into("/v1/evaluation/" + eval_id + "/allocations", {}, &allocs, "Allocations");
-      if (!got.ok()) co_return fail(context, "reading allocations", got.error());
-      const bool over = eval.status() == "complete" || eval.status() == "failed" || eval.status() == "canceled";
-      if (over || context.loop().now() >= next_news) {
-        teller.eval(eval, allocs);
-        next_news = context.loop().now() + std::chrono::seconds(1);
+    for (bool over = false; !over;) {
+      http::Query query;
+      const bool is_first = eval.modify_index() == 0;
+      if (!is_first) {
+        query.add("index", std::to_string(eval.modify_index()));
+        query.add("wait", "1s");
       }
-      if (over) break;
-      static_cast<void>(co_await io::sleep_for(context.loop(), std::chrono::milliseconds(50), {}));
-    } while (true);
+      eval.Clear();
+      Result<> got = co_await context.get_into("/v1/evaluation/" + eval_id, std::move(query), &eval);
+      if (!got.ok()) co_return fail(context, "reading evaluation", got.error());
+      over = eval.status() == "complete" || eval.status() == "failed" || eval.status() == "canceled";
+      if (!over && context.loop().now() < next_news) continue;
+
+      schema::EvalAllocationsReply allocs;
+      if (over || !is_first) got = co_await context.get_into("/v1/evaluation/" + eval_id + "/allocations", {}, &allocs, "Allocations");
+      if (!got.ok()) co_return fail(context, "reading allocations", got.error());
+      teller.eval(eval, allocs);
+      next_news = context.loop().now() + std::chrono::seconds(1);
+    }
     tell_failures(context, eval, teller, verbose);
     stops_job = stops_job || eval.triggered_by() == "job-deregister";
 

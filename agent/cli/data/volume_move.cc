@@ -44,7 +44,7 @@ io::Task<Result<>> follow_move(Context& context, std::string route) {
     if (std::exchange(shown, now) != now && !now.empty()) context.ui().text("==> " + printable(now) + "\n");
     if (move.waiting().empty() && move.done_bytes() > 0)
       transfer.progress(move.step(), move.done_bytes(), move.total_bytes());
-    STEPPE_CO_TRY_VOID(co_await io::sleep_for(context.loop(), std::chrono::milliseconds(250), {}));
+    co_await context.await_news(std::chrono::milliseconds(250));
   }
 
   context.ui().line(std::format("Moved volume {} to node {} and verified it{}", move.name(),

@@ -53,6 +53,7 @@ void spell_as_files_do(const BlockKeys& keys, Json& value) {
 }
 
 io::Task<Result<Objects>> objects_of_rows(const ApiKind& kind, Session& session, Rows rows) {
+  const Context::ReadAhead ahead = co_await fetch_ahead(session, kind.detail, rows);
   Objects objects;
   for (Json& row : rows) {
     if (!kind.detail.empty()) {

@@ -88,13 +88,17 @@ io::Task<Result<Objects>> fetch_host_volumes(Session& session, std::string space
   std::map<std::string, Json> node_names;
   for (const Json& node : items_at(nodes.value_or(Json()), "")) node_names[at(node, "ID").text()] = at(node, "Name");
 
-  VolumesByName found;
-  for (const Json& stub : stubs.list().items()) {
+  std::vector<Json> wanted = items_at(stubs, "");
+  std::erase_if(wanted, [&](const Json& stub) {
     const std::string& state = at(stub, "State").text();
-    if ((!name.empty() && at(stub, "Name").text() != name) || state == "incoming" || state == "moved") continue;
+    return (!name.empty() && at(stub, "Name").text() != name) || state == "incoming" || state == "moved";
+  });
 
-    STEPPE_CO_TRY(Json volume,
-                  co_await fetch_json(session, route_of("/v1/volume/host/{ID}?namespace={Namespace}", stub)));
+  constexpr std::string_view kDetail = "/v1/volume/host/{ID}?namespace={Namespace}";
+  const Context::ReadAhead ahead = co_await fetch_ahead(session, kDetail, wanted);
+  VolumesByName found;
+  for (const Json& stub : wanted) {
+    STEPPE_CO_TRY(Json volume, co_await fetch_json(session, route_of(kDetail, stub)));
     if (is_absent(volume)) continue;
     slot(volume, "Node").set_text(node_of(stub));
     if (node_names.contains(node_of(stub))) slot(volume, "NodeID") = node_names[node_of(stub)];

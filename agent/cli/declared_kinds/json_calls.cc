@@ -42,6 +42,15 @@ io::Task<Result<Json>> fetch_json(Session& session, std::string route) {
   co_return parse_json(answer.body);
 }
 
+io::Task<Context::ReadAhead> fetch_ahead(Session& session, std::string_view pattern, std::span<const Json> values) {
+  std::vector<Context::Read> reads;
+  for (const Json& value : pattern.empty() ? std::span<const Json>() : values) {
+    const std::string route = route_of(pattern, value);
+    reads.push_back({path_in(route), query_in(route)});
+  }
+  return session.context.read_ahead(std::move(reads));
+}
+
 io::Task<Result<Json>> put_json(Session& session, std::string route, Json body) {
   STEPPE_CO_TRY(const http::Response answer,
                 co_await session.context.request("PUT", path_in(route), query_in(route), schema::write_json(body)));

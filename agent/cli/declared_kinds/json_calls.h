@@ -1,5 +1,6 @@
 #pragma once
 
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -18,6 +19,8 @@ std::string route_of(std::string_view pattern, const Json& value);
 
 // Returns an absent value if the servers lack the object or the feature.
 io::Task<Result<Json>> fetch_json(Session& session, std::string route);
+// Makes one round trip of the fetches of that route for each value. An empty pattern stands for none.
+io::Task<Context::ReadAhead> fetch_ahead(Session& session, std::string_view pattern, std::span<const Json> values);
 io::Task<Result<Json>> put_json(Session& session, std::string route, Json body);
 Step delete_at(Session& session, std::string route);
 

@@ -81,12 +81,15 @@ Json newest_version(const Json& status) {
 
 io::Task<Result<Objects>> list_profiles(Session& session) {
   STEPPE_CO_TRY(const Json all, co_await fetch_json(session, "/v1/profiles"));
+  constexpr std::string_view kText = "/v1/profile/{Profile.Name}/text";
+  const Context::ReadAhead ahead = co_await fetch_ahead(session, kText, items_at(all, ""));
+
   Objects objects;
   for (const Json& status : all.list().items()) {
     if (at(status, "Profile.Deleted").boolean()) continue;
 
     const std::string& name = at(status, "Profile.Name").text();
-    STEPPE_CO_TRY(const Json stored, co_await fetch_json(session, route_of("/v1/profile/{Profile.Name}/text", status)));
+    STEPPE_CO_TRY(const Json stored, co_await fetch_json(session, route_of(kText, status)));
     STEPPE_CO_TRY(const std::string text, with_variables(name, at(stored, "Text").text()));
     STEPPE_CO_TRY(objects.emplace_back(), profile_of({name, text}));
     objects.back().index = at(newest_version(status), "Version").integer();

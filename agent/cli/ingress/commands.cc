@@ -257,7 +257,7 @@ io::Task<bool> tell_addresses(Context& context, const schema::Job& job, uint64_t
     const Duration patience = status.jobs().empty() ? kAddressWait / 5 : kAddressWait;
     const Duration waited = context.loop().now() - began;
     if (!status.enabled() || is_settled(status, job_modify_index, waited) || waited > patience) break;
-    (void)co_await io::sleep_for(context.loop(), kAddressPoll, {});
+    co_await context.await_news(kAddressPoll);
   }
 
   if (!status.enabled() && has_own_tag(job))

@@ -76,7 +76,7 @@ io::Task<Result<schema::Job>> dead_job(Context& context, JobName name) {
       co_await tell_downloads(context, name, downloads);
       downloads_due = context.loop().now() + kDownloadsLook;
     }
-    STEPPE_CO_TRY_VOID(co_await io::sleep_for(context.loop(), kJobLook, {}));
+    co_await context.await_news(kJobLook, {route_of_job(name.id)});
   }
 }
 

@@ -151,7 +151,7 @@ class Restarter {
       const bool over = status == "failed" || status == "lost";
       if (id != alloc.id() && over)
         co_return Error(Code::kInvalid, std::format("allocation {} is \"{}\"", name(id), status));
-      static_cast<void>(co_await io::sleep_for(context_.loop(), std::chrono::milliseconds(200), {}));
+      co_await context_.await_news(std::chrono::seconds(1));
     }
   }
 

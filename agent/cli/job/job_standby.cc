@@ -98,7 +98,7 @@ io::Task<Result<std::optional<schema::Standby>>> follow_standby(Context& context
       if (row == reply.standbys().end()) co_return std::optional<schema::Standby>();
       if (is_over(*row)) co_return std::optional(*row);
     }
-    STEPPE_CO_TRY_VOID(co_await io::sleep_for(context.loop(), kStandbyPollPeriod, {}));
+    co_await context.await_news(kStandbyPollPeriod);
   }
 }
 

@@ -37,8 +37,28 @@ struct JobStatus {
   std::optional<schema::Deployment> deployment;  // the last one
 };
 
+struct StatusPart {
+  const char *key, *path;
+};
+constexpr StatusPart kStatusParts[] = {{"Summary", "/summary"}, {"Allocations", "/allocations"}, {"LatestDeployment", "/deployment"}, {"Evaluations", "/evaluations"}};
+
+Context::Read read_of(const StatusPart& part, const Flags& flags, const JobName& name) {
+  Context::Read read{std::format("/v1/job/{}{}", http::percent_encode(name.id), part.path), in_space(name.space)};
+  if (part.path == std::string_view("/allocations")) read.query.add("all", flags.on("all-allocs") ? "true" : "false");
+  return read;
+}
+
+io::Task<Context::ReadAhead> read_statuses_ahead(Context& context, const Flags& flags, const std::vector<JobName>& names) {
+  std::vector<Context::Read> reads;
+  for (const JobName& name : names) {
+    for (const StatusPart& part : kStatusParts) reads.push_back(read_of(part, flags, name));
+  }
+  return context.read_ahead(std::move(reads));
+}
+
 io::Task<Result<JobStatus>> read_status(Context& context, const Flags& flags, JobName name) {
   const std::string path = "/v1/job/" + http::percent_encode(name.id);
+  const Context::ReadAhead ahead = co_await read_statuses_ahead(context, flags, {name});
   JobStatus status;
   STEPPE_CO_TRY_VOID(co_await context.get_into(path + "/summary", in_space(name.space), &status.summary));
   http::Query all = in_space(name.space);
@@ -63,19 +83,15 @@ schema::JobSummary shown_summary(const JobStatus& status) {
 
 // As Nomad prints them: an array, of one job too.
 io::Task<int> print_statuses(Context& context, const Flags& flags, std::vector<JobName> names) {
-  struct Part {
-    const char *key, *path;
-  };
-  static constexpr Part kParts[] = {{"Summary", "/summary"}, {"Allocations", "/allocations"}, {"LatestDeployment", "/deployment"}, {"Evaluations", "/evaluations"}};
+  const Context::ReadAhead ahead = co_await read_statuses_ahead(context, flags, names);
   std::string text;
   json::Writer writer(&text);
   writer.begin_array();
   for (const JobName& name : names) {
     writer.begin_object();
-    for (const Part& part : kParts) {
-      http::Query query = in_space(name.space);
-      if (part.path == std::string_view("/allocations")) query.add("all", flags.on("all-allocs") ? "true" : "false");
-      const Result<std::string> answer = co_await context.get(std::format("/v1/job/{}{}", http::percent_encode(name.id), part.path), std::move(query));
+    for (const StatusPart& part : kStatusParts) {
+      const Context::Read read = read_of(part, flags, name);
+      const Result<std::string> answer = co_await context.get(read.path, read.query);
       if (!answer.ok()) co_return fail(context, std::format("querying job \"{}\"", name.id), answer.error());
       writer.key(part.key);
       writer.raw(*answer);

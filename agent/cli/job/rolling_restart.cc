@@ -11,7 +11,7 @@ constexpr int kMostFailedLooks = 20;  // an election does not end the restart
 
 io::Task<int> follow_restart(Context& context, JobName job, std::string path) {
   std::string told;
-  for (int failures = 0;; (void)co_await io::sleep_for(context.loop(), std::chrono::milliseconds(500), {})) {
+  for (int failures = 0;; co_await context.await_news(std::chrono::milliseconds(500))) {
     schema::RollingRestart restart;
     const Result<> got = co_await context.get_into(path, in_space(job.space), &restart);
     failures = got.ok() ? 0 : failures + 1;

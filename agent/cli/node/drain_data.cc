@@ -86,7 +86,7 @@ io::Task<Result<>> follow_data_moves(Context& context, std::string node_id) {
                       "volumes are still on the node, so the drain waits. "
                       "Repeat this command to try again, or end the drain with -disable");
     }
-    STEPPE_CO_TRY_VOID(co_await io::sleep_for(context.loop(), std::chrono::milliseconds(250), {}));
+    co_await context.await_news(std::chrono::milliseconds(250));
   }
 }
 

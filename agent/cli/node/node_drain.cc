@@ -22,7 +22,7 @@ namespace steppe::cli {
 namespace {
 
 constexpr Duration kDefaultDeadline = std::chrono::hours(1);
-constexpr const char* kLook = "2s";  // how long a look waits for news of the allocations before the node is looked at again
+constexpr Duration kLook = std::chrono::seconds(2);  // The reasons of a wait change without an index.
 
 Result<> check_drain_flags(const Flags& flags) {
   const bool enable = flags.on("enable"), disable = flags.on("disable");
@@ -112,16 +112,6 @@ class DrainTeller {
   std::map<std::string, std::string> reasons_;
 };
 
-// The node's allocations once they differ from those at `index`, or after a while; moves the index on.
-io::Task<Result<>> look_at_allocs(Context& context, std::string node_id, uint64_t& index, schema::NodeAllocsReply& reply) {
-  http::Query query;
-  query.add("index", std::to_string(index));
-  query.add("wait", kLook);
-  STEPPE_CO_TRY(const http::Response response, co_await context.request("GET", std::format("/v1/node/{}/allocations", node_id), std::move(query)));
-  if (const std::string* header = http::find_header(response.headers, "X-Nomad-Index")) index = parse_uint(*header).value_or(0);
-  co_return read_answer(std::format("{{\"Allocs\":{}}}", response.body), &reply);
-}
-
 // A plain drain moves no data. On standard error, because scripts read the other lines.
 io::Task<void> warn_of_volumes(Context& context, std::string node_id) {
   http::Query query = in_space("*");
@@ -154,20 +144,19 @@ io::Task<void> warn_of_homes(Context& context, const Flags& flags, std::string n
 io::Task<int> follow_drain(Context& context, const Flags& flags, std::string node_id) {
   const bool with_waits = flags.on("verbose") || is_terminal(STDOUT_FILENO);  // scripts know Nomad's lines alone
   DrainTeller teller(context);
-  uint64_t index = 0;
-  bool drained = false;
-  while (true) {
-    schema::NodeAllocsReply allocs;
-    Result<> got = co_await look_at_allocs(context, node_id, index, allocs);
-    if (!got.ok()) co_return fail(context, "reading allocations", got.error());
-    // A drain whose deadline has come ends as it marks the allocations that are left: its end is told first.
+  const std::string node_path = "/v1/node/" + node_id, allocs_path = node_path + "/allocations";
+  for (bool drained = false;; co_await context.await_news(kLook, {node_path, allocs_path})) {
+    // A drain whose deadline has come ends as it marks the allocations that are left, so they are read after the node.
     schema::Node node;
-    got = co_await context.get_into("/v1/node/" + node_id, {}, &node);
+    Result<> got = co_await context.get_into(node_path, {}, &node);
     if (!got.ok()) co_return fail(context, "reading node", got.error());
+    schema::NodeAllocsReply allocs;
+    got = co_await context.get_into(allocs_path, {}, &allocs, "Allocs");
+    if (!got.ok()) co_return fail(context, "reading allocations", got.error());
     const std::string& status = node.last_drain().status();
     const bool over = !node.has_drain_strategy();
     if (over && !drained) teller.tell(status == "complete" ? std::format("Drain complete for node {}", node_id) : status == "canceled" ? std::format("Drain canceled for node {}", node_id) : std::format("No drain strategy set for node {}", node_id));
-    const bool known = std::exchange(drained, over);
+    drained = over;
     const size_t ending = teller.look(allocs);
     if (!over && !with_waits) continue;
     if (!over) {
@@ -177,7 +166,7 @@ io::Task<int> follow_drain(Context& context, const Flags& flags, std::string nod
       continue;
     }
     if (status != "complete") co_return 0;
-    if (ending > 0 || !known) continue;  // what was looked at may be older than the drain's end
+    if (ending > 0) continue;
     teller.tell(std::format("All allocations on node \"{}\" have stopped", node_id));
     co_return 0;
   }

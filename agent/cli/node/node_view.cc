@@ -101,6 +101,7 @@ class NodeView {
     for (const schema::Allocation& alloc : allocs_.allocs()) {
       if (alloc.client_status() == "running") *running_.add_allocs() = alloc;
     }
+    const Context::ReadAhead ahead = co_await context_.read_ahead(reads_of_stats());
     if (!short_ && !offline()) co_await fetch_stats();
     show_basics();
     const auto blocked = node_.attributes().find("unique.firewall.blocked");
@@ -131,10 +132,27 @@ class NodeView {
     context_.ui().line("\n" + context_.ui().bold(title) + "\n" + body);
   }
 
+  Context::Read host_stats() const {
+    Context::Read read{"/v1/client/stats"};
+    read.query.add("node_id", node_.id());
+    return read;
+  }
+
+  static Context::Read stats_of(const schema::Allocation& alloc) {
+    return {std::format("/v1/client/allocation/{}/stats", alloc.id()), in_space(alloc.namespace_())};
+  }
+
+  std::vector<Context::Read> reads_of_stats() const {
+    if (short_ || offline()) return {};
+
+    std::vector<Context::Read> reads{host_stats()};
+    for (const schema::Allocation& alloc : running_.allocs()) reads.push_back(stats_of(alloc));
+    return reads;
+  }
+
   io::Task<void> fetch_stats() {
-    http::Query query;
-    query.add("node_id", node_.id());
-    const Result<> got = co_await context_.get_into("/v1/client/stats", std::move(query), &stats_);
+    const Context::Read read = host_stats();
+    const Result<> got = co_await context_.get_into(read.path, read.query, &stats_);
     has_stats_ = got.ok();
     if (!got.ok()) context_.ui().error("\nerror fetching node stats: " + got.error().message());
   }
@@ -236,8 +254,8 @@ class NodeView {
     uint64_t memory = 0;
     for (const schema::Allocation& alloc : running_.allocs()) {
       schema::AllocResourceUsage usage;
-      const Result<> got = co_await context_.get_into(std::format("/v1/client/allocation/{}/stats", alloc.id()),
-                                                      in_space(alloc.namespace_()), &usage);
+      const Context::Read read = stats_of(alloc);
+      const Result<> got = co_await context_.get_into(read.path, read.query, &usage);
       if (!got.ok()) co_return;
       cpu += usage.resource_usage().cpu_stats().total_ticks();
       const schema::MemoryStats& used = usage.resource_usage().memory_stats();

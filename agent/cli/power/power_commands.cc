@@ -134,7 +134,7 @@ io::Task<int> follow_power_job(Context& context, schema::PowerReply reply) {
     const Result<gotemplate::Value> job = co_await get_data(context, path, in_space(reply.namespace_()), "Job");
     if (!job.ok()) co_return fail(context, "following the job", job.error());
     if (text_in(*job, "Status") != "dead") {
-      (void)co_await io::sleep_for(context.loop(), std::chrono::milliseconds(500), {});
+      co_await context.await_news(std::chrono::milliseconds(500));
       continue;
     }
 

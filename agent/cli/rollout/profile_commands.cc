@@ -49,7 +49,7 @@ io::Task<int> follow_profile(Context& context, std::string name) {
       context.ui().line("\n" + show_profile(status, context.now_ns(), Detail::kShort));
       co_return needs_operator(status) ? 2 : 0;
     }
-    (void)co_await io::sleep_for(context.loop(), std::chrono::seconds(1), {});
+    co_await context.await_news(std::chrono::seconds(1));
   }
 }
 

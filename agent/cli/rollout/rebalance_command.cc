@@ -62,7 +62,7 @@ io::Task<int> follow_rebalance(Context& context, schema::Rebalance rebalance) {
 
   MonoTime answered_at = context.loop().now();
   while (rebalance.status() == "planning" || rebalance.status() == "running") {
-    (void)co_await io::sleep_for(context.loop(), kRebalancePoll, {});
+    co_await context.await_news(kRebalancePoll);
     schema::RebalanceReply reply;
     const Result<> got = co_await context.get_into(kRebalancePath, {}, &reply);
     if (!got.ok() && may_pass(got.error()) && context.loop().now() - answered_at < kRebalancePatience) continue;
