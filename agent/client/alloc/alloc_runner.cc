@@ -446,8 +446,13 @@ io::Task<void> AllocRunner::end_run_time(uint64_t serial, Duration left) {
 io::Task<void> AllocRunner::watch_disk() {
   if (std::exchange(watching_disk_, true)) co_return;
 
+  // A look takes over a millisecond, so a crowded node looks less often. A disk that fills has all measured at once.
+  constexpr int kLooksInInterval = 250;
+  ++context_.watched_disks;
   while (!finished()) {
-    (void)co_await disk_wanted_.wait(io::Deadline::in(context_.loop, context_.disk_interval, scope_.token()));
+    const Duration pause =
+        context_.disk_interval * std::max(context_.watched_disks, kLooksInInterval) / kLooksInInterval;
+    (void)co_await disk_wanted_.wait(io::Deadline::in(context_.loop, pause, scope_.token()));
     if (scope_.token().stop_requested()) break;
 
     std::vector<int> pids;
@@ -463,6 +468,7 @@ io::Task<void> AllocRunner::watch_disk() {
     if (context_.hold_to_disk) end_for_disk("this node ends what does");
     else emit_event("", disk_event(*alloc_, disk_.excess() + ": it goes on as long as the node's disk has room"));
   }
+  --context_.watched_disks;
   watching_disk_ = false;
 }
 

@@ -134,6 +134,7 @@ struct ClientContext {
   // An unhealthy alloc is judged further. An edge node's is not replaced, and so would stay unhealthy for good.
   std::function<bool()> lets_unhealthy_recover = [] { return false; };
   Duration disk_interval = std::chrono::seconds(30);  // between two looks at what an alloc takes
+  int watched_disks = 0;
 };
 
 }  // namespace steppe::client
