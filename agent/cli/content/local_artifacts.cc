@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/cli/content/chunk_upload.h"
 #include "agent/cli/content/program_kind.h"
 #include "agent/cli/core/command.h"
 #include "agent/lib/content_names/content_names.h"
@@ -139,6 +140,66 @@ struct JobFolder {
   }
 };
 
+struct PlacedUpload {
+  content::ArtifactName name;
+  std::string task, destination;
+};
+
+std::vector<PlacedUpload> uploads_named(const schema::Job& job, const std::string& file_name) {
+  std::vector<PlacedUpload> out;
+  for (const schema::TaskGroup& group : job.task_groups()) {
+    for (const schema::Task& task : group.tasks()) {
+      for (const schema::TaskArtifact& artifact : task.artifacts()) {
+        const Result<content::ArtifactName> name = content::ArtifactName::parse(artifact.getter_source());
+        if (name.ok() && name->file_name == file_name)
+          out.push_back({*name, group.name() + "/" + task.name(), artifact.relative_dest()});
+      }
+    }
+  }
+  return out;
+}
+
+// Returns the digest of the stored job's upload of that file name, by preference in the same task and place, or "".
+std::string earlier_version(const schema::Job& stored, const schema::Job& job, const LocalArtifact& artifact) {
+  std::pair<int, std::string> best;
+  const std::vector<PlacedUpload> earlier = uploads_named(stored, artifact.file_name);
+  for (const PlacedUpload& now : uploads_named(job, artifact.file_name)) {
+    if (now.name.digest != artifact.blob.digest) continue;
+
+    for (const PlacedUpload& old : earlier) {
+      const int likeness = 1 + (old.task == now.task ? 2 : 0) + (old.destination == now.destination ? 1 : 0);
+      if (likeness > best.first) best = {likeness, old.name.digest};
+    }
+  }
+  return best.second;
+}
+
+// Returns how many bytes were sent, or nothing if the namespace had the file.
+io::Task<Result<std::optional<uint64_t>>> store_artifact(Context& context, const http::Query& place,
+                                                         const schema::Job& job, const LocalArtifact& artifact) {
+  schema::ContentCommitRequest names;
+  names.set_artifact(artifact.file_name);
+  names.set_digest(artifact.blob.digest);
+
+  if (suits_chunk_upload(artifact.blob)) {
+    const Result<schema::ContentCommitReply> known = co_await commit_content(context, place, names);
+    if (known.ok()) co_return std::nullopt;
+    if (known.error().code() != Code::kNotFound) co_return known.error();
+
+    // A new job has no earlier version, and a token need not be allowed to read one.
+    schema::Job stored;
+    (void)co_await context.get_into("/v1/job/" + http::percent_encode(job.id()), place, &stored);
+    if (const std::string base = earlier_version(stored, job, artifact); !base.empty()) {
+      const Result<uint64_t> sent =
+          co_await store_changed_chunks(context, place, artifact.blob, artifact.file_name, base);
+      if (sent.ok()) co_return std::optional(*sent);
+    }
+  }
+
+  STEPPE_CO_TRY(const StoredBlob whole, co_await store_blob(context, place, artifact.blob, names));
+  co_return whole.was_sent ? std::optional(artifact.blob.size) : std::nullopt;
+}
+
 }  // namespace
 
 Result<LocalArtifact> LocalArtifact::read(const fs::path& path, const UploadBounds& bounds,
@@ -212,15 +273,15 @@ io::Task<Result<>> upload_artifacts(Context& context, const schema::Job& job,
       continue;
     }
 
-    schema::ContentCommitRequest names;
-    names.set_artifact(artifact.file_name);
-    const Result<StoredBlob> stored = co_await store_blob(context, place, artifact.blob, names);
-    if (!stored.ok()) co_return stored.error().wrap(artifact.written);
+    STEPPE_CO_TRY(const std::optional<uint64_t> sent,
+                  (co_await store_artifact(context, place, job, artifact)).wrap(artifact.written));
+    if (!sent && context.command().starts_with("compose ")) continue;
 
-    if (!stored->was_sent && context.command().starts_with("compose ")) continue;
     const std::string what = std::format("{} ({}, {:.19})", printable(artifact.written), size_text(artifact.blob.size),
                                          artifact.blob.digest);
-    context.ui().line(stored->was_sent ? "==> Uploaded " + what : "==> The cluster has " + what);
+    if (!sent) context.ui().line("==> The cluster has " + what);
+    else if (*sent == artifact.blob.size) context.ui().line("==> Uploaded " + what);
+    else context.ui().line(std::format("==> Uploaded {}, by sending {}", what, size_text(*sent)));
   }
   co_return Result<>();
 }

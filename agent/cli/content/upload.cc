@@ -34,26 +34,6 @@ io::Task<Result<http::Response>> put_patiently(Context& context, std::string pat
   }
 }
 
-io::Task<Result<>> send_missing_pieces(Context& context, const http::Query& place, const LocalBlob& blob) {
-  std::string piece;
-  for (uint64_t offset = 0;;) {
-    http::Query query = place;
-    query.add("begin", "true");
-    query.add("offset", std::to_string(offset));
-    query.add("size", std::to_string(blob.size));
-    STEPPE_CO_TRY(const http::Response answer,
-                  co_await put_patiently(context, "/v1/content/upload/" + content::digits_of(blob.digest),
-                                         std::move(query), std::move(piece), true));
-    if (answer.status != 200) co_return refusal(answer);
-
-    schema::ContentWriteReply reply;
-    STEPPE_CO_TRY_VOID(read_answer(answer.body, &reply));
-    offset = reply.offset();
-    if (offset >= blob.size) co_return Result<>();
-    STEPPE_CO_TRY(piece, blob.read(offset, kUploadPiece));
-  }
-}
-
 }  // namespace
 
 Result<LocalBlob> LocalBlob::of_file(kernel::Fd file, std::string_view name) {
@@ -96,6 +76,26 @@ Result<kernel::Fd> temporary_file(const Environment& environment) {
   if (!file) return Error::from_errno(errno, "create " + path);
   (void)::unlink(path.c_str());
   return file;
+}
+
+io::Task<Result<>> send_missing_pieces(Context& context, const http::Query& place, const LocalBlob& blob) {
+  std::string piece;
+  for (uint64_t offset = 0;;) {
+    http::Query query = place;
+    query.add("begin", "true");
+    query.add("offset", std::to_string(offset));
+    query.add("size", std::to_string(blob.size));
+    STEPPE_CO_TRY(const http::Response answer,
+                  co_await put_patiently(context, "/v1/content/upload/" + content::digits_of(blob.digest),
+                                         std::move(query), std::move(piece), true));
+    if (answer.status != 200) co_return refusal(answer);
+
+    schema::ContentWriteReply reply;
+    STEPPE_CO_TRY_VOID(read_answer(answer.body, &reply));
+    offset = reply.offset();
+    if (offset >= blob.size) co_return Result<>();
+    STEPPE_CO_TRY(piece, blob.read(offset, kUploadPiece));
+  }
 }
 
 io::Task<Result<schema::ContentCommitReply>> commit_content(Context& context, http::Query place,

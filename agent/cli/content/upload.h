@@ -34,6 +34,8 @@ struct StoredBlob {
 // restores a file that the namespace has pushed before, and gives kExists for any other.
 io::Task<Result<StoredBlob>> store_blob(Context& context, http::Query place, const LocalBlob& blob,
                                         schema::ContentCommitRequest names);
+// Completes the upload whose id is the digits of the blob's digest.
+io::Task<Result<>> send_missing_pieces(Context& context, const http::Query& place, const LocalBlob& blob);
 // Stores a manifest, or what has been uploaded.
 io::Task<Result<schema::ContentCommitReply>> commit_content(Context& context, http::Query place,
                                                             const schema::ContentCommitRequest& request);

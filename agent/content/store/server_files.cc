@@ -122,6 +122,13 @@ void ServerFiles::cancel(const Upload& upload) {
   forget(name);
 }
 
+Outcome<kernel::Fd> ServerFiles::open(const Upload& upload) {
+  STEPPE_TRY(const kernel::Beneath directory, uploads());
+  Result<kernel::Fd> file = directory.open_file(name_of(upload));
+  if (!file.ok()) return unknown_upload();
+  return *std::move(file);
+}
+
 Outcome<std::string> ServerFiles::take(const Upload& upload, Bytes limit) {
   STEPPE_TRY(const kernel::Beneath directory, uploads());
   Result<std::string> bytes = directory.read(name_of(upload), limit);

@@ -41,6 +41,8 @@ class ServerFiles {
   // Moves the upload into the store. If `digest` is given and differs, the upload is removed, and the answer is 400.
   endpoint::Outcome<Form> finish(const Upload& upload, const std::string& digest);
   void cancel(const Upload& upload);
+  // Opens what has arrived, for reading.
+  endpoint::Outcome<kernel::Fd> open(const Upload& upload);
   // Removes the upload, and returns its bytes. 413 if they are more than `limit`.
   endpoint::Outcome<std::string> take(const Upload& upload, Bytes limit);
   // Stores a small file at once.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/lib/chunks/chunks.h"
 #include "agent/lib/content_names/content_names.h"
 #include "agent/schema/tenancy.pb.h"
 #include "agent/server/content/listing.h"
@@ -297,8 +298,27 @@ io::Task<Outcome<uint64_t>> UserMethods::write_rows(const schema::ContentBlob& b
   co_return co_await parts_.commit(std::move(writes));
 }
 
+UserMethods::Done UserMethods::commit_chunks(const schema::ContentCommitRequest& request, const Call& call,
+                                             schema::ContentCommitReply& reply) {
+  if (request.artifact().empty() || !is_digest(request.digest()) || request.references_size() != 1 ||
+      !is_digest(request.references(0)))
+    co_return bad_request("a list of chunks needs an Artifact, its Digest, and that of its base in References");
+  if (!request.upload_id().empty()) STEPPE_CO_TRY_VOID(check_upload_id(request.upload_id()));
+
+  schema::ContentCommitRequest whole;
+  whole.set_artifact(request.artifact());
+  whole.set_digest(request.digest());
+  whole.set_upload_id(digits_of(request.digest()));
+  STEPPE_CO_TRY_VOID(check_names(whole));
+
+  STEPPE_CO_TRY_VOID(co_await assemble(request, call, reply));
+  if (reply.blob().missing()) co_return Outcome<>();
+  co_return co_await commit(whole, call, reply);
+}
+
 UserMethods::Done UserMethods::commit(const schema::ContentCommitRequest& request, const Call& call,
                                       schema::ContentCommitReply& reply) {
+  if (request.media_type() == chunks::kListType) co_return co_await commit_chunks(request, call, reply);
   STEPPE_CO_TRY_VOID(check_names(request));
   STEPPE_CO_TRY_VOID(check_namespace(core_.store.snapshot(), call.space()));
   const auto known = tables::kContentBlobs.find(core_.store.snapshot(), blob_key(call.space(), request.digest()));

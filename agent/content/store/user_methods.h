@@ -32,6 +32,10 @@ class UserMethods {
   Done free_disk(ServerFiles::Upload upload, uint64_t bytes);
   Done admit_upload(ServerFiles::Upload upload, uint64_t size, uint64_t arrived);
 
+  Done commit_chunks(const schema::ContentCommitRequest& request, const Call& call, schema::ContentCommitReply& reply);
+  // In chunk_commit.cc. Makes the upload that is named after the digest, or answers with the chunks that it lacks.
+  Done assemble(const schema::ContentCommitRequest& request, const Call& call, schema::ContentCommitReply& reply);
+
   Done remove_upload(ServerFiles::Upload upload);
   endpoint::Outcome<> check_quota(const std::string& space, uint64_t more_bytes) const;
   Blob take_manifest(const schema::ContentCommitRequest& request, std::string space);

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # A snapshot restores jobs without their uploaded files, and `cluster apply` brings those back from the folder.
+# shellcheck disable=SC2016 # the containers expand the variables
 . "$(dirname "$0")/../lib/restic.sh"
 . /src/tests/integration/lib/content.sh
 server_settings=$short_heartbeats
@@ -38,4 +39,12 @@ expect_text "which stores them" '^0$' query content 'map(select(.Missing)) | len
 expect "and leaves no drift" steppe cluster plan site
 expect_text "nor a new version" '^0$' query job/shop .Version
 until_text "the project has its files" '^welcome$' in_group shop web 'cat /www/index'
+
+echo changed >site/compose/shop/www/index
+expect_text "a changed file is sent without the rest of its folder" 'Uploaded ./www .*by sending [0-9.]+ (KiB|B)' \
+  steppe compose up -f site/compose/shop/compose.yaml -yes
+expect_text "and arrives with it" "^changed $(md5sum <site/compose/shop/www/picture | cut -c 1-32)\$" \
+  in_group shop web 'echo $(cat /www/index; md5sum </www/picture | cut -c 1-32)'
+must steppe job revert shop 0
+until_text "a revert brings the earlier file back" '^welcome$' in_group shop web 'cat /www/index'
 end_test
