@@ -52,4 +52,18 @@ uint64_t LineCursor::step_back() {
   return end - offset_;
 }
 
+void seek_tail(std::span<LineCursor> cursors, uint64_t lines, uint64_t max_bytes) {
+  for (LineCursor& cursor : cursors) cursor.skip_all();
+
+  for (uint64_t bytes = 0; lines > 0 && bytes < max_bytes; --lines) {
+    LineCursor* latest = nullptr;
+    for (LineCursor& cursor : cursors) {
+      const std::optional<WallTime> at = cursor.time_before();
+      if (at && (latest == nullptr || at >= latest->time_before())) latest = &cursor;
+    }
+    if (latest == nullptr) return;
+    bytes += latest->step_back();
+  }
+}
+
 }  // namespace steppe::logs

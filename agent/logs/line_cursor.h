@@ -1,6 +1,7 @@
 #pragma once
 
 #include <optional>
+#include <span>
 #include <string>
 
 #include "agent/logs/stream_files.h"
@@ -48,5 +49,8 @@ class LineCursor {
   uint64_t offset_, window_start_ = 0;
   std::string window_;
 };
+
+// Moves the cursors of a task's streams to before its last `lines` lines, or to where those pass `max_bytes`.
+void seek_tail(std::span<LineCursor> cursors, uint64_t lines, uint64_t max_bytes);
 
 }  // namespace steppe::logs

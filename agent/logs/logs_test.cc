@@ -5,6 +5,7 @@
 
 #include "agent/logs/kept_logs.h"
 #include "agent/logs/marks.h"
+#include "agent/logs/pages.h"
 #include "agent/logs/pattern.h"
 #include "agent/logs/search.h"
 #include "drivers/executor/program/log_file.h"
@@ -46,7 +47,12 @@ class TaskOutput : public ::testing::Test {
   // "MILLISECOND TEXT" of each line.
   Texts find() {
     for (executor::LogFile& stream : streams_) stream.times().flush();
-    reply_ = search(dir_.path(), {{.alloc_id = kAlloc, .task = "t"}}, request_, [this] { return late_; }).value();
+    const std::vector<Source> sources{{.alloc_id = kAlloc, .task = "t"}};
+    const auto is_late = [this] { return late_; };
+    if (request_.has_page()) reply_ = read_page(dir_.path(), sources, request_, is_late);
+    else reply_ = search(dir_.path(), sources, request_, is_late).value();
+    if (reply_.has_next_page()) *request_.mutable_page() = reply_.next_page();
+    else request_.clear_page();
     *request_.mutable_positions() = reply_.positions();
 
     Texts out;
@@ -89,6 +95,48 @@ TEST_F(TaskOutput, AnySearchEqualsAFilterOfWhatWasWritten) {
     ASSERT_EQ(find(), Texts(expected.begin() + surplus, expected.end()));
     EXPECT_EQ(reply_.frame().truncated(), surplus > 0);
   }
+}
+
+TEST_F(TaskOutput, PagesHaveEachLineOnceAlsoWithinOneMillisecond) {
+  SeededRng rng(2);
+  start(3000);
+  Texts written;
+  for (int64_t i = 0; i < 2000; ++i) {
+    const std::string line = std::string(rng.chance(1, 50) ? 2000 : rng.below(20), 'x') + std::to_string(i);
+    write(i / 100, line + "\n", i / 100 % 2);
+    written.push_back(std::format("{} {}", i / 100, line));
+  }
+
+  for (const uint64_t tail : {kAllLines, uint64_t{2001}, uint64_t{1234}, uint64_t{0}}) {
+    for (const uint64_t most : {1U, 7U, 5000U}) {
+      request_.clear_positions();
+      request_.mutable_page()->set_tail(tail);
+      request_.mutable_page()->set_most_lines(most);
+
+      Texts read;
+      while (request_.has_page()) {
+        const Texts page = find();
+        ASSERT_LE(page.size(), most);
+        read.insert(read.end(), page.begin(), page.end());
+      }
+      ASSERT_EQ(read, Texts(written.end() - std::min<uint64_t>(tail, written.size()), written.end()));
+    }
+  }
+}
+
+TEST_F(TaskOutput, PagesEndWhereTheLogDidAndAFollowerGoesOnThere) {
+  start(1000);
+  write(1, "old\n");
+  write(2, "one\ntwo\n");
+  request_.set_since(kStart + 2 * kMillisecond);
+  request_.mutable_search()->set_follow(true);
+  request_.mutable_page()->set_tail(kAllLines);
+  EXPECT_EQ(find(), Texts{"2 one"});
+
+  write(3, "three\n");
+  EXPECT_EQ(find(), Texts{"2 two"});
+  EXPECT_FALSE(request_.has_page());
+  EXPECT_EQ(find(), Texts{"3 three"});
 }
 
 TEST_F(TaskOutput, TimesSurviveARestartATornMarkAndAClockStep) {

@@ -7,6 +7,7 @@
 
 #include "agent/logs/pattern.h"
 #include "agent/logs/stream_files.h"
+#include "init/base/text.h"
 
 namespace steppe::logs {
 namespace {
@@ -35,16 +36,8 @@ class Search {
   }
 
   schema::NodeOutputReply finish() {
-    for (auto& [time, found] : found_) {
-      schema::OutputLine& line = *reply_.mutable_frame()->add_lines();
-      line.set_time(time.unix_ns);
-      line.set_space(found.source->space);
-      line.set_job_id(found.source->job_id);
-      line.set_alloc_id(found.source->alloc_id);
-      line.set_task(found.source->task);
-      line.set_stream(std::string(kStreamNames[found.stream]));
-      line.set_text(std::move(found.text));
-    }
+    for (auto& [time, found] : found_)
+      *reply_.mutable_frame()->add_lines() = output_line(*found.source, found.stream, time, std::move(found.text));
     return std::move(reply_);
   }
 
@@ -159,7 +152,23 @@ bool selects(const schema::NodeOutputRequest& request, const Source& source) {
   const std::string& job = search.job_id();
   return std::ranges::contains(request.namespaces(), source.space) && source.alloc_id.starts_with(search.alloc_id()) &&
          (job.empty() || job == source.job_id || job == source.parent_id) &&
-         (search.task().empty() || search.task() == source.task);
+         (search.task().empty() || search.task() == source.task) && names_task(search.tasks(), source.task);
+}
+
+bool names_task(std::string_view tasks, std::string_view task) {
+  return tasks.empty() || std::ranges::contains(split(tasks, ','), task);
+}
+
+schema::OutputLine output_line(const Source& source, size_t stream, WallTime time, std::string text) {
+  schema::OutputLine line;
+  line.set_time(time.unix_ns);
+  line.set_space(source.space);
+  line.set_job_id(source.job_id);
+  line.set_alloc_id(source.alloc_id);
+  line.set_task(source.task);
+  line.set_stream(std::string(kStreamNames[stream]));
+  line.set_text(std::move(text));
+  return line;
 }
 
 Result<schema::NodeOutputReply> search(const std::string& alloc_dir, const std::vector<Source>& sources,

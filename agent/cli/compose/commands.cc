@@ -134,7 +134,7 @@ void add_reading_commands(std::vector<Command>& all) {
   const std::vector<Spec> logs = with({{"f", kSwitch, "keep printing new lines"},
                                        {"follow", kSwitch, "the same as -f"},
                                        {"since", kText, "from a duration ago, such as 15m, or from an RFC 3339 time"},
-                                       {"tail", kText, "how many lines from the end (default 200)"},
+                                       {"tail", kText, "how many lines of each container (default all)"},
                                        {"n", kText, "the same as -tail"},
                                        kComposeNode},
                                       project_flags_but_f());
@@ -162,7 +162,7 @@ void add_reading_commands(std::vector<Command>& all) {
 
   add_rows(all, {{"compose config", "[service...]", "print the project as one resolved Compose file", config,
                   compose_config},
-                 {"compose logs", "[service]", "print the output of its services", logs, compose_logs},
+                 {"compose logs", "[service...]", "print the output of its services", logs, compose_logs},
                  {"compose ls", "", "list the projects", ls, compose_list},
                  {"compose ps", "[service...]", "list its services", ps, compose_ps}});
 }

@@ -1,4 +1,4 @@
-// `compose ps`, `ls` and `logs`.
+// `compose ps` and `ls`.
 #include <algorithm>
 #include <format>
 
@@ -6,8 +6,6 @@
 #include "agent/cli/compose/deployed_project.h"
 #include "agent/cli/compose/local_project.h"
 #include "agent/cli/compose/project_history.h"
-#include "agent/cli/core/named_node.h"
-#include "agent/cli/data/commands.h"
 #include "agent/model/floating/floating_address.h"
 #include "agent/model/floating/own_ports.h"
 #include "agent/model/groups/docker_networks.h"
@@ -136,16 +134,6 @@ std::string rows_as_json(const std::vector<Row>& rows) {
   return text;
 }
 
-// A project's allocations name its nodes to a token that may not list nodes. Returns `word` for any other node.
-io::Task<std::string> id_of_named_node(Context& context, std::string project, std::string word) {
-  const Result<schema::AllocListReply> reply = co_await project_allocations(context, project);
-  if (!reply.ok()) co_return word;
-
-  const auto is_there = [&](const schema::AllocListStub& alloc) { return is_on_named_node(alloc, word); };
-  const auto found = std::ranges::find_if(reply->allocations(), is_there);
-  co_return found == reply->allocations().end() ? word : found->node_id();
-}
-
 }  // namespace
 
 io::Task<Result<>> show_project(Context& context, const schema::Job& job, std::set<std::string> tasks) {
@@ -221,28 +209,6 @@ io::Task<int> compose_list(Context& context, const Flags& flags) {
     context.ui().line(*as_json ? rows_as_json(rows) : table(rows));
   }
   co_return 0;
-}
-
-io::Task<int> compose_logs(Context& context, const Flags& flags) {
-  if (flags.words().size() > 1) co_return misused(context, "This command takes at most one argument: [service]");
-  const Result<std::string> name = project_name(context, flags);
-  if (!name.ok()) co_return refuse_project(context, name.error());
-  const Result<std::optional<schema::Job>> job = co_await find_project_job(context, *name);
-  if (!job.ok()) co_return fail(context, "looking for the project's job", job.error());
-
-  const std::string task = flags.words().empty() ? "" : compose::task_name(flags.words()[0]);
-  if (const std::optional<schema::Job>& found = *job;
-      found && !task.empty() && compose::group_of_service(*found, task) == nullptr)
-    co_return usage(context, std::format("The project {} has no service \"{}\"", *name, printable(flags.words()[0])));
-
-  std::vector<std::string> options{"-job=" + *name, "-task=" + task, "-since=" + flags.text("since")};
-  if (flags.given("node")) {
-    const std::string node = co_await id_of_named_node(context, *name, flags.text("node"));
-    options.push_back("-node=" + node);
-  }
-  if (flags.on("f") || flags.on("follow")) options.emplace_back("-f=true");
-  if (flags.given("tail") || flags.given("n")) options.push_back("-n=" + flags.text("tail", flags.text("n")));
-  co_return co_await delegate(context, log_search, std::move(options), {});
 }
 
 }  // namespace steppe::cli

@@ -11,6 +11,9 @@
 namespace steppe::cli {
 namespace {
 
+constexpr std::string_view kLinesSkipped =
+    "Some lines were skipped: they came faster than they can be read, or an agent is older than this command";
+
 // Tabs stay, as in stack traces.
 std::string printable_line(std::string_view text) {
   std::vector<std::string> parts;
@@ -39,23 +42,31 @@ class FramePrinter {
     co_return Result<>();
   }
 
-  bool searched_all() const { return unsearched_.empty(); }
+  // Returns the exit code.
+  int finish() {
+    if (!has_lines_) ui_.warn("No lines found");
+    return unsearched_.empty() ? 0 : 2;
+  }
 
  private:
   void print(const schema::OutputFrame& frame) {
-    if (frame.truncated() && !first_) ui_.warn("Some lines were skipped: they came faster than they can be followed");
+    const bool is_tail = flags_.given("tail");
+    if (frame.truncated() && is_tail) ui_.warn(std::string(kLinesSkipped));
+    else if (frame.truncated() && !first_)
+      ui_.warn("Some lines were skipped: they came faster than they can be followed");
     first_ = false;
+    has_lines_ = has_lines_ || !frame.lines().empty() || flags_.on("f");
 
     std::string text;
     for (const schema::OutputLine& line : frame.lines())
       text += (flags_.on("json") ? schema::write_json(line) : shown_line(line)) + "\n";
     ui_.text(text);
 
-    if (!flags_.on("f") && frame.lines().empty()) ui_.warn("No lines found");
-    if (!flags_.on("f") && frame.truncated())
+    if (!flags_.on("f") && !is_tail && frame.truncated())
       ui_.warn(std::format("These are the newest {} lines: -n or -until shows older ones", frame.lines_size()));
 
-    const std::set<std::string> named = std::exchange(unsearched_, {});
+    // A follower's nodes are all asked again in each round.
+    const std::set<std::string> named = flags_.on("f") ? std::exchange(unsearched_, {}) : unsearched_;
     for (const schema::UnsearchedNode& node : frame.unsearched()) {
       unsearched_.insert(node.node_id());
       if (!named.contains(node.node_id()))
@@ -67,7 +78,7 @@ class FramePrinter {
   const Flags& flags_;
   std::string begun_;
   std::set<std::string> unsearched_;
-  bool first_ = true;
+  bool first_ = true, has_lines_ = false;
 };
 
 // No job is looked up: its logs outlive it.
@@ -81,6 +92,9 @@ http::Query job_and_alloc(const Flags& flags) {
 io::Task<Result<http::Query>> search_query(Context& context, const Flags& flags) {
   http::Query query = job_and_alloc(flags);
   for (const char* name : {"task", "since", "until"}) query.add(name, flags.text(name));
+  for (const char* name : {"tail", "tasks"}) {  // of `compose logs`
+    if (flags.given(name)) query.add(name, flags.text(name));
+  }
   if (!flags.words().empty()) query.add("pattern", (flags.on("i") ? "(?i)" : "") + flags.words()[0]);
   if (flags.on("stdout") != flags.on("stderr")) query.add("stream", flags.on("stdout") ? "stdout" : "stderr");
   if (flags.on("f")) query.add("follow", "true");
@@ -115,7 +129,7 @@ io::Task<int> log_search(Context& context, const Flags& flags) {
   const Result<> done =
       co_await context.stream("/v1/logs/search", *query, std::bind_front(&FramePrinter::take, &frames), {});
   if (!done.ok()) co_return fail(context, "searching logs", done.error());
-  co_return frames.searched_all() ? 0 : 2;
+  co_return frames.finish();
 }
 
 io::Task<int> log_failures(Context& context, const Flags& flags) {

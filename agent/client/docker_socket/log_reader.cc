@@ -10,17 +10,7 @@ using logs::LineCursor;
 
 void LogReader::seek_tail(uint64_t lines) {
   constexpr uint64_t kMaxTailBytes = 64 << 20;
-  for (LineCursor& cursor : cursors_) cursor.skip_all();
-
-  for (uint64_t bytes = 0; lines > 0 && bytes < kMaxTailBytes; --lines) {
-    LineCursor* latest = nullptr;
-    for (LineCursor& cursor : cursors_) {
-      const std::optional<WallTime> at = cursor.time_before();
-      if (at && (latest == nullptr || at >= latest->time_before())) latest = &cursor;
-    }
-    if (latest == nullptr) return;
-    bytes += latest->step_back();
-  }
+  logs::seek_tail(cursors_, lines, kMaxTailBytes);
 }
 
 Result<> LogReader::look(LineCursor::Unfinished unfinished) {

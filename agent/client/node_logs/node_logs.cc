@@ -5,6 +5,7 @@
 #include "agent/client/node_logs/logging_block.h"
 #include "agent/lib/http_message/message.h"
 #include "agent/logs/forward/task_feed.h"
+#include "agent/logs/pages.h"
 #include "agent/logs/search.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/codec.h"
@@ -128,13 +129,16 @@ io::Task<endpoint::Outcome<>> NodeLogs::search(const schema::NodeOutputRequest& 
   if (selected.empty()) co_return endpoint::Outcome<>();
 
   const MonoTime read_until = parts_.loop.now() + (request.search().follow() ? kFollowersPause : Duration::zero());
-  if (parts_.settings.output_wait() > Duration::zero()) co_await write_held_output(selected, read_until);
+  if (parts_.settings.output_wait() > Duration::zero() && request.page().ends().empty())
+    co_await write_held_output(selected, read_until);
 
   const io::Deadline limit = io::Deadline::in(parts_.loop, kSearchLimit, deadline.stop);
   STEPPE_CO_TRY(const auto turn, co_await searches_.take(limit));
   auto work = [alloc_dir = parts_.alloc_dir, selected = std::move(selected), request, limit, &clock = parts_.clock] {
-    return logs::search(alloc_dir, selected, request,
-                        [&] { return limit.stop.stop_requested() || clock.now() >= limit.at; });
+    const auto out_of_time = [&] { return limit.stop.stop_requested() || clock.now() >= limit.at; };
+    if (request.has_page())
+      return Result<schema::NodeOutputReply>(logs::read_page(alloc_dir, selected, request, out_of_time));
+    return logs::search(alloc_dir, selected, request, out_of_time);
   };
 
   io::HangGuard guard(parts_.loop);

@@ -4,10 +4,12 @@
 #include <format>
 #include <map>
 
+#include "agent/logs/pages.h"
 #include "agent/logs/pattern.h"
 #include "agent/logs/search.h"
 #include "agent/schema/codec.h"
 #include "agent/server/core/namespace_rules.h"
+#include "agent/server/logs/page_merge.h"
 #include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 
@@ -19,6 +21,7 @@ using endpoint::Outcome;
 constexpr size_t kSearchesPerServer = 128, kNodesAtOnce = 32;
 constexpr size_t kSmallCluster = 256;  // up to here every node is asked, and can be followed
 constexpr size_t kMostMergedBytes = 4 << 20, kFramePiece = 256 << 10;
+constexpr size_t kLeastPageLines = 16;
 constexpr Duration kNodeLimit = std::chrono::seconds(15), kRoundLimit = std::chrono::seconds(60);
 constexpr Duration kFollowPeriod = std::chrono::seconds(1), kFollowNodeLimit = std::chrono::seconds(5);
 
@@ -30,6 +33,14 @@ Result<int64_t> parse_moment(std::string_view name, const std::string& text, Wal
   if (const auto time = parse_rfc3339(text); time.ok()) return std::clamp<int64_t>(time->unix_ns, 1, INT64_MAX / 2);
   return Error(Code::kInvalid,
                std::format("{} must be a duration such as 15m, or a time such as 2026-01-31T08:00:00Z", name));
+}
+
+Result<uint64_t> parse_tail(const schema::OutputSearchRequest& search) {
+  if (!search.pattern().empty() || !search.until().empty() || search.limit() != 0)
+    return Error(Code::kInvalid, "tail cannot be used with a pattern, until or a limit");
+  if (search.tail() == "all") return logs::kAllLines;
+  if (const auto lines = parse_uint(search.tail()); lines.ok()) return *lines;
+  return Error(Code::kInvalid, "tail must be a number of lines, or all");
 }
 
 Result<schema::NodeOutputRequest> node_request(const schema::OutputSearchRequest& search, WallTime now) {
@@ -50,6 +61,12 @@ Result<schema::NodeOutputRequest> node_request(const schema::OutputSearchRequest
   *out.mutable_search() = search;
   out.mutable_search()->clear_query();  // it may hold the caller's token
   if (search.limit() == 0) out.mutable_search()->set_limit(logs::kDefaultLines);
+  if (search.tail().empty()) return out;
+
+  STEPPE_TRY(const uint64_t tail, parse_tail(search));
+  out.mutable_page()->set_tail(tail);
+  // UPGRADE-FROM(0.3.0): its nodes know no pages, and answer with this many of their newest lines.
+  out.mutable_search()->set_limit(static_cast<int64_t>(std::clamp<uint64_t>(tail, 1, logs::kMostLines)));
   return out;
 }
 
@@ -71,7 +88,9 @@ class ClusterSearch {
 
   io::Task<Outcome<schema::OutputFrame>> next_round() {
     choose_namespaces(core_.store.snapshot());
-    STEPPE_CO_TRY_VOID(choose_nodes(core_.store.snapshot()));
+    if (has_pages()) choose_due_pages(core_.store.snapshot());
+    else STEPPE_CO_TRY_VOID(choose_nodes(core_.store.snapshot()));
+    page_lines_ = std::max(kLeastPageLines, logs::kMostLines / std::max<size_t>(1, waiting_.size() + pages_.nodes()));
 
     io::Scope scope(core_.loop);
     const MonoTime limit = core_.loop.now() + kRoundLimit;
@@ -82,13 +101,20 @@ class ClusterSearch {
     lines_.clear();
     bytes_ = 0;
     following_ = true;
+
+    pages_.drain(frame_);
+    if (!has_pages()) request_.clear_page();
     co_return std::exchange(frame_, {});
   }
+
+  // Whether the lines that `tail` asks for need another round.
+  bool has_pages() const { return !pages_.is_done(); }
 
  private:
   struct Target {
     std::string id, name;
     bool down = false;
+    std::optional<schema::OutputPage> next_page = {};
   };
 
   // In each round, because the caller's rights may change.
@@ -105,6 +131,13 @@ class ClusterSearch {
 
   void add_target(const state::NodeView& node) {
     waiting_.push_back({node.id().text(), std::string(node.name()), node.status() == state::NodeStatus::kDown});
+  }
+
+  void choose_due_pages(const state::Snapshot& snapshot) {
+    for (auto& [id, page] : pages_.take_due()) {
+      const auto node = snapshot.node(NodeId::parse(id).value_or(NodeId()));
+      waiting_.push_back({.id = id, .name = node ? std::string(node->name()) : id, .next_page = std::move(page)});
+    }
   }
 
   // A node may have kept logs of allocations that the servers have forgotten, so all are asked where that is cheap.
@@ -158,7 +191,10 @@ class ClusterSearch {
       request.mutable_search()->set_limit(logs::kMostLines);
     }
 
-    const Duration limit = continues ? kFollowNodeLimit : kNodeLimit;
+    if (node.next_page) *request.mutable_page() = *node.next_page;
+    if (request.has_page()) request.mutable_page()->set_most_lines(page_lines_);
+
+    const Duration limit = continues && !request.has_page() ? kFollowNodeLimit : kNodeLimit;
     endpoint::CallContext context{.home = &core_.loop,
                                   .peer = {.role = endpoint::CertificateRole::kServer},
                                   .deadline = io::Deadline::in(core_.loop, limit, call_.deadline().stop)};
@@ -168,9 +204,9 @@ class ClusterSearch {
       co_return;
     }
 
-    if (request.search().follow()) positions_[node.id] = (*reply)->positions();
+    if (request.search().follow() || request.has_page()) positions_[node.id] = (*reply)->positions();
     if (!(*reply)->incomplete().empty()) note_unsearched(node, (*reply)->incomplete());
-    merge(node, *(*reply)->mutable_frame());
+    merge(node, **reply);
   }
 
   static std::string reason_of(const Error& error) {
@@ -185,14 +221,23 @@ class ClusterSearch {
     entry.set_reason(reason);
   }
 
-  void merge(const Target& node, schema::OutputFrame& found) {
-    if (found.truncated()) frame_.set_truncated(true);
+  void merge(const Target& node, schema::NodeOutputReply& reply) {
+    if (reply.frame().truncated()) frame_.set_truncated(true);
     const state::Snapshot snapshot = core_.store.snapshot();
-    for (schema::OutputLine& line : *found.mutable_lines()) {
-      if (is_of_deleted_namespace(snapshot, line)) continue;
+    std::vector<schema::OutputLine> found;
+    for (schema::OutputLine& line : *reply.mutable_frame()->mutable_lines()) {
+      // UPGRADE-FROM(0.3.0): its nodes ignore `tasks`.
+      if (is_of_deleted_namespace(snapshot, line) || !logs::names_task(request_.search().tasks(), line.task()))
+        continue;
 
-      const int64_t time = line.time();
       line.set_node_name(node.name);
+      found.push_back(std::move(line));
+    }
+    if (request_.has_page())
+      return pages_.add(node.id, std::move(found), reply.has_next_page() ? &reply.next_page() : nullptr);
+
+    for (schema::OutputLine& line : found) {
+      const int64_t time = line.time();
       bytes_ += line.text().size();
       lines_.emplace(time, std::move(line));
     }
@@ -211,9 +256,11 @@ class ClusterSearch {
   schema::NodeOutputRequest request_;
   std::map<std::string, google::protobuf::Map<std::string, schema::OutputPosition>> positions_;  // by node
   bool following_ = false;
+  PageMerge pages_;
 
   // Of the round.
   std::vector<Target> waiting_;
+  size_t page_lines_ = 0;  // so that all nodes' pages together are about as large as one
   std::multimap<int64_t, schema::OutputLine> lines_;
   size_t bytes_ = 0;
   schema::OutputFrame frame_;
@@ -241,6 +288,7 @@ io::Task<Outcome<>> answer_search(Core& core, endpoint::Caller& nodes, io::Permi
       STEPPE_CO_TRY_VOID(co_await stream.send(std::move(piece), call.deadline()));
     }
 
+    if (search.has_pages()) continue;
     if (!request.follow()) co_return Outcome<>();
     STEPPE_CO_TRY_VOID(co_await io::sleep_for(core.loop, kFollowPeriod, call.deadline().stop));
   }
