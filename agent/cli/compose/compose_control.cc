@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/cli/compose/blocking_reads.h"
 #include "agent/cli/compose/commands.h"
 #include "agent/cli/compose/deployed_project.h"
 #include "agent/cli/compose/local_project.h"
@@ -9,6 +10,7 @@
 #include "agent/cli/compose/one_off.h"
 #include "agent/cli/compose/project_history.h"
 #include "agent/cli/compose/pulled_images.h"
+#include "agent/cli/compose/service_restarts.h"
 #include "agent/cli/compose/trial_plan.h"
 #include "agent/cli/job/commands.h"
 #include "agent/model/groups/service_state.h"
@@ -63,15 +65,15 @@ io::Task<Result<>> require_variables(Context& context, const schema::Job& job, c
 // Returns the exit code of the deployment, or 0 if none of the groups was stopped.
 io::Task<Result<int>> start_stopped(Context& context, schema::Job job, compose::Names groups) {
   compose::stop_by_groups(job);
-  bool has_changed = false;
+  std::vector<io::Task<Result<>>> checks;
   for (schema::TaskGroup& group : *job.mutable_task_groups()) {
     if (!groups.contains(group.name()) || !model::is_stopped(group)) continue;
 
-    STEPPE_CO_TRY_VOID(co_await require_variables(context, job, group));
+    checks.push_back(require_variables(context, job, group));
     model::start_group(group);
-    has_changed = true;
   }
-  if (!has_changed) co_return 0;
+  if (checks.empty()) co_return 0;
+  STEPPE_CO_TRY_VOID(co_await run_together(context.loop(), std::move(checks)));
 
   schema::JobRegisterRequest request;
   *request.mutable_job() = std::move(job);
@@ -86,18 +88,6 @@ io::Task<Result<>> replace_failed(Context& context, std::string project) {
   schema::JobRegisterReply reply;
   STEPPE_CO_TRY_VOID(co_await context.put_into(project_path(project) + "/evaluate", {}, request, &reply));
   co_return co_await await_placed(context, reply.eval_id());
-}
-
-// Each group comes after those that it waits for, since it has all of their dependencies and more.
-std::vector<std::string> in_start_order(const schema::Job& job, const compose::Names& tasks) {
-  std::multimap<size_t, std::string> ranked;
-  for (const std::string& task : tasks)
-    ranked.emplace(compose::with_dependencies(job, groups_with_tasks(job, {task})).size(), task);
-
-  std::vector<std::string> out;
-  out.reserve(ranked.size());
-  for (const auto& [rank, task] : ranked) out.push_back(task);
-  return out;
 }
 
 enum class IfRunning : uint8_t { kLeave, kRestart };
@@ -115,15 +105,20 @@ io::Task<Result<int>> start_services(Context& context, const Flags& flags, IfRun
   if (status != 0) co_return status;
 
   bool has_failed = false;
-  for (const std::string& task : in_start_order(job, tasks)) {
-    for (const schema::AllocListStub& alloc : before.allocations()) {
-      const schema::TaskState& state = state_of_task(alloc, task);
+  std::vector<DueRestart> due;
+  for (const schema::AllocListStub& alloc : before.allocations()) {
+    compose::Names due_tasks;
+    for (const auto& [task, state] : alloc.task_states()) {
+      if (!tasks.contains(task)) continue;
+
       has_failed = has_failed || state.failed();
-      const bool is_live = alloc.client_status() == "running" || alloc.client_status() == "pending";
-      const bool is_due = running == IfRunning::kRestart ? state.started_at() != 0 : has_completed(alloc, task);
-      if (is_live && is_due && !job.stop()) STEPPE_CO_TRY_VOID(co_await restart_service(context, alloc, task, timeout));
+      if (running == IfRunning::kRestart ? state.started_at() != 0 : has_completed(alloc, task)) due_tasks.insert(task);
     }
+
+    const bool is_live = alloc.client_status() == "running" || alloc.client_status() == "pending";
+    if (is_live && !due_tasks.empty() && !job.stop()) due.push_back({alloc, std::move(due_tasks)});
   }
+  STEPPE_CO_TRY_VOID(co_await restart_services(context, job, std::move(due), timeout));
   if (has_failed) STEPPE_CO_TRY_VOID(co_await replace_failed(context, job.id()));
 
   STEPPE_CO_TRY(const schema::Job started, co_await deployed_job(context, flags));

@@ -6,6 +6,8 @@
 #include "agent/cli/compose/deployed_project.h"
 #include "agent/cli/compose/project_history.h"
 #include "agent/cli/compose/project_launch.h"
+#include "agent/cli/compose/release_start.h"
+#include "agent/cli/compose/service_restarts.h"
 #include "agent/cli/ingress/commands.h"
 #include "agent/cli/job/job_ties.h"
 #include "agent/model/group_data.h"
@@ -26,6 +28,8 @@ Result<> check_up_flags(const Flags& flags) {
   STEPPE_TRY_VOID(translate_options(flags));
   return {};
 }
+
+bool waits_for_verdict(const Flags& flags) { return !flags.on("d") || flags.on("wait"); }
 
 Result<> apply_scale(const Flags& flags, compose::Project& project) {
   for (const std::string& pair : flags.list("scale")) {
@@ -55,10 +59,17 @@ io::Task<Result<>> renew_unchanged(Context& context, const Flags& flags, const P
     if (flags.on("force-recreate") && before != nullptr && model::is_stopped(*before)) kept.push_back(alloc);
   }
 
+  // After `up -d`, replicas of an earlier version may still wait for their turn.
+  std::map<std::string, uint64_t> newest;  // by group
+  for (const schema::AllocListStub& alloc : now.allocations())
+    newest[alloc.task_group()] = std::max(newest[alloc.task_group()], alloc.job_version());
+
+  std::vector<DueRestart> completed;
   for (const schema::AllocListStub& alloc : kept) {
     const std::string& name = alloc.task_group();
-    if (!groups.contains(name) || !std::ranges::contains(now.allocations(), alloc.id(), &schema::AllocListStub::id))
-      continue;
+    const auto present = std::ranges::find(now.allocations(), alloc.id(), &schema::AllocListStub::id);
+    if (!groups.contains(name) || present == now.allocations().end()) continue;
+    if (!waits_for_verdict(flags) && present->job_version() < newest[name]) continue;
 
     if (flags.on("force-recreate")) {
       STEPPE_CO_TRY(const http::Response answer,
@@ -67,10 +78,22 @@ io::Task<Result<>> renew_unchanged(Context& context, const Flags& flags, const P
       STEPPE_CO_TRY_VOID(read_answer(answer.body, &reply));
       STEPPE_CO_TRY_VOID(co_await await_placed(context, reply.eval_id()));
     } else if (has_completed(alloc, name) && !model::runs_once(launch.job(), *model::find_group(launch.job(), name))) {
-      STEPPE_CO_TRY_VOID(co_await restart_service(context, alloc, name, std::nullopt));
+      completed.push_back({alloc, {name}});
     }
   }
-  co_return Result<>();
+  co_return co_await restart_services(context, launch.job(), std::move(completed), std::nullopt);
+}
+
+// Returns the exit code.
+io::Task<int> await_release(Context& context, const Flags& flags, ProjectLaunch& launch) {
+  if (waits_for_verdict(flags)) co_return co_await launch.await();
+
+  const Result<bool> started = co_await await_release_start(context, launch.reply().eval_id());
+  if (!started.ok()) co_return fail(context, "waiting for the services", started.error());
+  if (!*started) co_return co_await launch.await();
+
+  const bool has_its_files = co_await launch.confirm_files();
+  co_return has_its_files ? 0 : 1;
 }
 
 bool may_have_new_homes(const schema::Job& before, const schema::Job& after) {
@@ -101,7 +124,7 @@ io::Task<int> compose_up(Context& context, const Flags& flags) {
     co_return 0;
   }
 
-  const int status = co_await launch.await();
+  const int status = co_await await_release(context, flags, launch);
   if (flags.on("verbose") || may_have_new_homes(launch.job_before(), launch.job()))
     co_await note_homes(context, launch.job());
   if (status != 0) co_return status;
@@ -110,7 +133,9 @@ io::Task<int> compose_up(Context& context, const Flags& flags) {
 
   // Without a new version, no deployment has looked at the services. Only the stored job has all deadlines.
   Result<> healthy;
-  if (launch.reply().unchanged()) healthy = co_await await_healthy(context, launch.job_before(), launch.chosen());
+  const HealthChecks checks = waits_for_verdict(flags) ? HealthChecks::kHeed : HealthChecks::kIgnore;
+  if (launch.reply().unchanged())
+    healthy = co_await await_healthy(context, launch.job_before(), launch.chosen(), checks);
 
   const Result<> shown = co_await show_project(context, launch.job());
   if (!shown.ok()) context.ui().warn(shown.error().message());

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/cli/compose/blocking_reads.h"
 #include "agent/cli/compose/local_project.h"
 #include "agent/cli/compose/project_history.h"
 #include "agent/cli/core/show.h"
@@ -18,8 +19,8 @@
 namespace steppe::cli {
 namespace {
 
-constexpr Duration kStopLimit = std::chrono::minutes(2), kStartLimit = std::chrono::minutes(10);
-constexpr Duration kServicePoll = std::chrono::milliseconds(250);
+constexpr Duration kStopLimit = std::chrono::minutes(2);
+constexpr Duration kKillAgain = std::chrono::seconds(1);
 
 // Services stop one after another.
 Duration time_to_stop(const schema::Job& job) {
@@ -42,19 +43,6 @@ std::string why_pending(const schema::AllocListStub& alloc) {
   return std::format("node {} has not taken {} yet", alloc.node_name(), alloc.task_group());
 }
 
-Duration shutdown_delay_of(const schema::Allocation& alloc) {
-  const schema::TaskGroup* group = model::find_group(alloc.job(), alloc.task_group());
-  return Duration(group == nullptr ? 0 : group->shutdown_delay());
-}
-
-// If this fails, the task's own grace period still ends it.
-io::Task<void> kill_tasks(Context& context, std::string alloc_id, std::string task) {
-  schema::AllocSignalRequest request;
-  request.set_signal("SIGKILL");
-  request.set_task(task);
-  (void)co_await context.put_into(std::format("/v1/client/allocation/{}/signal", alloc_id), {}, request, nullptr);
-}
-
 // A check also fails while its service starts.
 bool may_still_pass(const schema::TaskGroup& group, const schema::AllocListStub& alloc, const schema::TaskState& state,
                     int64_t now_ns) {
@@ -64,17 +52,12 @@ bool may_still_pass(const schema::TaskGroup& group, const schema::AllocListStub&
 }
 
 // Returns "" if each service is healthy or has completed, and fails if waiting is of no use.
-io::Task<Result<std::string>> why_not_healthy(Context& context, const schema::TaskGroup& group,
-                                              const schema::AllocListStub& alloc) {
-  // A node that does not answer leaves the health of its services open.
-  schema::AllocChecksReply checks;
-  if (alloc.client_status() == "running")
-    (void)co_await context.get_into(std::format("/v1/client/allocation/{}/checks", alloc.id()), {}, &checks, "Results");
-
+Result<std::string> why_not_healthy(const schema::TaskGroup& group, const schema::AllocListStub& alloc,
+                                    const schema::AllocChecksReply& checks, int64_t now_ns) {
   std::string reason;
   for (const schema::Task& task : group.tasks()) {
     const schema::TaskState& state = state_of_task(alloc, task.name());
-    if (state.failed()) co_return Error(Code::kUnavailable, task.name() + " has failed");
+    if (state.failed()) return Error(Code::kUnavailable, task.name() + " has failed");
     if (state.state() == "dead") continue;
     if (state.state() != "running") {
       reason = task.name() + " is pending";
@@ -83,12 +66,12 @@ io::Task<Result<std::string>> why_not_healthy(Context& context, const schema::Ta
 
     for (const auto& [id, check] : checks.results()) {
       if (check.status() == "success" || (!check.task().empty() && check.task() != task.name())) continue;
-      if (check.status() == "failure" && !may_still_pass(group, alloc, state, context.now_ns()))
-        co_return Error(Code::kUnavailable, task.name() + " is unhealthy");
+      if (check.status() == "failure" && !may_still_pass(group, alloc, state, now_ns))
+        return Error(Code::kUnavailable, task.name() + " is unhealthy");
       reason = task.name() + " has not passed its check";
     }
   }
-  co_return reason;
+  return reason;
 }
 
 }  // namespace
@@ -183,11 +166,15 @@ Result<std::optional<Duration>> kill_timeout_of(const Flags& flags) {
 io::Task<Result<schema::JobAllocationsReply>> await_stop(Context& context, const schema::Job& job,
                                                          compose::Names groups, std::optional<Duration> timeout) {
   const MonoTime limit = context.loop().now() + time_to_stop(job);
-  std::map<std::string, MonoTime> signalled;  // by allocation and task
-  while (true) {
+  BlockingRead watch(context, project_path(job.id()) + "/allocations", "Allocations");
+  std::map<std::string, MonoTime> kill_at;  // by allocation and task
+  for (MonoTime until = limit;;) {
     schema::JobAllocationsReply reply;
-    STEPPE_CO_TRY_VOID(co_await context.get_into(project_path(job.id()) + "/allocations", {}, &reply, "Allocations"));
+    STEPPE_CO_TRY_VOID(co_await watch.next(reply, std::exchange(until, limit)));
+    const MonoTime now = context.loop().now();
+
     std::string busy;
+    std::vector<io::Task<Result<>>> kills;
     for (const schema::AllocListStub& alloc : reply.allocations()) {
       if (!groups.empty() && !groups.contains(alloc.task_group())) continue;
       if (alloc.client_status() != "running" && alloc.client_status() != "pending") continue;
@@ -196,90 +183,90 @@ io::Task<Result<schema::JobAllocationsReply>> await_stop(Context& context, const
       for (const auto& [task, state] : alloc.task_states()) {
         if (!timeout || state.events().empty() || state.events().rbegin()->type() != "Killing") continue;
 
-        const MonoTime since = signalled.try_emplace(alloc.id() + task, context.loop().now()).first->second;
-        if (context.loop().now() >= since + *timeout) co_await kill_tasks(context, alloc.id(), task);
+        MonoTime& at = kill_at.try_emplace(alloc.id() + task, now + *timeout).first->second;
+        if (now >= at) {
+          kills.push_back(kill_task(context, alloc.id(), task));
+          at = now + kKillAgain;
+        }
+        until = std::min(until, at);
       }
     }
 
     if (busy.empty()) co_return reply;
-    if (context.loop().now() > limit)
+    if (now > limit)
       co_return Error(Code::kUnavailable,
                       std::format("node {} has not stopped it yet: run the command again later", busy));
-    (void)co_await io::sleep_for(context.loop(), kServicePoll, {});
+    (void)co_await run_together(context.loop(), std::move(kills));
   }
 }
 
-io::Task<Result<>> restart_service(Context& context, const schema::AllocListStub& alloc, std::string task,
-                                   std::optional<Duration> timeout) {
-  const schema::TaskState& before = state_of_task(alloc, task);
-  schema::AllocRestartRequest request;
-  if (before.state() == "dead" || alloc.task_states_size() <= 1) request.set_all_tasks(true);
-  else request.set_task_name(task);
-  STEPPE_CO_TRY_VOID(
-      co_await context.put_into(std::format("/v1/client/allocation/{}/restart", alloc.id()), {}, request, nullptr));
+io::Task<Result<>> kill_task(Context& context, std::string alloc_id, std::string task) {
+  schema::AllocSignalRequest request;
+  request.set_signal("SIGKILL");
+  request.set_task(task);
+  co_return co_await context.put_into(std::format("/v1/client/allocation/{}/signal", alloc_id), {}, request, nullptr);
+}
 
-  // The servers hear of a start a moment later, and the new process must not be killed meanwhile.
-  constexpr Duration kReportDelay = std::chrono::seconds(1);
-  const MonoTime begun = context.loop().now();
-  while (context.loop().now() < begun + kStartLimit) {
-    (void)co_await io::sleep_for(context.loop(), kServicePoll, {});
-    schema::Allocation now;
-    STEPPE_CO_TRY_VOID(co_await context.get_into("/v1/allocation/" + alloc.id(), {}, &now));
-    const schema::TaskState& state = (*now.mutable_task_states())[task];
-    if (state.started_at() != before.started_at()) co_return Result<>();
-    if (state.failed() || now.desired_status() != "run") break;
-
-    const Duration delay = kReportDelay + shutdown_delay_of(now);
-    if (timeout && state.state() == "running" && context.loop().now() >= begun + delay + *timeout) {
-      timeout.reset();
-      co_await kill_tasks(context, alloc.id(), task);
-    }
+io::Task<Result<schema::Evaluation>> await_evaluation(Context& context, std::string eval_id) {
+  const MonoTime limit = context.loop().now() + kStartLimit;
+  schema::Evaluation eval;
+  while (!eval_id.empty()) {
+    BlockingRead watch(context, "/v1/evaluation/" + eval_id);
+    do {
+      if (context.loop().now() > limit) co_return Error(Code::kUnavailable, "the servers have not placed it yet");
+      STEPPE_CO_TRY_VOID(co_await watch.next(eval, limit));
+    } while (eval.status() == "pending");
+    STEPPE_CO_TRY(eval_id, co_await superseding_eval(context, eval));
   }
-  co_return Error(Code::kUnavailable, std::format("{} has not started again", task));
+  co_return eval;
 }
 
 io::Task<Result<>> await_placed(Context& context, std::string eval_id) {
   const MonoTime limit = context.loop().now() + kStartLimit;
+  STEPPE_CO_TRY(const schema::Evaluation eval, co_await await_evaluation(context, std::move(eval_id)));
+  if (!eval.failed_tg_allocs().empty()) {
+    const auto& [group, metric] = *eval.failed_tg_allocs().begin();
+    co_return Error(Code::kUnavailable, std::format("{} was not placed:\n{}", group, show_metric(metric, false, "  ")));
+  }
+
+  BlockingRead watch(context, "/v1/evaluation/" + eval.id() + "/allocations", "Allocations");
   while (true) {
-    schema::Evaluation eval;
-    STEPPE_CO_TRY_VOID(co_await context.get_into("/v1/evaluation/" + eval_id, {}, &eval));
-    STEPPE_CO_TRY(const std::string instead, co_await superseding_eval(context, eval));
-    if (!instead.empty()) {
-      eval_id = instead;
-      continue;
-    }
-
-    if (!eval.failed_tg_allocs().empty()) {
-      const auto& [group, metric] = *eval.failed_tg_allocs().begin();
-      co_return Error(Code::kUnavailable,
-                      std::format("{} was not placed:\n{}", group, show_metric(metric, false, "  ")));
-    }
-
     schema::EvalAllocationsReply placed;
-    STEPPE_CO_TRY_VOID(
-        co_await context.get_into("/v1/evaluation/" + eval_id + "/allocations", {}, &placed, "Allocations"));
-    std::string waiting = eval.status() == "pending" ? "the servers have not placed it yet" : "";
+    STEPPE_CO_TRY_VOID(co_await watch.next(placed, limit));
+    std::string waiting;
     for (const schema::AllocListStub& alloc : placed.allocations()) {
       if (waiting.empty() && alloc.create_index() >= eval.create_index()) waiting = why_pending(alloc);
     }
 
     if (waiting.empty()) co_return Result<>();
     if (context.loop().now() > limit) co_return Error(Code::kUnavailable, printable(waiting));
-    (void)co_await io::sleep_for(context.loop(), kServicePoll, {});
   }
 }
 
-io::Task<Result<>> await_healthy(Context& context, const schema::Job& job, compose::Names groups) {
+// The result of a check stays on its node, so no query of the servers can wait for it.
+io::Task<Result<>> await_healthy(Context& context, const schema::Job& job, compose::Names groups, HealthChecks checks) {
   const MonoTime limit = context.loop().now() + kStartLimit;
   std::set<std::string> told;
   while (true) {
     STEPPE_CO_TRY(const schema::AllocListReply reply, co_await project_allocations(context, job.id()));
-    std::string waiting;
+    std::vector<std::pair<const schema::TaskGroup*, const schema::AllocListStub*>> awaited;
+    std::map<std::string, schema::AllocChecksReply> results;  // by allocation
+    std::vector<io::Task<Result<>>> reads;
     for (const schema::AllocListStub& alloc : reply.allocations()) {
       const schema::TaskGroup* group = model::find_group(job, alloc.task_group());
       if (group == nullptr || !groups.contains(group->name()) || alloc.client_status() == "complete") continue;
 
-      STEPPE_CO_TRY(const std::string reason, co_await why_not_healthy(context, *group, alloc));
+      awaited.emplace_back(group, &alloc);
+      if (checks == HealthChecks::kIgnore || alloc.client_status() != "running") continue;
+      const std::string path = std::format("/v1/client/allocation/{}/checks", alloc.id());
+      reads.push_back(context.get_into(path, {}, &results[alloc.id()], "Results"));
+    }
+    // A node that does not answer leaves the health of its services open.
+    (void)co_await run_together(context.loop(), std::move(reads));
+
+    std::string waiting;
+    for (const auto& [group, alloc] : awaited) {
+      STEPPE_CO_TRY(const std::string reason, why_not_healthy(*group, *alloc, results[alloc->id()], context.now_ns()));
       if (!reason.empty()) waiting = printable(reason);
     }
 

@@ -11,6 +11,8 @@
 // What the commands share that act on a project's job, and need only its name from the files.
 namespace steppe::cli {
 
+inline constexpr Duration kStartLimit = std::chrono::minutes(10);
+
 // Returns the job of the project that the flags name. kNotFound if there is none.
 io::Task<Result<schema::Job>> deployed_job(Context& context, const Flags& flags);
 
@@ -37,15 +39,17 @@ Result<std::optional<Duration>> kill_timeout_of(const Flags& flags);
 io::Task<Result<schema::JobAllocationsReply>> await_stop(Context& context, const schema::Job& job,
                                                          compose::Names groups, std::optional<Duration> timeout);
 
-// Restarts a task in its allocation, also one that has ended well, and waits until it has started.
-io::Task<Result<>> restart_service(Context& context, const schema::AllocListStub& alloc, std::string task,
-                                   std::optional<Duration> timeout);
+// If this fails, the task's own grace period still ends it.
+io::Task<Result<>> kill_task(Context& context, std::string alloc_id, std::string task);
 
+// Returns the evaluation when it has run, or the one that has done its work.
+io::Task<Result<schema::Evaluation>> await_evaluation(Context& context, std::string eval_id);
 // Waits until each task of the allocations that an evaluation places has started or failed.
 io::Task<Result<>> await_placed(Context& context, std::string eval_id);
 
 // Waits for those services of the groups that are starting. Fails with the name of one that is unhealthy or does not start.
-io::Task<Result<>> await_healthy(Context& context, const schema::Job& job, compose::Names groups);
+enum class HealthChecks : uint8_t { kHeed, kIgnore };
+io::Task<Result<>> await_healthy(Context& context, const schema::Job& job, compose::Names groups, HealthChecks checks);
 
 // Runs another command. Each option is -NAME=VALUE.
 io::Task<int> delegate(Context& context, Run command, std::vector<std::string> options,

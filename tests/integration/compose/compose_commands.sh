@@ -80,6 +80,61 @@ must compose up
 expect "down discards the layer of a stopped service" compose exec web test ! -e /layer
 expect_text "down -v says what it deletes" 'deleted with their data: shop_rows' compose down -v
 
+# a and b each stop only when the other has been told to.
+cat >compose.yaml <<'YAML'
+name: crowd
+x-pair: &pair
+  image: busybox:1
+  stop_grace_period: 10m
+  volumes: [marks:/marks]
+  entrypoint:
+    - sh
+    - -c
+    - |
+      trap 'touch /marks/$$0; until [ -e /marks/a -a -e /marks/b ]; do sleep 0.1; done; exit' TERM
+      echo $$0 >>/marks/order; seq 6000 | sed s/^/$$0/; sleep 9999 & wait
+services:
+  a: {<<: *pair, command: [a]}
+  b: {<<: *pair, command: [b]}
+  deaf: {image: "busybox:1", command: sleep 9999, stop_grace_period: 10m, depends_on: [a], deploy: {replicas: 2}}
+volumes: {marks: {}}
+YAML
+must compose up -d
+until_text "logs are whole" '^12000$' sh -c "$bin/steppe compose logs | wc -l"
+expect "and in order" diff <(seq 6000 | sed s/^/a/) <(compose logs --tail all a | awk '{print $NF}')
+expect_text "a long tail is exact" '^5500$' wc -l < <(compose logs --tail 5500 b)
+expect_text "and counts for each of several services" '^a6000 b6000$' xargs < <(compose logs -n 1 a b | awk '{print $NF}' | sort)
+lacks "a service that is not named is left out" 'crowd/b ' compose logs a deaf
+refused "a tail is a number" 'takes a number of lines, or all' compose logs --tail some
+
+expect "independent services restart together" timeout 100 "$bin/steppe" compose restart a b
+expect "restart -t ends a long grace period" timeout 100 "$bin/steppe" compose restart -t 1
+expect_text "and a dependent's turn comes after its dependency's start" '^true$' query job/crowd/allocations '
+  (map(.TaskStates.a.Events // [] | .[] | select(.Type == "Started").Time) | max) as $started
+  | map(.TaskStates.deaf.Events // [] | .[] | select(.Type == "Restart Signaled").Time > $started) == [true, true]'
+must compose down -v -t 0
+
+cat >compose.yaml <<'YAML'
+name: turns
+services:
+  web:
+    image: busybox:1
+    command: sleep ${NAP:-9999}
+    stop_signal: SIGKILL
+    healthcheck: {test: "test -e /tmp/ready", interval: 1s, start_period: 4m}
+    deploy: {replicas: 2}
+YAML
+expect_text "up -d returns when the services have started" '^web .* running' compose up -d
+expect_text "and before the verdict" '^running$' query job/turns/deployment .Status
+must compose cp compose.yaml web:/tmp/ready
+must compose up -d --wait
+expect_text "for which --wait waits, also in a later command" '^successful$' query job/turns/deployment .Status
+NAP=9998 expect_text "up -d names the replicas that wait for their turn" 'web: the servers replace 1 more' compose up -d
+must compose down
+sed -i 's/command: .*/command: no-such-program/' compose.yaml
+refused "and explains a service that cannot start" 'no-such-program' compose up -d
+must compose down
+
 echo 'services: {a: {build: ., privileged: true}, b: {image: "busybox:1", cap_add: [NET_ADMIN], gpus: all}}' >compose.yaml
 refused "what no node allows is told before a build" 'nothing was started' compose up
 cp "$work/out" said

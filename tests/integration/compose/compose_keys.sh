@@ -62,7 +62,7 @@ expect_text "the API needs no Job for Docker's behaviour" 'steppe_life_cycle' \
 expect "convert prints the same job without a cluster" diff app.nomad.hcl <(steppe compose convert -address "unix://$PWD/none" 2>/dev/null)
 expect "the converted file is a valid job" steppe job validate app.nomad.hcl
 expect "and is laid out as fmt does it" steppe fmt -check app.nomad.hcl
-expect_text "up lists the services with their ports" '^web .* running .*:8080->80' steppe compose -f compose.yaml up -d
+expect_text "up lists the services with their ports" '^web .* running .*:8080->80' steppe compose -f compose.yaml up -d --wait
 
 expect_text "ps prints JSON" '^2$' jq length <(steppe compose ps -json)
 expect_text "a service waits for the one whose network it joins" '^up$' inside worker 'wget -qO- http://site'

@@ -25,7 +25,7 @@ login_of() { echo "owner:$(/tmp/acme/usr/bin/caddy hash-password --plaintext "se
 for device in c1 c2; do must steppe var put "nomad/nodes/$device/meter" "ingress_login=$(login_of $device)"; done
 sed 's/:80 login/:80, login/' meter/compose.yaml >comma.yaml
 refused "a comma before the option is refused" 'write a space before "login"' steppe compose up -f comma.yaml -p comma -d
-must steppe compose up -f meter/compose.yaml -node-pool field -every-node -d
+must steppe compose up -f meter/compose.yaml -node-pool field -every-node
 
 # mute NAME SCRIPT: its route leads to that program.
 mute() {
