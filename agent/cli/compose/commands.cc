@@ -116,7 +116,7 @@ void add_container_commands_of_project(std::vector<Command>& all) {
                                                 {"user", kText, "read or write in the container as this user"},
                                                 {"all", kSwitch, "kept for Docker's users: files go to all replicas"}});
   const std::vector<Spec> stop = project_flags({kComposeTimeout});
-  const std::vector<Spec> start = project_flags({{"wait", kSwitch, "kept for Docker's users: it always waits"}});
+  const std::vector<Spec> start = project_flags({{"wait", kSwitch, "wait until they are healthy"}});
   const std::vector<Spec> restart =
       with({{"no-deps", kSwitch, "kept for Docker's users: no other service restarts"}}, stop);
 

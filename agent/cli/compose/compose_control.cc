@@ -10,6 +10,7 @@
 #include "agent/cli/compose/one_off.h"
 #include "agent/cli/compose/project_history.h"
 #include "agent/cli/compose/pulled_images.h"
+#include "agent/cli/compose/release_start.h"
 #include "agent/cli/compose/service_restarts.h"
 #include "agent/cli/compose/trial_plan.h"
 #include "agent/cli/job/commands.h"
@@ -62,8 +63,8 @@ io::Task<Result<>> require_variables(Context& context, const schema::Job& job, c
   co_return Result<>();
 }
 
-// Returns the exit code of the deployment, or 0 if none of the groups was stopped.
-io::Task<Result<int>> start_stopped(Context& context, schema::Job job, compose::Names groups) {
+// Returns the exit code, which is 0 if none of the groups was stopped.
+io::Task<Result<int>> start_stopped(Context& context, const Flags& flags, schema::Job job, compose::Names groups) {
   compose::stop_by_groups(job);
   std::vector<io::Task<Result<>>> checks;
   for (schema::TaskGroup& group : *job.mutable_task_groups()) {
@@ -78,6 +79,10 @@ io::Task<Result<int>> start_stopped(Context& context, schema::Job job, compose::
   schema::JobRegisterRequest request;
   *request.mutable_job() = std::move(job);
   STEPPE_CO_TRY(const schema::JobRegisterReply reply, co_await resubmit_job(context, std::move(request)));
+  if (!flags.on("wait")) {
+    STEPPE_CO_TRY(const bool has_started, co_await await_release_start(context, reply.eval_id()));
+    if (has_started) co_return 0;
+  }
   co_return co_await monitor_eval(context, reply.eval_id(), false);
 }
 
@@ -101,7 +106,7 @@ io::Task<Result<int>> start_services(Context& context, const Flags& flags, IfRun
 
   compose::Names groups = groups_with_tasks(job, tasks);
   if (running == IfRunning::kLeave) groups = compose::with_dependencies(job, std::move(groups));
-  STEPPE_CO_TRY(const int status, co_await start_stopped(context, job, groups));
+  STEPPE_CO_TRY(const int status, co_await start_stopped(context, flags, job, groups));
   if (status != 0) co_return status;
 
   bool has_failed = false;
