@@ -177,6 +177,11 @@ std::shared_ptr<const SharedResponse> compressed(const Request& request, Respons
   return std::make_shared<const SharedResponse>(SharedResponse::of(std::move(response)));
 }
 
+io::Task<void> send_batch(io::Loop& loop, Handler api, const Request& request, ResponseWriter& writer) {
+  Response response = co_await answer_batch(loop, std::move(api), request, writer.stop());
+  (void)co_await writer.send(compressed(request, std::move(response)));
+}
+
 // The options of a read of the cluster's state that waits for an index; null for any other request.
 schema::QueryOptions* blocking_options(const Request& request, const endpoint::Row& row, pb::Message& message) {
   if (request.method != "GET" || !request.body.empty() || !request.query.has("index")) return nullptr;
@@ -214,7 +219,7 @@ endpoint::CallContext Api::context(const Exchange& exchange, std::stop_token sto
 
 // No coroutine: nothing of what routing needs is kept while a query waits.
 io::Task<void> Api::handle(Request& request, ResponseWriter& writer) {
-  if (request.path == kBatchPath) return answer_batch(loop_, std::bind_front(&Api::handle, this), request, writer);
+  if (request.path == kBatchPath) return send_batch(loop_, std::bind_front(&Api::handle, this), request, writer);
 
   Response response;
   Result<std::string> path = percent_decode(request.path);

@@ -87,22 +87,17 @@ struct Batch {
 
 }  // namespace
 
-io::Task<void> answer_batch(io::Loop& loop, Handler api, const Request& request, ResponseWriter& writer) {
+io::Task<Response> answer_batch(io::Loop& loop, Handler api, const Request& request, std::stop_token stop) {
   const std::string_view body = trim(request.body);
-  if (request.method != "PUT" && request.method != "POST") {
-    (void)co_await writer.send(Response::text(405, "Invalid method"));
-    co_return;
-  }
-  if (body.empty() || std::cmp_greater_equal(std::ranges::count(body, '\n'), kMaxBatchReads)) {
-    (void)co_await writer.send(Response::text(400, std::format("a batch has 1 to {} lines", kMaxBatchReads)));
-    co_return;
-  }
+  if (request.method != "PUT" && request.method != "POST") co_return Response::text(405, "Invalid method");
+  if (body.empty() || std::cmp_greater_equal(std::ranges::count(body, '\n'), kMaxBatchReads))
+    co_return Response::text(400, std::format("a batch has 1 to {} lines", kMaxBatchReads));
 
-  Batch batch{api, request, writer.stop(), split(body, '\n')};
+  Batch batch{api, request, std::move(stop), split(body, '\n')};
   io::Scope scope(loop);
   for (int i = 0; i < kReadsAtOnce; ++i) scope.spawn(batch.work());
   co_await scope.join();
-  (void)co_await writer.send(Response{200, {{"Content-Type", "application/http"}}, join(batch.answers, "")});
+  co_return Response{200, {{"Content-Type", "application/http"}}, join(batch.answers, "")};
 }
 
 Result<std::vector<Response>> parse_batch_answer(std::string_view body) {

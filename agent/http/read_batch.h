@@ -16,7 +16,7 @@ inline constexpr size_t kMaxBatchReads = 1000;
 inline constexpr Bytes kMaxBatchAnswer = Bytes::mib(16);
 
 // A stream, a blocking query or a route that writes gets 400.
-io::Task<void> answer_batch(io::Loop& loop, Handler api, const Request& request, ResponseWriter& writer);
+io::Task<Response> answer_batch(io::Loop& loop, Handler api, const Request& request, std::stop_token stop);
 
 Result<std::vector<Response>> parse_batch_answer(std::string_view body);
 

@@ -41,8 +41,8 @@ void add_deploying_commands(std::vector<Command>& all) {
             {"no-recreate", kSwitch, "only start the services that do not run"},
             kComposeNoBuild,
             {"build", kSwitch, "kept for Docker's users: images are always built"},
-            {"d", kSwitch, "kept for Docker's users: output is never attached"},
-            {"wait", kSwitch, "kept for Docker's users: it waits unless you give -detach"},
+            {"d", kSwitch, "return when the services have started"},
+            {"wait", kSwitch, "wait until they are healthy, also with -d"},
             {"pull", kText, "always follows all tags; missing and never follow none"},
             {"scale", kList, "SERVICE=NUMBER, in place of the file's replicas; may be repeated"},
             kConsent,
@@ -116,7 +116,7 @@ void add_container_commands_of_project(std::vector<Command>& all) {
                                                 {"user", kText, "read or write in the container as this user"},
                                                 {"all", kSwitch, "kept for Docker's users: files go to all replicas"}});
   const std::vector<Spec> stop = project_flags({kComposeTimeout});
-  const std::vector<Spec> start = project_flags({{"wait", kSwitch, "kept for Docker's users: it always waits"}});
+  const std::vector<Spec> start = project_flags({{"wait", kSwitch, "wait until they are healthy"}});
   const std::vector<Spec> restart =
       with({{"no-deps", kSwitch, "kept for Docker's users: no other service restarts"}}, stop);
 
@@ -134,7 +134,7 @@ void add_reading_commands(std::vector<Command>& all) {
   const std::vector<Spec> logs = with({{"f", kSwitch, "keep printing new lines"},
                                        {"follow", kSwitch, "the same as -f"},
                                        {"since", kText, "from a duration ago, such as 15m, or from an RFC 3339 time"},
-                                       {"tail", kText, "how many lines from the end (default 200)"},
+                                       {"tail", kText, "how many lines of each container (default all)"},
                                        {"n", kText, "the same as -tail"},
                                        kComposeNode},
                                       project_flags_but_f());
@@ -162,7 +162,7 @@ void add_reading_commands(std::vector<Command>& all) {
 
   add_rows(all, {{"compose config", "[service...]", "print the project as one resolved Compose file", config,
                   compose_config},
-                 {"compose logs", "[service]", "print the output of its services", logs, compose_logs},
+                 {"compose logs", "[service...]", "print the output of its services", logs, compose_logs},
                  {"compose ls", "", "list the projects", ls, compose_list},
                  {"compose ps", "[service...]", "list its services", ps, compose_ps}});
 }

@@ -32,6 +32,14 @@ std::map<std::string, compose::ItemNames> items_of_version(const schema::Job& jo
   return out;
 }
 
+Context::Read read_of_allocations(const std::string& project) {
+  Context::Read read{"/v1/allocations"};
+  read.query.add("resources", "true");
+  read.query.add("filter",
+                 std::format("JobID == \"{}\" and DesiredStatus == \"run\" and NextAllocation == \"\"", project));
+  return read;
+}
+
 }  // namespace
 
 io::Task<Result<std::map<std::string, compose::ItemUse>>> item_use_of_project(Context& context, std::string name) {
@@ -88,11 +96,9 @@ io::Task<Result<bool>> has_version_failed(Context& context, const schema::Job& j
 }
 
 io::Task<Result<schema::AllocListReply>> project_allocations(Context& context, std::string name) {
-  http::Query query;
-  query.add("resources", "true");
-  query.add("filter", std::format("JobID == \"{}\" and DesiredStatus == \"run\" and NextAllocation == \"\"", name));
+  const Context::Read read = read_of_allocations(name);
   schema::AllocListReply all;
-  STEPPE_CO_TRY_VOID(co_await context.get_into("/v1/allocations", std::move(query), &all, "Allocations"));
+  STEPPE_CO_TRY_VOID(co_await context.get_into(read.path, read.query, &all, "Allocations"));
 
   // After a snapshot is restored, an allocation that has ended does not name the one that took its place.
   const auto place_of = [](const schema::AllocListStub& alloc) {
@@ -110,6 +116,24 @@ io::Task<Result<schema::AllocListReply>> project_allocations(Context& context, s
     if (!has_ended(alloc) || rank_of(alloc) == best[place_of(alloc)]) *out.add_allocations() = alloc;
   }
   co_return out;
+}
+
+io::Task<std::map<std::string, schema::AllocChecksReply>> checks_of(Context& context,
+                                                                    std::vector<std::string> alloc_ids) {
+  std::vector<Context::Read> reads;
+  reads.reserve(alloc_ids.size());
+  for (const std::string& id : alloc_ids) reads.push_back({std::format("/v1/client/allocation/{}/checks", id)});
+  const Context::ReadAhead ahead = co_await context.read_ahead(reads);
+
+  std::map<std::string, schema::AllocChecksReply> checks;
+  for (size_t i = 0; i < reads.size(); ++i)
+    (void)co_await context.get_into(reads[i].path, {}, &checks[alloc_ids[i]], "Results");
+  co_return checks;
+}
+
+io::Task<Context::ReadAhead> read_project_ahead(Context& context, std::string name) {
+  const std::string path = project_path(name);
+  return context.read_ahead({{path}, read_of_allocations(name), {path + "/deployment"}, {path + "/homes"}});
 }
 
 }  // namespace steppe::cli

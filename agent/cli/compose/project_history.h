@@ -8,6 +8,7 @@
 #include "agent/compose/variable_plan.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/rpc.pb.h"
+#include "agent/schema/services.pb.h"
 
 namespace steppe::cli {
 
@@ -19,5 +20,12 @@ io::Task<Result<bool>> has_version_failed(Context& context, const schema::Job& j
 
 // Returns the allocations that should run and have not been replaced.
 io::Task<Result<schema::AllocListReply>> project_allocations(Context& context, std::string name);
+
+// Returns the results of the allocations' checks, by their IDs. A node that does not answer gives none.
+io::Task<std::map<std::string, schema::AllocChecksReply>> checks_of(Context& context,
+                                                                    std::vector<std::string> alloc_ids);
+
+// Reads in one round trip what a launch asks about the project first.
+io::Task<Context::ReadAhead> read_project_ahead(Context& context, std::string name);
 
 }  // namespace steppe::cli

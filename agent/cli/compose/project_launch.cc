@@ -70,6 +70,7 @@ bool ProjectLaunch::carries_over() const {
 
 io::Task<Result<>> ProjectLaunch::read_cluster() {
   STEPPE_CO_TRY(options_, translate_options(flags_));
+  const Context::ReadAhead ahead = co_await read_project_ahead(context_, project_.name);
   STEPPE_CO_TRY(const std::optional<schema::Job> present, co_await find_project_job(context_, project_.name));
   if (present) before_ = *present;
 

@@ -1,7 +1,9 @@
 #include "agent/cli/core/agent_link.h"
 
 #include <algorithm>
+#include <vector>
 
+#include "init/archive/byte_source.h"
 #include "init/base/text.h"
 #include "init/io/posix_sockets.h"
 
@@ -28,6 +30,27 @@ void AgentLink::note(const http::Request& read, const http::Response& response) 
   const std::string* index = http::find_header(response.headers, "X-Nomad-Index");
   seen[read.path] = {read, index == nullptr ? 0 : parse_uint(*index).value_or(0)};
   last_read = read.path;
+}
+
+Result<> decode_body(http::Response& response, Bytes most) {
+  const std::string* coding = http::find_header(response.headers, "Content-Encoding");
+  if (coding == nullptr || *coding != "gzip") return {};
+
+  archive::MemorySource packed(response.body);
+  const std::unique_ptr<archive::ByteSource> source = archive::decompress(packed, archive::Compression::kGzip);
+  std::vector<std::byte> piece(Bytes::kib(64).count);
+  std::string body;
+  while (true) {
+    STEPPE_TRY(const size_t count, source->read(piece));
+    if (count == 0) break;
+    if (body.size() + count > most.count) return {Code::kExhausted, "the answer is too large"};
+    body += as_text(ByteView(piece).first(count));
+  }
+
+  response.body = std::move(body);
+  std::erase_if(response.headers,
+                [](const auto& header) { return equals_ignoring_case(header.first, "Content-Encoding"); });
+  return {};
 }
 
 std::string line_of(const http::Request& read) { return read.path + "?" + read.query.text(); }

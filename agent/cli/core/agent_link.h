@@ -47,6 +47,9 @@ struct AgentLink {
   std::optional<MonoTime> waits_since;
 };
 
+// Undoes the answer's gzip coding, if it has one. kExhausted if the body then has more than `most`.
+Result<> decode_body(http::Response& response, Bytes most);
+
 // A read's path with its query.
 std::string line_of(const http::Request& read);
 

@@ -66,6 +66,7 @@ void order_lists(Message* into) {
 constexpr Duration kCallTimeout = std::chrono::minutes(6);
 constexpr Duration kElectionPatience = std::chrono::seconds(30), kElectionRetry = std::chrono::milliseconds(500);
 constexpr int kMaxConsentRounds = 4;
+constexpr Bytes kMaxAnswer = Bytes::mib(256);
 
 bool is_read(const http::Request& request) {
   return request.method == "GET" || request.path == http::kBatchPath || request.path == "/v1/folder/plan";
@@ -242,14 +243,21 @@ io::Task<Result<http::Response>> Context::exchange(std::string method, std::stri
   }
 }
 
-io::Task<Result<http::Response>> Context::send_once(const http::Request& request, std::stop_token stop) {
+io::Task<Result<http::Response>> Context::send_once(const http::Request& given, std::stop_token stop) {
+  http::Request request = given;
   for (bool is_first = true;; is_first = false) {
     STEPPE_CO_TRY(http::Target target, co_await this->target(request));
-    http::Client client(loop_, link_->network, rng_, std::move(target), {.body = Bytes::mib(256)});
+    http::Client client(loop_, link_->network, rng_, std::move(target), {.body = kMaxAnswer});
+    // A new connection takes a round trip for each doubling of its window, so a distant answer should be small.
+    const bool is_near = host_.empty() || host_ == "127.0.0.1";
+    const bool decodes = !is_near && command_ != "operator api";
+    if (decodes && http::find_header(request.headers, "Accept-Encoding") == nullptr) request.headers.emplace_back("Accept-Encoding", "gzip");
+
     const std::string address = options_.address;
     bool was_sent = false;
     Result<http::Response> response =
         co_await link_->connections.call(client, request, io::Deadline::in(loop_, kCallTimeout, stop), was_sent);
+    if (response.ok() && decodes) STEPPE_CO_TRY_VOID(decode_body(*response, kMaxAnswer));
     if (response.ok() || stop.stop_requested()) co_return response;
 
     // The next request may find another server. A write that may have arrived is not repeated.
