@@ -51,7 +51,7 @@ void take_sent_files(const schema::Job& job, StorageOptions& storage) {
   storage.uploads = uploads_of(job);
   for (const model::MountedSeed& seed : model::seeds_of(job)) {
     if (const auto name = content::ArtifactName::parse(seed.source); name.ok())
-      storage.seeds[{seed.volume, seed.path}] = {name->text()};
+      storage.seeds.insert({{seed.volume, seed.path}, {name->text()}});  // A record of `compose run` comes last.
   }
 }
 

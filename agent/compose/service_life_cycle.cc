@@ -162,7 +162,6 @@ void read_project_update_config(Translator& all, Keys& keys) {
     LifeCycle& life = service.life;
     if (!life.parallelism) life.parallelism = common.parallelism;
 
-    // A failed command of `compose run` must not revert the project.
     if (service.is_once) continue;
     if (life.watch_time == 0s) life.watch_time = common.watch_time;
     if (life.failure_action.empty()) life.failure_action = common.failure_action;

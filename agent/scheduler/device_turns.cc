@@ -5,7 +5,6 @@
 
 #include "agent/fleets/turns.h"
 #include "agent/model/alloc_status.h"
-#include "agent/model/groups/service_state.h"
 #include "agent/model/schedule/pause.h"
 #include "agent/model/update_kind.h"
 #include "agent/scheduler/eval_run.h"
@@ -176,7 +175,7 @@ void DeviceTurns::sort_live(const JobAlloc& item, Change& change) {
 
   const schema::TaskGroup *before = run_.group_of(*item.job, name), *group = run_.group_of(target, name);
   const schema::Job* version = run_.fleet->version(item.job->version());
-  if (before == nullptr || version == nullptr || model::is_one_off(*before)) return;
+  if (before == nullptr || version == nullptr) return;
 
   change.is_mixed = change.is_mixed || (change.running != nullptr && change.running != version);
   if (change.running == nullptr || version->version() < change.running->version()) change.running = version;
@@ -204,8 +203,7 @@ void DeviceTurns::survey(uint32_t ordinal, AllocSet own) {
     sort_live(item, change);
   }
   for (const schema::TaskGroup& group : target.task_groups()) {
-    if (change.running == nullptr || present.contains(group.name()) || group.count() == 0 || model::is_one_off(group))
-      continue;
+    if (change.running == nullptr || present.contains(group.name()) || group.count() == 0) continue;
     if (differs(*change.running, target, group.name()) && suits(change, group)) change.groups.insert(group.name());
   }
 

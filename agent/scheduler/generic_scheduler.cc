@@ -98,11 +98,6 @@ class GenericRun {
            (!model::terminal(alloc) || alloc.client_status() == "failed");
   }
 
-  bool is_one_off(const std::string& name) {
-    const schema::TaskGroup* group = run_.group_of(*run_.job, name);
-    return group != nullptr && model::is_one_off(*group);
-  }
-
   static std::set<std::string> leaving_allocs(const ReconcileResult& result) {
     std::set<std::string> ids;
     for (const StopAsk& ask : result.stop) ids.insert(ask.alloc.alloc->id());
@@ -132,7 +127,7 @@ class GenericRun {
     });
     for (PlacementAsk& ask : result.place) {
       const auto version = versions.find(instance_of(ask.name));
-      if (version != versions.end() && !is_one_off(ask.group)) ask.old_job = version->second;
+      if (version != versions.end()) ask.old_job = version->second;
     }
     std::erase_if(result.place, [&](const PlacementAsk& ask) {
       return ask.old_job != nullptr && run_.group_of(*ask.old_job, ask.group) == nullptr;
@@ -156,7 +151,7 @@ class GenericRun {
       const schema::Allocation& alloc = *item.alloc;
       const schema::Job& target = turns_->target_of(item);
       if (&target == run_.job || !holds_its_name(item) || leaving.contains(alloc.id()) || !is_on_open_node(item)) continue;
-      if (item.job->version() == target.version() || turns_->holds(item) || is_one_off(alloc.task_group())) continue;
+      if (item.job->version() == target.version() || turns_->holds(item)) continue;
 
       const bool has_group = run_.group_of(target, alloc.task_group()) != nullptr;
       if (!turns_->paces() && (!has_group || !turns_->goes_back(item))) continue;

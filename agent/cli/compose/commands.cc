@@ -1,5 +1,9 @@
 #include "agent/cli/compose/commands.h"
 
+#include <format>
+
+#include "agent/cli/compose/deployed_project.h"
+#include "agent/cli/compose/one_off_jobs.h"
 #include "agent/cli/compose/project_storage.h"
 #include "agent/cli/content/local_artifacts.h"
 #include "agent/cli/core/shared_flags.h"
@@ -29,6 +33,20 @@ std::vector<Spec> project_flags_but_f() {
 
 std::vector<Spec> project_flags(std::vector<Spec> more = {}) {
   return with(std::move(more), with({{"f", kList, "the same as -file"}}, project_flags_but_f()));
+}
+
+// A one-off container is a job of its own, so compose_stop() gets only the other names.
+io::Task<int> stop_containers(Context& context, const Flags& flags) {
+  const Result<std::vector<std::string>> services = co_await stop_named_one_offs(context, flags);
+  if (!services.ok()) co_return fail(context, "stopping services", services.error());
+  if (*services == flags.words()) co_return co_await compose_stop(context, flags);
+  if (services->empty()) co_return 0;
+
+  std::vector<std::string> options;
+  for (const Spec& spec : project_flags({kComposeTimeout})) {
+    for (const std::string& value : flags.list(spec.name)) options.push_back(std::format("-{}={}", spec.name, value));
+  }
+  co_return co_await delegate(context, compose_stop, std::move(options), *services);
 }
 
 void add_deploying_commands(std::vector<Command>& all) {
@@ -96,7 +114,7 @@ void add_container_commands_of_project(std::vector<Command>& all) {
                      {"workdir", kText, "the same as -w"}});
   std::vector<Spec> run = with({{"rm", kSwitch, "kept for Docker's users: the container is removed anyway"},
                                 {"entrypoint", kText, "in place of the service's"},
-                                {"name", kText, "the container's name, if the service is deployed"},
+                                {"name", kText, "the container's name"},
                                 {"v", kList, "a further mount, as in the file; may be repeated"},
                                 {"volume", kList, "the same as -v"},
                                 {"publish", kList, "a port to publish, as in the file; also -p after `run`"},
@@ -127,7 +145,7 @@ void add_container_commands_of_project(std::vector<Command>& all) {
                  {"compose run", "<service> [command] [args...]", "run a command in a new container of a service", run,
                   compose_run},
                  {"compose start", "[service...]", "start services that have stopped", start, compose_start},
-                 {"compose stop", "[service...]", "stop services until `start` or `up`", stop, compose_stop}});
+                 {"compose stop", "[service...]", "stop services until `start` or `up`", stop, stop_containers}});
 }
 
 void add_reading_commands(std::vector<Command>& all) {

@@ -15,7 +15,7 @@ namespace steppe::cli {
 void add_compose_commands(std::vector<Command>& all);
 
 // Prints the table of `compose ps`, for these tasks or for all.
-io::Task<Result<>> show_project(Context& context, const schema::Job& job, std::set<std::string> tasks = {});
+io::Task<Result<>> show_project(Context& context, const schema::Job& project, std::set<std::string> tasks = {});
 
 // What `exec` and `run` read alike: the words after the service, NAME=VALUE for each -e, and -i and -t for `alloc exec`.
 std::vector<std::string> command_after_service(const Flags& flags);

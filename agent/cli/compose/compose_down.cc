@@ -6,6 +6,7 @@
 #include "agent/cli/compose/deployed_project.h"
 #include "agent/cli/compose/local_project.h"
 #include "agent/cli/compose/namesakes.h"
+#include "agent/cli/compose/one_off_jobs.h"
 #include "agent/cli/compose/project_history.h"
 #include "agent/cli/compose/project_storage.h"
 #include "agent/cli/compose/project_variables.h"
@@ -75,6 +76,11 @@ class ProjectRemoval {
   io::Task<Result<>> check() {
     STEPPE_CO_TRY(timeout_, kill_timeout_of(flags_));
     STEPPE_CO_TRY(job_, co_await find_project_job(context_, name_));
+    if (job_) {
+      STEPPE_CO_TRY(one_offs_, co_await one_off_allocations(context_, name_));
+      for (const schema::AllocListStub& alloc : one_offs_.allocations())
+        volumes_.nodes[alloc.node_id()] = alloc.node_name();
+    }
     if (job_ && project_) {
       const auto change = with_volumes_ ? compose::ProjectChange::kDeleteVolumes : compose::ProjectChange::kStop;
       STEPPE_CO_TRY(harms_, co_await namesake_harms(context_, *project_, *job_, change));
@@ -124,8 +130,9 @@ class ProjectRemoval {
  private:
   std::vector<std::string> losses() const {
     const bool deletes = with_volumes_ && !volumes_.nodes.empty();
-    std::vector<std::string> out =
-        compose::losses_of_removal(job_.value_or(schema::Job()), deletes ? volumes_.own : compose::Names());
+    schema::Job job = job_.value_or(schema::Job());
+    if (!job.stop()) job = with_one_offs(std::move(job), one_offs_);
+    std::vector<std::string> out = compose::losses_of_removal(job, deletes ? volumes_.own : compose::Names());
     if (deletes && volumes_.may_have_unlisted)
       out.emplace_back("The volumes that its images declare are deleted on each node");
     if (deletes && !binds_.deleted.empty())
@@ -137,6 +144,14 @@ class ProjectRemoval {
     STEPPE_CO_TRY_VOID(co_await context_.request("DELETE", project_path(name_), {}));
     STEPPE_CO_TRY(const schema::JobAllocationsReply ended, co_await await_stop(context_, job, {}, timeout_));
     for (const schema::AllocListStub& alloc : ended.allocations()) volumes_.nodes[alloc.node_id()] = alloc.node_name();
+
+    // The servers have stopped these too.
+    schema::Job one_off = job;
+    for (const schema::AllocListStub& alloc : one_offs_.allocations()) {
+      if (alloc.client_status() != "running" && alloc.client_status() != "pending") continue;
+      one_off.set_id(alloc.job_id());
+      STEPPE_CO_TRY_VOID(co_await await_stop(context_, one_off, {}, timeout_));
+    }
     co_return Result<>();
   }
 
@@ -146,7 +161,9 @@ class ProjectRemoval {
     ProjectFiles files;
     STEPPE_CO_TRY(const compose::Translation translation, compose::translate(project, options, files));
 
-    volumes_ = {.project = name_, .own = translation.volumes, .external = translation.external_volumes};
+    volumes_.project = name_;
+    volumes_.own = translation.volumes;
+    volumes_.external = translation.external_volumes;
     for (const compose::Node& service : project.root.find("services")->items)
       volumes_.services.insert(compose::task_name(service.key));
     STEPPE_CO_TRY(binds_, co_await choose_deleted_binds(context_, flags_, options, translation, volumes_));
@@ -188,6 +205,7 @@ class ProjectRemoval {
   std::string name_;
   std::optional<compose::Project> project_;
   std::optional<schema::Job> job_;
+  schema::AllocListReply one_offs_;
   std::optional<Duration> timeout_;
   ProjectVolumes volumes_;
   BindsAtRemoval binds_;

@@ -8,6 +8,7 @@
 #include "agent/cli/compose/commands.h"
 #include "agent/cli/compose/deployed_project.h"
 #include "agent/cli/compose/local_project.h"
+#include "agent/cli/compose/one_off_jobs.h"
 #include "agent/cli/compose/project_history.h"
 #include "agent/cli/core/named_node.h"
 #include "agent/cli/core/terminal.h"
@@ -18,9 +19,10 @@ namespace {
 // Returns the ids of those in which the service runs, the first replica first. -index counts from 1, as in Docker.
 io::Task<Result<std::vector<std::string>>> running_replicas(Context& context, const Flags& flags, std::string service) {
   STEPPE_CO_TRY(const int64_t index, flags.count("index", 0));
-  STEPPE_CO_TRY(const schema::Job job, co_await deployed_job(context, flags));
+  STEPPE_CO_TRY(const schema::Job project, co_await deployed_job(context, flags));
+  STEPPE_CO_TRY(const schema::AllocListReply reply, co_await project_allocations(context, project.id()));
+  const schema::Job job = with_one_offs(project, reply);
   STEPPE_CO_TRY_VOID(tasks_named(job, {service}));
-  STEPPE_CO_TRY(const schema::AllocListReply reply, co_await project_allocations(context, job.id()));
 
   const std::string task = compose::task_name(service);
   std::vector<const schema::AllocListStub*> replicas;

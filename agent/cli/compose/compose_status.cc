@@ -5,6 +5,7 @@
 #include "agent/cli/compose/commands.h"
 #include "agent/cli/compose/deployed_project.h"
 #include "agent/cli/compose/local_project.h"
+#include "agent/cli/compose/one_off_jobs.h"
 #include "agent/cli/compose/project_history.h"
 #include "agent/cli/core/named_node.h"
 #include "agent/cli/data/commands.h"
@@ -75,7 +76,7 @@ Result<bool> wants_json(const Flags& flags) {
 
 io::Task<Result<int>> list_services(Context& context, const Flags& flags, std::string project) {
   STEPPE_CO_TRY(const bool as_json, wants_json(flags));
-  STEPPE_CO_TRY(const std::optional<schema::Job> job, co_await find_project_job(context, project));
+  STEPPE_CO_TRY(const std::optional<schema::Job> job, co_await find_with_one_offs(context, project));
   compose::Names tasks, groups;
   if (job && !flags.words().empty()) {
     STEPPE_CO_TRY(tasks, tasks_named(*job, flags.words()));
@@ -148,8 +149,9 @@ io::Task<std::string> id_of_named_node(Context& context, std::string project, st
 
 }  // namespace
 
-io::Task<Result<>> show_project(Context& context, const schema::Job& job, std::set<std::string> tasks) {
-  STEPPE_CO_TRY(const schema::AllocListReply reply, co_await project_allocations(context, job.id()));
+io::Task<Result<>> show_project(Context& context, const schema::Job& project, std::set<std::string> tasks) {
+  STEPPE_CO_TRY(const schema::AllocListReply reply, co_await project_allocations(context, project.id()));
+  STEPPE_CO_TRY(const schema::Job job, co_await with_one_offs(context, project, reply));
   std::map<std::string, schema::AllocChecksReply> checks;  // by allocation
   for (const schema::AllocListStub& alloc : reply.allocations()) {
     if (alloc.client_status() != "running") continue;
@@ -208,6 +210,7 @@ io::Task<int> compose_list(Context& context, const Flags& flags) {
   std::vector<Row> rows{{"Name", "Namespace", "Status"}};
   for (const schema::JobListStub& job : reply.jobs()) {
     if (!job.meta().contains(job_settings::kCompose.key) || !job.id().contains(filter.substr(5))) continue;
+    if (!job.parent_id().empty()) continue;
     std::string status = activity_of(job);
     if (status.empty() && !flags.on("a") && !flags.on("all")) continue;
 
@@ -227,7 +230,7 @@ io::Task<int> compose_logs(Context& context, const Flags& flags) {
   if (flags.words().size() > 1) co_return misused(context, "This command takes at most one argument: [service]");
   const Result<std::string> name = project_name(context, flags);
   if (!name.ok()) co_return refuse_project(context, name.error());
-  const Result<std::optional<schema::Job>> job = co_await find_project_job(context, *name);
+  const Result<std::optional<schema::Job>> job = co_await find_with_one_offs(context, *name);
   if (!job.ok()) co_return fail(context, "looking for the project's job", job.error());
 
   const std::string task = flags.words().empty() ? "" : compose::task_name(flags.words()[0]);

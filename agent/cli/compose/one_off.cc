@@ -6,11 +6,8 @@
 #include "agent/cli/compose/deployed_project.h"
 #include "agent/cli/compose/local_project.h"
 #include "agent/compose/long_forms.h"
-#include "agent/compose/variable_plan.h"
 #include "agent/model/groups/image_volumes.h"
-#include "agent/model/groups/service_state.h"
 #include "agent/model/settings/job_settings.h"
-#include "agent/model/update_kind.h"
 
 namespace steppe::cli {
 namespace {
@@ -113,11 +110,11 @@ Result<> OneOff::add_to(compose::Project& project) {
   if (has_service_ports || !ports.empty()) original->erase("ports");
   STEPPE_TRY_VOID(apply_run_flags(*this, project, copy));
 
-  if (name != service) {
-    if (copy.text_at("image").empty()) copy.set("image", copy.scalar(project.name + "-" + service));
-    for (const char* key : {"build", "x-steppe", "hostname"}) copy.erase(key);
-    share_anonymous_volumes(project, copy);
-  }
+  if (copy.text_at("image").empty()) copy.set("image", copy.scalar(project.name + "-" + service));
+  for (const char* key : {"build", "hostname"}) copy.erase(key);
+  std::erase_if(entry_of(copy, "x-steppe", YamlKind::kMap).items,
+                [](const compose::Node& setting) { return setting.key != job_settings::kCache.name(); });
+  share_anonymous_volumes(project, copy);
   make_it_wait(*this, copy);
   project.root.find("services")->set(name, std::move(copy));
   return {};
@@ -128,11 +125,7 @@ void OneOff::finish(schema::TaskGroup& group) const {
   meta[job_settings::kOneOff.key] = compose::task_name(service);
   meta.erase(job_settings::kAfter.key);
   meta.erase(job_settings::kAddress.key);
-  if (name != service) meta[job_settings::kCache.key] = "*";
-  if (name != service && has_aliases) meta[job_settings::kAliases.key] += "," + compose::task_name(service);
-
-  // No deployment waits for it.
-  group.mutable_update()->set_max_parallel(0);
+  if (has_aliases) meta[job_settings::kAliases.key] += "," + compose::task_name(service);
 }
 
 OneOff::Words OneOff::arguments(const Words& image_entrypoint, const Words& image_command) const {
@@ -143,30 +136,16 @@ OneOff::Words OneOff::arguments(const Words& image_entrypoint, const Words& imag
 }
 
 io::Task<Result<>> remove_one_off(Context& context, std::string project, std::string group) {
-  constexpr int kAttempts = 5;  // another run may change the job at the same moment
-  for (int attempt = 1;; ++attempt) {
-    STEPPE_CO_TRY(const std::optional<schema::Job> job, co_await find_project_job(context, project));
-    if (!job || job->stop()) co_return Result<>();
-    const schema::TaskGroup* found = model::find_group(*job, group);
-    if (found == nullptr || !model::is_one_off(*found)) co_return Result<>();
+  STEPPE_CO_TRY(const std::optional<schema::Job> job, co_await find_project_job(context, project));
+  if (!job || job->stop()) co_return Result<>();
 
-    schema::JobRegisterRequest request;
-    *request.mutable_job() = *job;
-    compose::remove_groups(*request.mutable_job(), [&](const schema::TaskGroup& one) { return one.name() == group; });
-    if (request.job().task_groups().empty()) {
-      STEPPE_CO_TRY_VOID(co_await context.request("DELETE", project_path(project), {}));
-    } else {
-      const Result<schema::JobRegisterReply> reply = co_await resubmit_job(context, std::move(request));
-      if (!reply.ok() && attempt < kAttempts) continue;
-      if (!reply.ok()) co_return reply.error();
-    }
-
-    // A service's own variable also serves the job's earlier versions.
-    if (model::is_beside_its_service(*found) && !compose::items_read_by(found->SerializeAsString()).empty())
-      STEPPE_CO_TRY_VOID(
-          co_await context.request("DELETE", std::format("/v1/var/nomad/jobs/{0}/{1}/{1}", project, group), {}));
-    co_return Result<>();
-  }
+  schema::JobRegisterRequest request;
+  *request.mutable_job() = *job;
+  compose::remove_groups(*request.mutable_job(), [&](const schema::TaskGroup& one) { return one.name() == group; });
+  if (request.job().task_groups().empty())
+    STEPPE_CO_TRY_VOID(co_await context.request("DELETE", project_path(project), {}));
+  else STEPPE_CO_TRY_VOID(co_await resubmit_job(context, std::move(request)));
+  co_return Result<>();
 }
 
 }  // namespace steppe::cli

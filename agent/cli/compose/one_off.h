@@ -8,9 +8,9 @@
 #include "agent/compose/project.h"
 #include "agent/schema/job.pb.h"
 
-// The container of `compose run` is a group of the project's job, so it has the project's node, networks and volumes
-// (decision 0465). It only waits, and gets its command by a session. A revert, a reboot or a failover therefore never
-// runs that command a second time.
+// The container of `compose run` is translated as a further service, and runs as a child of the project's job (decision
+// 0592). It only waits, and gets its command by a session. A reboot or a failover therefore never runs that command a
+// second time.
 namespace steppe::cli {
 
 // A detached container runs this script once it appears.
@@ -20,7 +20,7 @@ struct OneOff {
   using Words = std::vector<std::string>;
 
   std::string service;
-  std::string name;  // the service's own, if that is not deployed
+  std::string name;
   std::optional<Words> entrypoint = {}, command = {};  // absent: the image's
   Words variables = {}, mounts = {}, ports = {};  // as a Compose file writes them
   std::string user = {}, folder = {};
@@ -32,7 +32,7 @@ struct OneOff {
   Words arguments(const Words& image_entrypoint, const Words& image_command) const;
 };
 
-// Takes the group out of the job, and deletes its variable. May be repeated.
+// Release 0.3.0 kept a one-off container as a group of the job. Takes that out.
 io::Task<Result<>> remove_one_off(Context& context, std::string project, std::string group);
 
 }  // namespace steppe::cli

@@ -6,8 +6,7 @@
 
 #include "agent/cli/compose/local_project.h"
 #include "agent/cli/job/job_devices.h"
-#include "agent/model/groups/service_state.h"
-#include "agent/model/update_kind.h"
+#include "agent/model/groups/one_off_job.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/plan.pb.h"
 #include "init/base/text.h"
@@ -80,8 +79,7 @@ io::Task<Result<bool>> has_version_failed(Context& context, const schema::Job& j
 
   STEPPE_CO_TRY(const schema::AllocListReply reply, co_await project_allocations(context, job.id()));
   co_return std::ranges::any_of(reply.allocations(), [&](const schema::AllocListStub& alloc) {
-    const schema::TaskGroup* group = model::find_group(job, alloc.task_group());
-    if (group != nullptr && model::is_one_off(*group)) return false;
+    if (alloc.job_id() != job.id()) return false;
     return alloc.job_version() == job.version() && alloc.client_status() == "failed" &&
            alloc.followup_eval_id().empty();
   });
@@ -90,7 +88,9 @@ io::Task<Result<bool>> has_version_failed(Context& context, const schema::Job& j
 io::Task<Result<schema::AllocListReply>> project_allocations(Context& context, std::string name) {
   http::Query query;
   query.add("resources", "true");
-  query.add("filter", std::format("JobID == \"{}\" and DesiredStatus == \"run\" and NextAllocation == \"\"", name));
+  const std::string jobs =
+      std::format(R"(JobID == "{}" or JobID matches "^{}")", name, model::one_off_job_id(name, ""));
+  query.add("filter", std::format(R"(({}) and DesiredStatus == "run" and NextAllocation == "")", jobs));
   schema::AllocListReply all;
   STEPPE_CO_TRY_VOID(co_await context.get_into("/v1/allocations", std::move(query), &all, "Allocations"));
 

@@ -17,7 +17,7 @@ io::Task<Result<std::map<std::string, compose::ItemUse>>> item_use_of_project(Co
 // Returns whether this version's latest deployment, or one of its allocations, has failed for good.
 io::Task<Result<bool>> has_version_failed(Context& context, const schema::Job& job);
 
-// Returns the allocations that should run and have not been replaced.
+// Returns the allocations that should run and have not been replaced, also those of one-off containers.
 io::Task<Result<schema::AllocListReply>> project_allocations(Context& context, std::string name);
 
 }  // namespace steppe::cli

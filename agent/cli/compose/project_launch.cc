@@ -6,6 +6,7 @@
 #include "agent/cli/compose/deployed_project.h"
 #include "agent/cli/compose/external_volumes.h"
 #include "agent/cli/compose/namesakes.h"
+#include "agent/cli/compose/one_off_jobs.h"
 #include "agent/cli/compose/project_history.h"
 #include "agent/cli/compose/project_variables.h"
 #include "agent/cli/compose/pulled_images.h"
@@ -13,8 +14,10 @@
 #include "agent/cli/compose/written_uploads.h"
 #include "agent/cli/job/commands.h"
 #include "agent/compose/changes/plan.h"
+#include "agent/compose/changes/sent_files.h"
 #include "agent/compose/recorded_options.h"
 #include "agent/jobspec/parse.h"
+#include "agent/model/groups/one_off_job.h"
 #include "agent/model/groups/project_job.h"
 #include "agent/model/groups/project_tree.h"
 #include "agent/model/groups/service_state.h"
@@ -29,28 +32,13 @@ namespace {
 constexpr std::string_view kCarriedOver =
     "Release 0.2.0 has deployed the project. Giving it Docker's behaviour, once, replaces all its services";
 
-bool is_at_work(const schema::AllocListReply& allocs, const schema::TaskGroup& one_off) {
-  return std::ranges::any_of(allocs.allocations(), [&](const schema::AllocListStub& alloc) {
-    return alloc.task_group() == one_off.name() && state_of_task(alloc, one_off.name()).state() != "dead";
-  });
+bool is_reshaped(const schema::Job& before, const schema::Job& after) {
+  return compose::changes_type(before, after) ||
+         (!before.id().empty() && model::instance_count(before) != model::instance_count(after));
 }
 
-// A changed setting of the job may replace all tasks, or run migrations again. Those that record where data is must not
-// be lost, if the job has such a record.
-void keep_job_settings(const schema::Job& running, schema::Job& job) {
-  auto meta = running.meta();
-  for (const char* key : {job_settings::kHostPaths.key, job_settings::kBindVolumes.key}) {
-    if (model::is_docker_project(running) && job.meta().contains(key)) meta[key] = job.meta().at(key);
-  }
-  *job.mutable_meta() = std::move(meta);
-  *job.mutable_constraints() = running.constraints();
-}
-
-bool has_new_seeds(const schema::Job& before, const schema::Job& after) {
-  const std::vector<model::MountedSeed> old = model::seeds_of(before);
-  return std::ranges::any_of(model::seeds_of(after), [&](const model::MountedSeed& seed) {
-    return !std::ranges::contains(old, seed.source, &model::MountedSeed::source);
-  });
+bool is_at_work(const schema::AllocListStub& one_off) {
+  return one_off.client_status() != "lost" && state_of_task(one_off, one_off.task_group()).state() != "dead";
 }
 
 }  // namespace
@@ -64,6 +52,11 @@ ProjectLaunch::ProjectLaunch(Context& context, const Flags& flags, compose::Proj
       storage_(context, flags, project_),
       files_(std::move(files)) {}
 
+bool ProjectLaunch::has_run(const std::string& group) const {
+  const schema::TaskGroup* old = model::find_group(before_, group);
+  return was_running() && old != nullptr && !model::is_stopped(*old) && !model::is_one_off(*old);
+}
+
 bool ProjectLaunch::carries_over() const {
   return was_running() && !scope_.keeps_running && !model::is_docker_project(before_);
 }
@@ -73,13 +66,21 @@ io::Task<Result<>> ProjectLaunch::read_cluster() {
   STEPPE_CO_TRY(const std::optional<schema::Job> present, co_await find_project_job(context_, project_.name));
   if (present) before_ = *present;
 
+  if (present && (!is_one_off() || flags_.on("remove-orphans"))) {
+    STEPPE_CO_TRY(const schema::AllocListReply all, co_await project_allocations(context_, project_.name));
+    for (const schema::AllocListStub& alloc : all.allocations()) {
+      if (alloc.job_id() != project_.name) *one_offs_.add_allocations() = alloc;
+      else if (was_running()) *allocs_.add_allocations() = alloc;
+    }
+  }
+
   if (was_running()) {
     STEPPE_CO_TRY_VOID(keep_deployed_services());
-    STEPPE_CO_TRY(allocs_, co_await project_allocations(context_, project_.name));
-    STEPPE_CO_TRY(const bool has_failed, co_await has_version_failed(context_, before_));
 
     // Only a new version is deployed again. Later runs keep its description, or they would make one more version.
-    is_retry_ = has_failed && !scope_.keeps_running;
+    if (!scope_.keeps_running) {
+      STEPPE_CO_TRY(is_retry_, co_await has_version_failed(context_, before_));
+    }
     options_.description = is_retry_ ? std::format("Deployed again after version {} failed", before_.version())
                                      : before_.ui().description();
   }
@@ -108,22 +109,27 @@ Result<> ProjectLaunch::keep_deployed_services() {
 Result<> ProjectLaunch::choose_groups(const schema::Job& whole) {
   STEPPE_TRY(const compose::Names tasks, tasks_named(whole, scope_.services));
   const compose::Names named = groups_with_tasks(whole, tasks);
-  chosen_ = scope_.part == LaunchScope::Part::kAlone ? named : compose::with_dependencies(whole, named);
+  dependencies_ = compose::with_dependencies(whole, named);
+  chosen_ = scope_.part == LaunchScope::Part::kAlone ? named : dependencies_;
+  std::erase_if(dependencies_, [&](const std::string& name) { return named.contains(name); });
 
   std::erase_if(chosen_, [&](const std::string& name) {
-    const schema::TaskGroup* old = model::find_group(before_, name);
-    const bool runs = was_running() && old != nullptr && !model::is_stopped(*old);
-    return (runs && scope_.keeps_running) ||
+    return (has_run(name) && scope_.keeps_running) ||
            (scope_.part == LaunchScope::Part::kOnlyDependencies && named.contains(name));
   });
   return {};
 }
 
 Result<schema::Job> ProjectLaunch::combine(schema::Job whole) const {
-  const bool is_reshaped = compose::changes_type(before_, whole) ||
-                           (!before_.id().empty() && model::instance_count(before_) != model::instance_count(whole));
-  if (is_reshaped && is_partial())
+  if (scope_.keeps_running && was_running() && !is_reshaped(before_, whole)) compose::keep_job_settings(before_, whole);
+  if (is_reshaped(before_, whole) && is_partial())
     return Error(Code::kInvalid, "the number of instances is that of all services: change it with `compose up` alone");
+
+  if (is_one_off()) {
+    compose::remove_groups(whole, [&](const schema::TaskGroup& group) { return !chosen_.contains(group.name()); });
+    for (schema::TaskGroup& group : *whole.mutable_task_groups()) scope_.finish_one_off(group);
+    return whole;
+  }
 
   // The job's new settings replace all tasks, and would give those that are left out a mix of two behaviours.
   const auto is_left_out = [&](const schema::TaskGroup& group) {
@@ -134,13 +140,9 @@ Result<schema::Job> ProjectLaunch::combine(schema::Job whole) const {
 
   schema::Job kept = before_;
   compose::remove_groups(kept, [&](const schema::TaskGroup& group) {
-    if (!model::is_one_off(group)) return !is_partial();
-    return is_reshaped || flags_.on("remove-orphans") || (!is_partial() && !is_at_work(allocs_, group));
+    if (model::is_one_off(group) && (is_reshaped(before_, whole) || flags_.on("remove-orphans"))) return true;
+    return !is_partial() && !compose::is_needed_record(group, whole);
   });
-  if (scope_.keeps_running && was_running()) keep_job_settings(before_, whole);
-  for (schema::TaskGroup& group : *whole.mutable_task_groups()) {
-    if (scope_.finish_one_off && chosen_.contains(group.name())) scope_.finish_one_off(group);
-  }
 
   if (!scope_.keeps_running) use_built_digests(new_digests_, kept);
   return compose::update_groups(std::move(kept), std::move(whole), chosen_);
@@ -173,6 +175,15 @@ std::vector<compose::Build> ProjectLaunch::due_builds() const {
   return builds;
 }
 
+schema::AllocListReply ProjectLaunch::doomed_one_offs() const {
+  const bool takes_all = flags_.on("remove-orphans") || is_reshaped(before_, job());
+  schema::AllocListReply out;
+  for (const schema::AllocListStub& alloc : one_offs_.allocations()) {
+    if (takes_all || (!is_partial() && !is_at_work(alloc))) *out.add_allocations() = alloc;
+  }
+  return out;
+}
+
 // Gives the platform of the project's nodes, if a due build is for them.
 io::Task<Result<std::string>> ProjectLaunch::platform_of_pool() const {
   const std::vector<compose::Build> builds = due_builds();
@@ -202,9 +213,11 @@ io::Task<Result<>> ProjectLaunch::check() {
   // The servers plan no change of a job's type.
   const bool has_new_type = compose::changes_type(before_, job());
   schema::Job trial = job();
-  if (has_new_type) trial.set_id(trial.id() + "-trial");
-  STEPPE_CO_TRY(harms_,
-                co_await check_needs(context_, std::move(trial), origin_of(project_).comment(), translation_.needs));
+  if (has_new_type || is_one_off()) trial.set_id(trial.id() + "-trial");
+  if (!is_one_off() || !translation_.needs.empty()) {
+    STEPPE_CO_TRY(harms_,
+                  co_await check_needs(context_, std::move(trial), origin_of(project_).comment(), translation_.needs));
+  }
 
   if (has_new_type) {
     STEPPE_CO_TRY(harms_, co_await harms_of_new_type());
@@ -232,6 +245,8 @@ io::Task<Result<schema::Harms>> ProjectLaunch::harms_of_new_type() {
 
 std::vector<std::string> ProjectLaunch::notes() const {
   std::vector<std::string> all = storage_.notes();
+  if (is_one_off()) return all;
+
   std::ranges::copy(compose::notes_of_update(before_, job()), std::back_inserter(all));
   if (carries_over())
     all.push_back(std::format("{}. They keep their volumes, and what they have written to binds", kCarriedOver));
@@ -239,10 +254,14 @@ std::vector<std::string> ProjectLaunch::notes() const {
 }
 
 std::vector<std::string> ProjectLaunch::losses() const {
-  schema::Job before = before_;
-  compose::remove_groups(
-      before, [&](const schema::TaskGroup& group) { return model::is_one_off(group) && !is_at_work(allocs_, group); });
-  std::vector<std::string> all = compose::losses_of_update(before, job());
+  schema::AllocListReply working;
+  const schema::AllocListReply doomed = doomed_one_offs();
+  for (const schema::AllocListStub& alloc : doomed.allocations()) {
+    if (is_at_work(alloc)) *working.add_allocations() = alloc;
+  }
+
+  std::vector<std::string> all = compose::losses_of_update(was_running() ? with_one_offs(before_, working) : before_,
+                                                           is_one_off() ? before_ : job());
   std::ranges::copy(storage_.losses(), std::back_inserter(all));
   return all;
 }
@@ -301,12 +320,14 @@ io::Task<Result<>> ProjectLaunch::send() {
   }
 
   std::map<std::string, compose::ItemUse> use;
-  if (!before_.id().empty() && !translation_.variables.empty()) {
+  if (!before_.id().empty() && !translation_.variables.empty() && !is_one_off()) {
     STEPPE_CO_TRY(use, co_await item_use_of_project(context_, project_.name));
   }
   for (const auto& [path, items] : translation_.variables) {
     if (!chosen_.contains(std::string(split(path, '/').at(3)))) continue;
-    STEPPE_CO_TRY(options_.item_names[path], (co_await store_variable(context_, path, items, use[path])).wrap(path));
+    auto names = co_await store_variable(context_, path, items, use[path]);
+    if (!names.ok() && scope_.yields) names = co_await store_variable(context_, path, items, use[path]);
+    STEPPE_CO_TRY(options_.item_names[path], std::move(names).wrap(path));
   }
 
   if (!builds.empty() || !options_.item_names.empty()) STEPPE_CO_TRY_VOID(translate());
@@ -315,6 +336,8 @@ io::Task<Result<>> ProjectLaunch::send() {
 }
 
 io::Task<Result<>> ProjectLaunch::keep_written_files() {
+  if (is_one_off()) co_return Result<>();
+
   schema::Job present = before_;
   present.set_job_modify_index(scope_.expected_index.value_or(before_.job_modify_index()));
   const ReplacedProject project{present, job(), allocs_, storage_.binds(), storage_.overwritten_binds()};
@@ -324,6 +347,11 @@ io::Task<Result<>> ProjectLaunch::keep_written_files() {
 }
 
 io::Task<Result<>> ProjectLaunch::register_job() {
+  if (is_one_off()) {
+    STEPPE_CO_TRY(reply_, co_await submit_one_off(context_, before_, request_));
+    co_return Result<>();
+  }
+
   const std::string policy = flags_.text("pull");
   request_.set_keep_images(is_partial() || scope_.keeps_images || policy == "missing" || policy == "never");
   for (const schema::TaskGroup& group : job().task_groups()) {
@@ -359,10 +387,26 @@ io::Task<Result<>> ProjectLaunch::register_job() {
   co_return Result<>();
 }
 
-io::Task<std::optional<int>> ProjectLaunch::submit() {
+io::Task<int> ProjectLaunch::report_refusal(Error error) {
+  if (scope_.yields) {
+    const Result<std::optional<schema::Job>> now = co_await find_project_job(context_, project_.name);
+    was_overtaken_ = now.ok() && now->value_or(schema::Job()).job_modify_index() != before_.job_modify_index();
+  }
+  co_return was_overtaken_ ? 1 : fail(context_, "submitting the project's job", error);
+}
+
+io::Task<std::optional<int>> ProjectLaunch::prepare() {
   const Result<> read = co_await read_cluster();
   if (!read.ok()) co_return fail(context_, "preparing the project", read.error());
   if (const Result<> translated = translate(); !translated.ok()) co_return refuse_project(context_, translated.error());
+  co_return std::nullopt;
+}
+
+io::Task<std::optional<int>> ProjectLaunch::submit() {
+  if (!request_.has_job()) {
+    const std::optional<int> failed = co_await prepare();
+    if (failed) co_return failed;
+  }
   if (chosen_.empty()) co_return 0;
 
   const Result<> checked = co_await check();
@@ -377,8 +421,14 @@ io::Task<std::optional<int>> ProjectLaunch::submit() {
   const Result<> kept = co_await keep_written_files();
   if (!kept.ok()) co_return fail(context_, "keeping what the services have written", kept.error());
   const Result<> registered = co_await register_job();
-  if (!registered.ok()) co_return fail(context_, "submitting the project's job", registered.error());
-  if (scope_.finish_one_off) co_return std::nullopt;
+  if (!registered.ok()) co_return co_await report_refusal(registered.error());
+
+  const schema::AllocListReply doomed = doomed_one_offs();
+  for (const schema::AllocListStub& alloc : doomed.allocations()) {
+    const Result<> stopped = co_await stop_one_off(context_, alloc.job_id());
+    if (!stopped.ok()) context_.ui().warn(printable(alloc.task_group() + " stays: " + stopped.error().message()));
+  }
+  if (is_one_off()) co_return std::nullopt;
 
   if (!scope_.keeps_running) co_await store_source(context_, project_, options_, translation_, files_);
   if (!reply_.warnings().empty()) context_.ui().warn(reply_.warnings());
@@ -387,15 +437,14 @@ io::Task<std::optional<int>> ProjectLaunch::submit() {
 }
 
 io::Task<bool> ProjectLaunch::confirm_files() {
-  schema::Job part = job();
-  compose::remove_groups(part, [&](const schema::TaskGroup& group) { return !chosen_.contains(group.name()); });
-  co_return co_await storage_.finish(part);
+  const schema::Job one_off = model::as_one_off_job(job());
+  co_return co_await storage_.finish(one_off);
 }
 
 io::Task<int> ProjectLaunch::await() {
   const int status = co_await monitor_eval(context_, reply_.eval_id(), flags_.on("verbose"));
   const bool has_its_files = co_await storage_.finish(job());
-  const bool has_sent_files = is_retry_ ? !model::seeds_of(job()).empty() : has_new_seeds(before_, job());
+  const bool has_sent_files = is_retry_ ? !model::seeds_of(job()).empty() : compose::has_new_seeds(before_, job());
   if (status == 1 && has_sent_files && !before_.id().empty())
     context_.ui().warn(
         "A revert leaves the files that were sent to writable binds. If they are the cause, correct them "

@@ -21,8 +21,9 @@ struct LaunchScope {
   std::vector<std::string> services = {};  // none: the whole project, and what its files lack is removed
   Part part = Part::kWithDependencies;
   bool keeps_running = false;  // nothing that runs is replaced
-  // If set, the one service is a one-off container, whose group this completes.
+  // If set, the one service is a one-off container, whose group this completes. It becomes a job of its own.
   std::function<void(schema::TaskGroup&)> finish_one_off = {};
+  bool yields = false;  // see ProjectLaunch::was_overtaken()
 
   bool keeps_images = false;  // as with -pull missing
   compose::Names kept_builds = {};  // by Build::name: the images that stay as they were built last
@@ -52,23 +53,32 @@ class ProjectLaunch {
   // After preview(): fails if no node allows the project, or an external volume is missing.
   io::Task<Result<>> check();
 
+  // The first step of submit(), which changes nothing. Returns the command's exit code if it fails.
+  io::Task<std::optional<int>> prepare();
   // Registers the job. Returns the command's exit code if it ends before that, and has then said why.
   io::Task<std::optional<int>> submit();
   // Follows the deployment, and returns the exit code.
   io::Task<int> await();
-  // Once the chosen groups have started: names the conflicts in their binds, and returns false if there are any.
+  // Once a one-off container has started: names the conflicts in its binds, and returns false if there are any.
   io::Task<bool> confirm_files();
 
+  // With LaunchScope::yields: submit() has failed in silence, since another command has changed the job meanwhile.
+  bool was_overtaken() const { return was_overtaken_; }
   const schema::Job& job() const { return request_.job(); }
   const schema::JobRegisterReply& reply() const { return reply_; }
   // The groups that were taken from the files.
   const compose::Names& chosen() const { return chosen_; }
+  // The groups that the named services wait for.
+  const compose::Names& dependencies() const { return dependencies_; }
+  // Whether the group was deployed and not stopped when this began.
+  bool has_run(const std::string& group) const;
   // Empty for a new project.
   const schema::Job& job_before() const { return before_; }
   const schema::AllocListReply& allocations_before() const { return allocs_; }
 
  private:
   bool is_partial() const { return !scope_.services.empty() || scope_.keeps_running; }
+  bool is_one_off() const { return scope_.finish_one_off != nullptr; }
   // Whether it deploys the first job with Docker's behaviour in place of one that runs.
   bool carries_over() const;
   bool was_running() const { return !before_.id().empty() && !before_.stop(); }
@@ -80,6 +90,8 @@ class ProjectLaunch {
   Result<> choose_groups(const schema::Job& whole);
   Result<schema::Job> combine(schema::Job whole) const;
   std::vector<compose::Build> due_builds() const;
+  // The allocations of the one-off containers that this removes.
+  schema::AllocListReply doomed_one_offs() const;
 
   std::vector<std::string> notes() const;
   std::vector<std::string> losses() const;
@@ -89,6 +101,7 @@ class ProjectLaunch {
   io::Task<Result<>> send();
   io::Task<Result<>> keep_written_files();
   io::Task<Result<>> register_job();
+  io::Task<int> report_refusal(Error error);
 
   Context& context_;
   const Flags& flags_;
@@ -98,12 +111,12 @@ class ProjectLaunch {
   ProjectFiles files_;
 
   schema::Job before_;
-  schema::AllocListReply allocs_;
-  bool is_retry_ = false;
+  schema::AllocListReply allocs_, one_offs_;
+  bool is_retry_ = false, was_overtaken_ = false;
 
   compose::TranslateOptions options_;
   compose::Translation translation_;
-  compose::Names chosen_;
+  compose::Names chosen_, dependencies_;
   BuiltDigests new_digests_;  // also for the other services that run those images
   std::vector<LocalArtifact> artifacts_;
   schema::Harms harms_;  // from check()

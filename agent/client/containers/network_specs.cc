@@ -15,6 +15,7 @@
 #include "agent/model/floating/own_ports.h"
 #include "agent/model/groups/docker_networks.h"
 #include "agent/model/groups/name_servers.h"
+#include "agent/model/groups/one_off_job.h"
 #include "agent/model/groups/together.h"
 #include "agent/model/settings/job_settings.h"
 #include "agent/schema/alloc.pb.h"
@@ -86,10 +87,10 @@ std::string id_of_network(const schema::Allocation& alloc, const schema::TaskGro
   const schema::Job& job = alloc.job();
   const bool is_of_namespace = model::has_docker_networking(job) &&
                                (model::instance_count(job) == 1 || model::shared_networks_of(group).contains(network));
-  const std::string name = is_of_namespace
-                               ? std::format("{}//{}", alloc.namespace_(), model::network_name(job, group, network))
-                               : std::format("{}/{}/{}/{}", alloc.namespace_(),
-                                             model::instance_of_alloc(job, alloc.name()), network, alloc.job_id());
+  const std::string name =
+      is_of_namespace ? std::format("{}//{}", alloc.namespace_(), model::network_name(job, group, network))
+                      : std::format("{}/{}/{}/{}", alloc.namespace_(), model::instance_of_alloc(job, alloc.name()),
+                                    network, model::project_of(job));
   return registry::digest_of(name).substr(7, 32);
 }
 
@@ -98,7 +99,7 @@ std::vector<model::GroupName> docker_names_of(const schema::Allocation& alloc, c
   const uint64_t replica = model::alloc_index(alloc.name()).value_or(0) / model::instance_count(alloc.job()) + 1;
   std::vector<model::GroupName> names = model::names_of(group);
   for (const std::string& network : model::networks_of(group)) {
-    names.push_back({network, lower(std::format("{}-{}-{}", alloc.job_id(), group.name(), replica))});
+    names.push_back({network, lower(std::format("{}-{}-{}", model::project_of(alloc.job()), group.name(), replica))});
     names.push_back({network, default_hostname(alloc.id())});
   }
 

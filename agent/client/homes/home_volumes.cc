@@ -5,7 +5,9 @@
 
 #include "agent/client/homes/home_records.h"
 #include "agent/client/homes/path_content.h"
+#include "agent/model/groups/one_off_job.h"
 #include "agent/model/groups/project_tree.h"
+#include "agent/model/settings/job_settings.h"
 #include "agent/volumes/home_users.h"
 #include "agent/volumes/node_data.h"
 #include "agent/volumes/offers.h"
@@ -93,6 +95,8 @@ void HomeRecords::note_mounts(const schema::Allocation& alloc, const std::vector
   schema::HomeUser user;
   user.set_job_id(job.parent_id().empty() ? job.id() : job.parent_id());
   user.set_task_group(alloc.task_group());
+  // Each one-off container has a name of its own, so it counts as its service.
+  if (model::is_one_off_job(job)) user.set_task_group(std::string(job_settings::kOneOff.of(job.task_groups(0)).text));
   user.set_on_every_node(job.type() == "system" || job.type() == "sysbatch");
 
   for (const TaskData& data : all) {

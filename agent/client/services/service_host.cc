@@ -14,6 +14,7 @@
 #include "agent/ingress/ingress_job.h"
 #include "agent/model/dns_fault.h"
 #include "agent/model/groups/docker_life_cycle.h"
+#include "agent/model/groups/one_off_job.h"
 #include "agent/model/groups/private_ports.h"
 #include "agent/model/groups/together.h"
 #include "agent/model/hub/model_source.h"
@@ -261,7 +262,7 @@ io::Task<void> ServiceHost::choose_catalog(std::stop_token stop) {
 
   // Groups that stay together find each other by the built-in name server.
   std::vector<std::string> features{model::kDockerFeature, model::kCheckFeature, hub::kModelsFeature,
-                                    model::kOrderFeature, ingress::kRelayFeature};
+                                    model::kOneOffFeature, model::kOrderFeature, ingress::kRelayFeature};
   if (built_in_ && settings_.resolves_for_tasks) features.emplace_back(model::kTogetherFeature);
   if (containers_ != nullptr && !containers_->network_modes().empty())
     features.insert(features.end(),

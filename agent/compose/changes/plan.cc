@@ -45,7 +45,7 @@ Holdings holdings_of(const schema::Job& job) {
   Holdings out;
   for (const schema::TaskGroup& group : job.task_groups()) {
     if (model::is_one_off(group)) {
-      if (!job.stop()) out.one_offs.insert(group.name());
+      if (!job.stop() && group.count() > 0) out.one_offs.insert(group.name());
       continue;
     }
 

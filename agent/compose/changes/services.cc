@@ -15,8 +15,8 @@ void drop_absent_dependencies(const schema::Job& job, schema::TaskGroup& group) 
   const std::vector<std::string_view> entries = job_settings::kAfter.of(group).list();
   std::vector<std::string> kept;
   for (const std::string_view entry : entries) {
-    if (entry.ends_with(":optional") || model::find_group(job, entry.substr(0, entry.find(':'))) != nullptr)
-      kept.emplace_back(entry);
+    const schema::TaskGroup* other = model::find_group(job, entry.substr(0, entry.find(':')));
+    if (entry.ends_with(":optional") || (other != nullptr && !model::is_one_off(*other))) kept.emplace_back(entry);
   }
   if (kept.size() != entries.size()) (*group.mutable_meta())[job_settings::kAfter.key] = join(kept, ", ");
 }
@@ -69,7 +69,7 @@ void stop_by_groups(schema::Job& job) {
   if (!job.stop()) return;
 
   job.set_stop(false);
-  remove_groups(job, model::is_one_off);
+  remove_groups(job, [](const schema::TaskGroup& group) { return model::is_one_off(group) && group.count() > 0; });
   for (schema::TaskGroup& group : *job.mutable_task_groups()) model::stop_group(group);
 }
 

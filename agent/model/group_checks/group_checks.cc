@@ -7,6 +7,7 @@
 #include "agent/model/constraint.h"
 #include "agent/model/group_data.h"
 #include "agent/model/groups/docker_networks.h"
+#include "agent/model/groups/one_off_job.h"
 #include "agent/model/groups/service_state.h"
 #include "agent/model/groups/start_order.h"
 #include "agent/model/groups/task_check.h"
@@ -110,7 +111,7 @@ Result<> check_docker_networking(const schema::Job& job, const schema::TaskGroup
 
 Result<> check_instances(const schema::Job& job, const schema::TaskGroup& group) {
   const uint64_t instances = instance_count(job);
-  if (instances == 1) return {};
+  if (instances == 1 || is_one_off_job(job)) return {};
   if (static_cast<uint64_t>(group.count()) % instances != 0)
     return refused("its count of {} must be a multiple of {} = {}", group.count(), job_settings::kInstances.key,
                    instances);
@@ -216,7 +217,7 @@ Result<> check_no_cycle(const schema::Job& job) {
 
 Result<> check_job_keys(const schema::Job& job) {
   if (const job_settings::Value instances = job_settings::kInstances.of(job); instances.is_given) {
-    if (!stays_together(job) || (job.type() != "service" && instances.number > 1U))
+    if (!stays_together(job) || (job.type() != "service" && instances.number > 1U && !is_one_off_job(job)))
       return refused("meta {} needs a service job with {} = \"true\"", job_settings::kInstances.key,
                      job_settings::kTogether.key);
   }

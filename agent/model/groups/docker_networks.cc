@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/model/groups/one_off_job.h"
 #include "agent/model/groups/together.h"
 #include "agent/model/settings/job_settings.h"
 #include "agent/schema/job.pb.h"
@@ -47,7 +48,7 @@ std::map<std::string, std::string> shared_networks_of(const schema::TaskGroup& g
 std::string network_name(const schema::Job& job, const schema::TaskGroup& group, const std::string& network) {
   const std::map<std::string, std::string> shared = shared_networks_of(group);
   const auto found = shared.find(network);
-  return found == shared.end() ? std::format("{}_{}", lower(job.id()), network) : found->second;
+  return found == shared.end() ? std::format("{}_{}", lower(project_of(job)), network) : found->second;
 }
 
 std::set<std::string> network_names(const schema::Job& job) {

@@ -3,6 +3,7 @@
 #include <cctype>
 #include <format>
 
+#include "agent/model/groups/one_off_job.h"
 #include "agent/model/groups/project_job.h"
 #include "agent/model/settings/job_settings.h"
 #include "agent/schema/job.pb.h"
@@ -42,7 +43,7 @@ void add_seeds_of_mount(const BlockFields& mount, std::vector<MountedSeed>& seed
 std::string tree_volume(std::string_view project) { return std::format("{}.files", project); }
 
 bool is_tree_of(const schema::Job& job, std::string_view volume) {
-  return is_docker_project(job) && volume == tree_volume(job.id());
+  return is_docker_project(job) && volume == tree_volume(project_of(job));
 }
 
 std::string folder_volume(std::string_view path) {

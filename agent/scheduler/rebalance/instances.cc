@@ -6,7 +6,6 @@
 
 #include "agent/fleets/fleet.h"
 #include "agent/model/groups/docker_networks.h"
-#include "agent/model/groups/service_state.h"
 #include "agent/model/groups/together.h"
 #include "agent/model/update_kind.h"
 #include "agent/model/updates/verdict_policy.h"
@@ -32,7 +31,6 @@ std::string why_alloc_stays(const state::Snapshot& snapshot, const schema::Job& 
   if (group == nullptr || alloc.job().version() != job.version()) return "it runs an earlier version of its job";
   if (has_data(snapshot, job, *group, alloc)) return "its data is there";
   if (max_parallel_moves(*group) <= 0) return "its migrate.max_parallel is 0";
-  if (model::is_one_off(*group)) return "it runs a one-off container";
   if (alloc.migrate()) return "it is leaving its node already";
 
   // A replacement would not inherit what `alloc pause` has set.
@@ -69,6 +67,9 @@ std::string why_job_stays(const state::Snapshot& snapshot, const schema::Job& jo
   if (deployment && deployment->status() == state::DeploymentStatus::kFailed) return "its job's deployment has failed";
 
   if (!model::stays_together(job)) return "";
+  const auto is_at_work = [](const state::JobView& child) { return child.status() != state::JobStatus::kDead; };
+  if (std::ranges::any_of(snapshot.jobs_by_parent(job.namespace_(), job.id()), is_at_work))
+    return "it runs a one-off container";
   const auto is_stateless = [&](const schema::TaskGroup& group) { return scheduler::has_no_local_data(job, group); };
   if (!std::ranges::all_of(job.task_groups(), is_stateless)) return "its data is there";
   if (model::has_docker_networking(job) && model::instance_count(job) == 1) return "its networks are on that node";

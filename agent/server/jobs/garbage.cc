@@ -22,6 +22,7 @@
 #include "agent/server/nodes/member_nodes.h"
 #include "agent/server/nodes/node_identities.h"
 #include "agent/server/jobs/job_items.h"
+#include "agent/server/jobs/one_off_jobs.h"
 #include "agent/server/jobs/periodic.h"
 #include "agent/state/edge/edge_nodes.h"
 #include "agent/state/job_key.h"
@@ -227,6 +228,7 @@ class Collector {
     if (!job.stop() && (!batch || parent)) return;
     if (!aged(job.submit_time(), thresholds_.job) || has_tags(snapshot_, job)) return;
     if (!batch && (records_project_data(job) || holds_a_name_alone(job))) return;
+    if (!batch && !std::ranges::all_of(one_offs_of(snapshot_, job.ns(), job.id()), &state::JobView::stop)) return;
     std::vector<EvalId> evals;
     std::vector<AllocId> allocs;
     for (const state::EvalView& eval : snapshot_.evals_by_job(job.ns(), job.id())) {
@@ -335,6 +337,7 @@ io::Task<endpoint::Outcome<uint64_t>> collect_garbage(Core& core, GcScope scope)
     STEPPE_CO_TRY_VOID(co_await remember_wake_targets(core, {command.node_ids().begin(), command.node_ids().end()}));
 
     for (const std::string& id : command.node_ids()) STEPPE_CO_TRY_VOID(co_await remember_in_member(core, *NodeId::parse(id)));
+    for (const auto& job : command.jobs()) STEPPE_CO_TRY_VOID(co_await clear_one_off(core, job.namespace_(), job.job_id()));
     STEPPE_CO_TRY(const state::Outcome done, co_await core.commands.propose(schema::LOG_GC_REAP, command));
     index = done.index;
     if (!command.node_ids().empty()) STEPPE_CO_TRY_VOID(co_await forget_nodes(core, {command.node_ids().begin(), command.node_ids().end()}));

@@ -10,6 +10,7 @@
 #include "agent/model/equality.h"
 #include "agent/model/group_data.h"
 #include "agent/model/groups/image_volumes.h"
+#include "agent/model/groups/one_off_job.h"
 #include "agent/model/groups/project_job.h"
 #include "agent/model/hub/model_source.h"
 #include "agent/model/image_pins.h"
@@ -178,9 +179,10 @@ struct ImagePinning::Context {
   std::map<std::string, size_t> asked = {};  // the questions by their text
   std::optional<std::map<std::string, ImageUse>> shared = {};  // by image_key()
 
+  // A one-off container runs its project's digests.
   const schema::Job& version_before(const schema::Job& job) {
     if (before) return *before;
-    const auto existing = snapshot.job(job.namespace_(), job.id());
+    const auto existing = snapshot.job(job.namespace_(), model::project_of(job));
     return before.emplace(existing ? existing->decode() : schema::Job());
   }
 

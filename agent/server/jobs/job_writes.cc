@@ -16,6 +16,7 @@
 #include "agent/model/settings/admission.h"
 #include "agent/model/standby/standby_policy.h"
 #include "agent/model/group_index.h"
+#include "agent/model/groups/one_off_job.h"
 #include "agent/model/implied_constraints.h"
 #include "agent/model/pinned_image.h"
 #include "agent/model/update_kind.h"
@@ -40,6 +41,7 @@
 #include "agent/server/jobs/unknown_keys.h"
 #include "agent/server/core/namespace_rules.h"
 #include "agent/server/core/off_loop.h"
+#include "agent/server/jobs/one_off_jobs.h"
 #include "agent/server/jobs/port_admission.h"
 #include "agent/server/names/name_clashes.h"
 #include "agent/server/rights/job_rights.h"
@@ -172,6 +174,8 @@ void warn_of_waiting(const schema::Job& job, model::Verdict* verdict) {
 }
 
 Outcome<Admission> admit_job(const Core& core, const state::Snapshot& snapshot, schema::Job* job) {
+  const bool is_one_off = model::is_one_off_job(*job);
+  if (is_one_off) STEPPE_TRY_VOID(adopt_one_off(snapshot, *job));
   take_pool_of_namespace(snapshot, job);
   model::canonicalize(job, {.priority = core.settings.default_priority});
   if (job->region().empty() || job->region() == "global") job->set_region(core.settings.region);
@@ -190,8 +194,8 @@ Outcome<Admission> admit_job(const Core& core, const state::Snapshot& snapshot, 
   if (job->region() != core.settings.region) return rpc_error(std::format("No path to region {}", job->region()));
   if (const std::vector<std::string> errors = check_places(snapshot, *job); !errors.empty()) return rpc_error(model::join_errors(errors));
   // Only the servers make children, whose tasks have the parent's identity.
-  job->set_parent_id(existing ? std::string(existing->parent_id()) : "");
-  if (!existing && job->dispatched()) return rpc_error("job can't be submitted with 'Dispatched' set");
+  if (!is_one_off) job->set_parent_id(existing ? std::string(existing->parent_id()) : "");
+  if (!existing && !is_one_off && job->dispatched()) return rpc_error("job can't be submitted with 'Dispatched' set");
   if (existing) {
     Result<> may = model::validate_update(existing->decode(), *job);
     if (!may.ok()) return rpc_error(may.error().message());
@@ -250,6 +254,8 @@ Outcome<> finish_registration(const state::Snapshot& snapshot, schema::Job& job,
   if (!existing) return {};
 
   const schema::Job old = existing->decode();
+  if (model::is_one_off_job(old) && !old.stop())
+    return endpoint::bad_request(std::format("the name {} is taken", old.task_groups(0).name()));
   out.changed = old.stop() != job.stop() || model::spec_changed(old, job);
   if (!out.changed && (job.nomad_token_id() == kTryAgain || is_stuck_at_download(snapshot, *existing))) {
     // Servers of every release apply a job as a new version only if its bytes differ. NomadTokenID is the one stored
@@ -331,6 +337,7 @@ io::Task<Outcome<>> JobEndpoint::register_prepared(schema::Job job, const schema
   reply.mutable_moved_images()->Add(registration.moved_images.begin(), registration.moved_images.end());
   schema::LogJobRegister command;
   if (request.enforce_index()) command.set_expected_index(request.job_modify_index());
+  else if (model::is_one_off_job(job)) command.set_expected_index(unchanged_index);  // Two may ask for one name at once.
   const int64_t now = core_.loop.wall().unix_ns;
   if (has_own_work(job)) {
     STEPPE_CO_TRY(const int64_t priority, eval_priority(core_, request.eval_priority(), job.priority()));
@@ -382,6 +389,7 @@ io::Task<Outcome<>> JobEndpoint::deregister(const schema::JobDeregisterRequest& 
   const auto holds = [&call](endpoint::Capability capability) { return call.identity().allows(capability, call.space()); };
   if (request.purge() && !holds(endpoint::Capability::kSubmitJob) && !holds(endpoint::Capability::kPurgeJob)) co_return endpoint::denied(call.identity(), endpoint::lack_of({endpoint::Capability::kSubmitJob, endpoint::Capability::kPurgeJob}, call.space()));
   schema::LogJobDeregister command;
+  std::vector<std::string> one_offs;
   {
     const state::Snapshot snapshot = core_.store.snapshot();
     const auto existing = snapshot.job(call.space(), request.job_id());
@@ -398,7 +406,20 @@ io::Task<Outcome<>> JobEndpoint::deregister(const schema::JobDeregisterRequest& 
       *command.mutable_eval() = new_eval(core_, job.namespace_(), job.id(), "service", priority, "job-deregister");
       reply.set_eval_id(command.eval().id());
     }
+    for (const state::JobView& child : one_offs_of(snapshot, call.space(), request.job_id())) {
+      if (request.purge() || !child.stop()) one_offs.emplace_back(child.id());
+    }
   }
+
+  // A project's one-off containers end with it.
+  for (const std::string& id : one_offs) {
+    schema::JobDeregisterRequest of_child = request;
+    of_child.set_job_id(id);
+    schema::JobDeregisterReply unused;
+    STEPPE_CO_TRY_VOID(co_await deregister(of_child, call, unused));
+  }
+  if (request.purge()) STEPPE_CO_TRY_VOID(co_await clear_one_off(core_, call.space(), request.job_id()));
+
   command.set_namespace_(call.space());
   command.set_job_id(request.job_id());
   command.set_purge(request.purge());
@@ -408,6 +429,7 @@ io::Task<Outcome<>> JobEndpoint::deregister(const schema::JobDeregisterRequest& 
   STEPPE_CO_TRY(const state::Outcome done, co_await core_.commands.request(schema::LOG_JOB_DEREGISTER, command));
   note_version(core_, {call.space(), request.job_id(), done.index, "stopped", &call.identity()});
   STEPPE_CO_TRY_VOID(co_await cancel_waiting(core_, call.space(), request.job_id(), "the job was stopped"));
+  STEPPE_CO_TRY_VOID(co_await clear_one_off(core_, call.space(), request.job_id()));
   reply.set_job_modify_index(done.job_modify_index != 0 ? done.job_modify_index : done.index);
   if (!reply.eval_id().empty()) reply.set_eval_create_index(done.index);
   reply.mutable_meta()->set_index(done.index);

@@ -25,6 +25,7 @@ bool differ_only_in_stateless(const schema::Job& stable, const schema::Job& newe
   for (const schema::Job* job : {&stable, &newer}) {
     const std::set<std::string> with_data = model::groups_that_reach_data(*job, stateful);
     for (const schema::TaskGroup& group : job->task_groups()) {
+      if (model::is_one_off(group)) continue;
       if (is_written_stateless(*job, group) && !with_data.contains(group.name())) continue;
       if (model::update_kind(stable, newer, group.name()) == model::UpdateKind::kDestructive) return false;
     }
@@ -32,13 +33,16 @@ bool differ_only_in_stateless(const schema::Job& stable, const schema::Job& newe
   return true;
 }
 
-// A revert must not start or stop a service against its owner's last word, nor repeat or end a command.
+// A revert must not start or stop a service against its owner's last word, nor bring back a one-off container.
 bool has_same_services_running(const schema::Job& stable, const schema::Job& current) {
   const auto is_alike = [&](const schema::TaskGroup& group) {
     const schema::TaskGroup* before = model::find_group(stable, group.name());
-    return !model::is_one_off(group) && (before == nullptr || model::is_stopped(*before) == model::is_stopped(group));
+    return before == nullptr || model::is_stopped(*before) == model::is_stopped(group);
   };
-  return std::ranges::none_of(stable.task_groups(), model::is_one_off) &&
+  const auto runs_one_off = [](const schema::TaskGroup& group) {
+    return model::is_one_off(group) && group.count() > 0;
+  };
+  return std::ranges::none_of(stable.task_groups(), runs_one_off) &&
          std::ranges::all_of(current.task_groups(), is_alike);
 }
 

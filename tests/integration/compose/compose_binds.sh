@@ -47,6 +47,15 @@ first=$(live shop ID)
 expect "a checkout without the files deploys" up -f ../pipeline/shop/compose.yaml
 expect_text "and replaces nothing" "^$first$" live shop ID
 
+for text in second first; do
+  echo $text >data/gone
+  expect_text "run gets a changed file, also one that is changed back" "^$text$" steppe compose run -T app cat /data/gone </dev/null
+done
+version=$(query job/shop .Version)
+must steppe compose run -T app true </dev/null
+expect_text "and without a change makes no version" "^$version$" query job/shop .Version
+expect_text "none has replaced the service" "^$first$" live shop ID
+
 sed 's|\./data:|./store:|' compose.yaml >renamed.yaml
 expect_text "a renamed bind is a loss" 'wrote to ./data is no longer mounted.*volume export shop.files' up -f renamed.yaml -dry-run
 sed 's|\./data:|.:|' compose.yaml >wider.yaml

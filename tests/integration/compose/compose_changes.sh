@@ -47,6 +47,20 @@ expect "which works" steppe job revert shop "$(awk '/^To go back/ {version = $NF
 expect "on the same data" compose exec db ls /rows/a
 must compose down -v
 
+sed -i 's/command: "false"/command: sleep 9999/' compose.yaml
+for node in s1 c1; do
+  close_node s1
+  close_node c1
+  open_node $node
+  must compose run db touch /rows/early
+  open_node s1
+  open_node c1
+  must steppe system gc
+  expect_text "the first up goes where run has written" "^db .* $node +running" compose up
+  expect "and finds the data" compose exec db ls /rows/early
+  must compose down -v
+done
+
 cd ../tags || exit 1
 release() {
   echo "$1" >version
@@ -80,6 +94,7 @@ cd ../fleet || exit 1
 printf 'FROM busybox:1\nVOLUME /data\n' >Dockerfile
 echo 'services: {a: {build: ., command: sleep 9999, stop_signal: SIGKILL}}' >compose.yaml
 must compose up -instances 2
+expect "run is on the network of the first instance" compose run a nslookup -type=a a
 must compose up a
 expect "up SERVICE keeps the instances" compose exec --index 2 a true
 must compose up

@@ -47,9 +47,30 @@ expect "run has the network, the secrets and standard input, and prints nothing 
   diff <(echo early first piped) <(echo piped | steppe compose run -T --rm web sh -c 'echo $(wget -qO- db) $WORD $(cat)')
 lacks "and leaves no variable" web-run steppe var list
 
+version=$(query job/shop .Version)
+must steppe acl policy apply runner - <<<'namespace "default" {
+  capabilities = ["read-job", "submit-job", "alloc-exec"]
+  variables { path "nomad/jobs/*" { capabilities = ["read", "write"] } }
+}'
+runner=$(steppe acl token create -policy runner -t '{{.SecretID}}')
+# at_once COMMAND: runs it in four containers of web, and prints what they have printed.
+at_once() {
+  for _ in 1 2 3 4; do compose run -token "$runner" -T --rm web sh -c "$1" & done | xargs
+}
+expect_text "runs at the same time all work, with few rights" '^first first first first$' at_once 'echo $WORD'
+expect_text "run -d prints a name" '^task$' compose run -d --name task --publish 8081:80 web sleep 9999
+refused "which is then taken" 'the name task is taken' compose run --name task web true
+expect_text "ps has the container" '^task .* running .*:8081->80' compose ps
+expect_text "exec enters it" '^early$' compose exec task wget -qO- db
+lacks "ls has no such project" task compose ls
+expect_text "stop removes it" '^Stopped task$' compose stop task
+lacks "from ps" '^task' compose ps
+expect_text "none of these has made a version" "^$version$" query job/shop .Version
+
 must compose exec db touch /layer
 must compose stop db
 must steppe system gc
+expect_text "the jobs of run are collected" '^shop$' query jobs 'map(.ID) | join(" ")'
 expect_text "a service that others wait for can stop" '^db .* stopped' compose ps
 refused "exec says so" 'db is not running' compose exec db true
 expect_text "start brings it back" '^db .* running' compose start db
@@ -74,8 +95,12 @@ refused "and an unchanged up names its service" 'web is unhealthy' compose up
 expect_text "a dry run only prints" 'Ports that are no longer published: 8080' compose down -dry-run
 expect "so the project still runs" compose exec web true
 must compose exec web touch /layer
+must compose run -d --name task web sleep 9999
 must compose stop web
-must compose down -yes
+expect_text "down names a one-off container" 'One-off containers that are removed: task' compose down -yes
+expect_text "and ends it" '^0$' query allocations 'map(select(.ClientStatus == "running")) | length'
+lacks "with its variable" task steppe var list
+expect_text "runs at the same time start their dependencies" '^early early early early$' at_once 'wget -qO- db'
 must compose up
 expect "down discards the layer of a stopped service" compose exec web test ! -e /layer
 expect_text "down -v says what it deletes" 'deleted with their data: shop_rows' compose down -v
