@@ -5,6 +5,7 @@
 
 #include "agent/cli/compose/deployed_project.h"
 #include "agent/cli/compose/local_project.h"
+#include "agent/cli/compose/namesakes.h"
 #include "agent/cli/compose/project_history.h"
 #include "agent/compose/changes/sent_files.h"
 #include "agent/model/groups/one_off_job.h"
@@ -55,8 +56,11 @@ io::Task<Result<std::vector<std::string>>> stop_named_one_offs(Context& context,
       continue;
     }
 
-    schema::Job job;
-    STEPPE_CO_TRY_VOID(co_await context.get_into(project_path(id), {}, &job));
+    STEPPE_CO_TRY(const schema::Job parent, co_await deployed_job(context, flags));
+    STEPPE_CO_TRY_VOID(co_await refuse_other_project(context, flags, parent));
+
+    schema::Job job = parent;
+    job.set_id(id);
     STEPPE_CO_TRY_VOID(co_await stop_one_off(context, id));
     STEPPE_CO_TRY_VOID(co_await await_stop(context, job, {}, timeout));
     context.ui().line("Stopped " + printable(compose::task_name(word)));
@@ -87,7 +91,9 @@ io::Task<Result<schema::Job>> with_one_offs(Context& context, schema::Job projec
     if (alloc.job_id() == project.id() || alloc.allocated_resources().shared().ports().empty()) continue;
 
     schema::Job job;
-    STEPPE_CO_TRY_VOID(co_await context.get_into(project_path(alloc.job_id()), {}, &job));
+    const Result<> found = co_await context.get_into(project_path(alloc.job_id()), {}, &job);
+    if (!found.ok()) continue;  // An allocation outlasts the purge of its job.
+
     compose::remove_groups(project, [&](const schema::TaskGroup& group) { return group.name() == alloc.task_group(); });
     project.mutable_task_groups()->MergeFrom(job.task_groups());
   }

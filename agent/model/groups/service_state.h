@@ -7,7 +7,7 @@ class Job;
 class TaskGroup;
 }  // namespace steppe::schema
 
-// `compose stop` sets a group's count to 0, and `compose run` adds a group for a while (decision 0465). Pure.
+// `compose stop` sets a group's count to 0 (decision 0465), and `compose run` marks its groups (decision 0592). Pure.
 namespace steppe::model {
 
 bool is_stopped(const schema::TaskGroup& group);

@@ -52,13 +52,13 @@ for node in s1 c1; do
   close_node s1
   close_node c1
   open_node $node
-  must compose run db touch /rows/early
+  must compose -p "on-$node" run db touch /rows/early
   open_node s1
   open_node c1
   must steppe system gc
-  expect_text "the first up goes where run has written" "^db .* $node +running" compose up
-  expect "and finds the data" compose exec db ls /rows/early
-  must compose down -v
+  expect_text "the first up goes where run has written" "^db .* $node +running" compose -p "on-$node" up
+  expect "and finds the data" compose -p "on-$node" exec db ls /rows/early
+  must compose -p "on-$node" down -v
 done
 
 cd ../tags || exit 1
