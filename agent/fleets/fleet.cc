@@ -7,6 +7,7 @@
 
 #include "agent/fleets/selector.h"
 #include "agent/model/group_data.h"
+#include "agent/model/groups/service_state.h"
 #include "agent/model/groups/together.h"
 #include "agent/model/settings/job_settings.h"
 #include "agent/model/updates/data_reverts.h"
@@ -107,7 +108,15 @@ std::optional<Fleet> Fleet::of(const state::Snapshot& snapshot, const schema::Jo
 }
 
 void Fleet::load(const std::vector<state::AllocView>& allocs) {
-  for (const state::AllocView& alloc : allocs) allocs_[alloc.node_id()].push_back(alloc);
+  // The end of a user's command says nothing of the version.
+  std::set<std::string_view> one_offs;
+  for (const schema::TaskGroup& group : job_.task_groups()) {
+    if (model::is_one_off(group)) one_offs.insert(group.name());
+  }
+
+  for (const state::AllocView& alloc : allocs) {
+    if (!one_offs.contains(alloc.task_group())) allocs_[alloc.node_id()].push_back(alloc);
+  }
   for (auto& [node, own] : allocs_) std::ranges::stable_sort(own, {}, &state::AllocView::create_index);
 
   const std::string prefix = job_prefix(job_.namespace_(), job_.id());

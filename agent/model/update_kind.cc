@@ -125,7 +125,7 @@ UpdateKind update_kind(const schema::Job& old_job, const schema::Job& new_job, s
     }
   }
   if (!spec_changed(old_job, new_job)) return UpdateKind::kNone;
-  const bool runs_again = runs_once(new_job, *new_group) &&
+  const bool runs_again = runs_once(new_job, *new_group) && !is_one_off(*new_group) &&
                           spec_changed(as_deployed(old_job), as_deployed(new_job));
   return runs_again ? UpdateKind::kDestructive : UpdateKind::kInPlace;
 }
