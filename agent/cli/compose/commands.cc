@@ -96,7 +96,7 @@ void add_container_commands_of_project(std::vector<Command>& all) {
                      {"workdir", kText, "the same as -w"}});
   std::vector<Spec> run = with({{"rm", kSwitch, "kept for Docker's users: the container is removed anyway"},
                                 {"entrypoint", kText, "in place of the service's"},
-                                {"name", kText, "the container's name, if the service is deployed"},
+                                {"name", kText, "the container's name"},
                                 {"v", kList, "a further mount, as in the file; may be repeated"},
                                 {"volume", kList, "the same as -v"},
                                 {"publish", kList, "a port to publish, as in the file; also -p after `run`"},

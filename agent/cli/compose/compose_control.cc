@@ -8,6 +8,7 @@
 #include "agent/cli/compose/local_project.h"
 #include "agent/cli/compose/namesakes.h"
 #include "agent/cli/compose/one_off.h"
+#include "agent/cli/compose/one_off_jobs.h"
 #include "agent/cli/compose/project_history.h"
 #include "agent/cli/compose/pulled_images.h"
 #include "agent/cli/compose/release_start.h"
@@ -21,10 +22,13 @@ namespace steppe::cli {
 namespace {
 
 io::Task<Result<>> stop_services(Context& context, const Flags& flags) {
+  STEPPE_CO_TRY(const std::vector<std::string> services, co_await stop_named_one_offs(context, flags));
+  if (services.empty() && !flags.words().empty()) co_return Result<>();
+
   STEPPE_CO_TRY(const std::optional<Duration> timeout, kill_timeout_of(flags));
   STEPPE_CO_TRY(const schema::Job job, co_await deployed_job(context, flags));
   STEPPE_CO_TRY_VOID(co_await refuse_other_project(context, flags, job));
-  STEPPE_CO_TRY(const compose::Names tasks, tasks_named(job, flags.words()));
+  STEPPE_CO_TRY(const compose::Names tasks, tasks_named(job, services));
   const compose::Names groups = groups_with_tasks(job, tasks);
 
   schema::JobRegisterRequest request;

@@ -5,6 +5,7 @@
 #include "agent/cli/compose/commands.h"
 #include "agent/cli/compose/deployed_project.h"
 #include "agent/cli/compose/local_project.h"
+#include "agent/cli/compose/one_off_jobs.h"
 #include "agent/cli/compose/project_history.h"
 #include "agent/cli/core/named_node.h"
 #include "agent/cli/data/commands.h"
@@ -32,7 +33,7 @@ io::Task<int> compose_logs(Context& context, const Flags& flags) {
 
   const Result<std::string> name = project_name(context, flags);
   if (!name.ok()) co_return refuse_project(context, name.error());
-  const Result<std::optional<schema::Job>> found = co_await find_project_job(context, *name);
+  const Result<std::optional<schema::Job>> found = co_await find_with_one_offs(context, *name);
   if (!found.ok()) co_return fail(context, "looking for the project's job", found.error());
 
   // Logs outlive their job.

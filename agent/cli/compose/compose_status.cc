@@ -5,6 +5,7 @@
 #include "agent/cli/compose/commands.h"
 #include "agent/cli/compose/deployed_project.h"
 #include "agent/cli/compose/local_project.h"
+#include "agent/cli/compose/one_off_jobs.h"
 #include "agent/cli/compose/project_history.h"
 #include "agent/model/floating/floating_address.h"
 #include "agent/model/floating/own_ports.h"
@@ -73,7 +74,7 @@ Result<bool> wants_json(const Flags& flags) {
 
 io::Task<Result<int>> list_services(Context& context, const Flags& flags, std::string project) {
   STEPPE_CO_TRY(const bool as_json, wants_json(flags));
-  STEPPE_CO_TRY(const std::optional<schema::Job> job, co_await find_project_job(context, project));
+  STEPPE_CO_TRY(const std::optional<schema::Job> job, co_await find_with_one_offs(context, project));
   compose::Names tasks, groups;
   if (job && !flags.words().empty()) {
     STEPPE_CO_TRY(tasks, tasks_named(*job, flags.words()));
@@ -136,8 +137,9 @@ std::string rows_as_json(const std::vector<Row>& rows) {
 
 }  // namespace
 
-io::Task<Result<>> show_project(Context& context, const schema::Job& job, std::set<std::string> tasks) {
-  STEPPE_CO_TRY(const schema::AllocListReply reply, co_await project_allocations(context, job.id()));
+io::Task<Result<>> show_project(Context& context, const schema::Job& project, std::set<std::string> tasks) {
+  STEPPE_CO_TRY(const schema::AllocListReply reply, co_await project_allocations(context, project.id()));
+  STEPPE_CO_TRY(const schema::Job job, co_await with_one_offs(context, project, reply));
   std::vector<std::string> running;
   for (const schema::AllocListStub& alloc : reply.allocations()) {
     if (alloc.client_status() == "running") running.push_back(alloc.id());
@@ -193,6 +195,7 @@ io::Task<int> compose_list(Context& context, const Flags& flags) {
   std::vector<Row> rows{{"Name", "Namespace", "Status"}};
   for (const schema::JobListStub& job : reply.jobs()) {
     if (!job.meta().contains(job_settings::kCompose.key) || !job.id().contains(filter.substr(5))) continue;
+    if (!job.parent_id().empty()) continue;
     std::string status = activity_of(job);
     if (status.empty() && !flags.on("a") && !flags.on("all")) continue;
 

@@ -6,8 +6,7 @@
 
 #include "agent/cli/compose/local_project.h"
 #include "agent/cli/job/job_devices.h"
-#include "agent/model/groups/service_state.h"
-#include "agent/model/update_kind.h"
+#include "agent/model/groups/one_off_job.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/plan.pb.h"
 #include "init/base/text.h"
@@ -35,8 +34,9 @@ std::map<std::string, compose::ItemNames> items_of_version(const schema::Job& jo
 Context::Read read_of_allocations(const std::string& project) {
   Context::Read read{"/v1/allocations"};
   read.query.add("resources", "true");
-  read.query.add("filter",
-                 std::format("JobID == \"{}\" and DesiredStatus == \"run\" and NextAllocation == \"\"", project));
+  const std::string jobs =
+      std::format(R"(JobID == "{}" or JobID matches "^{}")", project, model::one_off_job_id(project, ""));
+  read.query.add("filter", std::format(R"(({}) and DesiredStatus == "run" and NextAllocation == "")", jobs));
   return read;
 }
 
@@ -88,8 +88,7 @@ io::Task<Result<bool>> has_version_failed(Context& context, const schema::Job& j
 
   STEPPE_CO_TRY(const schema::AllocListReply reply, co_await project_allocations(context, job.id()));
   co_return std::ranges::any_of(reply.allocations(), [&](const schema::AllocListStub& alloc) {
-    const schema::TaskGroup* group = model::find_group(job, alloc.task_group());
-    if (group != nullptr && model::is_one_off(*group)) return false;
+    if (alloc.job_id() != job.id()) return false;
     return alloc.job_version() == job.version() && alloc.client_status() == "failed" &&
            alloc.followup_eval_id().empty();
   });

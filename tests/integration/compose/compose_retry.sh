@@ -64,7 +64,7 @@ expect_text "the right secret is that version again" 'Nothing has changed' stepp
 must inside web 'touch /tmp/ill'
 until_text "ps shows a failing check" '^web .* running \(unhealthy\)' steppe compose ps
 echo 'services: {other: {image: busybox:1}}' >other.yaml
-expect_text "another project of that name is refused" 'none of its services \(migrate, web\).*with -p' \
+expect_text "another project of that name is refused" 'none of its services \(migrate, web\).*-p does that' \
   not steppe compose up -f other.yaml -p retry
 
 must steppe operator snapshot save before.snap
