@@ -10,8 +10,8 @@
 #include "agent/cli/compose/local_project.h"
 #include "agent/cli/compose/one_off_jobs.h"
 #include "agent/cli/compose/project_history.h"
-#include "agent/cli/core/named_node.h"
 #include "agent/cli/core/terminal.h"
+#include "agent/model/node_names/named_node.h"
 
 namespace steppe::cli {
 namespace {
@@ -27,7 +27,7 @@ io::Task<Result<std::vector<std::string>>> running_replicas(Context& context, co
   const std::string task = compose::task_name(service);
   std::vector<const schema::AllocListStub*> replicas;
   for (const schema::AllocListStub& alloc : reply.allocations()) {
-    if (flags.given("node") && !is_on_named_node(alloc, flags.text("node"))) continue;
+    if (flags.given("node") && !model::is_on_named_node(alloc, flags.text("node"))) continue;
     if (alloc.task_group() == compose::group_of_service(job, task)->name()) replicas.push_back(&alloc);
   }
   std::ranges::sort(replicas, {}, [](const schema::AllocListStub* alloc) {

@@ -7,8 +7,8 @@
 #include "agent/cli/compose/local_project.h"
 #include "agent/cli/compose/one_off_jobs.h"
 #include "agent/cli/compose/project_history.h"
-#include "agent/cli/core/named_node.h"
 #include "agent/cli/data/commands.h"
+#include "agent/model/node_names/named_node.h"
 #include "init/base/text.h"
 
 namespace steppe::cli {
@@ -19,7 +19,7 @@ io::Task<std::string> id_of_named_node(Context& context, std::string project, st
   const Result<schema::AllocListReply> reply = co_await project_allocations(context, project);
   if (!reply.ok()) co_return word;
 
-  const auto is_there = [&](const schema::AllocListStub& alloc) { return is_on_named_node(alloc, word); };
+  const auto is_there = [&](const schema::AllocListStub& alloc) { return model::is_on_named_node(alloc, word); };
   const auto found = std::ranges::find_if(reply->allocations(), is_there);
   co_return found == reply->allocations().end() ? word : found->node_id();
 }

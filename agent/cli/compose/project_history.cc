@@ -130,7 +130,7 @@ io::Task<std::map<std::string, schema::AllocChecksReply>> checks_of(Context& con
   co_return checks;
 }
 
-io::Task<Context::ReadAhead> read_project_ahead(Context& context, std::string name) {
+io::Task<Context::ReadAhead> read_project_ahead(Context& context, const std::string& name) {
   const std::string path = project_path(name);
   return context.read_ahead({{path}, read_of_allocations(name), {path + "/deployment"}, {path + "/homes"}});
 }

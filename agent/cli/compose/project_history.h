@@ -26,6 +26,6 @@ io::Task<std::map<std::string, schema::AllocChecksReply>> checks_of(Context& con
                                                                     std::vector<std::string> alloc_ids);
 
 // Reads in one round trip what a launch asks about the project first.
-io::Task<Context::ReadAhead> read_project_ahead(Context& context, std::string name);
+io::Task<Context::ReadAhead> read_project_ahead(Context& context, const std::string& name);
 
 }  // namespace steppe::cli

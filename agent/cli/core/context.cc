@@ -10,7 +10,7 @@
 #include <numeric>
 
 #include "agent/cli/core/agent_choice.h"
-#include "agent/cli/core/agent_link.h"
+#include "agent/http/command_link/agent_link.h"
 #include "agent/cli/core/agent_route.h"
 #include "agent/cli/core/input_file.h"
 #include "agent/cli/core/saved_contexts.h"

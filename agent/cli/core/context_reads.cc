@@ -2,8 +2,8 @@
 #include <algorithm>
 #include <ranges>
 
-#include "agent/cli/core/agent_link.h"
 #include "agent/cli/core/context.h"
+#include "agent/http/command_link/agent_link.h"
 #include "agent/http/read_batch.h"
 #include "init/base/text.h"
 #include "init/io/scope.h"
@@ -23,6 +23,7 @@ Context::ReadAhead::~ReadAhead() {
 
 io::Task<Context::ReadAhead> Context::read_ahead(std::vector<Read> reads) {
   std::vector<std::string> lines;
+  lines.reserve(reads.size());
   const Asked asked = last_request_;
   for (Read& read : reads)
     lines.push_back(line_of(make_request("GET", std::move(read.path), std::move(read.query), "")));

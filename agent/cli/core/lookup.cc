@@ -8,7 +8,7 @@
 
 #include "agent/cli/core/advice.h"
 #include "agent/cli/core/command.h"
-#include "agent/cli/core/named_node.h"
+#include "agent/model/node_names/named_node.h"
 #include "agent/cli/core/node_lookup.h"
 #include "agent/cli/core/show.h"
 #include "agent/cli/core/terminal.h"
@@ -90,7 +90,7 @@ io::Task<Result<std::string>> alloc_on_node(Context& context, const Flags& flags
   const auto rank = [&](const schema::AllocListStub& stub) { return std::tuple(stub.task_states().contains(task), rank_of_alloc(stub)); };
   const schema::AllocListStub* best = nullptr;
   for (const schema::AllocListStub& stub : reply.allocations()) {
-    if (!is_on_named_node(stub, node) || (!group.empty() && stub.task_group() != group)) continue;
+    if (!model::is_on_named_node(stub, node) || (!group.empty() && stub.task_group() != group)) continue;
     if (best == nullptr || rank(stub) > rank(*best)) best = &stub;
   }
   if (best != nullptr) co_return best->id();

@@ -1,2 +1,2 @@
 # Which node a name or an id means.
-steppe_room(agent/model/node_names ROOMS init/base)
+steppe_room(agent/model/node_names ROOMS agent/schema init/base)

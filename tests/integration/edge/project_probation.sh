@@ -19,6 +19,7 @@ services:
     image: busybox:1
     init: true
     command: sh -c 'until [ -e /alloc/crash ]; do sleep 0.2; done; exit 3'
+    restart: unless-stopped
     environment: {V: $1}
     healthcheck: {test: "test ! -e /alloc/sick", interval: 1s, retries: 1, timeout: 20s}
     depends_on: {migrate: {condition: service_completed_successfully}}

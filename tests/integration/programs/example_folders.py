@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""example_folders.py REPOSITORY OUT: makes a cluster's folder in OUT of each job and project of the manual and the tests."""
+"""example_folders.py REPOSITORY OUT: makes a folder in OUT of each job and project of the manual and the tests."""
 
 import re
 import shutil

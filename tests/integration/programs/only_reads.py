@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""only_reads.py PORT COMMAND...: runs a command that reaches the agent on PORT through a proxy, which refuses writes."""
+"""only_reads.py PORT COMMAND...: runs a command that reaches the agent on PORT through a proxy that refuses writes."""
 
 import http.client
 import http.server

@@ -4,7 +4,7 @@
 
 #include "agent/schema/alloc.pb.h"
 
-namespace steppe::cli {
+namespace steppe::model {
 
 // `node` is the value of -node: a name, or the start of an id.
 inline bool is_on_named_node(const schema::AllocListStub& alloc, std::string_view node) {
@@ -12,4 +12,4 @@ inline bool is_on_named_node(const schema::AllocListStub& alloc, std::string_vie
   return alloc.node_name() == node || (node.size() >= kShortId && alloc.node_id().starts_with(node));
 }
 
-}  // namespace steppe::cli
+}  // namespace steppe::model

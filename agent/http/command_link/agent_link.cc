@@ -1,4 +1,4 @@
-#include "agent/cli/core/agent_link.h"
+#include "agent/http/command_link/agent_link.h"
 
 #include <algorithm>
 #include <vector>
