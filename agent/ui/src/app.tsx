@@ -1,12 +1,13 @@
 import { useEffect, useRef } from "preact/hooks";
 import { api, reachable, region, token } from "./api/http";
 import { useLive } from "./api/live";
-import { session, useRights } from "./api/session";
+import { lapsed, session, user, useRights } from "./api/session";
 import { connection } from "./api/socket";
 import logo from "./logo.svg";
 import SignIn from "./pages/sign_in";
 import { Overlays } from "./parts/action";
 import { Menu } from "./parts/menu";
+import { NewSecrets } from "./parts/new_secrets";
 import { usePath } from "./router";
 import { Route } from "./routes";
 import { Signal, useSignal } from "./signal";
@@ -75,7 +76,9 @@ export function App() {
   const signedIn = !!useSignal(token);
   const rights = useRights();
   const powerless = rights.known && !rights.anywhere("list-jobs", "read-job") && !rights.has("node:read");
-  const mustSignIn = acls && !signedIn && section !== "settings" && (!!problem || powerless);
+  const hasLapsed = !!useSignal(lapsed);
+  const mustSignIn = acls && !signedIn && section !== "settings" && (!!problem || powerless || hasLapsed);
+  const userNumber = useSignal(user);
   const main = useRef<HTMLElement>(null);
   const page = path.slice(0, 2).join("/");
   const first = useRef(page);
@@ -105,8 +108,9 @@ export function App() {
         <ConnectionBanner />
         {mustSignIn && <SignIn />}
         {/* Hidden, not removed: what was typed outlasts an expired token. */}
-        <div hidden={mustSignIn}>
-          <Route key={page} path={path} />
+        <div hidden={mustSignIn || (hasLapsed && section !== "settings")}>
+          {!hasLapsed && <NewSecrets />}
+          <Route key={`${userNumber} ${page}`} path={path} />
         </div>
       </main>
       <Overlays />

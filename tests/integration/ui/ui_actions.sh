@@ -42,6 +42,9 @@ HCL
 until_text "the condition names the command" 'node eligibility -enable' steppe health
 expect "the page runs it, and fits a phone" env STEPPE_ADDR="$NOMAD_ADDR" node /src/agent/ui/tests/next_step.js web
 
+expect "nothing of one sign-in is left for the next" env STEPPE_ADDR="$NOMAD_ADDR" NODE_EXTRA_CA_CERTS="$NOMAD_CACERT" \
+  node /src/agent/ui/tests/next_user.js
+
 # The Backups page sets up backups, shows the secret, and restores a job.
 keeper notes "$(named_volume notes)" "$patient"
 await runs_on notes s1

@@ -8,7 +8,18 @@ import { get } from "./socket";
 import type { Token } from "./types";
 
 export const session = new Signal<{ self?: Token; problem?: string }>({});
+/** Changes when the page may have another user. Whatever holds a user's text or secrets then drops it. */
+export const user = new Signal(0);
+/** Whose token has ended by itself. That user's page is hidden until the next token is known, and kept for its like. */
+export const lapsed = new Signal("");
+const likenessOf = ({ Name, Type, Policies, Roles }: Token) => JSON.stringify([Name, Type, Policies, Roles]);
 let checking = "";
+
+function welcome(self: Token) {
+  if (lapsed.value && lapsed.value !== likenessOf(self)) user.set(user.value + 1);
+  lapsed.set("");
+  session.set({ self });
+}
 
 async function check() {
   const secret = token.value;
@@ -16,9 +27,10 @@ async function check() {
   checking = secret;
   try {
     const self = await get<Token>("/v1/acl/token/self");
-    if (token.value === secret && session.value.self?.SecretID !== secret) session.set({ self });
+    if (token.value === secret && session.value.self?.SecretID !== secret) welcome(self);
   } catch (error) {
     if (token.value === secret && error instanceof ApiError && (error.status === 403 || error.status === 404)) {
+      if (session.value.self) lapsed.set(likenessOf(session.value.self));
       session.set({ problem: "Your token has expired, was revoked or is not known here. Sign in again to continue." });
       token.set("");
     }
@@ -27,6 +39,7 @@ async function check() {
 }
 refusals.listen(() => void check());
 token.listen(() => {
+  if (session.value.self) user.set(user.value + 1);
   if (token.value || session.value.self) session.set({});
   void check();
 });

@@ -1,4 +1,3 @@
-import { useState } from "preact/hooks";
 import { api, put, remove } from "../api/http";
 import { useLive } from "../api/live";
 import { useRights } from "../api/session";
@@ -7,7 +6,8 @@ import type { Token } from "../api/types";
 import { commaList, shortId } from "../format";
 import { lifetimeOf } from "../model/lifetime";
 import { Action, type Field, type Values } from "../parts/action";
-import { Ago, Card, Empty, Loaded, Notice, Page, Tabs, Text } from "../parts/basics";
+import { Ago, Card, Empty, Loaded, Page, Tabs, Text } from "../parts/basics";
+import { showUntilSaved } from "../parts/new_secrets";
 import { Roles, useChoices } from "../parts/roles";
 import { Table } from "../parts/table";
 import { go, type PageProps } from "../router";
@@ -122,20 +122,25 @@ const tokenFields = (policies: Field, roles: Field): Field[] => [
   },
 ];
 
+async function createToken({ name, type, policies, roles, ttl }: Values) {
+  const made = await put<Token>("/v1/acl/token", {
+    Name: name,
+    Type: type,
+    Policies: commaList(policies),
+    Roles: commaList(roles).map((Name) => ({ Name })),
+    ExpirationTTL: lifetimeOf(ttl) || undefined,
+  });
+  showUntilSaved({
+    title: `Save the secret of the token “${made.Name}”`,
+    text: "It is not shown here again.",
+    fileName: "steppe-token.txt",
+    secret: made.SecretID,
+  });
+}
+
 function Tokens({ allowed }: { allowed: boolean }) {
-  const [made, setMade] = useState<Token>();
   const policyChoices = useChoices("policies", "Policies");
   const roleChoices = useChoices("roles", "Roles");
-  const create = async ({ name, type, policies, roles, ttl }: Values) =>
-    setMade(
-      await put<Token>("/v1/acl/token", {
-        Name: name,
-        Type: type,
-        Policies: commaList(policies),
-        Roles: commaList(roles).map((Name) => ({ Name })),
-        ExpirationTTL: lifetimeOf(ttl) || undefined,
-      }),
-    );
   const grants = (t: Token) =>
     t.Type === "management"
       ? "everything"
@@ -150,15 +155,10 @@ function Tokens({ allowed }: { allowed: boolean }) {
           allowed={allowed && !!policyChoices.options && !!roleChoices.options}
           ask="Create a token"
           fields={tokenFields(policyChoices, roleChoices)}
-          run={create}
+          run={createToken}
         />
       }
     >
-      {made && (
-        <Notice tone="good">
-          Copy the secret of “{made.Name}” now, because this page does not show it again: <code>{made.SecretID}</code>
-        </Notice>
-      )}
       <Loaded live={useLive<Token[]>("/v1/acl/tokens")} what="tokens">
         {(rows) => (
           <Table

@@ -1,5 +1,4 @@
 // Backups of the cluster's state and of each instance's data.
-import { useState } from "preact/hooks";
 import { api, put, remove } from "../api/http";
 import { useNodes } from "../api/lists";
 import { useLive } from "../api/live";
@@ -7,7 +6,8 @@ import { useRights } from "../api/session";
 import type { Node } from "../api/types";
 import { bytes, shortId } from "../format";
 import { Action, type Field, type Values } from "../parts/action";
-import { Ago, Card, Empty, Facts, Loaded, Notice, Page, Status, Text } from "../parts/basics";
+import { Ago, Card, Empty, Facts, Loaded, Notice, Page, Status } from "../parts/basics";
+import { showUntilSaved } from "../parts/new_secrets";
 import { Table } from "../parts/table";
 import { jobLink, useParameter } from "../router";
 
@@ -77,8 +77,14 @@ const SETUP_FIELDS: Field[] = [
 
 async function setUp({ target, endpoint, region, key, secret, interval }: Values) {
   const Settings = { Target: target, Endpoint: endpoint, Region: region, Interval: interval };
-  return (await put<{ Secret: string }>(ROUTE, { Settings, Keys: { AccessKeyID: key, SecretAccessKey: secret } }))
-    .Secret;
+  const Keys = { AccessKeyID: key, SecretAccessKey: secret };
+  const { Secret } = await put<{ Secret: string }>(ROUTE, { Settings, Keys });
+  showUntilSaved({
+    title: "Keep this secret outside the cluster",
+    text: "It opens all backups, and without it none can be read. It is not shown here again.",
+    fileName: "steppe-backup-secret.txt",
+    secret: Secret,
+  });
 }
 
 function changeFields(settings: BackupSettings): Field[] {
@@ -294,7 +300,6 @@ function JobBackups({ id, namespace }: { id: string; namespace: string }) {
 }
 
 function ClusterBackups() {
-  const [secret, setSecret] = useState("");
   const setup = (
     <Action
       label="Set up"
@@ -302,17 +307,11 @@ function ClusterBackups() {
       allowed={useRights().has("management")}
       ask="Set up backups"
       fields={SETUP_FIELDS}
-      run={(values) => setUp(values).then(setSecret)}
+      run={setUp}
     />
   );
   return (
     <Page title="Backups">
-      {secret && (
-        <Card title="Keep this secret outside the cluster">
-          <p>It opens all backups, and without it none can be read.</p>
-          <Text label="Secret">{secret}</Text>
-        </Card>
-      )}
       <Loaded live={useLive<Overview>(ROUTE, { poll: 2000 })} what="the backups">
         {(overview) =>
           overview.Settings ? <Schedule of={overview} /> : <Empty title="No backups are set up">{setup}</Empty>

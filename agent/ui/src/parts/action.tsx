@@ -1,7 +1,8 @@
 // Buttons that change something: the question before, and the result after.
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import { messageOf } from "../api/http";
+import { harmQuestion, messageOf } from "../api/http";
+import { user } from "../api/session";
 import { commaList } from "../format";
 import { Signal, useSignal } from "../signal";
 import { HarmDialog } from "./harms";
@@ -34,6 +35,10 @@ interface Props {
 
 const question = new Signal<Props | undefined>(undefined);
 const toast = new Signal<{ text: string; failed?: boolean } | undefined>(undefined);
+user.listen(() => {
+  harmQuestion.value?.answer(false);
+  for (const overlay of [question, toast, harmQuestion]) overlay.set(undefined);
+});
 
 function announce(text: string, failed = false) {
   const shown = { text, failed };
