@@ -447,7 +447,7 @@ io::Task<void> AllocRunner::watch_disk() {
   if (std::exchange(watching_disk_, true)) co_return;
 
   // A look takes over a millisecond, so a crowded node looks less often. A disk that fills has all measured at once.
-  constexpr int kLooksInInterval = 250;
+  constexpr int kLooksInInterval = 125;
   ++context_.watched_disks;
   while (!finished()) {
     const Duration pause =

@@ -20,7 +20,7 @@ using telemetry::Report;
 constexpr double kBytesPerMiB = 1 << 20;
 // A node with many tasks is sampled less often: the pause is at least this many times as long as the sample took.
 constexpr int kPauseFactor = 10;
-constexpr size_t kMostAllocsOnDemand = 100;
+constexpr size_t kMostAllocsOnDemand = 100, kTasksInStep = 50;
 
 bool task_runs(const std::unique_ptr<TaskRunner>& task) { return task->snapshot().state() == "running"; }
 
@@ -226,8 +226,14 @@ io::Task<void> NodeSampler::sample_task(std::string alloc_id, std::string name, 
   record.restarts = task->snapshot().restarts;
   if (!record.runs) {
     record.published = {};
+    record.due_at = {};
     co_return;
   }
+  if (client_.loop().now() < record.due_at) co_return;
+
+  // A reading takes a quarter of a millisecond, so a crowded node reads less often, unless a scrape shows each task.
+  const size_t steps = options_.allocation_metrics ? 0 : records_.size() / kTasksInStep;
+  record.due_at = client_.loop().now() + UsageHistory::kStep * static_cast<int64_t>(steps);
   const Result<drivers::TaskStats> stats = co_await task->stats();
   if (!stats.ok()) co_return;
   schema::ResourceUsage usage;

@@ -50,6 +50,7 @@ class NodeSampler {
     telemetry::Labels labels;
     uint64_t labels_index = 0;  // the version of the allocation that they were made from
     UsageHistory history;
+    MonoTime due_at;  // of the next reading of its use
     bool runs = false;  // The rest is of the last sample, if it does.
     double cpu_mhz = 0;
     Bytes memory;
