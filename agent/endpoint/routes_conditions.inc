@@ -3,6 +3,7 @@
     {kGet, "/v1/job/:job_id/overview", kJobOverview},
     {kGet, "/v1/operator/checklist", kChecklistGet},
     {kWrites, "/v1/operator/checklist/:name", kChecklistDismiss, kJson},
+    {kGet, "/v1/job/:job_id/rights", kJobRights, kNone},
     {kWrites, "/v1/job/:job_id/rights", kJobRights, kJson},
     {kWrites, "/v1/job/:job_id/grants", kJobGrant, kJson},
     {kDelete, "/v1/job/:job_id/grants", kJobRevokeGrants},

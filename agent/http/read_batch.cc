@@ -45,6 +45,11 @@ class KeptResponse final : public ResponseWriter {
   std::stop_token stop_;
 };
 
+// Job.Rights counts as a write only because the leader answers it.
+bool only_reads(endpoint::Method method) {
+  return endpoint::row(method).kind == endpoint::Kind::kRead || method == endpoint::Method::kJobRights;
+}
+
 Result<Request> read_of(std::string_view line, const Request& whole) {
   const size_t mark = std::min(line.find('?'), line.size());
   Request read{.method = "GET", .path = std::string(line.substr(0, mark)), .remote = whole.remote};
@@ -55,7 +60,7 @@ Result<Request> read_of(std::string_view line, const Request& whole) {
 
   STEPPE_TRY(const std::string path, percent_decode(read.path));
   const endpoint::HttpRoute* route = endpoint::match_route(endpoint::Verb::kGet, path).route;
-  if (route == nullptr || endpoint::row(route->method).kind != endpoint::Kind::kRead || read.query.has("index"))
+  if (route == nullptr || !only_reads(route->method) || read.query.has("index"))
     return {Code::kInvalid, "a batch takes only reads that are answered at once"};
   return read;
 }

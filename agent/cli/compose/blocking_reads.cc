@@ -6,22 +6,8 @@
 #include <format>
 
 #include "init/base/text.h"
-#include "init/io/scope.h"
 
 namespace steppe::cli {
-namespace {
-
-constexpr size_t kRequestsTogether = 24;
-
-io::Task<void> run_next_requests(std::vector<io::Task<Result<>>>& requests, size_t& next, Result<>& outcome) {
-  while (next < requests.size()) {
-    io::Task<Result<>> request = std::move(requests[next++]);
-    Result<> done = co_await std::move(request);
-    if (outcome.ok()) outcome = std::move(done);
-  }
-}
-
-}  // namespace
 
 io::Task<Result<>> BlockingRead::next(google::protobuf::Message& into, MonoTime until) {
   http::Query query;
@@ -36,16 +22,6 @@ io::Task<Result<>> BlockingRead::next(google::protobuf::Message& into, MonoTime 
   index_ = std::max<uint64_t>(1, index == nullptr ? 0 : parse_uint(*index).value_or(0));
   into.Clear();
   co_return read_answer(list_key_.empty() ? answer.body : std::format("{{\"{}\":{}}}", list_key_, answer.body), &into);
-}
-
-io::Task<Result<>> run_together(io::Loop& loop, std::vector<io::Task<Result<>>> requests) {
-  Result<> outcome;
-  size_t next = 0;
-  io::Scope scope(loop);
-  for (size_t i = 0; i < std::min(kRequestsTogether, requests.size()); ++i)
-    scope.spawn(run_next_requests(requests, next, outcome));
-  co_await scope.join();
-  co_return outcome;
 }
 
 }  // namespace steppe::cli

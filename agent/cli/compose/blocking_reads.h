@@ -1,9 +1,9 @@
 #pragma once
 
 #include <string>
-#include <vector>
 
 #include "agent/cli/core/command.h"
+#include "agent/http/command_link/together.h"
 
 namespace steppe::cli {
 
@@ -23,7 +23,7 @@ class BlockingRead {
   uint64_t index_ = 0;
 };
 
-// Runs the requests side by side, 24 at a time, and returns the first failure when all have ended.
-io::Task<Result<>> run_together(io::Loop& loop, std::vector<io::Task<Result<>>> requests);
+// For run_together(), where each step needs a connection.
+inline constexpr size_t kWritesTogether = 24;
 
 }  // namespace steppe::cli

@@ -78,7 +78,7 @@ io::Task<Result<int>> start_stopped(Context& context, const Flags& flags, schema
     model::start_group(group);
   }
   if (checks.empty()) co_return 0;
-  STEPPE_CO_TRY_VOID(co_await run_together(context.loop(), std::move(checks)));
+  STEPPE_CO_TRY_VOID(co_await run_together(context.loop(), std::move(checks), kWritesTogether));
 
   schema::JobRegisterRequest request;
   *request.mutable_job() = std::move(job);

@@ -86,11 +86,13 @@ io::Task<Result<>> renew_unchanged(Context& context, const Flags& flags, const P
 
 // Returns the exit code.
 io::Task<int> await_release(Context& context, const Flags& flags, ProjectLaunch& launch) {
-  if (waits_for_verdict(flags)) co_return co_await launch.await();
+  if (!launch.has_nothing_to_deploy()) {
+    if (waits_for_verdict(flags)) co_return co_await launch.await();
 
-  const Result<bool> started = co_await await_release_start(context, launch.reply().eval_id());
-  if (!started.ok()) co_return fail(context, "waiting for the services", started.error());
-  if (!*started) co_return co_await launch.await();
+    const Result<bool> started = co_await await_release_start(context, launch.reply().eval_id());
+    if (!started.ok()) co_return fail(context, "waiting for the services", started.error());
+    if (!*started) co_return co_await launch.await();
+  }
 
   const bool has_its_files = co_await launch.confirm_files();
   co_return has_its_files ? 0 : 1;
@@ -128,6 +130,10 @@ io::Task<int> compose_up(Context& context, const Flags& flags) {
   if (flags.on("verbose") || may_have_new_homes(launch.job_before(), launch.job()))
     co_await note_homes(context, launch.job());
   if (status != 0) co_return status;
+
+  const Context::ReadAhead ahead = co_await (
+      launch.has_nothing_to_deploy() ? read_health_ahead(context, launch.job().id(), launch.allocations_before())
+                                     : context.read_ahead({}));
   const Result<> renewed = co_await renew_unchanged(context, flags, launch);
   if (!renewed.ok()) co_return fail(context, "starting a service again", renewed.error());
 

@@ -196,7 +196,7 @@ io::Task<Result<schema::JobAllocationsReply>> await_stop(Context& context, const
     if (now > limit)
       co_return Error(Code::kUnavailable,
                       std::format("node {} has not stopped it yet: run the command again later", busy));
-    (void)co_await run_together(context.loop(), std::move(kills));
+    (void)co_await run_together(context.loop(), std::move(kills), kWritesTogether);
   }
 }
 
@@ -270,7 +270,7 @@ io::Task<Result<>> await_healthy(Context& context, const schema::Job& job, compo
     if (waiting.empty()) co_return Result<>();
     if (context.loop().now() > limit) co_return Error(Code::kUnavailable, waiting);
     if (told.insert(waiting).second) context.ui().line("Waiting: " + waiting);
-    (void)co_await io::sleep_for(context.loop(), std::chrono::seconds(1), {});
+    co_await context.await_news(std::chrono::seconds(1), {"/v1/allocations"});
   }
 }
 

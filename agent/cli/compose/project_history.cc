@@ -40,6 +40,10 @@ Context::Read read_of_allocations(const std::string& project) {
   return read;
 }
 
+Context::Read read_of_checks(const std::string& alloc_id) {
+  return {std::format("/v1/client/allocation/{}/checks", alloc_id)};
+}
+
 }  // namespace
 
 io::Task<Result<std::map<std::string, compose::ItemUse>>> item_use_of_project(Context& context, std::string name) {
@@ -121,7 +125,7 @@ io::Task<std::map<std::string, schema::AllocChecksReply>> checks_of(Context& con
                                                                     std::vector<std::string> alloc_ids) {
   std::vector<Context::Read> reads;
   reads.reserve(alloc_ids.size());
-  for (const std::string& id : alloc_ids) reads.push_back({std::format("/v1/client/allocation/{}/checks", id)});
+  for (const std::string& id : alloc_ids) reads.push_back(read_of_checks(id));
   const Context::ReadAhead ahead = co_await context.read_ahead(reads);
 
   std::map<std::string, schema::AllocChecksReply> checks;
@@ -132,7 +136,20 @@ io::Task<std::map<std::string, schema::AllocChecksReply>> checks_of(Context& con
 
 io::Task<Context::ReadAhead> read_project_ahead(Context& context, const std::string& name) {
   const std::string path = project_path(name);
-  return context.read_ahead({{path}, read_of_allocations(name), {path + "/deployment"}, {path + "/homes"}});
+  const std::string& space = context.options().space;
+  const Context::Read allocs = read_of_allocations(name),
+                      devices{path + "/devices", in_space(space.empty() ? "default" : space)};
+  return context.read_ahead({{path}, allocs, allocs, devices, {path + "/deployment"}, {path + "/homes"}});
+}
+
+io::Task<Context::ReadAhead> read_health_ahead(Context& context, const std::string& name,
+                                               const schema::AllocListReply& allocs) {
+  constexpr size_t kLooks = 3;  // for completed services, for health, and for the table
+  std::vector<Context::Read> reads(kLooks, read_of_allocations(name));
+  for (const schema::AllocListStub& alloc : allocs.allocations()) {
+    if (alloc.client_status() == "running") reads.insert(reads.end(), kLooks - 1, read_of_checks(alloc.id()));
+  }
+  return context.read_ahead(std::move(reads));
 }
 
 }  // namespace steppe::cli

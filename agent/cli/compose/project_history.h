@@ -27,5 +27,8 @@ io::Task<std::map<std::string, schema::AllocChecksReply>> checks_of(Context& con
 
 // Reads in one round trip what a launch asks about the project first.
 io::Task<Context::ReadAhead> read_project_ahead(Context& context, const std::string& name);
+// The same for what `up` asks about a project whose allocations it has left alone.
+io::Task<Context::ReadAhead> read_health_ahead(Context& context, const std::string& name,
+                                               const schema::AllocListReply& allocs);
 
 }  // namespace steppe::cli

@@ -9,7 +9,6 @@
 #include "agent/cli/compose/one_off_jobs.h"
 #include "agent/cli/compose/project_history.h"
 #include "agent/cli/compose/project_variables.h"
-#include "agent/cli/compose/pulled_images.h"
 #include "agent/cli/compose/trial_plan.h"
 #include "agent/cli/compose/written_uploads.h"
 #include "agent/cli/job/commands.h"
@@ -321,7 +320,14 @@ io::Task<Result<>> ProjectLaunch::send() {
     new_digests_[build.name] = digest;
   }
 
-  const Context::ReadAhead ahead = co_await context_.read_ahead(reads_of_variables(project_.name, translation_));
+  std::vector<Context::Read> reads = reads_of_variables(project_.name, translation_);
+  if (!is_one_off()) reads.insert(reads.end(), {{pulled_route(project_.name)}, {source_route(project_.name)}});
+  const Context::ReadAhead ahead = co_await context_.read_ahead(std::move(reads));
+  if (!scope_.keeps_running && !is_one_off()) source_ = co_await read_source(context_, project_.name);
+  if (flags_.text("pull") != "always" && !scope_.keeps_running && !scope_.keeps_images) {
+    STEPPE_CO_TRY(pulled_, co_await PulledImages::read(context_, before_));
+  }
+
   std::map<std::string, compose::ItemUse> use;
   if (!before_.id().empty() && !translation_.variables.empty() && !is_one_off()) {
     STEPPE_CO_TRY(use, co_await item_use_of_project(context_, project_.name));
@@ -365,11 +371,7 @@ io::Task<Result<>> ProjectLaunch::register_job() {
     }
   }
 
-  PulledImages pulled;
-  if (policy != "always" && !scope_.keeps_running && !scope_.keeps_images) {
-    STEPPE_CO_TRY(pulled, co_await PulledImages::read(context_, before_));
-    pulled.deploy(chosen_, request_);
-  }
+  pulled_.deploy(chosen_, request_);
 
   // Groups that were copied from the job must not undo what somebody else has changed since.
   if (std::cmp_greater(job().task_groups_size(), chosen_.size()) || is_partial() || scope_.expected_index) {
@@ -386,7 +388,7 @@ io::Task<Result<>> ProjectLaunch::register_job() {
   if (scope_.register_by) co_return co_await scope_.register_by(request_);
 
   STEPPE_CO_TRY_VOID(co_await context_.put_into("/v1/jobs", {}, request_, &reply_));
-  (void)co_await pulled.store(context_);  // What stays is for a digest that the job no longer has.
+  (void)co_await pulled_.store(context_);  // What stays is for a digest that the job no longer has.
   co_return Result<>();
 }
 
@@ -433,15 +435,28 @@ io::Task<std::optional<int>> ProjectLaunch::submit() {
   }
   if (is_one_off()) co_return std::nullopt;
 
-  if (!scope_.keeps_running) co_await store_source(context_, project_, options_, translation_, files_);
+  if (!scope_.keeps_running)
+    co_await store_source(context_, project_.name, source_of(project_, options_, translation_, files_), source_);
   if (!reply_.warnings().empty()) context_.ui().warn(reply_.warnings());
   tell_moved_images(context_, reply_);
   co_return std::nullopt;
 }
 
 io::Task<bool> ProjectLaunch::confirm_files() {
-  const schema::Job one_off = model::as_one_off_job(job());
-  co_return co_await storage_.finish(one_off);
+  const schema::Job started = is_one_off() ? model::as_one_off_job(job()) : job();
+  co_return co_await storage_.finish(started);
+}
+
+bool ProjectLaunch::has_nothing_to_deploy() const {
+  if (!reply_.unchanged() || before_.type() != "service") return false;
+
+  int wanted = 0;
+  for (const schema::TaskGroup& group : before_.task_groups()) wanted += group.count();
+  const auto is_settled = [&](const schema::AllocListStub& alloc) {
+    return alloc.job_version() == before_.version() && alloc.client_status() == "running" &&
+           alloc.deployment_status().healthy();
+  };
+  return allocs_.allocations_size() == wanted && std::ranges::all_of(allocs_.allocations(), is_settled);
 }
 
 io::Task<int> ProjectLaunch::await() {

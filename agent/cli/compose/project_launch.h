@@ -8,8 +8,10 @@
 #include "agent/cli/compose/built_images.h"
 #include "agent/cli/compose/local_project.h"
 #include "agent/cli/compose/project_storage.h"
+#include "agent/cli/compose/pulled_images.h"
 #include "agent/cli/content/local_artifacts.h"
 #include "agent/compose/changes/services.h"
+#include "agent/compose/variable_plan.h"
 #include "agent/schema/rpc.pb.h"
 
 namespace steppe::cli {
@@ -59,7 +61,9 @@ class ProjectLaunch {
   io::Task<std::optional<int>> submit();
   // Follows the deployment, and returns the exit code.
   io::Task<int> await();
-  // Once a one-off container has started: names the conflicts in its binds, and returns false if there are any.
+  // After submit(): whether the job is unchanged, and all its allocations were running and healthy.
+  bool has_nothing_to_deploy() const;
+  // Once the containers have started: names the conflicts in their binds, and returns false if there are any.
   io::Task<bool> confirm_files();
 
   // With LaunchScope::yields: submit() has failed in silence, since another command has changed the job meanwhile.
@@ -121,6 +125,8 @@ class ProjectLaunch {
   std::vector<LocalArtifact> artifacts_;
   schema::Harms harms_;  // from check()
   std::string platform_;  // likewise
+  PulledImages pulled_;  // from send()
+  compose::Items source_;  // likewise
   schema::JobRegisterRequest request_;
   schema::JobRegisterReply reply_;
 };

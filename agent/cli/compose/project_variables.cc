@@ -46,23 +46,29 @@ io::Task<Result<std::map<std::string, std::string>>> store_variable(Context& con
   co_return plan.names;
 }
 
-io::Task<void> store_source(Context& context, const compose::Project& project, const compose::TranslateOptions& options,
-                            const compose::Translation& translation, compose::Files& files) {
-  compose::Items items;
-  if (const auto pasted = compose::as_pasted_file(project, options, translation, files))
-    items = {{"Compose", pasted->compose}, {"Env", pasted->env}};
+compose::Items source_of(const compose::Project& project, const compose::TranslateOptions& options,
+                         const compose::Translation& translation, compose::Files& files) {
+  const auto pasted = compose::as_pasted_file(project, options, translation, files);
+  if (!pasted) return {};
+  return {{"Compose", pasted->compose}, {"Env", pasted->env}};
+}
 
+io::Task<compose::Items> read_source(Context& context, std::string project) {
   schema::Variable variable;
-  (void)co_await context.get_into(source_route(project.name), {}, &variable);
-  if (items == compose::Items(variable.items().begin(), variable.items().end())) co_return;
+  (void)co_await context.get_into(source_route(project), {}, &variable);
+  co_return compose::Items(variable.items().begin(), variable.items().end());
+}
+
+io::Task<void> store_source(Context& context, std::string project, compose::Items items, const compose::Items& stored) {
+  if (items == stored) co_return;
 
   if (!items.empty()) {
-    variable.Clear();
+    schema::Variable variable;
     variable.mutable_items()->insert(items.begin(), items.end());
-    const Result<> stored = co_await context.put_into(source_route(project.name), {}, variable, nullptr);
-    if (stored.ok()) co_return;
+    const Result<> written = co_await context.put_into(source_route(project), {}, variable, nullptr);
+    if (written.ok()) co_return;
   }
-  co_await delete_source(context, project.name);
+  co_await delete_source(context, std::move(project));
 }
 
 io::Task<void> delete_source(Context& context, std::string project) {

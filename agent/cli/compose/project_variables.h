@@ -25,8 +25,11 @@ io::Task<Result<std::map<std::string, std::string>>> store_variable(Context& con
 
 // The web UI edits the Compose file and the .env that it finds in the variable nomad/jobs/PROJECT/~source, which no task
 // may read. They are stored if these two alone give `translation`. Otherwise, or without the right, the UI shows the job.
-io::Task<void> store_source(Context& context, const compose::Project& project, const compose::TranslateOptions& options,
-                            const compose::Translation& translation, compose::Files& files);
+compose::Items source_of(const compose::Project& project, const compose::TranslateOptions& options,
+                         const compose::Translation& translation, compose::Files& files);
+io::Task<compose::Items> read_source(Context& context, std::string project);
+// `stored` is from read_source().
+io::Task<void> store_source(Context& context, std::string project, compose::Items items, const compose::Items& stored);
 std::string source_route(const std::string& project);
 io::Task<void> delete_source(Context& context, std::string project);
 

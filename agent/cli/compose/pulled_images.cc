@@ -10,11 +10,8 @@
 #include "agent/schema/tenancy.pb.h"
 
 namespace steppe::cli {
-namespace {
 
 std::string pulled_route(const std::string& project) { return std::format("/v1/var/nomad/jobs/{}/~pulled", project); }
-
-}  // namespace
 
 io::Task<Result<PulledImages>> PulledImages::read(Context& context, const schema::Job& deployed) {
   PulledImages out;

@@ -9,6 +9,8 @@
 
 namespace steppe::cli {
 
+std::string pulled_route(const std::string& project);
+
 // The digests that `compose pull` has found, until `compose up` deploys them. They are the items of the variable
 // nomad/jobs/PROJECT/~pulled. Each is named IMAGE@DIGEST after what it is to replace, and lapses when the job drops that.
 class PulledImages {

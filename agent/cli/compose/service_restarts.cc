@@ -61,7 +61,7 @@ class Restarts {
       for (Restart& restart : restarts_) {
         if (restart.begun) STEPPE_CO_TRY_VOID(look_at(restart, reply, kills));
       }
-      (void)co_await run_together(context_.loop(), std::move(kills));
+      (void)co_await run_together(context_.loop(), std::move(kills), kWritesTogether);
     }
     co_return refusal_;
   }
@@ -116,7 +116,7 @@ class Restarts {
     for (const std::string& task : is_of_whole_alloc(restart) ? compose::Names{""} : restart.tasks)
       requests.push_back(request_restart(restart.before.id(), task));
 
-    const Result<> done = co_await run_together(context_.loop(), std::move(requests));
+    const Result<> done = co_await run_together(context_.loop(), std::move(requests), kWritesTogether);
     restart.answered = now();
     if (!done.ok() && refusal_.ok()) refusal_ = done.error().wrap(restart.before.task_group());
   }

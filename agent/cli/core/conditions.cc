@@ -29,9 +29,13 @@ io::Task<std::vector<schema::Condition>> job_conditions(Context& context, JobNam
 }
 
 io::Task<std::vector<schema::Condition>> node_conditions(Context& context, std::string node_id) {
-  http::Query query;
-  query.add("node_id", std::move(node_id));
-  return read_conditions(context, std::move(query));
+  return read_conditions(context, read_of_node_conditions(std::move(node_id)).query);
+}
+
+Context::Read read_of_node_conditions(std::string node_id) {
+  Context::Read read{"/v1/conditions"};
+  read.query.add("node_id", std::move(node_id));
+  return read;
 }
 
 std::string show_condition(const schema::Condition& condition, std::string_view indent) {

@@ -14,6 +14,7 @@ enum class Conditions : uint8_t { kActive, kAlsoPending };
 // They only add to a command's output. There are none if the servers do not give them, or the program runs as `nomad`.
 io::Task<std::vector<schema::Condition>> job_conditions(Context& context, JobName job, Conditions which);
 io::Task<std::vector<schema::Condition>> node_conditions(Context& context, std::string node_id);
+Context::Read read_of_node_conditions(std::string node_id);
 
 // The cause, what it quotes, and the next step. Each line but the first begins with `indent`.
 std::string show_condition(const schema::Condition& condition, std::string_view indent);

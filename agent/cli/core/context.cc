@@ -69,7 +69,8 @@ constexpr int kMaxConsentRounds = 4;
 constexpr Bytes kMaxAnswer = Bytes::mib(256);
 
 bool is_read(const http::Request& request) {
-  return request.method == "GET" || request.path == http::kBatchPath || request.path == "/v1/folder/plan";
+  const bool is_plan = request.path == "/v1/folder/plan" || (request.path.starts_with("/v1/job/") && request.path.ends_with("/plan"));
+  return request.method == "GET" || request.path == http::kBatchPath || is_plan;
 }
 
 // Commands and routes that examine a cluster without a leader answer at once.
@@ -114,7 +115,7 @@ Context::Context(io::Loop& loop, io::Network& network, Rng& rng, Ui& ui, Environ
       rng_(rng),
       ui_(ui),
       environment_(std::move(environment)),
-      link_(std::make_unique<AgentLink>(loop, network)) {}
+      link_(std::make_unique<AgentLink>(loop, network, std::bind_front(&Context::send_reads, this))) {}
 
 Context::~Context() = default;
 
@@ -269,10 +270,7 @@ io::Task<Result<http::Response>> Context::send_once(const http::Request& given, 
 
 io::Task<Result<http::Response>> Context::send(http::Request request) {
   if (!is_read(request)) link_->read_ahead.clear();
-  auto ahead = link_->read_ahead.extract(request.method == "GET" ? line_of(request) : "");
-  Result<http::Response> response = http::Response();
-  if (ahead) response = std::move(ahead.mapped());
-  else response = co_await send_once(request, {});
+  Result<http::Response> response = co_await (request.method == "GET" ? send_read(request) : send_once(request, {}));
 
   const bool may_wait = waits_for_leader(command_, request);
   if (may_wait && lacks_leader(response)) ui_.warn("Waiting for the servers to elect a leader.");

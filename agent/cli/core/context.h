@@ -121,7 +121,7 @@ class Context {
     std::string path;
     http::Query query = {};
   };
-  // While it lives, and nothing is written, each of its answers serves one GET of the same path and query.
+  // While it lives, and nothing is written, it serves one GET of the same path and query for each of its reads.
   class [[nodiscard]] ReadAhead {
    public:
     ReadAhead(AgentLink& link, std::vector<std::string> lines) : link_(&link), lines_(std::move(lines)) {}
@@ -132,7 +132,8 @@ class Context {
     AgentLink* link_;
     std::vector<std::string> lines_;
   };
-  // Makes the reads in one round trip, for code that then makes them one by one. It never fails: what it lacks is read then.
+  // GETs that coroutines make at the same time share a round trip anyway.
+  // This makes the reads in one round trip, for code that then makes them one by one. It never fails: what it lacks is read then.
   io::Task<ReadAhead> read_ahead(std::vector<Read> reads);
   // Returns when the answer to the last read has changed, or that to the last read of one of `paths`. It returns after
   // `most` in any case, for what changes without an index.
@@ -150,6 +151,9 @@ class Context {
   http::Request make_request(std::string method, std::string path, http::Query query, std::string body) const;
   io::Task<Result<http::Response>> send(http::Request request);
   io::Task<Result<http::Response>> send_once(const http::Request& request, std::stop_token stop);
+  io::Task<Result<http::Response>> send_read(http::Request request);
+  io::Task<std::vector<Result<http::Response>>> send_reads(std::vector<http::Request> requests);
+  io::Task<Result<>> keep_answer(http::Request read, size_t uses);
   io::Task<void> await_index(std::string path, Duration most, io::Scope& others);
   Result<> read_address(const Flags& flags);
   io::Task<Result<>> use_answering_agent();

@@ -8,6 +8,7 @@
 #include "agent/cli/core/command.h"
 #include "agent/cli/declared_base/servers.h"
 #include "agent/cli/declared_kinds/kinds.h"
+#include "agent/http/command_link/together.h"
 #include "agent/schema/tenancy.pb.h"
 #include "init/base/text.h"
 #include "init/io/path_file.h"
@@ -92,6 +93,14 @@ io::Task<Result<std::optional<schema::FolderReply>>> read_records(Session& sessi
   co_return std::optional<schema::FolderReply>();
 }
 
+std::string reading(const Kind& kind) { return std::format("read each {}", kind.name); }
+
+io::Task<Result<>> list_kind(Session& session, const Kind& kind, Objects& objects) {
+  STEPPE_CO_TRY(objects, (co_await kind.list(session)).wrap(reading(kind)));
+  std::ranges::sort(objects, {}, [](const Object& object) { return std::tie(object.space, object.name); });
+  co_return Result<>();
+}
+
 void show_sentences(Ui& ui, std::string_view title, const std::vector<std::string>& sentences) {
   if (!sentences.empty()) ui.line("\n" + ui.bold(title));
   for (const std::string& sentence : sentences) ui.line("* " + printable(sentence));
@@ -114,15 +123,17 @@ io::Task<Result<bool>> export_cluster(Context& context, std::span<const Kind> ki
     if (holding.is_pruned()) pruned.insert(key_of(holding.key()));
   }
 
-  Export out;
+  std::map<const Kind*, Objects> listed;  // in the order of the kinds
+  std::vector<io::Task<Result<>>> lists;
   for (const Kind& kind : kinds) {
-    if (session.is_nomad && !kind.in_nomad) continue;
+    if (!session.is_nomad || kind.in_nomad) lists.push_back(list_kind(session, kind, listed[&kind]));
+  }
+  STEPPE_CO_TRY_VOID(co_await run_together(context.loop(), std::move(lists), kReadersTogether));
 
-    const std::string doing = std::format("read each {}", kind.name);
-    STEPPE_CO_TRY(Objects objects, (co_await kind.list(session)).wrap(doing));
-    std::ranges::sort(objects, {}, [](const Object& object) { return std::tie(object.space, object.name); });
-    leave_out_pruned(pruned, kind, objects, out);
-    STEPPE_CO_TRY_VOID((co_await kind.write(session, objects, out)).wrap(doing));
+  Export out;
+  for (auto& [kind, objects] : listed) {
+    leave_out_pruned(pruned, *kind, objects, out);
+    STEPPE_CO_TRY_VOID((co_await kind->write(session, objects, out)).wrap(reading(*kind)));
   }
   co_await name_variables(context, out);
 

@@ -7,6 +7,7 @@
 #include "agent/cli/declared_base/difference.h"
 #include "agent/cli/declared_base/servers.h"
 #include "agent/cli/declared_kinds/kinds.h"
+#include "agent/http/command_link/together.h"
 #include "init/base/text.h"
 
 namespace steppe::cli::declared {
@@ -57,8 +58,10 @@ class Planner {
       for (const Key& need : needs_of(object)) needed_by_.emplace(need, key);
     }
     STEPPE_CO_TRY_VOID(co_await ask_for_verdicts());
-    for (const Kind& kind : kinds_)
-      STEPPE_CO_TRY_VOID((co_await find_live(kind)).wrap(std::format("read each {}", kind.name)));
+    std::vector<io::Task<Result<>>> looks;
+    looks.reserve(kinds_.size());
+    for (const Kind& kind : kinds_) looks.push_back(find_live(kind));
+    STEPPE_CO_TRY_VOID(co_await run_together(session_.context.loop(), std::move(looks), kReadersTogether));
 
     for (const auto& [key, object] : folder_.objects) {
       if (!plan_.live.contains(key) && !is_unseen(key)) session_.to_create.insert(key);
@@ -131,6 +134,15 @@ class Planner {
     co_return Result<>();
   }
 
+  io::Task<Result<>> add_live(const Kind& kind, Key key) {
+    STEPPE_CO_TRY(Objects found, co_await (kind.is_never_listed ? kind.find(session_, key) : kind.list(session_)));
+    for (Object& object : found) {
+      Key own{std::string(kind.name), object.space, object.name};
+      plan_.live.emplace(std::move(own), std::move(object));
+    }
+    co_return Result<>();
+  }
+
   io::Task<Result<>> find_live(const Kind& kind) {
     std::set<Key> wanted;
     for (const Key& key : of_kind(folder_.objects, kind) | std::views::keys) {
@@ -146,16 +158,13 @@ class Planner {
       if (!is_job(user) && !is_unseen(user) && !folder_.objects.contains(need)) wanted.insert(need);
     }
 
+    std::vector<io::Task<Result<>>> looks;
     for (const Key& key : wanted) {
-      Result<Objects> found = co_await (kind.is_never_listed ? kind.find(session_, key) : kind.list(session_));
-      if (!found.ok()) co_return is_own ? found.error() : Result<>();
-
-      for (Object& object : *found) {
-        Key own{std::string(kind.name), object.space, object.name};
-        plan_.live.emplace(std::move(own), std::move(object));
-      }
-      if (!kind.is_never_listed) break;
+      if (kind.is_never_listed || looks.empty()) looks.push_back(add_live(kind, key));
     }
+    const Result<> found = co_await run_together(session_.context.loop(), std::move(looks), kReadersTogether);
+    if (!found.ok()) co_return is_own ? found.error().wrap(std::format("read each {}", kind.name)) : Result<>();
+
     looked_for_.merge(wanted);
     co_return Result<>();
   }

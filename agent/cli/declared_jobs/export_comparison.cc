@@ -46,21 +46,33 @@ io::Task<Result<bool>> ask_nomad(Context& context, const schema::Job& job, std::
   co_return true;
 }
 
+io::Task<std::vector<Result<bool>>> are_same(Session& session, FolderObjects jobs) {
+  const size_t count = jobs.size();
+  const Result<schema::FolderReply> reply = co_await ask_servers(session, "plan", std::move(jobs));
+  if (!reply.ok()) co_return std::vector<Result<bool>>(count, reply.error());
+
+  std::vector<Result<bool>> answers(count, false);
+  for (int i = 0; i < reply->verdicts_size(); ++i) answers[i] = reply->verdicts(i).state() == "same";
+  co_return answers;
+}
+
 }  // namespace
 
-io::Task<Result<bool>> gives_stored_job(Session& session, schema::Job job, const schema::Job& stored,
-                                        std::vector<std::string>& notes) {
-  if (session.is_nomad) {
+ExportComparison::ExportComparison(Session& session)
+    : session_(session), plans_(session.context.loop(), std::bind_front(are_same, std::ref(session))) {}
+
+io::Task<Result<bool>> ExportComparison::gives_stored_job(schema::Job job, const schema::Job& stored,
+                                                          std::vector<std::string>& notes) {
+  if (session_.is_nomad) {
     job.set_stop(stored.stop());
-    co_return co_await ask_nomad(session.context, job, notes);
+    co_return co_await ask_nomad(session_.context, job, notes);
   }
 
   schema::FolderObject object;
   *object.mutable_key() = key_on_wire({"job", stored.namespace_(), stored.id()});
   *object.mutable_job() = std::move(job);
   object.set_starts_stopped(stored.stop());
-  STEPPE_CO_TRY(const schema::FolderReply reply, co_await ask_servers(session, "plan", {object}));
-  co_return reply.verdicts(0).state() == "same";
+  co_return co_await plans_.ask(std::move(object));
 }
 
 Result<> check_for_steppe(schema::Job job) {

@@ -10,12 +10,12 @@
 namespace steppe::cli::declared {
 namespace {
 
-// `route` is "/rights", which only asks, or "/grants". Without `job`, the registered one is meant.
+// `route` is "/rights", which only asks, or "/grants".
 io::Task<Result<schema::JobRightsReply>> put_rights(Context& context, const Object& grant, const char* route,
-                                                    const schema::Job* job) {
+                                                    const schema::Job& job) {
   schema::JobRightsRequest request;
   request.set_job_id(grant.name);
-  if (job != nullptr) *request.mutable_job() = *job;
+  *request.mutable_job() = job;
 
   schema::JobRightsReply reply;
   STEPPE_CO_TRY_VOID(co_await context.put_into(job_route(grant.name) + route, in_space(grant.space), request, &reply));
@@ -24,16 +24,22 @@ io::Task<Result<schema::JobRightsReply>> put_rights(Context& context, const Obje
 
 io::Task<Result<Objects>> find_grant(Session& session, const Key& key) {
   Object object{.space = key.space, .name = key.name};
-  const Result<schema::JobRightsReply> rights = co_await put_rights(session.context, object, "/rights", nullptr);
-  if (!rights.ok() && rights.error().code() != Code::kNotFound) co_return rights.error();
-  if (!rights.ok() || rights->grants().empty()) co_return Objects();
+  schema::JobRightsReply rights;
+  const Result<> got = co_await session.context.get_into(job_route(key.name) + "/rights", in_space(key.space), &rights);
+  if (!got.ok() && got.error().code() != Code::kNotFound) co_return got.error();
+  if (rights.grants().empty()) co_return Objects();
 
-  for (const schema::JobGrant& grant : rights->grants()) object.fields[grant.policy().name()] = grant.policy().rules();
+  for (const schema::JobGrant& grant : rights.grants()) object.fields[grant.policy().name()] = grant.policy().rules();
   co_return Objects{object};
 }
 
 io::Task<Result<Objects>> list_grants(Session& session) {
   STEPPE_CO_TRY(const Objects jobs, co_await list_jobs(session));
+  std::vector<Context::Read> reads;
+  reads.reserve(jobs.size());
+  for (const Object& job : jobs) reads.push_back({job_route(job.name) + "/rights", in_space(job.space)});
+  const Context::ReadAhead ahead = co_await session.context.read_ahead(std::move(reads));
+
   Objects grants;
   for (const Object& job : jobs) {
     const Key key{"grant", job.space, job.name};
@@ -78,7 +84,7 @@ io::Task<Result<>> plan_grant(Session& session, Change& change) {
   if (!declared->is_parsed || awaits_its_needs(session, declared->job)) co_return Result<>();
 
   STEPPE_CO_TRY(const schema::JobRightsReply rights,
-                co_await put_rights(session.context, grant, "/rights", &declared->job));
+                co_await put_rights(session.context, grant, "/rights", declared->job));
   for (const std::string& clause : rights.withheld()) change.notes.push_back("declare a policy for this: " + clause);
   for (const schema::Intention& one : rights.intentions())
     change.notes.push_back(std::format("declare the intention {} => {}", one.source(), one.destination()));
@@ -92,7 +98,7 @@ io::Task<Result<>> plan_grant(Session& session, Change& change) {
 
 io::Task<Result<>> apply_grant(Session& session, const Change& change) {
   STEPPE_CO_TRY(const DeclaredJob* declared, job_of_grant(session, *change.wanted));
-  STEPPE_CO_TRY_VOID(co_await put_rights(session.context, *change.wanted, "/grants", &declared->job));
+  STEPPE_CO_TRY_VOID(co_await put_rights(session.context, *change.wanted, "/grants", declared->job));
   co_return Result<>();
 }
 

@@ -1,6 +1,7 @@
 #include "agent/cli/declared_jobs/job_export.h"
 
 #include <algorithm>
+#include <deque>
 #include <format>
 #include <set>
 
@@ -41,6 +42,10 @@ std::string why_it_arrives_stopped(const schema::Job& job) {
   return "";
 }
 
+bool is_compose_project(const Session& session, const schema::Job& job) {
+  return !session.is_nomad && job.meta().contains(job_settings::kCompose.key);
+}
+
 // The inputs that the owner has named. All others are secret.
 class PublicInputs {
  public:
@@ -72,11 +77,13 @@ class PublicInputs {
 
 class JobExport {
  public:
-  JobExport(Session& session, const schema::Job& stored, PublicInputs& public_inputs, Export& out)
+  JobExport(Session& session, const schema::Job& stored, PublicInputs& public_inputs, ExportComparison& comparison,
+            Export& out)
       : session_(session),
         context_(session.context),
         stored_(stored),
         public_(public_inputs),
+        comparison_(comparison),
         out_(out),
         what_(describe({"job", stored.namespace_(), stored.id()})),
         stem_((stored.namespace_() == "default" ? "" : file_name_of(stored.namespace_()) + "/") +
@@ -88,7 +95,7 @@ class JobExport {
       co_return Result<>();
     }
 
-    const bool is_project = !session_.is_nomad && stored_.meta().contains(job_settings::kCompose.key);
+    const bool is_project = is_compose_project(session_, stored_);
     bool is_written = false;
     if (is_project && !stored_.stop()) {
       STEPPE_CO_TRY(is_written, co_await write_project());
@@ -150,7 +157,7 @@ class JobExport {
 
     const Result<LaunchPreview> preview = co_await preview_project(context_, declared);
     if (!preview.ok() || !preview->changed_variables.empty()) co_return false;
-    STEPPE_CO_TRY(const bool is_same, co_await gives_stored_job(session_, preview->job, stored_, out_.notes));
+    STEPPE_CO_TRY(const bool is_same, co_await comparison_.gives_stored_job(preview->job, stored_, out_.notes));
     if (!is_same) co_return false;
 
     STEPPE_CO_TRY(const Inputs marked, co_await marked_inputs());
@@ -185,7 +192,7 @@ class JobExport {
                                  std::format("jobs/{}.nomad.{}", stem_, is_json ? "json" : "hcl"), text.source());
 
     Inputs marked;
-    if (!session_.is_nomad && !stored_.meta().contains(job_settings::kCompose.key)) {
+    if (!session_.is_nomad && !is_compose_project(session_, stored_)) {
       STEPPE_CO_TRY(marked, co_await marked_inputs());
     }
     if (text.source().empty()) declared.secrets = marked;
@@ -200,7 +207,7 @@ class JobExport {
     const bool parses = parse_job(context_, declared).ok() && declared.name.id == stored_.id();
     bool is_complete = false;
     if (parses) {
-      STEPPE_CO_TRY(is_complete, co_await gives_stored_job(session_, declared.job, stored_, out_.notes));
+      STEPPE_CO_TRY(is_complete, co_await comparison_.gives_stored_job(declared.job, stored_, out_.notes));
     }
     const bool has_secret_files = !is_json && reads_files(declared.text) && !public_.has_all_of(stored_);
     if (!is_complete && read.ok() && declared.secrets.empty() && !has_secret_files) {
@@ -271,6 +278,7 @@ class JobExport {
   Context& context_;
   const schema::Job& stored_;
   PublicInputs& public_;
+  ExportComparison& comparison_;
   Export& out_;
   const std::string what_;
   const std::string stem_;
@@ -278,25 +286,62 @@ class JobExport {
   std::vector<std::string> secret_inputs_;
 };
 
+// One job's share of the export.
+struct Part {
+  JobName name;
+  std::optional<schema::Job> stored = {};  // none: it is left out in silence
+  Export out = {};
+};
+
+io::Task<Result<>> fetch_part(Session& session, Part& part) {
+  if (!session.is_nomad && part.name.space == ingress::kNamespace && part.name.id == ingress::kJob) {
+    STEPPE_CO_TRY(const DeployedIngress found, co_await find_ingress(session.context));
+    if (found.is_shipped) co_return Result<>();
+  }
+  STEPPE_CO_TRY(part.stored, co_await fetch_job(session.context, part.name));
+  co_return Result<>();
+}
+
+io::Task<Result<>> write_part(Session& session, PublicInputs& public_inputs, ExportComparison& comparison, Part& part) {
+  JobExport one(session, *part.stored, public_inputs, comparison, part.out);
+  co_return (co_await one.run()).wrap(describe({"job", part.name.space, part.name.id}));
+}
+
+void add_part(Export part, Export& out) {
+  out.files.merge(part.files);
+  std::ranges::move(part.blocks, std::back_inserter(out.blocks));
+  std::ranges::move(part.left_out, std::back_inserter(out.left_out));
+  std::ranges::move(part.notes, std::back_inserter(out.notes));
+  out.lacks_job = out.lacks_job || part.lacks_job;
+  out.is_incomplete = out.is_incomplete || part.is_incomplete;
+}
+
 }  // namespace
 
 io::Task<Result<>> export_jobs(Session& session, const Objects& jobs, Export& out) {
   if (!jobs.empty()) out.notes.emplace_back("Jobs' texts are verbatim, with any password that was written into them.");
 
+  io::Loop& loop = session.context.loop();
+  std::deque<Part> parts;
+  std::vector<io::Task<Result<>>> fetches, writes;
+  fetches.reserve(jobs.size());
+  for (const Object& job : jobs)
+    fetches.push_back(fetch_part(session, parts.emplace_back(JobName{job.name, job.space})));
+  STEPPE_CO_TRY_VOID(co_await run_together(loop, std::move(fetches), kReadersTogether));
+
+  // A project's commands change the context's namespace, so each is written alone. Nomad plans each job by a request.
   PublicInputs public_inputs(session.public_inputs);
-  for (const Object& object : jobs) {
-    if (!session.is_nomad && object.space == ingress::kNamespace && object.name == ingress::kJob) {
-      STEPPE_CO_TRY(const DeployedIngress found, co_await find_ingress(session.context));
-      if (found.is_shipped) continue;
-    }
-
-    const JobName name{object.name, object.space};
-    STEPPE_CO_TRY(const std::optional<schema::Job> stored, co_await fetch_job(session.context, name));
-    if (!stored) continue;
-
-    JobExport one(session, *stored, public_inputs, out);
-    STEPPE_CO_TRY_VOID((co_await one.run()).wrap(describe({"job", object.space, object.name})));
+  ExportComparison comparison(session);
+  for (Part& part : parts) {
+    if (!part.stored) continue;
+    if (!is_compose_project(session, *part.stored))
+      writes.push_back(write_part(session, public_inputs, comparison, part));
+    else STEPPE_CO_TRY_VOID(co_await write_part(session, public_inputs, comparison, part));
   }
+  constexpr size_t kAtOnceForNomad = 8;
+  STEPPE_CO_TRY_VOID(
+      co_await run_together(loop, std::move(writes), session.is_nomad ? kAtOnceForNomad : kReadersTogether));
+  for (Part& part : parts) add_part(std::move(part.out), out);
 
   for (const std::string& pattern : public_inputs.unused())
     out.notes.push_back(std::format("-public {} matches no input that may be written.", pattern));

@@ -3,6 +3,7 @@
 
 #include "agent/cli/node/commands.h"
 #include "agent/cli/node/fleet_view.h"
+#include "agent/cli/core/conditions.h"
 #include "agent/cli/core/show.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/codec.h"
@@ -91,6 +92,7 @@ io::Task<int> node_status(Context& context, const Flags& flags) {
   if (!id.ok() && id.error().code() == Code::kNotFound && !flags.on("self")) co_return usage(context, std::format("No node(s) with prefix \"{}\" found", flags.words()[0]));
   if (!id.ok()) co_return usage(context, id.error().message());
   if (flags.on("json")) co_return co_await print_api(context, "querying node info", "/v1/node/" + *id, {}, "Node");
+  const Context::ReadAhead ahead = co_await context.read_ahead({{"/v1/node/" + *id}, {"/v1/node/" + *id + "/allocations"}, read_of_node_conditions(*id)});
   schema::Node node;
   Result<> got = co_await context.get_into("/v1/node/" + *id, {}, &node);
   if (!got.ok()) co_return fail(context, "querying node info", got.error());

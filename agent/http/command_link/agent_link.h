@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 
+#include "agent/http/command_link/together.h"
 #include "agent/http/kept_connections.h"
 #include "init/io/loop.h"
 
@@ -33,14 +34,18 @@ struct AgentLink {
     uint64_t index = 0;
   };
 
-  AgentLink(io::Loop& loop, io::Network& network) : network(loop, network), connections(loop) {}
+  using Reads = Gatherer<http::Request, Result<http::Response>>;
+
+  AgentLink(io::Loop& loop, io::Network& network, Reads::Send send_reads)
+      : network(loop, network), connections(loop), reads(loop, std::move(send_reads)) {}
 
   // Remembers a read's index for Context::await_news().
   void note(const http::Request& read, const http::Response& response);
 
   ImpatientNetwork network;
   http::KeptConnections connections;
-  std::map<std::string, http::Response> read_ahead;  // by line_of()
+  Reads reads;
+  std::multimap<std::string, http::Response> read_ahead;  // by line_of()
   bool lacks_batches = false;  // as Nomad and release 0.3.0 do
   std::map<std::string, Seen> seen;  // by path
   std::string last_read;  // a path

@@ -6,7 +6,7 @@ configure
 start_with_acls -server -client -data-dir "$data" -bind 127.0.0.1 -config "$work/agent.hcl"
 /src/tests/integration/programs/request_counter.py 4700 "$port" >>counter.log &
 started+=($!)
-counted() { : >counter.log && STEPPE_ADDR=http://127.0.0.1:4700 steppe "$@"; }
+counted() { rm -rf copy && : >counter.log && STEPPE_ADDR=http://127.0.0.1:4700 steppe "$@"; }
 until_text "the counter is there" ready counted node status
 # Whether a command has to wait depends on the servers' pace.
 requests_made() { grep ^request counter.log | grep -vc '[?&]index='; }
@@ -34,7 +34,8 @@ commands=(
   'status' 'health' 'node status' "node status $node" "node status -verbose $node" 'job status' 'job status -json' 'job status web'
   'job history web' 'job allocs web' 'job inspect web' 'job deployments web' 'deployment list' 'eval list' 'var list'
   'volume status' 'service list' 'acl policy list' 'server members' 'job run site/jobs/web.hcl' 'cluster plan site'
-  'cluster apply site' 'compose ls' 'compose ps -f shop/compose.yaml' 'compose up -f shop/compose.yaml'
+  'cluster apply site' 'cluster export copy'
+  'compose ls' 'compose ps -f shop/compose.yaml' 'compose up -f shop/compose.yaml'
 )
 declare -A small
 grow_to 2

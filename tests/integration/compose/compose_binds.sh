@@ -66,6 +66,7 @@ rm data/gone
 refused "a conflict is named" 'data has got none of your changes on node s1: conflict.* a$' up
 shows "and stops the whole bind" 'theirs first' 'cat /data/*'
 refused "the next up names it again" conflict up
+refused "also with -d" conflict up -d
 refused "run names it too" 'conflict.* a$' steppe compose run -T --rm app touch /data/ran </dev/null
 cp "$work/out" said
 expect_text "with a warning about databases" 'Do not overwrite a database' cat said
