@@ -16,6 +16,8 @@ class KeptConnections {
   // whether the peer may have got a request that has failed.
   io::Task<Result<Response>> call(Client& client, const Request& request, io::Deadline deadline, bool& was_sent);
 
+  // Returns one that is still open, or null.
+  io::Task<std::unique_ptr<io::Stream>> take();
   void add(std::unique_ptr<io::Stream> connection) { idle_.push_back({std::move(connection), clock_.now()}); }
   void close() { idle_.clear(); }
 
@@ -24,8 +26,6 @@ class KeptConnections {
     std::unique_ptr<io::Stream> connection;
     MonoTime since;
   };
-
-  io::Task<std::unique_ptr<io::Stream>> take();
 
   const Clock& clock_;
   std::vector<Idle> idle_;  // the latest last

@@ -153,6 +153,7 @@ class FdStream final : public Stream {
   // `peer` is kept: the kernel forgets the address of a connection that was reset.
   FdStream(Loop& loop, int fd, Address peer) : loop_(loop), fd_(fd), peer_(std::move(peer)) { loop_.keep(fd_); }
   ~FdStream() override {
+    if (silence_timer_) loop_.cancel_timer(*silence_timer_);
     loop_.closing(fd_);
     close(fd_);
   }
@@ -161,6 +162,7 @@ class FdStream final : public Stream {
     while (true) {
       if (std::exchange(drained_, false)) STEPPE_CO_TRY_VOID(co_await ReadyWait(loop_, fd_, Readiness::kReadable, deadline));
       const ssize_t count = recv(fd_, into.data(), into.size(), 0);
+      if (count <= 0 && is_silent_) co_return Error::from_errno(ETIMEDOUT, "recv");
       if (count >= 0) {
         drained_ = static_cast<size_t>(count) < into.size();
         co_return static_cast<size_t>(count);
@@ -179,10 +181,23 @@ class FdStream final : public Stream {
         continue;
       }
       if (errno == EINTR) continue;
-      if (errno != EAGAIN) co_return Error::from_errno(errno, "send");
+      if (errno != EAGAIN) co_return Error::from_errno(is_silent_ ? ETIMEDOUT : errno, "send");
       STEPPE_CO_TRY_VOID(co_await wait_ready(loop_, fd_, Readiness::kWritable, deadline));
     }
     co_return Result<>();
+  }
+
+  // TCP_USER_TIMEOUT would also end a connection whose peer answers, but reads nothing for that long (tcp(7)).
+  void watch_silence(Duration limit) {
+    silence_timer_.reset();
+    tcp_info info{};
+    socklen_t size = sizeof info;
+    if (getsockopt(fd_, IPPROTO_TCP, TCP_INFO, &info, &size) != 0) return;
+
+    const bool is_unanswered = info.tcpi_retransmits > 0 || info.tcpi_probes > 1;
+    is_silent_ = is_unanswered && std::chrono::milliseconds(info.tcpi_last_ack_recv) >= limit;
+    if (is_silent_) shutdown(fd_, SHUT_RDWR);
+    else silence_timer_ = loop_.start_timer(loop_.now() + limit / 8, [this, limit] { watch_silence(limit); });
   }
 
   Result<> shutdown_write() override {
@@ -197,6 +212,8 @@ class FdStream final : public Stream {
   const int fd_;
   const Address peer_;
   bool drained_ = false;  // the last read took all that was there
+  bool is_silent_ = false;
+  std::optional<Loop::TimerId> silence_timer_;
 };
 
 class FdListener final : public Listener {
@@ -458,16 +475,14 @@ void stop_keepalive(Stream& stream) {
     setsockopt(socket->fd(), SOL_SOCKET, SO_KEEPALIVE, &off, sizeof off);
 }
 
-// With keepalive, TCP_USER_TIMEOUT decides when unanswered probes end the connection (tcp(7)).
 void limit_silence(Stream& stream, Duration limit) {
-  const auto* socket = dynamic_cast<const FdStream*>(&stream);
+  auto* socket = dynamic_cast<FdStream*>(&stream);
   if (socket == nullptr) return;
 
   const int interval_s = 2;
-  const auto limit_ms = static_cast<unsigned>(std::chrono::duration_cast<std::chrono::milliseconds>(limit).count());
   setsockopt(socket->fd(), IPPROTO_TCP, TCP_KEEPIDLE, &interval_s, sizeof interval_s);
   setsockopt(socket->fd(), IPPROTO_TCP, TCP_KEEPINTVL, &interval_s, sizeof interval_s);
-  setsockopt(socket->fd(), IPPROTO_TCP, TCP_USER_TIMEOUT, &limit_ms, sizeof limit_ms);
+  socket->watch_silence(limit);
 }
 
 void limit_unsent_bytes(Stream& stream) {

@@ -91,13 +91,13 @@ io::Task<bool> agent_answers(Context& context, const schema::SavedContext& saved
   target.secure = [&](std::unique_ptr<io::Stream> stream, io::Deadline deadline) {
     return verify_agent(std::move(stream), place->host, trust, std::move(deadline), verified);
   };
-  if (!route_to_agent(context, *place, target).ok()) co_return false;
+  io::Network& network = reuse.network == nullptr ? context.network() : *reuse.network;
+  if (!route_to_agent(context, network, *place, target).ok()) co_return false;
 
   http::Request request;
   request.method = "GET";
   request.path = "/v1/cluster/ca";
   request.query.add("stale", "true");
-  io::Network& network = reuse.network == nullptr ? context.network() : *reuse.network;
   http::Client client(context.loop(), network, context.rng(), std::move(target), {.body = Bytes::kib(256)});
   const io::Deadline deadline = io::Deadline::in(context.loop(), kCandidateLimit);
   Result<std::unique_ptr<io::Stream>> connection = co_await client.connect(deadline);

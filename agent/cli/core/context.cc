@@ -208,7 +208,7 @@ io::Task<Result<http::Target>> Context::target(const http::Request& request) {
   }
 
   if (target_.addresses.empty() && !target_.connect) {
-    STEPPE_CO_TRY_VOID(route_to_agent(*this, {host_, port_}, target_).wrap(std::format("agent at {}", options_.address)));
+    STEPPE_CO_TRY_VOID(route_to_agent(*this, link_->network, {host_, port_}, target_).wrap(std::format("agent at {}", options_.address)));
   }
   co_return target_;
 }
@@ -321,6 +321,7 @@ io::Task<Result<>> Context::put_into(std::string path, http::Query query, const 
 io::Task<Result<http::Headers>> Context::download(std::string path, http::Query query, http::BodySink sink, io::Deadline deadline) {
   http::Request request = make_request("GET", std::move(path), std::move(query), "");
   STEPPE_CO_TRY(http::Target target, co_await this->target(request));
+  co_await link_->lend_connection(target);
   http::Client client(loop_, link_->network, rng_, std::move(target), {.body = Bytes{UINT64_MAX}});
   STEPPE_CO_TRY(http::Response response, co_await client.stream(std::move(request), std::move(sink), deadline));
   if (response.status != 200) co_return refusal(response);
@@ -335,7 +336,8 @@ io::Task<Result<>> Context::stream(std::string path, http::Query query, http::Bo
 io::Task<Result<>> Context::upload(std::string path, uint64_t size, http::BodySource source, io::Deadline deadline, http::Query query) {
   http::Request request = make_request("PUT", std::move(path), std::move(query), "");
   STEPPE_CO_TRY(http::Target target, co_await this->target(request));
-  http::Client client(loop_, network_, rng_, std::move(target));
+  co_await link_->lend_connection(target);
+  http::Client client(loop_, link_->network, rng_, std::move(target));
   STEPPE_CO_TRY(http::Response response, co_await client.upload(std::move(request), size, std::move(source), deadline));
   if (response.status != 200) co_return refusal(response);
   co_return Result<>();
@@ -344,7 +346,8 @@ io::Task<Result<>> Context::upload(std::string path, uint64_t size, http::BodySo
 io::Task<Result<std::unique_ptr<http::WebSocket>>> Context::websocket(std::string path, http::Query query) {
   http::Request request = make_request("GET", std::move(path), std::move(query), "");
   STEPPE_CO_TRY(http::Target target, co_await this->target(request));
-  http::Client client(loop_, network_, rng_, std::move(target));
+  co_await link_->lend_connection(target);
+  http::Client client(loop_, link_->network, rng_, std::move(target));
   const io::Deadline deadline = io::Deadline::in(loop_, std::chrono::seconds(30));
   co_return co_await client.websocket(std::move(request), deadline);
 }

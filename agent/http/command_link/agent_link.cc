@@ -14,6 +14,11 @@ namespace {
 constexpr Duration kMaxSilence = std::chrono::seconds(8);
 constexpr size_t kMaxSeen = 64;
 
+io::Task<Result<std::unique_ptr<io::Stream>>> hand_over(std::shared_ptr<std::unique_ptr<io::Stream>> kept,
+                                                        io::Deadline /*deadline*/) {
+  co_return std::move(*kept);
+}
+
 }  // namespace
 
 io::Task<Result<std::unique_ptr<io::Stream>>> ImpatientNetwork::connect(io::Address to, io::Deadline deadline) {
@@ -30,6 +35,14 @@ void AgentLink::note(const http::Request& read, const http::Response& response) 
   const std::string* index = http::find_header(response.headers, "X-Nomad-Index");
   seen[read.path] = {read, index == nullptr ? 0 : parse_uint(*index).value_or(0)};
   last_read = read.path;
+}
+
+io::Task<void> AgentLink::lend_connection(http::Target& target) {
+  auto kept = std::make_shared<std::unique_ptr<io::Stream>>(co_await connections.take());
+  if (*kept == nullptr) co_return;
+
+  target.connect = std::bind_front(hand_over, std::move(kept));
+  target.secure = {};
 }
 
 Result<> decode_body(http::Response& response, Bytes most) {

@@ -41,6 +41,8 @@ struct AgentLink {
 
   // Remembers a read's index for Context::await_news().
   void note(const http::Request& read, const http::Response& response);
+  // Lets the target's one connection be a kept one, if there is one. That spares a stream its handshakes.
+  io::Task<void> lend_connection(http::Target& target);
 
   ImpatientNetwork network;
   http::KeptConnections connections;

@@ -30,6 +30,14 @@ job "late" {
   }
 }
 HCL
+sed 's/"late"/"shell"/; s/meta.late/node.unique.name/; s/"yes"/"s2"/' late.hcl >shell.hcl
+must steppe job run shell.hcl
+in_shell() { timeout 60 "$bin/steppe" alloc exec -t=false -job shell /bin/sh -c "$1"; }
+expect_text "a slow reader is no dead host" '^50000000$' in_shell 'sleep 12; wc -c' < <(head -c 50000000 /dev/zero)
+in_shell 'echo begun; cat >/dev/null' >typing.out 2>&1 < <(while sleep 0.2; do echo key; done) &
+typing=$!
+await grep -q begun typing.out
+
 must steppe job run -detach late.hcl
 await steppe job deployments -latest late
 deployment=$(query job/late/deployment .ID)
@@ -44,6 +52,8 @@ power_off s1
 cut_at=$SECONDS
 wait $fixed
 expect "a command with one address fails" test $? = 1
+wait $typing
+expect "so does a shell that is typed into" test $? = 1
 expect "within seconds" test $((SECONDS - cut_at)) -le 20
 expect "and names the agent" grep "agent at https://${address[s1]}" fixed.out
 
