@@ -60,7 +60,8 @@ Result<Request> read_of(std::string_view line, const Request& whole) {
 
   STEPPE_TRY(const std::string path, percent_decode(read.path));
   const endpoint::HttpRoute* route = endpoint::match_route(endpoint::Verb::kGet, path).route;
-  if (route == nullptr || !only_reads(route->method) || read.query.has("index"))
+  if (route == nullptr) return {Code::kInvalid, "no route takes a GET of this path"};
+  if (!only_reads(route->method) || read.query.has("index"))
     return {Code::kInvalid, "a batch takes only reads that are answered at once"};
   return read;
 }

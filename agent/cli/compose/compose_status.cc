@@ -156,7 +156,11 @@ io::Task<Result<>> show_project(Context& context, const schema::Job& project, st
         if (alloc.task_group() != group.name()) continue;
 
         const schema::TaskState& state = state_of_task(alloc, task.name());
-        const std::string health = state.state() == "running" ? health_of_service(checks[alloc.id()], task.name()) : "";
+        std::string health;
+        if (state.state() == "running" && alloc.client_status() == "running") {
+          const auto found = checks.find(alloc.id());
+          health = found == checks.end() ? " (node does not answer)" : health_of_service(found->second, task.name());
+        }
         rows.push_back({task.name(), short_id(alloc.id(), false), alloc.node_name(),
                         state_of_service(alloc, state) + health, std::to_string(state.restarts()),
                         ports_of(job, group, alloc)});

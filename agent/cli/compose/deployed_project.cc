@@ -53,12 +53,13 @@ bool may_still_pass(const schema::TaskGroup& group, const schema::AllocListStub&
 
 // Returns "" if each service is healthy or has completed, and fails if waiting is of no use.
 Result<std::string> why_not_healthy(const schema::TaskGroup& group, const schema::AllocListStub& alloc,
-                                    const schema::AllocChecksReply& checks, int64_t now_ns) {
+                                    const schema::AllocChecksReply& checks, HealthChecks heed, int64_t now_ns) {
   std::string reason;
   for (const schema::Task& task : group.tasks()) {
     const schema::TaskState& state = state_of_task(alloc, task.name());
     if (state.failed()) return Error(Code::kUnavailable, task.name() + " has failed");
-    if (state.state() == "dead") continue;
+    const bool has_started = heed == HealthChecks::kIgnore && state.restarts() > 0;
+    if (state.state() == "dead" || has_started) continue;
     if (state.state() != "running") {
       reason = task.name() + " is pending";
       continue;
@@ -263,7 +264,8 @@ io::Task<Result<>> await_healthy(Context& context, const schema::Job& job, compo
 
     std::string waiting;
     for (const auto& [group, alloc] : awaited) {
-      STEPPE_CO_TRY(const std::string reason, why_not_healthy(*group, *alloc, results[alloc->id()], context.now_ns()));
+      STEPPE_CO_TRY(const std::string reason,
+                    why_not_healthy(*group, *alloc, results[alloc->id()], checks, context.now_ns()));
       if (!reason.empty()) waiting = printable(reason);
     }
 

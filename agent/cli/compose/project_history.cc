@@ -129,8 +129,10 @@ io::Task<std::map<std::string, schema::AllocChecksReply>> checks_of(Context& con
   const Context::ReadAhead ahead = co_await context.read_ahead(reads);
 
   std::map<std::string, schema::AllocChecksReply> checks;
-  for (size_t i = 0; i < reads.size(); ++i)
-    (void)co_await context.get_into(reads[i].path, {}, &checks[alloc_ids[i]], "Results");
+  for (size_t i = 0; i < reads.size(); ++i) {
+    const Result<> got = co_await context.get_into(reads[i].path, {}, &checks[alloc_ids[i]], "Results");
+    if (!got.ok() && got.error().code() == Code::kUnavailable) checks.erase(alloc_ids[i]);
+  }
   co_return checks;
 }
 

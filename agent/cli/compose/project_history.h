@@ -21,7 +21,7 @@ io::Task<Result<bool>> has_version_failed(Context& context, const schema::Job& j
 // Returns the allocations that should run and have not been replaced, also those of one-off containers.
 io::Task<Result<schema::AllocListReply>> project_allocations(Context& context, std::string name);
 
-// Returns the results of the allocations' checks, by their IDs. A node that does not answer gives none.
+// Returns the results of the allocations' checks, by their IDs. It lacks those whose node does not answer.
 io::Task<std::map<std::string, schema::AllocChecksReply>> checks_of(Context& context,
                                                                     std::vector<std::string> alloc_ids);
 

@@ -323,9 +323,11 @@ io::Task<Result<http::Headers>> Context::download(std::string path, http::Query 
   STEPPE_CO_TRY(http::Target target, co_await this->target(request));
   co_await link_->lend_connection(target);
   http::Client client(loop_, link_->network, rng_, std::move(target), {.body = Bytes{UINT64_MAX}});
-  STEPPE_CO_TRY(http::Response response, co_await client.stream(std::move(request), std::move(sink), deadline));
-  if (response.status != 200) co_return refusal(response);
-  co_return std::move(response.headers);
+  Result<http::Response> response = co_await client.stream(std::move(request), std::move(sink), deadline);
+  if (!response.ok() && response.error().sys_errno() == ETIMEDOUT) co_return std::move(response).wrap(std::format("agent at {}", options_.address)).error();
+  if (!response.ok()) co_return response.error();
+  if (response->status != 200) co_return refusal(*response);
+  co_return std::move(response->headers);
 }
 
 io::Task<Result<>> Context::stream(std::string path, http::Query query, http::BodySink sink, io::Deadline deadline) {

@@ -57,10 +57,9 @@ io::Task<std::vector<Result<http::Response>>> Context::send_reads(std::vector<ht
   co_return answers;
 }
 
-// A read that has failed for now is left to its GET, which waits for a leader.
 io::Task<Result<>> Context::keep_answer(http::Request read, size_t uses) {
   STEPPE_CO_TRY(const http::Response answer, co_await send_read(read));
-  for (size_t i = 0; i < uses && answer.status < 500; ++i) link_->read_ahead.emplace(line_of(read), answer);
+  for (size_t i = 0; i < uses; ++i) link_->read_ahead.emplace(line_of(read), answer);
   co_return Result<>();
 }
 

@@ -271,10 +271,13 @@ bool waits_only_for_pauses(const schema::EvalAllocationsReply& allocs) {
 io::Task<std::string> rollback_of(Context& context, const schema::Deployment& failed) {
   const JobName job{failed.job_id(), failed.namespace_()};
   const std::string id = failed.id();
-  static_cast<void>(co_await io::sleep_for(context.loop(), std::chrono::seconds(1), {}));
-  const Result<std::optional<schema::Deployment>> latest = co_await latest_deployment(context, job);
-  const bool found = latest.ok() && *latest && (*latest)->id() != id;
-  co_return found ? (*latest)->id() : "";
+  const MonoTime limit = context.loop().now() + std::chrono::seconds(1);
+  while (true) {
+    const Result<std::optional<schema::Deployment>> latest = co_await latest_deployment(context, job);
+    if (latest.ok() && *latest && (*latest)->id() != id) co_return (*latest)->id();
+    if (context.loop().now() >= limit) co_return "";
+    co_await context.await_news(std::max<Duration>(limit - context.loop().now(), std::chrono::milliseconds(1)));
+  }
 }
 
 io::Task<int> follow_deployment(Context& context, Teller& teller, std::string id, bool verbose);

@@ -11,6 +11,7 @@ namespace steppe::cli::declared {
 namespace {
 
 constexpr Duration kHealthInterval = std::chrono::milliseconds(500), kPatience = std::chrono::seconds(2);
+constexpr Duration kLongestOutage = std::chrono::minutes(1);
 
 // Returns the object, or none.
 io::Task<Result<Objects>> read_again(Session& session, const Step& step) {
@@ -168,15 +169,19 @@ io::Task<Result<>> await_health(Session& session, const Plan& plan, std::optiona
 
   Context& context = session.context;
   const MonoTime start = context.loop().now();
+  MonoTime answered_at = start;
   while (!awaited.empty()) {
     const MonoTime asked_at = context.loop().now();
     co_await look_at(session, awaited);
+    if (std::ranges::any_of(awaited, [](const Awaited& one) { return one.pending.ok(); }))
+      answered_at = context.loop().now();
+    const bool is_cut_off = context.loop().now() - answered_at > kLongestOutage;
     const bool is_late = timeout && context.loop().now() - start >= *timeout;
 
     for (Awaited& one : awaited) {
       std::string reason = one.pending.ok() ? *one.pending : one.pending.error().message();
       const std::string line = std::format("{}: {}", describe(one.step->key), printable(reason));
-      const bool has_failed = !one.pending.ok() && !is_temporary(one.pending.error());
+      const bool has_failed = !one.pending.ok() && (is_cut_off || !is_temporary(one.pending.error()));
       if (!reason.empty() && (is_late || has_failed || !timeout)) {
         failures.push_back(is_late && !has_failed ? std::format("{} (after {})", line, format_duration(*timeout))
                                                   : line);

@@ -69,7 +69,7 @@ Step await_plugin(Session& session, const Json& volume) {
     if (at(plugin, needs_controller ? "ControllersHealthy" : "NodesHealthy").integer() > 0) co_return Result<>();
 
     if (is_first) session.context.ui().line(printable("Waiting for the CSI plugin " + name));
-    (void)co_await io::sleep_for(loop, kPluginPoll, {});
+    co_await session.context.await_news(kPluginPoll);
   }
   co_return Error(Code::kTimeout, std::format("the plugin {} is not healthy: see `steppe plugin status`. Without a "
                                               "controller, a volume needs an external_id",

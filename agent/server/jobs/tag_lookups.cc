@@ -40,6 +40,7 @@ io::Task<void> ask_about_tag(TagLookups& lookups, TagQuestion& question) {
       co_return;
     }
     question.answer.set_failure(std::format("node {:.8} does not answer: {}", node_id, reply.error().message()));
+    if (lookups.core.loop.now() >= lookups.deadline.at) co_return;  // The next node is not to blame.
   }
 }
 

@@ -169,4 +169,10 @@ must steppe acl policy apply anonymous - <<<'namespace "default" { policy = "rea
 log_in() { curl -sk -o /dev/null -w '%{http_code} ' "$@" "https://${address[s1]}:4646/v2/"; }
 expect_text "the registry asks for a login beside an anonymous policy" '^401 401 200 $' \
   echo "$(log_in)$(log_in -u ci:wrong)$(log_in -u "ci:$(steppe acl token self -t '{{.SecretID}}')")"
+
+mkdir "$work/loop" && cd "$work/loop" || exit 1
+echo 'services: {loop: {image: "busybox:1", command: sh -c "exit 7", restart: always}}' >compose.yaml
+must steppe compose up -detach
+until_text "a service crashes again and again" 'loop .* ([2-9]|[0-9]{2,}) ' steppe compose ps
+expect "an unchanged up -d does not wait for it" sh -c "timeout 30 $bin/steppe compose up -d; [ \$? != 124 ]"
 end_test
