@@ -6,13 +6,14 @@ must steppe node eligibility -disable "$(node_id s1)"
 client_settings='edge = true
   edge_ping_interval = "2s"' join_hosts c1
 
-# release NAME: the api crashes once /alloc/crash exists, and its check fails once /alloc/sick does.
+# release NAME: the project has no data, which would keep the device from going back.
+# The api crashes once /alloc/crash exists, and its check fails once /alloc/sick does.
 release() {
   cat >compose.yaml <<YAML
 name: kiosk
 x-steppe: {probation: 1h}
 services:
-  db: {image: "busybox:1", init: true, command: sleep 9999, volumes: [/rows]}
+  db: {image: "busybox:1", init: true, command: sleep 9999}
   migrate: {image: "busybox:1", command: "true", depends_on: [db]}
   web: {image: "busybox:1", init: true, command: sleep 9999, environment: {V: $1}}
   api:
