@@ -1,7 +1,7 @@
 // The measurements of bench/report/ui. Each prints: name|ours|peer|ratio|goal|met
 import { readdirSync, readFileSync } from "node:fs";
 import { gzipSync } from "node:zlib";
-import { agent, call, launch, openPage, sleep, until } from "./browser.js";
+import { agent, call, launch, openPage, rootToken, sleep, until } from "./browser.js";
 
 const report = (...fields) => console.log(fields.join("|"));
 const median = (values) => values.toSorted((a, b) => a - b)[values.length >> 1];
@@ -194,4 +194,33 @@ async function overview(running) {
   await browser.close();
 }
 
-await { load, scale, scrape, overview }[process.argv[2]](process.argv[3]);
+/** For bench/report/commands: the time until each page has its content, with the UI's files in the cache. */
+async function pages(size) {
+  const [{ ID, NodeID }] = await call("GET", "/v1/job/web/allocations");
+  const named = { allocation: `allocations/${ID}`, node: `clients/${NodeID}`, overview: "" };
+  const plain = "jobs jobs/web jobs/shop clients services https health logs storage backups content servers";
+  const more = "variables administration namespaces profiles rollouts";
+  const browser = await launch();
+  const { page } = await openPage(browser, { ignoreHTTPSErrors: true });
+  await page.addInitScript((token) => {
+    localStorage.setItem("steppe /ui/ token", token);
+    window.shown = new Promise((resolve) => {
+      const look = () =>
+        document.querySelector("main h1") && !document.querySelector("main .loading") && resolve(performance.now());
+      new MutationObserver(look).observe(document, { childList: true, subtree: true });
+    });
+  }, rootToken);
+
+  for (const name of [...Object.keys(named), ...`${plain} ${more}`.split(" ")]) {
+    const times = [];
+    for (let round = 0; round < 3; round++) {
+      await page.goto(`${agent}/ui/${named[name] ?? name}`, { waitUntil: "commit" });
+      times.push(await page.evaluate(() => window.shown));
+    }
+    if (/^Sign in/.test(await page.locator("main h1").innerText())) throw new Error("the token is not taken");
+    report("goal", `page ${name}, ${size}`, `${Math.min(...times).toFixed(0)} ms`, "", "", true);
+  }
+  await browser.close();
+}
+
+await { load, scale, scrape, overview, pages }[process.argv[2]](process.argv[3]);
